@@ -104,9 +104,15 @@ func BenchmarkNFSWarmReads(b *testing.B) {
 }
 
 // BenchmarkNFSImports counts the calls that Python needs to import much of its library again, while the client still
-// trusts the attributes of directories.
+// trusts the attributes of directories. Without noatime, Linux asks for a file's access time once after it has read the file.
 func BenchmarkNFSImports(b *testing.B) {
-	n := openNFSBench(b, "ro,actimeo=600")
+	for _, atime := range []string{"noatime", "relatime"} {
+		b.Run(atime, func(b *testing.B) { countImports(b, "ro,actimeo=600,"+atime) })
+	}
+}
+
+func countImports(b *testing.B, options string) {
+	n := openNFSBench(b, options)
 	library, err := exec.Command("/usr/bin/python3", "-c", "import os; print(os.path.dirname(os.__file__))").Output()
 	n.must(err)
 	n.must(os.Mkdir(n.files+"/lib", 0o755))
