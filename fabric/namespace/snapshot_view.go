@@ -135,6 +135,9 @@ func (p *snapshotView) kept(from, to []byte) iter.Seq2[[]byte, []byte] {
 		var done []byte
 		for k, v := range p.View.Scan(append([]byte{keyKept}, from...), append([]byte{keyKept}, to...)) {
 			key, seq := splitKept(k)
+			if string(key) < string(from) { // a page begins at the last name and a NUL, as do the keys of that name's copies
+				continue
+			}
 			if seq < p.s.seq || done != nil && string(done) == string(key) {
 				continue
 			}

@@ -341,3 +341,37 @@ func TestAnOrderIsInferredFromTheCatalogue(t *testing.T) {
 		}
 	})
 }
+
+func TestASnapshotIsPagedPastNamesThatWereRemovedSince(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := local.NewHub(t)
+		policy := dataSet(t, h, 15)
+		live := site{h.Volatile("remover", spoke.Config{}).Portal("main").As(fabric.Root()), t}
+		dir := live.must("set/class0").Ino
+		for _, name := range []string{"10", "5"} {
+			if _, err := live.Remove(t.Context(), dir, name, fabric.RemoveFile, fabric.Cond{}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := live.Sync(t.Context(), dir); err != nil {
+			t.Fatal(err)
+		}
+		for _, source := range []string{"hub", "catalogue"} {
+			if source == "catalogue" {
+				writeCatalogue(t, h, policy)
+			}
+			set := showSet(t, h.Volatile(source, spoke.Config{}), policy)
+			var names []string
+			for e, err := range set.ReadDir(t.Context(), set.must("class0").Ino, fabric.Pos{ByName: true, At: "10\x00"}) {
+				if err != nil {
+					t.Fatal(err)
+				}
+				names = append(names, e.Name)
+			}
+			if !slices.Equal(names, []string{"5"}) {
+				t.Fatalf("after 10, the %s lists %q", source, names)
+			}
+			set.epoch(15)
+		}
+	})
+}
