@@ -23,6 +23,7 @@ type Copy struct {
 
 	// Guarded by Pool.mu.
 	open     bool
+	damaged  bool
 	segments int // that keep their data here
 	version  int // counts the calls that end a Share
 }
@@ -108,6 +109,16 @@ func (c *Copy) Unshare(keep bool) {
 		p.mu.Unlock()
 		p.clean(&after)
 	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	c.damaged = false
+}
+
+// Damaged reports whether a read of a shared chunk has failed its check.
+func (c *Copy) Damaged() bool {
+	c.store.pool.mu.Lock()
+	defer c.store.pool.mu.Unlock()
+	return c.damaged
 }
 
 // Close leaves the file to the cache, which removes it once its chunks have moved back.

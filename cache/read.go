@@ -78,6 +78,9 @@ func (p *Pool) readFailed(seg *segment, at int64, err error) (moved bool) {
 	if corrupt {
 		seg.shelf.space.corrupt++
 	}
+	if corrupt && seg.copy != nil {
+		seg.copy.damaged = true
+	}
 	p.dropLocked(seg.id(i), &c)
 	if !isDamage(err) {
 		p.noteLocked(seg.shelf.volume, reading, err, &c)

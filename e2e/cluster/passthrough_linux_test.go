@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
@@ -29,7 +30,7 @@ func diskUse(dir string) (byExtension map[string]int, all int) {
 	return byExtension, all
 }
 
-// A file that the kernel reads by itself is on the disk once, and crosses the WAN once, also over an edit and a crash.
+// A file that the kernel reads by itself is on the disk once, and crosses the WAN once, also over an edit, damage and a crash.
 func TestPassthroughTakesNoSpaceBesideTheCache(t *testing.T) {
 	harness.Root(t)
 	p := start(t, nil)
@@ -67,6 +68,17 @@ func TestPassthroughTakesNoSpaceBesideTheCache(t *testing.T) {
 	must(t, os.WriteFile(filepath.Join(p.home, "f"), content, 0o644))
 	if got, err := os.ReadFile(name); err != nil || !bytes.Equal(got, content) {
 		t.Fatalf("the edit does not show: %v", err)
+	}
+	expectOnce(".copy", len(content)+2<<20)
+
+	copies, err := filepath.Glob(filepath.Join(p.spoke.Data(), "namespaces", "*", "cache", "*.copy"))
+	must(t, err)
+	damaged, err := os.OpenFile(copies[0], os.O_WRONLY, 0)
+	must(t, err)
+	_, err = damaged.WriteString("damage")
+	must(t, errors.Join(err, damaged.Close(), expectFile(filepath.Join(p.away, "f"), content)))
+	if got, err := os.ReadFile(name); err != nil || !bytes.Equal(got, content) {
+		t.Fatalf("damage that the cache has met still shows: %v", err)
 	}
 	expectOnce(".copy", len(content)+2<<20)
 

@@ -84,6 +84,7 @@ type ownFile string
 func (f ownFile) Path() string         { return string(f) }
 func (ownFile) Share(plaincopy.Source) {}
 func (ownFile) Unshare(bool)           {}
+func (ownFile) Damaged() bool          { return false }
 func (f ownFile) Close()               { os.Remove(string(f)) } // Set.Close removes what is left
 
 // New makes a directory for copies of at most limit bytes in all, below parent.
@@ -139,7 +140,7 @@ func (s *Set) Use(node uint64, v Version, src plaincopy.Source) (*Copy, error) {
 		return nil, nil
 	}
 	c := s.byNode[node]
-	if c != nil && (c.version != v || c.void) {
+	if c != nil && (c.version != v || c.void || c.place.Damaged()) {
 		if c.users > 0 {
 			return nil, nil
 		}
@@ -236,7 +237,7 @@ func (c *Copy) File() *os.File { return c.file }
 func (c *Copy) Holds(v Version) bool {
 	c.set.mu.Lock()
 	defer c.set.mu.Unlock()
-	return c.whole() && c.version == v
+	return c.whole() && c.version == v && !c.place.Damaged()
 }
 
 // Fill stores bytes that were read from the file at off. They may be of a later version than the copy's. Then no open
