@@ -70,7 +70,7 @@ var (
 	hubOfTwo = Kind{"SpokefsHubOfTwoNodes", admin.Warning,
 		"Join a third node with 'spokefs hub token' and 'spokefs hub join'."}
 	mountRefuses = Kind{"SpokefsMountRefuses", admin.Warning,
-		"Run 'spokefs umount' on it, or give the node that portal again."}
+		"Run 'spokefs umount' on it, or give the node that portal again. If it still refuses, restart the spoke."}
 	grantWithdrawn = Kind{"SpokefsGrantWithdrawn", admin.Warning,
 		"Run 'spokefs spoke grant' at the hub, or restart this node if that was meant. " +
 			"Keep its data directory if it has unpublished files."}
