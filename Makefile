@@ -67,7 +67,7 @@ test: build faults ## install what the tests need, and run them
 	$(MAKE) race
 
 faults: build ## run only the tests of nodes under faults, and of FUSE, NFS and S3 with real clients
-	$(WITH_TOOLS) $(GO_TEST) -timeout 30m -p 1 -exec "'$(CURDIR)/e2e/apart.sh' $(AT_ONCE)" $(FAULTS)
+	$(WITH_TOOLS) $(GO_TEST) -v -timeout 30m -p 1 -exec "'$(CURDIR)/e2e/apart.sh' $(AT_ONCE)" $(FAULTS)
 
 e2e: ## run only the end-to-end suites: real processes, mounts and clients
 	$(WITH_TOOLS) $(GO_TEST) -timeout 1h ./e2e/...

@@ -170,7 +170,7 @@ var table = map[string]rule{
 	"protocols/fuse": {imports: []string{
 		"fabric", "protocols/internal/...", "protocols/fuse/internal/...", "internal/base/caller",
 	}},
-	"protocols/fuse/internal/...": {},
+	"protocols/fuse/internal/...": {imports: []string{"internal/base/plaincopy"}},
 	"protocols/s3/...": {imports: []string{
 		"fabric", "protocols/internal/...", "protocols/s3/...", "internal/access/squash",
 		"internal/base/keylimit", "internal/base/tlsfiles",

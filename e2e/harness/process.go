@@ -60,8 +60,8 @@ func buildShared(tags, dir string) (bin string, unlock func() error, err error) 
 	if unlock, err = lockFile(bin + ".lock"); err != nil {
 		return "", nil, err
 	}
-	out, err := exec.Command("go", "build", "-tags="+tags, "-ldflags=-w", "-o", bin, "github.com/spokefs/spokefs/cmd/spokefs").CombinedOutput()
-	if err != nil {
+	cmd := exec.Command("go", "build", "-tags="+tags, "-ldflags=-w", "-o", bin, "github.com/spokefs/spokefs/cmd/spokefs")
+	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", nil, errors.Join(fmt.Errorf("go build: %w: %s", err, out), unlock())
 	}
 	return bin, unlock, nil

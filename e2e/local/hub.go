@@ -59,16 +59,24 @@ func (s *state) View() (kv.View, func()) {
 	return s.view, func() {}
 }
 
-// Bucket is a bucket whose reads can be hindered.
+// Bucket is a bucket in memory whose reads can be hindered.
 type Bucket struct {
-	storage.Bucket // in memory, unless KeepPacksOnDisk is called
-
+	mem.Bucket
 	Away atomic.Bool // they fail
 	Slow atomic.Bool // they take a minute: for a testing/synctest bubble
 	// SlowPuts makes every upload take a minute.
 	SlowPuts atomic.Bool
 	// Latency is added to every request. Set it before the first.
 	Latency time.Duration
+
+	onDisk storage.Bucket // see Hub.KeepPacksOnDisk
+}
+
+func (b *Bucket) objects() storage.Bucket {
+	if b.onDisk != nil {
+		return b.onDisk
+	}
+	return &b.Bucket
 }
 
 // Put implements storage.Bucket.
@@ -77,7 +85,7 @@ func (b *Bucket) Put(ctx context.Context, key string, data []byte) error {
 		time.Sleep(time.Minute)
 	}
 	time.Sleep(b.Latency)
-	return b.Bucket.Put(ctx, key, data)
+	return b.objects().Put(ctx, key, data)
 }
 
 // Get implements storage.Bucket.
@@ -89,7 +97,7 @@ func (b *Bucket) Get(ctx context.Context, key string, off int64, p []byte) error
 		time.Sleep(time.Minute)
 	}
 	time.Sleep(b.Latency)
-	return b.Bucket.Get(ctx, key, off, p)
+	return b.objects().Get(ctx, key, off, p)
 }
 
 // Hub is a hub with one namespace. It ends with the test, after the spokes, and is then checked.
@@ -119,7 +127,6 @@ func NewHub(t testing.TB) *Hub {
 	h := &Hub{t: t, state: &state{}, started: time.Now()}
 	ctx, stop := context.WithCancel(context.Background())
 	h.ctx = ctx
-	h.Bucket.Bucket = &mem.Bucket{}
 	h.Version.Store(fabric.Spoken().Max)
 	log := model.New(model.Config{}, h.state.apply)
 	h.log = log
@@ -243,10 +250,11 @@ func (h *Hub) State() kv.View {
 	return v
 }
 
-// KeepPacksOnDisk is for more data than memory holds. It must be called before the first write.
+// KeepPacksOnDisk is for more data than memory holds. It must be called before the first write. The bucket then
+// has only Put and Get.
 func (h *Hub) KeepPacksOnDisk() {
 	dir, err := disk.OS(h.t.TempDir())
 	h.must(err)
-	h.Bucket.Bucket, err = folder.New(dir)
+	h.Bucket.onDisk, err = folder.New(dir)
 	h.must(err)
 }
