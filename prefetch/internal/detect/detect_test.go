@@ -34,3 +34,15 @@ func TestClassFoldersAreToldFromDataSets(t *testing.T) {
 		}
 	}
 }
+
+// FUSE names its threads, and NFS 3 and S3 do not.
+func TestClassFoldersAreFoundBesideReadersWithoutAThread(t *testing.T) {
+	var p pair
+	found := false
+	for open := range pairOpens {
+		found = p.visit(fabric.Ino(10+open/4%2), uint32(open%2)) || found
+	}
+	if !found {
+		t.Error("the two folders are not taken for classes")
+	}
+}

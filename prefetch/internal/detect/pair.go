@@ -20,7 +20,10 @@ const (
 
 // visit takes a thread's open in a subdirectory, and reports whether that has shown the two to be class folders.
 func (p *pair) visit(dir fabric.Ino, thread uint32) bool {
-	if thread == 0 || p.opens >= pairOpens {
+	if thread == 0 {
+		return false
+	}
+	if p.opens >= pairOpens {
 		p.last = nil
 		return false
 	}

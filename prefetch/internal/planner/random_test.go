@@ -122,7 +122,7 @@ func TestHoldsBalanceUnderRandomEvents(t *testing.T) {
 			}
 			a := prefetch.Access{At: u.now.Add(time.Millisecond), Ino: firstIno + fabric.Ino(file), Parent: fabric.Ino(1 + file%dirs),
 				Above: [3]fabric.Ino{dirs + 1}, Size: u.sizes[file], Kind: kind, Mode: mode, Hit: prefetch.Hit(r.IntN(3)),
-				Process: uint32(seed % 2 * uint64(1+file%2))}
+				Process: []uint32{0, uint32(1 + file%2), r.Uint32N(3)}[seed%3]}
 			for _, a.Op = range []prefetch.Op{prefetch.Open, prefetch.Read, prefetch.Wait, prefetch.Read} {
 				a.Off, a.Len = int64(r.IntN(2))*r.Int64N(a.Size+10), r.Int64N(1<<20)
 				u.Observe(&a)
