@@ -132,3 +132,16 @@ func TestHomeRenews(t *testing.T) {
 		}
 	}
 }
+
+func TestACallThatOutlastsItsHubIsRefused(t *testing.T) {
+	t.Parallel()
+	h := hubWithMain(t, t.TempDir())
+	h.tokenOf(t, "west", 1, system.Grant{Namespace: "main"})
+	records := h.hub.system
+	if !records.admitted("west") {
+		t.Fatal("the spoke is not admitted")
+	}
+	if h.stop(); records.admitted("west") {
+		t.Error("the closed state was read")
+	}
+}

@@ -156,4 +156,12 @@ func (g *group) sync(ctx context.Context) error {
 }
 
 // close stops the log, then flushes and closes the state.
-func (g *group) close() error { return errors.Join(g.log.Close(), g.state.Close()) }
+func (g *group) close() error { return errors.Join(g.log.Close(), g.closeState()) }
+
+// closeState waits for the state's readers first, because calls may still be in flight when their server has stopped.
+func (g *group) closeState() error {
+	if replica, ok := g.state.(interface{ Retire() }); ok {
+		replica.Retire()
+	}
+	return g.state.Close()
+}

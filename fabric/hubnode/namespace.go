@@ -292,10 +292,7 @@ func (o *namespaceOpener) stopServingLocked(s *served) error {
 	s.checkpointing.Lock() // a backup may be reading the state's files
 	defer s.checkpointing.Unlock()
 	s.removed = true
-	if replica, ok := s.group.state.(interface{ Retire() }); ok {
-		replica.Retire() // calls of its sessions may still be in flight
-	}
-	err = errors.Join(err, s.group.state.Close(), o.cache.closeStore(name))
+	err = errors.Join(err, s.group.closeState(), o.cache.closeStore(name))
 	o.slog.Info("namespace removed", "namespace", name, "objects", packPrefix(s.info)+"/")
 	return err
 }
