@@ -57,7 +57,7 @@ WITH_TOOLS = tools=$$(e2e/tools.sh) && eval "$$tools" &&
 # -vet=off: lint has done that. -count=1: the cache of go test does not see the programs that tests build.
 GO_TEST = $(GO) test -vet=off -count=1
 # These stop nodes and wait for leases to end, so they run while the machine has little else to do.
-FAULTS = ./e2e/cluster ./e2e/conform
+FAULTS = ./e2e/conform ./e2e/cluster
 # Most tests wait much of the time, so more run at once than there are cores.
 AT_ONCE ?= $(shell echo $$(($$(nproc) + 2)))
 test faults: export SPOKEFS_BUILT = $(CURDIR)/bin/spokefs
