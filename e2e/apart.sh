@@ -8,7 +8,7 @@ set -euo pipefail
 one() {
 	local output
 	output=$("${@:2}" -test.v -test.run "^$1\$" 2>&1) || { printf '%s\nFAIL\t%s\n' "$output" "$1"; return 1; }
-	[[ $output != *"--- SKIP: "* ]] || echo "$output" # it has the reason
+	[[ $output != *"--- SKIP: "* ]] || grep -vE '^ *(=== |--- PASS|PASS)' <<<"$output" # the reason is logged
 	printf 'ok  \t%s\t%ds\n' "$1" "$SECONDS"
 }
 export -f one
