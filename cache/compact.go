@@ -124,7 +124,7 @@ func (p *Pool) move(seg *segment, s slot, raw []byte) bool {
 	case written:
 		p.freeLocked(r.seg, to, &after)
 	case cached && (seg.garbage > 0 || seg.copy != nil) && !seg.slots[from].state().Pinned():
-		// The disk is full and cannot punch holes, so only the loss of this blob frees the segment.
+		// The disk is full and the segment gets no holes, so only the loss of this blob frees the segment.
 		seg.shelf.space.evicted++
 		p.dropLocked(seg.id(from), &after)
 	default:

@@ -28,8 +28,8 @@ type Copy struct {
 	version  int // counts the calls that end a Share
 }
 
-// NewCopy makes an empty Copy for size bytes. It returns nil if no disk has room and punches holes. The cache
-// must not be encrypted.
+// NewCopy makes an empty Copy for size bytes. It needs a disk that has room and can punch holes, and otherwise returns nil.
+// The cache must not be encrypted.
 func (s *Store) NewCopy(size int64) *Copy {
 	p := s.pool
 	c := &Copy{store: s, size: size, open: true}

@@ -108,6 +108,14 @@ func TestRealLoaders(t *testing.T) {
 	if *fullPython == "" || testing.Short() {
 		b.link, b.samples, b.size, b.rate = "5ms", 960, 80_000, 0
 	}
+	b.startHub(t)
+	for _, job := range jobs {
+		t.Run(fmt.Sprintf("%s,run=%v,cache=%v", job.name, job.wrapped, job.cache), func(t *testing.T) { b.check(t, job) })
+	}
+}
+
+// startHub starts a hub that has the ballast, and ends with the test.
+func (b *loaderBench) startHub(t *testing.T) {
 	dir, err := os.MkdirTemp("", "load") // short, because sockets are created below it
 	must(t, err)
 	t.Cleanup(func() { must(t, os.RemoveAll(dir)) })
@@ -117,9 +125,6 @@ func TestRealLoaders(t *testing.T) {
 	must(t, err)
 	t.Cleanup(func() { must(t, b.hub.Stop()) })
 	must(t, b.hub.Admin.Write(t.Context(), testbed.Portal, "ballast", io.LimitReader(rand.NewChaCha8([32]byte{}), ballast)))
-	for _, job := range jobs {
-		t.Run(fmt.Sprintf("%s,run=%v,cache=%v", job.name, job.wrapped, job.cache), func(t *testing.T) { b.check(t, job) })
-	}
 }
 
 func must(t *testing.T, err error) {

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"net/netip"
 	"os"
@@ -35,15 +34,7 @@ func TestLoadersOverNFS4(t *testing.T) {
 	needFUSE(t)
 	must(t, harness.Available())
 	b := &loaderBench{python: torchPython(t), link: "5ms", samples: 960, size: 80_000, local: t.TempDir()}
-	dir, err := os.MkdirTemp("", "load") // short, because sockets are created below it
-	must(t, err)
-	t.Cleanup(func() { must(t, os.RemoveAll(dir)) })
-	b.bin, err = harness.Binary()
-	must(t, err)
-	b.hub, err = testbed.StartHub(t.Context(), testbed.HubConfig{Binary: b.bin, Dir: dir})
-	must(t, err)
-	t.Cleanup(func() { must(t, b.hub.Stop()) })
-	must(t, b.hub.Admin.Write(t.Context(), testbed.Portal, "ballast", io.LimitReader(rand.NewChaCha8([32]byte{}), ballast)))
+	b.startHub(t)
 	for _, job := range nfs4Jobs {
 		t.Run(fmt.Sprintf("%s,run=%v", job.name, job.wrapped), func(t *testing.T) { b.compareNFS4(t, job) })
 	}
