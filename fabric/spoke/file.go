@@ -267,7 +267,7 @@ func (f *file) discard() {
 		f.s.journal.Append(journal.Record{Type: journal.Published, Ino: f.ino, Seq: f.seq}, nil)
 	}
 	for _, r := range f.records {
-		f.s.journal.Done(r.place)
+		f.s.releaseRecord(r.place)
 	}
 	f.records = nil
 	f.overlay = nil

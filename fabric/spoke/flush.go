@@ -203,7 +203,6 @@ func (s *Spoke) flushVersion(ctx context.Context, f *file, store content.Putter,
 	res, err := s.uploadAndPublish(ctx, ss, &snap.version, &snap.op, store, func(a fabric.Attr) {
 		s.finishPublish(f, &snap.op, a, snap.seq)
 	})
-	s.journal.Trim()
 	if errors.Is(err, storage.ErrChanged) { // the imported object has changed, which counts as another writer
 		return s.handleRefusedPublish(f, fabric.Fenced)
 	}
@@ -248,8 +247,7 @@ func (s *Spoke) uploadAndPublish(
 	return res, err
 }
 
-// finishPublish makes the published content the file's base, and releases the journal records up to seq. The
-// caller trims the journal, which takes too long for the locks held here.
+// finishPublish makes the published content the file's base, and releases the journal records up to seq.
 func (s *Spoke) finishPublish(f *file, op *namespace.Publish, a fabric.Attr, seq uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -260,12 +258,14 @@ func (s *Spoke) finishPublish(f *file, op *namespace.Publish, a fabric.Attr, seq
 	f.lockLost = f.lockLost && f.seq > seq
 	f.overlay.DropThrough(seq)
 	f.killPriv, f.urgent = f.killPriv && f.killPrivSeq > seq, false
+	// This tells a replay that the records are published. If it is lost, the replay compares the content.
+	s.journal.Append(journal.Record{Type: journal.Published, Ino: f.ino, Base: a.Iver, Seq: seq}, nil)
 	kept := f.records[:0]
 	for _, r := range f.records {
 		if r.seq > seq {
 			kept = append(kept, r)
 		} else {
-			s.journal.Release(r.place)
+			s.releaseRecord(r.place)
 		}
 	}
 	if f.records = kept; f.publishing != nil {
@@ -287,8 +287,6 @@ func (s *Spoke) finishPublish(f *file, op *namespace.Publish, a fabric.Attr, seq
 		n.state.Attr, n.state.Content = a, op.Content // Partial stays: xattrs may have changed meanwhile
 		n.state.Xattrs = withoutContentXattr(n.state.Xattrs)
 	}
-	// This tells a replay that the records are published. If it is lost, the replay compares the content.
-	s.journal.Append(journal.Record{Type: journal.Published, Ino: f.ino, Base: a.Iver, Seq: seq}, nil)
 }
 
 // withoutContentXattr removes the xattr that describes the content, which any write invalidates.

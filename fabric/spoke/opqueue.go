@@ -213,7 +213,7 @@ func (df *deferrer) dequeueLocked(n int) {
 	df.journal.Append(journal.Record{Type: journal.Published, Seq: b.done}, nil)
 	for i := range n {
 		p := &b.ops[i]
-		df.journal.Done(p.place)
+		df.releaseRecord(p.place)
 		b.bytes -= p.bytes
 		if p.quota != nil {
 			p.quota.unsent--

@@ -182,7 +182,7 @@ func (rv *recoverer) resolveRecovered(ctx context.Context, u *recoveredFile) err
 		_, f, err := rv.writes.openForWrite(ctx, u.ino)
 		if fabric.CodeOf(err) == fabric.Stale && u.syncedSeq == 0 && !restored { // removed meanwhile, and nobody had it open
 			for _, p := range u.places {
-				rv.journal.Done(p)
+				rv.releaseRecord(p)
 			}
 			rv.mu.Lock()
 			defer rv.mu.Unlock()

@@ -42,7 +42,7 @@ type Spoke struct {
 func newSpoke(cfg Config, deps Deps) *Spoke {
 	s := &Spoke{
 		coherentState: coherentState{
-			env:       env{cfg: cfg, deps: deps, journal: deps.Journal},
+			env:       env{cfg: cfg, deps: deps, journal: deps.Journal, trimWanted: make(chan struct{}, 1)},
 			observers: observers{log: deps.Slog},
 			clock:     hubClock{wall: deps.Wall},
 			inflight:  newInflight(),
@@ -113,6 +113,7 @@ func New(ctx context.Context, cfg Config, deps Deps) (*Spoke, error) {
 	ss := s.sessions.startSession(link, sent)
 	s.locks.table().SetContinued(old.Epoch != 0 && link.Ticket.Session == old.Session)
 	s.workers.Go(s.runFlusher)
+	s.workers.Go(s.runTrimmer)
 	s.workers.Go(s.deferrer.runReintegration)
 	stop := context.AfterFunc(ctx, s.cancel) // a command that was sent waits for the hub as long as the spoke lives
 	err = s.recovery.replay(ctx, ss, old.Epoch != 0 && link.Ticket.Session == old.Session)

@@ -29,6 +29,8 @@ type env struct {
 	cancel  context.CancelFunc
 	workers sync.WaitGroup
 
+	trimWanted chan struct{} // wakes runTrimmer; capacity 1
+
 	history   atomic.Uint64 // of the namespace; it changes when the hub is restored
 	access    atomic.Pointer[accessGrant]
 	abandoned atomic.Bool // see Abandon
