@@ -29,8 +29,8 @@ from torch.utils.data import DataLoader, Dataset, DistributedSampler, RandomSamp
 import spokefs
 
 # The command line may change these. The ranks share the batch and the workers, but each has at least two workers.
-JOB = argparse.Namespace(batch=16, workers=2, ranks=2, seed=42)
-SHARDS, TARS = 8, 32
+JOB = argparse.Namespace(batch=16, workers=2, ranks=2, seed=42, shards=8)
+TARS = 32
 # The file of each kind of model. Those in Hugging Face's cache have no suffix.
 MODELS = {"safetensors": "weights", "named": "model.safetensors", "torch": "weights"}
 
@@ -81,8 +81,8 @@ def make(kind: str, folder: Path, count: int, size: int) -> None:
         import datasets
 
         table = datasets.Dataset.from_dict({"data": list(samples)})
-        for i in range(SHARDS):
-            table.shard(SHARDS, i).to_parquet(folder / f"{i}.parquet", batch_size=100)
+        for i in range(JOB.shards):
+            table.shard(JOB.shards, i).to_parquet(folder / f"{i:03}.parquet", batch_size=100)
     elif kind == "webdataset":
         for shard in range(TARS):
             with tarfile.open(folder / f"{shard:02}.tar", "w") as archive:

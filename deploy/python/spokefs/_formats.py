@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
+from ._hdf5 import warm_index
 from ._maps import Maps
 from ._plans import Range
 
@@ -57,6 +58,7 @@ def _hdf5(data: Any) -> Ranges:
     def add(chunk: Any) -> None:
         chunks[chunk.chunk_offset[0] // rows].append(Range(path, chunk.byte_offset, chunk.size))
 
+    warm_index(data)
     data.id.chunk_iter(add)
     return lambda index: chunks[int(index) // rows]
 

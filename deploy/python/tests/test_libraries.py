@@ -1,5 +1,6 @@
 """Checks that samples are found in the files of other libraries. `make loaders` installs those and runs it."""
 
+import re
 import tempfile
 import unittest
 from pathlib import Path
@@ -9,6 +10,7 @@ import h5py
 import lmdb
 import numpy as np
 
+from spokefs._hdf5 import warm_index
 from spokefs._locate import locator
 
 
@@ -33,6 +35,19 @@ class LibrariesTest(unittest.TestCase):
             self.assertEqual(stored(file["plain"], 5), self.rows[5].tobytes())
             self.assertEqual(stored(file["split"], 5), self.rows[5].tobytes())
             self.assertEqual(stored(file["joined"], 5), self.rows[4:8].tobytes())
+
+    def test_hdf5_index_is_read_ahead(self) -> None:
+        path = Path(self.folder, "rows.h5")
+        for options in ({}, {"userblock_size": 1024}, {"libver": "v108"}, {"libver": "latest"}):
+            with self.subTest(options):
+                with h5py.File(path, "w", **options) as file:
+                    file.create_dataset("empty", (5, 5), "u1", chunks=(1, 5))
+                    file.create_dataset("group/rows", data=self.rows, chunks=(1, 6), compression="gzip")  # three levels
+                nodes = [found.start() for found in re.finditer(b"TREE\x01", path.read_bytes())]
+                self.assertEqual(len(nodes) > 65, options.get("libver") != "latest")
+                with h5py.File(path) as file:
+                    self.assertEqual(warm_index(file["group/rows"]), nodes)
+                    self.assertEqual(warm_index(file["empty"]), [])
 
     def test_lmdb(self) -> None:
         values = [row.tobytes()[: 7 + 1000 * i] for i, row in enumerate(self.rows)]  # in leaves, and on their own pages
