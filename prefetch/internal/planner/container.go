@@ -64,15 +64,17 @@ func (p *Planner) isContainer(ino fabric.Ino, byName prefetch.Kind) bool {
 }
 
 // mayHideIndex reports whether a read justifies a look at a file's first bytes. Hugging Face's cache names files by their
-// hashes, and checkpoints have all kinds of suffixes. The reader of a container begins at one of its ends.
-func mayHideIndex(f *file, a *prefetch.Access) bool {
-	return f.size >= minScattered && a.Hit != prefetch.Resident && (a.Off == 0 || a.Off+a.Len > f.size-1<<wholeShift)
+// hashes, and checkpoints have all kinds of suffixes. The reader of a container begins near one of its ends, with requests
+// that arrive in any order. If those ends are cached, it shows only when it streams a member.
+func mayHideIndex(f *file, a *prefetch.Access, sequential bool) bool {
+	nearAnEnd := a.Off < 1<<wholeShift || a.Off+a.Len > f.size-1<<wholeShift
+	return f.size >= minScattered && a.Hit != prefetch.Resident && (nearAnEnd || sequential)
 }
 
-// readContainer takes a read that jumped to an offset.
-func (p *Planner) readContainer(s *dataSet, n int32, a *prefetch.Access) {
+// readContainer takes a read of a file that may have an index. Only a jump is taken for the start of a member.
+func (p *Planner) readContainer(s *dataSet, n int32, a *prefetch.Access, sequential bool) {
 	f, off := &s.files[n], a.Off
-	if f.units() == 1 || !p.isContainer(f.ino, f.kind) && !mayHideIndex(f, a) {
+	if f.units() == 1 || !mayHideIndex(f, a, sequential) && (sequential || !p.isContainer(f.ino, f.kind)) {
 		return
 	}
 	l := p.layouts[f.ino]
@@ -83,6 +85,9 @@ func (p *Planner) readContainer(s *dataSet, n int32, a *prefetch.Access) {
 		l = &layout{size: f.size, kind: f.kind, visit: f.visits}
 		p.layouts[f.ino] = l
 		p.effects.Parse(f.ino, f.kind, f.size)
+	}
+	if sequential {
+		return
 	}
 	if l.visit != f.visits {
 		l.visit, l.loading, l.probed = f.visits, false, 0

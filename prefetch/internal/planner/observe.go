@@ -223,8 +223,8 @@ func (p *Planner) read(s *dataSet, n int32, a *prefetch.Access) {
 			p.settle(s, u, a)
 		}
 	}
-	if !sequential && !p.cfg.StreamsOnly {
-		p.readContainer(s, n, a)
+	if !p.cfg.StreamsOnly {
+		p.readContainer(s, n, a, sequential)
 	}
 }
 

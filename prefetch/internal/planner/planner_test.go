@@ -223,6 +223,28 @@ func TestWeightsWithoutASuffixAreFetchedWhole(t *testing.T) {
 	}
 }
 
+func TestWeightsAreRecognisedWhicheverRequestComesFirst(t *testing.T) {
+	const size, ino, request = 64 << 20, 7, 32 << 10
+	for name, offsets := range map[string][]int64{
+		"the kernel's read-ahead overtakes the header": {request, 0},
+		"the header is cached":                         {size / 4, size/4 + request},
+	} {
+		w := newWorld(0, 1<<30)
+		w.loose.account.Credit = size
+		read := prefetch.Access{At: w.now, Op: prefetch.Read, Ino: ino, Len: request, Size: size, Hit: prefetch.Miss}
+		for _, read.Off = range offsets {
+			w.Observe(&read)
+		}
+		w.Parsed(ino, prefetch.Safetensors, nil)
+		read.Off = size / 2
+		w.Observe(&read)
+		w.settleDown()
+		if w.held < size*9/10 {
+			t.Errorf("%s: %d of %d bytes were fetched", name, w.held, size)
+		}
+	}
+}
+
 func TestStateGolden(t *testing.T) {
 	const file = "testdata/state-v1.golden"
 	order := randperm.Perm(9, 200)
