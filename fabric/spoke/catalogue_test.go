@@ -13,6 +13,7 @@ import (
 	"github.com/spokefs/spokefs/e2e/local"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/spoke"
+	"github.com/spokefs/spokefs/internal/base/randperm"
 	"github.com/spokefs/spokefs/prefetch"
 )
 
@@ -46,7 +47,7 @@ func dataSet(t *testing.T, h *local.Hub, files int) fabric.Policy {
 	return snapshotPolicy(t, h, "v1", dir)
 }
 
-// epoch lists and reads a data set.
+// epoch lists a data set, and reads it in the order of PyTorch's sampler. Any other shuffle costs a long search for its seed.
 func (s site) epoch(files int) {
 	s.t.Helper()
 	listed := 0
@@ -56,8 +57,13 @@ func (s site) epoch(files int) {
 	if listed != files {
 		s.t.Errorf("listed %d of %d files", listed, files)
 	}
-	for i := range files {
-		s.holds(samplePath(i), sample(i))
+	byName := make([]int, files)
+	for i := range byName {
+		byName[i] = i
+	}
+	slices.SortFunc(byName, func(a, b int) int { return strings.Compare(samplePath(a), samplePath(b)) })
+	for _, i := range randperm.Perm(0, files) {
+		s.holds(samplePath(byName[i]), sample(byName[i]))
 	}
 }
 
