@@ -115,7 +115,8 @@ type Deps struct {
 	// Source opens a bucket to import from, and Hasher is the namespace's. If both are nil, nothing can be imported.
 	Source func(bucket string) (storage.Source, error)
 	Hasher *chunk.Hasher
-	// Applied, if set, is called with each command of a session once it has been applied, and before it is answered.
+	// Applied, if set, is called with each command of a session, and each removal of a snapshot, once it has been applied
+	// and before it is answered.
 	Applied func(*namespace.Command, *namespace.Result)
 	// Applying, if set, is called with each command of a session and the state before it, when no other session can change
 	// the names that it touches. Unless it returns nil, its result is called like Applied.

@@ -116,7 +116,13 @@ func (n *Namespace) DropSnapshot(ctx context.Context, name string) error {
 				}
 			}
 		})
-		return s.changeSnapshots(ctx, &namespace.DropSnapshot{Name: name}, headers...)
+		op := &namespace.DropSnapshot{Name: name}
+		err := s.changeSnapshots(ctx, op, headers...)
+		if err == nil && n.deps.Applied != nil {
+			command := &namespace.Command{Wall: fabric.Time(n.deps.Wall().UnixNano()), Ops: []namespace.Op{op}}
+			n.deps.Applied(command, &namespace.Result{Ops: []namespace.OpResult{{Code: fabric.OK}}})
+		}
+		return err
 	})
 }
 

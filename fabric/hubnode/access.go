@@ -128,7 +128,7 @@ func (a accessChanges) replay(m *state.Machine, log *slog.Logger) error {
 		}
 		log.Info("repeated a revocation that came after the backup", "spoke", r.Spoke, "key", r.Key)
 	}
-	return nil
+	return a.closeSnapshotPortals(m, log)
 }
 
 // withinTenants is fitToBackup for a backup in which a name may belong to another tenant than it did when the command

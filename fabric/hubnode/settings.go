@@ -30,6 +30,8 @@ const (
 	settingChangeVersion = 1
 	// closeTreeVersion is that of a record with CloseTree. Other records stay readable by earlier releases.
 	closeTreeVersion = 2
+	// removedSnapshotVersion is that of a record with SnapshotTaken.
+	removedSnapshotVersion = 3
 	// recordWorkers is how many records of one command are written at once.
 	recordWorkers = 64
 	// recordTime is how long a client waits for the record of its change.
@@ -45,8 +47,10 @@ type settingChange struct {
 	Name      string      `json:"name"`
 	Value     []byte      `json:"value,omitempty"` // none if the attribute is removed
 	// CloseTree replaces Name and Value: all objects and buckets at and below the inode become private.
-	CloseTree bool   `json:"close_tree,omitempty"`
-	Checksum  uint32 `json:"crc32,omitempty"`
+	CloseTree bool `json:"close_tree,omitempty"`
+	// SnapshotTaken replaces them too: the snapshot of that time was removed, and portals no longer show the inode in it.
+	SnapshotTaken fabric.Time `json:"snapshot_taken,string,omitempty"`
+	Checksum      uint32      `json:"crc32,omitempty"`
 }
 
 // checksum covers the record without its checksum.
@@ -57,9 +61,13 @@ func (c settingChange) checksum() uint32 {
 }
 
 func (c settingChange) encode() []byte {
-	c.Version = settingChangeVersion
-	if c.CloseTree {
+	switch {
+	case c.SnapshotTaken != 0:
+		c.Version = removedSnapshotVersion
+	case c.CloseTree:
 		c.Version = closeTreeVersion
+	default:
+		c.Version = settingChangeVersion
 	}
 	c.Checksum = c.checksum()
 	text, _ := json.Marshal(c)
@@ -89,6 +97,9 @@ func (rl *restoreLog) recordSettings(info namespace.Info, command *namespace.Com
 		if c, ok := settingChangeOf(op, &result.Ops[i]); ok {
 			changes = append(changes, c)
 		}
+		if drop, ok := op.(*namespace.DropSnapshot); ok && result.Ops[i].Code == fabric.OK {
+			changes = append(changes, rl.changesForRemovedSnapshot(info.Name, drop.Name)...)
+		}
 	}
 	rl.recordSettingChanges(info, command.Wall, changes)
 }
@@ -116,7 +127,7 @@ func (rl *restoreLog) recordSettingChanges(info namespace.Info, at fabric.Time, 
 		writers.Go(func() error { return backup.RecordSettingChange(ctx, bucket, rl.deps.Now(), c.encode()) })
 	}
 	if err := notRecorded(writers.Wait()); err != nil {
-		rl.slog.Error("cannot record a change of an S3 policy or ACL", "namespace", info.Name, "err", err)
+		rl.slog.Error("cannot record a change of an S3 policy or ACL, or a snapshot's removal", "namespace", info.Name, "err", err)
 	}
 }
 
@@ -125,7 +136,7 @@ func settingChangesSince(ctx context.Context, b storage.Bucket, since time.Time)
 	err = backup.SettingChangesSince(ctx, b, since, func(p []byte) error {
 		var c settingChange
 		switch err := json.Unmarshal(p, &c); {
-		case err == nil && c.Version != settingChangeVersion && c.Version != closeTreeVersion:
+		case err == nil && (c.Version < settingChangeVersion || c.Version > removedSnapshotVersion):
 			return fmt.Errorf("this release cannot read a change of a setting of version %d: %w", c.Version, fabric.Unsupported)
 		case err != nil || c.Checksum != c.checksum():
 			return storage.ErrCorrupt
@@ -151,7 +162,7 @@ func (a accessChanges) settingsOf(m *state.Machine, id uint64) (all []settingCha
 	defer done()
 	for _, c := range a.settings {
 		switch {
-		case c.Namespace != id:
+		case c.Namespace != id || c.SnapshotTaken != 0:
 		case c.CloseTree:
 			all = append(all, changesToClose(v, c.Ino)...)
 		default:

@@ -198,6 +198,15 @@ func TestCloseTreeGolden(t *testing.T) {
 	}
 }
 
+func TestRemovedSnapshotGolden(t *testing.T) {
+	golden, err := os.ReadFile("testdata/setting-v3.golden")
+	must(t, err)
+	want := settingChange{At: 1767323045000000000, Namespace: 77, Ino: fabric.Ino(5).In(1), SnapshotTaken: 1767000000000000000}
+	if got := want.encode(); !bytes.Equal(got, golden) {
+		t.Errorf("got %s", got)
+	}
+}
+
 func TestSettingChangeGolden(t *testing.T) {
 	golden, err := os.ReadFile("testdata/setting-v1.golden")
 	must(t, err)
@@ -208,7 +217,7 @@ func TestSettingChangeGolden(t *testing.T) {
 	for text, problem := range map[string]error{
 		string(golden): nil,
 		string(bytes.Replace(golden, []byte(`"77"`), []byte(`"78"`), 1)): storage.ErrCorrupt,
-		`{"version":3}`: fabric.Unsupported,
+		`{"version":4}`: fabric.Unsupported,
 	} {
 		b := &mem.Bucket{}
 		must(t, b.Put(t.Context(), "backup/settings/20260102T030405.000Z-ABC", []byte(text)))

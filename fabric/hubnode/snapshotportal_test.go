@@ -231,3 +231,40 @@ func TestACatalogueLastsAsLongAsItsSnapshot(t *testing.T) {
 		t.Error("the catalogue has outlived its snapshot")
 	}
 }
+
+func TestRestoreKeepsThePortalOfARemovedSnapshotClosed(t *testing.T) {
+	t.Parallel()
+	n, ctx := startSingle(t), t.Context()
+	live := n.through(t, "main")
+	write(t, live, live.Root(), "file", []byte("text"))
+	snapshot := func(name string) admin.Snapshot { return admin.Snapshot{Namespace: "main", Name: name, Path: "/"} }
+	show := func(portal, snapshot string) {
+		must(t, n.SetPortal(ctx, system.Portal{Name: portal, Namespace: "main", Path: "/", Snapshot: snapshot}))
+	}
+	must(t, errors.Join(n.TakeSnapshot(ctx, snapshot("kept")), n.TakeSnapshot(ctx, snapshot("removed"))))
+	for _, portal := range []string{"closed", "updated", "moved"} {
+		show(portal, "removed")
+	}
+	show("open", "kept")
+	backup := backUpAfterRecords(t, n)
+	must(t, n.DropSnapshot(ctx, snapshot("removed")))
+	updated := n.portalRecord(t, "updated")
+	updated.Prefetch = "eager"
+	must(t, n.SetPortal(ctx, updated))
+	show("moved", "kept")
+
+	restoreSingle(t, n, backup)
+	must(t, n.refresh(ctx))
+	for _, portal := range []string{"closed", "updated"} {
+		if _, err := n.spoke.Site.Portal(portal); !errors.Is(err, fabric.NotExist) {
+			t.Errorf("portal %s: %v", portal, err)
+		}
+	}
+	show("closed", "removed")
+	for _, portal := range []string{"open", "moved", "closed"} {
+		fs := n.through(t, portal)
+		if got := read(t, fs, fs.Root(), "file"); string(got) != "text" {
+			t.Errorf("portal %s has %q", portal, got)
+		}
+	}
+}
