@@ -112,12 +112,15 @@ func (s *Schedule) Expects(file int32, after int) (position int, ok bool) {
 	}
 	// The tolerance is so wide that most visits of another job, or of the next phase, would match by chance.
 	flawless := s.span == 0 || s.matched >= 16 && bits.OnesCount32(s.misses) <= 1
-	return pos, flawless || math.Abs(float64(pos)-s.at) <= float64(s.span) || after >= 0 && pos > after && pos <= after+s.span
+	return pos, flawless || s.Apart(pos) <= float64(s.span) || after >= 0 && pos > after && pos <= after+s.span
 }
+
+// Apart returns how far a position is from the middle of those that the job is reading.
+func (s *Schedule) Apart(pos int) float64 { return math.Abs(float64(pos) - s.at) }
 
 // Near reports whether a position lies among those that the job is reading.
 func (s *Schedule) Near(pos int) bool {
-	return s.span == 0 || math.Abs(float64(pos)-s.at) <= float64(s.span)
+	return s.span == 0 || s.Apart(pos) <= float64(s.span)
 }
 
 // Match marks a visit as read if the order expects it.

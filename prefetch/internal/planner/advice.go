@@ -30,6 +30,11 @@ func (p *Planner) advice(s *dataSet, job *prefetch.Job) (lines []string) {
 		say("Frugal mode limits what is fetched ahead: use balanced mode.")
 	case s.fills():
 		say("The files fit into the cache and are being fetched whole. 'spokefs warm' does that before a job starts.")
+	case !known && len(job.Plans) > 0:
+		say("The reads do not follow the submitted plan. " +
+			"If it is this job's, give spokefs.PlannedSampler a function that locates each sample.")
+	case s.Kind == prefetch.Safetensors && s.epochs.Number == 1:
+		say("A model loads no faster than the link carries it. 'spokefs warm' fetches it before a job starts.")
 	case s.scattered():
 		say("The next reads are not known: %s. A cache of %s would hold the files.", addPlan, mebibytes(s.scatter.bytes*16/15))
 	case !known && s.records == nil && (s.meanSize() > minScattered || s.Kind == prefetch.Tar || s.Kind == prefetch.Parquet):
@@ -43,7 +48,7 @@ func (p *Planner) advice(s *dataSet, job *prefetch.Job) (lines []string) {
 	}
 	if job.CacheNeeded > s.share {
 		say("The link is too slow for the job: it needs a cache of %s, or a link of %.0f Mbit/s.",
-			mebibytes(job.CacheNeeded), s.pace.peak*(1-float64(s.share)/float64(s.bytes))*8/1e6)
+			mebibytes(job.CacheNeeded), s.pace.peak*(1-float64(s.share)/float64(job.Bytes))*8/1e6)
 	}
 	return lines
 }

@@ -12,6 +12,7 @@ import (
 type schedule struct {
 	*order.Schedule
 	job        string       // of a plan
+	presence   *presence    // of that job
 	found      *order.Found // of an inferred order
 	prev       *schedule    // the epoch before, until this one has begun
 	followed   bool         // the epoch after is known
@@ -67,8 +68,8 @@ type orders struct {
 
 // trusted reports whether a schedule explains the job, so that the epoch model is not needed.
 func (o *orders) trusted() bool {
-	return !o.validation.unexplained() && bits.OnesCount32(o.strays) <= 4 &&
-		slices.ContainsFunc(o.list, func(s *schedule) bool { return s.Trusted() && s.offset() == 0 && s.Remaining() > 0 })
+	explains := func(s *schedule) bool { return s.Trusted() && !s.abandoned() && s.offset() == 0 && s.Remaining() > 0 }
+	return !o.validation.unexplained() && bits.OnesCount32(o.strays) <= 4 && slices.ContainsFunc(o.list, explains)
 }
 
 // lanes returns how many schedules are being read side by side, as those of a job's ranks are.
@@ -113,6 +114,7 @@ func (o *orders) remove(gone *schedule) {
 
 // expecting returns the schedule that expects a reader's visit, or nil. One rank's next epoch must not take the last
 // visits of another's present one, so the schedules that are due come first, and of those the reader's own.
+// Of two plans, that which is nearer to the file is the likelier.
 func (o *orders) expecting(r *reader, file int32) (best *schedule, position int) {
 	bestRank := 0
 	for _, sched := range o.list {
@@ -120,7 +122,7 @@ func (o *orders) expecting(r *reader, file int32) (best *schedule, position int)
 		if !ok {
 			continue
 		}
-		offset, rank := sched.offset(), 1
+		offset, rank := sched.offset(), 2
 		own := r.order != nil && (sched == r.order || sched.prev == r.order)
 		if offset > max(32, sched.Len()/8) || r.doubt > 0 && r.process != 0 && !sched.Near(pos) {
 			continue
@@ -131,7 +133,12 @@ func (o *orders) expecting(r *reader, file int32) (best *schedule, position int)
 		if own && r.process != 0 && sched.found != nil {
 			rank += 2
 		}
-		if rank > bestRank {
+		if sched.abandoned() {
+			rank = 1
+		}
+		nearer := rank == bestRank && sched.planned() && best.planned() && sched.presence != best.presence &&
+			sched.Apart(pos) <= best.Apart(position)
+		if rank > bestRank || nearer {
 			best, position, bestRank = sched, pos, rank
 		}
 	}
@@ -185,6 +192,7 @@ func (p *Planner) followOrders(s *dataSet, v order.Visit, begun []int32) {
 	if sched != nil && (sched.found == nil || !r.stranger()) {
 		r.order, r.position, r.strayed = sched, pos, 0
 		sched.Read(pos)
+		o.notePresence(sched, n, p.now)
 		p.advance(s, sched, n)
 		return
 	}

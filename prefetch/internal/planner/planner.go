@@ -171,6 +171,7 @@ func (p *Planner) tick() {
 	p.loose.pace.tick(elapsed)
 	for _, s := range p.sets {
 		s.pace.tick(elapsed)
+		s.orders.forgetAbandoned(p.now)
 		if p.now.Sub(s.last) > setIdle {
 			p.unholdAll(s)
 			s.orders.list, s.cursor = nil, epochCursor{done: true}

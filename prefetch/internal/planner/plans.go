@@ -75,11 +75,13 @@ func (p *Planner) addFiles(s *dataSet, plan prefetch.Plan) []int32 {
 // queuePlan puts an order behind the job's earlier plans.
 func (p *Planner) queuePlan(s *dataSet, job string, files []int32) {
 	o := &s.orders
-	sched := &schedule{Schedule: order.NewSchedule(files, len(s.files)), job: job}
+	sched := &schedule{Schedule: order.NewSchedule(files, len(s.files)), job: job, presence: &presence{seen: p.now}}
 	queued := o.plansOf(job)
 	if len(queued) > 0 {
 		sched.prev = queued[len(queued)-1]
+		sched.presence = sched.prev.presence
 	}
+	sched.presence.see(p.now)
 	o.list = append(o.list, sched)
 	o.strays = 0
 	if len(queued) >= MaxQueuedPlans {
@@ -194,10 +196,10 @@ func (o *orders) plansOf(job string) (plans []*schedule) {
 	return plans
 }
 
-// jobs returns the names of the jobs that have a plan.
+// jobs returns the names of the jobs that have a plan and are not gone.
 func (o *orders) jobs() (names []string) {
 	for _, sched := range o.list {
-		if sched.planned() && !slices.Contains(names, sched.job) {
+		if sched.planned() && !sched.abandoned() && !slices.Contains(names, sched.job) {
 			names = append(names, sched.job)
 		}
 	}

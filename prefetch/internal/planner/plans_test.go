@@ -2,10 +2,14 @@ package planner
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/internal/base/randperm"
+	"github.com/spokefs/spokefs/prefetch"
 )
 
 func TestPlansOfSeveralRanksWithValidation(t *testing.T) {
@@ -59,5 +63,57 @@ func TestFinishedPlansMakeRoomForNewJobs(t *testing.T) {
 	}
 	if err == nil {
 		t.Error("plans that nobody reads have no limit")
+	}
+}
+
+// submitShuffle submits a plan of all files, in an order that no search finds, and returns that.
+func (w *world) submitShuffle(t *testing.T, job string, seed int) []int32 {
+	files := randperm.Perm(1<<31+uint32(seed), w.files)
+	if err := w.Submit(w.now, planOf(job, setDir, files)); err != nil {
+		t.Fatal(err)
+	}
+	w.settleDown()
+	return files
+}
+
+func TestPlansOfEndedJobsCostTheNextNothing(t *testing.T) {
+	const n, runs = 1600, 10
+	for _, seeds := range []int{1, runs + 1} {
+		w := newWorld(n, n*fileSize*3/10)
+		for run := range runs {
+			files := w.submitShuffle(t, fmt.Sprint("ended", run), run%seeds)
+			w.submitShuffle(t, fmt.Sprint("ended", run), 100+run%seeds)
+			w.readAll(files[:250])
+			w.now = w.now.Add(5 * time.Second)
+		}
+		before := w.Report(w.now).Total.Fetched
+		hits := w.readAll(w.submitShuffle(t, "last", runs%seeds))
+		r := w.Report(w.now)
+		if fetched := (r.Total.Fetched - before) / fileSize; hits < 0.98 || fetched > n || !slices.Equal(r.Jobs[0].Plans, []string{"last"}) {
+			t.Errorf("%d seeds: hit ratio %.2f, %d files fetched, plans of %q", seeds, hits, fetched, r.Jobs[0].Plans)
+		}
+	}
+}
+
+func TestASlowJobKeepsItsPlanBesideAFastOne(t *testing.T) {
+	const n, steps, batch = 8000, 10, 32
+	w := newWorld(n, n*fileSize/10)
+	slow, fast := w.submitShuffle(t, "slow", 1), w.submitShuffle(t, "fast", 2)
+	for step := range steps { // each takes four seconds
+		slowHits := w.readAll(slow[step*batch:][:batch])
+		fastHits := w.readAll(fast[step*n/steps:][:n/steps])
+		if step > 1 && min(slowHits, fastHits) < 0.98 {
+			t.Errorf("step %d: hit ratios %.2f and %.2f", step, slowHits, fastHits)
+		}
+	}
+}
+
+func TestAJobIsToldThatItDoesNotFollowItsPlan(t *testing.T) {
+	w := newWorld(1000, 300*fileSize)
+	w.submitShuffle(t, "job", 1)
+	w.readAll(randperm.Perm(1<<30, 1000)[:300])
+	job := &prefetch.Job{Read: 100, WaitedBytes: 50, Waited: time.Minute, Plans: w.Report(w.now).Jobs[0].Plans}
+	if got := fmt.Sprint(w.advice(w.sets[0], job)); !strings.Contains(got, "do not follow") {
+		t.Errorf("the advice is %s", got)
 	}
 }

@@ -58,6 +58,14 @@ type fileRecords struct {
 	unsorted bool
 }
 
+// extent returns the bytes from the start of each file to the end of its last record.
+func (r *records) extent() (bytes int64) {
+	for _, in := range r.inFile {
+		bytes += r.where[in.entries[len(in.entries)-1]].end()
+	}
+	return bytes
+}
+
 func (p *Planner) newRecordSet(root fabric.Ino, n int) *dataSet {
 	s := p.newSet(detect.Candidate{Root: root}, n)
 	s.records = &records{inFile: map[fabric.Ino]*fileRecords{}, index: map[int32]bool{}}

@@ -26,15 +26,17 @@ func (p *Planner) Report(now fabric.Instant) prefetch.Report {
 			Held: s.heldBytes, Fetched: s.fetched(),
 			Idle: max(0, now.Sub(s.last)), Models: s.account.Report(), Plans: s.orders.jobs(),
 		}
+		if s.records != nil {
+			job.Files, job.Records = len(s.records.inFile), len(s.files)
+			job.Bytes = min(job.Bytes, s.records.extent()) // small records share the chunks that each is charged with
+			job.Held = min(job.Held, job.Bytes)
+		}
 		if !s.isLoose() {
 			job.Epoch, job.Epochs = s.epochs.Number, s.byEpoch.report(s.counters())
 			// Prefetch cannot make bandwidth: what the link does not carry in an epoch must come from the cache.
 			if s.pace.peak > float64(r.Bandwidth) && r.Bandwidth > 0 {
-				job.CacheNeeded = int64(float64(s.bytes) * (1 - float64(r.Bandwidth)/s.pace.peak))
+				job.CacheNeeded = int64(float64(job.Bytes) * (1 - float64(r.Bandwidth)/s.pace.peak))
 			}
-		}
-		if s.records != nil {
-			job.Files, job.Records = len(s.records.inFile), len(s.files)
 		}
 		job.Advice = p.advice(s, &job)
 		r.Jobs = append(r.Jobs, job)
