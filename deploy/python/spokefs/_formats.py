@@ -16,7 +16,8 @@ from ._plans import Range
 
 Ranges = Callable[[Any], list[Range]]
 
-_PAGE = 4096
+# Labels and other values below this size share their pages with many samples, and so stay in the kernel's cache.
+SMALL_VALUE = 256
 
 
 def ranges_of(data: Any) -> Ranges | None:
@@ -64,7 +65,10 @@ def _hdf5(data: Any) -> Ranges:
 
 
 def _lmdb(env: Any) -> Ranges:
-    """Sample i is the value of the i-th key. A cursor may touch every value, so the tree is parsed instead."""
+    """Sample i is the value of the i-th key, in numeric order if all keys are numbers.
+
+    A cursor may touch every value, so the tree is parsed instead.
+    """
     path = os.path.realpath(os.path.join(env.path(), "data.mdb") if env.flags()["subdir"] else env.path())
     if sys.modules["lmdb"].version()[:2] != (0, 9) or struct.calcsize("P") != 8:
         raise TypeError("only LMDB 0.9 on 64 bits is supported")
@@ -74,14 +78,14 @@ def _lmdb(env: Any) -> Ranges:
     def read(number: int) -> bytes:
         return os.pread(file.fileno(), page_size, number * page_size)
 
-    def nodes(page: bytes) -> Iterator[tuple[int, int, int]]:
-        """Yields each node's length and flags, which in a branch make up a page number, and where its key ends."""
+    def nodes(page: bytes) -> Iterator[tuple[int, int, slice]]:
+        """Yields each node's length and flags, which in a branch make up a page number, and where its key lies."""
         (end,) = struct.unpack_from("=H", page, 12)
         for (start,) in struct.iter_unpack("=H", page[page_header:end]):
             length, flags, key_length = struct.unpack_from("=IHH", page, start)
-            yield length, flags, start + node_header + key_length
+            yield length, flags, slice(start + node_header, start + node_header + key_length)
 
-    values = []
+    entries = []
     # The transaction keeps a writer from reusing the pages.
     with env.begin(), open(path, "rb") as file, ThreadPoolExecutor(16) as pool:
         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_RANDOM)
@@ -91,11 +95,14 @@ def _lmdb(env: Any) -> Ranges:
         for _ in range(depth - 1):
             level = [low | high << 32 for page in pool.map(read, level) for low, high, _ in nodes(page)]
         for number, page in zip(level, pool.map(read, level), strict=True):
-            for length, flags, start in nodes(page):
-                offset = number * page_size + start
+            for length, flags, key in nodes(page):
+                offset = number * page_size + key.stop
                 if flags & on_own_pages:
-                    offset = struct.unpack_from("=Q", page, start)[0] * page_size + page_header
-                values.append(Range(path, offset, length))
+                    offset = struct.unpack_from("=Q", page, key.stop)[0] * page_size + page_header
+                entries.append((page[key], Range(path, offset, length)))
+    if all(name.isdigit() for name, _ in entries):
+        entries.sort(key=lambda entry: int(entry[0]))
+    values = [value for _, value in entries]
     return lambda index: [values[index]]
 
 
@@ -110,8 +117,7 @@ def _arrow(data: Any) -> Ranges:
         i = bisect.bisect_right(starts, row) - 1
         row -= starts[i]
         spans = [span for column in batches[i].columns for span in _arrow_spans(column, row, row + 1)]
-        # Small columns share their pages with many rows, and so stay in the kernel's cache.
-        least = min(_PAGE, max((length for _, length in spans), default=0))
+        least = min(SMALL_VALUE, max((length for _, length in spans), default=0))
         return [maps.range_at(address, length) for address, length in spans if length >= max(1, least)]
 
     return ranges

@@ -1,26 +1,24 @@
 """Makes every DataLoader of a process submit its order."""
 
-import contextlib
 import copy
 import importlib.abc
 import importlib.machinery
 import importlib.util
 import logging
-import random
 import sys
 import weakref
 from collections.abc import Iterator
 from types import ModuleType
 from typing import Any, TypeVar
 
-from ._sampler import PlannedSampler
+from ._sampler import PlannedSampler, _is_distributed_sampler
 
 T = TypeVar("T")
 
 _log = logging.getLogger("spokefs")
 
 _LOADER_MODULE = "torch.utils.data.dataloader"
-# The packages whose samplers can be copied and run without side effects.
+# The packages whose samplers can be copied and run without side effects, except on PyTorch's global generator.
 _KNOWN = {"torch", "accelerate", "transformers", "lightning", "lightning_fabric", "pytorch_lightning"}
 
 
@@ -69,6 +67,7 @@ def _patch(module: ModuleType) -> None:
         _log.warning("spokefs: continuing without plans: this version of PyTorch is not supported")
         return
     planned: weakref.WeakKeyDictionary[Any, _Foreseen[Any]] = weakref.WeakKeyDictionary()
+    warned: set[str] = set()  # shared, because some jobs make a new loader for each epoch
 
     def index_sampler(loader: Any) -> Any:
         sampler = original.__get__(loader)
@@ -78,6 +77,7 @@ def _patch(module: ModuleType) -> None:
             return sampler
         if loader not in planned or planned[loader].sampler is not sampler:
             planned[loader] = _Foreseen(sampler, loader.dataset)
+            planned[loader]._warned = warned
         return planned[loader]
 
     module.DataLoader._index_sampler = _IndexSampler(index_sampler)
@@ -104,7 +104,7 @@ class _Foreseen(PlannedSampler[T]):
         keep: dict[int, Any] = {id(self._files): self._files}
         torch = sys.modules["torch"]
         for part in _chain(self.sampler):
-            if type(part) not in (list, range) and type(part).__iter__.__module__.split(".")[0] not in _KNOWN:
+            if not _is_safe_to_copy(part):
                 raise TypeError(f"a {type(part).__name__} may not be safe to copy; wrap it in spokefs.PlannedSampler")
             for name, value in getattr(part, "__dict__", {}).items():
                 if isinstance(value, torch.Generator):  # older versions cannot copy one
@@ -114,8 +114,17 @@ class _Foreseen(PlannedSampler[T]):
         yield from copy.deepcopy(self.sampler, keep)
 
     def _take(self, source: Iterator[T]) -> list[T]:
-        with _same_random_state():
+        """Puts PyTorch's global generator back if the sampler may use it. That also undoes other threads' draws."""
+        *_, inner = _chain(self.sampler)
+        independent = getattr(inner, "generator", None) is not None or _is_distributed_sampler(inner)
+        with sys.modules["torch"].random.fork_rng(devices=[], enabled=not independent):
             return super()._take(source)
+
+
+def _is_safe_to_copy(sampler: Any) -> bool:
+    kind = type(sampler)
+    is_sequence = kind in (list, tuple, range, getattr(sys.modules.get("numpy"), "ndarray", None))
+    return is_sequence or getattr(kind.__iter__, "__module__", "").split(".")[0] in _KNOWN
 
 
 def _chain(sampler: Any) -> Iterator[Any]:
@@ -127,17 +136,3 @@ def _chain(sampler: Any) -> Iterator[Any]:
         own = getattr(sampler, "__dict__", {})
         # Lightning keeps the sampler that it distributes in a data set.
         sampler = own.get("batch_sampler", own.get("sampler", getattr(own.get("dataset"), "_sampler", None)))
-
-
-@contextlib.contextmanager
-def _same_random_state() -> Iterator[None]:
-    """Puts the global generators back as they were."""
-    torch, numpy = sys.modules["torch"], sys.modules.get("numpy")
-    states = torch.get_rng_state(), random.getstate(), numpy and numpy.random.get_state()
-    try:
-        yield
-    finally:
-        torch.set_rng_state(states[0])
-        random.setstate(states[1])
-        if numpy:
-            numpy.random.set_state(states[2])

@@ -3,20 +3,23 @@
 import bisect
 import contextlib
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any
 
-from ._formats import ranges_of
+from ._formats import SMALL_VALUE, ranges_of
 from ._plans import Range, StrPath
+from ._tables import is_path, paths_in
 
 Place = StrPath | Range
-Locator = Callable[[Any], list[Place]]
+Locator = Callable[[Any], Sequence[Place]]
 
 
 def locator(data: Any) -> Locator:
     """Returns the function from an index to the files or ranges of that sample. Raises TypeError if there is none."""
     if hasattr(data, "samples"):
-        return lambda index: [_place_in(data.samples[index])]
+        return paths_in(data.samples, _roots(data)) or (lambda index: [_place_in(data.samples[index])])
+    if paths := paths_in(data):
+        return paths
     if ranges := ranges_of(data):
         return lambda index: [part for part in ranges(index) if part.length > 0]
     if hasattr(data, "indices") and hasattr(data, "dataset"):
@@ -34,13 +37,19 @@ def locator(data: Any) -> Locator:
     raise TypeError(f"cannot find the paths in a {type(data).__name__}; pass a list of paths or a function")
 
 
+def _roots(data: Any) -> list[str]:
+    """Returns the attributes of a data set that name directories."""
+    values = getattr(data, "__dict__", {}).values()
+    return [os.fspath(value) for value in values if is_path(value) and os.path.isdir(value)]
+
+
 def _place_in(sample: Any) -> Place:
     place: Place = sample[0] if isinstance(sample, tuple | list) and not isinstance(sample, Range) else sample
     return place
 
 
 def _concatenated(parts: list[Locator], starts: list[int]) -> Locator:
-    def locate(index: Any) -> list[Place]:
+    def locate(index: Any) -> Sequence[Place]:
         i = bisect.bisect_right(starts, index) - 1
         return parts[i](index - starts[i])
 
@@ -49,21 +58,21 @@ def _concatenated(parts: list[Locator], starts: list[int]) -> Locator:
 
 def _attributes(data: Any) -> list[Locator]:
     """Returns the locators of those attributes of a data set that have one file or range for each of its samples."""
-    files: list[Locator] = []
+    files: dict[str, Locator] = {}  # by the first file, since a table and a list may name the same
     ranges: list[tuple[int, Locator]] = []
+    roots = _roots(data)
     for value in getattr(data, "__dict__", {}).values():
         with contextlib.suppress(Exception):  # most attributes are something else
             if callable(value) or isinstance(value, str) or _length(value) != len(data):
                 continue
-            locate = locator(value)
+            locate = paths_in(value, roots) or locator(value)
             first = locate(0)[0]
             if isinstance(first, Range):
                 ranges.append((first.length, locate))
-            elif isinstance(first, str | os.PathLike) and os.path.isfile(first):
-                files.append(locate)
-    # Labels share their pages with many samples, and so stay in the kernel's cache.
-    least = min(4096, max((length for length, _ in ranges), default=0))
-    return files or [locate for length, locate in ranges if length >= least]
+            elif is_path(first) and os.path.isfile(first):
+                files.setdefault(os.path.abspath(first), locate)
+    least = min(SMALL_VALUE, max((length for length, _ in ranges), default=0))
+    return list(files.values()) or [locate for length, locate in ranges if length >= least]
 
 
 def _length(value: Any) -> int:

@@ -169,12 +169,13 @@ class PlannedSampler(Generic[T]):
             self._warn(f"continuing without a plan: {error}")
             return
         if result.skipped:
-            self._warn(f"{result.skipped} files will not be prefetched", f", such as {result.examples[0]}")
+            self._warn(f"{result.skipped} files will not be prefetched, such as {result.examples[0]}", kind="skipped")
 
-    def _warn(self, message: str, detail: str = "") -> None:
-        if message not in self._warned:
-            self._warned.add(message)
-            _log.warning("spokefs: %s%s", message, detail)
+    def _warn(self, message: str, kind: str = "") -> None:
+        """Logs a message, unless it or another of its kind has been logged."""
+        if (kind or message) not in self._warned:
+            self._warned.add(kind or message)
+            _log.warning("spokefs: %s", message)
 
 
 def _indices(item: object) -> list[Any]:

@@ -5,6 +5,7 @@ import unittest
 from collections.abc import Iterator
 from unittest import mock
 
+import numpy as np
 import torch
 from torch.utils.data import DataLoader, DistributedSampler, SubsetRandomSampler, WeightedRandomSampler
 
@@ -32,6 +33,7 @@ class InstallTest(unittest.TestCase):
             DataLoader(self.data, batch_size=4, sampler=WeightedRandomSampler([1.0] * 30, 20)),
             DataLoader(self.data, batch_size=4, sampler=SubsetRandomSampler(range(10))),
             DataLoader(self.data, batch_size=4, sampler=DistributedSampler(self.data, 2, 1)),
+            DataLoader(self.data, batch_size=4, sampler=np.arange(30)[::-1]),
         ]
 
     def test_orders_are_announced_and_unchanged(self) -> None:
@@ -47,12 +49,28 @@ class InstallTest(unittest.TestCase):
         self.assertEqual(random.getstate(), state)
 
     def test_a_loader_that_cannot_be_planned_costs_one_warning(self) -> None:
-        for data, sampler, warning in ((self.data, Reactive(), "safe to copy"), (["a"] * 30, None, "not on a mount")):
-            want = train(DataLoader(data, batch_size=4, sampler=sampler))
-            spokefs.install()
-            loader = DataLoader(data, batch_size=4, sampler=sampler)
+        cases = [(self.data, Reactive(), "safe to copy"), (["a"] * 30, None, "not on a mount")]
+        wanted = [train(DataLoader(data, batch_size=4, sampler=sampler)) for data, sampler, _ in cases]
+        spokefs.install()
+        for (data, sampler, warning), want in zip(cases, wanted, strict=True):
             with self.assertLogs("spokefs") as logs:
-                self.assertEqual(train(loader), want)
-                loader._index_sampler.wait()
+                for _ in range(2):
+                    loader = DataLoader(data, batch_size=4, sampler=sampler)
+                    self.assertEqual(train(loader), want)
+                    loader._index_sampler.wait()
             self.assertEqual(len(logs.output), 1)
             self.assertIn(warning, logs.output[0])
+
+    def test_draws_made_meanwhile_are_not_undone(self) -> None:
+        draws = []
+
+        def draw_meanwhile(_) -> int:  # as another thread would, while the sampler is running
+            draws.extend([random.random(), np.random.rand(), torch.rand((), dtype=torch.float64).item()])
+            return 30
+
+        spokefs.install()
+        loader = DataLoader(self.data, batch_size=4, shuffle=True, generator=torch.Generator())
+        with mock.patch.object(Folder, "__len__", draw_meanwhile):
+            list(loader)
+        self.assertGreater(len(draws), 3)
+        self.assertEqual(len(set(draws)), len(draws))

@@ -9,6 +9,7 @@ import datasets
 import h5py
 import lmdb
 import numpy as np
+import pandas as pd
 
 from spokefs._hdf5 import warm_index
 from spokefs._locate import locator
@@ -58,6 +59,30 @@ class LibrariesTest(unittest.TestCase):
         with lmdb.open(self.folder, readonly=True, lock=False) as env:
             self.assertGreater(env.stat()["depth"], 2)
             self.assertEqual([stored(env, i) for i in range(len(values))], values)
+
+    def test_lmdb_with_numbers_as_keys(self) -> None:
+        with lmdb.open(self.folder) as env:
+            with env.begin(write=True) as transaction:
+                for i, row in enumerate(self.rows):
+                    transaction.put(b"%d" % i, row.tobytes())
+            self.assertEqual(stored(env, 2), self.rows[2].tobytes())
+
+    def test_tables_of_paths(self) -> None:
+        paths = [f"{self.folder}/{i}.png" for i in range(4)]
+        for path in paths:
+            Path(path).write_text("pixels")
+        frame = pd.DataFrame({"label": "cat", "path": paths})
+        table = datasets.Dataset.from_pandas(frame)
+        images = table.cast_column("path", datasets.Image(decode=False))
+        for data in (frame[::-1], frame.path[::-1], table.select([3, 2]), images.select([3, 2])):
+            self.assertEqual(locator(data)(1), [paths[2]])
+
+    def test_all_large_columns_of_a_tokenized_set(self) -> None:
+        tokens = self.rows[:, :512]
+        columns = {"input_ids": list(tokens), "id": range(12), "labels": list(tokens.astype(np.int64))}
+        datasets.Dataset.from_dict(columns).save_to_disk(self.folder)
+        want = tokens[5].tobytes() + columns["labels"][5].tobytes()
+        self.assertEqual(stored(datasets.load_from_disk(self.folder), 5), want)
 
     def test_hugging_face(self) -> None:
         raw = [row.tobytes() for row in self.rows]

@@ -31,6 +31,11 @@ class Images:
         return len(self.images)
 
 
+class Custom(SimpleNamespace):
+    def __len__(self) -> int:
+        return 3
+
+
 class Index(list):
     dtype_size = 2
 
@@ -51,6 +56,26 @@ class RangesTest(unittest.TestCase):
             (ConcatDataset([Images(self.rows[:4]), Images(self.rows[10:])]), 4, 10),
         ):
             self.assertEqual(stored(data, index), self.rows[row].tobytes())
+
+    def test_files_that_attributes_name(self) -> None:
+        names = ["a.png", "b.png", "c.png"]
+        images, masks = ([str(FOLDER / kind / name) for name in names] for kind in ("images", "masks"))
+        for path in map(Path, images + masks):
+            path.parent.mkdir(exist_ok=True)
+            path.write_text("pixels")
+        one, both = [images[2]], [images[2], masks[2]]
+        for data, want in (
+            (Custom(root=FOLDER / "images", names=names, labels=["cat"] * 3), one),
+            (Custom(root=FOLDER / "images", samples=[(name, 0) for name in names]), one),
+            (Custom(rows=[{"label": "cat", "image": path} for path in images]), one),
+            (Custom(paths=np.array(images), again=images), one),
+            (Custom(rows=[(path, __file__) for path in images]), one),  # that file is on another mount
+            (Custom(rows=[(images[0], masks[0]), (images[1], None), (images[2],)]), one),
+            (Custom(rows=list(zip(images, masks, strict=True))), both),
+            (Custom(images=FOLDER / "images", masks=str(FOLDER / "masks"), names=names), both),
+        ):
+            self.assertEqual(locator(data)(2), want, data)
+        self.assertRaises(TypeError, locator, Custom(root=FOLDER, texts=["no\0file" * 999] * 3))
 
     def test_arrays_that_have_no_ranges_are_refused(self) -> None:
         for array in (np.zeros((4, 4)), self.rows.T):

@@ -1,0 +1,78 @@
+"""Finds the columns of a table that name files. It imports none of the libraries it knows."""
+
+import os
+import sys
+from collections.abc import Callable, Iterable
+from functools import partial
+from typing import Any
+
+from ._plans import Range
+
+Column = Callable[[Any], Any]
+Paths = Callable[[Any], list[str]]
+
+# Only so many fields of a row are tried, because each may cost a lookup at the hub.
+_MAX_COLUMNS = 64
+
+
+def paths_in(table: Any, roots: Iterable[str] = ()) -> Paths | None:
+    """Returns the function from an index to the files that its row names, or None if the first row names none.
+
+    A name may be relative to one of the roots. Files on another mount than the first are left out.
+    """
+    found: dict[str, tuple[str, Column]] = {}
+    for column in _columns(table)[:_MAX_COLUMNS]:
+        if is_path(name := column(0)):
+            for root in ("", *roots):
+                if os.path.isfile(path := os.path.join(root, name)):
+                    found.setdefault(os.path.abspath(path), (root, column))
+    if not found:
+        return None
+    mount = os.stat(next(iter(found))).st_dev
+    named = [source for path, source in found.items() if os.stat(path).st_dev == mount]
+    return lambda index: [os.path.join(root, name) for root, column in named if is_path(name := column(index))]
+
+
+def is_path(value: Any) -> bool:
+    return isinstance(value, str | os.PathLike)
+
+
+def _is_a(value: Any, module: str, name: str) -> bool:
+    return isinstance(value, getattr(sys.modules.get(module), name, ()))
+
+
+def _columns(table: Any) -> list[Column]:
+    """Returns none for an empty table, and for one of an unknown kind, whose rows may be costly to get."""
+    if _is_a(table, "pandas", "DataFrame"):
+        return [column for _, series in table.items() for column in _columns(series)]
+    if _is_a(table, "pandas", "Series"):
+        return _columns(table.to_numpy())
+    if _is_a(table, "datasets", "Dataset") and len(table) > 0:
+        return _text_columns(table)
+    has_text = _is_a(table, "numpy", "ndarray") and table.dtype.kind in "UO"
+    if not (has_text or isinstance(table, list | tuple)) or len(table) == 0 or isinstance(table[0], Range):
+        return []
+
+    def field(key: Any, index: Any) -> Any:
+        try:
+            return table[index][key]
+        except LookupError:  # rows may differ
+            return None
+
+    if isinstance(table[0], dict):
+        return [partial(field, key) for key in table[0]]
+    if isinstance(table[0], list | tuple) or has_text and table.ndim == 2:
+        return [partial(field, key) for key in range(min(len(table[0]), _MAX_COLUMNS))]
+    return [table.__getitem__]
+
+
+def _text_columns(data: Any) -> list[Column]:
+    """Those of a Hugging Face data set include the paths of its images and sounds."""
+    arrow = sys.modules["pyarrow"]
+    rows = None if data._indices is None else data._indices.column(0).to_numpy()
+
+    def cell(column: Any, index: Any) -> Any:
+        return column[int(index if rows is None else rows[index])].as_py()
+
+    texts = (arrow.string(), arrow.large_string())
+    return [partial(cell, column) for column in data.data.table.flatten().columns if column.type in texts]
