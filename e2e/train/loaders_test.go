@@ -72,6 +72,7 @@ var (
 		{"parquet-stream", false, 0.3, []float64{0}, 1.5},
 		{"safetensors-mmap", false, 0.3, []float64{0}, 1.5},
 		{"named-mmap", false, 0.3, []float64{0}, 1.5},
+		{"sharded-pretrained", false, 2, []float64{0}, 1.5},
 		{"torch-read", false, 0.3, []float64{0}, 1.5},
 		{"torch-mmap", false, 0.3, []float64{0}, 1.5},
 	}
@@ -212,7 +213,7 @@ func (b *loaderBench) script(t *testing.T, wrapped bool, args ...string) *exec.C
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	cmd.Dir, cmd.Stderr, cmd.WaitDelay = pkg, t.Output(), time.Minute
 	cmd.Env = append(os.Environ(), "PYTHONPATH="+pkg, "XDG_CACHE_HOME="+b.local, "OMP_NUM_THREADS=1", "HF_HUB_OFFLINE=1",
-		"HF_DATASETS_DISABLE_PROGRESS_BARS=1")
+		"HF_DATASETS_DISABLE_PROGRESS_BARS=1", "HF_HUB_DISABLE_PROGRESS_BARS=1")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	return cmd

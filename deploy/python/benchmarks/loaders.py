@@ -97,8 +97,27 @@ def make(kind: str, folder: Path, count: int, size: int) -> None:
         layers = {f"layer{i}": layer.clone() for i, layer in enumerate(rows.chunk(64))}
         save = torch.save if kind == "torch" else save_file
         save(layers, folder / MODELS[kind])
+    elif kind == "sharded":
+        make_sharded_model(folder, count * size)
     else:
         raise ValueError(f"unknown kind of data set: {kind}")
+
+
+def make_sharded_model(folder: Path, size: int) -> None:
+    """Saves a Llama of about that many bytes in four files. Each parameter is one sample."""
+    from transformers import LlamaConfig, LlamaForCausalLM
+
+    width, hidden = 768, 2048
+    layer = 2 * width * (4 * width + 3 * hidden)
+    layers = size * 4 // 5 // layer
+    words = (size - layers * layer) // (4 * width)
+    config = LlamaConfig(
+        hidden_size=width, intermediate_size=hidden, num_hidden_layers=layers, num_attention_heads=12, vocab_size=words
+    )
+    model = LlamaForCausalLM(config).bfloat16()
+    for i, weight in enumerate(model.parameters()):
+        weight.data = torch.frombuffer(bytearray(sample(i, weight.nbytes)), dtype=weight.dtype).view(weight.shape)
+    model.save_pretrained(folder, max_shard_size=size * 2 // 7)
 
 
 class Files(Dataset):
@@ -323,6 +342,15 @@ def load_model(kind: str, mapped: bool, path: Path, gpu: Accelerator) -> None:
     gpu.end_epoch()
 
 
+def load_sharded_model(folder: Path, gpu: Accelerator) -> None:
+    from transformers import LlamaForCausalLM
+
+    gpu.begin_epoch()
+    for index, weight in enumerate(LlamaForCausalLM.from_pretrained(folder).parameters()):
+        check(weight.detach().view(torch.uint8).numpy().data, index)
+    gpu.end_epoch()
+
+
 def run(order: str, data: Dataset, epochs: int, gpu: Accelerator) -> None:
     if order == "shuffle":
         train(gpu, epochs, [loader(data, shuffle=True)])
@@ -368,6 +396,9 @@ def main() -> None:
     kind, order = args.job.split("-")
     if kind in MODELS:
         load_model(kind, order == "mmap", args.folder / MODELS[kind], Accelerator(args.rate))
+        return
+    if kind == "sharded":
+        load_sharded_model(args.folder, Accelerator(args.rate))
         return
     torch.manual_seed(JOB.seed)
     torch.nn.Linear(100, 100)  # a model's weights come from the same generator as the loader's seeds

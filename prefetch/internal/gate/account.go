@@ -87,6 +87,12 @@ func (a *Account) Allows(mode prefetch.Mode, n int64) bool {
 // that clients needed.
 func (a *Account) Spare() int64 { return a.needed/4 - a.unread }
 
+// Unread returns the bytes that a model has fetched, and that are neither read nor given up.
+func (a *Account) Unread(m Model) int64 {
+	n := &a.models[m]
+	return n.fetched - n.used - n.late - n.wasted
+}
+
 // Silenced reports whether the guard has stopped a model for wasting. space is what the planner may hold.
 func (a *Account) Silenced(m Model, space int64) bool {
 	return a.models[m].recentWasted > min(guardCredit, space/4)+a.models[m].recentUsed/8

@@ -31,10 +31,11 @@ type layout struct {
 	early   []int64 // offsets read before the index was parsed
 
 	tensors   []format.Member // in the order of loading; none unless the file is a model
-	loading   bool
-	probes    int // of different tensors in a row
-	lastProbe int // a member
-	probed    int // the starts of the members before this one have been fetched
+	listed    bool            // among the loads
+	loading   bool            // its tensors are being read
+	probes    int             // of different tensors in a row
+	lastProbe int             // a member
+	probed    int             // the starts of the members before this one have been fetched
 }
 
 // memberAt returns the member that has an offset.
@@ -90,7 +91,9 @@ func (p *Planner) readContainer(s *dataSet, n int32, a *prefetch.Access, sequent
 		return
 	}
 	if l.visit != f.visits {
-		l.visit, l.loading, l.probed = f.visits, false, 0
+		l.visit = f.visits
+		l.probed = 0
+		l.endLoad()
 		clear(l.queued)
 	}
 	if !l.parsed && len(l.early) < 32 {
@@ -126,7 +129,8 @@ func (p *Planner) Parsed(ino fabric.Ino, kind prefetch.Kind, members []format.Me
 	}
 	l.kind = kind
 	l.parsed, l.members, l.queued = true, members, make([]bool, len(members))
-	l.tensors, l.loading = tensorsOf(members), false
+	l.tensors = tensorsOf(members)
+	l.endLoad()
 	s, n := p.locate(ino, l.size, prefetch.NoSuffix)
 	for _, off := range l.early {
 		p.wantMember(s, n, l, off)

@@ -100,15 +100,16 @@ type Planner struct {
 	surveys map[detect.Candidate]bool // in progress
 	saved   []savedSet                // from an earlier run, and not seen again yet
 
-	streams  readahead.Table
-	history  history.Log
-	walker   walk.Walker
-	walking  fileCursor
-	detector detect.Detector
-	layouts  map[fabric.Ino]*layout
-	loads    []*load // at most one for each layout
-	runs     [32]run
-	scatters map[fabric.Ino]*scatter // of loose files
+	streams    readahead.Table
+	history    history.Log
+	walker     walk.Walker
+	walking    fileCursor
+	detector   detect.Detector
+	loadedLast fabric.Ino // of the loads
+	layouts    map[fabric.Ino]*layout
+	loads      []*load // at most one for each layout
+	runs       [32]run
+	scatters   map[fabric.Ino]*scatter // of loose files
 
 	gate      gate.Gate
 	link      *link.Estimator

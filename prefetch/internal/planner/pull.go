@@ -22,6 +22,9 @@ func (p *Planner) pullQueued(s *dataSet, b *Batch) bool {
 		if passed || !s.current(next.unit) || next.visit != f.visits || f.idle(p.now) > staleAfter {
 			continue
 		}
+		if next.model == gate.Stream && !next.rest && p.isLoading(f) && p.roomForTensors(s) >= 1<<f.unitShift() {
+			continue // it was queued before the load began
+		}
 		if b.Urgent && next.due.Sub(p.now) > p.horizon() {
 			return false
 		}

@@ -152,7 +152,7 @@ func (p *Planner) need(s *dataSet, u int32) int {
 		return residual
 	case !read && f.visits != 0 && f.idle(p.now) < staleAfter: // its file is open
 		return 0
-	case un.cost > 0 && un.model == gate.Successor:
+	case un.cost > 0 && un.model == gate.Successor || p.awaitsLoad(f, un):
 		return 0
 	}
 	d := s.orders.distance(un.file)
@@ -412,7 +412,7 @@ func (p *Planner) expire() {
 			f := &s.files[un.file]
 			switch {
 			case un.slot == 0 || un.model >= gate.Listing || un.cost == 0 && s.retains():
-			case un.flags&inFlight != 0 || f.visits != 0 && f.idle(p.now) < staleAfter:
+			case un.flags&inFlight != 0 || f.visits != 0 && f.idle(p.now) < staleAfter || p.awaitsLoad(f, un):
 				p.watch(s, e.unit, un.model)
 			default:
 				p.letGo(s, e.unit, Unhold)

@@ -12,6 +12,7 @@ import (
 
 // Whoever jumps to one tensor is loading the model, though each rank may take only a slice of each. So all tensors are
 // fetched, in the order of the layers. That is not the order of a safetensors file, which has layer 10 before layer 2.
+// The loader of a sharded model probes all its files first. They follow the one that is being read, in the order of those probes.
 
 // maxProbe is the most that a reader and its kernel take to see the start of a tensor.
 const maxProbe = 2 << 20
@@ -33,16 +34,24 @@ func tensorsOf(members []format.Member) []format.Member {
 
 // beginLoad takes a read of a container, and starts to fetch the model if the read is of one.
 func (p *Planner) beginLoad(f *file, l *layout, off int64) {
+	if off >= 1<<wholeShift && p.queueLoad(f, l) {
+		l.loading = true
+		p.loadedLast = f.ino
+	}
+}
+
+// queueLoad makes sure that a file is among the loads, and reports false if it is no model.
+func (p *Planner) queueLoad(f *file, l *layout) bool {
 	tensors := l.tensors
 	if len(tensors) == 0 && l.kind == prefetch.Safetensors { // its index is not known
 		tensors = []format.Member{{Len: f.size}}
 	}
-	if l.loading || len(tensors) == 0 || off < 1<<wholeShift {
-		return
+	if !l.listed && len(tensors) > 0 {
+		p.loads = slices.DeleteFunc(p.loads, func(old *load) bool { return old.ino == f.ino || p.layouts[old.ino] != old.layout })
+		p.loads = append(p.loads, &load{ino: f.ino, layout: l, tensors: tensors})
+		l.listed = true
 	}
-	p.loads = slices.DeleteFunc(p.loads, func(old *load) bool { return old.ino == f.ino || p.layouts[old.ino] != old.layout })
-	p.loads = append(p.loads, &load{ino: f.ino, layout: l, tensors: tensors})
-	l.loading = true
+	return l.listed
 }
 
 // readProbe takes a read that may be a probe: PyTorch and safetensors touch the start of every tensor, one by one, before
@@ -60,6 +69,9 @@ func (p *Planner) readProbe(s *dataSet, f *file, a *prefetch.Access, run int64) 
 	i, ok := l.memberAt(end + page) // the first request around a fault ends before the fault's page
 	if run > maxProbe {
 		l.probes = 0
+		if l.probed > 0 { // the first tensor follows the index without a jump
+			p.beginLoad(f, l, a.Off)
+		}
 		return false
 	}
 	if !ok || end-run > l.members[i].Off || a.Off > l.members[i].Off+page || end > l.members[i].Off+l.members[i].Len/2 {
@@ -70,6 +82,7 @@ func (p *Planner) readProbe(s *dataSet, f *file, a *prefetch.Access, run int64) 
 		l.probes++
 	}
 	if l.probes > 1 && end > l.members[i].Off && (a.Hit == prefetch.Miss || l.probed > 0) {
+		p.queueLoad(f, l)
 		ahead := int(min(maxPieces, p.space/8/(run+chunkSlack)))
 		for l.probed = max(l.probed, i+1); l.probed < min(len(l.members), i+1+min(ahead, 8*l.probes)); l.probed++ {
 			off := max(0, l.members[l.probed].Off+end-run-l.members[i].Off-page)
@@ -93,17 +106,28 @@ func (p *Planner) readProbe(s *dataSet, f *file, a *prefetch.Access, run int64) 
 
 // isLoading reports whether the tensors of a file are known and being fetched.
 func (p *Planner) isLoading(f *file) bool {
-	return slices.ContainsFunc(p.loads, func(ld *load) bool { return ld.ino == f.ino && len(ld.layout.tensors) > 0 })
+	return slices.ContainsFunc(p.loads, func(ld *load) bool { return ld.ino == f.ino && ld.layout.loading && len(ld.layout.tensors) > 0 })
 }
 
 // loadsAhead reports whether a file is a model that is being fetched. It needs no read-ahead, since what follows a tensor
 // in the file may be needed much later. That changes if the room for tensors is full of others than the reader wants.
 func (p *Planner) loadsAhead(s *dataSet, f *file, end int64) bool {
-	if !s.isLoose() || !p.isLoading(f) {
-		return false
+	return p.isLoading(f) && (s.units[f.unitAt(end-1)].isTensor() || p.roomForTensors(s) >= 1<<f.unitShift())
+}
+
+// roomForTensors returns how many more bytes of them may be fetched. A data set also holds what has been read.
+func (p *Planner) roomForTensors(s *dataSet) int64 {
+	if s.isLoose() {
+		return p.space/2 - s.heldBytes
 	}
-	un := &s.units[f.unitAt(end-1)]
-	return un.model == gate.Format && un.context == formatWeights || s.heldBytes+1<<f.unitShift() <= p.space/2
+	return p.space/2 - s.account.Unread(gate.Format)
+}
+
+func (un *unit) isTensor() bool { return un.model == gate.Format && un.context == formatWeights }
+
+// awaitsLoad reports whether a unit has been fetched for a load that goes on, perhaps in another shard.
+func (p *Planner) awaitsLoad(f *file, un *unit) bool {
+	return un.cost > 0 && un.isTensor() && slices.ContainsFunc(p.loads, func(ld *load) bool { return ld.ino == f.ino })
 }
 
 // looseLimit returns the bytes that may be held of files outside data sets. A model's tensors may come in another order
@@ -120,10 +144,15 @@ func (p *Planner) looseLimit(c candidate) int64 {
 
 // pullTensors takes the next unit of a model in a data set.
 func (p *Planner) pullTensors(s *dataSet, b *Batch) bool {
-	if p.Paced() {
+	if !slices.ContainsFunc(p.loads, func(ld *load) bool { return ld.layout.loading }) || p.Paced() {
 		return false
 	}
-	for _, ld := range p.loads {
+	if !s.isLoose() && p.roomForTensors(s) <= 0 {
+		return false
+	}
+	first := max(0, slices.IndexFunc(p.loads, func(ld *load) bool { return ld.ino == p.loadedLast }))
+	for i := range p.loads {
+		ld := p.loads[(first+i)%len(p.loads)]
 		owner, n := p.locate(ld.ino, ld.layout.size, ld.layout.kind)
 		if owner != s {
 			continue
@@ -154,11 +183,20 @@ func (p *Planner) pullLoad(s *dataSet, f *file, ld *load, b *Batch) verdict {
 
 // endLoads gives up the models whose readers have stopped. Another read starts them again.
 func (p *Planner) endLoads() {
-	p.loads = slices.DeleteFunc(p.loads, func(ld *load) bool {
+	beingRead := func(ld *load) bool {
 		s, n := p.locate(ld.ino, ld.layout.size, ld.layout.kind)
-		if f := &s.files[n]; f.visits == 0 || f.idle(p.now) > staleAfter {
-			ld.layout.loading = false
+		return s.files[n].visits != 0 && s.files[n].idle(p.now) <= staleAfter
+	}
+	anyShard := slices.ContainsFunc(p.loads, func(ld *load) bool { return ld.layout.probed > 0 && beingRead(ld) })
+	p.loads = slices.DeleteFunc(p.loads, func(ld *load) bool {
+		if !beingRead(ld) && (ld.layout.probed == 0 || !anyShard) {
+			ld.layout.endLoad()
 		}
-		return !ld.layout.loading
+		return !ld.layout.listed
 	})
+}
+
+func (l *layout) endLoad() {
+	l.listed = false
+	l.loading = false
 }

@@ -4,7 +4,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/prefetch"
+	"github.com/spokefs/spokefs/prefetch/internal/detect"
 	"github.com/spokefs/spokefs/prefetch/internal/format"
 )
 
@@ -73,5 +75,47 @@ func TestHeadersOfACheckpointAreFetchedTogether(t *testing.T) {
 	}
 	if m.fetched > 2*tensorSize {
 		t.Errorf("the headers fetched %d bytes", m.fetched)
+	}
+}
+
+// transformers probes the tensors of all shards, and then reads one shard after the other, each for several seconds.
+func TestTheShardsOfAModelFollowEachOther(t *testing.T) {
+	const shards, tensors, request = 4, 16, 1 << 20
+	w := newWorld(0, shards*tensors*tensorSize*3/10)
+	s := w.newSet(detect.Candidate{Root: setDir, Kind: prefetch.Safetensors}, shards)
+	var members []format.Member
+	for i := range tensors {
+		members = append(members, format.Member{Off: int64(i) * tensorSize, Len: tensorSize, Tensor: 1 + i*5%tensors})
+	}
+	members[0] = format.Member{Off: page, Len: tensorSize - page, Tensor: 1} // after the index
+	misses := 0
+	read := func(ino fabric.Ino, off, length int64) {
+		took := time.Duration(length) * 100 * time.Millisecond / request
+		a := prefetch.Access{At: w.now.Add(took), Op: prefetch.Read, Ino: ino, Off: off, Len: length, Size: tensors * tensorSize}
+		if s.units[s.files[s.find(ino)].unitAt(off)].slot == 0 {
+			a.Hit = prefetch.Miss
+			misses++
+		}
+		w.Observe(&a)
+		w.settleDown()
+	}
+	for ino := firstIno; ino < firstIno+shards; ino++ {
+		w.claim(s, ino, tensors*tensorSize)
+		read(ino, 0, page)
+		w.Parsed(ino, prefetch.Safetensors, members)
+		for _, m := range members[1:] {
+			read(ino, m.Off, page)
+		}
+	}
+	misses = 0
+	for ino := firstIno; ino < firstIno+shards; ino++ {
+		for _, m := range tensorsOf(members) {
+			for off := m.Off; off < m.Off+m.Len; off += request - off%request {
+				read(ino, off, request-off%request)
+			}
+		}
+	}
+	if wasted := w.Report(w.now).Total.Wasted; misses > 2*shards || wasted > shards*tensorSize {
+		t.Errorf("%d reads missed, and %d bytes were wasted", misses, wasted)
 	}
 }
