@@ -2,6 +2,7 @@
 
 import bisect
 import collections
+import contextlib
 import itertools
 import os
 import struct
@@ -18,6 +19,7 @@ Ranges = Callable[[Any], list[Range]]
 
 # Labels and other values below this size share their pages with many samples, and so stay in the kernel's cache.
 SMALL_VALUE = 256
+_READERS = 16
 
 
 def ranges_of(data: Any) -> Ranges | None:
@@ -87,7 +89,7 @@ def _lmdb(env: Any) -> Ranges:
 
     entries = []
     # The transaction keeps a writer from reusing the pages.
-    with env.begin(), open(path, "rb") as file, ThreadPoolExecutor(16) as pool:
+    with env.begin(), open(path, "rb") as file, ThreadPoolExecutor(_READERS) as pool:
         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_RANDOM)
         headers = [struct.unpack_from("=6xH32xQ8xQ", read(number), main_tree) for number in (0, 1)]
         depth, root, _ = max(headers, key=lambda header: header[2])  # that of the later transaction
@@ -111,6 +113,7 @@ def _arrow(data: Any) -> Ranges:
     maps, batches = Maps(), data.data.table.to_batches()
     starts = list(itertools.accumulate((len(batch) for batch in batches), initial=0))
     rows = None if data._indices is None else data._indices.column(0).to_numpy()
+    _warm_small_buffers(maps, batches)
 
     def ranges(index: Any) -> list[Range]:
         row = int(index if rows is None else rows[index])
@@ -121,6 +124,24 @@ def _arrow(data: Any) -> Ranges:
         return [maps.range_at(address, length) for address, length in spans if length >= max(1, least)]
 
     return ranges
+
+
+def _warm_small_buffers(maps: Maps, batches: list[Any]) -> None:
+    """Reads the offsets and labels of all batches in parallel. Touching them in turn would take a round trip each."""
+
+    def read(buffer: Any) -> None:
+        with contextlib.suppress(TypeError):  # it is in memory
+            path, offset, length = maps.range_at(buffer.address, buffer.size)
+            with open(path, "rb") as file:
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_RANDOM)
+                os.pread(file.fileno(), length, offset)
+
+    def small_buffers(batch: Any) -> list[Any]:
+        buffers = (buffer for column in batch.columns for buffer in column.buffers())
+        return [buffer for buffer in buffers if buffer is not None and 0 < buffer.size <= 8 * (len(batch) + 1)]
+
+    with ThreadPoolExecutor(_READERS) as pool:
+        list(pool.map(read, (buffer for batch in batches for buffer in small_buffers(batch))))
 
 
 def _arrow_spans(array: Any, first: int, end: int) -> Iterator[tuple[int, int]]:
