@@ -9,6 +9,7 @@
 //
 // Records are appended to segment files (docs/formats/journal.md). A segment is removed when all its
 // records are done and no older segment is left, so a Published record outlives the records it covers.
+// Until then, Compact can shrink it.
 //
 // # Failure
 //
@@ -85,6 +86,7 @@ type segment struct {
 
 	changes, durable uint64 // counts the changes of the file; that count at the last fsync
 	named            bool   // the directory has been synced since the file was created
+	compacted        bool   // its data is gone; see Compact
 }
 
 // Journal is the journal of one namespace at one node. It is safe for concurrent use.
@@ -96,7 +98,7 @@ type Journal struct {
 	old     []found       // records from earlier runs, kept until Replay
 	syncMu  sync.Mutex    // one fsync at a time; taken before mu
 	durable uint64        // appended, as of the last fsync; syncMu guards it
-	trimMu  sync.Mutex    // one Trim removes a segment at a time; taken before mu
+	trimMu  sync.Mutex    // one segment is removed or compacted at a time; taken before syncMu
 
 	room diskRoom
 
@@ -109,6 +111,7 @@ type Journal struct {
 	seq        uint64
 	marked     uint64         // the seq of the last synced record
 	appended   uint64         // counts all records except synced ones; those of earlier runs count as one
+	unrecorded uint64         // segments up to this number may have done records whose Published record was not written
 	smallSyncs int            // in a row
 	small      [16 << 10]byte // the head of the record that is being written, and its data if that fits
 	failed     error
@@ -199,6 +202,9 @@ func (j *Journal) appendLocked(r Record, data []byte, sum uint32, mayOverflow bo
 		if !isMeta(&r) {
 			j.refundLocked(n, overflows)
 		}
+		if last := j.lastLocked(); r.Type == Published && last != nil {
+			j.unrecorded = last.number
+		}
 		return Place{}, 0, err
 	}
 	j.seq = max(j.seq, r.Seq)
@@ -262,7 +268,7 @@ func (j *Journal) ReadAt(p Place, dst []byte, off int64) error {
 func (j *Journal) fileOf(p Place) disk.File {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if i := int(p.segment - j.first()); i >= 0 && i < len(j.segments) {
+	if i := int(p.segment - j.first()); i >= 0 && i < len(j.segments) && !j.segments[i].compacted {
 		return j.segments[i].file
 	}
 	return nil

@@ -57,9 +57,9 @@ func (s *segment) isDurable() bool { return s.named && s.durable == s.changes }
 // syncSegmentLocked makes a segment and its name durable, and releases the lock meanwhile. The caller holds syncMu, because
 // the kernel reports a failure to only one of two concurrent fsyncs. It returns fs.ErrClosed if the segment was closed.
 func (j *Journal) syncSegmentLocked(s *segment) error {
-	changes, named := s.changes, s.named
+	file, changes, named := s.file, s.changes, s.named
 	j.mu.Unlock()
-	err := j.syncFile(s.file, named)
+	err := j.syncFile(file, named)
 	j.mu.Lock()
 	switch {
 	case err == nil:

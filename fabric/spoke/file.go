@@ -2,6 +2,8 @@ package spoke
 
 import (
 	"bytes"
+	"context"
+	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -33,13 +35,14 @@ type file struct {
 	overlay      content.Overlay
 	size         int64
 	mtime        fabric.Time
-	ctime        fabric.Time        // of the last local change
-	atime        fabric.Time        // set locally and not yet published, or 0
-	localChanges uint64             // changes since base
-	publishing   *namespace.Publish // sent to the hub, and not yet seen to be applied
-	hubIver      uint64             // the newest version at the hub that ctime accounts for
-	killPriv     bool               // the next publish clears setuid and setgid
-	killPrivSeq  uint64             // the newest record that requires this
+	ctime        fabric.Time             // of the last local change
+	atime        fabric.Time             // set locally and not yet published, or 0
+	localChanges uint64                  // changes since base
+	publishing   *namespace.Publish      // sent to the hub, and not yet seen to be applied
+	endUpload    context.CancelCauseFunc // of the latest flush; may be nil
+	hubIver      uint64                  // the newest version at the hub that ctime accounts for
+	killPriv     bool                    // the next publish clears setuid and setgid
+	killPrivSeq  uint64                  // the newest record that requires this
 	dirty        bool
 	seq          uint64   // of the newest record
 	records      []record // unpublished journal records
@@ -258,11 +261,17 @@ func (f *file) inline() bool {
 	return f.size <= fabric.MaxInline
 }
 
+// errDiscarded ends the upload of changes that have been dropped.
+var errDiscarded = errors.New("the changes were discarded")
+
 // discard drops the file's unpublished changes, because nobody can read them any more or they are stored elsewhere.
 func (f *file) discard() {
 	f.s.quota.settle(f, 0, 0)
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if f.endUpload != nil {
+		f.endUpload(errDiscarded)
+	}
 	if len(f.records) > 0 { // otherwise a replay would find them while their segment exists
 		f.s.journal.Append(journal.Record{Type: journal.Published, Ino: f.ino, Seq: f.seq}, nil)
 	}

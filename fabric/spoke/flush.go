@@ -184,6 +184,9 @@ func (s *Spoke) flushVersion(ctx context.Context, f *file, store content.Putter,
 	snap := &flushSnapshot{f: f}
 	snap.takeLocked(right&rights.W != 0)
 	f.uploaded.Store(0)
+	uploading, endUpload := context.WithCancelCause(ctx)
+	defer endUpload(nil)
+	f.endUpload = endUpload
 	doubtful := moved || f.outlivedLockLocked(ss)
 	f.mu.Unlock()
 	if follow {
@@ -200,9 +203,12 @@ func (s *Spoke) flushVersion(ctx context.Context, f *file, store content.Putter,
 		}
 	}
 
-	res, err := s.uploadAndPublish(ctx, ss, &snap.version, &snap.op, store, func(a fabric.Attr) {
+	res, err := s.uploadAndPublish(uploading, ss, &snap.version, &snap.op, store, func(a fabric.Attr) {
 		s.finishPublish(f, &snap.op, a, snap.seq)
 	})
+	if err != nil && errors.Is(context.Cause(uploading), errDiscarded) {
+		return nil
+	}
 	if errors.Is(err, storage.ErrChanged) { // the imported object has changed, which counts as another writer
 		return s.handleRefusedPublish(f, fabric.Fenced)
 	}

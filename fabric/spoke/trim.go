@@ -1,6 +1,10 @@
 package spoke
 
-import "github.com/spokefs/spokefs/cache/journal"
+import (
+	"time"
+
+	"github.com/spokefs/spokefs/cache/journal"
+)
 
 // Deleting a gigabyte of the journal can take seconds, so no client waits for it and no lock is held meanwhile.
 
@@ -19,9 +23,20 @@ func (e *env) runTrimmer() {
 	for {
 		select {
 		case <-e.trimWanted:
-			e.journal.Trim()
+			e.trim()
 		case <-e.ctx.Done():
 			return
 		}
+	}
+}
+
+func (e *env) trim() {
+	e.journal.Trim()
+	if e.deps.Mirror != nil { // the copy follows the segments byte by byte
+		return
+	}
+	if err := e.journal.Compact(); err != nil {
+		e.deps.Slog.Warn("cannot free space in the journal; will retry", "err", err)
+		sleep(e.ctx, time.Second)
 	}
 }

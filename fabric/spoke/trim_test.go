@@ -2,6 +2,7 @@ package spoke_test
 
 import (
 	"context"
+	"math/rand/v2"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -47,6 +48,27 @@ func TestASyncDoesNotWaitForTheJournalToBeDeleted(t *testing.T) {
 		synctest.Wait()
 		if n := removed.Load(); n != segments-1 {
 			t.Errorf("%d of %d segments were deleted, want all but the last", n, segments)
+		}
+	})
+}
+
+func TestRemovingAFileEndsItsUpload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h, ctx := local.NewHub(t), t.Context()
+		fs := h.Shaped("far", spoke.Config{UploadBatch: 9 << 17}, local.ParseShape(t, "20ms,8mbit"), 64<<20).Portal("main").As(fabric.Root())
+		checkpoint := make([]byte, 16<<20)
+		rand.NewChaCha8([32]byte{}).Read(checkpoint)
+		f := must[fabric.File](t)(fs.Open(ctx, makeFile(t, fs, "checkpoint", ""), fabric.OpenWrite))
+		if _, _, err := f.WriteAt(ctx, checkpoint, 0); err != nil || f.Close(ctx) != nil {
+			t.Fatal("the checkpoint was not written:", err)
+		}
+		time.Sleep(4 * time.Second)
+		if _, err := fs.Remove(ctx, fabric.RootIno, "checkpoint", fabric.RemoveFile, fabric.Cond{}); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		if stored := bucketBytes(t, h); stored == 0 || int(stored) > len(checkpoint)/2 {
+			t.Errorf("%d of %d bytes were uploaded, want about a quarter", stored, len(checkpoint))
 		}
 	})
 }

@@ -1,0 +1,95 @@
+package journal
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spokefs/spokefs/storage/disk"
+)
+
+// One file that takes long to upload keeps Trim from removing any later segment. If all records of such a segment are done,
+// it is replaced by one with only its Published and Promised records, which may refer to older segments.
+
+// compactName is the file in which a segment's replacement is written.
+const compactName = "compact.new"
+
+// Compact frees the space of the done segments that Trim must leave. A record must have been released only after its
+// Published record was appended, or its file must be gone. Compact must not be used while Tail is feeding a Copy.
+func (j *Journal) Compact() error {
+	j.trimMu.Lock()
+	defer j.trimMu.Unlock()
+	for s := j.nextToCompact(); s != nil; s = j.nextToCompact() {
+		// Without their Published records, what is left of the files in older segments would be replayed.
+		if err := j.Sync(); err != nil {
+			return err
+		}
+		if err := j.compact(s); err != nil {
+			return fmt.Errorf("journal: compact %s: %w", segmentName(s.number), err)
+		}
+	}
+	return nil
+}
+
+func (j *Journal) nextToCompact() *segment {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if len(j.segments) < 3 || j.segments[0].live == 0 || j.failed != nil {
+		return nil
+	}
+	for _, s := range j.segments[1 : len(j.segments)-1] {
+		if s.live == 0 && !s.compacted && s.size > j.cfg.Segment/2 && s.number > j.unrecorded {
+			return s
+		}
+	}
+	return nil
+}
+
+func (j *Journal) compact(s *segment) error {
+	kept, err := s.metaRecords()
+	if err != nil {
+		return err
+	}
+	j.dir.Remove(compactName) // an earlier attempt may have left it; if it stays, Open fails
+	f, err := j.dir.Open(compactName, disk.CreateNew)
+	if err != nil {
+		return err
+	}
+	defer func() { f.Close() }()
+	_, err = f.WriteAt(kept, 0)
+	if err := errors.Join(err, f.Sync()); err != nil {
+		return err
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if !slices.Contains(j.segments, s) { // a writer has trimmed it on a full disk
+		return nil
+	}
+	if err := j.dir.Rename(compactName, segmentName(s.number)); err != nil { // a power loss may leave either file
+		return err
+	}
+	s.file, f = f, s.file
+	s.size = int64(len(kept))
+	s.compacted = true
+	return nil
+}
+
+// metaRecords returns what must stay of a full segment. That is never nothing, because Tail skips an empty segment.
+func (s *segment) metaRecords() ([]byte, error) {
+	kept, head := make([]byte, headLen), make([]byte, headLen)
+	encodeHead(kept, &Record{Type: synced}, 0)
+	for off := int64(0); off < s.size; {
+		if _, err := s.file.ReadAt(head, off); err != nil {
+			return nil, err
+		}
+		r, _, ok := decodeHead(head)
+		if !ok {
+			return nil, fmt.Errorf("damaged at %d", off)
+		}
+		if r.Type == Published || r.Type == Promised {
+			kept = append(kept, head...)
+		}
+		off += headLen + dataLen(&r)
+	}
+	return kept, nil
+}
