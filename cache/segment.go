@@ -49,6 +49,7 @@ type segment struct {
 	hasHeader bool // the table's header has been written
 	inherited bool // written by an earlier process
 	removed   bool
+	written   bool // it may have blobs that were written at the site, and are not released
 }
 
 func (seg *segment) share() *share { return seg.shelf.space.share }

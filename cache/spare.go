@@ -8,7 +8,7 @@ import (
 )
 
 // FillSpare fetches blobs that a peer has written and that may be read later. They take only room that is free, or that
-// holds released blobs or others that were never read. What does not fit, or what the peer does not deliver, is left out.
+// holds blobs that were released, written at the site or never read. What does not fit or is not delivered is left out.
 func (s *Store) FillSpare(ctx context.Context, from Peer, refs []storage.Ref) (fetchedBytes int64, err error) {
 	if len(refs) == 0 || !s.pool.hasSpare(refs[0]) {
 		return 0, nil
@@ -25,7 +25,7 @@ func (s *Store) putIfSpare(f *flight, kind storage.Kind, raw []byte) bool {
 		return false
 	}
 	if s.fromPeers.Add(int64(len(raw))); s.pool.hasSpare(f.ref) {
-		s.Add(f.ref, kind, raw)
+		s.AddAll([]storage.Blob{rawBlob(f.ref, kind, raw)})
 	}
 	return true
 }
@@ -41,5 +41,32 @@ func (p *Pool) hasSpare(ref storage.Ref) bool {
 	if !ok {
 		fullest, ok = evict.Fullest(p.claimsLocked())
 	}
-	return ok && p.shares[fullest].policy.HasSpare(p.shares[fullest])
+	return ok && (p.shares[fullest].policy.HasSpare(p.shares[fullest]) || p.releaseWrittenLocked(p.shares[fullest]))
+}
+
+func (p *Pool) markWrittenLocked(id evict.ID) {
+	seg, _ := p.index.locate(id)
+	seg.written = true
+	p.index.Set(id, seg.share().policy.MarkWritten(p.index.Blob(id)))
+}
+
+// releaseWrittenLocked lets the oldest segment's worth of a share's written blobs leave before older ones that were read.
+// It reports whether there were any.
+func (p *Pool) releaseWrittenLocked(sh *share) (released bool) {
+	for _, seg := range p.index.segments {
+		if !seg.written || seg.queued[evict.Probation] == 0 || seg.share() != sh {
+			continue
+		}
+		seg.written = false
+		for i := range seg.slots {
+			if state := seg.slots[i].state(); state.Written() && state.Queue() == evict.Probation {
+				p.index.Set(seg.id(i), sh.policy.Release(p.index.Blob(seg.id(i))))
+				released = true
+			}
+		}
+		if released {
+			return true
+		}
+	}
+	return false
 }

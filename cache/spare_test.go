@@ -3,6 +3,7 @@ package cache
 import (
 	"context"
 	"iter"
+	"slices"
 	"testing"
 
 	"github.com/spokefs/spokefs/storage"
@@ -83,11 +84,22 @@ func TestOfferedBlobsDisplaceNoDataSet(t *testing.T) {
 
 func TestOfferedBlobsReplaceOlderOnes(t *testing.T) {
 	r, peer, blobs := spareRig(t)
+	script := blobs(200, 1)[0] // it is older than all of them, and has been read
+	if _, err := r.store.ReadAt(t.Context(), script, make([]byte, script.Len), 0); err != nil {
+		t.Fatal(err)
+	}
 	for i := range 4 {
 		checkpoint := blobs(30*i, 30)
 		if _, err := r.store.FillSpare(t.Context(), peer, checkpoint); err != nil || r.cached(checkpoint) != len(checkpoint) {
 			t.Errorf("checkpoint %d: %d blobs were taken: %v", i, r.cached(checkpoint), err)
 		}
+		r.store.Keep(checkpoint, 1) // as read-ahead does, while i readers restore it
+		for _, ref := range slices.Repeat(checkpoint, i) {
+			if _, err := r.store.ReadAt(t.Context(), ref, make([]byte, ref.Len), 0); err != nil {
+				t.Fatal(err)
+			}
+		}
+		r.store.Keep(checkpoint, 0)
 	}
 }
 

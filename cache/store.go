@@ -255,8 +255,18 @@ func (s *Store) Add(ref storage.Ref, kind storage.Kind, raw []byte) {
 	s.put(false, rawBlob(ref, kind, raw))
 }
 
-// AddAll is Add for blobs in their Raw form. It is cheaper, and keeps them together on the disk.
-func (s *Store) AddAll(blobs []storage.Blob) { s.put(false, blobs...) }
+// AddAll is Add for blobs in their Raw form. It is cheaper, and keeps them together on the disk. In a site of several nodes
+// they count as written there; see FillSpare.
+func (s *Store) AddAll(blobs []storage.Blob) {
+	p, inSite := s.pool, s.HasPeers()
+	failed := p.put(s.space, blobs, false, func(ref storage.Ref, id evict.ID) {
+		if inSite {
+			p.markWrittenLocked(id)
+		}
+		s.retainLikeFlightLocked(ref, id)
+	})
+	s.unwritten.Add(int64(failed))
+}
 
 func rawBlob(ref storage.Ref, kind storage.Kind, raw []byte) storage.Blob {
 	return storage.Blob{Ref: ref, Kind: kind, Form: storage.Raw, Data: raw}
@@ -305,17 +315,19 @@ func (s *Store) countFetched(b storage.Blob, class storage.Class, fromPeer bool)
 // put stores blobs in their Raw form, and applies what Keep or Release asked for while they were in flight. A full or
 // failing disk loses the blobs and nothing else.
 func (s *Store) put(ahead bool, blobs ...storage.Blob) {
+	s.unwritten.Add(int64(s.pool.put(s.space, blobs, ahead, s.retainLikeFlightLocked)))
+}
+
+// retainLikeFlightLocked gives a new blob the score or the release that it got while it was in flight.
+func (s *Store) retainLikeFlightLocked(ref storage.Ref, id evict.ID) {
 	p := s.pool
-	failed := p.put(s.space, blobs, ahead, func(ref storage.Ref, id evict.ID) {
-		switch f := s.flights[ref]; {
-		case f == nil:
-		case f.released:
-			p.index.Set(id, s.space.share.policy.Release(p.index.Blob(id)))
-		default:
-			p.index.Set(id, s.space.share.policy.Keep(p.index.Blob(id), f.score))
-		}
-	})
-	s.unwritten.Add(int64(failed))
+	switch f := s.flights[ref]; {
+	case f == nil:
+	case f.released:
+		p.index.Set(id, s.space.share.policy.Release(p.index.Blob(id)))
+	default:
+		p.index.Set(id, s.space.share.policy.Keep(p.index.Blob(id), f.score))
+	}
 }
 
 // Yield is Pool.Yield.

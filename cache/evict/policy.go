@@ -67,12 +67,19 @@ func (p *Policy) Admit(key uint64, size int64, ahead bool) State {
 	return p.change(Blob{Key: key, Size: size}, s)
 }
 
+// MarkWritten says that a new blob was written at a site of several nodes. Its reads then do not count, so that a restored
+// checkpoint still makes room for the next. If it is wanted for longer, it is fetched once and is then like any other.
+func (p *Policy) MarkWritten(b Blob) State { return p.change(b, b.State&^seen|written) }
+
 // Remove forgets a blob that has left the cache.
 func (p *Policy) Remove(b Blob) { p.change(b, 0) }
 
 // Read records that n bytes of a blob were read. Reading a blob once in several pieces is one use.
 func (p *Policy) Read(b Blob, n int64) State {
 	s := b.State
+	if s.Written() {
+		return s
+	}
 	pass := p.passes.add(b.Key, b.Size, n)
 	reuse := pass.repeated || pass.began && s&seen != 0
 	s = s&^unread | seen
@@ -190,7 +197,7 @@ func (p *Policy) probationIsOverShare() bool {
 	return probation > total/probationShare && probation+p.queued[Ahead] > total/newShare
 }
 
-// HasSpare reports whether the next victim is released, or on probation without having been read, as a written blob is.
+// HasSpare reports whether the next victim is released, or on probation and either written or never read.
 func (p *Policy) HasSpare(t Table) bool {
 	if p.queued[Released] > 0 {
 		return true

@@ -43,6 +43,9 @@ const (
 	seen      State = 1 << 5 // read before, so the next pass over it is reuse
 	usesShift       = 6      // two bits count recent reuse
 	maxUses         = 3
+
+	// written marks a blob that its site has written. No other blob is both unread and used.
+	written = unread | 1<<usesShift
 )
 
 // Queue returns the queue from which the blob can be evicted, or None if it is pinned.
@@ -57,7 +60,10 @@ func (s State) Queue() Queue {
 func (s State) Pinned() bool { return s&pinned != 0 }
 
 // Unread reports whether the blob was fetched ahead and has not been read since.
-func (s State) Unread() bool { return s&unread != 0 }
+func (s State) Unread() bool { return s&written == unread }
+
+// Written reports whether MarkWritten was called for the blob.
+func (s State) Written() bool { return s&written == written }
 
 // Score returns the blob's score, or 0 if it is unprotected.
 func (s State) Score() uint32 {
@@ -72,9 +78,17 @@ func (s State) home() Queue { return Queue(s & queueMask) }
 
 func (s State) in(q Queue) State { return s&^queueMask | State(q) }
 
-func (s State) uses() int { return int(s >> usesShift) }
+func (s State) uses() int {
+	if s.Written() {
+		return 0
+	}
+	return int(s >> usesShift)
+}
 
 func (s State) withUses(n int) State {
+	if s.Written() {
+		return s
+	}
 	return s&(1<<usesShift-1) | State(min(n, maxUses))<<usesShift
 }
 

@@ -52,7 +52,7 @@ func (s *Store) chunks(ctx context.Context, v *Version, store Putter, all bool) 
 		if err != nil {
 			return namespace.Content{}, err
 		}
-		s.cache.Add(n.Ref, storage.Node, raw)
+		s.cache.AddAll([]storage.Blob{{Ref: n.Ref, Kind: storage.Node, Form: storage.Raw, Data: raw}})
 	}
 	c.site.finish(tree.Nodes)
 	if err := c.out.finish(tree.Nodes); err != nil {
