@@ -22,8 +22,8 @@ type passthrough struct {
 	copies  *copies.Set
 	refused atomic.Bool // the kernel does not accept our copies
 
-	scrub     sync.WaitGroup
-	stopScrub context.CancelFunc
+	upkeep     sync.WaitGroup
+	stopUpkeep context.CancelFunc
 
 	mu     sync.Mutex // guards byNode and the counts in it
 	byNode map[uint64]*openNode
@@ -53,16 +53,28 @@ func (f *files) startPassthrough(cfg Config) {
 		return
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	f.passthrough = &passthrough{copies: set, stopScrub: cancel, byNode: map[uint64]*openNode{}}
-	f.passthrough.scrub.Go(func() { set.Scrub(ctx, func(node uint64) { f.repairCopy(ctx, node) }) })
+	f.passthrough = &passthrough{copies: set, stopUpkeep: cancel, byNode: map[uint64]*openNode{}}
+	f.passthrough.upkeep.Go(func() { set.Scrub(ctx, func(node uint64) { f.repairCopy(ctx, node) }) })
+	f.passthrough.upkeep.Go(func() {
+		set.Sweep(ctx, func(node uint64, v copies.Version) bool { return f.isOutdated(ctx, node, v) })
+	})
+}
+
+// isOutdated reports whether a node is known to be deleted, or to have another version.
+func (f *files) isOutdated(ctx context.Context, node uint64, v copies.Version) bool {
+	a, err := f.asRoot().Stat(ctx, f.ino(node))
+	if err != nil {
+		return fabric.CodeOf(err) == fabric.Stale
+	}
+	return a.Nlink == 0 || versionOf(&a) != v
 }
 
 func (f *files) stopPassthrough() {
 	if f.passthrough == nil {
 		return
 	}
-	f.passthrough.stopScrub()
-	f.passthrough.scrub.Wait()
+	f.passthrough.stopUpkeep()
+	f.passthrough.upkeep.Wait()
 	if err := f.passthrough.copies.Close(); err != nil {
 		f.log.Warn("cannot remove the copies for passthrough", "err", err)
 	}

@@ -27,6 +27,8 @@ const (
 	keepFor = time.Hour
 	page    = 4096
 	piece   = 1 << 20 // of a rewrite or a scrub
+	// maxReserve bounds the tenth of the disk that copies outside the cache leave free. It is the default size of the journal.
+	maxReserve = 4 << 30
 )
 
 // ErrNoRoom means that the disk has no room for a copy.
@@ -140,7 +142,7 @@ func (s *Set) Use(node uint64, v Version, src plaincopy.Source) (*Copy, error) {
 		return nil, nil
 	}
 	c := s.byNode[node]
-	if c != nil && (c.version != v || c.void || c.place.Damaged()) {
+	if c != nil && (c.version != v || c.void || c.place.Damaged() || c.cutShortLocked()) {
 		if c.users > 0 {
 			return nil, nil
 		}
@@ -151,9 +153,13 @@ func (s *Set) Use(node uint64, v Version, src plaincopy.Source) (*Copy, error) {
 		if v.Size < MinSize || !s.makeRoomLocked(v.Size, keepFor, &dead) {
 			return nil, nil
 		}
+		place := s.newPlaceLocked(v.Size, src)
+		if place == nil {
+			return nil, nil
+		}
 		pages := (v.Size + page - 1) / page
 		c = &Copy{
-			set: s, node: node, place: s.newPlaceLocked(v.Size, src),
+			set: s, node: node, place: place,
 			content: content{version: v, missing: pages}, filled: make([]uint64, (pages+63)/64),
 		}
 		s.byNode[node] = c
@@ -175,11 +181,35 @@ func (s *Set) Use(node uint64, v Version, src plaincopy.Source) (*Copy, error) {
 	return c, nil
 }
 
+// cutShortLocked reports whether something else has truncated a complete copy. Its readers would see a shorter file.
+func (c *Copy) cutShortLocked() bool {
+	info, err := os.Stat(c.place.Path())
+	return c.whole() && err == nil && info.Size() < c.version.Size
+}
+
+// diskTakesLocked reports whether the set's disk, which also has the journal, keeps a reserve free beside a further copy.
+func (s *Set) diskTakesLocked(size int64) bool {
+	var disk syscall.Statfs_t
+	if syscall.Statfs(s.dir, &disk) != nil {
+		return false
+	}
+	for _, c := range s.byNode {
+		if _, own := c.place.(ownFile); own {
+			size += c.missing * page
+		}
+	}
+	return int64(disk.Bavail)*disk.Bsize-size >= min(int64(disk.Blocks)*disk.Bsize/10, maxReserve)
+}
+
+// newPlaceLocked returns nil if neither the cache nor the set's disk has room.
 func (s *Set) newPlaceLocked(size int64, src plaincopy.Source) plaincopy.File {
 	if src != nil {
 		if place := src.NewCopy(size); place != nil {
 			return place
 		}
+	}
+	if !s.diskTakesLocked(size) {
+		return nil
 	}
 	s.next++
 	return ownFile(filepath.Join(s.dir, strconv.FormatUint(s.next, 10)))

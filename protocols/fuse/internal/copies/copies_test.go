@@ -135,3 +135,38 @@ func TestTheScrubFindsDamage(t *testing.T) {
 		}
 	})
 }
+
+func TestATruncatedCopyIsNotUsed(t *testing.T) {
+	use, v := newSet(t, 1<<30, new(time.Time)), Version{Size: MinSize}
+	c := use(1, v)
+	c.Fill(make([]byte, MinSize), 0)
+	c.Release()
+	if err := os.Truncate(c.place.Path(), page); err != nil {
+		t.Fatal(err)
+	}
+	if use(1, v).Holds(v) {
+		t.Error("it counts as complete")
+	}
+}
+
+func TestNoCopyIsLargerThanTheFreeSpace(t *testing.T) {
+	if newSet(t, 1<<62, new(time.Time))(1, Version{Size: 1 << 60}) != nil {
+		t.Error("there is a copy")
+	}
+}
+
+func TestOutdatedCopiesGoOnceTheyAreUnused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		use, v := newSet(t, 1<<30, new(time.Time)), Version{Size: MinSize}
+		current, deleted, open := use(1, v), use(2, v), use(3, v)
+		current.Release()
+		deleted.Release()
+		go current.set.Sweep(t.Context(), func(node uint64, _ Version) bool { return node != current.node })
+		time.Sleep(sweepPause + time.Second)
+		for c, stays := range map[*Copy]bool{current: true, deleted: false, open: true} {
+			if _, err := os.Stat(c.place.Path()); err == nil != stays {
+				t.Errorf("the copy of node %d: %v", c.node, err)
+			}
+		}
+	})
+}
