@@ -38,6 +38,9 @@ func (c *scrubCmd) Run(ctx context.Context) error {
 		for _, path := range left.Files {
 			printLine("affected", path)
 		}
+		if left.Blobs == 0 && len(bad) > 0 {
+			printLine("repaired: nothing needs the bad packs any more")
+		}
 		if left.Blobs == 0 {
 			printLine("no damage: every referenced blob of the verified packs is intact")
 		}
