@@ -9,10 +9,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/spokefs/spokefs/e2e/harness"
+	"github.com/spokefs/spokefs/e2e/internal/nfs4client"
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
@@ -79,12 +81,19 @@ func (n *nfsBench) mountGanesha() string {
 	return dir
 }
 
+// serveShard gives the spoke and nfs-ganesha the same file, and returns its content.
+func (n *nfsBench) serveShard() []byte {
+	shard := nfsNoise(1, 64<<20)
+	for _, dir := range []string{n.files, n.mountGanesha()} {
+		n.must(harness.FileOp{Kind: harness.Create, Path: "shard", Data: shard, Sync: true}.Do(dir).Err())
+	}
+	return shard
+}
+
 // BenchmarkNFSWarmReads reports the medians of direct reads by the kernel's client. The servers take turns.
 func BenchmarkNFSWarmReads(b *testing.B) {
 	n := openNFSBench(b, "ro")
-	for _, dir := range []string{n.files, n.mountGanesha()} {
-		n.must(harness.FileOp{Kind: harness.Create, Path: "shard", Data: nfsNoise(1, 64<<20), Sync: true}.Do(dir).Err())
-	}
+	n.serveShard()
 	n.mountIdle(n.spoke)
 	rates := map[string][]float64{}
 	for b.Loop() {
@@ -97,6 +106,65 @@ func BenchmarkNFSWarmReads(b *testing.B) {
 			}
 		}
 	}
+	reportMedians(b, rates)
+}
+
+// BenchmarkNFSSmallReads reads 4 KiB at a time by version 4.1, with clients that take far less time than user-mode Linux.
+func BenchmarkNFSSmallReads(b *testing.B) {
+	const mostClients = 8
+	n := openNFSBench(b, "ro")
+	shard := n.serveShard()
+	files := map[string][]*nfs4client.File{}
+	for range mostClients {
+		files["v4"] = append(files["v4"], n.openShard(n.spoke))
+		files["ganesha"] = append(files["ganesha"], n.openShard(n.lan.Switch))
+	}
+	rates := map[string][]float64{}
+	for b.Loop() {
+		for _, clients := range []int{1, mostClients} {
+			for server, open := range files {
+				unit := fmt.Sprintf("%d-clients-%s-reads/s", clients, server)
+				rates[unit] = append(rates[unit], n.readPages(open[:clients], shard))
+			}
+		}
+	}
+	reportMedians(b, rates)
+}
+
+func (n *nfsBench) openShard(server *harness.Host) *nfs4client.File {
+	var client *nfs4client.Client
+	n.must(n.lan.Switch.Do(func() (err error) {
+		client, err = nfs4client.Dial(server.Addr+":2049", "/main", 0, 0)
+		return err
+	}))
+	n.Cleanup(client.Close)
+	f, err := client.Open("shard", nfs4client.Read, 0)
+	n.must(err)
+	return f
+}
+
+// readPages lets each client read and check a part of the shard, and returns their reads per second.
+func (n *nfsBench) readPages(files []*nfs4client.File, shard []byte) float64 {
+	const reads, size = 2000, 4 << 10
+	each := reads / len(files) * size
+	var readers sync.WaitGroup
+	began := time.Now()
+	for i, f := range files {
+		readers.Go(func() {
+			page := make([]byte, size)
+			for off := i * each; off < (i+1)*each; off += size {
+				if _, err := f.ReadAt(page, int64(off)); err != nil || !bytes.Equal(page, shard[off:off+size]) {
+					n.Errorf("wrong bytes at %d: %v", off, err)
+					return
+				}
+			}
+		})
+	}
+	readers.Wait()
+	return reads / time.Since(began).Seconds()
+}
+
+func reportMedians(b *testing.B, rates map[string][]float64) {
 	for unit, all := range rates {
 		slices.Sort(all)
 		b.ReportMetric(all[len(all)/2], unit)

@@ -25,6 +25,10 @@ var nfs4Jobs = []loaderJob{
 	{name: "files-split", wrapped: true, cache: 0.3, hits: []float64{1, 1}},
 	{name: "pread-once", cache: 0.3, hits: []float64{0, 1}},
 	{name: "files-plannedsplit", cache: 0.3, hits: []float64{1, 1}},
+	{name: "array-shuffle", wrapped: true, cache: 0.3, hits: []float64{1}},
+	{name: "hdf5-shuffle", cache: 0.3, hits: []float64{0, 1}},
+	{name: "lmdb-shuffle", cache: 0.3, hits: []float64{0, 1}},
+	{name: "arrow-once", cache: 0.3, hits: []float64{0, 1}},
 }
 
 // TestLoadersOverNFS4 runs each job over FUSE, and over the NFS client of a kernel in user mode. That kernel is too slow
@@ -33,7 +37,7 @@ func TestLoadersOverNFS4(t *testing.T) {
 	harness.OnlyByTarget(t, "loaders-nfs", "PyTorch is slow in user-mode Linux")
 	needFUSE(t)
 	must(t, harness.Available())
-	b := &loaderBench{python: torchPython(t), link: "5ms", samples: 960, size: 80_000, local: t.TempDir()}
+	b := &loaderBench{python: *fullPython, link: "5ms", samples: 960, size: 80_000, local: t.TempDir()}
 	b.startHub(t)
 	for _, job := range nfs4Jobs {
 		t.Run(fmt.Sprintf("%s,run=%v", job.name, job.wrapped), func(t *testing.T) { b.compareNFS4(t, job) })
