@@ -57,17 +57,20 @@ WITH_TOOLS = tools=$$(e2e/tools.sh) && eval "$$tools" &&
 # -vet=off: lint has done that. -count=1: the cache of go test does not see the programs that tests build.
 GO_TEST = $(GO) test -vet=off -count=1
 # These stop nodes and wait for leases to end, so they run while the machine has little else to do.
-FAULTS = ./e2e/conform ./e2e/cluster
+FAULTS = ./e2e/cluster ./e2e/conform
 # Most tests wait much of the time, so more run at once than there are cores.
-AT_ONCE ?= $(shell echo $$(($$(nproc) + 2)))
+AT_ONCE ?= $(shell echo $$(($$(nproc) + 3)))
+SIDE_BY_SIDE = -p $(AT_ONCE) -parallel $(AT_ONCE) -timeout 20m
+# These take longest, so they start first.
+SLOW = ./e2e/console ./e2e/matrix ./fabric/hubnode ./e2e/packages ./e2e/bench ./e2e/nfslock ./e2e/train
 test faults: export SPOKEFS_BUILT = $(CURDIR)/bin/spokefs
 
 test: build faults ## install what the tests need, and run them
-	$(WITH_TOOLS) $(GO_TEST) -p $(AT_ONCE) -timeout 20m $$($(GO) list ./... | grep -vxF "$$($(GO) list $(FAULTS))")
+	$(WITH_TOOLS) $(GO_TEST) $(SIDE_BY_SIDE) $$($(GO) list $(SLOW) ./... | grep -vxF "$$($(GO) list $(FAULTS))")
 	$(MAKE) race
 
 faults: build ## run only the tests of nodes under faults, and of FUSE, NFS and S3 with real clients
-	$(WITH_TOOLS) $(GO_TEST) -v -timeout 30m -p 1 -exec "'$(CURDIR)/e2e/apart.sh' $(AT_ONCE)" $(FAULTS)
+	$(WITH_TOOLS) GO=$(GO) e2e/apart.sh $(AT_ONCE) $(FAULTS)
 
 e2e: ## run only the end-to-end suites: real processes, mounts and clients
 	$(WITH_TOOLS) $(GO_TEST) -timeout 1h ./e2e/...
@@ -97,9 +100,11 @@ s3-clients: ## test S3 with boto3, rclone and s5cmd, and also with pyarrow, s3fs
 
 LOADERS = $(HOME)/.cache/spokefs-tools/loaders@2
 
-loaders: ## run real PyTorch loaders at cold spokes (as root; needs micromamba)
-	[ -x $(LOADERS)/bin/python ] || micromamba create -q -y -p $(LOADERS) -c conda-forge --override-channels \
+$(LOADERS)/bin/python:
+	micromamba create -q -y -p $(LOADERS) -c conda-forge --override-channels \
 		python=3.12 pytorch-cpu numpy datasets h5py python-lmdb lightning accelerate transformers webdataset boto3
+
+loaders: $(LOADERS)/bin/python ## run real PyTorch loaders at cold spokes (as root; needs micromamba)
 	cd deploy/python && $(LOADERS)/bin/python -B -m unittest tests/test_libraries.py
 	$(GO) test -count=1 -v -timeout 2h -run TestRealLoaders ./e2e/train -loaders $(LOADERS)/bin/python
 
@@ -110,8 +115,8 @@ bench-sftp: ## compare a warm SFTP read with OpenSSH's server on the local disk 
 	$(GO) test -count=1 ./e2e/transfer -run '^$$' -bench SFTPRead -benchtime 5x
 
 .PHONY: loaders-nfs
-loaders-nfs: ## compare the hit ratios of PyTorch loaders over the kernel's NFS 4 client and over FUSE (as root)
-	$(WITH_TOOLS) $(GO) test -count=1 -v -timeout 1h -run TestLoadersOverNFS4 ./e2e/train
+loaders-nfs: $(LOADERS)/bin/python ## compare the hit ratios of PyTorch loaders over the kernel's NFS 4 client and over FUSE (as root)
+	$(WITH_TOOLS) $(GO) test -count=1 -v -timeout 1h -run TestLoadersOverNFS4 ./e2e/train -loaders $(LOADERS)/bin/python
 
 bench-nfs: ## compare NFS 4.1 with NFS 3 and nfs-ganesha, through the kernel's client (as root)
 	tools=$$(e2e/tools.sh bench) && eval "$$tools" && $(GO) test -count=1 ./e2e/conform -run '^$$' -bench NFS -benchtime 15x
@@ -121,10 +126,10 @@ chaos: ## run the long fault tests: random kills for 20 minutes, two sites in on
 
 # These and their tests start no goroutine, so the race detector would only make them slow.
 SEQUENTIAL = /(fabric/(namespace|rights|manifest)|prefetch/(replay|internal/planner)|internal/base/randperm)$$
-RACE = $$($(GO) list ./fabric/... ./cache/... ./storage/... ./prefetch/... ./internal/... ./protocols/... ./cmd/... | grep -vE '$(SEQUENTIAL)')
+RACE = $$($(GO) list ./cmd/... ./fabric/... ./cache/... ./storage/... ./prefetch/... ./internal/... ./protocols/... | grep -vE '$(SEQUENTIAL)')
 
 race: ## run the short tests under the race detector
-	$(WITH_TOOLS) CGO_ENABLED=1 $(GO_TEST) -race -short -timeout 20m $(RACE)
+	$(WITH_TOOLS) CGO_ENABLED=1 $(GO_TEST) -race -short $(SIDE_BY_SIDE) $(RACE)
 
 test-build: ## only compile the tests, also for the race detector
 	$(GO) list -test -deps -export ./... >/dev/null

@@ -1,16 +1,28 @@
 #!/usr/bin/env bash
-# apart.sh N: for 'go test -exec'. Runs each test of a package in a process of its own, N at a time.
+# apart.sh N DIR...: runs each test of the packages in those directories in a process of its own, N at a time.
 #
 # t.Parallel would not do for tests that stop the servers of their own mounts. A program that one test starts
 # inherits the other tests' open files for a moment, with their locks, and closing those waits for the stopped server.
 set -euo pipefail
+at_once=$1
+shift
+built=$(mktemp -d)
+trap 'rm -rf "$built"' EXIT
+"${GO:-go}" test -vet=off -ldflags=-w -c -o "$built/" "$@"
 
+# one DIR TEST
 one() {
 	local output
-	output=$("${@:2}" -test.v -test.run "^$1\$" 2>&1) || { printf '%s\nFAIL\t%s\n' "$output" "$1"; return 1; }
+	if ! output=$(cd "$1" && "$built/${1##*/}.test" -test.v -test.paniconexit0 -test.timeout 30m -test.run "^$2\$" 2>&1); then
+		printf '%s\nFAIL\t%s\t%s\n' "$output" "$1" "$2"
+		return 1
+	fi
 	[[ $output != *"--- SKIP: "* ]] || grep -vE '^ *(=== |--- PASS|PASS)' <<<"$output" # the reason is logged
-	printf 'ok  \t%s\t%ds\n' "$1" "$SECONDS"
+	printf 'ok  \t%s\t%s\t%ds\n' "$1" "$2" "$SECONDS"
 }
 export -f one
+export built
 
-"$2" -test.list '^(Test|Example|Fuzz)' | xargs -P "$1" -I {} bash -c 'one "$@"' one {} "${@:2}"
+for dir; do
+	(cd "$dir" && "$built/${dir##*/}.test" -test.list '^(Test|Example|Fuzz)') | sed "s|^|$dir |"
+done | xargs -P "$at_once" -L 1 bash -c 'one "$@"' one
