@@ -45,12 +45,17 @@ func (b *bench) longLink(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			stop := probeNames(filepath.Join(t.mount(n), probeDir))
-			stopIdle := probeNames(filepath.Join(t.mount(idle), probeDir))
-			m, err := t.meter(ctx, n, func() (pass, error) { return x.transfer(t.mount(n)) })
-			waits, probeErr := stop()
-			idleWaits, idleErr := stopIdle()
-			if err := errors.Join(err, probeErr, idleErr, t.resident(n, "long-link, "+x.name), t.retire(n)); err != nil {
+			var waits, idleWaits []float64
+			m, err := t.meter(ctx, n, func() (pass, error) {
+				stop := probeNames(filepath.Join(t.mount(n), probeDir))
+				stopIdle := probeNames(filepath.Join(t.mount(idle), probeDir))
+				moved, err := x.transfer(t.mount(n))
+				var probeErr, idleErr error
+				waits, probeErr = stop()
+				idleWaits, idleErr = stopIdle()
+				return moved, errors.Join(err, probeErr, idleErr)
+			})
+			if err := errors.Join(err, t.resident(n, "long-link, "+x.name), t.retire(n)); err != nil {
 				return err
 			}
 			t.row(x.name, m)

@@ -128,6 +128,7 @@ func (t *transfers) meter(ctx context.Context, spoke *process, transfer func() (
 		m.spoke, m.hub = m.spoke+sign*s, m.hub+sign*h
 		return errors.Join(spokeErr, hubErr)
 	}
+	unix.Sync() // or the disk would write what earlier transfers have left during this one
 	if err := errors.Join(t.touchMemory(), sample(-1)); err != nil {
 		return m, err
 	}
