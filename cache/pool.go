@@ -32,6 +32,7 @@ type Pool struct {
 	nextNumber uint64
 	nextSeq    uint64
 	scrubbed   position
+	behind     writeBehind
 
 	limit       int64 // the configured capacity, or less if the disks have less room
 	segmentSize int64

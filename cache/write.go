@@ -96,6 +96,7 @@ func (p *Pool) commit(sp *space, records []newRecord, ahead bool, admitted func(
 			admitted(r.blob.Ref, p.admitLocked(sp, r.seg, i, ahead))
 		}
 	}
+	p.writeBehindLocked(records[0].seg)
 	measure := errors.Is(err, disk.ErrNoSpace) || p.index.clock-p.measuredAt > min(p.limit/32, 32<<20)
 	if records[0].off == 0 || measure {
 		p.startCompactionLocked()
