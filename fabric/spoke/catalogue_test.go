@@ -13,7 +13,6 @@ import (
 	"github.com/spokefs/spokefs/e2e/local"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/spoke"
-	"github.com/spokefs/spokefs/internal/base/randperm"
 	"github.com/spokefs/spokefs/prefetch"
 )
 
@@ -47,7 +46,7 @@ func dataSet(t *testing.T, h *local.Hub, files int) fabric.Policy {
 	return snapshotPolicy(t, h, "v1", dir)
 }
 
-// epoch lists a data set, and reads it in the order of PyTorch's sampler. Any other shuffle costs a long search for its seed.
+// epoch lists a data set, and reads it in the order of its names. An order that looks shuffled costs a long search for a seed.
 func (s site) epoch(files int) {
 	s.t.Helper()
 	listed := 0
@@ -57,14 +56,18 @@ func (s site) epoch(files int) {
 	if listed != files {
 		s.t.Errorf("listed %d of %d files", listed, files)
 	}
-	byName := make([]int, files)
-	for i := range byName {
-		byName[i] = i
+	for _, i := range byName(files) {
+		s.holds(samplePath(i), sample(i))
 	}
-	slices.SortFunc(byName, func(a, b int) int { return strings.Compare(samplePath(a), samplePath(b)) })
-	for _, i := range randperm.Perm(0, files) {
-		s.holds(samplePath(byName[i]), sample(byName[i]))
+}
+
+func byName(files int) []int {
+	sorted := make([]int, files)
+	for i := range sorted {
+		sorted[i] = i
 	}
+	slices.SortFunc(sorted, func(a, b int) int { return strings.Compare(samplePath(a), samplePath(b)) })
+	return sorted
 }
 
 // asked returns about how many inodes the hub was asked while f ran. Each name or attribute that it reports counts.
@@ -329,11 +332,7 @@ func TestAnOrderIsInferredFromTheCatalogue(t *testing.T) {
 		writeCatalogue(t, h, policy)
 		node, _ := h.Far("node", spoke.Config{}, rtt)
 		set := showSet(t, node, policy)
-		sorted := make([]int, files)
-		for i := range sorted {
-			sorted[i] = i
-		}
-		slices.SortFunc(sorted, func(a, b int) int { return strings.Compare(samplePath(a), samplePath(b)) })
+		sorted := byName(files)
 		n := asked(h, func() {
 			for _, at := range shuffledWith42 {
 				set.holds(samplePath(sorted[at]), sample(sorted[at]))

@@ -60,7 +60,7 @@ type fileRecords struct {
 
 // extent returns the bytes from the start of each file to the end of its last record.
 func (r *records) extent() (bytes int64) {
-	for _, in := range r.inFile {
+	for _, in := range r.inFile { // a sum, in any order
 		bytes += r.where[in.entries[len(in.entries)-1]].end()
 	}
 	return bytes
