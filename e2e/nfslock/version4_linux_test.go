@@ -76,16 +76,23 @@ func (s *sites) awaitDelegation(t *testing.T, name string) {
 func (s *sites) snapshotDelegations(t *testing.T) {
 	s.admin(t, "snapshot create main v1")
 	s.awaitDelegation(t, ".snapshot/v1/counter")
-	s.admin(t, "portal create fixed --namespace main --snapshot v1 --clients 10.81.0.0/24")
-	harness.Eventually(t, "the site has the portal", func() error { _, err := s.spoke.Admin.List(t.Context(), "fixed", "/"); return err })
-	s.mount4(s.a, "fixed", "-o actimeo=3600") // so that only a recall ends the client's reads
+	s.withdrawDelegated(t, "closed", "true")
+	s.withdrawDelegated(t, "open", "exec 5<counter") // the client then fails to return the delegation, and keeps it
+}
+
+// withdrawDelegated makes a portal for the snapshot, runs a command once a file there is delegated, and ends the client's access.
+func (s *sites) withdrawDelegated(t *testing.T, portal, command string) {
+	s.admin(t, "portal create "+portal+" --namespace main --snapshot v1 --clients 10.81.0.0/24")
+	harness.Eventually(t, "the site has the portal", func() error { _, err := s.spoke.Admin.List(t.Context(), portal, "/"); return err })
+	s.mount4(s.a, portal, "-o actimeo=3600") // so that only a recall ends the client's reads
 	s.awaitDelegation(t, "counter")
-	s.admin(t, "portal update fixed --clients 192.0.2.0/24")
-	harness.Eventually(t, "access ends", func() error {
+	s.a.Run(command)
+	s.admin(t, "portal update "+portal+" --clients 192.0.2.0/24")
+	harness.Eventually(t, "access to the "+portal+" file ends", func() error {
 		_, err := s.a.Try("! cat counter")
 		return err
 	})
-	s.a.Run("cd /tmp/main && umount -l /tmp/fixed")
+	s.a.Run("exec 5<&- && cd /tmp/main && umount -l /tmp/" + portal)
 }
 
 // liveDelegations changes a delegated file at the other site, while the client has it open and while it has not.

@@ -93,8 +93,12 @@ func (c *compound) attrOf(ctx context.Context, at *cursor) (*fabric.Attr, error)
 // abandon ends the client's state on a handle that it can no longer use, since it cannot close or unlock it either.
 func (c *compound) abandon(h fabric.Handle, why error) {
 	if code := fabric.CodeOf(why); code == fabric.Stale || code == fabric.Denied || code == fabric.BadHandle {
-		c.s.state.lock().RemoveAllOn(c.client, h)
-		c.s.state.unlock()
+		t := c.s.state.lock()
+		defer c.s.state.unlock()
+		if id, ok := c.in.nextReturn(); ok {
+			t.TakeBack(c.client, id)
+		}
+		t.Abandon(c.client, h)
 	}
 }
 

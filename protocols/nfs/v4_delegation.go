@@ -101,3 +101,15 @@ func (c *compound) returnDelegation(context.Context) error {
 	c.forgetAttrs()
 	return c.endState(c.in.stateID(), state4.Delegation)
 }
+
+// nextReturn looks ahead for a DELEGRETURN of the current file. Its client forgets the delegation even if the compound fails
+// before that operation.
+func (d dec) nextReturn() (id state4.StateID, ok bool) {
+	op := d.u32()
+	if op == uint32(v4.OP_GETATTR) {
+		d.bitmap()
+		op = d.u32()
+	}
+	id = d.stateID()
+	return id, op == uint32(v4.OP_DELEGRETURN) && !d.bad
+}

@@ -47,10 +47,21 @@ func (s *State) Recalled() bool { return s.recalled }
 func (t *Table) Revoke(c *Client) {
 	for _, s := range c.states { // the order does not matter: all are revoked
 		if s.Kind == Delegation && !s.revoked {
-			t.end(s)
-			s.revoked = true
-			c.revoked++
+			t.revoke(s)
 		}
+	}
+}
+
+func (t *Table) revoke(s *State) {
+	t.end(s)
+	s.revoked = true
+	s.Client.revoked++
+}
+
+// TakeBack forgets a delegation that its client has given up, also if it was revoked meanwhile.
+func (t *Table) TakeBack(c *Client, id StateID) {
+	if s := c.states[id.Number]; s != nil && s.Kind == Delegation && id.Boot == s.id.Boot {
+		t.Remove(s)
 	}
 }
 

@@ -158,10 +158,15 @@ func (t *Table) end(s *State) {
 	}
 }
 
-// RemoveAllOn forgets what a client has on a handle.
-func (t *Table) RemoveAllOn(c *Client, h fabric.Handle) {
-	for _, s := range c.byHandle[h] { // the order does not matter: all are removed
-		t.Remove(s)
+// Abandon ends what a client has on a handle that is refused to it. A delegation must not end unnoticed, or the client would
+// go on using it. It is left to be recalled, and revoked if the client is already trying to return it.
+func (t *Table) Abandon(c *Client, h fabric.Handle) {
+	for _, s := range c.byHandle[h] { // the order does not matter: each is judged by itself
+		if s.Kind != Delegation {
+			t.Remove(s)
+		} else if s.recalled {
+			t.revoke(s)
+		}
 	}
 }
 

@@ -162,7 +162,7 @@ func randomStep(tb *Table, r *rand.Rand, c *Client, old *State) (s *State) {
 	case n == 17:
 		tb.Revoke(c)
 	case n == 18:
-		tb.RemoveAllOn(c, f.Handle)
+		tb.Abandon(c, f.Handle)
 	default:
 		tb.Advance(lease / 2)
 	}
