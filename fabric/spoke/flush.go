@@ -265,7 +265,10 @@ func (s *Spoke) finishPublish(f *file, op *namespace.Publish, a fabric.Attr, seq
 	f.overlay.DropThrough(seq)
 	f.killPriv, f.urgent = f.killPriv && f.killPrivSeq > seq, false
 	// This tells a replay that the records are published. If it is lost, the replay compares the content.
-	s.journal.Append(journal.Record{Type: journal.Published, Ino: f.ino, Base: a.Iver, Seq: seq}, nil)
+	published := journal.Record{Type: journal.Published, Ino: f.ino, Base: a.Iver, Seq: seq}
+	if _, _, err := s.journal.Append(published, nil); err != nil {
+		defer s.journal.Append(published, nil) // a full disk may have room once the records are released
+	}
 	kept := f.records[:0]
 	for _, r := range f.records {
 		if r.seq > seq {
