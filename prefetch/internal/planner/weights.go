@@ -117,7 +117,10 @@ func (p *Planner) loadsAhead(s *dataSet, f *file, end int64) bool {
 
 // roomForTensors returns how many more bytes of them may be fetched. A data set also holds what has been read.
 func (p *Planner) roomForTensors(s *dataSet) int64 {
-	if s.isLoose() {
+	switch {
+	case s.account.Silenced(gate.Format, p.space):
+		return 0
+	case s.isLoose():
 		return p.space/2 - s.heldBytes
 	}
 	return p.space/2 - s.account.Unread(gate.Format)
