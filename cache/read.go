@@ -75,8 +75,10 @@ func (p *Pool) readFailed(seg *segment, at int64, err error) (moved bool) {
 	}
 	// After a crash a table can still list a record that was punched out. That is not corruption.
 	corrupt := !errors.Is(err, errAbsent) && !(seg.inherited && errors.Is(err, errZeros))
+	first := corrupt && !seg.damaged
 	if corrupt {
 		seg.shelf.space.corrupt++
+		seg.damaged = true
 	}
 	if corrupt && seg.copy != nil {
 		seg.copy.damaged = true
@@ -86,7 +88,7 @@ func (p *Pool) readFailed(seg *segment, at int64, err error) (moved bool) {
 		p.noteLocked(seg.shelf.volume, reading, err, &c)
 	}
 	p.mu.Unlock()
-	if corrupt {
+	if first {
 		p.slog.Warn("cache: dropped an unreadable blob", "dir", seg.shelf.dir.Path(),
 			"segment", seg.dataName(), "offset", at, "err", err)
 	}

@@ -49,6 +49,7 @@ type segment struct {
 	hasHeader bool // the table's header has been written
 	inherited bool // written by an earlier process
 	removed   bool
+	damaged   bool // a damaged record has been logged
 	written   bool // it may have blobs that were written at the site, and are not released
 }
 
