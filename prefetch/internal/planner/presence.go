@@ -52,7 +52,9 @@ func (o *orders) notePresence(matched *schedule, file int32, now fabric.Instant)
 		if _, expects := other.Expects(file, -1); expects {
 			contested = true
 		}
-		if other.presence != nil && other.Remaining() > 0 {
+		// The files of a rank's finished epoch go to other ranks in the next, which may begin sooner.
+		_, unread := other.Distance(file)
+		if other.presence != nil && other.Remaining() > 0 && (unread || other.Remaining() > other.Len()/8) {
 			other.presence.bypass(now)
 		}
 	}
