@@ -95,6 +95,19 @@ func TestDamageAnywhereInAdjacentRecordsIsFound(t *testing.T) {
 	}
 }
 
+func TestOneReadDropsARunOfDamagedRecords(t *testing.T) {
+	const size = 20_000
+	r := newRig(t, Config{})
+	f := r.cacheFile(size, size, size, size, size, size)
+	for i := range int64(4) {
+		r.flip(i*recordLen(size) + size/2)
+	}
+	r.read(f.refs[0], f.raw[:size])
+	if damaged, intact := r.cached(f.refs[1:4]), r.cached(f.refs[4:]); damaged != 0 || intact != 2 {
+		t.Errorf("%d damaged and %d intact records are cached", damaged, intact)
+	}
+}
+
 // splice puts a range of f into a pipe, as a front end does. It returns nil if the cache declines.
 func (r *rig) splice(f cachedFile, off, n int) io.Reader {
 	var spans []Span

@@ -42,6 +42,9 @@ func (s *Store) read(ref storage.Ref, dst []byte, off int64, use bool) (storage.
 			return r.kind, true
 		}
 		if moved := p.readFailed(seg, at, err); !moved {
+			if isDamage(err) {
+				p.dropDamageAfter(seg, at)
+			}
 			return 0, false
 		}
 		use = false

@@ -7,41 +7,68 @@ const (
 	maxScrubStep = 128 << 20
 )
 
+// maxDamageRun is the most that a read checks after it has met damage.
+const maxDamageRun = 512 << 20
+
 // scrub checks the next records, and starts again after the last.
 func (p *Pool) scrub() {
 	p.mu.Lock()
 	left := min(p.bytes/scrubSteps, maxScrubStep)
 	p.mu.Unlock()
 	for left >= 0 {
-		seg, s := p.nextToScrub()
+		seg, s := p.nextLive(&p.scrubbed, nil)
 		if seg == nil {
 			return
 		}
-		buf := checkBuffers.Get(int(s.size()))
-		if _, err := p.readRecord(seg, s.off(), s.size(), *buf, 0); err != nil {
-			p.readFailed(seg, s.off(), err)
-		}
-		checkBuffers.Put(buf)
+		p.dropIfUnreadable(seg, s)
 		left -= recordLen(s.size())
 	}
 }
 
-// nextToScrub returns the next live record, or no segment at the end of a pass.
-func (p *Pool) nextToScrub() (*segment, slot) {
+// dropDamageAfter drops the records that follow a damaged one, up to the first that is intact. Read-ahead skips what seems to be
+// cached, so a reader would otherwise fetch a damaged range chunk by chunk.
+func (p *Pool) dropDamageAfter(damaged *segment, off int64) {
+	at := position{damaged.seq, off}
+	for left := int64(maxDamageRun); left > 0; {
+		seg, s := p.nextLive(&at, damaged.shelf)
+		if seg == nil || !isDamage(p.dropIfUnreadable(seg, s)) {
+			return
+		}
+		left -= recordLen(s.size())
+	}
+}
+
+// dropIfUnreadable reads a whole record, and returns the error of that.
+func (p *Pool) dropIfUnreadable(seg *segment, s slot) error {
+	buf := checkBuffers.Get(int(s.size()))
+	defer checkBuffers.Put(buf)
+	_, err := p.readRecord(seg, s.off(), s.size(), *buf, 0)
+	if err != nil {
+		p.readFailed(seg, s.off(), err)
+	}
+	return err
+}
+
+// nextLive returns the next live record on a shelf, or on any if that is nil, and moves at past it. After the last
+// it returns no segment, and moves at to the start.
+func (p *Pool) nextLive(at *position, on *shelf) (*segment, slot) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, seg := range p.index.segments[p.index.segmentFrom(p.scrubbed.seq):] {
+	for _, seg := range p.index.segments[p.index.segmentFrom(at.seq):] {
+		if on != nil && seg.shelf != on {
+			continue
+		}
 		first := 0
-		if seg.seq == p.scrubbed.seq {
-			first, _ = slotFrom(seg.slots, p.scrubbed.off)
+		if seg.seq == at.seq {
+			first, _ = slotFrom(seg.slots, at.off)
 		}
 		for _, s := range seg.slots[first:] {
 			if s.live() {
-				p.scrubbed = position{seg.seq, s.end()}
+				*at = position{seg.seq, s.end()}
 				return seg, s
 			}
 		}
 	}
-	p.scrubbed = position{}
+	*at = position{}
 	return nil, slot{}
 }
