@@ -15,7 +15,7 @@ import (
 const compactName = "compact.new"
 
 // Compact frees the space of the done segments that Trim must leave. A record must have been released only after its
-// Published record was appended, or its file must be gone. Compact must not be used while Tail is feeding a Copy.
+// Published record was appended, or its file must be gone. Segments that Tail has yet to read are left.
 func (j *Journal) Compact() error {
 	j.trimMu.Lock()
 	defer j.trimMu.Unlock()
@@ -38,7 +38,7 @@ func (j *Journal) nextToCompact() *segment {
 		return nil
 	}
 	for _, s := range j.segments[1 : len(j.segments)-1] {
-		if s.live == 0 && !s.compacted && s.size > j.cfg.Segment/2 && s.number > j.unrecorded {
+		if s.live == 0 && !s.compacted && s.size > j.cfg.Segment/2 && s.number > j.unrecorded && !j.tail.needs(s) {
 			return s
 		}
 	}
@@ -46,32 +46,44 @@ func (j *Journal) nextToCompact() *segment {
 }
 
 func (j *Journal) compact(s *segment) error {
-	kept, err := s.metaRecords()
-	if err != nil {
-		return err
-	}
-	j.dir.Remove(compactName) // an earlier attempt may have left it; if it stays, Open fails
-	f, err := j.dir.Open(compactName, disk.CreateNew)
+	f, size, err := s.writeReplacement(j.dir)
 	if err != nil {
 		return err
 	}
 	defer func() { f.Close() }()
-	_, err = f.WriteAt(kept, 0)
-	if err := errors.Join(err, f.Sync()); err != nil {
-		return err
-	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if !slices.Contains(j.segments, s) { // a writer has trimmed it on a full disk
+	if !slices.Contains(j.segments, s) || j.tail.needs(s) { // a writer has trimmed it on a full disk, or a new copy has begun
 		return nil
 	}
 	if err := j.dir.Rename(compactName, segmentName(s.number)); err != nil { // a power loss may leave either file
 		return err
 	}
 	s.file, f = f, s.file
-	s.size = int64(len(kept))
+	s.size = size
 	s.compacted = true
+	if j.tail != nil {
+		j.tail.untold = append(j.tail.untold, compaction{s.number, j.lastLocked().number})
+	}
 	return nil
+}
+
+// writeReplacement writes what must stay of a full segment to compactName, durably, and returns that file.
+func (s *segment) writeReplacement(dir disk.Dir) (f disk.File, size int64, err error) {
+	kept, err := s.metaRecords()
+	if err != nil {
+		return nil, 0, err
+	}
+	dir.Remove(compactName) // an earlier attempt may have left it; if it stays, Open fails
+	if f, err = dir.Open(compactName, disk.CreateNew); err != nil {
+		return nil, 0, err
+	}
+	_, err = f.WriteAt(kept, 0)
+	if err := errors.Join(err, f.Sync()); err != nil {
+		f.Close()
+		return nil, 0, err
+	}
+	return f, int64(len(kept)), nil
 }
 
 // metaRecords returns what must stay of a full segment. That is never nothing, because Tail skips an empty segment.

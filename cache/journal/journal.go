@@ -114,6 +114,7 @@ type Journal struct {
 	unrecorded uint64         // segments up to this number may have done records whose Published record was not written
 	smallSyncs int            // in a row
 	small      [16 << 10]byte // the head of the record that is being written, and its data if that fits
+	tail       *tailReader    // nil unless Tail is feeding a Copy
 	failed     error
 }
 

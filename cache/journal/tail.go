@@ -2,8 +2,7 @@ package journal
 
 import (
 	"cmp"
-	"errors"
-	"fmt"
+	"slices"
 
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -39,13 +38,15 @@ type Piece struct {
 	Position
 	Data  []byte
 	First uint64 // the oldest segment that the journal still has
+	// Compacted, if not 0, is an earlier segment that a Copy should compact as the journal has.
+	Compacted uint64
 }
 
 // End returns the position after the piece.
 func (p Piece) End() Position { return Position{p.Segment, p.Off + int64(len(p.Data))} }
 
 // Tail reads the next bytes from a position into buf, for a Copy. It skips segments that were removed, and has no Data
-// at the end.
+// at the end. It is for one reader, which holds back Compact until EndTail.
 func (j *Journal) Tail(from Position, buf []byte) (Piece, error) {
 	for {
 		piece, f, n := j.nextPiece(from, len(buf))
@@ -53,15 +54,24 @@ func (j *Journal) Tail(from Position, buf []byte) (Piece, error) {
 			return piece, nil
 		}
 		_, err := f.ReadAt(buf[:n], piece.Off)
-		if piece.Data = buf[:n]; err == nil || j.fileOf(Place{segment: piece.Segment}) != nil {
+		if piece.Data = buf[:n]; err == nil || !j.isTrimmed(piece.Segment) {
 			return piece, err
 		}
 	}
 }
 
+func (j *Journal) isTrimmed(segment uint64) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return segment < j.first()
+}
+
 func (j *Journal) nextPiece(from Position, limit int) (piece Piece, f disk.File, n int) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	if j.tail == nil {
+		j.tail = &tailReader{}
+	}
 	piece = Piece{Position: from, First: j.first()}
 	for _, s := range j.segments {
 		at := Position{Segment: s.number}
@@ -70,99 +80,41 @@ func (j *Journal) nextPiece(from Position, limit int) (piece Piece, f disk.File,
 		}
 		if s.number >= from.Segment && at.Off < s.size {
 			piece.Position = at
+			j.tail.advance(&piece)
 			return piece, s.file, int(min(int64(limit), s.size-at.Off))
 		}
 	}
 	return piece, nil, 0
 }
 
-// Copy writes the pieces of another node's journal to an empty directory. At any time that can be opened like the
-// original after a power loss: it has at least what it had at the last Sync.
-type Copy struct {
-	dir   disk.Dir
-	sizes []int64 // of the segments from first on
-	first uint64
-	last  disk.File // nil if there is none
-	dirty bool
+// EndTail says that the reader of Tail has given up its Copy. The next one must begin at the zero Position.
+func (j *Journal) EndTail() {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.tail = nil
 }
 
-// NewCopy returns a Copy in dir.
-func NewCopy(dir disk.Dir) *Copy { return &Copy{dir: dir} }
-
-// Size returns the bytes of its files.
-func (c *Copy) Size() (bytes int64) {
-	for _, n := range c.sizes {
-		bytes += n
-	}
-	return bytes
+// tailReader is how far the reader of Tail has come. Its copy must not lose records before it has their Published records.
+type tailReader struct {
+	segment uint64
+	untold  []compaction // oldest first
 }
 
-// Write applies the next result of Tail.
-func (c *Copy) Write(p Piece) error {
-	if err := c.trim(p.First); err != nil || len(p.Data) == 0 {
-		return err
-	}
-	next := c.first + uint64(len(c.sizes))
-	if p.Off == 0 && (len(c.sizes) == 0 || p.Segment == next) {
-		if err := c.roll(p.Segment); err != nil {
-			return err
-		}
-	} else if len(c.sizes) == 0 || p.Position != (Position{next - 1, c.sizes[len(c.sizes)-1]}) {
-		return fmt.Errorf("journal: the copy has a gap before %+v", p.Position)
-	}
-	c.dirty = true
-	if _, err := c.last.WriteAt(p.Data, p.Off); err != nil {
-		return err
-	}
-	if c.sizes[len(c.sizes)-1] = p.End().Off; p.Off/writeBehind != p.End().Off/writeBehind {
-		disk.StartSync(c.last)
-	}
-	return nil
-}
+// compaction is a compacted segment, and the last one that may have the Published records for it.
+type compaction struct{ segment, publishedBy uint64 }
 
-// trim removes the segments before first, each durably before the next.
-func (c *Copy) trim(first uint64) error {
-	for ; len(c.sizes) > 0 && c.first < first; c.first, c.sizes = c.first+1, c.sizes[1:] {
-		if len(c.sizes) == 1 {
-			c.Close()
-		}
-		if err := errors.Join(c.dir.Remove(segmentName(c.first)), c.dir.Sync()); err != nil {
-			return err
-		}
-	}
-	return nil
-}
+// needs reports whether there is a reader that has not passed a segment.
+func (r *tailReader) needs(s *segment) bool { return r != nil && r.segment <= s.number }
 
-// roll starts a segment, once the one before is durable.
-func (c *Copy) roll(number uint64) (err error) {
-	if err := errors.Join(c.Sync(), c.Close()); err != nil {
-		return err
+// advance notes that a piece is read. With each new segment it lets the copy compact one, so that it neither grows nor stalls.
+func (r *tailReader) advance(p *Piece) {
+	r.segment = p.Segment
+	if p.Off > 0 {
+		return
 	}
-	if c.last, err = c.dir.Open(segmentName(number), disk.CreateNew); err != nil {
-		c.last = nil
-		return err
+	r.untold = slices.DeleteFunc(r.untold, func(c compaction) bool { return c.segment < p.First })
+	if len(r.untold) > 0 && r.untold[0].publishedBy < p.Segment {
+		p.Compacted = r.untold[0].segment
+		r.untold = r.untold[1:]
 	}
-	if len(c.sizes) == 0 {
-		c.first = number
-	}
-	c.sizes = append(c.sizes, 0)
-	return c.dir.Sync()
-}
-
-// Sync makes what was written durable.
-func (c *Copy) Sync() error {
-	if !c.dirty {
-		return nil
-	}
-	c.dirty = false
-	return c.last.Sync()
-}
-
-// Close closes the open file.
-func (c *Copy) Close() error {
-	f := c.last
-	if c.last, c.dirty = nil, false; f == nil {
-		return nil
-	}
-	return f.Close()
 }

@@ -32,9 +32,6 @@ func (e *env) runTrimmer() {
 
 func (e *env) trim() {
 	e.journal.Trim()
-	if e.deps.Mirror != nil { // the copy follows the segments byte by byte
-		return
-	}
 	if err := e.journal.Compact(); err != nil {
 		e.deps.Slog.Warn("cannot free space in the journal; will retry", "err", err)
 		sleep(e.ctx, time.Second)

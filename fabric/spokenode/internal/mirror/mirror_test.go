@@ -222,7 +222,13 @@ func simulate(t *testing.T, seed uint64) (confirmed int) {
 				w.journal.Done(live[0].place)
 				live = live[1:]
 			}
-		case step < 20 && len(live) > 0:
+		case step < 15 && len(live) > 0: // all but the oldest
+			for _, r := range live[1:] {
+				w.journal.Done(r.place)
+			}
+			live = live[:1]
+			must(t, w.journal.Compact())
+		case step < 23 && len(live) > 0:
 			copied, err := sender.Sync(t.Context())
 			must(t, err)
 			if synced = live[len(live)-1].seq; copied {
@@ -327,6 +333,35 @@ func TestACopyLastsAsLongAsItMay(t *testing.T) {
 			})
 		})
 	}
+}
+
+// One record stays unpublished while many later ones come and go.
+func TestRotationBehindASlowUploadKeepsTheCopySmall(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const files, size = 200, 1500
+		w := newWorld(t, 1)
+		defer w.receiver.Close()
+		sender := w.startSender()
+		defer time.Sleep(time.Minute) // lets the last timers run
+		defer sender.Close(t.Context())
+		time.Sleep(time.Minute)
+		for ino := range fabric.Ino(files) {
+			place, seq, err := w.journal.Append(journal.Record{Type: journal.Write, Ino: 2 + ino, Len: size}, make([]byte, size))
+			must(t, err)
+			if ino > 0 {
+				w.journal.Append(journal.Record{Type: journal.Published, Ino: 2 + ino, Seq: seq}, nil)
+				w.journal.Done(place)
+			}
+			copied, err := sender.Sync(t.Context())
+			must(t, errors.Join(err, w.journal.Compact()))
+			if records, _ := w.copied(); !copied || len(records) != 1 || len(records[1]) != size {
+				t.Fatalf("after %d files the copy has %d records; it is current: %v", ino, len(records), copied)
+			}
+		}
+		if kept := w.receiver.bytes.Load(); kept > files*size/5 {
+			t.Errorf("the copy has %d bytes of the %d that were written", kept, files*size)
+		}
+	})
 }
 
 // A copy that an earlier release has left is found and published.

@@ -68,6 +68,16 @@ func (s *stream) send(frame byte, p journal.Piece) error {
 	return err
 }
 
+// sendPiece sends a result of Tail. A compacted segment gets a frame without data, which older releases ignore.
+func (s *stream) sendPiece(p journal.Piece) error {
+	if p.Compacted != 0 {
+		if err := s.send(framePiece, journal.Piece{First: p.First, Position: journal.Position{Segment: p.Compacted}}); err != nil {
+			return err
+		}
+	}
+	return s.send(framePiece, p)
+}
+
 func (s *stream) receive() (frame byte, p journal.Piece, err error) {
 	be := binary.BigEndian
 	s.SetReadDeadline(time.Now().Add(silence))
@@ -78,6 +88,9 @@ func (s *stream) receive() (frame byte, p journal.Piece, err error) {
 	n := be.Uint32(s.buf[25:])
 	if n > maxPiece {
 		return 0, p, errMalformed
+	}
+	if n == 0 {
+		p.Compacted = p.Segment
 	}
 	p.Data = s.payload()[:n]
 	_, err = io.ReadFull(s, p.Data)

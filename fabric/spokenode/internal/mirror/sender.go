@@ -274,6 +274,7 @@ func (s *Sender) send(ctx context.Context, source Source, receiver string) error
 	}
 	hello.Version = version
 	t := &tail{stream: newStream(conn), journal: s.deps.Journal}
+	defer t.journal.EndTail()
 	if err := t.begin(hello); err != nil {
 		return err
 	}
@@ -370,7 +371,7 @@ func (t *tail) catchUp() error {
 			t.sent = end
 			return nil
 		}
-		if err := t.send(framePiece, piece); err != nil {
+		if err := t.sendPiece(piece); err != nil {
 			return err
 		}
 		t.sent = piece.End()
