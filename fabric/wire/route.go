@@ -3,7 +3,6 @@ package wire
 import (
 	"context"
 	"errors"
-	"io"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -209,7 +208,7 @@ func (r route) NewStream(ctx context.Context, desc *grpc.StreamDesc, method stri
 	return &routed{ClientStream: s, done: done, failed: func(err error) { r.c.redirect(r.ns, at, err) }}, nil
 }
 
-// routed updates the presumed leader when its stream fails.
+// routed updates the presumed leader when a node refuses its stream.
 type routed struct {
 	grpc.ClientStream
 	done   func()
@@ -220,7 +219,7 @@ type routed struct {
 func (r *routed) RecvMsg(m any) error {
 	err := r.ClientStream.RecvMsg(m)
 	if err != nil {
-		if !errors.Is(err, io.EOF) && r.Context().Err() == nil {
+		if problemOf(err) != nil { // a node that is gone is left when the stream is opened again
 			r.failed(err)
 		}
 		r.done()

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/identity"
+	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/storage/mem"
 )
 
@@ -40,6 +41,29 @@ func TestCallsFindTheLeader(t *testing.T) {
 	stop()
 	if u, err := c.StatFS(t.Context(), 0); err != nil || u.Bytes != 0 {
 		t.Fatalf("after the new one went away: %+v, %v", u, err)
+	}
+}
+
+// An idle node makes no other call until its next renewal, and the new leader's recalls must not wait for that.
+func TestEventsFindTheLeader(t *testing.T) {
+	w := newWorld(t, Config{})
+	w.connect(t)
+	follower, addr, _ := w.second(t)
+	follower.refuse = &Elsewhere{Hub: w.addr}
+	w.hub.session.events = []rights.Message{&rights.Waiting{Ino: 7}}
+	client, err := Dial(Config{}, identity.ClientTLS(w.id), addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	c := client.conn(testNamespace, w.hub.ticket)
+	for attempt, want := range []error{fabric.Unavailable, nil} {
+		for _, err := range c.Events(t.Context()) {
+			if !errors.Is(err, want) {
+				t.Errorf("attempt %d: got %v, want %v", attempt, err, want)
+			}
+			break
+		}
 	}
 }
 
