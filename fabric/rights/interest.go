@@ -1,6 +1,10 @@
 package rights
 
-import "github.com/spokefs/spokefs/fabric"
+import (
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+)
 
 // R and D exist only in the leader's memory. The log records in which groups of inodes a session may hold some (its
 // interest), and a new leader recalls from those sessions before it changes anything there. See "New leaders" in
@@ -62,10 +66,18 @@ func (t *Table) interested(e Interested) {
 	}
 }
 
+// emptyRest replaces Config.InterestRest for a session without rights. That is often the spoke of a hub node after an admin
+// command, whose loss together with the leader would hold up changes for a lease.
+const emptyRest = 5 * time.Second
+
 // dropIdleInterest asks the log to drop the interest of s in groups where it holds nothing. Nothing is granted there
 // until that is applied, because a new grant's interest could be logged first and then be dropped.
 func (t *Table) dropIdleInterest(now fabric.Instant, s *session, out []Effect) []Effect {
-	if !s.confirmed || s.droppingInterest != nil || now < s.interestChecked.Add(t.cfg.InterestRest) {
+	rest := t.cfg.InterestRest
+	if s.rights == 0 && s.interest != (groupSet{}) {
+		rest = min(rest, emptyRest)
+	}
+	if !s.confirmed || s.droppingInterest != nil || now < s.interestChecked.Add(rest) {
 		return out
 	}
 	s.interestChecked = now
