@@ -32,7 +32,7 @@ type Config struct {
 	MaxWants int
 	// MaxOpen limits the open files that a renewal may list. Default 2^20.
 	MaxOpen int
-	// MaxPage limits the entries in one List reply. Default 1024, which fits a 4 MiB message.
+	// MaxPage limits the entries in one List reply. Default 2048. The wire cuts a page that does not fit into a message.
 	MaxPage int
 	// MaxFirst limits the file content in a Lookup reply, in bytes. Default 1 MiB.
 	MaxFirst int
@@ -89,7 +89,7 @@ func (c Config) WithDefaults() Config {
 	set(&c.MaxChanges, 8192)
 	set(&c.MaxWants, 4096)
 	set(&c.MaxOpen, 1<<20)
-	set(&c.MaxPage, 1024)
+	set(&c.MaxPage, 2048)
 	set(&c.MaxFirst, 1<<20)
 	set(&c.MaxMessages, 64<<10)
 	set(&c.SourceReads, 16)

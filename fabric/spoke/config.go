@@ -58,7 +58,7 @@ type Config struct {
 	// IdleDeltas is how many changes by other nodes an unused directory stays cached through, plus one for each Page of
 	// its entries. Each such change costs the writer a round trip to this node. Default 8.
 	IdleDeltas int
-	// Page is how many directory entries are requested at a time. Default 512.
+	// Page is how many directory entries are requested at first; later requests of a listing are larger. Default 512.
 	Page int
 	// FullWait is how long a writer waits on a full journal while no flush progresses. Default 10 s.
 	FullWait time.Duration

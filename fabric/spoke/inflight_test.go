@@ -30,6 +30,7 @@ type lateHub struct {
 	skip   atomic.Int64  // what the spoke's clock is ahead, in ns
 	portal fabric.Portal // the spoke's
 	cut    atomic.Bool   // no renewal is answered
+	pages  atomic.Int64  // calls of List
 	// meanwhile is called, once, between the next answer to a question being made and its arrival.
 	meanwhile atomic.Pointer[func()]
 
@@ -119,6 +120,7 @@ func (h *lateHub) List(_ context.Context, dir fabric.Ino, from fabric.Pos, n int
 	defer h.delay()
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	h.pages.Add(1)
 	page, eof := namespace.ListByCookie(&h.state, dir, from.After, n)
 	return nil, page, eof, nil
 }

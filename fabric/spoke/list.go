@@ -62,6 +62,7 @@ type listing struct {
 	whole     *entryList   // if not nil, cached is yet to be taken from it
 	cached    []namedEntry // the rest of a completely cached directory; read-only
 	eof       bool
+	fetched   bool       // a page has come from the hub
 	cachedDir *directory // the directory's cache before the first page, or nil
 	partial   *partialListing
 }
@@ -221,6 +222,10 @@ func (l *listing) fillAttrs(ctx context.Context, page []fabric.Entry) ([]fabric.
 	return page, flush()
 }
 
+// laterPages is how many times larger the pages after the first are. Whoever reads on probably wants all, and each page
+// costs a round trip.
+const laterPages = 4
+
 // fetch requests the next page from the hub and caches it.
 func (l *listing) fetch(ctx context.Context) ([]fabric.Entry, error) {
 	type answer struct {
@@ -230,8 +235,12 @@ func (l *listing) fetch(ctx context.Context) ([]fabric.Entry, error) {
 		got  []rights.Grant
 	}
 	s := l.r.s
+	n := s.cfg.Page
+	if l.fetched {
+		n *= laterPages
+	}
 	a, err := callHub(ctx, l.r, func(ctx context.Context, ss *session) (answer, error) {
-		grants, page, eof, err := ss.link.Hub.List(ctx, l.dir, l.pos, s.cfg.Page)
+		grants, page, eof, err := ss.link.Hub.List(ctx, l.dir, l.pos, n)
 		return answer{page, eof, ss, grants}, err
 	})
 	if err != nil {
@@ -255,6 +264,7 @@ func (l *listing) fetch(ctx context.Context) ([]fabric.Entry, error) {
 		l.pos.After, l.pos.At = e.Cookie, e.Name+"\x00"
 	}
 	l.eof = a.eof
+	l.fetched = true
 	l.collectLocked(after, a.page)
 	return out, nil
 }

@@ -36,6 +36,9 @@ func TestPageOfALargeDirectory(t *testing.T) {
 			t.Fatalf("%d entries, want %d", n, files)
 		}
 	}
+	if pages := h.pages.Load(); pages > 4 {
+		t.Errorf("the listing took %d pages", pages)
+	}
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	pos, names := fabric.Pos{}, 0
