@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -81,6 +82,7 @@ func (s *story) train(at *site, dir string, steps int, observe func(*job, event)
 	}
 	r.WANBytes = s.wan.Bytes(at.Region) - bytesBefore
 	s.Logf("%s, %s: steps %d to %d in %v", at.Name, dir, r.From, r.To, time.Since(began).Round(time.Millisecond))
+	s.Log(strings.Join(r.delays, "; "))
 	return r
 }
 

@@ -17,9 +17,14 @@ type Result struct {
 	Wall       time.Duration // until the last checkpoint was durable, or the job was killed
 	WANBytes   int64         // of IP, to and from the job's region
 
-	weights   map[int]string // by step
-	lastSaved int
+	weights              map[int]string // by step
+	lastSaved            int
+	stepEnded, saveBegan float64
+	delays               []string // long waits between steps, and how long each checkpoint took
 }
+
+// longWait is in seconds.
+const longWait = 0.05
 
 func (r *Result) add(e event) {
 	r.Wall = max(r.Wall, seconds(e.Time))
@@ -30,12 +35,18 @@ func (r *Result) add(e event) {
 		if r.To == r.From {
 			r.FirstBatch = seconds(e.Time - e.Seconds)
 		}
+		if waited := e.Time - e.Seconds - r.stepEnded; waited > longWait {
+			r.delays = append(r.delays, fmt.Sprintf("%.2f s before step %d", waited, e.Step))
+		}
+		r.stepEnded = e.Time
 		r.To = e.Step
 		r.Stepping += seconds(e.Seconds)
 	case "saving":
+		r.saveBegan = e.Time
 		r.weights[e.Step] = e.Weights
 	case "saved":
 		r.lastSaved = e.Step
+		r.delays = append(r.delays, fmt.Sprintf("%.2f s to save step %d", e.Time-r.saveBegan, e.Step))
 	}
 }
 
