@@ -356,6 +356,10 @@ def run(order: str, data: Dataset, epochs: int, gpu: Accelerator) -> None:
         train(gpu, epochs, [loader(data, shuffle=True)])
     elif order == "distributed":
         train(gpu, epochs, ranks(data))
+    elif order == "resumed":  # from a checkpoint in the middle of the eighth epoch
+        sampler = DistributedSampler(data, 1, 0, seed=JOB.seed)
+        sampler.set_epoch(7)
+        train(gpu, epochs, [loader(data, sampler=list(sampler)[len(data) // 3 :])])
     elif order == "stream":
         train(gpu, epochs, [loader(data, collate_fn=lambda rows: sum(row["data"] for row in rows))])
     elif order == "planned":

@@ -73,6 +73,7 @@ type Search struct {
 	sampled [][]uint64 // for each index, a bitmap of the sample by place in the index
 	next    uint32
 	early   []stream // of the favoured seeds, whose first draws the scan tries too
+	resumed resumedSearch
 	found   *Found
 }
 
@@ -128,7 +129,7 @@ func (s *Search) scan() (done bool) {
 		}
 	}
 	s.next += seedsPerStep
-	return s.next >= Seeds
+	return s.stepResumed() || s.next >= Seeds
 }
 
 // Result returns the order, once Step has reported the end.

@@ -1,0 +1,47 @@
+package order
+
+import (
+	"slices"
+	"sync"
+)
+
+// A job that resumes from a checkpoint begins in the middle of an epoch, where a scan cannot recognise its seed. That takes
+// a whole shuffle for each seed, so only the likeliest are tried.
+
+const (
+	// resumedEpochs is how many epochs of each popular seed are tried.
+	resumedEpochs = 100
+	// shuffledPerStep is how many elements are shuffled for that in each step of a scan, on average.
+	shuffledPerStep = 1 << 19
+)
+
+// resumedSeeds are the seeds of a sampler's epochs, the likeliest first.
+var resumedSeeds = sync.OnceValue(func() (seeds []uint32) {
+	for _, group := range [][]uint32{popularSeeds[:favouredSeeds], popularSeeds[favouredSeeds:]} {
+		for epoch := range uint32(resumedEpochs) {
+			for _, seed := range group {
+				if !slices.Contains(seeds, seed+epoch) {
+					seeds = append(seeds, seed+epoch)
+				}
+			}
+		}
+	}
+	return seeds
+})
+
+// resumedSearch is the progress through resumedSeeds.
+type resumedSearch struct{ tried, credit int }
+
+// stepResumed tries the next of resumedSeeds, and reports whether one explains the sample.
+func (s *Search) stepResumed() bool {
+	r, seeds := &s.resumed, resumedSeeds()
+	for r.credit += shuffledPerStep; r.credit > 0 && r.tried < len(seeds); r.tried++ {
+		for i, index := range s.Indexes {
+			r.credit -= len(index)
+			if s.check(Found{Index: i, Shuffled: true, Seed: seeds[r.tried]}) {
+				return true
+			}
+		}
+	}
+	return false
+}
