@@ -56,7 +56,7 @@ func (p *Planner) advice(s *dataSet, job *prefetch.Job) (lines []string) {
 // isModel reports whether a data set is the shards of one model, as a loader's probes show.
 func (p *Planner) isModel(s *dataSet) bool {
 	for ino, l := range p.layouts { // in any order
-		if l.probed > 0 && s.find(ino) >= 0 && len(s.files) <= maxLayouts {
+		if l.probed != nil && s.find(ino) >= 0 && len(s.files) <= maxLayouts {
 			return true
 		}
 	}

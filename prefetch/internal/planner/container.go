@@ -35,7 +35,7 @@ type layout struct {
 	loading   bool            // its tensors are being read
 	probes    int             // of different tensors in a row
 	lastProbe int             // a member
-	probed    int             // the starts of the members before this one have been fetched
+	probed    []bool          // by member: its start has been fetched; nil until the reader probes
 }
 
 // memberAt returns the member that has an offset.
@@ -92,7 +92,7 @@ func (p *Planner) readContainer(s *dataSet, n int32, a *prefetch.Access, sequent
 	}
 	if l.visit != f.visits {
 		l.visit = f.visits
-		l.probed = 0
+		l.probed = nil
 		l.endLoad()
 		clear(l.queued)
 	}

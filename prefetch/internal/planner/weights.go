@@ -69,7 +69,7 @@ func (p *Planner) readProbe(s *dataSet, f *file, a *prefetch.Access, run int64) 
 	i, ok := l.memberAt(end + page) // the first request around a fault ends before the fault's page
 	if run > maxProbe {
 		l.probes = 0
-		if l.probed > 0 { // the first tensor follows the index without a jump
+		if l.probed != nil { // the first tensor follows the index without a jump
 			p.beginLoad(f, l, a.Off)
 		}
 		return false
@@ -81,12 +81,11 @@ func (p *Planner) readProbe(s *dataSet, f *file, a *prefetch.Access, run int64) 
 		l.lastProbe = i
 		l.probes++
 	}
-	if l.probes > 1 && end > l.members[i].Off && (a.Hit == prefetch.Miss || l.probed > 0) {
-		p.queueLoad(f, l)
-		ahead := int(min(maxPieces, p.space/8/(run+chunkSlack)))
-		for l.probed = max(l.probed, i+1); l.probed < min(len(l.members), i+1+min(ahead, 8*l.probes)); l.probed++ {
-			off := max(0, l.members[l.probed].Off+end-run-l.members[i].Off-page)
-			s.wantPiece(record{a.Ino, off, min(run+2*page, l.size-off)})
+	if end > l.members[i].Off && (a.Hit == prefetch.Miss || l.probed != nil) {
+		if probes := p.probesWith(l); probes > 1 {
+			p.queueLoad(f, l)
+			ahead := int(min(maxPieces, p.space/8/(run+chunkSlack)))
+			l.wantStarts(s, record{a.Ino, end - run, run}, i, min(ahead, 8*probes))
 		}
 	}
 	if l.members[i].Len < 1<<f.unitShift() || l.loading && l.probes < 2 {
@@ -102,6 +101,33 @@ func (p *Planner) readProbe(s *dataSet, f *file, a *prefetch.Access, run int64) 
 		}
 	}
 	return true
+}
+
+// probesWith counts the probes of a file together with those of other shards that are not being read yet.
+func (p *Planner) probesWith(l *layout) int {
+	probes := l.probes
+	for _, ld := range p.loads {
+		if ld.layout != l && !ld.layout.loading {
+			probes += ld.layout.probes
+		}
+	}
+	return probes
+}
+
+// wantStarts asks for what a probe has read of member i, for so many members after it. It goes on at the start of the
+// file, where a shard has its layer 10 before its layer 9.
+func (l *layout) wantStarts(s *dataSet, probe record, i, count int) {
+	if l.probed == nil {
+		l.probed = make([]bool, len(l.members))
+	}
+	l.probed[i] = true
+	for step := range min(count, len(l.members)) {
+		if next := (i + 1 + step) % len(l.members); !l.probed[next] {
+			l.probed[next] = true
+			off := max(0, l.members[next].Off+probe.off-l.members[i].Off-page)
+			s.wantPiece(record{probe.ino, off, min(probe.len+2*page, l.size-off)})
+		}
+	}
 }
 
 // isLoading reports whether the tensors of a file are known and being fetched.
@@ -190,9 +216,9 @@ func (p *Planner) endLoads() {
 		s, n := p.locate(ld.ino, ld.layout.size, ld.layout.kind)
 		return s.files[n].visits != 0 && s.files[n].idle(p.now) <= staleAfter
 	}
-	anyShard := slices.ContainsFunc(p.loads, func(ld *load) bool { return ld.layout.probed > 0 && beingRead(ld) })
+	anyShard := slices.ContainsFunc(p.loads, func(ld *load) bool { return ld.layout.probed != nil && beingRead(ld) })
 	p.loads = slices.DeleteFunc(p.loads, func(ld *load) bool {
-		if !beingRead(ld) && (ld.layout.probed == 0 || !anyShard) {
+		if !beingRead(ld) && (ld.layout.probed == nil || !anyShard) {
 			ld.layout.endLoad()
 		}
 		return !ld.layout.listed

@@ -78,6 +78,17 @@ func TestHeadersOfACheckpointAreFetchedTogether(t *testing.T) {
 	}
 }
 
+// A shard has its layers 10 and 11 before 7, 8 and 9, and transformers probes them by number.
+func TestProbesThatBeginInTheMiddleAreFetchedTogether(t *testing.T) {
+	m := openModel(prefetch.Safetensors, func(place int) int { return 1 + (place+modelTensors/2)%modelTensors })
+	m.room = 2 * m.size() // so that what is not held stays
+	for i, tensor := range tensorsOf(m.members) {
+		if tensor.Off > 0 && !m.readAt(tensor.Off, page) && i >= 2 {
+			t.Fatalf("probe %d missed", i)
+		}
+	}
+}
+
 // transformers probes the tensors of all shards, and then reads one shard after the other, each for several seconds.
 func TestTheShardsOfAModelFollowEachOther(t *testing.T) {
 	const shards, tensors, request = 4, 16, 1 << 20
