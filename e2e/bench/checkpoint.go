@@ -55,8 +55,12 @@ func (t *transfers) withBaseline(ctx context.Context, measure func(roundTrip) er
 			var saved []*file
 			for range 2 { // this release reads two checkpoints too, one from each portal
 				files := t.payloads(image, checkpointWriters, checkpointShard)
-				if written, err = t.meter(ctx, spoke, func() (pass, error) { return save(ctx, t.mount(spoke), files) }); err != nil {
+				m, err := t.meter(ctx, spoke, func() (pass, error) { return save(ctx, t.mount(spoke), files) })
+				if err != nil {
 					return written, read, err
+				}
+				if saved == nil { // as for this release, the first counts
+					written = m
 				}
 				saved = append(saved, filesOf(files)...)
 			}
@@ -74,9 +78,10 @@ func (t *transfers) checkpoints(ctx context.Context, spoke *process, juice strin
 		spoke.admin.Mount(ctx, admin.Mount{Portal: writeBackPortal, Dir: writeBack})); err != nil {
 		return err
 	}
-	const disk, juiceFS, ours, oursAtSpoke, cold, baseWrite, baseCold, floor = 0, 1, 2, 3, 4, 5, 6, 7
+	const disk, juiceFS, ours, oursAtSpoke, cold, baseWrite, baseCold, floor, stagedFloor = 0, 1, 2, 3, 4, 5, 6, 7, 8
 	names := []string{"local disk", "JuiceFS", "spokefs", "spokefs, durable=spoke", "spokefs, read back at a cold spoke",
-		"the baseline", "the baseline, read back at a cold spoke", "the floor: only cutting, hashing, encrypting and MinIO"}
+		"the baseline", "the baseline, read back at a cold spoke", "the floor: only cutting, hashing, encrypting and MinIO",
+		"the floor with one file and one socket"}
 	runs := make([][]metered, len(names))
 	for range rounds {
 		var saved []*file
@@ -101,10 +106,12 @@ func (t *transfers) checkpoints(ctx context.Context, spoke *process, juice strin
 			return err
 		}
 		runs[cold] = append(runs[cold], m)
-		if m, err = t.floor(ctx, t.payloads(image, checkpointWriters, checkpointShard)); err != nil {
-			return err
+		for _, i := range []int{floor, stagedFloor} {
+			if m, err = t.floor(ctx, t.payloads(image, checkpointWriters, checkpointShard), i == stagedFloor); err != nil {
+				return err
+			}
+			runs[i] = append(runs[i], m)
 		}
-		runs[floor] = append(runs[floor], m)
 		if baseline != nil {
 			written, read, err := baseline()
 			if err != nil {
@@ -128,11 +135,13 @@ func (t *transfers) checkpoints(ctx context.Context, spoke *process, juice strin
 	t.report.figure(figure{id: checkpointWrite, what: "a checkpoint of four writers with fsync", conditions: []condition{
 		versus("JuiceFS on the same MinIO", medians[ours].mb(), juiceRate, 1),
 		versus("JuiceFS, of the floor", medians[floor].mb(), juiceRate, 1),
+		versus("JuiceFS, of the floor with one file and one socket", medians[stagedFloor].mb(), juiceRate, 1),
 		{what: "with durable=spoke, against the local disk",
 			value: medians[oursAtSpoke].mb() / medians[disk].mb(), unit: "ratio", target: 0.7},
 	}})
 	t.report.figure(figure{id: transferCPU, what: "CPU time of spoke and hub together", conditions: []condition{
 		cpuAgainst("written", medians[ours], medians[baseWrite]),
+		cpuAgainst("of the floor with one file and one socket", medians[stagedFloor], medians[baseWrite]),
 		cpuAgainst("read cold", medians[cold], medians[baseCold]),
 	}})
 	return nil
