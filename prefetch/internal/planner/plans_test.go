@@ -48,6 +48,25 @@ func TestPlansOfSeveralRanksWithValidation(t *testing.T) {
 	}
 }
 
+func TestTheFirstBatchesOfAllWorkersAreFetchedBeforeAnEpoch(t *testing.T) {
+	const n, ranks, atOnce = 8000, 8, 4 * 2 * 12 // workers, batches and samples of a rank
+	w := newWorld(n, n*fileSize*3/10)
+	epochs := [][]int32{randperm.Perm(1<<31, n), randperm.Perm(1<<31+1, n)}
+	for _, files := range epochs {
+		for rank := range ranks {
+			if err := w.Submit(w.now, planOf(fmt.Sprint("rank", rank), setDir, randperm.Shard(files, ranks, rank))); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	w.readAll(epochs[0])
+	for i, file := range epochs[1][:ranks*atOnce] {
+		if !w.holding[Range{Ino: firstIno + fabric.Ino(file), Len: fileSize}] {
+			t.Fatalf("file %d of the next epoch is not cached", i)
+		}
+	}
+}
+
 func TestFinishedPlansMakeRoomForNewJobs(t *testing.T) {
 	w := newWorld(100, 100*fileSize)
 	files := randperm.Perm(1, 100)
