@@ -101,9 +101,13 @@ func (p *Planner) Surveyed(now fabric.Instant, c detect.Candidate, cat *Catalog)
 		p.restore(s, visited)
 	}
 	for _, n := range visited {
-		s.pace.weight++
+		f := &s.files[n]
+		s.seq++
+		s.orders.readerSearched = s.seq // where a thread was then does not tell where it is
+		s.pace.weight += faded(f.idle(p.now))
 		s.teachTemplate(n)
-		p.follow(s, n, p.loose.openedBy[p.loose.find(s.files[n].ino)])
+		p.follow(s, n, p.loose.openedBy[p.loose.find(f.ino)])
+		f.lastSeq = s.seq
 	}
 	p.divideSpace()
 	p.inherit(s, visited)

@@ -117,8 +117,11 @@ func (p *pace) visit(gap time.Duration) {
 	p.weight++
 }
 
+// faded returns what is left of a visit's weight after some time.
+func faded(elapsed time.Duration) float64 { return math.Exp2(-elapsed.Seconds() / 10) }
+
 func (p *pace) tick(elapsed time.Duration) {
-	p.weight *= math.Exp2(-elapsed.Seconds() / 10)
+	p.weight *= faded(elapsed)
 	if p.period += elapsed; p.period >= 2*time.Second {
 		p.peak = max(p.peak, float64(p.bytes)/p.period.Seconds())
 		p.bytes, p.period = 0, 0
