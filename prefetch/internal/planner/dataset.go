@@ -51,6 +51,7 @@ type dataSet struct {
 	template  template
 	epochs    *epoch.Tracker // nil for the loose files
 	returns   returns
+	merits    merits
 	cursor    epochCursor
 	successor fileCursor
 	orders    orders
@@ -97,6 +98,7 @@ func (s *dataSet) group() uint8 {
 func (s *dataSet) addFile(ino fabric.Ino, size int64, kind prefetch.Kind) int32 {
 	if s.epochs != nil {
 		s.epochs.AddFile()
+		s.merits.heat = append(s.merits.heat, 0)
 	} else {
 		s.openedBy = append(s.openedBy, 0)
 	}

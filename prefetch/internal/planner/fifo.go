@@ -23,9 +23,3 @@ func (q *fifo[T]) pop() T {
 	q.head++
 	return q.items[q.head-1]
 }
-
-func (q *fifo[T]) popNewest() T {
-	v := q.items[len(q.items)-1]
-	q.items = q.items[:len(q.items)-1]
-	return v
-}

@@ -3,7 +3,7 @@ package planner
 import "math"
 
 // What is worth keeping of a data set depends on when its files come again. The planner measures that beside its
-// models, and falls back on a simple rule where the reads are not epochs.
+// models, and keeps files by their merit where the reads are not epochs.
 
 // habit is how a job comes back to its files.
 type habit uint8
@@ -11,11 +11,11 @@ type habit uint8
 const (
 	// inEpochs means that it reads the same files once in each epoch. Those still to be read are kept.
 	inEpochs habit = iota
-	// returnsLate means that a file comes again only after it would have left an LRU cache. What is cached stays.
+	// returnsLate means that a file comes again only after it would have left an LRU cache.
 	returnsLate
-	// returnsSoon means that the files read last are the most likely to come again. They are kept.
+	// returnsSoon means that the files read last are the most likely to come again.
 	returnsSoon
-	// returnsOften means that nothing better is known than to keep the files that were read most often.
+	// returnsOften means that nothing more is known than how often each file was read.
 	returnsOften
 )
 
@@ -49,11 +49,11 @@ type returns struct {
 const (
 	// minReturns is how many repeated visits are needed to judge by them.
 	minReturns = 8
-	// mostlySoon is the share of early returns above which nothing but recency is worth going by.
+	// mostlySoon is the share of early returns above which epochs are ruled out at any size of the cache.
 	mostlySoon = 0.85
 	// clearLead is by how much LRU must beat a cache that never evicts before epochs are ruled out.
 	clearLead = 0.15
-	// slightLead is by how much recency or frequency must beat such a cache to be followed.
+	// slightLead is by how much recency or frequency must beat such a cache to count as the habit.
 	slightLead = 0.05
 	// betFrom is the share of the files still unread in the first epoch that must fit before any of them is fetched. It is the
 	// hit ratio that the bet can win, whereas it can lose a whole cache of bytes at any share.
@@ -95,8 +95,8 @@ func (r *returns) adjustStay(gap, fit float64, window int) {
 	r.stay = min(max(r.stay+2*(fit-min(gap, r.stay))/float64(window), fit), 4*fit)
 }
 
-// byMerit reports whether the latest or the most visited files are kept.
-func (h habit) byMerit() bool { return h == returnsSoon || h == returnsOften }
+// favoursSome reports whether the latest or the most visited files are likelier to come than the others.
+func (h habit) favoursSome() bool { return h == returnsSoon || h == returnsOften }
 
 // keepsToOrder reports whether the job's schedules tell when its files come again.
 func (s *dataSet) keepsToOrder() bool { return s.returns.habit == inEpochs || s.orders.trusted() }

@@ -189,6 +189,7 @@ func (p *Planner) visit(s *dataSet, n int32, a *prefetch.Access) {
 func (p *Planner) follow(s *dataSet, n int32, process uint32) {
 	v := order.Visit{Process: process, File: n}
 	s.note(v)
+	p.learnMerits(s, n)
 	s.noteReturn(n, s.seq-s.files[n].lastSeq)
 	onePass := s.onePass()
 	begun := s.epochs.Visit(n)

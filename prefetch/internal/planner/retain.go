@@ -127,11 +127,12 @@ func (p *Planner) adoptable(s *dataSet, u int32) bool {
 	if s.heads > 0 && s.inHead(u) {
 		return p.makeRoom(candidate{set: s, distance: residual}, n)
 	}
-	for p.held+n > p.limit(s, false) {
+	// The room for urgent fetches would lie idle where little can be predicted.
+	for p.held+n > p.limit(s, !s.keepsToOrder()) {
 		if s.heldBytes+n <= s.share && p.takeFromOthers(s) || p.evictLeftover(s) {
 			continue
 		}
-		if !p.evictLesser(s, s.merit(u)) {
+		if !p.evictLesser(s, s.merit(u)/meritLead) {
 			return false
 		}
 	}
@@ -172,7 +173,7 @@ func (p *Planner) need(s *dataSet, u int32) int {
 
 // evict releases one unit of a data set that is needed after more than beyond visits.
 func (p *Planner) evict(s *dataSet, beyond int) bool {
-	if beyond != never && p.evictByHabit(s) {
+	if beyond != never && (p.evictLeftover(s) || p.evictLesser(s, math.Inf(1))) {
 		return true
 	}
 	// The queue of spares is enough for most calls. One that is needed again in this epoch is not spare any more.
@@ -220,9 +221,10 @@ func (p *Planner) releaseAround(s *dataSet, best int32, farthest int) {
 	p.release(s, best)
 }
 
-// evictLeftover releases a unit that was fetched on a guess, and that the job has not read.
+// evictLeftover releases a unit that was fetched on a guess, and that the job has not read. Without epochs or an order
+// the job may read it yet, so its merit decides.
 func (p *Planner) evictLeftover(s *dataSet) bool {
-	for s.leftovers.len() > 0 {
+	for s.leftovers.len() > 0 && s.keepsToOrder() {
 		if u := s.leftovers.pop(); s.units[u].slot != 0 && s.units[u].cost > 0 && p.need(s, u) >= residual {
 			p.release(s, u)
 			return true
@@ -233,6 +235,7 @@ func (p *Planner) evictLeftover(s *dataSet) bool {
 
 // noteLeftovers finds those units of a model whose guess has ended.
 func (s *dataSet) noteLeftovers(model gate.Model) {
+	s.leftovers = fifo[int32]{}
 	for _, u := range s.held {
 		if un := &s.units[u]; un.cost > 0 && un.model == model {
 			s.leftovers.push(u)
@@ -240,40 +243,10 @@ func (s *dataSet) noteLeftovers(model gate.Model) {
 	}
 }
 
-// evictNewest releases the unit that was read last and is not due soon, so that those read before it stay until they come again.
-func (p *Planner) evictNewest(s *dataSet) bool {
-	for s.spares.len() > 0 {
-		u := s.spares.popNewest()
-		if s.units[u].flags &^= spare; s.units[u].slot != 0 && p.need(s, u) > 4*p.soon(s) {
-			p.release(s, u)
-			return true
-		}
-	}
-	return false
-}
-
-// evictByHabit releases the unit that a simple cache would, where neither epochs nor orders tell what is needed.
-func (p *Planner) evictByHabit(s *dataSet) bool {
-	return p.evictLeftover(s) || p.evictLesser(s, math.MaxInt64) ||
-		s.returns.habit == returnsLate && !s.orders.trusted() && p.evictNewest(s)
-}
-
-// merit returns how lately or how often a unit's file was read, whichever the habit goes by.
-func (s *dataSet) merit(u int32) int64 {
-	f := &s.files[s.units[u].file]
-	if s.returns.habit == returnsOften {
-		return int64(f.visits)
-	}
-	return -int64(s.seq - f.lastSeq)
-}
-
 // evictLesser releases the unit of the least merit in a sample, if that is below the given one.
-func (p *Planner) evictLesser(s *dataSet, merit int64) bool {
+func (p *Planner) evictLesser(s *dataSet, merit float64) bool {
 	if s.keepsToOrder() {
 		return false
-	}
-	if s.returns.habit == returnsLate { // only a file that the job seems to have dropped
-		merit = -2 * int64(s.returns.distinct)
 	}
 	best := int32(-1)
 	for range min(victimSample, 2*len(s.held)) {
