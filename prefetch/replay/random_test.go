@@ -27,6 +27,7 @@ func TestRandomWorkloadsKeepUpWithSimpleCaches(t *testing.T) {
 		2083: "the early returns of a first pass do not decide what is kept",
 		63:   "noise does not replace cached files",
 		1068: "a job without a pattern may use the room for urgent fetches",
+		1148: "a narrow moving window is not index order either",
 	} {
 		trace, err := Generate(randomWorkload, seed, 1)
 		if err != nil {
@@ -52,6 +53,20 @@ func TestRandomWorkloadsUseEveryPart(t *testing.T) {
 	for _, o := range orderings {
 		if !strings.Contains(names.String(), o.name) {
 			t.Errorf("no workload has the order %s", o.name)
+		}
+	}
+}
+
+// In this workload a sampler stops, and three jobs go on reading at random.
+func TestRandomReadersDoNotKeepAnOrderAlive(t *testing.T) {
+	trace, err := Generate(randomWorkload, 2028, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := run(t, trace, central, Learned)
+	for _, m := range r.Jobs[0].Models {
+		if m.Wasted > r.CacheBytes/2 {
+			t.Errorf("the %s model wasted %d bytes, with a cache of %d", m.Name, m.Wasted, r.CacheBytes)
 		}
 	}
 }

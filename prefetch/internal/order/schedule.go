@@ -173,6 +173,12 @@ func (s *Schedule) Sparse() bool {
 	return float64(s.matched)*s.ranks.step() < 0.7*(s.at-float64(s.start+s.span/2))
 }
 
+// HasGaps is like Sparse, but tells sooner. It may be wrong while the workers are far apart or the ranks are not known.
+func (s *Schedule) HasGaps() bool {
+	rear := s.at - (s.front - s.at) - 8
+	return float64(s.matched)*s.ranks.step() < 0.8*(rear-float64(s.start))
+}
+
 // Matched returns the number of visits that matched.
 func (s *Schedule) Matched() int { return s.matched }
 

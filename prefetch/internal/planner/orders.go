@@ -19,6 +19,7 @@ type schedule struct {
 	halfOver   bool
 	validation bool // it is a pass between two epochs
 	missed     int  // visits by its own readers that it did not expect
+	backwards  int  // visits to a position before their thread's last
 	lastMatch  uint32
 	unit       int32 // the next unit to consider in the file that Peek returns
 }
@@ -32,8 +33,17 @@ func (o *schedule) over() bool { return o.Dormant() || o.Matched() > 0 && o.Rema
 func (o *schedule) waiting() bool { return o.prev != nil || o.validation && o.Matched() == 0 }
 
 // movingWindow reports whether what was taken for index order draws from a window: it skips files and repeats others.
+// A loader's workers never go backwards, so fewer gaps are proof enough where threads do.
 func (o *schedule) movingWindow() bool {
-	return o.found != nil && !o.found.Shuffled && (o.Sparse() || o.missed > 8+o.Matched()/6)
+	if o.found == nil || o.found.Shuffled {
+		return false
+	}
+	return o.Sparse() || o.backwards > 1+o.Matched()/32 && o.HasGaps() || o.missed > 8+o.Matched()/6
+}
+
+// coincidental reports whether the threads that match an inferred order keep leaving it again, as random readers do.
+func (o *schedule) coincidental() bool {
+	return o.found != nil && o.missed > 16+o.Matched()/4 && o.backwards > 1+o.Matched()/8
 }
 
 func (o *schedule) model() gate.Model {
@@ -112,6 +122,15 @@ func (o *orders) remove(gone *schedule) {
 	}
 }
 
+// giveUp removes an inferred order that nobody follows, and the next epoch that was predicted from it.
+func (o *orders) giveUp(gone *schedule) {
+	predicted := func(s *schedule) bool { return s.prev == gone && s.found != nil && s.Matched() == 0 }
+	if i := slices.IndexFunc(o.list, predicted); i >= 0 {
+		o.remove(o.list[i])
+	}
+	o.remove(gone)
+}
+
 // expecting returns the schedule that expects a reader's visit, or nil. One rank's next epoch must not take the last
 // visits of another's present one, so the schedules that are due come first, and of those the reader's own.
 // Of two plans, that which is nearer to the file is the likelier.
@@ -165,7 +184,11 @@ func (p *Planner) advance(s *dataSet, sched *schedule, n int32) {
 	if s.records == nil && sched.movingWindow() {
 		o.windowVisits = len(s.files) / 2
 		s.noteLeftovers(gate.Order)
-		o.remove(sched)
+		o.giveUp(sched)
+		return
+	}
+	if sched.coincidental() {
+		o.giveUp(sched)
 		return
 	}
 	if sched.Trusted() && bits.OnesCount32(o.strays) <= 4 && len(o.sample) > 0 {
@@ -190,6 +213,9 @@ func (p *Planner) followOrders(s *dataSet, v order.Visit, begun []int32) {
 		r.judge(true)
 	}
 	if sched != nil && (sched.found == nil || !r.stranger()) {
+		if r.process != 0 && r.order == sched && pos < r.position {
+			sched.backwards++
+		}
 		r.order, r.position, r.strayed = sched, pos, 0
 		sched.Read(pos)
 		o.notePresence(sched, n, p.now)
@@ -220,7 +246,7 @@ func (s *dataSet) removeDeserted() {
 		return o.found != nil && o.prev == nil && o.Matched() > 0 && s.seq-o.lastMatch > 2*maxAbsence
 	}
 	if i := slices.IndexFunc(s.orders.list, deserted); i >= 0 {
-		s.orders.remove(s.orders.list[i])
+		s.orders.giveUp(s.orders.list[i])
 	}
 }
 
