@@ -28,6 +28,9 @@ func TestRandomWorkloadsKeepUpWithSimpleCaches(t *testing.T) {
 		63:   "noise does not replace cached files",
 		1068: "a job without a pattern may use the room for urgent fetches",
 		1148: "a narrow moving window is not index order either",
+		2104: "a moving window is not an epoch",
+		2056: "nothing is guessed while files repeat",
+		2119: "an epoch that left files out does not tell the next",
 	} {
 		trace, err := Generate(randomWorkload, seed, 1)
 		if err != nil {

@@ -93,6 +93,9 @@ func (t tally) straying() bool { return t.strays > 2+t.visits/50 }
 // Regular reports whether the reads so far look like epochs.
 func (t *Tracker) Regular() bool { return !t.erratic && !t.straying() }
 
+// Repeating reports whether several of the latest visits were repeats. Then the epoch is ending, or the reads are not epochs.
+func (t *Tracker) Repeating() bool { return bits.OnesCount16(t.repeats) >= 2 }
+
 // Confident reports whether there have been enough regular reads to fetch on the strength of them.
 func (t *Tracker) Confident() bool {
 	return t.Regular() && (t.Number > 1 || t.Visited >= min(64, max(8, len(t.Last)/8)))

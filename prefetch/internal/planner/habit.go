@@ -89,6 +89,14 @@ func (s *dataSet) noteReturn(n int32, gap uint32) {
 	r.often.add(float64(rank) < s.filesThatFit(), window)
 }
 
+// endEpoch takes the number of files that an epoch has read. If it left out many that were read before, the next may read
+// yet another part, so the epoch model has to prove itself again.
+func (r *returns) endEpoch(visited int) {
+	if share := float64(visited) / float64(max(r.distinct, 1)); share < expectedToFetch {
+		r.expected = average{value: share, count: minReturns}
+	}
+}
+
 // adjustStay takes the gap before a visit. The distinct files among T visits are the mean of all gaps, each cut off at T,
 // and an LRU cache keeps a file for the T at which they fill it.
 func (r *returns) adjustStay(gap, fit float64, window int) {
@@ -107,6 +115,9 @@ func (s *dataSet) keepsToOrder() bool { return s.returns.habit == inEpochs || s.
 func (s *dataSet) mayGuess() bool {
 	r := &s.returns
 	if s.epochs.Number == 1 && !s.worthBet() {
+		return false
+	}
+	if s.orders.windowVisits > 0 || s.epochs.Repeating() && !s.fits() {
 		return false
 	}
 	asExpected := r.expected.value >= expectedToFetch

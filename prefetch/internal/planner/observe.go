@@ -191,12 +191,13 @@ func (p *Planner) follow(s *dataSet, n int32, process uint32) {
 	s.note(v)
 	p.learnMerits(s, n)
 	s.noteReturn(n, s.seq-s.files[n].lastSeq)
-	onePass := s.onePass()
+	onePass, visited := s.onePass(), s.epochs.Visited
 	begun := s.epochs.Visit(n)
 	if onePass && !s.onePass() {
 		p.inherit(s, s.orders.indexes[0])
 	}
 	if begun != nil {
+		s.returns.endEpoch(visited)
 		s.cursor.restart(p.rand(1 << 30))
 	}
 	if begun != nil && s.epochs.Number == 2 {
