@@ -98,6 +98,14 @@ func (a *Account) Silenced(m Model, space int64) bool {
 	return a.models[m].recentWasted > min(guardCredit, space/4)+a.models[m].recentUsed/8
 }
 
+// Foretold counts bytes that a model predicted rightly. A silenced model fetches nothing that could be used, so this is how
+// it works off its waste.
+func (a *Account) Foretold(m Model, n, space int64) {
+	if a.Silenced(m, space) {
+		a.models[m].recentWasted -= min(n/4, a.models[m].recentWasted)
+	}
+}
+
 // Fade halves the history on which the budget rests, for an account that is not tied to one job.
 func (a *Account) Fade() {
 	a.read, a.needed = a.read/2, a.needed/2

@@ -168,6 +168,9 @@ func (o *orders) expecting(r *reader, file int32) (best *schedule, position int)
 func (p *Planner) advance(s *dataSet, sched *schedule, n int32) {
 	o := &s.orders
 	sched.lastMatch = s.seq
+	if sched.Trusted() {
+		s.account.Foretold(sched.model(), s.files[n].size, p.space)
+	}
 	o.validation.matched(sched, n)
 	if sched.validation { // the epoch before it stays, since its job's next plan follows that
 		if sched.offset() == 0 {
