@@ -352,9 +352,13 @@ func (p *Planner) divideSpace() {
 }
 
 // worth returns what it would cost a data set's job if its recent visits had all missed, in round trips. Under load, a third of
-// the link's window takes about as long as one.
+// the link's window takes about as long as one. A known order hides most of the delay, but its bytes still need the link.
 func (p *Planner) worth(s *dataSet) float64 {
-	return (s.pace.weight + 1) * (1 + 3*float64(s.meanSize())/float64(p.link.Window(false)))
+	delay := 1.0
+	if s.orders.trusted() {
+		delay = 0.2
+	}
+	return (s.pace.weight + 1) * (delay + 3*float64(s.meanSize())/float64(p.link.Window(false)))
 }
 
 // expiry is the time at which a fetched unit is given up if nobody has read it.

@@ -1,0 +1,23 @@
+package planner
+
+import (
+	"testing"
+
+	"github.com/spokefs/spokefs/prefetch/internal/detect"
+	"github.com/spokefs/spokefs/prefetch/internal/order"
+)
+
+func TestAKnownOrderLeavesMoreOfTheCacheToOthers(t *testing.T) {
+	const n = 1000
+	w := newWorld(n, n*fileSize/2)
+	known, unknown := w.newSet(detect.Candidate{}, n), w.newSet(detect.Candidate{}, n)
+	for ino := firstIno; ino < firstIno+n; ino++ {
+		w.claim(known, ino, fileSize)
+		w.claim(unknown, ino+n, fileSize)
+	}
+	known.addSchedule(positions(n), order.Found{})
+	w.divideSpace()
+	if known.share == 0 || 2*known.share > unknown.share {
+		t.Errorf("%d bytes for the known order and %d for the other, want a share of less than a third", known.share, unknown.share)
+	}
+}
