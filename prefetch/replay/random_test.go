@@ -68,8 +68,31 @@ func TestRandomReadersDoNotKeepAnOrderAlive(t *testing.T) {
 	}
 	r := run(t, trace, central, Learned)
 	for _, m := range r.Jobs[0].Models {
-		if m.Wasted > r.CacheBytes/2 {
+		if m.Wasted > r.CacheBytes/4 {
 			t.Errorf("the %s model wasted %d bytes, with a cache of %d", m.Name, m.Wasted, r.CacheBytes)
+		}
+	}
+}
+
+func TestJobsLeaveEachOtherTheSpaceThatTheyNeed(t *testing.T) {
+	for _, c := range []struct {
+		about           string
+		seed            uint64
+		cache           float64
+		minAU, maxBytes float64 // relative to LRU
+	}{
+		{"a data set that loses files shortly before they come again gets a larger share", 32, 0.08, 1.5, 1.3},
+		{"random reads leave an order the room for its urgent fetches", 1023, 0.3, 1.16, 1.15},
+	} {
+		trace, err := Generate(randomWorkload, c.seed, 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		setting := central
+		setting.Cache = c.cache
+		got, lru := run(t, trace, setting, Learned), run(t, trace, setting, "lru")
+		if got.AU < c.minAU*lru.AU || float64(got.WANBytes) > c.maxBytes*float64(lru.WANBytes) {
+			t.Errorf("%s: AU %.3f with %d bytes, against %.3f with %d", c.about, got.AU, got.WANBytes, lru.AU, lru.WANBytes)
 		}
 	}
 }

@@ -42,6 +42,7 @@ func (o *odds) fade(keep float64) { *o = odds{o.visits * keep, o.expected * keep
 // merits is what has been learned about the classes of one data set.
 type merits struct {
 	heat    []uint8 // by file, at its last visit; 0 if it has had none
+	lost    float64 // moving average of the merit of the units for which there was no room
 	pending int     // visits since the last update
 
 	unread odds
@@ -74,6 +75,21 @@ func (s *dataSet) merit(u int32) float64 {
 	}
 	heat, age := s.classOf(n)
 	return s.merits.table[heat][age]
+}
+
+// noteLoss takes the merit of a unit that had to go or could not stay. It is infinite if no unit was found.
+func (s *dataSet) noteLoss(merit float64) {
+	if !math.IsInf(merit, 1) {
+		s.merits.lost += (merit - s.merits.lost) / float64(min(64, 1+len(s.files)/4))
+	}
+}
+
+// pressure returns how many times more the job would gain from more space than one that reads at random, and at least 1.
+func (s *dataSet) pressure() float64 {
+	if s.keepsToOrder() {
+		return 1
+	}
+	return max(1, s.merits.lost)
 }
 
 // learnMerits takes a visit, before the file's age starts again.

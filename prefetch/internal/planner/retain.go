@@ -127,8 +127,8 @@ func (p *Planner) adoptable(s *dataSet, u int32) bool {
 	if s.heads > 0 && s.inHead(u) {
 		return p.makeRoom(candidate{set: s, distance: residual}, n)
 	}
-	// The room for urgent fetches would lie idle where little can be predicted.
-	for p.held+n > p.limit(s, !s.keepsToOrder()) {
+	// The room for urgent fetches would lie idle where no epoch and no order is followed.
+	for limit := p.limit(s, !s.keepsToOrder() && s.orders.remaining() == 0); p.held+n > limit; {
 		if s.heldBytes+n <= s.share && p.takeFromOthers(s) || p.evictLeftover(s) {
 			continue
 		}
@@ -255,6 +255,7 @@ func (p *Planner) evictLesser(s *dataSet, merit float64) bool {
 			best, merit = u, m
 		}
 	}
+	s.noteLoss(merit)
 	if best >= 0 {
 		p.releaseAround(s, best, never)
 	}
@@ -358,7 +359,7 @@ func (p *Planner) worth(s *dataSet) float64 {
 	if s.orders.trusted() {
 		delay = 0.2
 	}
-	return (s.pace.weight + 1) * (delay + 3*float64(s.meanSize())/float64(p.link.Window(false)))
+	return (s.pace.weight + 1) * s.pressure() * (delay + 3*float64(s.meanSize())/float64(p.link.Window(false)))
 }
 
 // expiry is the time at which a fetched unit is given up if nobody has read it.
