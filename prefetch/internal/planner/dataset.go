@@ -51,6 +51,7 @@ type dataSet struct {
 	template  template
 	epochs    *epoch.Tracker // nil for the loose files
 	returns   returns
+	merits    merits
 	cursor    epochCursor
 	successor fileCursor
 	orders    orders
@@ -97,6 +98,7 @@ func (s *dataSet) group() uint8 {
 func (s *dataSet) addFile(ino fabric.Ino, size int64, kind prefetch.Kind) int32 {
 	if s.epochs != nil {
 		s.epochs.AddFile()
+		s.merits.heat = append(s.merits.heat, 0)
 	} else {
 		s.openedBy = append(s.openedBy, 0)
 	}
@@ -117,8 +119,11 @@ func (p *pace) visit(gap time.Duration) {
 	p.weight++
 }
 
+// faded returns what is left of a visit's weight after some time.
+func faded(elapsed time.Duration) float64 { return math.Exp2(-elapsed.Seconds() / 10) }
+
 func (p *pace) tick(elapsed time.Duration) {
-	p.weight *= math.Exp2(-elapsed.Seconds() / 10)
+	p.weight *= faded(elapsed)
 	if p.period += elapsed; p.period >= 2*time.Second {
 		p.peak = max(p.peak, float64(p.bytes)/p.period.Seconds())
 		p.bytes, p.period = 0, 0

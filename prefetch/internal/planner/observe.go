@@ -189,13 +189,15 @@ func (p *Planner) visit(s *dataSet, n int32, a *prefetch.Access) {
 func (p *Planner) follow(s *dataSet, n int32, process uint32) {
 	v := order.Visit{Process: process, File: n}
 	s.note(v)
+	p.learnMerits(s, n)
 	s.noteReturn(n, s.seq-s.files[n].lastSeq)
-	onePass := s.onePass()
+	onePass, visited := s.onePass(), s.epochs.Visited
 	begun := s.epochs.Visit(n)
 	if onePass && !s.onePass() {
 		p.inherit(s, s.orders.indexes[0])
 	}
 	if begun != nil {
+		s.returns.endEpoch(visited)
 		s.cursor.restart(p.rand(1 << 30))
 	}
 	if begun != nil && s.epochs.Number == 2 {
