@@ -1,9 +1,6 @@
 package order
 
-import (
-	"slices"
-	"sync"
-)
+import "slices"
 
 // A job that resumes from a checkpoint begins in the middle of an epoch, where a scan cannot recognise its seed. That takes
 // a whole shuffle for each seed, so only the likeliest are tried.
@@ -15,8 +12,8 @@ const (
 	shuffledPerStep = 1 << 19
 )
 
-// resumedSeeds are the seeds of a sampler's epochs, the likeliest first.
-var resumedSeeds = sync.OnceValue(func() (seeds []uint32) {
+// resumedSeeds returns the seeds of a sampler's epochs, the likeliest first.
+func resumedSeeds() (seeds []uint32) {
 	for _, group := range [][]uint32{popularSeeds[:favouredSeeds], popularSeeds[favouredSeeds:]} {
 		for epoch := range uint32(resumedEpochs) {
 			for _, seed := range group {
@@ -27,18 +24,24 @@ var resumedSeeds = sync.OnceValue(func() (seeds []uint32) {
 		}
 	}
 	return seeds
-})
+}
 
 // resumedSearch is the progress through resumedSeeds.
-type resumedSearch struct{ tried, credit int }
+type resumedSearch struct {
+	seeds         []uint32
+	tried, credit int
+}
 
 // stepResumed tries the next of resumedSeeds, and reports whether one explains the sample.
 func (s *Search) stepResumed() bool {
-	r, seeds := &s.resumed, resumedSeeds()
-	for r.credit += shuffledPerStep; r.credit > 0 && r.tried < len(seeds); r.tried++ {
+	r := &s.resumed
+	if r.seeds == nil {
+		r.seeds = resumedSeeds()
+	}
+	for r.credit += shuffledPerStep; r.credit > 0 && r.tried < len(r.seeds); r.tried++ {
 		for i, index := range s.Indexes {
 			r.credit -= len(index)
-			if s.check(Found{Index: i, Shuffled: true, Seed: seeds[r.tried]}) {
+			if s.check(Found{Index: i, Shuffled: true, Seed: r.seeds[r.tried]}) {
 				return true
 			}
 		}
