@@ -135,3 +135,6 @@ func (e *Estimator) Latency() time.Duration { return e.RTT() + e.setup }
 
 // Measured returns the estimates in bytes per second and as a round-trip time; both are zero before the first fetch.
 func (e *Estimator) Measured() (bandwidth int64, rtt time.Duration) { return int64(e.bandwidth), e.rtt }
+
+// Settled reports whether enough has been fetched for the bandwidth to be the link's. A first burst shows only its window.
+func (e *Estimator) Settled() bool { return e.delivered >= 4*e.Window(false) }

@@ -46,7 +46,7 @@ func (p *Planner) advice(s *dataSet, job *prefetch.Job) (lines []string) {
 	if inside && !s.fills() && job.Fetched > 3*job.Read {
 		say("Each sample brings the whole chunks that it lies in: read larger pieces, or shuffle blocks of samples.")
 	}
-	if job.CacheNeeded > s.share {
+	if job.CacheNeeded > s.share && p.link.Settled() {
 		say("The link is too slow for the job: it needs a cache of %s, or a link of %.0f Mbit/s.",
 			mebibytes(job.CacheNeeded), s.pace.peak*(1-float64(s.share)/float64(job.Bytes))*8/1e6)
 	}
