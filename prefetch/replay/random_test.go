@@ -30,6 +30,7 @@ func TestRandomWorkloadsKeepUpWithSimpleCaches(t *testing.T) {
 		1148: "a narrow moving window is not index order either",
 		2104: "a moving window is not an epoch",
 		2056: "nothing is guessed while files repeat",
+		3132: "the first files of the next epoch are kept, and not fetched again",
 		2119: "an epoch that left files out does not tell the next",
 	} {
 		trace, err := Generate(randomWorkload, seed, 1)
@@ -94,5 +95,16 @@ func TestJobsLeaveEachOtherTheSpaceThatTheyNeed(t *testing.T) {
 		if got.AU < c.minAU*lru.AU || float64(got.WANBytes) > c.maxBytes*float64(lru.WANBytes) {
 			t.Errorf("%s: AU %.3f with %d bytes, against %.3f with %d", c.about, got.AU, got.WANBytes, lru.AU, lru.WANBytes)
 		}
+	}
+}
+
+// In this workload files come again within a few visits, which the planner takes for one.
+func TestAFileThatIsNotKeptOutlastsItsVisit(t *testing.T) {
+	trace, err := Generate(randomWorkload, 1099, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, lru := run(t, trace, central, Learned), run(t, trace, central, "lru"); got.AU < 1.08*lru.AU {
+		t.Errorf("AU %.3f, against %.3f", got.AU, lru.AU)
 	}
 }

@@ -81,6 +81,7 @@ func (s *Schedule) Seek(pos, span int) {
 func (s *Schedule) Follow(prev *Schedule) {
 	s.tolerance, s.ranks = prev.tolerance, prev.ranks.settled()
 	s.span = prev.span
+	s.next = 0
 	s.front = prev.front - prev.at
 }
 

@@ -66,6 +66,7 @@ type dataSet struct {
 	share     int64
 	spares    fifo[int32]
 	leftovers fifo[int32]
+	passed    fifo[int32] // read lately, and not held
 }
 
 func (s *dataSet) isLoose() bool { return s.id == 0 }

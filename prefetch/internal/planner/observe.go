@@ -17,6 +17,9 @@ import (
 // twice in a row, and an S3 client sends one request per range.
 const revisitAfter = 2 * time.Second
 
+// revisitGap is after how many other visits a small file that has been read can have a new one without that pause.
+const revisitGap = 8
+
 // minSample is the size from which a file that a walk opens again is taken for a sample, and not for a program's module.
 const minSample = 64 << 10
 
@@ -123,7 +126,7 @@ func (s *dataSet) readThrough(f *file) bool {
 	read := func(i int32) bool { return s.units[f.first+i].visit == f.visits }
 	n := f.units()
 	if n == 1 {
-		return read(0) && s.seq-f.lastSeq > 8
+		return read(0) && s.seq-f.lastSeq > revisitGap
 	}
 	return n > 4 && read(0) && read(n/2) && read(n-2)
 }

@@ -122,11 +122,20 @@ func (o *orders) remove(gone *schedule) {
 	}
 }
 
+// predictedFrom returns the inferred epoch that follows another and has not begun, or nil.
+func (o *orders) predictedFrom(epoch *schedule) *schedule {
+	for _, s := range o.list {
+		if s.prev == epoch && s.found != nil && s.Matched() == 0 {
+			return s
+		}
+	}
+	return nil
+}
+
 // giveUp removes an inferred order that nobody follows, and the next epoch that was predicted from it.
 func (o *orders) giveUp(gone *schedule) {
-	predicted := func(s *schedule) bool { return s.prev == gone && s.found != nil && s.Matched() == 0 }
-	if i := slices.IndexFunc(o.list, predicted); i >= 0 {
-		o.remove(o.list[i])
+	if next := o.predictedFrom(gone); next != nil {
+		o.remove(next)
 	}
 	o.remove(gone)
 }
@@ -197,13 +206,29 @@ func (p *Planner) advance(s *dataSet, sched *schedule, n int32) {
 	if sched.Trusted() && bits.OnesCount32(o.strays) <= 4 && len(o.sample) > 0 {
 		o.restartSample(nil)
 	}
-	if sched.prev == nil && sched.Matched() >= min(1024, sched.Remaining()) {
-		p.predictNextEpoch(s, sched)
-		if !sched.halfOver {
-			sched.halfOver = true
-			s.repeatValidation(sched)
-		}
+	if sched.prev == nil {
+		p.lookBeyond(s, sched)
 	}
+}
+
+// earlyMatches is how many visits a trusted order needs before its next epoch is predicted. The sooner that is known, the
+// more of its first files can be kept instead of fetched.
+const earlyMatches = 64
+
+// lookBeyond queues what follows an epoch that is in progress.
+func (p *Planner) lookBeyond(s *dataSet, sched *schedule) {
+	halfOver := sched.Matched() >= min(1024, sched.Remaining())
+	if halfOver || sched.Trusted() && sched.Matched() >= earlyMatches {
+		p.predictNextEpoch(s, sched)
+	}
+	if !halfOver || sched.halfOver {
+		return
+	}
+	sched.halfOver = true
+	if next := s.orders.predictedFrom(sched); next != nil {
+		next.Follow(sched.Schedule) // the ranks are better known by now
+	}
+	s.repeatValidation(sched)
 }
 
 // followOrders matches a visit against the schedules. begun is set if the visit began a new epoch.

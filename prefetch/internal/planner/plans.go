@@ -20,8 +20,6 @@ const (
 	maxPlanDirs = 4096
 	// planCredit is the least that each job with a plan may fetch before it has read anything.
 	planCredit = 32 << 20
-	// maxFirstBatches is two batches of 256 for each of 16 workers.
-	maxFirstBatches = 8192
 )
 
 // Submit takes a plan. An error means that nothing has changed.
@@ -216,15 +214,4 @@ func (o *orders) live() (n int) {
 		}
 	}
 	return n
-}
-
-// firstBatches returns how many visits of a planned epoch, or of the validation before it, are fetched although it has not
-// begun. All workers of a loader then ask for two batches at once, which is far more than its pace suggests.
-func (o *orders) firstBatches() (visits int) {
-	for _, sched := range o.list {
-		if sched.planned() && sched.waiting() && !sched.abandoned() {
-			visits = max(visits, min(sched.Len()/8, maxFirstBatches))
-		}
-	}
-	return visits
 }

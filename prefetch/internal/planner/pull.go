@@ -71,7 +71,6 @@ func (p *Planner) pullScheduled(s *dataSet, b *Batch) bool {
 		return false
 	}
 	soon := p.soon(s)
-	first := max(2*soon, s.orders.firstBatches())
 	for {
 		var best *schedule
 		file, distance := int32(0), never
@@ -86,7 +85,7 @@ func (p *Planner) pullScheduled(s *dataSet, b *Batch) bool {
 		// An epoch that has not begun may never begin, so only its first files are fetched. One pass
 		// is not worth more of the cache than that either, nor is an order that the job keeps leaving.
 		doubtful := best.waiting() || s.onePass() || !s.keepsToOrder()
-		if distance > soon && (b.Urgent || doubtful && distance > best.offset()+first) {
+		if distance > soon && (b.Urgent || doubtful && distance > best.offset()+s.orders.lead(best, soon)) {
 			return false
 		}
 		c := candidate{set: s, model: best.model(), distance: distance, displaces: distance <= soon}

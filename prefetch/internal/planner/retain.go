@@ -96,15 +96,26 @@ func (p *Planner) settle(s *dataSet, u int32, a *prefetch.Access) {
 		p.hold(s, u)
 		p.effects.Retain(s.realRange(u), Hold)
 	case s.retains() && ended:
-		// Left to the cache's own policy, it would pass for reused data in the next epoch and crowd out the held units.
-		p.effects.Retain(s.realRange(u), Hold)
-		p.effects.Retain(s.realRange(u), Release)
+		p.pass(s, u)
 		return
 	default:
 		return
 	}
 	if ended || !s.retains() {
 		p.finish(s, u)
+	}
+}
+
+// pass takes a unit that has been read and is not held. Left to the cache's own policy, it would count as reused data in the
+// next epoch and crowd out the held units. A small file is released a little later, in case its visit goes on.
+func (p *Planner) pass(s *dataSet, u int32) {
+	s.passed.push(u)
+	if s.passed.len() <= revisitGap && !s.largeFiles() {
+		return
+	}
+	if u := s.passed.pop(); s.units[u].slot == 0 && s.current(u) {
+		p.effects.Retain(s.realRange(u), Hold)
+		p.effects.Retain(s.realRange(u), Release)
 	}
 }
 
@@ -176,8 +187,8 @@ func (p *Planner) evict(s *dataSet, beyond int) bool {
 	if beyond != never && (p.evictLeftover(s) || p.evictLesser(s, math.Inf(1))) {
 		return true
 	}
-	// The queue of spares is enough for most calls. One that is needed again in this epoch is not spare any more.
-	for thisEpoch := max(min(beyond, residual), s.orders.remaining()); s.spares.len() > 0; {
+	// The queue of spares is enough for most calls. One that is needed again within reach is not spare any more.
+	for reach := max(min(beyond, residual), p.reach(s)); s.spares.len() > 0; {
 		u := s.spares.peek()
 		if s.justBegun(s.units[u].file, p.now) {
 			break
@@ -190,7 +201,7 @@ func (p *Planner) evict(s *dataSet, beyond int) bool {
 			return false
 		}
 		s.units[s.spares.pop()].flags &^= spare
-		if need > thisEpoch && need != residual {
+		if need > reach && need != residual {
 			p.release(s, u)
 			return true
 		}
@@ -286,7 +297,7 @@ func (p *Planner) makeRoom(c candidate, n int64) bool {
 	if s.isLoose() && s.heldBytes+n > p.looseLimit(c) {
 		return false
 	}
-	beyond := max(c.distance, s.orders.remaining())
+	beyond := max(c.distance, p.reach(s))
 	if c.displaces {
 		beyond = c.distance + p.soon(s)
 	}

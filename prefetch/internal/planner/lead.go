@@ -1,0 +1,52 @@
+package planner
+
+// When an epoch begins, all workers of a loader ask for two batches at once. That is far more than its pace suggests.
+// The planner keeps those files when the epoch before reads them, and fetches the rest ahead.
+
+// maxFirstBatches is two batches of 256 for each of 16 workers.
+const maxFirstBatches = 8192
+
+// firstBatches returns how many visits an epoch begins with. The sample in which an order was found spans one batch of each
+// worker. A plan does not say how large those are.
+func (o *schedule) firstBatches() int {
+	visits := o.Len() / 8
+	if o.found != nil {
+		local, all := o.Ranks()
+		visits = min(visits, 2*o.found.Span) * local / all
+	}
+	return min(visits, maxFirstBatches)
+}
+
+// lead returns how many visits are fetched of an order that the job may never read. soon is how many its pace makes urgent.
+func (o *orders) lead(sched *schedule, soon int) int {
+	if !sched.waiting() || sched.abandoned() {
+		return 2 * soon
+	}
+	if !sched.validation {
+		return max(soon, sched.firstBatches())
+	}
+	visits := 2 * soon
+	for _, epoch := range o.list { // validation is taken to have the same workers
+		if epoch.waiting() && !epoch.validation && !epoch.abandoned() {
+			visits = max(visits, epoch.firstBatches())
+		}
+	}
+	return visits
+}
+
+// reach returns within how many visits a file must be read to be worth keeping: the rest of this epoch, and the lead into the
+// next. That lead gets at most a third of the data set's share, since the present epoch needs room to fetch ahead.
+func (p *Planner) reach(s *dataSet) int {
+	o := &s.orders
+	if len(o.list) < 2 {
+		return o.remaining()
+	}
+	visits, soon := o.remaining(), p.soon(s)
+	room := int(s.filesThatFit()) / 3 / o.lanes()
+	for _, sched := range o.list {
+		if sched.prev != nil && !sched.prev.waiting() && !sched.Dormant() && !sched.abandoned() {
+			visits = max(visits, sched.offset()+min(o.lead(sched, soon), room))
+		}
+	}
+	return visits
+}
