@@ -1,17 +1,16 @@
 """Makes every DataLoader of a process submit its order."""
 
-import copy
 import importlib.abc
 import importlib.machinery
 import importlib.util
 import logging
 import sys
 import weakref
-from collections.abc import Iterator
 from types import ModuleType
 from typing import Any, TypeVar
 
-from ._sampler import PlannedSampler, _is_distributed_sampler
+from ._rehearsal import chain
+from ._sampler import PlannedSampler
 
 T = TypeVar("T")
 
@@ -19,7 +18,7 @@ _log = logging.getLogger("spokefs")
 
 _LOADER_MODULE = "torch.utils.data.dataloader"
 # The packages whose samplers can be copied and run without side effects, except on PyTorch's global generator.
-_KNOWN = {"torch", "accelerate", "transformers", "lightning", "lightning_fabric", "pytorch_lightning"}
+_KNOWN = {"torch", "torchdata", "accelerate", "transformers", "lightning", "lightning_fabric", "pytorch_lightning"}
 
 
 def install() -> None:
@@ -72,7 +71,7 @@ def _patch(module: ModuleType) -> None:
     def index_sampler(loader: Any) -> Any:
         sampler = original.__get__(loader)
         if isinstance(loader.dataset, module.IterableDataset) or any(
-            isinstance(part, PlannedSampler) for part in _chain(sampler)
+            isinstance(part, PlannedSampler) for part in chain(sampler)
         ):
             return sampler
         if loader not in planned or planned[loader].sampler is not sampler:
@@ -86,53 +85,16 @@ def _patch(module: ModuleType) -> None:
 class _Foreseen(PlannedSampler[T]):
     """Takes the order from a copy of the sampler, so that the sampler itself draws nothing early."""
 
-    def _iterate(self, source: Iterator[T]) -> Iterator[T]:
-        foreseen = super()._iterate(self._rehearse())
-        while True:
-            try:
-                next(foreseen, None)
-            except Exception as error:
-                self._warn(f"continuing without a plan: {error}")
-            try:
-                yield next(source)
-            except StopIteration:
-                return
+    def _may_draw_ahead(self) -> bool:
+        return False
 
-    def _rehearse(self) -> Iterator[T]:
-        if self._locate is None:
-            return
-        keep: dict[int, Any] = {id(self._files): self._files}
-        torch = sys.modules["torch"]
-        for part in _chain(self.sampler):
+    def _check_copy(self) -> None:
+        for part in chain(self.sampler):
             if not _is_safe_to_copy(part):
                 raise TypeError(f"a {type(part).__name__} may not be safe to copy; wrap it in spokefs.PlannedSampler")
-            for name, value in getattr(part, "__dict__", {}).items():
-                if isinstance(value, torch.Generator):  # older versions cannot copy one
-                    keep[id(value)] = torch.Generator(value.device).set_state(value.get_state())
-                elif name in ("data_source", "dataset") and not hasattr(value, "_sampler"):
-                    keep[id(value)] = value
-        yield from copy.deepcopy(self.sampler, keep)
-
-    def _take(self, source: Iterator[T]) -> list[T]:
-        """Puts PyTorch's global generator back if the sampler may use it. That also undoes other threads' draws."""
-        *_, inner = _chain(self.sampler)
-        independent = getattr(inner, "generator", None) is not None or _is_distributed_sampler(inner)
-        with sys.modules["torch"].random.fork_rng(devices=[], enabled=not independent):
-            return super()._take(source)
 
 
 def _is_safe_to_copy(sampler: Any) -> bool:
     kind = type(sampler)
     is_sequence = kind in (list, tuple, range, getattr(sys.modules.get("numpy"), "ndarray", None))
     return is_sequence or getattr(kind.__iter__, "__module__", "").split(".")[0] in _KNOWN
-
-
-def _chain(sampler: Any) -> Iterator[Any]:
-    """Yields a sampler and those that it wraps."""
-    for _ in range(8):
-        if sampler is None:
-            return
-        yield sampler
-        own = getattr(sampler, "__dict__", {})
-        # Lightning keeps the sampler that it distributes in a data set.
-        sampler = own.get("batch_sampler", own.get("sampler", getattr(own.get("dataset"), "_sampler", None)))

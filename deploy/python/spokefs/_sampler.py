@@ -8,12 +8,13 @@ import os
 import sys
 import threading
 import uuid
-from collections.abc import Iterable, Iterator, Sized
+from collections.abc import Callable, Iterable, Iterator, Sized
 from typing import Any, Generic, TypeVar, cast
 
 from ._locate import Locator, Place, locator
 from ._maps import Maps
 from ._plans import PlanResult, Range, submit
+from ._rehearsal import Resumable, chain, has_state, is_distributed_sampler, rehearse, undoing_draws
 
 T = TypeVar("T")
 
@@ -63,6 +64,8 @@ class PlannedSampler(Generic[T]):
         self._announced: list[T] | None = None  # submitted early, and not yet begun
         self._pending: threading.Thread | None = None
         self._warned: set[str] = set()
+        if has_state(sampler):  # a check for a protocol does not ask __getattr__
+            vars(self).update({name: getattr(sampler, name) for name in ("state_dict", "load_state_dict")})
 
     def __len__(self) -> int:
         return len(cast(Sized, self.sampler))
@@ -85,7 +88,10 @@ class PlannedSampler(Generic[T]):
         self._prepare()
         # DataLoader draws its own seed between iter() and the first next(). Calling each when it would
         # have been called without the wrapper keeps the random stream, and so the order, the same.
-        return self._iterate(iter(self.sampler))
+        source = iter(self.sampler)
+        if has_state(source):
+            return Resumable(source, self._foresee)
+        return self._iterate(source, _take) if self._may_draw_ahead() else self._foresee(source)
 
     def wait(self, timeout: float | None = None) -> None:
         """Waits until every plan so far has been submitted or has failed."""
@@ -106,16 +112,35 @@ class PlannedSampler(Generic[T]):
                 maps, shards = Maps(), {_folder_and_suffix(path) for path in first}
                 maps.advise_random({path for path in maps.paths() if _folder_and_suffix(path) in shards})
 
-    def _take(self, source: Iterator[T]) -> list[T]:
-        """Returns the next indices or batches of source, about _WINDOW samples' worth."""
-        window = list(itertools.islice(source, 1))
-        if window:
-            window += itertools.islice(source, max(0, _WINDOW // max(1, len(_indices(window[0]))) - 1))
-        return window
+    def _may_draw_ahead(self) -> bool:
+        """A sampler with state would save a position that the job has not reached."""
+        return not any(map(has_state, chain(self.sampler)))
 
-    def _iterate(self, source: Iterator[T]) -> Iterator[T]:
+    def _check_copy(self) -> None:
+        """Raises an error if the sampler must not be copied."""
+
+    def _foresee(self, source: Iterator[T]) -> Iterator[T]:
+        """Yields from source, and takes the order from a copy of the sampler."""
+
+        def take(twin: Iterator[T]) -> list[T]:
+            self._check_copy()
+            with undoing_draws(self.sampler):
+                return _take(twin)
+
+        foreseen = self._iterate(rehearse(self.sampler, source, self._files), take) if self._locate else iter(())
+        while True:
+            try:
+                next(foreseen, None)
+            except Exception as error:
+                self._warn(f"continuing without a plan: {error}")
+            try:
+                yield next(source)
+            except StopIteration:
+                return
+
+    def _iterate(self, source: Iterator[T], take: Callable[[Iterator[T]], list[T]]) -> Iterator[T]:
         upcoming, taken = self._next_epoch(), 0
-        while window := self._take(source):
+        while window := take(source):
             taken += len(window)
             announced, self._announced = self._announced, None
             if announced is None or window != announced:
@@ -128,7 +153,7 @@ class PlannedSampler(Generic[T]):
 
     def _next_epoch(self) -> list[T] | None:
         """Returns the start of the next epoch's order, if it can be known without side effects."""
-        if not self._lookahead or not _is_distributed_sampler(_unbatched(self.sampler)):
+        if not self._lookahead or not is_distributed_sampler(_unbatched(self.sampler)):
             return None
         try:
             outer: Any = copy.copy(self.sampler)
@@ -142,7 +167,7 @@ class PlannedSampler(Generic[T]):
                 twin.set_epoch(twin.epoch + 1)
             else:
                 return None
-            return self._take(iter(outer))
+            return _take(iter(outer))
         except Exception as error:
             self._warn(f"cannot compute the next epoch's order: {error}")
             return None
@@ -178,6 +203,14 @@ class PlannedSampler(Generic[T]):
             _log.warning("spokefs: %s", message)
 
 
+def _take(source: Iterator[T]) -> list[T]:
+    """Returns the next indices or batches of source, about _WINDOW samples' worth."""
+    window = list(itertools.islice(source, 1))
+    if window:
+        window += itertools.islice(source, max(0, _WINDOW // max(1, len(_indices(window[0]))) - 1))
+    return window
+
+
 def _indices(item: object) -> list[Any]:
     """Returns the indices in a batch, or in a single index."""
     return item if isinstance(item, list) else [item]
@@ -191,9 +224,3 @@ def _unbatched(sampler: Any) -> Any:
     """Returns the sampler inside one of PyTorch's own BatchSamplers, and any other as it is."""
     batched = type(sampler) is getattr(sys.modules.get("torch.utils.data"), "BatchSampler", None)
     return sampler.sampler if batched else sampler
-
-
-def _is_distributed_sampler(sampler: object) -> bool:
-    """Reports whether the order depends only on seed and epoch. Subclasses that override it may not."""
-    module = sys.modules.get("torch.utils.data.distributed")
-    return module is not None and getattr(type(sampler), "__iter__", None) is module.DistributedSampler.__iter__

@@ -21,6 +21,33 @@ class Reactive:
         return (int(torch.randint(30, ())) for _ in range(30))
 
 
+class Counter:
+    """An iterator that can be saved and restored."""
+
+    def __init__(self) -> None:
+        self.position = 0
+
+    def __iter__(self) -> "Counter":
+        return self
+
+    def __next__(self) -> int:
+        if self.position == 30:
+            raise StopIteration
+        self.position += 1
+        return self.position - 1
+
+    def state_dict(self) -> int:
+        return self.position
+
+    def load_state_dict(self, position: int) -> None:
+        self.position = position
+
+
+class Counting:
+    def __iter__(self) -> Counter:
+        return Counter()
+
+
 class InstallTest(unittest.TestCase):
     def setUp(self) -> None:
         self.data = Folder(MOUNT / "installed")
@@ -74,3 +101,18 @@ class InstallTest(unittest.TestCase):
             list(loader)
         self.assertGreater(len(draws), 3)
         self.assertEqual(len(set(draws)), len(draws))
+
+    def test_a_saved_position_is_that_of_the_job(self) -> None:
+        for sampler in (Counter(), Counting()):
+            with mock.patch.object(_sampler, "submit", wraps=spokefs.submit) as submit:
+                indices = iter(spokefs.PlannedSampler(sampler, self.data))
+                indices.load_state_dict(20)
+                self.assertEqual((next(indices), indices.state_dict()), (20, 21))
+            self.assertEqual(len(submit.call_args.args[1]), 10)
+
+    def test_a_loader_without_a_plan_keeps_its_position_too(self) -> None:
+        spokefs.install()
+        with self.assertLogs("spokefs"):
+            indices = iter(DataLoader(self.data, batch_size=None, sampler=Counting())._index_sampler)
+            indices.load_state_dict(20)
+            self.assertEqual((next(indices), indices.state_dict()), (20, 21))

@@ -1,0 +1,85 @@
+"""Learns a sampler's order from a copy, and leaves the sampler and its saved state as they would have been."""
+
+import contextlib
+import copy
+import sys
+from collections.abc import Callable, Iterator
+from typing import Any, Generic, TypeVar
+
+T = TypeVar("T")
+
+
+def chain(sampler: Any) -> Iterator[Any]:
+    """Yields a sampler and those that it wraps."""
+    for _ in range(8):
+        if sampler is None:
+            return
+        yield sampler
+        own = getattr(sampler, "__dict__", {})
+        # Lightning keeps the sampler that it distributes in a data set.
+        sampler = own.get("batch_sampler", own.get("sampler", getattr(own.get("dataset"), "_sampler", None)))
+
+
+def has_state(part: object) -> bool:
+    """Reports whether a sampler or an iterator can be saved in a checkpoint."""
+    return hasattr(part, "state_dict") and hasattr(part, "load_state_dict")
+
+
+def is_distributed_sampler(sampler: object) -> bool:
+    """Reports whether the order depends only on seed and epoch. Subclasses that override it may not."""
+    module = sys.modules.get("torch.utils.data.distributed")
+    return module is not None and getattr(type(sampler), "__iter__", None) is module.DistributedSampler.__iter__
+
+
+def rehearse(sampler: Any, source: Any, data: object) -> Iterator[Any]:
+    """Yields what source is about to yield. It is an iterator of sampler, and may have been restored."""
+    keep: dict[int, Any] = {id(data): data}
+    torch = sys.modules.get("torch")
+    for part in chain(sampler):
+        for name, value in getattr(part, "__dict__", {}).items():
+            if torch is not None and isinstance(value, torch.Generator):  # older versions cannot copy one
+                keep[id(value)] = torch.Generator(value.device).set_state(value.get_state())
+            elif name in ("data_source", "dataset") and not hasattr(value, "_sampler"):
+                keep[id(value)] = value
+    twin = iter(copy.deepcopy(sampler, keep))
+    # A sampler with state has passed its position on to the copy, and reports an old one until it is running.
+    if has_state(source) and not any(map(has_state, chain(sampler))):
+        twin.load_state_dict(copy.deepcopy(source.state_dict()))
+    yield from twin
+
+
+def undoing_draws(sampler: Any) -> contextlib.AbstractContextManager[Any]:
+    """Puts PyTorch's global generator back if the sampler may use it. That also undoes other threads' draws."""
+    *_, inner = chain(sampler)
+    torch = sys.modules.get("torch")
+    if torch is None or getattr(inner, "generator", None) is not None or is_distributed_sampler(inner):
+        return contextlib.nullcontext()
+    forked: contextlib.AbstractContextManager[Any] = torch.random.fork_rng(devices=[])
+    return forked
+
+
+class Resumable(Generic[T]):
+    """Yields what follow makes of an iterator with state, and lets a loader save and restore that state."""
+
+    def __init__(self, source: Any, follow: Callable[[Any], Iterator[T]]) -> None:
+        self._source = source
+        self._follow = follow
+        self._items = follow(source)
+
+    def __iter__(self) -> Iterator[T]:
+        return self
+
+    def __next__(self) -> T:
+        return next(self._items)
+
+    def __getattr__(self, name: str) -> Any:
+        if name.startswith("_"):
+            raise AttributeError(name)
+        return getattr(self._source, name)
+
+    def state_dict(self) -> Any:
+        return self._source.state_dict()
+
+    def load_state_dict(self, state: Any) -> None:
+        self._source.load_state_dict(state)
+        self._items = self._follow(self._source)
