@@ -143,8 +143,8 @@ func (c *Client) mostBulkConns() int { return max(c.cfg.MaxContentConns-1, 1) }
 // little, but a Put too many slows down the others.
 func (c *Client) uploadConns() int {
 	rtt, up, _ := c.link()
-	if up.rising {
-		return lanesFor(flow{rate: up.rate}, rtt, c.cfg.SocketWindow, c.mostBulkConns())
+	if up.rising { // the usual connections go through TCP's slow start side by side
+		return max(min(2, c.cfg.ContentConns-1), lanesFor(flow{rate: up.rate}, rtt, c.cfg.SocketWindow, c.mostBulkConns()))
 	}
 	return connsFor(up.rate, rtt, c.cfg.SocketWindow, c.mostBulkConns())
 }

@@ -27,10 +27,11 @@ func (e *Elsewhere) Unwrap() error { return fabric.Unavailable }
 
 // hubNode is one node of the hub.
 type hubNode struct {
-	addr    string
-	conns   []*grpc.ClientConn // for control, for other calls, and one for each of the usual lanes
-	ours    fabric.Versions
-	greeted atomic.Bool // it supports our version
+	addr     string
+	conns    []*grpc.ClientConn // for control, for other calls, and one for each of the usual lanes
+	ours     fabric.Versions
+	greeted  atomic.Bool // it supports our version
+	greeting sync.Once   // see greetEarly
 
 	crowding crowding
 	follower follower

@@ -69,6 +69,7 @@ func (s *Conn) contentNode(mayUseFollower bool) *destination {
 // connect begins to connect a node's usual connections other than that for control. It returns Ready if all are, and
 // otherwise the state of one that is not.
 func (n *hubNode) connect() connectivity.State {
+	n.greeting.Do(func() { go n.greetEarly() })
 	all := connectivity.Ready
 	for _, cc := range n.conns[calls:] {
 		if state := cc.GetState(); state != connectivity.Ready {
@@ -77,6 +78,13 @@ func (n *hubNode) connect() connectivity.State {
 		}
 	}
 	return all
+}
+
+// greetEarly spares the first transfer a round trip. If it fails, that transfer negotiates by itself.
+func (n *hubNode) greetEarly() {
+	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
+	defer cancel()
+	n.negotiate(ctx)
 }
 
 // follower is what a client knows of a hub node that carries content without leading.

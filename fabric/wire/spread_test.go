@@ -136,6 +136,11 @@ func TestContentGoesToTheFavouriteNode(t *testing.T) {
 	}
 }
 
+func TestTheFavouriteNodeIsGreetedBeforeAnyTransfer(t *testing.T) {
+	w := newSpreadWorld(t, fabric.VersionUploadQueue)
+	waitUntil(t, "the version is negotiated", w.conn.contentNode(true).node.greeted.Load)
+}
+
 func TestTheLeaderStandsInForAFollower(t *testing.T) {
 	t.Run("that lacks a blob", func(t *testing.T) {
 		w := newSpreadWorld(t, fabric.VersionUploadQueue)
