@@ -37,7 +37,7 @@ func (p *Planner) advice(s *dataSet, job *prefetch.Job) (lines []string) {
 		say("A model loads no faster than the link carries it. 'spokefs warm' fetches it before a job starts.")
 	case s.scattered():
 		say("The next reads are not known: %s. A cache of %s would hold the files.", addPlan, mebibytes(s.scatter.bytes*16/15))
-	case !known && s.records == nil && (s.meanSize() > minScattered || s.Kind == prefetch.Tar || s.Kind == prefetch.Parquet):
+	case !known && s.records == nil && (s.meanSize() > minScattered || s.shards()):
 		// A loader that streams shards has no sampler.
 		say("The next files are not known: submit their order with spokefs.submit.")
 	case !known:

@@ -1,6 +1,10 @@
 package planner
 
-import "math"
+import (
+	"math"
+
+	"github.com/spokefs/spokefs/prefetch"
+)
 
 // What is worth keeping of a data set depends on when its files come again. The planner measures that beside its
 // models, and keeps files by their merit where the reads are not epochs.
@@ -108,6 +112,19 @@ func (h habit) favoursSome() bool { return h == returnsSoon || h == returnsOften
 
 // keepsToOrder reports whether the job's schedules tell when its files come again.
 func (s *dataSet) keepsToOrder() bool { return s.returns.habit == inEpochs || s.orders.trusted() }
+
+// fewShards is how many shards show an epoch, if they are an eighth of the set. Each worker streams one for a long time, and
+// the link would idle until they all want the next.
+const fewShards = 4
+
+// shards reports whether the files have a format that loaders stream. Of other large files, such as the parts of a
+// checkpoint, a node often reads only a few.
+func (s *dataSet) shards() bool { return s.Kind == prefetch.Tar || s.Kind == prefetch.Parquet }
+
+// confident reports whether there have been enough regular reads to fetch for the epoch model.
+func (s *dataSet) confident() bool {
+	return s.epochs.Confident() || s.shards() && s.epochs.Regular() && s.epochs.Visited >= max(fewShards, len(s.files)/8)
+}
 
 // mayGuess reports whether more of the files that the epoch model expects may be fetched. In the first epoch nothing
 // tells a job that reads all files from one that reads a part, and the first kind is worth the risk. A weak guess is not

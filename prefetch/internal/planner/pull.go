@@ -212,7 +212,7 @@ func (c *epochCursor) file(files int) int32 {
 // pullResidual takes a file that the job has yet to read in this epoch.
 func (p *Planner) pullResidual(s *dataSet, b *Batch) bool {
 	eager, at := s.mode == prefetch.Eager, &s.cursor
-	if at.done || !eager && (!s.epochs.Confident() || s.orders.trusted() || !s.mayGuess()) {
+	if at.done || !eager && (!s.confident() || s.orders.trusted() || !s.mayGuess()) {
 		return false
 	}
 	c := candidate{set: s, model: gate.Epoch, distance: residual, headOnly: s.heads > 0}
