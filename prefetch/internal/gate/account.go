@@ -106,6 +106,9 @@ func (a *Account) Foretold(m Model, n, space int64) {
 	}
 }
 
+// Pardon keeps the guard from counting what a model has fetched so far, since the cause of its mistake is gone.
+func (a *Account) Pardon(m Model) { a.models[m].recentWasted = -a.Unread(m) }
+
 // Fade halves the history on which the budget rests, for an account that is not tied to one job.
 func (a *Account) Fade() {
 	a.read, a.needed = a.read/2, a.needed/2

@@ -25,6 +25,7 @@ type Schedule struct {
 	misses    uint32 // one bit per recent visit that no schedule explained
 	dormant   bool
 	ranks     ranks
+	ahead     cluster
 }
 
 // absent marks a file that the order does not have.
@@ -135,6 +136,7 @@ func (s *Schedule) Match(file int32) {
 func (s *Schedule) Read(pos int) {
 	s.first[s.files[pos]] = s.after(int32(pos))
 	s.matched++
+	s.ahead = cluster{}
 	if s.ranks.observe(pos) {
 		s.next = min(s.next, max(0, int(2*s.at-s.front))) // entries that were skipped are wanted after all
 	}
@@ -192,9 +194,9 @@ func (s *Schedule) Remaining() int { return s.visits(len(s.files)) }
 // visits converts a position to the visits on this node until the foremost worker gets there.
 func (s *Schedule) visits(pos int) int { return int(max(0, float64(pos)-s.front) / s.ranks.step()) }
 
-// skipped reports whether a position of an inferred order is too far behind to be worth any of the cache.
+// skipped reports whether a position is too far behind to be worth any of the cache.
 func (s *Schedule) skipped(pos int) bool {
-	return s.span > 0 && (pos < s.start || pos < int(s.at)-2*s.span)
+	return pos < s.start || s.span > 0 && pos < int(s.at)-2*s.span
 }
 
 // Distance returns the visits until a file is read next; ok is false if this node will not read it again.

@@ -252,6 +252,7 @@ func (p *Planner) followOrders(s *dataSet, v order.Visit, begun []int32) {
 	}
 	if sched == nil && !p.excuses(s, n) {
 		s.missOrders(r)
+		s.skipInPlans(n)
 	}
 	r.strayed++
 	p.followTrail(s, r)

@@ -8,6 +8,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/detect"
+	"github.com/spokefs/spokefs/prefetch/internal/gate"
 	"github.com/spokefs/spokefs/prefetch/internal/order"
 )
 
@@ -214,4 +215,20 @@ func (o *orders) live() (n int) {
 		}
 	}
 	return n
+}
+
+// skipInPlans takes a visit that no schedule expected, and moves a plan to where its job has resumed.
+func (s *dataSet) skipInPlans(file int32) {
+	for _, sched := range s.orders.list {
+		if !sched.planned() || sched.waiting() || !sched.Skip(file) {
+			continue
+		}
+		sched.unit = 0
+		sched.lastMatch = s.seq
+		for _, plan := range s.orders.plansOf(sched.job) {
+			plan.ForgetMisses()
+		}
+		s.account.Pardon(gate.Plan)
+		s.noteLeftovers(gate.Plan)
+	}
 }

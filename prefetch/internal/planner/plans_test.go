@@ -136,3 +136,25 @@ func TestAJobIsToldThatItDoesNotFollowItsPlan(t *testing.T) {
 		t.Errorf("the advice is %s", got)
 	}
 }
+
+func TestAPlanIsFollowedFromWhereItsJobResumes(t *testing.T) {
+	const n = 8000
+	for _, ranks := range []int{1, 4} {
+		w := newWorld(n, n*fileSize*3/10)
+		epochs := [][]int32{randperm.Perm(1<<31, n), randperm.Perm(1<<31+1, n)}
+		for _, files := range epochs {
+			for rank := range ranks {
+				if err := w.Submit(w.now, planOf(fmt.Sprint("rank", rank), setDir, randperm.Shard(files, ranks, rank))); err != nil {
+					t.Fatal(err)
+				}
+			}
+		}
+		w.settleDown()
+		job := loader{ranks: ranks, workers: 4, batch: 16}
+		for i, files := range [][]int32{epochs[0][n*44/100:], epochs[1]} {
+			if hits := w.run(job.openings(files, uint32(1+100*i))); hits < 0.95 {
+				t.Errorf("%d ranks: the hit ratio of epoch %d is %.2f", ranks, i+1, hits)
+			}
+		}
+	}
+}
