@@ -43,7 +43,15 @@ type world struct {
 	current bool
 	conn    net.Conn
 	// What the hub and the network do apart from chance:
-	tooOld, revoked, receiverAway bool
+	tooOld, revoked, receiverAway, dialHangs bool
+}
+
+func (w *world) breakStream() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.conn != nil {
+		w.conn.Close()
+	}
 }
 
 func (w *world) set(flag *bool, on bool) {
@@ -107,6 +115,10 @@ func (w *world) startSender() *Sender {
 		Dial: func(ctx context.Context, _ string) (net.Conn, error) {
 			if w.is(&w.receiverAway) {
 				return nil, fabric.Unavailable
+			}
+			if w.is(&w.dialHangs) {
+				<-ctx.Done()
+				return nil, ctx.Err()
 			}
 			near, far := net.Pipe()
 			go func() { w.receiver.Serve(ctx, "writer", far); far.Close() }()
@@ -210,11 +222,7 @@ func simulate(t *testing.T, seed uint64) (confirmed int) {
 			sender.Close(t.Context())
 			sender = w.startSender()
 		case step == 1:
-			w.mu.Lock()
-			if w.conn != nil {
-				w.conn.Close()
-			}
-			w.mu.Unlock()
+			w.breakStream()
 		case step < 8:
 			time.Sleep(time.Duration(w.roll(1500)) * time.Millisecond)
 		case step < 12:
@@ -281,6 +289,15 @@ func TestACopyLastsAsLongAsItMay(t *testing.T) {
 			}
 		}
 	}
+	lose := func(w *writer, how *bool) {
+		w.set(how, true)
+		w.breakStream()
+		began := time.Now()
+		if sync(w) || time.Since(began) > returnTime+5*retryEvery { // the hub loses some answers
+			w.t.Errorf("Sync took %v, or reports a copy", time.Since(began))
+		}
+		expect(w, false)
+	}
 	for name, then := range map[string]func(w *writer){
 		"the writer restarts": func(w *writer) {
 			w.set(&w.receiverAway, true)
@@ -298,6 +315,18 @@ func TestACopyLastsAsLongAsItMay(t *testing.T) {
 			sync(w)
 			expect(w, false)
 		},
+		"the receiver restarts": func(w *writer) {
+			w.set(&w.receiverAway, true)
+			w.breakStream()
+			expect(w, true)
+			w.set(&w.receiverAway, false)
+			expect(w, true)
+			if !sync(w) {
+				w.t.Error("there is no new copy")
+			}
+		},
+		"the receiver is lost":    func(w *writer) { lose(w, &w.receiverAway) },
+		"the next receiver hangs": func(w *writer) { lose(w, &w.dialHangs) },
 		"the receiver is revoked": func(w *writer) {
 			w.set(&w.revoked, true)
 			time.Sleep(30 * time.Second)

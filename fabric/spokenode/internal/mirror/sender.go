@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
 	"slices"
 	"strconv"
 	"sync"
@@ -21,9 +22,6 @@ const serialFile = "journal-copy"
 
 // retryEvery is the pause after a failure, and between looks for a receiver.
 const retryEvery = time.Second
-
-// replaceTime is how long a Sync waits for a receiver before the copy of an earlier process is given up.
-const replaceTime = 20 * time.Second
 
 // permitEvery is how often the hub is asked whether the receiver may still have the copy.
 const permitEvery = 2 * time.Second
@@ -58,12 +56,10 @@ type Sender struct {
 	mu       sync.Mutex    // guards the fields below
 	changed  chan struct{} // closed and replaced at each change
 	recorded bool          // the hub may take a copy for current
-	// inherited is set while the current copy may be that of an earlier process. waiting is when a Sync first waited for it.
-	inherited bool
-	waiting   time.Time
-	receiver  string // the node whose copy the hub does take for current, while the stream lasts
-	wanted    journal.Position
-	durable   *journal.Position // at the receiver; nil without a stream
+	old      *oldCopy      // nil unless the current copy may be one without a stream
+	receiver string        // the node whose copy the hub does take for current, while the stream lasts
+	wanted   journal.Position
+	durable  *journal.Position // at the receiver; nil without a stream
 }
 
 // HasRecord reports whether a node has ever sent a copy of the journal in a namespace's directory. It then needs a Sender
@@ -83,7 +79,9 @@ func StartSender(deps SenderDeps) (*Sender, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", serialFile, err)
 	}
-	s.inherited = s.recorded && deps.Replace
+	if s.recorded && deps.Replace {
+		s.old = &oldCopy{}
+	}
 	var ctx context.Context
 	ctx, s.stop = context.WithCancel(context.Background())
 	s.done.Go(func() { s.run(ctx) })
@@ -108,8 +106,8 @@ func (s *Sender) Sync(ctx context.Context) (copied bool, err error) {
 		}
 		settled, changed := !s.recorded || s.durable != nil && !s.durable.Before(end), s.changed
 		copied = s.receiver != ""
-		if s.inherited && s.waiting.IsZero() {
-			s.waiting = time.Now()
+		if s.old != nil && s.old.waiting.IsZero() {
+			s.old.waiting = time.Now()
 		}
 		s.mu.Unlock()
 		if settled {
@@ -154,9 +152,10 @@ func (s *Sender) run(ctx context.Context) {
 			if receivers := s.deps.Receivers(); len(receivers) > 0 {
 				receiver := receivers[failures%len(receivers)]
 				err = fmt.Errorf("copy at %s: %w", receiver, s.send(ctx, source, receiver))
-				if failures++; s.recorded && !s.inherited && ctx.Err() == nil { // only this goroutine changes them
+				wasCurrent := s.recorded && s.old == nil || errors.Is(err, errInterrupted) // only this goroutine changes them
+				if failures++; wasCurrent && ctx.Err() == nil {
 					failures = 0
-					err = errors.Join(err, s.withdraw(ctx)) // at once, since Sync waits for it
+					err = errors.Join(err, s.withdrawUnlessNeeded(ctx)) // at once, since Sync waits for it
 				}
 			}
 		}
@@ -169,19 +168,6 @@ func (s *Sender) run(ctx context.Context) {
 		case <-ctx.Done():
 		}
 	}
-}
-
-// withdrawUnlessNeeded is withdraw, but keeps the copy of an earlier process while that may have the only other copy of
-// acknowledged writes, and no Sync has waited long.
-func (s *Sender) withdrawUnlessNeeded(ctx context.Context) error {
-	live, _ := s.deps.Journal.Live()
-	s.mu.Lock()
-	needed := s.inherited && live > 0 && (s.waiting.IsZero() || time.Since(s.waiting) < replaceTime)
-	s.mu.Unlock()
-	if needed {
-		return nil
-	}
-	return s.withdraw(ctx)
 }
 
 // nextSerial returns a number that is higher than any that was used.
@@ -203,7 +189,7 @@ func (s *Sender) withdraw(ctx context.Context) error {
 	}
 	s.update(func() {
 		s.recorded = false
-		s.inherited = false
+		s.old = nil
 	})
 	return nil
 }
@@ -254,6 +240,12 @@ func (s *Sender) awaitRefusal(ctx context.Context, receiver string) error {
 
 // send makes a new copy, and keeps it up to date until that fails.
 func (s *Sender) send(ctx context.Context, source Source, receiver string) error {
+	var recording sync.WaitGroup
+	defer s.update(func() { s.receiver, s.durable = "", nil })
+	defer recording.Wait()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	recording.Go(func() { s.endWhenOverdue(ctx, cancel) })
 	if err := s.permit(ctx, receiver); err != nil {
 		return err
 	}
@@ -261,11 +253,6 @@ func (s *Sender) send(ctx context.Context, source Source, receiver string) error
 	if err != nil {
 		return err
 	}
-	var recording sync.WaitGroup
-	defer s.update(func() { s.receiver, s.durable = "", nil })
-	defer recording.Wait()
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
 	context.AfterFunc(ctx, func() { conn.Close() })
 	recording.Go(func() { cancel(s.awaitRefusal(ctx, receiver)) })
 	hello := source
@@ -294,19 +281,26 @@ func (s *Sender) send(ctx context.Context, source Source, receiver string) error
 			known <- receiver
 		}
 	})
-	err = s.follow(ctx, t, known, func() bool {
-		now, wanted := s.deps.Source()
-		return wanted && now == source && slices.Contains(s.deps.Receivers(), receiver)
-	})
+	err = s.follow(ctx, t, known, func() bool { return s.wants(source) && slices.Contains(s.deps.Receivers(), receiver) })
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	return err
+	if s.Receiver() == "" || !s.wants(source) || errors.Is(err, os.ErrDeadlineExceeded) { // after silence, Sync has waited enough
+		return err
+	}
+	s.update(func() { s.old = &oldCopy{interrupted: true} })
+	return fmt.Errorf("%w: %w", errInterrupted, err)
+}
+
+// wants reports whether the journal still needs a copy, and is the one that source describes.
+func (s *Sender) wants(source Source) bool {
+	now, wanted := s.deps.Source()
+	return wanted && now == source
 }
 
 // synced records how far the new copy is durable. That counts only once the hub cannot take an older one for current.
 func (s *Sender) synced(t *tail) {
-	if !s.inherited { // only this goroutine changes it
+	if s.old == nil { // only this goroutine changes it
 		s.update(func() { s.durable = new(t.sent) })
 	}
 }
@@ -327,7 +321,7 @@ func (s *Sender) follow(ctx context.Context, t *tail, known <-chan string, fits 
 			if err = t.sync(); err == nil {
 				s.update(func() {
 					s.receiver, s.durable = receiver, new(t.sent)
-					s.inherited = false
+					s.old = nil
 				})
 				s.deps.Log.Info("the journal has a second copy", "node", receiver)
 			}
