@@ -21,6 +21,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
@@ -106,6 +107,7 @@ type Hub struct {
 	Bucket  Bucket
 	Wire    wire.Config    // of both ends of the links that Shaped makes from now on
 	Journal journal.Config // of the spokes that start from now on
+	Mirror  spoke.Mirror   // likewise
 	// Version is the cluster version that spokes are told. It is the latest unless a test changes it.
 	Version atomic.Uint32
 

@@ -3,6 +3,7 @@ package spoke
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/spokefs/spokefs/cache/journal"
@@ -47,11 +48,46 @@ func (h *handle) Sync(ctx context.Context) error {
 // commit makes all deferred ops so far, and the writes to ino unless it is 0, as durable as the caller requires.
 func (v *view) commit(ctx context.Context, ino fabric.Ino) error {
 	s := v.s
-	if v.durableAtSpoke() {
-		if ok, err := s.commitToJournal(ctx, ino, v.p.policy.HoldMax); ok || err != nil {
+	for v.durableAtSpoke() {
+		ok, err := s.commitToJournal(ctx, ino, v.p.policy.HoldMax)
+		if errors.Is(err, errNoCopy) {
+			ok, err = s.commitWhileNoCopy(ctx, ino)
+		} else if !ok && err == nil {
+			break
+		}
+		if ok || err != nil {
 			return err
 		}
 	}
+	return s.commitToHub(ctx, ino)
+}
+
+// errNoCopy means that the journal would be enough if it had its second copy.
+var errNoCopy = errors.New("the journal has no second copy")
+
+// recheckCopy is how often a commit that waits for the hub looks for a new copy of the journal.
+const recheckCopy = time.Second
+
+// commitWhileNoCopy is commitToHub, but returns false as soon as the journal has a copy again. An upload may take hours.
+func (s *Spoke) commitWhileNoCopy(ctx context.Context, ino fabric.Ino) (ok bool, err error) {
+	waiting, stop := context.WithCancel(ctx)
+	defer stop()
+	go func() {
+		for sleep(waiting, recheckCopy) == nil {
+			if enough, err := s.deps.Mirror.Sync(waiting); enough && err == nil {
+				stop()
+			}
+		}
+	}()
+	err = s.commitToHub(waiting, ino)
+	if fabric.CodeOf(err) == fabric.Canceled && waiting.Err() != nil && ctx.Err() == nil {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// commitToHub is commit under durable=hub.
+func (s *Spoke) commitToHub(ctx context.Context, ino fabric.Ino) error {
 	s.mu.Lock()
 	tail := s.deferred.tail
 	s.deferred.expedite(tail) // they travel while the file is uploaded
@@ -116,7 +152,7 @@ func (s *Spoke) commitToJournal(ctx context.Context, ino fabric.Ino, hold time.D
 	} else if err != nil {
 		return false, &fabric.Error{Op: "sync", Ino: ino, Code: storageCode(err), Err: err}
 	} else if !enough {
-		return false, nil
+		return false, errNoCopy
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
