@@ -98,14 +98,14 @@ clouds: ## run a hub and imports on emulators of Google Cloud Storage and Azure 
 s3-clients: ## test S3 with boto3, rclone and s5cmd, and also with pyarrow, s3fs and dask (needs micromamba)
 	SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 -v -timeout 30m ./e2e/s3clients
 
-LOADERS = $(HOME)/.cache/spokefs-tools/loaders@2
+LOADERS = $(HOME)/.cache/spokefs-tools/loaders@3
 
 $(LOADERS)/bin/python:
 	micromamba create -q -y -p $(LOADERS) -c conda-forge --override-channels \
-		python=3.12 pytorch-cpu numpy datasets h5py python-lmdb lightning accelerate transformers webdataset boto3
+		python=3.12 pytorch-cpu numpy datasets h5py python-lmdb lightning accelerate transformers webdataset boto3 torchdata
 
 loaders: $(LOADERS)/bin/python ## run real PyTorch loaders at cold spokes (as root; needs micromamba)
-	cd deploy/python && $(LOADERS)/bin/python -B -m unittest tests/test_libraries.py
+	cd deploy/python && $(LOADERS)/bin/python -B -m unittest tests/test_libraries.py tests/test_torchdata.py
 	$(GO) test -count=1 -v -timeout 2h -run TestRealLoaders ./e2e/train -loaders $(LOADERS)/bin/python
 
 smb-judges: ## test SMB with the kernel's cifs client and smbtorture (as root)
@@ -114,7 +114,10 @@ smb-judges: ## test SMB with the kernel's cifs client and smbtorture (as root)
 bench-sftp: ## compare a warm SFTP read with OpenSSH's server on the local disk (as root)
 	$(GO) test -count=1 ./e2e/transfer -run '^$$' -bench SFTPRead -benchtime 5x
 
-.PHONY: loaders-nfs
+.PHONY: bench-congestion loaders-nfs
+bench-congestion: ## compare BBR with CUBIC between regions, with and without loss (as root)
+	$(GO) test -count=1 ./e2e/regions -run '^$$' -bench CongestionControl -benchtime 1x
+
 loaders-nfs: $(LOADERS)/bin/python ## compare the hit ratios of PyTorch loaders over the kernel's NFS 4 client and over FUSE (as root)
 	$(WITH_TOOLS) $(GO) test -count=1 -v -timeout 1h -run TestLoadersOverNFS4 ./e2e/train -loaders $(LOADERS)/bin/python
 

@@ -134,12 +134,13 @@ var table = map[string]rule{
 	}},
 	"fabric/spokenode": {imports: []string{"cache/...", "fabric", "fabric/admin", "fabric/config", "fabric/host", "fabric/identity",
 		"fabric/namespace", "fabric/rights", "fabric/spoke", "fabric/system", "fabric/wire", "internal/access/accesslog",
-		"internal/site/diskcache", "fabric/spokenode/internal/mirror", "internal/site/sitecache",
+		"internal/site/diskcache", "fabric/spokenode/internal/mirror", "internal/site/sitecache", "internal/traffic/congestion",
 		"storage", "storage/chunk", "storage/crypt", "storage/disk"},
 		testImports: []string{"internal/host/machine"}},
 	"fabric/hubnode": {imports: []string{"cache", "fabric/...", "internal/access/accesslog", "internal/access/audit", "internal/export/...",
 		"fabric/hubnode/internal/dirtotals", "internal/site/diskcache", "internal/access/login", "internal/access/password",
-		"internal/access/keyuse", "storage", "storage/backup", "storage/chunk", "storage/crypt", "storage/disk", "storage/pack"},
+		"internal/access/keyuse", "internal/traffic/congestion",
+		"storage", "storage/backup", "storage/chunk", "storage/crypt", "storage/disk", "storage/pack"},
 		testImports: []string{"internal/host/machine", "storage/folder"}},
 	"fabric/hubnode/internal/replica": {imports: []string{
 		"fabric", "fabric/consensus", "fabric/kv", "fabric/state", "storage", "storage/backup", "storage/disk"}},
@@ -190,11 +191,12 @@ var table = map[string]rule{
 	"internal/base/tlsfiles":               {},
 
 	// Monitoring and WAN limits
-	"internal/traffic/observe":  {imports: []string{"fabric"}},
-	"internal/monitor/tracing":  {imports: []string{"internal/traffic/observe"}},
-	"internal/monitor/health":   {imports: []string{"fabric/admin"}},
-	"internal/monitor/metrics":  {imports: []string{"fabric/admin", "internal/monitor/health"}},
-	"internal/traffic/wanlimit": {imports: []string{"fabric", "storage"}},
+	"internal/traffic/observe":    {imports: []string{"fabric"}},
+	"internal/monitor/tracing":    {imports: []string{"internal/traffic/observe"}},
+	"internal/monitor/health":     {imports: []string{"fabric/admin"}},
+	"internal/monitor/metrics":    {imports: []string{"fabric/admin", "internal/monitor/health"}},
+	"internal/traffic/congestion": {},
+	"internal/traffic/wanlimit":   {imports: []string{"fabric", "storage"}},
 
 	// Exports
 	"internal/export/plain": {imports: []string{"fabric", "storage"}},
@@ -228,7 +230,7 @@ var table = map[string]rule{
 	"cmd/spokefs/internal/completion": {},
 	"cmd/spokefs/internal/manpage":    {},
 	"cmd/spokefs/internal/doctor": {imports: []string{"fabric/admin", "fabric/config",
-		"fabric/host", "fabric/hubnode", "fabric/identity", "internal/host/machine",
+		"fabric/host", "fabric/hubnode", "fabric/identity", "internal/host/machine", "internal/traffic/congestion",
 		"internal/host/mounts", "protocols/fuse", "storage", "storage/pack"}, testImports: []string{"storage/folder"}},
 	"cmd/spokefs/internal/support": {imports: []string{
 		"fabric/admin", "fabric/config", "fabric/host", "cmd/spokefs/internal/doctor", "internal/host/mounts", "internal/base/textfile",

@@ -3,6 +3,7 @@ package harness
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"os"
 	"runtime"
@@ -117,6 +118,15 @@ func (w *WAN) Connect(a, b *Region, roundTrip time.Duration, mbit int64) {
 	w.lane(b, a).set(roundTrip/2, mbit*1e6/8)
 }
 
+// SetLoss makes the link between two regions drop a share of its packets at random.
+func (w *WAN) SetLoss(a, b *Region, share float64) {
+	for _, l := range []*lane{w.lane(a, b), w.lane(b, a)} {
+		l.mu.Lock()
+		l.loss = share
+		l.mu.Unlock()
+	}
+}
+
 // Cut drops all further packets between two regions, without telling either.
 func (w *WAN) Cut(a, b *Region) { w.Connect(a, b, 0, 0) }
 
@@ -160,6 +170,7 @@ type lane struct {
 	mu     sync.Mutex // guards what follows
 	delay  time.Duration
 	rate   int64     // bytes per second; 0: the link is cut
+	loss   float64   // the share of packets that it drops
 	idleAt time.Time // when the transmitter has sent what is queued
 }
 
@@ -184,7 +195,7 @@ func (l *lane) send(data []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	queued := max(0, time.Until(l.idleAt))
-	if l.rate == 0 || queued > maxQueued || len(l.packets) == maxInFlight {
+	if l.rate == 0 || queued > maxQueued || len(l.packets) == maxInFlight || rand.Float64() < l.loss {
 		return
 	}
 	l.idleAt = time.Now().Add(queued + time.Duration(len(data))*time.Second/time.Duration(l.rate))

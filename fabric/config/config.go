@@ -287,9 +287,12 @@ type SpokeLink struct {
 	// 16MiB. Uploads are held in memory. Below the limit both follow the link. Default for uploads: an eighth of
 	// `spoke.memory` or else of the machine's, up to 2GiB. For read-ahead: a quarter of that memory, from 256MiB to 1GiB.
 	InFlight Size `toml:"in_flight"`
+	// CongestionControl is the TCP algorithm with which this node sends to the hub, such as "cubic". Default: "bbr" if the
+	// kernel has it and the machine's own is "cubic" or "reno", and otherwise the machine's own.
+	CongestionControl string `toml:"congestion_control"`
 }
 
-// HubLink overrides what a hub node lets each spoke send.
+// HubLink overrides how a hub node uses its links to spokes.
 type HubLink struct {
 	// Window is how many bytes a spoke may have in flight on one connection, from 1MiB to 1GiB. Default 16MiB.
 	Window Size `toml:"window"`
@@ -300,6 +303,9 @@ type HubLink struct {
 	// ones wait at their spokes. If set, each 128MiB lets a namespace write a pack at once, if that is more than `uploads` does.
 	// Default: an eighth of the machine's memory, from 1GiB to 2GiB, or 32MiB for each of `uploads` if that is more.
 	UploadMemory Size `toml:"upload_memory"`
+	// CongestionControl is the TCP algorithm with which this node sends to spokes. Default: chosen as for
+	// `spoke.link.congestion_control`.
+	CongestionControl string `toml:"congestion_control"`
 }
 
 // FUSEMount is one portal mounted on this machine.

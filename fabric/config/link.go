@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"regexp"
 )
 
 func (c SpokeLink) validate() error {
@@ -11,6 +12,7 @@ func (c SpokeLink) validate() error {
 		checkCount("spoke.link.min_connections", c.MinConnections, 256),
 		checkCount("spoke.link.max_connections", c.MaxConnections, 256),
 		atLeast("spoke.link.in_flight", c.InFlight, 16<<20),
+		checkAlgorithm("spoke.link.congestion_control", c.CongestionControl),
 	}
 	if c.MaxConnections > 0 && c.MinConnections > c.MaxConnections {
 		errs = append(errs, fmt.Errorf("spoke.link.min_connections is %d, more than max_connections", c.MinConnections))
@@ -23,6 +25,7 @@ func (c HubLink) validate() error {
 		checkWindow("hub.link.window", c.Window),
 		checkCount("hub.link.uploads", c.Uploads, 1024),
 		atLeast("hub.link.upload_memory", c.UploadMemory, 64<<20),
+		checkAlgorithm("hub.link.congestion_control", c.CongestionControl),
 	)
 }
 
@@ -36,6 +39,15 @@ func checkWindow(key string, s Size) error {
 func checkCount(key string, n, most int) error {
 	if n < 0 || n > most {
 		return fmt.Errorf("%s is %d, but must be from 1 to %d", key, n, most)
+	}
+	return nil
+}
+
+var algorithmName = regexp.MustCompile(`^[a-z0-9_]{0,15}$`)
+
+func checkAlgorithm(key, name string) error {
+	if !algorithmName.MatchString(name) {
+		return fmt.Errorf(`%s is %q, but must be the kernel's name of an algorithm, such as "bbr" or "cubic"`, key, name)
 	}
 	return nil
 }

@@ -30,6 +30,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/internal/access/login"
+	"github.com/spokefs/spokefs/internal/traffic/congestion"
 	"github.com/spokefs/spokefs/internal/traffic/observe"
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -248,6 +249,7 @@ func (h *Hub) Listen() (addr string, err error) {
 	if err != nil {
 		return "", err
 	}
+	congestion.New(h.cfg.Link.CongestionControl, h.deps.Log).SetListener(l)
 	h.cfg.Listen = l.Addr().String()
 	host, _, err := net.SplitHostPort(cmp.Or(h.cfg.Advertise, h.cfg.Listen))
 	if err != nil {

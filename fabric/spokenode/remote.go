@@ -23,6 +23,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spokenode/internal/mirror"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
+	"github.com/spokefs/spokefs/internal/traffic/congestion"
 	"github.com/spokefs/spokefs/internal/traffic/directread"
 	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
 	"github.com/spokefs/spokefs/storage/crypt"
@@ -143,7 +144,7 @@ func OpenRemoteContext(ctx context.Context, cfg config.Spoke, deps Deps) (*Remot
 	if err != nil {
 		return nil, err
 	}
-	dial, err := dialer(cfg.Wan, deps.HubDialer())
+	dial, err := dialer(cfg.Wan, congestion.New(cfg.Link.CongestionControl, log).Dialer(deps.HubDialer()))
 	if err != nil {
 		return nil, err
 	}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/spokefs/spokefs/internal/traffic/congestion"
 )
 
 // Level says how serious a finding is.
@@ -62,7 +64,7 @@ func (r *report) orOK(format string, args ...any) []Finding {
 // Check returns the findings for the machine, and then those for each node.
 func Check(f Facts) []Finding {
 	m := f.Machine
-	all := slices.Concat(checkClock(m), checkKernel(m), checkFUSE(f), checkSocketBuffers(m), checkReadAhead(m))
+	all := slices.Concat(checkClock(m), checkKernel(m), checkFUSE(f), checkSocketBuffers(m), checkCongestion(m), checkReadAhead(m))
 	for _, n := range f.Nodes {
 		if n.ConfigError != "" {
 			all = append(all, Finding{"config", Error, n.ConfigError, "correct the file; 'spokefs config check' repeats this check"})
@@ -144,6 +146,15 @@ func checkSocketBuffers(m Machine) []Finding {
 		}
 	}
 	return r.orOK("TCP buffers may grow to %s", size(min(m.TCPReceive, m.TCPSend)))
+}
+
+func checkCongestion(m Machine) []Finding {
+	if !congestion.LossBased(m.Congestion) || len(m.CongestionLoaded) == 0 || slices.Contains(m.CongestionLoaded, congestion.Preferred) {
+		return nil
+	}
+	return []Finding{{"sockets", Warning,
+		fmt.Sprintf("the kernel has not loaded BBR, and %s is far slower on a long link that loses packets", m.Congestion),
+		"run 'modprobe tcp_bbr', keep it in /etc/modules-load.d, and restart the node"}}
 }
 
 func checkReadAhead(m Machine) []Finding {

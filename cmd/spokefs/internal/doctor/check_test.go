@@ -27,6 +27,7 @@ func healthy() Facts {
 	}
 	return Facts{
 		Machine: Machine{Now: now, ClockSynced: new(true), Kernel: "6.1.0-18-amd64", FUSEControl: true, OpenFiles: 1 << 20,
+			Congestion: "cubic", CongestionLoaded: []string{"reno", "cubic", "bbr"},
 			TCPReceive: 64 << 20, TCPSend: 64 << 20, NFSMounts: []NFSMount{{"/mnt", "0:55", 16384}}},
 		Nodes: []Node{
 			{IsHub: true, Running: true, Ports: []Port{{Key: "hub.listen"}}, Disks: disks(), Bucket: &Bucket{Owner: "a", Cluster: "a", ClockSkew: new(time.Second)}},
@@ -58,6 +59,7 @@ func TestEachFaultHasOneFindingThatSaysWhatToDo(t *testing.T) {
 		{"warning fuse fusectl", func(f facts) { f.FUSEControl = false }},
 		{"warning sockets at most 335 Mbit/s", func(f facts) { f.TCPSend = 4 << 20 }},
 		{"warning sockets tcp_rmem=", func(f facts) { f.TCPReceive = 6 << 20 }},
+		{"warning sockets modprobe tcp_bbr", func(f facts) { f.CongestionLoaded = []string{"reno", "cubic"} }},
 		{"warning nfs /sys/class/bdi/0:55/read_ahead_kb", func(f facts) { f.NFSMounts[0].ReadAheadKiB = 128 }},
 		{"error config x.toml:3", func(f facts) { *f.hub = Node{ConfigError: "x.toml:3: unknown key"} }},
 		{"error node still starting", func(f facts) { f.hub.StatusError = "still starting" }},

@@ -22,7 +22,10 @@ type Machine struct {
 	OpenFiles   uint64 // the hard limit
 	// The largest TCP buffers, in bytes; 0 if unknown.
 	TCPReceive, TCPSend int64
-	NFSMounts           []NFSMount
+	// Congestion is TCP's default algorithm, and CongestionLoaded all that the kernel has; empty if unknown.
+	Congestion       string
+	CongestionLoaded []string
+	NFSMounts        []NFSMount
 }
 
 // NFSMount is an NFS mount of this machine.

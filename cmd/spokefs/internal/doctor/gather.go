@@ -61,6 +61,8 @@ func gatherMachine(h host.Host) Machine {
 		Now: h.Now(), Kernel: readText("/proc/sys/kernel/osrelease"), FUSEError: text(fuse.Available()),
 		Swap:       strings.Contains(readText("/proc/swaps"), "\n"), // the first line is a header
 		TCPReceive: lastNumber("/proc/sys/net/ipv4/tcp_rmem"), TCPSend: lastNumber("/proc/sys/net/ipv4/tcp_wmem"),
+		Congestion:       readText("/proc/sys/net/ipv4/tcp_congestion_control"),
+		CongestionLoaded: strings.Fields(readText("/proc/sys/net/ipv4/tcp_available_congestion_control")),
 	}
 	if state, err := unix.Adjtimex(&unix.Timex{}); err == nil {
 		m.ClockSynced = new(state != unix.TIME_ERROR)
