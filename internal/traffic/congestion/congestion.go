@@ -80,7 +80,9 @@ func (c *Control) apply(socket syscall.Conn) {
 	if c.configured == "" {
 		level = slog.LevelInfo
 	}
-	c.logged.Do(func() { c.log.Log(context.Background(), level, "links keep the machine's congestion control", "err", err) })
+	c.logged.Do(func() {
+		c.log.Log(context.Background(), level, "links keep the machine's congestion control", "err", err)
+	})
 }
 
 func set(fd int, configured string) error {

@@ -44,7 +44,9 @@ func algorithms(t *testing.T, c *Control) (names [2]string) {
 		defer conn.Close()
 		raw, err := conn.(*net.TCPConn).SyscallConn()
 		must(err)
-		must(raw.Control(func(fd uintptr) { names[i], err = unix.GetsockoptString(int(fd), unix.IPPROTO_TCP, unix.TCP_CONGESTION) }))
+		must(raw.Control(func(fd uintptr) {
+			names[i], err = unix.GetsockoptString(int(fd), unix.IPPROTO_TCP, unix.TCP_CONGESTION)
+		}))
 		must(err)
 	}
 	return names
