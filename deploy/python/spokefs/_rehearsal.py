@@ -2,6 +2,7 @@
 
 import contextlib
 import copy
+import random
 import sys
 from collections.abc import Callable, Iterator
 from typing import Any, Generic, TypeVar
@@ -48,14 +49,19 @@ def rehearse(sampler: Any, source: Any, data: object) -> Iterator[Any]:
     yield from twin
 
 
-def undoing_draws(sampler: Any) -> contextlib.AbstractContextManager[Any]:
-    """Puts PyTorch's global generator back if the sampler may use it. That also undoes other threads' draws."""
+@contextlib.contextmanager
+def undoing_draws(sampler: Any, source: object) -> Iterator[None]:
+    """Puts back the global generators that the sampler may use. That also undoes other threads' draws."""
     *_, inner = chain(sampler)
-    torch = sys.modules.get("torch")
-    if torch is None or getattr(inner, "generator", None) is not None or is_distributed_sampler(inner):
-        return contextlib.nullcontext()
-    forked: contextlib.AbstractContextManager[Any] = torch.random.fork_rng(devices=[])
-    return forked
+    with contextlib.ExitStack() as undo:
+        if getattr(inner, "generator", None) is None and not is_distributed_sampler(inner):
+            if torch := sys.modules.get("torch"):
+                undo.enter_context(torch.random.fork_rng(devices=[]))
+            if any(map(has_state, [source, *chain(sampler)])):  # then it may be the user's own
+                undo.callback(random.setstate, random.getstate())
+                if numpy := sys.modules.get("numpy"):
+                    undo.callback(numpy.random.set_state, numpy.random.get_state())
+        yield
 
 
 class Resumable(Generic[T]):

@@ -124,7 +124,7 @@ class PlannedSampler(Generic[T]):
 
         def take(twin: Iterator[T]) -> list[T]:
             self._check_copy()
-            with undoing_draws(self.sampler):
+            with undoing_draws(self.sampler, source):
                 return _take(twin)
 
         foreseen = self._iterate(rehearse(self.sampler, source, self._files), take) if self._locate else iter(())

@@ -48,6 +48,11 @@ class Counting:
         return Counter()
 
 
+class Shuffling(Counter):
+    def __iter__(self) -> Iterator[int]:
+        yield from np.random.permutation(random.sample(range(30), 30)).tolist()
+
+
 class InstallTest(unittest.TestCase):
     def setUp(self) -> None:
         self.data = Folder(MOUNT / "installed")
@@ -116,3 +121,11 @@ class InstallTest(unittest.TestCase):
             indices = iter(DataLoader(self.data, batch_size=None, sampler=Counting())._index_sampler)
             indices.load_state_dict(20)
             self.assertEqual((next(indices), indices.state_dict()), (20, 21))
+
+    def test_the_copy_of_a_sampler_with_state_leaves_no_draws(self) -> None:
+        orders = []
+        for sampler in (Shuffling(), spokefs.PlannedSampler(Shuffling(), self.data)):
+            random.seed(1)
+            np.random.seed(1)
+            orders.append(list(iter(sampler)))
+        self.assertEqual(*orders)
