@@ -8,10 +8,11 @@ const skipVisits = 12
 // cluster is the positions of such visits.
 type cluster struct{ low, high, visits int }
 
-// Skip takes a visit that no schedule expected, and reports whether that has moved the schedule ahead.
+// Skip takes a visit that no schedule expected, and reports whether that has moved the schedule ahead. Once its job
+// has begun, such visits are another reader's.
 func (s *Schedule) Skip(file int32) bool {
 	pos, c := int(s.upcoming(file)), &s.ahead
-	if pos <= int(s.at)+s.tolerance {
+	if s.matched >= skipVisits || pos <= int(s.at)+s.tolerance {
 		return false
 	}
 	*c = cluster{min(c.low, pos), max(c.high, pos), c.visits + 1}
