@@ -50,12 +50,13 @@ func (v *view) commit(ctx context.Context, ino fabric.Ino) error {
 	s := v.s
 	for v.durableAtSpoke() {
 		ok, err := s.commitToJournal(ctx, ino, v.p.policy.HoldMax)
-		if errors.Is(err, errNoCopy) {
-			ok, err = s.commitWhileNoCopy(ctx, ino)
-		} else if !ok && err == nil {
+		if !ok && err == nil {
 			break
 		}
-		if ok || err != nil {
+		if !errors.Is(err, errNoCopy) {
+			return err
+		}
+		if ok, err := s.commitWhileNoCopy(ctx, ino); ok || err != nil {
 			return err
 		}
 	}
@@ -142,7 +143,7 @@ func (s *Spoke) syncFile(ctx context.Context, ino fabric.Ino) error {
 }
 
 // commitToJournal is commit under durable=spoke. ok is false if the journal is not enough and the data must go to the
-// hub.
+// hub. It returns errNoCopy if a second copy of the journal would do too.
 func (s *Spoke) commitToJournal(ctx context.Context, ino fabric.Ino, hold time.Duration) (ok bool, err error) {
 	if s.journalSyncPoint(ino) != nil {
 		return false, nil // syncing to the hub needs no journal space

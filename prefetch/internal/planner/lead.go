@@ -19,7 +19,7 @@ func (o *schedule) firstBatches() int {
 
 // lead returns how many visits are fetched of an order that the job may never read. soon is how many its pace makes urgent.
 func (o *orders) lead(sched *schedule, soon int) int {
-	if !sched.waiting() || sched.abandoned() {
+	if !sched.waiting() {
 		return 2 * soon
 	}
 	if !sched.validation {
@@ -44,7 +44,7 @@ func (p *Planner) reach(s *dataSet) int {
 	visits, soon := o.remaining(), p.soon(s)
 	room := int(s.filesThatFit()) / 3 / o.lanes()
 	for _, sched := range o.list {
-		if sched.prev != nil && !sched.prev.waiting() && !sched.Dormant() && !sched.abandoned() {
+		if sched.prev != nil && !sched.prev.waiting() && !sched.Dormant() {
 			visits = max(visits, sched.offset()+min(o.lead(sched, soon), room))
 		}
 	}
