@@ -88,7 +88,11 @@ func TestDamageAnywhereInAdjacentRecordsIsFound(t *testing.T) {
 		f := r.cacheFile(sizes...)
 		r.flip(at)
 		got := make([]byte, 35_000)
-		err := r.store.ReadParts(t.Context(), storage.Demand, f.parts(got, 30_000), func() {})
+		misses := 0
+		err := r.store.ReadParts(t.Context(), storage.Demand, f.parts(got, 30_000), func() { misses++ })
+		if misses != 1 {
+			t.Errorf("damage at %d counts as %d misses", at, misses)
+		}
 		if corrupt := r.store.Stats().Corrupt; err != nil || !bytes.Equal(got, f.raw[30_000:65_000]) || corrupt != 1 {
 			t.Errorf("damage at %d: %v, %d corrupt", at, err, corrupt)
 		}

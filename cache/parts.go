@@ -35,9 +35,15 @@ func (s *Store) ReadParts(ctx context.Context, class storage.Class, parts []Part
 		missed()
 		defer s.limitWait(ctx, flights...)()
 	}
+	lost := func() { // a cached blob is damaged, or has just been evicted
+		if !waits {
+			waits = true
+			missed()
+		}
+	}
 	for i, p := range parts {
 		if flights == nil || flights[i] == nil {
-			if _, err := s.readAt(ctx, p.Ref, p.Run, p.Dst, p.Off); err != nil {
+			if _, err := s.readAt(ctx, p.Ref, p.Run, p.Dst, p.Off, lost); err != nil {
 				return err
 			}
 		}

@@ -188,10 +188,11 @@ func (s *Store) Has(ref storage.Ref) bool {
 // ReadAt copies bytes of a blob from offset off into p: len(p), or fewer at the blob's end. It fetches
 // the blob if it is not cached. Errors are those of storage.Blobs.
 func (s *Store) ReadAt(ctx context.Context, ref storage.Ref, p []byte, off int64) (int, error) {
-	return s.readAt(ctx, ref, 0, p, off)
+	return s.readAt(ctx, ref, 0, p, off, func() {})
 }
 
-func (s *Store) readAt(ctx context.Context, ref storage.Ref, run Run, p []byte, off int64) (int, error) {
+// readAt calls missed before it waits for a fetch.
+func (s *Store) readAt(ctx context.Context, ref storage.Ref, run Run, p []byte, off int64, missed func()) (int, error) {
 	if off < 0 || off >= int64(ref.Len) {
 		return 0, nil
 	}
@@ -207,6 +208,7 @@ func (s *Store) readAt(ctx context.Context, ref storage.Ref, run Run, p []byte, 
 		}
 		f = s.join(ctx, ref, run, again)
 	}
+	missed()
 	defer s.limitWait(ctx, f)()
 	if err := s.readFlight(ctx, f, p, off); err != nil {
 		return 0, err

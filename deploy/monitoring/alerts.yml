@@ -59,6 +59,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has a cache directory that is out of use."
           runbook: docs/operate/runbook.md#spokefscachediskfailed
+      - alert: SpokefsCacheDamaged
+        expr: spokefs_cache_corrupt_total > 100
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has found many damaged chunks in its cache."
+          runbook: docs/operate/runbook.md#spokefscachedamaged
       - alert: SpokefsSMBIncomplete
         expr: spokefs_smb_problems > 0
         for: 5m

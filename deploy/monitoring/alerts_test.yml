@@ -53,6 +53,18 @@ tests:
               runbook: docs/operate/runbook.md#spokefscachediskfailed
   - interval: 1m
     input_series:
+      - {series: 'spokefs_cache_corrupt_total{instance="bad"}', values: 101x60}
+      - {series: 'spokefs_cache_corrupt_total{instance="good"}', values: 100x60}
+    alert_rule_test:
+      - alertname: SpokefsCacheDamaged
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad}
+            exp_annotations:
+              summary: "bad has found many damaged chunks in its cache."
+              runbook: docs/operate/runbook.md#spokefscachedamaged
+  - interval: 1m
+    input_series:
       - {series: 'spokefs_smb_problems{instance="bad"}', values: 2x60}
       - {series: 'spokefs_smb_problems{instance="good"}', values: 0x60}
     alert_rule_test:

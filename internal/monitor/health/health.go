@@ -49,6 +49,8 @@ var (
 		"No node can connect once it has expired. Plan the move to a new hub, as the runbook describes."}
 	cacheDiskFailed = Kind{"SpokefsCacheDiskFailed", admin.Warning,
 		"Repair or replace the disk, or remove it from cache_dirs, and restart the node. No data is lost."}
+	cacheDamaged = Kind{"SpokefsCacheDamaged", admin.Warning,
+		"Check the disk that the node's log names, and restart the node. The chunks are fetched again, so no data is lost."}
 	smbIncomplete = Kind{"SpokefsSMBIncomplete", admin.Warning,
 		"Change the user or portal. If Samba is down, the node's log has its messages."}
 	prefetchStopped = Kind{"SpokefsEgressBudgetLow", admin.Warning,
@@ -83,7 +85,7 @@ var (
 var Kinds = []Kind{
 	nodeUnreachable, hubNodeDown, noLeader, hubUnreachable, leaseLapsed, portalsStale, unsyncedData, journalFull, filesHeld, bucketFailing,
 	dataLost, restoreUnconfirmed, backupOld, renewalFailing, authorityExpiring, exportFailing, importFailing,
-	cacheDiskFailed, smbIncomplete, prefetchStopped, readsStopped,
+	cacheDiskFailed, cacheDamaged, smbIncomplete, prefetchStopped, readsStopped,
 	locksStalled, journalOrphaned, copyMissing, attachedHubUnreachable, reloadFailed, hubOfTwo,
 	mountRefuses, grantWithdrawn, purgeStuck,
 	standbyBehind, standbyDown, hubPaused,
@@ -94,6 +96,7 @@ const (
 	maxLag           = 10 * time.Minute
 	maxJournalShare  = 0.9
 	maxBackupPeriods = 3
+	maxCorrupt       = 100 // a power cut may leave a few
 	authorityNotice  = 90 * 24 * time.Hour
 )
 
@@ -117,11 +120,7 @@ func Check(s *admin.Status) []admin.Finding {
 	for i := range s.Namespaces {
 		f.checkNamespace(&s.Namespaces[i])
 	}
-	for _, d := range s.CacheDisks {
-		if d.Error != "" {
-			f.add(cacheDiskFailed, "", "cache directory %q is out of use: %s", d.Dir, d.Error)
-		}
-	}
+	f.checkCaches(s)
 	if s.ReloadError != "" {
 		f.add(reloadFailed, "", "the last reload of the config file failed: %s", s.ReloadError)
 	}
@@ -140,6 +139,19 @@ func Check(s *admin.Status) []admin.Finding {
 func sorted(all []admin.Finding) []admin.Finding {
 	slices.SortStableFunc(all, func(a, b admin.Finding) int { return cmp.Compare(a.Severity, b.Severity) }) // "critical" < "warning"
 	return all
+}
+
+func (f *findings) checkCaches(s *admin.Status) {
+	for _, d := range s.CacheDisks {
+		if d.Error != "" {
+			f.add(cacheDiskFailed, "", "cache directory %q is out of use: %s", d.Dir, d.Error)
+		}
+	}
+	for _, c := range []*admin.Cache{&s.Cache, s.HubCache} {
+		if c != nil && c.Corrupt > maxCorrupt {
+			f.add(cacheDamaged, "", "%d cached chunks were found damaged since the node started", c.Corrupt)
+		}
+	}
 }
 
 func (f *findings) checkHub(s *admin.Status) {

@@ -50,6 +50,7 @@ func TestEachProblemIsFound(t *testing.T) {
 		renewalFailing:     func(s *admin.Status) { s.Renewal = "denied" },
 		authorityExpiring:  func(s *admin.Status) { s.Expires = s.Expires.Add(-1) },
 		cacheDiskFailed:    func(s *admin.Status) { s.CacheDisks = []admin.CacheDisk{{Error: "I/O error"}} },
+		cacheDamaged:       func(s *admin.Status) { s.Cache.Corrupt = maxCorrupt + 1 },
 		prefetchStopped:    func(s *admin.Status) { s.Link.PrefetchStopped = true },
 		exportFailing:      func(s *admin.Status) { s.Namespaces[0].Hub.FailingExports++ },
 		importFailing:      func(s *admin.Status) { s.Namespaces[0].Hub.FailingImports++ },
