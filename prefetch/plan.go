@@ -7,6 +7,8 @@ import "github.com/spokefs/spokefs/fabric"
 type Plan struct {
 	Job   string
 	Files []PlanFile
+	// Root is the directory after which a new data set is named. If 0, it is that of the first file.
+	Root fabric.Ino
 }
 
 // PlanFile is one entry of a Plan. A file may appear more than once.

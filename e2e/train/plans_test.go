@@ -94,6 +94,20 @@ func TestPlans(t *testing.T) {
 	}
 }
 
+func TestPlannedSetIsNamedAfterTheFolderAboveItsFiles(t *testing.T) {
+	s := newSite(t)
+	s.put("train/list", "")
+	s.put("train/cat/a", "1")
+	s.put("train/dog/b", "22")
+	_, err := s.spoke.Admin.SubmitPlan(t.Context(), strings.NewReader(`{"job":"j","portal":"main","files":["train/cat/a","train/dog/b"]}`))
+	s.must(err)
+	reports, err := s.spoke.Admin.Jobs(t.Context())
+	s.must(err)
+	if got := reports[0].Jobs[0].Path; got != "/train" {
+		t.Errorf("the data set is named %q", got)
+	}
+}
+
 func plansByAPI(s *site) {
 	result, err := s.spoke.Admin.SubmitPlan(s.Context(), strings.NewReader(`{"job":"j","portal":"main","root":"/d","sampler":{"n":2,"seed":1}}`))
 	if err != nil || result.Files != 2 || result.Bytes != 3 {

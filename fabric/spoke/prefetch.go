@@ -2,6 +2,7 @@ package spoke
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -43,7 +44,39 @@ func (pf *prefetcher) SubmitPlan(plan prefetch.Plan) error {
 	if pf.cfg.PrefetchMode == prefetch.Off {
 		return nil
 	}
+	if plan.Root == 0 {
+		plan.Root = pf.commonDir(plan.Files)
+	}
 	return pf.prefetch.Submit(pf.ctx, plan)
+}
+
+// commonDir returns the lowest directory above a sample of the files, or 0 if the cache does not show one.
+func (pf *prefetcher) commonDir(files []prefetch.PlanFile) fabric.Ino {
+	const sample = 256
+	if len(files) == 0 {
+		return 0
+	}
+	pf.mu.Lock()
+	defer pf.mu.Unlock()
+	common := pf.meta.ancestry(files[0].Parent)
+	for i := len(files) - 1; i > 0; i -= 1 + len(files)/sample {
+		above := pf.meta.ancestry(files[i].Parent)
+		for len(common) > 0 && !slices.Contains(above, common[0]) {
+			common = common[1:]
+		}
+	}
+	if len(common) == 0 {
+		return 0
+	}
+	return common[0]
+}
+
+// ancestry returns a directory and those above it, as far as they are cached.
+func (m *metaCache) ancestry(dir fabric.Ino) (dirs []fabric.Ino) {
+	for ; dir != 0 && !slices.Contains(dirs, dir); dir = m.parentOf(dir) {
+		dirs = append(dirs, dir)
+	}
+	return dirs
 }
 
 func (e *env) mayPrefetch() error {

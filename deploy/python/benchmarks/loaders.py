@@ -11,6 +11,7 @@ they would in a data set that is far larger than memory.
 import argparse
 import ctypes
 import io
+import itertools
 import mmap
 import os
 import sys
@@ -252,8 +253,20 @@ class Accelerator:
             raise EOFError("the input has ended")
 
 
+def try_out(gpu: Accelerator, loaders: Sequence[Iterable[int]]) -> None:
+    """Runs a quarter of the first epoch, as before a restart of the job. It is reported as an epoch."""
+    gpu.begin_epoch()
+    with torch.random.fork_rng():
+        for sizes in itertools.islice(zip(*loaders, strict=True), JOB.samples // JOB.batch // 4):
+            gpu.step(sum(sizes))
+    gpu.end_epoch()
+
+
 def train(gpu: Accelerator, epochs: int, *passes: Sequence[Iterable[int]]) -> None:
     """Each pass has one loader for each rank, and the ranks take their steps together."""
+    if JOB.retried:
+        try_out(gpu, passes[0])
+        epochs -= 1
     for epoch in range(epochs):
         gpu.begin_epoch()
         for loaders in passes:
@@ -397,7 +410,8 @@ def main() -> None:
     if args.verb == "make":
         make(args.job, args.folder, args.samples, args.size)
         return
-    kind, order = args.job.split("-")
+    JOB.retried = args.job.endswith("-retried")
+    kind, order = args.job.removesuffix("-retried").split("-")
     if kind in MODELS:
         load_model(kind, order == "mmap", args.folder / MODELS[kind], Accelerator(args.rate))
         return

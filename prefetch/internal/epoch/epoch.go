@@ -8,6 +8,8 @@ import "math/bits"
 const (
 	window = 16 // recent visits among which a burst of repeats marks the start of an epoch
 	burst  = 11
+	// newInARow is how many files that were never read show that the earlier epochs were cut short.
+	newInARow = 32
 )
 
 // Tracker follows one data set. Files are numbered from 0.
@@ -22,6 +24,7 @@ type Tracker struct {
 	recent  [window]int32
 	repeats uint16 // one bit per recent visit, the newest lowest
 	tally
+	unseen  int  // visits in a row to files that were never read
 	erratic bool // the epoch before had too many strays
 
 	// Workers change epochs one by one, so the repeats just before a turn and the first reads just after it are no strays.
@@ -47,6 +50,9 @@ func mark(number int) uint16 { return uint16((number-1)%0xffff + 1) }
 // new epoch so far, oldest first, valid until the next call.
 func (t *Tracker) Visit(file int32) (begun []int32) {
 	t.visits++
+	if t.unseen++; t.Last[file] != 0 {
+		t.unseen = 0
+	}
 	t.strays += int(t.repeats >> (window - 1))
 	t.repeats <<= 1
 	copy(t.recent[:], t.recent[1:])
@@ -84,6 +90,23 @@ func (t *Tracker) Visit(file int32) (begun []int32) {
 // Turn begins a new epoch.
 func (t *Tracker) Turn() {
 	*t = Tracker{Number: t.Number + 1, Last: t.Last, recent: t.recent}
+}
+
+// FalseStart reports whether the epochs before this one seem to have been runs that were stopped early.
+func (t *Tracker) FalseStart() bool {
+	return t.Number > 1 && t.unseen == newInARow && t.Regular() && t.Visited < len(t.Last)*3/4
+}
+
+// Rewind makes this epoch the first.
+func (t *Tracker) Rewind() {
+	for file, last := range t.Last {
+		t.Last[file] = 0
+		if last == mark(t.Number) {
+			t.Last[file] = mark(1)
+		}
+	}
+	t.Number = 1
+	t.overlap = 0
 }
 
 // straying reports whether files repeat too often for epochs. Sampling with replacement gets there after about

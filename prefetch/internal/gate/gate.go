@@ -49,6 +49,8 @@ const (
 	rate, maxWeight = 0.04, 2.5
 	// One refused prediction in this many is admitted anyway, so that a model can prove itself again.
 	explore = 64
+	// highestNeed is the probability that frugal mode asks for.
+	highestNeed = 0.75
 )
 
 // Gate is a logistic model over hashed features, and the price of the link.
@@ -97,6 +99,14 @@ func (g *Gate) Learn(f Features, used bool) {
 	}
 }
 
+// Foretold takes a prediction that came true, whether or not it was admitted. A known order that is being refused cannot
+// prove itself otherwise: what it offers first is what the job has passed.
+func (g *Gate) Foretold(f Features) {
+	if g.Probability(f) < highestNeed {
+		g.Learn(f, true)
+	}
+}
+
 // Reprice moves the price of the link towards its present state. It is called at regular intervals.
 func (g *Gate) Reprice(saturated bool) {
 	target := 0.0
@@ -113,7 +123,7 @@ func (g *Gate) Admit(f Features, mode prefetch.Mode) bool {
 	case prefetch.Eager:
 		return true
 	case prefetch.Frugal:
-		need = 0.75
+		need = highestNeed
 	}
 	if g.Probability(f) >= need {
 		return true

@@ -78,6 +78,12 @@ func (c *cursor) seen(pos, age int) {
 
 func (c *cursor) following() bool { return bits.OnesCount16(c.matches) >= 10 }
 
+// Repeating reports whether a group has been following an old order for a while.
+func (l *Log) Repeating(group uint8) bool {
+	c := &l.cursors[group%groups]
+	return c.following() && c.run > maxDisorder
+}
+
 // Peek returns the next prediction for a group, and how many reads ahead of the readers it is.
 func (l *Log) Peek(group uint8) (e Entry, ahead int, ok bool) {
 	c := &l.cursors[group%groups]

@@ -8,10 +8,16 @@ import (
 )
 
 // A job may number its files in a way of its own: a random split, a manifest, some files left out. If a
-// DistributedSampler shuffles them, the first epoch shows the numbering. It takes a guess of the seed, and of how ranks,
-// workers and batches divide the order. The guess is right if the second epoch begins with the files that it predicts.
+// DistributedSampler shuffles them, a whole epoch shows the numbering. It takes a guess of the seed, and of how ranks,
+// workers and batches divide the order. The guess is right if the next epoch begins with the files that it predicts.
 
-const maxBatch = 1024
+const (
+	maxBatch = 1024
+	// maxPlaces is how many files of each worker a guess is tested with first.
+	maxPlaces = 32
+	// laterBudget bounds the elements that are shuffled to try the seeds of a job's later epochs.
+	laterBudget = 1 << 25
+)
 
 // Visit is a process's opening of a file.
 type Visit struct {
@@ -53,11 +59,13 @@ func (d division) position(slot, k int) int {
 
 // Numbering is the state of a search for a job's own numbering.
 type Numbering struct {
-	// First is the first visit to each file, and Second the visits with which the second epoch began.
+	// First is the first visit to each file in one epoch, and Second the visits with which the next began.
 	First  []Visit
 	Second []int32
 	// Files is how many files the data set has.
 	Files int
+	// Later is set if First need not be the first epoch of the job.
+	Later bool
 
 	workers [][]int32
 	again   [][]int // for each worker, the places among its files of those in Second
@@ -81,7 +89,7 @@ func (u *Numbering) begin() {
 	for w, files := range u.workers {
 		read += len(files)
 		for k, file := range files {
-			if second[file] {
+			if second[file] && len(u.again[w]) < maxPlaces {
 				u.again[w] = append(u.again[w], k)
 			}
 		}
@@ -92,14 +100,24 @@ func (u *Numbering) begin() {
 	if read < MinFiles {
 		return
 	}
-	for _, seed := range popularSeeds {
-		for _, first := range []uint32{seed, seed + 1} { // some jobs count their epochs from 1
-			u.trials = append(u.trials, trial{first, read})
-			if read < u.Files && u.Files-read < len(u.workers)*maxBatch && len(u.First) == read { // the last batches were dropped
-				u.trials = append(u.trials, trial{first, u.Files})
-			}
+	for _, seed := range u.seeds(read) {
+		u.trials = append(u.trials, trial{seed, read})
+		if read < u.Files && u.Files-read < len(u.workers)*maxBatch && len(u.First) == read { // the last batches were dropped
+			u.trials = append(u.trials, trial{seed, u.Files})
 		}
 	}
+}
+
+// seeds returns the guesses for an epoch of the given length, the likeliest first.
+func (u *Numbering) seeds(length int) (seeds []uint32) {
+	for _, seed := range popularSeeds {
+		seeds = append(seeds, seed, seed+1) // some jobs count their epochs from 1
+	}
+	if !u.Later {
+		return seeds
+	}
+	later := slices.DeleteFunc(resumedSeeds(), func(seed uint32) bool { return slices.Contains(seeds, seed) })
+	return append(seeds, later[:min(len(later), laterBudget/length)]...)
 }
 
 // stepNumbering makes one trial.

@@ -35,8 +35,11 @@ type dataSet struct {
 	mode        prefetch.Mode
 	account     gate.Account
 	pace        pace
-	seq         uint32 // visits so far
-	last        fabric.Instant
+	seq         uint32         // visits so far
+	last        fabric.Instant // of a visit or a plan
+	lastRead    fabric.Instant
+	resumedAt   uint32 // seq after the last pause
+	restarted   bool   // this epoch began after a pause
 	opens       int64
 	hits        int64
 	read        int64
@@ -70,6 +73,11 @@ type dataSet struct {
 }
 
 func (s *dataSet) isLoose() bool { return s.id == 0 }
+
+// idle returns for how long the data set has not been used. One visit to a large file may take hours.
+func (s *dataSet) idle(now fabric.Instant) time.Duration {
+	return max(0, now.Sub(max(s.last, s.lastRead)))
+}
 
 func (s *dataSet) learned() bool { return s.records != nil && s.records.learned }
 

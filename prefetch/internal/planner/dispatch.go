@@ -203,6 +203,9 @@ func (p *Planner) Done(now fabric.Instant, b *Batch, res Result) {
 				s.account.Used(un.model, -excess, un.flags&late != 0)
 			}
 		}
+		if un.flags&unaccounted != 0 && s.records != nil && s.files[un.file].units() == 1 { // its reader may have gone on already
+			un.flags |= finished
+		}
 		un.flags &^= inFlight | late | unaccounted
 		f := &s.files[un.file]
 		switch read := un.cost == 0 && un.visit == f.visits && f.visits != 0 && un.model < gate.Listing; {

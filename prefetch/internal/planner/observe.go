@@ -17,6 +17,9 @@ import (
 // twice in a row, and an S3 client sends one request per range.
 const revisitAfter = 2 * time.Second
 
+// restartPause is the least time that it takes to start a job again.
+const restartPause = time.Second
+
 // revisitGap is after how many other visits a small file that has been read can have a new one without that pause.
 const revisitGap = 8
 
@@ -39,7 +42,12 @@ func (p *Planner) Observe(a *prefetch.Access) {
 	if a.Op != prefetch.Open && a.Len > 0 && a.Size > 1<<wholeShift && !p.cfg.StreamsOnly {
 		r, begun = p.extendRun(a)
 	}
-	if a.Op != prefetch.Open && p.observeRecords(a, r, begun) {
+	jumps := a.Op == prefetch.Read && r != &noRun
+	if set := p.recordsOf(a.Ino); set != nil && a.Op != prefetch.Open && a.Len > 0 && p.observeRecords(set, a, r, begun) {
+		if jumps && set.learned() {
+			s, _ := p.locate(a.Ino, a.Size, a.Kind)
+			p.followJumps(s, set, a, r, begun)
+		}
 		return
 	}
 	s, n := p.locate(a.Ino, a.Size, a.Kind)
@@ -47,8 +55,8 @@ func (p *Planner) Observe(a *prefetch.Access) {
 		p.resizeFile(s, n, a.Size)
 	}
 	p.observeFile(s, n, a, r.len)
-	if a.Op == prefetch.Read && r != &noRun {
-		p.followJumps(s, a, r, begun)
+	if jumps {
+		p.followJumps(s, nil, a, r, begun)
 	}
 }
 
@@ -82,6 +90,7 @@ func (p *Planner) observeFile(s *dataSet, n int32, a *prefetch.Access, run int64
 
 // touch records the time of an access, and that the visit has waited.
 func (s *dataSet) touch(f *file, a *prefetch.Access, now fabric.Instant) {
+	s.lastRead = now
 	f.lastAt, f.lastSeq = toMillis(now), s.seq
 	if a.Hit != prefetch.Resident && f.shift&waitedBit == 0 {
 		f.shift |= waitedBit
@@ -155,6 +164,9 @@ func (p *Planner) visit(s *dataSet, n int32, a *prefetch.Access) {
 	s.seq++
 	s.opens++
 	s.hits++
+	if s.idle(p.now) >= restartPause {
+		s.resumedAt = s.seq
+	}
 	s.pace.visit(p.now.Sub(s.last))
 	s.last = p.now
 	if a.Mode == prefetch.Off {
@@ -177,6 +189,9 @@ func (p *Planner) visit(s *dataSet, n int32, a *prefetch.Access) {
 	} else {
 		if s.records == nil {
 			p.history.Add(history.Entry{Ino: f.ino, Size: f.size, Group: s.group()}) // the template knows which parts
+			if p.history.Repeating(s.group()) {
+				s.account.Foretold(gate.Successor, f.size, p.space)
+			}
 		}
 		before := s.counters()
 		if p.follow(s, n, a.Process); s.epochs.Number != before.Number {
@@ -200,14 +215,29 @@ func (p *Planner) follow(s *dataSet, n int32, process uint32) {
 		p.inherit(s, s.orders.indexes[0])
 	}
 	if begun != nil {
+		s.restarted = s.resumedAt != 0 && int(s.seq-s.resumedAt) <= 2*len(begun)
+		s.orders.turn(begun)
 		s.returns.endEpoch(visited)
 		s.cursor.restart(p.rand(1 << 30))
 	}
 	if begun != nil && s.epochs.Number == 2 {
 		s.noteLeftovers(gate.Listing)
 	}
+	if s.restarted && s.epochs.FalseStart() && s.records == nil && len(s.orders.list) == 0 {
+		p.forgetFalseStart(s)
+	}
 	p.followOrders(s, v, begun)
 	s.returns.habit = s.judgeHabit()
+}
+
+// forgetFalseStart makes the present epoch the job's first.
+func (p *Planner) forgetFalseStart(s *dataSet) {
+	s.epochs.Rewind()
+	s.byEpoch.ended = nil
+	s.account.Pardon(gate.Listing)
+	s.returns = returns{distinct: s.epochs.Visited, reached: s.returns.reached}
+	s.orders.heads = min(s.orders.heads, 1)
+	s.cursor.restart(p.rand(1 << 30))
 }
 
 func (p *Planner) read(s *dataSet, n int32, a *prefetch.Access) {

@@ -82,6 +82,11 @@ func (o *orders) trusted() bool {
 	return !o.validation.unexplained() && bits.OnesCount32(o.strays) <= 4 && slices.ContainsFunc(o.list, explains)
 }
 
+// knowsSeed reports whether the job is following a shuffle that was inferred.
+func (o *orders) knowsSeed() bool {
+	return slices.ContainsFunc(o.list, func(s *schedule) bool { return s.found != nil && s.found.Shuffled && !s.Dormant() })
+}
+
 // lanes returns how many schedules are being read side by side, as those of a job's ranks are.
 func (o *orders) lanes() (n int) {
 	for _, s := range o.list {
@@ -179,6 +184,7 @@ func (p *Planner) advance(s *dataSet, sched *schedule, n int32) {
 	sched.lastMatch = s.seq
 	if sched.Trusted() {
 		s.account.Foretold(sched.model(), s.files[n].size, p.space)
+		p.gate.Foretold(s.features(s.files[n].first, sched.model(), 0))
 	}
 	o.validation.matched(sched, n)
 	if sched.validation { // the epoch before it stays, since its job's next plan follows that

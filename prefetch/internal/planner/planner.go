@@ -173,7 +173,7 @@ func (p *Planner) tick() {
 	for _, s := range p.sets {
 		s.pace.tick(elapsed)
 		s.orders.forgetAbandoned(p.now)
-		if p.now.Sub(s.last) > setIdle {
+		if s.idle(p.now) > setIdle {
 			p.unholdAll(s)
 			s.orders.list, s.cursor = nil, epochCursor{done: true}
 			s.scatter = nil

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -116,11 +117,12 @@ func (p *Planner) setForPlan(plan prefetch.Plan, ranges bool) (*dataSet, error) 
 			sets = slices.DeleteFunc(sets, func(other *dataSet) bool { return other == s })
 		}
 	}
+	root := cmp.Or(plan.Root, plan.Files[0].Parent)
 	if len(sets) == 0 && ranges {
-		return p.newRecordSet(plan.Files[0].Parent, len(plan.Files)), nil
+		return p.newRecordSet(root, len(plan.Files)), nil
 	}
 	if len(sets) == 0 {
-		return p.newSet(detect.Candidate{Root: plan.Files[0].Parent}, len(plan.Files)), nil
+		return p.newSet(detect.Candidate{Root: root}, len(plan.Files)), nil
 	}
 	largest := slices.MaxFunc(sets, func(a, b *dataSet) int { return len(a.files) - len(b.files) })
 	for _, s := range sets {

@@ -103,6 +103,14 @@ func (s *dataSet) hasRecordsOf(ino fabric.Ino) bool {
 	return s.records != nil && s.records.inFile[ino] != nil
 }
 
+// recordsOf returns the data set that has ranges of a file, or nil.
+func (p *Planner) recordsOf(ino fabric.Ino) *dataSet {
+	if i := slices.IndexFunc(p.sets, func(s *dataSet) bool { return s.hasRecordsOf(ino) }); i >= 0 {
+		return p.sets[i]
+	}
+	return nil
+}
+
 // realRange returns a unit as a range of a real file. That of a record covers whole pages, as the kernel's reads do.
 func (s *dataSet) realRange(u int32) Range {
 	r := s.rangeOf(u)
@@ -114,14 +122,9 @@ func (s *dataSet) realRange(u int32) Range {
 	return Range{Ino: rec.ino, Off: from, Len: (to+page-1)&^(page-1) - from, Shared: true}
 }
 
-// observeRecords takes a read or a wait that may be of records. It reports false if the file's own models should see it.
+// observeRecords takes a read or a wait of a file that has records in s. It reports false if the file's own models should see it.
 // jumped is set if this read is the first of its run.
-func (p *Planner) observeRecords(a *prefetch.Access, r *run, jumped bool) bool {
-	i := slices.IndexFunc(p.sets, func(s *dataSet) bool { return s.hasRecordsOf(a.Ino) })
-	if i < 0 || a.Len <= 0 {
-		return false
-	}
-	s := p.sets[i]
+func (p *Planner) observeRecords(s *dataSet, a *prefetch.Access, r *run, jumped bool) bool {
 	in, where := s.records.inFile[a.Ino], s.records.where
 	first := sort.Search(len(in.entries), func(i int) bool { return where[in.entries[i]].off+in.longest > a.Off })
 	var few [maxOverlapped]int32

@@ -21,10 +21,10 @@ func (p *Planner) Report(now fabric.Instant) prefetch.Report {
 			continue
 		}
 		job := prefetch.Job{
-			ID: s.id, Root: s.Root, Pattern: s.pattern(), Files: len(s.files), Bytes: s.bytes,
+			ID: s.id, Root: s.Root, Pattern: p.patternOf(s), Files: len(s.files), Bytes: s.bytes,
 			Opens: s.opens, Hits: s.hits, Read: s.read, Waited: s.waited, WaitedBytes: s.waitedBytes,
 			Held: s.heldBytes, Fetched: s.fetched(),
-			Idle: max(0, now.Sub(s.last)), Models: s.account.Report(), Plans: s.orders.jobs(),
+			Idle: s.idle(now), Models: s.account.Report(), Plans: s.orders.jobs(),
 		}
 		if s.records != nil {
 			job.Files, job.Records = len(s.records.inFile), len(s.files)
@@ -49,6 +49,18 @@ func (s *dataSet) fetched() int64 {
 	var ahead prefetch.ModelReport
 	s.account.AddTo(&ahead)
 	return ahead.Fetched + s.demanded
+}
+
+// patternOf names how a data set is being read. Models and repeated orders are followed outside the data set.
+func (p *Planner) patternOf(s *dataSet) string {
+	switch {
+	case s.isLoose() || s.scattered() || len(s.orders.list) > 0:
+	case p.isModel(s):
+		return "a model is loaded"
+	case s.records == nil && p.history.Repeating(s.group()):
+		return "repeated order"
+	}
+	return s.pattern()
 }
 
 func (s *dataSet) pattern() string {
@@ -96,8 +108,7 @@ func (s *dataSet) pattern() string {
 // Explain returns the job that reads a file, and in sentences what the planner has decided about it.
 func (p *Planner) Explain(ino fabric.Ino) (job int, reasons []string) {
 	say := func(format string, args ...any) { reasons = append(reasons, fmt.Sprintf(format, args...)) }
-	if i := slices.IndexFunc(p.sets, func(s *dataSet) bool { return s.hasRecordsOf(ino) }); i >= 0 {
-		s := p.sets[i]
+	if s := p.recordsOf(ino); s != nil {
 		say("It has %d records of job %d (%s), which are fetched and kept one by one.",
 			len(s.records.inFile[ino].entries), s.id, s.pattern())
 		return s.id, reasons
@@ -111,7 +122,7 @@ func (p *Planner) Explain(ino fabric.Ino) (job int, reasons []string) {
 		}
 	} else {
 		say("It is in the data set of job %d (%s), which is in epoch %d and has read %d of %d files.",
-			s.id, s.pattern(), s.epochs.Number, s.epochs.Visited, len(s.files))
+			s.id, p.patternOf(s), s.epochs.Number, s.epochs.Visited, len(s.files))
 	}
 	f := &s.files[n]
 	if f.visits != 0 {

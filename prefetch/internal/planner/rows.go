@@ -170,16 +170,16 @@ func (p *Planner) observeRows(s *dataSet, touched []int32, a *prefetch.Access, r
 		return
 	}
 	missed := a.Hit != prefetch.Resident
-	if missed && !r.missed && a.Len <= smallRequest && len(touched) > 0 {
+	if missed && !r.missedRow && a.Len <= smallRequest && len(touched) > 0 {
 		if n := touched[len(touched)-1]; a.Off < where[n].middle() && !s.arriving(n) {
 			s.wantPiece(where[n])
 		}
 	}
 	s.count(a)
-	if missed && !r.missed && !slices.ContainsFunc(touched, s.arriving) {
+	if missed && !r.missedRow && !slices.ContainsFunc(touched, s.arriving) {
 		s.demanded += cmp.Or(a.Missing, a.Len)
 	}
-	r.missed = r.missed || missed
+	r.missedRow = r.missedRow || missed
 	for _, n := range touched {
 		switch {
 		case s.beingRead(n, p.now):
@@ -187,7 +187,7 @@ func (p *Planner) observeRows(s *dataSet, touched []int32, a *prefetch.Access, r
 				s.touch(&s.files[n], a, p.now)
 			}
 		case record{a.Ino, a.Off, a.Len}.covers(where[n]) && !s.takeForIndex(n):
-			p.visitRow(s, n, a, r.missed)
+			p.visitRow(s, n, a, r.missedRow)
 		}
 	}
 }

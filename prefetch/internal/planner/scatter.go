@@ -1,7 +1,6 @@
 package planner
 
 import (
-	"math/bits"
 	"slices"
 	"time"
 
@@ -9,12 +8,11 @@ import (
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/detect"
 	"github.com/spokefs/spokefs/prefetch/internal/gate"
-	"github.com/spokefs/spokefs/prefetch/internal/order"
 )
 
 // A job that jumps about inside large files defeats the models of whole files, and those of streams would fetch far
 // more than it reads. If the files fit, they are fetched whole. Otherwise the ranges that it reads are noted, and once
-// they come again they become a data set of records.
+// they come again they become a data set of records (passes.go).
 
 const (
 	// minScattered is the smallest file in which jumps are followed, and maxJump the longest read that counts as one.
@@ -23,8 +21,6 @@ const (
 	judgeEvery, judged = 32, 256
 	// Files are filled after fillAfter jumps have missed, with up to fillRatio unread bytes for each that was read.
 	fillAfter, fillRatio = 128, 8
-	// minRecords and maxJumps bound the first pass from which records are learned; the latter for all data sets together.
-	minRecords, maxJumps = 256, 1 << 20
 	maxScatters          = 64 // of files outside data sets
 	// minStream is the shortest run for which a job with small samples gets read-ahead.
 	minStream = 512 << 10
@@ -35,12 +31,13 @@ const (
 // run is bytes that one reader has read in a row.
 type run struct {
 	record
-	process uint32
-	last    fabric.Instant
-	missed  bool
-	sample  bool     // it has been counted as one
-	scatter *scatter // that has it as jumps[jump], or nil
-	jump    int
+	process   uint32
+	last      fabric.Instant
+	missed    bool     // as its scatter has counted
+	missedRow bool     // as learned rows have counted
+	sample    bool     // it has been counted as one
+	scatter   *scatter // that has it as jumps[jump], or nil
+	jump      int
 }
 
 // extendRun returns the run that a read or a wait belongs to, and whether that is new.
@@ -88,20 +85,11 @@ type scatter struct {
 	least     int64 // the length that most samples reach, or 0
 	indexRead int64 // jumps up to this length are taken for reads of an index
 
-	// starts has the pages at which samples began. It is nil once no records are to be learned.
-	starts  map[start]bool
-	repeats uint16  // one bit per recent sample that was read before
-	latest  [16]int // the jumps of those samples, the newest first
-	strays  int
+	pass    pass
 	records *dataSet // that was learned
 
 	fillFile int
 	fillUnit int32
-}
-
-type start struct {
-	ino  fabric.Ino
-	page int64
 }
 
 // scattered reports whether the data set is being read at random inside its files.
@@ -121,7 +109,7 @@ func (p *Planner) scatterOf(s *dataSet, a *prefetch.Access) *scatter {
 	if sc != nil || a.Hit == prefetch.Resident {
 		return sc
 	}
-	sc = &scatter{lastOff: map[fabric.Ino]int64{}, starts: map[start]bool{}}
+	sc = &scatter{lastOff: map[fabric.Ino]int64{}, pass: pass{starts: map[start]bool{}}}
 	if !s.isLoose() {
 		s.scatter = sc
 		return sc
@@ -133,8 +121,8 @@ func (p *Planner) scatterOf(s *dataSet, a *prefetch.Access) *scatter {
 	return sc
 }
 
-// followJumps takes a read of a large file that belongs to no record.
-func (p *Planner) followJumps(s *dataSet, a *prefetch.Access, r *run, begun bool) {
+// followJumps takes a read of a large file that no plan has. learned is the data set of records that has taken it, or nil.
+func (p *Planner) followJumps(s, learned *dataSet, a *prefetch.Access, r *run, begun bool) {
 	if a.Size < minScattered || p.isContainer(a.Ino, a.Kind) || a.Mode == prefetch.Off {
 		return
 	}
@@ -151,14 +139,21 @@ func (p *Planner) followJumps(s *dataSet, a *prefetch.Access, r *run, begun bool
 	sample := r.scatter == sc && !r.sample && r.len > sc.indexRead
 	if sample {
 		r.sample = true
-		sc.addSample(r)
+		sc.pass.addSample(r)
+		if learned != nil && learned.orders.trusted() {
+			sc.pass.explained++
+		}
+	}
+	if learned != nil {
+		sc.records = learned
+		s.lastRead = p.now
 	}
 	missed := a.Hit != prefetch.Resident && !r.missed
 	if missed {
 		r.missed = true
 		sc.missed++
 	}
-	if sc.random { // each jump counts as an open
+	if sc.random && learned == nil { // each jump counts as an open
 		s.countJump(begun, missed, p.now)
 		if rest := min(r.off+sc.least, a.Size) - r.end(); missed && a.Len <= smallRequest && rest > 0 && !s.fills() {
 			s.wantPiece(record{a.Ino, r.end(), rest})
@@ -167,8 +162,8 @@ func (p *Planner) followJumps(s *dataSet, a *prefetch.Access, r *run, begun bool
 	if begun && (sc.dropped+len(sc.jumps))%judgeEvery == 0 {
 		p.judge(s, sc, a)
 	}
-	if sample && s.scattered() && sc.starts != nil && bits.OnesCount16(sc.repeats) >= 11 {
-		p.learnRecords(s, a)
+	if sample && s.scattered() && sc.pass.over() {
+		p.endPass(s, a)
 	}
 }
 
@@ -195,22 +190,6 @@ func (sc *scatter) add(jump record, fileSize int64) {
 	}
 	sc.lastOff[jump.ino] = jump.off
 	sc.jumps = append(sc.jumps, jump)
-}
-
-// addSample notes whether a jump repeats another. The reads of an index are left out, since they repeat within an epoch.
-func (sc *scatter) addSample(jump *run) {
-	if sc.starts == nil {
-		return
-	}
-	copy(sc.latest[1:], sc.latest[:])
-	sc.latest[0] = jump.jump
-	sc.strays += int(sc.repeats >> 15)
-	sc.repeats <<= 1
-	at := jump.off / page
-	if sc.starts[start{jump.ino, at - 1}] || sc.starts[start{jump.ino, at}] || sc.starts[start{jump.ino, at + 1}] {
-		sc.repeats |= 1
-	}
-	sc.starts[start{jump.ino, at}] = true
 }
 
 // judge decides whether a job reads at random: its latest jumps are short, go back and forth, and are spread over most
@@ -252,23 +231,6 @@ func leastSample(lengths []int64) int64 {
 	return 0
 }
 
-// boundJumps gives up learning records if ranges repeat without epochs, or if there are too many.
-func (p *Planner) boundJumps(s *dataSet, sc *scatter) {
-	all := 0
-	for _, other := range p.sets {
-		if other.scatter != nil {
-			all += len(other.scatter.jumps)
-		}
-	}
-	if sc.strays > 32+len(sc.jumps)/4 || all > maxJumps || s.isLoose() && len(sc.jumps) > 4*judged {
-		sc.starts = nil
-	}
-	if old := len(sc.jumps) - judged; sc.starts == nil && old > 0 {
-		sc.jumps = slices.Clone(sc.jumps[old:])
-		sc.dropped += old
-	}
-}
-
 // fills reports whether the files that a job jumps about in are fetched whole.
 func (s *dataSet) fills() bool {
 	return s.scattered() && s.scatter.missed >= fillAfter && s.scatter.bytes <= s.share && s.mode != prefetch.Frugal
@@ -288,55 +250,4 @@ func (p *Planner) pullFill(s *dataSet, b *Batch) bool {
 		}
 	}
 	return false
-}
-
-// learnRecords makes a data set of the ranges of a first pass, now that the second has begun. Its first index is the order
-// of that pass, so a search finds out whether the job repeats it.
-func (p *Planner) learnRecords(s *dataSet, a *prefetch.Access) {
-	sc := s.scatter
-	pass := sc.jumps[:slices.Min(sc.latest[:bits.Len16(sc.repeats)])]
-	if len(pass) < minRecords {
-		return
-	}
-	if sc.starts = nil; s.fills() {
-		return
-	}
-	set := p.newRecordSet(s.Root, len(pass))
-	var begun []int32
-	if rows := s.findRows(pass); rows != nil {
-		begun = set.addRows(rows, sc.jumps, len(pass))
-	} else {
-		set.addJumps(pass)
-	}
-	set.records.learned = true
-	set.mode = s.mode
-	set.pace = s.pace
-	set.account.Read(set.bytes)
-	set.addCounters(s)
-	set.byEpoch.end(set.counters())
-	set.epochs.Turn()
-	s.pace.weight, sc.records = 0, set
-	p.divideSpace()
-	for _, n := range begun {
-		set.epochs.Visit(n)
-		set.orders.sample = append(set.orders.sample, order.Visit{Process: a.Process, File: n})
-	}
-}
-
-// addJumps fills a new data set with one record for each jump of a pass.
-func (s *dataSet) addJumps(pass []record) {
-	var index []int32
-	for _, jump := range pass {
-		if n := s.addRecord(jump); int(n) == len(index) {
-			index = append(index, n)
-			s.epochs.Visit(n)
-		}
-	}
-	s.sortRecords()
-	s.orders.indexes = [][]int32{index}
-}
-
-// superseded reports whether the data set's job is reported as one of records.
-func (s *dataSet) superseded() bool {
-	return s.scatter != nil && s.scatter.records != nil && !s.scatter.records.dropped
 }

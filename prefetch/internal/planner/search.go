@@ -13,6 +13,8 @@ const (
 	maxSample      = 8192
 	maxSeeds       = 4
 	readerSearches = 16
+	// numberingTries is in how many epochs in a row a job's own numbering is sought. Not each of them need be whole.
+	numberingTries = 6
 	// drawnSlice is how many seeds a search for a drawn seed tries before the planner decides whether it goes on.
 	drawnSlice = 1 << 20
 )
@@ -42,8 +44,9 @@ type inquiry struct {
 	paired    bool          // drawn has the workers' first files, or has no use for them
 	waited    time.Duration // the data set's total when drawn began
 
-	processes [16]uint32    // of the latest visits, the newest last
-	firstPass []order.Visit // the first visit to each file, until the job's numbering is known or cannot be any more
+	processes [16]uint32 // of the latest visits, the newest last
+	// The first visit to each file in this epoch and in the last, which may show the job's numbering.
+	thisEpoch, lastEpoch []order.Visit
 
 	// What the last drawn seed tells about the next.
 	wasDrawn bool
@@ -53,11 +56,22 @@ type inquiry struct {
 
 // restartSample begins a new sample with the latest visits.
 func (q *inquiry) restartSample(latest []int32) {
-	q.sample, q.searched, q.fetched, q.drawn = q.sample[:0], 0, false, nil
-	for i, file := range latest {
-		q.sample = append(q.sample, order.Visit{Process: q.processes[len(q.processes)-len(latest)+i], File: file})
-	}
+	q.sample, q.searched, q.fetched, q.drawn = q.appendLatest(q.sample[:0], latest), 0, false, nil
 	q.samples++
+}
+
+// turn takes the latest visits as the first of a new epoch.
+func (q *inquiry) turn(latest []int32) {
+	q.lastEpoch = q.thisEpoch
+	q.thisEpoch = q.appendLatest(nil, latest)
+}
+
+// appendLatest appends the latest visits, given their files.
+func (q *inquiry) appendLatest(visits []order.Visit, latest []int32) []order.Visit {
+	for i, file := range latest {
+		visits = append(visits, order.Visit{Process: q.processes[len(q.processes)-len(latest)+i], File: file})
+	}
+	return visits
 }
 
 // note takes a visit before the epoch model sees it.
@@ -66,10 +80,10 @@ func (s *dataSet) note(v order.Visit) {
 	copy(o.processes[:], o.processes[1:])
 	o.processes[len(o.processes)-1] = v.Process
 	switch {
-	case s.epochs.Number > 2 || o.trusted():
-		o.firstPass = nil
-	case v.Process != 0 && s.epochs.Last[v.File] == 0 && s.epochs.Number == 1:
-		o.firstPass = append(o.firstPass, v)
+	case o.trusted() || s.records != nil:
+		o.thisEpoch, o.lastEpoch = nil, nil
+	case v.Process != 0 && !s.epochs.Read(v.File):
+		o.thisEpoch = append(o.thisEpoch, v)
 	}
 }
 
@@ -119,7 +133,7 @@ func (s *dataSet) newSearch(size int) *Search {
 	case o.searched == 0:
 		o.heads++
 		o.searched = size
-		worthwhile := o.heads&(o.heads-1) == 0 && (s.records == nil || s.records.rows)
+		worthwhile := o.due() && (s.records == nil || s.records.rows)
 		o.scans, o.wasDrawn = worthwhile && !o.wasDrawn, false
 		if o.scans {
 			job.Prefix = 32
@@ -139,11 +153,15 @@ func (s *dataSet) newSearch(size int) *Search {
 	}
 	job.Indexes, job.Sample = o.indexes, filesOf(o.sample[job.from:][:size])
 	job.Known = o.nearSeeds()
-	if s.epochs.Number == 2 && len(o.firstPass) > 0 && len(o.sample) <= min(maxSample/4, len(o.firstPass)/4) {
-		job.Numbering = &order.Numbering{First: o.firstPass, Second: filesOf(o.sample), Files: len(s.files)}
+	if (o.heads < numberingTries || o.due()) && len(o.sample) <= min(maxSample/4, len(o.lastEpoch)/4) {
+		job.Numbering = &order.Numbering{First: o.lastEpoch, Second: filesOf(o.sample), Files: len(s.files)}
+		job.Numbering.Later = s.epochs.Number > 2 && o.searched > size // it would delay the scan
 	}
 	return job
 }
+
+// due reports whether this sample gets the costly searches. After failures, ever more samples are left out.
+func (q *inquiry) due() bool { return q.heads&(q.heads-1) == 0 }
 
 // nearSeeds returns the seeds that were found lately, and those of their next epochs.
 func (o *orders) nearSeeds() (seeds []uint32) {
@@ -201,6 +219,10 @@ func (p *Planner) Searched(job *Search) {
 	s, o := job.set, &job.set.orders
 	o.searching = false
 	found, ok := job.Result()
+	if found.Learned && o.numbering != nil { // it replaces that of an earlier job
+		found.Index--
+		job.Indexes = slices.Delete(job.Indexes, found.Index, found.Index+1)
+	}
 	switch {
 	case s.dropped:
 	case !ok:
@@ -313,7 +335,7 @@ func (s *dataSet) adopt(job *Search, found order.Found) {
 			}
 		}
 	}
-	if found.Learned { // the rest of the first pass was validation
+	if found.Learned { // the rest of that epoch was validation
 		o.validation.visits = slices.DeleteFunc(filesOf(job.Numbering.First), sched.Has)
 	}
 	o.restartSample(nil)
