@@ -22,6 +22,7 @@ type Link struct {
 	slowContent atomic.Bool
 	severed     atomic.Bool
 	denied      atomic.Bool
+	grantDelay  atomic.Int64
 }
 
 // Far starts a Volatile spoke behind a Link.
@@ -44,6 +45,9 @@ func (l *Link) Deny(on bool) { l.denied.Store(on) }
 
 // DelayContent makes fetches of content take a round trip too, from the next session on.
 func (l *Link) DelayContent() { l.slowContent.Store(true) }
+
+// DelayNextGrant holds back the reply to the next Acquire, so that other messages overtake it.
+func (l *Link) DelayNextGrant(by time.Duration) { l.grantDelay.Store(int64(by)) }
 
 // cross takes one message over the link.
 func (l *Link) cross() error {
@@ -92,7 +96,9 @@ func (h farHub) Renew(ctx context.Context, dropped fabric.Term, open []fabric.In
 
 // Acquire implements spoke.Hub.
 func (h farHub) Acquire(ctx context.Context, w []rights.Want) (g []rights.Grant, n []namespace.Inode, err error) {
+	delay := time.Duration(h.l.grantDelay.Swap(0))
 	err = h.l.trip(func() error { g, n, err = h.Hub.Acquire(ctx, w); return err })
+	time.Sleep(delay)
 	return g, n, err
 }
 

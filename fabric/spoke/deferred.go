@@ -234,10 +234,8 @@ func (df *deferrer) inheritFromDirLocked(a *fabric.Attr, marked bool) {
 	}
 	if a.Type == fabric.TypeDir {
 		d := df.meta.ensureDir(a.Ino)
-		d.complete = true
-		d.nextCookieValid = true
+		d.setEmpty()
 		d.startedEmpty = true
-		d.nextCookie = fabric.FirstCookie
 	}
 }
 

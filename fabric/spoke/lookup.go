@@ -183,15 +183,20 @@ func (r resolver) lookupAtHub(ctx context.Context, dir fabric.Ino, path []string
 			return nil, err
 		}
 		s.mu.Lock()
+		var dirs []fabric.Ino
 		for _, g := range grants {
 			if s.acceptGrantLocked(ss, g) && g.Right&rights.D != 0 {
 				s.meta.ensureDir(g.Ino)
+				dirs = append(dirs, g.Ino)
 			}
 		}
 		last := &found[len(found)-1].Inode
 		links := last.Nlink
 		if ss == s.sess {
 			s.meta.storeLookup(ss, found, asked)
+		}
+		for _, ino := range dirs {
+			s.meta.completeIfEmpty(ino, &s.inflight)
 		}
 		torn := last.Type != fabric.TypeDir && last.Nlink != links && s.meta.replies != asked
 		s.mu.Unlock()

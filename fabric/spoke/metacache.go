@@ -58,6 +58,7 @@ type inode struct {
 	kind              prefetch.Kind
 
 	createdHere bool      // a directory that this process created
+	mayBeEmpty  bool      // a directory that this node has just made at the hub, until D is first granted on it
 	private     bool      // created by a deferred op, and under our W ever since
 	conflict    bool      // a directory in which a deferred op may have been parked or skipped; the next Sync reports it
 	creates     createRun // only for a directory
@@ -204,6 +205,7 @@ func (m *metaCache) forgetTouched(ops []namespace.Op) {
 			delete(m.dirs, t.dir)
 			if n := m.inodes[t.dir]; n != nil {
 				n.stateValid = false
+				n.mayBeEmpty = false
 			}
 		}
 	}

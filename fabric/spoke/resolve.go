@@ -55,8 +55,9 @@ func (r resolver) attributes(ctx context.Context, ino fabric.Ino, exact bool) (f
 		s.mu.Unlock()
 		return a, nil
 	}
+	want := rights.Want{Ino: ino, Right: s.meta.rightsForStat(ino)}
 	s.mu.Unlock()
-	state, err := r.acquire(ctx, rights.Want{Ino: ino, Right: rights.R})
+	state, err := r.acquire(ctx, want)
 	return state.Attr, err
 }
 
@@ -133,10 +134,13 @@ func (r resolver) acquireSome(ctx context.Context, wants []rights.Want) ([]names
 				}
 				continue
 			}
-			s.acceptGrantLocked(ss, grants[i])
+			accepted := s.acceptGrantLocked(ss, grants[i])
 			st.Attr = s.meta.store(ss, st)
 			if right, _ := ss.rights.Right(st.Ino); right&rights.D != 0 {
 				s.meta.ensureDir(st.Ino)
+			}
+			if accepted && grants[i].Right&rights.D != 0 {
+				s.meta.completeIfEmpty(st.Ino, &s.inflight)
 			}
 		}
 		return states, nil

@@ -147,6 +147,7 @@ func (s *coherentState) cacheCreatedLocked(ss *session, m *namespace.Make, r *na
 	if st.Type == fabric.TypeDir { // a new directory is usually filled next
 		n := s.meta.inode(st.Ino)
 		n.createdHere = true
+		n.mayBeEmpty = !n.private
 		n.creates.activeUntil = s.deps.Boot().Add(s.cfg.Idle)
 	}
 	if m.Name == "" {
