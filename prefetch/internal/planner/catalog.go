@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/detect"
 	"github.com/spokefs/spokefs/prefetch/internal/order"
 )
@@ -40,6 +41,13 @@ func NewCatalog(root *Folder) *Catalog {
 		}
 	}
 	return c
+}
+
+// detect takes a visit to a file whose data set has not been surveyed.
+func (p *Planner) detect(a *prefetch.Access) {
+	if c, ok := p.detector.Visit(a); ok {
+		p.survey(c)
+	}
 }
 
 // survey asks for the files of a suspected data set, unless a survey that covers it is in progress.
@@ -89,9 +97,8 @@ func (p *Planner) Surveyed(now fabric.Instant, c detect.Candidate, cat *Catalog)
 			index[i] = numbers[index[i]]
 		}
 	}
-	s.orders.indexes = cat.indexes
-	if own := s.orders.numbering; own != nil {
-		s.orders.indexes = append(cat.indexes, own)
+	if !s.orders.setIndexes(cat.indexes) {
+		return
 	}
 	s.cursor.restart(p.rand(1 << 30))
 	slices.SortFunc(visited, func(a, b int32) int {

@@ -44,7 +44,7 @@ func (p *Planner) Observe(a *prefetch.Access) {
 	}
 	jumps := a.Op == prefetch.Read && r != &noRun
 	if set := p.recordsOf(a.Ino); set != nil && a.Op != prefetch.Open && a.Len > 0 && p.observeRecords(set, a, r, begun) {
-		if jumps && set.learned() {
+		if jumps && (set.learned() || !set.orders.trusted()) {
 			s, _ := p.locate(a.Ino, a.Size, a.Kind)
 			p.followJumps(s, set, a, r, begun)
 		}
@@ -182,9 +182,7 @@ func (p *Planner) visit(s *dataSet, n int32, a *prefetch.Access) {
 		again := f.visits > 1 && int64(s.seq-f.lastSeq)*a.Size > p.space/2
 		sample := f.visits > 1 && a.Size >= minSample
 		if walked := p.walker.Visit(a); !walked || again || sample || a.Size >= detect.Large {
-			if c, ok := p.detector.Visit(a); ok {
-				p.survey(c)
-			}
+			p.detect(a)
 		}
 	} else {
 		if s.records == nil {
@@ -199,6 +197,9 @@ func (p *Planner) visit(s *dataSet, n int32, a *prefetch.Access) {
 			s.byEpoch.end(before)
 		}
 		p.applyTemplate(s, n)
+		if s.records == nil && len(s.orders.indexes) == 0 && s.orders.lost() { // only plans have shown its files
+			p.detect(a)
+		}
 	}
 	p.openContainer(s, n)
 }

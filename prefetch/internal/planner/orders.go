@@ -82,6 +82,9 @@ func (o *orders) trusted() bool {
 	return !o.validation.unexplained() && bits.OnesCount32(o.strays) <= 4 && slices.ContainsFunc(o.list, explains)
 }
 
+// lost reports whether most of the latest visits went against the schedules.
+func (o *orders) lost() bool { return bits.OnesCount32(o.strays) > 16 }
+
 // knowsSeed reports whether the job is following a shuffle that was inferred.
 func (o *orders) knowsSeed() bool {
 	return slices.ContainsFunc(o.list, func(s *schedule) bool { return s.found != nil && s.found.Shuffled && !s.Dormant() })

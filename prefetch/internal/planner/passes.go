@@ -103,11 +103,15 @@ func (p *Planner) boundJumps(s *dataSet, sc *scatter) {
 // endPass learns from a pass if that is worthwhile, and begins the next.
 func (p *Planner) endPass(s *dataSet, a *prefetch.Access) {
 	sc := s.scatter
-	exact := s.superseded() && sc.records.orders.knowsSeed() // a seed fits only the right number of rows
-	if !s.fills() && !exact && sc.pass.teaches(s.superseded()) {
+	if known := p.recordsOf(a.Ino); !s.fills() && (known == nil || !known.exact()) && sc.pass.teaches(s.superseded()) {
 		p.learnRecords(s, a)
 	}
 	sc.beginPass(sc.pass.end())
+}
+
+// exact reports whether records are beyond doubt: they have a plan, or a seed, which fits only the right number of rows.
+func (s *dataSet) exact() bool {
+	return s.orders.knowsSeed() || !s.learned() && s.orders.live() > 0
 }
 
 // teaches reports whether records should be learned from a pass that is over. known is set if the job has some.

@@ -177,6 +177,7 @@ func (p *Planner) tick() {
 			p.unholdAll(s)
 			s.orders.list, s.cursor = nil, epochCursor{done: true}
 			s.scatter = nil
+			s.orders.startOver()
 		}
 	}
 	// Learned records help only a job that reads them in epochs.

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/internal/base/randperm"
 	"github.com/spokefs/spokefs/prefetch"
 )
@@ -154,5 +155,58 @@ func TestLongVisitKeepsItsDataSetInUse(t *testing.T) {
 	}
 	if job := w.Report(w.now).Jobs[0]; job.Idle > time.Second || job.Held == 0 {
 		t.Errorf("idle for %v, and %d bytes held", job.Idle, job.Held)
+	}
+}
+
+func TestRowsAreLearnedAfterAJobWithAPlan(t *testing.T) {
+	const n = 1500
+	for _, read := range []int{n / 4, n} {
+		a := newArchive(n, 1, 110_000, 0.3)
+		a.scan = true
+		planned := randperm.Perm(1<<31, n)
+		if err := a.Submit(a.now, a.plan("earlier", planned)); err != nil {
+			t.Fatal(err)
+		}
+		a.read(loader{1, 4, 16}.openings(planned[:read], 1))
+		a.now = a.now.Add(5 * time.Second)
+		var ratio float64
+		for epoch := range uint32(3) {
+			ratio = a.read(loader{1, 4, 16}.openings(randperm.Perm(7+epoch, n), 1))
+		}
+		if ratio < 0.9 {
+			t.Errorf("after %d planned reads: hit ratio %.3f", read, ratio)
+		}
+	}
+}
+
+func TestSeedIsFoundAfterAJobWithAPlan(t *testing.T) {
+	const n = 3000
+	w := newWorld(n, n*fileSize*3/10)
+	w.scan = true
+	planned := randperm.Perm(1<<31, n)
+	plan := prefetch.Plan{Job: "earlier"}
+	for _, file := range planned {
+		plan.Files = append(plan.Files, prefetch.PlanFile{Ino: firstIno + fabric.Ino(file), Parent: setDir, Size: fileSize})
+	}
+	if err := w.Submit(w.now, plan); err != nil {
+		t.Fatal(err)
+	}
+	w.run(loader{1, 4, 16}.openings(planned, 100))
+	w.now = w.now.Add(5 * time.Second)
+	if ratio := w.run(loader{1, 4, 16}.openings(randperm.Perm(7, n), 200)); ratio < 0.9 {
+		t.Errorf("hit ratio %.3f", ratio)
+	}
+}
+
+func TestSeedIsFoundAfterAFewFilesHaveComeOrGone(t *testing.T) {
+	const n = 3000
+	w := newWorld(n, n*fileSize*3/10)
+	w.scan = true
+	for job, files := range []int{n, n - 3, n + 2} {
+		w.files = files
+		w.now = w.now.Add(5 * time.Second)
+		if ratio := w.run(loader{1, 4, 16}.openings(randperm.Perm(7, files), uint32(100+100*job))); ratio < 0.9 {
+			t.Errorf("hit ratio %.3f with %d files", ratio, files)
+		}
 	}
 }

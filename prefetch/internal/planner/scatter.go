@@ -86,7 +86,7 @@ type scatter struct {
 	indexRead int64 // jumps up to this length are taken for reads of an index
 
 	pass    pass
-	records *dataSet // that was learned
+	records *dataSet // that takes the reads of its samples
 
 	fillFile int
 	fillUnit int32
@@ -121,8 +121,8 @@ func (p *Planner) scatterOf(s *dataSet, a *prefetch.Access) *scatter {
 	return sc
 }
 
-// followJumps takes a read of a large file that no plan has. learned is the data set of records that has taken it, or nil.
-func (p *Planner) followJumps(s, learned *dataSet, a *prefetch.Access, r *run, begun bool) {
+// followJumps takes a read of a large file that no plan expected. records is the data set of records that has taken it, or nil.
+func (p *Planner) followJumps(s, records *dataSet, a *prefetch.Access, r *run, begun bool) {
 	if a.Size < minScattered || p.isContainer(a.Ino, a.Kind) || a.Mode == prefetch.Off {
 		return
 	}
@@ -140,12 +140,12 @@ func (p *Planner) followJumps(s, learned *dataSet, a *prefetch.Access, r *run, b
 	if sample {
 		r.sample = true
 		sc.pass.addSample(r)
-		if learned != nil && learned.orders.trusted() {
+		if records != nil && records.orders.trusted() {
 			sc.pass.explained++
 		}
 	}
-	if learned != nil {
-		sc.records = learned
+	if records != nil {
+		sc.records = records
 		s.lastRead = p.now
 	}
 	missed := a.Hit != prefetch.Resident && !r.missed
@@ -153,7 +153,7 @@ func (p *Planner) followJumps(s, learned *dataSet, a *prefetch.Access, r *run, b
 		r.missed = true
 		sc.missed++
 	}
-	if sc.random && learned == nil { // each jump counts as an open
+	if sc.random && records == nil { // each jump counts as an open
 		s.countJump(begun, missed, p.now)
 		if rest := min(r.off+sc.least, a.Size) - r.end(); missed && a.Len <= smallRequest && rest > 0 && !s.fills() {
 			s.wantPiece(record{a.Ino, r.end(), rest})

@@ -34,6 +34,7 @@ type inquiry struct {
 	searched int  // the length of the sample at the last search
 	samples  int  // how often the sample has been started
 	heads    int  // samples that were searched from their start
+	surveyed int  // samples when the files were last listed
 	scans    bool // all small seeds are tried for this sample
 	fetched  bool // a visit of the sample has needed the hub
 
@@ -60,6 +61,12 @@ func (q *inquiry) restartSample(latest []int32) {
 	q.samples++
 }
 
+// startOver forgets the sample, and that searches have failed.
+func (q *inquiry) startOver() {
+	q.restartSample(nil)
+	q.heads = 0
+}
+
 // turn takes the latest visits as the first of a new epoch.
 func (q *inquiry) turn(latest []int32) {
 	q.lastEpoch = q.thisEpoch
@@ -72,6 +79,24 @@ func (q *inquiry) appendLatest(visits []order.Visit, latest []int32) []order.Vis
 		visits = append(visits, order.Visit{Process: q.processes[len(q.processes)-len(latest)+i], File: file})
 	}
 	return visits
+}
+
+// setIndexes takes the result of a survey, and reports whether the files have changed. The sample is then searched again.
+func (o *orders) setIndexes(indexes [][]int32) (changed bool) {
+	o.surveyed = o.samples
+	if o.numbering != nil {
+		indexes = append(indexes, o.numbering)
+	}
+	if slices.EqualFunc(o.indexes, indexes, slices.Equal) {
+		return false
+	}
+	o.indexes = indexes
+	if o.searched > 0 {
+		o.searched = 0
+		o.heads--
+		o.drawn = nil
+	}
+	return true
 }
 
 // note takes a visit before the epoch model sees it.
@@ -226,6 +251,10 @@ func (p *Planner) Searched(job *Search) {
 	switch {
 	case s.dropped:
 	case !ok:
+		if s.records == nil && job.reader == nil && o.due() && o.surveyed != o.samples { // files may have come or gone
+			o.surveyed = o.samples
+			p.survey(s.Candidate)
+		}
 		if o.drawn != nil && p.now.Sub(s.last) < staleAfter {
 			p.search(s)
 		}
@@ -338,6 +367,5 @@ func (s *dataSet) adopt(job *Search, found order.Found) {
 	if found.Learned { // the rest of that epoch was validation
 		o.validation.visits = slices.DeleteFunc(filesOf(job.Numbering.First), sched.Has)
 	}
-	o.restartSample(nil)
-	o.heads = 0
+	o.startOver()
 }
