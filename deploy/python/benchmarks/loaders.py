@@ -260,6 +260,7 @@ def try_out(gpu: Accelerator, loaders: Sequence[Iterable[int]]) -> None:
         for sizes in itertools.islice(zip(*loaders, strict=True), JOB.samples // JOB.batch // 4):
             gpu.step(sum(sizes))
     gpu.end_epoch()
+    time.sleep(2)  # Python would start again
 
 
 def train(gpu: Accelerator, epochs: int, *passes: Sequence[Iterable[int]]) -> None:

@@ -81,14 +81,17 @@ func (s *dataSet) idle(now fabric.Instant) time.Duration {
 
 func (s *dataSet) learned() bool { return s.records != nil && s.records.learned }
 
-// addCounters adds what another data set has counted of the same job.
-func (s *dataSet) addCounters(other *dataSet) {
+// takeCounters moves here what another data set has counted of the same job.
+func (s *dataSet) takeCounters(other *dataSet) {
 	s.opens += other.opens
 	s.hits += other.hits
 	s.read += other.read
 	s.demanded += other.fetched()
 	s.waited += other.waited
 	s.waitedBytes += other.waitedBytes
+	other.demanded -= other.fetched()
+	other.opens, other.hits, other.read, other.waited, other.waitedBytes = 0, 0, 0, 0, 0
+	other.byEpoch = epochLog{}
 }
 
 func (s *dataSet) meanSize() int64 { return max(1, s.bytes/int64(max(1, len(s.files)))) }

@@ -165,11 +165,12 @@ func (p *Planner) learnRecords(s *dataSet, a *prefetch.Access) {
 func (s *dataSet) continueJob(before *dataSet) {
 	s.mode = before.mode
 	s.pace = before.pace
-	s.addCounters(before)
+	log := before.byEpoch
+	s.takeCounters(before)
 	if before.learned() {
 		s.id = before.id
 		s.orders.seeds = before.orders.seeds
-		s.byEpoch = before.byEpoch
+		s.byEpoch = log
 		s.epochs.Number = before.epochs.Number
 		if before.epochs.Visited < minRecords/2 { // it has seen the epoch end too
 			s.epochs.Number--
@@ -195,4 +196,16 @@ func (s *dataSet) addJumps(pass []record) {
 // superseded reports whether the data set's job is reported as one of records.
 func (s *dataSet) superseded() bool {
 	return s.scatter != nil && s.scatter.records != nil && !s.scatter.records.dropped
+}
+
+// gatherCounters keeps the reads inside and outside learned records together, in the data set that is reported.
+func (s *dataSet) gatherCounters() {
+	switch sc := s.scatter; {
+	case sc == nil || sc.records == nil:
+	case sc.records.dropped:
+		s.takeCounters(sc.records)
+		sc.records = nil
+	case sc.records.learned():
+		sc.records.takeCounters(s)
+	}
 }

@@ -184,7 +184,7 @@ func (p *Planner) absorb(s, other *dataSet) {
 			s.orders.list = append(s.orders.list, sched)
 		}
 	}
-	s.addCounters(other)
+	s.takeCounters(other)
 	s.pace.weight += other.pace.weight
 	s.account.Credit += other.account.Credit
 }

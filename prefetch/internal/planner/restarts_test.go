@@ -132,6 +132,17 @@ func TestJobKeepsItsCountersWhenRecordsAreLearnedAgain(t *testing.T) {
 	}
 }
 
+func TestSamplesOutsideTheRecordsAreCounted(t *testing.T) {
+	const n = 1500
+	a := newArchive(n, 1, 110_000, 0.3)
+	openings := loader{1, 4, 16}.openings(randperm.Perm(1<<31, n), 1)
+	a.read(openings[:400])
+	a.read(openings)
+	if job := a.job(); job.Records == 0 || job.Opens < n || job.Hits > job.Opens/3 {
+		t.Errorf("%+v", job)
+	}
+}
+
 func TestRandomDrawsAreNotLearnedAgainAndAgain(t *testing.T) {
 	const n = 3000
 	a := newArchive(n, 1, 110_000, 0.3)
