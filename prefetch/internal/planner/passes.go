@@ -117,8 +117,6 @@ func (s *dataSet) exact() bool {
 // teaches reports whether records should be learned from a pass that is over. known is set if the job has some.
 func (ps *pass) teaches(known bool) bool {
 	switch {
-	case ps.end()-ps.first < minRecords:
-		return false
 	case ps.previous > 0 && ps.strays > 32+ps.samples/16: // random draws end a pass by chance, again and again
 		return false
 	case !known:
@@ -133,18 +131,26 @@ func (ps *pass) teaches(known bool) bool {
 func (p *Planner) learnRecords(s *dataSet, a *prefetch.Access) {
 	sc := s.scatter
 	jumps := sc.jumps[sc.pass.first-sc.dropped:]
-	ended := jumps[:sc.pass.end()-sc.pass.first]
+	next := sc.pass.end() - sc.pass.first
+	ended := slices.DeleteFunc(slices.Clone(jumps[:next]), func(jump record) bool { return sc.spread.unshuffled(jump.ino) })
+	if len(ended) < minRecords {
+		return
+	}
 	before := s
 	if s.superseded() {
 		before = sc.records
 		p.drop(before)
+	}
+	if planned := p.recordsOf(a.Ino); planned != nil { // by a job that is gone
+		before.takeCounters(planned)
+		p.drop(planned)
 	}
 	set := p.newRecordSet(s.Root, len(ended))
 	set.records.learned = true
 	set.continueJob(before)
 	var begun []int32
 	if rows := s.findRows(ended); rows != nil {
-		begun = set.addRows(rows, jumps, len(ended))
+		begun = set.addRows(rows, jumps, next)
 	} else {
 		set.addJumps(ended)
 	}
@@ -205,7 +211,7 @@ func (s *dataSet) gatherCounters() {
 	case sc.records.dropped:
 		s.takeCounters(sc.records)
 		sc.records = nil
-	case sc.records.learned():
+	default:
 		sc.records.takeCounters(s)
 	}
 }

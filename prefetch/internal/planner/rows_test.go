@@ -2,6 +2,7 @@ package planner
 
 import (
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -114,5 +115,29 @@ func TestALargeIndexIsNotTakenForRepeatedSamples(t *testing.T) {
 	}
 	if hits < 0.9*n {
 		t.Errorf("%.0f hits of %d in the second epoch, with %q", hits, n, a.job().Pattern)
+	}
+}
+
+func TestValidationFileIsNotNumberedWithTheRows(t *testing.T) {
+	const n = 1500 // in each of two files, of which the first has the even samples
+	for _, every := range []int{n, n / 3} {
+		a := newArchive(2*n, 2, 110_000, 0.15)
+		a.scan = true
+		read := func(samples []int32, file int32) float64 {
+			openings := loader{1, 4, 8}.openings(samples, 1)
+			for i := range openings {
+				openings[i].file = 2*openings[i].file + file
+			}
+			return a.read(openings)
+		}
+		read(positions(16), 1) // a sanity check
+		for epoch := range uint32(3) {
+			for part := range slices.Chunk(randperm.Perm(7+epoch, n), every) {
+				if ratio := read(part, 0); epoch > 0 && ratio < 0.85 {
+					t.Errorf("validation every %d samples, epoch %d: hit ratio %.3f", every, epoch+1, ratio)
+				}
+				read(positions(400), 1)
+			}
+		}
 	}
 }

@@ -85,8 +85,9 @@ type scatter struct {
 	least     int64 // the length that most samples reach, or 0
 	indexRead int64 // jumps up to this length are taken for reads of an index
 
+	spread  spread
 	pass    pass
-	records *dataSet // that takes the reads of its samples
+	records *dataSet // that was learned
 
 	fillFile int
 	fillUnit int32
@@ -130,23 +131,10 @@ func (p *Planner) followJumps(s, records *dataSet, a *prefetch.Access, r *run, b
 	if sc == nil {
 		return
 	}
-	if begun {
-		r.scatter, r.jump = sc, sc.dropped+len(sc.jumps)
-		sc.add(r.record, a.Size)
-	} else if r.scatter == sc && r.jump >= sc.dropped {
-		sc.jumps[r.jump-sc.dropped] = r.record
-	}
-	sample := r.scatter == sc && !r.sample && r.len > sc.indexRead
-	if sample {
-		r.sample = true
-		sc.pass.addSample(r)
-		if records != nil && records.orders.trusted() {
-			sc.pass.explained++
-		}
-	}
+	jump, sample := sc.note(r, begun, a.Size)
 	if records != nil {
-		sc.records = records
 		s.lastRead = p.now
+		sc.noteRecord(records, sample)
 	}
 	missed := a.Hit != prefetch.Resident && !r.missed
 	if missed {
@@ -159,11 +147,41 @@ func (p *Planner) followJumps(s, records *dataSet, a *prefetch.Access, r *run, b
 			s.wantPiece(record{a.Ino, r.end(), rest})
 		}
 	}
-	if begun && (sc.dropped+len(sc.jumps))%judgeEvery == 0 {
+	if jump && (sc.dropped+len(sc.jumps))%judgeEvery == 0 {
 		p.judge(s, sc, a)
 	}
 	if sample && s.scattered() && sc.pass.over() {
 		p.endPass(s, a)
+	}
+}
+
+// note takes a run that has begun or grown. It reports whether that makes it a jump, and a sample, of the present pass.
+func (sc *scatter) note(r *run, begun bool, fileSize int64) (jump, sample bool) {
+	jump = begun && !sc.spread.ordered(r.ino)
+	if jump {
+		r.scatter, r.jump = sc, sc.dropped+len(sc.jumps)
+		sc.add(r.record, fileSize)
+	} else if r.scatter == sc && r.jump >= sc.dropped {
+		sc.jumps[r.jump-sc.dropped] = r.record
+	}
+	if r.sample || r.len <= sc.indexRead {
+		return jump, false
+	}
+	r.sample = true
+	sc.spread.add(r.record, fileSize)
+	if r.scatter == sc {
+		sc.pass.addSample(r)
+	}
+	return jump, r.scatter == sc
+}
+
+// noteRecord takes a read that a data set of records has taken.
+func (sc *scatter) noteRecord(records *dataSet, sample bool) {
+	if records.learned() {
+		sc.records = records
+	}
+	if sample && records.orders.trusted() {
+		sc.pass.explained++
 	}
 }
 

@@ -1,0 +1,47 @@
+package planner
+
+import "github.com/spokefs/spokefs/fabric"
+
+// A validation file often lies beside those for training, and is read in order. Its samples must not be numbered with the
+// others, and say nothing about the epochs.
+
+const (
+	// minSpread is how many samples of a file show how it is read.
+	minSpread = 8
+	// Of shuffled samples, 56 % lie more than a quarter of the file from the one before.
+	farIfShuffled, farIfOrdered = 0.4, 0.2
+)
+
+// spread tells the shuffled files of a data set from the others. The zero value is ready.
+type spread struct {
+	files    map[fabric.Ino]fileSpread
+	shuffled fabric.Ino // the last file that was seen to be; 0 if none
+}
+
+type fileSpread struct {
+	last int64 // offset of its last sample
+	far  average
+}
+
+func (sp *spread) add(sample record, fileSize int64) {
+	if sp.files == nil {
+		sp.files = map[fabric.Ino]fileSpread{}
+	}
+	f := sp.files[sample.ino]
+	f.far.add(max(sample.off-f.last, f.last-sample.off) > fileSize/4, 64)
+	f.last = sample.off
+	sp.files[sample.ino] = f
+	if f.far.count >= minSpread && f.far.value > farIfShuffled {
+		sp.shuffled = sample.ino
+	}
+}
+
+// unshuffled reports whether a file has not shown itself to be shuffled, although another has.
+func (sp *spread) unshuffled(ino fabric.Ino) bool {
+	return sp.shuffled != 0 && sp.shuffled != ino && sp.files[ino].far.value < farIfOrdered
+}
+
+// ordered is unshuffled, once there have been enough samples to be sure.
+func (sp *spread) ordered(ino fabric.Ino) bool {
+	return sp.unshuffled(ino) && sp.files[ino].far.count >= minSpread
+}
