@@ -105,7 +105,7 @@ func (s *dataSet) note(v order.Visit) {
 	copy(o.processes[:], o.processes[1:])
 	o.processes[len(o.processes)-1] = v.Process
 	switch {
-	case o.trusted() || s.records != nil:
+	case s.records != nil || o.trusted() && s.epochs.Visited > earlyMatches: // before that, the trust may be in the last job
 		o.thisEpoch, o.lastEpoch = nil, nil
 	case v.Process != 0 && !s.epochs.Read(v.File):
 		o.thisEpoch = append(o.thisEpoch, v)
