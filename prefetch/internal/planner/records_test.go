@@ -22,6 +22,7 @@ type archive struct {
 	length          int64
 	request         int64 // the most that the kernel reads at once
 	around          int64 // what it reads before and after
+	overtaking      bool  // the fourth request of every second sample arrives before the third
 	cached          map[start]int
 	fetched         int64
 }
@@ -92,7 +93,14 @@ func (a *archive) read(openings []opening) float64 {
 		}
 		a.now = a.now.Add(8 * time.Millisecond)
 		end := min(a.size(), (r.end()+a.around+page-1)&^(page-1))
+		var offsets []int64
 		for off := max(0, r.off-a.around) &^ (page - 1); off < end; off += a.request {
+			offsets = append(offsets, off)
+		}
+		if a.overtaking && o.file%2 == 0 {
+			slices.Reverse(offsets[2:4])
+		}
+		for _, off := range offsets {
 			read := prefetch.Access{At: a.now, Op: prefetch.Read, Process: o.process, Ino: r.ino, Parent: setDir,
 				Off: off, Len: min(a.request, end-off), Size: a.size(), Hit: hit}
 			if a.Observe(&read); hit == prefetch.Miss {

@@ -70,6 +70,7 @@ func TestSeedOfRowsIsFound(t *testing.T) {
 	} {
 		a := newArchive(n, c.shards, 110_000, 0.3)
 		a.request, a.around, a.scan = c.request, c.around, true
+		a.overtaking = c.around > 0
 		for epoch := range uint32(3) {
 			openings := loader{1, 4, 16}.openings(randperm.Perm(7+epoch, n), 1)
 			for i, o := range openings { // forked workers share one open file, and each shard has a range of the indexes

@@ -48,6 +48,8 @@ func (p *Planner) extendRun(a *prefetch.Access) (r *run, begun bool) {
 		var gap int64
 		if r.len >= 1<<wholeShift { // the requests of a stream overtake each other
 			gap = r.len / 2
+		} else if a.Len <= smallRequest { // and so do those of the kernel's read-ahead in a map
+			gap = 2 * a.Len
 		}
 		if r.ino == a.Ino && r.process == a.Process && a.Off <= r.end()+gap && a.Off+a.Len >= r.off &&
 			p.now.Sub(r.last) < time.Second && (a.Op == prefetch.Wait || a.Off > r.off || a.Off+a.Len == r.off) {
