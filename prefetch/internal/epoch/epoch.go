@@ -50,7 +50,8 @@ func mark(number int) uint16 { return uint16((number-1)%0xffff + 1) }
 // new epoch so far, oldest first, valid until the next call.
 func (t *Tracker) Visit(file int32) (begun []int32) {
 	t.visits++
-	if t.unseen++; t.Last[file] != 0 {
+	t.unseen++
+	if t.Last[file] != 0 {
 		t.unseen = 0
 	}
 	t.strays += int(t.repeats >> (window - 1))

@@ -192,7 +192,7 @@ func (p *Planner) visit(s *dataSet, n int32, a *prefetch.Access) {
 			}
 		}
 		before := s.counters()
-		if p.follow(s, n, a.Process); s.epochs.Number != before.Number {
+		if p.follow(s, n, a.Process); s.epochs.Number > before.Number {
 			before.Opens, before.Hits = before.Opens-1, before.Hits-1 // this visit belongs to the new epoch
 			s.byEpoch.end(before)
 		}

@@ -17,7 +17,9 @@ func (p *Planner) Report(now fabric.Instant) prefetch.Report {
 		if s.orders.searching {
 			r.Pending++
 		}
-		if s.account.AddTo(&r.Total); s.isLoose() && s.opens == 0 || s.superseded() {
+		s.account.AddTo(&r.Total)
+		countedElsewhere := s.superseded() || s.lastRead != 0 && s.opens == 0 && s.read == 0
+		if countedElsewhere || s.isLoose() && s.opens == 0 {
 			continue
 		}
 		job := prefetch.Job{

@@ -114,8 +114,8 @@ func TestTrialRunIsNotTheFirstEpoch(t *testing.T) {
 	w.run(loader{1, 4, 16}.openings(files[:128], 100))
 	w.now = w.now.Add(3 * time.Second)
 	ratio := w.run(loader{1, 4, 16}.openings(files, 200))
-	if epoch := w.Report(w.now).Jobs[0].Epoch; ratio < 0.55 || epoch != 1 {
-		t.Errorf("hit ratio %.3f in epoch %d", ratio, epoch)
+	if epochs := w.Report(w.now).Jobs[0].Epochs; ratio < 0.55 || len(epochs) != 1 || epochs[0].Number != 1 {
+		t.Errorf("hit ratio %.3f, and epochs %+v", ratio, epochs)
 	}
 }
 
@@ -129,6 +129,12 @@ func TestJobKeepsItsCountersWhenRecordsAreLearnedAgain(t *testing.T) {
 	}
 	if job := a.job(); job.ID != ids[1] || job.Epoch != epochs || len(job.Epochs) != epochs || job.Opens < epochs*n*9/10 {
 		t.Errorf("jobs %v, and the last is %+v", ids, job)
+	}
+	listed := len(a.Report(a.now).Jobs)
+	a.now = a.now.Add(2 * setIdle)
+	a.settleDown()
+	if jobs := a.Report(a.now).Jobs; len(jobs) != listed {
+		t.Errorf("%d jobs have become %+v", listed, jobs)
 	}
 }
 
