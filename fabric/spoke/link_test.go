@@ -216,14 +216,23 @@ func TestRoundTripsOfAnNFSCreate(t *testing.T) {
 			return int(time.Since(began) / rtt)
 		}
 		content, noise := make([]byte, 100_000), rand.NewChaCha8([32]byte{})
-		var took []int
-		for i := range 5 {
-			noise.Read(content)
-			took = append(took, create(fmt.Sprint(i), content))
+		fill := func(want ...int) {
+			var took []int
+			for i := range want {
+				noise.Read(content)
+				took = append(took, create(fmt.Sprint(i), content))
+			}
+			if !slices.Equal(took, want) {
+				t.Errorf("round trips per file: %v, want %v", took, want)
+			}
 		}
-		if want := []int{4, 4, 3, 3, 3}; !slices.Equal(took, want) {
-			t.Errorf("round trips per file: %v, want %v", took, want)
+		fill(4, 3, 3, 3, 3)
+		other := h.Default("near").Portal("main").As(fabric.Root())
+		dir, _, err = other.Make(ctx, fabric.RootIno, "other", fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o755})
+		if err != nil {
+			t.Fatal(err)
 		}
+		fill(4, 4, 3, 3, 3) // another node's directory must be listed first
 		before := bucketBytes(t, h)
 		if create("copy", content); bucketBytes(t, h) != before {
 			t.Error("a copy of a cached file was uploaded again")
