@@ -46,13 +46,23 @@ func withOp(op string, err error) error {
 	return &fabric.Error{Op: op, Code: fabric.CodeOf(err), Err: err}
 }
 
+// openFixed opens one version of a file. If the file is replaced between the lookup and the open, it takes the new one.
+func openFixed(ctx context.Context, fs fabric.FS, path string) (f fabric.File, a fabric.Attr, err error) {
+	const attempts = 8
+	for range attempts {
+		if a, err = Lookup(ctx, fs, path); err == nil {
+			f, err = fs.Open(ctx, a.Ino, fabric.OpenRead|fabric.OpenFixed)
+		}
+		if fabric.CodeOf(err) != fabric.Stale {
+			break
+		}
+	}
+	return f, a, err
+}
+
 // ReadFile copies one version of a file to w.
 func ReadFile(ctx context.Context, fs fabric.FS, path string, w io.Writer) error {
-	a, err := Lookup(ctx, fs, path)
-	if err != nil {
-		return err
-	}
-	f, err := fs.Open(ctx, a.Ino, fabric.OpenRead|fabric.OpenFixed)
+	f, a, err := openFixed(ctx, fs, path)
 	if err != nil {
 		return err
 	}

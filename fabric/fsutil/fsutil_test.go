@@ -1,10 +1,12 @@
 package fsutil
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"strings"
+	"sync"
 	"testing"
 	"testing/iotest"
 
@@ -35,5 +37,28 @@ func TestReplaceFile(t *testing.T) {
 	}
 	if _, err := Lookup(ctx, fs, "/typo"); fmt.Sprint(err) != "/typo: not exist" {
 		t.Errorf("a missing file: %v", err)
+	}
+}
+
+// overtaken calls a function before each open.
+type overtaken struct {
+	fabric.FS
+	before func() error
+}
+
+func (o overtaken) Open(ctx context.Context, ino fabric.Ino, how fabric.OpenMode) (fabric.File, error) {
+	if err := o.before(); err != nil {
+		return nil, err
+	}
+	return o.FS.Open(ctx, ino, how)
+}
+
+func TestReadFileThatIsBeingReplaced(t *testing.T) {
+	fs := memfs.New(0o755, nil).Show("main", fabric.RootIno, fabric.Policy{}).As(fabric.Root())
+	write := func(text string) error { return ReplaceFile(t.Context(), fs, "file", strings.NewReader(text)) }
+	reader := overtaken{fs, sync.OnceValue(func() error { return write("new") })}
+	var got strings.Builder
+	if err := errors.Join(write("old"), ReadFile(t.Context(), reader, "file", &got)); err != nil || got.String() != "new" {
+		t.Errorf("read %q: %v", &got, err)
 	}
 }
