@@ -171,17 +171,15 @@ func forget(m mounted, files []*file) error {
 	if err := drop(names(m.dir, files)); err != nil || m.cache == "" {
 		return err
 	}
-	var cache []string
-	err := filepath.WalkDir(m.cache, func(name string, d fs.DirEntry, err error) error {
-		if errors.Is(err, fs.ErrNotExist) { // a segment that was evicted meanwhile
-			return nil
-		}
+	return filepath.WalkDir(m.cache, func(name string, d fs.DirEntry, err error) error {
 		if err == nil && d.Type().IsRegular() {
-			cache = append(cache, name)
+			err = drop([]string{name})
+		}
+		if errors.Is(err, fs.ErrNotExist) { // the server has removed or renamed it meanwhile
+			return nil
 		}
 		return err
 	})
-	return errors.Join(err, drop(cache))
 }
 
 // rounds is how often things that are compared take turns; the median counts.
