@@ -2,6 +2,7 @@ package spoke
 
 import (
 	"context"
+	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -195,8 +196,10 @@ func (r resolver) lookupAtHub(ctx context.Context, dir fabric.Ino, path []string
 		if ss == s.sess {
 			s.meta.storeLookup(ss, found, asked)
 		}
-		for _, ino := range dirs {
-			s.meta.completeIfEmpty(ino, &s.inflight)
+		for i := range found { // after a race with a rename, a grant may come without its state
+			if ino := found[i].Inode.Ino; slices.Contains(dirs, ino) {
+				s.meta.completeIfEmpty(ino, &s.inflight)
+			}
 		}
 		torn := last.Type != fabric.TypeDir && last.Nlink != links && s.meta.replies != asked
 		s.mu.Unlock()

@@ -71,9 +71,10 @@ func (pf *prefetcher) commonDir(files []prefetch.PlanFile) fabric.Ino {
 	return common[0]
 }
 
-// ancestry returns a directory and those above it, as far as they are cached.
+// ancestry returns a directory and the nearest ones above it, as far as they are cached.
 func (m *metaCache) ancestry(dir fabric.Ino) (dirs []fabric.Ino) {
-	for ; dir != 0 && !slices.Contains(dirs, dir); dir = m.parentOf(dir) {
+	const maxDepth = 32 // bounds the time under Spoke.mu
+	for ; dir != 0 && len(dirs) < maxDepth && !slices.Contains(dirs, dir); dir = m.parentOf(dir) {
 		dirs = append(dirs, dir)
 	}
 	return dirs
