@@ -135,6 +135,15 @@ func await(ctx context.Context, call func(ctx context.Context) error) error {
 	}
 }
 
+// proposeIdempotent commits a command that may be applied more than once, also across a change of leader.
+func (g *group) proposeIdempotent(ctx context.Context, cmd []byte) error {
+	for {
+		if _, err := g.propose(ctx, cmd); fabric.CodeOf(err) != fabric.Unknown || ctx.Err() != nil {
+			return err
+		}
+	}
+}
+
 // propose commits one command, waiting for a leader first. Unknown means that it may or may not have been applied.
 func (g *group) propose(ctx context.Context, cmd []byte) (res []byte, err error) {
 	err = await(ctx, func(ctx context.Context) error {

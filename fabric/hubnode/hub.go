@@ -183,7 +183,7 @@ func (h *Hub) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if h.system.group, err = h.cluster.openGroup(dir, "system", h.cluster.initialVoters(nil), system.Apply); err != nil {
+	if h.system.group, err = h.cluster.openGroup(dir, "system", h.cluster.initialVoters(nil), h.system.apply); err != nil {
 		return err
 	}
 	if err := h.fence.open(ctx, h.ca); err != nil {

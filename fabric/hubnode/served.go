@@ -45,8 +45,7 @@ type served struct {
 // initRoot creates the namespace's root directory. It is idempotent.
 func (s *served) initRoot(ctx context.Context, now fabric.Time) error {
 	init := namespace.Command{Wall: now, Ops: []namespace.Op{&namespace.Init{Info: s.info, Mode: 0o755}}}
-	_, err := s.group.propose(ctx, namespace.AppendCommand(nil, &init)) // its result is Exist from the second time on
-	return err
+	return s.group.proposeIdempotent(ctx, namespace.AppendCommand(nil, &init)) // its result is Exist from the second time on
 }
 
 // hasRoot reports whether this node's replica has the root directory.
@@ -137,13 +136,12 @@ func (set *servedSet) all() []*served {
 	return slices.SortedFunc(maps.Values(set.byName), func(a, b *served) int { return cmp.Compare(a.info.Name, b.info.Name) })
 }
 
-// proposeToAll commits an op in each namespace.
+// proposeToAll commits an idempotent op in each namespace.
 func (set *servedSet) proposeToAll(ctx context.Context, now fabric.Time, op namespace.Op) error {
 	c := namespace.Command{Wall: now, Ops: []namespace.Op{op}}
 	for _, s := range set.all() {
 		if err := s.whileServed(ctx, func(ctx context.Context) error {
-			_, err := s.group.propose(ctx, namespace.AppendCommand(nil, &c))
-			return err
+			return s.group.proposeIdempotent(ctx, namespace.AppendCommand(nil, &c))
 		}); err != nil && !errors.Is(err, errRemoved) {
 			return err
 		}

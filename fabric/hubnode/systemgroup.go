@@ -18,10 +18,34 @@ type systemGroup struct {
 	*group // nil until the node has opened it
 	// sessionsSupport returns an error unless all live sessions support a cluster version.
 	sessionsSupport func(ctx context.Context, version uint32) error
+	proposals       proposals
 }
 
-// change commits a command in the system group, first raising the cluster version if the command needs that. A command
-// with an unknown outcome is retried, unless it redeems a token: all others are idempotent.
+// apply is the group's state machine.
+func (sg *systemGroup) apply(v kv.View, index uint64, cmd []byte) []byte {
+	result := system.Apply(v, index, cmd)
+	sg.proposals.applied(cmd, result)
+	return result
+}
+
+// commit proposes a command and returns its result, also across a change of leader. It proposes again only if the replica
+// has caught up without applying the command. A command that a snapshot has hidden is thus applied twice, which at worst
+// costs a token another use.
+func (sg *systemGroup) commit(ctx context.Context, cmd []byte) ([]byte, error) {
+	p := sg.proposals.add(cmd)
+	defer sg.proposals.remove(p)
+	for {
+		result, err := sg.propose(ctx, cmd)
+		if fabric.CodeOf(err) != fabric.Unknown || ctx.Err() != nil || sg.sync(ctx) != nil {
+			return result, err
+		}
+		if result, ok := sg.proposals.result(p); ok {
+			return result, nil
+		}
+	}
+}
+
+// change commits a command in the system group, first raising the cluster version if the command needs that.
 func (sg *systemGroup) change(ctx context.Context, op string, c system.Command) (system.Result, error) {
 	if err := sg.raiseVersion(ctx, c.Needs()); err != nil {
 		return system.Result{}, fmt.Errorf("%s: %w", op, err)
@@ -32,10 +56,7 @@ func (sg *systemGroup) change(ctx context.Context, op string, c system.Command) 
 	if c.SetSpoke != nil {
 		c.SetSpoke = c.SetSpoke.Plain()
 	}
-	p, err := sg.propose(ctx, c.Encode())
-	for fabric.CodeOf(err) == fabric.Unknown && c.RedeemToken == nil && ctx.Err() == nil {
-		p, err = sg.propose(ctx, c.Encode())
-	}
+	p, err := sg.commit(ctx, c.Encode())
 	if err != nil {
 		return system.Result{}, err
 	}
