@@ -17,6 +17,8 @@ type Part struct {
 	Place uint64
 	// Run decides which node of the site fetches the blob. It may be 0.
 	Run Run
+	// Requested is set by ReadParts, before it calls missed, if the blob was neither cached nor on its way.
+	Requested bool
 }
 
 // ReadParts fills all parts, and fetches the missing blobs together. If it has to wait for any, it calls missed
@@ -76,6 +78,7 @@ func (s *Store) joinAll(ctx context.Context, class storage.Class, parts []Part) 
 			flights = make([]*flight, len(parts))
 		}
 		flights[i] = f
+		parts[i].Requested = created
 		waits = waits || !f.delivered
 		s.addReaderLocked(f, created)
 		s.flushLocked(ctx, &b, s.cfg.Batch)

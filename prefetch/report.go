@@ -30,7 +30,7 @@ type Job struct {
 	Plans []string `json:"plans,omitempty"`
 	// Pattern describes how the data set is being read.
 	Pattern string `json:"pattern"`
-	Epoch   int    `json:"epoch,omitempty"`
+	Epoch   int    `json:"epoch,omitempty"` // 0 if the reads are not epochs
 	Files   int    `json:"files"`
 	Bytes   int64  `json:"bytes"`
 	// Records is the number of samples if they are ranges of the files. Bytes then includes the chunks around each, and

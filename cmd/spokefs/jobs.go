@@ -49,7 +49,10 @@ func printJob(j *prefetch.Job) {
 	if j.ID == 0 {
 		printf("\noutside data sets\n")
 	} else {
-		printf("\njob %d: %q, %d files, %s\n  %s; epoch %d", j.ID, j.Path, j.Files, size(j.Bytes), j.Pattern, j.Epoch)
+		printf("\njob %d: %q, %d files, %s\n  %s", j.ID, j.Path, j.Files, size(j.Bytes), j.Pattern)
+		if j.Epoch > 0 {
+			printf("; epoch %d", j.Epoch)
+		}
 		if j.Records > 0 {
 			printf("; %d records", j.Records)
 		}

@@ -150,8 +150,12 @@ func (s topScreen) jobs() [][]string {
 	for _, r := range s.now.Jobs {
 		for _, j := range r.Jobs {
 			if j.ID != 0 {
+				epoch := "-"
+				if j.Epoch > 0 {
+					epoch = fmt.Sprint(j.Epoch)
+				}
 				all = append(all,
-					job{j.Idle, []string{fmt.Sprint(j.ID), j.Pattern, fmt.Sprint(j.Epoch), size(j.Read), percent(j.Hits, j.Opens),
+					job{j.Idle, []string{fmt.Sprint(j.ID), j.Pattern, epoch, size(j.Read), percent(j.Hits, j.Opens),
 						j.Waited.Round(time.Millisecond).String(), r.Namespace + ":" + j.Path}})
 			}
 		}

@@ -70,10 +70,17 @@ var (
 		{"webdataset-stream", false, 0.3, []float64{0}, 1.5},
 		{"hdf5-shuffle", false, 0.3, []float64{0, 0.8}, 2},
 		{"hdf5-shuffle", true, 0.3, []float64{0.8, 0.8}, 2.5},
+		{"hdf5-split", false, 0.3, []float64{0, 0.35}, 2},
+		{"hdf5-split", true, 0.3, []float64{0.8, 0.8}, 2},
 		{"lmdb-shuffle", false, 0.3, []float64{0, 0.8}, 2},
 		{"lmdb-planned", false, 0.3, []float64{0.8, 0.8}, 2.5},
 		{"arrow-once", false, 0.3, []float64{0, 0.75}, 2.2},
 		{"arrow-once", true, 0.3, []float64{0.8, 0.8}, 3},
+		{"hdf5-sequential", false, 0.3, []float64{0, 0}, 1.2},
+		{"hdf5-interleaved", false, 0.3, []float64{0}, 1.2},
+		{"lmdb-sequential", false, 0.3, []float64{0}, 1.2},
+		{"array-sequential", false, 0.3, []float64{0}, 1.2},
+		{"array-interleaved", false, 0.3, []float64{0}, 1.2},
 		{"parquet-stream", false, 0.3, []float64{0}, 1.5},
 		{"safetensors-mmap", false, 0.3, []float64{0}, 1.5},
 		{"named-mmap", false, 0.3, []float64{0}, 1.5},
@@ -100,6 +107,7 @@ type epochResult struct {
 	busy                 float64 // percent of the time
 	seconds              float64
 	opens, hits, fetched int64
+	reported             int64 // the bytes fetched according to 'spokefs jobs'
 }
 
 func (r epochResult) hitRatio() float64 { return float64(r.hits) / float64(max(1, r.opens)) }
@@ -174,6 +182,9 @@ func (b *loaderBench) check(t *testing.T, job loaderJob) {
 		t.Logf("epoch %d: %.1f s, AU %.0f, hit ratio %.2f, %.2f times the bytes used", i+1, r.seconds, r.busy, r.hitRatio(), float64(r.fetched)/used)
 		if r.hitRatio() < job.hits[i] || float64(r.fetched) > job.bytes*used {
 			t.Errorf("want a hit ratio of at least %.2f, and at most %.1f times the bytes", job.hits[i], job.bytes)
+		}
+		if ratio := float64(r.reported) / float64(r.fetched); ratio < 0.85 || ratio > 1.15 {
+			t.Errorf("'spokefs jobs' reports %.2f times the bytes that were fetched", ratio)
 		}
 	}
 	if t.Failed() || b.rate > 0 {
@@ -275,6 +286,7 @@ func (b *loaderBench) run(t *testing.T, job loaderJob, folder string, spoke *tes
 		if text, ended := strings.CutPrefix(lines.Text(), "epoch "); ended {
 			now := totals(t, spoke)
 			r := epochResult{opens: now.opens - before.opens, hits: now.hits - before.hits, fetched: now.fetched - before.fetched}
+			r.reported = now.reported - before.reported
 			_, err := fmt.Sscan(text, &r.busy, &r.seconds)
 			must(t, err)
 			epochs = append(epochs, r)
@@ -305,6 +317,7 @@ func totals(t *testing.T, spoke *testbed.Spoke) (r epochResult) {
 	for _, job := range reports[0].Jobs {
 		r.opens += job.Opens
 		r.hits += job.Hits
+		r.reported += job.Fetched
 	}
 	return r
 }

@@ -368,6 +368,10 @@ def load_sharded_model(folder: Path, gpu: Accelerator) -> None:
 def run(order: str, data: Dataset, epochs: int, gpu: Accelerator) -> None:
     if order == "shuffle":
         train(gpu, epochs, [loader(data, shuffle=True)])
+    elif order == "sequential":
+        train(gpu, epochs, [loader(data)])
+    elif order == "interleaved":
+        train(gpu, epochs, ranks(data, shuffle=False))
     elif order == "distributed":
         train(gpu, epochs, ranks(data))
     elif order == "resumed":  # from a checkpoint in the middle of the eighth epoch

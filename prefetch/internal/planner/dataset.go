@@ -44,7 +44,7 @@ type dataSet struct {
 	hits        int64
 	read        int64
 	waitedBytes int64 // of reads that waited
-	demanded    int64 // bytes that its reads fetched themselves
+	demanded    int64 // bytes fetched that no model is charged with
 	waited      time.Duration
 	byEpoch     epochLog
 

@@ -194,6 +194,7 @@ func (p *Planner) Done(now fabric.Instant, b *Batch, res Result) {
 		if res.Bytes != nil {
 			fetched = min(res.Bytes[i], length)
 			total += fetched
+			s.demanded += res.Bytes[i] - fetched
 		}
 		if excess := length - fetched; un.flags&unaccounted == 0 {
 			s.account.Fetched(un.model, -excess)
@@ -202,6 +203,8 @@ func (p *Planner) Done(now fabric.Instant, b *Batch, res Result) {
 			} else {
 				s.account.Used(un.model, -excess, un.flags&late != 0)
 			}
+		} else {
+			s.demanded += fetched
 		}
 		if un.flags&unaccounted != 0 && s.records != nil && s.files[un.file].units() == 1 { // its reader may have gone on already
 			un.flags |= finished

@@ -1,7 +1,6 @@
 package planner
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -77,10 +76,7 @@ func (p *Planner) observeFile(s *dataSet, n int32, a *prefetch.Access, run int64
 		p.wait(s, f, a)
 	case a.Op == prefetch.Read && a.Len > 0:
 		s.count(a)
-		if a.Hit == prefetch.Miss && s.units[f.unitAt(a.Off+a.Len/2)].flags&inFlight == 0 {
-			s.demanded += cmp.Or(a.Missing, a.Len)
-		}
-		if s.scattered() && !s.scatter.streams(run) {
+		if s.scattered() && !s.scatter.streams(a.Ino, run) {
 			p.readJump(s, f, a)
 		} else if !p.readProbe(s, f, a, run) {
 			p.read(s, n, a)
@@ -101,6 +97,7 @@ func (s *dataSet) touch(f *file, a *prefetch.Access, now fabric.Instant) {
 // count adds a client's read to the counters.
 func (s *dataSet) count(a *prefetch.Access) {
 	s.read += a.Len
+	s.demanded += a.Missing
 	s.pace.bytes += a.Len
 	if a.Hit != prefetch.Resident {
 		s.waitedBytes += a.Len
@@ -271,11 +268,11 @@ func (p *Planner) readAhead(s *dataSet, n int32, a *prefetch.Access) bool {
 	if s.isLoose() && f.shift&waitedBit == 0 && s.units[f.unitAt(end-1)].slot == 0 {
 		limit = 0 // the file seems to be cached, and a warm read should cost nothing more
 	}
-	if p.loadsAhead(s, f, end) {
-		limit = 0
+	if p.isLoading(f) {
+		limit = p.leadInModel(s, f, end, limit)
 	}
 	next := p.streams.Observe(readahead.Read{At: p.now, Ino: a.Ino, Off: a.Off, Len: a.Len, Size: f.size}, p.link.Latency(), limit)
-	if next.From == end && a.Hit == prefetch.Miss && f.unitAt(end) == f.unitAt(end-1) {
+	if next.From <= end && end < next.To && a.Hit == prefetch.Miss && f.unitAt(end) == f.unitAt(end-1) {
 		p.wantRest(s, f.unitAt(end))
 	}
 	p.wantStream(s, n, next, end)

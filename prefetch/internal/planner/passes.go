@@ -204,8 +204,25 @@ func (s *dataSet) superseded() bool {
 	return s.scatter != nil && s.scatter.records != nil && !s.scatter.records.dropped
 }
 
-// gatherCounters keeps the reads inside and outside learned records together, in the data set that is reported.
-func (s *dataSet) gatherCounters() {
+// plannedFor returns the data set whose plans are for all files that s jumps about in, or nil. Those jumps are what the plans
+// leave out, such as an index.
+func (p *Planner) plannedFor(s *dataSet) *dataSet {
+	if !s.scattered() {
+		return nil
+	}
+	planned := p.recordsOf(s.scatter.files[0])
+	leftOut := func(ino fabric.Ino) bool { return !planned.hasRecordsOf(ino) }
+	if planned == nil || planned.learned() || slices.ContainsFunc(s.scatter.files, leftOut) {
+		return nil
+	}
+	return planned
+}
+
+// gatherCounters keeps the reads inside and outside records together, in the data set that is reported.
+func (p *Planner) gatherCounters(s *dataSet) {
+	if planned := p.plannedFor(s); planned != nil {
+		planned.takeCounters(s)
+	}
 	switch sc := s.scatter; {
 	case sc == nil || sc.records == nil:
 	case sc.records.dropped:

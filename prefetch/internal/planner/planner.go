@@ -172,7 +172,7 @@ func (p *Planner) tick() {
 	p.loose.pace.tick(elapsed)
 	for _, s := range p.sets {
 		s.pace.tick(elapsed)
-		s.gatherCounters()
+		p.gatherCounters(s)
 		s.orders.forgetAbandoned(p.now)
 		if s.idle(p.now) > setIdle {
 			p.unholdAll(s)

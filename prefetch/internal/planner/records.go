@@ -201,9 +201,8 @@ func (p *Planner) readRecords(s *dataSet, touched []int32, a *prefetch.Access, s
 	default:
 		return false
 	}
-	s.count(a)
-	if a.Hit == prefetch.Miss && !slices.ContainsFunc(touched, s.arriving) {
-		s.demanded += cmp.Or(a.Missing, a.Len)
+	if !streaming { // or else the file's own data set counts it
+		s.count(a)
 	}
 	return true
 }

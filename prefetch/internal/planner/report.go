@@ -13,6 +13,9 @@ import (
 func (p *Planner) Report(now fabric.Instant) prefetch.Report {
 	r := prefetch.Report{Total: p.dropped, Pending: p.fetches + len(p.surveys)}
 	r.Bandwidth, r.RTT = p.link.Measured()
+	for _, s := range p.sets {
+		p.gatherCounters(s)
+	}
 	for _, s := range append(slices.Clone(p.sets), p.loose) {
 		if s.orders.searching {
 			r.Pending++
@@ -34,7 +37,9 @@ func (p *Planner) Report(now fabric.Instant) prefetch.Report {
 			job.Held = min(job.Held, job.Bytes)
 		}
 		if !s.isLoose() {
-			job.Epoch, job.Epochs = s.epochs.Number, s.byEpoch.report(s.counters())
+			if s.epochs.Regular() || s.keepsToOrder() {
+				job.Epoch, job.Epochs = s.epochs.Number, s.byEpoch.report(s.counters())
+			}
 			// Prefetch cannot make bandwidth: what the link does not carry in an epoch must come from the cache.
 			if s.pace.peak > float64(r.Bandwidth) && r.Bandwidth > 0 {
 				job.CacheNeeded = int64(float64(job.Bytes) * (1 - float64(r.Bandwidth)/s.pace.peak))

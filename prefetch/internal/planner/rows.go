@@ -176,9 +176,6 @@ func (p *Planner) observeRows(s *dataSet, touched []int32, a *prefetch.Access, r
 		}
 	}
 	s.count(a)
-	if missed && !r.missedRow && !slices.ContainsFunc(touched, s.arriving) {
-		s.demanded += cmp.Or(a.Missing, a.Len)
-	}
 	r.missedRow = r.missedRow || missed
 	for _, n := range touched {
 		switch {

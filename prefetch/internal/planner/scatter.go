@@ -83,6 +83,7 @@ type scatter struct {
 	back    int          // jumps since the last judgement that went backwards in their file
 
 	random    bool
+	adjoining bool  // the latest jumps are those of workers that read in order
 	typical   int64 // the median length of the latest jumps
 	least     int64 // the length that most samples reach, or 0
 	indexRead int64 // jumps up to this length are taken for reads of an index
@@ -98,9 +99,10 @@ type scatter struct {
 // scattered reports whether the data set is being read at random inside its files.
 func (s *dataSet) scattered() bool { return s.scatter != nil && s.scatter.random }
 
-// streams reports whether a run is worth reading ahead of: it is much longer than the job's samples, or those are large.
-func (sc *scatter) streams(run int64) bool {
-	return sc.typical >= 1<<wholeShift || run >= max(minStream, 3*sc.typical)
+// streams reports whether a run is worth reading ahead of: it is much longer than the job's samples, those are large, or
+// its file is now read in order.
+func (sc *scatter) streams(ino fabric.Ino, run int64) bool {
+	return sc.typical >= 1<<wholeShift || run >= max(minStream, 3*sc.typical) || sc.adjoining || sc.spread.ordered(ino)
 }
 
 // scatterOf returns the state for a read of a file. It is nil until a read has missed.
@@ -224,8 +226,9 @@ func (p *Planner) judge(s *dataSet, sc *scatter, a *prefetch.Access) {
 	sc.typical = lengths[len(lengths)/2]
 	sc.least = leastSample(lengths)
 	sc.indexRead = min(sampleLength(latest)/2, 2*smallRequest)
+	sc.adjoining = adjoin(latest[max(0, len(latest)-2*judgeEvery):])
 	random := lengths[len(lengths)*3/4] <= maxJump && len(files) >= min(len(sc.files)*3/4, judged*3/8) &&
-		(sc.back >= judgeEvery/4 || sc.random && sc.back > 0) && sc.missed >= judgeEvery && len(s.orders.jobs()) == 0
+		(sc.back >= judgeEvery/4 && !sc.adjoining || sc.random && sc.back > 0) && sc.missed >= judgeEvery && len(s.orders.jobs()) == 0
 	sc.back = 0
 	p.boundJumps(s, sc)
 	if random && !sc.random {

@@ -1,6 +1,11 @@
 package planner
 
-import "github.com/spokefs/spokefs/fabric"
+import (
+	"cmp"
+	"slices"
+
+	"github.com/spokefs/spokefs/fabric"
+)
 
 // A validation file often lies beside those for training, and is read in order. Its samples must not be numbered with the
 // others, and say nothing about the epochs.
@@ -44,4 +49,22 @@ func (sp *spread) unshuffled(ino fabric.Ino) bool {
 // ordered is unshuffled, once there have been enough samples to be sure.
 func (sp *spread) ordered(ino fabric.Ino) bool {
 	return sp.unshuffled(ino) && sp.files[ino].far.count >= minSpread
+}
+
+// adjoin reports whether jumps make up a few long ranges: most of their bytes continue another jump.
+func adjoin(jumps []record) bool {
+	jumps = slices.Clone(jumps)
+	slices.SortFunc(jumps, func(a, b record) int { return cmp.Or(cmp.Compare(a.ino, b.ino), cmp.Compare(a.off, b.off)) })
+	var all, continuing int64
+	var last record // the one that reaches furthest
+	for _, jump := range jumps {
+		all += jump.len
+		if jump.ino == last.ino && jump.off <= last.end()+2*page {
+			continuing += max(0, jump.end()-last.end())
+		}
+		if jump.ino != last.ino || jump.end() > last.end() {
+			last = jump
+		}
+	}
+	return continuing*3 > all*2
 }

@@ -135,10 +135,19 @@ func (p *Planner) isLoading(f *file) bool {
 	return slices.ContainsFunc(p.loads, func(ld *load) bool { return ld.ino == f.ino && ld.layout.loading && len(ld.layout.tensors) > 0 })
 }
 
-// loadsAhead reports whether a file is a model that is being fetched. It needs no read-ahead, since what follows a tensor
-// in the file may be needed much later. That changes if the room for tensors is full of others than the reader wants.
-func (p *Planner) loadsAhead(s *dataSet, f *file, end int64) bool {
-	return p.isLoading(f) && (s.units[f.unitAt(end-1)].isTensor() || p.roomForTensors(s) >= 1<<f.unitShift())
+// leadInModel limits the read-ahead beyond end in a model that is being fetched. That needs none, since what follows a tensor
+// in the file may be needed much later. If the room for tensors is full of others than the reader wants, it goes to the end of
+// a tensor that the reader has jumped to, and further only if the reader does.
+func (p *Planner) leadInModel(s *dataSet, f *file, end, limit int64) int64 {
+	if s.units[f.unitAt(end-1)].isTensor() || p.roomForTensors(s) >= 1<<f.unitShift() {
+		return 0
+	}
+	if l := p.layouts[f.ino]; l != nil {
+		if i, ok := l.memberAt(end - 1); ok && l.queued[i] {
+			return min(limit, l.members[i].Off+l.members[i].Len-end)
+		}
+	}
+	return limit
 }
 
 // roomForTensors returns how many more bytes of them may be fetched. A data set also holds what has been read.

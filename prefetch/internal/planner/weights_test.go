@@ -129,4 +129,7 @@ func TestTheShardsOfAModelFollowEachOther(t *testing.T) {
 	if wasted := w.Report(w.now).Total.Wasted; misses > 2*shards || wasted > shards*tensorSize {
 		t.Errorf("%d reads missed, and %d bytes were wasted", misses, wasted)
 	}
+	if got := w.patternOf(s); got != "a model is loaded" {
+		t.Errorf("the pattern is %q", got)
+	}
 }

@@ -1,5 +1,6 @@
 // Package readahead follows sequential readers. It tells streams apart by their offsets rather than by file
-// handles, because NFS has none, and it tolerates requests that arrive out of order.
+// handles, because NFS has none, and it tolerates requests that arrive out of order. Streams that meet become one, so a
+// loader's workers, which take turns at the batches of a file, count as one reader.
 package readahead
 
 import (
@@ -11,15 +12,11 @@ import (
 
 const (
 	buckets = 64
-	// PerFile is the number of streams that can be followed in one file.
-	PerFile = 16
 	// MaxStrength is the Strength of a stream that has read 16 MiB or more.
 	MaxStrength = 7
 
-	firstWindow  = 1 << 20
-	minWindow    = 4 << 20 // of an established stream
-	minTolerance = 256 << 10
-	maxTolerance = 16 << 20
+	firstWindow = 1 << 20
+	minWindow   = 4 << 20 // of an established stream
 )
 
 type stream struct {
@@ -46,7 +43,7 @@ func (o *Order) Next(due fabric.Instant) fabric.Instant {
 
 // Table holds the streams. The zero value is empty.
 type Table struct {
-	streams [buckets][PerFile]stream
+	buckets [buckets]bucket
 }
 
 // Read is one read of a file.
@@ -69,24 +66,22 @@ type Prediction struct {
 
 // Observe takes a read. latency is how long a fetch takes, and limit is the largest window in bytes.
 func (t *Table) Observe(r Read, latency time.Duration, limit int64) Prediction {
-	s := t.find(r)
-	end := r.Off + r.Len
-	s.start, s.next, s.last = min(s.start, r.Off), max(s.next, end), r.At
-	s.run, s.recent = s.run+r.Len, s.recent+r.Len
-	s.reads++
-	// A reader that skips more than a quarter of what it passes is striding, not streaming.
-	dense := s.run*4 >= (s.next-s.start)*3
-	p := Prediction{Sequential: s.reads > 1 && dense, Order: &s.order}
+	b := &t.buckets[uint64(r.Ino)*0x9e3779b97f4a7c15>>58]
+	s := b.add(r)
+	p := Prediction{Sequential: s.reads > 2 || s.reads == 2 && !b.crowded(r), Order: &s.order}
 	var window int64
 	switch {
 	case p.Sequential:
 		p.Strength = uint8(min(MaxStrength, 1+bits.Len64(uint64(s.run>>19))))
 		window = s.window(latency)
-	case s.reads == 1 && r.Off == 0:
+	case r.Off == 0:
 		window = max(firstWindow, min(4*r.Len, minWindow), r.Len)
 	}
 	window = min(window, limit)
 	from, to := max(s.ahead, s.next), min(s.next+window, r.Size)
+	if s.holes() > 0 { // slower readers have yet to fill them
+		from = max(s.ahead, s.start, s.next-window)
+	}
 	if to > from {
 		p.From, p.To, s.ahead = from, to, to
 	}
@@ -121,31 +116,4 @@ func (s *stream) pace(latency time.Duration) float64 {
 		return average
 	}
 	return max(average, float64(s.recent)/(elapsed+latency).Seconds())
-}
-
-// find returns the stream that a read continues, or else starts one in place of the least recently used.
-func (t *Table) find(r Read) *stream {
-	bucket := &t.streams[uint64(r.Ino)*0x9e3779b97f4a7c15>>58]
-	var best *stream
-	oldest, nearest := &bucket[0], int64(0)
-	for i := range bucket {
-		s := &bucket[i]
-		if s.last < oldest.last || s.ino == 0 {
-			oldest = s
-		}
-		if s.ino != r.Ino {
-			continue
-		}
-		gap := max(r.Off-s.next, s.next-r.Off)
-		// A request may be behind the stream only if it fills a hole that a later request left.
-		fits := r.Off >= s.next || r.Off < s.start || s.run+r.Len <= s.next-s.start
-		if fits && gap <= min(max(minTolerance, 2*r.Len, s.run/2), maxTolerance) && (best == nil || gap < nearest) {
-			best, nearest = s, gap
-		}
-	}
-	if best == nil {
-		best = oldest
-		*best = stream{ino: r.Ino, start: r.Off, began: r.At, since: r.At}
-	}
-	return best
 }

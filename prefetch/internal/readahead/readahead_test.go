@@ -1,8 +1,12 @@
 package readahead
 
 import (
+	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
+
+	"github.com/spokefs/spokefs/fabric"
 )
 
 const request = 128 << 10
@@ -53,5 +57,64 @@ func TestTheWindowFollowsAReaderThatSpeedsUp(t *testing.T) {
 	}
 	if perLatency := int64(100 * read); lead < 4*perLatency {
 		t.Errorf("the window is %d MiB", lead>>20)
+	}
+}
+
+// A loader that does not shuffle gives its workers consecutive batches, at most two to each.
+func TestWorkersThatTakeTurnsAreOneStream(t *testing.T) {
+	for _, sample := range []int64{4096, 30_000, 110_000} {
+		for _, workers := range []int64{2, 6, 12, 32} {
+			for _, batch := range []int64{3, 16, 100} {
+				want := 0.97
+				if workers*batch*sample > maxTolerance { // each batch is a stream of its own
+					want = 0.8
+				}
+				if share := predictedShare(sample, workers, batch); share < want {
+					t.Errorf("%d workers, batches of %d times %d bytes: %.2f were predicted", workers, batch, sample, share)
+				}
+			}
+		}
+	}
+}
+
+// predictedShare returns how many samples of such a loader were predicted, after the first rounds.
+func predictedShare(sample, workers, batch int64) float64 {
+	const first, rounds = 4, 40
+	var table Table
+	random := rand.New(rand.NewPCG(1, 2))
+	predicted := make([]bool, rounds*workers*batch)
+	done := make([]int64, workers)
+	r := Read{Ino: 9, Len: sample, Size: int64(len(predicted)) * sample}
+	hits := 0
+	for slices.Min(done) < rounds*batch {
+		w := random.Int64N(workers)
+		round := done[w] / batch
+		if round == rounds || round > slices.Min(done)/batch+1 {
+			continue
+		}
+		n := (round*workers+w)*batch + done[w]%batch
+		if done[w]++; round >= first && predicted[n] {
+			hits++
+		}
+		r.At, r.Off = r.At.Add(time.Duration(sample)*50), n*sample // 20 MB/s
+		p := table.Observe(r, 60*time.Millisecond, 16<<20)
+		for i := p.From / sample; i*sample < p.To; i++ {
+			predicted[i] = true
+		}
+	}
+	return float64(hits) / float64((rounds-first)*workers*batch)
+}
+
+func TestRandomReadsPredictLittle(t *testing.T) {
+	const samples, length = 2000, 110_000
+	var table Table
+	var predicted int64
+	for i, n := range rand.New(rand.NewPCG(1, 2)).Perm(samples) {
+		r := Read{At: fabric.Instant(i) * 5e6, Ino: 9, Off: int64(n) * length, Len: length, Size: samples * length}
+		p := table.Observe(r, 60*time.Millisecond, 16<<20)
+		predicted += p.To - p.From
+	}
+	if share := float64(predicted) / (samples * length); share > 0.05 {
+		t.Errorf("%.2f of the file was predicted", share)
 	}
 }

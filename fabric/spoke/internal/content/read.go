@@ -12,7 +12,7 @@ import (
 
 // Reader lets the caller of Read follow and steer what is fetched.
 type Reader struct {
-	// Missed is called before the read waits for the network, possibly more than once, with about the bytes that it lacks.
+	// Missed is called before the read waits for the network, possibly more than once, with about the bytes that it asks for.
 	Missed func(bytes int64)
 	// WholeSmallFiles lets the first read of a small file fetch all of it.
 	WholeSmallFiles bool
@@ -82,13 +82,13 @@ func (s *Store) readBase(ctx context.Context, c *namespace.Content, dst []byte, 
 	if err != nil {
 		return err
 	}
-	return s.cache.ReadParts(ctx, class, parts, func() { missed(r, s.absentBytes(parts)) })
+	return s.cache.ReadParts(ctx, class, parts, func() { missed(r, requestedBytes(parts)) })
 }
 
-// absentBytes returns the length of those chunks of a read that are not cached.
-func (s *Store) absentBytes(parts []cache.Part) (bytes int64) {
+// requestedBytes returns the length of the chunks that a read has asked for itself.
+func requestedBytes(parts []cache.Part) (bytes int64) {
 	for _, p := range parts {
-		if !s.cache.Has(p.Ref) {
+		if p.Requested {
 			bytes += int64(p.Ref.Len)
 		}
 	}

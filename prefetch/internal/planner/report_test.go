@@ -1,0 +1,51 @@
+package planner
+
+import (
+	"math/rand/v2"
+	"testing"
+
+	"github.com/spokefs/spokefs/internal/base/randperm"
+)
+
+func TestWhatAPlanLeavesOutBelongsToItsJob(t *testing.T) {
+	const n = 1200
+	a := newArchive(n, 1, 110_000, 0.3)
+	l, samples := loader{1, 4, 16}, randperm.Perm(1, n)
+	a.read(l.openings(samples[:100], 10))
+	before := a.job()
+	if err := a.Submit(a.now, a.plan("job", samples[100:])); err != nil {
+		t.Fatal(err)
+	}
+	a.read(l.openings(samples[100:], 20))
+	jobs := a.Report(a.now).Jobs
+	if len(jobs) != 2 || jobs[1].ID != 0 || jobs[0].Read < before.Read+(n-100)*a.length {
+		t.Errorf("after %d bytes without a plan, the jobs are %+v", before.Read, jobs)
+	}
+}
+
+func TestDrawsWithReplacementHaveNoEpochs(t *testing.T) {
+	const n = 1000
+	w := newWorld(n, n*fileSize/3)
+	random := rand.New(rand.NewPCG(1, 2))
+	for pass := range 4 {
+		draws := make([]int32, n)
+		for i := range draws {
+			draws[i] = random.Int32N(1 + random.Int32N(n))
+		}
+		w.run(loader{1, 4, 16}.openings(draws, 10))
+		if job := w.Report(w.now).Jobs[0]; job.ID == 0 || job.Epoch != 0 || job.Epochs != nil {
+			t.Errorf("after pass %d, job %d (%s) is in epoch %d", pass, job.ID, job.Pattern, job.Epoch)
+		}
+	}
+}
+
+func TestWorkersThatReadInOrderAreNotTakenForRandom(t *testing.T) {
+	const n = 4000
+	for _, l := range []loader{{1, 6, 3}, {1, 4, 16}, {4, 2, 8}} {
+		a := newArchive(n, 1, 30_000, 2) // so that a unit stays after its first read
+		hits := a.read(l.openings(positions(n), 10))
+		if job := a.job(); hits < 0.9 || job.ID != 0 {
+			t.Errorf("%+v: hit ratio %.2f, pattern %q", l, hits, job.Pattern)
+		}
+	}
+}
