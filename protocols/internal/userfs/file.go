@@ -37,6 +37,21 @@ type File struct {
 // Open opens a file with the flags of package os, other than O_APPEND. mode is that of a new file.
 func (f FS) Open(ctx context.Context, name string, flag int, mode uint16) (_ *File, err error) {
 	defer f.measure("open", name)(&err)
+	return retryStale(func() (*File, error) { return f.openPath(ctx, name, flag, mode) })
+}
+
+// retryStale repeats an open whose file was replaced after its lookup.
+func retryStale(open func() (*File, error)) (file *File, err error) {
+	const attempts = 8
+	for range attempts {
+		if file, err = open(); !errors.Is(err, fabric.Stale) {
+			break
+		}
+	}
+	return file, err
+}
+
+func (f FS) openPath(ctx context.Context, name string, flag int, mode uint16) (*File, error) {
 	how := map[int]fabric.OpenMode{
 		os.O_RDONLY: fabric.OpenRead, os.O_WRONLY: fabric.OpenWrite, os.O_RDWR: fabric.OpenRead | fabric.OpenWrite,
 	}[flag&3]
@@ -60,11 +75,13 @@ func (f FS) Open(ctx context.Context, name string, flag int, mode uint16) (_ *Fi
 // OpenVersion opens a file for reading. It keeps showing the present version, whatever is written meanwhile.
 func (f FS) OpenVersion(ctx context.Context, name string) (_ *File, err error) {
 	defer f.measure("open", name)(&err)
-	p, err := f.find(ctx, name, true)
-	if err != nil {
-		return nil, err
-	}
-	return f.open(ctx, &p, fabric.OpenRead|fabric.OpenFixed)
+	return retryStale(func() (*File, error) {
+		p, err := f.find(ctx, name, true)
+		if err != nil {
+			return nil, err
+		}
+		return f.open(ctx, &p, fabric.OpenRead|fabric.OpenFixed)
+	})
 }
 
 func (f FS) findOrCreate(ctx context.Context, name string, flag int, mode uint16) (p place, created bool, err error) {
