@@ -7,7 +7,7 @@ const (
 	maxStreams = 64
 	// These bound how far from a stream's end a read may begin to be part of it.
 	minTolerance, maxTolerance = 256 << 10, 16 << 20
-	// maxPause is for how long after its last read a stream may become part of another.
+	// maxPause is for how long after its last read a stream counts as recent.
 	maxPause = 2 * time.Second
 )
 
@@ -83,8 +83,9 @@ func (s *stream) mayLeap(skipped, read int64) bool {
 }
 
 // meets reports whether s has reached the start of a stream that runs beside it. One that is far ahead has a reader of its own.
+// One that had ended before s began was left by a reader that goes backwards, or shuffles blocks.
 func (s *stream) meets(other *stream) bool {
-	return other.start > s.start && other.start <= s.next && other.next-s.next <= maxTolerance && s.last.Sub(other.last) < maxPause
+	return other.start > s.start && other.start <= s.next && other.next-s.next <= maxTolerance && other.last >= s.began
 }
 
 // absorb makes one stream of s and another that begins within it.

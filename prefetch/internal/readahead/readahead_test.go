@@ -118,3 +118,17 @@ func TestRandomReadsPredictLittle(t *testing.T) {
 		t.Errorf("%.2f of the file was predicted", share)
 	}
 }
+
+func TestReadingBackwardsPredictsLittle(t *testing.T) {
+	const block = 2 * request
+	var table Table
+	r := Read{Ino: 9, Len: request, Size: 1 << 30}
+	for start := int64(100 * block); start > 0; start -= block {
+		for r.Off = start; r.Off < start+block; r.Off += request {
+			r.At = r.At.Add(time.Millisecond)
+			if p := table.Observe(r, 50*time.Millisecond, 16<<20); p.To > start+2*block {
+				t.Fatalf("the read at %d predicts up to %d", r.Off, p.To)
+			}
+		}
+	}
+}
