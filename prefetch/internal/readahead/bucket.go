@@ -7,6 +7,8 @@ const (
 	maxStreams = 64
 	// These bound how far from a stream's end a read may begin to be part of it.
 	minTolerance, maxTolerance = 256 << 10, 16 << 20
+	// maxOverlap is the page that two neighbouring samples share.
+	maxOverlap = 4 << 10
 	// maxPause is for how long after its last read a stream counts as recent.
 	maxPause = 2 * time.Second
 )
@@ -19,7 +21,7 @@ func (b *bucket) add(r Read) *stream {
 	s := b.find(r)
 	before := s.next
 	s.next, s.last = max(s.next, r.Off+r.Len), r.At
-	s.run, s.recent = s.run+r.Len, s.recent+r.Len
+	s.run, s.recent = min(s.run+r.Len, s.next-s.start), s.recent+r.Len
 	s.reads++
 	for i := range *b {
 		if other := &(*b)[i]; other.ino == s.ino && other.start >= before && s.meets(other) {
@@ -69,7 +71,7 @@ func (s *stream) holes() int64 { return s.next - s.start - s.run }
 
 // takes reports whether a read belongs to the stream.
 func (s *stream) takes(r Read) bool {
-	if r.Off >= s.next {
+	if r.Off >= s.next-maxOverlap && r.Off > s.start && r.Off+r.Len > s.next {
 		return s.mayLeap(r.Off-s.next, r.Len)
 	}
 	// A request may be behind the stream only if it fills a hole that a later request left.
