@@ -201,8 +201,8 @@ type Effect interface{ effect() }
 
 // The effects of Table.Step.
 type (
-	// LeaseEffect answers a Renewed with OK, Fenced, or Unavailable if the node has an overdue recall or has not
-	// confirmed the term in time. The hub adds the wall time and replies after a barrier.
+	// LeaseEffect answers a Renewed with OK, Fenced, or Unavailable if the node has an overdue recall or its
+	// session is about to end. The hub adds the wall time and replies after a barrier.
 	LeaseEffect struct {
 		Session fabric.SessionID
 		Lease   Lease

@@ -68,7 +68,6 @@ type Table struct {
 	cfg         Config
 	term        fabric.Term
 	leading     bool
-	led         fabric.Instant
 	sessions    map[fabric.SessionID]*session
 	order       []*session // sorted by ID, so that effects are deterministic
 	unconfirmed int        // sessions that have not confirmed this term and may have older rights
@@ -260,7 +259,7 @@ func (t *Table) Step(now fabric.Instant, e Event, out []Effect) []Effect {
 // lead starts a term from the sessions, W rights and interest in the log.
 func (t *Table) lead(now fabric.Instant, e Led) {
 	t.reset()
-	t.term, t.leading, t.led, t.ticked = e.Term, true, now, now
+	t.term, t.leading, t.ticked = e.Term, true, now
 	for _, l := range e.Sessions {
 		t.open(now, l.Session, l.Epoch, false)
 	}
@@ -305,9 +304,8 @@ func (t *Table) renewed(now fabric.Instant, e Renewed, out []Effect) []Effect {
 	if s == nil {
 		return append(out, LeaseEffect{Session: e.Session, Code: fabric.Fenced})
 	}
-	names := s.confirmed || e.Dropped >= t.term
-	late := !names && now >= t.led.Add(ExpireAfter(t.cfg.Lease))
-	if s.expiring || s.retired || s.overdue > 0 || late {
+	// Each of these ends by itself or in an expiry. An unconfirmed term is no reason: the node learns the term from the lease.
+	if s.expiring || s.retired || s.overdue > 0 {
 		return append(out, LeaseEffect{Session: s.id, Code: fabric.Unavailable})
 	}
 	s.lastRenewal = now
@@ -315,7 +313,7 @@ func (t *Table) renewed(now fabric.Instant, e Renewed, out []Effect) []Effect {
 		t.holder(t.inode(ino), s).open = true
 	}
 	out = append(out, LeaseEffect{Session: s.id, Lease: Lease{Epoch: s.epoch, Term: t.term, Length: t.cfg.Lease}})
-	if names {
+	if e.Dropped >= t.term {
 		out = t.confirmTerm(now, s, out)
 	}
 	return out

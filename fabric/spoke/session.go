@@ -119,6 +119,9 @@ func (sm *sessionManager) runRenewals(ss *session) {
 			sm.workers.Go(sm.reestablishSession)
 			return
 		case err != nil:
+			if pause == 0 && ss.ctx.Err() == nil {
+				sm.deps.Slog.Info("cannot renew the lease; trying again", "err", err)
+			}
 			if !backoff(ss.ctx, &pause) {
 				return
 			}
