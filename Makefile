@@ -188,7 +188,8 @@ first-copy: ## copy a tree over a simulated link and show when the link idles, i
 
 site: ## measure the WAN bytes of a site whose nodes share a cache, as processes in network namespaces
 	SPOKEFS_SITE_MIB=128 SPOKEFS_SITE_NODES=16 $(GO) test -count=1 -v -run TestSiteFetchesOnce ./e2e/cluster
-	SPOKEFS_SITE_MIB=256 SPOKEFS_SITE_NODES=8 $(GO) test -count=1 -v -run 'TestSite(HoldsMore|Loses)' ./e2e/cluster
+	SPOKEFS_SITE_MIB=256 SPOKEFS_SITE_NODES=8 $(GO) test -count=1 -v -run TestSiteLoses ./e2e/cluster
+	SPOKEFS_SITE_MIB=1536 SPOKEFS_SITE_CACHE_MIB=512 $(GO) test -count=1 -v -run TestSiteHoldsMore ./e2e/cluster
 
 BUSY_NODES ?= 10 100 1000
 

@@ -179,13 +179,20 @@ func TestSiteFetchesOnce(t *testing.T) {
 	}
 }
 
-// A data set of three times a node's cache stays in the caches of four. Each node reads other files in each epoch.
+// A data set that is larger than a node's cache stays in the caches of four. Each node reads other files in each epoch.
+//
+// Prefetching may take an eighth of a cache, and the node's share must fit in the rest. Shares are random, with a standard
+// deviation of about 0.9 √n MiB around n MiB, so small caches cannot be filled as far as those of 'make site'.
 func TestSiteHoldsMoreThanANode(t *testing.T) {
 	const nodes = 4
-	cache := setting(t, "SPOKEFS_SITE_CACHE_MIB", 128)
-	s := startSite(t, nodes, 3*cache, cache)
+	s := startSite(t, nodes, setting(t, "SPOKEFS_SITE_MIB", 256), setting(t, "SPOKEFS_SITE_CACHE_MIB", 128))
 	for epoch, most := range []float64{1.02, 0.001, 0.001} {
 		s.expectCopies(fmt.Sprint("epoch ", epoch+1), s.read(s.nodes, func(node, file int) bool { return (file+epoch)%nodes == node }), most)
+		var fetched []int64
+		for _, n := range s.nodes {
+			fetched = append(fetched, s.status(n).Wan.Stored>>20)
+		}
+		t.Logf("the nodes have fetched %v MiB", fetched)
 	}
 }
 
