@@ -52,7 +52,7 @@ type Access struct {
 	Kind           Kind
 	Mode           Mode          // of the portal that the client uses
 	Waited         time.Duration // Wait only
-	Missing        int64         // a Read that missed: the length of the chunks that were not yet on their way
+	Missing        int64         // a Read that missed: the length of the chunks that it has asked for, or 0 if unknown
 }
 
 // Bid is an offer to fetch a range of a file.

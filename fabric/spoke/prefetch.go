@@ -192,13 +192,16 @@ func (r *observedRead) missed(bytes int64) {
 	if r.access.Hit == prefetch.Resident {
 		r.access.Missing = bytes
 		r.access.Hit = prefetch.Miss
+		if bytes == 0 {
+			r.access.Hit = prefetch.Late
+		}
 		r.began = r.s.deps.Boot()
 		r.s.prefetch.Observe(&r.access)
 	}
 }
 
 func (r *observedRead) end() {
-	if r.access.Hit == prefetch.Miss {
+	if r.access.Hit != prefetch.Resident {
 		r.access.Op = prefetch.Wait
 		r.access.Waited = r.s.deps.Boot().Sub(r.began)
 		r.s.counters.waitedFor(r.access.Waited)

@@ -44,7 +44,7 @@ type dataSet struct {
 	hits        int64
 	read        int64
 	waitedBytes int64 // of reads that waited
-	demanded    int64 // bytes fetched that no model is charged with
+	uncharged   int64 // bytes fetched that no model is charged with
 	waited      time.Duration
 	byEpoch     epochLog
 
@@ -86,10 +86,10 @@ func (s *dataSet) takeCounters(other *dataSet) {
 	s.opens += other.opens
 	s.hits += other.hits
 	s.read += other.read
-	s.demanded += other.fetched()
+	s.uncharged += other.fetched()
 	s.waited += other.waited
 	s.waitedBytes += other.waitedBytes
-	other.demanded -= other.fetched()
+	other.uncharged -= other.fetched()
 	other.opens, other.hits, other.read, other.waited, other.waitedBytes = 0, 0, 0, 0, 0
 	other.byEpoch = epochLog{}
 }
@@ -176,7 +176,7 @@ func (p *Planner) resetLoose() {
 	old := p.loose
 	p.drop(old)
 	p.loose = &dataSet{mode: old.mode, account: old.account, pace: old.pace, last: old.last,
-		opens: old.opens, hits: old.hits, read: old.read, demanded: old.demanded, waitedBytes: old.waitedBytes, waited: old.waited}
+		opens: old.opens, hits: old.hits, read: old.read, uncharged: old.uncharged, waitedBytes: old.waitedBytes, waited: old.waited}
 }
 
 // resizeFile follows a file that has been written. It waits for another access if a fetch is in the way.

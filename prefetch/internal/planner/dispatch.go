@@ -179,7 +179,7 @@ func (p *Planner) Done(now fabric.Instant, b *Batch, res Result) {
 	for i, bu := range b.units {
 		if bu.unit == noUnit {
 			if res.Bytes != nil {
-				bu.set.demanded += res.Bytes[i]
+				bu.set.uncharged += res.Bytes[i]
 				total += res.Bytes[i]
 			}
 			p.effects.Retain(b.Ranges[i], Unhold)
@@ -194,7 +194,7 @@ func (p *Planner) Done(now fabric.Instant, b *Batch, res Result) {
 		if res.Bytes != nil {
 			fetched = min(res.Bytes[i], length)
 			total += fetched
-			s.demanded += res.Bytes[i] - fetched
+			s.uncharged += res.Bytes[i] - fetched
 		}
 		if excess := length - fetched; un.flags&unaccounted == 0 {
 			s.account.Fetched(un.model, -excess)
@@ -204,7 +204,7 @@ func (p *Planner) Done(now fabric.Instant, b *Batch, res Result) {
 				s.account.Used(un.model, -excess, un.flags&late != 0)
 			}
 		} else {
-			s.demanded += fetched
+			s.uncharged += fetched
 		}
 		if un.flags&unaccounted != 0 && s.records != nil && s.files[un.file].units() == 1 { // its reader may have gone on already
 			un.flags |= finished

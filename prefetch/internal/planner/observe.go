@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -97,7 +98,9 @@ func (s *dataSet) touch(f *file, a *prefetch.Access, now fabric.Instant) {
 // count adds a client's read to the counters.
 func (s *dataSet) count(a *prefetch.Access) {
 	s.read += a.Len
-	s.demanded += a.Missing
+	if a.Hit == prefetch.Miss {
+		s.uncharged += cmp.Or(a.Missing, a.Len)
+	}
 	s.pace.bytes += a.Len
 	if a.Hit != prefetch.Resident {
 		s.waitedBytes += a.Len
@@ -140,7 +143,7 @@ func (s *dataSet) readThrough(f *file) bool {
 // missedAgain reports whether a read misses a block that this visit has finished and let go. Then a second pass
 // began before the first had ended, as when a file is the last of one epoch and the first of the next.
 func (s *dataSet) missedAgain(f *file, a *prefetch.Access) bool {
-	if a.Op != prefetch.Read || a.Hit != prefetch.Miss || f.units() == 1 {
+	if a.Op != prefetch.Read || a.Hit == prefetch.Resident || f.units() == 1 {
 		return false
 	}
 	un := &s.units[f.unitAt(a.Off+a.Len/2)]
@@ -247,7 +250,7 @@ func (p *Planner) read(s *dataSet, n int32, a *prefetch.Access) {
 	sequential := false
 	if f.units() > 1 {
 		sequential = p.readAhead(s, n, a)
-	} else if a.Hit == prefetch.Miss && a.Off == 0 && a.Len < f.size {
+	} else if a.Hit != prefetch.Resident && a.Off == 0 && a.Len < f.size {
 		p.wantRest(s, f.first)
 	}
 	for u := f.unitAt(a.Off); u <= f.unitAt(a.Off+a.Len-1); u++ {
@@ -272,7 +275,7 @@ func (p *Planner) readAhead(s *dataSet, n int32, a *prefetch.Access) bool {
 		limit = p.leadInModel(s, f, end, limit)
 	}
 	next := p.streams.Observe(readahead.Read{At: p.now, Ino: a.Ino, Off: a.Off, Len: a.Len, Size: f.size}, p.link.Latency(), limit)
-	if next.From <= end && end < next.To && a.Hit == prefetch.Miss && f.unitAt(end) == f.unitAt(end-1) {
+	if next.From <= end && end < next.To && a.Hit != prefetch.Resident && f.unitAt(end) == f.unitAt(end-1) {
 		p.wantRest(s, f.unitAt(end))
 	}
 	p.wantStream(s, n, next, end)

@@ -241,7 +241,7 @@ func (p *Planner) readRecord(s *dataSet, n int32, a *prefetch.Access, begins boo
 	if begins || f.units() > 1 {
 		p.read(s, n, &in)
 	}
-	if a.Hit == prefetch.Miss && a.Mode != prefetch.Off && f.units() == 1 && a.Off+a.Len < s.records.where[n].end() {
+	if a.Hit != prefetch.Resident && a.Mode != prefetch.Off && f.units() == 1 && a.Off+a.Len < s.records.where[n].end() {
 		p.wantRest(s, f.first)
 	}
 }

@@ -55,7 +55,7 @@ func (p *Planner) Report(now fabric.Instant) prefetch.Report {
 func (s *dataSet) fetched() int64 {
 	var ahead prefetch.ModelReport
 	s.account.AddTo(&ahead)
-	return ahead.Fetched + s.demanded
+	return ahead.Fetched + s.uncharged
 }
 
 // patternOf names how a data set is being read. Models and repeated orders are followed outside the data set.

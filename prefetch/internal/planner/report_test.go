@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/internal/base/randperm"
+	"github.com/spokefs/spokefs/prefetch"
 )
 
 func TestWhatAPlanLeavesOutBelongsToItsJob(t *testing.T) {
@@ -46,6 +47,21 @@ func TestWorkersThatReadInOrderAreNotTakenForRandom(t *testing.T) {
 		hits := a.read(l.openings(positions(n), 10))
 		if job := a.job(); hits < 0.9 || job.ID != 0 {
 			t.Errorf("%+v: hit ratio %.2f, pattern %q", l, hits, job.Pattern)
+		}
+	}
+}
+
+func TestAReadCountsWhatItFetches(t *testing.T) {
+	for want, read := range map[int64]prefetch.Access{
+		70_000: {Hit: prefetch.Miss, Missing: 70_000},
+		page:   {Hit: prefetch.Miss},
+		0:      {Hit: prefetch.Late},
+	} {
+		w := newWorld(0, 1<<30)
+		read.Op, read.Ino, read.Len, read.Size = prefetch.Read, firstIno, page, page
+		w.Observe(&read)
+		if got := w.Report(w.now).Jobs[0].Fetched; got != want {
+			t.Errorf("%+v counts as %d bytes, want %d", read, got, want)
 		}
 	}
 }

@@ -81,7 +81,7 @@ func (p *Planner) readProbe(s *dataSet, f *file, a *prefetch.Access, run int64) 
 		l.lastProbe = i
 		l.probes++
 	}
-	if end > l.members[i].Off && (a.Hit == prefetch.Miss || l.probed != nil) {
+	if end > l.members[i].Off && (a.Hit != prefetch.Resident || l.probed != nil) {
 		if probes := p.probesWith(l); probes > 1 {
 			p.queueLoad(f, l)
 			ahead := int(min(maxPieces, p.space/8/(run+chunkSlack)))
