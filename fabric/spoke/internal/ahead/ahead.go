@@ -101,6 +101,7 @@ func (s *Source) Fetch(ctx context.Context, urgent bool, ranges []engine.Range) 
 	}
 	res := engine.Result{Bytes: make([]int64, len(ranges))}
 	var refs, shared []storage.Ref
+	counted := map[storage.Ref]bool{} // neighbouring records share chunks
 	for i, part := range parts {
 		if asked[i] {
 			res.Bytes[i] = int64(len(part.Content.Inline))
@@ -112,7 +113,8 @@ func (s *Source) Fetch(ctx context.Context, urgent bool, ranges []engine.Range) 
 			s.share(ranges[i].Ino, refs[first:])
 		}
 		for _, ref := range refs[first:] {
-			if s.cache.State(ref).Presence == cache.Absent {
+			if s.cache.State(ref).Presence == cache.Absent && !counted[ref] {
+				counted[ref] = true
 				res.Bytes[i] += int64(ref.Len)
 				res.Setup = s.now().Sub(began)
 			}
