@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -42,6 +43,12 @@ type loaderJob struct {
 	cache   float64 // as a share of the data set
 	hits    []float64
 	bytes   float64 // the most that may cross the link for each byte used
+}
+
+// inOrder reports whether the job goes forward through one file. That is a single open, so its hit ratio counts bytes.
+func (job loaderJob) inOrder() bool {
+	_, order, _ := strings.Cut(job.name, "-")
+	return slices.Contains([]string{"sequential", "interleaved", "strided", "blocks"}, order)
 }
 
 var (
@@ -81,6 +88,11 @@ var (
 		{"lmdb-sequential", false, 0.3, []float64{0}, 1.2},
 		{"array-sequential", false, 0.3, []float64{0}, 1.2},
 		{"array-interleaved", false, 0.3, []float64{0}, 1.2},
+		{"hdf5-strided", false, 0.3, []float64{0}, 0.5}, // it reads a quarter of the samples
+		{"lmdb-strided", false, 0.3, []float64{0}, 0.5},
+		{"array-strided", false, 0.3, []float64{0}, 0.5},
+		{"hdf5-blocks", false, 0.3, []float64{0}, 1.5},
+		{"array-blocks", false, 0.3, []float64{0}, 1.5},
 		{"parquet-stream", false, 0.3, []float64{0}, 1.5},
 		{"safetensors-mmap", false, 0.3, []float64{0}, 1.5},
 		{"named-mmap", false, 0.3, []float64{0}, 1.5},
@@ -107,6 +119,7 @@ type epochResult struct {
 	busy                 float64 // percent of the time
 	seconds              float64
 	opens, hits, fetched int64
+	read, waited         int64 // bytes
 	reported             int64 // the bytes fetched according to 'spokefs jobs'
 }
 
@@ -179,6 +192,9 @@ func (b *loaderBench) check(t *testing.T, job loaderJob) {
 	}
 	spoke := b.coldSpoke(t, int64(job.cache*used), protocol, "")
 	for i, r := range b.run(t, job, filepath.Join(spoke.Address, kind), spoke) {
+		if job.inOrder() {
+			r.opens, r.hits = r.read, r.read-r.waited
+		}
 		t.Logf("epoch %d: %.1f s, AU %.0f, hit ratio %.2f, %.2f times the bytes used", i+1, r.seconds, r.busy, r.hitRatio(), float64(r.fetched)/used)
 		if r.hitRatio() < job.hits[i] || float64(r.fetched) > job.bytes*used {
 			t.Errorf("want a hit ratio of at least %.2f, and at most %.1f times the bytes", job.hits[i], job.bytes)
@@ -287,6 +303,7 @@ func (b *loaderBench) run(t *testing.T, job loaderJob, folder string, spoke *tes
 			now := totals(t, spoke)
 			r := epochResult{opens: now.opens - before.opens, hits: now.hits - before.hits, fetched: now.fetched - before.fetched}
 			r.reported = now.reported - before.reported
+			r.read, r.waited = now.read-before.read, now.waited-before.waited
 			_, err := fmt.Sscan(text, &r.busy, &r.seconds)
 			must(t, err)
 			epochs = append(epochs, r)
@@ -318,6 +335,8 @@ func totals(t *testing.T, spoke *testbed.Spoke) (r epochResult) {
 		r.opens += job.Opens
 		r.hits += job.Hits
 		r.reported += job.Fetched
+		r.read += job.Read
+		r.waited += job.WaitedBytes
 	}
 	return r
 }

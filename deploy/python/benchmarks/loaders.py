@@ -30,7 +30,7 @@ from torch.utils.data import DataLoader, Dataset, DistributedSampler, RandomSamp
 import spokefs
 
 # The command line may change these. The ranks share the batch and the workers, but each has at least two workers.
-JOB = argparse.Namespace(batch=16, workers=2, ranks=2, seed=42, shards=8)
+JOB = argparse.Namespace(batch=16, workers=2, ranks=2, seed=42, shards=8, nodes=4, block=8 << 20)
 TARS = 32
 # The file of each kind of model. Those in Hugging Face's cache have no suffix.
 MODELS = {"safetensors": "weights", "named": "model.safetensors", "torch": "weights"}
@@ -279,8 +279,9 @@ def train(gpu: Accelerator, epochs: int, *passes: Sequence[Iterable[int]]) -> No
         gpu.end_epoch()
 
 
-def ranks(data: Dataset, shuffle: bool = True, planned: bool = False) -> list[DataLoader]:
-    samplers: list[Any] = [DistributedSampler(data, JOB.ranks, rank, shuffle, JOB.seed) for rank in range(JOB.ranks)]
+def ranks(data: Dataset, shuffle: bool = True, planned: bool = False, nodes: int = 1) -> list[DataLoader]:
+    world = JOB.ranks * nodes
+    samplers: list[Any] = [DistributedSampler(data, world, rank, shuffle, JOB.seed) for rank in range(JOB.ranks)]
     if planned:
         samplers = [spokefs.PlannedSampler(sampler, data) for sampler in samplers]
     return [loader(data, JOB.ranks, sampler=sampler) for sampler in samplers]
@@ -372,6 +373,11 @@ def run(order: str, data: Dataset, epochs: int, gpu: Accelerator) -> None:
         train(gpu, epochs, [loader(data)])
     elif order == "interleaved":
         train(gpu, epochs, ranks(data, shuffle=False))
+    elif order == "strided":  # this node is one of several
+        train(gpu, epochs, ranks(data, shuffle=False, nodes=JOB.nodes))
+    elif order == "blocks":
+        blocks = torch.arange(len(data)).split(JOB.block // JOB.size)
+        train(gpu, epochs, [loader(data, sampler=torch.cat([blocks[i] for i in torch.randperm(len(blocks))]).tolist())])
     elif order == "distributed":
         train(gpu, epochs, ranks(data))
     elif order == "resumed":  # from a checkpoint in the middle of the eighth epoch

@@ -27,6 +27,7 @@ type dataSet struct {
 	detect.Candidate
 	fileTable
 	records    *records // nil unless its entries are ranges of files
+	stridedFor int      // further reads outside stripes for which it counts as strided
 	scatter    *scatter // nil until a read of a large file has missed
 	leastShift uint8
 	dropped    bool

@@ -116,7 +116,7 @@ func (p *Planner) pull(s *dataSet, b *Batch) bool {
 	if s.scattered() {
 		return p.pullFill(s, b)
 	}
-	return !s.isLoose() && p.pullResidual(s, b)
+	return !s.isLoose() && !s.strided() && p.pullResidual(s, b)
 }
 
 // horizon is how soon a read must be expected for its fetch to be urgent.

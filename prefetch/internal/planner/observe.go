@@ -54,14 +54,16 @@ func (p *Planner) Observe(a *prefetch.Access) {
 	if s.files[n].size != a.Size {
 		p.resizeFile(s, n, a.Size)
 	}
-	p.observeFile(s, n, a, r.len)
-	if jumps {
+	strides := jumps && p.followStride(s, a)
+	p.observeFile(s, n, a, r.len, strides)
+	if jumps && !strides {
 		p.followJumps(s, nil, a, r, begun)
 	}
 }
 
-// observeFile takes an access to a file. run is how many bytes its reader has read in a row.
-func (p *Planner) observeFile(s *dataSet, n int32, a *prefetch.Access, run int64) {
+// observeFile takes an access to a file. run is how many bytes its reader has read in a row, and strides is set if that
+// model has taken the read.
+func (p *Planner) observeFile(s *dataSet, n int32, a *prefetch.Access, run int64, strides bool) {
 	f := &s.files[n]
 	starts := a.Op == prefetch.Open || a.Op == prefetch.Read && a.Off == 0
 	others := uint32(min(256, max(8, len(s.files)/4)))
@@ -77,8 +79,8 @@ func (p *Planner) observeFile(s *dataSet, n int32, a *prefetch.Access, run int64
 		p.wait(s, f, a)
 	case a.Op == prefetch.Read && a.Len > 0:
 		s.count(a)
-		if s.scattered() && !s.scatter.streams(a.Ino, run) {
-			p.readJump(s, f, a)
+		if strides || s.scattered() && !s.scatter.streams(a.Ino, run) {
+			p.readJump(s, f, a, strides)
 		} else if !p.readProbe(s, f, a, run) {
 			p.read(s, n, a)
 		}
@@ -116,14 +118,14 @@ func (p *Planner) wait(s *dataSet, f *file, a *prefetch.Access) {
 	}
 }
 
-// readJump takes a read of a sample that is much smaller than a unit, so that nothing is worth fetching for it.
-func (p *Planner) readJump(s *dataSet, f *file, a *prefetch.Access) {
+// readJump takes a read of a sample that is much smaller than a unit, so that no unit is worth fetching for it.
+func (p *Planner) readJump(s *dataSet, f *file, a *prefetch.Access, sequential bool) {
 	if a.Mode == prefetch.Off {
 		return
 	}
 	s.account.Read(a.Len)
 	for u := f.unitAt(a.Off); u <= f.unitAt(a.Off+a.Len-1); u++ {
-		if p.use(s, u, a, false); a.Hit == prefetch.Resident {
+		if p.use(s, u, a, sequential); a.Hit == prefetch.Resident {
 			p.settle(s, u, a)
 		}
 	}
@@ -274,7 +276,8 @@ func (p *Planner) readAhead(s *dataSet, n int32, a *prefetch.Access) bool {
 	if p.isLoading(f) {
 		limit = p.leadInModel(s, f, end, limit)
 	}
-	next := p.streams.Observe(readahead.Read{At: p.now, Ino: a.Ino, Off: a.Off, Len: a.Len, Size: f.size}, p.link.Latency(), limit)
+	read := readahead.Read{At: p.now, Ino: a.Ino, Off: a.Off, Len: a.Len, Size: f.size, Indexed: p.isContainer(f.ino, f.kind)}
+	next := p.streams.Observe(read, p.link.Latency(), limit)
 	if next.From <= end && end < next.To && a.Hit != prefetch.Resident && f.unitAt(end) == f.unitAt(end-1) {
 		p.wantRest(s, f.unitAt(end))
 	}

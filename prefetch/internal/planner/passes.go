@@ -63,8 +63,17 @@ func (ps *pass) over() bool { return bits.OnesCount16(ps.repeats) >= passBurst }
 // end returns the first jump of the next pass, once this one is over.
 func (ps *pass) end() int { return max(ps.first, slices.Min(ps.latest[:bits.Len16(ps.repeats)])) }
 
+// drawn reports whether a pass has more repeats than an epoch would.
+func (ps *pass) drawn() bool { return ps.strays > 32+ps.samples/16 }
+
+// drawsAgain reports whether a job repeats samples without epochs. sc may be nil.
+func (sc *scatter) drawsAgain() bool {
+	return sc != nil && sc.random && (sc.drawn || sc.pass.drawn())
+}
+
 // beginPass starts a pass at a jump.
 func (sc *scatter) beginPass(first int) {
+	sc.drawn = sc.pass.drawn()
 	sc.pass = pass{first: first, previous: sc.pass.samples, starts: map[start]bool{}}
 	for _, jump := range sc.jumps[first-sc.dropped:] {
 		if jump.len > sc.indexRead {
@@ -117,7 +126,7 @@ func (s *dataSet) exact() bool {
 // teaches reports whether records should be learned from a pass that is over. known is set if the job has some.
 func (ps *pass) teaches(known bool) bool {
 	switch {
-	case ps.previous > 0 && ps.strays > 32+ps.samples/16: // random draws end a pass by chance, again and again
+	case ps.previous > 0 && ps.drawn(): // random draws end a pass by chance, again and again
 		return false
 	case !known:
 		return true
@@ -204,16 +213,25 @@ func (s *dataSet) superseded() bool {
 	return s.scatter != nil && s.scatter.records != nil && !s.scatter.records.dropped
 }
 
-// plannedFor returns the data set whose plans are for all files that s jumps about in, or nil. Those jumps are what the plans
-// leave out, such as an index.
-func (p *Planner) plannedFor(s *dataSet) *dataSet {
-	if !s.scattered() {
+// plannedFor returns the data set with the plans for the file that s has read last, or nil unless all files that it has read
+// have plans. Its reads are then what the plans leave out, such as an index.
+func (p *Planner) plannedFor(s *dataSet) (planned *dataSet) {
+	if s.records != nil || !s.largeFiles() {
 		return nil
 	}
-	planned := p.recordsOf(s.scatter.files[0])
-	leftOut := func(ino fabric.Ino) bool { return !planned.hasRecordsOf(ino) }
-	if planned == nil || planned.learned() || slices.ContainsFunc(s.scatter.files, leftOut) {
-		return nil
+	var last *file
+	for i := range s.files {
+		f := &s.files[i]
+		if f.visits == 0 {
+			continue
+		}
+		set := p.recordsOf(f.ino)
+		if set == nil || set.learned() {
+			return nil
+		}
+		if last == nil || f.idle(p.now) < last.idle(p.now) {
+			last, planned = f, set
+		}
 	}
 	return planned
 }

@@ -12,8 +12,12 @@ const (
 	noUnit = -1
 )
 
+func fetchesPieces(mode prefetch.Mode) bool {
+	return mode == prefetch.Balanced || mode == prefetch.Eager
+}
+
 func (s *dataSet) wantPiece(r record) {
-	if s.pieces.len() < maxPieces && (s.mode == prefetch.Balanced || s.mode == prefetch.Eager) {
+	if s.pieces.len() < maxPieces && fetchesPieces(s.mode) {
 		s.pieces.push(r)
 	}
 }

@@ -110,6 +110,7 @@ type Planner struct {
 	loads      []*load // at most one for each layout
 	runs       [32]run
 	scatters   map[fabric.Ino]*scatter // of loose files
+	strides    map[fabric.Ino]*stride
 
 	gate      gate.Gate
 	link      *link.Estimator
@@ -131,7 +132,8 @@ type Planner struct {
 // New returns a planner that knows nothing yet.
 func New(cfg Config, effects Effects) *Planner {
 	p := &Planner{cfg: cfg, fileLimit: MaxFiles, effects: effects, link: link.New(cfg.InFlight), random: 1,
-		surveys: map[detect.Candidate]bool{}, layouts: map[fabric.Ino]*layout{}, scatters: map[fabric.Ino]*scatter{}}
+		surveys: map[detect.Candidate]bool{}, layouts: map[fabric.Ino]*layout{}, scatters: map[fabric.Ino]*scatter{},
+		strides: map[fabric.Ino]*stride{}}
 	p.loose = &dataSet{account: gate.Account{Credit: looseCredit}}
 	return p
 }

@@ -37,7 +37,7 @@ func (p *Planner) Report(now fabric.Instant) prefetch.Report {
 			job.Held = min(job.Held, job.Bytes)
 		}
 		if !s.isLoose() {
-			if s.epochs.Regular() || s.keepsToOrder() {
+			if !s.scatter.drawsAgain() && (s.epochs.Regular() || s.keepsToOrder()) {
 				job.Epoch, job.Epochs = s.epochs.Number, s.byEpoch.report(s.counters())
 			}
 			// Prefetch cannot make bandwidth: what the link does not carry in an epoch must come from the cache.
@@ -76,6 +76,9 @@ func (s *dataSet) pattern() string {
 	}
 	if s.scattered() {
 		return "random reads inside large files"
+	}
+	if s.strided() && len(s.orders.list) == 0 {
+		return "strided reads inside large files"
 	}
 	for _, sched := range s.orders.list {
 		if sched.Dormant() || sched.offset() > 0 || sched.validation {

@@ -65,3 +65,19 @@ func TestAReadCountsWhatItFetches(t *testing.T) {
 		}
 	}
 }
+
+func TestDrawsInsideALargeFileHaveNoEpochs(t *testing.T) {
+	const n = 1200
+	a := newArchive(n, 1, 110_000, 0.3)
+	random := rand.New(rand.NewPCG(1, 2))
+	for pass := range 4 {
+		draws := make([]int32, n)
+		for i := range draws {
+			draws[i] = random.Int32N(n)
+		}
+		a.read(loader{1, 4, 16}.openings(draws, 10))
+		if job := a.job(); pass > 0 && (job.ID == 0 || job.Epoch != 0) { // the first repeats may be a restart
+			t.Errorf("after pass %d, job %d (%s) is in epoch %d", pass, job.ID, job.Pattern, job.Epoch)
+		}
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/gate"
+	"github.com/spokefs/spokefs/prefetch/internal/readahead"
 )
 
 // Distances, in visits, for units whose place in the order is not known.
@@ -393,6 +394,16 @@ func (p *Planner) watch(s *dataSet, u int32, model gate.Model) {
 	}
 }
 
+// leftBehind reports whether a unit of a loose file was fetched for a stream that has ended, and its room may be needed. Such
+// units would otherwise stay while any part of the file is read, and stop all read-ahead outside data sets.
+func (p *Planner) leftBehind(s *dataSet, u int32) bool {
+	if !s.isLoose() || s.units[u].model != gate.Stream || s.heldBytes < p.looseLimit(candidate{set: s, unit: u})/2 {
+		return false
+	}
+	r := s.rangeOf(u)
+	return !p.streams.Expects(readahead.Read{At: p.now, Ino: r.Ino, Off: r.Off, Len: r.Len})
+}
+
 func (p *Planner) expire() {
 	for i := range p.expiries {
 		for q := &p.expiries[i]; q.len() > 0 && q.peek().at <= p.now; {
@@ -401,6 +412,9 @@ func (p *Planner) expire() {
 			f := &s.files[un.file]
 			switch {
 			case un.slot == 0 || un.model >= gate.Listing || un.cost == 0 && s.retains():
+			case un.flags&inFlight == 0 && f.idle(p.now) < staleAfter && p.leftBehind(s, e.unit):
+				s.account.Excuse(un.model, int64(un.cost)) // every stream overshoots; the gate learns which are worth it
+				p.letGo(s, e.unit, Unhold)
 			case un.flags&inFlight != 0 || f.visits != 0 && f.idle(p.now) < staleAfter || p.awaitsLoad(f, un):
 				p.watch(s, e.unit, un.model)
 			default:

@@ -35,7 +35,8 @@ type run struct {
 	last      fabric.Instant
 	missed    bool     // as its scatter has counted
 	missedRow bool     // as learned rows have counted
-	sample    bool     // it has been counted as one
+	open      bool     // it has been counted as one
+	sample    bool     // likewise
 	scatter   *scatter // that has it as jumps[jump], or nil
 	jump      int
 }
@@ -90,6 +91,7 @@ type scatter struct {
 
 	spread  spread
 	pass    pass
+	drawn   bool     // the pass before was
 	records *dataSet // that was learned
 
 	fillFile int
@@ -146,7 +148,8 @@ func (p *Planner) followJumps(s, records *dataSet, a *prefetch.Access, r *run, b
 		sc.missed++
 	}
 	if sc.random && records == nil { // each jump counts as an open
-		s.countJump(begun, missed, p.now)
+		r.open = r.open || begun
+		s.countJump(begun, missed && r.open, p.now)
 		if rest := min(r.off+sc.least, a.Size) - r.end(); missed && a.Len <= smallRequest && rest > 0 && !s.fills() {
 			s.wantPiece(record{a.Ino, r.end(), rest})
 		}

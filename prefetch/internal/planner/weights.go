@@ -135,9 +135,9 @@ func (p *Planner) isLoading(f *file) bool {
 	return slices.ContainsFunc(p.loads, func(ld *load) bool { return ld.ino == f.ino && ld.layout.loading && len(ld.layout.tensors) > 0 })
 }
 
-// leadInModel limits the read-ahead beyond end in a model that is being fetched. That needs none, since what follows a tensor
-// in the file may be needed much later. If the room for tensors is full of others than the reader wants, it goes to the end of
-// a tensor that the reader has jumped to, and further only if the reader does.
+// leadInModel limits the read-ahead beyond end in a model that is being fetched. Usually there is none, since what follows a
+// tensor in the file may be needed much later. But the room for tensors may be full of ones that the reader does not want yet.
+// Read-ahead then covers the rest of the tensor that it has jumped to.
 func (p *Planner) leadInModel(s *dataSet, f *file, end, limit int64) int64 {
 	if s.units[f.unitAt(end-1)].isTensor() || p.roomForTensors(s) >= 1<<f.unitShift() {
 		return 0

@@ -5,6 +5,7 @@ package readahead
 
 import (
 	"math/bits"
+	"slices"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -22,6 +23,7 @@ const (
 type stream struct {
 	ino         fabric.Ino
 	start, next int64 // the offsets that its reads span
+	block, end  int64 // the length and the end of the block that it is expected to read, or 0
 	run         int64 // bytes read
 	ahead       int64 // predicted up to here
 	reads       int
@@ -51,6 +53,7 @@ type Read struct {
 	At             fabric.Instant
 	Ino            fabric.Ino
 	Off, Len, Size int64
+	Indexed        bool // the file has an index, which tells the lengths of its parts
 }
 
 // Prediction is the range that a stream is expected to read, beyond what was predicted before. It may be empty.
@@ -66,14 +69,17 @@ type Prediction struct {
 
 // Observe takes a read. latency is how long a fetch takes, and limit is the largest window in bytes.
 func (t *Table) Observe(r Read, latency time.Duration, limit int64) Prediction {
-	b := &t.buckets[uint64(r.Ino)*0x9e3779b97f4a7c15>>58]
+	b := t.bucketOf(r.Ino)
 	s := b.add(r)
+	if s.reads == 2 && !r.Indexed || s.overran() {
+		b.expectEnd(s)
+	}
 	p := Prediction{Sequential: s.reads > 2 || s.reads == 2 && !b.crowded(r), Order: &s.order}
 	var window int64
 	switch {
 	case p.Sequential:
 		p.Strength = uint8(min(MaxStrength, 1+bits.Len64(uint64(s.run>>19))))
-		window = s.window(latency)
+		window = s.fitToBlock(s.window(latency))
 	case r.Off == 0:
 		window = max(firstWindow, min(4*r.Len, minWindow), r.Len)
 	}
@@ -86,6 +92,17 @@ func (t *Table) Observe(r Read, latency time.Duration, limit int64) Prediction {
 		p.From, p.To, s.ahead = from, to, to
 	}
 	return p
+}
+
+func (t *Table) bucketOf(ino fabric.Ino) *bucket {
+	return &t.buckets[uint64(ino)*0x9e3779b97f4a7c15>>58]
+}
+
+// Expects reports whether a recent stream has predicted a part of a range, and has not left it far behind.
+func (t *Table) Expects(r Read) bool {
+	return slices.ContainsFunc(*t.bucketOf(r.Ino), func(s stream) bool {
+		return s.ino == r.Ino && r.At.Sub(s.last) < maxPause && r.Off < s.ahead && r.Off+r.Len > max(s.start, s.next-maxTolerance)
+	})
 }
 
 // window grows with the run, but no further than the reader's own pace needs to hide the latency.

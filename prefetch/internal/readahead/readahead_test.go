@@ -132,3 +132,29 @@ func TestReadingBackwardsPredictsLittle(t *testing.T) {
 		}
 	}
 }
+
+func TestAStreamIsAsLongAsEarlierBlocks(t *testing.T) {
+	for _, block := range []int64{1 << 20, 3 << 20, 16 << 20} {
+		var table Table
+		r := Read{Ino: 9, Len: request, Size: 1 << 40}
+		// read returns how far the second and the furthest prediction reach.
+		read := func(start, length int64) (second, furthest int64) {
+			for r.Off = start; r.Off < start+length; r.Off += request {
+				r.At = r.At.Add(time.Millisecond)
+				furthest = max(furthest, table.Observe(r, 50*time.Millisecond, 16<<20).To-start)
+				if r.Off == start+request {
+					second = furthest
+				}
+			}
+			return second, furthest
+		}
+		for i, n := range rand.New(rand.NewPCG(1, 2)).Perm(12) {
+			if second, furthest := read(int64(n+1)<<30, block); i >= minBlocks && (second < min(block, minWindow) || furthest != block) {
+				t.Errorf("block %d of %d bytes is predicted up to %d at once, and to %d in all", i, block, second, furthest)
+			}
+		}
+		if _, furthest := read(100<<30, 3*block); furthest < 3*block+minWindow {
+			t.Errorf("a stream of three times %d bytes is predicted only up to %d", block, furthest)
+		}
+	}
+}

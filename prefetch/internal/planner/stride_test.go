@@ -1,0 +1,85 @@
+package planner
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/spokefs/spokefs/internal/base/randperm"
+	"github.com/spokefs/spokefs/prefetch"
+)
+
+// shareOf returns the samples of the second of several nodes that read without a shuffle.
+func shareOf(samples, ranks, nodes int) []int32 {
+	return slices.DeleteFunc(positions(samples), func(i int32) bool { return int(i)/ranks%nodes != 1 })
+}
+
+func TestANodeGetsItsStripesAhead(t *testing.T) {
+	const mine = 2400
+	for _, c := range []struct {
+		loader
+		nodes           int
+		length, request int64
+	}{
+		{loader{1, 1, 1}, 2, 110_000, 128 << 10},
+		{loader{1, 4, 16}, 3, 110_000, 16 << 10},
+		{loader{8, 2, 4}, 16, 60_000, 128 << 10},
+		{loader{2, 4, 32}, 100, 8192, page},
+		{loader{1, 2, 2}, 4, 1_500_000, 128 << 10},
+	} {
+		a := newArchive(mine*c.nodes, 1, c.length, 2) // so that pieces stay
+		a.request = c.request
+		for pass := range 2 {
+			clear(a.cached)
+			a.fetched = 0
+			hits := a.read(c.openings(shareOf(a.samples, c.ranks, c.nodes), 10))
+			if bytes := float64(a.fetched) / float64(mine*(c.length+chunkSlack/2)); hits < 0.9 || bytes > 1.2 {
+				t.Errorf("%+v, pass %d: hit ratio %.2f, %.2f times the bytes", c, pass, hits, bytes)
+			}
+			if job := a.job(); job.Pattern == "random reads inside large files" || job.Hits < 0 {
+				t.Errorf("%+v, pass %d: %+v", c, pass, job)
+			}
+		}
+	}
+}
+
+func TestAShuffleSeldomLooksStrided(t *testing.T) {
+	for _, length := range []int64{page, 30_000, 110_000, 1 << 20} {
+		for _, size := range []int64{minScattered, 20 * minScattered} {
+			var taken, all int
+			for seed := range uint32(20) {
+				var st stride
+				samples := randperm.Perm(seed, int(size/length))
+				for _, i := range samples[:min(len(samples), 2000)] {
+					if st.strays > maxStrays {
+						st = stride{}
+					}
+					if all++; st.observe(record{firstIno, int64(i) * length, length}, prefetch.Miss) {
+						taken++
+					}
+				}
+			}
+			if taken > all/200 {
+				t.Errorf("samples of %d bytes in %d: %d of %d were taken for stripes", length, size, taken, all)
+			}
+		}
+	}
+}
+
+func TestStreamsThatHaveEndedLeaveRoomForOthers(t *testing.T) {
+	const n, length = 40_000, 128 << 10
+	a := newArchive(n, 1, length, 0.03)
+	random := rand.New(rand.NewPCG(1, 2))
+	for part := range slices.Chunk(randperm.Perm(1, n/400), 25) {
+		var read int64
+		a.fetched = 0
+		for _, block := range part {
+			samples := positions(n)[block*400:][:50+random.IntN(200)]
+			a.read(loader{1, 1, 1}.openings(samples, 10))
+			read += int64(len(samples)) * length
+		}
+		if a.fetched < read*3/4 {
+			t.Errorf("%d of %d bytes were fetched ahead", a.fetched, read)
+		}
+	}
+}
