@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/retry"
 )
 
 // Split returns the names in a path.
@@ -48,15 +49,13 @@ func withOp(op string, err error) error {
 
 // openFixed opens one version of a file. If the file is replaced between the lookup and the open, it takes the new one.
 func openFixed(ctx context.Context, fs fabric.FS, path string) (f fabric.File, a fabric.Attr, err error) {
-	const attempts = 8
-	for range attempts {
-		if a, err = Lookup(ctx, fs, path); err == nil {
-			f, err = fs.Open(ctx, a.Ino, fabric.OpenRead|fabric.OpenFixed)
+	replaced := func(err error) bool { return fabric.CodeOf(err) == fabric.Stale }
+	f, err = retry.Race(replaced, func() (_ fabric.File, err error) {
+		if a, err = Lookup(ctx, fs, path); err != nil {
+			return nil, err
 		}
-		if fabric.CodeOf(err) != fabric.Stale {
-			break
-		}
-	}
+		return fs.Open(ctx, a.Ino, fabric.OpenRead|fabric.OpenFixed)
+	})
 	return f, a, err
 }
 

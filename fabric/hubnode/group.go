@@ -12,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/state"
+	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
@@ -137,11 +138,9 @@ func await(ctx context.Context, call func(ctx context.Context) error) error {
 
 // proposeIdempotent commits a command that may be applied more than once, also across a change of leader.
 func (g *group) proposeIdempotent(ctx context.Context, cmd []byte) error {
-	for {
-		if _, err := g.propose(ctx, cmd); fabric.CodeOf(err) != fabric.Unknown || ctx.Err() != nil {
-			return err
-		}
-	}
+	deposed := func(err error) bool { return fabric.CodeOf(err) == fabric.Unknown && ctx.Err() == nil }
+	_, err := retry.Race(deposed, func() ([]byte, error) { return g.propose(ctx, cmd) })
+	return err
 }
 
 // propose commits one command, waiting for a leader first. Unknown means that it may or may not have been applied.

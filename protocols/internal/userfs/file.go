@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/internal/traffic/observe"
 )
 
@@ -37,19 +38,11 @@ type File struct {
 // Open opens a file with the flags of package os, other than O_APPEND. mode is that of a new file.
 func (f FS) Open(ctx context.Context, name string, flag int, mode uint16) (_ *File, err error) {
 	defer f.measure("open", name)(&err)
-	return retryStale(func() (*File, error) { return f.openPath(ctx, name, flag, mode) })
+	return retry.Race(wasReplaced, func() (*File, error) { return f.openPath(ctx, name, flag, mode) })
 }
 
-// retryStale repeats an open whose file was replaced after its lookup.
-func retryStale(open func() (*File, error)) (file *File, err error) {
-	const attempts = 8
-	for range attempts {
-		if file, err = open(); !errors.Is(err, fabric.Stale) {
-			break
-		}
-	}
-	return file, err
-}
+// wasReplaced reports whether an open failed because its file was replaced after the lookup.
+func wasReplaced(err error) bool { return errors.Is(err, fabric.Stale) }
 
 func (f FS) openPath(ctx context.Context, name string, flag int, mode uint16) (*File, error) {
 	how := map[int]fabric.OpenMode{
@@ -75,7 +68,7 @@ func (f FS) openPath(ctx context.Context, name string, flag int, mode uint16) (*
 // OpenVersion opens a file for reading. It keeps showing the present version, whatever is written meanwhile.
 func (f FS) OpenVersion(ctx context.Context, name string) (_ *File, err error) {
 	defer f.measure("open", name)(&err)
-	return retryStale(func() (*File, error) {
+	return retry.Race(wasReplaced, func() (*File, error) {
 		p, err := f.find(ctx, name, true)
 		if err != nil {
 			return nil, err
