@@ -15,6 +15,7 @@ one() {
 	local output
 	if ! output=$(cd "$1" && "$built/${1##*/}.test" -test.v -test.paniconexit0 -test.timeout 30m -test.run "^$2\$" 2>&1); then
 		printf '%s\nFAIL\t%s\t%s\n' "$output" "$1" "$2"
+		grep -E '^ +\w+\.go:[0-9]+: ' <<<"$output" | tail -n 12 # again, since the nodes' logs bury the reason
 		return 1
 	fi
 	[[ $output != *"--- SKIP: "* ]] || grep -vE '^ *(=== |--- PASS|PASS)' <<<"$output" # the reason is logged
