@@ -310,6 +310,7 @@ func (h *Cache) observeTerm(t fabric.Term, out []CacheEffect) []CacheEffect {
 			continue
 		}
 		x.right = W
+		x.next &= W
 		if x.stopped {
 			// The return of W may already be in the log. The new leader then knows of no right here, so nothing may
 			// stay in use.

@@ -1076,6 +1076,7 @@ func (s *sim) run() {
 
 // simKept are seeds that found something.
 var simKept = []uint64{
+	1005, // an R that was granted during a recall of W outlived its term
 	18,   // a grant that arrived after a later one had been released was used
 	130,  // a change waited for ever for the R that a holder of W had kept
 	380,  // two grants of W to one node were logged, and W was given back between them
