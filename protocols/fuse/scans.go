@@ -12,6 +12,7 @@ const (
 // scan is bytes that the kernel has asked for in a row, or was given ahead.
 type scan struct {
 	start, end int64
+	bytes      int64 // how many of them; the rest are gaps
 	asked      int64 // where the last request that extended it began
 }
 
@@ -23,12 +24,17 @@ func (all *scans) next(off, length, window int64) (from, to int64) {
 	// Beyond a request that it waits for, the kernel may have sent two more. They arrive in any order.
 	pending := 2 * max(length, window)
 	s := all.find(off, pending)
+	s.bytes += length
 	if off+length <= s.end {
 		return 0, 0
 	}
 	s.asked = off
 	s.end = off + length
 	if s.end-s.start < minScan*window {
+		return 0, 0
+	}
+	if s.bytes+pending < (s.end-s.start)*7/8 { // the gaps are not requests that have yet to arrive: the reader skips them
+		s.start, s.bytes = off, length
 		return 0, 0
 	}
 	from = s.end + pending
@@ -44,12 +50,13 @@ func (all *scans) next(off, length, window int64) (from, to int64) {
 		return 0, 0
 	}
 	s.end = to
+	s.bytes += to - from
 	return from, to
 }
 
 // find returns the scan that a request belongs to, or else starts one in place of the oldest.
 func (all *scans) find(off, tolerance int64) *scan {
-	place, found := len(all)-1, scan{off, off, off}
+	place, found := len(all)-1, scan{start: off, end: off, asked: off}
 	for i, s := range all {
 		if s.asked-tolerance <= off && off <= s.end+tolerance {
 			place, found = i, s

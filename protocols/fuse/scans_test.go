@@ -42,6 +42,19 @@ func TestSamplesAreNotReadAhead(t *testing.T) {
 	}
 }
 
+func TestStridesAreNotReadAhead(t *testing.T) {
+	for _, length := range []int64{4096, 100 << 10, 1 << 20} {
+		for nodes := int64(2); nodes < 5; nodes++ {
+			var all scans
+			for off := int64(0); off < 256<<20; off += nodes * length {
+				if from, to := all.next(off, length, narrowKiB<<10); from < to {
+					t.Fatalf("one of %d nodes reads %d bytes at %d, which brings %d", nodes, length, off, to-from)
+				}
+			}
+		}
+	}
+}
+
 func TestEveryChangeWaitsForAStoreInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var set narrowFiles
