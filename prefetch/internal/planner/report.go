@@ -37,7 +37,7 @@ func (p *Planner) Report(now fabric.Instant) prefetch.Report {
 			job.Held = min(job.Held, job.Bytes)
 		}
 		if !s.isLoose() {
-			if !s.scatter.drawsAgain() && (s.epochs.Regular() || s.keepsToOrder()) {
+			if !s.scatter.drawsAgain() && !s.strided() && (s.epochs.Regular() || s.keepsToOrder()) {
 				job.Epoch, job.Epochs = s.epochs.Number, s.byEpoch.report(s.counters())
 			}
 			// Prefetch cannot make bandwidth: what the link does not carry in an epoch must come from the cache.

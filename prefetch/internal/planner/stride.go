@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"math"
 	"slices"
-	"sort"
 
 	"github.com/spokefs/spokefs/prefetch"
 )
@@ -15,8 +14,10 @@ import (
 const (
 	// A stride is sought after every minStripes new ranges, among at most maxStripes.
 	minStripes, maxStripes = 12, 256
-	// maxStrays is by how many the reads that a stride did not serve may outnumber the others before it is sought anew.
-	maxStrays = 32
+	// A stride is sought anew beyond maxStrays, and its stripes are predicted again beyond maxMisses.
+	maxStrays, maxMisses = 32, 4
+	// At first firstStripes are predicted, and then strideGrowth for each that is read. That bounds what is fetched in vain.
+	firstStripes, strideGrowth = 8, 1.25
 	// strideMemory is how many reads it may take to find the stripes of a job's next file.
 	strideMemory = 1024
 	// maxStrided is how many files are followed.
@@ -31,26 +32,27 @@ const (
 type stripes struct {
 	anchor record // any one of them
 	period float64
+	least  int64 // the bytes that are read of most; the kernel reads ahead in some
 }
 
-// findStripes returns the stripes that most of the sorted, separate ranges are, and how many are. Short ranges are taken for
+// findStripes returns the stripes that most of the sorted, separate ranges are. Short ranges are taken for
 // reads of an index. A reader that skips less than a quarter is left to the stream model.
-func findStripes(ranges []record) (found stripes, count int) {
+func findStripes(ranges []record) (found stripes, ok bool) {
 	length := sampleLength(ranges)
 	ranges = slices.DeleteFunc(slices.Clone(ranges), func(r record) bool { return r.len < length/2 })
 	even, period := evenlySpaced(ranges)
 	if len(even) < max(minStripes*3/4, len(ranges)*7/8) || length > maxJump || float64(length) > 0.75*period {
-		return stripes{}, 0
+		return stripes{}, false
 	}
 	// The latest stripes lack the parts of slower ranks, so the anchor is the last of the longest.
 	byLength := slices.SortedFunc(slices.Values(even), func(a, b record) int { return cmp.Compare(a.len, b.len) })
-	found = stripes{byLength[len(even)*3/4], period}
+	found = stripes{byLength[len(even)*3/4], period, byLength[len(even)/4].len}
 	for _, r := range even {
 		if max(r.len-found.anchor.len, found.anchor.len-r.len) <= 2*page {
 			found.anchor.off = r.off
 		}
 	}
-	return found, len(even)
+	return found, true
 }
 
 // at returns the number of the last stripe that begins before or about at an offset.
@@ -69,46 +71,33 @@ func (g stripes) cost() int64 { return min(g.anchor.len+chunkSlack, int64(g.peri
 
 // stride follows the reads of one file.
 type stride struct {
-	ranges []record // that were read, by offset
-	added  int
+	read  rangeSet
+	added int // ranges
 
-	stripes       // the period is 0 until they are found
-	read    int64 // bytes in them
-	ahead   int64 // they are predicted up to this offset
-	strays  int
+	stripes            // the period is 0 until they are found
+	predicted rangeSet // whole periods
+	credit    float64  // how many more stripes may be predicted
+	strays    int      // recent reads outside the stripes
+	misses    float64  // recent stripes that missed although they were predicted
 }
 
-// add merges a read into the ranges, and reports whether it touches none.
-func (st *stride) add(r record) bool {
-	first := sort.Search(len(st.ranges), func(i int) bool { return st.ranges[i].end() >= r.off })
-	last := sort.Search(len(st.ranges), func(i int) bool { return st.ranges[i].off > r.end() })
-	if first < last {
-		off := min(r.off, st.ranges[first].off)
-		r = record{r.ino, off, max(r.end(), st.ranges[last-1].end()) - off}
-	}
-	st.ranges = slices.Replace(st.ranges, first, last, r)
-	return first == last
-}
-
-// seek looks for stripes in the ranges. Those that are known move along with the reader, since the period is not exact.
+// seek looks for stripes in what was read. Those that are known move along with the reader, since the period is not exact.
 func (st *stride) seek() {
-	if found, count := findStripes(st.ranges); count > 0 {
+	if found, ok := findStripes(st.read); ok {
 		st.stripes = found
-		st.read = max(st.read, int64(count)*found.anchor.len)
-		st.ahead = max(st.ahead, st.ranges[0].end())
 	}
 	switch {
-	case len(st.ranges) < maxStripes:
+	case len(st.read) < maxStripes:
 	case st.period == 0:
-		st.ranges = st.ranges[:0]
+		st.read = st.read[:0]
 	default:
-		st.ranges = slices.Delete(st.ranges, 0, maxStripes/2)
+		st.read = slices.Delete(st.read, 0, maxStripes/2)
 	}
 }
 
 // observe takes a read, and reports whether it lies in a stripe.
 func (st *stride) observe(r record, hit prefetch.Hit) bool {
-	if st.add(r) {
+	if st.read.add(r) {
 		if st.added++; st.added%minStripes == 0 {
 			st.seek()
 		}
@@ -116,33 +105,55 @@ func (st *stride) observe(r record, hit prefetch.Hit) bool {
 	if st.period == 0 {
 		return false
 	}
-	inside := r.off < st.span(st.at(r.off), 1).end()
-	if inside {
-		st.read += r.len
+	stripe := st.span(st.at(r.off), 1)
+	if r.middle() >= stripe.end() {
+		st.strays += 2
+		return false
 	}
-	if inside && hit != prefetch.Miss {
-		st.strays = max(0, st.strays-1)
+	st.strays = max(0, st.strays-1)
+	part := float64(r.len) / float64(st.least)
+	st.credit += strideGrowth * part
+	if hit == prefetch.Miss && st.predicted.gapFrom(stripe.middle()) > stripe.middle() {
+		st.misses += part
 	} else {
-		st.strays++
+		st.misses = max(0, st.misses-part/4)
 	}
-	return inside
+	if st.misses > maxMisses || len(st.predicted) > maxStripes { // another pass has begun
+		st.read = slices.DeleteFunc(st.read, func(old record) bool { return old.off > r.off })
+		st.predicted, st.misses = nil, 0
+	}
+	return true
 }
 
-// predict wants the stripes around an offset that are not predicted yet. Slower workers have yet to read those before it.
-// It goes no further than the reader has come, nor than limit bytes.
+// firstUnpredicted returns the first stripe from a number on that has not been predicted.
+func (st *stride) firstUnpredicted(n int64) int64 {
+	for {
+		middle := st.span(n, 1).middle()
+		gap := st.predicted.gapFrom(middle)
+		if gap == middle {
+			return n
+		}
+		n = max(n+1, st.at(gap))
+	}
+}
+
+// predict wants those stripes after an offset that are not predicted yet, as far as the credit and limit bytes go.
 func (st *stride) predict(off, fileSize, limit int64, want func(record)) {
 	together := int64(1)
 	if st.cost() == int64(st.period) {
 		together = max(1, densePiece/st.cost())
 	}
-	lead := min(st.read/st.anchor.len, limit/st.cost(), together*maxPieces/4)
+	lead := min(max(1, limit/st.cost()), together*maxPieces/4)
+	st.credit = min(st.credit, float64(lead))
 	here := st.at(off)
-	for n := max(st.at(st.ahead)+1, here-2*lead); n <= here+lead; n += together {
+	for n := here + 1; st.credit > 0; n += together {
+		n = st.firstUnpredicted(n)
 		piece := st.span(n, together)
-		if piece.off >= fileSize {
+		if n > here+lead || piece.off >= fileSize {
 			return
 		}
-		st.ahead = st.span(n+together-1, 1).middle()
+		st.predicted.add(record{piece.ino, piece.off, int64(float64(together)*st.period) + page})
+		st.credit -= float64(together)
 		piece.len = min(piece.len, fileSize-piece.off)
 		want(piece)
 	}
@@ -165,7 +176,7 @@ func (p *Planner) followStride(s *dataSet, a *prefetch.Access) bool {
 		if len(p.strides) >= maxStrided {
 			clear(p.strides)
 		}
-		st = &stride{}
+		st = &stride{credit: firstStripes}
 		p.strides[a.Ino] = st
 	}
 	if !st.observe(record{a.Ino, a.Off, a.Len}, a.Hit) {
@@ -176,7 +187,7 @@ func (p *Planner) followStride(s *dataSet, a *prefetch.Access) bool {
 	if sc := s.scatter; sc != nil && sc.records == nil && len(sc.files) == 1 && sc.files[0] == a.Ino {
 		s.scatter = nil
 	}
-	limit := min(p.cfg.ReadAhead, max(minStrideLead, 2*p.link.Window(true)), p.space/8)
+	limit := min(p.cfg.ReadAhead, max(minStrideLead, 2*p.link.Window(true)), p.space/8, max(p.space-p.held, p.space/32))
 	st.predict(a.Off, a.Size, limit, s.wantPiece)
 	return true
 }

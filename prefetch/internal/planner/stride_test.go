@@ -83,3 +83,14 @@ func TestStreamsThatHaveEndedLeaveRoomForOthers(t *testing.T) {
 		}
 	}
 }
+
+func TestShortRunsOfStripesWasteLittle(t *testing.T) {
+	const length, runs, stripes = 128 << 10, 20, 20
+	a := newArchive(runs*1000, 1, length, 2)
+	for _, run := range randperm.Perm(1, runs) {
+		a.read(loader{1, 1, 1}.openings(shareOf(a.samples, 1, 4)[run*250:][:stripes], 10))
+	}
+	if times := float64(a.fetched) / (runs * stripes * length); times < 0.8 || times > 1.6 {
+		t.Errorf("%.2f times the bytes were fetched ahead", times)
+	}
+}
