@@ -233,8 +233,11 @@ func createNamespace(v kv.View, n *Namespace) Result {
 }
 
 func setPortal(v kv.View, p *Portal) Result {
+	if code := checkName(p.Name); code != fabric.OK {
+		return fail(code, "portal %q: a name must be 3 to %d characters from a-z, 0-9 and -", p.Name, MaxName)
+	}
 	if code := p.check(); code != fabric.OK {
-		return fail(code, "portal %q: bad name, path or protocol", p.Name)
+		return fail(code, "portal %q: its path must be absolute and clean, and its protocols among %v", p.Name, fabric.Protocols())
 	}
 	if min(p.StaleOK, p.OrphanHold, p.HoldMax, p.FailAfter) < 0 || p.HoldMax > 0 && !p.DurableAtSpoke {
 		return fail(fabric.Invalid, "portal %q: no duration can be negative, and hold-max needs durable=spoke", p.Name)

@@ -44,9 +44,6 @@ type Portal struct {
 
 // check validates p by itself.
 func (p *Portal) check() fabric.Code {
-	if c := checkName(p.Name); c != fabric.OK {
-		return c
-	}
 	if !path.IsAbs(p.Path) || path.Clean(p.Path) != p.Path {
 		return fabric.Invalid
 	}
