@@ -300,7 +300,7 @@ func (s *sim) live(id fabric.SessionID, epoch uint64) bool {
 }
 
 func (s *sim) step(e Event) {
-	if a, ok := e.(Acked); ok && a.Ack.Left == 0 && a.Ack.Change == 0 {
+	if a, ok := e.(Acked); ok && a.Ack.Left == 0 && a.Ack.Change == 0 && s.live(a.Session, a.Epoch) {
 		delete(s.unanswered, sentRecall{Owned{a.Session, a.Ack.Ino}, a.Ack.Seq})
 	}
 	for _, e := range s.table.Step(s.clock.at(s.now), e, nil) {
