@@ -12,7 +12,7 @@ const (
 // scan is bytes that the kernel has asked for in a row, or was given ahead.
 type scan struct {
 	start, end int64
-	bytes      int64 // how many of them; the rest are gaps
+	bytes      int64 // between start and end, without the gaps
 	asked      int64 // where the last request that extended it began
 }
 

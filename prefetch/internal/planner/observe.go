@@ -100,6 +100,7 @@ func (s *dataSet) touch(f *file, a *prefetch.Access, now fabric.Instant) {
 // count adds a client's read to the counters.
 func (s *dataSet) count(a *prefetch.Access) {
 	s.read += a.Len
+	s.stridedFor = max(0, s.stridedFor-1)
 	if a.Hit == prefetch.Miss {
 		s.uncharged += cmp.Or(a.Missing, a.Len)
 	}

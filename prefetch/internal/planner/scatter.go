@@ -35,8 +35,8 @@ type run struct {
 	last      fabric.Instant
 	missed    bool     // as its scatter has counted
 	missedRow bool     // as learned rows have counted
-	open      bool     // it has been counted as one
-	sample    bool     // likewise
+	open      bool     // it has been counted as an open
+	sample    bool     // it has been counted as a sample
 	scatter   *scatter // that has it as jumps[jump], or nil
 	jump      int
 }
@@ -91,7 +91,7 @@ type scatter struct {
 
 	spread  spread
 	pass    pass
-	drawn   bool     // the pass before was
+	drawn   bool     // the pass before had more repeats than an epoch
 	records *dataSet // that was learned
 
 	fillFile int

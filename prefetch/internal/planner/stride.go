@@ -77,7 +77,7 @@ type stride struct {
 	stripes            // the period is 0 until they are found
 	predicted rangeSet // whole periods
 	credit    float64  // how many more stripes may be predicted
-	strays    int      // recent reads outside the stripes
+	strays    float64  // recent misses, also inside the stripes, which a shuffle may fit too
 	misses    float64  // recent stripes that missed although they were predicted
 }
 
@@ -107,11 +107,17 @@ func (st *stride) observe(r record, hit prefetch.Hit) bool {
 	}
 	stripe := st.span(st.at(r.off), 1)
 	if r.middle() >= stripe.end() {
-		st.strays += 2
+		if hit != prefetch.Resident {
+			st.strays++
+		}
 		return false
 	}
-	st.strays = max(0, st.strays-1)
 	part := float64(r.len) / float64(st.least)
+	if hit == prefetch.Miss {
+		st.strays += part
+	} else {
+		st.strays = max(0, st.strays-part)
+	}
 	st.credit += strideGrowth * part
 	if hit == prefetch.Miss && st.predicted.gapFrom(stripe.middle()) > stripe.middle() {
 		st.misses += part
@@ -164,7 +170,6 @@ func (s *dataSet) strided() bool { return s.stridedFor > 0 }
 
 // followStride shows a read to the model of strides, and reports whether that has taken it.
 func (p *Planner) followStride(s *dataSet, a *prefetch.Access) bool {
-	s.stridedFor = max(0, s.stridedFor-1)
 	if a.Size < minScattered || !fetchesPieces(a.Mode) || p.isContainer(a.Ino, a.Kind) {
 		return false
 	}

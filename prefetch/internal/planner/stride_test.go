@@ -94,3 +94,15 @@ func TestShortRunsOfStripesWasteLittle(t *testing.T) {
 		t.Errorf("%.2f times the bytes were fetched ahead", times)
 	}
 }
+
+func TestAShuffleAfterAStrideIsRecognised(t *testing.T) {
+	const n = 4200
+	a := newArchive(n, 1, 60_000, 0.3)
+	l := loader{1, 1, 1}
+	mine := slices.DeleteFunc(positions(n), func(i int32) bool { return i%7 >= 5 })
+	a.read(l.openings(mine, 10))
+	a.read(l.openings(pick(mine, randperm.Perm(1, len(mine))[:600]), 20))
+	if job := a.job(); job.Pattern != "random reads inside large files" {
+		t.Errorf("the pattern is %q", job.Pattern)
+	}
+}
