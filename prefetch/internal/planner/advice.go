@@ -30,7 +30,7 @@ func (p *Planner) advice(s *dataSet, job *prefetch.Job) (lines []string) {
 		say("Frugal mode limits what is fetched ahead: use balanced mode.")
 	case s.fills():
 		say("The files fit into the cache and are being fetched whole. 'spokefs warm' does that before a job starts.")
-	case !known && len(job.Plans) > 0 && s.orders.live() > 0:
+	case !known && len(job.Plans) > 0:
 		say("The reads do not follow the submitted plan. " +
 			"If it is this job's, give spokefs.PlannedSampler a function that locates each sample.")
 	case p.isModel(s):
