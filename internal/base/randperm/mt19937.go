@@ -21,6 +21,23 @@ func (g *mt19937) seed(seed uint32) {
 	}
 }
 
+// seedWithKey is the generator's seeding from an array of one word, which Python uses.
+func (g *mt19937) seedWithKey(key uint32) {
+	g.seed(19650218)
+	previous := g.state[0]
+	for step := range 2*stateLen - 1 {
+		i := 1 + step%(stateLen-1)
+		mixed := previous ^ previous>>30
+		if step < stateLen {
+			g.state[i] = (g.state[i] ^ mixed*1664525) + key
+		} else {
+			g.state[i] = (g.state[i] ^ mixed*1566083941) - uint32(i)
+		}
+		previous = g.state[i]
+	}
+	g.state[0] = 1 << 31
+}
+
 func (g *mt19937) next() uint32 {
 	i := g.pos
 	g.pos = (i + 1) % stateLen
