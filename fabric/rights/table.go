@@ -304,7 +304,8 @@ func (t *Table) renewed(now fabric.Instant, e Renewed, out []Effect) []Effect {
 	if s == nil {
 		return append(out, LeaseEffect{Session: e.Session, Code: fabric.Fenced})
 	}
-	// Each of these ends by itself or in an expiry. An unconfirmed term is no reason: the node learns the term from the lease.
+	// A refusal must not last, so its causes are those that pass or end the session. A node that has not confirmed the
+	// term still gets a lease, since that is how it learns the term.
 	if s.expiring || s.retired || s.overdue > 0 {
 		return append(out, LeaseEffect{Session: s.id, Code: fabric.Unavailable})
 	}

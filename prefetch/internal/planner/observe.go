@@ -79,6 +79,7 @@ func (p *Planner) observeFile(s *dataSet, n int32, a *prefetch.Access, run int64
 		p.wait(s, f, a)
 	case a.Op == prefetch.Read && a.Len > 0:
 		s.count(a)
+		s.stridedFor = max(0, s.stridedFor-1)
 		if strides || s.scattered() && !s.scatter.streams(a.Ino, run) {
 			p.readJump(s, f, a, strides)
 		} else if !p.readProbe(s, f, a, run) {
@@ -100,7 +101,6 @@ func (s *dataSet) touch(f *file, a *prefetch.Access, now fabric.Instant) {
 // count adds a client's read to the counters.
 func (s *dataSet) count(a *prefetch.Access) {
 	s.read += a.Len
-	s.stridedFor = max(0, s.stridedFor-1)
 	if a.Hit == prefetch.Miss {
 		s.uncharged += cmp.Or(a.Missing, a.Len)
 	}

@@ -14,8 +14,8 @@ import (
 const (
 	// A stride is sought after every minStripes new ranges, among at most maxStripes.
 	minStripes, maxStripes = 12, 256
-	// A stride is sought anew beyond maxStrays, and its stripes are predicted again beyond maxMisses.
-	maxStrays, maxMisses = 32, 4
+	// A stride is sought anew beyond maxStrays, and its stripes are predicted again beyond maxEvicted.
+	maxStrays, maxEvicted = 32, 4
 	// At first firstStripes are predicted, and then strideGrowth for each that is read. That bounds what is fetched in vain.
 	firstStripes, strideGrowth = 8, 1.25
 	// strideMemory is how many reads it may take to find the stripes of a job's next file.
@@ -78,7 +78,7 @@ type stride struct {
 	predicted rangeSet // whole periods
 	credit    float64  // how many more stripes may be predicted
 	strays    float64  // recent misses, also inside the stripes, which a shuffle may fit too
-	misses    float64  // recent stripes that missed although they were predicted
+	evicted   float64  // recent stripes that missed although they were predicted
 }
 
 // seek looks for stripes in what was read. Those that are known move along with the reader, since the period is not exact.
@@ -120,13 +120,13 @@ func (st *stride) observe(r record, hit prefetch.Hit) bool {
 	}
 	st.credit += strideGrowth * part
 	if hit == prefetch.Miss && st.predicted.gapFrom(stripe.middle()) > stripe.middle() {
-		st.misses += part
+		st.evicted += part
 	} else {
-		st.misses = max(0, st.misses-part/4)
+		st.evicted = max(0, st.evicted-part/4)
 	}
-	if st.misses > maxMisses || len(st.predicted) > maxStripes { // another pass has begun
+	if st.evicted > maxEvicted || len(st.predicted) > maxStripes { // another pass has begun
 		st.read = slices.DeleteFunc(st.read, func(old record) bool { return old.off > r.off })
-		st.predicted, st.misses = nil, 0
+		st.predicted, st.evicted = nil, 0
 	}
 	return true
 }

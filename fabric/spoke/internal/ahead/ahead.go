@@ -101,7 +101,7 @@ func (s *Source) Fetch(ctx context.Context, urgent bool, ranges []engine.Range) 
 	}
 	res := engine.Result{Bytes: make([]int64, len(ranges))}
 	var refs, shared []storage.Ref
-	counted := map[storage.Ref]bool{} // neighbouring records share chunks
+	counted := map[storage.Ref]bool{} // records share chunks, and a file may repeat one
 	for i, part := range parts {
 		if asked[i] {
 			res.Bytes[i] = int64(len(part.Content.Inline))
