@@ -21,7 +21,8 @@ import (
 var nfs4Jobs = []loaderJob{
 	{name: "files-shuffle", cache: 0.3, hits: []float64{1, 1}},
 	{name: "files-distributed", cache: 0.3, hits: []float64{1, 1}},
-	{name: "files-split", cache: 0.3, hits: []float64{1, 0}}, // inferring its order takes the process IDs of the workers
+	{name: "files-split", cache: 0.3, hits: []float64{1, 1}},
+	{name: "files-manifest", cache: 0.3, hits: []float64{1, 0}}, // inferring its order takes the process IDs of the workers
 	{name: "files-split", wrapped: true, cache: 0.3, hits: []float64{1, 1}},
 	{name: "pread-once", cache: 0.3, hits: []float64{0, 1}},
 	{name: "files-plannedsplit", cache: 0.3, hits: []float64{1, 1}},

@@ -199,6 +199,8 @@ func (d *learnedDriver) Search(s *planner.Search) {
 		return
 	}
 	s.Numbering = nil
+	s.Splits = nil
+	s.PauseAt = 0
 	for !s.Step() && (d.setting.MaxSeed == 0 || s.Tried() < d.setting.MaxSeed) {
 	}
 	tried := s.Tried()

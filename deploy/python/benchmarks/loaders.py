@@ -287,6 +287,14 @@ def ranks(data: Dataset, shuffle: bool = True, planned: bool = False, nodes: int
     return [loader(data, JOB.ranks, sampler=sampler) for sampler in samplers]
 
 
+def split(data: Dataset, order: str) -> Sequence[Dataset]:
+    """A seed that cannot be guessed stands for a manifest. Without a seed, the split follows the model's weights."""
+    seed = {"seededsplit": JOB.seed, "shuffledsplit": JOB.seed, "manifest": 0xC0FFEE11}.get(order)
+    generator = torch.default_generator if seed is None else torch.Generator().manual_seed(seed)
+    held_out = len(data) // 10
+    return random_split(data, [len(data) - held_out, held_out], generator)
+
+
 def fit_with_lightning(gpu: Accelerator, epochs: int, data: DataLoader) -> None:
     import lightning
 
@@ -390,10 +398,12 @@ def run(order: str, data: Dataset, epochs: int, gpu: Accelerator) -> None:
         train(gpu, epochs, [loader(data, sampler=spokefs.PlannedSampler(RandomSampler(data), data))])
     elif order == "once":
         train(gpu, epochs, [loader(data, sampler=torch.randperm(len(data)).tolist())])
-    elif order in ("split", "plannedsplit"):
-        held_out = len(data) // 10
-        training, validation = random_split(data, [len(data) - held_out, held_out])
+    elif order in ("split", "plannedsplit", "seededsplit", "manifest"):
+        training, validation = split(data, order)
         train(gpu, epochs, ranks(training, planned=order == "plannedsplit"), ranks(validation, shuffle=False))
+    elif order == "shuffledsplit":
+        training, validation = split(data, order)
+        train(gpu, epochs, [loader(training, shuffle=True)], [loader(validation)])
     elif order == "lightning":
         fit_with_lightning(gpu, epochs, loader(data, shuffle=True))
     elif order == "trainer":

@@ -13,22 +13,16 @@ import (
 const (
 	// SeedTime is about what trying one seed takes on one core.
 	SeedTime = 200 * time.Nanosecond
-
-	// streamDepth is how many draws of a popular seed are tried. A model's initialisation takes one or two for each
-	// weight, so the most popular seeds get favouredShare times as many.
-	streamDepth, favouredShare = 1 << 23, 8
-	favouredSeeds              = 3
+	// indexesPerSeed is how many indexes it takes to double that time.
+	indexesPerSeed = 6
 	// nearDraws is how far the next epoch's seed is sought first, and maxGap how far ahead it is predicted.
 	nearDraws, maxGap = 1 << 12, 1 << 20
 	// maxPairCost admits data sets of 262,144 files or more, and pairBudget bounds all guesses together.
 	maxPairCost, pairBudget = 1 << 28, 1 << 30
 )
 
-var (
-	popularSeeds = []uint32{42, 0, 1, 1234, 123, 1337, 2, 3, 7, 10, 12345, 3407, 2023, 2024, 2025, 2026}
-	// batchSizes are the guesses of a loader's batch size. All above randperm.PairDistance are alike.
-	batchSizes = []int{256, 128, 64, 32, 16, 8, 4, 2, 1, 96, 192, 48, 24, 100, 200, 12, 50}
-)
+// batchSizes are the guesses of a loader's batch size. All above randperm.PairDistance are alike.
+var batchSizes = []int{256, 128, 64, 32, 16, 8, 4, 2, 1, 96, 192, 48, 24, 100, 200, 12, 50}
 
 // Origin is the place in the global generator's stream from which a seed was drawn. It never changes.
 type Origin struct {
@@ -47,14 +41,6 @@ func (f Found) Next() (next Found, ok bool) {
 	return f, true
 }
 
-// stream is a search through the draws of one generator.
-type stream struct {
-	generator randperm.Generator
-	taken     int
-	share     int
-	continues bool // it begins at the seed of the epoch before
-}
-
 // guess is the elements at two positions of the order, if the loader has a certain batch size and index.
 type guess struct {
 	index, batch  int
@@ -66,11 +52,11 @@ type Drawn struct {
 	// Allowed is how many seeds may be tried before Step reports the end. It may be raised afterwards.
 	Allowed int64
 
-	streams []stream
+	streams streams
 	guesses []guess
 	pair    *randperm.Pair // of guesses[0]
 	// Seeds tried by each method.
-	fromStreams, fromPairs int64
+	fromStreams, fromPairs, fromSplits int64
 }
 
 // NewDrawn returns a search through the popular seeds' streams, and that of last if it is not nil.
@@ -79,18 +65,14 @@ func NewDrawn(last *Origin) *Drawn {
 	if last != nil {
 		d.streams = append(d.streams, stream{generator: last.after, share: favouredShare, continues: true})
 	}
-	for i, seed := range popularSeeds {
-		st := stream{generator: randperm.NewGenerator(seed), share: 1}
-		if i < favouredSeeds {
-			st.share = favouredShare
-		}
-		d.streams = append(d.streams, st)
-	}
+	d.streams = append(d.streams, popularStreams()...)
 	return d
 }
 
-// Exhausted reports whether nothing is left to try.
-func (d *Drawn) Exhausted() bool { return len(d.streams) == 0 && len(d.guesses) == 0 }
+// Exhausted reports whether a search for a drawn seed has nothing left to try.
+func (s *Search) Exhausted() bool {
+	return len(s.Drawn.streams) == 0 && len(s.Drawn.guesses) == 0 && !s.Splits.pending()
+}
 
 // Pairable reports whether a data set is large enough for AddWorkers.
 func Pairable(files int) bool { return randperm.PairCost(files) <= maxPairCost }
@@ -123,11 +105,14 @@ func (d *Drawn) AddWorkers(indexes [][]int32, visits []Visit, batch int) bool {
 	return true
 }
 
-// stepDrawn gives the two methods equal time.
+// stepDrawn gives equal time to the two methods, and to the search for a drawn split.
 func (s *Search) stepDrawn() (done bool) {
 	switch d := s.Drawn; {
-	case d.Exhausted() || d.fromStreams+d.fromPairs >= d.Allowed:
+	case s.Exhausted() || d.fromStreams+d.fromPairs+d.fromSplits >= d.Allowed:
 		return true
+	case s.Splits.pending() && (d.fromSplits <= d.fromStreams || len(d.streams) == 0):
+		d.fromSplits += int64(seedsPerStep * s.Splits.drawn.cost())
+		return s.stepSplit()
 	case len(d.guesses) > 0 && (d.fromPairs <= d.fromStreams || len(d.streams) == 0):
 		s.stepPair()
 	default:
@@ -156,21 +141,12 @@ func (s *Search) stepPair() {
 	}
 }
 
-// stepStreams goes on with the stream that is furthest behind its share.
 func (s *Search) stepStreams() {
-	d, behind := s.Drawn, 0
-	for i := range d.streams {
-		if a, b := &d.streams[i], &d.streams[behind]; a.taken*b.share < b.taken*a.share {
-			behind = i
-		}
-	}
-	st := &d.streams[behind]
-	// After a wrong prediction the sample lacks the visits that matched it by chance, and maybe the first.
-	s.tryDraws(st, seedsPerStep, !st.continues || st.taken >= 16*seedsPerStep)
-	d.fromStreams += seedsPerStep
-	if st.taken >= st.share*streamDepth {
-		d.streams = slices.Delete(d.streams, behind, behind+1)
-	}
+	s.Drawn.streams.advance(func(st *stream) {
+		// After a wrong prediction the sample lacks the visits that matched it by chance, and maybe the first.
+		s.tryDraws(st, seedsPerStep, !st.continues || st.taken >= 16*seedsPerStep)
+	})
+	s.Drawn.fromStreams += int64(seedsPerStep * (1 + len(s.Indexes)/indexesPerSeed))
 }
 
 // tryDraws tries the next n draws of a stream as seeds. If hurried, it passes over those whose first file is not in the

@@ -25,6 +25,15 @@ type Visit struct {
 	File    int32
 }
 
+// FilesOf returns the file of each visit.
+func FilesOf(visits []Visit) []int32 {
+	files := make([]int32, len(visits))
+	for i, v := range visits {
+		files[i] = v.File
+	}
+	return files
+}
+
 // byWorker returns the files of each worker of the busiest loader, in the order of the workers' process IDs. It leaves
 // out processes that read much less or began much later, as those of a validation pass do.
 func byWorker(visits []Visit) (workers [][]int32) {
@@ -193,7 +202,7 @@ func (s *Search) checkIndex(index []int32, seed uint32) bool {
 		return false
 	}
 	known := len(s.Indexes)
-	s.Indexes, s.sampled = append(slices.Clip(s.Indexes), index), append(s.sampled, s.bitmap(index))
+	s.Indexes, s.sampled = append(slices.Clip(s.Indexes), index), append(s.sampled, placesOf(s.Sample, index))
 	if s.check(Found{Index: known, Shuffled: true, Seed: seed, Learned: true}) {
 		return true
 	}

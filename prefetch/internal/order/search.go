@@ -16,7 +16,8 @@ const (
 	MinFiles = 48
 
 	seedsPerStep = 1 << 13
-	finalists    = 8 // of one step, checked against the whole permutation
+	finalists    = 8  // of one step, checked against the whole permutation
+	splitSteps   = 16 // of the search for a split, for each step of a scan
 )
 
 // Found is an order that explains a sample of visits.
@@ -26,7 +27,7 @@ type Found struct {
 	Seed     uint32
 	// The sample begins at position Start and is spread over Span positions.
 	Start, Span int
-	// Learned is set if the search has added the index, which is the job's own numbering.
+	// Learned is set if the index is the job's own numbering, and was not known before.
 	Learned bool
 
 	// Drawn is set if the seed came from the global generator. Origin says from where, or else Batch is the batch size
@@ -52,7 +53,7 @@ func (f Found) Files(indexes [][]int32) []int32 {
 // Search looks for the order behind a sample of visits: one of the indexes itself, or its shuffle by PyTorch's
 // randperm. It shares nothing that changes, so it can run in a goroutine of its own.
 type Search struct {
-	// Indexes are the ways in which a loader may have numbered the files.
+	// Indexes are the ways in which a loader may have numbered the files. The search appends its own guesses.
 	Indexes [][]int32
 	Sample  []int32
 	// Known seeds are tried first. They are found wherever in the epoch the sample was taken.
@@ -61,20 +62,25 @@ type Search struct {
 	// then be from the start of an epoch. A longer prefix costs more and finds a smaller share of a job's ranks.
 	// 0 means no scan.
 	Prefix int
+	// PauseAt, unless it is 0, is the seed at which Step reports the end. It may be raised afterwards.
+	PauseAt uint32
 	// After, if set, is where the seed of the epoch before was drawn. The next few draws are tried.
 	After *Origin
 	// Numbering, if set, is searched before the scan.
 	Numbering *Numbering
-	// Drawn, if set, makes this a search for a drawn seed and for nothing else.
+	// Splits, if set, is searched beside the start of the scan.
+	Splits *SplitSearch
+	// Drawn, if set, makes this a search for a drawn seed, and for the rest of Splits.
 	Drawn *Drawn
 	// OneWorker is set if the sample is RisingSample visits of one worker, in their sequence.
 	OneWorker bool
 
-	sampled [][]uint64 // for each index, a bitmap of the sample by place in the index
+	sampled []bitmap // for each index, the places of the sample
 	next    uint32
 	early   []stream // of the favoured seeds, whose first draws the scan tries too
 	resumed resumedSearch
 	found   *Found
+	split   *Split
 }
 
 // Step does a few milliseconds of work and reports whether the search is over.
@@ -89,10 +95,17 @@ func (s *Search) Step() (done bool) {
 		return s.stepDrawn()
 	case s.numbering():
 		s.stepNumbering()
+	case s.Splits.quick() && (s.Prefix == 0 || s.Splits.steps < splitSteps*int(s.next/seedsPerStep)):
+		return s.stepSplit()
 	default:
-		return s.Prefix == 0 || s.scan()
+		return s.Prefix == 0 || s.Paused() || s.scan()
 	}
-	return s.found != nil || s.Prefix == 0 && s.Drawn == nil && !s.numbering()
+	return s.found != nil || s.Prefix == 0 && s.Drawn == nil && !s.Splits.quick() && !s.numbering()
+}
+
+// Paused reports whether the scan has stopped at PauseAt, and has seeds left to try.
+func (s *Search) Paused() bool {
+	return s.PauseAt > 0 && s.next >= s.PauseAt && s.next < Seeds && s.found == nil && s.split == nil && !s.Splits.quick()
 }
 
 func (s *Search) numbering() bool { return s.Numbering != nil && len(s.Numbering.trials) > 0 }
@@ -140,25 +153,11 @@ func (s *Search) Result() (Found, bool) {
 	return *s.found, true
 }
 
-// bitmap returns the sample by place in an index.
-func (s *Search) bitmap(index []int32) []uint64 {
-	sample := map[int32]bool{}
-	for _, file := range s.Sample {
-		sample[file] = true
-	}
-	sampled := make([]uint64, (len(index)+63)/64)
-	for place, file := range index {
-		if sample[file] {
-			sampled[place/64] |= 1 << (place % 64)
-		}
-	}
-	return sampled
-}
-
 func (s *Search) begin() {
-	s.sampled = make([][]uint64, len(s.Indexes))
+	s.Indexes = slices.Concat(s.Indexes, s.Splits.subsets())
+	s.sampled = make([]bitmap, len(s.Indexes))
 	for i, index := range s.Indexes {
-		s.sampled[i] = s.bitmap(index)
+		s.sampled[i] = placesOf(s.Sample, index)
 	}
 	if s.Drawn != nil {
 		return
@@ -177,7 +176,7 @@ func (s *Search) begin() {
 		s.tryDraws(&stream{generator: s.After.after, continues: true}, nearDraws, false)
 	}
 	if s.Prefix > 0 {
-		s.early = NewDrawn(nil).streams[:favouredSeeds]
+		s.early = popularStreams()[:favouredSeeds]
 	}
 	if s.Numbering != nil {
 		s.Numbering.begin()
@@ -186,7 +185,7 @@ func (s *Search) begin() {
 
 // countHits counts the leading positions of a permutation that are in the sample. It ignores that an earlier
 // swap may have moved an element, which loses a hit now and then and needs no array.
-func countHits(draws []uint32, n uint32, sampled []uint64) (hits int) {
+func countHits(draws []uint32, n uint32, sampled bitmap) (hits int) {
 	for i, draw := range draws[:min(len(draws), int(n))] {
 		place := uint32(i) + draw%(n-uint32(i))
 		hits += int(sampled[place/64] >> (place % 64) & 1)
@@ -223,12 +222,12 @@ func (s *Search) check(f Found) bool {
 		if f.Shuffled {
 			place = int(perm[pos])
 		}
-		if sampled[place/64]>>(place%64)&1 != 0 {
+		if sampled.has(int32(place)) {
 			positions = append(positions, pos)
 		}
 	}
 	m := len(positions)
-	if m < 8 || m*2 < len(s.Sample) {
+	if m < 8 || m*2 < len(s.Sample) || !f.Drawn && scatteredOverAnEnd(positions, n) {
 		return false
 	}
 	tried := float64(Seeds)

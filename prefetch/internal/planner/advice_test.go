@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spokefs/spokefs/internal/base/randperm"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/detect"
 )
@@ -35,7 +36,7 @@ func TestShardsThatKeepUpGetNoAdvice(t *testing.T) {
 
 func TestWhatAPlanLeavesOutGetsNoAdvice(t *testing.T) {
 	a := newArchive(100, 1, 110_000, 0.3)
-	if err := a.Submit(a.now, a.plan("job", positions(100))); err != nil {
+	if err := a.Submit(a.now, a.plan("job", randperm.Identity(100))); err != nil {
 		t.Fatal(err)
 	}
 	for _, planned := range []bool{true, false} {

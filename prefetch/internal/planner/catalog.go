@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/randperm"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/detect"
 	"github.com/spokefs/spokefs/prefetch/internal/order"
@@ -35,7 +36,7 @@ func NewCatalog(root *Folder) *Catalog {
 	}
 	byClass := root.appendByClass(make([]int32, 0, files))
 	byPath := root.appendByPath(make([]int32, 0, files))
-	for _, index := range [][]int32{byClass, byPath, positions(files)} {
+	for _, index := range [][]int32{byClass, byPath, randperm.Identity(files)} {
 		if !slices.ContainsFunc(c.indexes, func(other []int32) bool { return slices.Equal(other, index) }) {
 			c.indexes = append(c.indexes, index)
 		}

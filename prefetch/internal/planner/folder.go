@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/randperm"
 	"github.com/spokefs/spokefs/prefetch/internal/walk"
 )
 
@@ -39,20 +40,12 @@ func (f *Folder) Fill(entries []walk.Entry) {
 		f.inos = append(f.inos, e.Ino)
 		f.sizes = append(f.sizes, e.Size)
 	}
-	f.byName = positions(len(names))
+	f.byName = randperm.Identity(len(names))
 	slices.SortFunc(f.byName, func(a, b int32) int { return strings.Compare(names[a], names[b]) })
 	for _, sub := range f.Subfolders {
 		prefix := path.Base(sub.path) + "/"
 		sub.after = sort.Search(len(names), func(i int) bool { return names[f.byName[i]] > prefix })
 	}
-}
-
-func positions(n int) []int32 {
-	all := make([]int32, n)
-	for i := range all {
-		all[i] = int32(i)
-	}
-	return all
 }
 
 // appendTree appends f and all folders below it, depth first.

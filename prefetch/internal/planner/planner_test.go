@@ -33,8 +33,9 @@ type world struct {
 	holding  map[Range]bool // nil: not tracked
 	pending  []func()
 	scan     bool
-	drawn    int64 // how many drawn seeds a search may try
-	numbers  bool  // a job's own numbering is sought
+	seeds    uint32 // how many a scan tries; 0 for all
+	drawn    int64  // how many drawn seeds a search may try
+	numbers  bool   // a job's own numbering is sought
 	searches int
 }
 
@@ -84,6 +85,9 @@ func (w *world) Search(s *Search) {
 	}
 	finish := w.scan || w.numbers && s.Numbering != nil
 	for (s.Drawn == nil || s.Drawn.Allowed <= w.drawn) && !s.Step() && (finish || s.Drawn != nil) {
+		if w.seeds > 0 && s.Tried() >= w.seeds {
+			break
+		}
 	}
 	w.pending = append(w.pending, func() { w.Searched(s) })
 }

@@ -11,7 +11,7 @@ func TestAnOrderIsFollowedBesideAnotherJob(t *testing.T) {
 	const n = 2000
 	for name, orderOf := range map[string]func(epoch uint32) []int32{
 		"sampler":  func(epoch uint32) []int32 { return randperm.Perm(1337+epoch, n) },
-		"sorted":   func(uint32) []int32 { return positions(n) },
+		"sorted":   func(uint32) []int32 { return randperm.Identity(n) },
 		"repeated": func(uint32) []int32 { return randperm.Perm(0xc0ffee, n) },
 	} {
 		w, other := newWorld(n, n*fileSize*3/10), rand.New(rand.NewPCG(1, 2))

@@ -44,7 +44,7 @@ func TestWorkersThatReadInOrderAreNotTakenForRandom(t *testing.T) {
 	const n = 4000
 	for _, l := range []loader{{1, 6, 3}, {1, 4, 16}, {4, 2, 8}} {
 		a := newArchive(n, 1, 30_000, 2) // so that a unit stays after its first read
-		hits := a.read(l.openings(positions(n), 10))
+		hits := a.read(l.openings(randperm.Identity(n), 10))
 		if job := a.job(); hits < 0.9 || job.ID != 0 {
 			t.Errorf("%+v: hit ratio %.2f, pattern %q", l, hits, job.Pattern)
 		}

@@ -3,6 +3,7 @@ package planner
 import (
 	"testing"
 
+	"github.com/spokefs/spokefs/internal/base/randperm"
 	"github.com/spokefs/spokefs/prefetch/internal/detect"
 	"github.com/spokefs/spokefs/prefetch/internal/order"
 )
@@ -15,7 +16,7 @@ func TestAKnownOrderLeavesMoreOfTheCacheToOthers(t *testing.T) {
 		w.claim(known, ino, fileSize)
 		w.claim(unknown, ino+n, fileSize)
 	}
-	known.addSchedule(positions(n), order.Found{})
+	known.addSchedule(randperm.Identity(n), order.Found{})
 	w.divideSpace()
 	if known.share == 0 || 2*known.share > unknown.share {
 		t.Errorf("%d bytes for the known order and %d for the other, want a share of less than a third", known.share, unknown.share)

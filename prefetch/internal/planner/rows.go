@@ -8,7 +8,9 @@ import (
 	"sort"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/randperm"
 	"github.com/spokefs/spokefs/prefetch"
+	"github.com/spokefs/spokefs/prefetch/internal/order"
 )
 
 // Rows are learned records that lie at even distances, as samples of one size do. Their offsets grow with the loader's
@@ -137,12 +139,13 @@ func (s *dataSet) addRows(rows, jumps []record, second int) (begun []int32) {
 			if !s.epochs.Read(n) {
 				s.epochs.Visit(n)
 				firstPass = append(firstPass, n)
+				s.orders.lastEpoch = append(s.orders.lastEpoch, order.Visit{File: n})
 			} else if i >= second-judgeEvery {
 				begun = append(begun, n)
 			}
 		}
 	}
-	s.orders.indexes = [][]int32{firstPass, positions(len(s.files))}
+	s.orders.indexes = [][]int32{firstPass, randperm.Identity(len(s.files))}
 	return begun
 }
 

@@ -131,13 +131,13 @@ func TestValidationFileIsNotNumberedWithTheRows(t *testing.T) {
 			}
 			return a.read(openings)
 		}
-		read(positions(16), 1) // a sanity check
+		read(randperm.Identity(16), 1) // a sanity check
 		for epoch := range uint32(3) {
 			for part := range slices.Chunk(randperm.Perm(7+epoch, n), every) {
 				if ratio := read(part, 0); epoch > 0 && ratio < 0.85 {
 					t.Errorf("validation every %d samples, epoch %d: hit ratio %.3f", every, epoch+1, ratio)
 				}
-				read(positions(400), 1)
+				read(randperm.Identity(400), 1)
 			}
 		}
 	}

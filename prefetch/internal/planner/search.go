@@ -13,10 +13,6 @@ const (
 	maxSample      = 8192
 	maxSeeds       = 4
 	readerSearches = 16
-	// numberingTries is in how many epochs in a row a job's own numbering is sought. Not each of them need be whole.
-	numberingTries = 6
-	// drawnSlice is how many seeds a search for a drawn seed tries before the planner decides whether it goes on.
-	drawnSlice = 1 << 20
 )
 
 // Search is a search for the order of one data set.
@@ -25,7 +21,21 @@ type Search struct {
 	set     *dataSet
 	reader  *reader // whose visits the sample is; nil if they are everybody's
 	samples int
-	from    int // where its sample begins in the data set's
+	from    int          // where its sample begins in the data set's
+	known   int          // how many of its indexes are no guesses
+	split   *order.Split // whose parts are the others, or nil
+}
+
+// searchOf returns a search of some visits of the sample, with all indexes that are known or guessed.
+func (s *dataSet) searchOf(from, size int) *Search {
+	o := &s.orders
+	job := &Search{set: s, samples: o.samples, from: from, known: len(o.indexes), split: o.split}
+	job.Indexes = o.indexes
+	job.Sample = order.FilesOf(o.sample[from:][:size])
+	if o.split != nil {
+		job.Indexes = slices.Concat(o.indexes, o.split.Parts)
+	}
+	return job
 }
 
 // inquiry is the visits that no schedule explains, and the searches that have been made with them.
@@ -40,14 +50,18 @@ type inquiry struct {
 
 	readerSearched uint32 // the data set's count of visits at the last search for one reader
 
-	searching bool
-	drawn     *Search       // the search of this sample for a drawn seed, if it is worth one
-	paired    bool          // drawn has the workers' first files, or has no use for them
-	waited    time.Duration // the data set's total when drawn began
+	searching   bool
+	paused      []*Search     // scans, the oldest first
+	scannedLast bool          // the latest search was a scan
+	drawn       *Search       // the search of this sample for a drawn seed, if it is worth one
+	paired      bool          // drawn has the workers' first files, or has no use for them
+	waited      time.Duration // the data set's total when drawn began
 
 	processes [16]uint32 // of the latest visits, the newest last
 	// The first visit to each file in this epoch and in the last, which may show the job's numbering.
 	thisEpoch, lastEpoch []order.Visit
+	split                *order.Split // that was guessed, until an order is found
+	splitSearched        int          // the length of the sample at the last search for one
 
 	// What the last drawn seed tells about the next.
 	wasDrawn bool
@@ -58,7 +72,18 @@ type inquiry struct {
 // restartSample begins a new sample with the latest visits.
 func (q *inquiry) restartSample(latest []int32) {
 	q.sample, q.searched, q.fetched, q.drawn = q.appendLatest(q.sample[:0], latest), 0, false, nil
+	q.splitSearched = 0
 	q.samples++
+}
+
+// searchAgain has the sample searched from its start, since there are new indexes.
+func (q *inquiry) searchAgain() {
+	q.paused = nil
+	if q.searched > 0 {
+		q.searched = 0
+		q.heads--
+		q.drawn = nil
+	}
 }
 
 // startOver forgets the sample, and that searches have failed.
@@ -91,11 +116,9 @@ func (o *orders) setIndexes(indexes [][]int32) (changed bool) {
 		return false
 	}
 	o.indexes = indexes
-	if o.searched > 0 {
-		o.searched = 0
-		o.heads--
-		o.drawn = nil
-	}
+	o.split = nil
+	o.splitSearched = 0
+	o.searchAgain()
 	return true
 }
 
@@ -105,19 +128,11 @@ func (s *dataSet) note(v order.Visit) {
 	copy(o.processes[:], o.processes[1:])
 	o.processes[len(o.processes)-1] = v.Process
 	switch {
-	case s.records != nil || o.trusted() && s.epochs.Visited > earlyMatches: // before that, the trust may be in the last job
+	case o.trusted() && s.epochs.Visited > earlyMatches: // before that, the trust may be in the last job
 		o.thisEpoch, o.lastEpoch = nil, nil
-	case v.Process != 0 && !s.epochs.Read(v.File):
+	case s.records == nil && !s.epochs.Read(v.File):
 		o.thisEpoch = append(o.thisEpoch, v)
 	}
-}
-
-func filesOf(visits []order.Visit) []int32 {
-	files := make([]int32, len(visits))
-	for i, v := range visits {
-		files[i] = v.File
-	}
-	return files
 }
 
 // withReplacement reports whether more than a few visits of a sample repeat others.
@@ -126,25 +141,31 @@ func withReplacement(sample []int32) bool {
 	return len(distinct)*32 < len(sample)*31
 }
 
-// search starts a search each time the unexplained visits have grown fourfold, and in between goes on with that for a
-// drawn seed.
+// searchSize returns how many visits the search for a seed takes.
+func (s *dataSet) searchSize() int { return min(64, len(s.files)/4) }
+
+// search starts a search each time the unexplained visits have grown fourfold, and in between goes on with the long ones.
 func (p *Planner) search(s *dataSet) {
 	o := &s.orders
-	size := min(64, len(s.files)/4)
+	size := s.searchSize()
 	if o.searching || len(s.files) < order.MinFiles || len(o.indexes) == 0 {
 		return
 	}
 	if (!s.epochs.Regular() || !o.fetched) && len(o.seeds) == 0 { // a job whose files are all cached needs the CPU more
 		return
 	}
+	if o.searched == 0 && len(o.sample) >= size {
+		o.skipValidation()
+	}
 	var job *Search
 	if len(o.sample) >= max(size, 4*o.searched) {
 		job = s.newSearch(size)
 	} else {
-		job = s.resumeDrawn()
+		job = s.resumeSearch()
 	}
 	if job != nil {
 		o.searching = true
+		job.allowSlice()
 		p.effects.Search(job)
 	}
 }
@@ -153,34 +174,51 @@ func (p *Planner) search(s *dataSet) {
 // and is done ever more rarely for a job whose seed is never found.
 func (s *dataSet) newSearch(size int) *Search {
 	o := &s.orders
-	job := &Search{set: s, samples: o.samples}
+	first := o.searched == 0
+	var job *Search
 	switch {
-	case o.searched == 0:
-		o.heads++
-		o.searched = size
-		worthwhile := o.due() && (s.records == nil || s.records.rows)
-		o.scans, o.wasDrawn = worthwhile && !o.wasDrawn, false
-		if o.scans {
-			job.Prefix = 32
-		}
-		if worthwhile {
-			o.drawn = &Search{set: s, samples: o.samples}
-			o.drawn.Indexes, o.drawn.Sample, o.drawn.Drawn = o.indexes, filesOf(o.sample[:size]), order.NewDrawn(o.origin)
-			o.paired, o.waited = !order.Pairable(len(s.files)) || o.sample[0].Process == 0, s.waited
-		}
-		job.After = o.origin
+	case first:
+		job = s.firstSearch(size)
 	case o.searched == size && o.scans && len(s.files) >= 32*size:
 		size *= 4
-		o.searched, job.Prefix = size, randperm.MaxPrefix
+		o.searched = size
+		job = s.searchOf(0, size)
+		job.Prefix = randperm.MaxPrefix
 	default:
 		o.searched = len(o.sample)
-		job.from = len(o.sample) - size
+		job = s.searchOf(len(o.sample)-size, size)
 	}
-	job.Indexes, job.Sample = o.indexes, filesOf(o.sample[job.from:][:size])
 	job.Known = o.nearSeeds()
-	if (o.heads < numberingTries || o.due()) && len(o.sample) <= min(maxSample/4, len(o.lastEpoch)/4) {
-		job.Numbering = &order.Numbering{First: o.lastEpoch, Second: filesOf(o.sample), Files: len(s.files)}
+	if !o.seeksNumbering() {
+		return job
+	}
+	job.Splits = s.newSplitSearch()
+	if first && o.drawn != nil {
+		o.drawn.Splits = job.Splits
+	}
+	if len(o.sample) <= min(maxSample/4, len(o.lastEpoch)/4) {
+		job.Numbering = &order.Numbering{First: o.lastEpoch, Second: order.FilesOf(o.sample), Files: len(s.files)}
 		job.Numbering.Later = s.epochs.Number > 2 && o.searched > size // it would delay the scan
+	}
+	return job
+}
+
+// firstSearch returns the search of a sample's start, and prepares that for a drawn seed.
+func (s *dataSet) firstSearch(size int) *Search {
+	o := &s.orders
+	o.heads++
+	o.searched = size
+	worthwhile := o.due() && (s.records == nil || s.records.rows)
+	o.scans, o.wasDrawn = worthwhile && !o.wasDrawn, false
+	if worthwhile {
+		o.drawn = s.searchOf(0, size)
+		o.drawn.Drawn = order.NewDrawn(o.origin)
+		o.paired, o.waited = !order.Pairable(len(s.files)) || o.sample[0].Process == 0, s.waited
+	}
+	job := s.searchOf(0, size)
+	job.After = o.origin
+	if o.scans {
+		job.Prefix = 32
 	}
 	return job
 }
@@ -208,54 +246,32 @@ func (p *Planner) searchReader(s *dataSet, r *reader) {
 	if !due || o.searching || !o.fetched || r.process == 0 || r.strayed < len(r.latest) || len(s.files) < order.MinFiles {
 		return
 	}
-	job := &Search{set: s, reader: r}
+	job := &Search{set: s, reader: r, known: len(o.indexes)}
 	job.Indexes, job.Sample, job.Known, job.OneWorker = o.indexes, slices.Clone(r.latest[:]), o.nearSeeds(), true
 	o.searching, o.readerSearched = true, s.seq
 	p.effects.Search(job)
-}
-
-// resumeDrawn returns the search for a drawn seed if it may go on. It gets no more CPU time than the job's readers have
-// waited since it began.
-func (s *dataSet) resumeDrawn() *Search {
-	o := &s.orders
-	if o.drawn == nil {
-		return nil
-	}
-	d := o.drawn.Drawn
-	budget := s.waited - o.waited
-	if o.sample[0].Process == 0 { // few clients of the other protocols are DataLoaders
-		budget /= 16
-	}
-	if time.Duration(d.Allowed+drawnSlice)*order.SeedTime > budget {
-		return nil
-	}
-	if !o.paired && s.seq%64 == 0 { // two positions give the seed for certain, so they are worth waiting for
-		o.paired = d.AddWorkers(o.drawn.Indexes, o.sample, o.batch) || len(o.sample) == maxSample
-	}
-	if !o.paired || d.Exhausted() {
-		return nil
-	}
-	d.Allowed += drawnSlice
-	return o.drawn
 }
 
 // Searched takes a search that has ended.
 func (p *Planner) Searched(job *Search) {
 	s, o := job.set, &job.set.orders
 	o.searching = false
+	o.queueScan(job)
 	found, ok := job.Result()
-	if found.Learned && o.numbering != nil { // it replaces that of an earlier job
-		found.Index--
-		job.Indexes = slices.Delete(job.Indexes, found.Index, found.Index+1)
+	if ok && found.Index >= job.known {
+		found = o.asOwnNumbering(job, found)
 	}
 	switch {
 	case s.dropped:
+	case job.Split() != nil:
+		o.guess(job.Split())
+		p.search(s)
 	case !ok:
 		if s.records == nil && job.reader == nil && o.due() && o.surveyed != o.samples { // files may have come or gone
 			o.surveyed = o.samples
 			p.survey(s.Candidate)
 		}
-		if o.drawn != nil && p.now.Sub(s.last) < staleAfter {
+		if (o.drawn != nil || len(o.paused) > 0) && p.now.Sub(s.last) < staleAfter {
 			p.search(s)
 		}
 	case !found.Shuffled && o.windowVisits > 0 && job.reader == nil:
@@ -289,6 +305,8 @@ func (o *schedule) is(f order.Found) bool {
 // learn keeps what an order tells about later epochs.
 func (o *orders) learn(job *Search, f order.Found) {
 	o.remember(f)
+	o.split = nil
+	o.paused = nil
 	if f.Learned {
 		o.indexes, o.numbering = job.Indexes, job.Indexes[f.Index]
 	}
@@ -346,7 +364,7 @@ func (s *dataSet) adopt(job *Search, found order.Found) {
 	visits := o.sample[job.from:]
 	if !found.Shuffled && s.records == nil { // the sample may have gaps from before the data set was known
 		visits = visits[max(0, len(visits)-len(job.Sample)/2):]
-		latest := filesOf(visits)
+		latest := order.FilesOf(visits)
 		found.Start += max(0, slices.IndexFunc(files[found.Start:], func(n int32) bool { return slices.Contains(latest, n) }))
 	}
 	sched := s.addSchedule(files, found)
@@ -364,8 +382,8 @@ func (s *dataSet) adopt(job *Search, found order.Found) {
 			}
 		}
 	}
-	if found.Learned { // the rest of that epoch was validation
-		o.validation.visits = slices.DeleteFunc(filesOf(job.Numbering.First), sched.Has)
+	if found.Learned {
+		o.validation.visits = o.heldOut(job, sched)
 	}
 	o.startOver()
 }

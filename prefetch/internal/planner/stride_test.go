@@ -11,7 +11,7 @@ import (
 
 // shareOf returns the samples of the second of several nodes that read without a shuffle.
 func shareOf(samples, ranks, nodes int) []int32 {
-	return slices.DeleteFunc(positions(samples), func(i int32) bool { return int(i)/ranks%nodes != 1 })
+	return slices.DeleteFunc(randperm.Identity(samples), func(i int32) bool { return int(i)/ranks%nodes != 1 })
 }
 
 func TestANodeGetsItsStripesAhead(t *testing.T) {
@@ -74,7 +74,7 @@ func TestStreamsThatHaveEndedLeaveRoomForOthers(t *testing.T) {
 		var read int64
 		a.fetched = 0
 		for _, block := range part {
-			samples := positions(n)[block*400:][:50+random.IntN(200)]
+			samples := randperm.Identity(n)[block*400:][:50+random.IntN(200)]
 			a.read(loader{1, 1, 1}.openings(samples, 10))
 			read += int64(len(samples)) * length
 		}
@@ -99,7 +99,7 @@ func TestAShuffleAfterAStrideIsRecognised(t *testing.T) {
 	const n = 4200
 	a := newArchive(n, 1, 60_000, 0.3)
 	l := loader{1, 1, 1}
-	mine := slices.DeleteFunc(positions(n), func(i int32) bool { return i%7 >= 5 })
+	mine := slices.DeleteFunc(randperm.Identity(n), func(i int32) bool { return i%7 >= 5 })
 	a.read(l.openings(mine, 10))
 	a.read(l.openings(pick(mine, randperm.Perm(1, len(mine))[:600]), 20))
 	if job := a.job(); job.Pattern != "random reads inside large files" {

@@ -49,6 +49,7 @@ func (p *Planner) excuses(s *dataSet, file int32) bool {
 	length := 0
 	for _, sched := range o.list {
 		if sched.Has(file) && !sched.validation {
+			o.resumeTraining()
 			return false
 		}
 		length += sched.Len()
@@ -63,6 +64,14 @@ func (p *Planner) excuses(s *dataSet, file int32) bool {
 		p.guessValidation(s)
 	}
 	return v.run <= length
+}
+
+// resumeTraining begins a new sample if the present one is a validation pass, since a seed shows in an epoch's first visits.
+func (o *orders) resumeTraining() {
+	if o.validation.run >= max(4*minValidation, len(o.sample)*3/4) {
+		o.validation.run = 0
+		o.startOver()
+	}
 }
 
 // guessValidation takes the files that the first epoch has left over as the validation set, if they are few.

@@ -1,0 +1,77 @@
+package planner
+
+import (
+	"time"
+
+	"github.com/spokefs/spokefs/prefetch/internal/order"
+)
+
+// Scans and the search for a drawn seed take seconds or minutes, and often fail. They run in slices, so that they hold up
+// neither each other nor the quick searches that a longer sample or a new epoch allows.
+
+const (
+	// drawnSlice is how many seeds a search for a drawn seed tries at a time.
+	drawnSlice = 1 << 20
+	// scanSlice is how many positions a scan compares at a time.
+	scanSlice = 1 << 22
+	// maxPaused is how many scans wait. Those of an earlier epoch are still of use, since a seed tells the next.
+	maxPaused = 4
+)
+
+// allowSlice lets a scan go on for a while.
+func (job *Search) allowSlice() {
+	if job.Prefix > 0 {
+		job.PauseAt = job.Tried() + uint32(scanSlice/job.Prefix)
+	}
+}
+
+// queueScan takes a search that has returned, and keeps it among the paused scans until it is over.
+func (q *inquiry) queueScan(job *Search) {
+	resumed := len(q.paused) > 0 && q.paused[0] == job
+	switch {
+	case resumed && !job.Paused():
+		q.paused = q.paused[1:]
+	case !resumed && job.Paused():
+		q.paused = append(q.paused[max(0, len(q.paused)-maxPaused+1):], job)
+	}
+	q.scannedLast = job.Prefix > 0
+}
+
+// resumeSearch returns the oldest scan and the search for a drawn seed in turn, or nil if neither may go on.
+func (s *dataSet) resumeSearch() *Search {
+	o := &s.orders
+	if len(o.paused) == 0 {
+		return s.resumeDrawn()
+	}
+	if o.scannedLast {
+		if job := s.resumeDrawn(); job != nil {
+			return job
+		}
+	}
+	return o.paused[0]
+}
+
+// resumeDrawn returns the search for a drawn seed if it may go on. It gets no more CPU time than the job's readers have
+// waited since it began.
+func (s *dataSet) resumeDrawn() *Search {
+	o := &s.orders
+	if o.drawn == nil {
+		return nil
+	}
+	d := o.drawn.Drawn
+	budget := s.waited - o.waited
+	if o.sample[0].Process == 0 { // few clients of the other protocols are DataLoaders
+		budget /= 16
+	}
+	if time.Duration(d.Allowed+drawnSlice)*order.SeedTime > budget {
+		return nil
+	}
+	if !o.paired && s.seq%64 == 0 { // two positions give the seed for certain, so they are worth waiting for
+		o.paired = d.AddWorkers(o.drawn.Indexes, o.sample, o.batch) || len(o.sample) == maxSample
+	}
+	if !o.paired || o.drawn.Exhausted() {
+		return nil
+	}
+	d.Allowed += drawnSlice
+	return o.drawn
+}

@@ -1,0 +1,105 @@
+package planner
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/spokefs/spokefs/internal/base/randperm"
+)
+
+// splitJob trains on one part of a data set, and validates on another after each epoch.
+type splitJob struct {
+	training, validation []int32
+	drawn                bool // it has shuffle=True, and no DistributedSampler
+	nodes                int
+	sanity               int  // files of validation that it reads before the first epoch
+	anonymous            bool // the protocol has no process IDs
+}
+
+func (j splitJob) epoch(number uint32) (all []opening) {
+	seed := 5 + number
+	if j.drawn {
+		stream := randperm.NewGenerator(42)
+		seed = stream.Advance(30_000 + 6*int(number))
+	}
+	passes := [][]int32{pick(j.training, randperm.Perm(seed, len(j.training))), j.validation}
+	if number == 0 {
+		passes = slices.Insert(passes, 0, j.validation[:j.sanity])
+	}
+	for i, files := range passes {
+		all = append(all, loader{1, 4, 8}.openings(randperm.Shard(files, max(1, j.nodes), 0), 100*(number+1)+10*uint32(i))...)
+	}
+	if j.anonymous {
+		for i := range all {
+			all[i].process = 0
+		}
+	}
+	return all
+}
+
+// drawnSplit is the shuffle of a random_split without a generator, after torch.manual_seed(42) and so many draws.
+func drawnSplit(n, draws int) []int32 {
+	stream := randperm.NewGenerator(42)
+	stream.Advance(draws)
+	return stream.Perm(n)
+}
+
+func TestRandomSplitsAreRecognised(t *testing.T) {
+	const n = 6007
+	torch, numpy, python := randperm.Perm(42, n), randperm.NumPy(0, n), randperm.Python(1337, n)
+	early, late := drawnSplit(n, 10_100), drawnSplit(n, 150_000)
+	folds := slices.Sorted(slices.Values(randperm.Perm(1<<30, n)[:4800]))
+	for name, c := range map[string]struct {
+		splitJob
+		from uint32 // the first epoch in which the order is known
+	}{
+		"random_split":           {splitJob{training: torch[:5407], validation: torch[5407:]}, 0},
+		"shuffle=True":           {splitJob{training: torch[:4805], validation: torch[4805:], drawn: true}, 0},
+		"halves":                 {splitJob{training: torch[:3004], validation: torch[3004:], drawn: true}, 0},
+		"a fifth of the files":   {splitJob{training: torch[:1201], drawn: true}, 0},
+		"a test set":             {splitJob{training: torch[:4807], validation: torch[4807:5407]}, 0},
+		"a round number":         {splitJob{training: torch[:n-500], validation: torch[n-500:], anonymous: true}, 0},
+		"any number":             {splitJob{training: torch[:4930], validation: torch[4930:], drawn: true}, 1},
+		"one of two nodes":       {splitJob{training: torch[:4806], validation: torch[4806:], nodes: 2}, 0},
+		"a sanity check":         {splitJob{training: torch[:4806], validation: torch[4806:], sanity: 80, drawn: true}, 0},
+		"train_test_split":       {splitJob{training: numpy[1502:], validation: numpy[:1502], drawn: true}, 0},
+		"random.shuffle":         {splitJob{training: python[:4204], validation: python[4204:]}, 0},
+		"files left out":         {splitJob{training: folds, drawn: true, anonymous: true}, 1},
+		"cross-validation":       {splitJob{training: folds, validation: randperm.Perm(1<<30, n)[4800:], drawn: true}, 1},
+		"the first files":        {splitJob{training: randperm.Identity(n)[:3003], validation: randperm.Identity(n)[3003:4000], drawn: true}, 0},
+		"the global generator":   {splitJob{training: early[:5407], validation: early[5407:], anonymous: true}, 1},
+		"that with a test set":   {splitJob{training: early[:4807], validation: early[4807:5407], drawn: true}, 1},
+		"that with sanity check": {splitJob{training: early[:4806], validation: early[4806:], sanity: 80, drawn: true}, 1},
+		"that on two nodes":      {splitJob{training: early[:5406], validation: early[5406:], nodes: 2}, 1},
+		"that after more draws":  {splitJob{training: late[:4806], validation: late[4806:], drawn: true}, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(n, n*fileSize/10)
+			w.scan = true
+			w.seeds = 1 << 16
+			for epoch := range c.from + 2 {
+				if epoch == c.from {
+					w.drawn = 4 * drawnSlice
+				}
+				ratio := w.run(c.epoch(epoch))
+				if epoch >= c.from && ratio < 0.9 {
+					t.Errorf("epoch %d: hit ratio %.3f with %q", epoch+1, ratio, w.sets[0].pattern())
+				}
+			}
+		})
+	}
+}
+
+func TestASplitOfRowsIsRecognised(t *testing.T) {
+	const n = 1500
+	for _, shuffled := range [][]int32{randperm.NumPy(42, n), drawnSplit(n, 10_100)} {
+		a := newArchive(n, 1, 110_000, 0.3)
+		a.scan = true
+		job := splitJob{training: shuffled[:1350], validation: shuffled[1350:], anonymous: true}
+		for epoch := range uint32(3) {
+			if ratio := a.read(job.epoch(epoch)); epoch > 0 && ratio < 0.9 {
+				t.Errorf("epoch %d: hit ratio %.3f with %q", epoch+1, ratio, a.job().Pattern)
+			}
+		}
+	}
+}
