@@ -71,7 +71,11 @@ type Bucket struct {
 	Latency time.Duration
 
 	onDisk storage.Bucket // see Hub.KeepPacksOnDisk
+	putErr atomic.Pointer[error]
 }
+
+// FailPuts makes every upload fail with err, until it is called with nil.
+func (b *Bucket) FailPuts(err error) { b.putErr.Store(&err) }
 
 func (b *Bucket) objects() storage.Bucket {
 	if b.onDisk != nil {
@@ -82,6 +86,9 @@ func (b *Bucket) objects() storage.Bucket {
 
 // Put implements storage.Bucket.
 func (b *Bucket) Put(ctx context.Context, key string, data []byte) error {
+	if err := b.putErr.Load(); err != nil && *err != nil {
+		return *err
+	}
 	if b.SlowPuts.Load() {
 		time.Sleep(time.Minute)
 	}

@@ -60,7 +60,8 @@ type Config struct {
 	IdleDeltas int
 	// Page is how many directory entries are requested at first; later requests of a listing are larger. Default 512.
 	Page int
-	// FullWait is how long a writer waits on a full journal while no flush progresses. Default 10 s.
+	// FullWait is how long a writer waits on a full journal without progress, if the disk is full or flushes are refused.
+	// Default 10 s.
 	FullWait time.Duration
 	// Backlog limits the deferred ops that the hub does not have yet, in bytes (about 70 each). A recall waits for all
 	// of them. Default 1 MiB; if negative, no op is deferred.

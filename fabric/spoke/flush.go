@@ -22,6 +22,7 @@ type flusher struct {
 	inlining chan struct{} // semaphore for files small enough to travel in their publish
 	batcher  *content.Batcher
 	stored   atomic.Int64 // batches of blobs that the hub has accepted; a measure of progress
+	refused  atomic.Bool  // the latest flush has failed for a reason that need not pass
 	followed atomic.Int64 // unpublished bytes that the hub has accepted from flushes while they followed a writer
 }
 
@@ -164,7 +165,7 @@ func (s *Spoke) lockFlush(ctx context.Context, f *file) error {
 
 // flushVersion uploads and publishes the file's current content and, with follow, what is appended meanwhile. The
 // caller holds f.flush.
-func (s *Spoke) flushVersion(ctx context.Context, f *file, store content.Putter, follow bool) error {
+func (s *Spoke) flushVersion(ctx context.Context, f *file, store content.Putter, follow bool) (err error) {
 	ss, err := s.session(ctx)
 	if err != nil {
 		return err
@@ -181,6 +182,7 @@ func (s *Spoke) flushVersion(ctx context.Context, f *file, store content.Putter,
 		}
 		return nil
 	}
+	defer func() { s.flusher.noteOutcome(err) }()
 	snap := &flushSnapshot{f: f}
 	snap.takeLocked(right&rights.W != 0)
 	f.uploaded.Store(0)

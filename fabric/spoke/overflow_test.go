@@ -20,7 +20,7 @@ func TestACheckpointOfTenJournalsWaitsOnlyIfItMustReachTheHub(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			h, ctx := local.NewHub(t), t.Context()
 			h.Journal = journal.Config{Quota: quota, Segment: quota / 4, KeepFree: 1}
-			s := h.On(disk.NewMem(), "writer", spoke.Config{FullWait: time.Hour})
+			s := h.On(disk.NewMem(), "writer", spoke.Config{})
 			s.Site.Set("main", s.Spoke, "/", fabric.Policy{DurableAtSpoke: atSpoke})
 			h.Bucket.SlowPuts.Store(true)
 			fs := s.Portal("main").As(fabric.Cred{Commit: fabric.CommitSync})

@@ -90,6 +90,7 @@ func (s *Spoke) putWith(ctx context.Context, put func(storage.Blobs) error) erro
 		}
 		if err == nil {
 			s.flusher.stored.Add(1)
+			s.flusher.refused.Store(false)
 		}
 		if err == nil || !errors.Is(err, storage.ErrUnavailable) && fabric.CodeOf(err) != fabric.Unavailable {
 			return err

@@ -3,7 +3,6 @@ package spoke
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
@@ -104,6 +103,9 @@ func (s *Spoke) truncate(ctx context.Context, ino fabric.Ino, size int64, kill b
 // observers have dropped the changed pages.
 func (s *Spoke) write(ctx context.Context, ino fabric.Ino, c contentChange) (off int64, ch fabric.Change, err error) {
 	var wait journalWait
+	if c.through != nil {
+		wait.limit = c.through.v.fetchLimit()
+	}
 	for {
 		n, f := s.writableFile(ino)
 		if f == nil {
@@ -260,42 +262,4 @@ func (s *Spoke) appendRecord(r journal.Record, c *contentChange) (journal.Place,
 		}
 	}
 	return place, seq, err
-}
-
-// journalRecheck bounds one wait for journal space, because space on the disk can become free without our knowing.
-const journalRecheck = 50 * time.Millisecond
-
-// journalWait tracks whether flushes make progress while a writer waits for journal space.
-type journalWait struct {
-	deadline     time.Time
-	live, stored int64 // unpublished bytes and uploaded batches at the last check
-}
-
-// awaitJournalSpace starts all flushes and waits until one frees space. It returns NoSpace once flushes have made no
-// progress for Config.FullWait. full is the journal's error.
-func (s *Spoke) awaitJournalSpace(ctx context.Context, w *journalWait, full error) error {
-	live, _ := s.journal.Live()
-	now, stored := s.deps.Wall(), s.flusher.stored.Load()
-	if w.deadline.IsZero() || live < w.live || stored > w.stored {
-		w.deadline = now.Add(s.cfg.FullWait)
-	}
-	if w.live, w.stored = live, stored; now.After(w.deadline) {
-		return fabric.NoSpace
-	}
-	if errors.Is(full, journal.ErrNoRoom) {
-		s.cache.Yield()
-	}
-	s.flushNow()
-	recheck, cancel := context.WithTimeout(ctx, journalRecheck)
-	defer cancel()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	err := s.awaitLocked(recheck, func() bool {
-		left, _ := s.journal.Live()
-		return left < live
-	})
-	if ctx.Err() == nil && s.ctx.Err() == nil {
-		return nil
-	}
-	return err
 }
