@@ -114,7 +114,7 @@ func (c *Copy) Unshare(keep bool) {
 	c.damaged = false
 }
 
-// Damaged reports whether a read of a shared chunk has failed its check.
+// Damaged reports whether a read of a shared chunk has failed its check, or Evict has dropped one.
 func (c *Copy) Damaged() bool {
 	c.store.pool.mu.Lock()
 	defer c.store.pool.mu.Unlock()

@@ -233,3 +233,15 @@ func TestTheScrubFindsWhatSplicingWouldSend(t *testing.T) {
 		}
 	}
 }
+
+func TestEvictEndsTheUseOfACopy(t *testing.T) {
+	withCopy(t, func(t *testing.T, r copyRig) {
+		r.share()
+		r.store.Evict(r.refs)
+		if !r.copy.Damaged() {
+			t.Error("the copy still counts as good")
+		}
+		r.copy.Close()
+		r.expectSpace(0)
+	})
+}

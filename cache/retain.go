@@ -99,6 +99,9 @@ func (s *Store) Evict(refs []storage.Ref) (bytes int64) {
 		}
 		// A crash during compaction can leave a blob in two segments.
 		for id, ok := s.findLocked(ref); ok && !s.pool.index.Blob(id).State.Pinned(); id, ok = s.findLocked(ref) {
+			if seg, _ := s.pool.index.locate(id); seg.inOpenCopy() {
+				seg.copy.damaged = true // or else its readers would go on using these bytes
+			}
 			s.pool.dropLocked(id, c)
 			s.space.evicted++
 			bytes += int64(ref.Len)

@@ -14,7 +14,7 @@ type File interface {
 	Share(content Source)
 	// Unshare must precede a change of a shared file. With keep, it waits until the cache has taken its content back.
 	Unshare(keep bool)
-	// Damaged reports whether the cache has met wrong bytes in the file while it was shared.
+	// Damaged reports whether the cache has met wrong bytes in the file while it was shared, or was told to drop some.
 	Damaged() bool
 	// Close gives up the file, which stays as it is for those who have it open. It may be repeated.
 	Close()

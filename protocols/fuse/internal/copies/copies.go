@@ -282,8 +282,10 @@ func (c *Copy) Fill(p []byte, off int64) (completed bool) {
 	if complete || end > size {
 		return false
 	}
-	if _, err := c.file.WriteAt(p, off); err != nil {
-		return false // the copy stays incomplete, and so unused
+	if end == size || slices.ContainsFunc(p, func(b byte) bool { return b != 0 }) { // zeros stay a hole
+		if _, err := c.file.WriteAt(p, off); err != nil {
+			return false // the copy stays incomplete, and so unused
+		}
 	}
 	first := (off + page - 1) / page
 	sums := make([]uint64, 0, piece/page)

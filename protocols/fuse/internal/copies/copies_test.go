@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"os"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -42,6 +43,24 @@ func TestACopyIsUsedOnlyWhenComplete(t *testing.T) {
 	later, broken := Version{Size: v.Size, Iver: 2}, errors.New("broken")
 	if err := c.Rewrite(later, func([]byte, int64) (int, error) { return 0, broken }); err != broken || c.Holds(v) || c.Holds(later) {
 		t.Errorf("after a failed rewrite the copy is still valid: %v", err)
+	}
+}
+
+func TestACopyKeepsHoles(t *testing.T) {
+	data := make([]byte, MinSize)
+	data[3*piece-1] = 1
+	v := Version{Size: MinSize}
+	c := newSet(t, 1<<30, new(time.Time))(1, v)
+	defer c.Release()
+	for off := 0; off < len(data); off += piece {
+		c.Fill(data[off:off+piece], int64(off))
+	}
+	if got, err := os.ReadFile(c.place.Path()); err != nil || !bytes.Equal(got, data) || !c.Holds(v) {
+		t.Errorf("%d bytes, complete %v: %v", len(got), c.Holds(v), err)
+	}
+	var info syscall.Stat_t
+	if err := syscall.Stat(c.place.Path(), &info); err != nil || info.Blocks*512 > MinSize/2 {
+		t.Errorf("it takes %d blocks: %v", info.Blocks, err)
 	}
 }
 

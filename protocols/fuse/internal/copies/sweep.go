@@ -8,11 +8,11 @@ import (
 // sweepPause is the time between searches for copies that no open will ask for again.
 const sweepPause = time.Minute
 
-// Sweep removes the unused copies of files that have been deleted or changed, again and again until ctx ends.
+// Sweep removes the unused copies of files that have been deleted, changed or evicted, again and again until ctx ends.
 func (s *Set) Sweep(ctx context.Context, outdated func(node uint64, v Version) bool) {
 	for sleep(ctx, sweepPause) {
 		for c, v := range s.unused() {
-			if outdated(c.node, v) && s.forgetUnused(c) {
+			if (c.place.Damaged() || outdated(c.node, v)) && s.forgetUnused(c) {
 				c.place.Close()
 			}
 		}
