@@ -19,15 +19,16 @@ const maxTable = entryLen * (1 + 2*maxSegment/(recordFixed+5))
 // loader reads the segments that earlier processes left. It reuses its buffers, so that a start makes
 // little garbage.
 type loader struct {
-	pool  *Pool
-	table []byte
-	slots []slot
+	pool   *Pool
+	table  []byte
+	slots  []slot
+	wanted map[*segment][][2]uint32
 }
 
 // load fills the index of a new pool and brings the pool within its limit. It fails only if the
 // process is out of descriptors or memory, which is never a reason to delete a file.
 func (p *Pool) load(shelves []*shelf) error {
-	l := loader{pool: p}
+	l := loader{pool: p, wanted: map[*segment][][2]uint32{}}
 	var all []*segment
 	for _, sh := range shelves {
 		if sh.volume.err != nil {
@@ -55,7 +56,7 @@ func (p *Pool) load(shelves []*shelf) error {
 	}
 	p.index.expect(blobs)
 	for _, seg := range all {
-		p.adoptLocked(seg, &c)
+		p.adoptLocked(seg, l.wanted[seg], &c)
 	}
 	p.mu.Unlock()
 	p.clean(&c)
@@ -81,7 +82,7 @@ func (p *Pool) probePunching(segments []*segment) {
 }
 
 // adoptLocked adds a loaded segment to the index.
-func (p *Pool) adoptLocked(seg *segment, c *cleanup) {
+func (p *Pool) adoptLocked(seg *segment, wanted [][2]uint32, c *cleanup) {
 	if !p.index.setPages(seg, len(seg.slots)) {
 		p.index.setPages(seg, 0)
 		c.removed = append(c.removed, seg)
@@ -95,6 +96,7 @@ func (p *Pool) adoptLocked(seg *segment, c *cleanup) {
 		end = roundUp(s.end())
 		p.index.insert(seg, i, seg.share().policy.Admit(s.key, int64(s.size()), false))
 	}
+	p.restoreWantedLocked(seg, wanted)
 	if seg.shelf.volume.noPunch {
 		garbage = roundUp(seg.size) - used
 	}
@@ -142,6 +144,7 @@ func (l *loader) loadShelf(sh *shelf) ([]*segment, error) {
 			continue
 		}
 		segments = append(segments, seg)
+		l.wanted[seg] = parseWanted(l.table[entryLen:])
 		needed[e.Name] = true
 		needed[tableName(n)] = true
 		if seg.copy != nil {

@@ -59,7 +59,8 @@ func (p *Pool) releaseWrittenLocked(sh *share) (released bool) {
 		}
 		seg.written = false
 		for i := range seg.slots {
-			if state := seg.slots[i].state(); state.Written() && state.Queue() == evict.Probation {
+			state := seg.slots[i].state()
+			if state.Queue() == evict.Probation && (state.Written() || seg.inherited && !state.Wanted()) {
 				p.index.Set(seg.id(i), sh.policy.Release(p.index.Blob(seg.id(i))))
 				released = true
 			}

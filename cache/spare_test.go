@@ -26,13 +26,8 @@ const spareBlob = 100_000
 // spareRig returns a rig whose cache holds a little over 40 blobs, and a function that makes blobs.
 func spareRig(t *testing.T) (r *rig, peer *writer, blobs func(first, count int) []storage.Ref) {
 	r = newRig(t, Config{})
-	r.store.Close()
 	peer = &writer{r.blobs.Blobs}
-	store, err := Open(Config{Capacity: 44 * spareBlob}, Deps{Disk: disk.NewMem(), Blobs: r.blobs, Verify: r.hasher.Verify, Site: peer})
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.store = store
+	r.reopenInSite(disk.NewMem(), peer)
 	return r, peer, func(first, count int) (refs []storage.Ref) {
 		for i := range count {
 			ref, _ := r.put(byte(first+i), spareBlob)
@@ -40,6 +35,15 @@ func spareRig(t *testing.T) (r *rig, peer *writer, blobs func(first, count int) 
 		}
 		return refs
 	}
+}
+
+func (r *rig) reopenInSite(dir disk.Dir, site Site) {
+	r.store.Close()
+	store, err := Open(Config{Capacity: 44 * spareBlob}, Deps{Disk: dir, Blobs: r.blobs, Verify: r.hasher.Verify, Site: site})
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	r.store = store
 }
 
 func (r *rig) cached(refs []storage.Ref) (n int) {

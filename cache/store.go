@@ -362,6 +362,9 @@ func (s *Store) Close() error {
 	p.mu.Unlock()
 	s.cancel()
 	s.done.Wait()
+	if !again && s.deps.Site != nil {
+		p.saveWanted(s.space)
+	}
 	if s.ownsPool {
 		return p.Close()
 	}

@@ -71,6 +71,9 @@ func (p *Policy) Admit(key uint64, size int64, ahead bool) State {
 // checkpoint still makes room for the next. If it is wanted for longer, it is fetched once and is then like any other.
 func (p *Policy) MarkWritten(b Blob) State { return p.change(b, b.State&^seen|written) }
 
+// MarkWanted says that a blob was Wanted in an earlier process.
+func (p *Policy) MarkWanted(b Blob) State { return p.change(b, b.State|seen) }
+
 // Remove forgets a blob that has left the cache.
 func (p *Policy) Remove(b Blob) { p.change(b, 0) }
 

@@ -65,6 +65,9 @@ func (s State) Unread() bool { return s&written == unread }
 // Written reports whether MarkWritten was called for the blob.
 func (s State) Written() bool { return s&written == written }
 
+// Wanted reports whether the blob has been read or fetched for a reader, and is neither written nor released.
+func (s State) Wanted() bool { return s&(seen|unread) != 0 && !s.Written() && s.home() != Released }
+
 // Score returns the blob's score, or 0 if it is unprotected.
 func (s State) Score() uint32 {
 	if s.home() < firstKept {
