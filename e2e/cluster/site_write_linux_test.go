@@ -23,20 +23,30 @@ func TestSiteKeepsWhatItWrites(t *testing.T) {
 		t.Fatalf("cluster version %d", level)
 	}
 	random := rand.NewChaCha8([32]byte{30})
-	for i, size := range []int{48 << 20, 8 << 20, 300 << 10} {
-		name, data := fmt.Sprintf("f%05d", i), make([]byte, size)
+	save := func(size int) *os.File {
+		name, data := fmt.Sprintf("f%05d", len(s.files)), make([]byte, size)
 		random.Read(data)
 		s.files[name], s.bytes = data, s.bytes+int64(size)
 		f, err := os.Create(filepath.Join(s.dir(writer), name))
 		must(t, err)
 		_, err = f.Write(data)
-		must(t, errors.Join(err, f.Sync(), f.Close()))
+		must(t, err)
+		return f
 	}
-	harness.Eventually(t, "the owners have taken it", func() error {
-		if got := s.status(readers[0]).SiteCache.Received + s.status(readers[1]).SiteCache.Received; got < s.bytes {
-			return fmt.Errorf("they have %d of %d bytes", got, s.bytes)
-		}
-		return nil
-	})
+	awaitOwners := func(what string) {
+		harness.Eventually(t, "the owners have taken "+what, func() error {
+			if got := s.status(readers[0]).SiteCache.Received + s.status(readers[1]).SiteCache.Received; got < s.bytes {
+				return fmt.Errorf("they have %d of %d bytes", got, s.bytes)
+			}
+			return nil
+		})
+	}
+	for _, size := range []int{48 << 20, 8 << 20, 300 << 10} {
+		f := save(size)
+		must(t, errors.Join(f.Sync(), f.Close()))
+	}
+	awaitOwners("what was synced")
+	must(t, errors.Join(save(24<<20).Close(), writer.Stop()))
+	awaitOwners("what was published during the stop")
 	s.expectCopies("the others read everything", s.read(readers, everything), 0.05)
 }

@@ -209,7 +209,7 @@ func (s *Node) attach(ctx context.Context, name string, generation uint64) error
 		Connector: connector, Tickets: tickets{dir, s.dir.LockID}, Journal: a.journal, Mirror: copies, History: history,
 		PrefetchState: prefetchState{dir}, MayPrefetch: s.deps.mayPrefetch, Audit: a.accesses.Record,
 		ClusterVersion: func() uint32 { return s.Announced().Level },
-		Offer:          func(runs [][]storage.Ref) { s.offer(connector.id.Load(), runs) },
+		Offer:          s.offerFor(connector),
 		OpenCache: func(h *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error) {
 			deps := cache.Deps{Blobs: blobs, Verify: h.Verify, Slog: s.slog, CountShared: s.deps.CountShared}
 			if s.peers != nil {
@@ -278,16 +278,20 @@ func (s *Node) closeNamespaces(ctx context.Context) error {
 	s.mu.Unlock()
 	var errs []error
 	for name, a := range all {
-		if st := a.spoke.Status(); st.Dirty > 0 {
-			s.slog.Info("publishing before the stop; what does not finish stays in the journal for the next start",
-				"namespace", name, "unpublished_files", st.Dirty, "journal_bytes", st.Journal)
-		}
+		s.logUnpublished(name, a.spoke)
 		if err := a.spoke.Retire(ctx); err != nil {
 			errs = append(errs, fmt.Errorf("namespace %s: %w", name, err))
 		}
 		errs = append(errs, a.closeJournal(ctx))
 	}
 	return errors.Join(errs...)
+}
+
+func (s *Node) logUnpublished(namespace string, sp *spoke.Spoke) {
+	if st := sp.Status(); st.Dirty > 0 {
+		s.slog.Info("publishing before the stop; what does not finish stays in the journal for the next start",
+			"namespace", namespace, "unpublished_files", st.Dirty, "journal_bytes", st.Journal)
+	}
 }
 
 // prefetchState keeps what the prefetch cache has learned in a namespace's directory.

@@ -11,12 +11,10 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/cache"
-	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/internal/site/sitecache"
-	"github.com/spokefs/spokefs/storage"
 )
 
 // This file makes a node part of its site's shared cache.
@@ -38,6 +36,7 @@ func (r *Remote) startPeers() error {
 	if err != nil {
 		return fmt.Errorf("spoke.peer.listen: %w", err)
 	}
+	r.joined = make(chan struct{})
 	site := sitecache.Config{Name: r.cert.id.Load().Peer().Node}
 	if !cfg.ClientOnly {
 		site.Share = r.cfg.Cache.Bytes
@@ -45,7 +44,7 @@ func (r *Remote) startPeers() error {
 	if site.Advertise, err = peerAddress(cfg, l.Addr(), r.deps.Addrs); err == nil {
 		r.peers, err = sitecache.Start(site, sitecache.Deps{
 			Listener: l, Dial: r.deps.Dial, TLS: identity.SiteTLS(r.cert.id.Load), Store: r.grantedCache, Log: r.slog,
-			NodeOf: identity.SiblingOf,
+			NodeOf: identity.SiblingOf, MayOffer: r.mayOffer,
 		})
 	}
 	if err != nil {
@@ -83,13 +82,6 @@ func (s *Node) grantedCache(id uint64) *cache.Store {
 	return nil
 }
 
-// offer lets the site's cache have what this node has written to a namespace.
-func (s *Node) offer(namespace uint64, runs [][]storage.Ref) {
-	if s.peers != nil && s.Announced().Level >= fabric.VersionOffers {
-		s.peers.Offer(namespace, runs)
-	}
-}
-
 // meetPeers joins the site once the hub has been reached, so that the first reads are shared too. It then keeps in touch.
 func (r *Remote) meetPeers() {
 	if r.peers == nil {
@@ -97,6 +89,7 @@ func (r *Remote) meetPeers() {
 	}
 	r.met.Do(func() {
 		r.introduce()
+		close(r.joined)
 		r.done.Go(func() {
 			for {
 				select {

@@ -117,11 +117,12 @@ type Remote struct {
 	receiver   *mirror.Receiver // of other nodes' journals; may be nil
 	standingIn sync.Mutex       // held while one is published
 
-	cert certificate
-	met  sync.Once       // of meetPeers
-	ctx  context.Context // of the goroutines in done
-	stop context.CancelFunc
-	done sync.WaitGroup
+	cert   certificate
+	met    sync.Once       // of meetPeers
+	joined chan struct{}   // closed by it
+	ctx    context.Context // of the goroutines in done
+	stop   context.CancelFunc
+	done   sync.WaitGroup
 }
 
 // OpenRemote is OpenRemoteContext without a limit on the wait.
@@ -306,6 +307,7 @@ func (r *Remote) Close(ctx context.Context) error {
 	if r.receiver != nil {
 		r.receiver.Close()
 	}
+	r.offerLastWrites(ctx)
 	var err error
 	if r.reliesOnCopy() { // which would be withdrawn if its stream ended first
 		err = r.closeNamespaces(ctx)

@@ -24,7 +24,8 @@ const (
 
 // offers is the runs that wait to be offered.
 type offers struct {
-	added chan struct{} // capacity 1
+	added   chan struct{}      // capacity 1
+	awaited chan chan struct{} // each is closed once all earlier offers have been made
 
 	mu    sync.Mutex                 // guards the rest
 	runs  map[uint64][][]storage.Ref // by namespace
@@ -56,23 +57,42 @@ func (o *offers) takeAll() map[uint64][][]storage.Ref {
 	return runs
 }
 
+// AwaitOffers waits until the owners have answered all offers so far, or ctx ends.
+func (s *Site) AwaitOffers(ctx context.Context) {
+	made := make(chan struct{})
+	select {
+	case s.offers.awaited <- made:
+	case <-ctx.Done():
+	}
+	select {
+	case <-made:
+	case <-ctx.Done():
+	}
+}
+
 // sendOffers runs until the site is closed.
 func (s *Site) sendOffers() {
-	for {
+	for s.ctx.Err() == nil {
 		select {
 		case <-s.offers.added:
-		case <-s.ctx.Done():
-			return
-		}
-		select {
-		case <-time.After(offerLinger):
-		case <-s.ctx.Done():
-			return
-		}
-		for namespace, runs := range s.offers.takeAll() {
-			if store := s.deps.Store(namespace); store != nil {
-				s.offerRuns(namespace, store, runs)
+			select {
+			case <-time.After(offerLinger):
+				s.offerAll()
+			case <-s.ctx.Done():
 			}
+		case made := <-s.offers.awaited:
+			s.offerAll()
+			close(made)
+		case <-s.ctx.Done():
+		}
+	}
+}
+
+func (s *Site) offerAll() {
+	allowed := s.deps.MayOffer == nil || s.deps.MayOffer(s.ctx)
+	for namespace, runs := range s.offers.takeAll() {
+		if store := s.deps.Store(namespace); allowed && store != nil {
+			s.offerRuns(namespace, store, runs)
 		}
 	}
 }

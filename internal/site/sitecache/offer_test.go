@@ -1,6 +1,7 @@
 package sitecache
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -52,4 +53,23 @@ func TestANodeThatTakesNoOffersCostsOnlyItsShare(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestOffersWaitUntilTheNodeHasJoined(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, joined := newWorld(t, 2, 100), make(chan struct{})
+		writer, other := w.nodes[0], w.nodes[1]
+		writer.site.deps.MayOffer = func(context.Context) bool {
+			<-joined
+			return true
+		}
+		if writer.write(); slices.ContainsFunc(w.refs, other.store.Has) {
+			t.Error("blobs were offered too soon")
+		}
+		close(joined)
+		writer.site.AwaitOffers(t.Context())
+		if w.readAll(other); w.fetched.Load() != 0 {
+			t.Errorf("the hub has sent %d blobs", w.fetched.Load())
+		}
+	})
 }

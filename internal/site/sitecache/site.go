@@ -42,7 +42,9 @@ type Deps struct {
 	Store func(namespace uint64) *cache.Store
 	// NodeOf returns the name in the certificate of a connection's other end.
 	NodeOf func(tls.ConnectionState) string
-	Log    *slog.Logger
+	// MayOffer, if set, waits until the node has met its peers, and reports whether they take offers.
+	MayOffer func(context.Context) bool
+	Log      *slog.Logger
 }
 
 // Site is one node's view of its site.
@@ -72,7 +74,7 @@ func newSite(cfg Config, deps Deps) *Site {
 	s := &Site{
 		cfg: cfg, deps: deps,
 		packets: make(chan *memberlist.Packet, 256), streams: make(chan net.Conn), changed: make(chan struct{}),
-		offers: offers{added: make(chan struct{}, 1), runs: map[uint64][][]storage.Ref{}},
+		offers: offers{added: make(chan struct{}, 1), awaited: make(chan chan struct{}), runs: map[uint64][][]storage.Ref{}},
 	}
 	s.peers.Store(new([]*peer))
 	s.self.Store(new(shareOf(cfg.Name, cfg.Share)))

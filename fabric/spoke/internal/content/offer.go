@@ -16,7 +16,7 @@ type offerer struct {
 }
 
 func (s *Store) newOfferer() *offerer {
-	if s.cfg.Offer == nil || !s.cache.HasPeers() {
+	if s.cfg.Offer == nil {
 		return nil
 	}
 	return &offerer{s: s, builder: manifest.NewBuilder(s.hasher), offered: map[storage.Ref]bool{}}
