@@ -59,6 +59,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has a cache directory that is out of use."
           runbook: docs/operate/runbook.md#spokefscachediskfailed
+      - alert: SpokefsCacheDiskFull
+        expr: spokefs_cache_limit_bytes{cache="spoke"} == 0 unless ignoring (cache) spokefs_cache_disks_failed > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has no room for its cache."
+          runbook: docs/operate/runbook.md#spokefscachediskfull
       - alert: SpokefsCacheDamaged
         expr: spokefs_cache_corrupt_total > 100
         for: 5m

@@ -53,6 +53,20 @@ tests:
               runbook: docs/operate/runbook.md#spokefscachediskfailed
   - interval: 1m
     input_series:
+      - {series: 'spokefs_cache_limit_bytes{instance="bad",cache="spoke"}', values: 0x60}
+      - {series: 'spokefs_cache_limit_bytes{instance="good",cache="spoke"}', values: 1000x60}
+      - {series: 'spokefs_cache_limit_bytes{instance="failed",cache="spoke"}', values: 0x60}
+      - {series: 'spokefs_cache_disks_failed{instance="failed"}', values: 1x60}
+    alert_rule_test:
+      - alertname: SpokefsCacheDiskFull
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad, cache: spoke}
+            exp_annotations:
+              summary: "bad has no room for its cache."
+              runbook: docs/operate/runbook.md#spokefscachediskfull
+  - interval: 1m
+    input_series:
       - {series: 'spokefs_cache_corrupt_total{instance="bad"}', values: 101x60}
       - {series: 'spokefs_cache_corrupt_total{instance="good"}', values: 100x60}
     alert_rule_test:

@@ -49,6 +49,8 @@ var (
 		"No node can connect once it has expired. Plan the move to a new hub, as the runbook describes."}
 	cacheDiskFailed = Kind{"SpokefsCacheDiskFailed", admin.Warning,
 		"Repair or replace the disk, or remove it from cache_dirs, and restart the node. No data is lost."}
+	cacheDiskFull = Kind{"SpokefsCacheDiskFull", admin.Warning,
+		"Free space on the disk, or lower cache_min_free. The cache grows again by itself."}
 	cacheDamaged = Kind{"SpokefsCacheDamaged", admin.Warning,
 		"Check the disk that the node's log names, and restart the node. The chunks are fetched again, so no data is lost."}
 	smbIncomplete = Kind{"SpokefsSMBIncomplete", admin.Warning,
@@ -85,7 +87,7 @@ var (
 var Kinds = []Kind{
 	nodeUnreachable, hubNodeDown, noLeader, hubUnreachable, leaseLapsed, portalsStale, unsyncedData, journalFull, filesHeld, bucketFailing,
 	dataLost, restoreUnconfirmed, backupOld, renewalFailing, authorityExpiring, exportFailing, importFailing,
-	cacheDiskFailed, cacheDamaged, smbIncomplete, prefetchStopped, readsStopped,
+	cacheDiskFailed, cacheDiskFull, cacheDamaged, smbIncomplete, prefetchStopped, readsStopped,
 	locksStalled, journalOrphaned, copyMissing, attachedHubUnreachable, reloadFailed, hubOfTwo,
 	mountRefuses, grantWithdrawn, purgeStuck,
 	standbyBehind, standbyDown, hubPaused,
@@ -142,10 +144,15 @@ func sorted(all []admin.Finding) []admin.Finding {
 }
 
 func (f *findings) checkCaches(s *admin.Status) {
+	allWork := len(s.CacheDisks) > 0
 	for _, d := range s.CacheDisks {
 		if d.Error != "" {
+			allWork = false
 			f.add(cacheDiskFailed, "", "cache directory %q is out of use: %s", d.Dir, d.Error)
 		}
+	}
+	if allWork && s.Cache.Limit == 0 {
+		f.add(cacheDiskFull, "", "the disk has no room for the cache, so every read is fetched again")
 	}
 	for _, c := range []*admin.Cache{&s.Cache, s.HubCache} {
 		if c != nil && c.Corrupt > maxCorrupt {

@@ -49,6 +49,7 @@ func TestEachProblemIsFound(t *testing.T) {
 		backupOld:          func(s *admin.Status) { s.Backup.Every-- },
 		renewalFailing:     func(s *admin.Status) { s.Renewal = "denied" },
 		authorityExpiring:  func(s *admin.Status) { s.Expires = s.Expires.Add(-1) },
+		cacheDiskFull:      func(s *admin.Status) { s.CacheDisks = []admin.CacheDisk{{Dir: "cache"}} },
 		cacheDiskFailed:    func(s *admin.Status) { s.CacheDisks = []admin.CacheDisk{{Error: "I/O error"}} },
 		cacheDamaged:       func(s *admin.Status) { s.Cache.Corrupt = maxCorrupt + 1 },
 		prefetchStopped:    func(s *admin.Status) { s.Link.PrefetchStopped = true },
