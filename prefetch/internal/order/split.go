@@ -72,10 +72,11 @@ func (s *Split) improvesOn(old *Split) bool {
 		return true
 	}
 	closer := 2*(s.most-s.least) <= old.most-old.least
-	return closer && slices.ContainsFunc(s.Parts, func(part []int32) bool { return !old.hasPart(part) })
+	return closer && slices.ContainsFunc(s.Parts, func(part []int32) bool { return !old.HasPart(part) })
 }
 
-func (s *Split) hasPart(files []int32) bool {
+// HasPart reports whether a numbering is among the guesses.
+func (s *Split) HasPart(files []int32) bool {
 	return slices.ContainsFunc(s.Parts, func(part []int32) bool { return slices.Equal(part, files) })
 }
 

@@ -75,7 +75,7 @@ func (u *SplitSearch) try(perm []int32, likely bool) {
 func (s *Search) stepSplit() bool {
 	u := s.Splits
 	u.step()
-	if u.found != nil && !u.found.hasPart(u.Own) && u.found.improvesOn(u.Guessed) {
+	if u.found != nil && !u.found.HasPart(u.Own) && u.found.improvesOn(u.Guessed) {
 		s.split = u.found
 	}
 	return s.split != nil

@@ -15,6 +15,9 @@ const (
 
 var popularSeeds = []uint32{42, 0, 1, 1234, 123, 1337, 2, 3, 7, 10, 12345, 3407, 2023, 2024, 2025, 2026}
 
+// Popular reports whether many scripts use a seed.
+func Popular(seed uint32) bool { return slices.Contains(popularSeeds, seed) }
+
 // stream is a search through the draws of one generator.
 type stream struct {
 	generator randperm.Generator

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/spokefs/spokefs/prefetch/internal/order"
@@ -65,6 +66,28 @@ func (q *inquiry) skipValidation() {
 	}
 }
 
+// takeHeldOut takes a visit that no schedule expected, and reports whether it is part of a split's validation pass. That must
+// not be searched: it would be found as the end of an epoch with the split's seed.
+func (s *dataSet) takeHeldOut(file int32) bool {
+	o := &s.orders
+	split := cmp.Or(o.split, o.ownSplit)
+	if split == nil || split.Trains(file) || len(split.Parts[0]) < len(s.files)/2 {
+		o.heldOutRun = 0
+		return false
+	}
+	o.heldOutRun++
+	if o.heldOutRun == minValidation && o.split == nil {
+		files := split.HeldOut(len(o.numbering))
+		s.expectValidation(files, nil).Seek(0, len(files)) // in any order
+	}
+	return o.heldOutRun >= minValidation && o.heldOutRun <= len(s.files)/2
+}
+
+// mayBeHeldOut reports whether an order could as well be the validation pass of a split, which no next seed follows.
+func (o *schedule) mayBeHeldOut() bool {
+	return o.found != nil && o.found.Shuffled && o.found.Start >= o.Len()/2 && order.Popular(o.found.Seed)
+}
+
 // asOwnNumbering makes the index of an order the last of a search's, in place of all guesses and of an earlier job's numbering.
 func (o *orders) asOwnNumbering(job *Search, f order.Found) order.Found {
 	job.Indexes = append(slices.Clip(o.listed()), job.Indexes[f.Index])
@@ -75,9 +98,9 @@ func (o *orders) asOwnNumbering(job *Search, f order.Found) order.Found {
 
 // heldOut returns the validation pass of a job whose numbering has just been learned: the rest of its last epoch, or else
 // of its split.
-func (o *orders) heldOut(job *Search, training *schedule) []int32 {
-	if len(o.lastEpoch) == 0 && job.split != nil && job.Numbering == nil {
-		return slices.Clone(job.split.HeldOut(training.Len()))
+func (o *orders) heldOut(training *schedule) []int32 {
+	if len(o.lastEpoch) == 0 && o.ownSplit != nil {
+		return slices.Clone(o.ownSplit.HeldOut(training.Len()))
 	}
 	return slices.DeleteFunc(order.FilesOf(o.lastEpoch), training.Has)
 }

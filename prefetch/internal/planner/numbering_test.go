@@ -13,6 +13,8 @@ type splitJob struct {
 	drawn                bool // it has shuffle=True, and no DistributedSampler
 	nodes                int
 	sanity               int  // files of validation that it reads before the first epoch
+	midway               bool // it validates in the middle of each epoch too
+	reshuffles           bool // its validation
 	anonymous            bool // the protocol has no process IDs
 }
 
@@ -22,7 +24,14 @@ func (j splitJob) epoch(number uint32) (all []opening) {
 		stream := randperm.NewGenerator(42)
 		seed = stream.Advance(30_000 + 6*int(number))
 	}
-	passes := [][]int32{pick(j.training, randperm.Perm(seed, len(j.training))), j.validation}
+	training, validation := pick(j.training, randperm.Perm(seed, len(j.training))), j.validation
+	if j.reshuffles {
+		validation = pick(validation, randperm.Perm(seed, len(validation)))
+	}
+	passes := [][]int32{training, validation}
+	if j.midway {
+		passes = [][]int32{training[:1600], validation, training[1600:3200], validation, training[3200:], validation}
+	}
 	if number == 0 {
 		passes = slices.Insert(passes, 0, j.validation[:j.sanity])
 	}
@@ -62,6 +71,10 @@ func TestRandomSplitsAreRecognised(t *testing.T) {
 		"any number":             {splitJob{training: torch[:4930], validation: torch[4930:], drawn: true}, 1},
 		"one of two nodes":       {splitJob{training: torch[:4806], validation: torch[4806:], nodes: 2}, 0},
 		"a sanity check":         {splitJob{training: torch[:4806], validation: torch[4806:], sanity: 80, drawn: true}, 0},
+		"a long sanity check":    {splitJob{training: torch[:4205], validation: torch[4205:5106], sanity: 256, drawn: true}, 0},
+		"validation first":       {splitJob{training: torch[:4806], validation: torch[4806:], sanity: 1201, drawn: true}, 0},
+		"validation midway":      {splitJob{training: torch[:4806], validation: torch[4806:], midway: true, drawn: true}, 0},
+		"shuffled validation":    {splitJob{training: torch[:5407], validation: torch[5407:], reshuffles: true}, 0},
 		"train_test_split":       {splitJob{training: numpy[1502:], validation: numpy[:1502], drawn: true}, 0},
 		"random.shuffle":         {splitJob{training: python[:4204], validation: python[4204:]}, 0},
 		"files left out":         {splitJob{training: folds, drawn: true, anonymous: true}, 1},

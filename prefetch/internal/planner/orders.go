@@ -155,7 +155,7 @@ func (o *orders) expecting(r *reader, file int32) (best *schedule, position int)
 	bestRank := 0
 	for _, sched := range o.list {
 		pos, ok := r.expectedBy(sched, file)
-		if !ok {
+		if !ok || sched.mayBeHeldOut() && pos < sched.found.Start && r.order != sched {
 			continue
 		}
 		offset, rank := sched.offset(), 2
@@ -255,6 +255,7 @@ func (p *Planner) followOrders(s *dataSet, v order.Visit, begun []int32) {
 		}
 		r.order, r.position, r.strayed = sched, pos, 0
 		sched.Read(pos)
+		o.heldOutRun = 0
 		o.notePresence(sched, n, p.now)
 		p.advance(s, sched, n)
 		return
@@ -265,14 +266,20 @@ func (p *Planner) followOrders(s *dataSet, v order.Visit, begun []int32) {
 	}
 	r.strayed++
 	p.followTrail(s, r)
+	heldOut := s.takeHeldOut(n)
 	switch {
+	case heldOut && begun != nil:
+		o.restartSample(nil)
+	case heldOut:
 	case begun != nil:
 		o.restartSample(begun)
 	case len(o.sample) < maxSample:
 		o.sample = append(o.sample, v)
 	}
 	p.search(s)
-	p.searchReader(s, r)
+	if !heldOut {
+		p.searchReader(s, r)
+	}
 }
 
 // maxAbsence is for how many visits of other jobs an order's own readers may pause.
@@ -315,12 +322,13 @@ func (p *Planner) predictNextEpoch(s *dataSet, sched *schedule) {
 	if !sched.found.Shuffled && s.epochs.Number == 1 {
 		return // one pass in index order may well be a backup
 	}
-	if !sched.Trusted() && (s.records == nil || sched.found.Drawn) {
+	if !sched.Trusted() && (s.records == nil || sched.found.Drawn) || sched.mayBeHeldOut() {
 		return
 	}
 	sched.followed = true
 	o.remember(*sched.found)
 	found := *sched.found
+	found.Start = 0
 	if found.Drawn {
 		var known bool
 		if found, known = found.Next(); !known {

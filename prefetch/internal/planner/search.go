@@ -62,6 +62,8 @@ type inquiry struct {
 	thisEpoch, lastEpoch []order.Visit
 	split                *order.Split // that was guessed, until an order is found
 	splitSearched        int          // the length of the sample at the last search for one
+	ownSplit             *order.Split // of which the learned numbering is a part, or nil
+	heldOutRun           int          // unexpected visits in a row to the held-out files of either
 
 	// What the last drawn seed tells about the next.
 	wasDrawn bool
@@ -307,8 +309,15 @@ func (o *orders) learn(job *Search, f order.Found) {
 	o.remember(f)
 	o.split = nil
 	o.paused = nil
-	if f.Learned {
-		o.indexes, o.numbering = job.Indexes, job.Indexes[f.Index]
+	if f.Learned || f.Index < len(o.listed()) {
+		o.ownSplit = nil
+	}
+	if !f.Learned {
+		return
+	}
+	o.indexes, o.numbering = job.Indexes, job.Indexes[f.Index]
+	if job.split != nil && job.split.HasPart(o.numbering) {
+		o.ownSplit = job.split
 	}
 }
 
@@ -383,7 +392,7 @@ func (s *dataSet) adopt(job *Search, found order.Found) {
 		}
 	}
 	if found.Learned {
-		o.validation.visits = o.heldOut(job, sched)
+		o.validation.visits = o.heldOut(sched)
 	}
 	o.startOver()
 }
