@@ -28,6 +28,7 @@ var batchSizes = []int{256, 128, 64, 32, 16, 8, 4, 2, 1, 96, 192, 48, 24, 100, 2
 type Origin struct {
 	after randperm.Generator
 	gap   int // draws since the seed of the epoch before; 0 if unknown
+	rest  int // draws that the epoch took after its seed
 }
 
 // Next returns the order of the following epoch, if the job has shown how many draws lie between two seeds.
@@ -36,7 +37,13 @@ func (f Found) Next() (next Found, ok bool) {
 		return next, false
 	}
 	origin := *f.Origin
-	f.Seed = origin.after.Advance(origin.gap)
+	origin.after.Advance(origin.gap - 1)
+	if f.direct != nil {
+		start := origin.after
+		f.direct = &start
+	}
+	f.Seed = origin.after.Advance(1)
+	origin.after.Advance(origin.rest)
 	f.Origin = &origin
 	return f, true
 }
@@ -149,40 +156,74 @@ func (s *Search) stepStreams() {
 	s.Drawn.fromStreams += int64(seedsPerStep * (1 + len(s.Indexes)/indexesPerSeed))
 }
 
-// tryDraws tries the next n draws of a stream as seeds. If hurried, it passes over those whose first file is not in the
-// sample, which takes a tenth of the time.
+// headLength is how many positions of an order are compared with the sample before all are.
+const headLength = 32
+
+// headTest compares the first draws of a shuffle with the sample.
+type headTest struct {
+	files   uint32
+	sampled bitmap
+	// With many workers, the sample has only the first few files of each batch.
+	length, need, few int
+}
+
+func (s *Search) newHeadTest(index int) headTest {
+	t := headTest{files: uint32(len(s.Indexes[index])), sampled: s.sampled[index], length: min(headLength, len(s.Sample)), few: 2}
+	chance := float64(len(s.Sample)) / float64(t.files)
+	t.need = unlikelyHits(t.length, chance)
+	for t.few < t.length && unlikelyHits(t.few, chance) > t.few {
+		t.few++
+	}
+	return t
+}
+
+func (t *headTest) hasFirst(draw uint32) bool { return t.sampled.has(int32(draw % t.files)) }
+
+func (t *headTest) passes(draws []uint32) bool {
+	return countHits(draws[:t.length], t.files, t.sampled) >= t.need || countHits(draws[:t.few], t.files, t.sampled) == t.few
+}
+
+// tryDraws tries the next n draws of a stream as seeds, and as the starts of shuffles. If hurried, it passes over those whose
+// first file is not in the sample, which takes a tenth of the time.
 func (s *Search) tryDraws(st *stream, n int, hurried bool) {
 	before := *st
-	seeds, firsts := make([]uint32, n), make([]uint32, n)
-	st.generator.Fill(seeds)
+	draws, firsts, head := make([]uint32, n+headLength), make([]uint32, n), make([]uint32, headLength)
+	st.generator.Fill(draws[:n])
 	st.taken += n
-	randperm.FirstDraws(seeds, firsts)
-	draws := make([]uint32, min(32, len(s.Sample)))
-	for i, index := range s.Indexes {
-		files := uint32(len(index))
-		chance := float64(len(s.Sample)) / float64(files)
-		need := unlikelyHits(len(draws), chance)
-		// With many workers, the sample has only the first few files of each batch.
-		few := 2
-		for few < len(draws) && unlikelyHits(few, chance) > few {
-			few++
-		}
-		for at, seed := range seeds {
-			if hurried && countHits(firsts[at:at+1], files, s.sampled[i]) == 0 {
-				continue
+	ahead := st.generator
+	ahead.Fill(draws[n:])
+	randperm.FirstDraws(draws[:n], firsts)
+	for i := range s.Indexes {
+		test := s.newHeadTest(i)
+		for at, draw := range draws[:n] {
+			if !hurried || test.hasFirst(firsts[at]) {
+				g := randperm.NewGenerator(draw)
+				g.Fill(head)
+				if test.passes(head) && s.checkDraw(i, &before, at, false) {
+					return
+				}
 			}
-			g := randperm.NewGenerator(seed)
-			g.Fill(draws)
-			likely := countHits(draws, files, s.sampled[i]) >= need || countHits(draws[:few], files, s.sampled[i]) == few
-			if !likely || !s.check(Found{Index: i, Shuffled: true, Seed: seed, Drawn: true}) {
-				continue
+			fresh := !before.continues && before.taken+at == 0 // that is a DistributedSampler's first epoch
+			if (!hurried || test.hasFirst(draw)) && !fresh && test.passes(draws[at:]) && s.checkDraw(i, &before, at, true) {
+				return
 			}
-			s.found.Origin = &Origin{after: before.generator}
-			s.found.Origin.after.Advance(at + 1)
-			if st.continues {
-				s.found.Origin.gap = before.taken + at + 1
-			}
-			return
 		}
 	}
+}
+
+// checkDraw is check for the order of an index that comes from a stream after so many further draws.
+func (s *Search) checkDraw(index int, st *stream, skipped int, direct bool) bool {
+	start := st.generator
+	start.Advance(skipped)
+	origin := &Origin{after: start}
+	f := Found{Index: index, Shuffled: true, Seed: origin.after.Advance(1), Drawn: true, Origin: origin}
+	if st.continues {
+		origin.gap = st.taken + skipped + 1
+	}
+	if direct {
+		f.direct = &start
+		origin.rest = len(s.Indexes[index]) - 2
+		origin.after.Advance(origin.rest)
+	}
+	return s.check(f)
 }

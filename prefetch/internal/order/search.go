@@ -35,6 +35,16 @@ type Found struct {
 	Drawn  bool
 	Origin *Origin
 	Batch  int
+	// direct, if set, gives the draws of the shuffle itself, as for a SubsetRandomSampler. Seed is then only the first of them.
+	direct *randperm.Generator
+}
+
+func (f Found) perm(n int) []int32 {
+	if f.direct == nil {
+		return randperm.Perm(f.Seed, n)
+	}
+	g := *f.direct
+	return g.Perm(n)
 }
 
 // Files returns the order.
@@ -43,7 +53,7 @@ func (f Found) Files(indexes [][]int32) []int32 {
 	if !f.Shuffled {
 		return index
 	}
-	files := randperm.Perm(f.Seed, len(index))
+	files := f.perm(len(index))
 	for i, n := range files {
 		files[i] = index[n]
 	}
@@ -214,7 +224,7 @@ func (s *Search) check(f Found) bool {
 	n, sampled := len(s.Indexes[f.Index]), s.sampled[f.Index]
 	var perm []int32
 	if f.Shuffled {
-		perm = randperm.Perm(f.Seed, n)
+		perm = f.perm(n)
 	}
 	var positions []int
 	for pos := range n {
@@ -227,7 +237,8 @@ func (s *Search) check(f Found) bool {
 		}
 	}
 	m := len(positions)
-	if m < 8 || m*2 < len(s.Sample) || !f.Drawn && scatteredOverAnEnd(positions, n) {
+	maySplit := !f.Drawn || f.direct != nil
+	if m < 8 || m*2 < len(s.Sample) || maySplit && scatteredOverAnEnd(positions, n) {
 		return false
 	}
 	tried := float64(Seeds)

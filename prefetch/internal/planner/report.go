@@ -96,7 +96,7 @@ func (s *dataSet) pattern() string {
 				text = fmt.Sprintf("shuffled with drawn seed %d", sched.found.Seed)
 			}
 			if own := s.orders.numbering; own != nil && sched.found.Index == len(s.orders.indexes)-1 {
-				text += fmt.Sprintf(", own numbering of %d files", len(own))
+				text += fmt.Sprintf(", own numbering of %d %s", len(own), s.entryNoun())
 			}
 		}
 		if local, all := sched.Ranks(); local < all {
@@ -113,6 +113,13 @@ func (s *dataSet) pattern() string {
 		return "files are read again after most others"
 	}
 	return "no pattern"
+}
+
+func (s *dataSet) entryNoun() string {
+	if s.records != nil {
+		return "records"
+	}
+	return "files"
 }
 
 // Explain returns the job that reads a file, and in sentences what the planner has decided about it.

@@ -30,6 +30,21 @@ func TestShuffleAfterAPopularSeed(t *testing.T) {
 	}
 }
 
+// A SubsetRandomSampler shuffles with the global generator itself.
+func TestShuffleWithoutASeedOfItsOwn(t *testing.T) {
+	const n = 6000
+	w := newWorld(n, n*fileSize/10)
+	w.scan = true
+	training, stream := randperm.NumPy(42, n)[1200:], randperm.NewGenerator(0)
+	stream.Advance(20_000)
+	for epoch, want := range []float64{0.95, 0.95, 0.995, 0.995} {
+		stream.Advance(2)
+		if ratio := w.run(loader{1, 4, 16}.openings(pick(training, stream.Perm(len(training))), 100)); ratio < want {
+			t.Errorf("epoch %d: hit ratio %.3f", epoch+1, ratio)
+		}
+	}
+}
+
 func TestShuffleWithoutASeed(t *testing.T) {
 	const n, seed = 1_300_000, 0xc0ffee11
 	w := newWorld(n, n*fileSize*3/10)
