@@ -66,6 +66,10 @@ func (s *Split) HeldOut(length int) []int32 {
 // Trains reports whether a file is in all parts.
 func (s *Split) Trains(file int32) bool { return s.trained.has(file) }
 
+// TrainsOnMost reports whether at most half of the files are held out. Only then is a row of those unlikely to be another
+// job's. s may be nil.
+func (s *Split) TrainsOnMost() bool { return s != nil && len(s.Parts[0]) >= len(s.shuffled)/2 }
+
 // improvesOn reports whether s is worth starting the searches again. old may be nil.
 func (s *Split) improvesOn(old *Split) bool {
 	if old == nil || s.atEnd != old.atEnd || s.least > old.most || s.most < old.least || !slices.Equal(s.shuffled, old.shuffled) {

@@ -54,7 +54,7 @@ func (q *inquiry) guess(split *order.Split) {
 // skipValidation drops the visits to held-out files with which a sample begins, since a seed shows in the first of training.
 // Lightning reads a few batches of them before the first epoch.
 func (q *inquiry) skipValidation() {
-	if q.split == nil {
+	if !q.split.TrainsOnMost() {
 		return
 	}
 	first := slices.IndexFunc(q.sample, func(v order.Visit) bool { return q.split.Trains(v.File) })
@@ -71,7 +71,7 @@ func (q *inquiry) skipValidation() {
 func (s *dataSet) takeHeldOut(file int32) bool {
 	o := &s.orders
 	split := cmp.Or(o.split, o.ownSplit)
-	if split == nil || split.Trains(file) || len(split.Parts[0]) < len(s.files)/2 {
+	if !split.TrainsOnMost() || split.Trains(file) {
 		o.heldOutRun = 0
 		return false
 	}
