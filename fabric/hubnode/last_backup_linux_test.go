@@ -27,7 +27,7 @@ func TestLostChangesCanBeExportedOnceTheOldHubReturns(t *testing.T) {
 			east.startWithMain(t)
 			nodes := []*testNode{east.testNode}
 			if size > 1 {
-				nodes = append(nodes, east.addNode(t, "hub-2"), east.addNode(t, "hub-3"))
+				nodes = append(nodes, east.addNodes(t, "hub-2", "hub-3")...)
 				voteThree(t, nodes)
 			}
 			together := func(do func(*testNode)) {

@@ -100,18 +100,23 @@ func (n *testNode) startWithMain(t *testing.T) {
 	must(t, n.SetPortal(t.Context(), system.Portal{Name: "main", Namespace: "main", Path: "/"}))
 }
 
-func (r *region) addNode(t *testing.T, name string) *testNode {
-	cfg := *r.cfg.Hub
-	cfg.Name = name
-	cfg.Data += "-" + name
-	cfg.Listen = freePort(t)
-	cfg.Cluster = freePort(t)
-	token, err := r.HubToken(t.Context(), time.Minute)
-	must(t, errors.Join(err, Join(t.Context(), cfg, token, thisMachine)))
-	n := &testNode{cfg: config.Config{Hub: &cfg}, wrapFar: r.wrapFar}
-	n.start(t)
-	t.Cleanup(n.stop)
-	return n
+// addNodes joins all nodes before it starts any. On a busy machine, a hub of two may have no leader for as long as a join waits.
+func (r *region) addNodes(t *testing.T, names ...string) (nodes []*testNode) {
+	for _, name := range names {
+		cfg := *r.cfg.Hub
+		cfg.Name = name
+		cfg.Data += "-" + name
+		cfg.Listen = freePort(t)
+		cfg.Cluster = freePort(t)
+		token, err := r.HubToken(t.Context(), time.Minute)
+		must(t, errors.Join(err, Join(t.Context(), cfg, token, thisMachine)))
+		nodes = append(nodes, &testNode{cfg: config.Config{Hub: &cfg}, wrapFar: r.wrapFar})
+	}
+	for _, n := range nodes {
+		n.start(t)
+		t.Cleanup(n.stop)
+	}
+	return nodes
 }
 
 // follow runs a standby. The function that it returns waits for its end.
@@ -279,7 +284,7 @@ func TestPlannedSwitchOfAHubOfThree(t *testing.T) {
 	east.cfg.Hub.Cluster = freePort(t)
 	west.cfg.Hub.Cluster = freePort(t)
 	east.startWithMain(t)
-	nodes := []*testNode{east.testNode, east.addNode(t, "hub-2"), east.addNode(t, "hub-3")}
+	nodes := append([]*testNode{east.testNode}, east.addNodes(t, "hub-2", "hub-3")...)
 	voteThree(t, nodes)
 	spoke := east.west(t)
 	spoke.start(t)
@@ -297,7 +302,7 @@ func TestPlannedSwitchOfAHubOfThree(t *testing.T) {
 	west.switchFrom(t, nodes[1:]...)
 	east.refused(t, "has replaced this hub")
 	synced(t, spoke.root(t), "third", noise(3, 100_000))
-	later := west.addNode(t, "hub-2")
+	later := west.addNodes(t, "hub-2")[0]
 	for i, name := range []string{"first", "second", "third"} {
 		has(t, later.root(t), name, noise(uint64(i+1), 100_000))
 	}
