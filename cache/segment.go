@@ -51,7 +51,7 @@ type segment struct {
 	removed   bool
 	damaged   bool // a damaged record has been logged
 	written   bool // it may have blobs that were written at the site, and are not released
-	allWanted bool // its table says so already
+	allWanted bool // its table already marks all records as wanted
 }
 
 func (seg *segment) share() *share { return seg.shelf.space.share }

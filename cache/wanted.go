@@ -11,7 +11,7 @@ import (
 // wantedMark is the upper half of the hash of such an entry. The lower half is the offset of the last of its records.
 const wantedMark = 1<<32 - 2
 
-// wantedEntries returns an entry for each row of wanted records.
+// wantedEntries returns an entry for each range of wanted records.
 func wantedEntries(slots []slot) (entries []byte) {
 	first := int64(-1)
 	for i := range slots {
@@ -33,24 +33,24 @@ func wantedEntries(slots []slot) (entries []byte) {
 }
 
 // parseWanted returns the offsets of the first and the last record of each such entry, sorted.
-func parseWanted(table []byte) (rows [][2]uint32) {
+func parseWanted(table []byte) (ranges [][2]uint32) {
 	for le := binary.LittleEndian; len(table) >= entryLen; table = table[entryLen:] {
 		if le.Uint32(table[4:]) == wantedMark && le.Uint32(table[12:]) == 0 {
-			rows = append(rows, [2]uint32{le.Uint32(table[8:]), le.Uint32(table)})
+			ranges = append(ranges, [2]uint32{le.Uint32(table[8:]), le.Uint32(table)})
 		}
 	}
-	slices.SortFunc(rows, func(a, b [2]uint32) int { return slices.Compare(a[:], b[:]) })
-	return rows
+	slices.SortFunc(ranges, func(a, b [2]uint32) int { return slices.Compare(a[:], b[:]) })
+	return ranges
 }
 
-// restoreWantedLocked applies the rows of a segment that has just been loaded. Its other blobs may be checkpoints.
-func (p *Pool) restoreWantedLocked(seg *segment, rows [][2]uint32) {
+// restoreWantedLocked applies the ranges of a segment that has just been loaded. Its other blobs may be checkpoints.
+func (p *Pool) restoreWantedLocked(seg *segment, ranges [][2]uint32) {
 	for i := range seg.slots {
 		off := uint32(seg.slots[i].off())
-		for len(rows) > 0 && rows[0][1] < off {
-			rows = rows[1:]
+		for len(ranges) > 0 && ranges[0][1] < off {
+			ranges = ranges[1:]
 		}
-		if len(rows) > 0 && rows[0][0] <= off {
+		if len(ranges) > 0 && ranges[0][0] <= off {
 			p.index.Set(seg.id(i), seg.share().policy.MarkWanted(p.index.Blob(seg.id(i))))
 		} else {
 			seg.written = true

@@ -35,8 +35,8 @@ func TestGoldenTableWithWantedRecords(t *testing.T) {
 	r.reopenInSite(dir, peer)
 	table, length := content(t, dir, tableName(1)), uint32(recordLen(10_000))
 	golden.Format(t, "testdata/table-v1-wanted.golden", table)
-	if rows := parseWanted(table); !slices.Equal(rows, [][2]uint32{{0, length}, {3 * length, 3 * length}}) {
-		t.Errorf("got %v", rows)
+	if ranges := parseWanted(table); !slices.Equal(ranges, [][2]uint32{{0, length}, {3 * length, 3 * length}}) {
+		t.Errorf("got %v", ranges)
 	}
 	readAll(t, r.store, refs)
 }

@@ -22,7 +22,7 @@ type flusher struct {
 	inlining chan struct{} // semaphore for files small enough to travel in their publish
 	batcher  *content.Batcher
 	stored   atomic.Int64 // batches of blobs that the hub has accepted; a measure of progress
-	refused  atomic.Bool  // the latest flush has failed for a reason that need not pass
+	refused  atomic.Bool  // the latest flush has failed, and not because of an outage
 	followed atomic.Int64 // unpublished bytes that the hub has accepted from flushes while they followed a writer
 }
 

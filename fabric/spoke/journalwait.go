@@ -16,7 +16,7 @@ const journalRecheck = 50 * time.Millisecond
 type journalWait struct {
 	limit        time.Duration // of an outage; 0 for none
 	progressed   time.Time
-	hoped        time.Time // when a flush could last be expected to free space
+	drainable    time.Time // when a flush could last be expected to free space
 	live, stored int64     // unpublished bytes and uploaded batches at the last check
 }
 
@@ -41,10 +41,10 @@ func (s *Spoke) awaitJournalSpace(ctx context.Context, w *journalWait, full erro
 	}
 	diskFull := errors.Is(full, journal.ErrNoRoom)
 	if progress || live > 0 && !diskFull && !s.flusher.refused.Load() {
-		w.hoped = now
+		w.drainable = now
 	}
 	switch {
-	case now.Sub(w.hoped) > s.cfg.FullWait:
+	case now.Sub(w.drainable) > s.cfg.FullWait:
 		return fabric.NoSpace
 	case w.limit > 0 && now.Sub(w.progressed) > w.limit:
 		return fabric.Unavailable

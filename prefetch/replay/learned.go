@@ -191,7 +191,7 @@ func (d *learnedDriver) Survey(c detect.Candidate) {
 	d.later(time.Duration(files)*2*time.Microsecond, func() { d.planner.Surveyed(d.instant(), c, planner.NewCatalog(root)) })
 }
 
-// Search charges what a scan costs on one core: see BenchmarkSearch in package order. A drawn seed and a
+// Search charges what a scan costs on one core: see BenchmarkSearch in package order. A drawn seed, a split and a
 // job's own numbering are not sought, since that would take minutes of real time for each run.
 func (d *learnedDriver) Search(s *planner.Search) {
 	if s.Drawn != nil {

@@ -163,8 +163,9 @@ const headLength = 32
 type headTest struct {
 	files   uint32
 	sampled bitmap
-	// With many workers, the sample has only the first few files of each batch.
-	length, need, few int
+	length  int // draws that are compared
+	need    int // hits among them
+	few     int // so many hits at the start do too, since with many workers the sample has only the start of each batch
 }
 
 func (s *Search) newHeadTest(index int) headTest {

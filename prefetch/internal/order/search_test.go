@@ -7,14 +7,6 @@ import (
 	"github.com/spokefs/spokefs/internal/base/randperm"
 )
 
-func identity(n int) []int32 {
-	index := make([]int32, n)
-	for i := range index {
-		index[i] = int32(i)
-	}
-	return index
-}
-
 // firstOpens returns the first files that a loader's workers open, each working through a batch of its own.
 func firstOpens(order []int32, workers, batch, count int) (opens []int32) {
 	for i := range count {
@@ -44,7 +36,7 @@ func TestSearchFindsTheSeed(t *testing.T) {
 			continue
 		}
 		order := randperm.Shard(randperm.Perm(c.seed, c.n), c.ranks, c.ranks/2)
-		s := &Search{Indexes: [][]int32{identity(c.n)}, Sample: firstOpens(order, c.workers, c.batch, c.sample), Prefix: c.prefix}
+		s := &Search{Indexes: [][]int32{randperm.Identity(c.n)}, Sample: firstOpens(order, c.workers, c.batch, c.sample), Prefix: c.prefix}
 		if found, ok := finish(s); !ok || !found.Shuffled || found.Seed != c.seed {
 			t.Errorf("%+v: found %+v, %v", c, found, ok)
 		}
@@ -53,7 +45,7 @@ func TestSearchFindsTheSeed(t *testing.T) {
 
 func TestSearchFindsAKnownSeedInMidEpoch(t *testing.T) {
 	order := randperm.Perm(7, 4000)
-	s := &Search{Indexes: [][]int32{identity(4000)}, Sample: firstOpens(order[2000:], 4, 16, 64), Known: []uint32{6, 7}}
+	s := &Search{Indexes: [][]int32{randperm.Identity(4000)}, Sample: firstOpens(order[2000:], 4, 16, 64), Known: []uint32{6, 7}}
 	if found, ok := finish(s); !ok || found.Seed != 7 || found.Start != 2000 {
 		t.Errorf("found %+v, %v", found, ok)
 	}
@@ -67,7 +59,7 @@ func unseeded(n int) (sample []int32) {
 }
 
 func TestSearchFindsNothingInAnUnseededOrder(t *testing.T) {
-	s := &Search{Indexes: [][]int32{identity(4000)}, Sample: unseeded(4000), Prefix: 32}
+	s := &Search{Indexes: [][]int32{randperm.Identity(4000)}, Sample: unseeded(4000), Prefix: 32}
 	for !s.Step() && (!testing.Short() || s.Tried() < 1<<15) {
 	}
 	if found, ok := s.Result(); ok {
@@ -78,6 +70,6 @@ func TestSearchFindsNothingInAnUnseededOrder(t *testing.T) {
 // BenchmarkSearch measures a scan of all seeds.
 func BenchmarkSearch(b *testing.B) {
 	for b.Loop() {
-		finish(&Search{Indexes: [][]int32{identity(4000)}, Sample: unseeded(4000), Prefix: 32})
+		finish(&Search{Indexes: [][]int32{randperm.Identity(4000)}, Sample: unseeded(4000), Prefix: 32})
 	}
 }

@@ -66,7 +66,7 @@ func (s *Split) HeldOut(length int) []int32 {
 // Trains reports whether a file is in all parts.
 func (s *Split) Trains(file int32) bool { return s.trained.has(file) }
 
-// TrainsOnMost reports whether at most half of the files are held out. Only then is a row of those unlikely to be another
+// TrainsOnMost reports whether at most half of the files are held out. Only then is a run of those unlikely to be another
 // job's. s may be nil.
 func (s *Split) TrainsOnMost() bool { return s != nil && len(s.Parts[0]) >= len(s.shuffled)/2 }
 

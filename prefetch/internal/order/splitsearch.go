@@ -35,7 +35,7 @@ func (u *SplitSearch) begin() {
 	}
 }
 
-// seeding reports whether there are generators of a split's own left to try.
+// seeding reports whether a popular seed is left to try with any shuffler.
 func (u *SplitSearch) seeding() bool { return u.tried < len(popularSeeds)*len(shufflers) }
 
 // pending reports whether anything is left to try. u may be nil.
@@ -55,9 +55,10 @@ func (u *SplitSearch) step() {
 		u.begin()
 		u.try(randperm.Identity(len(u.Indexes[0])), true) // some splits are not shuffled
 	case u.seeding():
-		seed, shuffler := u.tried/len(shufflers), shufflers[u.tried%len(shufflers)]
+		seed := popularSeeds[u.tried/len(shufflers)]
+		shuffler := shufflers[u.tried%len(shufflers)]
 		u.tried++
-		u.try(shuffler(popularSeeds[seed], len(u.Indexes[0])), seed == 0)
+		u.try(shuffler(seed, len(u.Indexes[0])), seed == popularSeeds[0])
 	default:
 		u.drawn.step(func(perm []int32) { u.try(perm, false) })
 	}
