@@ -80,6 +80,7 @@ func (r *rounds) admit(t *testing.T, w withdrawal) *guest {
 	id := uint32(2000 + r.guests)
 	g.user = admin.User{Name: g.name, UID: &id, GIDs: []uint32{gid}, Groups: []string{g.name}}
 	g.key = system.Key{Access: fmt.Sprint("GUEST", r.guests, r.Key.Access), Secret: r.Key.Secret, Owner: g.name}
+	g.key.Buckets = []string{g.name}
 	must(t, g.hub.SetGroup(ctx, admin.UserGroup{Name: g.name, Roles: system.Roles{{Role: system.Admin, Namespace: g.namespace}}}))
 	must(t, g.hub.SetUser(ctx, g.user))
 	must(t, g.hub.SetKey(ctx, g.key))

@@ -86,6 +86,7 @@ func (s *store) authorize(ctx context.Context, bucket string, n need) (*view, er
 	if err != nil {
 		return nil, err
 	}
+	n.key = strings.Clone(n.key)
 	v.store, v.need = s, n
 	if err := v.key.permits(n); err != nil {
 		return nil, err

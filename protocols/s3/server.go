@@ -13,6 +13,7 @@ import (
 	"reflect"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -328,7 +329,8 @@ func cred(ctx context.Context) fabric.Cred {
 	return fabric.Cred{UID: uint32(a.UserID), GID: uint32(a.GroupID)}
 }
 
-// view is one caller's view of one bucket.
+// view is one caller's view of one bucket. It has copies of the bucket's name and the key, because a download outlasts its
+// handler, and the gateway then reuses their memory for another request.
 type view struct {
 	fabric.FS
 	portal fabric.Portal
@@ -348,6 +350,7 @@ type view struct {
 
 // open returns the caller's view of a bucket, if its key may use it. Requests use store.authorize.
 func (s *store) open(ctx context.Context, bucket string) (*view, error) {
+	bucket = strings.Clone(bucket)
 	s.markVerified(ctx)
 	key, ok := s.keyFor(ctx, bucket)
 	if !ok {
