@@ -18,7 +18,6 @@ import (
 	"google.golang.org/grpc/keepalive"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/internal/traffic/directread"
@@ -172,6 +171,9 @@ func (n *hubNode) close() error {
 	return errors.Join(errs...)
 }
 
+// connectTime limits one attempt to connect, including its TLS handshake.
+const connectTime = 5 * time.Second
+
 func (c *Client) newConn(addr string, idle time.Duration) (*grpc.ClientConn, error) {
 	return grpc.NewClient("passthrough:///"+addr,
 		grpc.WithTransportCredentials(newBatchingTLS(c.tls, c.cfg.Buffer)), grpc.WithPerRPCCredentials(&c.latest),
@@ -182,7 +184,7 @@ func (c *Client) newConn(addr string, idle time.Duration) (*grpc.ClientConn, err
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessage), grpc.MaxCallSendMsgSize(maxMessage)),
 		grpc.WithMaxHeaderListSize(maxHeader),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: c.cfg.Keepalive, Timeout: c.cfg.Keepalive, PermitWithoutStream: true}),
-		grpc.WithConnectParams(grpc.ConnectParams{MinConnectTimeout: 5 * time.Second,
+		grpc.WithConnectParams(grpc.ConnectParams{MinConnectTimeout: connectTime,
 			Backoff: backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: c.cfg.MaxBackoff}}),
 		experimental.WithBufferPool(&frameBuffers), grpc.WithIdleTimeout(idle), grpc.WithDisableServiceConfig(), grpc.WithNoProxy(),
 	)
@@ -310,46 +312,4 @@ func awaitReady(ctx context.Context, cc *grpc.ClientConn, limit time.Duration) b
 			return false
 		}
 	}
-}
-
-// Join enrols node in the token's spoke. It asks the hub named in the token for a certificate, and checks the hub's
-// authority against the token's pin. The private key never leaves this process. Denied means that the token is invalid
-// or used up. Unavailable means that the hub cannot be reached or does not match the pin.
-func Join(ctx context.Context, cfg Config, token identity.Token, node string) (*identity.Identity, error) {
-	key, csr, err := identity.NewKeyAndCSR()
-	if err != nil {
-		return nil, err
-	}
-	c, err := Dial(cfg, identity.JoinTLS(token.Pin), token.Hub)
-	if err != nil {
-		return nil, err
-	}
-	defer c.Close()
-	r, err := c.service("").Join(ctx, &pb.JoinRequest{Secret: token.Secret, Spoke: token.Spoke, Node: node, Csr: csr})
-	if err != nil {
-		return nil, fromStatus(ctx, "join", err)
-	}
-	id, err := identity.New(key, r.Cert, r.Ca)
-	if err != nil {
-		return nil, err
-	}
-	if err := id.Fits(token, node); err != nil {
-		return nil, err
-	}
-	return id, nil
-}
-
-// JoinHub makes this machine a node of the hub named in the token. It returns the hub's certificate authority,
-// including its key, and the name under which the hub owns its bucket. Its errors are those of Join.
-func JoinHub(ctx context.Context, cfg Config, token identity.Token, member []byte) (authority []byte, cluster string, err error) {
-	c, err := Dial(cfg, identity.JoinTLS(token.Pin), token.Hub)
-	if err != nil {
-		return nil, "", err
-	}
-	defer c.Close()
-	r, err := c.service("").JoinHub(ctx, &pb.JoinHubRequest{Secret: token.Secret, Member: member})
-	if err != nil {
-		return nil, "", fromStatus(ctx, "join hub", err)
-	}
-	return r.Authority, r.Cluster, nil
 }
