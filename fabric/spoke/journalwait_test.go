@@ -56,3 +56,32 @@ func TestAWriterWithAFullJournalFailsOnlyIfWaitingCannotHelp(t *testing.T) {
 		})
 	}
 }
+
+func TestSizesAndTimesWaitForAFullJournalAsWritesDo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const quota, mtime = 2 << 20, 1e18
+		h, ctx := local.NewHub(t), t.Context()
+		h.Journal = journal.Config{Quota: quota, Segment: quota / 4}
+		s, _ := h.Far("writer", spoke.Config{}, time.Millisecond)
+		fs := s.Portal("main").As(fabric.Cred{FailAfter: time.Second})
+		ino := makeFile(t, fs, "f", "")
+		f := must[fabric.File](t)(fs.Open(ctx, ino, fabric.OpenWrite))
+		defer f.Close(ctx)
+		h.Bucket.FailPuts(storage.ErrUnavailable)
+		recovery := time.AfterFunc(time.Hour, func() { h.Bucket.FailPuts(nil) })
+		data := make([]byte, quota-1000)
+		rand.NewChaCha8([32]byte{}).Read(data)
+		_, _, err := f.WriteAt(ctx, data, 0)
+		for i := 0; err == nil && i < 1000; i++ {
+			_, err = fs.SetAttr(ctx, ino, fabric.SetAttr{Set: fabric.SetSize, Size: quota})
+		}
+		if fabric.CodeOf(err) != fabric.Unavailable {
+			t.Errorf("truncating while the bucket is down: %v", err)
+		}
+		recovery.Reset(time.Second)
+		ch, err := fs.SetAttr(ctx, ino, fabric.SetAttr{Set: fabric.SetMtime, Mtime: mtime})
+		if err != nil || ch.After.Mtime != mtime || ch.After.Size != quota {
+			t.Errorf("setting a time: %+v, %v", ch.After, err)
+		}
+	})
+}

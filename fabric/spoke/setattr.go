@@ -2,6 +2,7 @@ package spoke
 
 import (
 	"context"
+	"errors"
 
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
@@ -47,7 +48,7 @@ func (v *view) setAttr(ctx context.Context, ino fabric.Ino, set fabric.SetAttr) 
 		return ch, err
 	}
 	if set.Set&fabric.SetSize != 0 {
-		cut, err := v.s.truncate(ctx, ino, set.Size, v.dropsPrivileges(&a), v.who.From)
+		cut, err := v.truncate(ctx, &a, set.Size)
 		if err != nil {
 			return ch, err
 		}
@@ -156,7 +157,7 @@ func (v *view) dropsPrivileges(a *fabric.Attr) bool {
 }
 
 // journalTimes sets the times of a dirty file. The publish carries them, so they win over the times of the writes. ok
-// is false if the file is clean.
+// is false if the file is clean or the journal is full.
 func (s *Spoke) journalTimes(n *inode, f *file, set fabric.SetAttr) (ch fabric.Change, ok bool, err error) {
 	f.writing.Lock()
 	defer f.writing.Unlock()
@@ -180,6 +181,9 @@ func (s *Spoke) journalTimes(n *inode, f *file, set fabric.SetAttr) (ch fabric.C
 	// Truncating to the current size changes only the time.
 	r := journal.Record{Type: journal.Truncate, Ino: n.ino, Base: base, Off: was.Size, At: mtime}
 	place, seq, err := s.journal.Append(r, nil)
+	if errors.Is(err, journal.ErrFull) {
+		return ch, false, nil
+	}
 	if err != nil {
 		return ch, false, err
 	}

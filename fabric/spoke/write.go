@@ -3,6 +3,7 @@ package spoke
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
@@ -20,6 +21,8 @@ type contentChange struct {
 	minOff   int64 // with append, the lowest offset
 	killPriv bool
 	skip     fabric.Watcher
+	// waitLimit is how long it may wait for journal space during an outage; 0 for no limit.
+	waitLimit time.Duration
 	// through is the open file that makes the change, or nil.
 	through *handle
 }
@@ -90,22 +93,22 @@ func (h *handle) write(ctx context.Context, c contentChange) (int64, fabric.Chan
 		c.killPriv = h.v.dropsPrivileges(&a)
 	}
 	c.skip, c.through = h.v.who.From, h
+	c.waitLimit = h.v.fetchLimit()
 	return h.s.write(ctx, h.ino, c)
 }
 
 // truncate sets a file's size under W.
-func (s *Spoke) truncate(ctx context.Context, ino fabric.Ino, size int64, kill bool, skip fabric.Watcher) (fabric.Change, error) {
-	_, ch, err := s.write(ctx, ino, contentChange{record: journal.Record{Type: journal.Truncate, Off: size}, killPriv: kill, skip: skip})
+func (v *view) truncate(ctx context.Context, a *fabric.Attr, size int64) (fabric.Change, error) {
+	_, ch, err := v.s.write(ctx, a.Ino, contentChange{
+		record: journal.Record{Type: journal.Truncate, Off: size}, killPriv: v.dropsPrivileges(a), skip: v.who.From, waitLimit: v.fetchLimit(),
+	})
 	return ch, err
 }
 
 // write makes a local change to a file's content. When it returns, the record is in the journal and the node's other
 // observers have dropped the changed pages.
 func (s *Spoke) write(ctx context.Context, ino fabric.Ino, c contentChange) (off int64, ch fabric.Change, err error) {
-	var wait journalWait
-	if c.through != nil {
-		wait.limit = c.through.v.fetchLimit()
-	}
+	wait := journalWait{limit: c.waitLimit}
 	for {
 		n, f := s.writableFile(ino)
 		if f == nil {
