@@ -6,18 +6,24 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/fabric"
 )
 
+// startOfferingSite starts a site without nodes, whose cluster version lets them offer what they write.
+func startOfferingSite(t *testing.T) *site {
+	s := startSite(t, 0, 0, 256)
+	run(t, s.world, s.world.Hub, true, "", "hub", "raise")
+	return s
+}
+
 // A checkpoint that one node has written is restored at the others.
 func TestSiteKeepsWhatItWrites(t *testing.T) {
-	s := startSite(t, 0, 0, 256)
-	if out, err := s.world.Spokefs("hub", "raise", "--socket", s.world.Hub.Socket()); err != nil {
-		t.Fatalf("hub raise: %v: %s", err, out)
-	}
+	s := startOfferingSite(t)
 	writer, readers := s.add("client_only = true"), []*harness.Node{s.add(""), s.add("")}
 	if level := s.status(writer).Level; level < fabric.VersionOffers {
 		t.Fatalf("cluster version %d", level)
@@ -49,4 +55,37 @@ func TestSiteKeepsWhatItWrites(t *testing.T) {
 	must(t, errors.Join(save(24<<20).Close(), writer.Stop()))
 	awaitOwners("what was published during the stop")
 	s.expectCopies("the others read everything", s.read(readers, everything), 0.05)
+}
+
+func TestAStoppingNodeLeavesAnAttachedHubWhileItsOwnIsDown(t *testing.T) {
+	s := startOfferingSite(t)
+	s.add("")
+	node := s.add("")
+	t.Cleanup(node.Kill)
+	eu := harness.Open(t, harness.Spec{Net: s.net})
+	token, err := eu.Spokefs("spoke", "token", "gpu", "--namespace", "main", "--socket", eu.Hub.Socket())
+	must(t, err)
+	run(t, s.world, node, true, "portals: eu-main", "spoke", "attach", "eu", string(token))
+	awaitSession := func(wanted bool) {
+		harness.Eventually(t, fmt.Sprint("the node has a session at the attached hub: ", wanted), func() error {
+			if all := fmt.Sprint(s.status(eu.Hub).Namespaces[0].Sessions); strings.Contains(all, "gpu/") != wanted {
+				return errors.New(all)
+			}
+			return nil
+		})
+	}
+	awaitSession(true)
+
+	f, err := os.Create(filepath.Join(s.dir(node), "checkpoint"))
+	must(t, err)
+	_, err = f.WriteString("header")
+	must(t, errors.Join(err, f.Sync()))
+	must(t, s.world.Hub.Signal(syscall.SIGSTOP))
+	defer s.world.Hub.Signal(syscall.SIGCONT)
+	_, err = f.WriteString("weights")
+	must(t, errors.Join(err, f.Close(), node.Signal(syscall.SIGTERM)))
+	awaitSession(false)
+	if !node.Running() {
+		t.Error("the node first waited for its own hub")
+	}
 }

@@ -395,10 +395,15 @@ func (s *Node) FurtherHubs() (all []*Remote) {
 func (s *Node) closeHubs(ctx context.Context) error {
 	s.changingHubs.Lock()
 	defer s.changingHubs.Unlock()
-	var errs []error
-	for name, h := range s.hubs() {
+	hubs := s.hubs()
+	closed := make(chan error)
+	for name, h := range hubs {
 		s.setHub(name, nil)
-		errs = append(errs, h.close(ctx))
+		go func() { closed <- h.close(ctx) }()
+	}
+	var errs []error
+	for range hubs {
+		errs = append(errs, <-closed)
 	}
 	return errors.Join(errs...)
 }

@@ -249,10 +249,14 @@ func (s *Node) fatal(err error) {
 }
 
 // Close publishes dirty data until ctx ends, and unlocks the data directory.
-func (s *Node) Close(ctx context.Context) error {
+func (s *Node) Close(ctx context.Context) error { return s.closeWith(ctx, s.closeNamespaces) }
+
+// closeWith leaves all hubs at once, so that an unreachable one does not use up the others' time.
+func (s *Node) closeWith(ctx context.Context, leaveOwnHub func(context.Context) error) error {
 	further := make(chan error, 1)
-	go func() { further <- s.closeHubs(ctx) }() // so that an unreachable hub does not use up the others' time
-	err := errors.Join(s.closeNamespaces(ctx), <-further)
+	go func() { further <- s.closeHubs(ctx) }()
+	err := leaveOwnHub(ctx)
+	err = errors.Join(err, <-further)
 	if s.deps.within == nil {
 		err = errors.Join(err, s.cache.Close())
 	}

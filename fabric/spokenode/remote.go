@@ -307,6 +307,11 @@ func (r *Remote) Close(ctx context.Context) error {
 	if r.receiver != nil {
 		r.receiver.Close()
 	}
+	return errors.Join(r.closeWith(ctx, r.leave), r.client.Close())
+}
+
+// leave takes the node out of its site, and ends its sessions.
+func (r *Remote) leave(ctx context.Context) error {
 	r.offerLastWrites(ctx)
 	var err error
 	if r.reliesOnCopy() { // which would be withdrawn if its stream ended first
@@ -315,7 +320,7 @@ func (r *Remote) Close(ctx context.Context) error {
 	if r.peers != nil {
 		err = errors.Join(err, r.peers.Close())
 	}
-	return errors.Join(err, r.Spoke.Close(ctx), r.client.Close())
+	return errors.Join(err, r.closeNamespaces(ctx))
 }
 
 // loadSeen gives the client the positions that the last process saved.
