@@ -90,7 +90,9 @@ func Open(t TB, hub Spec) *World {
 			t.Error(err)
 		}
 	})
-	if err := w.StartHub(t.Context(), hub); err != nil {
+	ctx, cancel := context.WithTimeout(t.Context(), hung)
+	defer cancel()
+	if err := w.StartHub(ctx, hub); err != nil {
 		t.Fatal(err)
 	}
 	return w
