@@ -44,3 +44,32 @@ func TestReportByEpoch(t *testing.T) {
 		t.Errorf("in epoch %d the report has %d epochs", job.Epoch, len(job.Epochs))
 	}
 }
+
+func TestEpochsAreCountedByTheSamplersOrder(t *testing.T) {
+	const secret = 1 << 30
+	for name, c := range map[string]struct {
+		files, nodes int
+		loader       loader
+		seeds        []uint32
+	}{
+		"one of eight nodes": {40_000, 8, loader{1, 4, 8}, []uint32{0, 1, 2, 3, 4}},
+		"one of two nodes":   {3000, 2, loader{1, 8, 16}, []uint32{0, 1, 2, 3, 4}},
+		"several ranks":      {3000, 1, loader{4, 2, 16}, []uint32{0, 1, 2, 3, 4}},
+		"few files":          {100, 1, loader{1, 2, 4}, []uint32{0, 1, 2, 3, 4, 5, 6}},
+		"no set_epoch":       {2000, 1, loader{1, 4, 8}, []uint32{0, 0, 0, 0, 0}},
+		"the order is lost":  {2000, 1, loader{1, 4, 8}, []uint32{0, 1, secret, secret + 9, secret + 99}},
+		"that, few files":    {100, 1, loader{1, 2, 4}, []uint32{0, 1, 2, secret, secret + 9, secret + 99}},
+	} {
+		w := newWorld(c.files, int64(c.files)*fileSize/10)
+		w.scan = true
+		w.seeds = 1 << 14
+		for i, seed := range c.seeds {
+			w.run(c.loader.openings(randperm.Shard(randperm.Perm(seed, c.files), c.nodes, 0), 100*uint32(i+1)))
+			job, opens := w.Report(w.now).Jobs[0], int64(c.files/c.nodes)
+			if job.Epoch != i+1 || len(job.Epochs) != i+1 || i > 0 && job.Epochs[i].Opens < opens*3/4 {
+				t.Errorf("%s: epoch %d is reported as %d: %+v", name, i+1, job.Epoch, job.Epochs)
+				break
+			}
+		}
+	}
+}

@@ -98,6 +98,9 @@ func TestRandomSplitsAreRecognised(t *testing.T) {
 				if epoch >= c.from && ratio < 0.9 {
 					t.Errorf("epoch %d: hit ratio %.3f with %q", epoch+1, ratio, w.sets[0].pattern())
 				}
+				if job := w.Report(w.now).Jobs[0]; c.from == 0 && job.Epoch != int(epoch)+1 {
+					t.Errorf("epoch %d is reported as %d: %+v", epoch+1, job.Epoch, job.Epochs)
+				}
 			}
 		})
 	}
@@ -112,6 +115,9 @@ func TestASplitOfRowsIsRecognised(t *testing.T) {
 		for epoch := range uint32(3) {
 			if ratio := a.read(job.epoch(epoch)); epoch > 0 && ratio < 0.9 {
 				t.Errorf("epoch %d: hit ratio %.3f with %q", epoch+1, ratio, a.job().Pattern)
+			}
+			if job := a.job(); epoch > 0 && job.Epoch != int(epoch)+1 {
+				t.Errorf("epoch %d is reported as %d: %+v", epoch+1, job.Epoch, job.Epochs)
 			}
 		}
 	}

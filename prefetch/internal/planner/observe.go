@@ -195,10 +195,7 @@ func (p *Planner) visit(s *dataSet, n int32, a *prefetch.Access) {
 			}
 		}
 		before := s.counters()
-		if p.follow(s, n, a.Process); s.epochs.Number > before.Number {
-			before.Opens, before.Hits = before.Opens-1, before.Hits-1 // this visit belongs to the new epoch
-			s.byEpoch.end(before)
-		}
+		s.logVisit(before, n, p.follow(s, n, a.Process))
 		p.applyTemplate(s, n)
 		if s.records == nil && len(s.orders.indexes) == 0 && s.orders.lost() { // only plans have shown its files
 			p.detect(a)
@@ -207,8 +204,8 @@ func (p *Planner) visit(s *dataSet, n int32, a *prefetch.Access) {
 	p.openContainer(s, n)
 }
 
-// follow shows a visit to the models of a data set's order.
-func (p *Planner) follow(s *dataSet, n int32, process uint32) {
+// follow shows a visit to the models of a data set's order, and returns the schedule that took it, if any.
+func (p *Planner) follow(s *dataSet, n int32, process uint32) *schedule {
 	v := order.Visit{Process: process, File: n}
 	s.note(v)
 	p.learnMerits(s, n)
@@ -230,14 +227,15 @@ func (p *Planner) follow(s *dataSet, n int32, process uint32) {
 	if s.restarted && s.epochs.FalseStart() && s.records == nil && len(s.orders.list) == 0 {
 		p.forgetFalseStart(s)
 	}
-	p.followOrders(s, v, begun)
+	matched := p.followOrders(s, v, begun)
 	s.returns.habit = s.judgeHabit()
+	return matched
 }
 
 // forgetFalseStart makes the present epoch the job's first.
 func (p *Planner) forgetFalseStart(s *dataSet) {
 	s.epochs.Rewind()
-	s.byEpoch.ended = nil
+	s.byEpoch = epochLog{start: s.byEpoch.start}
 	s.account.Pardon(gate.Listing)
 	s.returns = returns{distinct: s.epochs.Visited, reached: s.returns.reached}
 	s.orders.heads = min(s.orders.heads, 1)

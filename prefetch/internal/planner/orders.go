@@ -240,8 +240,9 @@ func (p *Planner) lookBeyond(s *dataSet, sched *schedule) {
 	s.repeatValidation(sched)
 }
 
-// followOrders matches a visit against the schedules. begun is set if the visit began a new epoch.
-func (p *Planner) followOrders(s *dataSet, v order.Visit, begun []int32) {
+// followOrders matches a visit against the schedules, and returns the one that took it, if any. begun is set if the visit
+// began a new epoch.
+func (p *Planner) followOrders(s *dataSet, v order.Visit, begun []int32) *schedule {
 	o, n, r := &s.orders, v.File, s.readerOf(v)
 	o.strays <<= 1
 	o.windowVisits = max(0, o.windowVisits-1)
@@ -258,7 +259,7 @@ func (p *Planner) followOrders(s *dataSet, v order.Visit, begun []int32) {
 		o.heldOutRun = 0
 		o.notePresence(sched, n, p.now)
 		p.advance(s, sched, n)
-		return
+		return sched
 	}
 	if sched == nil && !p.excuses(s, n) {
 		s.missOrders(r)
@@ -280,6 +281,7 @@ func (p *Planner) followOrders(s *dataSet, v order.Visit, begun []int32) {
 	if !heldOut {
 		p.searchReader(s, r)
 	}
+	return nil
 }
 
 // maxAbsence is for how many visits of other jobs an order's own readers may pause.

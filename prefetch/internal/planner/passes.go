@@ -186,6 +186,7 @@ func (s *dataSet) continueJob(before *dataSet) {
 		s.id = before.id
 		s.orders.seeds = before.orders.seeds
 		s.byEpoch = log
+		s.byEpoch.shuffle = lastShuffle{} // it has the other's numbers for the records
 		s.epochs.Number = before.epochs.Number
 		if before.epochs.Visited < minRecords/2 { // it has seen the epoch end too
 			s.epochs.Number--

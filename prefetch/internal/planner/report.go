@@ -38,7 +38,7 @@ func (p *Planner) Report(now fabric.Instant) prefetch.Report {
 		}
 		if !s.isLoose() {
 			if !s.scatter.drawsAgain() && !s.strided() && (s.epochs.Regular() || s.keepsToOrder()) {
-				job.Epoch, job.Epochs = s.epochs.Number, s.byEpoch.report(s.counters())
+				job.Epoch, job.Epochs = s.counters().Number, s.byEpoch.report(s.counters())
 			}
 			// Prefetch cannot make bandwidth: what the link does not carry in an epoch must come from the cache.
 			if s.pace.peak > float64(r.Bandwidth) && r.Bandwidth > 0 {
@@ -139,7 +139,7 @@ func (p *Planner) Explain(ino fabric.Ino) (job int, reasons []string) {
 		}
 	} else {
 		say("It is in the data set of job %d (%s), which is in epoch %d and has read %d of %d files.",
-			s.id, p.patternOf(s), s.epochs.Number, s.epochs.Visited, len(s.files))
+			s.id, p.patternOf(s), s.counters().Number, s.epochs.Visited, len(s.files))
 	}
 	f := &s.files[n]
 	if f.visits != 0 {
