@@ -122,3 +122,13 @@ func TestASplitOfRowsIsRecognised(t *testing.T) {
 		}
 	}
 }
+
+func TestASplitOfImageNetsSizeIsRecognised(t *testing.T) {
+	const n = 1_300_000
+	w := newWorld(n, 20_000*fileSize)
+	w.scan = true
+	job := splitJob{training: randperm.Perm(42, n)[:n*9/10], nodes: 8}
+	if ratio := w.run(job.epoch(0)[:2000]); ratio < 0.95 {
+		t.Errorf("hit ratio %.3f with %q", ratio, w.sets[0].pattern())
+	}
+}
