@@ -100,7 +100,8 @@ func (h *handle) write(ctx context.Context, c contentChange) (int64, fabric.Chan
 // truncate sets a file's size under W.
 func (v *view) truncate(ctx context.Context, a *fabric.Attr, size int64) (fabric.Change, error) {
 	_, ch, err := v.s.write(ctx, a.Ino, contentChange{
-		record: journal.Record{Type: journal.Truncate, Off: size}, killPriv: v.dropsPrivileges(a), skip: v.who.From, waitLimit: v.fetchLimit(),
+		record:   journal.Record{Type: journal.Truncate, Off: size},
+		killPriv: v.dropsPrivileges(a), skip: v.who.From, waitLimit: v.fetchLimit(),
 	})
 	return ch, err
 }
