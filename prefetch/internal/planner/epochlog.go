@@ -70,7 +70,8 @@ func (s *dataSet) logVisit(before prefetch.EpochReport, file int32, matched *sch
 
 // counters returns the data set's totals, with the number of its current epoch.
 func (s *dataSet) counters() prefetch.EpochReport {
-	return prefetch.EpochReport{Number: s.epochs.Number + s.byEpoch.correction, Opens: s.opens, Hits: s.hits, Read: s.read, Waited: s.waited}
+	number := s.epochs.Number + s.byEpoch.correction
+	return prefetch.EpochReport{Number: number, Opens: s.opens, Hits: s.hits, Read: s.read, Waited: s.waited}
 }
 
 // end closes the current epoch at the given totals.
