@@ -136,9 +136,13 @@ func (p *Process) await(ctx context.Context, ready <-chan struct{}) error {
 	case <-p.last.Ended():
 		return p.Explain(fmt.Errorf("%s ended before it was ready: %w", p.name, p.last.Wait()))
 	case <-ctx.Done():
-		p.Kill()
-		return p.Explain(fmt.Errorf("%s was not ready in time: %w", p.name, ctx.Err()))
+		return p.abort(fmt.Errorf("%s was not ready in time: %w", p.name, ctx.Err()))
 	}
+}
+
+// abort kills a program that hangs, and adds its log and its stacks to an error.
+func (p *Process) abort(err error) error {
+	return fmt.Errorf("%w\nit was at\n%s", p.Explain(err), p.last.Abort())
 }
 
 // Running reports whether the program runs.

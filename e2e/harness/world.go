@@ -93,6 +93,9 @@ func Open(t TB, hub Spec) *World {
 	ctx, cancel := context.WithTimeout(t.Context(), hung)
 	defer cancel()
 	if err := w.StartHub(ctx, hub); err != nil {
+		if ctx.Err() != nil && w.Hub != nil && w.Hub.Running() {
+			err = w.Hub.abort(err)
+		}
 		t.Fatal(err)
 	}
 	return w

@@ -155,18 +155,23 @@ func (p *Process) kill() {
 func (p *Process) Stop() error {
 	p.send(syscall.SIGTERM)
 	if !p.endsWithin(StopTime) {
-		p.Signal(syscall.SIGQUIT)
-		p.endsWithin(dumpTime)
-		p.kill()
-		p.endsWithin(dumpTime)
-		log, _ := os.ReadFile(p.spec.Log)
-		_, stacks, _ := strings.Cut(string(log), "SIGQUIT: quit")
-		return fmt.Errorf("%s did not stop in %v and was killed; it was at\n%s", p.spec.Name, StopTime, stacks[:min(len(stacks), maxDump)])
+		return fmt.Errorf("%s did not stop in %v and was killed; it was at\n%s", p.spec.Name, StopTime, p.Abort())
 	}
 	if p.err != nil {
 		return fmt.Errorf("%s: %w", p.spec.Name, p.err)
 	}
 	return nil
+}
+
+// Abort kills a Go program that hangs, and returns the stacks of its goroutines.
+func (p *Process) Abort() (stacks string) {
+	p.Signal(syscall.SIGQUIT)
+	p.endsWithin(dumpTime)
+	p.kill()
+	p.endsWithin(dumpTime)
+	log, _ := os.ReadFile(p.spec.Log)
+	_, stacks, _ = strings.Cut(string(log), "SIGQUIT: quit")
+	return stacks[:min(len(stacks), maxDump)]
 }
 
 func (p *Process) send(s syscall.Signal) {
