@@ -27,14 +27,14 @@ func (c Config) WithDefaults() Config {
 
 // Codec compresses and decompresses. Safe for concurrent use.
 type Codec struct {
-	enc *zstd.Encoder
+	enc *encoders
 	// entropy also codes the blocks in which it finds no repeats. Few nodes need it, so it is made on first use.
 	entropy *lazyEncoder
 	dec     *zstd.Decoder
 }
 
 // lazyEncoder is behind a pointer so that a Codec stays comparable.
-type lazyEncoder struct{ get func() *zstd.Encoder }
+type lazyEncoder struct{ get func() *encoders }
 
 // NewCodec returns a codec. It has no goroutines and needs no closing.
 func NewCodec(cfg Config) *Codec {
@@ -45,20 +45,8 @@ func NewCodec(cfg Config) *Codec {
 	if err != nil {
 		panic(err)
 	}
-	entropy := sync.OnceValue(func() *zstd.Encoder { return newEncoder(cfg.Workers, true) })
-	return &Codec{enc: newEncoder(cfg.Workers, false), entropy: &lazyEncoder{entropy}, dec: dec}
-}
-
-func newEncoder(workers int, entropy bool) *zstd.Encoder {
-	// The digest is the checksum. A single segment states its length and needs no window.
-	enc, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderCRC(false),
-		zstd.WithEncoderConcurrency(workers), zstd.WithSingleSegment(true), zstd.WithWindowSize(storage.MaxRaw),
-		zstd.WithAllLitEntropyCompression(entropy))
-	if err != nil { // only invalid options fail
-		panic(err)
-	}
-	enc.EncodeAll([]byte{0}, nil) // creates its workers now, and not in the first caller's synctest bubble
-	return enc
+	entropy := sync.OnceValue(func() *encoders { return newEncoders(cfg.Workers, true) })
+	return &Codec{enc: newEncoders(cfg.Workers, false), entropy: &lazyEncoder{entropy}, dec: dec}
 }
 
 // Compress appends raw to dst as a zstd frame, or returns raw itself where that saves less than
@@ -67,11 +55,11 @@ func (c *Codec) Compress(dst, raw []byte) ([]byte, storage.Form) {
 	return compressWith(c.enc, dst, raw)
 }
 
-func compressWith(enc *zstd.Encoder, dst, raw []byte) ([]byte, storage.Form) {
+func compressWith(enc *encoders, dst, raw []byte) ([]byte, storage.Form) {
 	if len(raw) < smallest {
 		return raw, storage.Raw
 	}
-	out := enc.EncodeAll(raw, dst)
+	out := enc.encode(dst, raw)
 	if worth(len(out)-len(dst), len(raw)) {
 		return out, storage.Zstd
 	}
