@@ -42,7 +42,7 @@ type zstdCompressor struct {
 
 func newZstd() (*zstdCompressor, error) {
 	enc, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderCRC(false),
-		zstd.WithSingleSegment(true))
+		zstd.WithSingleSegment(true), zstd.WithWindowSize(512<<10)) // each core keeps a buffer of two windows
 	if err != nil {
 		return nil, err
 	}
