@@ -1,7 +1,6 @@
 package namespace
 
 import (
-	"encoding/binary"
 	"iter"
 
 	"github.com/spokefs/spokefs/fabric/kv"
@@ -164,9 +163,7 @@ func LiveRoots(v kv.View) iter.Seq[Root] {
 				return
 			}
 		}
-		from = []byte{keyPin}
-		for k, p := range v.Scan(from, after(from)) {
-			r := storage.Ref{Sum: [32]byte(k[17:]), Len: binary.BigEndian.Uint32(p)}
+		for _, r := range Pins(v) {
 			if s, ok := getStored(v, r); ok && !yield(Root{Ref: r, Kind: s.kind}) {
 				return
 			}

@@ -30,6 +30,9 @@ func (c *Collector) Collect(ctx context.Context) (err error) {
 		return err
 	}
 	c.beganGen.Store(gen)
+	if err := c.releaseStalePins(ctx); err != nil {
+		return err
+	}
 	if err := c.markRoots(ctx, collect.ForCollection, abortMarking); err != nil {
 		return err
 	}

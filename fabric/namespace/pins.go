@@ -1,0 +1,22 @@
+package namespace
+
+import (
+	"encoding/binary"
+	"iter"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/storage"
+)
+
+// Pins lists the pinned blobs, ordered by session.
+func Pins(v kv.View) iter.Seq2[fabric.SessionID, storage.Ref] {
+	return func(yield func(fabric.SessionID, storage.Ref) bool) {
+		from := []byte{keyPin}
+		for k, p := range v.Scan(from, after(from)) {
+			if !yield(fabric.SessionID(k[1:17]), storage.Ref{Sum: [32]byte(k[17:]), Len: binary.BigEndian.Uint32(p)}) {
+				return
+			}
+		}
+	}
+}
