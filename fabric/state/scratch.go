@@ -57,6 +57,8 @@ func openScratch(dir disk.Dir, name string) (*Scratch, error) {
 	defer cache.Unref()
 	o := &pebble.Options{FS: vfs, Cache: cache, MemTableSize: scratchMemory, DisableWAL: true,
 		FormatMajorVersion: pebble.FormatValueSeparation, Logger: quiet{}}
+	// Deleted marks would otherwise stay in the memtable, and even a small namespace's would grow to the full size.
+	o.FlushDelayDeleteRange = 10 * time.Second
 	s := &Scratch{dir: dir, name: name}
 	o.EventListener = &pebble.EventListener{DataCorruption: func(found pebble.DataCorruptionInfo) { s.must(found.Details) }}
 	o.CompactionConcurrencyRange = func() (int, int) { return 1, max(runtime.GOMAXPROCS(0)/2, 1) }
