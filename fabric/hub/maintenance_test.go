@@ -745,6 +745,25 @@ func TestHealingADamagedPackReadsNoOtherFile(t *testing.T) {
 	y.check()
 }
 
+func TestARepairedFileIsNotCalledAffected(t *testing.T) {
+	y, c := newYard(t, 1, slog.DiscardHandler)
+	y.publish("lost", 0)
+	y.publish("cached", 1)
+	y.damage("pack1")
+	y.damage("pack2")
+	if v, err := c.Verify(t.Context(), 0, false); err != nil || len(v.Bad) != 2 {
+		t.Fatalf("%+v: %v", v, err)
+	}
+	for _, want := range [][]string{{"/cached", "/lost"}, {"/lost"}} {
+		if left, err := c.Heal(t.Context()); err != nil || !slices.Equal(left.Files, want) {
+			t.Errorf("left %+v, want %v: %v", left, want, err)
+		}
+		y.answer = func() {
+			y.put(fabric.SessionID{}, []storage.Blob{y.hasher.Seal(storage.Chunk, bytes.Repeat([]byte{1}, 20), nil)})
+		}
+	}
+}
+
 func TestHealingAMissingPackReadsNoOtherFile(t *testing.T) {
 	y, c := newYard(t, 1, slog.DiscardHandler)
 	ctx := t.Context()

@@ -54,12 +54,16 @@ func (c *Collector) Heal(ctx context.Context) (Damage, error) {
 			err = c.survey(ctx, bad)
 		}
 	}
+	wanted, seen := len(h.wanted), len(h.seen)
 	if err == nil {
 		err = c.askSpokes(ctx)
 	}
 	if err != nil {
 		*h = healState{}
 		return Damage{}, err
+	}
+	if recovered := wanted + len(h.seen) - seen - len(h.wanted); recovered > 0 && len(h.wanted) > 0 && len(h.files) > 1 {
+		c.findAffected(c.packs(namespace.PackBad, namespace.PackBad)) // so that nobody rewrites a file that is whole again
 	}
 	c.scrub.lost.Store(int64(len(h.wanted)))
 	return Damage{len(h.wanted), h.files}, nil
@@ -109,16 +113,27 @@ func (c *Collector) survey(ctx context.Context, bad []namespace.Pack) error {
 	if err := c.markRoots(ctx, collect.ForRepair, unlessDamaged); err != nil { // for the children that it stores
 		return err
 	}
+	roots := c.findAffected(bad)
+	if len(roots) == 0 {
+		return nil
+	}
+	c.deps.Slog.Error("files need missing or damaged packs; asking spokes for the content. "+
+		"If they lack it, restore the objects from a version or copy of the bucket, or write the files again",
+		"packs", len(bad), "first", bad[0].Key, "files", h.files, "all", len(roots))
+	return c.descend(ctx, roots)
+}
+
+// findAffected names the files that need bad packs, and returns their roots. It relies on the marks of a survey.
+func (c *Collector) findAffected(bad []namespace.Pack) (roots []storage.Ref) {
 	v, done := c.deps.State.View()
 	defer done()
-	lost := map[namespace.Sum]bool{}
+	packs, lost := numbers(bad), map[namespace.Sum]bool{}
 	for b := range namespace.Index(v) {
-		if _, in := slices.BinarySearch(h.packs, b.Pack); in {
+		if _, in := slices.BinarySearch(packs, b.Pack); in {
 			lost[b.Sum] = true
 		}
 	}
 	collect.Above(c.marks, lost)
-	var roots []storage.Ref
 	inos := map[fabric.Ino]bool{}
 	for r := range namespace.Roots(v) {
 		if r.Kind != storage.Node || !lost[namespace.SumOf(r.Ref)] {
@@ -128,14 +143,10 @@ func (c *Collector) survey(ctx context.Context, bad []namespace.Pack) error {
 			inos[fabric.Ino(r.Ino)] = true
 		}
 	}
-	if len(roots) == 0 {
-		return nil
+	if len(roots) > 0 {
+		c.healing.files = slices.Sorted(maps.Values(namespace.Paths(v, inos)))
 	}
-	h.files = slices.Sorted(maps.Values(namespace.Paths(v, inos)))
-	c.deps.Slog.Error("files need missing or damaged packs; asking spokes for the content. "+
-		"If they lack it, restore the objects from a version or copy of the bucket, or write the files again",
-		"packs", len(bad), "first", bad[0].Key, "files", h.files, "all", len(roots))
-	return c.descend(ctx, roots)
+	return roots
 }
 
 // damaged reports whether a read failed because of the object itself, not the way to the bucket.
