@@ -7,6 +7,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/shipping"
+	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/pack"
 )
 
 // ErrHandover comes from Hub.Failed when the operator has asked for a planned switch. The caller closes the colocated
@@ -36,6 +38,9 @@ func (s *served) shipped() shipping.Group {
 	g := s.group.shippedAs(hubbucket.PackPrefix(s.info), path.Join("namespaces", s.localName))
 	g.Namespace = s.info.Name
 	g.ExpireIfSilent = s.engine.ExpireIfSilent
+	g.PutBlobs = func(ctx context.Context, blobs []storage.Blob) error {
+		return s.packs.PutFor(ctx, storage.Scrub, pack.Owner{}, blobs)
+	}
 	return g
 }
 

@@ -229,3 +229,20 @@ func TestAStandbysBucketCanBeExported(t *testing.T) {
 		}
 	}
 }
+
+func TestAPackThatIsDamagedInBothBucketsIsPiecedTogether(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	east, west := twoRegions(t, "")
+	key := shippedFile(t, east)
+	east.stop()
+	must(t, os.RemoveAll(filepath.Join(east.cfg.Hub.Data, "home"))) // so that no cache has the file
+	must(t, os.Truncate(filepath.Join(west.cfg.Hub.Bucket.Path, key), int64(len(west.object(key))-1)))
+	east.damage(t, key, "flipped")
+	east.start(t)
+	must(t, second(east.Verify(t.Context(), admin.ScrubStep{Namespace: "main"})))
+	if left, err := east.Heal(t.Context(), "main"); err != nil || left.Blobs > 0 {
+		t.Fatalf("the scrub has left %+v: %v", left, err)
+	}
+	has(t, east.root(t), "file", noise(1, 100_000))
+}

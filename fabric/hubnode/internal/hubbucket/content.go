@@ -1,8 +1,11 @@
 package hubbucket
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
@@ -35,6 +38,27 @@ func IsIntact(ctx context.Context, b storage.Bucket, info namespace.Info, p name
 		_, err := hasher.Verify(storage.Blob{Ref: e.Ref, Kind: e.Kind, Form: e.Form, Data: object[e.Off : e.Off+e.Len]}, nil)
 		return err != nil
 	}), nil
+}
+
+// IntactBlobs reads some blobs of one pack from a decrypted bucket, and returns those that match their digests, in the
+// pack's order.
+func IntactBlobs(
+	ctx context.Context, b storage.Bucket, info namespace.Info, at map[storage.Ref]namespace.Location,
+) (intact []storage.Blob, _ error) {
+	hasher := chunk.New(info.DigestKey)
+	for _, ref := range slices.SortedFunc(maps.Keys(at), func(x, y storage.Ref) int { return cmp.Compare(at[x].Off, at[y].Off) }) {
+		l := at[ref]
+		blob := storage.Blob{Ref: ref, Kind: l.Kind, Form: l.Form, Data: make([]byte, l.Len)}
+		if err := b.Get(ctx, l.Key, int64(l.Off), blob.Data); errors.Is(err, storage.ErrNotExist) {
+			break
+		} else if err != nil && !replica.IsDamage(err) {
+			return nil, err
+		}
+		if _, err := hasher.Verify(blob, nil); err == nil {
+			intact = append(intact, blob)
+		}
+	}
+	return intact, nil
 }
 
 // InUse reports whether files may need a pack.

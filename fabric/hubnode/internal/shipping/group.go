@@ -51,6 +51,8 @@ type Group struct {
 	SaveState func(name string) (database any, _ error)
 	// ExpireIfSilent ends a namespace's session whose lease has run out.
 	ExpireIfSilent func(fabric.SessionID)
+	// PutBlobs stores blobs of a namespace in a new pack.
+	PutBlobs func(context.Context, []storage.Blob) error
 }
 
 // isSealed reports whether this node has applied the seal of a planned switch.

@@ -45,7 +45,7 @@ func (h *hopelessPacks) add(key string, now fabric.Instant) {
 	h.keys[key] = true
 }
 
-// Recover restores the packs of lost blobs from the standby's bucket, as far as that has them intact.
+// Recover restores lost blobs from the standby's bucket: with their whole packs if those are intact there, and else singly.
 func (sh *Service) Recover(ctx context.Context, g Group, refs []storage.Ref) {
 	if !sh.cfg.Standby.Enabled() || sh.standby.failures.Load() > 1 {
 		return
@@ -58,9 +58,43 @@ func (sh *Service) Recover(ctx context.Context, g Group, refs []storage.Ref) {
 		}
 	}
 	done()
-	if err := sh.repair(ctx, g, slices.Sorted(maps.Keys(keys))); err != nil && ctx.Err() == nil {
+	err := sh.repair(ctx, g, slices.Sorted(maps.Keys(keys)))
+	if err == nil {
+		err = sh.salvage(ctx, g, refs)
+	}
+	if err != nil && ctx.Err() == nil {
 		sh.slog.Warn("cannot repair packs from the standby's bucket", "namespace", g.Namespace, "err", err)
 	}
+}
+
+// salvage stores those lost blobs again that are intact in the standby's damaged copies of their packs.
+func (sh *Service) salvage(ctx context.Context, g Group, refs []storage.Ref) error {
+	byPack := map[string]map[storage.Ref]namespace.Location{}
+	v, done := g.State.View()
+	info, _ := namespace.GetInfo(v)
+	for _, ref := range refs {
+		if l, ok := namespace.Locate(v, ref); ok && l.Gone && sh.hopeless.has(l.Key, sh.deps.Boot()) {
+			if byPack[l.Key] == nil {
+				byPack[l.Key] = map[storage.Ref]namespace.Location{}
+			}
+			byPack[l.Key][ref] = l
+		}
+	}
+	done()
+	for _, key := range slices.Sorted(maps.Keys(byPack)) {
+		r, err := sh.standby.attach(ctx)
+		if err != nil {
+			return err
+		}
+		blobs, err := hubbucket.IntactBlobs(ctx, r.Plain, info, byPack[key])
+		if err == nil && len(blobs) > 0 {
+			err = g.PutBlobs(ctx, blobs)
+		}
+		if err != nil {
+			return fmt.Errorf("salvage pack %s: %w", key, err)
+		}
+	}
+	return nil
 }
 
 // readReport returns the standby's newest report.
