@@ -28,6 +28,8 @@ type standbyBucket struct {
 	attached  atomic.Pointer[replica.Replica]
 	ours      atomic.Bool  // its owner was found to be this hub
 	failures  atomic.Int64 // of the fence's looks at it, in a row
+
+	overdueRecords atomic.Int32 // writes that putRecord has given up, and that have not returned
 }
 
 // open makes no request, since a hub must start without its standby.
@@ -143,9 +145,12 @@ type recordBucket struct {
 	standby *standbyBucket
 }
 
+// Put writes to both buckets at once, because the standby needs the record most when the hub's own bucket hangs.
 func (b recordBucket) Put(ctx context.Context, key string, body []byte) error {
+	far := make(chan error, 1)
+	go func() { far <- b.standby.putRecord(ctx, key, body) }()
 	ownErr := b.Bucket.Put(ctx, key, body)
-	if err := b.standby.putRecord(ctx, key, body); err != nil {
+	if err := <-far; err != nil {
 		const text = "a change of access has not reached the standby; a promotion before it catches up would undo it"
 		b.standby.slog.Error(text, "err", err)
 		notice.Send(ctx, text)
@@ -154,14 +159,30 @@ func (b recordBucket) Put(ctx context.Context, key string, body []byte) error {
 }
 
 func (b *standbyBucket) putRecord(ctx context.Context, key string, body []byte) error {
-	if b.failures.Load() > 1 { // clients that change ACLs must not each wait for a bucket that is down
+	if b.failures.Load() > 1 || b.overdueRecords.Load() > 0 { // clients that change ACLs must not each wait for a bucket that is down
 		return storage.ErrUnavailable
 	}
 	ctx, cancel := context.WithTimeout(ctx, farRecordTime)
 	defer cancel()
-	r, err := b.attach(ctx) // this node may lead no group
-	if err != nil {
+	done := make(chan error, 1)
+	go func() { // a bucket in a frozen directory ignores ctx
+		r, err := b.attach(ctx) // this node may lead no group
+		if err == nil {
+			err = r.Plain.Put(ctx, key, body)
+		}
+		done <- err
+	}()
+	select {
+	case err := <-done:
 		return err
+	case <-ctx.Done():
 	}
-	return r.Plain.Put(ctx, key, body)
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		b.overdueRecords.Add(1)
+		go func() {
+			<-done
+			b.overdueRecords.Add(-1)
+		}()
+	}
+	return ctx.Err()
 }
