@@ -1,6 +1,7 @@
 package hubnode
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/hex"
@@ -86,12 +87,10 @@ func (o *namespaceOpener) create(ctx context.Context, n system.Namespace, p chun
 	if _, err := o.system.change(ctx, op, c); err != nil {
 		return err
 	}
-	if err := o.serveAll(ctx); err != nil {
-		return err
-	}
+	serveErr := o.serveAll(ctx) // which may be about another namespace
 	s, err := o.namespaces.get(name)
 	if err != nil {
-		return err
+		return cmp.Or(serveErr, err)
 	}
 	if err := s.initRoot(ctx, o.now()); err != nil || n.Bytes == 0 {
 		return err
@@ -99,7 +98,7 @@ func (o *namespaceOpener) create(ctx context.Context, n system.Namespace, p chun
 	return o.allotter.await(ctx, s)
 }
 
-// serveAll serves every namespace that the system group lists, and no other.
+// serveAll serves every namespace that the system group lists, and no other. One that fails does not hold back the rest.
 func (o *namespaceOpener) serveAll(ctx context.Context) error {
 	if err := o.dropRemoved(); err != nil {
 		return fmt.Errorf("stop a removed namespace: %w", err)
@@ -107,12 +106,13 @@ func (o *namespaceOpener) serveAll(ctx context.Context) error {
 	v, done := o.system.state.View()
 	all := slices.Collect(system.Namespaces(v))
 	done()
+	var errs []error
 	for _, n := range all {
 		if err := o.serve(ctx, n); err != nil {
-			return fmt.Errorf("namespace %s: %w", n.Info.Name, err)
+			errs = append(errs, fmt.Errorf("namespace %s: %w", n.Info.Name, err))
 		}
 	}
-	return nil
+	return errors.Join(errs...)
 }
 
 // serve starts a namespace's group, pack store, engine and collector, unless they already run.

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/cache/journal"
@@ -51,8 +52,9 @@ type Node struct {
 
 	attaching sync.Mutex // serializes Attach and Close; it is held while waiting for the hub, and taken before mu
 
-	mu     sync.Mutex // guards spokes
-	spokes map[string]*attached
+	mu       sync.Mutex // guards spokes and unopened
+	spokes   map[string]*attached
+	unopened map[string]time.Time
 
 	// startSender, if not nil, returns the sender of a journal's copy, or nil.
 	startSender func(namespace string, a *attached) (*mirror.Sender, error)
@@ -157,9 +159,12 @@ func (t tickets) Save(ticket namespace.Ticket) error {
 
 // Attach connects to a namespace and replays the journal that an earlier process left. It waits for the hub until ctx
 // ends.
-func (s *Node) Attach(ctx context.Context, name string) error { return s.attach(ctx, name, 0) }
+func (s *Node) Attach(ctx context.Context, name string) error {
+	return s.attach(ctx, name, 0, &sameNamespace{})
+}
 
-func (s *Node) attach(ctx context.Context, name string, generation uint64) error {
+// attach takes an empty connector, in which the caller can see whether a session has opened.
+func (s *Node) attach(ctx context.Context, name string, generation uint64, connector *sameNamespace) error {
 	s.attaching.Lock()
 	defer s.attaching.Unlock()
 	if s.spokes[name] != nil { // writers hold both mutexes
@@ -204,7 +209,7 @@ func (s *Node) attach(ctx context.Context, name string, generation uint64) error
 	if a.accesses, err = s.startRecorder(name, dir); err != nil {
 		return errors.Join(err, a.closeJournal(ctx))
 	}
-	connector := &sameNamespace{Connector: s.connector(name)}
+	connector.Connector = s.connector(name)
 	a.spoke, err = spoke.New(ctx, conf, spoke.Deps{
 		Connector: connector, Tickets: tickets{dir, s.dir.LockID}, Journal: a.journal, Mirror: copies, History: history,
 		PrefetchState: prefetchState{dir}, MayPrefetch: s.deps.mayPrefetch, Audit: a.accesses.Record,

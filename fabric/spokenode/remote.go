@@ -202,10 +202,11 @@ func (r *Remote) openNode(ctx context.Context, cfg config.Spoke, deps Deps) (*No
 }
 
 // Refresh asks the hub what this spoke should serve, and serves it. It retries an unreachable hub until ctx ends.
+// After an error about one namespace, the node serves the others.
 func (r *Remote) Refresh(ctx context.Context) error {
 	for {
 		err := r.refresh(ctx)
-		if fabric.CodeOf(err) != fabric.Unavailable {
+		if fabric.CodeOf(err) != fabric.Unavailable || errors.Is(err, errNoSession) && len(r.ownNamespaces()) > 0 {
 			return err
 		}
 		if err := r.cert.lockedOut(); err != nil {
@@ -249,11 +250,11 @@ func (r *Remote) refresh(ctx context.Context) error {
 		}
 		return r.attachAll(ctx, &doc)
 	})
-	if err != nil {
+	if err != nil && len(r.ownNamespaces()) == 0 {
 		return err
 	}
 	r.meetPeers()
-	return cmp.Or(addressErr, ruleErr)
+	return cmp.Or(err, addressErr, ruleErr)
 }
 
 // askSite asks the hub what this spoke should serve.

@@ -65,7 +65,7 @@ func (s *Node) attachAll(ctx context.Context, site *system.Site) error {
 	s.applyGrants(site.Grants) // also before attaching, which may take long
 	errs := []error{s.detachRemoved(site)}
 	for _, g := range site.Grants {
-		errs = append(errs, s.attach(ctx, g.Namespace, site.Generations[g.Namespace]))
+		errs = append(errs, s.attachInTurn(ctx, g.Namespace, site.Generations[g.Namespace]))
 	}
 	return errors.Join(errs...)
 }
@@ -91,6 +91,7 @@ func (s *Node) Announced() *system.Site {
 func (s *Node) applyGrants(grants []system.Grant) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.noteUnopenedLocked(grants)
 	site := system.Spoke{Grants: grants}
 	for name, a := range s.spokes {
 		g, ok := site.Granted(name)
@@ -197,6 +198,7 @@ func (s *Node) Describe(status *admin.Status) {
 }
 
 func (s *Node) describeNamespaces(status *admin.Status, prefix string) {
+	s.describeUnopened(status, prefix)
 	all := s.ownNamespaces()
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		sp := all[name]

@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"path/filepath"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -20,6 +19,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/access/audit"
+	"github.com/spokefs/spokefs/internal/base/longlock"
 	"github.com/spokefs/spokefs/internal/control/console"
 	"github.com/spokefs/spokefs/internal/control/gateway"
 	"github.com/spokefs/spokefs/internal/control/ops"
@@ -60,7 +60,7 @@ type Process struct {
 	refreshFailure atomic.Pointer[string] // of the last periodic refresh; empty if it succeeded
 	reloadFailure  atomic.Pointer[string] // of the last reload; nil if it succeeded
 
-	mu sync.Mutex // serializes refresh
+	mu longlock.Mutex // serializes refresh
 }
 
 // hubAdmin is the hub's admin operations, with the steps added that need the process's files.
@@ -168,7 +168,7 @@ func (p *Process) openHub(ctx context.Context, cfg config.Config) (config.Spoke,
 	if p.hub.HandingOver() {
 		return config.Spoke{}, hubnode.ErrHandover // Close finishes it
 	}
-	p.hubAdmin = hubAdmin{p.hub.Admin(p.refresh), p}
+	p.hubAdmin = hubAdmin{p.hub.Admin(p.refreshAfterChange), p}
 	p.hub.ScheduleBackups()
 	front := config.Spoke{Data: filepath.Join(cfg.Hub.Data, system.HomeSpoke)}
 	if cfg.Spoke != nil {
@@ -186,7 +186,7 @@ func (p *Process) openHub(ctx context.Context, cfg config.Config) (config.Spoke,
 	p.startup.enterFunc(func() string {
 		return strings.Join(append([]string{attachStage}, p.hub.Problems()...), "; ")
 	})
-	return front, p.refresh(ctx)
+	return front, p.firstRefresh(ctx)
 }
 
 // openSpoke opens a spoke that reaches its hub over the network.
@@ -209,7 +209,17 @@ func (p *Process) openSpoke(ctx context.Context, cfg config.Spoke) error {
 	if p.keeper, err = connectKeeper(cfg.MountKeeper, p.log); err != nil {
 		return err
 	}
-	return p.remote.Refresh(ctx)
+	return p.firstRefresh(ctx)
+}
+
+// firstRefresh lets the node start if any namespace has opened, and refreshLoop will try the others again.
+func (p *Process) firstRefresh(ctx context.Context) error {
+	err := p.refresh(ctx)
+	if err == nil || ctx.Err() != nil || len(p.spoke.Namespaces()) == 0 || p.hub != nil && !p.hub.Replicated() {
+		return err
+	}
+	p.log.Warn("starting without some namespaces; will retry", "err", err)
+	return nil
 }
 
 const attachStage = "opening sessions with the hub and replaying the journals"
@@ -219,9 +229,25 @@ func (p *Process) refresh(ctx context.Context) error {
 	if p.remote != nil {
 		return p.remote.Refresh(ctx)
 	}
-	p.mu.Lock()
+	if err := p.mu.Acquire(ctx); err != nil {
+		return err
+	}
 	defer p.mu.Unlock()
 	return p.spoke.ServeLatest(ctx, p.hub.Site)
+}
+
+// refreshAfterChange is the refresh that an admin command waits for. In a hub of several nodes, a namespace that does not
+// open must neither hold up the command nor fail it: refreshLoop applies the change, and reports the namespace.
+func (p *Process) refreshAfterChange(ctx context.Context) error {
+	if !p.hub.Replicated() {
+		return p.refresh(ctx)
+	}
+	bounded, cancel := context.WithTimeout(ctx, 5*refreshEvery)
+	defer cancel()
+	if err := p.refresh(bounded); err != nil {
+		p.log.Warn("a change is committed, but this node may not serve it yet", "err", err)
+	}
+	return ctx.Err()
 }
 
 // refreshEvery bounds how long a spoke takes to see a new portal or key.
