@@ -4,7 +4,7 @@ import "time"
 
 // Waiting describes a node's requests that are waiting for one thing.
 type Waiting struct {
-	Namespace string        `json:"namespace,omitempty"` // empty for a hub's requests to its bucket, and with Protocol
+	Namespace string        `json:"namespace,omitempty"` // empty for a hub's requests to its bucket or disk, and with Protocol
 	For       string        `json:"for"`                 // such as "the hub to store an upload"
 	Count     int           `json:"count"`
 	Longest   time.Duration `json:"longest_ns"`

@@ -133,6 +133,7 @@ type Log struct {
 	fsm       *fsm
 	relay     *relay
 	wal       *wal.WAL
+	disk      *diskWatch
 	transport *raft.NetworkTransport
 	proposals chan *proposal
 	inFlight  chan struct{}
@@ -181,13 +182,13 @@ func New(cfg Config, m Machine, deps Deps) (*Log, error) {
 		Stream: deps.Stream, MaxPool: 4, MaxRPCsInFlight: 16, Timeout: 10 * time.Second, Logger: logger,
 	})
 	l := &Log{
-		cfg: cfg, wal: w, transport: transport, fsm: newFSM(m),
+		cfg: cfg, wal: w, disk: newDiskWatch(), transport: transport, fsm: newFSM(m),
 		proposals: make(chan *proposal, cfg.MaxQueue),
 		inFlight:  make(chan struct{}, cfg.MaxInFlight),
 		standing:  make(chan struct{}),
 	}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
-	if err := l.start(durable{w, deps.Fatal}, &snapshots{snaps, m}, logger); err != nil {
+	if err := l.start(durable{w, deps.Fatal, l.disk}, &snapshots{snaps, m}, logger); err != nil {
 		transport.Close()
 		w.Close()
 		return nil, fmt.Errorf("consensus: group %s: %w", cfg.Group, err)
@@ -243,20 +244,21 @@ func (l *Log) start(store durable, snaps *snapshots, logger hclogger) error {
 	if err != nil {
 		return err
 	}
-	r, err := raft.NewRaft(conf, l.fsm, recent, store, snaps, boundedTransport{l.transport, l.cfg.MaxMessage})
+	r, err := raft.NewRaft(conf, l.fsm, recent, store, snaps, boundedTransport{l.transport, l.cfg.MaxMessage, l.disk})
 	if err != nil {
 		return err
 	}
 	l.raft = r
 	l.done.Go(l.propose)
-	l.done.Go(func() { l.watch(led) })
+	l.done.Go(func() { l.watch(led, logger) })
 	return nil
 }
 
-// durable makes a failed write to the log end the process.
+// durable makes a failed write to the log end the process, and times the writes.
 type durable struct {
 	*wal.WAL
 	fatal func(error)
+	disk  *diskWatch
 }
 
 // termKey is where raft stores its current term.
@@ -271,11 +273,18 @@ func (d durable) raiseTerm(term uint64) error {
 	return d.SetUint64(termKey, term)
 }
 
+// SetUint64 implements raft.StableStore.
+func (d durable) SetUint64(key []byte, value uint64) error {
+	defer d.disk.beginWrite().End()
+	return d.WAL.SetUint64(key, value)
+}
+
 // StoreLog implements raft.LogStore.
 func (d durable) StoreLog(e *raft.Log) error { return d.StoreLogs([]*raft.Log{e}) }
 
 // StoreLogs implements raft.LogStore.
 func (d durable) StoreLogs(e []*raft.Log) error {
+	defer d.disk.beginWrite().End()
 	err := d.WAL.StoreLogs(e)
 	if err != nil && !errors.Is(err, wal.ErrClosed) {
 		d.fatal(fmt.Errorf("raft log: %w", err))
@@ -283,19 +292,26 @@ func (d durable) StoreLogs(e []*raft.Log) error {
 	return err
 }
 
-// watch tracks whether this node leads.
-func (l *Log) watch(led <-chan bool) {
-	for {
+// watch tracks whether this node leads, and whether its disk answers.
+func (l *Log) watch(led <-chan bool, logger hclogger) {
+	tick := time.NewTicker(l.cfg.Election)
+	defer tick.Stop()
+	for ours := false; ; {
 		select {
-		case ours := <-led:
-			l.mu.Lock()
-			l.ours = ours
-			close(l.standing)
-			l.standing = make(chan struct{})
-			l.mu.Unlock()
+		case ours = <-led:
+		case <-tick.C:
+			if withdrawn := l.checkDisk(logger); !withdrawn || !ours {
+				continue
+			}
+			ours = false // raft has heard of a new leader, but says so only once its write returns
 		case <-l.ctx.Done():
 			return
 		}
+		l.mu.Lock()
+		l.ours = ours
+		close(l.standing)
+		l.standing = make(chan struct{})
+		l.mu.Unlock()
 	}
 }
 
@@ -326,9 +342,15 @@ func (l *Log) enqueue(ctx context.Context, cmd []byte) answer {
 	if err := ctx.Err(); err != nil {
 		return failed(fabric.Canceled, err)
 	}
+	member := l.disk.untilWithdrawn()
+	if member.Err() != nil {
+		return answer{err: errStalled}
+	}
 	p := &proposal{cmd: cmd, answer: make(chan answer, 1)}
 	select {
 	case l.proposals <- p:
+	case <-member.Done():
+		return answer{err: errStalled}
 	case <-ctx.Done():
 		return failed(fabric.Canceled, ctx.Err())
 	case <-l.ctx.Done():
@@ -337,6 +359,8 @@ func (l *Log) enqueue(ctx context.Context, cmd []byte) answer {
 	select {
 	case a := <-p.answer:
 		return a
+	case <-member.Done():
+		return failed(fabric.Unknown, errStalled.Err)
 	case <-ctx.Done():
 		return failed(fabric.Unknown, ctx.Err())
 	case <-l.ctx.Done():

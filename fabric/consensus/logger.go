@@ -22,6 +22,9 @@ type lines struct{ slog *slog.Logger }
 
 // Write implements io.Writer; hclog writes one line a call.
 func (l *lines) Write(p []byte) (int, error) {
+	if bytes.Contains(p, []byte(errStalled.Error())) { // checkDisk logs that once, and raft for each heartbeat
+		return len(p), nil
+	}
 	level := slog.LevelWarn
 	if bytes.HasPrefix(p, []byte("[ERROR]")) {
 		level = slog.LevelError

@@ -78,6 +78,10 @@ func (a Anywhere) ask(ctx context.Context, cmd []byte) ([]byte, error) {
 		x := a.enqueue(ctx, cmd)
 		return x.result, x.err
 	}
+	member := a.disk.untilWithdrawn()
+	if member.Err() != nil { // it could not apply the entry
+		return nil, errStalled
+	}
 	leader := a.Leader()
 	if leader.Addr == "" || leader.ID == a.cfg.Node {
 		return nil, &fabric.Error{Op: "propose", Code: fabric.Unavailable, Err: errors.New("no leader is known")}
@@ -88,6 +92,7 @@ func (a Anywhere) ask(ctx context.Context, cmd []byte) ([]byte, error) {
 	}
 	ctx, cancel := a.whileLeads(ctx, leader)
 	defer cancel()
+	defer context.AfterFunc(member, cancel)()
 	x := a.relay.call(ctx, leader.Addr, kind, cmd)
 	if x.err == nil {
 		if err := a.fsm.await(ctx, x.index); err != nil {
@@ -273,6 +278,8 @@ func (r *relay) do(kind byte, cmd []byte) answer {
 	ctx, cancel := context.WithTimeout(r.log.ctx, relayTime)
 	defer cancel()
 	switch {
+	case r.log.disk.stalled.Load(): // so that it is not handed the lead
+		return answer{err: errStalled}
 	case kind == askReached:
 		seen, _ := r.log.fsm.last()
 		if seen == 0 { // nothing applied since the start, which may have been from a snapshot

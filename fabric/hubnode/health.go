@@ -207,3 +207,19 @@ func (ms *membership) describeGroups() (all []admin.Group) {
 	}
 	return all
 }
+
+// diskWaits describes the writes of Raft logs that have taken over a second.
+func (ms *membership) diskWaits() []admin.Waiting {
+	w := admin.Waiting{For: "the disk with the hub's metadata"}
+	for _, g := range ms.groups() {
+		if log, ok := g.log.(raftLog); ok && log.DiskWait() > time.Second {
+			w.Count++
+			w.Longest = max(w.Longest, log.DiskWait())
+		}
+	}
+	if w.Count == 0 {
+		return nil
+	}
+	w.Stalled = w.Longest
+	return []admin.Waiting{w}
+}

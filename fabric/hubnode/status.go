@@ -25,6 +25,7 @@ func (h *Hub) describeNode(s *admin.Status, listHeld bool) {
 	for _, w := range h.bucket.stored.waits.List() {
 		s.Waiting = append(s.Waiting, admin.Waiting{For: w.For, Count: w.Count, Longest: w.Longest, Stalled: w.Stalled})
 	}
+	s.Waiting = append(s.Waiting, h.cluster.diskWaits()...)
 	s.Expires = h.ca.Expires()
 	s.Members = h.cluster.describeMembers()
 	s.Problems = append(s.Problems, h.cluster.problems(s.Members)...)

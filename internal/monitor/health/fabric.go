@@ -85,7 +85,7 @@ func (v *view) addHub(a *Answer, members []admin.Member) {
 		Puts: bucket.Puts + s.Bucket.Puts, Gets: bucket.Gets + s.Bucket.Gets, Heads: bucket.Heads + s.Bucket.Heads,
 		Deletes: bucket.Deletes + s.Bucket.Deletes, Lists: bucket.Lists + s.Bucket.Lists, Fault: cmp.Or(bucket.Fault, s.Bucket.Fault),
 	}
-	if slices.ContainsFunc(StalledRequests(s), func(w admin.Waiting) bool { return w.Namespace == "" && w.Protocol == "" }) {
+	if slices.ContainsFunc(StalledRequests(s), func(w admin.Waiting) bool { return strings.HasPrefix(w.For, "the bucket") }) {
 		bucket.Fault = cmp.Or(bucket.Fault, "it does not answer")
 	}
 	if s.Backup != nil && s.Backup.Last.After(v.out.LastBackup) {
