@@ -27,6 +27,13 @@ func (n *Namespace) rememberEndedLocked(s *Session) {
 	}
 }
 
+// MarkStandIn says that another node has opened the session in the name of a lost one, which therefore has not come back.
+func (s *Session) MarkStandIn() {
+	s.n.mu.Lock()
+	defer s.n.mu.Unlock()
+	s.n.rememberEndedLocked(s)
+}
+
 func (n *Namespace) isRecent(renewed fabric.Instant) bool {
 	return n.deps.Boot().Sub(renewed) <= expiredMemory
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/hub"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
@@ -116,6 +117,7 @@ func (g rpcHandler) OpenStandIn(
 	if err != nil {
 		return nil, namespace.Ticket{}, namespace.Info{}, rights.Lease{}, err
 	}
+	s.(*hub.Session).MarkStandIn()
 	g.h.slog.Info("a node stands in for a lost one, to publish its journal",
 		"node", p.SessionName(), "lost", c.Node, "namespace", c.Namespace)
 	return s, t, info, lease, nil
