@@ -204,6 +204,8 @@ const (
 	// OpenResumed continues a file that the node's previous process had open. The mode bits are not checked again, and
 	// Sync reports the writes that were parked when this process started.
 	OpenResumed
+	// OpenReclaimed continues a file that a SiteClient had open at another node, even if it has been unlinked.
+	OpenReclaimed
 )
 
 // Part is a range that Clone takes from a file, which may be the target itself: Len bytes from Off, or up to the end if

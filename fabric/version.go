@@ -29,6 +29,7 @@ const (
 
 	VersionDirectoryImports = 12 // directories can be imported, and a read refreshes an imported file that has changed
 	VersionParkedPaths      = 12 // the hub records the paths of the names that it parks
+	VersionSiteClients      = 12 // NFS 4 clients keep their locks and removed files when they move between a spoke's nodes
 )
 
 // Versions is the range of cluster versions from Min to Max.

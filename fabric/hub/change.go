@@ -129,6 +129,7 @@ func (s *Session) attempt(ctx context.Context, c *namespace.Command) ([]rights.G
 	n.sendPushes()
 	s.updateLockQueues(c.Ops, res.Ops)
 	n.retireQuotaHolders(c.Ops, res.Ops)
+	s.followClaims(c.Ops, res.Ops)
 	if applied != nil {
 		applied(&res)
 	}

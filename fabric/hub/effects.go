@@ -168,6 +168,7 @@ func (n *Namespace) runEffects(leaderCtx context.Context) {
 		for _, e := range expire {
 			n.expire(leaderCtx, e)
 		}
+		n.expireAbsentClients(leaderCtx)
 		n.advanceLockQueues()
 	}
 }

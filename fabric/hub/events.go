@@ -15,8 +15,11 @@ func (s *Session) sendLocked(m rights.Message) {
 	if _, large := m.(*rights.BlobRequest); large && len(s.messages) >= maxBlobRequests {
 		return
 	}
-	if _, notice := m.(*rights.Waiting); notice && len(s.messages) >= s.n.cfg.MaxMessages/2 {
-		return
+	switch m.(type) {
+	case *rights.Waiting, *rights.ClientMoved: // these may be lost
+		if len(s.messages) >= s.n.cfg.MaxMessages/2 {
+			return
+		}
 	}
 	if len(s.messages) >= s.n.cfg.MaxMessages {
 		s.overflow, s.messages = true, nil

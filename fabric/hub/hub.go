@@ -162,6 +162,7 @@ type Namespace struct {
 	waits     map[uint64]*wait
 	lease     rights.LeaseEffect // produced by the last step of the table
 	pending   pendingEffects
+	absent    absentClients
 	wake      chan struct{} // wakes runEffects; capacity 1
 	// creations are the commands in progress that may create an inode with W, oldest first. The table knows the W
 	// rights of all inodes up to the first one's base.

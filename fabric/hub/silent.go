@@ -35,14 +35,17 @@ func (n *Namespace) ExpireIfSilent(id fabric.SessionID) {
 	n.retireIfSilentLocked(id)
 }
 
-// expireBlockers ends the silent sessions whose locks are in the way of ops, so that even a caller who does not wait succeeds.
+// expireBlockers ends the silent sessions and absent clients whose locks are in the way of ops, so that even a caller who does
+// not wait succeeds.
 func (s *Session) expireBlockers(ctx context.Context, ops []namespace.Op) error {
 	var silent []*Session
 	for _, op := range ops {
 		switch op := op.(type) {
 		case *namespace.Lock:
+			s.expireAbsentHolders(ctx, op.Ino, op.Lock)
 			silent = append(silent, s.retireLockHolders(op.Ino, op.Lock)...)
 		case *namespace.TestLock:
+			s.expireAbsentHolders(ctx, op.Ino, op.Lock)
 			silent = append(silent, s.retireLockHolders(op.Ino, op.Lock)...)
 		}
 	}

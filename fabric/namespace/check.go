@@ -232,7 +232,7 @@ func (c *checker) holds() {
 		if !ok || a.Nlink != 0 {
 			c.report(ino, "is held, but gone or named")
 			c.suggest(Repair{Fix: FixHolds, Ino: ino})
-		} else if _, live := GetSession(c.v, id); !live {
+		} else if !mayHold(c.v, id) {
 			c.report(ino, "is held by a session that is gone")
 			c.suggest(Repair{Fix: FixHolds, Ino: ino})
 		}

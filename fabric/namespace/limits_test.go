@@ -27,13 +27,17 @@ func fileBy(who fabric.Cred, name string, mode uint16) *Make {
 
 // goldenRecords compares the records of some kinds with a golden file.
 func (s *slots) goldenRecords(t *testing.T, name string, kinds ...byte) {
+	golden.Format(t, "testdata/"+name, []byte(s.records(kinds...)))
+}
+
+func (s *slots) records(kinds ...byte) string {
 	var text strings.Builder
 	for _, kind := range kinds {
 		for k, p := range s.v.Scan([]byte{kind}, []byte{kind + 1}) {
 			fmt.Fprintf(&text, "%x %x\n", k, p)
 		}
 	}
-	golden.Format(t, "testdata/"+name, []byte(text.String()))
+	return text.String()
 }
 
 func TestEveryCallerIsChecked(t *testing.T) {

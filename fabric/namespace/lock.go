@@ -190,6 +190,10 @@ func (m *machine) lock(o *Lock) (res OpResult) {
 	if res.Code = code; code != fabric.OK {
 		return res
 	}
+	client, served := m.servedClient(&h.Lock)
+	if served { // the owner takes over what is kept for it
+		t = t.Without(GrantedLock{Lock: h.Lock, Session: client})
+	}
 	other, taken := t.Conflict(h)
 	if taken || o.Behind {
 		res.Code, res.Lock = fabric.Locked, other
@@ -200,9 +204,21 @@ func (m *machine) lock(o *Lock) (res OpResult) {
 		return res
 	}
 	m.putLocks(o.Ino, t)
-	m.v.Set(sessionInoKey(keyLocked, m.sess.ID, o.Ino), nil)
+	m.noteLockHolder(o.Ino, t, m.sess.ID)
+	if served {
+		m.noteLockHolder(o.Ino, t, client)
+	}
 	res.Lock = h
 	return res
+}
+
+// noteLockHolder records whether a session has a lock in an inode's table.
+func (m *machine) noteLockHolder(ino fabric.Ino, t Locks, id fabric.SessionID) {
+	if t.of(id) {
+		m.v.Set(sessionInoKey(keyLocked, id, ino), nil)
+	} else {
+		m.v.Delete(sessionInoKey(keyLocked, id, ino))
+	}
 }
 
 // testLock returns Locked and the conflicting lock, as lock would.
@@ -236,9 +252,7 @@ func (m *machine) unlock(o *Unlock) (res OpResult) {
 		return res
 	}
 	m.putLocks(o.Ino, t)
-	if !t.of(m.sess.ID) {
-		m.v.Delete(sessionInoKey(keyLocked, m.sess.ID, o.Ino))
-	}
+	m.noteLockHolder(o.Ino, t, m.sess.ID)
 	return res
 }
 
@@ -265,9 +279,7 @@ func (m *machine) keepLocks(id fabric.SessionID, keep func(*GrantedLock) bool) {
 			}
 		}
 		m.putLocks(ino, rest)
-		if !rest.of(id) {
-			m.v.Delete(sessionInoKey(keyLocked, id, ino))
-		}
+		m.noteLockHolder(ino, rest, id)
 	}
 }
 
@@ -293,7 +305,7 @@ func (c *checker) locks() {
 			if other, taken := t[:i].Conflict(h); taken {
 				c.report(ino, "is locked twice: %+v, %+v", other, h)
 			}
-			if _, live := GetSession(c.v, h.Session); !live {
+			if !mayHold(c.v, h.Session) {
 				c.report(ino, "is locked by a session that is gone")
 			}
 			if _, ok := c.v.Get(sessionInoKey(keyLocked, h.Session, ino)); !ok {

@@ -63,6 +63,10 @@ const (
 	opNextCookie     Opcode = 21
 	opReintegrate    Opcode = 22
 	opReserveInodes  Opcode = 23
+	opClaimClient    Opcode = 24
+	opReleaseClient  Opcode = 25
+	opReclaimOrphan  Opcode = 26
+	opExpireClient   Opcode = 27
 	opOpenSession    Opcode = 32
 	opCloseSession   Opcode = 33
 	opExpireSession  Opcode = 34

@@ -69,6 +69,12 @@ func init() {
 	register("dropw", byHub, func(m *machine, o *DropW) OpResult { return m.dropAllW(o.Session, o.Inos) })
 	register("revoke", byHub, func(m *machine, o *Revoke) OpResult { return m.dropAllW(o.Session, o.Inos) })
 
+	// NFS clients
+	register("claimclient", bySession|readOnlyOK, (*machine).claimClient)
+	register("releaseclient", bySession|readOnlyOK, (*machine).releaseClient)
+	register("reclaimorphan", bySession|readOnlyOK, (*machine).reclaimOrphan)
+	register("expireclient", byHub, (*machine).expireClient)
+
 	// Packs and garbage collection
 	register("packbegin", byHub, (*machine).packBegin)
 	register("packend", byHub, (*machine).packEnd)

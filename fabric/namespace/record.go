@@ -15,6 +15,8 @@ const (
 	keyTouched       byte = 'C' // sum of a manifest node -> rest of its ref; referenced again during marking
 	keyDoomed        byte = 'D' // sum of a manifest node that is listed as garbage
 	keyExport        byte = 'E' // export -> Export
+	keyClient        byte = 'F' // client -> Client
+	keyClaim         byte = 'H' // session, number -> client
 	keyCollect       byte = 'G' // -> Collection
 	keyImport        byte = 'I' // import -> Import
 	keyListed        byte = 'J' // import, key -> object, ino

@@ -135,9 +135,9 @@ func (m *machine) fixEntry(o *Repair) bool {
 func (m *machine) fixHolds(ino fabric.Ino) {
 	a, ok := GetAttr(m.v, ino)
 	var good []fabric.SessionID
-	for s := range Sessions(m.v) {
-		if ok && a.Nlink == 0 && has(m.v, holdKey(ino, s.ID)) {
-			good = append(good, s.ID)
+	for _, id := range pinHolders(m.v, ino) {
+		if ok && a.Nlink == 0 && mayHold(m.v, id) {
+			good = append(good, id)
 		}
 	}
 	m.unpinAll(ino)

@@ -53,6 +53,9 @@ func (m *machine) beginHistory(o *Reborn) OpResult {
 	for _, s := range collect(Sessions(m.v)) {
 		m.endSession(s.ID, s.Epoch)
 	}
+	for _, c := range collect(Clients(m.v)) {
+		m.removeClient(&c)
+	}
 	m.reclaim(fabric.RootIno)
 	m.rewindLimits()
 	m.c.nextIno += skippedInos

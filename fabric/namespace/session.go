@@ -164,6 +164,7 @@ func (m *machine) reopen(o *Reopen) OpResult {
 	case !ok || s.Epoch != o.Epoch:
 		return OpResult{Code: fabric.NotExist}
 	}
+	m.endClaims(o.ID)
 	m.endOrphanPins(o.ID)
 	m.inheritLocks(o.ID)
 	m.saveResults(&s)
@@ -194,6 +195,7 @@ func (m *machine) endSession(id fabric.SessionID, epoch uint64) OpResult {
 	for _, ino := range sessionInos(m.v, keyOwned, id) {
 		m.dropW(id, ino)
 	}
+	m.endClaims(id)
 	m.endOrphanPins(id)
 	m.endByteReservations(id)
 	m.dropLocks(id)
@@ -300,14 +302,18 @@ func (m *machine) isPinnedOrphan(ino fabric.Ino) bool {
 	return false
 }
 
-// unpinAll ends the pins of an inode that has a name again.
-func (m *machine) unpinAll(ino fabric.Ino) {
-	var ids []fabric.SessionID
+// pinHolders returns the sessions and clients that have pinned an inode.
+func pinHolders(v kv.View, ino fabric.Ino) (ids []fabric.SessionID) {
 	from := inoKey(keyHold, ino)
-	for k := range m.v.Scan(from, after(from)) {
+	for k := range v.Scan(from, after(from)) {
 		ids = append(ids, fabric.SessionID(k[9:25]))
 	}
-	for _, id := range ids {
+	return ids
+}
+
+// unpinAll ends the pins of an inode that has a name again.
+func (m *machine) unpinAll(ino fabric.Ino) {
+	for _, id := range pinHolders(m.v, ino) {
 		m.v.Delete(holdKey(ino, id))
 		m.v.Delete(sessionInoKey(keyHeld, id, ino))
 	}

@@ -99,6 +99,13 @@ func (cs *commandSender) submit(
 	if err != nil {
 		return nil, false, err
 	}
+	return cs.submitIn(ctx, ss, by, ops, late)
+}
+
+// submitIn is submit for a given session.
+func (cs *commandSender) submitIn(
+	ctx context.Context, ss *session, by *requester, ops []namespace.Op, late func([]namespace.OpResult),
+) (res []namespace.OpResult, pending bool, err error) {
 	if ctx.Err() != nil {
 		return nil, false, contextError(ctx)
 	}

@@ -106,6 +106,11 @@ func (v *view) loadForOpen(ctx context.Context, r resolver, ino fabric.Ino, m fa
 	if err := v.mayOpen(&st.Attr, m); err != nil {
 		return err
 	}
+	if st.Nlink == 0 && m&fabric.OpenReclaimed != 0 && v.s.ClaimsClients() {
+		if err := v.s.reclaimOrphan(ctx, ino); err != nil {
+			return err
+		}
+	}
 	if !v.s.noteOpened(&st.Attr) {
 		return fabric.Stale
 	}

@@ -43,6 +43,8 @@ func (rc *recaller) runEvents(ss *session) {
 				rc.step(ss, rights.Pushed{Push: *m})
 			case *rights.BlobRequest:
 				lostBlobs.handle(ss, m)
+			case *rights.ClientMoved:
+				ss.claims.moved(m.Number)
 			case *rights.LockAvailable:
 				rc.locks.handleAvailable(m.Ino, m.Kind, m.Owner)
 			}

@@ -16,6 +16,7 @@ type session struct {
 	rights *rights.Cache // Spoke.mu guards it
 	ivers  recentIvers
 	slots  *slots
+	claims clientClaims
 	ctx    context.Context // ends with the session
 	cancel context.CancelFunc
 	lost   bool // the hub has ended it; Spoke.mu guards it

@@ -43,7 +43,9 @@ func (s *Spoke) joinWALIndex(ino fabric.Ino, l fabric.Lock) error {
 	if err != nil {
 		return err
 	}
-	if oldest := &res[0]; res[1].Code != fabric.OK || oldest.Code != fabric.Locked || s.locks.owns(&oldest.Lock) {
+	oldest := &res[0]
+	sameClient := l.Moves() && oldest.Lock.PID == l.PID // which has come from another node
+	if res[1].Code != fabric.OK || oldest.Code != fabric.Locked || sameClient || s.locks.owns(&oldest.Lock) {
 		return codeError(res[1].Code)
 	}
 	_, err = s.commands.sendOps(s.ctx, &namespace.Unlock{Ino: ino, Lock: l})

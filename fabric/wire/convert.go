@@ -104,6 +104,8 @@ func putMessage(m rights.Message) *pb.Event {
 		return &pb.Event{Message: &pb.Event_Invalidation{Invalidation: putInvalidation(m)}}
 	case *rights.BlobRequest:
 		return &pb.Event{Message: &pb.Event_Plea{Plea: m.Refs}}
+	case *rights.ClientMoved:
+		return &pb.Event{Message: &pb.Event_ClientMoved{ClientMoved: m.Number}}
 	case *rights.LockAvailable:
 		return &pb.Event{Message: &pb.Event_Turn{Turn: &pb.Turn{Ino: uint64(m.Ino), Kind: uint32(m.Kind), Owner: m.Owner}}}
 	}
@@ -129,6 +131,8 @@ func getMessage(e *pb.Event) rights.Message {
 		return getInvalidation(m.Invalidation)
 	case *pb.Event_Plea:
 		return &rights.BlobRequest{Refs: m.Plea}
+	case *pb.Event_ClientMoved:
+		return &rights.ClientMoved{Number: m.ClientMoved}
 	case *pb.Event_Turn:
 		return &rights.LockAvailable{Ino: fabric.Ino(m.Turn.GetIno()), Kind: getLockKind(m.Turn.GetKind()), Owner: m.Turn.GetOwner()}
 	}

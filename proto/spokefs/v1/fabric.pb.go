@@ -1856,6 +1856,7 @@ type Event struct {
 	//	*Event_Invalidation
 	//	*Event_Push
 	//	*Event_Plea
+	//	*Event_ClientMoved
 	Message       isEvent_Message `protobuf_oneof:"message"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1952,6 +1953,15 @@ func (x *Event) GetPlea() []byte {
 	return nil
 }
 
+func (x *Event) GetClientMoved() uint32 {
+	if x != nil {
+		if x, ok := x.Message.(*Event_ClientMoved); ok {
+			return x.ClientMoved
+		}
+	}
+	return 0
+}
+
 type isEvent_Message interface {
 	isEvent_Message()
 }
@@ -1980,6 +1990,10 @@ type Event_Plea struct {
 	Plea []byte `protobuf:"bytes,9,opt,name=plea,proto3,oneof"` // refs of blobs that the bucket has lost
 }
 
+type Event_ClientMoved struct {
+	ClientMoved uint32 `protobuf:"varint,12,opt,name=client_moved,json=clientMoved,proto3,oneof"` // number of a claim
+}
+
 func (*Event_Recall) isEvent_Message() {}
 
 func (*Event_Waiting) isEvent_Message() {}
@@ -1991,6 +2005,8 @@ func (*Event_Invalidation) isEvent_Message() {}
 func (*Event_Push) isEvent_Message() {}
 
 func (*Event_Plea) isEvent_Message() {}
+
+func (*Event_ClientMoved) isEvent_Message() {}
 
 type Lock struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3157,14 +3173,15 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\x06change\x18\x02 \x01(\x04R\x06change\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x12\x10\n" +
 	"\x03dir\x18\x04 \x01(\fR\x03dir\x12,\n" +
-	"\aentries\x18\x05 \x03(\v2\x12.spokefs.v1.DentryR\aentries\"\x88\x02\n" +
+	"\aentries\x18\x05 \x03(\v2\x12.spokefs.v1.DentryR\aentries\"\xad\x02\n" +
 	"\x05Event\x12,\n" +
 	"\x06recall\x18\x01 \x01(\v2\x12.spokefs.v1.RecallH\x00R\x06recall\x12\x1a\n" +
 	"\awaiting\x18\x02 \x01(\x04H\x00R\awaiting\x12&\n" +
 	"\x04turn\x18\x04 \x01(\v2\x10.spokefs.v1.TurnH\x00R\x04turn\x12>\n" +
 	"\finvalidation\x18\x05 \x01(\v2\x18.spokefs.v1.InvalidationH\x00R\finvalidation\x12&\n" +
 	"\x04push\x18\x06 \x01(\v2\x10.spokefs.v1.PushH\x00R\x04push\x12\x14\n" +
-	"\x04plea\x18\t \x01(\fH\x00R\x04pleaB\t\n" +
+	"\x04plea\x18\t \x01(\fH\x00R\x04plea\x12#\n" +
+	"\fclient_moved\x18\f \x01(\rH\x00R\vclientMovedB\t\n" +
 	"\amessageJ\x04\b\x03\x10\x04\"v\n" +
 	"\x04Lock\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x1c\n" +
@@ -3416,6 +3433,7 @@ func file_spokefs_v1_fabric_proto_init() {
 		(*Event_Invalidation)(nil),
 		(*Event_Push)(nil),
 		(*Event_Plea)(nil),
+		(*Event_ClientMoved)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{

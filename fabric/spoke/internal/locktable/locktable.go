@@ -89,11 +89,12 @@ func (t *Table) SetInherited(may bool) { t.inherited.Store(may) }
 func (t *Table) Inherited() bool { return t.inherited.Load() }
 
 // OutlivesProcess reports whether the session has locks whose owners will still be there when this process has ended.
+// Locks that move with their client do not need the session.
 func (t *Table) OutlivesProcess() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for key, o := range t.owners {
-		if (key.Kind == fabric.LockNFS || o.kept) && len(o.granted) > 0 {
+	for _, o := range t.owners {
+		if slices.ContainsFunc(o.granted, func(h namespace.GrantedLock) bool { return o.kept || h.Kind == fabric.LockNFS && !h.Moves() }) {
 			return true
 		}
 	}
