@@ -80,6 +80,10 @@ type Config struct {
 	Operations int
 	// States is how many opens and lock owners there may be, and how many delegations: a quarter of each for one client. 524288.
 	States int
+	// ClientHub, if set, lets clients keep their locks when they move to another node.
+	ClientHub ClientHub
+	// Siblings, if set, lets a client's connections end at different nodes.
+	Siblings Siblings
 }
 
 // GroupSource looks up the groups of users.
@@ -119,6 +123,7 @@ func (c Config) version4Config() nfs4.Config {
 	return nfs4.Config{
 		MaxIO: c.MaxIO, MaxRecord: c.MaxRecord, MaxList: c.MaxList, Lease: c.Lease, Delegations: c.Delegations, Meter: c.Meter,
 		Clients: c.Clients, Sessions: c.Sessions, Slots: c.Slots, Operations: c.Operations, States: c.States,
+		Hub: c.ClientHub, Siblings: c.Siblings,
 	}
 }
 

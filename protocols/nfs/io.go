@@ -105,7 +105,7 @@ func (s *Server) commit(ctx context.Context, r *vfs.Request) uint32 {
 		return s.failWcc(ctx, r, &o, err)
 	}
 	before := o.Unchanged(ctx)
-	if err := o.FS.Sync(ctx, o.Ino); err != nil {
+	if err := o.Commit(ctx); err != nil {
 		return s.failWcc(ctx, r, &o, err)
 	}
 	// The verifier is read after the sync, so that it reflects any loss before it.

@@ -45,6 +45,9 @@ func (s *Server) nfs(ctx context.Context, r *vfs.Request) uint32 {
 	if r.Proc >= uint32(len(procedures)) {
 		return rpc.AcceptProcUnavail
 	}
+	if r.Conn != nil && r.Proc != 0 {
+		defer func() { r.Conn.Version3.Add(r.DataLen(), r.Written) }()
+	}
 	r.NonIdempotent = r.Proc >= firstNonIdempotent && r.Proc <= lastNonIdempotent
 	if r.Conn != nil && (r.NonIdempotent || r.Proc == procSetattr) {
 		// The first copy of a retransmitted call gives the reply; others would only use up the connection's slots.

@@ -2,6 +2,7 @@ package nfs
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -12,12 +13,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/buildbarn/go-xdr/pkg/protocols/nfsv3"
 	"github.com/buildbarn/go-xdr/pkg/protocols/nfsv4"
 
 	"github.com/spokefs/spokefs/e2e/local"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/rpc"
+	"github.com/spokefs/spokefs/protocols/nfs/internal/vfs"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/xdr"
 )
 
@@ -118,4 +121,32 @@ func TestAChangeDuringAnOutage(t *testing.T) {
 			})
 		}
 	}
+}
+
+// The server's open file has seen writes parked. A later write must be repeated at worst, and must not fail.
+func TestParkedWritesFailNoLaterWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newOutageSite(t)
+		defer s.server.files.CloseAll()
+		a, _, _ := s.other.Make(t.Context(), fabric.RootIno, "log", fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o666})
+		portal, _ := s.server.exports.Portals.Portal("main")
+		handle := portal.Handle(a.Ino)
+		write := func(how uint32) nfsv3.Nfsstat3 {
+			var args xdr.Encoder
+			args.Opaque(handle[:])
+			args.Words(0, 0, 1, how)
+			args.Text("x")
+			return nfsv3.Nfsstat3(binary.BigEndian.Uint32(s.send(callOf(1, rpc.ProgramNFS, 7, args.Buf), time.Minute)))
+		}
+		write(vfs.Unstable)
+		s.Sever()
+		if _, err := s.other.SetAttr(t.Context(), a.Ino, fabric.SetAttr{Set: fabric.SetSize, Size: 9}); err != nil {
+			t.Fatal(err)
+		}
+		s.Heal()
+		time.Sleep(time.Minute)
+		if first, second := write(vfs.FileSync), write(vfs.FileSync); first != nfsv3.NFS3ERR_JUKEBOX || second != nfsv3.NFS3_OK {
+			t.Errorf("the write got %d, and its repetition %d", first, second)
+		}
+	})
 }

@@ -59,7 +59,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	cancel()
 	done.Wait()
 	if s.serves.Add(-1) == 0 {
-		s.v4.CloseFiles()
+		s.v4.Close()
 	}
 	s.files.CloseAll()
 	return err

@@ -216,6 +216,9 @@ func (m *Manager) repair(ctx context.Context, h *holder) error {
 		return nil
 	}
 	for _, l := range h.held {
+		if l.Moves() { // its client reclaims it
+			continue
+		}
 		switch err := h.retake(ctx, l); fabric.CodeOf(err) {
 		case fabric.OK:
 		case fabric.Locked, fabric.Stale, fabric.ReadOnly, fabric.NoSpace:

@@ -54,9 +54,12 @@ type Peer struct {
 type Request struct {
 	Peer
 	// Boot is the client's state number, which changes when it restarts. 0 means unknown.
-	Boot       uint32
-	Process    uint32
-	Owner      string // takes the place of Process at a leased client
+	Boot    uint32
+	Process uint32
+	Owner   string // takes the place of Process at a leased client
+	// Claim is the number of the fabric.ClientClaim under which the lock moves with its client, or 0. The hub keeps such a lock
+	// over a restart or a lost session, so its client need not be in the stored list.
+	Claim      uint32
 	Portal     fabric.Portal
 	Ino        fabric.Ino
 	Exclusive  bool
@@ -68,7 +71,7 @@ func (r *Request) lock() fabric.Lock {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%s %s %d %s%s", r.Addr, r.Server, r.Process, r.Name, r.Owner))
 	return fabric.Lock{
 		Kind: fabric.LockNFS, Exclusive: r.Exclusive, Start: r.Start, End: r.End,
-		Owner: binary.BigEndian.Uint64(sum[:]), PID: r.Process,
+		Owner: binary.BigEndian.Uint64(sum[:]), PID: r.Process&^fabric.ClaimBit | r.Claim,
 	}
 }
 
@@ -218,8 +221,10 @@ func (m *Manager) take(ctx context.Context, r Request, reclaim bool, taken func(
 		return err
 	}
 	defer m.leave(h)
-	if err := m.monitor(h.client); err != nil {
-		return err
+	if r.Claim == 0 {
+		if err := m.monitor(h.client); err != nil {
+			return err
+		}
 	}
 	if err := m.repair(ctx, h); err != nil {
 		return err

@@ -205,3 +205,30 @@ func (m *Manager) sweepHolder(ctx context.Context, h *holder, served bool) error
 	}
 	return m.repair(ctx, h)
 }
+
+// HoldersOfVersion3 counts, for each address, the pairs of a process and a file that have or await NLM locks.
+func (m *Manager) HoldersOfVersion3() map[netip.Addr]int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	counts := map[netip.Addr]int{}
+	for _, c := range m.clients {
+		if !c.Leased && len(c.holders) > 0 {
+			counts[c.Addr] += len(c.holders)
+		}
+	}
+	return counts
+}
+
+// EndVersion3 frees the NLM locks of an address.
+func (m *Manager) EndVersion3(addr netip.Addr) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, c := range m.clients {
+		if c.Leased || c.Addr != addr {
+			continue
+		}
+		for _, h := range c.holders {
+			m.abandonLocked(h)
+		}
+	}
+}

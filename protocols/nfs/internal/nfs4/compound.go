@@ -30,12 +30,15 @@ type compound struct {
 	statusAt     int    // where Out has the status of the last operation
 
 	slot     state4.Request
-	firstID  state4.RequestID // differs from slot's if the client has sent the request before, in a session that is lost
 	begun    state4.Begun
-	client   *state4.Client // nil without SEQUENCE
-	mustKeep bool           // the client wants the reply to be kept
-	changing bool           // a change has begun
-	changed  bool           // an operation has taken effect, so the client must not be told to try again
+	client   *state4.Client  // nil without SEQUENCE
+	visit    *visit          // likewise
+	gathered <-chan struct{} // the visit's
+	claims   []*claim        // on which it relies
+	mustKeep bool            // the client wants the reply to be kept
+	written  int             // bytes, by all operations
+	changing bool            // a change has begun
+	changed  bool            // an operation has taken effect, so the client must not be told to try again
 
 	current, saved cursor
 }
@@ -52,6 +55,9 @@ func (s *Server) Answer(ctx context.Context, r *vfs.Request) uint32 {
 	c := &compound{Request: r, s: s, minor: r.In.Uint32(), count: r.In.Uint32(), start: len(r.Out.Buf)}
 	if r.In.Bad {
 		return rpc.AcceptGarbageArgs
+	}
+	if c.forward() {
+		return rpc.AcceptSuccess
 	}
 	r.Out.Uint32(0)
 	r.Out.Opaque(tag)
@@ -143,8 +149,9 @@ func (c *compound) checkReplySize() v4.Nfsstat4 {
 // runMeasured runs an operation, and counts and times it.
 func (c *compound) runMeasured(ctx context.Context, number v4.NfsOpnum4) v4.Nfsstat4 {
 	op := &operations[number]
+	var err error
 	if op.traits&changes != 0 {
-		ctx = c.beginChange(ctx)
+		ctx, err = c.beginChange(ctx)
 	} else if c.changed {
 		ctx = c.WithoutDeadline(ctx)
 	}
@@ -153,7 +160,11 @@ func (c *compound) runMeasured(ctx context.Context, number v4.NfsOpnum4) v4.Nfss
 		call = c.s.ops[number].Begin()
 	}
 	c.Written = 0
-	err := op.run(c, call.Context(ctx))
+	if err == nil {
+		err = op.run(c, call.Context(ctx))
+	}
+	c.claimCurrent()
+	c.written += c.Written
 	result := c.statusOf(err)
 	if err == nil && op.traits&changes != 0 {
 		c.changed = true
@@ -175,16 +186,24 @@ func (c *compound) runMeasured(ctx context.Context, number v4.NfsOpnum4) v4.Nfss
 // beginChange returns the context for a change, which neither times out nor ends with the connection: the client
 // fetches the outcome from the slot, over any connection. But the change starts only while its client waits, and otherwise a
 // retransmission runs it. beginChange also forgets the attributes that the change may outdate.
-func (c *compound) beginChange(ctx context.Context) context.Context {
+func (c *compound) beginChange(ctx context.Context) (context.Context, error) {
+	if err := c.awaitStage(ctx, c.gathered); err != nil {
+		return ctx, err
+	}
+	if _, err := c.relyOnClaim(ctx, fenced); err != nil {
+		return ctx, err
+	}
 	c.changing = true
 	c.forgetAttrs()
-	return c.WithoutDeadline(ctx)
+	return c.WithoutDeadline(ctx), nil
 }
 
 // once returns a view of the current file system in which the hub recognizes a change that it has made before.
 func (c *compound) once() vfs.Object {
 	o := c.current.Object
-	id := c.firstID
+	c.s.state.lock()
+	id := c.s.state.orphans.FirstID(c.slot) // the client may have sent the request before, in a session that is lost
+	c.s.state.unlock()
 	o.Who.Op = vfs.RequestKey(o.Portal, id.Session[:], xdr.AppendWords(nil, id.Slot, id.Sequence, c.index))
 	o.FS = o.Portal.As(o.Who)
 	return o
@@ -219,8 +238,13 @@ func (c *compound) finish(result v4.Nfsstat4) {
 	if c.Data != nil || c.Spliced != nil {
 		reply = nil
 	}
+	c.visit.traffic.Add(c.DataLen(), c.written)
+	c.leaveClaims()
 	t := c.s.state.lock()
 	defer c.s.state.unlock()
+	if result != v4.NFS4_OK && result != v4.NFS4ERR_DELAY && c.client.Evicted() && c.Conn != nil {
+		c.Conn.Net.Close() // the client would take its state for lost; a retransmission tells it to reclaim
+	}
 	if result != v4.NFS4_OK && c.changing && c.DropIfAbandoned() {
 		t.Interrupt(c.begun.Session, c.slot.Slot)
 		return

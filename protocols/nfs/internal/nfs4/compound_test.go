@@ -42,13 +42,14 @@ func runAfterOpen(t *testing.T, count uint8, ops []byte) answered {
 	locks := lockmgr.New(lockmgr.Config{Grace: time.Minute, Lease: cfg.Lease, Clients: 64, Holders: 1024, Waits: 64}, store, log)
 	s := NewServer(cfg, vfs.NewExports(store, nil, log), vfs.NewFiles(64, time.Second), locks, log)
 	from := netip.MustParseAddr("127.0.0.1")
-	client, _ := s.state.table.Exchange(state4.Identity{Addr: from}, false)
+	client, _ := s.state.table.Exchange(state4.Identity{Addr: from}, false, 0)
 	channel := state4.Channel{Request: 1 << 20, Reply: 1 << 20, CachedReply: 1 << 10, Operations: 32, Slots: 1}
 	terms := state4.Terms{Fore: channel, Back: channel}
 	session, err := s.state.table.CreateSession(state4.SessionRequest{Addr: from, Client: client.ID, Sequence: 1, Terms: terms}, [16]byte{})
 	if err != nil {
 		t.Fatal(err)
 	}
+	s.state.visits[session.Client] = newVisit(session.Client, 2)
 	s.state.backs[session] = newBackChannel(session, 2, nil)
 
 	const name = 'p' << 24

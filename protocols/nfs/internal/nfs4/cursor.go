@@ -17,6 +17,8 @@ type cursor struct {
 	handle fabric.Handle
 	attr   fabric.Attr // what an earlier operation has learned, unless its Type is TypeNone
 	state  state4.StateID
+	// reclaimed means that the client has just said that this is a regular file, which it had open.
+	reclaimed bool
 }
 
 func (at *cursor) empty() bool { return !at.root && at.Portal == nil }

@@ -21,6 +21,9 @@ func (c *compound) putCurrentAttrs(ctx context.Context, e *xdr.Encoder, want bit
 	if err := cmp.Or(c.needHandle(), checkReadable(want)); err != nil {
 		return err
 	}
+	if c.current.reclaimed && want.within(identityAttrs) {
+		return c.putAttrs(ctx, e, &c.current.Object, &fabric.Attr{Ino: c.current.Ino, Type: fabric.TypeFile}, want)
+	}
 	a, err := c.attrOf(ctx, &c.current)
 	if err != nil {
 		return err

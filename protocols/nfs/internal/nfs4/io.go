@@ -19,7 +19,20 @@ func (c *compound) callerKey(at *cursor) vfs.FileKey {
 
 // checkUse checks that a stateid allows reading or writing. It returns the open's file, which the caller must put, if there
 // is one and the same caller has opened it through the same tree.
-func (c *compound) checkUse(at *cursor, id state4.StateID, use state4.Access) (f *vfs.OpenFile, err error) {
+func (c *compound) checkUse(ctx context.Context, at *cursor, id state4.StateID, use state4.Access) (*vfs.OpenFile, error) {
+	for {
+		f, unopened, err := c.findUse(at, id, use)
+		if unopened == nil {
+			return f, err
+		}
+		if err := c.s.reopen(ctx, unopened); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// findUse is checkUse, but leaves it to the caller to open a reclaimed file.
+func (c *compound) findUse(at *cursor, id state4.StateID, use state4.Access) (f *vfs.OpenFile, unopened *reclaimedUse, err error) {
 	key := c.callerKey(at)
 	cs := c.s.state
 	t := cs.lock()
@@ -27,23 +40,30 @@ func (c *compound) checkUse(at *cursor, id state4.StateID, use state4.Access) (f
 	var s *state4.State
 	if id != anonymousState && id != bypassState {
 		if s, err = c.findLocked(at, id, state4.AnyKind); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
-		f = cs.opens[openUse{s.Open, use}]
+		open := s.Open
 		if s.Kind == state4.Delegation { // clients prefer its stateid even while they have the file open
-			f = cs.opens[openUse{cs.loans[s].open, use}]
+			open = cs.loans[s].open
 		}
+		f = cs.opens[openUse{open, use}]
+		unopened = cs.reclaimed[openUse{open, use}]
 	}
 	if err := t.CheckUse(s, at.file().FileID, use); err != nil || f == nil || f.Key != key || vfs.Outdated(f.Via) {
-		return nil, err
+		return nil, unopened, err
 	}
-	return cs.files.Retain(f), nil
+	return cs.files.Retain(f), nil, nil
 }
 
 // fileFor returns a file to read or write under a stateid, which the caller must put. Without an open of its own, the
 // caller is checked as in version 3.
 func (c *compound) fileFor(ctx context.Context, at *cursor, id state4.StateID, use state4.Access) (*vfs.OpenFile, error) {
-	f, err := c.checkUse(at, id, use)
+	if use == state4.Write {
+		if _, err := c.relyOnClaim(ctx, fenced); err != nil {
+			return nil, err
+		}
+	}
+	f, err := c.checkUse(ctx, at, id, use)
 	if err != nil {
 		return nil, err
 	}
@@ -143,7 +163,7 @@ func (c *compound) commit(ctx context.Context) error {
 		return err
 	}
 	c.forgetAttrs()
-	err := c.current.FS.Sync(ctx, c.current.Ino)
+	err := c.current.Commit(ctx)
 	c.Out.Uint64(c.current.Portal.Verifier()) // after the sync, so that it reflects any loss before it
 	return err
 }

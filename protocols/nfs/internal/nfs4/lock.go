@@ -82,6 +82,9 @@ func (c *compound) lock(ctx context.Context) error {
 	if err := cmp.Or(err, rangeErr); err != nil {
 		return err
 	}
+	if r.Claim, err = c.prepareLock(ctx, open, reclaim); err != nil {
+		return err
+	}
 	err = c.current.UnderLockRules(exclusive, func() error {
 		switch {
 		case reclaim:
@@ -99,6 +102,18 @@ func (c *compound) lock(ctx context.Context) error {
 		return c.denied(fabric.Lock{Start: r.Start, End: r.End, Exclusive: true})
 	}
 	return lockError(err)
+}
+
+// prepareLock waits until a lock can be taken under an open, and returns the number of its claim. A reclaim does not wait for
+// the file: if the open is refused later on, the lock ends with it.
+func (c *compound) prepareLock(ctx context.Context, open *state4.State, reclaim bool) (claim uint32, err error) {
+	if reclaim {
+		return c.relyOnClaim(ctx, granted)
+	}
+	if err := c.completeOpen(ctx, open); err != nil {
+		return 0, err
+	}
+	return c.relyOnClaim(ctx, settled)
 }
 
 // locker decodes who asks for a lock into r, and returns the open that allows it.
@@ -140,6 +155,8 @@ func (c *compound) recordLock(open *state4.State, r lockmgr.Request, reclaim, gr
 		err = t.LockLost(open, r.Owner)
 	}
 	switch {
+	case err != nil && r.Claim != 0 && c.client.Evicted(): // the lock must stay until the hub keeps it
+		return err
 	case err != nil:
 		c.s.locks.ReleaseOwner(r.Peer, open.File.Portal, r.Ino, r.Owner)
 		return err
@@ -196,6 +213,9 @@ func (c *compound) unlock(ctx context.Context) error {
 		return err
 	}
 	r.Owner = s.Owner
+	if r.Claim, err = c.relyOnClaim(ctx, granted); err != nil {
+		return err
+	}
 	if err := c.s.locks.Unlock(ctx, r); err != nil {
 		return lockError(err)
 	}

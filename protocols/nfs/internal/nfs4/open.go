@@ -107,7 +107,9 @@ func (c *compound) open(ctx context.Context) error {
 		return err
 	}
 	if o.create {
-		ctx = c.beginChange(ctx)
+		if ctx, err = c.beginChange(ctx); err != nil {
+			return err
+		}
 	}
 	if o.byName() {
 		if err := c.findOrCreate(ctx, &o); err != nil {
@@ -178,6 +180,9 @@ func (c *compound) needRegular(ctx context.Context, at *cursor) error {
 // openCurrent opens the current file, truncates it if asked to, and records the open.
 func (c *compound) openCurrent(ctx context.Context, o *opening) (id state4.StateID, err error) {
 	at := &c.current
+	if o.reclaim() && o.share.Deny == 0 && !at.root { // a share reservation would bind others before it is checked
+		return c.reclaimOpen(o)
+	}
 	if err := c.needRegular(ctx, at); err != nil {
 		return id, err
 	}
@@ -270,6 +275,7 @@ func (c *compound) recordOpen(o *opening, f *vfs.OpenFile) (id state4.StateID, e
 	for _, use := range uses {
 		if key := (openUse{s, use}); f != nil && o.share.Access&use != 0 && cs.opens[key] == nil {
 			cs.opens[key] = cs.files.Retain(f)
+			delete(cs.reclaimed, key)
 		}
 	}
 	return s.ID(), nil

@@ -5,6 +5,8 @@ package nfs4
 import (
 	"context"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -20,6 +22,8 @@ type Config struct {
 	Lease                                        time.Duration
 	Delegations                                  string
 	Meter                                        *observe.Meter
+	Hub                                          Hub      // may be nil
+	Siblings                                     Siblings // likewise
 }
 
 // Server answers the calls of version 4. It shares its exports, open files and locks with version 3.
@@ -45,15 +49,24 @@ func NewServer(cfg Config, exports *vfs.Exports, files *vfs.Files, locks *lockmg
 	}
 }
 
-// CloseFiles releases the files of all opens when the server stops. Their locks stay at the hub, to be reclaimed.
-func (s *Server) CloseFiles() {
+// releaseTime is how long a stopping server waits for the hub. The end of the node's session releases its claims too.
+const releaseTime = 2 * time.Second
+
+// Close leaves the clients to the next process or to other nodes. The lock manager must have stopped, so that their locks
+// stay at the hub.
+func (s *Server) Close() {
 	cs := s.state
 	cs.lock()
-	defer cs.unlock()
-	for _, f := range cs.opens {
-		cs.closing = append(cs.closing, f)
+	for _, v := range cs.visits {
+		cs.evictLocked(v)
 	}
-	clear(cs.opens)
+	claims := slices.Collect(maps.Values(cs.claims))
+	cs.unlock()
+	ctx, cancel := context.WithTimeout(context.Background(), releaseTime)
+	defer cancel()
+	for _, cl := range claims {
+		await(ctx, cl.done)
+	}
 }
 
 // Run does the background work of version 4 until ctx ends. Of several calls, one works at a time.

@@ -3,9 +3,9 @@ package nfs4
 import (
 	"context"
 	"crypto/rand"
-	"hash/maphash"
 
 	v4 "github.com/buildbarn/go-xdr/pkg/protocols/nfsv4"
+	"github.com/zeebo/xxh3"
 
 	"github.com/spokefs/spokefs/protocols/nfs/internal/rpc"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/state4"
@@ -43,8 +43,7 @@ func (c *compound) exchangeID(context.Context) error {
 	case flags&^exchangeFlags != 0:
 		return status(v4.NFS4ERR_INVAL)
 	}
-	got, err := c.s.state.lock().Exchange(id, flags&v4.EXCHGID4_FLAG_UPD_CONFIRMED_REC_A != 0)
-	c.s.state.unlock()
+	got, err := c.exchange(id, flags&v4.EXCHGID4_FLAG_UPD_CONFIRMED_REC_A != 0)
 	if err != nil {
 		return err
 	}
@@ -63,6 +62,47 @@ func (c *compound) exchangeID(context.Context) error {
 	c.Out.Text(serverScope)
 	c.Out.Uint32(0) // no description of our software
 	return nil
+}
+
+// exchange finds or makes a client's record. A client that has lost its session first tries to create one under its old ID,
+// over the same connection, which shows who it was.
+func (c *compound) exchange(id state4.Identity, update bool) (state4.Exchanged, error) {
+	var former uint64
+	if c.Conn != nil {
+		former = c.Conn.StaleClient.Load()
+	}
+	cs := c.s.state
+	t := cs.lock()
+	defer cs.unlock()
+	if old := t.LeftBehind(id, former); old != nil && !update {
+		cs.evictLocked(cs.visits[old])
+	}
+	return t.Exchange(id, update, former)
+}
+
+func (c *compound) noteStaleClient(id uint64) {
+	if c.Conn != nil {
+		c.Conn.StaleClient.Store(id)
+	}
+}
+
+// welcomeLocked prepares for the requests of a new session.
+func (c *compound) welcomeLocked(session *state4.Session, target *rpc.CallbackTarget) {
+	cs := c.s.state
+	back := newBackChannel(session, c.minor, target)
+	if session.Callbacks {
+		back.conn.Store(c.Conn)
+	}
+	cs.backs[session] = back
+	v, known := cs.visits[session.Client]
+	if !known {
+		v = newVisit(session.Client, c.minor)
+		cs.visits[session.Client] = v
+	}
+	if known || session.Client.Returning {
+		c.s.gatherOrphansLocked(v)
+	}
+	c.noteStaleClient(0)
 }
 
 func decodeChannel(d *xdr.Decoder) state4.Channel {
@@ -95,20 +135,20 @@ func (c *compound) createSession(context.Context) error {
 	case flags&^sessionFlags != 0:
 		return status(v4.NFS4ERR_INVAL)
 	}
-	var id state4.SessionID
-	rand.Read(id[:])
+	var secret [8]byte
+	rand.Read(secret[:])
+	id := state4.NewSessionID(c.s.tag(), r.Client, secret)
 	t := c.s.state.lock()
 	defer c.s.state.unlock()
 	session, err := t.CreateSession(r, id)
+	if err == status(v4.NFS4ERR_STALE_CLIENTID) {
+		c.noteStaleClient(r.Client)
+	}
 	if err != nil {
 		return err
 	}
 	if session.ID == id {
-		back := newBackChannel(session, c.minor, target)
-		if session.Callbacks {
-			back.conn.Store(c.Conn)
-		}
-		c.s.state.backs[session] = back
+		c.welcomeLocked(session, target)
 	}
 	flags = 0
 	if session.Callbacks {
@@ -198,17 +238,17 @@ func (c *compound) completeReclaim(context.Context) error {
 	c.s.locks.Reclaimed(lockPeer(c.client))
 	c.s.state.lock()
 	defer c.s.state.unlock()
-	return c.client.CompleteReclaim()
+	err := c.client.CompleteReclaim()
+	if err == nil {
+		close(c.visit.reclaimed)
+		c.visit.reopens.finishLocked()
+	}
+	return err
 }
 
-// digest identifies the caller and the remaining operations, except for the bulk of a WRITE.
+// digest identifies the user and the remaining operations, except for the bulk of a WRITE. It is the same at all nodes.
 func (c *compound) digest() uint64 {
-	var h maphash.Hash
-	h.SetSeed(c.s.state.seed)
-	maphash.WriteComparable(&h, c.From.As16())
-	maphash.WriteComparable(&h, c.Who.UID)
-	h.Write(c.In.Buf[:min(len(c.In.Buf), rpc.SmallBlock)])
-	return h.Sum64()
+	return xxh3.Hash(c.In.Buf[:min(len(c.In.Buf), rpc.SmallBlock)]) + uint64(c.Who.UID)
 }
 
 func (c *compound) sequence(context.Context) (err error) {
@@ -218,7 +258,7 @@ func (c *compound) sequence(context.Context) (err error) {
 	if c.In.Bad {
 		return errBadXDR
 	}
-	c.slot = state4.Request{RequestID: id, Size: uint32(c.Size), Operations: c.count, Digest: c.digest()}
+	c.slot = state4.Request{RequestID: id, From: c.From, Size: uint32(c.Size), Operations: c.count, Digest: c.digest()}
 	cs := c.s.state
 	t := cs.lock()
 	defer cs.unlock()
@@ -230,7 +270,8 @@ func (c *compound) sequence(context.Context) (err error) {
 	}
 	session := c.begun.Session
 	c.client = session.Client
-	c.firstID = cs.orphans.FirstID(c.slot)
+	c.visit = cs.visits[c.client]
+	c.gathered = c.visit.gathered
 	var flags uint32
 	if cs.backs[session].broken() {
 		flags |= v4.SEQ4_STATUS_CB_PATH_DOWN_SESSION

@@ -89,7 +89,7 @@ func (c *compound) setattr(ctx context.Context) error {
 		return err
 	}
 	if set.Set&fabric.SetSize != 0 {
-		f, err := c.checkUse(&c.current, id, state4.Write)
+		f, err := c.checkUse(ctx, &c.current, id, state4.Write)
 		if err != nil {
 			return err
 		}

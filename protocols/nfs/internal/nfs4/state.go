@@ -2,7 +2,6 @@ package nfs4
 
 import (
 	"crypto/rand"
-	"hash/maphash"
 	mathrand "math/rand/v2"
 	"sync"
 	"time"
@@ -25,15 +24,17 @@ type clientState struct {
 	files *vfs.Files
 	locks *lockmgr.Manager
 	name  string // of this server; clients take servers with the same name for one
-	seed  maphash.Seed
 
-	mu      sync.Mutex // guards the fields below, and is not held across I/O
-	table   *state4.Table
-	orphans state4.Orphans
-	opens   map[openUse]*vfs.OpenFile
-	backs   map[*state4.Session]*backChannel
-	loans   map[*state4.State]*loan
-	closing []*vfs.OpenFile // to be released once mu is
+	mu        sync.Mutex // guards the fields below, and is not held across I/O
+	table     *state4.Table
+	orphans   state4.Orphans
+	opens     map[openUse]*vfs.OpenFile
+	reclaimed map[openUse]*reclaimedUse // the uses that are not in opens yet
+	visits    map[*state4.Client]*visit
+	claims    map[claimKey]*claim // the latest of each key, until it is done
+	backs     map[*state4.Session]*backChannel
+	loans     map[*state4.State]*loan
+	closing   []*vfs.OpenFile // to be released once mu is
 }
 
 // openUse is reading or writing under an open.
@@ -53,8 +54,9 @@ func newClientState(cfg Config, files *vfs.Files, locks *lockmgr.Manager) *clien
 		},
 	}
 	return &clientState{
-		files: files, locks: locks, name: rand.Text(), seed: maphash.MakeSeed(), table: state4.New(limits, mathrand.Uint32()),
+		files: files, locks: locks, name: rand.Text(), table: state4.New(limits, mathrand.Uint32()),
 		opens: map[openUse]*vfs.OpenFile{}, backs: map[*state4.Session]*backChannel{}, loans: map[*state4.State]*loan{},
+		reclaimed: map[openUse]*reclaimedUse{}, visits: map[*state4.Client]*visit{}, claims: map[claimKey]*claim{},
 	}
 }
 
@@ -72,6 +74,12 @@ func (cs *clientState) unlock() {
 	}
 	for _, s := range ended.States {
 		cs.releaseLocked(s)
+	}
+	for _, c := range ended.Clients {
+		if v := cs.visits[c]; v != nil {
+			v.end()
+			delete(cs.visits, c)
+		}
 	}
 	closing := cs.closing
 	cs.closing = nil
@@ -101,8 +109,12 @@ func (cs *clientState) releaseLocked(s *state4.State) {
 // closeUnusedLocked releases the files for the uses that an open no longer has.
 func (cs *clientState) closeUnusedLocked(open *state4.State) {
 	for _, use := range uses {
+		if open.Share().Access&use != 0 {
+			continue
+		}
 		key := openUse{open, use}
-		if f := cs.opens[key]; f != nil && open.Share().Access&use == 0 {
+		delete(cs.reclaimed, key)
+		if f := cs.opens[key]; f != nil {
 			cs.closing = append(cs.closing, f)
 			delete(cs.opens, key)
 		}

@@ -43,13 +43,26 @@ func (c *Conn) CallBack(ctx context.Context, target *CallbackTarget, args []byte
 	}
 }
 
-// deliverReply reports whether a record is the reply to a callback, and passes it on if its caller still waits.
+// replyXID returns the XID of a record that is a reply.
+func replyXID(record []byte) (xid uint32, ok bool) {
+	if len(record) < 8 || binary.BigEndian.Uint32(record[4:]) != 1 {
+		return 0, false
+	}
+	return binary.BigEndian.Uint32(record), true
+}
+
+// deliverReply reports whether a record is the reply to a callback. It passes it on if its caller still waits, or may be
+// another node.
 func (c *Conn) deliverReply(record []byte) bool {
-	if c.lastCallback.Load() == 0 || len(record) < 8 || binary.BigEndian.Uint32(record[4:]) != 1 {
+	relay := c.relay.Load()
+	xid, ok := replyXID(record)
+	if !ok || c.lastCallback.Load() == 0 && relay == nil {
 		return false
 	}
-	if reply, ok := c.callbacks.LoadAndDelete(binary.BigEndian.Uint32(record)); ok {
+	if reply, ok := c.callbacks.LoadAndDelete(xid); ok {
 		reply.(chan []byte) <- slices.Clone(record[:min(len(record), SmallBlock)])
+	} else if relay != nil {
+		relay.write(record)
 	}
 	return true
 }

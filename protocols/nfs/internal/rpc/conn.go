@@ -33,6 +33,11 @@ type Conn struct {
 	// callbacks has a channel for the reply to each call to the client, by XID.
 	callbacks    sync.Map
 	lastCallback atomic.Uint32
+	// StaleClient is the client ID of version 4 that was last refused, until the client has a session again.
+	StaleClient atomic.Uint64
+	// Version3 counts the calls of that version over all connections from this one's address.
+	Version3 *Traffic
+	relay    atomic.Pointer[relay] // nil until a call is forwarded
 
 	// One goroutine at a time is the reader, and uses in and records.
 	in        *bufio.Reader
@@ -58,7 +63,7 @@ func (s *Server) Serve(serving context.Context, nc net.Conn, from netip.Addr, an
 	defer stop()
 	in := bufio.NewReaderSize(nc, readBuffer)
 	c := &Conn{
-		s: s, Net: nc, socket: splice.Socket(nc), from: from,
+		s: s, Net: nc, socket: splice.Socket(nc), from: from, Version3: s.trafficOf(from),
 		answer: answer, Ctx: ctx, Serving: serving, writer: make(chan struct{}, 1),
 		in: in, records: NewRecordReader(in, s.cfg.MaxRecord, s.cfg.MaxFragments),
 		readEnded: make(chan struct{}), slots: make(chan struct{}, s.cfg.Outstanding),

@@ -45,6 +45,7 @@ func (all Programs) Answer(ctx context.Context, r *Request, record []byte) (ok b
 	r.XID, r.Proc, r.Args, r.Who, r.In.Buf = c.XID, c.Procedure, c.Args, c.cred, c.Args
 	r.Version = c.Version
 	r.Size = len(record)
+	r.record = record
 	r.Out.Buf = AppendAccepted(buf, c.XID, AcceptSuccess)
 	if state := p.Call(ctx, r); state != AcceptSuccess {
 		r.DropData()

@@ -21,6 +21,7 @@ type Request struct {
 	Version uint32
 	Proc    uint32
 	Size    int // of the record
+	record  []byte
 	Args    []byte
 	Who     fabric.Cred // what the client claims
 	In      xdr.Decoder

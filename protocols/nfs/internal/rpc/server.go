@@ -26,16 +26,17 @@ type Server struct {
 	log      *slog.Logger
 	mem      *Memory
 	requests sync.Pool // of *Request, each with the memory of its last reply
+	floating floatingConns
 
 	mu      sync.Mutex // guards what follows
-	clients map[netip.Addr]int
+	clients map[netip.Addr]*address
 	total   int
 }
 
 // NewServer starts nothing.
 func NewServer(cfg Config, log *slog.Logger) *Server {
 	return &Server{
-		cfg: cfg, log: log, mem: newMemory(cfg.MaxRecord, cfg.Memory), clients: map[netip.Addr]int{},
+		cfg: cfg, log: log, mem: newMemory(cfg.MaxRecord, cfg.Memory), clients: map[netip.Addr]*address{},
 		requests: sync.Pool{New: func() any { return &Request{Out: xdr.Encoder{Buf: make([]byte, 0, 320)}} }},
 	}
 }
@@ -87,29 +88,9 @@ func (s *Server) Listen(ctx context.Context, l net.Listener, answer Answerer) er
 		}
 		done.Go(func() {
 			defer s.leave(from)
+			defer s.floating.watch(c)()
 			s.Serve(connCtx, c, from, answer)
 		})
-	}
-}
-
-// enter counts a new connection, and reports whether the limits allow it.
-func (s *Server) enter(from netip.Addr) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.total >= s.cfg.Connections || s.clients[from] >= s.cfg.PerClient {
-		return false
-	}
-	s.total++
-	s.clients[from]++
-	return true
-}
-
-func (s *Server) leave(from netip.Addr) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.total--
-	if s.clients[from]--; s.clients[from] == 0 {
-		delete(s.clients, from)
 	}
 }
 

@@ -1,6 +1,7 @@
 package state4
 
 import (
+	"cmp"
 	"net/netip"
 	"time"
 
@@ -29,8 +30,11 @@ func (id Identity) name() clientName { return clientName{id.Addr, id.Owner} }
 type Client struct {
 	Identity
 	ID uint64
+	// Returning means that it has shown the ID that it had at another node or process.
+	Returning bool
 
 	gone      bool
+	evicted   bool
 	reclaimed bool // it has sent RECLAIM_COMPLETE
 	renewed   time.Duration
 	running   int // requests
@@ -54,7 +58,8 @@ type Exchanged struct {
 }
 
 // Exchange finds or makes the record of a client. An earlier incarnation stays until the new one has a session.
-func (t *Table) Exchange(id Identity, update bool) (Exchanged, error) {
+// former is an ID that the client has just found to be stale, or 0.
+func (t *Table) Exchange(id Identity, update bool, former uint64) (Exchanged, error) {
 	old := t.confirmed[id.name()]
 	switch {
 	case old != nil && old.Identity == id:
@@ -69,16 +74,16 @@ func (t *Table) Exchange(id Identity, update bool) (Exchanged, error) {
 		if old.busy() {
 			return Exchanged{}, Status(v4.NFS4ERR_CLID_INUSE)
 		}
-		t.removeClient(old)
+		t.RemoveClient(old)
 	}
 	if c := t.unconfirmed[id.name()]; c != nil {
-		t.removeClient(c)
+		t.RemoveClient(c)
 	}
 	if !t.makeRoomForClient(id.Addr) {
 		return Exchanged{}, Status(v4.NFS4ERR_DELAY)
 	}
 	c := &Client{
-		Identity: id, ID: t.newClientID(), renewed: t.now,
+		Identity: id, ID: t.newClientID(former), Returning: former != 0, renewed: t.now,
 		states: map[uint64]*State{}, byHandle: map[fabric.Handle]map[stateName]*State{},
 	}
 	t.clients[c.ID] = c
@@ -87,13 +92,26 @@ func (t *Table) Exchange(id Identity, update bool) (Exchanged, error) {
 	return Exchanged{ID: c.ID, Sequence: 1, Replaces: old != nil && len(old.states) > 0}, nil
 }
 
-func (t *Table) newClientID() uint64 {
+func (t *Table) newClientID(former uint64) uint64 {
 	for {
 		t.serial++
-		if id := uint64(t.boot)<<32 | uint64(uint32(t.serial)); t.clients[id] == nil {
+		low := uint64(t.boot + uint32(t.serial))
+		if id := cmp.Or(former>>32, low)<<32 | low; t.clients[id] == nil && id != former {
 			return id
 		}
 	}
+}
+
+// Mount returns the upper half of the ID, which a Returning client keeps. A machine that has mounted two addresses of a site
+// is two clients with one Identity, and only this tells them apart.
+func (c *Client) Mount() uint32 { return uint32(c.ID >> 32) }
+
+// LeftBehind returns the record of a client that has had the ID former at another node since, or nil.
+func (t *Table) LeftBehind(id Identity, former uint64) *Client {
+	if c := t.confirmed[id.name()]; c != nil && c.Identity == id && c.Mount() == uint32(former>>32) {
+		return c
+	}
+	return nil
 }
 
 func (c *Client) busy() bool { return len(c.sessions) > 0 || len(c.states) > 0 }
@@ -115,7 +133,7 @@ func (t *Table) makeRoomForClient(addr netip.Addr) bool {
 		}
 	}
 	if oldest != nil {
-		t.removeClient(oldest)
+		t.RemoveClient(oldest)
 	}
 	return oldest != nil
 }
@@ -127,7 +145,7 @@ func (t *Table) confirm(c *Client) {
 		return
 	}
 	if old != nil {
-		t.removeClient(old)
+		t.RemoveClient(old)
 	}
 	delete(t.unconfirmed, c.name())
 	t.confirmed[c.name()] = c
@@ -150,17 +168,54 @@ func (t *Table) DestroyClient(addr netip.Addr, id uint64) error {
 	if c.busy() {
 		return Status(v4.NFS4ERR_CLIENTID_BUSY)
 	}
-	t.removeClient(c)
+	t.RemoveClient(c)
 	return nil
 }
 
-func (t *Table) removeClient(c *Client) {
+// RemoveClient forgets a client, with all its state.
+func (t *Table) RemoveClient(c *Client) {
+	t.RemoveStates(c, func(*State) bool { return true })
+	t.forget(c)
+}
+
+// Evict forgets a client that is to reclaim its state, here or at another node. The caller removes that state once the
+// hub keeps it.
+func (t *Table) Evict(c *Client) {
+	if !c.gone {
+		c.evicted = true
+		t.forget(c)
+	}
+}
+
+// Evicted reports whether Evict has ended the client.
+func (c *Client) Evicted() bool { return c.evicted }
+
+// RemoveStates removes some of a client's states.
+func (t *Table) RemoveStates(c *Client, which func(*State) bool) {
+	for _, s := range c.states { // the order does not matter: each is judged alone
+		if which(s) {
+			t.Remove(s)
+		}
+	}
+}
+
+// Count returns how many opens a client has, and how many of its lock owners have locks.
+func (c *Client) Count() (opens, locks int) {
+	for _, s := range c.states { // the order does not matter: all are counted
+		if s.Kind == Open {
+			opens++
+		} else if s.holding && !s.lost {
+			locks++
+		}
+	}
+	return opens, locks
+}
+
+func (t *Table) forget(c *Client) {
 	for len(c.sessions) > 0 {
 		t.DestroySession(c.sessions[0])
 	}
-	for _, s := range c.states { // the order does not matter: all are removed
-		t.Remove(s)
-	}
+	t.ended.Clients = append(t.ended.Clients, c)
 	c.gone = true
 	delete(t.clients, c.ID)
 	if t.confirmed[c.name()] == c {

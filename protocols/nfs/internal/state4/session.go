@@ -1,14 +1,30 @@
 package state4
 
 import (
+	"encoding/binary"
 	"net/netip"
 	"slices"
 
 	v4 "github.com/buildbarn/go-xdr/pkg/protocols/nfsv4"
 )
 
-// SessionID names a session. It is random, since whoever knows it can act as the client.
+// SessionID names a session.
 type SessionID [16]byte
+
+// NewSessionID returns an ID for a session of a client at a node. secret must be random, since whoever knows the ID can
+// act as the client.
+func NewSessionID(node uint32, client uint64, secret [8]byte) (id SessionID) {
+	binary.BigEndian.PutUint32(id[:], node)
+	binary.BigEndian.PutUint32(id[4:], uint32(client>>32))
+	copy(id[8:], secret[:])
+	return id
+}
+
+// Node returns the tag of the node that has the session.
+func (id SessionID) Node() uint32 { return binary.BigEndian.Uint32(id[:]) }
+
+// mount returns the Mount of the session's client.
+func (id SessionID) mount() uint32 { return binary.BigEndian.Uint32(id[4:]) }
 
 // Channel is the limits of one direction of a session. Sizes are bytes, and include the RPC header.
 type Channel struct {
@@ -117,6 +133,7 @@ type RequestID struct {
 // Request is a compound that begins with SEQUENCE.
 type Request struct {
 	RequestID
+	From             netip.Addr
 	Size, Operations uint32
 	Digest           uint64 // tells a retransmission from another request with the same ID
 }

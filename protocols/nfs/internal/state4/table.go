@@ -55,6 +55,7 @@ type Table struct {
 
 // Ended is what a Table has forgotten, in no certain order.
 type Ended struct {
+	Clients  []*Client
 	Sessions []*Session
 	States   []*State
 }
@@ -86,7 +87,7 @@ func (t *Table) Advance(d time.Duration) (lost []*Client) {
 		if len(c.states) > 0 {
 			lost = append(lost, c)
 		}
-		t.removeClient(c)
+		t.RemoveClient(c)
 	}
 	return lost
 }

@@ -29,7 +29,7 @@ func fileOf(n int) File {
 }
 
 func connect(tb *Table, id Identity) (*Session, error) {
-	got, err := tb.Exchange(id, false)
+	got, err := tb.Exchange(id, false, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -90,7 +90,7 @@ func TestClientsCannotEndEachOther(t *testing.T) {
 	}
 	restarted := machine(1)
 	restarted.Verifier++
-	if ok(tb.Exchange(restarted, false)); !open.Live() {
+	if ok(tb.Exchange(restarted, false, 0)); !open.Live() {
 		t.Fatal("the open has ended")
 	}
 	if ok(connect(tb, restarted)); open.Live() {

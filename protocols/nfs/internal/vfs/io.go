@@ -69,10 +69,22 @@ func (r *Request) WriteData(
 	}
 	if err == nil && stable {
 		level = FileSync
-		err = AfterChange(f.Sync(r.WithoutDeadline(ctx)))
+		err = repeatIfParked(AfterChange(f.Sync(r.WithoutDeadline(ctx))))
 	}
 	if err == nil {
 		r.Written = len(p)
 	}
 	return c, level, err
+}
+
+// Commit carries out a COMMIT.
+func (o *Object) Commit(ctx context.Context) error { return repeatIfParked(o.FS.Sync(ctx, o.Ino)) }
+
+// repeatIfParked has the client repeat a call whose sync has found writes parked. The client still has those writes, or has
+// long since made them at another node, and the verifier tells it which. So its program need not fail.
+func repeatIfParked(err error) error {
+	if fabric.CodeOf(err) == fabric.Fenced {
+		return fabric.Unavailable
+	}
+	return err
 }

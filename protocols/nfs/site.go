@@ -1,0 +1,37 @@
+package nfs
+
+import (
+	"context"
+	"net"
+	"net/netip"
+
+	"github.com/spokefs/spokefs/fabric"
+)
+
+// This file has what lets several servers share one address. See docs/internals/nfs-site.md.
+
+// ClientHub records which node serves a client of version 4.
+type ClientHub interface {
+	// ClaimsClients reports whether a portal's hub supports ClaimClient. It must be quick.
+	ClaimsClients(portal string) bool
+	// ClaimClient makes this node the one that serves a client in a portal's namespace.
+	ClaimClient(ctx context.Context, portal string, c fabric.SiteClient) (fabric.ClientClaim, error)
+}
+
+// Siblings are the other nodes of a site. Each node is known by a tag.
+type Siblings interface {
+	// Tag returns that of this node.
+	Tag() uint32
+	// Dial opens a connection that a node serves as if the client had opened it.
+	Dial(ctx context.Context, node uint32, client net.Addr) (net.Conn, error)
+	// Serves reports whether it is worth waiting for a node's replies. It may take a few seconds.
+	Serves(node uint32) bool
+	// TakeOrphans calls GiveOrphans at the nodes that it can reach, and joins the results.
+	TakeOrphans(ctx context.Context, client netip.Addr, mount uint32) []byte
+}
+
+// GiveOrphans hands over what the server knows of a client's unanswered requests, so that the client's new node does not
+// carry them out a second time.
+func (s *Server) GiveOrphans(client netip.Addr, mount uint32) []byte {
+	return s.v4.GiveOrphans(client, mount)
+}
