@@ -70,6 +70,7 @@ type cli struct {
 	Parked    parkedCmd    `cmd:"" help:"List the files whose writes could not be published in their place."`
 	Revoke    revokeCmd    `cmd:"" help:"Release files that are held for an unreachable spoke."`
 	Outcome   outcomeCmd   `cmd:"" help:"Look up the result of an interrupted operation by its ID (hub only)."`
+	NFS       nfsCmd       `cmd:"" name:"nfs" help:"List NFS clients, and end one."`
 	Jobs      jobsCmd      `cmd:"" help:"Show the jobs that are reading through this node, and what prefetch does for them."`
 	Run       runCmd       `cmd:"" help:"Run a Python program so that its PyTorch loaders tell the mount what they will read."`
 	Explain   explainCmd   `cmd:"" help:"Explain why a file is or is not in the cache."`

@@ -65,7 +65,8 @@ type spokeDrain struct {
 // Help is shown by --help.
 func (spokeDrain) Help() string {
 	return `The node's share of the site's cache moves to the other nodes over the LAN, its writes are published, and the copies
-of other nodes' journals move away. It goes on serving its clients, and takes a share again when it restarts.`
+of other nodes' journals move away. It goes on serving its clients, and takes a share again when it restarts.
+If another node can take its NFS clients, /readyz fails from then on. Those clients move when the node stops.`
 }
 
 // Run implements the command.

@@ -122,6 +122,7 @@ var table = map[string]rule{
 	"internal/site/diskcache": {imports: []string{
 		"cache", "fabric/admin", "fabric/config", "fabric/host", "storage/disk",
 	}},
+	"internal/site/nfspeers": {imports: []string{"internal/site/sitecache"}},
 	"internal/site/sitecache": {
 		imports: []string{"cache", "fabric/manifest", "storage"}, testImports: []string{"fabric/identity"},
 	},

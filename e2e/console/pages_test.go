@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/e2e/harness"
+	"github.com/spokefs/spokefs/e2e/internal/nfs4client"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/prefetch"
@@ -35,6 +36,7 @@ func TestPages(t *testing.T) {
 	f.addSpoke(t, "oregon", harness.Spec{Wan: "30ms,1gbit"})
 	f.addSpoke(t, "frankfurt", harness.Spec{NFS: true, S3: true})
 	t.Run("jobs and savings", f.jobsAndSavings)
+	t.Run("NFS clients", f.nfsClients)
 	t.Run("caches", f.caches)
 	t.Run("snapshots and quotas", f.snapshotsAndQuotas)
 	t.Run("large directory", f.largeDirectory)
@@ -54,6 +56,20 @@ func asJSON(t *testing.T, v any) string {
 	text, err := json.Marshal(v)
 	must(t, err)
 	return string(text)
+}
+
+func (f *testFabric) nfsClients(t *testing.T) {
+	c, err := nfs4client.Dial(f.spokes["frankfurt"].Endpoint("nfs"), "/main", 0, 0)
+	must(t, err)
+	defer c.Close()
+	file, err := c.Create("locked")
+	must(t, err)
+	must(t, file.Lock(false))
+	must(t, c.Remove("locked"))
+	browse(t, f.url, "nfsClients", nil)
+	if file.Overwrite([]byte("late")) == nil {
+		t.Error("the client still writes after it was ended")
+	}
 }
 
 func (f *testFabric) jobsAndSavings(t *testing.T) {

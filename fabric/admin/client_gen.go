@@ -516,6 +516,16 @@ func (c *Client) Drain(ctx context.Context) (Drained, error) {
 	return call[Drained](ctx, c, "POST /v1/drain", nil, struct{}{})
 }
 
+// NFSClients returns the NFS clients that the node serves.
+func (c *Client) NFSClients(ctx context.Context) ([]NFSClient, error) {
+	return call[[]NFSClient](ctx, c, "GET /v1/nfs/clients", nil, nil)
+}
+
+// EndNFSClients frees the opens and locks of some NFS clients of the node, and returns those clients.
+func (c *Client) EndNFSClients(ctx context.Context, id NFSClientID) ([]NFSClient, error) {
+	return call[[]NFSClient](ctx, c, "POST /v1/nfs/end", nil, id)
+}
+
 // Usage asks the node's hub how much a namespace holds.
 func (c *Client) Usage(ctx context.Context, namespace string) (fabric.Usage, error) {
 	return call[fabric.Usage](ctx, c, "GET /v1/usage", url.Values{"namespace": {namespace}}, nil)

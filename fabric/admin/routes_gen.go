@@ -725,6 +725,20 @@ func addRoutes(mux *http.ServeMux, node Node) {
 		})
 	}
 	if n, ok := implementer[interface {
+		NFSClients(ctx context.Context) ([]NFSClient, error)
+	}](node); ok {
+		answer(mux, "GET /v1/nfs/clients", func(r *http.Request) (any, error) {
+			return n.NFSClients(r.Context())
+		})
+	}
+	if n, ok := implementer[interface {
+		EndNFSClients(ctx context.Context, id NFSClientID) ([]NFSClient, error)
+	}](node); ok {
+		post(mux, "POST /v1/nfs/end", func(ctx context.Context, arg NFSClientID) (any, error) {
+			return n.EndNFSClients(ctx, arg)
+		})
+	}
+	if n, ok := implementer[interface {
 		Usage(ctx context.Context, namespace string) (fabric.Usage, error)
 	}](node); ok {
 		answer(mux, "GET /v1/usage", func(r *http.Request) (any, error) {

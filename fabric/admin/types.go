@@ -35,6 +35,8 @@ type Status struct {
 	SiteCache  *SiteCache    `json:"site_cache,omitempty"` // at a spoke with [spoke.peer]
 	Hubs       []AttachedHub `json:"hubs,omitempty"`       // beside the node's own
 	Tenants    []TenantShare `json:"tenants,omitempty"`
+	// NFSRelief is set at a node that serves NFS and has peers, while it is drained or a lease has lapsed.
+	NFSRelief *NFSRelief `json:"nfs_relief,omitempty"`
 
 	Expires time.Time       `json:"expires"`           // of a spoke's certificate, or of a hub's certificate authority
 	Renewal string          `json:"renewal,omitempty"` // spoke: why the last certificate renewal failed

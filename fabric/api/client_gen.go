@@ -593,6 +593,17 @@ func (c *Client) Drain(ctx context.Context, node SpokeNode) (admin.Drained, erro
 	return call[admin.Drained](ctx, c, http.MethodPost, at("/spokes/%s/drain", node.Spoke).with("node", node.Node), nil)
 }
 
+// NFSClients sends GET /spokes/{spoke}/nfs-clients. List the NFS clients that the node serves.
+func (c *Client) NFSClients(ctx context.Context, node SpokeNode) ([]admin.NFSClient, error) {
+	return list[admin.NFSClient](ctx, c, at("/spokes/%s/nfs-clients", node.Spoke).with("node", node.Node))
+}
+
+// EndNFSClients sends POST /spokes/{spoke}/nfs-clients/end. Free the opens and locks of the NFS clients at an address,
+// if the node has any.
+func (c *Client) EndNFSClients(ctx context.Context, node SpokeNode, id admin.NFSClientID) error {
+	return c.do(ctx, http.MethodPost, at("/spokes/%s/nfs-clients/end", node.Spoke).with("node", node.Node), id)
+}
+
 // Tenants sends GET /tenants. List the tenants. A tenant's user sees only that tenant.
 func (c *Client) Tenants(ctx context.Context) ([]Tenant, error) {
 	return list[Tenant](ctx, c, at("/tenants"))

@@ -141,3 +141,9 @@ func (r *Remote) describePeers() *admin.SiteCache {
 	}
 	return out
 }
+
+// ReachesHub reports whether the hub answers a call before ctx ends.
+func (r *Remote) ReachesHub(ctx context.Context) bool {
+	_, err := r.client.Site(ctx)
+	return err == nil
+}

@@ -275,6 +275,8 @@ func TestClientReachesEveryResource(t *testing.T) {
 	noError(t, c.RemovePins(ctx, west, dir))
 	equal(t, "evicted files", got(c.Evict(ctx, west, dir)).must(t).Files, 2)
 	equal(t, "drained bytes of a node without peers", got(c.Drain(ctx, west)).must(t).Bytes, 0)
+	equal(t, "NFS clients", len(got(c.NFSClients(ctx, west)).must(t)), 0)
+	noError(t, c.EndNFSClients(ctx, west, admin.NFSClientID{Address: "192.0.2.1"}))
 	equal(t, "prefetch report", got(c.PrefetchReports(ctx, west)).must(t)[0].Namespace, "data")
 	trace, w := io.Pipe()
 	go func() { w.CloseWithError(c.Trace(ctx, west, "data", 0, w)) }()

@@ -56,5 +56,8 @@ func (p *Process) Drain(ctx context.Context) (admin.Drained, error) {
 		d, hubErr := hub.Drain(ctx)
 		all.Bytes, all.Files, err = all.Bytes+d.Bytes, all.Files+d.Files, errors.Join(err, hubErr)
 	}
+	if err == nil {
+		p.nfs.drained.Store(true)
+	}
 	return all, err
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/internal/site/nfspeers"
 	"github.com/spokefs/spokefs/protocols/nfs"
 )
 
@@ -26,13 +27,22 @@ func (p *Process) startNFS(spoke config.Spoke) error {
 		return fmt.Errorf("nfs: %w", err)
 	}
 	server := nfs.Config{
-		Meter: f.meter, LockNode: locks, LockGrace: cfg.LockGrace.Duration,
+		Meter: f.meter, LockNode: locks, ClientHub: clientHub{p.spoke}, LockGrace: cfg.LockGrace.Duration,
 		MaxVersion: cfg.MaxVersion, Lease: cfg.Lease.Duration, Delegations: cfg.Delegations,
 	}
 	if cfg.Groups == "server" {
 		server.Groups = systemGroups{}
 	}
+	if p.remote != nil && p.remote.Peers() != nil {
+		p.nfs.peers = nfspeers.New(p.remote.Peers(), nfsNode{p.remote, &p.nfs})
+		server.Siblings = p.nfs.peers
+	}
 	s := nfs.New(server, f.mountable, f.log)
+	p.nfs.server = s
+	if p.nfs.peers != nil {
+		forwarded := p.nfs.peers.Serve(s.GiveOrphans)
+		f.run("NFS for other nodes", func(ctx context.Context) error { return s.Serve(ctx, forwarded) })
+	}
 	f.run("NFS", func(ctx context.Context) error { return s.Serve(ctx, l) })
 	f.run("NFS status monitor", func(ctx context.Context) error { return s.ServeStatus(ctx, status) })
 	note := "NFS v3, v4.1, v4.2 and MOUNT" // the console looks for "v4"

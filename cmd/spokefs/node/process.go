@@ -42,6 +42,7 @@ type Process struct {
 	spoke     *spokenode.Node   // the hub's colocated spoke, or remote's
 	remote    *spokenode.Remote // nil at a hub
 	frontEnds *frontEnds
+	nfs       nfsFront
 	keeper    *keeper // nil unless mounts are kept
 	warmer    *warmup.Manager
 	gateway   *gateway.Gateway

@@ -190,6 +190,8 @@ var permissions = [][2]string{
 	{"operator", `POST /v1/warm/cancel 999`},
 	{"operator:aaa", `POST /v1/unpin {"portal":"aaa","path":"/none"}`},
 	{"operator", `POST /v1/drain {}`},
+	{"viewer", `GET /v1/nfs/clients`},
+	{"operator", `POST /v1/nfs/end {"address":"192.0.2.1"}`},
 	{"operator:aaa", `POST /v1/evict {"portal":"aaa","path":"/none"}`},
 	{"viewer:*", `GET /v1/jobs`},
 	{"operator:aaa", `GET /v1/explain?portal=aaa&path=/none`},

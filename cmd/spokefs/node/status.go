@@ -54,6 +54,7 @@ func (p *Process) status(ctx context.Context, describeHub func(*hubnode.Hub, *ad
 	if p.remote != nil {
 		p.remote.Describe(&s)
 		s.Link = p.remote.Link()
+		p.nfs.describeRelief(&s)
 	} else {
 		s.Role = "hub+spoke"
 		p.spoke.Describe(&s)

@@ -227,6 +227,10 @@ type Node interface {
 	Revoke(ctx context.Context, spoke string) error
 	// Drain prepares a spoke node's removal.
 	Drain(ctx context.Context) (admin.Drained, error)
+	// NFSClients returns the NFS clients that the node serves.
+	NFSClients(ctx context.Context) ([]admin.NFSClient, error)
+	// EndNFSClients frees the opens and locks of some NFS clients of the node, and returns those clients.
+	EndNFSClients(ctx context.Context, id admin.NFSClientID) ([]admin.NFSClient, error)
 	// Usage asks the node's hub how much a namespace holds.
 	Usage(ctx context.Context, namespace string) (fabric.Usage, error)
 	// PublishWrites returns when the hub has the node's writes to a namespace, or with "" to all.

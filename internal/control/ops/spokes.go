@@ -106,6 +106,37 @@ func spokeOps() []Op {
 			},
 		},
 		{
+			Call: "NFSClients() []NFSClient",
+			Doc:  "returns the NFS clients that the node serves.",
+			Rule: gateway.Rule{
+				Route: "GET /v1/nfs/clients", Action: "nfs.clients",
+				Role: viewer, At: gateway.AnyNode,
+			},
+			REST: []rest.Route{
+				rest.List("GET /spokes/{spoke}/nfs-clients", "NFSClients(node SpokeNode) []admin.NFSClient",
+					"List the NFS clients that the node serves.",
+					func(r *request) ([]admin.NFSClient, error) { return r.Node.NFSClients(r.Ctx) },
+					func(c admin.NFSClient) string { return c.Address + " " + c.Name }).AtSpoke(),
+			},
+		},
+		{
+			Call: "EndNFSClients(id NFSClientID) []NFSClient",
+			Doc:  "frees the opens and locks of some NFS clients of the node, and returns those clients.",
+			Rule: gateway.Rule{
+				Route: "POST /v1/nfs/end", Action: "nfs.end", Audit: change,
+				Role: operator, At: gateway.AnyNode,
+				Parse: gateway.Body[admin.NFSClientID](),
+			},
+			REST: []rest.Route{
+				rest.Handle("POST /spokes/{spoke}/nfs-clients/end", "EndNFSClients(node SpokeNode, id admin.NFSClientID)",
+					"Free the opens and locks of the NFS clients at an address, if the node has any.",
+					func(r *request, id admin.NFSClientID) (none, error) {
+						_, err := r.Node.EndNFSClients(r.Ctx, id)
+						return none{}, err
+					}).AtSpoke(),
+			},
+		},
+		{
 			Call: "Usage(namespace string) fabric.Usage",
 			Doc:  "asks the node's hub how much a namespace holds.",
 			Rule: gateway.Rule{

@@ -333,6 +333,13 @@ func NotReady(s *admin.Status) string {
 	if groups := leaderless(s); groups != "" {
 		return "no leader for " + groups
 	}
+	switch relief := s.NFSRelief; {
+	case relief == nil:
+	case relief.Nodes == 0: // a load balancer would have nowhere to send the clients
+		return ""
+	case relief.Drained:
+		return "drained"
+	}
 	for i := range s.Namespaces {
 		if n := &s.Namespaces[i]; lapsed(n) {
 			return "the lease on " + n.Name + " has lapsed"

@@ -18,11 +18,14 @@ type Service byte
 
 // The services.
 const (
-	ServiceJournal Service = 'j' // keeps a copy of the caller's journal
-	ServiceJobs    Service = 'w' // exchanges the site's warm-ups and pins
-	serviceRuns    Service = 'r' // lists the runs that the caller owns
-	serviceTake    Service = 't' // fetches blobs from the caller
-	serviceOffer   Service = 'o' // does so if there is room to spare
+	ServiceJournal    Service = 'j' // keeps a copy of the caller's journal
+	ServiceJobs       Service = 'w' // exchanges the site's warm-ups and pins
+	ServiceNFS        Service = 'n' // serves the connection of an NFS client
+	ServiceNFSHealth  Service = 'h' // says whether it can serve NFS clients
+	ServiceNFSOrphans Service = 'u' // hands over an NFS client's unanswered requests
+	serviceRuns       Service = 'r' // lists the runs that the caller owns
+	serviceTake       Service = 't' // fetches blobs from the caller
+	serviceOffer      Service = 'o' // does so if there is room to spare
 )
 
 // maxMessage limits a request or an answer of Call, in bytes.
@@ -30,6 +33,9 @@ const maxMessage = 16 << 20
 
 // Handler serves one connection of a service, from the node with that name. The connection is closed when ctx ends.
 type Handler func(ctx context.Context, from string, c net.Conn) error
+
+// Name returns that of this node.
+func (s *Site) Name() string { return s.cfg.Name }
 
 // Handle serves a service from now on.
 func (s *Site) Handle(service Service, h Handler) { s.handlers.Store(service, h) }

@@ -7,6 +7,7 @@ import { Me, MeContext, useMe } from "./lib/session";
 import type { Identity } from "./lib/types";
 import { AccountPage } from "./pages/account";
 import { AuditPage } from "./pages/audit";
+import { ClientsPage } from "./pages/clients";
 import { DataPage } from "./pages/data";
 import { FabricPage } from "./pages/fabric";
 import { HistoryPage } from "./pages/history";
@@ -22,6 +23,7 @@ import { type Children, Empty, Forbidden, Load, Name, Notice } from "./ui/layout
 const pages: [id: IconName, title: string, ComponentType][] = [
   ["fabric", "Fabric", FabricPage],
   ["jobs", "Jobs", JobsPage],
+  ["clients", "NFS clients", ClientsPage],
   ["savings", "Savings", SavingsPage],
   ["history", "History", HistoryPage],
   ["data", "Data", DataPage],

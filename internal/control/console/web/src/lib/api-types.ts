@@ -520,6 +520,28 @@ export interface Link {
   direct_paused?: boolean;
 }
 
+export interface NFSClient {
+  node: string;
+  address: string;
+  name?: string;
+  version: string;
+  calls: number;
+  read_bytes: number;
+  written_bytes: number;
+  opens: number;
+  locks: number;
+}
+
+export interface NFSClientID {
+  address: string;
+  name?: string;
+}
+
+export interface NFSRelief {
+  drained: boolean;
+  nodes: number;
+}
+
 export interface Namespace {
   name: string;
   id: string;
@@ -974,6 +996,7 @@ export interface Status {
   site_cache?: SiteCache;
   hubs?: AttachedHub[];
   tenants?: TenantShare[];
+  nfs_relief?: NFSRelief;
   expires: string;
   renewal?: string;
   speaks: Versions;

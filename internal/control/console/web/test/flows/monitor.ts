@@ -75,3 +75,11 @@ export async function screenshots(c: Console) {
   await shows(c.main, "main:/datasets/images at oregon");
   await c.page.screenshot({ path: `${dir}/console-jobs.png` });
 }
+
+export async function nfsClients(c: Console) {
+  await c.signIn("alice");
+  await c.follow("NFS clients");
+  await c.main.getByRole("row", { name: /127\.0\.0\.1 .* frankfurt 4\.1 .* 1 1 End/ }).waitFor();
+  await c.submit("End client 127.0.0.1", "End");
+  await c.main.getByText("No spoke has an NFS client").waitFor();
+}
