@@ -11,7 +11,7 @@ spec:
   selector:
     app.kubernetes.io/name: spokefs
     app.kubernetes.io/component: spoke
-  sessionAffinity: ClientIP # a client that reconnects finds its session and its locks, and its data in the same cache
+  sessionAffinity: ClientIP # only for speed: a client keeps its opens and locks at any pod
   ports:
     - {name: nfs, port: 2049, protocol: TCP}
     - {name: portmap, port: 111, protocol: TCP}

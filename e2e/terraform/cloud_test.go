@@ -143,7 +143,8 @@ func (c *cloud) launch(role, name string) *instance {
 	for _, name := range slices.Sorted(maps.Keys(c.hosts)) {
 		hosts += fmt.Sprintf("%s %s\n", c.hosts[name], name)
 	}
-	script := c.userData.render(c.deployment, map[string]any{"role": role, "name": name, "cache_gib": 1, "nfs": true})
+	node := map[string]any{"role": role, "name": name, "cache_gib": 1, "nfs": true, "balanced": role == "spoke"}
+	script := c.userData.render(c.deployment, node)
 	must(c.T, errors.Join(os.WriteFile(c.files+"/hosts", []byte(hosts), 0o644), os.WriteFile(c.files+"/user-data", script, 0o600)))
 
 	i := &instance{cloud: c, name: name, log: filepath.Join(c.TempDir(), "log")}

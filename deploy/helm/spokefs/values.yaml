@@ -110,6 +110,7 @@ spoke:
   # DaemonSet: the share of each disk that the cache leaves free. By default the kubelet evicts pods below 10 or 15 %.
   cacheMinFreePercent: 20
   # Lets the spoke's nodes pool their caches, so that data crosses the link to the hub once for all of them.
+  # NFS clients of several replicas need it for nconnect.
   siteCache: false
   # DaemonSet: the directory on each machine for the certificate, the journal and, by default, the cache.
   hostPath: /var/lib/spokefs

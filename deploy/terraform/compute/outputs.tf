@@ -7,3 +7,8 @@ output "spoke_nodes" {
   description = "The instance ID, the region and the DNS name of each spoke node."
   value       = { for name, node in aws_instance.spoke : name => { instance = node.id, region = node.region, host = aws_route53_record.spoke[name].name } }
 }
+
+output "nfs_names" {
+  description = "The name to mount for each spoke with nfs_balancer."
+  value       = { for name, record in aws_route53_record.nfs : name => record.name }
+}

@@ -50,7 +50,13 @@ module "spoke_user_data" {
   for_each = local.spokes
 
   deployment = local.deployment
-  node       = { role = "spoke", name = each.key, cache_gib = each.value.cache_gib, nfs = length(each.value.nfs_clients) > 0 }
+  node = {
+    role      = "spoke"
+    name      = each.key
+    cache_gib = each.value.cache_gib
+    nfs       = length(each.value.nfs_clients) > 0
+    balanced  = each.value.nfs_balancer
+  }
 }
 
 resource "aws_instance" "spoke" {
@@ -83,10 +89,11 @@ resource "aws_instance" "spoke" {
     ignore_changes = [ami, user_data]
   }
 
-  # A node is destroyed before these, so that it can publish its last writes.
+  # A node is destroyed before these, so that it can publish its last writes and hand over its cache.
   depends_on = [
     aws_route53_record.hub,
     aws_vpc_security_group_egress_rule.spoke,
     aws_vpc_security_group_ingress_rule.hub_spokes,
+    aws_vpc_security_group_ingress_rule.spoke_peers,
   ]
 }

@@ -140,6 +140,7 @@ variable "spokes" {
     cache_gib     = optional(number, 500)
     disk_mibps    = optional(number, 500)
     nfs_clients   = optional(set(string), []) # networks that may reach the NFS server; without any, it is off
+    nfs_balancer  = optional(bool, false)     # one name for all nodes, which then share their cache
   }))
   default  = {}
   nullable = false
@@ -169,6 +170,11 @@ variable "spokes" {
   validation {
     condition     = alltrue(flatten([for s in var.spokes : [for network in s.nfs_clients : can(cidrnetmask(network)) && !endswith(network, "/0")]]))
     error_message = "nfs_clients in spokes must be IPv4 networks such as 10.0.0.0/16, and not 0.0.0.0/0, because NFS has no authentication."
+  }
+
+  validation {
+    condition     = alltrue([for s in var.spokes : length(s.nfs_clients) > 0 if s.nfs_balancer])
+    error_message = "A spoke with nfs_balancer needs nfs_clients."
   }
 }
 

@@ -11,6 +11,14 @@ mock_provider "aws" {
     defaults = { vpc_id = "vpc-0a", cidr_block = "10.0.1.0/24" }
   }
 
+  mock_resource "aws_lb" {
+    defaults = { arn = "arn:aws:elasticloadbalancing:eu-west-1:111122223333:loadbalancer/net/nfs/1" }
+  }
+
+  mock_resource "aws_lb_target_group" {
+    defaults = { arn = "arn:aws:elasticloadbalancing:eu-west-1:111122223333:targetgroup/nfs/1" }
+  }
+
   mock_resource "aws_instance" {
     defaults = { private_ip = "10.0.1.10" }
   }
@@ -51,7 +59,7 @@ run "one_region" {
 run "two_regions" {
   variables {
     dns_vpcs = { vpc-0e = "us-west-2" }
-    spokes   = { far = { subnet_id = "subnet-0f", region = "eu-west-1", nodes = 2, nfs_clients = ["10.1.0.0/16"] } }
+    spokes   = { far = { subnet_id = "subnet-0f", region = "eu-west-1", nodes = 2, nfs_clients = ["10.1.0.0/16"], nfs_balancer = true } }
   }
 
   override_data {
@@ -62,6 +70,16 @@ run "two_regions" {
   assert {
     condition     = [for node in aws_instance.hub : node.subnet_id] == ["subnet-0a", "subnet-0b", "subnet-0a"]
     error_message = "The hub's nodes are not spread over the subnets."
+  }
+
+  assert {
+    condition     = output.nfs_names["far"] == "nfs.far.trial.spokefs.internal" && keys(aws_lb_target_group_attachment.nfs) == ["far-1", "far-2"]
+    error_message = "The spoke's nodes are not behind one name."
+  }
+
+  assert {
+    condition     = aws_lb.nfs["far"].internal && aws_lb.nfs["far"].region == "eu-west-1"
+    error_message = "The load balancer is public, or in the wrong region."
   }
 
   assert {

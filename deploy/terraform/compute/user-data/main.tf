@@ -22,6 +22,7 @@ variable "node" {
     name      = string
     cache_gib = optional(number, 10)
     nfs       = optional(bool, false)
+    balanced  = optional(bool, false) # it is behind a load balancer for NFS
 
     initial_cluster_version = optional(string, "newest")
   })
@@ -41,6 +42,7 @@ locals {
     generation     = var.deployment.generation
     package_sha256 = var.deployment.package_sha256
     is_standby     = tostring(var.deployment.is_standby)
+    balanced       = tostring(var.node.balanced)
   }
 
   files = {

@@ -169,8 +169,12 @@ start)
 	[ "$role" = spoke ] || admit
 	;;
 stop)
-	# A hub of several nodes does not back up when it stops. EXIT_CODE is set if this service has merely failed.
-	[ "$role" = spoke ] || [ ! -e "$done" ] || [ -e "$data/standby" ] || [ -n "${EXIT_CODE:-}" ] || timeout 90 spokefs hub backup
+	[ -e "$done" ] && [ -z "${EXIT_CODE:-}" ] || exit 0 # EXIT_CODE is set if this service has merely failed
+	if [ "$balanced" = true ]; then
+		timeout 90 spokefs spoke drain || echo "the other nodes will fetch the rest of this node's share from the hub" >&2
+	elif [ "$role" = hub ] && [ ! -e "$data/standby" ]; then
+		timeout 90 spokefs hub backup # a hub of several nodes does not back up when it stops
+	fi
 	;;
 *) fail "usage: $0 start|stop" ;;
 esac
