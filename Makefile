@@ -42,7 +42,7 @@ WITH_TOOLS = tools=$$(e2e/tools.sh) && eval "$$tools" &&
 AT_ONCE ?= $(shell echo $$(($$(nproc) + 3)))
 RUN_TESTS = $(GO) run ./e2e/internal/testrun -at-once $(AT_ONCE)
 # These stop nodes and wait for leases to end, so they run while the machine has little else to do.
-FAULTS = ./e2e/cluster ./e2e/conform
+FAULTS = ./e2e/cluster ./e2e/conform ./e2e/nfssite
 # These take longest, so they start first.
 SLOW = ./e2e/console ./e2e/matrix ./fabric/hubnode ./e2e/packages ./e2e/bench ./e2e/nfslock ./e2e/train ./e2e/sim ./fabric/spoke
 test test-long faults e2e: export SPOKEFS_BUILT = $(CURDIR)/bin/spokefs

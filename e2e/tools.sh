@@ -97,7 +97,7 @@ echo "export SPOKEFS_NFPM=$(gotool nfpm github.com/goreleaser/nfpm/v2/cmd/nfpm $
 [ "${1:-all}" != bench ] || debian ganesha.nfsd:nfs-ganesha-vfs rclone:rclone
 debian linux.uml:user-mode-linux mount.nfs:nfs-common busybox:busybox-static ip:iproute2 fusermount3:fuse3 \
 	fio:fio sqlite3:sqlite3 rsync:rsync nfs-ls:libnfs-utils aws:awscli curl:curl setpriv:util-linux groff:groff-base \
-	systemd-analyze:systemd
+	systemd-analyze:systemd keepalived:keepalived
 prometheus
 # These suites also get their tools by themselves, but then several would use apt at once.
 if [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null; then

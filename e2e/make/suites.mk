@@ -1,5 +1,5 @@
 # Test suites that take too long for CI, or need more than its machine has. The Makefile includes this file.
-.PHONY: sim soak sick growth explore mutants fuzz chaos e2e-kube e2e-regions e2e-dist terraform clouds s3-clients smb-judges arm64
+.PHONY: sim soak sick growth explore mutants fuzz chaos nfs-site e2e-kube e2e-regions e2e-dist terraform clouds s3-clients smb-judges arm64
 SEEDS ?= 300
 WORLD ?= 2 2 1 10000000
 PACKAGES ?= ./fabric/... ./cache/... ./storage/... ./prefetch/... ./internal/... ./protocols/...
@@ -32,6 +32,10 @@ fuzz: ## run every fuzz target for FUZZTIME (10s)
 
 chaos: ## run the long fault tests: random kills for 20 minutes, two sites in one directory for 10
 	$(WITH_TOOLS) SPOKEFS_KILLS=20m SPOKEFS_STORM=10m $(GO) test -count=1 -v -timeout 1h -run 'TestRandomKills|TestStorm' ./e2e/cluster
+
+nfs-site: ## move NFS clients and fail their nodes under a job, and log its waits (as root; NFS_SITE="-seed 2 -rounds 10")
+	$(WITH_TOOLS) $(GO) test -count=1 -v -timeout 0 -parallel 1 -run 'TestJob|TestKeepalived' ./e2e/nfssite \
+		-lease 15s -wan 60ms,1gbit -rounds 3 $(NFS_SITE)
 
 growth: ## soak real nodes in mixed work for an hour, and fail if heap, goroutines, descriptors or disk keep growing (GROWTH="-length 8h -pace 1s")
 	$(GO) test -count=1 -v -timeout 0 -run TestNothingKeepsGrowing ./e2e/growth $(GROWTH)

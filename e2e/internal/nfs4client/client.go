@@ -100,6 +100,22 @@ func (c *Client) NewSession() error {
 	return nil
 }
 
+// Recover is NewSession for a client that has lost its session. Like Linux, it first tries its old ID.
+func (c *Client) Recover() error {
+	_, err := c.Send(&v4.NfsArgop4_OP_CREATE_SESSION{OpcreateSession: v4.CreateSession4args{CsaClientid: c.id}})
+	if err != Status(v4.NFS4ERR_STALE_CLIENTID) {
+		return fmt.Errorf("the old ID is not stale: %v", err)
+	}
+	return c.NewSession()
+}
+
+// Twin returns a client in the same state, without a connection.
+func (c *Client) Twin() *Client {
+	twin := *c
+	twin.conn = nil
+	return &twin
+}
+
 // CompleteReclaim tells the server that the client has all its state back.
 func (c *Client) CompleteReclaim() error {
 	_, err := c.Do(&v4.NfsArgop4_OP_RECLAIM_COMPLETE{})
