@@ -27,6 +27,8 @@ const (
 
 	VersionDelegations = 11 // portals can let NFS 4 clients have delegations of live files
 
+	VersionEarlyPublishes = 12 // a file can be published in the command that creates it
+
 	VersionDirectoryImports = 12 // directories can be imported, and a read refreshes an imported file that has changed
 	VersionParkedPaths      = 12 // the hub records the paths of the names that it parks
 )

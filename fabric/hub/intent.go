@@ -23,6 +23,7 @@ type intentSet struct {
 	v       kv.View
 	list    []rights.Intent
 	victims []unlinked
+	made    []fabric.Ino // by deferred ops of this command
 }
 
 // intentsOf returns the sorted intents of ops, and fills in the inodes that the ops expect their names to refer to.
@@ -85,9 +86,10 @@ func (m *intentSet) addInode(addInode fabric.Ino) {
 	}
 }
 
-// addContent adds an intent on a file, unless this session has W on it and so no other has a right.
+// addContent adds an intent on a file, unless this session has W on it and so no other has a right. Nor has any
+// other a right on a file that the command creates.
 func (m *intentSet) addContent(ino fabric.Ino) {
-	if !hasW(m.v, ino, m.s.id) {
+	if !hasW(m.v, ino, m.s.id) && !slices.Contains(m.made, ino) {
 		m.addInode(ino)
 	}
 }
@@ -111,6 +113,7 @@ func (m *intentSet) addDeferred(op *namespace.Reintegrate) {
 			continue
 		}
 		owned[step.Made()] = true
+		m.made = append(m.made, step.Made())
 		for _, ino := range namespace.Subjects(step.Op) {
 			if owned[ino] = owned[ino] || hasW(m.v, ino, m.s.id); !owned[ino] {
 				m.addInode(ino)

@@ -29,6 +29,7 @@ type deferrer struct {
 	delegated  map[fabric.Ino]fabric.Instant // directories under W, and when W was last needed
 	inodeQuota inodeQuotas
 	removals   removalRun
+	early      []*earlyPublish
 	requests   recent[requestKey, bool] // NFS requests seen recently
 	began      fabric.Instant           // when serving began; the hub had all ops of earlier processes by then
 }

@@ -1,6 +1,7 @@
 package spoke_test
 
 import (
+	"context"
 	"fmt"
 	"path"
 	"testing"
@@ -145,5 +146,43 @@ func TestRightsThatWereTakenInVainGoBack(t *testing.T) {
 		if n := trips(func() { b.sees(files[5], "text") }); n > 4 {
 			t.Errorf("a read waited %d round trips for a site that is cut off", n)
 		}
+	})
+}
+
+func TestASafeSaveTakesOneRoundTrip(t *testing.T) {
+	for version, want := range map[uint32]int{fabric.VersionEarlyPublishes: 1, fabric.VersionEarlyPublishes - 1: 2} {
+		twoSites(t, fabric.Policy{}, func(t *testing.T, h *local.Hub, a, b *farSite) {
+			h.Version.Store(version)
+			a.mkdir("d")
+			for i := range 10 {
+				n := trips(func() {
+					a.sync(a.add("d/temp", fmt.Sprint(i)))
+					a.rename("d/temp", "d/state")
+				})
+				if i > 0 && n != want {
+					t.Errorf("cluster version %d: save %d took %d round trips, want %d", version, i, n, want)
+				}
+			}
+			a.sync(a.add("d/temp", "synced"))
+			a.Sever()
+			b.sees("d", "{state:9 temp:synced}")
+		})
+	}
+}
+
+// The hub has applied the command, but the node does not hear of it before its session ends.
+func TestAnEarlyPublishWithoutAReplyTakesEffectOnce(t *testing.T) {
+	eachReturn(t, fabric.Policy{}, func(t *testing.T, _ *local.Hub, a, b *farSite, back func()) {
+		a.mkdir("d")
+		ino := a.add("d/f", "text")
+		ctx, cancel := context.WithTimeout(t.Context(), rtt*3/4)
+		defer cancel()
+		if err := a.fs().Sync(ctx, ino); err == nil {
+			t.Fatal("the sync did not wait for the hub")
+		}
+		a.Sever()
+		b.sees("d", "{f:text}")
+		back()
+		a.sees("d", "{f:text}")
 	})
 }

@@ -237,10 +237,8 @@ func (s *Spoke) uploadAndPublish(
 		if op.Content, err = s.upload(ctx, v, store); err != nil {
 			return res, &fabric.Error{Op: "flush", Ino: op.Ino, Code: storageCode(err), Err: err}
 		}
-		var done func()
-		if done, err = s.beginPublish(ctx, op.Ino); err == nil {
-			res, err = s.commands.sendOnPublishSlot(ss, op.Ino, op)
-		}
+		done := s.beginPublish(op.Ino)
+		res, err = s.deferrer.publish(ctx, ss, op)
 		if err == nil && res.Code == fabric.OK {
 			taken(res.Attr)
 		}

@@ -1,7 +1,6 @@
 package spoke
 
 import (
-	"context"
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -104,8 +103,8 @@ func (f *inflight) conflictsWith(op namespace.Op) bool {
 	})
 }
 
-// beginPublish waits for a file's deferred ops, and prevents new ones until done is called.
-func (s *coherentState) beginPublish(ctx context.Context, ino fabric.Ino) (done func(), err error) {
+// beginPublish prevents new deferred ops on a file until done is called.
+func (s *coherentState) beginPublish(ino fabric.Ino) (done func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	addCount(s.inflight.publishes, ino, 1)
@@ -116,5 +115,5 @@ func (s *coherentState) beginPublish(ctx context.Context, ino fabric.Ino) (done 
 		addCount(s.inflight.publishes, ino, -1)
 		s.inflight.ended++
 		s.broadcastLocked()
-	}, s.awaitDeferredLocked(ctx, s.deferred.lastOf[ino])
+	}
 }

@@ -167,6 +167,12 @@ func (df *deferrer) nextBatchLocked(ss *session) (ops []namespace.Op, rest time.
 }
 
 func (df *deferrer) sendBatch(ss *session, ops []namespace.Op) error {
+	df.mu.Lock()
+	early := df.takeEarlyLocked(ss, ops)
+	df.mu.Unlock()
+	for _, p := range early {
+		ops = append(ops, p.op)
+	}
 	var res namespace.Result
 	err := df.markers.syncJournalBefore(ops)
 	if err == nil {
@@ -175,6 +181,7 @@ func (df *deferrer) sendBatch(ss *session, ops []namespace.Op) error {
 	df.mu.Lock()
 	defer df.mu.Unlock()
 	defer df.broadcastLocked()
+	df.finishEarlyLocked(early, res, err)
 	if err != nil {
 		if ss.ctx.Err() == nil && !sessionLost(err) {
 			df.deferred.err = fmt.Errorf("spoke: reintegrate: %w", err)

@@ -39,6 +39,11 @@ type env struct {
 	waits     waits.Set // has its own mutex
 }
 
+// clusterHas reports whether the hub has announced at least this cluster version.
+func (e *env) clusterHas(version uint32) bool {
+	return e.deps.ClusterVersion != nil && e.deps.ClusterVersion() >= version
+}
+
 // coherentState is the node's picture of the namespace: the session's rights, what is cached under them, and the changes by
 // which the node is ahead of the hub. A cached value is served only while a right covers it and no command in flight may
 // change it. Its methods send no commands and flush nothing.

@@ -91,7 +91,9 @@ func (s *Spoke) commitWhileNoCopy(ctx context.Context, ino fabric.Ino) (ok bool,
 func (s *Spoke) commitToHub(ctx context.Context, ino fabric.Ino) error {
 	s.mu.Lock()
 	tail := s.deferred.tail
-	s.deferred.expedite(tail) // they travel while the file is uploaded
+	if !s.deferrer.mayPublishEarlyLocked(ino) {
+		s.deferred.expedite(tail) // they travel while the file is uploaded
+	}
 	s.mu.Unlock()
 	if err := s.syncFile(ctx, ino); err != nil {
 		return err
