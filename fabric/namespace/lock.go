@@ -230,8 +230,8 @@ func (m *machine) unlock(o *Unlock) (res OpResult) {
 	if res.Code = code; code != fabric.OK {
 		return res
 	}
-	t = t.Without(h)
-	if len(t) > MaxLocks { // a lock was split
+	limit := max(MaxLocks, len(t))        // ReturnLock may have exceeded it
+	if t = t.Without(h); len(t) > limit { // a lock was split
 		res.Code = fabric.NoSpace
 		return res
 	}
