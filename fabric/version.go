@@ -28,6 +28,7 @@ const (
 	VersionDelegations = 11 // portals can let NFS 4 clients have delegations of live files
 
 	VersionEarlyPublishes = 12 // a file can be published in the command that creates it
+	VersionCachedLocks    = 12 // a node can grant flock and fcntl locks by itself
 
 	VersionDirectoryImports = 12 // directories can be imported, and a read refreshes an imported file that has changed
 	VersionParkedPaths      = 12 // the hub records the paths of the names that it parks

@@ -209,13 +209,17 @@ func (s *Spoke) Start() {
 	s.hub.must(s.start())
 }
 
-// LoseSession ends the session of a spoke made by Beside, at the hub alone: as after a lease that
+// LoseSession ends the session of a spoke made by Beside or Far, at the hub alone: as after a lease that
 // ran out, the spoke finds out by itself.
 func (s *Spoke) LoseSession() {
 	s.hub.t.Helper()
 	ticket, _ := s.tickets.Load()
 	ctx := context.Background()
-	next, _, _, _, err := s.hub.engine.Open(ctx, s.connector.(beside).name, false, ticket)
+	c, ok := s.connector.(beside)
+	if !ok {
+		c = s.connector.(*Link).beside
+	}
+	next, _, _, _, err := s.hub.engine.Open(ctx, c.name, false, ticket)
 	s.hub.must(err)
 	s.hub.must(next.Close(ctx))
 }

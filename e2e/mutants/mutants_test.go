@@ -35,6 +35,7 @@ var sims = map[string]struct{ pkg, test, seeds string }{
 	"nodes":     {"e2e/sim", "^TestSim$", "1000"},
 	"copy":      {"fabric/spokenode/internal/mirror", "^TestSimCopy$", "1000"},
 	"locks":     {"fabric/spoke", "^TestALockProtectsWhatWasWrittenUnderIt$", ""},
+	"lockcache": {"fabric/spoke", "^TestCachedLocksGiveWay$", ""},
 	"abandoned": {"fabric/spoke", "^TestAnAbandonedChangeNeverLands$", ""},
 	"removals":  {"fabric/spoke", "^TestARunOfRemovalsSparesWhatIsOpenElsewhere$", ""},
 	"recheck":   {"fabric/spoke", "^TestChangesUnderANewLeaderAreSeen$", ""},

@@ -40,7 +40,7 @@ func (w *world) furnishLedger() (err error) {
 // keepLedger is the client at a node that adds records until a given time.
 func (w *world) keepLedger(n *node, until time.Time) {
 	r := w.chance.of("ledger", n.i)
-	for count := uint32(1); time.Now().Before(until) && pause(w.ctx, between(r, time.Millisecond, time.Second)); count++ {
+	for count := uint32(1); time.Now().Before(until) && pause(w.ctx, w.ledgerPause(r)); count++ {
 		p := n.running(w.ctx)
 		record := uint32(n.i)<<16 | count
 		if p == nil || !w.addRecord(p, r, record) {
@@ -51,6 +51,15 @@ func (w *world) keepLedger(n *node, until time.Time) {
 		w.ledger.promised = append(w.ledger.promised, record)
 		w.ledger.mu.Unlock()
 	}
+}
+
+// ledgerPause returns the time before a client's next record. In half of the seeds with locks, clients work in bursts, so that a
+// node is often alone for long enough to cache the lock.
+func (w *world) ledgerPause(r *rand.Rand) time.Duration {
+	if w.seed%8 >= 4 && r.IntN(3) == 0 {
+		return between(r, time.Second, 20*time.Second)
+	}
+	return between(r, time.Millisecond, time.Second)
 }
 
 // addRecord adds one record, checks that nothing else changes the ledger under the lock, and reports whether the record must

@@ -29,16 +29,19 @@ func (s *Session) Apply(ctx context.Context, c namespace.Command) ([]rights.Gran
 	if err := s.expireBlockers(ctx, c.Ops); err != nil {
 		return nil, none, err
 	}
-	select {
-	case s.n.changes <- struct{}{}:
-		defer func() { <-s.n.changes }()
-	case <-s.done:
-		return nil, none, s.err()
-	case <-ctx.Done():
-		return nil, none, fabric.Canceled
-	}
 	for range s.n.cfg.Races {
+		if err := s.awaitCachedLocks(ctx, c.Ops); err != nil { // before it takes the room that their return needs
+			return nil, none, err
+		}
+		select {
+		case s.n.changes <- struct{}{}:
+		case <-s.done:
+			return nil, none, s.err()
+		case <-ctx.Done():
+			return nil, none, fabric.Canceled
+		}
 		grants, res, raced, err := s.attempt(ctx, &c)
+		<-s.n.changes
 		if err != nil || !raced {
 			return grants, res, err
 		}
@@ -90,7 +93,8 @@ func (s *Session) awaitSlotOrder(ctx context.Context, f namespace.Origin) (leave
 }
 
 // attempt records the command's intents, proposes it, and passes the result to the table. raced means that nothing
-// changed because a name had come to mean another inode. See "Order of a change" in docs/internals/coherence.md.
+// changed because a name had come to mean another inode, or a cached lock was in the way.
+// See "Order of a change" in docs/internals/coherence.md.
 func (s *Session) attempt(ctx context.Context, c *namespace.Command) ([]rights.Grant, namespace.Result, bool, error) {
 	n := s.n
 	intents, victims := s.intentsOf(c.Ops)

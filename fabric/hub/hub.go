@@ -169,6 +169,7 @@ type Namespace struct {
 	highest      fabric.Ino
 	snapshotDirs snapshotDirs
 	lockQueues   map[fabric.Ino][]*lockWait // lock waiters, in order of arrival
+	lockReturned chan struct{}              // closed when a cached lock comes back; may be nil
 	keptLocks    map[fabric.Ino][]keptLock
 	counts       Counts
 	ended        endedSessions

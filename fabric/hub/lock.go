@@ -108,6 +108,11 @@ func (n *Namespace) notifyLockWaiters(ino fabric.Ino) {
 	n.view(func(v kv.View) { t = namespace.GetLocks(v, ino) })
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	for i := range t {
+		if t[i].Cached() && len(n.lockQueues[ino]) > 0 { // waiters take their turns at the hub
+			n.recallLockLocked(ino, &t[i])
+		}
+	}
 	for _, w := range n.lockQueues[ino] {
 		blockers := n.lockBlockersLocked(ino, t, &w.GrantedLock)
 		w.holder = fabric.SessionID{}
@@ -149,11 +154,15 @@ func (n *Namespace) lockBlockersLocked(ino fabric.Ino, granted namespace.Locks, 
 	return ids
 }
 
-// flagReservedLocksLocked sets Behind on the Lock ops whose lock is reserved for another owner.
+// flagReservedLocksLocked sets Behind on the Lock ops whose lock is reserved for another owner, and on the CacheLock ops
+// for whose inode anybody waits.
 func (s *Session) flagReservedLocksLocked(ops []namespace.Op) {
 	for _, op := range ops {
 		if l, ok := op.(*namespace.Lock); ok {
 			l.Behind = len(s.n.lockBlockersLocked(l.Ino, nil, &namespace.GrantedLock{Lock: l.Lock.Whole(), Session: s.id})) > 0
+		}
+		if c, ok := op.(*namespace.CacheLock); ok {
+			c.Behind = len(s.n.lockQueues[c.Ino])+len(s.n.keptLocks[c.Ino]) > 0
 		}
 	}
 }
@@ -171,6 +180,9 @@ func (s *Session) updateLockQueues(ops []namespace.Op, res []namespace.OpResult)
 			}
 			s.endLockAttempt(op, res[i].Code)
 			s.n.notifyLockWaiters(op.Ino) // the lock may have been downgraded from exclusive
+		case *namespace.ReturnLock:
+			s.n.noteLockReturned()
+			s.n.notifyLockWaiters(op.Ino)
 		case *namespace.Unlock:
 			s.n.notifyLockWaiters(op.Ino)
 			if op.Ino == 0 {

@@ -121,6 +121,9 @@ func (m *machine) raced(ops []Op) []OpResult {
 
 // opRaced reports whether the state is no longer what the hub saw when it recalled the rights for an op.
 func (m *machine) opRaced(o Op) bool {
+	if ino, wanted, ok := LockAskedBy(o, m.sess.ID); ok {
+		return len(GetLocks(m.v, ino).CachedAgainst(wanted)) > 0
+	}
 	if grant, ok := o.(*GrantW); ok {
 		return slices.ContainsFunc(grant.Inos, func(ino fabric.Ino) bool {
 			owner, ok := GetW(m.v, ino)

@@ -114,6 +114,9 @@ const (
 	opDescribedPage   Opcode = 89
 	opSetExport       Opcode = 90
 	opSourcePage      Opcode = 91
+
+	opCacheLock  Opcode = 28
+	opReturnLock Opcode = 29
 )
 
 // Expect is the inode that a name referred to (0 if none) when the hub recorded the op's intents. If the name has

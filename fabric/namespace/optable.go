@@ -41,6 +41,8 @@ func init() {
 	register("drophold", bySession|readOnlyOK, (*machine).dropHold)
 
 	// Locks
+	register("cachelock", bySession, (*machine).cacheLock)
+	register("returnlock", bySession, (*machine).returnLock)
 	register("lock", bySession, (*machine).lock)
 	register("unlock", bySession, (*machine).unlock)
 	register("testlock", bySession, (*machine).testLock)

@@ -298,6 +298,12 @@ func (w *world) op(c *simulated) Op {
 		n := w.rng.IntN(50)
 		return &Publish{Ino: w.ino(), Base: uint64(w.rng.IntN(4)), Content: Content{Inline: make([]byte, n), Size: int64(n), Used: int64(n)}}
 	case 11:
+		switch l := w.lock(); w.rng.IntN(4) {
+		case 0:
+			return &CacheLock{Ino: w.ino(), Kind: l.Kind, Exclusive: l.Exclusive}
+		case 1:
+			return &ReturnLock{Ino: w.ino(), Kind: l.Kind, Held: []fabric.Lock{l, w.lock()}[:w.rng.IntN(3)]}
+		}
 		return &Lock{Ino: w.ino(), Lock: w.lock(), Behind: w.rng.IntN(8) == 0}
 	case 12:
 		return &Unlock{Ino: w.ino() * fabric.Ino(min(1, w.rng.IntN(8))), Lock: w.lock()}

@@ -134,7 +134,7 @@ type BlobRequest struct {
 func (*BlobRequest) message() {}
 
 // LockAvailable says that a lock for which an owner at this node waits is free. The hub reserves it for that owner for
-// a moment.
+// a moment. With the owner of a cached lock, it recalls that lock instead.
 type LockAvailable struct {
 	Ino   fabric.Ino
 	Kind  fabric.LockKind

@@ -72,7 +72,8 @@ type Config struct {
 	// Idle is how long W on a directory, a dirty marker or an inode reservation is kept after its last use. Default 5
 	// s.
 	Idle time.Duration
-	// Shared is how long the node at most refrains from taking W on a directory that other sites keep wanting. Default 1 min.
+	// Shared is how long the node at most refrains from taking W on a directory that other sites keep wanting, or from caching
+	// such a lock. An unused cached lock is kept as long. Default 1 min.
 	Shared time.Duration
 }
 

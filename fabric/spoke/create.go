@@ -104,27 +104,16 @@ func (v *view) run(ctx context.Context, op namespace.Op) (namespace.OpResult, er
 
 // createRun tracks the creates in a directory, to decide whether taking W on it is worthwhile.
 type createRun struct {
-	activeUntil    fabric.Instant // a create before this time continues the run
-	contendedUntil fabric.Instant // W is not requested before this time
-	contendedFor   time.Duration  // the length of that pause
-	acquiring      bool
-	creates        int // creates of this run that found the directory without W
-	pagesTried     int // length of the longest listing of this run that did not reach the end
+	contention                 // for W
+	activeUntil fabric.Instant // a create before this time continues the run
+	acquiring   bool
+	creates     int // creates of this run that found the directory without W
+	pagesTried  int // length of the longest listing of this run that did not reach the end
 
 	// For creates that cannot be deferred.
 	atHub     int
 	lastAtHub fabric.Instant
 	tooLarge  bool // to list
-}
-
-// noteRecall pauses the requests for W. One look by another site costs a short pause. The pause grows to longest while
-// the recalls go on, so that two writers do not keep taking W from each other.
-func (d *createRun) noteRecall(now fabric.Instant, longest time.Duration) {
-	if now >= d.contendedUntil.Add(longest) {
-		d.contendedFor = 0
-	}
-	d.contendedFor = min(max(4*d.contendedFor, longest/64), longest)
-	d.contendedUntil = now.Add(d.contendedFor)
 }
 
 // Deferring needs a complete listing. A run may list listPages pages, or one page for every createsPerPage creates.

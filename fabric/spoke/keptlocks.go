@@ -34,7 +34,7 @@ func (h *handle) ReclaimLock(ctx context.Context, l fabric.Lock) error {
 		if o.Has(l) { // through another of the owner's files
 			return h.v.recordLock(o, h.ino, l, h, 0), nil
 		}
-		res, err := s.commands.sendOps(s.ctx, &namespace.Lock{Ino: h.ino, Lock: l})
+		res, err := s.locks.cached.run(h.ino, l.Kind, &namespace.Lock{Ino: h.ino, Lock: l})
 		if err != nil {
 			return nil, err
 		}
@@ -42,7 +42,7 @@ func (h *handle) ReclaimLock(ctx context.Context, l fabric.Lock) error {
 			return nil, res[0].Code
 		}
 		if res[0].Number == 0 {
-			s.commands.sendOps(s.ctx, &namespace.Unlock{Ino: h.ino, Lock: l}) // it fails only if the session ends, and the lock with it
+			s.locks.cached.run(h.ino, l.Kind, &namespace.Unlock{Ino: h.ino, Lock: l}) // it fails only if the session ends
 			return nil, fabric.Fenced
 		}
 		return h.v.recordLock(o, h.ino, l, h, 0), nil
@@ -60,6 +60,11 @@ func (lm *lockManager) reportKept(ctx context.Context) {
 	lm.mu.Unlock()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fabric.Stuck) // also if publishing has used up ctx
 	defer cancel()
+	if lm.table().OutlivesProcess() { // otherwise they end with the session
+		if err := lm.cached.returnAll(ctx); err != nil {
+			lm.deps.Slog.Warn("cannot return cached locks; the locks under them end", "err", err)
+		}
+	}
 	var all errgroup.Group
 	all.SetLimit(keptReports)
 	for ino, locks := range kept {

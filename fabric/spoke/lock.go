@@ -16,6 +16,7 @@ import (
 // a lock is published before the unlock, or parked if the lock was lost; lockedwrites.go has the exceptions.
 type lockManager struct {
 	*coherentState
+	cached      *lockCache
 	flusher     *flusher
 	flushFile   func(context.Context, *file) error
 	lostHolders *locktable.LostHolders // the commandSender's
@@ -25,7 +26,7 @@ type lockManager struct {
 	fences  writerFences
 }
 
-// TryLock takes a lock at the hub, or returns Locked. Writes that have outlived an earlier lock are parked first, so the new
+// TryLock takes a lock, or returns Locked. Writes that have outlived an earlier lock are parked first, so the new
 // holder never reads them.
 func (v *view) TryLock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error {
 	if err := v.checkLockable(l.Kind == fabric.LockNFS && !l.Exclusive); err != nil {
@@ -43,7 +44,7 @@ func (v *view) TryLock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error
 				return nil, err
 			}
 		}
-		take := v.s.lockAtHub
+		take := v.s.takeLock
 		if v.s.joinsWALIndex(ino, l) {
 			done, ok := o.Join(mount, l)
 			if !ok {
@@ -60,9 +61,9 @@ func (v *view) TryLock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error
 	})
 }
 
-// lockAtHub asks the hub for a lock.
-func (s *Spoke) lockAtHub(ino fabric.Ino, l fabric.Lock) error {
-	res, err := s.commands.sendOps(s.ctx, &namespace.Lock{Ino: ino, Lock: l})
+// takeLock takes a lock, or returns Locked.
+func (s *Spoke) takeLock(ino fabric.Ino, l fabric.Lock) error {
+	res, err := s.locks.cached.run(ino, l.Kind, &namespace.Lock{Ino: ino, Lock: l})
 	if err != nil {
 		return err
 	}
@@ -160,7 +161,7 @@ func (v *view) Unlock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error 
 		if err := v.s.locks.publishLockedWrites(t, o, ino, l); err != nil {
 			return nil, err
 		}
-		res, err := v.s.commands.sendOps(v.s.ctx, &namespace.Unlock{Ino: ino, Lock: l})
+		res, err := v.s.locks.cached.run(ino, l.Kind, &namespace.Unlock{Ino: ino, Lock: l})
 		if err == nil && res[0].Code != fabric.OK {
 			err = res[0].Code
 		}
@@ -203,7 +204,7 @@ func (v *view) TestLock(ctx context.Context, ino fabric.Ino, l fabric.Lock) (fab
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
 	l.File = nil
-	res, err := v.s.commands.sendOps(ctx, &namespace.TestLock{Ino: ino, Lock: l})
+	res, err := v.s.locks.cached.test(ctx, &namespace.TestLock{Ino: ino, Lock: l})
 	if err != nil {
 		return fabric.Lock{}, false, err
 	}
@@ -255,14 +256,14 @@ func (v *view) runLockOp(ctx context.Context, ino fabric.Ino, l fabric.Lock, do 
 		before := o.Granted()
 		undo, err := do(t, o, l)
 		if err == nil && t.IsLost() { // the lock was lost with the session, or belongs to the next one
-			v.s.commands.sendOps(v.s.ctx, &namespace.Unlock{Ino: ino, Lock: l})
+			v.s.locks.cached.run(ino, l.Kind, &namespace.Unlock{Ino: ino, Lock: l})
 			err = fabric.Fenced
 		}
 		select {
 		case done <- err:
 		case <-ctx.Done():
 			if err == nil && len(undo) > 0 {
-				if _, err := v.s.commands.sendOps(v.s.ctx, undo...); err == nil {
+				if _, err := v.s.locks.cached.run(ino, l.Kind, undo...); err == nil {
 					o.Restore(before)
 				}
 			}
@@ -307,10 +308,14 @@ func (lm *lockManager) reportAllWaiters() {
 	}
 }
 
-// handleAvailable wakes an owner's waiters. If there are none, it corrects the hub's list.
+// handleAvailable wakes an owner's waiters. If there are none, it corrects the hub's list. The same message recalls a
+// cached lock.
 func (lm *lockManager) handleAvailable(ino fabric.Ino, kind fabric.LockKind, number uint64) {
 	t := lm.table()
-	if !t.Wake(locktable.Key{Ino: ino, Kind: kind, Owner: number}) {
+	woken := t.Wake(locktable.Key{Ino: ino, Kind: kind, Owner: number})
+	if number == namespace.CacheOwner {
+		lm.cached.recall(ino, kind)
+	} else if !woken {
 		lm.reportWaiters(t, ino)
 	}
 }
@@ -322,6 +327,7 @@ func (lm *lockManager) lose() {
 	lm.mu.Lock()
 	t := lm.current
 	lm.current = locktable.New()
+	lm.cached.forgetLostLocked()
 	lm.lostHolders.Add(t) // under lm.mu, so that an Unlock finds either the old table or the lost holder
 	lm.mu.Unlock()
 	exclusive := t.Lose()

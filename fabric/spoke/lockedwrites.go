@@ -92,7 +92,7 @@ func (p *queuedOp) inSession(ss *session) namespace.DeferredOp {
 }
 
 // publishLockedWrites must be called before an owner gives up l's range of a file. If it has that exclusively, the call
-// returns once what was written under locks is published or parked. Deferred ops precede any command anyway.
+// returns once what was written under locks is published or parked, and the hub has all deferred ops.
 //
 // It passes over a large upload that was under way before the lock, which is most likely another program's. That stays
 // under W, and is parked if the session is lost.
@@ -101,10 +101,17 @@ func (lm *lockManager) publishLockedWrites(t *locktable.Table, o *locktable.Owne
 	if !ok {
 		return nil
 	}
-	return lm.flushForLock(t, func(f *file) bool {
+	refused, err := lm.flushForLock(t, func(f *file) bool {
 		earlier := f.dirtySince < since && f.written() > int64(lm.cfg.UploadBatch)
 		return f.ino == ino || f.underLockLocked() && !earlier
 	})
+	if refused { // the session may have ended before its lease, which only the hub can tell the holder
+		lm.cached.recall(ino, l.Kind)
+	}
+	if err != nil {
+		return err
+	}
+	return lm.awaitDeferred(lm.ctx)
 }
 
 // parkLostWrites returns once no unpublished change has outlived its lock, so that a new holder at this node does not
@@ -115,7 +122,7 @@ func (lm *lockManager) parkLostWrites(t *locktable.Table) error {
 	}
 	ss, err := lm.strict().readySession(lm.ctx)
 	if err == nil {
-		err = lm.flushForLock(t, func(f *file) bool { return f.outlivedLockLocked(ss) })
+		_, err = lm.flushForLock(t, func(f *file) bool { return f.outlivedLockLocked(ss) })
 	}
 	if err == nil {
 		lm.checked.Store(t)
@@ -124,8 +131,8 @@ func (lm *lockManager) parkLostWrites(t *locktable.Table) error {
 }
 
 // flushForLock publishes or parks the dirty files that wanted selects, which is called under file.mu. It returns Fenced
-// if the session of t is lost.
-func (lm *lockManager) flushForLock(t *locktable.Table, wanted func(*file) bool) error {
+// if the session of t is lost. refused means that a file was not published.
+func (lm *lockManager) flushForLock(t *locktable.Table, wanted func(*file) bool) (refused bool, err error) {
 	files := map[fabric.Ino]*file{}
 	lm.mu.Lock()
 	for ino, n := range lm.dirty {
@@ -142,31 +149,35 @@ func (lm *lockManager) flushForLock(t *locktable.Table, wanted func(*file) bool)
 	}
 	for _, ino := range slices.Sorted(maps.Keys(files)) {
 		var pause time.Duration
-		for !t.IsLost() && !lm.settleForLock(files[ino]) {
+		for !t.IsLost() {
+			if code, final := lm.settleForLock(files[ino]); final {
+				refused = refused || code != fabric.OK
+				break
+			}
 			if !backoff(lm.ctx, &pause) {
-				return fabric.Unavailable
+				return refused, fabric.Unavailable
 			}
 		}
 	}
 	if t.IsLost() {
-		return fabric.Fenced
+		return refused, fabric.Fenced
 	}
-	return nil
+	return refused, nil
 }
 
-// settleForLock flushes a file, and reports false if that is worth another try. Data that the hub refuses is left to be
+// settleForLock flushes a file. final is false if that is worth another try. Data that the hub refuses is left to be
 // parked, or its lock could never be freed.
-func (lm *lockManager) settleForLock(f *file) bool {
-	switch fabric.CodeOf(lm.flushFile(lm.ctx, f)) {
+func (lm *lockManager) settleForLock(f *file) (code fabric.Code, final bool) {
+	switch code = fabric.CodeOf(lm.flushFile(lm.ctx, f)); code {
 	case fabric.OK, fabric.Fenced:
 	case fabric.Unavailable, fabric.Unknown, fabric.Canceled:
-		return false
+		return code, false
 	default:
 		f.mu.Lock()
 		f.lockLost = f.dirty
 		f.mu.Unlock()
 	}
-	return true
+	return code, true
 }
 
 // writer is a user of a portal's mounts.

@@ -117,6 +117,9 @@ func TestALockProtectsWhatWasWrittenUnderIt(t *testing.T) {
 					t.Run(fmt.Sprintf("%s/%s/%s/kind %d", what, end, how, kind), func(t *testing.T) {
 						lockSites(t, fabric.Policy{}, func(_ *local.Hub, a, b *farSite) {
 							a.furnishForLocks()
+							if kind == fabric.LockFlock { // fcntl stands for the locks that the hub knows
+								a.cacheLock(c.lock, kind)
+							}
 							ino, l := a.lock(c.lock, kind)
 							f := c.change(a)
 							want := before
@@ -388,6 +391,7 @@ func TestKeptLocks(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			lockSites(t, fabric.Policy{}, func(_ *local.Hub, a, b *farSite) {
 				a.furnishForLocks()
+				a.cacheLock("lock", fabric.LockPosix)
 				ino, l := a.lock("lock", fabric.LockPosix)
 				if c.keep {
 					l.File.(lockKeeper).KeepLocks()

@@ -73,6 +73,10 @@ func newSpoke(cfg Config, deps Deps) *Spoke {
 	}
 	s.parker = &parker{coherentState: state, commands: s.commands, upload: s.upload, putNow: s.putNow}
 	s.locks = &lockManager{coherentState: state, flusher: &s.flusher, flushFile: s.flushFile, current: locktable.New()}
+	s.locks.cached = &lockCache{
+		coherentState: state, commands: s.commands,
+		files: map[lockedFileKey]*lockedFile{}, contended: recent[fabric.Ino, contention]{limit: maxCachedLocks},
+	}
 	s.locks.lostHolders = &s.commands.lostHolders
 	s.recalls = &recaller{coherentState: state, markers: s.markers, locks: s.locks, flushFile: s.flushFile}
 	s.recovery = &recoverer{

@@ -39,14 +39,14 @@ func (s *Spoke) joinsWALIndex(ino fabric.Ino, l fabric.Lock) bool {
 func (s *Spoke) joinWALIndex(ino fabric.Ino, l fabric.Lock) error {
 	alone := l
 	alone.Exclusive = true
-	res, err := s.commands.sendOps(s.ctx, &namespace.TestLock{Ino: ino, Lock: alone}, &namespace.Lock{Ino: ino, Lock: l})
+	res, err := s.locks.cached.run(ino, l.Kind, &namespace.TestLock{Ino: ino, Lock: alone}, &namespace.Lock{Ino: ino, Lock: l})
 	if err != nil {
 		return err
 	}
 	if oldest := &res[0]; res[1].Code != fabric.OK || oldest.Code != fabric.Locked || s.locks.owns(&oldest.Lock) {
 		return codeError(res[1].Code)
 	}
-	_, err = s.commands.sendOps(s.ctx, &namespace.Unlock{Ino: ino, Lock: l})
+	_, err = s.locks.cached.run(ino, l.Kind, &namespace.Unlock{Ino: ino, Lock: l})
 	return cmp.Or(err, s.refuseWAL(ino))
 }
 

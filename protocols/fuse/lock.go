@@ -70,7 +70,7 @@ func (f *files) GetLk(cancel <-chan struct{}, in *fuse.LkIn, out *fuse.LkOut) fu
 	return fuse.OK
 }
 
-// SetLk takes or frees a lock at the hub. Before it reports a conflict, it waits for the release of files that were just
+// SetLk takes or frees a lock. Before it reports a conflict, it waits for the release of files that were just
 // closed.
 func (f *files) SetLk(cancel <-chan struct{}, in *fuse.LkIn) fuse.Status {
 	ctx := f.beginChange(cancel, in.Pid)
@@ -83,7 +83,7 @@ func (f *files) SetLk(cancel <-chan struct{}, in *fuse.LkIn) fuse.Status {
 	f.locks.noteLock(in)
 	closed := f.locks.closedLockers(in) // before the attempt: a release may finish right after it
 	err := f.locker().TryLock(ctx, f.ino(in.NodeId), f.lock(in))
-	if fabric.CodeOf(err) == fabric.Locked && f.locks.awaitReleases(ctx, closed) {
+	if fabric.CodeOf(err) == fabric.Locked && f.locks.awaitReleases(ctx, closed, releaseDelay) {
 		err = f.locker().TryLock(ctx, f.ino(in.NodeId), f.lock(in))
 	}
 	return f.setLockStatus(in, f.kept.recordLock(in, f.lock(in), err))
@@ -101,6 +101,9 @@ func (f *files) SetLkw(cancel <-chan struct{}, in *fuse.LkIn) fuse.Status {
 	}
 	defer ctx.end()
 	l := f.lock(in)
+	if l.Kind == fabric.LockFlock && l.Exclusive { // a program that closes and locks again should not queue at the hub behind itself
+		f.locks.awaitReleases(ctx, f.locks.closedLockers(in), releaseDelay/10)
+	}
 	return f.setLockStatus(in, f.kept.recordLock(in, l, f.locker().Lock(ctx, f.ino(in.NodeId), l)))
 }
 

@@ -117,9 +117,10 @@ func (lt *lockTracker) closedLockers(in *fuse.LkIn) (closed []*openFile) {
 	return closed
 }
 
-// awaitReleases waits for the release of files that were closed, and reports whether any was released.
-func (lt *lockTracker) awaitReleases(ctx context.Context, closed []*openFile) (freed bool) {
-	begun, cancel := context.WithTimeout(context.Background(), releaseDelay)
+// awaitReleases waits for the release of files that were closed, and reports whether any was released. It gives up on a
+// release that has not begun within patience.
+func (lt *lockTracker) awaitReleases(ctx context.Context, closed []*openFile, patience time.Duration) (freed bool) {
+	begun, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	for _, o := range closed {
 		select {

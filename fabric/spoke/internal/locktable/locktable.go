@@ -194,7 +194,7 @@ func (o *Owner) setLocked(granted namespace.Locks) {
 		clear(o.files)
 		o.guard = nil
 	}
-	guards := o.guard != nil && anyExclusive(o.granted)
+	guards := o.guard != nil && AnyExclusive(o.granted)
 	switch {
 	case guards && !o.guards:
 		o.t.guarding.Add(1)
@@ -204,7 +204,8 @@ func (o *Owner) setLocked(granted namespace.Locks) {
 	o.guards = guards
 }
 
-func anyExclusive(locks namespace.Locks) bool {
+// AnyExclusive reports whether one of the locks is exclusive.
+func AnyExclusive(locks namespace.Locks) bool {
 	return slices.ContainsFunc(locks, func(h namespace.GrantedLock) bool { return h.Exclusive })
 }
 
@@ -364,7 +365,7 @@ func (t *Table) Lose() (exclusive []fabric.Ino) {
 		if o.guards && o.guard.Writers != nil {
 			o.guard.Writers.Store(true)
 		}
-		if anyExclusive(o.granted) {
+		if AnyExclusive(o.granted) {
 			exclusive = append(exclusive, o.key.Ino)
 		}
 	}

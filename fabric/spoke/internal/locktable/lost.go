@@ -47,7 +47,7 @@ func (h *LostHolders) Has(group uint32) (has bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for key, o := range h.owners {
-		if o.Closed.Load() || !anyExclusive(o.locks) {
+		if o.Closed.Load() || !AnyExclusive(o.locks) {
 			delete(h.owners, key)
 		} else if o.Group == group {
 			has = true
