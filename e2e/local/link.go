@@ -20,6 +20,7 @@ type Link struct {
 	beside
 	rtt         time.Duration
 	slowContent atomic.Bool
+	slowEvents  atomic.Bool
 	severed     atomic.Bool
 	denied      atomic.Bool
 	resultDelay atomic.Int64
@@ -46,6 +47,9 @@ func (l *Link) Deny(on bool) { l.denied.Store(on) }
 
 // DelayContent makes fetches of content take a round trip too, from the next session on.
 func (l *Link) DelayContent() { l.slowContent.Store(true) }
+
+// DelayEvents makes a recall and its ack take a whole round trip. The time is added to the ack.
+func (l *Link) DelayEvents() { l.slowEvents.Store(true) }
 
 // DelayNextGrant holds back the reply to the next Acquire, so that other messages overtake it.
 func (l *Link) DelayNextGrant(by time.Duration) { l.grantDelay.Store(int64(by)) }
@@ -140,6 +144,9 @@ func (h farHub) Release(ctx context.Context, g []rights.Grant) error {
 
 // Ack implements spoke.Hub.
 func (h farHub) Ack(ctx context.Context, a []rights.Ack) error {
+	if h.l.slowEvents.Load() {
+		time.Sleep(h.l.rtt / 2)
+	}
 	return h.l.trip(func() error { return h.Hub.Ack(ctx, a) })
 }
 

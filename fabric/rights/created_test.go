@@ -48,3 +48,16 @@ func TestAcksOvertakeEachOther(t *testing.T) {
 		t.Errorf("the table waits for right %v", left)
 	}
 }
+
+func TestOneNodeAtATimeWaitsToWriteADirectory(t *testing.T) {
+	a, b, c := fabric.SessionID{1}, fabric.SessionID{2}, fabric.SessionID{3}
+	for right, waiting := range map[Right]int{R | D | W: 1, W: 2} {
+		table := NewTable(Config{})
+		table.Step(0, Led{Term: 1, Sessions: []Known{{a, 1}, {b, 2}, {c, 3}}, W: []Owned{{a, 7}}}, nil)
+		table.Step(0, Wanted{ID: 1, Session: b, Epoch: 2, Want: Want{Ino: 7, Right: right, Wait: true}}, nil)
+		table.Step(0, Wanted{ID: 2, Session: c, Epoch: 3, Want: Want{Ino: 7, Right: right, Wait: true}}, nil)
+		if got := table.Stats().Waiting; got != waiting || table.Has(c, 7) != 0 {
+			t.Errorf("%d wants of right %v wait, want %d", got, right, waiting)
+		}
+	}
+}

@@ -18,6 +18,10 @@ func (t *Table) wanted(now fabric.Instant, e Wanted, out []Effect) []Effect {
 	if len(i.queue) >= t.cfg.MaxQueue {
 		return append(out, GrantEffect{ID: e.ID, Session: s.id, Grant: Grant{Ino: i.ino}, Code: fabric.Unavailable})
 	}
+	if w.writesDir() && slices.ContainsFunc(i.queue, func(x *want) bool { return x.s != s && x.writesDir() }) {
+		// The other node's turn would void the entries that this one has cached, and a queue would grow with the number of nodes.
+		return t.answer(w, 0, out)
+	}
 	if e.Want.Right&W != 0 {
 		t.splitOthers(i, s)
 		t.assumeOldHolders(i)
@@ -29,6 +33,8 @@ func (t *Table) wanted(now fabric.Instant, e Wanted, out []Effect) []Effect {
 	t.coalesce(i, s)
 	return out
 }
+
+func (w *want) writesDir() bool { return w.want.Right&(D|W) == D|W }
 
 func (t *Table) withdrawn(now fabric.Instant, id uint64, out []Effect) []Effect {
 	w := t.wants[id]

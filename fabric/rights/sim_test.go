@@ -990,7 +990,11 @@ func (n *simNode) act() {
 	case 0, 1, 2:
 		n.acquire(Want{Ino: ino(), Right: []Right{R, D, R | D}[s.rng.IntN(3)], Wait: s.rng.IntN(2) == 0})
 	case 3, 4:
-		n.acquire(Want{Ino: ino(), Right: W, Wait: s.rng.IntN(2) == 0})
+		w := Want{Ino: ino(), Right: W, Wait: s.rng.IntN(2) == 0}
+		if w.Ino == simFiles[0] { // as for a directory
+			w.Right |= R | D
+		}
+		n.acquire(w)
 	case 5:
 		i := ino()
 		r, seq := n.held.Right(i)

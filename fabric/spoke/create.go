@@ -107,13 +107,38 @@ type createRun struct {
 	contention                 // for W
 	activeUntil fabric.Instant // a create before this time continues the run
 	acquiring   bool
-	creates     int // creates of this run that found the directory without W
-	pagesTried  int // length of the longest listing of this run that did not reach the end
+	creates     int    // creates of this run that found the directory without W
+	deferred    int    // creates since W was last recalled
+	iver        uint64 // of the directory at the latest create without W
+	pagesTried  int    // length of the longest listing of this run that did not reach the end
 
 	// For creates that cannot be deferred.
 	atHub     int
 	lastAtHub fabric.Instant
 	tooLarge  bool // to list
+}
+
+// createsWorthATurn is how many deferred creates clearly save more round trips than it takes to get W and give it back.
+const createsWorthATurn = 32
+
+// crowd is how many changes of a directory between two creates suggest that many nodes are writing there, as in a checkpoint.
+// All of them would wait for one node's turn.
+const crowd = 4
+
+// noteVersion records the directory's version at a create, and reports whether there seems to be a crowd.
+func (d *createRun) noteVersion(iver uint64) bool {
+	before := d.iver
+	d.iver = iver
+	return before != 0 && iver > before+crowd
+}
+
+// endTurn records a recall of W. The pause grows only while W does not pay.
+func (d *createRun) endTurn(now fabric.Instant, longest time.Duration) {
+	if d.deferred >= createsWorthATurn {
+		d.contention = contention{}
+	}
+	d.deferred = 0
+	d.noteRecall(now, longest)
 }
 
 // Deferring needs a complete listing. A run may list listPages pages, or one page for every createsPerPage creates.
@@ -152,12 +177,15 @@ func (v *view) noteCreateLocked(ctx context.Context, op *namespace.Make) error {
 	s := v.s
 	d := &s.meta.inode(op.Dir).creates
 	now := s.deps.Boot()
-	run := now < d.activeUntil && now >= d.contendedUntil
+	run := now < d.activeUntil && now >= d.contendedUntil || s.deferrer.ownsForRemovalLocked(op.Dir)
+	crowded := d.noteVersion(s.sess.ivers.newest(op.Dir)) && !s.exclusiveLocked(op.Dir)
 	if d.activeUntil = now.Add(s.cfg.Idle); !run {
 		d.creates, d.pagesTried = 0, 0
 		return nil
 	}
-	d.creates++
+	if d.creates++; crowded && d.creates < createsWorthATurn {
+		return nil
+	}
 	pages := d.pageBudget()
 	if known := s.meta.dirs[op.Dir]; pages == 0 && (known == nil || !known.complete) {
 		return nil
@@ -177,6 +205,10 @@ func (v *view) noteCreateLocked(ctx context.Context, op *namespace.Make) error {
 	}
 	if fabric.CodeOf(err) == fabric.TooBig {
 		d.pagesTried, d.activeUntil = max(d.pagesTried, pages), s.deps.Boot().Add(s.cfg.Idle) // time spent listing does not end the run
+	} else if fabric.CodeOf(err) == fabric.Unavailable {
+		if s.deps.Boot() >= d.contendedUntil { // otherwise a recall has just begun the pause
+			d.noteRecall(s.deps.Boot(), s.cfg.Shared)
+		}
 	} else if err != nil {
 		s.deps.Slog.Debug("cannot acquire directory; creates go to the hub", "ino", op.Dir, "err", err)
 		d.contendedUntil = s.deps.Boot().Add(s.cfg.Shared)
@@ -184,9 +216,11 @@ func (v *view) noteCreateLocked(ctx context.Context, op *namespace.Make) error {
 	return nil
 }
 
-// acquireDir gets what deferred ops in a directory need: all its entries, W, and its next cookie.
+// acquireDir gets what deferred ops in a directory need: all its entries, W, and its next cookie. It returns Unavailable
+// if other nodes are in the way.
 func (v *view) acquireDir(ctx context.Context, dir fabric.Ino, pages int) error {
 	s := v.s
+	began := s.deps.Boot()
 	a, err := v.searchDir(ctx, s.strict(), dir)
 	switch {
 	case err != nil:
@@ -204,25 +238,64 @@ func (v *view) acquireDir(ctx context.Context, dir fabric.Ino, pages int) error 
 	has := s.exclusiveLocked(dir)
 	s.mu.Unlock()
 	if !has {
-		if _, err := s.strict().acquire(ctx, rights.Want{Ino: dir, Right: rights.R | rights.D | rights.W, Wait: true}); err != nil {
+		if _, err := s.acquireAndHold(ctx, dir, rights.R|rights.D|rights.W); err != nil {
 			return err
 		}
 	}
 	s.mu.Lock()
-	numbered := d.nextCookieValid // checked only now, because others could add names until W arrived
-	s.mu.Unlock()
-	var res []namespace.OpResult
-	if !numbered {
-		res, err = s.commands.sendOps(ctx, &namespace.NextCookie{Dir: dir})
-	}
-	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.deferrer.noteUseLocked(dir, s.deps.Boot())
-	s.deferred.wake() // so that W is released when it is idle
-	if len(res) > 0 && res[0].Code == fabric.OK && s.exclusiveLocked(dir) {
-		// This is harmless if D was lost meanwhile: d is then no longer used.
-		d.nextCookie = max(d.nextCookie, res[0].Cookie)
-		d.nextCookieValid = true
+	defer func() {
+		s.deferrer.noteUseLocked(dir, s.deps.Boot())
+		s.deferred.wake() // so that W is released when it is idle
+	}()
+	if !s.exclusiveLocked(dir) {
+		return fabric.Unavailable
+	}
+	if !d.nextCookieValid { // checked only now, because others could add names until W arrived
+		err = s.deferrer.fetchCookiesLocked(ctx, dir)
+	}
+	s.meta.inode(dir).minHold.begin(began, s.deps.Boot(), s.cfg.Quantum)
+	return err
+}
+
+// cookiesPerCommand keeps the result within namespace.MaxResult.
+const cookiesPerCommand = 32
+
+// fetchCookiesLocked gets the next cookie of a directory, and those of others that a run of removals has taken. It releases
+// Spoke.mu while it waits.
+func (df *deferrer) fetchCookiesLocked(ctx context.Context, first fabric.Ino) error {
+	type request struct {
+		ino     fabric.Ino
+		d       *directory
+		foreign uint64
+	}
+	inos := []fabric.Ino{first}
+	for ino := range df.delegated {
+		if d := df.meta.dirs[ino]; ino != first && d != nil && !d.nextCookieValid {
+			inos = append(inos, ino)
+		}
+	}
+	slices.Sort(inos[1:])
+	var asked []request
+	var ops []namespace.Op
+	for _, ino := range inos {
+		if d := df.meta.dirs[ino]; d != nil && df.exclusiveLocked(ino) && len(ops) < cookiesPerCommand {
+			asked = append(asked, request{ino, d, d.foreignChanges})
+			ops = append(ops, &namespace.NextCookie{Dir: ino})
+		}
+	}
+	if len(ops) == 0 {
+		return fabric.Unavailable
+	}
+	df.mu.Unlock()
+	res, err := df.commands.sendOps(ctx, ops...)
+	df.mu.Lock()
+	for i := range res {
+		// This is harmless if D was lost meanwhile: q.d is then no longer used.
+		if q := asked[i]; res[i].Code == fabric.OK && q.d.foreignChanges == q.foreign && df.exclusiveLocked(q.ino) {
+			q.d.nextCookie = max(q.d.nextCookie, res[i].Cookie)
+			q.d.nextCookieValid = true
+		}
 	}
 	return err
 }

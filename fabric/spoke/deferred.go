@@ -63,6 +63,7 @@ func (v *view) tryDeferLocked(ctx context.Context, op namespace.Op) (r namespace
 		return r, false, nil
 	}
 	if m, ok := op.(*namespace.Make); ok && m.Name != "" {
+		s.deferrer.noteReplacementLocked(m)
 		if err := v.prepareDirLocked(ctx, m); err != nil {
 			return r, false, err
 		}
@@ -203,7 +204,8 @@ func (v *view) deferOpLocked(op namespace.Op) (r namespace.OpResult, ok bool) {
 	if !covered {
 		s.deferred.unprotected = seq
 	}
-	if step.Made() != 0 {
+	if m, ok := op.(*namespace.Make); ok {
+		s.meta.inodes[m.Dir].creates.deferred++
 		s.deferrer.inheritFromDirLocked(&r.Attr, covered)
 	}
 	s.applyResultLocked(ss, dirs, []namespace.Op{op}, namespace.Result{Ops: []namespace.OpResult{r}})

@@ -18,6 +18,7 @@ type directory struct {
 	complete        bool   // names that are not in entries do not exist
 	invalidated     bool   // another node has announced a change of it
 	ownChanges      uint64 // counts this node's changes, when sent and when answered
+	foreignChanges  uint64 // counts those that other nodes have announced
 	lastOwnChange   uint64 // metaCache.replies at the last of them
 	lastUsed        uint64
 	minIver         uint64        // nothing here was cached before this version of the directory

@@ -10,9 +10,9 @@ import (
 )
 
 // A node that had to wait for W keeps it for a minimum time as long as it is writing, so that sites that write one file
-// all make progress. The recall is merely handled late, as if the link were slow, so no guarantee depends on this file.
+// or directory all make progress. The recall is merely handled late, as if the link were slow, so no guarantee depends on it.
 
-// minHold is the time for which this node keeps W on a file against a recall. Spoke.mu guards it.
+// minHold is the time for which this node keeps W on an inode against a recall. Spoke.mu guards it.
 type minHold struct {
 	waiting int            // writers that have requested W
 	asked   fabric.Instant // when the first of them did
@@ -22,6 +22,11 @@ type minHold struct {
 
 // acquireWrite asks for W on behalf of a writer.
 func (s *Spoke) acquireWrite(ctx context.Context, ino fabric.Ino) (namespace.Inode, error) {
+	return s.acquireAndHold(ctx, ino, rights.W)
+}
+
+// acquireAndHold asks for rights that include W.
+func (s *Spoke) acquireAndHold(ctx context.Context, ino fabric.Ino, right rights.Right) (namespace.Inode, error) {
 	s.mu.Lock()
 	q := &s.meta.inode(ino).minHold
 	if q.waiting++; q.waiting == 1 {
@@ -34,7 +39,7 @@ func (s *Spoke) acquireWrite(ctx context.Context, ino fabric.Ino) (namespace.Ino
 		q.waiting--
 		s.broadcastLocked()
 	}()
-	return s.strict().acquire(ctx, rights.Want{Ino: ino, Right: rights.W, Wait: true})
+	return s.strict().acquire(ctx, rights.Want{Ino: ino, Right: right, Wait: true})
 }
 
 // beginMinHoldLocked starts the hold if a grant brings W to waiting writers.
@@ -45,11 +50,14 @@ func (s *coherentState) beginMinHoldLocked(g rights.Grant) {
 	}
 	s.broadcastLocked() // a recall may be waiting for this grant
 	if g.Right&rights.W != 0 {
-		now := s.deps.Boot()
-		length, idle := rights.MinHold(now.Sub(n.minHold.asked), s.cfg.Quantum)
-		n.minHold.until = now.Add(length)
-		n.minHold.idle = idle
+		n.minHold.begin(n.minHold.asked, s.deps.Boot(), s.cfg.Quantum)
 	}
+}
+
+// begin starts the hold of writers that have waited since asked.
+func (h *minHold) begin(asked, now fabric.Instant, most time.Duration) {
+	length, idle := rights.MinHold(now.Sub(asked), most)
+	h.until, h.idle = now.Add(length), idle
 }
 
 // handleRecall starts a recall, at once or at the end of the minimum hold time.
@@ -57,6 +65,9 @@ func (rc *recaller) handleRecall(ss *session, r rights.Recall) {
 	rc.mu.Lock()
 	n := rc.meta.inodes[r.Ino]
 	overtook := n != nil && recallOvertookGrant(ss, n, r)
+	if n != nil && n.state.Type == fabric.TypeDir && r.Kind == rights.RecallPublish {
+		r.Kind = rights.Shared // as in startRecall, so it must wait for the hold
+	}
 	rc.mu.Unlock()
 	if n == nil || rc.cfg.Quantum < 0 {
 		rc.startRecall(ss, r)
@@ -114,12 +125,13 @@ func (rc *recaller) inMinHold(ss *session, n *inode) (a writeActivity, ok bool) 
 	rc.mu.Lock()
 	defer rc.mu.Unlock()
 	now := rc.deps.Boot()
-	if now >= n.minHold.until || !ss.rights.Valid(now, n.ino, rights.W) || ss.rights.Recalled(n.ino) {
+	preparing := n.creates.acquiring && n.minHold.idle > 0 // W on a directory is of no use before its next cookie is here
+	if now >= n.minHold.until && !preparing || !ss.rights.Valid(now, n.ino, rights.W) || ss.rights.Recalled(n.ino) {
 		return a, false
 	}
 	f := n.file
 	if f == nil {
-		return writeActivity{idle: n.minHold.idle}, true
+		return writeActivity{iver: n.state.Iver, flushing: preparing, idle: n.minHold.idle}, true
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()

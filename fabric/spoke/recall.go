@@ -81,7 +81,7 @@ func (rc *recaller) startGivesLocked(ss *session, out []rights.CacheEffect) {
 			n.private, n.sole = false, false
 			n.creates.activeUntil = 0
 			if give.Had&rights.W != 0 {
-				n.creates.noteRecall(rc.deps.Boot(), rc.cfg.Shared)
+				n.creates.endTurn(rc.deps.Boot(), rc.cfg.Shared)
 			}
 		}
 		if give.Had&rights.W == 0 && !ss.grantedWriteSinceLocked(r) {
@@ -286,6 +286,7 @@ func (rc *recaller) reportProgress(ctx context.Context, ss *session, r rights.Re
 func (s *coherentState) handleInvalidationLocked(ss *session, v rights.Invalidation) {
 	ack := rights.Ack{Ino: v.Ino, Seq: v.Seq, Change: v.Change}
 	if d := s.meta.dirs[v.Ino]; d != nil {
+		d.foreignChanges++
 		d.nextCookieValid, d.startedEmpty = false, false // the other node may use cookies that no Push shows
 		if d.idleDeltas++; d.idleDeltas <= s.cfg.IdleDeltas+len(d.entries)/s.cfg.Page && len(d.entries) < s.cfg.Inodes {
 			ack.Kept = rights.R | rights.D

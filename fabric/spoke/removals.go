@@ -18,6 +18,9 @@ type removalRun struct {
 	ahead       map[fabric.Ino]fabric.Ino // files whose W was taken ahead, and their directories
 	acquiring   bool
 	pausedUntil fabric.Instant // after a request that has not helped
+
+	last       entryName  // of the latest removal
+	replacedIn fabric.Ino // the directory in which a removed name was last created again
 }
 
 const (
@@ -34,6 +37,7 @@ func (df *deferrer) prepareRemovalLocked(ctx context.Context, op *namespace.Remo
 	if dir == nil || !dir.stateValid || op.Who.May(&dir.state.Attr, fabric.PermWrite) == 0 {
 		return
 	}
+	run.last = entryName{op.Dir, op.Name}
 	length := df.countRemovalLocked(dir, op.Name)
 	if df.deferrableLocked(op) || length < removalsToRun || run.acquiring ||
 		df.deps.Boot() < max(run.pausedUntil, dir.creates.contendedUntil) {
@@ -70,6 +74,19 @@ func (df *deferrer) countRemovalLocked(dir *inode, name string) int {
 		length += df.removalsInLocked(dir.state.Parent)
 	}
 	return length
+}
+
+// noteReplacementLocked notices a program that replaces files, as git checkout does. Each directory in which it does so counts
+// as removed, so that the run spreads to that directory's siblings.
+func (df *deferrer) noteReplacementLocked(op *namespace.Make) {
+	run := &df.removals
+	if run.last != (entryName{op.Dir, op.Name}) || run.replacedIn == op.Dir {
+		return
+	}
+	run.replacedIn = op.Dir
+	if parent := df.meta.inodes[df.meta.parentOf(op.Dir)]; parent != nil && parent.ino != op.Dir {
+		parent.dirRuns().removals.add(df.deps.Boot(), df.cfg.Idle, 2)
+	}
 }
 
 func (df *deferrer) removalsInLocked(dir fabric.Ino) int {
