@@ -2,6 +2,7 @@ package conform
 
 import (
 	"bufio"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -10,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/e2e/harness"
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/system"
 )
 
 // twoSites mounts a namespace at a hub and at a spoke, and makes a file there.
@@ -18,6 +21,13 @@ func twoSites(t *testing.T, name, content string) (a, b string) {
 	s := local(t)
 	other, err := s.Join(t.Context(), "other")
 	if err != nil {
+		t.Fatal(err)
+	}
+	site := system.Site{ // at the newest version, nodes cache locks
+		Level: fabric.Spoken().Max, Grants: []system.Grant{{Namespace: "main"}},
+		Portals: []system.Portal{{Name: "main", Namespace: "main", Path: "/"}},
+	}
+	if err := errors.Join(s.Spoke.Serve(t.Context(), site), other.Serve(t.Context(), site)); err != nil {
 		t.Fatal(err)
 	}
 	a, b = mount(t, s.Spoke), mount(t, other)

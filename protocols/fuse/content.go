@@ -84,8 +84,8 @@ func (f *files) Create(cancel <-chan struct{}, in *fuse.CreateIn, name string, o
 	ctx := f.beginChange(cancel, in.Pid)
 	defer ctx.end()
 	for range maxRaces {
-		if err := f.create(ctx, in, name, out); fabric.CodeOf(err) != fabric.Stale {
-			return f.status(err)
+		if st := f.statusIn(ctx, f.create(ctx, in, name, out), in.NodeId); st != fuse.Status(syscall.ESTALE) {
+			return st
 		}
 	}
 	return f.status(fabric.Stale)

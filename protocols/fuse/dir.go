@@ -31,7 +31,7 @@ func (f *files) OpenDir(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenO
 	if err == nil && got == 0 {
 		err = fabric.Denied
 	}
-	if err != nil {
+	if err != nil && !f.removedDir(ctx, err, in.NodeId) { // a removed directory can be opened, and is empty
 		return f.status(err)
 	}
 	out.OpenFlags = f.dirFlags(f.ino(in.NodeId))

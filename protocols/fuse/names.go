@@ -27,7 +27,7 @@ func (f *files) Lookup(cancel <-chan struct{}, h *fuse.InHeader, name string, ou
 			return fuse.OK
 		}
 		if err != nil {
-			return f.status(err)
+			return f.statusIn(ctx, err, h.NodeId)
 		}
 		if _, again := f.retries.of(h.Pid); !again || fabric.CodeOf(f.retries.pin(ctx, fs, h.Pid, &a)) != fabric.Stale {
 			f.cache.found(h.NodeId, name, a, asked, out)
@@ -153,7 +153,7 @@ func (f *files) make(cancel <-chan struct{}, h *fuse.InHeader, name string, spec
 	defer ctx.end()
 	a, _, err := f.as(ctx, h).Make(ctx, f.ino(h.NodeId), name, spec)
 	if err != nil {
-		return f.status(err)
+		return f.statusIn(ctx, err, h.NodeId)
 	}
 	f.cache.entry(&a, out)
 	return fuse.OK
@@ -199,7 +199,7 @@ func (f *files) Link(cancel <-chan struct{}, in *fuse.LinkIn, name string, out *
 	defer ctx.end()
 	a, err := f.tmpfiles.link(ctx, f.as(ctx, &in.InHeader, f.ino(in.Oldnodeid)), in.Oldnodeid, f.ino(in.NodeId), name)
 	if err != nil {
-		return f.status(err)
+		return f.statusIn(ctx, err, in.NodeId)
 	}
 	f.cache.entry(&a, out)
 	return fuse.OK
@@ -210,7 +210,7 @@ func (f *files) Unlink(cancel <-chan struct{}, h *fuse.InHeader, name string) fu
 	ctx := f.beginChange(cancel, h.Pid)
 	defer ctx.end()
 	_, err := f.as(ctx, h).Remove(ctx, f.ino(h.NodeId), name, fabric.RemoveFile, fabric.Cond{})
-	return f.status(err)
+	return f.statusIn(ctx, err, h.NodeId)
 }
 
 // Rmdir implements fuse.RawFileSystem.
@@ -218,7 +218,7 @@ func (f *files) Rmdir(cancel <-chan struct{}, h *fuse.InHeader, name string) fus
 	ctx := f.beginChange(cancel, h.Pid)
 	defer ctx.end()
 	_, err := f.as(ctx, h).Remove(ctx, f.ino(h.NodeId), name, fabric.RemoveDir, fabric.Cond{})
-	return f.status(err)
+	return f.statusIn(ctx, err, h.NodeId)
 }
 
 // Rename implements fuse.RawFileSystem.
@@ -243,7 +243,7 @@ func (f *files) Rename(cancel <-chan struct{}, in *fuse.RenameIn, old, name stri
 		involved = append(involved, slices.DeleteFunc([]fabric.Ino{src.Ino, dst.Ino}, func(i fabric.Ino) bool { return i == 0 })...)
 	}
 	_, _, err := f.as(ctx, &in.InHeader, involved...).Rename(ctx, f.ino(in.NodeId), old, f.ino(in.Newdir), name, m)
-	return f.status(err)
+	return f.statusIn(ctx, err, in.NodeId, in.Newdir)
 }
 
 // Access implements fuse.RawFileSystem.
