@@ -132,8 +132,6 @@ func (m *machine) returnLock(o *ReturnLock) OpResult {
 		t = t.With(h)
 	}
 	m.putLocks(o.Ino, t)
-	if !t.of(m.sess.ID) {
-		m.v.Delete(sessionInoKey(keyLocked, m.sess.ID, o.Ino))
-	}
+	m.noteLockHolder(o.Ino, t, m.sess.ID)
 	return OpResult{}
 }

@@ -52,8 +52,8 @@ const (
 	RecallPublish                   // flush, publish, keep W; or keep only R if nothing is being written
 )
 
-// Message is an event from the hub to a spoke node: *Recall, *Invalidation, *Push, *Waiting, *LockAvailable or
-// *BlobRequest.
+// Message is an event from the hub to a spoke node: *Recall, *Invalidation, *Push, *Waiting, *LockAvailable,
+// *ClientMoved or *BlobRequest.
 type Message interface{ message() }
 
 // Recall asks for rights back. Seq is the newest grant on Ino that it revokes. A grant up to Seq that arrives later is

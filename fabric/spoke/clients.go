@@ -38,9 +38,7 @@ type clientClaim struct {
 }
 
 // ClaimsClients reports whether the hub supports ClaimClient.
-func (s *Spoke) ClaimsClients() bool {
-	return s.deps.ClusterVersion != nil && s.deps.ClusterVersion() >= fabric.VersionSiteClients
-}
+func (s *Spoke) ClaimsClients() bool { return s.clusterHas(fabric.VersionSiteClients) }
 
 // ClaimClient makes this node the one that serves an NFS client. It fails with Precondition if the client has gone on to
 // another node. ctx ends only the wait for a lease, since nobody would release a claim whose outcome is unknown.

@@ -123,7 +123,7 @@ func (c Config) version4Config() nfs4.Config {
 	return nfs4.Config{
 		MaxIO: c.MaxIO, MaxRecord: c.MaxRecord, MaxList: c.MaxList, Lease: c.Lease, Delegations: c.Delegations, Meter: c.Meter,
 		Clients: c.Clients, Sessions: c.Sessions, Slots: c.Slots, Operations: c.Operations, States: c.States,
-		Hub: c.ClientHub, Siblings: c.Siblings,
+		LockGrace: c.LockGrace, Hub: c.ClientHub, Siblings: c.Siblings,
 	}
 }
 

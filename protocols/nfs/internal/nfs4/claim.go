@@ -61,7 +61,7 @@ func (c *compound) claimCurrent() {
 		return
 	}
 	v.recovering = v.recovering || !isClosed(v.reclaimed)
-	go c.s.runClaim(cl, cs.claims[cl.key], at.Portal.Name(), v.describeLocked(c.s.cfg.Lease))
+	go c.s.runClaim(cl, cs.claims[cl.key], at.Portal.Name(), v.describeLocked(max(c.s.cfg.Lease, c.s.cfg.LockGrace)))
 	cs.claims[cl.key] = cl
 }
 

@@ -19,7 +19,7 @@ import (
 type Config struct {
 	MaxIO, MaxRecord, MaxList                    int
 	Clients, Sessions, Slots, Operations, States int
-	Lease                                        time.Duration
+	Lease, LockGrace                             time.Duration
 	Delegations                                  string
 	Meter                                        *observe.Meter
 	Hub                                          Hub      // may be nil
