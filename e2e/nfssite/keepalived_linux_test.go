@@ -25,7 +25,7 @@ func TestKeepalived(t *testing.T) {
 		s.startKeepalived(n)
 	}
 	s.awaitAddress(s.nodes...)
-	j := s.startJob(floating, map[string]string{"4.2": "timeo=30", "3": version3 + ",timeo=30"},
+	j := s.startJob(floating, map[string]string{"4.2": "vers=4.2", "3": version3 + ",timeo=30"},
 		"reader:4.2 holder:4.2 counter:4.2 reader:3 writer:3")
 	clear(j.longest)
 
