@@ -63,6 +63,10 @@ const (
 	opNextCookie     Opcode = 21
 	opReintegrate    Opcode = 22
 	opReserveInodes  Opcode = 23
+	opClaimClient    Opcode = 24
+	opReleaseClient  Opcode = 25
+	opReclaimOrphan  Opcode = 26
+	opExpireClient   Opcode = 27
 	opOpenSession    Opcode = 32
 	opCloseSession   Opcode = 33
 	opExpireSession  Opcode = 34
@@ -114,6 +118,9 @@ const (
 	opDescribedPage   Opcode = 89
 	opSetExport       Opcode = 90
 	opSourcePage      Opcode = 91
+
+	opCacheLock  Opcode = 28
+	opReturnLock Opcode = 29
 )
 
 // Expect is the inode that a name referred to (0 if none) when the hub recorded the op's intents. If the name has

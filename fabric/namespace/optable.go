@@ -41,6 +41,8 @@ func init() {
 	register("drophold", bySession|readOnlyOK, (*machine).dropHold)
 
 	// Locks
+	register("cachelock", bySession, (*machine).cacheLock)
+	register("returnlock", bySession, (*machine).returnLock)
 	register("lock", bySession, (*machine).lock)
 	register("unlock", bySession, (*machine).unlock)
 	register("testlock", bySession, (*machine).testLock)
@@ -68,6 +70,12 @@ func init() {
 	register("grantw", byHub, (*machine).grantW)
 	register("dropw", byHub, func(m *machine, o *DropW) OpResult { return m.dropAllW(o.Session, o.Inos) })
 	register("revoke", byHub, func(m *machine, o *Revoke) OpResult { return m.dropAllW(o.Session, o.Inos) })
+
+	// NFS clients
+	register("claimclient", bySession|readOnlyOK, (*machine).claimClient)
+	register("releaseclient", bySession|readOnlyOK, (*machine).releaseClient)
+	register("reclaimorphan", bySession|readOnlyOK, (*machine).reclaimOrphan)
+	register("expireclient", byHub, (*machine).expireClient)
 
 	// Packs and garbage collection
 	register("packbegin", byHub, (*machine).packBegin)

@@ -52,8 +52,8 @@ const (
 	RecallPublish                   // flush, publish, keep W; or keep only R if nothing is being written
 )
 
-// Message is an event from the hub to a spoke node: *Recall, *Invalidation, *Push, *Waiting, *LockAvailable or
-// *BlobRequest.
+// Message is an event from the hub to a spoke node: *Recall, *Invalidation, *Push, *Waiting, *LockAvailable,
+// *ClientMoved or *BlobRequest.
 type Message interface{ message() }
 
 // Recall asks for rights back. Seq is the newest grant on Ino that it revokes. A grant up to Seq that arrives later is
@@ -134,7 +134,7 @@ type BlobRequest struct {
 func (*BlobRequest) message() {}
 
 // LockAvailable says that a lock for which an owner at this node waits is free. The hub reserves it for that owner for
-// a moment.
+// a moment. With the owner of a cached lock, it recalls that lock instead.
 type LockAvailable struct {
 	Ino   fabric.Ino
 	Kind  fabric.LockKind

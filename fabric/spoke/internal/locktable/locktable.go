@@ -89,11 +89,12 @@ func (t *Table) SetInherited(may bool) { t.inherited.Store(may) }
 func (t *Table) Inherited() bool { return t.inherited.Load() }
 
 // OutlivesProcess reports whether the session has locks whose owners will still be there when this process has ended.
+// Locks that move with their client do not need the session.
 func (t *Table) OutlivesProcess() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for key, o := range t.owners {
-		if (key.Kind == fabric.LockNFS || o.kept) && len(o.granted) > 0 {
+	for _, o := range t.owners {
+		if slices.ContainsFunc(o.granted, func(h namespace.GrantedLock) bool { return o.kept || h.Kind == fabric.LockNFS && !h.Moves() }) {
 			return true
 		}
 	}
@@ -194,7 +195,7 @@ func (o *Owner) setLocked(granted namespace.Locks) {
 		clear(o.files)
 		o.guard = nil
 	}
-	guards := o.guard != nil && anyExclusive(o.granted)
+	guards := o.guard != nil && AnyExclusive(o.granted)
 	switch {
 	case guards && !o.guards:
 		o.t.guarding.Add(1)
@@ -204,7 +205,8 @@ func (o *Owner) setLocked(granted namespace.Locks) {
 	o.guards = guards
 }
 
-func anyExclusive(locks namespace.Locks) bool {
+// AnyExclusive reports whether one of the locks is exclusive.
+func AnyExclusive(locks namespace.Locks) bool {
 	return slices.ContainsFunc(locks, func(h namespace.GrantedLock) bool { return h.Exclusive })
 }
 
@@ -364,7 +366,7 @@ func (t *Table) Lose() (exclusive []fabric.Ino) {
 		if o.guards && o.guard.Writers != nil {
 			o.guard.Writers.Store(true)
 		}
-		if anyExclusive(o.granted) {
+		if AnyExclusive(o.granted) {
 			exclusive = append(exclusive, o.key.Ino)
 		}
 	}
