@@ -49,17 +49,18 @@ func openRig(t *testing.T, voters int) *rig {
 	seed := rand.Uint64()
 	t.Log("seed", seed)
 	r := &rig{net: harness.OpenNet(t), store: harness.OpenMinIO(t), disks: map[string]*crashfs.Disk{}, chance: rand.New(rand.NewPCG(seed, 0))}
-	spec := harness.Spec{Lease: lease, Cluster: true, Store: r.proxy(t), Net: r.net, Jumps: true}
-	spec.Disk = func(dir string) (unmount func() error, err error) {
-		r.disks[dir], err = crashfs.Mount(dir)
-		return r.disks[dir].Unmount, err
-	}
+	spec := harness.Spec{Lease: lease, Cluster: true, Store: r.proxy(t), Net: r.net, Jumps: true, Disk: r.mountDisk}
 	r.World, r.spokes, r.mounts = openCluster(t, voters, spec)
 	must(t, os.Mkdir(filepath.Join(r.mounts[east], "bystanders"), 0o755))
 	for i := range bystanders {
 		must(t, write(filepath.Join(r.mounts[east], "bystanders"), i))
 	}
 	return r
+}
+
+func (r *rig) mountDisk(dir string) (unmount func() error, err error) {
+	r.disks[dir], err = crashfs.Mount(dir)
+	return r.disks[dir].Unmount, err
 }
 
 // proxy shows the store in the rig's network.
@@ -119,7 +120,8 @@ var faults = []fault{
 	{"store stopped", round.stopStore, true},
 	{"store slow", func(r round) { r.hinderStore(func(http.ResponseWriter) bool { time.Sleep(time.Second); return true }) }, true},
 	{"store answers 503", func(r round) {
-		r.hinderStore(func(w http.ResponseWriter) bool { w.WriteHeader(http.StatusServiceUnavailable); return false })
+		refuse := func(w http.ResponseWriter) bool { w.WriteHeader(http.StatusServiceUnavailable); return false }
+		r.hinderStore(refuse, "SpokefsBucketFailing")
 	}, true},
 }
 
@@ -140,6 +142,7 @@ func TestFiveVoters(t *testing.T) {
 			n.Kill()
 		}
 		r.progress(west, east)
+		r.awaitMissed(two...)
 		for _, n := range two {
 			must(r.t, n.Start(r.t.Context()))
 		}
@@ -197,6 +200,20 @@ func (r round) leader() *harness.Node {
 	return n
 }
 
+// hubBesides returns a hub node that is none of these.
+func (r round) hubBesides(nodes ...*harness.Node) *harness.Node {
+	return slices.DeleteFunc(r.Hubs(), func(n *harness.Node) bool { return slices.Contains(nodes, n) })[0]
+}
+
+// awaitMissed waits until the rest of the hub reports that it misses spoke nodes, or hub nodes.
+func (r round) awaitMissed(nodes ...*harness.Node) {
+	code := "SpokefsHubNodeDown"
+	if slices.Contains(r.spokes, nodes[0]) {
+		code = "SpokefsNodeUnreachable"
+	}
+	awaitFinding(r.t, r.hubBesides(nodes...), code)
+}
+
 // outlast lets a fault last beyond a lease, and until some sites have got on in spite of it. All the while east
 // can read what west has not touched.
 func (r round) outlast(sites ...int) {
@@ -237,6 +254,7 @@ func (r round) stop(n *harness.Node, goOn ...int) {
 	must(r.t, n.Signal(syscall.SIGSTOP))
 	defer n.Signal(syscall.SIGCONT)
 	r.outlast(goOn...)
+	r.awaitMissed(n)
 }
 
 // ways says whether a cut takes the answers too.
@@ -259,6 +277,10 @@ func (r round) partition(from, to []*harness.Node, w ways, goOn ...int) {
 	r.cut(from, to, w)
 	defer func() { must(r.t, r.net.Heal()) }()
 	r.outlast(goOn...)
+	if len(to) < len(from) {
+		from = to
+	}
+	r.awaitMissed(from...)
 }
 
 func (r round) flap() {
@@ -291,6 +313,7 @@ func (r round) fillSpoke() {
 		return nil
 	})
 	r.progress(east)
+	awaitFinding(r.t, r.spokes[west], "SpokefsJournalDiskFailing")
 }
 
 // fillLeader fills the leader's disk. A node that cannot write its log exits, and the others continue.
@@ -298,6 +321,11 @@ func (r round) fillLeader() {
 	n := r.leader()
 	full := &r.disks[n.Data()].Full
 	full.Store(true)
+	r.outliveNode(n, func() { full.Store(false) })
+}
+
+// outliveNode waits until a hub node has stopped itself and the others go on. It starts the node again after heal.
+func (r round) outliveNode(n *harness.Node, heal func()) {
 	harness.Eventually(r.t, "the node ends", func() error {
 		if n.Running() {
 			return errors.New("it runs")
@@ -305,7 +333,8 @@ func (r round) fillLeader() {
 		return nil
 	})
 	r.progress(west, east)
-	full.Store(false)
+	r.awaitMissed(n)
+	heal()
 	must(r.t, n.Start(r.t.Context()))
 }
 
@@ -329,11 +358,15 @@ func (r round) blackout(nodes ...*harness.Node) {
 func (r round) stopStore() {
 	r.store.Kill()
 	r.outlast()
+	awaitFinding(r.t, r.Hub, "SpokefsBucketFailing")
 	must(r.t, r.store.Start(r.t.Context()))
 }
 
-func (r round) hinderStore(hinder func(http.ResponseWriter) bool) {
+func (r round) hinderStore(hinder func(http.ResponseWriter) bool, findings ...string) {
 	r.hinder.Store(&hinder)
 	defer r.hinder.Store(nil)
 	r.outlast()
+	for _, code := range findings {
+		awaitFinding(r.t, r.Hub, code)
+	}
 }

@@ -129,6 +129,7 @@ func TestStaleOK(t *testing.T) {
 	})
 	readAll()
 	p.says(p.spoke, "lapsed", "status")
+	awaitFinding(t, p.spoke, "SpokefsHubUnreachable")
 	if answer := p.head("file"); answer.StatusCode != http.StatusOK || answer.Header.Get("x-spokefs-stale") == "" {
 		t.Errorf("%s, %v", answer.Status, answer.Header)
 	}
@@ -158,6 +159,7 @@ func TestFailAfter(t *testing.T) {
 	if answer := p.head("file"); answer.StatusCode != http.StatusServiceUnavailable {
 		t.Errorf("S3: %s", answer.Status)
 	}
+	awaitFinding(t, p.spoke, "SpokefsLeaseLapsed")
 	p.must(p.Hub.Start(t.Context()))
 	harness.Eventually(t, "the hub has the file", func() error {
 		if r := dialS3(t, p.World, p.Hub).do(harness.FileOp{Kind: harness.ReadFile, Path: "file"}); string(r.Data) != "synced and kept" {

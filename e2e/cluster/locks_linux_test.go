@@ -20,6 +20,7 @@ func TestAJobThatLostItsLockChangesNothing(t *testing.T) {
 	must(t, k.spoke.Signal(syscall.SIGSTOP))
 	holder.send(`open("list", "w")`)
 	rival.expect(`with open("lock") as l, open("list", "w") as f: fcntl.flock(l, fcntl.LOCK_EX); f.write("rival"); f.flush(); os.fsync(f)`, "ok")
+	awaitFinding(t, k.world.Hub, "SpokefsNodeUnreachable")
 	must(t, k.spoke.Signal(syscall.SIGCONT))
 	if got := holder.result(); got != "EIO" {
 		t.Errorf("the open that waited: %s", got)

@@ -155,6 +155,7 @@ func TestSiteJournalSurvivesItsNode(t *testing.T) {
 				harness.Eventually(t, "the file is published", func() error { return p.hubHas(name, data) })
 			}
 			p.awaitNoOrphans()
+			awaitFinding(t, p.world.Hub, "SpokefsNodeUnreachable")
 			must(t, p.world.Hub.Admin.Write(t.Context(), "main", "/step-9/weights", strings.NewReader("newer")))
 
 			if signal == syscall.SIGKILL {
@@ -187,6 +188,7 @@ func TestSiteJournalCopyGrowsOld(t *testing.T) {
 		t.Errorf("fsync returned without a copy and without the hub: %+v", n)
 	}
 	p.awaitCopy(false)
+	awaitFinding(t, p.writer, "SpokefsJournalCopyMissing")
 	harness.Eventually(t, "the file is published", func() error { return p.hubHas("file", []byte("new")) })
 	p.writer.Kill()
 	must(t, p.keeper.Signal(syscall.SIGCONT))

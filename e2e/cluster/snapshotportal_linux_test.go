@@ -202,6 +202,7 @@ func TestASnapshotIsServedWithoutTheHubOnlyIfItsPortalAllows(t *testing.T) {
 
 	w.Hub.Kill()
 	w.awaitEnd(ending)
+	awaitFinding(t, node, "SpokefsHubUnreachable")
 	for name, use := range lasting {
 		if err := use(); err != nil {
 			t.Errorf("%s: %v", name, err)

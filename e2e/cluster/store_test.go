@@ -18,7 +18,7 @@ const outage = 8 * time.Second
 // While the store of packs is dead, or answers 503, writes wait or fail; nothing acknowledged is
 // lost, and all comes good when it is back.
 func TestStoreAway(t *testing.T) {
-	for name, away := range map[string]func(t *testing.T, m *harness.MinIO) (front *harness.MinIO, strike func()){
+	for name, away := range map[string]func(t *testing.T, m *harness.MinIO) (front *harness.MinIO, strike func(meanwhile func())){
 		"killed": killed, "503": unavailable,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -28,17 +28,22 @@ func TestStoreAway(t *testing.T) {
 			t.Parallel() // most of its time is waiting
 			front, strike := away(t, harness.OpenMinIO(t))
 			p := start(t, front)
-			p.strike(p.away, strike)
+			p.strike(p.away, func() {
+				strike(func() {
+					time.Sleep(outage)
+					awaitFinding(t, p.world.Hub, "SpokefsBucketFailing")
+				})
+			})
 			p.check()
 		})
 	}
 }
 
 // killed is a store that dies without warning.
-func killed(t *testing.T, m *harness.MinIO) (*harness.MinIO, func()) {
-	return m, func() {
+func killed(t *testing.T, m *harness.MinIO) (*harness.MinIO, func(func())) {
+	return m, func(meanwhile func()) {
 		m.Kill()
-		time.Sleep(outage)
+		meanwhile()
 		if err := m.Start(t.Context()); err != nil {
 			t.Error(err)
 		}
@@ -46,7 +51,7 @@ func killed(t *testing.T, m *harness.MinIO) (*harness.MinIO, func()) {
 }
 
 // unavailable is a store behind a proxy that answers 503 when told.
-func unavailable(t *testing.T, m *harness.MinIO) (*harness.MinIO, func()) {
+func unavailable(t *testing.T, m *harness.MinIO) (*harness.MinIO, func(func())) {
 	to, err := url.Parse(m.Endpoint)
 	if err != nil {
 		t.Fatal(err)
@@ -67,9 +72,9 @@ func unavailable(t *testing.T, m *harness.MinIO) (*harness.MinIO, func()) {
 	}))
 	t.Cleanup(srv.Close)
 	front := &harness.MinIO{Endpoint: srv.URL, Access: m.Access, Secret: m.Secret, Bucket: m.Bucket}
-	return front, func() {
+	return front, func(meanwhile func()) {
 		refuse.Store(true)
-		time.Sleep(outage)
+		meanwhile()
 		refuse.Store(false)
 		if refused.Load() == 0 {
 			t.Error("the hub asked nothing of the store meanwhile")

@@ -26,6 +26,8 @@ const block = 4096
 type Disk struct {
 	// Full makes it answer ENOSPC to writes that need a new block.
 	Full atomic.Bool
+	// Hinder, if set, comes before each write and fsync. It may wait, and returns the call's error or 0.
+	Hinder atomic.Pointer[func(fsync bool) syscall.Errno]
 
 	dir string
 
@@ -63,6 +65,13 @@ func (d *Disk) mount() error {
 		MountOptions: fuse.MountOptions{Name: "crashfs", DirectMountStrict: true, DisableXAttrs: true, MaxWrite: 1 << 20},
 	})
 	return err
+}
+
+func (d *Disk) hinder(fsync bool) syscall.Errno {
+	if hinder := d.Hinder.Load(); hinder != nil {
+		return (*hinder)(fsync)
+	}
+	return 0
 }
 
 // Unmount takes the disk away.

@@ -138,6 +138,9 @@ func (n *node) Read(_ context.Context, _ fs.FileHandle, p []byte, off int64) (fu
 }
 
 func (n *node) Write(_ context.Context, _ fs.FileHandle, p []byte, off int64) (uint32, syscall.Errno) {
+	if errno := n.disk.hinder(false); errno != 0 {
+		return 0, errno
+	}
 	defer n.lock()()
 	at := off
 	for at < off+int64(len(p)) && (n.blocks[at/block] != nil || !n.disk.Full.Load()) {
@@ -151,6 +154,9 @@ func (n *node) Write(_ context.Context, _ fs.FileHandle, p []byte, off int64) (u
 }
 
 func (n *node) Fsync(context.Context, fs.FileHandle, uint32) syscall.Errno {
+	if errno := n.disk.hinder(true); errno != 0 {
+		return errno
+	}
 	defer n.lock()()
 	n.sync()
 	return 0
