@@ -92,16 +92,20 @@ func TestRoundTripsOfEverydayWork(t *testing.T) {
 }
 
 func TestCreatesAreLocalAgainSoonAfterAListing(t *testing.T) {
-	twoSites(t, fabric.Policy{}, func(t *testing.T, _ *local.Hub, a, b *farSite) {
-		a.unpack("d", 10)
-		b.entries("d")
-		time.Sleep(2 * time.Second)
-		a.add("d/first", "")
-		a.add("d/second", "")
-		if n := trips(func() { a.add("d/third", "") }); n != 0 {
-			t.Errorf("a create took %d round trips", n)
-		}
-	})
+	for _, listed := range []string{"d", "."} {
+		twoSites(t, fabric.Policy{}, func(t *testing.T, _ *local.Hub, a, b *farSite) {
+			a.unpack("d", 10)
+			b.entries(listed)
+			time.Sleep(2 * time.Second)
+			t.Logf("the first two creates after a listing of %q: %d round trips", listed, trips(func() {
+				a.add("d/first", "")
+				a.add("d/second", "")
+			}))
+			if n := trips(func() { a.add("d/third", "") }); n != 0 {
+				t.Errorf("a create took %d round trips", n)
+			}
+		})
+	}
 }
 
 func TestARunOfRemovalsSparesWhatIsOpenElsewhere(t *testing.T) {
