@@ -39,7 +39,8 @@ func Main() int {
 	flag.BoolVar(&cfg.Keep, "keep", false, "keep the working directory")
 	page := flag.String("page", "", "Markdown `file` in which to replace the results between the bench markers")
 	steps := flag.String("steps", "", "comma-separated `steps` to run: "+
-		"in, juicefs, voters, near, far, write, weights, overflow, tar, link, memory, creates, unpack, cost, train (default: all)")
+		"in, juicefs, voters, near, far, write, weights, overflow, tar, link, memory, creates, unpack, cost, train, "+
+		"everyday, import (default: all)")
 	flag.Parse()
 	if *steps != "" {
 		cfg.Steps = strings.Split(*steps, ",")

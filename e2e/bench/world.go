@@ -27,7 +27,7 @@ type Config struct {
 	Keep   bool          // leave the folder
 	Log    io.Writer     // what is under way
 	// Steps are of "in", "juicefs", "voters", "near", "far", "write", "weights", "overflow", "tar", "link", "memory", "creates",
-	// "unpack", "cost", "train". Empty means all.
+	// "unpack", "cost", "train", "everyday", "import". Empty means all.
 	Steps []string
 	Peers bool // compare with other servers where they are installed
 	// GoNFS is a program "gonfs ADDR DIR", a go-nfs server to compare with; empty: none.
@@ -64,7 +64,7 @@ type bench struct {
 }
 
 // ownHub lists the steps that start their own hub.
-var ownHub = []string{"cost", "voters", "write", "weights", "overflow", "link", "train"}
+var ownHub = []string{"cost", "voters", "write", "weights", "overflow", "link", "train", "everyday", "import"}
 
 // Run measures everything and leaves nothing behind.
 func Run(ctx context.Context, cfg Config) (r *Report, err error) {
@@ -90,7 +90,7 @@ func Run(ctx context.Context, cfg Config) (r *Report, err error) {
 	}{
 		{"in", b.inProcess}, {"juicefs", b.juiceFS}, {"voters", b.voters}, {"near", b.nearby},
 		{"far", b.distant}, {"write", b.writes}, {"weights", b.weights}, {"overflow", b.overflow},
-		{"tar", b.tarCalls}, {"link", b.longLink},
+		{"tar", b.tarCalls}, {"link", b.longLink}, {"everyday", b.everyday}, {"import", b.pythonImport},
 		{"memory", b.memory}, {"creates", b.creates}, {"unpack", b.unpack}, {"cost", b.cost}, {"train", b.train},
 	} {
 		if len(cfg.Steps) > 0 && !slices.Contains(cfg.Steps, s.name) {
