@@ -125,9 +125,7 @@ func (lc *lockCache) runAtHubLocked(f *lockedFile, ops []namespace.Op) ([]namesp
 	}
 	f.atHub++
 	lc.mu.Unlock()
-	slot := <-f.ss.slots.free // every command ends with its session
-	res, err := lc.commands.send(f.ss, nil, slot, ops)
-	f.ss.slots.free <- slot
+	res, _, err := lc.commands.submitIn(lc.ctx, f.ss, nil, ops, func([]namespace.OpResult) {})
 	lc.mu.Lock()
 	f.atHub--
 	if err == nil {
