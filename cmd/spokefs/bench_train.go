@@ -20,13 +20,13 @@ import (
 type benchTrainCmd struct {
 	Dir string `arg:"" optional:"" type:"existingdir" help:"Directory to measure, on any file system. Default: start a hub and spokes."`
 
-	Workload  string        `group:"Job" enum:"reference,unet3d,resnet50,cosmoflow,shards" default:"reference" help:"One of ${enum}. It sets the defaults of the next five flags."`
+	Workload  string        `group:"Job" enum:"reference,unet3d,resnet50,cosmoflow,shards,retinanet-b200,resnet50-h100" default:"reference" help:"One of ${enum}. It sets the defaults of the next five flags. The last two read at the rate of a real accelerator."`
 	Files     int           `group:"Job" placeholder:"N" help:"Number of files (reference: 4000)."`
 	Size      config.Size   `group:"Job" help:"Mean size of a sample (reference: 110kB)."`
 	Workers   int           `group:"Job" placeholder:"N" help:"Loader workers per rank (reference: 4)."`
 	Batch     int           `group:"Job" placeholder:"N" help:"Samples per rank and step (reference: 16)."`
 	Step      time.Duration `group:"Job" help:"Compute time per step (reference: 50ms)."`
-	Ranks     int           `group:"Job" default:"1" help:"Accelerators, which share the data set and step together."`
+	Ranks     int           `group:"Job" default:"1" aliases:"accelerators" help:"Accelerators, which share the data set and step together. Also --accelerators."`
 	Epochs    int           `group:"Job" default:"2" help:"Passes over the data."`
 	Order     string        `group:"Job" enum:"torch,random,plan" default:"torch" help:"torch: PyTorch's DistributedSampler. random: unseeded. plan: unseeded, and submitted to the spoke."`
 	Seed      *uint32       `group:"Job" placeholder:"N" help:"Seed of the torch order and of subsets. Default: random, below 2^20."`
@@ -37,7 +37,7 @@ type benchTrainCmd struct {
 
 	Rows     []string      `group:"Without DIR" enum:"local,off,on" default:"local,off,on" help:"What to measure: the local disk, prefetch off, prefetch on."`
 	RTT      time.Duration `group:"Without DIR" name:"rtt" default:"60ms" help:"Round-trip time between spoke and hub."`
-	Rate     string        `group:"Without DIR" default:"256mbit" help:"Rate of the link, in kbit, mbit or gbit."`
+	Rate     string        `group:"Without DIR" help:"Rate of the link, in kbit, mbit or gbit. Default: 256mbit, or 2gbit for each real accelerator."`
 	Cache    float64       `group:"Without DIR" default:"0.3" help:"Size of the spoke's cache as a share of the data set; never less than 64MiB."`
 	Nodes    int           `group:"Without DIR" default:"1" help:"Nodes of the spoke, up to 64, over which the ranks are spread. Each has that link and cache, and they share their caches."`
 	Protocol string        `group:"Without DIR" enum:"fuse,nfs,s3" default:"fuse" help:"One of ${enum}. NFS uses a userspace client."`
@@ -98,7 +98,7 @@ func (c *benchTrainCmd) Run(ctx context.Context) error {
 func (c *benchTrainCmd) config() (trainbench.Config, error) {
 	cfg := trainbench.Config{
 		Dir: c.Dir, Socket: c.Socket, Rows: c.Rows, CacheShare: c.Cache, Protocol: c.Protocol, Mode: c.Mode, Imported: c.Imported,
-		OffLimit: c.OffLimit, Keep: c.Keep, Progress: os.Stderr, Link: c.Rate, Nodes: c.Nodes,
+		OffLimit: c.OffLimit, Keep: c.Keep, Progress: os.Stderr, Link: c.rate(), Nodes: c.Nodes,
 	}
 	if c.Nodes < 1 || c.Nodes > 64 {
 		return cfg, fmt.Errorf("--nodes must be from 1 to 64, got %d", c.Nodes)
@@ -107,7 +107,7 @@ func (c *benchTrainCmd) config() (trainbench.Config, error) {
 		return cfg, errors.New("--prepare and --socket need a directory")
 	}
 	if c.RTT != 0 {
-		cfg.Link = c.RTT.String() + "," + c.Rate
+		cfg.Link = c.RTT.String() + "," + cfg.Link
 	}
 	if _, err := wire.ParseShape(cfg.Link); err != nil {
 		return cfg, fmt.Errorf("--rtt and --rate: %w", err)
@@ -129,8 +129,19 @@ func (c *benchTrainCmd) config() (trainbench.Config, error) {
 	return cfg, err
 }
 
+// rate returns the rate of one node's link.
+func (c *benchTrainCmd) rate() string {
+	if w, _ := trainbench.WorkloadNamed(c.Workload); w.RealRate && c.Rate == "" && c.Ranks > 0 && c.Nodes > 0 {
+		return fmt.Sprintf("%dgbit", 2*((c.Ranks-1)/c.Nodes+1))
+	}
+	return cmp.Or(c.Rate, "256mbit")
+}
+
 func (c *benchTrainCmd) job() (trainbench.Job, error) {
 	w, err := trainbench.WorkloadNamed(c.Workload)
+	if w.RealRate {
+		w.Files *= max(c.Ranks, 1)
+	}
 	w.Files = cmp.Or(c.Files, w.Files)
 	w.Size = cmp.Or(c.Size.Bytes, w.Size)
 	w.Workers = cmp.Or(c.Workers, w.Workers)

@@ -39,12 +39,17 @@ func Main() int {
 	flag.BoolVar(&cfg.Keep, "keep", false, "keep the working directory")
 	page := flag.String("page", "", "Markdown `file` in which to replace the results between the bench markers")
 	steps := flag.String("steps", "", "comma-separated `steps` to run: "+
-		"in, juicefs, voters, near, far, write, weights, overflow, tar, link, memory, creates, unpack, cost, train (default: all)")
+		"in, juicefs, voters, near, far, write, weights, overflow, tar, link, memory, creates, unpack, cost, train (default: all of these), cpu")
+	flag.IntVar(&cfg.Turns, "turns", 5, "how often the step cpu measures each path")
+	flag.Func("paths", "comma-separated `paths` of the step cpu (default: all that have a target)", func(list string) error {
+		cfg.Paths = strings.Split(list, ",")
+		return nil
+	})
 	flag.Parse()
 	if *steps != "" {
 		cfg.Steps = strings.Split(*steps, ",")
 	}
-	if flag.NArg() > 0 || *page != "" && *steps != "" || cfg.Scale <= 0 || cfg.Scale > 10 || cfg.Mbit <= 0 {
+	if flag.NArg() > 0 || *page != "" && *steps != "" || cfg.Scale <= 0 || cfg.Scale > 10 || cfg.Mbit <= 0 || cfg.Turns < 1 {
 		flag.Usage()
 		return 2
 	}

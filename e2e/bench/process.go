@@ -53,14 +53,16 @@ func run(ctx context.Context, binary, dir, name string, at *site, config string,
 func (n *process) stop() error { return n.Explain(n.Stop()) }
 
 // cpu is the processor time that the process has used, in seconds.
-func (n *process) cpu() (float64, error) {
-	p, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.PID()))
+func (n *process) cpu() (float64, error) { return cpuOf(n.PID()) }
+
+func cpuOf(pid int) (float64, error) {
+	p, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
 		return 0, err
 	}
 	f := strings.Fields(string(p[strings.LastIndexByte(string(p), ')')+1:]))
 	if len(f) < 13 {
-		return 0, fmt.Errorf("/proc/%d/stat: %q", n.PID(), p)
+		return 0, fmt.Errorf("/proc/%d/stat: %q", pid, p)
 	}
 	user, err := strconv.ParseInt(f[11], 10, 64)
 	system, err2 := strconv.ParseInt(f[12], 10, 64)

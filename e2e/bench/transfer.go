@@ -160,8 +160,8 @@ const touchedMemory = 6 << 30
 
 // touchMemory uses that much memory and frees it. A virtual machine pays far more for a page that its host has not
 // mapped yet, so without this a transfer would be faster for running just after another one was deleted.
-func (t *transfers) touchMemory() error {
-	n := int(touchedMemory * min(t.cfg.Scale, 1))
+func (b *bench) touchMemory() error {
+	n := int(touchedMemory * min(b.cfg.Scale, 1))
 	pages, err := unix.Mmap(-1, 0, n, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON)
 	if err != nil {
 		return fmt.Errorf("map %d bytes: %w", n, err)

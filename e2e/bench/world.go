@@ -27,13 +27,16 @@ type Config struct {
 	Keep   bool          // leave the folder
 	Log    io.Writer     // what is under way
 	// Steps are of "in", "juicefs", "voters", "near", "far", "write", "weights", "overflow", "tar", "link", "memory", "creates",
-	// "unpack", "cost", "train". Empty means all.
+	// "unpack", "cost", "train". Empty means all of these. The step "cpu" runs only if it is named.
 	Steps []string
 	Peers bool // compare with other servers where they are installed
 	// GoNFS is a program "gonfs ADDR DIR", a go-nfs server to compare with; empty: none.
 	GoNFS string
 	// Baseline is the spokefs of an earlier release; empty: none.
 	Baseline string
+	// Paths are what the step "cpu" measures, and Turns how often. Empty means all paths that have a target.
+	Paths []string
+	Turns int
 }
 
 // portal is the name of the namespace, portal and bucket.
@@ -64,7 +67,7 @@ type bench struct {
 }
 
 // ownHub lists the steps that start their own hub.
-var ownHub = []string{"cost", "voters", "write", "weights", "overflow", "link", "train"}
+var ownHub = []string{"cost", "voters", "write", "weights", "overflow", "link", "train", "cpu"}
 
 // Run measures everything and leaves nothing behind.
 func Run(ctx context.Context, cfg Config) (r *Report, err error) {
@@ -99,6 +102,9 @@ func Run(ctx context.Context, cfg Config) (r *Report, err error) {
 		if err := s.run(ctx); err != nil {
 			return nil, err
 		}
+	}
+	if slices.Contains(cfg.Steps, "cpu") {
+		return b.report, b.byteCosts(ctx)
 	}
 	return b.report, nil
 }

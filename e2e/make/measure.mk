@@ -1,5 +1,5 @@
 # The measurements behind the manual's figures. The Makefile includes this file.
-.PHONY: bench bench-sftp bench-nfs bench-congestion bench-encryption bench-tenants bench-standby bench-audit
+.PHONY: bench bench-cpu bench-sftp bench-nfs bench-congestion bench-encryption bench-tenants bench-standby bench-audit
 .PHONY: prefetch loaders loaders-nfs link slope first-copy site index cachescale import importdir exportscale busy namespace scale
 LINK ?= 150ms,1gbit
 MIB ?= 2048
@@ -10,9 +10,11 @@ BUSY_NODES ?= 10 100 1000
 
 # The commit of the release whose CPU time the benchmarks compare with: 0.2.0.
 BASELINE ?= e87e1e3
+# The same for bench-cpu: 0.3.0.
+CPU_BASELINE ?= 967ce6b
 
-bin/spokefs-$(BASELINE):
-	tree=$$(mktemp -d) && trap 'rm -rf "$$tree"' EXIT && git archive $(BASELINE) | tar -x -C "$$tree" && \
+$(sort bin/spokefs-$(BASELINE) bin/spokefs-$(CPU_BASELINE)): bin/spokefs-%:
+	tree=$$(mktemp -d) && trap 'rm -rf "$$tree"' EXIT && git archive $* | tar -x -C "$$tree" && \
 		$(GO) -C "$$tree" build -o '$(CURDIR)/$@' ./cmd/spokefs
 
 # A trial on a smaller data set does not touch the page.
@@ -21,6 +23,10 @@ bench: build bin/spokefs-$(BASELINE) ## run the benchmarks and update docs/bench
 	$(GO) build -trimpath -o bin/bench ./e2e/bench/run
 	tools=$$(e2e/tools.sh bench) && eval "$$tools" && ./bin/bench -scale $(SCALE) -gonfs bin/gonfs -baseline bin/spokefs-$(BASELINE) \
 		$(if $(filter 1,$(SCALE)),-page docs/benchmarks/reads-and-writes.md) $(BENCH)
+
+bench-cpu: build bin/spokefs-$(CPU_BASELINE) ## compare each path's CPU time per byte with release 0.3.0 (a trial: SCALE=0.2 BENCH="-turns 1")
+	$(GO) build -trimpath -o bin/bench ./e2e/bench/run
+	$(WITH_TOOLS) ./bin/bench -steps cpu -scale $(SCALE) -baseline bin/spokefs-$(CPU_BASELINE) $(BENCH)
 
 bench-sftp: ## compare a warm SFTP read with OpenSSH's server on the local disk (as root)
 	$(GO) test -count=1 ./e2e/transfer -run '^$$' -bench SFTPRead -benchtime 5x

@@ -42,6 +42,9 @@ func (n *node) socket() string { return filepath.Join(n.data, "admin.sock") }
 // Endpoint returns the address of a protocol: host:port for "nfs", and a URL for "s3".
 func (n *node) Endpoint(protocol string) string { return n.endpoints[protocol] }
 
+// PID returns the ID of the node's process.
+func (n *node) PID() int { return n.process.PID() }
+
 // stop ends the node. Only the first call reports how it ended.
 func (n *node) stop() (err error) {
 	n.stopping.Do(func() { err = n.process.Explain(n.process.Stop()) })

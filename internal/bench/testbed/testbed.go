@@ -28,6 +28,10 @@ type HubConfig struct {
 	ServeClients bool
 	// ImportDir is the directory that Hub.Import imports.
 	ImportDir string
+	// Cache is the size of the hub's cache in bytes; 0: the default.
+	Cache int64
+	// Released says that Binary is of an earlier release, which reaches its newest cluster version only by 'hub raise'.
+	Released bool
 }
 
 // Hub is a running hub with one empty namespace.
@@ -43,10 +47,21 @@ type Hub struct {
 // NewHub begins the config file of a hub with what 'hub init' gives a new user.
 const NewHub = "[hub]\ninitial_cluster_version = \"newest\"\n"
 
-// StartHub starts a hub. The caller must stop it after its spokes.
-func StartHub(ctx context.Context, cfg HubConfig) (*Hub, error) {
+func (cfg HubConfig) cacheDir() string { return filepath.Join(cfg.Dir, "hub-cache") }
+
+func (cfg HubConfig) start(ctx context.Context) (*node, error) {
 	data := filepath.Join(cfg.Dir, "hub")
-	config := NewHub + fmt.Sprintf("data = %q\nlisten = \"127.0.0.1:0\"\n", data)
+	config := NewHub
+	if cfg.Released {
+		config = "[hub]\n"
+	}
+	if cfg.Bucket != "" {
+		config += fmt.Sprintf("cache_dirs = [%q]\n", cfg.cacheDir())
+	}
+	if cfg.Cache > 0 {
+		config += fmt.Sprintf("cache = \"%dB\"\n", cfg.Cache)
+	}
+	config += fmt.Sprintf("data = %q\nlisten = \"127.0.0.1:0\"\n", data)
 	if cfg.ImportDir != "" {
 		config += fmt.Sprintf("import_dirs = [%q]\n", cfg.ImportDir)
 	}
@@ -54,12 +69,20 @@ func StartHub(ctx context.Context, cfg HubConfig) (*Hub, error) {
 	if cfg.ServeClients {
 		config += fmt.Sprintf("[spoke]\ndata = %q\n", data+"-home") + listen("nfs") + listen("s3")
 	}
-	n, err := startNode(ctx, cfg.Binary, data, config, "hub")
+	return startNode(ctx, cfg.Binary, data, config, "hub")
+}
+
+// StartHub starts a hub. The caller must stop it after its spokes.
+func StartHub(ctx context.Context, cfg HubConfig) (*Hub, error) {
+	n, err := cfg.start(ctx)
 	if err != nil {
 		return nil, err
 	}
 	h := &Hub{Admin: n.admin, Key: system.Key{Access: rand.Text()[:20], Secret: rand.Text()}, cfg: cfg, node: n}
 	err = h.Admin.CreateNamespace(ctx, Portal)
+	if err == nil && cfg.Released {
+		err = h.command(ctx, "hub", "raise")
+	}
 	if err == nil {
 		err = h.Admin.SetPortal(ctx, system.Portal{Name: Portal, Namespace: Portal, Path: "/", NoRootSquash: true})
 	}
@@ -74,12 +97,28 @@ func StartHub(ctx context.Context, cfg HubConfig) (*Hub, error) {
 
 // Import shows HubConfig.ImportDir under its name, and returns when all its files are there.
 func (h *Hub) Import(ctx context.Context) error {
-	out, err := exec.CommandContext(ctx, h.cfg.Binary, "import", h.cfg.ImportDir, Portal+":/"+filepath.Base(h.cfg.ImportDir),
-		"--socket", filepath.Join(h.cfg.Dir, "hub")).CombinedOutput()
+	return h.command(ctx, "import", h.cfg.ImportDir, Portal+":/"+filepath.Base(h.cfg.ImportDir))
+}
+
+func (h *Hub) command(ctx context.Context, args ...string) error {
+	out, err := exec.CommandContext(ctx, h.cfg.Binary, append(args, "--socket", h.socket())...).CombinedOutput()
 	if err != nil {
-		return fmt.Errorf("import: %w: %s", err, out)
+		return fmt.Errorf("%s: %w: %s", args[0], err, out)
 	}
 	return nil
+}
+
+// RestartCold restarts the hub with an empty cache of so many bytes, or of the default size. It must have no spokes.
+func (h *Hub) RestartCold(ctx context.Context, cache int64) error {
+	if err := errors.Join(h.Stop(), os.RemoveAll(h.cfg.cacheDir())); err != nil {
+		return err
+	}
+	h.cfg.Cache = cache
+	n, err := h.cfg.start(ctx)
+	if err == nil {
+		h.node, h.Admin = n, n.admin
+	}
+	return err
 }
 
 // Signal sends a signal to the hub's process.
@@ -96,6 +135,9 @@ type SpokeConfig struct {
 	NoPrefetch bool
 	Mode       string // prefetch_mode; empty: the default
 	Nodes      int    // for StartSite: nodes that share their caches; 0 means 1
+	OneOwner   bool   // for StartSite: the first node owns all of the site's cache
+
+	clientOnly bool
 }
 
 // Spoke is a running spoke that started with an empty cache.
@@ -122,6 +164,7 @@ func (h *Hub) StartSite(ctx context.Context, cfg SpokeConfig) (nodes []*Spoke, e
 	if err != nil {
 		return nil, err
 	}
+	cfg.clientOnly = cfg.OneOwner
 	for nodes = append(nodes, first); len(nodes) < cfg.Nodes; {
 		n, err := h.startSpokeNode(ctx, filepath.Base(first.data), fmt.Sprint(first.data, "-", len(nodes)), cfg)
 		if err != nil {
@@ -161,7 +204,7 @@ func (c SpokeConfig) toml(data string) string {
 		text += fmt.Sprintf("prefetch_mode = %q\n", c.Mode)
 	}
 	if c.Nodes > 1 {
-		text += listen("peer")
+		text += listen("peer") + fmt.Sprintf("client_only = %t\n", c.clientOnly)
 	}
 	switch c.Protocol {
 	case "fuse":

@@ -213,12 +213,13 @@ func RunOnSpoke(
 	var targets []Target
 	for _, n := range nodes {
 		say(opt.Progress, "%s: the spoke's socket is %s", name, n.Socket)
-		targets = append(targets, spokeTarget(name, hub, n, cfg))
+		targets = append(targets, SpokeTarget(name, hub, n, cfg))
 	}
 	return runner.Run(ctx, d, spread(targets), opt)
 }
 
-func spokeTarget(name string, hub *testbed.Hub, spoke *testbed.Spoke, cfg testbed.SpokeConfig) (t Target) {
+// SpokeTarget returns the target for a node that was started with cfg.
+func SpokeTarget(name string, hub *testbed.Hub, spoke *testbed.Spoke, cfg testbed.SpokeConfig) (t Target) {
 	switch cfg.Protocol {
 	case "nfs":
 		t = nfsTarget(name, spoke.Address, "/"+testbed.Portal)

@@ -71,6 +71,7 @@ func (r *Report) setting() []string {
 	if j := r.Job; j != nil {
 		lines[0] = fmt.Sprintf("Workload %s: %d files, %s; %d × %d workers, batch %d, step %v; %s order, seed %d",
 			j.Name, r.Files, megabytes(r.Bytes), j.Ranks, j.Workers, j.Batch, j.Step, j.Order, j.Seed)
+		lines = append(lines, fmt.Sprintf("Accelerators: %d, which need %.0f MB/s in all", j.Ranks, float64(j.Ranks)*j.Demand()/1e6))
 		if j.Subset < 1 {
 			lines = append(lines,
 				fmt.Sprintf("Each epoch reads %.0f %% of the files and shares %.0f %% of them with the next", 100*j.Subset, 100*j.Overlap))

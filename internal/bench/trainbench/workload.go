@@ -34,9 +34,11 @@ type Workload struct {
 	Batch    int           `json:"batch"`   // samples per rank and step
 	Step     time.Duration `json:"step_ns"` // compute time per batch
 	Transfer int64         `json:"transfer_bytes"`
+	// RealRate says that batch and step are those of a real accelerator, and that Files is meant for one.
+	RealRate bool `json:"real_rate,omitempty"`
 }
 
-// workloads all hold about 450 MB and consume about 35 MB/s, so that one link suits them all. The
+// workloads without RealRate hold about 450 MB and consume about 35 MB/s, so that one link suits them all. The
 // MLPerf Storage ones keep the original's format, readers and spread of sizes.
 var workloads = []Workload{
 	{Name: "reference", Format: Whole, Suffix: ".jpg", Files: 4000, Classes: 40, Samples: 1, Size: 110_000, Spread: 0.35,
@@ -49,9 +51,16 @@ var workloads = []Workload{
 		Workers: 4, Batch: 1, Step: 80 * time.Millisecond, Transfer: 1 << 20},
 	{Name: "shards", Format: Tar, Suffix: ".tar", Files: 48, Samples: 80, Size: 110_000, Spread: 0.35,
 		Workers: 4, Batch: 16, Step: 50 * time.Millisecond, Transfer: 1 << 20},
+	{Name: "retinanet-b200", Format: Whole, Suffix: ".jpg", Files: 9000, Classes: 40, Samples: 1, Size: 322_957,
+		Workers: 8, Batch: 24, Step: 47550 * time.Microsecond, Transfer: 1 << 20, RealRate: true},
+	{Name: "resnet50-h100", Format: Records, Suffix: ".tfrecord", Files: 32, Samples: 1251, Size: 114_660,
+		Workers: 8, Batch: 400, Step: 224 * time.Millisecond, Transfer: 256 << 10, RealRate: true},
 }
 
-// WorkloadNamed returns a built-in workload: reference, unet3d, resnet50, cosmoflow or shards.
+// Demand returns the bytes per second that keep one accelerator busy.
+func (w Workload) Demand() float64 { return float64(w.Batch) * float64(w.Size) / w.Step.Seconds() }
+
+// WorkloadNamed returns a built-in workload.
 func WorkloadNamed(name string) (Workload, error) {
 	for _, w := range workloads {
 		if w.Name == name {
