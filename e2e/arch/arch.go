@@ -30,6 +30,7 @@ var table = map[string]rule{
 	"storage":                  {},
 	"storage/disk":             {},
 	"internal/base/bufpool":    {},
+	"internal/base/tlsbatch":   {},
 	"internal/base/caller":     {},
 	"internal/base/invariant":  {pure: true},
 	"internal/base/atomicfile": {},
@@ -110,6 +111,7 @@ var table = map[string]rule{
 		"cache", "cache/journal", "prefetch", "prefetch/engine", "storage", "storage/chunk",
 	}},
 	"fabric/wire": {imports: []string{
+		"internal/base/tlsbatch",
 		"fabric", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/identity", "storage", "proto/...",
 	}},
 	"fabric/admin": {imports: []string{
@@ -123,7 +125,7 @@ var table = map[string]rule{
 		"cache", "fabric/admin", "fabric/config", "fabric/host", "storage/disk",
 	}},
 	"internal/site/sitecache": {
-		imports: []string{"cache", "fabric/manifest", "storage"}, testImports: []string{"fabric/identity"},
+		imports: []string{"cache", "fabric/manifest", "storage", "internal/base/tlsbatch"}, testImports: []string{"fabric/identity"},
 	},
 	"fabric/spokenode/internal/mirror":      {imports: []string{"cache/journal", "fabric", "storage/disk"}},
 	"internal/host/machine/internal/awskms": {imports: []string{"storage", "storage/crypt"}},

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/spokefs/spokefs/internal/base/tlsbatch"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -62,6 +63,8 @@ const (
 	maxIdle = 16
 	// maxRefs is the most blobs in one fetch.
 	maxRefs = 4096
+	// socketBuffer is the most bytes that one system call reads.
+	socketBuffer = 256 << 10
 )
 
 // conn carries one request at a time.
@@ -103,6 +106,7 @@ type connPool struct {
 func newConnPool(dial func(ctx context.Context, addr string) (net.Conn, error), config *tls.Config) *connPool {
 	config = config.Clone()
 	config.NextProtos = []string{protocol}
+	config.DynamicRecordSizingDisabled = true
 	return &connPool{dial: dial, tls: config, idle: map[string][]*conn{}}
 }
 
@@ -111,11 +115,13 @@ func (p *connPool) connect(ctx context.Context, addr string) (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &conn{Conn: tls.Client(raw, p.tls), addr: addr}
+	socket := &tlsbatch.Socket{Conn: raw}
+	c := &conn{Conn: tls.Client(socket, p.tls), addr: addr}
 	if err := c.HandshakeContext(ctx); err != nil {
 		c.abort()
 		return nil, err
 	}
+	socket.Start(c.Conn, socketBuffer) // for its reads; requests are small
 	return c, nil
 }
 

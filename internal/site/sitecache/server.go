@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/spokefs/spokefs/internal/base/tlsbatch"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -54,9 +55,11 @@ func (s *Site) accept() {
 // serveConn answers requests until the connection ends or becomes memberlist's.
 func (s *Site) serveConn(raw net.Conn) {
 	defer context.AfterFunc(s.ctx, func() { raw.Close() })()
-	c := tls.Server(raw, s.conns.tls)
+	socket := &tlsbatch.Socket{Conn: raw}
+	c := tls.Server(socket, s.conns.tls)
 	c.SetDeadline(time.Now().Add(requestTime))
 	err := c.Handshake()
+	batching := socket.Start(c, socketBuffer)
 	for err == nil {
 		var op [1]byte
 		c.SetReadDeadline(time.Now().Add(2 * idleTime))
@@ -65,7 +68,7 @@ func (s *Site) serveConn(raw net.Conn) {
 		}
 		switch c.SetReadDeadline(time.Now().Add(requestTime)); op[0] {
 		case opFetch:
-			err = s.serveFetch(c)
+			err = s.serveFetch(batching)
 		case opPacket:
 			err = s.takePacket(c)
 		case opService:

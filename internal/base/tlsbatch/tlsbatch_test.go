@@ -1,4 +1,4 @@
-package wire
+package tlsbatch
 
 import (
 	"bytes"
@@ -56,7 +56,7 @@ func TestRecordsAreWrittenTogetherAndNeverHeldBack(t *testing.T) {
 	rand.NewChaCha8([32]byte{}).Read(data)
 	for _, record := range []int{1200, maxRecord} {
 		socket := &bufferConn{}
-		below := &recordConn{Conn: socket}
+		below := &Socket{Conn: socket}
 		tls := &recordWriter{Conn: below, record: record}
 		c := announcingConn{tls, below}
 		for _, n := range []int{1, maxRecord, maxRecord + 1, 9, 256 << 10, 256<<10 + 1, len(data), 100} {
@@ -80,7 +80,7 @@ func TestRecordsAreReadTogether(t *testing.T) {
 	rand.NewChaCha8([32]byte{}).Read(data)
 	socket := &bufferConn{err: io.ErrClosedPipe}
 	socket.data.Write(data)
-	c := &recordConn{Conn: socket, buffer: 256 << 10}
+	c := &Socket{Conn: socket, buffer: 256 << 10}
 	var got bytes.Buffer
 	_, err := io.CopyBuffer(struct{ io.Writer }{&got}, c, make([]byte, maxRecord+1))
 	if !errors.Is(err, socket.err) || !bytes.Equal(got.Bytes(), data) || socket.reads > 5 || c.in != nil {
