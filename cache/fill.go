@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/spokefs/spokefs/internal/base/bufpool"
+	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
 	"github.com/spokefs/spokefs/internal/traffic/directread"
 	"github.com/spokefs/spokefs/internal/traffic/observe"
 	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
@@ -133,12 +134,15 @@ func (s *Store) fetchOnce(
 	for _, f := range req.flights {
 		open[f.ref] = f
 	}
+	ctx, end := s.timeFetch(ctx)
+	defer end()
+	landed := landing{req: req, spent: bottleneck.FetchOf(ctx)}
 	source := req.blobs.Fetch
 	if req.peer != nil {
 		source = req.peer.Fetch
+		landed.spent.SetRest(bottleneck.Peers)
 	}
 	failure = errFetchEnded
-	landed := landing{req: req}
 	defer landed.flush()
 	for b, err := range source(ctx, class, refs) {
 		f := open[b.Ref]
@@ -279,10 +283,12 @@ func (s *Store) fetchRange(req *request, off, n int64) {
 	if len(req.Dequeued()) == 0 {
 		return
 	}
+	ctx, end := s.timeFetch(req.ctx)
+	defer end()
 	root := req.flights[0]
 	var top storage.Blob
 	failure := errFetchEnded
-	for b, err := range req.blobs.FetchRange(storage.WithQueueWatcher(req.ctx, req), req.class, root.ref, off, n) {
+	for b, err := range req.blobs.FetchRange(storage.WithQueueWatcher(ctx, req), req.class, root.ref, off, n) {
 		switch {
 		case err != nil:
 			failure = err

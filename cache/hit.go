@@ -2,9 +2,11 @@ package cache
 
 import (
 	"context"
+	"time"
 
 	"github.com/spokefs/spokefs/cache/evict"
 	"github.com/spokefs/spokefs/internal/base/caller"
+	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -51,15 +53,15 @@ func (s *Store) locateLocked(hits []hit) bool {
 	return true
 }
 
-// countHits adds a finished read to the statistics.
-func (s *Store) countHits(hits []hit) {
-	var bytes int64
+// countHits adds a finished read to the statistics, and returns its size.
+func (s *Store) countHits(hits []hit) (bytes int64) {
 	for i := range hits {
 		bytes += hits[i].Len
 		s.sharing.read(&hits[i].Span)
 	}
 	s.hits.Add(int64(len(hits)))
 	s.hitBytes.Add(bytes)
+	return bytes
 }
 
 // readHits fills all parts, if all are cached and intact.
@@ -75,6 +77,7 @@ func (s *Store) readHits(ctx context.Context, parts []Part) bool {
 		s.useLocked(hits[i].id, int(hits[i].Len))
 	}
 	s.pool.mu.Unlock()
+	began := time.Now()
 	bypass := ok && needsNoReadAhead(hits) && caller.Caches(ctx)
 	for i := 0; ok && i < len(hits); {
 		end := i + adjacent(hits[i:])
@@ -82,7 +85,7 @@ func (s *Store) readHits(ctx context.Context, parts []Part) bool {
 		i = end
 	}
 	if ok {
-		s.countHits(hits)
+		s.spent.Add(began, bottleneck.OfDisk(time.Since(began), s.countHits(hits)))
 	}
 	return ok
 }

@@ -1,6 +1,9 @@
 package cache
 
 import (
+	"time"
+
+	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -11,6 +14,7 @@ const maxHeld = 3 << 19
 // pieces. Readers get those from memory meanwhile.
 type landing struct {
 	req   *request
+	spent *bottleneck.Fetch // may be nil
 	held  []arrival
 	blobs []storage.Blob // those of held that are to be stored
 	bytes int
@@ -111,12 +115,16 @@ func (l *landing) deliverLocked(a *arrival) {
 
 // flush stores what is held, and ends its flights.
 func (l *landing) flush() {
+	began := time.Now()
 	l.req.store.put(isAhead(l.req.class), l.blobs...)
+	took := bottleneck.OfDisk(time.Since(began), int64(l.bytes))
+	l.spent.Add(bottleneck.CPU, took[bottleneck.CPU])
+	l.spent.Add(bottleneck.Disk, took[bottleneck.Disk])
 	for i := range l.held {
 		l.finish(&l.held[i])
 		fetchedBuffers.Put(l.held[i].buf)
 	}
-	*l = landing{req: l.req, held: l.held[:0], blobs: l.blobs[:0]}
+	*l = landing{req: l.req, spent: l.spent, held: l.held[:0], blobs: l.blobs[:0]}
 }
 
 // finish ends an arrival's flight. An error ends it only if no other request has taken it over.

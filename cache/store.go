@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/cache/evict"
+	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -78,6 +79,8 @@ type Deps struct {
 	Site Site
 	// AppendTag is as in chunk.Hasher. Serve needs it.
 	AppendTag func(dst []byte, b storage.Blob) []byte
+	// CPUFull, if not nil, reports whether the machine has no CPU time to spare, for Store.Spent.
+	CPUFull func() bool
 }
 
 // Stats counts what a Store did since it was opened, and describes what the cache holds.
@@ -111,6 +114,7 @@ type Store struct {
 	space    *space
 	ownsPool bool
 	sharing  *sharing // may be nil
+	spent    bottleneck.Account
 
 	// Guarded by pool.mu.
 	blobs       storage.Blobs
@@ -158,6 +162,7 @@ func newStore(p *Pool, sp *space, deps Deps) *Store {
 		hubSlots:  newSlots(cfg.Flights),
 		peerSlots: newSlots(min(cfg.Flights, maxPeerRequests)),
 	}
+	s.spent.CPUFull = deps.CPUFull
 	if deps.CountShared {
 		s.sharing = &sharing{}
 	}
@@ -334,6 +339,19 @@ func (s *Store) retainLikeFlightLocked(ref storage.Ref, id evict.ID) {
 
 // Yield is Pool.Yield.
 func (s *Store) Yield() bool { return s.pool.Yield() }
+
+// Spent returns where the time of all reads and fetches went, and that of the recent ones, as in prefetch.Report.
+func (s *Store) Spent() (total, recent map[string]time.Duration) {
+	all, last := s.spent.Times()
+	return all.Map(), last.Map()
+}
+
+// timeFetch returns the context for a fetch, and a function to call at its end.
+func (s *Store) timeFetch(ctx context.Context) (_ context.Context, end func()) {
+	ctx, f := bottleneck.Begin(ctx)
+	began := time.Now()
+	return ctx, func() { s.spent.Add(time.Now(), f.Split(time.Since(began))) }
+}
 
 // Stats reads the counters.
 func (s *Store) Stats() Stats {

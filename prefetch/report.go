@@ -18,6 +18,11 @@ type Report struct {
 	Pending int `json:"pending,omitempty"`
 	// Total adds up all models of all jobs, also of those that are no longer listed.
 	Total ModelReport `json:"total,omitzero"`
+	// Spent is where the time of all fetches and cache reads went: "link", "distance", "bucket", "hub", "peers", "cpu" or
+	// "disk". SpentLately covers up to half a minute before the last read, and Limit is the part that was slowest then.
+	Spent       map[string]time.Duration `json:"spent_ns,omitempty"`
+	SpentLately map[string]time.Duration `json:"spent_lately_ns,omitempty"`
+	Limit       string                   `json:"limit,omitempty"`
 }
 
 // Job is the reading of one data set. The job with ID 0 stands for all reads outside data sets.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
 	"github.com/spokefs/spokefs/prefetch"
 )
 
@@ -34,6 +35,9 @@ func (c *jobsCmd) Run(ctx context.Context) error {
 		fmt.Println()
 		if len(r.Jobs) == 0 {
 			printLine("  nothing has been read")
+		}
+		if r.Limit != "" && len(r.Jobs) > 0 {
+			printf("  slowest part: %s\n", bottleneck.TimesOf(r.SpentLately).String())
 		}
 		for _, j := range r.Jobs {
 			printJob(&j)

@@ -228,6 +228,7 @@ var table = map[string]rule{
 	"internal/monitor/health":     {imports: []string{"fabric/admin"}},
 	"internal/monitor/metrics":    {imports: []string{"fabric/admin", "internal/monitor/health"}},
 	"internal/traffic/congestion": {},
+	"internal/traffic/bottleneck": {},
 	"internal/traffic/wanlimit":   {imports: []string{"fabric", "storage"}},
 
 	// Exports
@@ -297,7 +298,8 @@ var table = map[string]rule{
 // hooks may be imported by any package that imports something of ours and is not a pure core.
 var hooks = []string{"internal/base/atomicfile", "internal/base/mountinfo", "internal/base/plaincopy", "internal/base/retry",
 	"internal/base/notice", "internal/base/stall", "internal/base/waits", "internal/base/longlock",
-	"internal/base/bufpool", "internal/base/caller", "internal/traffic/observe", "internal/traffic/wanlimit", "internal/traffic/directread"}
+	"internal/base/bufpool", "internal/base/caller", "internal/traffic/observe", "internal/traffic/wanlimit", "internal/traffic/directread",
+	"internal/traffic/bottleneck"}
 
 // testOnly may be imported by any test, and by nothing else outside e2e.
 var testOnly = []string{

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/spokefs/spokefs/internal/bench/trainbench"
 )
@@ -65,7 +66,7 @@ func (p dataPath) cpu(c byteCost) float64 {
 func (c byteCost) cells() []string {
 	au := ""
 	for _, e := range c.epochs {
-		au += fmt.Sprintf("%.0f ", 100*e.AU)
+		au += fmt.Sprintf("%.0f%s ", 100*e.AU, strings.TrimSuffix(":"+e.Limit, ":"))
 	}
 	return []string{number(1000 / c.seconds), number(c.spoke), number(c.peer), number(c.hub), number(c.bucket), number(c.gets), au}
 }

@@ -54,6 +54,8 @@ type Host struct {
 
 	// Memory is how many bytes the process may use, or 0 if that is not known.
 	Memory int64
+	// CPUFull, if not nil, reports whether the process has lately had no CPU time to spare. It is cheap.
+	CPUFull func() bool
 
 	// Exit ends the process after a failure that it must not survive, such as a failed fsync.
 	Exit func()

@@ -14,6 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -41,7 +42,9 @@ func (n *Namespace) fetchExternal(ctx context.Context, c storage.Class, refs []s
 		for i, ref := range some {
 			wg.Go(func() { blobs[i], errs[i] = n.externalBlob(ctx, c, ref) })
 		}
+		began := n.deps.Boot()
 		wg.Wait()
+		bottleneck.FetchOf(ctx).Add(bottleneck.Bucket, n.deps.Boot().Sub(began))
 		for i := range some {
 			if !yield(blobs[i], errs[i]) {
 				return

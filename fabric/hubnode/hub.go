@@ -262,7 +262,7 @@ func (h *Hub) Listen() (addr string, err error) {
 	}
 	s, err := wire.NewServer(wire.Config{
 		Speaks: h.cfg.Versions(), Window: int32(h.cfg.Link.Window.Bytes), MaxPuts: h.cfg.Link.Uploads, Meter: h.deps.Meter,
-		UploadMemory: uploadMemory(h.cfg.Link, h.deps.Memory),
+		UploadMemory: uploadMemory(h.cfg.Link, h.deps.Memory), CPUFull: h.deps.CPUFull,
 	}, tls, rpcHandler{h})
 	if err != nil {
 		return "", errors.Join(err, l.Close())

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -14,6 +15,10 @@ import (
 // PrefetchReport returns what the prefetch cache has done for each job.
 func (pf *prefetcher) PrefetchReport(ctx context.Context) (prefetch.Report, error) {
 	r, err := pf.prefetch.Report(ctx)
+	r.Spent, r.SpentLately = pf.cache.Spent()
+	if limit, ok := bottleneck.TimesOf(r.SpentLately).Limit(); ok {
+		r.Limit = limit.String()
+	}
 	paths := pathFinder{s: pf.coherentState}
 	for i := range r.Jobs {
 		if j := &r.Jobs[i]; j.Root != 0 {

@@ -211,7 +211,7 @@ func (s *Node) attach(ctx context.Context, name string, generation uint64) error
 		ClusterVersion: func() uint32 { return s.Announced().Level },
 		Offer:          s.offerFor(connector),
 		OpenCache: func(h *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error) {
-			deps := cache.Deps{Blobs: blobs, Verify: h.Verify, Slog: s.slog, CountShared: s.deps.CountShared}
+			deps := cache.Deps{Blobs: blobs, Verify: h.Verify, Slog: s.slog, CountShared: s.deps.CountShared, CPUFull: s.deps.CPUFull}
 			if s.peers != nil {
 				deps.Site, deps.AppendTag = s.peers.Namespace(connector.id.Load()), h.AppendTag
 			}

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -61,6 +62,7 @@ func failedFetch(err error) iter.Seq2[storage.Blob, error] {
 // fetch waits for a transfer slot and yields each blob once. It reopens a stream that breaks.
 func (b blobs) fetch(ctx context.Context, c storage.Class, refs []storage.Ref, open opener) iter.Seq2[storage.Blob, error] {
 	return func(yield func(storage.Blob, error) bool) {
+		bottleneck.FetchOf(ctx).SetRest(bottleneck.Link)
 		var watcher storage.QueueWatcher
 		leave, err := b.s.c.gates.enterWatched(ctx, c, func() {
 			if watcher = storage.QueueWatcherOf(ctx); watcher != nil {
@@ -80,6 +82,7 @@ func (b blobs) fetch(ctx context.Context, c storage.Class, refs []storage.Ref, o
 		}
 		got := map[storage.Ref]bool{} // refs only, bounded by the size of one request
 		if !b.fetchDirect(ctx, c, refs, got, yield) {
+			bottleneck.FetchOf(ctx).SetRest(bottleneck.Bucket)
 			return
 		}
 		for tries, spread := 0, true; ; spread = false {
@@ -133,6 +136,7 @@ func (b blobs) readStream(
 		f.free()
 		err := stream.RecvMsg(&f)
 		if errors.Is(err, io.EOF) {
+			b.s.c.noteSpent(ctx, stream.Trailer())
 			return nil, false
 		}
 		if err != nil {

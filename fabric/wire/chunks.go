@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -28,9 +29,8 @@ func (c chunksServer) Fetch(r *pb.FetchRequest, stream pb.Chunks_FetchServer) er
 	if err != nil {
 		return err
 	}
-	ctx := stream.Context()
-	who := callerOf(ctx)
-	return send(stream, who.out, class, who.blobs.Fetch(ctx, class, refs))
+	ctx, _ := bottleneck.Begin(stream.Context())
+	return c.reply(ctx, stream, class, callerOf(ctx).blobs.Fetch(ctx, class, refs))
 }
 
 func (c chunksServer) FetchRange(r *pb.FetchRangeRequest, stream pb.Chunks_FetchRangeServer) error {
@@ -42,13 +42,22 @@ func (c chunksServer) FetchRange(r *pb.FetchRangeRequest, stream pb.Chunks_Fetch
 	if !ok || len(r.Root) != storage.RefLen {
 		return storage.ErrInvalid
 	}
-	ctx := stream.Context()
-	who := callerOf(ctx)
-	return send(stream, who.out, class, who.blobs.FetchRange(ctx, class, root, r.Off, r.N))
+	ctx, _ := bottleneck.Begin(stream.Context())
+	return c.reply(ctx, stream, class, callerOf(ctx).blobs.FetchRange(ctx, class, root, r.Off, r.N))
+}
+
+type frameSender = grpc.ServerStreamingServer[pb.Frame]
+
+// reply sends blobs that are fetched with ctx, and then says where the time went.
+func (c chunksServer) reply(ctx context.Context, stream frameSender, class storage.Class, blobs iter.Seq2[storage.Blob, error]) error {
+	spent, began := bottleneck.FetchOf(ctx), time.Now()
+	err := send(stream, callerOf(ctx).out, class, blobs, spent)
+	stream.SetTrailer(spentTrailer(spent.Split(time.Since(began)), c.s.cfg.CPUFull != nil && c.s.cfg.CPUFull()))
+	return err
 }
 
 // send sends blobs as they arrive, after those of higher classes. Send has copied a blob by the time it returns.
-func send(stream grpc.ServerStreamingServer[pb.Frame], out *sendOrder, c storage.Class, blobs iter.Seq2[storage.Blob, error]) error {
+func send(stream frameSender, out *sendOrder, c storage.Class, blobs iter.Seq2[storage.Blob, error], spent *bottleneck.Fetch) error {
 	left := maxAheadWait
 	for b, err := range blobs {
 		f := putBlob(&b)
@@ -58,7 +67,8 @@ func send(stream grpc.ServerStreamingServer[pb.Frame], out *sendOrder, c storage
 			}
 			f = &pb.Frame{Ref: f.Ref, Error: storageNumber(err)}
 		}
-		if began := time.Now(); c == storage.ReadAhead || c == storage.Prefetch {
+		began := time.Now()
+		if c == storage.ReadAhead || c == storage.Prefetch {
 			out.pass(stream.Context(), c, left)
 			left -= time.Since(began)
 		} else {
@@ -69,6 +79,7 @@ func send(stream grpc.ServerStreamingServer[pb.Frame], out *sendOrder, c storage
 		if err != nil {
 			return err
 		}
+		spent.Add(bottleneck.Link, time.Since(began))
 	}
 	return nil
 }

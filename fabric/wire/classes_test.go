@@ -156,14 +156,14 @@ func TestTransfersPassTheTurnstile(t *testing.T) {
 			for i := uint32(1); i < 3 && yield(storage.Blob{Ref: storage.Ref{Len: i}}, nil); i++ {
 			}
 		}
-		if err := send(sink{ctx: t.Context()}, s, storage.Scrub, two); err != nil {
+		if err := send(sink{ctx: t.Context()}, s, storage.Scrub, two, nil); err != nil {
 			t.Fatal(err)
 		}
 		if d := time.Since(began); d != 2*maxClassWait {
 			t.Errorf("two frames took %v", d)
 		}
 		began = time.Now()
-		if err := send(sink{ctx: t.Context()}, s, storage.Prefetch, two); err != nil {
+		if err := send(sink{ctx: t.Context()}, s, storage.Prefetch, two, nil); err != nil {
 			t.Fatal(err)
 		}
 		if d := time.Since(began); d != maxAheadWait {

@@ -76,6 +76,8 @@ type Config struct {
 	Direct *directread.Reader
 	// Meter, if set, counts, times and traces the calls that a server answers.
 	Meter *observe.Meter
+	// CPUFull, if set, is as in host.Host. A server tells its clients.
+	CPUFull func() bool
 }
 
 // WithDefaults fills the fields that are zero.

@@ -9,8 +9,10 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric/manifest"
+	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -164,8 +166,17 @@ type result struct {
 
 // get reads runs, a few at a time, and yields their blobs.
 func (s *Store) get(ctx context.Context, who reader, runs []run, yield func(storage.Blob, error) bool) {
+	spent, idle := bottleneck.FetchOf(ctx), time.Now()
+	deliver := func(r result) bool {
+		if !r.run.cached {
+			spent.Add(bottleneck.Bucket, time.Since(idle))
+		}
+		more := s.deliver(ctx, who, r, yield)
+		idle = time.Now()
+		return more
+	}
 	if len(runs) == 1 {
-		s.deliver(ctx, who, s.read(ctx, who.class, runs[0]), yield)
+		deliver(s.read(ctx, who.class, runs[0]))
 		return
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -190,7 +201,7 @@ func (s *Store) get(ctx context.Context, who reader, runs []run, yield func(stor
 	for range runs {
 		select {
 		case r := <-results:
-			if !s.deliver(ctx, who, r, yield) {
+			if !deliver(r) {
 				return
 			}
 		case <-ctx.Done():

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
 )
 
 // Report is the result of a comparison.
@@ -40,6 +42,10 @@ type Epoch struct {
 	Bytes            int64    `json:"bytes"`              // read and checked
 	HitRatio         *float64 `json:"hit_ratio,omitempty"`
 	WANBytes         *int64   `json:"wan_bytes,omitempty"`
+
+	// These are as in prefetch.Report. Limit is empty if the job has hardly waited.
+	Spent map[string]time.Duration `json:"spent_ns,omitempty"`
+	Limit string                   `json:"limit,omitempty"`
 }
 
 func (e *Epoch) setTimes(compute, stall, firstWait, total time.Duration) {
@@ -119,6 +125,13 @@ func (r *Report) WriteText(out io.Writer) error {
 		}
 	}
 	fmt.Fprintln(w, "\nAU is accelerator utilisation: compute time over run time, without the first step. Every byte was checked.")
+	for _, row := range r.Rows {
+		for i, e := range row.Epochs {
+			if e.Limit != "" {
+				fmt.Fprintf(w, "Epoch %d of %q was limited by %v.\n", i+1, row.Name, bottleneck.TimesOf(e.Spent))
+			}
+		}
+	}
 	if r.cutShort() {
 		fmt.Fprintln(w, "An epoch that was cut short is an estimate, and so are those after it; --off-limit 0 runs them in full.")
 	}

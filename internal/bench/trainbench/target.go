@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
 )
 
 // Target is a storage system that holds a data set in a directory named after it.
@@ -33,7 +34,7 @@ func spread(nodes []Target) Target {
 			if err != nil {
 				return sum, err
 			}
-			sum = Counters{sum.Reads + c.Reads, sum.Hits + c.Hits, sum.WANBytes + c.WANBytes}
+			sum = Counters{sum.Reads + c.Reads, sum.Hits + c.Hits, sum.WANBytes + c.WANBytes, sum.Spent.Add(c.Spent)}
 		}
 		return sum, nil
 	}
@@ -66,6 +67,7 @@ type Handle interface {
 type Counters struct {
 	Reads, Hits int64
 	WANBytes    int64 // received
+	Spent       bottleneck.Times
 }
 
 // NodeCounters returns the counters of a spokefs node.
@@ -78,6 +80,7 @@ func NodeCounters(node *admin.Client) func(context.Context) (Counters, error) {
 		c := Counters{WANBytes: s.Wan.Received}
 		reports, err := node.Jobs(ctx)
 		for _, r := range reports {
+			c.Spent = c.Spent.Add(bottleneck.TimesOf(r.Spent))
 			for _, j := range r.Jobs {
 				c.Reads, c.Hits = c.Reads+j.Opens, c.Hits+j.Hits
 			}
@@ -85,6 +88,9 @@ func NodeCounters(node *admin.Client) func(context.Context) (Counters, error) {
 		return c, err
 	}
 }
+
+// unlimitedAU is the utilisation from which nothing is said to limit a job.
+const unlimitedAU = 0.95
 
 // measure runs f, which fills in e, and adds what the target counted meanwhile.
 func (t Target) measure(ctx context.Context, e *Epoch, f func() error) error {
@@ -103,6 +109,11 @@ func (t Target) measure(ctx context.Context, e *Epoch, f func() error) error {
 		return err
 	}
 	e.WANBytes = new(after.WANBytes - before.WANBytes)
+	spent := after.Spent.Sub(before.Spent)
+	e.Spent = spent.Map()
+	if limit, ok := spent.Limit(); ok && e.AU < unlimitedAU {
+		e.Limit = limit.String()
+	}
 	if reads := after.Reads - before.Reads; reads > 0 {
 		e.HitRatio = new(float64(after.Hits-before.Hits) / float64(reads))
 	}

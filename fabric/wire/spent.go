@@ -1,0 +1,39 @@
+package wire
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"google.golang.org/grpc/metadata"
+
+	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
+)
+
+// A fetch's trailer says how many microseconds its blobs have waited for the bucket and for the hub itself, and whether the
+// hub's CPU is full. Earlier releases neither send nor read it.
+const (
+	spentKey    = "spokefs-spent"
+	spentFormat = "%d %d %t"
+)
+
+func spentTrailer(t bottleneck.Times, cpuFull bool) metadata.MD {
+	return metadata.Pairs(spentKey, fmt.Sprintf(spentFormat, t[bottleneck.Bucket].Microseconds(), t[bottleneck.Hub].Microseconds(), cpuFull))
+}
+
+// noteSpent records what is known about the time of a fetch whose stream has ended.
+func (c *Client) noteSpent(ctx context.Context, trailer metadata.MD) {
+	var bucket, hub uint32
+	var cpuFull bool
+	if v := trailer.Get(spentKey); len(v) == 1 {
+		fmt.Sscanf(v[0], spentFormat, &bucket, &hub, &cpuFull) // what is malformed counts as the link's
+	}
+	rtt, _, _ := c.link()
+	f := bottleneck.FetchOf(ctx)
+	f.Add(bottleneck.Distance, rtt)
+	f.Add(bottleneck.Bucket, time.Duration(bucket)*time.Microsecond)
+	f.Add(bottleneck.Hub, time.Duration(hub)*time.Microsecond)
+	if cpuFull {
+		f.SetRest(bottleneck.Hub)
+	}
+}

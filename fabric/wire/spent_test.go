@@ -1,0 +1,36 @@
+package wire
+
+import (
+	"context"
+	"iter"
+	"testing"
+	"time"
+
+	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
+	"github.com/spokefs/spokefs/storage"
+)
+
+// bucketBound is a store that says that it has waited for its bucket.
+type bucketBound struct{ storage.Blobs }
+
+func (b bucketBound) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+	bottleneck.FetchOf(ctx).Add(bottleneck.Bucket, time.Hour)
+	return b.Blobs.Fetch(ctx, c, refs)
+}
+
+func TestAFetchLearnsWhatTheHubWaitedFor(t *testing.T) {
+	for full, want := range map[bool]bottleneck.Part{false: bottleneck.Link, true: bottleneck.Hub} {
+		w := newWorld(t, Config{CPUFull: func() bool { return full }})
+		c := w.connect(t)
+		refs := noise(t, w, c, 4, 100_000)
+		w.hub.session.blobs = bucketBound{w.hub.session.blobs}
+		ctx, f := bottleneck.Begin(t.Context())
+		if err := drain(c.Blobs().Fetch(ctx, storage.Demand, refs)); err != nil {
+			t.Fatal(err)
+		}
+		times := f.Split(time.Hour)
+		if limit, _ := times.Limit(); limit != want || times[bottleneck.Bucket] == 0 {
+			t.Errorf("with full = %t: %v", full, times.Map())
+		}
+	}
+}
