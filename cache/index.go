@@ -23,7 +23,9 @@ const (
 	// maxBlobs leaves room in the ID space for partly used pages and dead slots.
 	maxBlobs = 200_000_000
 	// maxChain is the mean length of a hash chain at which the bucket array grows.
-	maxChain = 4
+	maxChain = 3
+	// blockLen is how many buckets are allocated at once.
+	blockLen = 1024
 )
 
 // hashOf is the hash of a blob's name that tables store.
@@ -77,7 +79,8 @@ func (a position) before(b position) bool { return a.seq < b.seq || a.seq == b.s
 // index finds blobs by key and by age. It is a chained hash table whose entries are the slots of the
 // segments.
 type index struct {
-	buckets   []evict.ID // 0 ends a chain
+	blocks    []*[blockLen]evict.ID // the buckets; 0 ends a chain
+	buckets   uint64                // in use
 	live      int
 	pages     []page // page 0 is unused
 	freePages []uint32
@@ -85,11 +88,21 @@ type index struct {
 	clock     int64      // bytes admitted
 }
 
-func newIndex() index { return index{buckets: make([]evict.ID, 256), pages: make([]page, 1)} }
+func newIndex() index {
+	return index{blocks: []*[blockLen]evict.ID{{}}, buckets: blockLen, pages: make([]page, 1)}
+}
+
+func (x *index) bucketAt(i uint64) *evict.ID { return &x.blocks[i/blockLen][i%blockLen] }
+
+// half returns the largest power of two that is at most the number of buckets.
+func (x *index) half() uint64 { return 1 << (bits.Len64(x.buckets) - 1) }
 
 func (x *index) bucket(key uint64) *evict.ID {
-	i, _ := bits.Mul64(key, uint64(len(x.buckets)))
-	return &x.buckets[i]
+	i := key >> lenBits & (2*x.half() - 1)
+	if i >= x.buckets { // not split off yet
+		i -= x.half()
+	}
+	return x.bucketAt(i)
 }
 
 func (x *index) locate(id evict.ID) (*segment, int) {
@@ -150,17 +163,21 @@ func (x *index) unlink(seg *segment, i int) {
 	prev.setNext(s.next())
 }
 
-// expect makes the bucket array large enough for n blobs.
+// expect adds buckets until there are enough for n blobs. Each takes over half of one chain (linear hashing), so no insert
+// holds the lock for longer as the cache grows.
 func (x *index) expect(n int) {
-	if n <= maxChain*len(x.buckets) {
-		return
-	}
-	x.buckets = make([]evict.ID, n/(maxChain-1))
-	for _, seg := range x.segments {
-		for i := range seg.slots {
-			if seg.slots[i].live() {
-				x.link(seg, i)
-			}
+	for uint64(n) > maxChain*x.buckets {
+		if x.buckets%blockLen == 0 {
+			x.blocks = append(x.blocks, new([blockLen]evict.ID))
+		}
+		split := x.bucketAt(x.buckets - x.half())
+		id := *split
+		*split = 0
+		x.buckets++
+		for id != 0 {
+			next := x.slot(id).next()
+			x.link(x.locate(id))
+			id = next
 		}
 	}
 }
