@@ -57,7 +57,7 @@ func (p *Pool) nextToCompactLocked() *segment {
 	}
 	var sparsest *segment
 	for _, seg := range p.index.segments {
-		if seg.shelf.head != seg && !seg.inOpenCopy() && len(seg.slots) < maxRecords/maxSpread && seg.used < p.segmentSize/maxSpread &&
+		if !seg.isHead() && !seg.inOpenCopy() && len(seg.slots) < maxRecords/maxSpread && seg.used < p.segmentSize/maxSpread &&
 			(sparsest == nil || seg.used < sparsest.used) {
 			sparsest = seg
 		}
@@ -100,7 +100,7 @@ func (p *Pool) move(seg *segment, s slot, raw []byte) bool {
 	var r reservation
 	p.mu.Lock()
 	if err = errNoRoom; !p.closed {
-		r, err = p.reserveLocked(seg.shelf.space, s.key, recordLen(s.size()), &before)
+		r, err = p.reserveLocked(seg.shelf.space, 0, s.key, recordLen(s.size()), &before)
 	}
 	p.mu.Unlock()
 	p.clean(&before)

@@ -53,6 +53,7 @@ type space struct {
 	shelves []*shelf // one per working volume
 	current *shelf   // receives the next records
 	run     int64    // bytes written to current since it was chosen
+	writers [maxLanes]int
 	pins    map[uint64]uint32
 	store   *Store // nil unless one is open
 
@@ -66,7 +67,7 @@ type shelf struct {
 	space  *space
 	volume *volume
 	dir    disk.Dir
-	head   *segment // is appended to; may be nil
+	heads  [maxLanes]*segment // are appended to; each may be nil
 }
 
 // Disk is a directory in which a Pool keeps files.

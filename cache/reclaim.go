@@ -138,7 +138,7 @@ func (p *Pool) freeLocked(seg *segment, i int, c *cleanup) {
 		h.to = h.from // the space is freed with the copy
 	} else if seg.shelf.volume.noPunch {
 		garbage, h.to = freed, h.from
-	} else if seg.shelf.head == seg {
+	} else if seg.isHead() {
 		h.to = max(h.from, min(h.to, seg.size)) // the next record may be written before the punch
 	}
 	if seg.tableLen > 0 {
@@ -167,8 +167,8 @@ func (p *Pool) forgetSegmentLocked(seg *segment) {
 	if seg.copy != nil {
 		seg.copy.segments--
 	}
-	if seg.shelf.head == seg {
-		seg.shelf.head = nil
+	if seg.isHead() {
+		seg.shelf.heads[seg.lane] = nil
 	}
 }
 

@@ -27,6 +27,7 @@ const (
 // segment is a file of records and the table that lists them. Pool.mu guards it.
 type segment struct {
 	shelf  *shelf
+	lane   int    // in which it was written
 	number uint64 // in the file names
 	seq    uint64 // orders all segments of the pool
 	born   int64  // index.clock when it was created
@@ -55,6 +56,9 @@ type segment struct {
 }
 
 func (seg *segment) share() *share { return seg.shelf.space.share }
+
+// isHead reports whether records are still appended to the segment.
+func (seg *segment) isHead() bool { return seg.shelf.heads[seg.lane] == seg }
 
 func (seg *segment) empty() bool { return seg.dead == len(seg.slots) }
 

@@ -38,6 +38,11 @@ const maxAdjacent = 24
 //
 // Records are written together where they are adjacent: the kernel needs half the time for a megabyte in one piece.
 func (p *Pool) put(sp *space, blobs []storage.Blob, ahead bool, admitted func(storage.Ref, evict.ID)) (failed int) {
+	if len(blobs) == 0 {
+		return 0
+	}
+	lane := p.enterLane(sp)
+	defer p.leaveLane(sp, lane)
 	var room [maxAdjacent]newRecord
 	reserved := 0
 	commit := func() {
@@ -54,7 +59,7 @@ func (p *Pool) put(sp *space, blobs []storage.Blob, ahead bool, admitted func(st
 		if reserved == len(room) || reserved > 0 && !p.mayHoldBack(room[reserved-1].off-room[0].off+recordLen(b.Ref.Len)) {
 			commit()
 		}
-		place, err := p.reserve(sp, sp.key(&b.Ref), recordLen(b.Ref.Len))
+		place, err := p.reserve(sp, lane, sp.key(&b.Ref), recordLen(b.Ref.Len))
 		if place.seg == nil {
 			if p.noteWrite(err) != nil {
 				failed++
@@ -142,7 +147,7 @@ func roomFor(n int64) int64 { return roundUp(n) + 2*diskBlock }
 
 // reserve makes room for a record of n bytes and assigns its place. It returns no reservation and no
 // error if the blob is already cached.
-func (p *Pool) reserve(sp *space, key uint64, n int64) (r reservation, err error) {
+func (p *Pool) reserve(sp *space, lane int, key uint64, n int64) (r reservation, err error) {
 	need := roomFor(n)
 	for compacted := false; ; compacted = true {
 		var c cleanup
@@ -159,7 +164,7 @@ func (p *Pool) reserve(sp *space, key uint64, n int64) (r reservation, err error
 			if wasteful == nil && p.bytes+need-min(p.garbage, p.segmentSize) > p.limit {
 				err = errNoRoom
 			} else if wasteful == nil {
-				r, err = p.reserveLocked(sp, key, n, &c)
+				r, err = p.reserveLocked(sp, lane, key, n, &c)
 			}
 		}
 		p.mu.Unlock()
@@ -173,23 +178,24 @@ func (p *Pool) reserve(sp *space, key uint64, n int64) (r reservation, err error
 }
 
 // reserveLocked assigns a place to a record, regardless of the limit.
-func (p *Pool) reserveLocked(sp *space, key uint64, n int64, c *cleanup) (reservation, error) {
+func (p *Pool) reserveLocked(sp *space, lane int, key uint64, n int64, c *cleanup) (reservation, error) {
 	sh := p.shelfLocked(sp, n)
 	if sh == nil {
 		return reservation{}, errNoRoom
 	}
 	// Blobs count as being as old as their segment, so a namespace that writes little must not keep
 	// appending to an old one.
-	if seg := sh.head; seg != nil && (seg.size+n > p.segmentSize || len(seg.slots) >= maxRecords ||
+	if seg := sh.heads[lane]; seg != nil && (seg.size+n > p.segmentSize || len(seg.slots) >= maxRecords ||
 		p.index.clock-seg.born > max(p.limit/8, p.segmentSize)) {
 		p.sealLocked(seg, c)
 	}
-	if sh.head == nil {
-		sh.head = &segment{shelf: sh, number: p.newNumberLocked()}
-		p.addSegmentLocked(sh.head)
-		p.chargeLocked(sh.head, 0, 0, entryLen)
+	seg := sh.heads[lane]
+	if seg == nil {
+		seg = &segment{shelf: sh, lane: lane, number: p.newNumberLocked()}
+		sh.heads[lane] = seg
+		p.addSegmentLocked(seg)
+		p.chargeLocked(seg, 0, 0, entryLen)
 	}
-	seg := sh.head
 	if !p.index.setPages(seg, len(seg.slots)+1) {
 		return reservation{}, errNoRoom
 	}
@@ -218,10 +224,10 @@ func (p *Pool) addSegmentLocked(seg *segment) {
 
 // sealLocked ends appending to a segment.
 func (p *Pool) sealLocked(seg *segment, c *cleanup) {
-	if seg.shelf.head != seg {
+	if !seg.isHead() {
 		return
 	}
-	seg.shelf.head = nil
+	seg.shelf.heads[seg.lane] = nil
 	seg.slots = append(make([]slot, 0, len(seg.slots)), seg.slots...) // frees the spare capacity
 	if seg.empty() {
 		p.forgetSegmentLocked(seg)
