@@ -271,9 +271,10 @@ func (s *Store) FillRange(ctx context.Context, class storage.Class, root storage
 	if f == nil {
 		return nil
 	}
-	if created {
-		s.misses.Add(1)
+	if !created {
+		return f.wait(ctx, f.arrived) // its request may hold it back, and it can be read meanwhile
 	}
+	s.misses.Add(1)
 	return f.wait(ctx, f.done)
 }
 

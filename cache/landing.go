@@ -10,8 +10,8 @@ import (
 // maxHeld is how many bytes are gathered for one write. It covers a megabyte of a file, with the chunks at its ends.
 const maxHeld = 3 << 19
 
-// landing verifies and stores the blobs of one request, and ends their flights. It holds back chunks, to store them in large
-// pieces. Readers get those from memory meanwhile.
+// landing verifies and stores the blobs of one request, and ends their flights. It holds back chunks, and nodes that are
+// fetched ahead, to store them in large pieces. Readers get those from memory meanwhile.
 type landing struct {
 	req   *request
 	spent *bottleneck.Fetch // may be nil
@@ -55,7 +55,7 @@ func (l *landing) add(f *flight, b storage.Blob, err error, more bool) (mismatch
 		return l.refuse(&a, err == nil)
 	}
 	l.bytes += len(a.raw)
-	hold := more && b.Kind == storage.Chunk && l.bytes < maxHeld && l.lend(&a)
+	hold := more && (b.Kind == storage.Chunk || isAhead(l.req.class)) && l.bytes < maxHeld && l.lend(&a)
 	l.held = append(l.held, a)
 	if !s.putIfSpare(f, b.Kind, a.raw) {
 		s.countFetched(b, l.req.class, l.req.peer != nil)

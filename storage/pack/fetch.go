@@ -49,13 +49,16 @@ func (p place) cacheRef() storage.Ref {
 	return r
 }
 
-// run is what one read returns: blobs of one pack that lie near each other, or one cached blob.
+// run is what one read returns: blobs of one pack that lie near each other, and are all cached or all not.
 type run struct {
 	places   []place
 	off, end int64
 	wanted   int64 // bytes of the blobs, without the gaps
 	cached   bool  // the BlobCache has it
 }
+
+// maxCachedRun is the most bytes in a run of cached blobs: enough for a small file, and few enough for a CPU's cache.
+const maxCachedRun = 512 << 10
 
 func runOf(p place) run {
 	return run{places: []place{p}, off: int64(p.Off), end: int64(p.Off) + int64(p.Len), wanted: int64(p.Len)}
@@ -143,8 +146,11 @@ func (s *Store) runs(c storage.Class, places []place) []run {
 // mergeable reports whether one GET should read both runs, and if so pays for the gap between them.
 func (s *Store) mergeable(c storage.Class, a, b run) bool {
 	gap := b.off - a.end
-	if a.cached || b.cached || a.places[0].Key != b.places[0].Key || gap > int64(s.cfg.Gap) || b.end-a.off > int64(s.cfg.MaxGet) {
+	if a.cached != b.cached || a.places[0].Key != b.places[0].Key || gap > int64(s.cfg.Gap) || b.end-a.off > int64(s.cfg.MaxGet) {
 		return false
+	}
+	if a.cached {
+		return gap <= 0 && b.end-a.off <= maxCachedRun
 	}
 	if gap <= 0 || c == storage.Scrub {
 		return true

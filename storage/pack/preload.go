@@ -132,16 +132,29 @@ func (s *Store) preload(ctx context.Context, l Location) bool {
 		return false
 	}
 	entries, _ := Read(*buf)
+	var intact []storage.Blob
 	for _, e := range entries {
 		p := place{e.Ref, Location{Key: l.Key, Kind: e.Kind, Form: e.Form, Off: e.Off, Len: e.Len}}
 		if s.deps.Cache.Has(p.cacheRef()) {
 			continue
 		}
 		if b, err := s.unpack(p, result{data: *buf}, true); err == nil {
-			s.deps.Cache.Add(p.cacheRef(), e.Kind, b.Data)
+			intact = append(intact, storage.Blob{Ref: p.cacheRef(), Kind: e.Kind, Form: storage.Raw, Data: b.Data})
 		}
 	}
+	addAll(s.deps.Cache, intact)
 	return true
+}
+
+// addAll lets a cache write blobs together if it can, which takes far fewer system calls.
+func addAll(c BlobCache, blobs []storage.Blob) {
+	if batching, ok := c.(interface{ AddAll([]storage.Blob) }); ok {
+		batching.AddAll(blobs)
+		return
+	}
+	for _, b := range blobs {
+		c.Add(b.Ref, b.Kind, b.Data)
+	}
 }
 
 // readCached fills dst with the blobs of a run, and reports whether the BlobCache had them all.

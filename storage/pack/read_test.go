@@ -166,7 +166,7 @@ func TestBlobsAreCachedOnTheSecondMiss(t *testing.T) {
 		gets      int
 	}{
 		{storage.Scrub, false, 1}, {storage.Scrub, false, 1}, {storage.Demand, false, 1}, {storage.Demand, false, 1},
-		{storage.Demand, false, 0}, {storage.Demand, true, 2},
+		{storage.Demand, false, 0}, {storage.Demand, true, 1},
 	} {
 		b.gets, cache.forgetful = 0, step.forgetful
 		fetchAll(t, s, step.class, []storage.Ref{blobs[0].Ref, blobs[1].Ref})
