@@ -31,6 +31,7 @@ var table = map[string]rule{
 	"storage/disk":             {},
 	"internal/base/bufpool":    {},
 	"internal/base/tlsbatch":   {},
+	"internal/base/percore":    {},
 	"internal/base/caller":     {},
 	"internal/base/invariant":  {pure: true},
 	"internal/base/atomicfile": {},
@@ -299,7 +300,7 @@ var table = map[string]rule{
 var hooks = []string{"internal/base/atomicfile", "internal/base/mountinfo", "internal/base/plaincopy", "internal/base/retry",
 	"internal/base/notice", "internal/base/stall", "internal/base/waits", "internal/base/longlock",
 	"internal/base/bufpool", "internal/base/caller", "internal/traffic/observe", "internal/traffic/wanlimit", "internal/traffic/directread",
-	"internal/traffic/bottleneck"}
+	"internal/traffic/bottleneck", "internal/base/percore"}
 
 // testOnly may be imported by any test, and by nothing else outside e2e.
 var testOnly = []string{

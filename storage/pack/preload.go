@@ -14,7 +14,6 @@ import (
 const (
 	scatteredToPreload = 4
 	maxScatteredRead   = 1 << 20 // bytes; a larger read is worth its own GET
-	maxPreloading      = 4       // packs at once, each of which is in memory
 	// preloadPatience is after how long without a use a pack is forgotten, and no longer counts against the room.
 	preloadPatience = 10 * time.Minute
 )
@@ -22,6 +21,8 @@ const (
 // preloads decides which packs to preload. It bounds the bytes that were preloaded and have not been read, so a data set
 // that is larger than the cache does not evict its own packs.
 type preloads struct {
+	maxLoading int // packs at once, each of which is in memory
+
 	mu      sync.Mutex // guards all, and the packs
 	packs   map[string]*scatteredPack
 	unread  int64
@@ -57,7 +58,7 @@ func (t *preloads) noteScattered(l Location, n, room int64, now time.Time) (load
 	rest := l.Size - p.bytes
 	p.reads++
 	p.bytes += n
-	if p.reads < scatteredToPreload || rest < l.Size/2 || t.unread+rest > room || t.loading >= maxPreloading {
+	if p.reads < scatteredToPreload || rest < l.Size/2 || t.unread+rest > room || t.loading >= t.maxLoading {
 		return nil, false
 	}
 	p.loaded, p.unread, p.used = make(chan struct{}), rest, now

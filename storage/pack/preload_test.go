@@ -39,7 +39,7 @@ func readShuffled(t *testing.T) {
 }
 
 func TestAnUnusedPreloadedPackMakesRoom(t *testing.T) {
-	table, now := preloads{packs: map[string]*scatteredPack{}}, time.Now()
+	table, now := preloads{maxLoading: 1, packs: map[string]*scatteredPack{}}, time.Now()
 	preloads := func(key string) bool {
 		for range scatteredToPreload {
 			if loaded, must := table.noteScattered(Location{Key: key, Size: 100}, 1, 100, now); must {

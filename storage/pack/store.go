@@ -60,7 +60,8 @@ type Config struct {
 	Gap int
 	// MaxGet is how many bytes a GET reads at most, if it is for several blobs. Default 4 MiB.
 	MaxGet int
-	// Readers is how many GETs one Fetch has in progress. Default 8.
+	// Readers is how many GETs one Fetch has in progress, and how many packs are preloaded at once. Default 8, or
+	// Writers if that is more.
 	Readers int
 	// Whole is how many bytes must be read in order before the Store reads ahead in a pack. Default 1 MiB.
 	Whole int
@@ -89,7 +90,7 @@ func (c Config) WithDefaults() Config {
 	set(&c.Writers, 8)
 	set(&c.Gap, 64<<10)
 	set(&c.MaxGet, 4<<20)
-	set(&c.Readers, 8)
+	set(&c.Readers, max(8, c.Writers))
 	set(&c.Whole, 1<<20)
 	set(&c.Cache, 64<<20)
 	set(&c.Attempts, 6)
@@ -157,7 +158,7 @@ func New(cfg Config, deps Deps) *Store {
 		queue: make(chan *batch, cfg.Writers+1), slots: make(chan struct{}, cfg.Writers+1),
 		lone: make(chan struct{}, 1), ended: make(chan struct{}),
 		chunks: newSpans(int64(cfg.Cache), chunkAllowance), tails: newSpans(int64(cfg.Cache/4), tailAllowance),
-		preloads: preloads{packs: map[string]*scatteredPack{}},
+		preloads: preloads{maxLoading: cfg.Readers, packs: map[string]*scatteredPack{}},
 	}
 }
 

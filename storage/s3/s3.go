@@ -28,6 +28,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"github.com/spokefs/spokefs/internal/base/percore"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -87,7 +88,8 @@ func New(ctx context.Context, cfg Config) (*Bucket, error) {
 	}
 	// The SDK's own kind of client, so that it can add the certificates of AWS_CA_BUNDLE.
 	web := awshttp.NewBuildableClient().WithTimeout(cfg.Timeout).WithTransportOptions(func(t *http.Transport) {
-		t.MaxIdleConnsPerHost, t.MaxConnsPerHost = 64, 128
+		conns := percore.BucketConnections()
+		t.MaxIdleConns, t.MaxIdleConnsPerHost, t.MaxConnsPerHost = conns, conns, conns
 		t.ReadBufferSize, t.WriteBufferSize, t.DialContext = ioSize, ioSize, withLargeWrites(t.DialContext)
 	})
 	opts := []func(*config.LoadOptions) error{config.WithRegion(cfg.Region),

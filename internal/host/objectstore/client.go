@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/spokefs/spokefs/internal/base/percore"
 	"github.com/spokefs/spokefs/internal/base/stall"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -191,7 +192,8 @@ func list(ctx context.Context, c Client, prefix, after string, at *cursor) (out 
 // Transport returns the HTTP transport for a client. It uses HTTP/1.1, since several connections move more than one.
 func Transport() http.RoundTripper {
 	t := http.DefaultTransport.(*http.Transport).Clone()
-	t.MaxIdleConnsPerHost, t.MaxConnsPerHost = 64, 128
+	conns := percore.BucketConnections()
+	t.MaxIdleConns, t.MaxIdleConnsPerHost, t.MaxConnsPerHost = conns, conns, conns
 	t.ReadBufferSize, t.WriteBufferSize = 256<<10, 256<<10
 	t.DisableCompression = true
 	t.Protocols = new(http.Protocols)
