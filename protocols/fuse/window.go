@@ -74,7 +74,7 @@ func (w *window) fit(file fabric.File, now time.Time) int {
 		kib = min(kib, narrowKiB)
 	}
 	if now.Sub(w.mapped) < narrowFor {
-		kib = min(kib, mappedKiB)
+		kib = min(kib, max(mappedKiB, os.Getpagesize()>>10)) // less than a page would turn read-ahead off
 	}
 	if kib != w.kib && w.set(kib) == nil {
 		w.kib = kib

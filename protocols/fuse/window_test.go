@@ -2,6 +2,7 @@ package fuse
 
 import (
 	"errors"
+	"os"
 	"slices"
 	"testing"
 	"time"
@@ -40,7 +41,7 @@ func TestWindowIsNarrowWhileAnOpenerMayStillCopyIt(t *testing.T) {
 	w.fit(fileWithCost{wasteful: true, mapped: true}, now.Add(2*narrowFor))
 	w.fit(fileWithCost{wasteful: true}, now.Add(5*narrowFor/2))
 	w.fit(fileWithCost{}, now.Add(3*narrowFor))
-	if want := []int{mappedKiB, narrowKiB}; !slices.Equal(written, want) {
+	if want := []int{max(mappedKiB, os.Getpagesize()>>10), narrowKiB}; !slices.Equal(written, want) {
 		t.Errorf("wrote %v, want %v", written, want)
 	}
 }
