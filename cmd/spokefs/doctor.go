@@ -44,8 +44,8 @@ func (doctorCmd) Help() string {
 	return `Each finding says what to do. The exit status is 1 if there is an error; warnings do not change it. Without a config
 file, only the machine is checked, which is useful on an NFS client.
 
-It is safe beside a running node. It writes one temporary file in each data directory, and one temporary object in
-the bucket.`
+It is safe beside a running node. It writes up to 256 MiB to temporary files in each data or cache directory, and
+one temporary object in the bucket.`
 }
 
 // Run implements the command.

@@ -38,6 +38,7 @@ const (
 	wantReadAheadKiB = 4096
 	minFree          = 1 << 30
 	slowFsync        = 20 * time.Millisecond
+	slowWrites       = 200e6 // bytes per second: about what one accelerator reads
 	slowBucket       = 200 * time.Millisecond
 	skewWarning      = 30 * time.Second
 	skewError        = 15 * time.Minute // S3 refuses requests beyond this
@@ -238,7 +239,15 @@ func checkDisks(n Node) (all []Finding) {
 			r.add(Warning, "move it to an SSD that is not busy", "%s takes %v for an fsync, and every durable change waits for one",
 				where, d.Fsync.Round(time.Millisecond))
 		}
-		all = append(all, r.orOK("%s has %s free", where, size(d.Free))...)
+		speed := ""
+		if d.WriteRate > 0 {
+			speed = fmt.Sprintf(", and writes %.0f MB/s", d.WriteRate/1e6)
+		}
+		if d.WriteRate > 0 && d.WriteRate < slowWrites {
+			r.add(Warning, "move it to local NVMe, or provision more throughput for its volume",
+				"%s writes only %.0f MB/s, which limits cold reads and checkpoints", where, d.WriteRate/1e6)
+		}
+		all = append(all, r.orOK("%s has %s free%s", where, size(d.Free), speed)...)
 	}
 	return all
 }

@@ -71,6 +71,7 @@ func TestEachFaultHasOneFindingThatSaysWhatToDo(t *testing.T) {
 		{"warning disk tmpfs", func(f facts) { f.hub.Disks[0].Unsuitable = "is on tmpfs" }},
 		{"error disk 1.0 MiB", func(f facts) { f.hub.Disks[0].Free = 1 << 20 }},
 		{"warning disk allow 120.0 GiB", func(f facts) { f.hub.Disks[1].Device, f.hub.Disks[1].Free = 1, 200<<30 }},
+		{"warning disk 131", func(f facts) { f.hub.Disks[0].WriteRate = 125 << 20 }},
 		{"warning disk 50ms", func(f facts) { f.hub.Disks[0].Fsync = 50 * time.Millisecond }},
 		{"error hub spoke join", func(f facts) { f.spoke.JoinError = "missing" }},
 		{"error hub 3h0m0s behind", func(f facts) { f.spoke.CertFrom = now.Add(3 * time.Hour) }},

@@ -69,6 +69,8 @@ type Disk struct {
 	// Wanted is how much more the node's settings let it store there.
 	Wanted int64
 	Fsync  time.Duration // the median; 0 if it was not measured
+	// WriteRate is in bytes per second, including an fsync; 0 if it was not measured.
+	WriteRate float64
 }
 
 // Bucket is how a bucket has behaved with a small test object.

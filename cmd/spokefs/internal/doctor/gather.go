@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
@@ -27,7 +28,7 @@ import (
 const probeTimeout = 10 * time.Second
 
 // Gather collects the facts about this machine and the given config files. It is safe beside running nodes: it writes
-// only a temporary file in each data directory and a temporary object in each bucket.
+// only a temporary file in each data or cache directory and a temporary object in each bucket.
 func Gather(ctx context.Context, files []string, h host.Host) Facts {
 	f := Facts{Machine: gatherMachine(h)}
 	for _, file := range files {
@@ -190,6 +191,13 @@ func gatherDisks(table, data string, journal int64, cache config.Cache) []Disk {
 	for _, dir := range cache.Dirs {
 		disks = append(disks, gatherDisk(table+".cache_dirs", dir, cache.Size.Bytes/int64(len(cache.Dirs))))
 	}
+	for i := range disks {
+		if d := &disks[i]; d.Error == "" && d.Free >= minFree {
+			var err error
+			d.WriteRate, err = measureWrites(nearestExisting(d.Path))
+			d.Error = text(err)
+		}
+	}
 	return disks
 }
 
@@ -237,16 +245,46 @@ func usedBytes(root string) (total int64) {
 	return total
 }
 
-// measureFsync returns the median time of a few small, synced writes.
-func measureFsync(dir string) (time.Duration, error) {
+// unnamedFile creates a file that is gone once it is closed.
+func unnamedFile(dir string) (*os.File, error) {
 	f, err := os.CreateTemp(dir, ".doctor-")
+	if err != nil {
+		return nil, err
+	}
+	if err := os.Remove(f.Name()); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+// measureWrites returns the bytes per second of large, synced writes. It stops after 256 MiB or about half a second.
+func measureWrites(dir string) (float64, error) {
+	f, err := unnamedFile(dir)
 	if err != nil {
 		return 0, err
 	}
 	defer f.Close()
-	if err := os.Remove(f.Name()); err != nil {
+	piece := make([]byte, 32<<20)
+	rand.NewChaCha8([32]byte{}).Read(piece) // the file system may compress
+	written, start := 0, time.Now()
+	for ; written < 256<<20 && time.Since(start) < time.Second/2; written += len(piece) {
+		if _, err := f.Write(piece); err != nil {
+			return 0, err
+		}
+		if err := f.Sync(); err != nil {
+			return 0, err
+		}
+	}
+	return float64(written) / time.Since(start).Seconds(), nil
+}
+
+// measureFsync returns the median time of a few small, synced writes.
+func measureFsync(dir string) (time.Duration, error) {
+	f, err := unnamedFile(dir)
+	if err != nil {
 		return 0, err
 	}
+	defer f.Close()
 	var times [5]time.Duration
 	for i := range times {
 		start := time.Now()
