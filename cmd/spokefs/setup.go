@@ -240,7 +240,7 @@ type spokeJoin struct {
 	Mount   []string    `sep:"none" placeholder:"[PORTAL=]DIR" help:"Mount a portal here. PORTAL may be left out if the spoke has only one. May be repeated."`
 	NFS     string      `name:"nfs" placeholder:"HOST:PORT" help:"Serve NFS on this address, such as :2049."`
 	S3      string      `name:"s3" placeholder:"HOST:PORT" help:"Serve S3 on this address, such as 127.0.0.1:9000."`
-	Cache   config.Size `placeholder:"SIZE" help:"Size of the cache on disk. Default: 10GiB."`
+	Cache   config.Size `placeholder:"SIZE" help:"Size of the cache on disk. Default: half of the free space, from 10GiB to 4TiB."`
 	Encrypt bool        `help:"Encrypt the cache and the journal, with a key that the hub hands out at each start."`
 
 	TokenFile string `type:"path" placeholder:"FILE" help:"Take the token from this file, and wait for the file and the hub. Needs --data, and only stores the certificate."`

@@ -127,9 +127,13 @@ func prepareHub(ctx context.Context, o HubOptions, command string, h host.Host, 
 			return nil, err
 		}
 	}
+	cache := ""
+	if bucket.Remote() {
+		cache = cacheSetting(freeSpace(o.Data) / hubCacheShare)
+	}
 	d := newDocument(command)
 	d.table("[hub]", "name", o.Name, "data", o.Data, "listen", o.Listen, "advertise", o.Advertise, "cluster", o.Cluster,
-		"initial_cluster_version", o.InitialClusterVersion)
+		"initial_cluster_version", o.InitialClusterVersion, "cache", cache)
 	d.table("[hub.bucket]", "kind", bucket.Kind, "path", bucket.Path, "endpoint", bucket.Endpoint, "region", bucket.Region,
 		"bucket", bucket.Bucket, "prefix", bucket.Prefix, "credentials", bucket.Credentials)
 	d.table("[hub.api]", "listen", o.API)

@@ -79,7 +79,7 @@ func JoinSpoke(ctx context.Context, o SpokeOptions, token string, h host.Host) (
 }
 
 func (o SpokeOptions) text(mounts []config.FUSEMount) string {
-	cache := ""
+	cache := cacheSetting(freeSpace(o.Data) / spokeCacheShare)
 	if o.Cache.Bytes > 0 {
 		cache = o.Cache.String()
 	}
