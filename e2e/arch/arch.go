@@ -30,7 +30,7 @@ var table = map[string]rule{
 	"storage":                  {},
 	"storage/disk":             {},
 	"internal/base/bufpool":    {},
-	"internal/base/tlsbatch":   {},
+	"internal/base/tlsbatch":   {imports: []string{"internal/base/bufpool"}},
 	"internal/base/percore":    {},
 	"internal/base/caller":     {},
 	"internal/base/invariant":  {pure: true},

@@ -31,8 +31,8 @@ func (b *bench) withRelease(ctx context.Context, binary string, use func(*releas
 		return err
 	}
 	defer func() { err = errors.Join(err, r.store.server.kill()) }()
-	r.bed, err = testbed.StartHub(ctx, testbed.HubConfig{Binary: binary, Dir: dir, Bucket: r.store.hubBucket, Released: binary != b.cfg.Binary})
-	if err != nil {
+	cfg := testbed.HubConfig{Binary: binary, Dir: dir, Bucket: r.store.hubBucket, Released: binary != b.cfg.Binary}
+	if r.bed, err = testbed.StartHub(ctx, cfg); err != nil {
 		return err
 	}
 	return errors.Join(use(r), r.bed.Stop())
@@ -158,7 +158,8 @@ func (j realJob) measure(r *release, ctx context.Context) (byteCost, error) {
 		return byteCost{}, err
 	}
 	job.Epochs = 3
-	return r.runJob(ctx, job, set, testbed.SpokeConfig{Link: "60ms,2gbit", Cache: trainbench.CacheSize(set, trainCache), Protocol: j.protocol})
+	spoke := testbed.SpokeConfig{Link: "60ms,2gbit", Cache: trainbench.CacheSize(set, trainCache), Protocol: j.protocol}
+	return r.runJob(ctx, job, set, spoke)
 }
 
 // fileSet is files that are read once, shuffled and without a pause.

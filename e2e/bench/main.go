@@ -38,8 +38,8 @@ func Main() int {
 	flag.BoolVar(&cfg.Peers, "peers", true, "compare with other servers where they are installed")
 	flag.BoolVar(&cfg.Keep, "keep", false, "keep the working directory")
 	page := flag.String("page", "", "Markdown `file` in which to replace the results between the bench markers")
-	steps := flag.String("steps", "", "comma-separated `steps` to run: "+
-		"in, juicefs, voters, near, far, write, weights, overflow, tar, link, memory, creates, unpack, cost, train (default: all of these), cpu")
+	steps := flag.String("steps", "", "comma-separated `steps` to run: in, juicefs, "+
+		"voters, near, far, write, weights, overflow, tar, link, memory, creates, unpack, cost, train, cpu (default: all but cpu)")
 	flag.IntVar(&cfg.Turns, "turns", 5, "how often the step cpu measures each path")
 	flag.Func("paths", "comma-separated `paths` of the step cpu (default: all that have a target)", func(list string) error {
 		cfg.Paths = strings.Split(list, ",")

@@ -18,7 +18,8 @@ const (
 )
 
 func spentTrailer(t bottleneck.Times, cpuFull bool) metadata.MD {
-	return metadata.Pairs(spentKey, fmt.Sprintf(spentFormat, t[bottleneck.Bucket].Microseconds(), t[bottleneck.Hub].Microseconds(), cpuFull))
+	bucket, hub := t[bottleneck.Bucket].Microseconds(), t[bottleneck.Hub].Microseconds()
+	return metadata.Pairs(spentKey, fmt.Sprintf(spentFormat, bucket, hub, cpuFull))
 }
 
 // noteSpent records what is known about the time of a fetch whose stream has ended.

@@ -82,3 +82,11 @@ func TestContainersAreValid(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestRealRates(t *testing.T) {
+	for name, megabytes := range map[string]int{"retinanet-b200": 163, "resnet50-h100": 205} {
+		if w, err := WorkloadNamed(name); err != nil || int(w.Demand()/1e6+0.5) != megabytes {
+			t.Errorf("%s reads %.0f bytes a second: %v", name, w.Demand(), err)
+		}
+	}
+}

@@ -712,6 +712,9 @@ export interface PrefetchReport {
   jobs: PrefetchJob[];
   pending?: number;
   total?: PrefetchModelReport;
+  spent_ns?: Record<string, number>;
+  spent_lately_ns?: Record<string, number>;
+  limit?: string;
 }
 
 export interface Progress {
