@@ -1,16 +1,20 @@
 package cache
 
 import (
+	"time"
+
+	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
 	"github.com/spokefs/spokefs/storage"
 )
 
 // maxHeld is how many bytes are gathered for one write. It covers a megabyte of a file, with the chunks at its ends.
 const maxHeld = 3 << 19
 
-// landing verifies and stores the blobs of one request, and ends their flights. It holds back chunks, to store them in large
-// pieces. Readers get those from memory meanwhile.
+// landing verifies and stores the blobs of one request, and ends their flights. It holds back chunks, and nodes that are
+// fetched ahead, to store them in large pieces. Readers get those from memory meanwhile.
 type landing struct {
 	req   *request
+	spent *bottleneck.Fetch // may be nil
 	held  []arrival
 	blobs []storage.Blob // those of held that are to be stored
 	bytes int
@@ -51,7 +55,7 @@ func (l *landing) add(f *flight, b storage.Blob, err error, more bool) (mismatch
 		return l.refuse(&a, err == nil)
 	}
 	l.bytes += len(a.raw)
-	hold := more && b.Kind == storage.Chunk && l.bytes < maxHeld && l.lend(&a)
+	hold := more && (b.Kind == storage.Chunk || isAhead(l.req.class)) && l.bytes < maxHeld && l.lend(&a)
 	l.held = append(l.held, a)
 	if !s.putIfSpare(f, b.Kind, a.raw) {
 		s.countFetched(b, l.req.class, l.req.peer != nil)
@@ -111,12 +115,16 @@ func (l *landing) deliverLocked(a *arrival) {
 
 // flush stores what is held, and ends its flights.
 func (l *landing) flush() {
+	began := time.Now()
 	l.req.store.put(isAhead(l.req.class), l.blobs...)
+	took := bottleneck.OfDisk(time.Since(began), int64(l.bytes))
+	l.spent.Add(bottleneck.CPU, took[bottleneck.CPU])
+	l.spent.Add(bottleneck.Disk, took[bottleneck.Disk])
 	for i := range l.held {
 		l.finish(&l.held[i])
 		fetchedBuffers.Put(l.held[i].buf)
 	}
-	*l = landing{req: l.req, held: l.held[:0], blobs: l.blobs[:0]}
+	*l = landing{req: l.req, spent: l.spent, held: l.held[:0], blobs: l.blobs[:0]}
 }
 
 // finish ends an arrival's flight. An error ends it only if no other request has taken it over.

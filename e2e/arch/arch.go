@@ -30,6 +30,8 @@ var table = map[string]rule{
 	"storage":                  {},
 	"storage/disk":             {},
 	"internal/base/bufpool":    {},
+	"internal/base/tlsbatch":   {imports: []string{"internal/base/bufpool"}},
+	"internal/base/percore":    {},
 	"internal/base/caller":     {},
 	"internal/base/invariant":  {pure: true},
 	"internal/base/atomicfile": {},
@@ -110,6 +112,7 @@ var table = map[string]rule{
 		"cache", "cache/journal", "prefetch", "prefetch/engine", "storage", "storage/chunk",
 	}},
 	"fabric/wire": {imports: []string{
+		"internal/base/tlsbatch",
 		"fabric", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/identity", "storage", "proto/...",
 	}},
 	"fabric/admin": {imports: []string{
@@ -124,7 +127,7 @@ var table = map[string]rule{
 	}},
 	"internal/site/nfspeers": {imports: []string{"internal/site/sitecache"}},
 	"internal/site/sitecache": {
-		imports: []string{"cache", "fabric/manifest", "storage"}, testImports: []string{"fabric/identity"},
+		imports: []string{"cache", "fabric/manifest", "storage", "internal/base/tlsbatch"}, testImports: []string{"fabric/identity"},
 	},
 	"fabric/spokenode/internal/mirror":      {imports: []string{"cache/journal", "fabric", "storage/disk"}},
 	"internal/host/machine/internal/awskms": {imports: []string{"storage", "storage/crypt"}},
@@ -227,6 +230,7 @@ var table = map[string]rule{
 	"internal/monitor/health":     {imports: []string{"fabric/admin"}},
 	"internal/monitor/metrics":    {imports: []string{"fabric/admin", "internal/monitor/health"}},
 	"internal/traffic/congestion": {},
+	"internal/traffic/bottleneck": {},
 	"internal/traffic/wanlimit":   {imports: []string{"fabric", "storage"}},
 
 	// Exports
@@ -296,7 +300,8 @@ var table = map[string]rule{
 // hooks may be imported by any package that imports something of ours and is not a pure core.
 var hooks = []string{"internal/base/atomicfile", "internal/base/mountinfo", "internal/base/plaincopy", "internal/base/retry",
 	"internal/base/notice", "internal/base/stall", "internal/base/waits", "internal/base/longlock",
-	"internal/base/bufpool", "internal/base/caller", "internal/traffic/observe", "internal/traffic/wanlimit", "internal/traffic/directread"}
+	"internal/base/bufpool", "internal/base/caller", "internal/traffic/observe", "internal/traffic/wanlimit", "internal/traffic/directread",
+	"internal/traffic/bottleneck", "internal/base/percore"}
 
 // testOnly may be imported by any test, and by nothing else outside e2e.
 var testOnly = []string{

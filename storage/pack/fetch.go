@@ -9,8 +9,10 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric/manifest"
+	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -47,13 +49,16 @@ func (p place) cacheRef() storage.Ref {
 	return r
 }
 
-// run is what one read returns: blobs of one pack that lie near each other, or one cached blob.
+// run is what one read returns: blobs of one pack that lie near each other, and are all cached or all not.
 type run struct {
 	places   []place
 	off, end int64
 	wanted   int64 // bytes of the blobs, without the gaps
 	cached   bool  // the BlobCache has it
 }
+
+// maxCachedRun is the most bytes in a run of cached blobs: enough for a small file, and few enough for a CPU's cache.
+const maxCachedRun = 512 << 10
 
 func runOf(p place) run {
 	return run{places: []place{p}, off: int64(p.Off), end: int64(p.Off) + int64(p.Len), wanted: int64(p.Len)}
@@ -141,8 +146,11 @@ func (s *Store) runs(c storage.Class, places []place) []run {
 // mergeable reports whether one GET should read both runs, and if so pays for the gap between them.
 func (s *Store) mergeable(c storage.Class, a, b run) bool {
 	gap := b.off - a.end
-	if a.cached || b.cached || a.places[0].Key != b.places[0].Key || gap > int64(s.cfg.Gap) || b.end-a.off > int64(s.cfg.MaxGet) {
+	if a.cached != b.cached || a.places[0].Key != b.places[0].Key || gap > int64(s.cfg.Gap) || b.end-a.off > int64(s.cfg.MaxGet) {
 		return false
+	}
+	if a.cached {
+		return gap <= 0 && b.end-a.off <= maxCachedRun
 	}
 	if gap <= 0 || c == storage.Scrub {
 		return true
@@ -164,8 +172,17 @@ type result struct {
 
 // get reads runs, a few at a time, and yields their blobs.
 func (s *Store) get(ctx context.Context, who reader, runs []run, yield func(storage.Blob, error) bool) {
+	spent, idle := bottleneck.FetchOf(ctx), time.Now()
+	deliver := func(r result) bool {
+		if !r.run.cached {
+			spent.Add(bottleneck.Bucket, time.Since(idle))
+		}
+		more := s.deliver(ctx, who, r, yield)
+		idle = time.Now()
+		return more
+	}
 	if len(runs) == 1 {
-		s.deliver(ctx, who, s.read(ctx, who.class, runs[0]), yield)
+		deliver(s.read(ctx, who.class, runs[0]))
 		return
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -190,7 +207,7 @@ func (s *Store) get(ctx context.Context, who reader, runs []run, yield func(stor
 	for range runs {
 		select {
 		case r := <-results:
-			if !s.deliver(ctx, who, r, yield) {
+			if !deliver(r) {
 				return
 			}
 		case <-ctx.Done():

@@ -14,7 +14,6 @@ import (
 const (
 	scatteredToPreload = 4
 	maxScatteredRead   = 1 << 20 // bytes; a larger read is worth its own GET
-	maxPreloading      = 4       // packs at once, each of which is in memory
 	// preloadPatience is after how long without a use a pack is forgotten, and no longer counts against the room.
 	preloadPatience = 10 * time.Minute
 )
@@ -22,6 +21,8 @@ const (
 // preloads decides which packs to preload. It bounds the bytes that were preloaded and have not been read, so a data set
 // that is larger than the cache does not evict its own packs.
 type preloads struct {
+	maxLoading int // packs at once, each of which is in memory
+
 	mu      sync.Mutex // guards all, and the packs
 	packs   map[string]*scatteredPack
 	unread  int64
@@ -57,7 +58,7 @@ func (t *preloads) noteScattered(l Location, n, room int64, now time.Time) (load
 	rest := l.Size - p.bytes
 	p.reads++
 	p.bytes += n
-	if p.reads < scatteredToPreload || rest < l.Size/2 || t.unread+rest > room || t.loading >= maxPreloading {
+	if p.reads < scatteredToPreload || rest < l.Size/2 || t.unread+rest > room || t.loading >= t.maxLoading {
 		return nil, false
 	}
 	p.loaded, p.unread, p.used = make(chan struct{}), rest, now
@@ -132,16 +133,29 @@ func (s *Store) preload(ctx context.Context, l Location) bool {
 		return false
 	}
 	entries, _ := Read(*buf)
+	var intact []storage.Blob
 	for _, e := range entries {
 		p := place{e.Ref, Location{Key: l.Key, Kind: e.Kind, Form: e.Form, Off: e.Off, Len: e.Len}}
 		if s.deps.Cache.Has(p.cacheRef()) {
 			continue
 		}
 		if b, err := s.unpack(p, result{data: *buf}, true); err == nil {
-			s.deps.Cache.Add(p.cacheRef(), e.Kind, b.Data)
+			intact = append(intact, storage.Blob{Ref: p.cacheRef(), Kind: e.Kind, Form: storage.Raw, Data: b.Data})
 		}
 	}
+	addAll(s.deps.Cache, intact)
 	return true
+}
+
+// addAll lets a cache write blobs together if it can, which takes far fewer system calls.
+func addAll(c BlobCache, blobs []storage.Blob) {
+	if batching, ok := c.(interface{ AddAll([]storage.Blob) }); ok {
+		batching.AddAll(blobs)
+		return
+	}
+	for _, b := range blobs {
+		c.Add(b.Ref, b.Kind, b.Data)
+	}
 }
 
 // readCached fills dst with the blobs of a run, and reports whether the BlobCache had them all.
