@@ -92,7 +92,8 @@ func printNFSClients(clients []admin.NFSClient) {
 	rows := [][]string{{"ADDRESS", "NODE", "VERSION", "CALLS", "READ", "WRITTEN", "OPENS", "LOCKS", "NAME"}}
 	for _, c := range clients {
 		rows = append(rows, []string{
-			c.Address, c.Node, c.Version, fmt.Sprint(c.Calls), size(c.Read), size(c.Written), fmt.Sprint(c.Opens), fmt.Sprint(c.Locks), c.Name,
+			c.Address, c.Node, c.Version, fmt.Sprint(c.Calls), size(c.Read), size(c.Written),
+			fmt.Sprint(c.Opens), fmt.Sprint(c.Locks), c.Name,
 		})
 	}
 	table(rows)

@@ -40,7 +40,9 @@ func (n *siteNode) lock() fabric.Code {
 	return n.do(&Lock{Ino: fabric.RootIno, Lock: fabric.Lock{Kind: fabric.LockNFS, Exclusive: true, Owner: 7, PID: n.claim}}).Code
 }
 
-func (n *siteNode) release(what ClientPart) fabric.Code { return n.do(&ReleaseClient{n.claim, what}).Code }
+func (n *siteNode) release(what ClientPart) fabric.Code {
+	return n.do(&ReleaseClient{n.claim, what}).Code
+}
 
 func TestClientMoves(t *testing.T) {
 	s := newSlots(t)

@@ -66,7 +66,8 @@ const (
 	opClaimClient    Opcode = 24
 	opReleaseClient  Opcode = 25
 	opReclaimOrphan  Opcode = 26
-	opExpireClient   Opcode = 27
+	opCacheLock      Opcode = 28
+	opReturnLock     Opcode = 29
 	opOpenSession    Opcode = 32
 	opCloseSession   Opcode = 33
 	opExpireSession  Opcode = 34
@@ -78,6 +79,7 @@ const (
 	opRevoke         Opcode = 40
 	opAcceptLoss     Opcode = 41
 	opNoteParked     Opcode = 42
+	opExpireClient   Opcode = 43
 	opPackBegin      Opcode = 48
 	opPackEnd        Opcode = 49
 	opPin            Opcode = 50
@@ -118,9 +120,6 @@ const (
 	opDescribedPage   Opcode = 89
 	opSetExport       Opcode = 90
 	opSourcePage      Opcode = 91
-
-	opCacheLock  Opcode = 28
-	opReturnLock Opcode = 29
 )
 
 // Expect is the inode that a name referred to (0 if none) when the hub recorded the op's intents. If the name has

@@ -21,7 +21,7 @@ func TestSessionMaySend(t *testing.T) {
 	for _, o := range ops() {
 		want, wantReadOnly := fabric.Invalid, fabric.Invalid
 		switch code := o.opcode(); {
-		case code == opDropHold || code == opReserve:
+		case code == opDropHold, code == opReserve, code == opClaimClient, code == opReleaseClient, code == opReclaimOrphan:
 			want, wantReadOnly = fabric.OK, fabric.OK
 		case code < opOpenSession:
 			want, wantReadOnly = fabric.OK, fabric.ReadOnly

@@ -30,7 +30,8 @@ func (c Client) with(t *rpc.Traffic) Client {
 // Clients returns the server's clients, in no certain order.
 func (s *Server) Clients() (all []Client) {
 	for _, c := range s.v4.Clients() {
-		all = append(all, Client{Addr: c.Addr, Name: c.Owner, Version: fmt.Sprint("4.", c.Minor), Opens: c.Opens, Locks: c.Locks}.with(c.Traffic))
+		client := Client{Addr: c.Addr, Name: c.Owner, Version: fmt.Sprint("4.", c.Minor), Opens: c.Opens, Locks: c.Locks}
+		all = append(all, client.with(c.Traffic))
 	}
 	locks := s.locks.HoldersOfVersion3()
 	for addr, traffic := range s.rpc.Version3Traffic() {
