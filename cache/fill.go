@@ -258,7 +258,14 @@ func (s *Store) fillBatch(
 //
 // A store with peers fetches only the root, since each chunk has to come from its owner.
 func (s *Store) FillRange(ctx context.Context, class storage.Class, root storage.Ref, off, n int64) error {
+	return s.FillRangeFirst(ctx, class, root, off, n, func() {})
+}
+
+// FillRangeFirst is FillRange, and calls then before it waits. A fetch of the root that then causes joins this one. Otherwise
+// it could come first, and the chunks would take a second round trip.
+func (s *Store) FillRangeFirst(ctx context.Context, class storage.Class, root storage.Ref, off, n int64, then func()) error {
 	if s.HasPeers() {
+		then()
 		return s.Fill(ctx, class, []storage.Ref{root})
 	}
 	b := batch{class: class, direct: true}
@@ -268,6 +275,7 @@ func (s *Store) FillRange(ctx context.Context, class storage.Class, root storage
 		s.sendLocked(ctx, req, func(req *request) { s.fetchRange(req, off, n) })
 	}
 	s.pool.mu.Unlock()
+	then()
 	if f == nil {
 		return nil
 	}

@@ -64,8 +64,7 @@ func (s *Store) readBase(ctx context.Context, c *namespace.Content, dst []byte, 
 	}
 	n := int64(len(dst))
 	if !s.hasNode(c.Root) {
-		missed(r, n)
-		if err := s.fetchRoot(ctx, class, c, off, n, r != nil && r.WholeSmallFiles); err != nil {
+		if err := s.fetchRoot(ctx, class, c, off, n, r); err != nil {
 			return err
 		}
 	}
@@ -110,11 +109,12 @@ func missed(r *Reader, bytes int64) {
 }
 
 // fetchRoot fetches an unknown manifest and the first chunks of a range in one round trip.
-func (s *Store) fetchRoot(ctx context.Context, class storage.Class, c *namespace.Content, off, n int64, whole bool) error {
-	if whole && c.Size <= SmallFile {
-		return s.cache.FillRange(ctx, class, c.Root, 0, c.Size)
+func (s *Store) fetchRoot(ctx context.Context, class storage.Class, c *namespace.Content, off, n int64, r *Reader) error {
+	first := min(n, maxFirst)
+	if r != nil && r.WholeSmallFiles && c.Size <= SmallFile {
+		off, first = 0, c.Size
 	}
-	return s.cache.FillRange(ctx, class, c.Root, off, min(n, maxFirst))
+	return s.cache.FillRangeFirst(ctx, class, c.Root, off, first, func() { missed(r, n) }) // the miss starts read-ahead
 }
 
 // FetchRoot fetches the root of a manifest, unless it is cached.
