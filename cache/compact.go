@@ -107,7 +107,7 @@ func (p *Pool) move(seg *segment, s slot, raw []byte) bool {
 	if err != nil {
 		return false
 	}
-	err = p.writeRecords([]newRecord{{r, rawBlob(rec.ref, rec.kind, raw)}})
+	err = p.writeRecords([]newRecord{{reservation: r, blob: rawBlob(rec.ref, rec.kind, raw)}})
 
 	defer p.clean(&after)
 	p.mu.Lock()

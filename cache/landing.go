@@ -24,7 +24,7 @@ type landing struct {
 type arrival struct {
 	flight *flight
 	raw    []byte
-	buf    *[]byte // the pooled buffer that raw is in; if nil, raw is valid only until the next blob arrives
+	buf    *[]byte // the pooled buffer that raw is in; until own is called, raw may end with the next blob
 	err    error
 	lent   bool // the flight has the buffer, and counts the landing as a reader
 }
@@ -54,6 +54,7 @@ func (l *landing) add(f *flight, b storage.Blob, err error, more bool) (mismatch
 		l.flush()
 		return l.refuse(&a, err == nil)
 	}
+	a.own()
 	l.bytes += len(a.raw)
 	hold := more && (b.Kind == storage.Chunk || isAhead(l.req.class)) && l.bytes < maxHeld && l.lend(&a)
 	l.held = append(l.held, a)
@@ -83,7 +84,6 @@ func (l *landing) refuse(a *arrival, arrived bool) (mismatch error) {
 
 // lend hands a blob to its readers before it is stored, and reports whether storing it can wait.
 func (l *landing) lend(a *arrival) bool {
-	a.own()
 	p := l.req.store.pool
 	f := a.flight
 	p.mu.Lock()
@@ -116,7 +116,9 @@ func (l *landing) deliverLocked(a *arrival) {
 // flush stores what is held, and ends its flights.
 func (l *landing) flush() {
 	began := time.Now()
-	l.req.store.put(isAhead(l.req.class), l.blobs...)
+	if !l.req.store.put(putOptions{ahead: isAhead(l.req.class), stable: true}, l.blobs...) {
+		l.abandonBuffers()
+	}
 	took := bottleneck.OfDisk(time.Since(began), int64(l.bytes))
 	l.spent.Add(bottleneck.CPU, took[bottleneck.CPU])
 	l.spent.Add(bottleneck.Disk, took[bottleneck.Disk])
@@ -125,6 +127,19 @@ func (l *landing) flush() {
 		fetchedBuffers.Put(l.held[i].buf)
 	}
 	*l = landing{req: l.req, spent: l.spent, held: l.held[:0], blobs: l.blobs[:0]}
+}
+
+// abandonBuffers leaves what is held to the garbage collector, because a stalled write may still read it.
+func (l *landing) abandonBuffers() {
+	p := l.req.store.pool
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for i := range l.held {
+		a := &l.held[i]
+		if a.buf = nil; a.lent {
+			a.flight.buf = nil
+		}
+	}
 }
 
 // finish ends an arrival's flight. An error ends it only if no other request has taken it over.
@@ -139,10 +154,6 @@ func (l *landing) finish(a *arrival) {
 		s.countUseLocked(f)
 	case f.readers == 0 || a.err != nil:
 		a.raw = nil
-	case a.buf == nil:
-		s.pool.mu.Unlock()
-		a.own()
-		s.pool.mu.Lock()
 	}
 	if f.req == l.req || f.req != nil && a.err == nil {
 		l.deliverLocked(a)

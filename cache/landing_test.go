@@ -5,10 +5,13 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/disk"
 )
 
 // stepped sends a blob for each nil that it receives, and ends a fetch with any other error.
@@ -125,4 +128,29 @@ func TestABatchMaySpanSegmentsRepeatItselfAndExceedTheCache(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestAStalledWriteKeepsItsBuffers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t, Config{})
+		var frozen atomic.Bool
+		p := openPool(t, Config{}, freezable(&frozen, disk.Op.Changes))
+		var lent [][]byte
+		s := openStore(t, p, "a", Deps{Blobs: r.blobs, Verify: r.hasher.Verify})
+		f := r.putFile(0, 3)
+		frozen.Store(true)
+		go s.Fill(t.Context(), storage.Prefetch, f.refs)
+		synctest.Wait()
+		p.mu.Lock()
+		for _, ref := range f.refs[:2] {
+			lent = append(lent, s.flights[ref].raw)
+		}
+		p.mu.Unlock()
+		time.Sleep(2 * stallLimit)
+		if s.Stats().Unwritten != 3 || !bytes.Equal(bytes.Join(lent, nil), f.raw[:2*f.refs[0].Len]) {
+			t.Error("the write was not given up, or its buffers were reused")
+		}
+		frozen.Store(false)
+		time.Sleep(2 * time.Hour)
+	})
 }

@@ -259,14 +259,14 @@ func (s *Store) Peek(ref storage.Ref) ([]byte, storage.Kind) {
 
 // Add stores a blob whose bytes are known to be right, such as one just uploaded.
 func (s *Store) Add(ref storage.Ref, kind storage.Kind, raw []byte) {
-	s.put(false, rawBlob(ref, kind, raw))
+	s.put(putOptions{}, rawBlob(ref, kind, raw))
 }
 
 // AddAll is Add for blobs in their Raw form. It is cheaper, and keeps them together on the disk. In a site of several nodes
 // they count as written there; see FillSpare.
 func (s *Store) AddAll(blobs []storage.Blob) {
 	p, inSite := s.pool, s.HasPeers()
-	failed := p.put(s.space, blobs, false, func(ref storage.Ref, id evict.ID) {
+	failed := p.put(s.space, blobs, putOptions{}, func(ref storage.Ref, id evict.ID) {
 		if inSite {
 			p.markWrittenLocked(id)
 		}
@@ -292,7 +292,7 @@ func (s *Store) take(b storage.Blob, class storage.Class) error {
 		return err
 	}
 	s.countFetched(b, class, false)
-	s.put(isAhead(class), rawBlob(b.Ref, b.Kind, raw))
+	s.put(putOptions{ahead: isAhead(class)}, rawBlob(b.Ref, b.Kind, raw))
 	s.pool.mu.Lock()
 	defer s.pool.mu.Unlock()
 	if f := s.flights[b.Ref]; f != nil {
@@ -321,8 +321,10 @@ func (s *Store) countFetched(b storage.Blob, class storage.Class, fromPeer bool)
 
 // put stores blobs in their Raw form, and applies what Keep or Release asked for while they were in flight. A full or
 // failing disk loses the blobs and nothing else.
-func (s *Store) put(ahead bool, blobs ...storage.Blob) {
-	s.unwritten.Add(int64(s.pool.put(s.space, blobs, ahead, s.retainLikeFlightLocked)))
+func (s *Store) put(opt putOptions, blobs ...storage.Blob) (ok bool) {
+	failed := s.pool.put(s.space, blobs, opt, s.retainLikeFlightLocked)
+	s.unwritten.Add(int64(failed))
+	return failed == 0
 }
 
 // retainLikeFlightLocked gives a new blob the score or the release that it got while it was in flight.

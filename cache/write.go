@@ -22,7 +22,14 @@ type reservation struct {
 // newRecord is a blob in its Raw form, and the place for it.
 type newRecord struct {
 	reservation
-	blob storage.Blob
+	blob   storage.Blob
+	stable bool // see putOptions
+}
+
+type putOptions struct {
+	ahead bool // no reader has asked for the blobs yet
+	// stable promises that if any blob fails, the caller leaves the data of all unchanged for good. That saves a copy.
+	stable bool
 }
 
 // follows reports whether a record and its table entry come directly after those of another.
@@ -37,7 +44,7 @@ const maxAdjacent = 24
 // is in the index, admitted is called with the lock held. put returns how many blobs it could not store.
 //
 // Records are written together where they are adjacent: the kernel needs half the time for a megabyte in one piece.
-func (p *Pool) put(sp *space, blobs []storage.Blob, ahead bool, admitted func(storage.Ref, evict.ID)) (failed int) {
+func (p *Pool) put(sp *space, blobs []storage.Blob, opt putOptions, admitted func(storage.Ref, evict.ID)) (failed int) {
 	if len(blobs) == 0 {
 		return 0
 	}
@@ -46,7 +53,7 @@ func (p *Pool) put(sp *space, blobs []storage.Blob, ahead bool, admitted func(st
 	var room [maxAdjacent]newRecord
 	reserved := 0
 	commit := func() {
-		if reserved > 0 && p.commit(sp, room[:reserved], ahead, admitted) != nil {
+		if reserved > 0 && p.commit(sp, room[:reserved], opt.ahead, admitted) != nil {
 			failed += reserved
 		}
 		reserved = 0
@@ -66,7 +73,7 @@ func (p *Pool) put(sp *space, blobs []storage.Blob, ahead bool, admitted func(st
 			}
 			continue
 		}
-		next := newRecord{place, b}
+		next := newRecord{place, b, opt.stable}
 		if reserved > 0 && !next.follows(&room[reserved-1]) {
 			commit()
 		}
@@ -237,34 +244,62 @@ func (p *Pool) sealLocked(seg *segment, c *cleanup) {
 
 var recordBuffers bufpool.Pool
 
-// writeRecords writes adjacent records. It copies them first, because the write may outlast the call.
+// writeRecords writes adjacent records. The write may outlast the call, so it first copies data that is not stable.
 func (p *Pool) writeRecords(records []newRecord) error {
-	at := records[0].reservation
-	last := &records[len(records)-1]
-	size := int(last.off + recordLen(last.blob.Ref.Len) - at.off)
-	buf := recordBuffers.Get(size + len(records)*entryLen)
-	data, entries := (*buf)[:size], (*buf)[size:size]
+	at, size := records[0].reservation, 0
 	for _, r := range records {
-		place := data[r.off-at.off:]
-		head := appendHead(place[:0], r.blob.Ref, r.blob.Kind, r.blob.Data)
-		copy(place[len(head):], r.blob.Data)
+		if size += int(headLen(r.blob.Ref.Len)); !r.stable {
+			size += len(r.blob.Data)
+		}
+	}
+	buf := recordBuffers.Get(size + len(records)*entryLen)
+	piece, entries := (*buf)[:0], (*buf)[size:size]
+	pieces := make([][]byte, 0, 2*len(records))
+	for _, r := range records {
+		if piece = appendHead(piece, r.blob.Ref, r.blob.Kind, r.blob.Data); r.stable {
+			pieces, piece = append(pieces, piece, r.blob.Data), piece[len(piece):]
+		} else {
+			piece = append(piece, r.blob.Data...)
+		}
 		entries = appendEntry(entries, hashOf(&r.blob.Ref), r.off, r.blob.Ref.Len)
+	}
+	if len(piece) > 0 {
+		pieces = append(pieces, piece)
 	}
 	return at.seg.shelf.volume.writes.run(func() error {
 		defer recordBuffers.Put(buf)
-		return p.writeEncoded(at, data, entries)
+		return p.writeEncoded(at, pieces, entries)
 	})
+}
+
+// writeAtOnce writes pieces with one call, also to a file that takes no vectors, such as an encrypted one.
+func writeAtOnce(f disk.File, off int64, pieces [][]byte) error {
+	if _, plain := f.Fd(); plain || len(pieces) == 1 {
+		return disk.WriteVectorAt(f, off, pieces...)
+	}
+	size := 0
+	for _, p := range pieces {
+		size += len(p)
+	}
+	buf := recordBuffers.Get(size)
+	defer recordBuffers.Put(buf)
+	joined := (*buf)[:0]
+	for _, p := range pieces {
+		joined = append(joined, p...)
+	}
+	_, err := f.WriteAt(joined, off)
+	return err
 }
 
 // writeEncoded writes records and then their table entries, so that a process that dies in between leaves no entry for a
 // partial record.
-func (p *Pool) writeEncoded(at reservation, records, entries []byte) error {
+func (p *Pool) writeEncoded(at reservation, records [][]byte, entries []byte) error {
 	data, err := p.files.acquire(at.seg, &at.seg.data, disk.Create)
 	if err != nil {
 		return err
 	}
 	defer p.files.release(&at.seg.data)
-	if _, err := data.WriteAt(records, at.off); err != nil {
+	if err := writeAtOnce(data, at.off, records); err != nil {
 		return err
 	}
 	table, err := p.files.acquire(at.seg, &at.seg.table, disk.Create)
