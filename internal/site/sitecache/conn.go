@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/tlsbatch"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -63,8 +62,6 @@ const (
 	maxIdle = 16
 	// maxRefs is the most blobs in one fetch.
 	maxRefs = 4096
-	// socketBuffer is the most bytes that one system call reads.
-	socketBuffer = 256 << 10
 )
 
 // conn carries one request at a time.
@@ -115,13 +112,11 @@ func (p *connPool) connect(ctx context.Context, addr string) (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	socket := &tlsbatch.Socket{Conn: raw}
-	c := &conn{Conn: tls.Client(socket, p.tls), addr: addr}
+	c := &conn{Conn: tls.Client(raw, p.tls), addr: addr}
 	if err := c.HandshakeContext(ctx); err != nil {
 		c.abort()
 		return nil, err
 	}
-	socket.Start(c.Conn, socketBuffer) // for its reads; requests are small
 	return c, nil
 }
 

@@ -59,7 +59,7 @@ func (s *Site) serveConn(raw net.Conn) {
 	c := tls.Server(socket, s.conns.tls)
 	c.SetDeadline(time.Now().Add(requestTime))
 	err := c.Handshake()
-	batching := socket.Start(c, socketBuffer)
+	batching := socket.Start(c, 0) // only writes: between peers, a read buffer costs more than it saves
 	for err == nil {
 		var op [1]byte
 		c.SetReadDeadline(time.Now().Add(2 * idleTime))
