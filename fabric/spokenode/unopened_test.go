@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"strings"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -14,7 +14,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/host/machine"
-	"github.com/spokefs/spokefs/internal/monitor/health"
 )
 
 func TestANamespaceThatNeverOpensIsReportedAndPassedOver(t *testing.T) {
@@ -33,7 +32,9 @@ func TestANamespaceThatNeverOpensIsReportedAndPassedOver(t *testing.T) {
 		reported := func() bool {
 			var s admin.Status
 			n.Describe(&s)
-			return strings.Contains(fmt.Sprint(health.Check(&s)), "for namespace first to open")
+			return slices.ContainsFunc(s.Waiting, func(w admin.Waiting) bool {
+				return w.For == "namespace first to open" && w.Stalled >= sessionPatience
+			})
 		}
 		err = n.Serve(t.Context(), system.Site{Grants: []system.Grant{{Namespace: "first"}, {Namespace: "second"}}})
 		if !errors.Is(err, errNoSession) || !asked["second"].Load() || !reported() {
