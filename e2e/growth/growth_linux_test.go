@@ -57,6 +57,7 @@ func TestNothingKeepsGrowing(t *testing.T) {
 	var sites []*site
 	for _, name := range []string{"east", "west"} {
 		s := joinSite(t, w, name)
+		startReaders(t, s)
 		sites = append(sites, s)
 		gauges = append(gauges, gaugesOf(t, name, s.Node)...)
 	}

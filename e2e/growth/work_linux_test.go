@@ -8,9 +8,11 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
 	"github.com/spokefs/spokefs/e2e/harness"
@@ -46,14 +48,31 @@ func random(n int) []byte {
 }
 
 // fillCaches moves more data than the spokes' caches and the hub's memory for recent packs hold. The rounds alone would take
-// hours to fill those, which would look like a leak.
+// hours to fill those, which would look like a leak. The last files are as small as those of the rounds: a cache that evicts
+// large packs is often 8 MiB short of full, and its floor would rise when the last of them leaves.
 func fillCaches(t *testing.T, writer, reader *site) {
-	for range 40 {
-		content := random(8 << 20)
+	for _, size := range slices.Concat(slices.Repeat([]int{8 << 20}, 30), slices.Repeat([]int{400_000}, 200)) {
+		content := random(size)
 		must(t, os.WriteFile(writer.mount+"/filler", content, 0o644))
 		got, err := os.ReadFile(reader.mount + "/filler")
 		same(t, "filler", got, content, errors.Join(err, os.Remove(writer.mount+"/filler")))
+		writer, reader = reader, writer
 	}
+}
+
+// startReaders makes a mount start all its readers of kernel requests. It keeps up to 17, with 1 MiB each, and the rounds
+// would add one now and then.
+func startReaders(t *testing.T, s *site) {
+	var all errgroup.Group
+	for range 32 {
+		all.Go(func() (err error) {
+			for i := 0; i < 50 && err == nil; i++ {
+				err = unix.Statfs(s.mount, new(unix.Statfs_t))
+			}
+			return err
+		})
+	}
+	must(t, all.Wait())
 }
 
 // round writes a new tree at one site, checks it at the other, and removes an old one. No name or content is used twice.
