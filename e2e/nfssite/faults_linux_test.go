@@ -1,8 +1,8 @@
 package nfssite
 
 import (
-	"errors"
 	"flag"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"syscall"
@@ -72,16 +72,19 @@ func TestJobSurvivesItsNodes(t *testing.T) {
 	j.finish()
 }
 
-// nodeOf returns the node that serves the client of a version.
-func (s *site) nodeOf(version string) (found *harness.Node) {
-	harness.Eventually(s.t, "a node serves the client", func() error {
-		for _, found = range s.nodes {
-			clients, err := found.Admin.NFSClients(s.t.Context())
-			if err != nil || slices.ContainsFunc(clients, func(c admin.NFSClient) bool { return c.Version == version }) {
-				return err
-			}
+// nodeOf returns the node that serves the client of a version, once its former nodes have forgotten it.
+func (s *site) nodeOf(version string) *harness.Node {
+	var serving []*harness.Node
+	harness.Eventually(s.t, "one node serves the client", func() error {
+		serving = slices.DeleteFunc(slices.Clone(s.nodes), func(n *harness.Node) bool {
+			clients, err := n.Admin.NFSClients(s.t.Context())
+			must(s.t, err)
+			return !slices.ContainsFunc(clients, func(c admin.NFSClient) bool { return c.Version == version })
+		})
+		if len(serving) != 1 {
+			return fmt.Errorf("%d do", len(serving))
 		}
-		return errors.New("none does")
+		return nil
 	})
-	return found
+	return serving[0]
 }

@@ -132,14 +132,14 @@ func (s *site) twoAddressesAreTwoClients() {
 
 func (s *site) reclaimGrantsNoAccess() {
 	c := s.dial(s.nodes[0])
-	f, err := c.Create("of-root")
-	must(s.t, err)
+	f := s.locked(c, "of-root")
 	must(s.t, s.connect(c, s.nodes[1]).Recover())
 	c.UID, c.GID = 1000, 1000
-	must(s.t, errors.Join(f.Reclaim(), c.CompleteReclaim()))
+	must(s.t, errors.Join(f.Reclaim(), f.Lock(true), c.CompleteReclaim()))
 	if f.Lock(false) == nil || f.Overwrite([]byte("x")) == nil {
 		s.t.Error("a reclaim has let a user lock or write another's file")
 	}
+	s.want("a second holder, while the first may still read", s.tryLock(s.nodes[0], "of-root"), errDenied)
 }
 
 func (s *site) operatorEndsClient() {

@@ -142,8 +142,9 @@ func (r *Remote) describePeers() *admin.SiteCache {
 	return out
 }
 
-// ReachesHub reports whether the hub answers a call before ctx ends.
+// ReachesHub reports whether the hub sends anything before ctx ends. On a busy link, that need not be the answer.
 func (r *Remote) ReachesHub(ctx context.Context) bool {
+	before := r.client.Stats().MessagesIn
 	_, err := r.client.Site(ctx)
-	return err == nil
+	return err == nil || r.client.Stats().MessagesIn > before
 }

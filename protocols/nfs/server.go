@@ -18,17 +18,18 @@ import (
 // Server serves portals over NFS. New starts nothing; Serve and ServePortmap own goroutines and
 // end them before they return. Several Serve may run at once.
 type Server struct {
-	cfg     Config
-	log     *slog.Logger
-	rpc     *rpc.Server
-	exports *vfs.Exports
-	files   *vfs.Files
-	mounts  mounts
-	locks   *lockmgr.Manager
-	v4      *nfs4.Server
-	lockOps map[uint32]*observe.Op
-	ops     [len(procedureNames)]*observe.Op
-	serves  atomic.Int32 // how many calls of Serve are running
+	cfg       Config
+	log       *slog.Logger
+	rpc       *rpc.Server
+	forwarded *rpc.Server // for the connections of other nodes
+	exports   *vfs.Exports
+	files     *vfs.Files
+	mounts    mounts
+	locks     *lockmgr.Manager
+	v4        *nfs4.Server
+	lockOps   map[uint32]*observe.Op
+	ops       [len(procedureNames)]*observe.Op
+	serves    atomic.Int32 // how many calls of Serve are running
 }
 
 // New makes a server of the given portals.
@@ -36,9 +37,10 @@ func New(cfg Config, portals fabric.Portals, log *slog.Logger) *Server {
 	cfg = cfg.WithDefaults()
 	s := &Server{
 		cfg: cfg, log: log, lockOps: lockOps(cfg.Meter), ops: procedureOps(cfg.Meter),
-		rpc:     rpc.NewServer(cfg.rpcConfig(), log),
-		exports: vfs.NewExports(portals, cfg.Groups, log),
-		files:   vfs.NewFiles(cfg.OpenFiles, cfg.IdleFile),
+		rpc:       rpc.NewServer(cfg.rpcConfig(), log),
+		forwarded: rpc.NewServer(cfg.rpcConfig(), log),
+		exports:   vfs.NewExports(portals, cfg.Groups, log),
+		files:     vfs.NewFiles(cfg.OpenFiles, cfg.IdleFile),
 	}
 	s.locks = lockmgr.New(cfg.lockConfig(s.notifyRestart), portals, log)
 	s.v4 = nfs4.NewServer(cfg.version4Config(), s.exports, s.files, s.locks, log)
@@ -47,7 +49,9 @@ func New(cfg Config, portals fabric.Portals, log *slog.Logger) *Server {
 
 // Serve answers NFS, MOUNT, NLM and NSM on l until ctx ends or l fails; it closes l, waits for what runs,
 // and returns nil if ctx ended.
-func (s *Server) Serve(ctx context.Context, l net.Listener) error {
+func (s *Server) Serve(ctx context.Context, l net.Listener) error { return s.serve(ctx, s.rpc, l) }
+
+func (s *Server) serve(ctx context.Context, conns *rpc.Server, l net.Listener) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var done sync.WaitGroup
@@ -55,7 +59,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	done.Go(func() { s.locks.Run(ctx) })
 	done.Go(func() { s.v4.Run(ctx) })
 	s.serves.Add(1)
-	err := s.rpc.Listen(ctx, l, s.answerer())
+	err := conns.Listen(ctx, l, s.answerer())
 	cancel()
 	done.Wait()
 	if s.serves.Add(-1) == 0 {

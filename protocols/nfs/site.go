@@ -30,6 +30,12 @@ type Siblings interface {
 	TakeOrphans(ctx context.Context, client netip.Addr, mount uint32) []byte
 }
 
+// ServeForwarded is Serve for the connections that other nodes open with Dial. The limits on memory and connections apply to
+// them separately. Otherwise two nodes could each spend all memory on calls that wait for memory at the other.
+func (s *Server) ServeForwarded(ctx context.Context, l net.Listener) error {
+	return s.serve(ctx, s.forwarded, l)
+}
+
 // GiveOrphans hands over what the server knows of a client's unanswered requests, so that the client's new node does not
 // carry them out a second time.
 func (s *Server) GiveOrphans(client netip.Addr, mount uint32) []byte {

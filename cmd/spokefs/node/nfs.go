@@ -34,14 +34,14 @@ func (p *Process) startNFS(spoke config.Spoke) error {
 		server.Groups = systemGroups{}
 	}
 	if p.remote != nil && p.remote.Peers() != nil {
-		p.nfs.peers = nfspeers.New(p.remote.Peers(), nfsNode{p.remote, &p.nfs})
+		p.nfs.peers = nfspeers.New(p.remote.Peers(), nfsNode{p.remote, &p.nfs}, f.log)
 		server.Siblings = p.nfs.peers
 	}
 	s := nfs.New(server, f.mountable, f.log)
 	p.nfs.server = s
 	if p.nfs.peers != nil {
 		forwarded := p.nfs.peers.Serve(s.GiveOrphans)
-		f.run("NFS for other nodes", func(ctx context.Context) error { return s.Serve(ctx, forwarded) })
+		f.run("NFS for other nodes", func(ctx context.Context) error { return s.ServeForwarded(ctx, forwarded) })
 	}
 	f.run("NFS", func(ctx context.Context) error { return s.Serve(ctx, l) })
 	f.run("NFS status monitor", func(ctx context.Context) error { return s.ServeStatus(ctx, status) })

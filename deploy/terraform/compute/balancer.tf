@@ -32,7 +32,7 @@ resource "aws_lb_target_group" "nfs" {
   connection_termination = true
   deregistration_delay   = 5
 
-  # Not needed for safety. It spares a client with several connections the detour between nodes.
+  # The connections of an NFS 3 client must reach one node. Version 4 is spared the detour between nodes.
   stickiness {
     type = "source_ip"
   }

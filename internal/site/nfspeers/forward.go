@@ -28,7 +28,23 @@ func (p *Peers) Dial(ctx context.Context, tag uint32, client net.Addr) (net.Conn
 		c.Close()
 		return nil, err
 	}
-	return c, nil
+	return heardConn{c, p, name}, nil
+}
+
+// heardConn counts what it reads as a sign of life.
+type heardConn struct {
+	net.Conn
+	peers *Peers
+	node  string
+}
+
+// Read implements net.Conn.
+func (c heardConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if n > 0 {
+		c.peers.noteHeard(c.node)
+	}
+	return n, err
 }
 
 func readClient(c net.Conn) (net.Addr, error) {

@@ -30,6 +30,7 @@ type check struct {
 	// Peers.mu guards these until done is closed.
 	result health    // until then, that of the check before
 	ended  time.Time // zero until then
+	heard  bool      // the node has sent something on a forwarded connection meanwhile
 }
 
 func (c *check) await() health {
@@ -60,10 +61,24 @@ func (p *Peers) check(name string) *check {
 		result := p.ask(name)
 		p.mu.Lock()
 		defer p.mu.Unlock()
+		if !result.Answers && c.heard { // it is only busy
+			result = health{Answers: true, ReachesHub: true}
+		}
+		if !result.ReachesHub && (last == nil || last.result.ReachesHub) {
+			p.log.Warn("nfs: a node cannot serve its clients", "node", name, "answers", result.Answers)
+		}
 		c.result = result
 		c.ended = time.Now()
 	}()
 	return c
+}
+
+func (p *Peers) noteHeard(name string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if c := p.checks[name]; c != nil {
+		c.heard = true
+	}
 }
 
 func (p *Peers) ask(name string) health {

@@ -4,6 +4,7 @@ package nfspeers
 
 import (
 	"context"
+	"log/slog"
 	"net/netip"
 	"slices"
 	"sync"
@@ -17,6 +18,8 @@ import (
 const (
 	// answerTime is how long another node may take to answer a question.
 	answerTime = 2 * time.Second
+	// orphansTime is the same for TakeOrphans. Only changes wait for that, and giving up may let one happen twice.
+	orphansTime = 4 * time.Second
 	// maxAsked limits the nodes that get a question which is meant for all.
 	maxAsked = 32
 )
@@ -34,14 +37,15 @@ type Peers struct {
 	site *sitecache.Site
 	name string
 	node Node
+	log  *slog.Logger
 
 	mu     sync.Mutex        // guards checks
 	checks map[string]*check // the latest of each node, also of this one
 }
 
 // New returns the peers of a node. They can use it after Serve.
-func New(site *sitecache.Site, node Node) *Peers {
-	return &Peers{site: site, name: site.Name(), node: node, checks: map[string]*check{}}
+func New(site *sitecache.Site, node Node, log *slog.Logger) *Peers {
+	return &Peers{site: site, name: site.Name(), node: node, log: log, checks: map[string]*check{}}
 }
 
 // orphansRequest is the argument of TakeOrphans.
@@ -85,7 +89,7 @@ func (p *Peers) asked() []string {
 
 // TakeOrphans implements nfs.Siblings.
 func (p *Peers) TakeOrphans(ctx context.Context, client netip.Addr, mount uint32) []byte {
-	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	ctx, cancel := context.WithTimeout(ctx, orphansTime)
 	defer cancel()
 	nodes := p.asked()
 	lists := make([][]byte, len(nodes))

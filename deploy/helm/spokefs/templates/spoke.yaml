@@ -139,7 +139,7 @@ spec:
   loadBalancerSourceRanges: {{ toJson . }}
   {{- end }}
   {{- end }}
-  # An FTP client's transfers must reach the node that it talks to. An NFS client may reach any node.
+  # An FTP client's transfers must reach the node that it talks to. An NFS 4 client may reach any node.
   sessionAffinity: ClientIP
   selector:
     {{- include "spokefs.selector" (list . "spoke") | nindent 4 }}

@@ -12,7 +12,7 @@ import (
 
 // Linux reclaims its opens one at a time, and sends nothing else meanwhile. So a reclaim is granted without a look at the
 // file, which may take a round trip, a dead node's lease or an operator. The file is opened in the background or at its first
-// use, and the open ends if that is refused.
+// use, and the caller's access is checked then.
 
 // parallelReopens is how many files of a client are opened in the background at once.
 const parallelReopens = 32
@@ -87,12 +87,13 @@ func (s *Server) reopen(ctx context.Context, r *reclaimedUse) error {
 		s.state.unlock()
 		s.lender.recall(ctx, delegations) // a write waits for them in any case
 	}
+	ends := err != nil && r.endsAfter(ctx, err)
 	cs := s.state
 	t := cs.lock()
 	defer cs.unlock()
 	wanted := cs.reclaimed[r.openUse] == r
-	switch fabric.CodeOf(err) {
-	case fabric.OK:
+	switch client := r.open.Client; {
+	case err == nil:
 		f := s.files.Adopt(r.caller, r.object.Portal, file)
 		if wanted {
 			delete(cs.reclaimed, r.openUse)
@@ -100,12 +101,23 @@ func (s *Server) reopen(ctx context.Context, r *reclaimedUse) error {
 		} else {
 			cs.closing = append(cs.closing, f)
 		}
-	case fabric.Stale, fabric.Denied, fabric.ReadOnly, fabric.IsDir, fabric.Invalid:
-		if wanted && !r.open.Client.Evicted() {
-			t.Remove(r.open)
-		}
+	case ends && wanted && !client.Evicted():
+		s.log.Warn("nfs: a client has lost an open file and its locks", "client", client.Addr, "inode", r.object.Ino, "err", err)
+		t.Remove(r.open)
 	}
 	return err
+}
+
+// endsAfter reports whether an error of openFile ends the open. Nothing tells the holder of a lock that it has ended. So a
+// caller who may still lock the file keeps the open, and only this use fails.
+func (r *reclaimedUse) endsAfter(ctx context.Context, err error) bool {
+	switch fabric.CodeOf(err) {
+	case fabric.Stale, fabric.IsDir, fabric.Invalid:
+		return true
+	case fabric.Denied, fabric.ReadOnly:
+		return fabric.CodeOf(r.object.MayLock(ctx)) == fabric.Denied
+	}
+	return false
 }
 
 func (r *reclaimedUse) openFile(ctx context.Context) (fabric.File, error) {

@@ -24,11 +24,12 @@ const doubtAfter = 500 * time.Millisecond
 
 // relay carries calls of one connection to another node, and that node's replies and callbacks back.
 type relay struct {
-	node   uint32
-	ctx    context.Context // ends with the relay
-	end    context.CancelFunc
-	dialed chan struct{} // closed when out is set
-	out    net.Conn
+	node    uint32
+	ctx     context.Context // ends with the relay
+	end     context.CancelFunc
+	dialed  chan struct{} // closed when out is set
+	stopped chan struct{} // closed when the client gets no more records
+	out     net.Conn
 
 	writing sync.Mutex // held while a record is written to out
 	replied sync.Map   // from the XID of a call to a channel that is closed once the client has the reply
@@ -56,7 +57,7 @@ func (c *Conn) relayTo(nodes Nodes, node uint32) *relay {
 		if old != nil {
 			old.end()
 		}
-		l := &relay{node: node, dialed: make(chan struct{})}
+		l := &relay{node: node, dialed: make(chan struct{}), stopped: make(chan struct{})}
 		l.ctx, l.end = context.WithCancel(c.Ctx)
 		if c.relay.CompareAndSwap(old, l) {
 			c.calls.Go(func() { l.run(nodes, c) })
@@ -68,6 +69,7 @@ func (c *Conn) relayTo(nodes Nodes, node uint32) *relay {
 
 // run connects to the node, and passes its records to the client.
 func (l *relay) run(nodes Nodes, c *Conn) {
+	defer close(l.stopped)
 	defer l.end()
 	var err error
 	if l.out, err = nodes.Dial(l.ctx, l.node, c.Net.RemoteAddr()); err != nil {
@@ -108,10 +110,10 @@ func (l *relay) call(nodes Nodes, xid uint32, record []byte) bool {
 	l.write(record)
 	select {
 	case <-replied:
-		return true
-	case <-l.ctx.Done():
-		return false
+	case <-l.stopped:
 	}
+	_, unanswered := l.replied.Load(xid)
+	return !unanswered
 }
 
 // watch ends the relay if its node stops serving before it has replied.
