@@ -58,7 +58,8 @@ def counter(root, _name):
 
 def git(root, name):
     tree = f"{root}/out/{name}"
-    command = ["git", "-C", tree, "-c", "user.name=job", "-c", "user.email=job@example.com", "-c", "maintenance.auto=false"]
+    command = ["git", "-C", tree, "-c", "user.name=job", "-c", "user.email=job@example.com"]
+    command += ["-c", "maintenance.auto=false"]
     subprocess.run(["git", "init", "-q", "--template=", tree], check=True)
     for turn in range(sys.maxsize):
         with open(f"{tree}/file", "w") as f:
@@ -87,7 +88,8 @@ threads = []
 for argument in sys.argv[1:]:
     kind, mount = argument.split(":")
     states[argument] = {"steps": 0, "longest": 0}
-    threads.append(threading.Thread(target=work, args=(globals()[kind](f"/tmp/{mount}", f"{kind}-{mount}"), states[argument])))
+    worker = globals()[kind](f"/tmp/{mount}", f"{kind}-{mount}")
+    threads.append(threading.Thread(target=work, args=(worker, states[argument])))
     threads[-1].start()
 server = socket.create_server(("", 7000))
 while True:
