@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/manifest"
@@ -42,9 +43,9 @@ func (n *Namespace) fetchExternal(ctx context.Context, c storage.Class, refs []s
 		for i, ref := range some {
 			wg.Go(func() { blobs[i], errs[i] = n.externalBlob(ctx, c, ref) })
 		}
-		began := n.deps.Boot()
+		began := time.Now() // an export without a hub has no other clock
 		wg.Wait()
-		bottleneck.FetchOf(ctx).Add(bottleneck.Bucket, n.deps.Boot().Sub(began))
+		bottleneck.FetchOf(ctx).Add(bottleneck.Bucket, time.Since(began))
 		for i := range some {
 			if !yield(blobs[i], errs[i]) {
 				return
