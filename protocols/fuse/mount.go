@@ -310,7 +310,9 @@ func (m *Mount) Unmount() error {
 			m.stop()
 		}()
 		if os.Geteuid() == 0 {
-			err = unix.Unmount(m.dir, unix.MNT_DETACH)
+			if err = unix.Unmount(m.dir, unix.MNT_DETACH); err == unix.EINVAL || err == unix.ENOENT {
+				err = nil // somebody else has taken it out of the tree
+			}
 			return
 		}
 		err = exec.Command("fusermount3", "-u", "-z", m.dir).Run()
