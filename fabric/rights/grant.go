@@ -18,9 +18,10 @@ func (t *Table) wanted(now fabric.Instant, e Wanted, out []Effect) []Effect {
 	if len(i.queue) >= t.cfg.MaxQueue {
 		return append(out, GrantEffect{ID: e.ID, Session: s.id, Grant: Grant{Ino: i.ino}, Code: fabric.Unavailable})
 	}
-	if w.writesDir() && slices.ContainsFunc(i.queue, func(x *want) bool { return x.s != s && x.writesDir() }) {
+	if w.want.Wait && w.writesDir() && slices.ContainsFunc(i.queue, func(x *want) bool { return x.s != s && x.writesDir() }) {
 		// The other node's turn would void the entries that this one has cached, and a queue would grow with the number of nodes.
-		return t.answer(w, 0, out)
+		// This is an error, because an answer without a right would promise current attributes.
+		return append(out, GrantEffect{ID: e.ID, Session: s.id, Grant: Grant{Ino: i.ino}, Code: fabric.Precondition})
 	}
 	if e.Want.Right&W != 0 {
 		t.splitOthers(i, s)

@@ -205,7 +205,7 @@ func (v *view) noteCreateLocked(ctx context.Context, op *namespace.Make) error {
 	}
 	if fabric.CodeOf(err) == fabric.TooBig {
 		d.pagesTried, d.activeUntil = max(d.pagesTried, pages), s.deps.Boot().Add(s.cfg.Idle) // time spent listing does not end the run
-	} else if fabric.CodeOf(err) == fabric.Unavailable {
+	} else if code := fabric.CodeOf(err); code == fabric.Unavailable || code == fabric.Precondition {
 		if s.deps.Boot() >= d.contendedUntil { // otherwise a recall has just begun the pause
 			d.noteRecall(s.deps.Boot(), s.cfg.Shared)
 		}
@@ -217,7 +217,7 @@ func (v *view) noteCreateLocked(ctx context.Context, op *namespace.Make) error {
 }
 
 // acquireDir gets what deferred ops in a directory need: all its entries, W, and its next cookie. It returns Unavailable
-// if other nodes are in the way.
+// or Precondition if other nodes are in the way.
 func (v *view) acquireDir(ctx context.Context, dir fabric.Ino, pages int) error {
 	s := v.s
 	began := s.deps.Boot()
