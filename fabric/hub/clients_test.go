@@ -52,3 +52,18 @@ func TestLocksOfAbsentClients(t *testing.T) {
 		want("another's lock after its grace period", other.try(), fabric.OK)
 	})
 }
+
+// The first node's report of a wait arrives after it has got the lock, so the hub reserves the lock for that node. Then it dies.
+func TestReservationDoesNotRefuseReclaim(t *testing.T) {
+	run(t, model.Config{Seed: 1}, func(w *world) {
+		for i, name := range []string{"west/a", "west/b"} {
+			n := w.locker(name)
+			_, claim, _ := n.do(&namespace.ClaimClient{Arrived: fabric.Time(i + 1), Grace: clientGrace})
+			l := fabric.Lock{Kind: fabric.LockNFS, Exclusive: true, End: fabric.LockEnd, PID: uint32(claim.Number)}
+			if _, res, err := n.do(&namespace.Lock{Ino: fabric.RootIno, Lock: l}); err != nil || res.Code != fabric.OK {
+				t.Fatalf("the lock at %s: %v, %v", name, res.Code, err)
+			}
+			n.await(l)
+		}
+	})
+}

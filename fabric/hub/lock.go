@@ -159,12 +159,20 @@ func (n *Namespace) lockBlockersLocked(ino fabric.Ino, granted namespace.Locks, 
 func (s *Session) flagReservedLocksLocked(ops []namespace.Op) {
 	for _, op := range ops {
 		if l, ok := op.(*namespace.Lock); ok {
-			l.Behind = len(s.n.lockBlockersLocked(l.Ino, nil, &namespace.GrantedLock{Lock: l.Lock.Whole(), Session: s.id})) > 0
+			wanted := namespace.GrantedLock{Lock: l.Lock.Whole(), Session: s.id}
+			l.Behind = len(s.n.lockBlockersLocked(l.Ino, nil, &wanted)) > 0 && !s.n.hasLock(l.Ino, wanted)
 		}
 		if c, ok := op.(*namespace.CacheLock); ok {
 			c.Behind = len(s.n.lockQueues[c.Ino])+len(s.n.keptLocks[c.Ino]) > 0
 		}
 	}
+}
+
+// hasLock reports whether an owner asks only for what it has, as in a reclaim or a downgrade. No reservation may refuse that.
+// One can stand beside the lock if it was made while the lock's command was on its way, or for the owner's own former node.
+func (n *Namespace) hasLock(ino fabric.Ino, l namespace.GrantedLock) (has bool) {
+	n.view(func(v kv.View) { has = namespace.HasLock(v, ino, l) })
+	return has
 }
 
 // updateLockQueues updates the lock queues after a command.

@@ -145,13 +145,13 @@ func (m *machine) keepForClient(c *Client) {
 	}
 }
 
-// servedClient returns the ID of the client for which this session asks for a lock.
-func (m *machine) servedClient(l *fabric.Lock) (fabric.SessionID, bool) {
+// servedClient returns the ID of the client for which a session asks for a lock.
+func servedClient(v kv.View, l *GrantedLock) (fabric.SessionID, bool) {
 	if !l.Moves() {
 		return fabric.SessionID{}, false
 	}
-	claim := Claim{m.sess.ID, l.PID}
-	c, ok := ClaimedClient(m.v, claim)
+	claim := Claim{l.Session, l.PID}
+	c, ok := ClaimedClient(v, claim)
 	return c.ID, ok && c.Current == claim
 }
 

@@ -2,6 +2,7 @@ package namespace
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
@@ -161,6 +162,17 @@ func GetLocks(v kv.View, ino fabric.Ino) Locks {
 	return t
 }
 
+// HasLock reports whether the owner of l has a lock that includes l, also if that is kept for the owner's client.
+func HasLock(v kv.View, ino fabric.Ino, l GrantedLock) bool {
+	kept := l
+	if client, served := servedClient(v, &l); served {
+		kept.Session = client
+	}
+	return slices.ContainsFunc(GetLocks(v, ino), func(h GrantedLock) bool {
+		return (h.sameOwner(&l) || h.sameOwner(&kept)) && h.Start <= l.Start && l.End <= h.End && (h.Exclusive || !l.Exclusive)
+	})
+}
+
 func (m *machine) putLocks(ino fabric.Ino, t Locks) {
 	if len(t) == 0 {
 		m.v.Delete(inoKey(keyLocks, ino))
@@ -190,7 +202,7 @@ func (m *machine) lock(o *Lock) (res OpResult) {
 	if res.Code = code; code != fabric.OK {
 		return res
 	}
-	client, served := m.servedClient(&h.Lock)
+	client, served := servedClient(m.v, &h)
 	if served { // the owner takes over what is kept for it
 		t = t.Without(GrantedLock{Lock: h.Lock, Session: client})
 	}
