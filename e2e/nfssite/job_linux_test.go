@@ -64,7 +64,7 @@ func (j *job) ask(request string) (report map[string]progress) {
 	for name, p := range report {
 		j.longest[name] = max(j.longest[name], p.Longest)
 		if p.Error != "" {
-			j.t.Fatalf("%s: %s", name, p.Error)
+			j.t.Fatalf("%s: %q", name, p.Error)
 		}
 	}
 	return report

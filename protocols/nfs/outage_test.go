@@ -123,6 +123,20 @@ func TestAChangeDuringAnOutage(t *testing.T) {
 	}
 }
 
+// A balancer has reset the connection while the change was on its way to the hub.
+func TestRetransmissionWaitsForItsSlot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newOutageSite(t)
+		call := s.removal(4)
+		if s.send(call, outageRTT/4) != nil {
+			t.Fatal("the change has not waited for the hub")
+		}
+		if results := s.send(call, time.Second); !bytes.HasPrefix(results, be(0)) || !s.removed() {
+			t.Errorf("the retransmission gets % x, and removed is %v", results, s.removed())
+		}
+	})
+}
+
 // The server's open file has seen writes parked. A later write must be repeated at worst, and must not fail.
 func TestParkedWritesFailNoLaterWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

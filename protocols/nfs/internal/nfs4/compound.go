@@ -242,6 +242,7 @@ func (c *compound) finish(result v4.Nfsstat4) {
 	c.leaveClaims()
 	t := c.s.state.lock()
 	defer c.s.state.unlock()
+	c.s.state.wakeSlotLocked(c.slot)
 	if result != v4.NFS4_OK && result != v4.NFS4ERR_DELAY && c.client.Evicted() && c.Conn != nil {
 		c.Conn.Net.Close() // the client would take its state for lost; a retransmission tells it to reclaim
 	}

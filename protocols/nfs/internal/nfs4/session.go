@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 
 	v4 "github.com/buildbarn/go-xdr/pkg/protocols/nfsv4"
-	"github.com/zeebo/xxh3"
 
 	"github.com/spokefs/spokefs/protocols/nfs/internal/rpc"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/state4"
@@ -244,43 +243,4 @@ func (c *compound) completeReclaim(context.Context) error {
 		c.visit.reopens.finishLocked()
 	}
 	return err
-}
-
-// digest identifies the user and the remaining operations, except for the bulk of a WRITE. It is the same at all nodes.
-func (c *compound) digest() uint64 {
-	return xxh3.Hash(c.In.Buf[:min(len(c.In.Buf), rpc.SmallBlock)]) + uint64(c.Who.UID)
-}
-
-func (c *compound) sequence(context.Context) (err error) {
-	id := state4.RequestID{Session: decodeSessionID(&c.In), Sequence: c.In.Uint32(), Slot: c.In.Uint32()}
-	c.In.Uint32() // the highest slot in use
-	c.mustKeep = c.In.Bool()
-	if c.In.Bad {
-		return errBadXDR
-	}
-	c.slot = state4.Request{RequestID: id, From: c.From, Size: uint32(c.Size), Operations: c.count, Digest: c.digest()}
-	cs := c.s.state
-	t := cs.lock()
-	defer cs.unlock()
-	if c.begun, err = t.Begin(c.slot); err != nil {
-		if err == status(v4.NFS4ERR_BADSESSION) {
-			cs.orphans.Add(c.slot)
-		}
-		return err
-	}
-	session := c.begun.Session
-	c.client = session.Client
-	c.visit = cs.visits[c.client]
-	c.gathered = c.visit.gathered
-	var flags uint32
-	if cs.backs[session].broken() {
-		flags |= v4.SEQ4_STATUS_CB_PATH_DOWN_SESSION
-	}
-	if c.client.HasRevoked() {
-		flags |= v4.SEQ4_STATUS_RECALLABLE_STATE_REVOKED
-	}
-	highest := session.Fore.Slots - 1
-	c.Out.Fixed(id.Session[:])
-	c.Out.Words(id.Sequence, id.Slot, highest, highest, flags)
-	return nil
 }

@@ -35,6 +35,8 @@ type clientState struct {
 	backs     map[*state4.Session]*backChannel
 	loans     map[*state4.State]*loan
 	closing   []*vfs.OpenFile // to be released once mu is
+
+	awaitedSlots map[slotKey]chan struct{} // each is closed when the slot's request ends
 }
 
 // openUse is reading or writing under an open.
@@ -57,6 +59,7 @@ func newClientState(cfg Config, files *vfs.Files, locks *lockmgr.Manager) *clien
 		files: files, locks: locks, name: rand.Text(), table: state4.New(limits, mathrand.Uint32()),
 		opens: map[openUse]*vfs.OpenFile{}, backs: map[*state4.Session]*backChannel{}, loans: map[*state4.State]*loan{},
 		reclaimed: map[openUse]*reclaimedUse{}, visits: map[*state4.Client]*visit{}, claims: map[claimKey]*claim{},
+		awaitedSlots: map[slotKey]chan struct{}{},
 	}
 }
 
