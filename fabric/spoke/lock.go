@@ -236,7 +236,7 @@ func (lm *lockManager) owns(h *namespace.GrantedLock) bool {
 type lockOp func(t *locktable.Table, o *locktable.Owner, l fabric.Lock) (undo []namespace.Op, err error)
 
 // runLockOp runs the commands of one lock owner one at a time. If the caller gives up, the command still finishes and
-// is undone before the owner's next one.
+// is undone before the owner's next one, unless it is a reclaim.
 func (v *view) runLockOp(ctx context.Context, ino fabric.Ino, l fabric.Lock, do lockOp) error {
 	if c := l.Check(); c != fabric.OK {
 		return c
@@ -262,7 +262,7 @@ func (v *view) runLockOp(ctx context.Context, ino fabric.Ino, l fabric.Lock, do 
 		select {
 		case done <- err:
 		case <-ctx.Done():
-			if err == nil && len(undo) > 0 {
+			if err == nil && len(undo) > 0 && !caller.Reclaims(ctx) {
 				if _, err := v.s.locks.cached.run(ino, l.Kind, undo...); err == nil {
 					o.Restore(before)
 				}

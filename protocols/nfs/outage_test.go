@@ -2,6 +2,7 @@ package nfs
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -19,6 +20,7 @@ import (
 	"github.com/spokefs/spokefs/e2e/local"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/spoke"
+	"github.com/spokefs/spokefs/protocols/nfs/internal/lockmgr"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/rpc"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/vfs"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/xdr"
@@ -161,6 +163,36 @@ func TestParkedWritesFailNoLaterWrite(t *testing.T) {
 		time.Sleep(time.Minute)
 		if first, second := write(vfs.FileSync), write(vfs.FileSync); first != nfsv3.NFS3ERR_JUKEBOX || second != nfsv3.NFS3_OK {
 			t.Errorf("the write got %d, and its repetition %d", first, second)
+		}
+	})
+}
+
+// A client's connection is reset while the hub moves its lock to the new node.
+func TestInterruptedReclaimKeepsTheLock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := local.NewHub(t)
+		arrive := func(name string) (*lockmgr.Manager, lockmgr.Request) {
+			node, _ := h.Far(name, spoke.Config{}, outageRTT)
+			claim, err := node.Site.SpokeOf("main").ClaimClient(t.Context(), fabric.SiteClient{Arrived: time.Now(), Grace: time.Minute})
+			if err != nil {
+				t.Fatal(err)
+			}
+			r := lockmgr.Request{Claim: claim.Number(), Portal: node.Portal("main"), Ino: fabric.RootIno, Exclusive: true}
+			return New(Config{}, node.Site, slog.New(slog.DiscardHandler)).locks, r
+		}
+		first, r := arrive("west/a")
+		if err := first.Lock(t.Context(), r, nil); err != nil {
+			t.Fatal(err)
+		}
+		second, r := arrive("west/b")
+		brief, cancel := context.WithTimeout(t.Context(), 3*outageRTT/2)
+		defer cancel()
+		if second.Reclaim(brief, r) == nil {
+			t.Fatal("the reclaim was not interrupted")
+		}
+		time.Sleep(time.Second)
+		if err := second.Reclaim(t.Context(), r); err != nil {
+			t.Errorf("its repetition: %v", err)
 		}
 	})
 }

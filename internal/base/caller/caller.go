@@ -40,3 +40,9 @@ func Machine(ctx context.Context) string {
 	machine, _ := ctx.Value(MachineKey{}).(string)
 	return machine
 }
+
+// ReclaimsKey is the context key of a bool: the caller takes over a lock that its client has had all along.
+type ReclaimsKey struct{}
+
+// Reclaims reports whether a lock must stay even if the caller gives up before it is granted.
+func Reclaims(ctx context.Context) bool { return ctx.Value(ReclaimsKey{}) == true }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/caller"
 )
 
 type fileKey struct {
@@ -186,6 +187,8 @@ func (h *holder) restore(ctx context.Context, l fabric.Lock) error {
 	return err
 }
 
+var errNotKept = &fabric.Error{Op: "reclaim", Code: fabric.Locked, Err: errors.New("the hub no longer has the lock")}
+
 // retake takes a lock that the client believes it has. An exclusive one must still be at the hub: otherwise another holder
 // may have come and gone, and the client would write on the strength of what it read before. It then returns Locked.
 func (h *holder) retake(ctx context.Context, l fabric.Lock) error {
@@ -197,10 +200,14 @@ func (h *holder) retake(ctx context.Context, l fabric.Lock) error {
 			return err
 		}
 		if free || found.Kind != l.Kind || found.Owner != l.Owner {
-			return fabric.Locked
+			return errNotKept
 		}
 	}
-	return h.fs.TryLock(ctx, h.ino, l)
+	err := h.fs.TryLock(context.WithValue(ctx, caller.ReclaimsKey{}, true), h.ino, l)
+	if code := fabric.CodeOf(err); code == fabric.Canceled || code == fabric.Unavailable {
+		h.held = h.held.with(l) // the hub may still grant it, and it must then end with its client
+	}
+	return err
 }
 
 // repair makes the hub agree with held. If the node's session may have been lost, and its locks with it, it takes again
@@ -222,7 +229,7 @@ func (m *Manager) repair(ctx context.Context, h *holder) error {
 		switch err := h.retake(ctx, l); fabric.CodeOf(err) {
 		case fabric.OK:
 		case fabric.Locked, fabric.Stale, fabric.ReadOnly, fabric.NoSpace:
-			m.lose(h, l)
+			m.lose(h, l, err)
 		default:
 			return err
 		}
@@ -235,9 +242,9 @@ func (m *Manager) repair(ctx context.Context, h *holder) error {
 const maxLost = 1024
 
 // lose records that a lock has ended. The protocol has no way to tell the client.
-func (m *Manager) lose(h *holder, l fabric.Lock) {
+func (m *Manager) lose(h *holder, l fabric.Lock, cause error) {
 	m.log.Error("nfs: a client has lost a lock", "client", h.client.Addr, "name", h.client.Name,
-		"portal", h.portal, "inode", h.ino, "exclusive", l.Exclusive)
+		"portal", h.portal, "inode", h.ino, "exclusive", l.Exclusive, "err", cause)
 	h.held = h.held.without(l)
 	if !l.Exclusive {
 		return

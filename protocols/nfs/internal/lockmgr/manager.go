@@ -195,7 +195,7 @@ func (m *Manager) Test(ctx context.Context, r Request) (other fabric.Lock, free 
 // Lock takes a lock, or returns fabric.Locked. If grant is not nil it returns ErrBlocked instead, and calls grant once
 // it has the lock. A request may be repeated.
 func (m *Manager) Lock(ctx context.Context, r Request, grant Grant) error {
-	return m.take(ctx, r, false, func(h *holder) error {
+	return m.take(ctx, r, false, func(h *holder, _ error) error {
 		if grant == nil {
 			return fabric.Locked
 		}
@@ -205,14 +205,14 @@ func (m *Manager) Lock(ctx context.Context, r Request, grant Grant) error {
 
 // Reclaim takes a lock that the client had before the server restarted.
 func (m *Manager) Reclaim(ctx context.Context, r Request) error {
-	return m.take(ctx, r, true, func(h *holder) error {
-		m.lose(h, r.lock())
+	return m.take(ctx, r, true, func(h *holder, cause error) error {
+		m.lose(h, r.lock(), cause)
 		return fabric.Locked
 	})
 }
 
 // take tries to take a lock, and calls taken if somebody else has it.
-func (m *Manager) take(ctx context.Context, r Request, reclaim bool, taken func(*holder) error) error {
+func (m *Manager) take(ctx context.Context, r Request, reclaim bool, taken func(*holder, error) error) error {
 	if err := m.admit(ctx, &r, reclaim); err != nil {
 		return err
 	}
@@ -246,7 +246,7 @@ func (m *Manager) take(ctx context.Context, r Request, reclaim bool, taken func(
 		}
 		return nil
 	case fabric.Locked:
-		return taken(h)
+		return taken(h, err)
 	default:
 		return err
 	}
