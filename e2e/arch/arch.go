@@ -33,6 +33,7 @@ var table = map[string]rule{
 	"internal/base/tlsbatch":   {imports: []string{"internal/base/bufpool"}},
 	"internal/base/percore":    {},
 	"internal/base/caller":     {},
+	"internal/base/socket":     {},
 	"internal/base/invariant":  {pure: true},
 	"internal/base/atomicfile": {},
 	"internal/base/golden":     {},
@@ -125,7 +126,7 @@ var table = map[string]rule{
 	"internal/site/diskcache": {imports: []string{
 		"cache", "fabric/admin", "fabric/config", "fabric/host", "storage/disk",
 	}},
-	"internal/site/nfspeers": {imports: []string{"internal/site/sitecache"}},
+	"internal/site/nfspeers": {imports: []string{"internal/site/sitecache", "internal/base/socket"}},
 	"internal/site/sitecache": {
 		imports: []string{"cache", "fabric/manifest", "storage", "internal/base/tlsbatch"}, testImports: []string{"fabric/identity"},
 	},
@@ -200,7 +201,7 @@ var table = map[string]rule{
 	// Front ends
 	"protocols/nfs/internal/state4": {imports: []string{"fabric"}, pure: true},
 	"protocols/nfs/...": {imports: []string{
-		"fabric", "internal/access/squash", "protocols/internal/...", "protocols/nfs/...",
+		"fabric", "internal/base/socket", "internal/access/squash", "protocols/internal/...", "protocols/nfs/...",
 	}, testImports: []string{"fabric/spoke"}},
 	"protocols/fuse": {imports: []string{
 		"fabric", "protocols/internal/...", "protocols/fuse/internal/...", "internal/base/caller",

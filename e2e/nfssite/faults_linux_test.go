@@ -51,8 +51,8 @@ func TestJobSurvivesItsNodes(t *testing.T) {
 	t.Parallel()
 	s := openSite(t, *lease, 3, harness.Spec{Config: withPeers + withNFS, Wan: *wan})
 	b := s.startBalancer()
-	j := s.startJob(b.at.Addr, map[string]string{"4.2": "vers=4.2", "4.1": "vers=4.1,nconnect=4", "3": version3},
-		"reader:4.2 writer:4.2 holder:4.2 counter:4.2 saver:4.2 reader:4.1 holder:4.1 counter:4.1 git:4.1 reader:3 writer:3")
+	j := s.startJob(b.at.Addr, map[string]string{"4.2": "vers=4.2", "4.1": "vers=4.1,nconnect=4", "3": version3 + ",nconnect=3"},
+		"reader:4.2 writer:4.2 holder:4.2 counter:4.2 saver:4.2 reader:4.1 holder:4.1 counter:4.1 git:4.1 reader:3 writer:3 saver:3")
 	r := rand.New(rand.NewPCG(*seed, 0))
 	for range *rounds {
 		for _, i := range r.Perm(len(events)) {

@@ -68,6 +68,9 @@ func (s *Server) write(ctx context.Context, r *vfs.Request) uint32 {
 	if off > uint64(fabric.MaxFileSize)-uint64(count) {
 		return s.failWcc(ctx, r, &o, fabric.TooBig)
 	}
+	if how == vfs.Unstable && s.forwardToWriter(r, &o, h) {
+		return rpc.AcceptSuccess
+	}
 	// The verifier is read first, so that the client sees it change even if the data is lost right after the write.
 	verifier := o.Portal.Verifier()
 	f, err := s.files.Open(ctx, &o, fabric.OpenWrite)
@@ -103,6 +106,9 @@ func (s *Server) commit(ctx context.Context, r *vfs.Request) uint32 {
 	o, err := s.exports.Resolve(r, h)
 	if err != nil {
 		return s.failWcc(ctx, r, &o, err)
+	}
+	if s.forwardToWriter(r, &o, h) {
+		return rpc.AcceptSuccess
 	}
 	before := o.Unchanged(ctx)
 	if err := o.Commit(ctx); err != nil {

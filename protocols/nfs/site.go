@@ -5,7 +5,10 @@ import (
 	"net"
 	"net/netip"
 
+	"github.com/zeebo/xxh3"
+
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/protocols/nfs/internal/vfs"
 )
 
 // This file has what lets several servers share one address. See docs/internals/nfs-site.md.
@@ -28,6 +31,9 @@ type Siblings interface {
 	Serves(node uint32) bool
 	// TakeOrphans calls GiveOrphans at the nodes that it can reach, and joins the results.
 	TakeOrphans(ctx context.Context, client netip.Addr, mount uint32) []byte
+	// Writer returns the node that takes a client's unstable writes to a file; file is a hash of both. All nodes get the same
+	// answer. failed is an earlier answer that has turned out not to serve, or 0. It may take a few seconds.
+	Writer(file uint64, failed uint32) uint32
 }
 
 // ServeForwarded is Serve for the connections that other nodes open with Dial. The limits on memory and connections apply to
@@ -40,4 +46,25 @@ func (s *Server) ServeForwarded(ctx context.Context, l net.Listener) error {
 // carry them out a second time.
 func (s *Server) GiveOrphans(client netip.Addr, mount uint32) []byte {
 	return s.v4.GiveOrphans(client, mount)
+}
+
+// forwardToWriter reports whether another node has answered an unstable WRITE or a COMMIT of version 3. Each node has its own
+// verifier, so a client that spread those calls would send its data again and again, even long after it has closed the file.
+func (s *Server) forwardToWriter(r *vfs.Request, o *vfs.Object, handle []byte) bool {
+	siblings := s.cfg.Siblings
+	if siblings == nil || !s.rpc.Accepted(r.Request) || s.locks.Guards(r.From, o.Portal, o.Ino) {
+		return false
+	}
+	r.Call.MayWait()
+	file := xxh3.Hash(append(r.From.AsSlice(), handle...))
+	var writer uint32
+	for range 2 {
+		if writer = siblings.Writer(file, writer); writer == siblings.Tag() {
+			break
+		}
+		if r.Forward(siblings, writer) {
+			return true
+		}
+	}
+	return false
 }

@@ -50,6 +50,9 @@ func (c *Socket) Start(secured net.Conn, buffer int) net.Conn {
 	return announcingConn{secured, c}
 }
 
+// NetConn serves socket.Below.
+func (c *Socket) NetConn() net.Conn { return c.Conn }
+
 // Write implements net.Conn.
 func (c *Socket) Write(p []byte) (int, error) {
 	coming := int(c.coming.Add(-int64(len(p))))

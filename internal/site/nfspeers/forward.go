@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/spokefs/spokefs/internal/base/socket"
 	"github.com/spokefs/spokefs/internal/site/sitecache"
 )
 
@@ -22,6 +23,9 @@ func (p *Peers) Dial(ctx context.Context, tag uint32, client net.Addr) (net.Conn
 	c, err := p.site.Open(ctx, name, sitecache.ServiceNFS)
 	if err != nil {
 		return nil, err
+	}
+	if tcp, ok := socket.Below(c).(*net.TCPConn); ok {
+		tcp.SetLinger(0) // so that a frozen node finds the connection reset, and drops the calls in it
 	}
 	addr := client.String()
 	if _, err := c.Write(append([]byte{byte(len(addr))}, addr...)); err != nil {
@@ -68,6 +72,9 @@ type forwarded struct {
 	client net.Addr
 	end    context.CancelFunc
 }
+
+// NetConn serves socket.Below.
+func (f *forwarded) NetConn() net.Conn { return f.Conn }
 
 // RemoteAddr implements net.Conn.
 func (f *forwarded) RemoteAddr() net.Addr { return f.client }

@@ -1,5 +1,6 @@
 // Package nfspeers connects the NFS servers of a spoke's nodes, so that they can share one address. It carries connections
-// (forward.go), and finds out which nodes can serve (health.go). See docs/internals/nfs-site.md.
+// (forward.go), finds out which nodes can serve (health.go), and gives each file of a version 3 client one writer (writers.go).
+// See docs/internals/nfs-site.md.
 package nfspeers
 
 import (
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/zeebo/xxh3"
+	"golang.org/x/sync/singleflight"
 
 	"github.com/spokefs/spokefs/internal/site/sitecache"
 )
@@ -39,7 +41,12 @@ type Peers struct {
 	node Node
 	log  *slog.Logger
 
-	mu     sync.Mutex        // guards checks
+	writers   recent[uint64, uint32]   // what arbiters have answered
+	decisions recent[uint64, uint32]   // what this node has answered
+	silent    recent[string, struct{}] // arbiters that have not answered
+	proposing singleflight.Group
+
+	mu     sync.Mutex        // guards checks, and is held during a decision
 	checks map[string]*check // the latest of each node, also of this one
 }
 
@@ -61,6 +68,9 @@ func (p *Peers) Serve(giveOrphans func(client netip.Addr, mount uint32) []byte) 
 	}))
 	p.site.Handle(sitecache.ServiceNFSHealth, sitecache.Answer(func(context.Context, string, struct{}) (health, error) {
 		return p.check(p.name).await(), nil
+	}))
+	p.site.Handle(sitecache.ServiceNFSWriter, sitecache.Answer(func(_ context.Context, _ string, q proposal) (uint32, error) {
+		return p.decide(q), nil
 	}))
 	l := newListener()
 	p.site.Handle(sitecache.ServiceNFS, l.take)

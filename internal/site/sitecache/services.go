@@ -23,6 +23,7 @@ const (
 	ServiceNFS        Service = 'n' // serves the connection of an NFS client
 	ServiceNFSHealth  Service = 'h' // says whether it can serve NFS clients
 	ServiceNFSOrphans Service = 'u' // hands over an NFS client's unanswered requests
+	ServiceNFSWriter  Service = 'f' // says which node takes an NFS client's writes to a file
 	serviceRuns       Service = 'r' // lists the runs that the caller owns
 	serviceTake       Service = 't' // fetches blobs from the caller
 	serviceOffer      Service = 'o' // does so if there is room to spare

@@ -264,6 +264,18 @@ func (m *Manager) Unlock(ctx context.Context, r Request) error {
 	return h.restore(ctx, l)
 }
 
+// Guards reports whether a client has or awaits a lock on a file, so that its writes must pass this manager's CheckWrite.
+func (m *Manager) Guards(from netip.Addr, p fabric.Portal, ino fabric.Ino) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for h := range m.files[fileKey{p.Name(), ino}] {
+		if h.client.Addr == from {
+			return true
+		}
+	}
+	return false
+}
+
 // CheckWrite returns Fenced if a client has lost an exclusive lock on a file, and has not yet unlocked
 // it. A WRITE does not say which process it comes from.
 func (m *Manager) CheckWrite(ctx context.Context, from netip.Addr, p fabric.Portal, ino fabric.Ino) error {

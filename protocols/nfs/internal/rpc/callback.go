@@ -54,7 +54,7 @@ func replyXID(record []byte) (xid uint32, ok bool) {
 // deliverReply reports whether a record is the reply to a callback. It passes it on if its caller still waits, or may be
 // another node.
 func (c *Conn) deliverReply(record []byte) bool {
-	relay := c.relay.Load()
+	relay := c.calledBack.Load()
 	xid, ok := replyXID(record)
 	if !ok || c.lastCallback.Load() == 0 && relay == nil {
 		return false

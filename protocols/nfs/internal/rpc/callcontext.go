@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/internal/base/caller"
+	"github.com/spokefs/spokefs/internal/base/socket"
 	"github.com/spokefs/spokefs/protocols/internal/conns"
 )
 
@@ -58,7 +59,7 @@ func (c *CallContext) Value(key any) any {
 
 // waiting is the call's caller.Waiting.
 func (c *CallContext) waiting(within time.Duration) bool {
-	if c.conn.Ctx.Err() != nil || !conns.Waiting(c.conn.Net, c.began)(within) {
+	if c.conn.Ctx.Err() != nil || !conns.Waiting(socket.Below(c.conn.Net), c.began)(within) {
 		c.abandoned.Store(true)
 	}
 	return !c.abandoned.Load()

@@ -36,8 +36,9 @@ type Conn struct {
 	// StaleClient is the client ID of version 4 that was last refused, until the client has a session again.
 	StaleClient atomic.Uint64
 	// Version3 counts the calls of that version over all connections from this one's address.
-	Version3 *Traffic
-	relay    atomic.Pointer[relay] // nil until a call is forwarded
+	Version3   *Traffic
+	relays     sync.Map              // from the tag of a node to a *relay
+	calledBack atomic.Pointer[relay] // the last that has carried a callback
 
 	// One goroutine at a time is the reader, and uses in and records.
 	in        *bufio.Reader

@@ -47,29 +47,31 @@ func (r *Request) Forward(nodes Nodes, node uint32) bool {
 	return false
 }
 
-// relayTo returns the connection's relay, which replaces one to another node.
+// relayTo returns the connection's relay to a node.
 func (c *Conn) relayTo(nodes Nodes, node uint32) *relay {
-	for {
-		old := c.relay.Load()
-		if old != nil && old.node == node && old.ctx.Err() == nil {
-			return old
-		}
-		if old != nil {
-			old.end()
-		}
-		l := &relay{node: node, dialed: make(chan struct{}), stopped: make(chan struct{})}
-		l.ctx, l.end = context.WithCancel(c.Ctx)
-		if c.relay.CompareAndSwap(old, l) {
-			c.calls.Go(func() { l.run(nodes, c) })
+	if old, ok := c.relays.Load(node); ok {
+		if l := old.(*relay); l.ctx.Err() == nil {
 			return l
 		}
-		l.end()
+		c.relays.CompareAndDelete(node, old)
 	}
+	l := &relay{node: node, dialed: make(chan struct{}), stopped: make(chan struct{})}
+	l.ctx, l.end = context.WithCancel(c.Ctx)
+	if other, raced := c.relays.LoadOrStore(node, l); raced {
+		l.end()
+		return other.(*relay)
+	}
+	c.calls.Go(func() { l.run(nodes, c) })
+	return l
 }
+
+// Accepted reports whether a request has come over one of the server's connections.
+func (s *Server) Accepted(r *Request) bool { return r.Conn != nil && r.Conn.s == s }
 
 // run connects to the node, and passes its records to the client.
 func (l *relay) run(nodes Nodes, c *Conn) {
 	defer close(l.stopped)
+	defer c.relays.CompareAndDelete(l.node, l)
 	defer l.end()
 	var err error
 	if l.out, err = nodes.Dial(l.ctx, l.node, c.Net.RemoteAddr()); err != nil {
@@ -88,11 +90,15 @@ func (l *relay) run(nodes Nodes, c *Conn) {
 		if r.Payload, err = records.Next(c.s.mem.spare(int(binary.BigEndian.Uint32(mark) &^ lastFragment))); err != nil {
 			return
 		}
+		xid, isReply := replyXID(r.Payload)
+		if !isReply {
+			c.calledBack.Store(l)
+		}
 		if c.send(r) != nil {
 			c.Net.Close()
 			return
 		}
-		if xid, ok := replyXID(r.Payload); ok {
+		if isReply {
 			if replied, ok := l.replied.LoadAndDelete(xid); ok {
 				close(replied.(chan struct{}))
 			}
