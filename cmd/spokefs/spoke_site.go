@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric/admin"
 )
@@ -59,7 +60,8 @@ func (c *spokeDetach) Run(ctx context.Context) error {
 type spokeDrain struct {
 	target
 	output
-	Check bool `help:"Change nothing, and fail if switching the node off now could lose data."`
+	Check   bool          `help:"Change nothing, and fail if switching the node off now could lose data."`
+	Timeout time.Duration `help:"Give up after this long. Default: no limit."`
 }
 
 // Help is shown by --help.
@@ -74,9 +76,21 @@ func (c *spokeDrain) Run(ctx context.Context) error {
 	if c.Check {
 		return c.check(ctx)
 	}
+	if c.Timeout < 0 {
+		return errors.New("--timeout must not be negative")
+	}
+	if c.Timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, c.Timeout)
+		defer cancel()
+	}
 	bar := startBar("draining")
 	d, err := c.spokeNode().Drain(ctx)
-	if bar.Stop(); err != nil {
+	bar.Stop()
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return fmt.Errorf("the node is not drained after %v; 'spokefs spoke drain --check' says whether it can be switched off", c.Timeout)
+	}
+	if err != nil {
 		return err
 	}
 	return c.show(d, func() {

@@ -11,7 +11,7 @@ spec:
   selector:
     app.kubernetes.io/name: spokefs
     app.kubernetes.io/component: spoke
-  sessionAffinity: ClientIP # for version 3; a client of version 4 keeps its opens and locks at any pod
+  sessionAffinity: ClientIP # for the locks of version 3; a client of version 4 keeps its opens and locks at any pod
   ports:
     - {name: nfs, port: 2049, protocol: TCP}
     - {name: portmap, port: 111, protocol: TCP}

@@ -354,6 +354,23 @@ func TestUpgradeCheck(t *testing.T) {
 	}
 }
 
+func TestPodsWithASiteCacheDrain(t *testing.T) {
+	for values, want := range map[string]string{
+		"spoke.siteCache=false":   "90 <nil>",
+		"spoke.drainSeconds=0":    "90 <nil>",
+		"spoke.drainSeconds=null": "150 [spokefs spoke drain --timeout=60s]",
+		"spoke.drainSeconds=600":  "690 [spokefs spoke drain --timeout=600s]",
+	} {
+		objects, err := Render("-f", "testdata/minimal.yaml", "--set", "spoke.kind=StatefulSet,spoke.siteCache=true,"+values)
+		must(t, err)
+		pod := release(objects).object("StatefulSet/fs-spoke").Get("spec.template.spec")
+		hook := pod.Get("containers").List()[0].Get("lifecycle.preStop.exec.command")
+		if got := fmt.Sprint(pod.Get("terminationGracePeriodSeconds").Raw, hook.Raw); got != want {
+			t.Errorf("%s: the grace period and the hook are %s, want %s", values, got, want)
+		}
+	}
+}
+
 func TestCriticalPodsHaveAQuota(t *testing.T) {
 	for name, r := range releases(t) {
 		var allowed, used []string

@@ -17,6 +17,8 @@ import (
 // servers can call it back. Its calls must not overlap.
 type Machine struct {
 	Addr string
+	// Memory is as in KernelNFS, and may be changed before Boot.
+	Memory string
 
 	t       TB
 	net     *Net
@@ -34,7 +36,7 @@ func (n *Net) Machine(t TB, modules ...string) *Machine {
 		Lacking(t, err)
 	}
 	n.machines++
-	m := &Machine{t: t, net: n, number: 100 + n.machines, modules: modules}
+	m := &Machine{Memory: "256M", t: t, net: n, number: 100 + n.machines, modules: modules}
 	m.Addr = fmt.Sprint("10.81.0.", m.number)
 	if err := n.Switch.IP("tuntap add dev "+m.tap()+" mode tap vnet_hdr", "link set "+m.tap()+" master lan up"); err != nil {
 		t.Fatal(err)
@@ -66,7 +68,7 @@ func (m *Machine) Boot() error {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() {
-		out, err := KernelNFS{Memory: "256M", Modules: m.modules}.runOn(ctx, dir, wire, script)
+		out, err := KernelNFS{Memory: m.Memory, Modules: m.modules}.runOn(ctx, dir, wire, script)
 		os.RemoveAll(dir)
 		l.Close()
 		ended <- fmt.Errorf("the machine is down: %w\n%s", err, out)

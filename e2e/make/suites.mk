@@ -47,7 +47,8 @@ e2e-kube: ## install the chart on a real Kubernetes of three nodes, and break th
 
 e2e-regions: ## train with PyTorch FSDP across three regions and their faults, beside copying the data first (as root; SCALE=0.1: a trial)
 	tools=$$(e2e/tools.sh && e2e/regions/tools.sh) && eval "$$tools" && \
-		SPOKEFS_REQUIRE_TOOLS=1 SPOKEFS_SCALE=$(SCALE) $(GO) test -count=1 -v -timeout 2h -run . ./e2e/regions
+		SPOKEFS_REQUIRE_TOOLS=1 SPOKEFS_SCALE=$(SCALE) $(GO) test -count=1 -v -timeout 2h -run . ./e2e/regions && \
+		SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 -v -timeout 1h -run TestTraining ./e2e/nfssite
 
 e2e-dist: ## build a whole release into dist/, and run a PyTorch job with its program and its wheel (as root)
 	$(MAKE) dist-all VERSION=0.0.0-rc.1

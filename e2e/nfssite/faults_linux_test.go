@@ -29,6 +29,8 @@ func nothing(*site, *harness.Node) {}
 
 func start(s *site, n *harness.Node) { must(s.t, n.Start(s.t.Context())) }
 
+func kill(_ *site, n *harness.Node) { n.Kill() }
+
 func signal(sig syscall.Signal) func(*site, *harness.Node) {
 	return func(s *site, n *harness.Node) { must(s.t, n.Signal(sig)) }
 }
@@ -41,7 +43,7 @@ func drainAndStop(s *site, n *harness.Node) {
 var events = []event{
 	{"move", nothing, nothing},
 	{"drain", drainAndStop, start},
-	{"kill", func(_ *site, n *harness.Node) { n.Kill() }, start},
+	{"kill", kill, start},
 	{"freeze", signal(syscall.SIGSTOP), signal(syscall.SIGCONT)},
 	{"cut off", (*site).cutOff, func(s *site, _ *harness.Node) { must(s.t, s.lan.Heal()) }},
 }

@@ -30,24 +30,32 @@ const (
 
 // site is the spoke west, on a network with its hub.
 type site struct {
-	t     *testing.T
-	lan   *harness.Net
-	world *harness.World
-	nodes []*harness.Node
+	t      *testing.T
+	lan    *harness.Net
+	world  *harness.World
+	nodes  []*harness.Node
+	spec   harness.Spec // of each node
+	joined int
 }
 
 func openSite(t *testing.T, lease time.Duration, nodes int, spec harness.Spec) *site {
 	s := &site{t: t, lan: harness.OpenNet(t)}
 	s.world = harness.Open(t, harness.Spec{Net: s.lan, Lease: lease, HubConfig: "initial_cluster_version = \"newest\"\n"})
 	s.run(s.world.Hub, "portal create main --namespace main --no-root-squash --clients 10.81.0.0/24")
-	spec.Net = s.lan
-	for i := range nodes {
-		n, err := s.world.JoinSpoke(t.Context(), "west", fmt.Sprint("west-", i), spec)
-		must(t, err)
-		s.nodes = append(s.nodes, n)
+	s.spec = spec
+	s.spec.Net = s.lan
+	for range nodes {
+		s.addNode()
 	}
 	s.awaitHealth()
 	return s
+}
+
+func (s *site) addNode() {
+	n, err := s.world.JoinSpoke(s.t.Context(), "west", fmt.Sprint("west-", s.joined), s.spec)
+	must(s.t, err)
+	s.joined++
+	s.nodes = append(s.nodes, n)
 }
 
 // run runs a command at a node, and returns what it has printed.

@@ -112,6 +112,8 @@ spoke:
   # Lets the spoke's nodes pool their caches, so that data crosses the link to the hub once for all of them.
   # NFS clients of several replicas need it for nconnect.
   siteCache: false
+  # StatefulSet with siteCache: how long a stopping pod may take to hand its share of the cache to the others. 0 turns that off.
+  drainSeconds: 60
   # DaemonSet: the directory on each machine for the certificate, the journal and, by default, the cache.
   hostPath: /var/lib/spokefs
   # DaemonSet: directories on each machine for the cache, one per disk.

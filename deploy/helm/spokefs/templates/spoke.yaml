@@ -4,6 +4,9 @@
 {{- $daemon := include "spokefs.csi" . }}
 {{- $config := include "spokefs.spokeConfig" . }}
 {{- $ports := (include "spokefs.clientPorts" . | fromYaml).ports }}
+{{- /* 'helm upgrade --reuse-values' does not add the values that an older chart lacked. */}}
+{{- $drain := hasKey $spoke "drainSeconds" | ternary $spoke.drainSeconds 60 | int }}
+{{- if or $daemon (not $spoke.siteCache) }}{{ $drain = 0 }}{{ end }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -43,7 +46,7 @@ spec:
       {{- else }}
       {{- include "spokefs.pod" (list . $spoke) | nindent 6 }}
       automountServiceAccountToken: false
-      terminationGracePeriodSeconds: 90
+      terminationGracePeriodSeconds: {{ add 90 $drain }}
       {{- if $spoke.smb.enabled }}
       # Samba acts as each user, on FUSE mounts in namespaces of its own.
       securityContext: {runAsUser: 0, runAsGroup: 0, seccompProfile: {type: RuntimeDefault}}
@@ -94,6 +97,10 @@ spec:
             {{- end }}
             {{- end }}
           {{- include "spokefs.probes" . | nindent 10 }}
+          {{- if $drain }}
+          # A pod cannot tell whether it will come back.
+          lifecycle: {preStop: {exec: {command: [spokefs, spoke, drain, --timeout={{ $drain }}s]}}}
+          {{- end }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/spokefs}
             - {name: config, mountPath: /etc/spokefs, readOnly: true}
@@ -139,7 +146,7 @@ spec:
   loadBalancerSourceRanges: {{ toJson . }}
   {{- end }}
   {{- end }}
-  # An FTP client's transfers must reach the node that it talks to. An NFS 4 client may reach any node.
+  # For FTP's transfers and the locks of NFS 3. Other NFS calls may reach any node, and only save a hop.
   sessionAffinity: ClientIP
   selector:
     {{- include "spokefs.selector" (list . "spoke") | nindent 4 }}
