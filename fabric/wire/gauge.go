@@ -153,8 +153,15 @@ func (c *Client) uploadConns() int {
 func (c *Client) linkConns() (up, down int) {
 	rtt, sent, received := c.link()
 	window, most := c.cfg.SocketWindow, c.mostBulkConns()
-	if sent.rate*rtt.Seconds() > 1.5*float64(window) {
-		sent.burst = 0 // many connections fill their buffers at once, so only the burst of the first ones shows the link
-	}
+	sent.burst = sentBurst(sent, rtt, window)
 	return lanesFor(sent, rtt, window, most), lanesFor(received, rtt, window, most)
+}
+
+// sentBurst returns how much of an upload's burst says something about the link. Bytes count as sent once a buffer has taken
+// them, and several connections can fill their buffers at once. So only the first bursts count, and of those one window.
+func sentBurst(sent flow, rtt time.Duration, window int32) float64 {
+	if sent.rate*rtt.Seconds() > 1.5*float64(window) {
+		return 0
+	}
+	return min(sent.burst, float64(window)/(2*ratePeriod(rtt)/rateSlots).Seconds())
 }

@@ -60,6 +60,24 @@ func TestOnlyARecentBurstThatFillsAConnectionOpensMany(t *testing.T) {
 	}
 }
 
+func TestBuffersThatFillAtOnceOpenNoMoreConnectionsThanInTurn(t *testing.T) {
+	const rtt, window = 100 * time.Millisecond, 256 << 10
+	lanes := func(apart time.Duration) (up int) {
+		synctest.Test(t, func(*testing.T) {
+			c := &Client{cfg: Config{SocketWindow: window, MaxContentConns: 64}}
+			c.gauge.noteCall(time.Now(), rtt)
+			c.gauge.noteBytes(time.Now(), window, 0)
+			time.Sleep(apart)
+			c.gauge.noteBytes(time.Now(), window, 0)
+			up, _ = c.linkConns()
+		})
+		return up
+	}
+	if atOnce, inTurn := lanes(0), lanes(20*time.Millisecond); atOnce != inTurn {
+		t.Errorf("%d connections, against %d", atOnce, inTurn)
+	}
+}
+
 func TestUploadGate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := &uploadGate{conns: func() int { return 1 }}
