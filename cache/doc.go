@@ -13,6 +13,12 @@
 // number of files and is the only way to free space on a file system without hole punching.
 // The data of a segment can also lie in a [Copy], which a kernel reads as a whole file.
 //
+// # In memory
+//
+// A chunk that will probably be read only once waits in memory and is never written (admit.go, memory.go). While the disks
+// are slow, other chunks wait there too, and are written in the background or dropped (spill.go). A chunk for which the
+// memory has no room goes to a disk.
+//
 // # What is handed out
 //
 // A blob is verified against its name when it comes in. The index holds only a hash of that name, so
@@ -28,7 +34,7 @@
 // # Peers
 //
 // A store with a [Site] asks each missing blob of the node that owns it, and fetches its own share for the others
-// (site.go). Copies of other nodes' blobs are evicted first, unless they are read again.
+// (site.go). Copies of other nodes' blobs that reach the disk are evicted first, unless they are read again.
 //
 // # Locks
 //

@@ -28,17 +28,18 @@ type flight struct {
 	borrowed bool // it came from a peer
 
 	// Guarded by Pool.mu.
-	req       *request // responsible for the blob; nil once the flight is over
-	readers   int      // who need raw and have not copied it yet
-	buf       *[]byte  // if not nil, raw is in this pooled buffer, which the last reader returns
-	delivered bool     // arrived is closed
-	used      int      // bytes that were read before the blob was stored
-	score     uint32
-	released  bool
-	direct    bool // it must come from the hub
-	spare     bool // only FillSpare wants it
-	failures  int  // of peers
-	late      Peer // the peer that a reader has stopped waiting for
+	req        *request // responsible for the blob; nil once the flight is over
+	readers    int      // who need raw and have not copied it yet
+	buf        *[]byte  // if not nil, raw is in this pooled buffer, which the last reader returns
+	delivered  bool     // arrived is closed
+	used       int      // bytes that were read before the blob was stored
+	score      uint32
+	released   bool
+	direct     bool // it must come from the hub
+	spare      bool // only FillSpare wants it
+	handedOver bool // a peer has asked this node to keep it
+	failures   int  // of peers
+	late       Peer // the peer that a reader has stopped waiting for
 }
 
 // fetchedBuffers holds the bytes of fetched blobs.

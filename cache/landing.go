@@ -55,6 +55,12 @@ func (l *landing) add(f *flight, b storage.Blob, err error, more bool) (mismatch
 		return l.refuse(&a, err == nil)
 	}
 	a.own()
+	if l.admitToMemory(&a, b) {
+		if !more {
+			l.flush()
+		}
+		return nil
+	}
 	l.bytes += len(a.raw)
 	hold := more && (b.Kind == storage.Chunk || isAhead(l.req.class)) && l.bytes < maxHeld && l.lend(&a)
 	l.held = append(l.held, a)
@@ -88,7 +94,7 @@ func (l *landing) lend(a *arrival) bool {
 	f := a.flight
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if f.req != l.req || f.delivered || f.direct { // peers are served from the disk
+	if f.req != l.req || f.delivered || f.direct { // peers are served only what is stored
 		return false
 	}
 	a.lent = true
@@ -115,10 +121,14 @@ func (l *landing) deliverLocked(a *arrival) {
 
 // flush stores what is held, and ends its flights.
 func (l *landing) flush() {
+	if len(l.held) == 0 {
+		return
+	}
 	began := time.Now()
 	if !l.req.store.put(putOptions{ahead: isAhead(l.req.class), stable: true}, l.blobs...) {
 		l.abandonBuffers()
 	}
+	l.req.store.noteWriteTime(time.Since(began), l.bytes)
 	took := bottleneck.OfDisk(time.Since(began), int64(l.bytes))
 	l.spent.Add(bottleneck.CPU, took[bottleneck.CPU])
 	l.spent.Add(bottleneck.Disk, took[bottleneck.Disk])

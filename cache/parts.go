@@ -106,6 +106,11 @@ func (s *Store) countUseLocked(f *flight) {
 	if f.used == 0 {
 		return
 	}
+	if m := s.inMemory[f.ref]; m != nil {
+		s.useMemoryLocked(m, f.used)
+		f.used = 0
+		return
+	}
 	id, ok := s.findLocked(f.ref)
 	if !ok {
 		return

@@ -33,6 +33,9 @@ type Pool struct {
 	nextSeq    uint64
 	scrubbed   position
 	behind     writeBehind
+	memory     memoryTier
+	borrowed   recentKeys // chunks that came from peers
+	lag        diskLag
 
 	limit       int64 // the configured capacity, or less if the disks have less room
 	segmentSize int64
@@ -86,6 +89,7 @@ func newPool(cfg Config, disks []Disk, log *slog.Logger) *Pool {
 	}
 	p := &Pool{cfg: cfg, slog: log, files: newOpenFiles(cfg.WithDefaults().OpenFiles), index: newIndex(), nextNumber: 1}
 	p.shares, p.tenants = []*share{{index: &p.index}}, map[string][]Tenant{}
+	p.memory.limit = cfg.Memory
 	p.copyTurn = make(chan struct{}, 1)
 	for _, d := range disks {
 		p.volumes = append(p.volumes, &volume{Disk: d, budget: unlimited, noPunch: cfg.Splice})
@@ -234,11 +238,12 @@ func (p *Pool) makeShelves(sp *space) {
 
 // Check measures the free space of the disks and evicts if one has too little. Writes to the cache do
 // this too, but other programs can fill a disk while the cache is idle, so call it every few seconds.
-// With Config.Splice it also looks for damage in some records.
+// It also frees memory that has long been unused, and with Config.Splice looks for damage in some records.
 func (p *Pool) Check() {
 	p.measure()
 	p.shrink()
 	p.mu.Lock()
+	p.memory.expire()
 	spaces := slices.Clone(p.spaces)
 	p.mu.Unlock()
 	for _, sp := range spaces {

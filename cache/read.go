@@ -14,6 +14,11 @@ func (s *Store) read(ref storage.Ref, dst []byte, off int64, use bool) (storage.
 	p, key := s.pool, s.space.key(&ref)
 	for {
 		p.mu.Lock()
+		if m := s.inMemory[ref]; m != nil {
+			s.readMemoryLocked(m, dst, off, use)
+			p.mu.Unlock()
+			return m.kind, true
+		}
 		id, ok := p.index.Find(key)
 		if !ok {
 			p.mu.Unlock()

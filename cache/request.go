@@ -58,7 +58,10 @@ type batch struct {
 // claimLocked returns the flight of a blob, or nil if the blob is cached and force is false. If the caller has to fetch
 // the blob, the flight is added to the batch. created reports whether the flight is new.
 func (s *Store) claimLocked(b *batch, ref storage.Ref, run Run, force bool) (f *flight, created bool) {
-	if _, cached := s.findLocked(ref); cached && !force {
+	if s.hasLocked(ref) && !force {
+		if b.from != nil && !b.spare {
+			s.requireOnDiskLocked(ref)
+		}
 		return nil, false
 	}
 	f = s.flights[ref]
@@ -68,6 +71,7 @@ func (s *Store) claimLocked(b *batch, ref storage.Ref, run Run, force bool) (f *
 	}
 	// A flight that another node waits for must not wait for a node itself: the two may disagree about the owner.
 	f.direct, f.spare = f.direct || b.direct, f.spare && b.spare
+	f.handedOver = f.handedOver || b.from != nil
 	overtakes := !created && b.class == storage.Demand && f.req.class != storage.Demand && !f.req.sent
 	if created || overtakes || f.direct && f.req.peer != nil {
 		s.assignLocked(b, f)

@@ -40,7 +40,9 @@ func (s *Store) State(ref storage.Ref) BlobState {
 			Released: st.Queue() == evict.Released, Unread: st.Unread()}
 	}
 	st := BlobState{Pinned: s.space.pins[key] > 0}
-	if f := s.flights[ref]; f != nil {
+	if m := s.inMemory[ref]; m != nil {
+		st.Presence, st.Score, st.Released, st.Unread = Resident, m.score, m.released, m.unread()
+	} else if f := s.flights[ref]; f != nil {
 		st.Presence, st.Score, st.Released = InFlight, f.score, f.released
 	}
 	return st
@@ -67,10 +69,19 @@ func (s *Store) Keep(refs []storage.Ref, score uint32) {
 	s.each(refs, func(ref storage.Ref, _ *cleanup) { s.keepLocked(ref, score) })
 }
 
-func (s *Store) keepLocked(ref storage.Ref, score uint32) {
+// retainUnwrittenLocked sets the score of a blob that is in flight or in memory.
+func (s *Store) retainUnwrittenLocked(ref storage.Ref, score uint32, released bool) {
 	if f := s.flights[ref]; f != nil {
-		f.score, f.released = min(score, evict.MaxScore), false
+		f.score, f.released = score, released
 	}
+	if m := s.inMemory[ref]; m != nil {
+		m.score, m.released, m.fresh = score, released, false
+		s.pool.memory.touch(m)
+	}
+}
+
+func (s *Store) keepLocked(ref storage.Ref, score uint32) {
+	s.retainUnwrittenLocked(ref, min(score, evict.MaxScore), false)
 	if id, ok := s.findLocked(ref); ok {
 		s.pool.index.Set(id, s.space.share.policy.Keep(s.pool.index.Blob(id), score))
 	}
@@ -81,9 +92,7 @@ func (s *Store) keepLocked(ref storage.Ref, score uint32) {
 // undoes the release, except a read that only continues a pass over the blob.
 func (s *Store) Release(refs []storage.Ref) {
 	s.each(refs, func(ref storage.Ref, _ *cleanup) {
-		if f := s.flights[ref]; f != nil {
-			f.score, f.released = 0, true
-		}
+		s.retainUnwrittenLocked(ref, 0, true)
 		if id, ok := s.findLocked(ref); ok {
 			s.pool.index.Set(id, s.space.share.policy.Release(s.pool.index.Blob(id)))
 		}
@@ -94,8 +103,10 @@ func (s *Store) Release(refs []storage.Ref) {
 // A blob in flight arrives released.
 func (s *Store) Evict(refs []storage.Ref) (bytes int64) {
 	s.each(refs, func(ref storage.Ref, c *cleanup) {
-		if f := s.flights[ref]; f != nil {
-			f.score, f.released = 0, true
+		s.retainUnwrittenLocked(ref, 0, true)
+		if m := s.inMemory[ref]; m != nil && s.space.pins[s.space.key(&ref)] == 0 {
+			s.pool.memory.drop(m)
+			bytes += int64(ref.Len)
 		}
 		// A crash during compaction can leave a blob in two segments.
 		for id, ok := s.findLocked(ref); ok && !s.pool.index.Blob(id).State.Pinned(); id, ok = s.findLocked(ref) {
@@ -116,6 +127,7 @@ func (s *Store) Pin(refs []storage.Ref) {
 	s.each(refs, func(ref storage.Ref, _ *cleanup) {
 		s.space.pins[s.space.key(&ref)]++
 		s.setPinnedLocked(ref, true)
+		s.requireOnDiskLocked(ref)
 	})
 }
 

@@ -1,6 +1,7 @@
 package cache
 
 import (
+	"container/list"
 	"context"
 	"fmt"
 	"log/slog"
@@ -40,6 +41,9 @@ type Config struct {
 	// Splice allows Store.Extents. The cache then punches no holes, which would put zeros into pages that a socket has
 	// yet to send. Evicted records may take a quarter of Capacity until their segments are compacted.
 	Splice bool
+	// Memory bounds the bytes of fetched chunks that wait in memory, because they will probably be read only once or the
+	// disks are slow. With 0, all go to the disks.
+	Memory int64
 }
 
 // WithDefaults returns c with its zero fields filled.
@@ -102,6 +106,8 @@ type Stats struct {
 
 	FromPeers, ToPeers int64 // bytes exchanged with other nodes of the site; FetchedRaw and Fetched leave them out
 
+	Memory, MemoryLimit int64 // bytes in the node's memory tier, and Config.Memory
+
 	Rewritten int64 // bytes moved by compaction
 	Shared    int64 // bytes read from blobs that were cached because they also lie at another place; an estimate
 }
@@ -119,6 +125,9 @@ type Store struct {
 	// Guarded by pool.mu.
 	blobs       storage.Blobs
 	flights     map[storage.Ref]*flight
+	inMemory    map[storage.Ref]*memoryBlob
+	spills      list.List // of the blobs in memory that are to be written, oldest first
+	spilling    bool      // a goroutine is writing those
 	closed      bool
 	hurryLogged time.Time // when limitWait last logged
 
@@ -158,6 +167,7 @@ func newStore(p *Pool, sp *space, deps Deps) *Store {
 	}
 	s := &Store{
 		cfg: cfg, deps: deps, pool: p, space: sp, blobs: deps.Blobs, flights: map[storage.Ref]*flight{},
+		inMemory:  map[storage.Ref]*memoryBlob{},
 		warm:      make(chan warming, cfg.WarmQueue),
 		hubSlots:  newSlots(cfg.Flights),
 		peerSlots: newSlots(min(cfg.Flights, maxPeerRequests)),
@@ -186,8 +196,12 @@ func (s *Store) findLocked(ref storage.Ref) (evict.ID, bool) {
 func (s *Store) Has(ref storage.Ref) bool {
 	s.pool.mu.Lock()
 	defer s.pool.mu.Unlock()
+	return s.hasLocked(ref)
+}
+
+func (s *Store) hasLocked(ref storage.Ref) bool {
 	_, ok := s.findLocked(ref)
-	return ok
+	return ok || s.inMemory[ref] != nil
 }
 
 // ReadAt copies bytes of a blob from offset off into p: len(p), or fewer at the blob's end. It fetches
@@ -329,8 +343,12 @@ func (s *Store) put(opt putOptions, blobs ...storage.Blob) (ok bool) {
 
 // retainLikeFlightLocked gives a new blob the score or the release that it got while it was in flight.
 func (s *Store) retainLikeFlightLocked(ref storage.Ref, id evict.ID) {
+	s.retainLikeLocked(s.flights[ref], id)
+}
+
+func (s *Store) retainLikeLocked(f *flight, id evict.ID) {
 	p := s.pool
-	switch f := s.flights[ref]; {
+	switch {
 	case f == nil:
 	case f.released:
 		p.index.Set(id, s.space.share.policy.Release(p.index.Blob(id)))
@@ -368,7 +386,7 @@ func (s *Store) Stats() Stats {
 		Bytes: sp.bytes, Limit: limit, Tenant: sp.share.name, Guaranteed: guaranteed,
 		Warmed: s.warmed.Load(), WarmedUsed: s.warmedUsed.Load(),
 		Kept: totals.Kept, Pinned: totals.Pinned, Reused: totals.Reused, Rewritten: sp.rewritten, Shared: s.sharing.total(),
-		FromPeers: s.fromPeers.Load(), ToPeers: s.toPeers.Load(),
+		FromPeers: s.fromPeers.Load(), ToPeers: s.toPeers.Load(), Memory: s.pool.memory.bytes(), MemoryLimit: s.cfg.Memory,
 	}
 }
 
@@ -382,6 +400,11 @@ func (s *Store) Close() error {
 	p.mu.Unlock()
 	s.cancel()
 	s.done.Wait()
+	p.mu.Lock()
+	for _, m := range s.inMemory {
+		p.memory.drop(m)
+	}
+	p.mu.Unlock()
 	if !again && s.deps.Site != nil {
 		p.saveWanted(s.space)
 	}

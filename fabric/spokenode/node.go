@@ -121,7 +121,8 @@ func openClaimed(cfg config.Spoke, dir host.DataDir, connector func(namespace st
 	}
 	all, err := dir.Dir.Dir(namespacesDir)
 	if err == nil { // on a full disk, this makes room
-		s.cache, err = diskcache.OpenThrough(cfg.DiskCache(), all, deps.Host, func(dir disk.Dir) disk.Dir {
+		memory := chunkMemory(cfg.Memory.Bytes, deps.Memory)
+		s.cache, err = diskcache.OpenThrough(cfg.DiskCache(), memory, all, deps.Host, func(dir disk.Dir) disk.Dir {
 			return withKey(dir, deps.diskKey, true)
 		})
 	}

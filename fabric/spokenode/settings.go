@@ -35,6 +35,9 @@ func cachedInodes(setting, machine int64) int {
 	return int(min(max(machine/(64<<10), least), most))
 }
 
+// chunkMemory returns cache.Config.Memory, given the same as cachedInodes.
+func chunkMemory(setting, machine int64) int64 { return min(cmp.Or(setting/16, machine/64), 4<<30) }
+
 // maxUploadWindow is what the default number of connections can use, in bytes.
 const maxUploadWindow = 2 << 30
 

@@ -36,11 +36,11 @@ type Cache struct {
 // Open opens a cache in the configured directories, or else in home, which lies in the node's
 // data directory. If directories are configured, what home still holds moves to them.
 func Open(s config.Cache, home disk.Dir, h host.Host) (*Cache, error) {
-	return OpenThrough(s, home, h, func(dir disk.Dir) disk.Dir { return dir })
+	return OpenThrough(s, 0, home, h, func(dir disk.Dir) disk.Dir { return dir })
 }
 
-// OpenThrough is Open with each directory seen through view, which may encrypt it.
-func OpenThrough(s config.Cache, home disk.Dir, h host.Host, view func(disk.Dir) disk.Dir) (*Cache, error) {
+// OpenThrough is Open with each directory seen through view, which may encrypt it, and with cache.Config.Memory.
+func OpenThrough(s config.Cache, memory int64, home disk.Dir, h host.Host, view func(disk.Dir) disk.Dir) (*Cache, error) {
 	c := &Cache{host: h, home: home, view: view}
 	log := h.Log
 	disks := []cache.Disk{{Dir: view(home), Retired: len(s.Dirs) > 0}}
@@ -62,7 +62,9 @@ func OpenThrough(s config.Cache, home disk.Dir, h host.Host, view func(disk.Dir)
 		}
 	}
 	var err error
-	limits := cache.Config{Capacity: s.Size.Bytes, MinFree: s.MinFree.Bytes, MinFreePercent: s.MinFreePercent, Splice: s.Splice}
+	limits := cache.Config{
+		Capacity: s.Size.Bytes, MinFree: s.MinFree.Bytes, MinFreePercent: s.MinFreePercent, Splice: s.Splice, Memory: memory,
+	}
 	if c.Pool, err = cache.OpenPool(limits, disks, log); err != nil {
 		return nil, errors.Join(err, c.unlock())
 	}

@@ -1,0 +1,78 @@
+package cache
+
+import (
+	"time"
+
+	"github.com/spokefs/spokefs/storage"
+)
+
+// This file decides which fetched chunks go to memory instead of a disk.
+
+// admitToMemory ends a flight with its chunk in memory, and reports whether it did.
+func (l *landing) admitToMemory(a *arrival, b storage.Blob) bool {
+	s, f := l.req.store, a.flight
+	p, key := s.pool, s.space.key(&f.ref)
+	if b.Kind != storage.Chunk || !cacheable(f.ref) {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if f.delivered || f.handedOver || s.space.pins[key] > 0 || s.inMemory[f.ref] != nil {
+		return false
+	}
+	once := l.req.peer != nil && !p.borrowed.add(key, p.limit)
+	if !once && !p.lag.slow() {
+		return false
+	}
+	m := &memoryBlob{flight: f, store: s, kind: b.Kind, cost: int64(cap(*a.buf)) + memoryOverhead, ahead: isAhead(l.req.class)}
+	m.fresh = !f.released
+	if !p.memory.add(m) {
+		return false
+	}
+	s.countFetched(b, l.req.class, l.req.peer != nil)
+	l.deliverLocked(a)
+	s.finishLocked(f, a.raw, nil)
+	if !once {
+		s.spillLocked(m)
+	}
+	return true
+}
+
+// recentKeys remembers about as many chunks as fit on the disks, in at most 8 MiB. A newer key may overwrite an older one.
+type recentKeys struct{ tags []uint16 }
+
+// add reports whether it knew the key already.
+func (r *recentKeys) add(key uint64, capacity int64) bool {
+	if r.tags == nil {
+		r.tags = make([]uint16, min(max(capacity>>16, 64), 1<<22))
+	}
+	at, tag := &r.tags[key>>lenBits%uint64(len(r.tags))], uint16(key>>48)|1
+	known := *at == tag
+	*at = tag
+	return known
+}
+
+// diskLag is by how much the recent writes of fetched blobs took longer than a usable disk needs.
+type diskLag time.Duration
+
+const (
+	// A usable disk takes writeSetup for each write, and writePerByte (250 MB/s) on top.
+	writeSetup   = 2 * time.Millisecond
+	writePerByte = 4 * time.Nanosecond
+	// slowLag is the lag from which fetches stop waiting for the disks. maxLag is close to it, so that this ends soon.
+	slowLag = diskLag(time.Second)
+	maxLag  = slowLag + slowLag/8
+)
+
+func (l diskLag) slow() bool { return l > slowLag }
+
+// noteWriteTime takes the time that storing some bytes took. While the CPU is full, that cannot be blamed on the disks.
+func (s *Store) noteWriteTime(took time.Duration, bytes int) {
+	excess := diskLag(took - writeSetup - time.Duration(bytes)*writePerByte)
+	if excess > 0 && s.deps.CPUFull != nil && s.deps.CPUFull() {
+		excess = -excess
+	}
+	s.pool.mu.Lock()
+	defer s.pool.mu.Unlock()
+	s.pool.lag = min(max(s.pool.lag+excess, 0), maxLag)
+}
