@@ -86,6 +86,14 @@ func (e effects) Cached(r Range) bool {
 
 func (e effects) Space(held int64) int64 { return e.deps.Source.Space(held) }
 
+// TransitRoom implements planner.Transit, if the Source does.
+func (e effects) TransitRoom() int64 {
+	if source, ok := e.deps.Source.(planner.Transit); ok {
+		return source.TransitRoom()
+	}
+	return 0
+}
+
 func (e effects) List(dir fabric.Ino) {
 	e.start(requestTimeout, func(ctx context.Context) func() {
 		var entries []Entry

@@ -117,6 +117,7 @@ type Planner struct {
 	emptyBatches int // in a row, that have fetched nothing
 
 	space, held int64
+	transit     int64 // see Transit
 	expiries    [2]fifo[expiry]
 	ticked      fabric.Instant
 	faded       fabric.Instant
@@ -176,6 +177,7 @@ func (p *Planner) tick() {
 		p.drop(p.sets[i])
 	}
 	p.space = p.effects.Space(p.held)
+	p.measureTransit()
 	p.divideSpace()
 	for _, s := range p.sets {
 		p.sizeHeads(s)

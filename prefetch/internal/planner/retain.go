@@ -126,6 +126,8 @@ func (p *Planner) finish(s *dataSet, u int32) {
 	un := &s.units[u]
 	if un.flags |= consumed; !s.retains() {
 		p.letGo(s, u, Unhold)
+	} else if p.transit > 0 {
+		p.release(s, u)
 	} else if un.flags&spare == 0 {
 		un.flags |= spare
 		s.spares.push(u)

@@ -64,6 +64,8 @@ func (v view) NextInOrder() (next model.Entry, ok bool) {
 	// is not worth more of the cache than that either, nor is an order that the job keeps leaving.
 	if best.waiting() || v.onePass() || !v.keepsToOrder() {
 		next.Reach = best.offset() + v.orders.lead(best, v.Soon())
+	} else {
+		next.Reach = v.planner.transitReach(v.dataSet)
 	}
 	next.Planned, next.Order, next.Offered = best.planned(), best.Schedule, &best.unit
 	return next, true

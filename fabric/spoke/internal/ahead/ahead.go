@@ -282,3 +282,12 @@ func (s *Source) Space(held int64) int64 {
 	others := max(0, st.Kept-held)
 	return max(unpinned/8, unpinned-unpinned/16-others-min(st.Reused, unpinned/3))
 }
+
+// TransitRoom tells the engine how much may wait in memory at a node with peers. The rest of that memory is for read-ahead,
+// and for what the node fetches on behalf of the others.
+func (s *Source) TransitRoom() int64 {
+	if !s.cache.HasPeers() {
+		return 0
+	}
+	return s.cache.Stats().MemoryLimit / 4
+}
