@@ -20,7 +20,7 @@ func (l *landing) admitToMemory(a *arrival, b storage.Blob) bool {
 	if f.delivered || f.handedOver || s.space.pins[key] > 0 || s.inMemory[f.ref] != nil {
 		return false
 	}
-	once := l.req.peer != nil && !p.borrowed.add(key, p.limit)
+	once := s.readOnceLocked(key, l.req.peer != nil)
 	if !once && !p.lag.slow() {
 		return false
 	}
@@ -29,13 +29,31 @@ func (l *landing) admitToMemory(a *arrival, b storage.Blob) bool {
 	if !p.memory.add(m) {
 		return false
 	}
-	s.countFetched(b, l.req.class, l.req.peer != nil)
+	s.countFetched(b, l.req.class, l.fromPeer())
 	l.deliverLocked(a)
 	s.finishLocked(f, a.raw, nil)
 	if !once {
 		s.spillLocked(m)
 	}
 	return true
+}
+
+// readOnceLocked takes a chunk that has arrived, and reports whether a copy on the disk would probably be in vain.
+func (s *Store) readOnceLocked(key uint64, borrowed bool) bool {
+	p := s.pool
+	if !s.HasPeers() {
+		return false
+	}
+	limit, _ := p.limitsLocked(s.space.share)
+	full := p.bytes > p.limit-p.limit/64
+	if borrowed {
+		return !p.borrowed.add(key, p.limit) || full && s.cycle.found()
+	}
+	s.cycle.miss(key, max(limit-s.space.share.policy.Totals().Pinned, 0), func(key uint64) bool {
+		_, ok := p.index.Find(key)
+		return ok
+	})
+	return full && s.cycle.found()
 }
 
 // recentKeys remembers about as many chunks as fit on the disks, in at most 8 MiB. A newer key may overwrite an older one.

@@ -111,6 +111,7 @@ func (s *Store) addReaderLocked(f *flight, own bool) {
 // then finds the damage and repairs it. If the second request reaches another hub node, that may take it for a first read
 // too, so the last one has the class that the hub always verifies.
 func (s *Store) fetch(req *request) {
+	s.inherit(req)
 	watched, direct := directread.WithWatch(req.ctx)
 	refs, ctx := req.Dequeued(), storage.WithQueueWatcher(watched, req)
 	failure := errFetchEnded
@@ -138,14 +139,12 @@ func (s *Store) fetchOnce(
 	ctx, end := s.timeFetch(ctx)
 	defer end()
 	landed := landing{req: req, spent: bottleneck.FetchOf(ctx)}
-	source := req.blobs.Fetch
 	if req.peer != nil {
-		source = req.peer.Fetch
 		landed.spent.SetRest(bottleneck.Peers)
 	}
 	failure = errFetchEnded
 	defer landed.flush()
-	for b, err := range source(ctx, class, refs) {
+	for b, err := range req.ask(ctx, class, refs, open) {
 		f := open[b.Ref]
 		if f == nil && err != nil {
 			return nil, err
@@ -223,11 +222,7 @@ func (s *Store) fillBatch(
 	var created []bool
 	s.pool.mu.Lock()
 	for i, ref := range refs {
-		var run Run
-		if runs != nil {
-			run = runs[i]
-		}
-		if f, isNew := s.claimLocked(&b, ref, run, false); f != nil {
+		if f, isNew := s.claimLocked(&b, ref, runAt(runs, i), false); f != nil {
 			flights, created = append(flights, f), append(created, isNew)
 		}
 		claimed(ref)

@@ -37,6 +37,8 @@ func makeKey(hash uint64, n uint32) uint64 {
 	return hash>>lenBits<<lenBits | uint64(n-1)&(1<<lenBits-1)
 }
 
+func sizeOfKey(key uint64) uint32 { return uint32(key&(1<<lenBits-1)) + 1 }
+
 // slot is the 16 bytes of memory that a record costs. A slot is live (it has a policy state and is in
 // a hash chain), being written, or dead.
 type slot struct {
@@ -51,7 +53,7 @@ func newSlot(key uint64, off int64) slot {
 	return slot{key: key, bits: uint64(off)<<(idBits+8) | writing<<8}
 }
 
-func (s *slot) size() uint32       { return uint32(s.key&(1<<lenBits-1)) + 1 }
+func (s *slot) size() uint32       { return sizeOfKey(s.key) }
 func (s *slot) off() int64         { return int64(s.bits >> (idBits + 8)) }
 func (s *slot) end() int64         { return s.off() + recordLen(s.size()) }
 func (s *slot) next() evict.ID     { return evict.ID(s.bits >> 8 & writing) }

@@ -18,7 +18,11 @@ type landing struct {
 	held  []arrival
 	blobs []storage.Blob // those of held that are to be stored
 	bytes int
+
+	inherited bool // the blobs come from their former owner, although the request is for the hub
 }
+
+func (l *landing) fromPeer() bool { return l.req.peer != nil || l.inherited }
 
 // arrival is what has come for a flight.
 type arrival struct {
@@ -65,7 +69,7 @@ func (l *landing) add(f *flight, b storage.Blob, err error, more bool) (mismatch
 	hold := more && (b.Kind == storage.Chunk || isAhead(l.req.class)) && l.bytes < maxHeld && l.lend(&a)
 	l.held = append(l.held, a)
 	if !s.putIfSpare(f, b.Kind, a.raw) {
-		s.countFetched(b, l.req.class, l.req.peer != nil)
+		s.countFetched(b, l.req.class, l.fromPeer())
 		l.blobs = append(l.blobs, rawBlob(b.Ref, b.Kind, a.raw))
 	}
 	if !hold {
@@ -136,7 +140,7 @@ func (l *landing) flush() {
 		l.finish(&l.held[i])
 		fetchedBuffers.Put(l.held[i].buf)
 	}
-	*l = landing{req: l.req, spent: l.spent, held: l.held[:0], blobs: l.blobs[:0]}
+	l.held, l.blobs, l.bytes = l.held[:0], l.blobs[:0], 0
 }
 
 // abandonBuffers leaves what is held to the garbage collector, because a stalled write may still read it.

@@ -158,6 +158,7 @@ func (s *Store) useMemoryLocked(m *memoryBlob, n int) {
 	if m.unread() {
 		s.warmedUsed.Add(1)
 	}
+	s.cycle.read(s.space.key(&m.ref), n)
 	m.read += n
 	m.fresh = false
 	s.pool.memory.touch(m)

@@ -25,6 +25,14 @@ func (r Run) of(ref storage.Ref) Run {
 	return r
 }
 
+// runAt is for runs that may be nil.
+func runAt(runs []Run, i int) Run {
+	if runs == nil {
+		return 0
+	}
+	return runs[i]
+}
+
 // Site is the nodes that pool their caches. Its methods are called with a lock held, and must not wait.
 type Site interface {
 	// HasPeers reports whether there are other nodes.
@@ -146,22 +154,38 @@ func (s *Store) FillFrom(ctx context.Context, from Peer, refs []storage.Ref) (fe
 func (s *Store) Serve(
 	ctx context.Context, class storage.Class, refs []storage.Ref, buf *[]byte, reserved int, deliver func(i int, kind storage.Kind) error,
 ) error {
-	flights, b := make([]*flight, len(refs)), batch{class: class, direct: true}
+	return s.ServeRequest(ctx, PeerRequest{Class: class, Refs: refs}, buf, reserved, deliver)
+}
+
+// PeerRequest is what another node asks of this one.
+type PeerRequest struct {
+	Class storage.Class
+	Refs  []storage.Ref
+	Runs  []Run // nil, or as long as Refs
+	// Inherits means that the caller now owns the blobs. Nothing is fetched for it, and its reads do not count as use.
+	Inherits bool
+}
+
+// ServeRequest is Serve for any request.
+func (s *Store) ServeRequest(ctx context.Context, r PeerRequest, buf *[]byte, reserved int, deliver func(int, storage.Kind) error) error {
+	flights, b := make([]*flight, len(r.Refs)), batch{class: r.Class, direct: true}
 	s.pool.mu.Lock()
-	for i, ref := range refs {
-		flights[i], _ = s.claimLocked(&b, ref, 0, false)
+	for i, ref := range r.Refs {
+		if !r.Inherits {
+			flights[i], _ = s.claimLocked(&b, ref, runAt(r.Runs, i), false)
+		}
 	}
 	s.flushLocked(ctx, &b, 1)
 	s.pool.mu.Unlock()
 	for _, cached := range []bool{true, false} {
-		for i, ref := range refs {
+		for i, ref := range r.Refs {
 			if f := flights[i]; cached != (f == nil) {
 				continue
 			} else if f != nil {
 				f.wait(ctx, f.done) // if it has failed, so does the read
 			}
 			*buf = slices.Grow((*buf)[:0], reserved+int(ref.Len))[:reserved+int(ref.Len)]
-			kind, ok := s.read(ref, (*buf)[reserved:], 0, true)
+			kind, ok := s.read(ref, (*buf)[reserved:], 0, !r.Inherits)
 			if ok {
 				s.toPeers.Add(int64(ref.Len))
 				*buf = s.deps.AppendTag(*buf, storage.Blob{Ref: ref, Kind: kind, Data: (*buf)[reserved:]})

@@ -126,8 +126,9 @@ type Store struct {
 	blobs       storage.Blobs
 	flights     map[storage.Ref]*flight
 	inMemory    map[storage.Ref]*memoryBlob
-	spills      list.List // of the blobs in memory that are to be written, oldest first
-	spilling    bool      // a goroutine is writing those
+	spills      list.List     // of the blobs in memory that are to be written, oldest first
+	spilling    bool          // a goroutine is writing those
+	cycle       cycleDetector // of the share that this node owns
 	closed      bool
 	hurryLogged time.Time // when limitWait last logged
 
@@ -238,6 +239,7 @@ func (s *Store) readAt(ctx context.Context, ref storage.Ref, run Run, p []byte, 
 // useLocked tells the policy that n bytes of a blob were read.
 func (s *Store) useLocked(id evict.ID, n int) {
 	b := s.pool.index.Blob(id)
+	s.cycle.read(b.Key, n)
 	if b.State.Unread() {
 		s.warmedUsed.Add(1)
 	}

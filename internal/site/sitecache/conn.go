@@ -16,6 +16,8 @@ import (
 // The first byte of a request.
 const (
 	opFetch   = 'F'
+	opRuns    = 'G' // a fetch that names the runs
+	opInherit = 'I' // a fetch of what is cached, by the new owner
 	opPacket  = 'P' // of memberlist
 	opStream  = 'S' // the rest of the connection is memberlist's
 	opService = 'R' // the rest of the connection is a Service's

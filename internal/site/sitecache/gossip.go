@@ -23,12 +23,13 @@ func (s *Site) gossipConfig() *memberlist.Config {
 	return c
 }
 
-// delegate publishes this node's share, and follows the other nodes.
+// delegate publishes this node's share and start, and follows the other nodes.
 type delegate struct{ s *Site }
 
 // NodeMeta implements memberlist.Delegate.
 func (d delegate) NodeMeta(int) []byte {
-	return binary.BigEndian.AppendUint64(nil, uint64(d.s.self.Load().weight))
+	meta := binary.BigEndian.AppendUint64(nil, uint64(d.s.self.Load().weight))
+	return binary.BigEndian.AppendUint64(meta, uint64(d.s.started.Unix()))
 }
 
 // The rest of memberlist.Delegate is for messages of our own, and there are none.
@@ -49,7 +50,11 @@ func (d delegate) NotifyJoin(n *memberlist.Node) {
 func (d delegate) NotifyUpdate(n *memberlist.Node) {
 	if n.Name != d.s.cfg.Name && len(n.Meta) >= 8 {
 		bytes := max(0, int64(binary.BigEndian.Uint64(n.Meta)))
-		d.s.setPeer(n.Name, &peer{site: d.s, name: n.Name, addr: n.Address(), share: shareOf(n.Name, bytes)})
+		p := &peer{site: d.s, name: n.Name, addr: n.Address(), share: shareOf(n.Name, bytes)}
+		if len(n.Meta) >= 16 {
+			p.started = time.Unix(int64(binary.BigEndian.Uint64(n.Meta[8:])), 0)
+		}
+		d.s.setPeer(n.Name, p)
 	}
 }
 

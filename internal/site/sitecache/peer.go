@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -28,6 +29,7 @@ type peer struct {
 	site       *Site
 	name, addr string
 	share      share
+	started    time.Time // by its own clock; zero for a release that knows only opFetch
 	avoided    atomic.Pointer[avoidance]
 }
 
@@ -78,11 +80,20 @@ var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // Fetch implements cache.Peer.
 func (p namespacePeer) Fetch(ctx context.Context, class storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+	return p.fetch(ctx, opFetch, class, refs, nil)
+}
+
+func (p namespacePeer) fetch(
+	ctx context.Context, op byte, class storage.Class, refs []storage.Ref, runs []cache.Run,
+) iter.Seq2[storage.Blob, error] {
 	return func(yield func(storage.Blob, error) bool) {
-		request := binary.BigEndian.AppendUint64([]byte{opFetch}, p.namespace)
+		request := binary.BigEndian.AppendUint64([]byte{op}, p.namespace)
 		request = binary.BigEndian.AppendUint16(append(request, byte(class)), uint16(len(refs)))
 		for _, ref := range refs {
 			request = ref.Append(request)
+		}
+		for _, run := range runs {
+			request = binary.BigEndian.AppendUint64(request, uint64(run))
 		}
 		if w := storage.QueueWatcherOf(ctx); w != nil { // it may be queued at the peer, where a reader's own request would not be
 			defer time.AfterFunc(waitingEvery, w.Queued).Stop()

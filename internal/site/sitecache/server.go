@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/internal/base/tlsbatch"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -67,8 +68,8 @@ func (s *Site) serveConn(raw net.Conn) {
 			break
 		}
 		switch c.SetReadDeadline(time.Now().Add(requestTime)); op[0] {
-		case opFetch:
-			err = s.serveFetch(batching)
+		case opFetch, opRuns, opInherit:
+			err = s.serveFetch(batching, op[0])
 		case opPacket:
 			err = s.takePacket(c)
 		case opService:
@@ -106,18 +107,17 @@ func (s *Site) takePacket(c net.Conn) error {
 
 type fetchRequest struct {
 	namespace uint64
-	class     storage.Class
-	refs      []storage.Ref
+	cache.PeerRequest
 }
 
-func readFetch(r io.Reader) (f fetchRequest, err error) {
+func readFetch(r io.Reader, op byte) (f fetchRequest, err error) {
 	var head [11]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
 		return f, err
 	}
-	f.namespace, f.class = binary.BigEndian.Uint64(head[:]), storage.Class(head[8])
+	f.namespace, f.Class = binary.BigEndian.Uint64(head[:]), storage.Class(head[8])
 	n := int(binary.BigEndian.Uint16(head[9:]))
-	if f.class >= storage.Classes || n > maxRefs {
+	if f.Class >= storage.Classes || n > maxRefs {
 		return f, errMalformed
 	}
 	p := make([]byte, n*storage.RefLen)
@@ -129,14 +129,21 @@ func readFetch(r io.Reader) (f fetchRequest, err error) {
 		if ref.Len == 0 || ref.Len > storage.MaxRaw {
 			return f, errMalformed
 		}
-		f.refs = append(f.refs, ref)
+		f.Refs = append(f.Refs, ref)
 	}
-	return f, nil
+	if f.Inherits = op == opInherit; op != opRuns {
+		return f, nil
+	}
+	_, err = io.ReadFull(r, p[:8*n])
+	for run := range slices.Chunk(p[:8*n], 8) {
+		f.Runs = append(f.Runs, cache.Run(binary.BigEndian.Uint64(run)))
+	}
+	return f, err
 }
 
 // serveFetch answers one fetch. Of a namespace that this node may not serve, it has no blobs.
-func (s *Site) serveFetch(c net.Conn) error {
-	f, err := readFetch(c)
+func (s *Site) serveFetch(c net.Conn, op byte) error {
+	f, err := readFetch(c, op)
 	if err != nil {
 		return err
 	}
@@ -153,9 +160,9 @@ func (s *Site) serveFetch(c net.Conn) error {
 		return w.send(*buf)
 	}
 	if store := s.deps.Store(f.namespace); store != nil {
-		err = store.Serve(ctx, f.class, f.refs, buf, frameHeadLen, deliver)
+		err = store.ServeRequest(ctx, f.PeerRequest, buf, frameHeadLen, deliver)
 	} else {
-		for i := range f.refs {
+		for i := range f.Refs {
 			deliver(i, 0)
 		}
 	}

@@ -55,6 +55,8 @@ type Site struct {
 	conns *connPool
 	list  *memberlist.Memberlist
 
+	started time.Time
+
 	packets chan *memberlist.Packet
 	streams chan net.Conn
 
@@ -72,7 +74,7 @@ type Site struct {
 
 func newSite(cfg Config, deps Deps) *Site {
 	s := &Site{
-		cfg: cfg, deps: deps,
+		cfg: cfg, deps: deps, started: time.Now(),
 		packets: make(chan *memberlist.Packet, 256), streams: make(chan net.Conn), changed: make(chan struct{}),
 		offers: offers{added: make(chan struct{}, 1), awaited: make(chan chan struct{}), runs: map[uint64][][]storage.Ref{}},
 	}

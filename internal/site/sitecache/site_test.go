@@ -50,6 +50,7 @@ type world struct {
 	raw     map[storage.Ref][]byte
 	fetched atomic.Int64 // blobs that the hub has sent
 	nodes   []*node
+	cache   cache.Config
 }
 
 type node struct {
@@ -64,12 +65,16 @@ type node struct {
 }
 
 func newWorld(t *testing.T, nodes, runs int) *world {
-	w := &world{t: t, net: network{ctx: t.Context()}, hasher: chunk.New([32]byte{1}), raw: map[storage.Ref][]byte{}}
+	return newWorldOf(t, nodes, runs, 800, cache.Config{Memory: 64 << 10})
+}
+
+func newWorldOf(t *testing.T, nodes, runs, chunkSize int, cfg cache.Config) *world {
+	w := &world{t: t, cache: cfg, net: network{ctx: t.Context()}, hasher: chunk.New([32]byte{1}), raw: map[storage.Ref][]byte{}}
 	var err error
 	w.ca, err = identity.OpenCA(disk.NewMem(), "test")
 	must(t, err)
 	for i := range runs * runLength {
-		raw := bytes.Repeat(fmt.Appendf(nil, "%07d,", i), 100)
+		raw := bytes.Repeat(fmt.Appendf(nil, "%07d,", i), chunkSize/8)
 		ref := w.hasher.Ref(storage.Chunk, raw)
 		if i%50 == 0 { // of an imported object
 			ref = storage.Address{Index: uint32(i)}.Ref(ref.Len)
@@ -96,7 +101,7 @@ func (w *world) add(spoke string, share int64) *node {
 	n, log := &node{w: w, host: w.net.host(cfg.Advertise.String())}, slog.New(slog.DiscardHandler)
 	n.site, err = Start(cfg, Deps{Listener: n.host, Dial: n.host.dial, TLS: identity.SiteTLS(func() *identity.Identity { return id }), Store: n.granted, NodeOf: identity.SiblingOf, Log: log})
 	must(w.t, err)
-	n.store, err = cache.Open(cache.Config{}, cache.Deps{Disk: disk.NewMem(), Blobs: n, Verify: w.hasher.Verify, Site: n.site.Namespace(namespaceID), AppendTag: n.appendTag, Slog: log})
+	n.store, err = cache.Open(w.cache, cache.Deps{Disk: disk.NewMem(), Blobs: n, Verify: w.hasher.Verify, Site: n.site.Namespace(namespaceID), AppendTag: n.appendTag, Slog: log})
 	must(w.t, err)
 	n.close = sync.OnceFunc(func() { n.site.Close(); n.store.Close() })
 	w.t.Cleanup(n.close)
@@ -249,6 +254,7 @@ func TestSimSite(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w, random := newWorld(t, 6, 200), rand.New(rand.NewPCG(seed, 0))
 			readers, others := w.nodes[:3], slices.Clone(w.nodes[3:])
+			time.Sleep(seniority) // so new nodes ask these for their shares
 			var all sync.WaitGroup
 			for range 100 {
 				n, first := readers[random.IntN(len(readers))], random.IntN(len(w.refs)-40)

@@ -1,0 +1,88 @@
+package cache
+
+import (
+	"context"
+	"iter"
+	"sync"
+
+	"github.com/spokefs/spokefs/storage"
+)
+
+// A node that joins a site owns runs that other nodes still have. It asks those before the hub.
+
+// Heir is a Site that knows from whom this node has taken over its runs.
+type Heir interface {
+	// FormerOwner returns the node that may still have a run of this one, or nil. Its Fetch yields only what it has cached, so
+	// it never waits for a third node.
+	FormerOwner(Run) Peer
+}
+
+// RunPeer is a Peer that can be told the runs of the blobs, to find their former owners.
+type RunPeer interface {
+	// FetchRuns is Fetch with a run for each blob.
+	FetchRuns(ctx context.Context, c storage.Class, refs []storage.Ref, runs []Run) iter.Seq2[storage.Blob, error]
+}
+
+// ask sends a request for some of the flights to its source.
+func (r *request) ask(
+	ctx context.Context, class storage.Class, refs []storage.Ref, flights map[storage.Ref]*flight,
+) iter.Seq2[storage.Blob, error] {
+	switch peer := r.peer.(type) {
+	case nil:
+		return r.blobs.Fetch(ctx, class, refs)
+	case RunPeer:
+		runs := make([]Run, len(refs))
+		for i, ref := range refs {
+			runs[i] = flights[ref].run
+		}
+		return peer.FetchRuns(ctx, class, refs, runs)
+	}
+	return r.peer.Fetch(ctx, class, refs)
+}
+
+// inherit ends those flights of a request for the hub whose former owners deliver them.
+func (s *Store) inherit(req *request) {
+	heir, ok := s.deps.Site.(Heir)
+	if !ok || req.peer != nil {
+		return
+	}
+	var all sync.WaitGroup
+	for from, flights := range req.byFormerOwner(heir) {
+		all.Go(func() { req.inheritFrom(from, flights) })
+	}
+	all.Wait()
+}
+
+// byFormerOwner leaves out the flights that have already lost time at a peer.
+func (r *request) byFormerOwner(heir Heir) map[Peer][]*flight {
+	r.store.pool.mu.Lock()
+	defer r.store.pool.mu.Unlock()
+	groups := map[Peer][]*flight{}
+	var last Run
+	var from Peer
+	for _, f := range r.flights {
+		if run := f.run.of(f.ref); run != last {
+			last, from = run, heir.FormerOwner(run)
+		}
+		if from != nil && f.req == r && f.failures == 0 && f.late == nil {
+			groups[from] = append(groups[from], f)
+		}
+	}
+	return groups
+}
+
+func (r *request) inheritFrom(from Peer, flights []*flight) {
+	ctx, cancel := context.WithTimeout(r.ctx, PeerWait/2)
+	defer cancel()
+	refs, open := make([]storage.Ref, len(flights)), make(map[storage.Ref]*flight, len(flights))
+	for i, f := range flights {
+		refs[i], open[f.ref] = f.ref, f
+	}
+	landed := landing{req: r, inherited: true}
+	defer landed.flush()
+	for b, err := range from.Fetch(ctx, r.class, refs) {
+		if f := open[b.Ref]; f != nil && err == nil && landed.add(f, b, nil, true) != nil {
+			from.Avoid(storage.ErrCorrupt)
+		}
+	}
+}

@@ -1,0 +1,63 @@
+package sitecache
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// join adds a node to a running site.
+func (w *world) join(share int64) *node {
+	n := w.add("site", share)
+	must(w.t, n.site.Join([]string{w.nodes[0].site.Addr()}))
+	w.awaitMembers(w.nodes)
+	return n
+}
+
+func TestNewNodesTakeTheirSharesFromTheirNeighbours(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 3, 100)
+		w.join(0).read(0, len(w.refs)/2)
+		time.Sleep(seniority)
+		first, second := w.join(1), w.join(1)
+		if copies := w.readAll(first); copies != 0.5 {
+			t.Errorf("the hub has sent %v copies, and half of the set was new to the site", copies)
+		}
+		for i, ref := range w.refs {
+			for _, n := range []*node{first, second} {
+				if n.site.Owns(w.runOf(i)) && !n.store.Has(ref) {
+					t.Fatalf("a new owner lacks chunk %d", i)
+				}
+			}
+			if old := w.nodes[0]; i >= len(w.refs)/2 && !old.site.Owns(w.runOf(i)) && old.store.Has(ref) {
+				t.Fatalf("a former owner has fetched chunk %d", i)
+			}
+		}
+	})
+}
+
+func TestTheHubStandsInForAFormerOwner(t *testing.T) {
+	for name, fail := range map[string]func(old, heir *node){
+		"freezes": func(old, _ *node) { old.host.delay.Store(int64(time.Hour)) },
+		"lies":    func(old, _ *node) { old.lies.Store(true) },
+		"runs an earlier release": func(old, heir *node) {
+			announced := *old.site.list.LocalNode()
+			announced.Meta = announced.Meta[:8]
+			delegate{heir.site}.NotifyUpdate(&announced)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t, 1, 20)
+				w.readAll(w.nodes[0])
+				time.Sleep(seniority)
+				heir := w.join(1 << 40) // it owns everything
+				fail(w.nodes[0], heir)
+				began := time.Now()
+				if copies := w.readAll(heir); copies != 1 || time.Since(began) >= 2*silence {
+					t.Errorf("%v copies in %v", copies, time.Since(began))
+				}
+			})
+		})
+	}
+}
