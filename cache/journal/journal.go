@@ -99,17 +99,18 @@ type Journal struct {
 	grown   chan struct{}     // see Grown
 	old     []found           // records from earlier runs, kept until Replay
 	notes   map[uint64][]byte // notes from earlier runs, kept until TakeNotes
-	syncMu  longlock.Mutex    // one fsync at a time; taken before mu
+	syncMu  longlock.Mutex    // one fsync at a time; taken before endMu
 	durable uint64            // appended, as of the last fsync; syncMu guards it
 	trimMu  longlock.Mutex    // one segment is removed or compacted at a time; taken before syncMu
 
 	room diskRoom
 
-	// These change under mu. A status reads them without it, because a frozen disk keeps it locked.
+	// These change under mu. A status reads them without it, because a frozen disk can keep it locked.
 	live  atomic.Int64
 	fault atomic.Pointer[error]
 
-	mu         sync.Mutex // guards what follows; held across the write of one record, which keeps them in order
+	endMu      sync.Mutex // see endLock; taken before mu
+	mu         sync.Mutex // guards what follows
 	segments   []*segment
 	rolling    bool      // a writer is syncing the last segment, which is full
 	rolled     sync.Cond // signals the end of that
@@ -131,7 +132,7 @@ func segmentName(n uint64) string { return fmt.Sprintf("%016x%s", n, suffix) }
 // belongs to another owner, Open returns ErrForeign and leaves it unchanged.
 func Open(cfg Config, dir disk.Dir, owner string) (*Journal, error) {
 	j := &Journal{cfg: cfg.WithDefaults(), dir: dir, appended: 1, grown: make(chan struct{}, 1), notes: map[uint64][]byte{}}
-	j.rolled.L = &j.mu
+	j.rolled.L = j.end()
 	if err := j.own(owner); err != nil {
 		return nil, fmt.Errorf("journal: %w", err)
 	}
@@ -151,14 +152,14 @@ func (j *Journal) Append(r Record, data []byte) (Place, uint64, error) {
 
 func (j *Journal) append(r Record, data []byte, mayOverflow bool) (Place, uint64, error) {
 	sum := crc32.Checksum(data, castagnoli)
-	j.mu.Lock()
+	j.end().Lock()
 	j.prepareRollLocked(int64(headLen + len(data)))
 	p, seq, err := j.appendLocked(r, data, sum, mayOverflow)
 	var f disk.File
 	if end := p.off + int64(p.size); p.off/writeBehind != end/writeBehind {
 		f = j.segments[len(j.segments)-1].file
 	}
-	j.mu.Unlock()
+	j.end().Unlock()
 	if f != nil {
 		disk.StartSync(f)
 	}
@@ -246,10 +247,13 @@ func (j *Journal) writeLocked(s *segment, data []byte) error {
 	if len(data) <= len(j.small)-headLen {
 		first, data = append(first, data...), nil
 	}
-	_, err := s.file.WriteAt(first, s.size)
-	if err == nil && len(data) > 0 {
-		_, err = s.file.WriteAt(data, s.size+headLen)
-	}
+	err := j.end().await(func() error {
+		_, err := s.file.WriteAt(first, s.size)
+		if err == nil && len(data) > 0 {
+			_, err = s.file.WriteAt(data, s.size+headLen)
+		}
+		return err
+	})
 	if err == nil {
 		return nil
 	}
@@ -377,8 +381,8 @@ func (j *Journal) Sync() error {
 	j.mu.Unlock()
 	j.syncMu.Lock()
 	defer j.syncMu.Unlock()
-	j.mu.Lock()
-	defer j.mu.Unlock()
+	j.end().Lock()
+	defer j.end().Unlock()
 	err, seq, appended := j.resumeLocked(), j.seq, j.appended
 	if err != nil || len(j.segments) == 0 || want <= j.durable {
 		return err
@@ -409,8 +413,8 @@ func (j *Journal) Live() (live, quota int64) {
 
 // Close closes the files; records stay.
 func (j *Journal) Close() error {
-	j.mu.Lock()
-	defer j.mu.Unlock()
+	j.end().Lock()
+	defer j.end().Unlock()
 	j.share.leave()
 	j.resumable = false
 	var errs []error

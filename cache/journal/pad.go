@@ -21,16 +21,23 @@ func (j *Journal) padLocked(s *segment) {
 	if j.smallSyncs < padAfter || s.padded > s.size || !s.canOverwrite() {
 		return
 	}
+	if j.end().await(func() error { return s.pad(j.cfg.Segment) }) != nil {
+		j.smallSyncs = 0 // records do not need it, and report their own errors
+	}
+}
+
+// pad writes zeros after the last record, up to about a limit on the file's size.
+func (s *segment) pad(limit int64) error {
 	s.changes++
 	const piece = int64(len(zeros))
-	for s.padded = s.size; s.padded < min(s.size+padding, j.cfg.Segment); {
+	for s.padded = s.size; s.padded < min(s.size+padding, limit); {
 		at := s.padded
 		s.padded += piece - at%piece
 		if _, err := s.file.WriteAt(zeros[:s.padded-at], at); err != nil {
-			j.smallSyncs = 0 // records do not need it, and report their own errors
-			return
+			return err
 		}
 	}
+	return nil
 }
 
 // canOverwrite reports whether the segment has records and could be overwritten in place, unlike an encrypted one.

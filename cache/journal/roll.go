@@ -14,7 +14,7 @@ import (
 const (
 	// maxOvershoot is by how many bytes small records may lengthen a full segment while it is being synced.
 	maxOvershoot = 1 << 20
-	// maxRollSyncs is how often that sync is repeated for them. The last few are synced under the lock.
+	// maxRollSyncs is how often that sync is repeated for them. The last few are synced while all writers wait.
 	maxRollSyncs = 3
 )
 
@@ -42,9 +42,9 @@ func (j *Journal) prepareRollLocked(n int64) {
 	}
 	j.rolling = true
 	for i := 0; i < maxRollSyncs && j.failed == nil && s == j.lastLocked() && j.unpadLocked(s) == nil && !s.isDurable(); i++ {
-		j.mu.Unlock()
+		j.end().Unlock()
 		j.syncMu.Lock()
-		j.mu.Lock()
+		j.end().Lock()
 		j.syncSegmentLocked(s)
 		j.syncMu.Unlock()
 	}
@@ -58,9 +58,9 @@ func (s *segment) isDurable() bool { return s.named && s.durable == s.changes }
 // the kernel reports a failure to only one of two concurrent fsyncs. It returns fs.ErrClosed if the segment was closed.
 func (j *Journal) syncSegmentLocked(s *segment) error {
 	file, changes, named := s.file, s.changes, s.named
-	j.mu.Unlock()
+	j.end().Unlock()
 	err := j.syncFile(file, named)
-	j.mu.Lock()
+	j.end().Lock()
 	switch {
 	case err == nil:
 		s.durable, s.named = changes, true
@@ -78,7 +78,7 @@ func (j *Journal) syncFile(f disk.File, named bool) error {
 }
 
 func (j *Journal) unpadLocked(s *segment) error {
-	if err := s.unpad(); err != nil {
+	if err := j.end().await(s.unpad); err != nil {
 		return j.writeFailedLocked(err)
 	}
 	return j.failed
@@ -104,7 +104,7 @@ func (j *Journal) rollLocked() (*segment, error) {
 			return nil, err
 		}
 		if !last.isDurable() {
-			if err := j.syncFile(last.file, last.named); err != nil {
+			if err := j.end().await(func() error { return j.syncFile(last.file, last.named) }); err != nil {
 				j.fsyncFailedLocked(err)
 				return nil, j.failed
 			}
@@ -112,7 +112,11 @@ func (j *Journal) rollLocked() (*segment, error) {
 		}
 		number = last.number + 1
 	}
-	f, err := j.dir.Open(segmentName(number), disk.CreateNew)
+	var f disk.File
+	err := j.end().await(func() (err error) {
+		f, err = j.dir.Open(segmentName(number), disk.CreateNew)
+		return err
+	})
 	if errors.Is(err, disk.ErrNoSpace) {
 		return nil, fmt.Errorf("%w: %w", ErrFull, err)
 	}
