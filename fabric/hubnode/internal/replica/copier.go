@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// copyMemory bounds the bytes of the objects that a node copies at once, and copiers their number in one call.
+	// copyMemory bounds the bytes of the objects that one call of width 1 copies at once, and copiers their number.
 	copyMemory = 256 << 20
 	copiers    = 64
 	// worthAsking is the size from which a round trip costs less than sending an object twice.
@@ -35,14 +35,17 @@ var buffers bufpool.Pool
 type Copier struct {
 	from, to  storage.Bucket
 	encrypted bool
-	memory    *semaphore.Weighted
+	unit      int64 // copyMemory, or less in tests
+	widest    int64
+	memory    *semaphore.Weighted // for all calls together: that of the widest one
 	copied    atomic.Int64
 	dataKeys  sync.Map // the objects below keyPrefix that the replica is known to have
 }
 
-// NewCopier returns a Copier between two buckets as they are stored.
-func NewCopier(from, to storage.Bucket, encrypted bool) *Copier {
-	return &Copier{from: from, to: to, encrypted: encrypted, memory: semaphore.NewWeighted(copyMemory)}
+// NewCopier returns a Copier between two buckets as they are stored, on a machine with so many bytes of memory or 0.
+func NewCopier(from, to storage.Bucket, encrypted bool, machine int64) *Copier {
+	most := widest(machine)
+	return &Copier{from: from, to: to, encrypted: encrypted, unit: copyMemory, widest: most, memory: semaphore.NewWeighted(most * copyMemory)}
 }
 
 // Copied returns the bytes that it has copied.
@@ -51,7 +54,8 @@ func (c *Copier) Copied() int64 { return c.copied.Load() }
 // errAbsent means that the hub's own bucket lacks an object.
 var errAbsent = errors.New("it is not in the hub's bucket")
 
-func (c *Copier) copyObject(ctx context.Context, key string) error {
+// copyObject takes the object's size from each of the budgets.
+func (c *Copier) copyObject(ctx context.Context, key string, budgets ...*semaphore.Weighted) error {
 	size, err := c.from.Size(ctx, key)
 	if err != nil {
 		return readError(key, err)
@@ -61,11 +65,13 @@ func (c *Copier) copyObject(ctx context.Context, key string) error {
 			return err
 		}
 	}
-	share := min(size, copyMemory)
-	if err := c.memory.Acquire(ctx, share); err != nil {
-		return err
+	share := min(size, c.unit)
+	for _, budget := range budgets {
+		if err := budget.Acquire(ctx, share); err != nil {
+			return err
+		}
+		defer budget.Release(share)
 	}
-	defer c.memory.Release(share)
 	body := buffers.Get(int(size))
 	if storage.ReleasesBodies(c.to) {
 		defer buffers.Put(body)
@@ -89,9 +95,10 @@ func readError(key string, err error) error {
 }
 
 // copyAll copies objects and their data keys. absent decides about an object that the hub's bucket lacks.
-func (c *Copier) copyAll(ctx context.Context, keys iter.Seq[string], absent func(key string) error) error {
+func (c *Copier) copyAll(ctx context.Context, width int64, keys iter.Seq[string], absent func(key string) error) error {
 	work, working := errgroup.WithContext(ctx)
-	work.SetLimit(copiers)
+	work.SetLimit(int(width) * copiers)
+	own := semaphore.NewWeighted(width * c.unit)
 	some := false
 	for key := range keys {
 		if working.Err() != nil {
@@ -99,7 +106,7 @@ func (c *Copier) copyAll(ctx context.Context, keys iter.Seq[string], absent func
 		}
 		some = true
 		work.Go(func() error {
-			err := c.copyObject(working, key)
+			err := c.copyObject(working, key, own, c.memory)
 			if errors.Is(err, errAbsent) {
 				return absent(key)
 			}
@@ -119,7 +126,7 @@ func (c *Copier) Mirror(ctx context.Context, prefix, after string, odd func(key 
 	missing := func(yield func(string) bool) {
 		listErr = compare(c.from.List(ctx, prefix, after), c.to.List(ctx, prefix, after), yield, odd)
 	}
-	err := c.copyAll(ctx, missing, func(string) error { return nil }) // deleted since it was listed
+	err := c.copyAll(ctx, 1, missing, func(string) error { return nil }) // deleted since it was listed
 	return cmp.Or(err, listErr)
 }
 
@@ -173,7 +180,7 @@ func (c *Copier) copyKeys(ctx context.Context, keys []string) error {
 			if _, known := c.dataKeys.Load(key); known || ofTenant != tenants {
 				continue
 			}
-			if err := c.copyObject(ctx, key); err != nil {
+			if err := c.copyObject(ctx, key, c.memory); err != nil {
 				return err
 			}
 			c.dataKeys.Store(key, nil)

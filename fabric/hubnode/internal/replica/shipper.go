@@ -62,6 +62,7 @@ type Shipper struct {
 	Repair func(ctx context.Context, keys []string) error
 
 	appending longlock.Mutex         // held to replace head
+	width     int64                  // guarded by appending; 0 before the first segment
 	head      atomic.Pointer[Header] // the stream's newest
 	asOf      atomic.Pointer[time.Time]
 	sinceBase atomic.Int64 // bytes of commands
@@ -145,7 +146,7 @@ func (s *Shipper) beginAgain(ctx context.Context) error {
 	if _, err := s.compareBuckets(ctx); err != nil {
 		return err
 	}
-	if err := s.copyPacks(ctx, newPacks()); err != nil {
+	if err := s.copyPacks(ctx, 1, newPacks()); err != nil {
 		return err
 	}
 	seg := segment{Header: Header{Number: s.head.Load().Number + 1, AsOf: s.Now(), Swept: began}}
@@ -162,7 +163,7 @@ func (s *Shipper) beginAgain(ctx context.Context) error {
 	if seg.Ahead, err = s.Group.Newest(); err != nil {
 		return err
 	}
-	if err := s.copyPacks(ctx, newPacks()); err != nil {
+	if err := s.copyPacks(ctx, 1, newPacks()); err != nil {
 		return err
 	}
 	if err := s.Copier.copyNewKeys(ctx); err != nil { // an earlier attempt may have ended between packs and keys
@@ -183,8 +184,8 @@ func (s *Shipper) upload(ctx context.Context, to storage.Bucket) (name string, _
 }
 
 // copyPacks returns consensus.ErrGap if one was collected already, since the states in between cannot be shipped whole.
-func (s *Shipper) copyPacks(ctx context.Context, keys []string) error {
-	return s.Copier.copyAll(ctx, slices.Values(keys), func(key string) error {
+func (s *Shipper) copyPacks(ctx context.Context, width int64, keys []string) error {
+	return s.Copier.copyAll(ctx, width, slices.Values(keys), func(key string) error {
 		if !s.Group.Needs(key) {
 			return fmt.Errorf("pack %s was collected: %w", key, consensus.ErrGap)
 		}
@@ -202,9 +203,10 @@ func (s *Shipper) Ship(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	s.width = max(s.width, 1)
 	for {
 		head := s.head.Load()
-		seg, packs, err := s.read(head, goal.Index)
+		seg, packs, packBytes, err := s.read(head, goal.Index)
 		if err != nil {
 			return err
 		}
@@ -216,9 +218,11 @@ func (s *Shipper) Ship(ctx context.Context) error {
 			s.asOf.Store(&now)
 			return nil
 		}
-		if err := s.copyPacks(ctx, packs); err != nil {
+		began := s.Now()
+		if err := s.copyPacks(ctx, s.width, packs); err != nil {
 			return err
 		}
+		s.width = nextWidth(s.width, s.Copier.widest, packBytes >= s.width*segmentPackBytes, s.Now().Sub(began))
 		if err := s.append(ctx, &seg); err != nil || complete {
 			return err
 		}
@@ -234,12 +238,12 @@ func after(head *Header) segment {
 }
 
 // read returns the segment that follows head, up to some index of the log, and the packs that it names.
-func (s *Shipper) read(head *Header, until uint64) (seg segment, packs []string, _ error) {
+func (s *Shipper) read(head *Header, until uint64) (seg segment, packs []string, packBytes int64, _ error) {
 	seg = after(head)
-	var bytes, packBytes int64
+	var bytes int64
 	for e, err := range s.Group.Since(head.Last) {
 		if err != nil {
-			return seg, nil, err
+			return seg, nil, 0, err
 		}
 		seg.Last = e.EntryID
 		seg.AsOf = time.Unix(0, e.Appended)
@@ -253,12 +257,12 @@ func (s *Shipper) read(head *Header, until uint64) (seg segment, packs []string,
 				packBytes += p.Size
 			}
 		}
-		if e.Index >= until || bytes >= segmentBytes || len(packs) >= segmentPacks || packBytes >= segmentPackBytes {
+		if e.Index >= until || bytes >= segmentBytes || len(packs) >= segmentPacks || packBytes >= s.width*segmentPackBytes {
 			break
 		}
 	}
 	s.sinceBase.Add(bytes)
-	return seg, packs, nil
+	return seg, packs, packBytes, nil
 }
 
 func (s *Shipper) append(ctx context.Context, seg *segment) error {

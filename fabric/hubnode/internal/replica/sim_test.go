@@ -229,7 +229,7 @@ func (s *sim) newFollower(dir disk.Dir) *Follower {
 
 func (s *sim) newShipper() *Shipper {
 	return &Shipper{
-		Replica: s.replica(), Copier: NewCopier(&s.bucket, s.far, false), Name: "ns", Group: s, Now: s.tick, Log: slog.New(slog.DiscardHandler),
+		Replica: s.replica(), Copier: NewCopier(&s.bucket, s.far, false, 0), Name: "ns", Group: s, Now: s.tick, Log: slog.New(slog.DiscardHandler),
 	}
 }
 

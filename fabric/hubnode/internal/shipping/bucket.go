@@ -40,7 +40,7 @@ func (b *standbyBucket) open(ctx context.Context) (err error) {
 	if b.stored, err = b.deps.OpenBucket(ctx, b.cfg.Standby.Bucket); err != nil {
 		return fmt.Errorf("hub.standby.bucket: %w", err)
 	}
-	b.copier = replica.NewCopier(b.node.Stored, b.stored, b.cfg.Encryption != config.Encryption{})
+	b.copier = replica.NewCopier(b.node.Stored, b.stored, b.cfg.Encryption != config.Encryption{}, b.deps.Memory)
 	b.attaching = make(chan struct{}, 1)
 	return nil
 }
