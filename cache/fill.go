@@ -28,17 +28,18 @@ type flight struct {
 	borrowed bool // it came from a peer
 
 	// Guarded by Pool.mu.
-	req       *request // responsible for the blob; nil once the flight is over
-	readers   int      // who need raw and have not copied it yet
-	buf       *[]byte  // if not nil, raw is in this pooled buffer, which the last reader returns
-	delivered bool     // arrived is closed
-	used      int      // bytes that were read before the blob was stored
-	score     uint32
-	released  bool
-	direct    bool // it must come from the hub
-	spare     bool // only FillSpare wants it
-	failures  int  // of peers
-	late      Peer // the peer that a reader has stopped waiting for
+	req        *request // responsible for the blob; nil once the flight is over
+	readers    int      // who need raw and have not copied it yet
+	buf        *[]byte  // if not nil, raw is in this pooled buffer, which the last reader returns
+	delivered  bool     // arrived is closed
+	used       int      // bytes that were read before the blob was stored
+	score      uint32
+	released   bool
+	direct     bool // it must come from the hub
+	spare      bool // only FillSpare wants it
+	handedOver bool // a peer has asked this node to keep it
+	failures   int  // of peers
+	late       Peer // the peer that a reader has stopped waiting for
 }
 
 // fetchedBuffers holds the bytes of fetched blobs.
@@ -110,6 +111,7 @@ func (s *Store) addReaderLocked(f *flight, own bool) {
 // then finds the damage and repairs it. If the second request reaches another hub node, that may take it for a first read
 // too, so the last one has the class that the hub always verifies.
 func (s *Store) fetch(req *request) {
+	s.inherit(req)
 	watched, direct := directread.WithWatch(req.ctx)
 	refs, ctx := req.Dequeued(), storage.WithQueueWatcher(watched, req)
 	failure := errFetchEnded
@@ -137,14 +139,12 @@ func (s *Store) fetchOnce(
 	ctx, end := s.timeFetch(ctx)
 	defer end()
 	landed := landing{req: req, spent: bottleneck.FetchOf(ctx)}
-	source := req.blobs.Fetch
 	if req.peer != nil {
-		source = req.peer.Fetch
 		landed.spent.SetRest(bottleneck.Peers)
 	}
 	failure = errFetchEnded
 	defer landed.flush()
-	for b, err := range source(ctx, class, refs) {
+	for b, err := range req.ask(ctx, class, refs, open) {
 		f := open[b.Ref]
 		if f == nil && err != nil {
 			return nil, err
@@ -222,11 +222,7 @@ func (s *Store) fillBatch(
 	var created []bool
 	s.pool.mu.Lock()
 	for i, ref := range refs {
-		var run Run
-		if runs != nil {
-			run = runs[i]
-		}
-		if f, isNew := s.claimLocked(&b, ref, run, false); f != nil {
+		if f, isNew := s.claimLocked(&b, ref, runAt(runs, i), false); f != nil {
 			flights, created = append(flights, f), append(created, isNew)
 		}
 		claimed(ref)

@@ -18,7 +18,11 @@ type landing struct {
 	held  []arrival
 	blobs []storage.Blob // those of held that are to be stored
 	bytes int
+
+	inherited bool // the blobs come from their former owner, although the request is for the hub
 }
+
+func (l *landing) fromPeer() bool { return l.req.peer != nil || l.inherited }
 
 // arrival is what has come for a flight.
 type arrival struct {
@@ -55,11 +59,17 @@ func (l *landing) add(f *flight, b storage.Blob, err error, more bool) (mismatch
 		return l.refuse(&a, err == nil)
 	}
 	a.own()
+	if l.admitToMemory(&a, b) {
+		if !more {
+			l.flush()
+		}
+		return nil
+	}
 	l.bytes += len(a.raw)
 	hold := more && (b.Kind == storage.Chunk || isAhead(l.req.class)) && l.bytes < maxHeld && l.lend(&a)
 	l.held = append(l.held, a)
 	if !s.putIfSpare(f, b.Kind, a.raw) {
-		s.countFetched(b, l.req.class, l.req.peer != nil)
+		s.countFetched(b, l.req.class, l.fromPeer())
 		l.blobs = append(l.blobs, rawBlob(b.Ref, b.Kind, a.raw))
 	}
 	if !hold {
@@ -88,7 +98,7 @@ func (l *landing) lend(a *arrival) bool {
 	f := a.flight
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if f.req != l.req || f.delivered || f.direct { // peers are served from the disk
+	if f.req != l.req || f.delivered || f.direct { // peers are served only what is stored
 		return false
 	}
 	a.lent = true
@@ -115,10 +125,14 @@ func (l *landing) deliverLocked(a *arrival) {
 
 // flush stores what is held, and ends its flights.
 func (l *landing) flush() {
+	if len(l.held) == 0 {
+		return
+	}
 	began := time.Now()
 	if !l.req.store.put(putOptions{ahead: isAhead(l.req.class), stable: true}, l.blobs...) {
 		l.abandonBuffers()
 	}
+	l.req.store.noteWriteTime(time.Since(began), l.bytes)
 	took := bottleneck.OfDisk(time.Since(began), int64(l.bytes))
 	l.spent.Add(bottleneck.CPU, took[bottleneck.CPU])
 	l.spent.Add(bottleneck.Disk, took[bottleneck.Disk])
@@ -126,7 +140,7 @@ func (l *landing) flush() {
 		l.finish(&l.held[i])
 		fetchedBuffers.Put(l.held[i].buf)
 	}
-	*l = landing{req: l.req, spent: l.spent, held: l.held[:0], blobs: l.blobs[:0]}
+	l.held, l.blobs, l.bytes = l.held[:0], l.blobs[:0], 0
 }
 
 // abandonBuffers leaves what is held to the garbage collector, because a stalled write may still read it.
