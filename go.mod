@@ -3,8 +3,8 @@ module github.com/spokefs/spokefs
 go 1.26.0
 
 require (
-	cloud.google.com/go/compute/metadata v0.9.0
 	charm.land/bubbletea/v2 v2.1.1
+	cloud.google.com/go/compute/metadata v0.9.0
 	github.com/Azure/azure-sdk-for-go/sdk/azcore v1.23.1
 	github.com/Azure/azure-sdk-for-go/sdk/azidentity v1.14.1
 	github.com/Azure/azure-sdk-for-go/sdk/storage/azblob v1.8.0
@@ -60,6 +60,7 @@ require (
 	golang.org/x/tools v0.51.0
 	google.golang.org/grpc v1.85.0
 	google.golang.org/protobuf v1.36.12
+	lukechampine.com/blake3 v1.5.2
 )
 
 require (

@@ -49,6 +49,7 @@ var table = map[string]rule{
 	"prefetch":                 {imports: []string{"fabric"}},
 
 	// Cores
+	"internal/traffic/slicing": {imports: []string{"storage"}},
 	"storage/chunk":            {imports: []string{"storage"}},
 	"cache/evict":              {imports: []string{"storage"}, pure: true},
 	"fabric/manifest":          {imports: []string{"storage", "storage/chunk"}},
@@ -302,7 +303,7 @@ var table = map[string]rule{
 var hooks = []string{"internal/base/atomicfile", "internal/base/mountinfo", "internal/base/plaincopy", "internal/base/retry",
 	"internal/base/notice", "internal/base/stall", "internal/base/waits", "internal/base/longlock",
 	"internal/base/bufpool", "internal/base/caller", "internal/traffic/observe", "internal/traffic/wanlimit", "internal/traffic/directread",
-	"internal/traffic/bottleneck", "internal/base/percore"}
+	"internal/traffic/bottleneck", "internal/base/percore", "internal/traffic/slicing"}
 
 // testOnly may be imported by any test, and by nothing else outside e2e.
 var testOnly = []string{

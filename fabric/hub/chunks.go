@@ -11,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/hub/internal/group"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/traffic/slicing"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/pack"
 )
@@ -140,7 +141,8 @@ func (b blobs) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) i
 	if len(refs) > storage.MaxBatch {
 		return failed(storage.ErrInvalid)
 	}
-	return b.n.inFormsFor(b.id, b.recovering(ctx, b.n.fetch(b.n.readingFor(ctx, b.id), c, refs)))
+	whole := b.n.inFormsFor(b.id, b.recovering(ctx, b.n.fetch(b.n.readingFor(ctx, b.id), c, refs)))
+	return b.n.inSlices(slicing.Of(ctx), whole)
 }
 
 func (b blobs) FetchRange(ctx context.Context, c storage.Class, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error] {

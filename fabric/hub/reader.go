@@ -3,10 +3,12 @@ package hub
 import (
 	"context"
 	"iter"
+	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/traffic/slicing"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/pack"
 )
@@ -41,6 +43,28 @@ func (n *Namespace) inFormsFor(id fabric.SessionID, fetch iter.Seq2[storage.Blob
 				var raw []byte
 				if raw, err = n.deps.Hasher.Verify(b, nil); err == nil {
 					b = n.deps.Hasher.Seal(b.Kind, raw, nil)
+				}
+			}
+			if !yield(b, err) {
+				return
+			}
+		}
+	}
+}
+
+// inSlices cuts the wanted blocks out of fetched chunks. An imported chunk has no digest that would prove them.
+func (n *Namespace) inSlices(wanted slicing.Wanted, fetch iter.Seq2[storage.Blob, error]) iter.Seq2[storage.Blob, error] {
+	if wanted == nil || n.deps.Hasher == nil {
+		return fetch
+	}
+	return func(yield func(storage.Blob, error) bool) {
+		var scratch []byte
+		for b, err := range fetch {
+			if err == nil && b.Kind == storage.Chunk && wanted[b.Ref] != 0 && !b.Ref.External() {
+				scratch = slices.Grow(scratch, int(b.Ref.Len))
+				var raw []byte
+				if raw, err = n.deps.Hasher.Verify(b, scratch); err == nil {
+					b = n.deps.Hasher.SliceKey().Cut(b.Ref, raw, wanted[b.Ref])
 				}
 			}
 			if !yield(b, err) {

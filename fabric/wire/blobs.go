@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
+	"github.com/spokefs/spokefs/internal/traffic/slicing"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -40,7 +41,8 @@ func (b blobs) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) i
 					}
 				}
 			}
-			return chunks.Fetch(ctx, &pb.FetchRequest{Class: uint32(c), Refs: putRefs(rest)}, grpc.CallContentSubtype(chunkCodec))
+			request := &pb.FetchRequest{Class: uint32(c), Refs: putRefs(rest), Slices: putSlices(slicing.Of(ctx), rest)}
+			return chunks.Fetch(ctx, request, grpc.CallContentSubtype(chunkCodec))
 		})
 }
 

@@ -30,6 +30,9 @@ func (c chunksServer) Fetch(r *pb.FetchRequest, stream pb.Chunks_FetchServer) er
 		return err
 	}
 	ctx, _ := bottleneck.Begin(stream.Context())
+	if ctx, err = withSlices(ctx, refs, r.Slices); err != nil {
+		return err
+	}
 	return c.reply(ctx, stream, class, callerOf(ctx).blobs.Fetch(ctx, class, refs))
 }
 

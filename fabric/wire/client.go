@@ -21,6 +21,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/internal/traffic/directread"
+	"github.com/spokefs/spokefs/internal/traffic/slicing"
 	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
@@ -59,7 +60,7 @@ type counters struct {
 
 func (n *counters) countBlobIn(b storage.Blob) {
 	n.blobIn.Add(1)
-	n.rawIn.Add(int64(b.Ref.Len))
+	n.rawIn.Add(slicing.RawSize(b))
 	n.storedIn.Add(int64(len(b.Data)))
 }
 

@@ -94,6 +94,14 @@ func (e effects) TransitRoom() int64 {
 	return 0
 }
 
+// SliceLimits implements planner.Slicer, if the Source does.
+func (e effects) SliceLimits() (site, memory int64) {
+	if source, ok := e.deps.Source.(planner.Slicer); ok {
+		return source.SliceLimits()
+	}
+	return 0, 0
+}
+
 func (e effects) List(dir fabric.Ino) {
 	e.start(requestTimeout, func(ctx context.Context) func() {
 		var entries []Entry

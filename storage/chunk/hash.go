@@ -6,6 +6,7 @@ import (
 
 	"github.com/zeebo/blake3"
 
+	"github.com/spokefs/spokefs/internal/traffic/slicing"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -13,6 +14,7 @@ import (
 type Hasher struct {
 	codec  *Codec
 	gear   [256]uint64
+	key    [32]byte  // of the chunks' digests
 	chunks sync.Pool // of *digest
 	nodes  sync.Pool // of *digest
 }
@@ -30,16 +32,23 @@ func New(key [32]byte) *Hasher { return NewWith(key, NewCodec(Config{})) }
 func NewWith(key [32]byte, codec *Codec) *Hasher {
 	h := &Hasher{codec: codec}
 	fillGear(&h.gear, key[:])
-	h.chunks.New = newDigest("spokefs 2026-12-01 chunk", key)
-	h.nodes.New = newDigest("spokefs 2026-12-01 manifest node", key)
+	h.key = deriveKey("spokefs 2026-12-01 chunk", key)
+	h.chunks.New = newDigest(h.key)
+	h.nodes.New = newDigest(deriveKey("spokefs 2026-12-01 manifest node", key))
 	return h
 }
 
-func newDigest(context string, key [32]byte) func() any {
-	var sub [32]byte
+// SliceKey returns the key with which parts of chunks are cut out and verified.
+func (h *Hasher) SliceKey() slicing.Key { return h.key }
+
+func deriveKey(context string, key [32]byte) (sub [32]byte) {
 	blake3.DeriveKey(context, key[:], sub[:])
+	return sub
+}
+
+func newDigest(key [32]byte) func() any {
 	return func() any {
-		hash, err := blake3.NewKeyed(sub[:])
+		hash, err := blake3.NewKeyed(key[:])
 		if err != nil { // only a key of the wrong length fails
 			panic(err)
 		}

@@ -27,3 +27,11 @@ func (s share) bid(run uint64) float64 {
 	uniform := (float64((z^z>>31)>>12) + 0.5) / (1 << 52)
 	return -s.weight / math.Log(uniform)
 }
+
+// PeerBytes returns the sum of the other nodes' shares, for cache.Store.SiteLimit.
+func (n namespaceSite) PeerBytes() (bytes int64) {
+	for _, p := range *n.site.peers.Load() {
+		bytes += int64(p.share.weight)
+	}
+	return bytes
+}

@@ -15,6 +15,9 @@ const (
 	// maxEmptyBatches is how many batches of cached units may follow each other until the next visit or tick. They end at
 	// once, so nothing else would slow down two models that take turns to displace each other's units.
 	maxEmptyBatches = 256
+	// maxShortBatches is how many batches that are neither urgent nor full may be under way. In a full cache each read makes
+	// room for one file, and a request for each would cost CPU time and use up the link's slots.
+	maxShortBatches = 8
 )
 
 // Batch is ranges that are fetched together.
@@ -25,6 +28,7 @@ type Batch struct {
 
 	units  []batchUnit
 	bytes  int64
+	short  bool // see maxShortBatches
 	flight link.Flight
 }
 
@@ -36,12 +40,15 @@ type batchUnit struct {
 
 func (b *Batch) add(r Range, u batchUnit, bytes int64) {
 	b.Ranges, b.units = append(b.Ranges, r), append(b.units, u)
+	if r.Sliced {
+		bytes = r.Len
+	}
 	b.bytes += max(bytes, minCharge)
 }
 
 // dispatch fills the link's window, taking one unit from each data set in turn.
 func (p *Planner) dispatch(urgent bool) {
-	if p.emptyBatches >= maxEmptyBatches {
+	if p.emptyBatches >= maxEmptyBatches || !urgent && p.shortBatches >= maxShortBatches {
 		return
 	}
 	window, room := p.link.Window(urgent), p.link.Room(urgent)
@@ -68,6 +75,10 @@ func (p *Planner) dispatch(urgent bool) {
 			p.send(b)
 		}
 	}
+	if !urgent && len(b.Ranges) > 0 {
+		b.short = true
+		p.shortBatches++
+	}
 	p.send(b)
 }
 
@@ -93,12 +104,17 @@ type Result struct {
 	Bytes []int64
 	// Setup is the time spent on names and manifests before the bytes were asked for.
 	Setup time.Duration
+	// Unsliced means that the hub has not cut the slices, so they have not arrived.
+	Unsliced bool
 }
 
 // Done takes the result of Effects.Fetch.
 func (p *Planner) Done(now fabric.Instant, b *Batch, res Result) {
 	p.now = max(p.now, now)
 	p.fetches--
+	if b.short {
+		p.shortBatches--
+	}
 	var total int64
 	for i, bu := range b.units {
 		var fetched int64
@@ -112,6 +128,9 @@ func (p *Planner) Done(now fabric.Instant, b *Batch, res Result) {
 			continue
 		}
 		s, un := bu.set, &bu.set.units[bu.unit]
+		if res.Unsliced && s.sliced() {
+			p.endSlicing(s)
+		}
 		length := b.Ranges[i].Len
 		if s.records != nil { // a record is charged with the chunks around it
 			length = s.rangeOf(bu.unit).Len
@@ -137,6 +156,8 @@ func (p *Planner) Done(now fabric.Instant, b *Batch, res Result) {
 		switch read := un.cost == 0 && un.visit == f.visits && f.visits != 0 && model.SpecOf(un.model).Lifetime > 0; {
 		case res.Bytes == nil || s.dropped || read && !s.retains() || s.isLoose() && p.inSet(f.ino):
 			p.letGo(s, bu.unit, Unhold)
+		case b.Ranges[i].Sliced && !s.sliced():
+			p.releaseBlameless(s, bu.unit)
 		case un.flags&finished != 0:
 			un.flags &^= finished
 			p.finish(s, bu.unit)

@@ -36,6 +36,8 @@ type Range struct {
 	Off, Len int64
 	// Shared is set for a record. It needs all chunks that it touches, and other ranges may need the same.
 	Shared bool
+	// Sliced means that a fetch should bring only the range itself, and not its chunks.
+	Sliced bool
 }
 
 // Retention is what the cache should do with a range.
@@ -115,6 +117,7 @@ type Planner struct {
 	saturated bool  // the link has been full since the last tick
 
 	emptyBatches int // in a row, that have fetched nothing
+	shortBatches int
 
 	space, held int64
 	transit     int64 // see Transit

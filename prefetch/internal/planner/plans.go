@@ -43,6 +43,7 @@ func (p *Planner) Submit(now fabric.Instant, plan prefetch.Plan) error {
 	}
 	if ranges {
 		p.queuePlan(s, plan.Job, s.addRanges(plan))
+		p.chooseSlicing(s, plan)
 	} else {
 		p.queuePlan(s, plan.Job, p.addFiles(s, plan))
 	}

@@ -45,6 +45,7 @@ type records struct {
 	learned bool           // from reads, and not from a plan
 	rows    bool           // they were learned, and lie at even distances
 	index   map[int32]bool // entries that are not samples
+	slicing slicing
 }
 
 type fileRecords struct {
@@ -114,7 +115,7 @@ func (s *dataSet) realRange(u int32) Range {
 	}
 	rec := s.records.where[s.units[u].file]
 	from, to := (rec.Off+r.Off)&^(page-1), min(rec.Off+r.Off+r.Len, rec.End())
-	return Range{Ino: rec.Ino, Off: from, Len: (to+page-1)&^(page-1) - from, Shared: true}
+	return Range{Ino: rec.Ino, Off: from, Len: (to+page-1)&^(page-1) - from, Shared: true, Sliced: s.sliced()}
 }
 
 // observeRecords takes a read or a wait of a file that has records in s. It reports false if the file's own models should see it.
@@ -229,6 +230,9 @@ func (s *dataSet) inRecord(n int32, a *prefetch.Access) prefetch.Access {
 
 func (p *Planner) readRecord(s *dataSet, n int32, a *prefetch.Access, begins bool) {
 	f, in := &s.files[n], s.inRecord(n, a)
+	if begins && s.sliced() && f.units() == 1 {
+		p.checkSlice(s, f.first, a)
+	}
 	if begins {
 		p.visit(s, n, &in)
 	}

@@ -126,7 +126,7 @@ func (p *Planner) finish(s *dataSet, u int32) {
 	un := &s.units[u]
 	if un.flags |= consumed; !s.retains() {
 		p.letGo(s, u, Unhold)
-	} else if p.transit > 0 {
+	} else if p.transit > 0 || s.sliced() {
 		p.release(s, u)
 	} else if un.flags&spare == 0 {
 		un.flags |= spare
@@ -249,6 +249,15 @@ func (p *Planner) release(s *dataSet, u int32) {
 	}
 }
 
+// releaseBlameless is release for a unit that its model has not wasted.
+func (p *Planner) releaseBlameless(s *dataSet, u int32) {
+	un := &s.units[u]
+	s.account.Fetched(un.model, -int64(un.cost))
+	s.uncharged += int64(un.cost)
+	un.cost = 0
+	p.release(s, u)
+}
+
 // Evicted takes files that somebody else has removed from the cache. Their data sets fetch nothing until they are used again.
 func (p *Planner) Evicted(files []fabric.Ino) {
 	gone := make(map[fabric.Ino]bool, len(files))
@@ -258,10 +267,7 @@ func (p *Planner) Evicted(files []fabric.Ino) {
 	for _, s := range append(slices.Clone(p.sets), p.loose) {
 		for _, u := range slices.Backward(s.held) {
 			if un := &s.units[u]; un.flags&inFlight == 0 && gone[s.realRange(u).Ino] {
-				s.account.Fetched(un.model, -int64(un.cost)) // its model is not to blame
-				s.uncharged += int64(un.cost)
-				un.cost = 0
-				p.release(s, u)
+				p.releaseBlameless(s, u)
 				s.evicted, s.score = true, score{}
 				s.sweep = p.rand(1 << 30)
 			}

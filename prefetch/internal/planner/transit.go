@@ -17,6 +17,9 @@ func (p *Planner) measureTransit() {
 
 // transitReach returns how many visits ahead an order is worth fetching.
 func (p *Planner) transitReach(s *dataSet) int {
+	if s.sliced() {
+		return s.records.slicing.reach / s.orders.lanes()
+	}
 	if p.transit == 0 {
 		return never
 	}

@@ -2713,7 +2713,8 @@ func (*CloseRequest) Descriptor() ([]byte, []int) {
 type FetchRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Class         uint32                 `protobuf:"varint,1,opt,name=class,proto3" json:"class,omitempty"`
-	Refs          []byte                 `protobuf:"bytes,2,opt,name=refs,proto3" json:"refs,omitempty"` // 36 bytes each
+	Refs          []byte                 `protobuf:"bytes,2,opt,name=refs,proto3" json:"refs,omitempty"`              // 36 bytes each
+	Slices        []uint64               `protobuf:"fixed64,3,rep,packed,name=slices,proto3" json:"slices,omitempty"` // empty, or the wanted blocks of each ref
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2758,6 +2759,13 @@ func (x *FetchRequest) GetClass() uint32 {
 func (x *FetchRequest) GetRefs() []byte {
 	if x != nil {
 		return x.Refs
+	}
+	return nil
+}
+
+func (x *FetchRequest) GetSlices() []uint64 {
+	if x != nil {
+		return x.Slices
 	}
 	return nil
 }
@@ -3228,10 +3236,11 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\x06inodes\x18\x03 \x01(\x03R\x06inodes\x12\x1f\n" +
 	"\vfree_inodes\x18\x04 \x01(\x03R\n" +
 	"freeInodes\"\x0e\n" +
-	"\fCloseRequest\"8\n" +
+	"\fCloseRequest\"P\n" +
 	"\fFetchRequest\x12\x14\n" +
 	"\x05class\x18\x01 \x01(\rR\x05class\x12\x12\n" +
-	"\x04refs\x18\x02 \x01(\fR\x04refs\"]\n" +
+	"\x04refs\x18\x02 \x01(\fR\x04refs\x12\x16\n" +
+	"\x06slices\x18\x03 \x03(\x06R\x06slices\"]\n" +
 	"\x11FetchRangeRequest\x12\x14\n" +
 	"\x05class\x18\x01 \x01(\rR\x05class\x12\x12\n" +
 	"\x04root\x18\x02 \x01(\fR\x04root\x12\x10\n" +

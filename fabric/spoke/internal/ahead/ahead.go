@@ -3,6 +3,7 @@
 package ahead
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
+	"github.com/spokefs/spokefs/internal/traffic/slicing"
 	"github.com/spokefs/spokefs/prefetch/engine"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -102,6 +104,7 @@ func (s *Source) Fetch(ctx context.Context, urgent bool, ranges []engine.Range) 
 	res := engine.Result{Bytes: make([]int64, len(ranges))}
 	var refs, shared []storage.Ref
 	counted := map[storage.Ref]bool{} // records share chunks, and a file may repeat one
+	sliced := slicing.Wanted{}
 	for i, part := range parts {
 		if asked[i] {
 			res.Bytes[i] = int64(len(part.Content.Inline))
@@ -111,6 +114,11 @@ func (s *Source) Fetch(ctx context.Context, urgent bool, ranges []engine.Range) 
 		refs, before = s.chunksOf(ranges[i], part, refs)
 		if ranges[i].Shared {
 			s.share(ranges[i].Ino, refs[first:])
+		}
+		if ranges[i].Sliced {
+			res.Bytes[i] += s.content.WantSlices(sliced, part)
+			res.Setup = s.now().Sub(began)
+			refs = refs[:first]
 		}
 		for _, ref := range refs[first:] {
 			if s.cache.State(ref).Presence == cache.Absent && !counted[ref] {
@@ -131,7 +139,15 @@ func (s *Source) Fetch(ctx context.Context, urgent bool, ranges []engine.Range) 
 	if runs == nil { // Warm knows no runs, and would ask the wrong peers
 		s.cache.Warm(shared, class)
 	}
-	return res, s.fill(ctx, class, refs, runs)
+	var cutting errgroup.Group
+	if len(sliced) > 0 {
+		cutting.Go(func() (err error) {
+			res.Unsliced, err = s.content.FillSlices(ctx, class, sliced)
+			return err
+		})
+	}
+	err = cmp.Or(s.fill(ctx, class, refs, runs), cutting.Wait())
+	return res, err
 }
 
 // fill fetches and holds blobs. A request travels on one connection, so a large read-ahead is sent as several.
@@ -183,6 +199,9 @@ func (s *Source) count(ino fabric.Ino, change int32) heldFile {
 		s.held[ino] = h
 	} else {
 		delete(s.held, ino)
+	}
+	if len(s.held) == 0 {
+		s.content.DropSlices()
 	}
 	return h
 }
@@ -290,4 +309,9 @@ func (s *Source) TransitRoom() int64 {
 		return 0
 	}
 	return s.cache.Stats().MemoryLimit / 4
+}
+
+// SliceLimits tells the engine how much the site can cache, and how much memory there is for slices of what is larger.
+func (s *Source) SliceLimits() (site, memory int64) {
+	return s.cache.SiteLimit(), s.content.SliceMemory()
 }

@@ -81,6 +81,7 @@ func (s *Store) readBase(ctx context.Context, c *namespace.Content, dst []byte, 
 	if err != nil {
 		return err
 	}
+	parts = s.readSlices(ctx, parts, r)
 	return s.cache.ReadParts(ctx, class, parts, func() { missed(r, requestedBytes(parts)) })
 }
 

@@ -34,6 +34,7 @@ type Store struct {
 	cache   *cache.Store
 	journal *journal.Journal
 	nodes   nodeCache
+	slices  sliceTable
 
 	sealers   chan struct{} // semaphore for blocks that are being hashed and compressed
 	uploading atomic.Int64  // stored bytes of the batches in flight

@@ -1,0 +1,40 @@
+package cache
+
+import (
+	"context"
+	"iter"
+	"maps"
+	"slices"
+
+	"github.com/spokefs/spokefs/internal/traffic/slicing"
+	"github.com/spokefs/spokefs/storage"
+)
+
+// FetchSlices asks the hub for parts of chunks, and counts their bytes. It neither verifies nor caches them.
+func (s *Store) FetchSlices(ctx context.Context, class storage.Class, wanted slicing.Wanted) iter.Seq2[storage.Blob, error] {
+	s.pool.mu.Lock()
+	hub := s.blobs
+	s.pool.mu.Unlock()
+	return func(yield func(storage.Blob, error) bool) {
+		for refs := range slices.Chunk(slices.Collect(maps.Keys(wanted)), storage.MaxBatch) {
+			for b, err := range hub.Fetch(slicing.With(ctx, wanted), class, refs) {
+				if err == nil {
+					s.fetchedRaw.Add(slicing.RawSize(b))
+					s.fetched.Add(int64(len(b.Data)))
+				}
+				if !yield(b, err) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// SiteLimit returns the bytes that this cache and those of its peers can hold together.
+func (s *Store) SiteLimit() int64 {
+	limit := s.Stats().Limit
+	if site, ok := s.deps.Site.(interface{ PeerBytes() int64 }); ok {
+		limit += site.PeerBytes()
+	}
+	return limit
+}

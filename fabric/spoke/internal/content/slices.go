@@ -1,0 +1,120 @@
+package content
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/spokefs/spokefs/cache"
+	"github.com/spokefs/spokefs/fabric/manifest"
+	"github.com/spokefs/spokefs/internal/traffic/slicing"
+	"github.com/spokefs/spokefs/storage"
+)
+
+// sliceWait is how long a reader waits for a slice that is on its way. That fetch has a lower priority than the reader's own.
+const sliceWait = time.Second
+
+// SliceMemory returns the most bytes that slices take.
+func (s *Store) SliceMemory() int64 { return max(s.cache.Stats().MemoryLimit/2, 32<<20) }
+
+// DropSlices frees the memory of all slices.
+func (s *Store) DropSlices() { s.slices.clear() }
+
+// WantSlices adds the blocks of a range to wanted, unless their chunks are cached, and returns their bytes.
+func (s *Store) WantSlices(wanted slicing.Wanted, r Range) (bytes int64) {
+	if r.Content.Root.IsZero() {
+		return 0
+	}
+	// If the manifest has been evicted again, the reader fetches the range.
+	manifest.Walk(s.localNode, r.Content.Root, r.Content.Size, r.Off, r.Len, func(e manifest.Extent) bool {
+		if !e.Ref.IsZero() && !s.cache.Has(e.Ref) {
+			blocks := slicing.MaskOf(e.Ref, int(e.At), int(e.Len))
+			wanted[e.Ref] |= blocks
+			bytes += int64(blocks.Blocks() * slicing.BlockSize(e.Ref))
+		}
+		return true
+	})
+	return bytes
+}
+
+// FillSlices fetches slices into memory. whole reports that the hub has sent whole chunks instead, as older releases do.
+func (s *Store) FillSlices(ctx context.Context, class storage.Class, wanted slicing.Wanted) (whole bool, _ error) {
+	limit, key := s.SliceMemory(), s.hasher.SliceKey()
+	asked, open := slicing.Wanted{}, map[storage.Ref]*slice{}
+	for ref, blocks := range wanted {
+		if added := s.slices.add(ref, blocks, limit); added != nil {
+			asked[ref] = added.mask
+			open[ref] = added
+		}
+	}
+	defer func() {
+		for _, failed := range open {
+			close(failed.arrived)
+		}
+	}()
+	for b, err := range s.cache.FetchSlices(ctx, class, asked) {
+		if err != nil && b.Ref.IsZero() {
+			return false, err
+		}
+		awaited := open[b.Ref]
+		if err != nil || awaited == nil { // the reader's own fetch repairs or reports a bad chunk
+			continue
+		}
+		if b.Form != slicing.Form {
+			return true, nil
+		}
+		if awaited.blocks, err = key.Verify(b, awaited.mask); err != nil {
+			return false, err
+		}
+		close(awaited.arrived)
+		delete(open, b.Ref)
+	}
+	return false, nil
+}
+
+// readSlices fills the parts that slices have, and returns the others.
+func (s *Store) readSlices(ctx context.Context, parts []cache.Part, r *Reader) []cache.Part {
+	if !s.slices.inUse.Load() {
+		return parts
+	}
+	return slices.DeleteFunc(parts, func(p cache.Part) bool {
+		if p.Off+int64(len(p.Dst)) > int64(p.Ref.Len) { // the cache reports the damaged manifest
+			return false
+		}
+		found := s.slices.find(p.Ref, slicing.MaskOf(p.Ref, int(p.Off), len(p.Dst)))
+		for _, from := range found {
+			if !from.await(ctx, r) {
+				return false
+			}
+			from.copyTo(p)
+		}
+		return found != nil
+	})
+}
+
+// await reports whether the slice has its blocks.
+func (s *slice) await(ctx context.Context, r *Reader) bool {
+	if s.pending() {
+		missed(r, 0)
+		select {
+		case <-s.arrived:
+		case <-time.After(sliceWait):
+		case <-ctx.Done():
+		}
+	}
+	return !s.pending() && s.blocks != nil
+}
+
+// copyTo fills those bytes of a part that the slice has.
+func (s *slice) copyTo(p cache.Part) {
+	size := slicing.BlockSize(p.Ref)
+	for off, dst := int(p.Off), p.Dst; len(dst) > 0; {
+		n := min(len(dst), size-off%size)
+		if block := slicing.MaskOf(p.Ref, off, 1); s.mask&block != 0 {
+			before := s.mask & (block - 1)
+			copy(dst[:n], s.blocks[before.Blocks()*size+off%size:])
+		}
+		off += n
+		dst = dst[n:]
+	}
+}

@@ -1,0 +1,81 @@
+package planner
+
+import (
+	"slices"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/prefetch"
+	"github.com/spokefs/spokefs/prefetch/internal/extent"
+)
+
+// A short record brings a chunk of which the rest is evicted before its turn, unless its files fit into the site's cache.
+// So such records are fetched as slices, which have only their pages and wait in memory.
+
+// Slicer is implemented by Effects that can fetch slices.
+type Slicer interface {
+	// SliceLimits returns the bytes that the site can cache, and those of the memory for slices.
+	SliceLimits() (site, memory int64)
+}
+
+const (
+	// maxSliced is the greatest mean length of records that are sliced.
+	maxSliced = extent.ChunkSlack / 2
+	// Each read beyond its slice adds overreadCost, each other read takes 1 away, and slicing ends at maxOverread.
+	overreadCost, maxOverread = 16, 64
+)
+
+// slicing is how a data set's records are fetched.
+type slicing struct {
+	reach    int // how many slices may wait; 0 if whole chunks are fetched
+	overread int
+	ended    bool                 // slices have turned out not to work
+	sizes    map[fabric.Ino]int64 // of the files that plans have named
+	corpus   int64                // their sum
+}
+
+func (s *dataSet) sliced() bool { return s.records != nil && s.records.slicing.reach > 0 }
+
+// chooseSlicing takes each plan of ranges.
+func (p *Planner) chooseSlicing(s *dataSet, plan prefetch.Plan) {
+	slicer, ok := p.effects.(Slicer)
+	sl := &s.records.slicing
+	if !ok || sl.ended {
+		return
+	}
+	if sl.sizes == nil {
+		sl.sizes = map[fabric.Ino]int64{}
+	}
+	var planned int64
+	for _, f := range plan.Files {
+		planned += f.Len
+		sl.corpus += f.Size - sl.sizes[f.Ino]
+		sl.sizes[f.Ino] = f.Size
+	}
+	sl.reach = 0
+	mean := planned / int64(len(plan.Files))
+	if site, memory := slicer.SliceLimits(); sl.corpus > site && mean <= maxSliced {
+		sl.reach = int(memory / 4 / (mean + 2*page))
+	}
+}
+
+// checkSlice takes the first read of a record. A kernel that reads around page faults needs whole chunks.
+func (p *Planner) checkSlice(s *dataSet, u int32, a *prefetch.Access) {
+	sl, r := &s.records.slicing, s.realRange(u)
+	sl.overread = max(sl.overread-1, 0)
+	if a.Hit != prefetch.Resident && (a.Off < r.Off || a.Off+a.Len > r.Off+r.Len) {
+		sl.overread += overreadCost
+	}
+	if sl.overread >= maxOverread {
+		p.endSlicing(s)
+	}
+}
+
+// endSlicing has the records that wait as slices fetched again.
+func (p *Planner) endSlicing(s *dataSet) {
+	s.records.slicing = slicing{ended: true}
+	for _, u := range slices.Backward(s.held) {
+		if s.units[u].flags&inFlight == 0 {
+			p.releaseBlameless(s, u)
+		}
+	}
+}

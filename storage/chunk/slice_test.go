@@ -1,0 +1,50 @@
+package chunk
+
+import (
+	"bytes"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/spokefs/spokefs/internal/base/golden"
+	"github.com/spokefs/spokefs/internal/traffic/slicing"
+	"github.com/spokefs/spokefs/storage"
+)
+
+func TestSlicesMatchTheDigestOfTheirChunk(t *testing.T) {
+	h, source := New([32]byte{1}), rand.NewChaCha8([32]byte{})
+	key, r := h.SliceKey(), rand.New(source)
+	for _, size := range []int{1, 1024, 1025, 5000, 16 << 10, 17 << 10, 64 << 10, 64<<10 + 1, 200_000, storage.MaxRaw} {
+		raw := make([]byte, size)
+		source.Read(raw)
+		ref := h.Chunk(raw)
+		for _, wanted := range []slicing.Mask{
+			1, slicing.MaskOf(ref, size-1, 1), slicing.MaskOf(ref, 0, size), slicing.Mask(r.Uint64()) | slicing.MaskOf(ref, r.IntN(size), 1),
+		} {
+			var want []byte
+			for i, block := range slices.Collect(slices.Chunk(raw, slicing.BlockSize(ref))) {
+				if wanted>>i&1 != 0 {
+					want = append(want, block...)
+				}
+			}
+			slice := key.Cut(ref, raw, wanted)
+			if got, err := key.Verify(slice, wanted); err != nil || !bytes.Equal(got, want) {
+				t.Fatalf("blocks %x of %d bytes: got %d bytes and %v", wanted, size, len(got), err)
+			}
+			flipped := slices.Clone(slice.Data)
+			flipped[r.IntN(len(flipped))] ^= 1
+			others := key.Cut(ref, raw, ^wanted).Data
+			for i, bad := range [][]byte{flipped, slice.Data[:len(flipped)-1], append(slice.Data, 0), others, ref.Sum[:], nil} {
+				if _, err := key.Verify(storage.Blob{Ref: ref, Data: bad}, wanted); !errors.Is(err, storage.ErrCorrupt) {
+					t.Errorf("blocks %x of %d bytes, with damage %d: %v", wanted, size, i, err)
+				}
+			}
+		}
+	}
+}
+
+func TestSliceFormat(t *testing.T) {
+	h, raw := New([32]byte{1}), bytes.Repeat([]byte("slice"), 1500)
+	golden.Format(t, "testdata/slice-v1.golden", h.SliceKey().Cut(h.Chunk(raw), raw, 1<<2|1<<7).Data)
+}
