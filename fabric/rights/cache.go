@@ -423,7 +423,8 @@ func (h *Cache) answered(a Ack, out []CacheEffect) []CacheEffect {
 	return out
 }
 
-// keep reduces the rights on ino to kept. W can be reduced to R.
+// keep reduces the rights on ino to kept. W can be reduced to R and D. The hub may then record only R, which protects
+// the entries too: it is recalled before any change.
 func (h *Cache) keep(ino fabric.Ino, kept Right) {
 	x, ok := h.inodes[ino]
 	if !ok {
@@ -431,7 +432,7 @@ func (h *Cache) keep(ino fabric.Ino, kept Right) {
 	}
 	have := x.right
 	if have&W != 0 {
-		have |= R
+		have |= R | D
 	}
 	if x.right = have & kept; x.right == 0 {
 		delete(h.inodes, ino)

@@ -63,13 +63,13 @@ func (v *view) tryDeferLocked(ctx context.Context, op namespace.Op) (r namespace
 		return r, false, nil
 	}
 	if m, ok := op.(*namespace.Make); ok && m.Name != "" {
-		s.deferrer.noteReplacementLocked(m)
+		s.deferrer.noteReplacementLocked(entryName{m.Dir, m.Name})
 		if err := v.prepareDirLocked(ctx, m); err != nil {
 			return r, false, err
 		}
 	}
-	if removal, ok := op.(*namespace.Remove); ok && v.who.Commit == fabric.CommitSync {
-		s.deferrer.prepareRemovalLocked(ctx, removal)
+	if v.who.Commit == fabric.CommitSync {
+		s.deferrer.prepareRemovalLocked(ctx, op, &v.who)
 	}
 	if !s.deferrer.deferrableLocked(op) {
 		return r, false, nil
@@ -144,8 +144,8 @@ func (df *deferrer) deferrableLocked(op namespace.Op) bool {
 	case *namespace.Rename:
 		o.Src = found[0]
 		o.Dst = found[1]
-		return o.Mode != fabric.RenameExchange && o.Src != o.Dst && (o.Dst.Ino == 0 || df.ownsLocked(o.Dst.Ino)) &&
-			df.ownsLocked(o.Src.Ino) && df.meta.inodes[o.Src.Ino].state.Type != fabric.TypeDir
+		return o.Mode != fabric.RenameExchange && o.Src != o.Dst && (o.Dst.Ino == 0 || df.ownsForRemovalLocked(o.Dst.Ino)) &&
+			df.ownsFileLocked(o.Src.Ino)
 	}
 	return false
 }
@@ -160,6 +160,11 @@ func (df *deferrer) ownsLocked(ino fabric.Ino) bool {
 		return n.private
 	}
 	return df.meta.dirs[ino].nextCookieValid
+}
+
+// ownsFileLocked is ownsLocked for an inode that must not be a directory.
+func (df *deferrer) ownsFileLocked(ino fabric.Ino) bool {
+	return df.ownsLocked(ino) && df.meta.inodes[ino].state.Type != fabric.TypeDir
 }
 
 // deferOpLocked journals a deferrable op, applies it to the cache and queues it, all in one critical section.

@@ -95,16 +95,35 @@ func TestCreatesAreLocalAgainSoonAfterAListing(t *testing.T) {
 	for _, listed := range []string{"d", "."} {
 		twoSites(t, fabric.Policy{}, func(t *testing.T, _ *local.Hub, a, b *farSite) {
 			a.unpack("d", 10)
+			b.DelayEvents()
 			b.entries(listed)
 			time.Sleep(2 * time.Second)
-			t.Logf("the first two creates after a listing of %q: %d round trips", listed, trips(func() {
-				a.add("d/first", "")
-				a.add("d/second", "")
-			}))
-			if n := trips(func() { a.add("d/third", "") }); n != 0 {
-				t.Errorf("a create took %d round trips", n)
+			for i, most := range []int{2, 2, 0} {
+				if n := trips(func() { a.add(fmt.Sprint("d/new", i), "") }); n > most {
+					t.Errorf("create %d after a listing of %q took %d round trips, want at most %d", i+1, listed, n, most)
+				}
 			}
 		})
+	}
+}
+
+// The hub has granted D on d. It has not on d/sub, which a deferred op has made.
+func TestEntriesFollowOtherSitesAfterARecallOfW(t *testing.T) {
+	for _, dir := range []string{"d", "d/sub"} {
+		for _, listsFirst := range []bool{true, false} {
+			twoSites(t, fabric.Policy{}, func(t *testing.T, _ *local.Hub, a, b *farSite) {
+				a.mkdir("d")
+				ino := a.mkdir(dir)
+				a.sync(a.add(dir+"/mine", ""))
+				if listsFirst {
+					b.sees(dir, "{mine:}")
+				}
+				_, _, err := b.fs().Make(t.Context(), ino, "theirs", fabric.NodeSpec{Type: fabric.TypeFile})
+				b.must(err)
+				a.sees(dir+"/absent", fmt.Sprintf("<%v>", fabric.NotExist)) // this brings D back
+				a.sees(dir, "{mine: theirs:}")
+			})
+		}
 	}
 }
 

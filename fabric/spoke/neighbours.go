@@ -99,6 +99,14 @@ func (s *coherentState) entriesForGuesses(dir fabric.Ino) *entryList {
 	return d.withRemoved
 }
 
+// lastKnownAt returns the inode that is cached under a name, or 0. It checks no right.
+func (m *metaCache) lastKnownAt(dir fabric.Ino, name string) fabric.Ino {
+	if d := m.dirs[dir]; d != nil {
+		return d.entries[name].ino
+	}
+	return 0
+}
+
 // placeOf returns the directory in which an inode was last found, and the cookie of its entry, as far as they are cached.
 func (m *metaCache) placeOf(ino fabric.Ino) (dir fabric.Ino, cookie fabric.Cookie) {
 	if n := m.inodes[ino]; n != nil && m.dirs[n.parent] != nil {

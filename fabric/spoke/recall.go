@@ -166,7 +166,7 @@ func (rc *recaller) giveBack(ss *session, g rights.Give) {
 			rc.mu.Unlock()
 			return
 		}
-		delete(rc.meta.dirs, ino)
+		ack.Kept |= rc.keepEntriesLocked(ss, g.Recall)
 	} else if g.Recall.Kind == rights.Shared {
 		ack.Kept = g.Had
 	}
@@ -194,6 +194,20 @@ func (rc *recaller) giveBack(ss *session, g rights.Give) {
 	rc.mu.Lock() // start a recall that arrived meanwhile and waited for this ack
 	defer rc.mu.Unlock()
 	rc.startGivesLocked(ss, next)
+}
+
+// keepEntriesLocked returns D if a directory's entries outlast the recall of its W, and drops them otherwise. They do if the
+// other node only reads, so that the next run of creates need not list the directory again.
+func (rc *recaller) keepEntriesLocked(ss *session, r rights.Recall) rights.Right {
+	d := rc.meta.dirs[r.Ino]
+	right, seq := ss.rights.Right(r.Ino)
+	sameGrant := ss == rc.sess && right&rights.W != 0 && seq <= r.Seq
+	if d == nil || !sameGrant || r.Kind != rights.Shared || ss.rights.Taken(r.Ino) {
+		delete(rc.meta.dirs, r.Ino)
+		return 0
+	}
+	d.startedEmpty = false // a dirty marker would hide what the other node has seen
+	return rights.D
 }
 
 // invalidateRounds bounds how often an invalidation is repeated for a file that is read without pause.

@@ -29,16 +29,38 @@ const (
 	firstAhead     = 8  // files; each deferred removal adds four
 )
 
+// removedByLocked returns the entry whose file op removes. A rename counts if it puts a new file in the place of an older one, as
+// rsync does. A program that saves one file again and again makes no run, since it will not touch the neighbours.
+func (df *deferrer) removedByLocked(op namespace.Op) (at entryName, ok bool) {
+	switch o := op.(type) {
+	case *namespace.Remove:
+		return entryName{o.Dir, o.Name}, true
+	case *namespace.Rename:
+		at = entryName{o.To, o.Name}
+		old := df.meta.inodes[df.meta.lastKnownAt(o.To, o.Name)]
+		return at, o.Mode == fabric.RenameReplace && at != df.removals.last && df.worthTakingLocked(old) && !old.private &&
+			df.ownsFileLocked(df.meta.lastKnownAt(o.From, o.Old))
+	}
+	return at, false
+}
+
 // prepareRemovalLocked counts a removal. If it continues a run, the node asks for W on its directory, its target and the
 // target's neighbours. The removal meets any error itself, at the hub. It releases Spoke.mu while it waits.
-func (df *deferrer) prepareRemovalLocked(ctx context.Context, op *namespace.Remove) {
+func (df *deferrer) prepareRemovalLocked(ctx context.Context, op namespace.Op, who *fabric.Cred) {
 	run := &df.removals
-	dir := df.meta.inodes[op.Dir]
-	if dir == nil || !dir.stateValid || op.Who.May(&dir.state.Attr, fabric.PermWrite) == 0 {
+	at, ok := df.removedByLocked(op)
+	if !ok {
 		return
 	}
-	run.last = entryName{op.Dir, op.Name}
-	length := df.countRemovalLocked(dir, op.Name)
+	dir := df.meta.inodes[at.dir]
+	if dir == nil || !dir.stateValid || who.May(&dir.state.Attr, fabric.PermWrite) == 0 {
+		return
+	}
+	run.last = at
+	if _, ok := op.(*namespace.Rename); ok {
+		df.noteReplacementLocked(at)
+	}
+	length := df.countRemovalLocked(dir, at.name)
 	if df.deferrableLocked(op) || length < removalsToRun || run.acquiring ||
 		df.deps.Boot() < max(run.pausedUntil, dir.creates.contendedUntil) {
 		return
@@ -47,15 +69,15 @@ func (df *deferrer) prepareRemovalLocked(ctx context.Context, op *namespace.Remo
 	defer func() { run.acquiring = false }()
 	if length >= removalsToList && length&(length-1) == 0 { // ever more rarely, since the directory may be too large
 		df.mu.Unlock()
-		_, _ = df.listAll(ctx, op.Dir, length/2)
+		_, _ = df.listAll(ctx, at.dir, length/2)
 		df.mu.Lock()
 	}
-	d := df.meta.dir(op.Dir)
+	d := df.meta.dir(at.dir)
 	if d == nil || !d.complete {
 		return
 	}
-	if target := d.entries[op.Name]; df.worthTakingLocked(df.meta.inodes[target.ino]) {
-		df.takeAheadLocked(ctx, op.Dir, target)
+	if target := d.entries[at.name]; df.worthTakingLocked(df.meta.inodes[target.ino]) {
+		df.takeAheadLocked(ctx, at.dir, target)
 		if !df.deferrableLocked(op) {
 			run.pausedUntil = df.deps.Boot().Add(df.cfg.Idle)
 		}
@@ -66,7 +88,7 @@ func (df *deferrer) prepareRemovalLocked(ctx context.Context, op *namespace.Remo
 func (df *deferrer) countRemovalLocked(dir *inode, name string) int {
 	now := df.deps.Boot()
 	weight := 1
-	if d := df.meta.dirs[dir.ino]; d != nil && df.meta.dirs[d.entries[name].ino] != nil {
+	if df.meta.dirs[df.meta.lastKnownAt(dir.ino, name)] != nil {
 		weight = 2
 	}
 	length := dir.dirRuns().removals.add(now, df.cfg.Idle, weight)
@@ -76,15 +98,15 @@ func (df *deferrer) countRemovalLocked(dir *inode, name string) int {
 	return length
 }
 
-// noteReplacementLocked notices a program that replaces files, as git checkout does. Each directory in which it does so counts
-// as removed, so that the run spreads to that directory's siblings.
-func (df *deferrer) noteReplacementLocked(op *namespace.Make) {
+// noteReplacementLocked notices a program that replaces files, as git checkout and rsync do. Each directory in which it does so
+// counts as removed, so that the run spreads to that directory's siblings.
+func (df *deferrer) noteReplacementLocked(at entryName) {
 	run := &df.removals
-	if run.last != (entryName{op.Dir, op.Name}) || run.replacedIn == op.Dir {
+	if run.last != at || run.replacedIn == at.dir {
 		return
 	}
-	run.replacedIn = op.Dir
-	if parent := df.meta.inodes[df.meta.parentOf(op.Dir)]; parent != nil && parent.ino != op.Dir {
+	run.replacedIn = at.dir
+	if parent := df.meta.inodes[df.meta.parentOf(at.dir)]; parent != nil && parent.ino != at.dir {
 		parent.dirRuns().removals.add(df.deps.Boot(), df.cfg.Idle, 2)
 	}
 }

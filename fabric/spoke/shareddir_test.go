@@ -111,3 +111,27 @@ func TestRoundTripsOfACheckout(t *testing.T) {
 		})
 	}
 }
+
+// No two of the changed files are in one directory or in siblings, so no run begins.
+func TestRoundTripsOfAScatteredCheckout(t *testing.T) {
+	twoSites(t, fabric.Policy{}, func(t *testing.T, _ *local.Hub, _, b *farSite) {
+		var files []string
+		for i := range 20 {
+			b.mkdir(fmt.Sprint(i))
+			b.mkdir(fmt.Sprint(i, "/src"))
+			files = append(files, fmt.Sprint(i, "/src/f"))
+			b.sync(b.add(files[i], "text"))
+		}
+		time.Sleep(10 * time.Second)
+		b.who.Commit = fabric.CommitSync
+		n := trips(func() {
+			for _, p := range files {
+				b.must(b.remove(p))
+				b.add(p, "new")
+			}
+		})
+		if t.Logf("20 files: %d round trips", n); n > 40 {
+			t.Error("want at most 40")
+		}
+	})
+}
