@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from ._channels import remote_devices
-from ._sandbox import intercept_opens
+from ._sandbox import intercept_opens, memory_file
 
 # One sample in so many is loaded to its end, in case it has more files than the ones before.
 _CHECK_EVERY = 32
@@ -88,7 +88,7 @@ class Opens:
             suffix = os.path.splitext(path)[1]
             if suffix in self._stand_ins or len(self._stand_ins) >= _MAX_STAND_INS:
                 continue
-            copy = os.memfd_create("stand-in")
+            copy = memory_file()
             self._stand_ins[suffix] = f"/proc/self/fd/{copy}"
             with contextlib.suppress(OSError), open(path, "rb") as file:
                 os.write(copy, file.read(_MAX_STAND_IN))

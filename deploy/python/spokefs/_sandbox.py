@@ -115,6 +115,11 @@ def intercept_opens(redirect: Callable[[str], str]) -> None:
     _install([_rule_by_argument("openat", 3, _IF_EQUAL, _DIRECT, _ALLOW, _TRAP)], _ALLOW)
 
 
+def memory_file() -> int:
+    """Returns the descriptor of a new file in memory. Conda's Python lacks os.memfd_create."""
+    return _call("syscall", _number("memfd_create"), b"spokefs", 0)
+
+
 def _detach_files(channel: int) -> None:
     """Opens files again for reading, which gives them offsets of their own. All else becomes the null device."""
     null = os.open(os.devnull, os.O_RDWR)
@@ -144,10 +149,12 @@ def _detach_memory() -> None:
         ctypes.memmove(start, content, len(content))
 
 
-def _call(name: str, *arguments: int | bytes) -> None:
+def _call(name: str, *arguments: int | bytes) -> int:
     function = getattr(ctypes.CDLL(None, use_errno=True), name)
-    if function(*(ctypes.c_long(value) if isinstance(value, int) else value for value in arguments)) == -1:
+    result: int = function(*(ctypes.c_long(value) if isinstance(value, int) else value for value in arguments))
+    if result == -1:
         raise OSError(ctypes.get_errno(), f"{name}: {os.strerror(ctypes.get_errno())}")
+    return result
 
 
 def _machine() -> int:

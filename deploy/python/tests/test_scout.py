@@ -107,6 +107,7 @@ class ScoutTest(unittest.TestCase):
         self.enterContext(mock.patch.object(_scout, "_LATER_SECONDS", 1000))
         self.submit = self.enterContext(mock.patch.object(_sampler, "submit", wraps=spokefs.submit))
         self.notices = self.enterContext(mock.patch.object(_notice, "deliver", wraps=_notice.deliver))
+        self.enterContext(mock.patch.object(os, "memfd_create", None, create=True))  # conda's Python lacks it
         spokefs.install()
 
     def plans(self) -> list[list[str]]:
