@@ -6,6 +6,7 @@ This guards against side effects, not against hostile code: the job could do any
 import contextlib
 import ctypes
 import errno
+import functools
 import gc
 import mmap
 import os
@@ -42,8 +43,10 @@ _RESTRICTED = {
     "clone3": (435, 435),
 }  # fmt: skip
 
-# Where a signal's context has a system call's first three arguments and its result, in words of 64 bits.
-_REGISTERS = ((13, 14, 17, 18), (23, 24, 25, 23))
+# Where a signal's context has a system call's first four arguments and its result, in words of 64 bits.
+_REGISTERS = ((13, 14, 17, 7, 18), (23, 24, 25, 26, 23))
+# Where its siginfo has the call's number, in bytes.
+_SI_SYSCALL = 24
 
 _LOAD, _IF_EQUAL, _IF_ABOVE, _IF_ANY_BIT, _RETURN = 0x20, 0x15, 0x25, 0x45, 0x06
 _ALLOW, _TRAP, _FAIL = 0x7FFF_0000, 0x0003_0000, 0x0005_0000
@@ -51,11 +54,14 @@ _NUMBER, _ARCH, _ARGUMENTS = 0, 4, 16
 _RLIMIT_CORE, _PR_GET_SECCOMP, _PR_SET_SECCOMP, _PR_SET_NO_NEW_PRIVS, _MODE_FILTER = 4, 21, 22, 38, 2
 _CLONE_THREAD, _MAP_FIXED, _MADV_REMOVE, _SA_SIGINFO, _SA_NODEFER, _AT_FDCWD = 0x10000, 0x10, 9, 4, 0x4000_0000, -100
 _F_SETFL, _F_DUPFD_CLOEXEC = 4, 1030
-# An open with this mode is not intercepted. The kernel ignores the mode, since no file is created.
+# A call with this as its fifth argument is not intercepted. The kernel ignores it, since those calls take at most four.
 _DIRECT = 0x5F0E_0000
 # Shared memory up to this size, such as a lock, becomes a private copy. Any larger becomes read-only.
 _MAX_COPIED = 1 << 20
 
+# By system call, a function that takes its arguments, and returns those with which it is really made.
+_Hook = Callable[[int, int, int, int], tuple[int | bytes, ...]]
+_hooks: dict[int, _Hook] = {}
 _handlers: list[object] = []  # the kernel has their addresses
 
 
@@ -94,25 +100,44 @@ def confine(channel: int) -> None:
 
 def intercept_opens(redirect: Callable[[str], str]) -> None:
     """Makes each open of a file, also in C, open the path that redirect returns. An OSError from it fails the open."""
-    directory, name, flags, result = _REGISTERS[_machine()]
-    syscall, openat = ctypes.CDLL(None, use_errno=True).syscall, _number("openat")
 
-    def handle(_signal: int, _info: int, context: int) -> None:
+    def openat(directory: int, name: int, flags: int, mode: int) -> tuple[int | bytes, ...]:
+        path = ctypes.string_at(name)
+        if ctypes.c_int(directory).value == _AT_FDCWD and not flags & os.O_DIRECTORY:
+            path = os.fsencode(redirect(os.fsdecode(path)))
+        return directory, path, flags, mode
+
+    _intercept("openat", openat)
+
+
+def intercept_reads(check: Callable[[int, int | None, int], None]) -> None:
+    """Calls check before each read, with its descriptor, any offset and its length. An OSError fails the read."""
+
+    def read(descriptor: int, buffer: int, length: int, offset: int | None) -> tuple[int, ...]:
+        check(ctypes.c_int(descriptor).value, offset, length)
+        return descriptor, buffer, length, offset or 0
+
+    _intercept("pread64", read)
+    _intercept("read", lambda descriptor, buffer, length, _: read(descriptor, buffer, length, None))
+
+
+def _intercept(name: str, hook: _Hook) -> None:
+    *places, result = _REGISTERS[_machine()]
+
+    def handle(_signal: int, info: int, context: int) -> None:
         registers = ctypes.cast(context, ctypes.POINTER(ctypes.c_long))
-        base, path = ctypes.c_int(registers[directory]).value, ctypes.string_at(registers[name])
+        number = ctypes.c_int.from_address(info + _SI_SYSCALL).value
         try:
-            if base == _AT_FDCWD and not registers[flags] & os.O_DIRECTORY:
-                path = os.fsencode(redirect(os.fsdecode(path)))
-            descriptor = syscall(openat, base, path, registers[flags], _DIRECT)
-            registers[result] = descriptor if descriptor >= 0 else -ctypes.get_errno()
+            registers[result] = _call("syscall", number, *_hooks[number](*(registers[i] for i in places)), _DIRECT)
         except Exception as error:
             registers[result] = -(getattr(error, "errno", None) or errno.EIO)
 
+    _hooks[_number(name)] = hook
     handler = ctypes.CFUNCTYPE(None, ctypes.c_int, ctypes.c_void_p, ctypes.c_void_p)(handle)
     _handlers.append(handler)
     action = struct.pack("P128xiP", ctypes.cast(handler, ctypes.c_void_p).value, _SA_SIGINFO | _SA_NODEFER, 0)
     _call("sigaction", signal.SIGSYS, action, 0)
-    _install([_rule_by_argument("openat", 3, _IF_EQUAL, _DIRECT, _ALLOW, _TRAP)], _ALLOW)
+    _install([_rule_by_argument(name, 4, _IF_EQUAL, _DIRECT, _ALLOW, _TRAP)], _ALLOW)
 
 
 def memory_file() -> int:
@@ -149,8 +174,13 @@ def _detach_memory() -> None:
         ctypes.memmove(start, content, len(content))
 
 
+@functools.cache
+def _libc() -> ctypes.CDLL:
+    return ctypes.CDLL(None, use_errno=True)
+
+
 def _call(name: str, *arguments: int | bytes) -> int:
-    function = getattr(ctypes.CDLL(None, use_errno=True), name)
+    function = getattr(_libc(), name)
     result: int = function(*(ctypes.c_long(value) if isinstance(value, int) else value for value in arguments))
     if result == -1:
         raise OSError(ctypes.get_errno(), f"{name}: {os.strerror(ctypes.get_errno())}")

@@ -19,6 +19,7 @@ from ._formats import SMALL_VALUE
 from ._locate import Locator, Place
 from ._opens import Opens
 from ._plans import MAX_ENTRIES, Range
+from ._reads import Reads
 from ._rehearsal import keeping_generators
 from ._sandbox import confine
 
@@ -45,7 +46,7 @@ class Part:
     marks: list[int] = field(default_factory=list)
     places: list[Place] = field(default_factory=list)
     early: bool = False  # it is the start of the next epoch
-    traced: bool = False  # the places come from opens
+    traced: bool = False  # the places come from opens or reads
 
 
 @dataclass
@@ -109,6 +110,8 @@ class Epoch:
             if not files.issuperset(map(os.path.realpath, opens.learn(first, second))):
                 return opens
         if self.locate is None:
+            if (reads := Reads(self.data)).learn(indices):
+                return reads
             kind = type(self.data).__name__
             raise NoPlan("samples", f"cannot find the paths in a {kind}; pass a function to spokefs.PlannedSampler")
         return self.locate

@@ -2,6 +2,7 @@
 
 import contextlib
 import ctypes
+import functools
 import itertools
 import json
 import mmap
@@ -13,6 +14,7 @@ import subprocess
 import tempfile
 import threading
 import unittest
+import zipfile
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -35,6 +37,10 @@ def image(i: int) -> str:
 
 def label(i: int) -> str:
     return f"{ROOT}/labels/{i}.json"
+
+
+def drawn(i: int) -> str:
+    return label(random.Random(7).sample(range(SAMPLES), SAMPLES)[i])
 
 
 def load_pair(i: int) -> object:
@@ -124,6 +130,7 @@ class ScoutTest(unittest.TestCase):
             ("opens in C", Data(load_in_c), (image,)),
             ("retries", Data(load_or_retry), (image,)),
             ("a file that all read", Data(lambda i: (np.load(image(SAMPLES)), load_in_c(i))), (image,)),
+            ("seeded draws", Data(lambda i: (load_in_c(i), open(drawn(i)).close())), (image, drawn)),
             ("further files", Data(lambda i: (load_in_c(i), open(label(next(extra) % 9)).close())), (image,)),
         ):
             with self.subTest(name), self.assertNoLogs("spokefs"):
@@ -131,6 +138,36 @@ class ScoutTest(unittest.TestCase):
                     want = train(data)
                 self.assertEqual(train(data), want)
                 self.assertEqual(self.plans(), [[file(i) for i in order for file in files] for order in want])
+
+    def test_samples_inside_a_file_of_any_format(self) -> None:
+        path, size = f"{ROOT}/all.zip", 5000
+        with zipfile.ZipFile(path, "w") as archive:
+            for i in range(SAMPLES):
+                archive.writestr(f"{i:02}", bytes(size))
+        starts = [member.header_offset for member in archive.infolist()]
+        file = self.enterContext(open(path, "rb", buffering=0))  # noqa: SIM115
+        lazy = functools.cache(lambda _pid: zipfile.ZipFile(file))
+
+        def pread(i: int) -> bytes:
+            return os.pread(file.fileno(), starts[1], starts[i])
+
+        def retry(i: int) -> bytes:
+            with contextlib.suppress(OSError):
+                return pread(i)
+            return os.pread(file.fileno(), 1, starts[i] + 1)
+
+        for name, load in (
+            ("pread", pread),
+            ("opened by each worker", lambda i: lazy(os.getpid()).read(f"{i:02}")),
+            ("opened for each sample", lambda i: zipfile.ZipFile(file).read(f"{i:02}")),
+        ):
+            with self.subTest(name), self.assertNoLogs("spokefs"):
+                want = [[spokefs.Range(path, starts[i], starts[1]) for i in order[1:]] for order in train(Data(load))]
+                self.assertEqual(self.plans(), want)  # the scout has fetched the first sample itself
+        with self.assertLogs("spokefs"):
+            for data in (Data(retry), Data(lambda i: (pread(i), os.pread(file.fileno(), 1, starts[i - 20] + 1)))):
+                train(data)
+                self.assertEqual(self.plans(), [])
 
     def test_the_scout_has_no_effects(self) -> None:
         folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
