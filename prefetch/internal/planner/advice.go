@@ -22,12 +22,17 @@ type notice struct {
 	at          fabric.Instant
 }
 
+const (
+	locateSamples = "Give spokefs.PlannedSampler a function that locates each sample."
+	seedDraws     = " If a sample chooses its files at random, seed that choice with the epoch and the index."
+)
+
 // remedies has the advice for each reason of a notice.
 var remedies = map[string]string{
 	"iterable": "its data set is iterable, and has no sampler. Submit the order of its files with spokefs.submit.",
-	"samples":  "its samples could not be located. Give spokefs.PlannedSampler a function that locates each sample.",
+	"samples":  "its samples could not be located. " + locateSamples + seedDraws,
 	"order":    "its sampler's order depends on what the job does meanwhile. Draw each epoch's order at its start.",
-	"failed":   "its loader could not be run ahead; see its log. Give spokefs.PlannedSampler a function that locates each sample.",
+	"failed":   "its loader could not be run ahead; see its log. " + locateSamples,
 }
 
 // takeNotice withdraws a job's plans, and remembers why it has none.
@@ -92,15 +97,21 @@ func (p *Planner) mainAdvice(s *dataSet, job *prefetch.Job) string {
 		return "Frugal mode limits what is fetched ahead: use balanced mode."
 	case s.described() == model.Loading:
 		return "The files of a model load no faster than the link carries them. " + warm
+	case len(job.Plans) > 0 && s.records == nil && s.orders.validation.unexplained():
+		return "Many reads are of files that no plan names. Each loader needs a plan of its own." + seedDraws
 	case s.strided() || slices.ContainsFunc(s.orders.list, followed):
 		return ""
 	case len(job.Plans) > 0:
 		return "The reads do not follow the submitted plan, so it is not used. " +
 			"If it is this job's, give spokefs.PlannedSampler a function that locates each sample."
-	case s.fills() || s.fits() && (streamed || noticed):
-		return "The files fit into the cache. " + warm
 	case noticed:
-		return fmt.Sprintf("The job %q has no plan, because %s", n.job, remedies[n.reason])
+		line := fmt.Sprintf("The job %q has no plan, because %s", n.job, remedies[n.reason])
+		if s.fills() || s.fits() {
+			line += " The files also fit into the cache: " + warm
+		}
+		return line
+	case s.fills() || s.fits() && streamed:
+		return "The files fit into the cache. " + warm
 	case streamed:
 		return "The next files are not known: submit their order with spokefs.submit."
 	}

@@ -98,6 +98,38 @@ func TestAJobIsToldWhyItHasNoPlan(t *testing.T) {
 	}
 }
 
+func TestAJobThatFitsIsAlsoToldWhyItHasNoPlan(t *testing.T) {
+	const n = 200
+	w := newWorld(n, 2*n*fileSize)
+	if err := w.Submit(w.now, prefetch.Plan{Job: "job", Root: setDir, Unplanned: "failed"}); err != nil {
+		t.Fatal(err)
+	}
+	w.run(loader{1, 1, 1}.openings(randperm.Perm(1<<30, n), 1))
+	if got := fmt.Sprint(w.Report(w.now).Jobs[0].Advice); !strings.Contains(got, "see its log") || !strings.Contains(got, "spokefs warm") {
+		t.Errorf("the advice is %s", got)
+	}
+}
+
+// Each sample has a second file, which is in the plan only once its choice is seeded.
+func TestAJobIsToldThatItsPlanLeavesFilesOut(t *testing.T) {
+	const n = 1000
+	files := randperm.Perm(1<<30, n)
+	run := func(planned []int32) (hits float64, advice string) {
+		w := newWorld(n, n*fileSize/10)
+		if err := w.Submit(w.now, planOf("job", setDir, planned)); err != nil {
+			t.Fatal(err)
+		}
+		hits = w.run(loader{1, 1, 1}.openings(files, 1))
+		return hits, fmt.Sprint(w.Report(w.now).Jobs[0].Advice)
+	}
+	if hits, advice := run(randperm.Shard(files, 2, 0)); hits > 0.8 || !strings.Contains(advice, "seed that choice") {
+		t.Errorf("with half a plan: hit ratio %.2f, advice %s", hits, advice)
+	}
+	if hits, advice := run(files); hits < 0.95 || advice != "[]" {
+		t.Errorf("with a whole plan: hit ratio %.2f, advice %s", hits, advice)
+	}
+}
+
 func TestTheAdviceForSmallSamplesHelps(t *testing.T) {
 	draw := func(length int64, cache float64) prefetch.Job {
 		a := newArchive(int(32<<20/length), 1, length, cache)
