@@ -67,8 +67,11 @@ const (
 
 func (j training) start() {
 	j.machine.Run(fmt.Sprintf(`export RANK=0 WORLD_SIZE=1 MASTER_ADDR=127.0.0.1 MASTER_PORT=7000 GLOO_SOCKET_IFNAME=lo OMP_NUM_THREADS=1
-		exec 7< <(exec "$python" -B "$example/train.py" --data /mnt/data --checkpoints /mnt/saved --steps %d --checkpoint-every %d 2>/tmp/errors)
-		job=$!`, trainingSteps, checkpointEvery))
+		rm -f /tmp/out && mkfifo /tmp/out
+		"$python" -B "$example/train.py" --data /mnt/data --checkpoints /mnt/saved \
+			--steps %d --checkpoint-every %d >/tmp/out 2>/tmp/errors &
+		job=$!
+		exec 7</tmp/out`, trainingSteps, checkpointEvery))
 }
 
 // await reads the job's output as far as an event.

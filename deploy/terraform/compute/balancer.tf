@@ -32,7 +32,7 @@ resource "aws_lb_target_group" "nfs" {
   connection_termination = true
   deregistration_delay   = 5
 
-  # The connections of an NFS 3 client must reach one node. Version 4 is spared the detour between nodes.
+  # The locks of NFS 3 stay with their node, and other calls are spared the detour between nodes.
   stickiness {
     type = "source_ip"
   }
