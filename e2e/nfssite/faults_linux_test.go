@@ -29,6 +29,8 @@ func nothing(*site, *harness.Node) {}
 
 func start(s *site, n *harness.Node) { must(s.t, n.Start(s.t.Context())) }
 
+func kill(_ *site, n *harness.Node) { n.Kill() }
+
 func signal(sig syscall.Signal) func(*site, *harness.Node) {
 	return func(s *site, n *harness.Node) { must(s.t, n.Signal(sig)) }
 }
@@ -41,7 +43,7 @@ func drainAndStop(s *site, n *harness.Node) {
 var events = []event{
 	{"move", nothing, nothing},
 	{"drain", drainAndStop, start},
-	{"kill", func(_ *site, n *harness.Node) { n.Kill() }, start},
+	{"kill", kill, start},
 	{"freeze", signal(syscall.SIGSTOP), signal(syscall.SIGCONT)},
 	{"cut off", (*site).cutOff, func(s *site, _ *harness.Node) { must(s.t, s.lan.Heal()) }},
 }
@@ -51,8 +53,8 @@ func TestJobSurvivesItsNodes(t *testing.T) {
 	t.Parallel()
 	s := openSite(t, *lease, 3, harness.Spec{Config: withPeers + withNFS, Wan: *wan})
 	b := s.startBalancer()
-	j := s.startJob(b.at.Addr, map[string]string{"4.2": "vers=4.2", "4.1": "vers=4.1,nconnect=4", "3": version3},
-		"reader:4.2 writer:4.2 holder:4.2 counter:4.2 saver:4.2 reader:4.1 holder:4.1 counter:4.1 git:4.1 reader:3 writer:3")
+	j := s.startJob(b.at.Addr, map[string]string{"4.2": "vers=4.2", "4.1": "vers=4.1,nconnect=4", "3": version3 + ",nconnect=3"},
+		"reader:4.2 writer:4.2 holder:4.2 counter:4.2 saver:4.2 reader:4.1 holder:4.1 counter:4.1 git:4.1 reader:3 writer:3 saver:3")
 	r := rand.New(rand.NewPCG(*seed, 0))
 	for range *rounds {
 		for _, i := range r.Perm(len(events)) {
