@@ -199,7 +199,7 @@ func TestSiteHoldsMoreThanANode(t *testing.T) {
 // When a node freezes and then dies, every read succeeds, and only that node's share is fetched again.
 func TestSiteLosesANode(t *testing.T) {
 	s := startSite(t, setting(t, "SPOKEFS_SITE_NODES", 3), setting(t, "SPOKEFS_SITE_MIB", 32), 1024)
-	var took [3]time.Duration // from the hub, from peers, and from its own cache
+	var took [4]time.Duration // from the hub, from peers, from peers onto its disk, and from its own cache
 	for i := range took {
 		if i < 2 {
 			s.add("client_only = true")
@@ -208,7 +208,7 @@ func TestSiteLosesANode(t *testing.T) {
 		s.read(s.nodes[len(s.nodes)-1:], everything)
 		took[i] = time.Since(began)
 	}
-	t.Logf("reading from peers has %.2f of the speed of local hits; the target is 0.5", took[2].Seconds()/took[1].Seconds())
+	t.Logf("reading from peers has %.2f of the speed of local hits; the target is 0.5", took[3].Seconds()/took[1].Seconds())
 	lost, reader := s.nodes[0], s.add("client_only = true")
 	share, _ := s.wan(s.nodes[:1])
 	s.nodes = s.nodes[1:]

@@ -19,7 +19,9 @@ func TestNewNodesTakeTheirSharesFromTheirNeighbours(t *testing.T) {
 		w := newWorld(t, 3, 100)
 		w.join(0).read(0, len(w.refs)/2)
 		time.Sleep(seniority)
-		first, second := w.join(1), w.join(1)
+		first := w.add("site", 1) // the two start at the same time
+		must(t, first.site.Join([]string{w.nodes[0].site.Addr()}))
+		second := w.join(1)
 		if copies := w.readAll(first); copies != 0.5 {
 			t.Errorf("the hub has sent %v copies, and half of the set was new to the site", copies)
 		}
