@@ -45,7 +45,9 @@ type Copier struct {
 // NewCopier returns a Copier between two buckets as they are stored, on a machine with so many bytes of memory or 0.
 func NewCopier(from, to storage.Bucket, encrypted bool, machine int64) *Copier {
 	most := widest(machine)
-	return &Copier{from: from, to: to, encrypted: encrypted, unit: copyMemory, widest: most, memory: semaphore.NewWeighted(most * copyMemory)}
+	return &Copier{
+		from: from, to: to, encrypted: encrypted, unit: copyMemory, widest: most, memory: semaphore.NewWeighted(most * copyMemory),
+	}
 }
 
 // Copied returns the bytes that it has copied.
