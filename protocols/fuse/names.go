@@ -128,7 +128,7 @@ func (f *files) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse.At
 		c, err = fs.SetAttr(ctx, f.ino(in.NodeId), s)
 	}
 	if err != nil {
-		return f.status(err)
+		return f.status(f.retries.expect(in.Pid, err))
 	}
 	f.attr(&c.After, &out.Attr)
 	out.SetTimeout(f.fresh(&c.After))
@@ -199,7 +199,7 @@ func (f *files) Link(cancel <-chan struct{}, in *fuse.LinkIn, name string, out *
 	defer ctx.end()
 	a, err := f.tmpfiles.link(ctx, f.as(ctx, &in.InHeader, f.ino(in.Oldnodeid)), in.Oldnodeid, f.ino(in.NodeId), name)
 	if err != nil {
-		return f.statusIn(ctx, err, in.NodeId)
+		return f.statusIn(ctx, f.retries.expect(in.Pid, err), in.NodeId)
 	}
 	f.cache.entry(&a, out)
 	return fuse.OK
@@ -279,7 +279,7 @@ func (f *files) GetXAttr(cancel <-chan struct{}, h *fuse.InHeader, name string, 
 			return uint32(n), fuse.Status(syscall.ERANGE)
 		}
 	}
-	return uint32(n), f.status(err)
+	return uint32(n), f.status(f.retries.expect(h.Pid, err))
 }
 
 // ListXAttr implements fuse.RawFileSystem.
@@ -288,7 +288,7 @@ func (f *files) ListXAttr(cancel <-chan struct{}, h *fuse.InHeader, dest []byte)
 	defer ctx.end()
 	names, err := f.as(ctx, h).ListXattr(ctx, f.ino(h.NodeId))
 	if err != nil {
-		return 0, f.status(err)
+		return 0, f.status(f.retries.expect(h.Pid, err))
 	}
 	var all []byte
 	for _, n := range names {
@@ -322,7 +322,7 @@ func (f *files) SetXAttr(cancel <-chan struct{}, in *fuse.SetXAttrIn, name strin
 	if fabric.CodeOf(err) == fabric.TooBig {
 		return fuse.Status(syscall.ENOSPC)
 	}
-	return f.status(err)
+	return f.status(f.retries.expect(in.Pid, err))
 }
 
 // RemoveXAttr implements fuse.RawFileSystem.
@@ -332,7 +332,7 @@ func (f *files) RemoveXAttr(cancel <-chan struct{}, h *fuse.InHeader, name strin
 	if strings.HasPrefix(name, system) {
 		return fuse.Status(syscall.EOPNOTSUPP)
 	}
-	return f.status(f.as(ctx, h).RemoveXattr(ctx, f.ino(h.NodeId), name))
+	return f.status(f.retries.expect(h.Pid, f.as(ctx, h).RemoveXattr(ctx, f.ino(h.NodeId), name)))
 }
 
 // StatFs implements fuse.RawFileSystem.

@@ -74,7 +74,33 @@ var inRoot = fuse.InHeader{NodeId: fuse.FUSE_ROOT_ID}
 
 // A name is replaced between each lookup and its use. The kernel tries twice, and the second time must do.
 func TestSecondWalkSucceeds(t *testing.T) {
-	for _, spec := range []fabric.NodeSpec{{Type: fabric.TypeFile}, {Type: fabric.TypeSymlink, Target: "there"}} {
+	status := func(_ any, s fuse.Status) fuse.Status { return s }
+	for call, c := range map[string]struct {
+		want fuse.Status
+		use  func(f *files, at fuse.InHeader) fuse.Status
+	}{
+		"open": {fuse.OK, func(f *files, at fuse.InHeader) fuse.Status {
+			return f.Open(nil, &fuse.OpenIn{InHeader: at}, &fuse.OpenOut{})
+		}},
+		"readlink": {fuse.OK, func(f *files, at fuse.InHeader) fuse.Status { return status(f.Readlink(nil, &at)) }},
+		"chmod": {fuse.OK, func(f *files, at fuse.InHeader) fuse.Status {
+			in := fuse.SetAttrInCommon{InHeader: at, Valid: fuse.FATTR_MODE}
+			return f.SetAttr(nil, &fuse.SetAttrIn{SetAttrInCommon: in}, &fuse.AttrOut{})
+		}},
+		"link": {fuse.OK, func(f *files, at fuse.InHeader) fuse.Status {
+			return f.Link(nil, &fuse.LinkIn{InHeader: inRoot, Oldnodeid: at.NodeId}, "other", &fuse.EntryOut{})
+		}},
+		"setxattr": {fuse.OK, func(f *files, at fuse.InHeader) fuse.Status {
+			return f.SetXAttr(nil, &fuse.SetXAttrIn{InHeader: at}, "user.a", nil)
+		}},
+		"getxattr":    {fuse.ENODATA, func(f *files, at fuse.InHeader) fuse.Status { return status(f.GetXAttr(nil, &at, "user.a", nil)) }},
+		"listxattr":   {fuse.OK, func(f *files, at fuse.InHeader) fuse.Status { return status(f.ListXAttr(nil, &at, nil)) }},
+		"removexattr": {fuse.ENODATA, func(f *files, at fuse.InHeader) fuse.Status { return f.RemoveXAttr(nil, &at, "user.a") }},
+	} {
+		spec := fabric.NodeSpec{Type: fabric.TypeFile}
+		if call == "readlink" {
+			spec = fabric.NodeSpec{Type: fabric.TypeSymlink, Target: "there"}
+		}
 		synctest.Test(t, func(t *testing.T) {
 			f := inMemory()
 			fs := f.as(t.Context(), &inRoot)
@@ -88,20 +114,15 @@ func TestSecondWalkSucceeds(t *testing.T) {
 				}
 			}
 			replace()
-			for _, want := range []fuse.Status{fuse.Status(syscall.ESTALE), fuse.OK} {
+			for _, want := range []fuse.Status{fuse.Status(syscall.ESTALE), c.want} {
 				var found fuse.EntryOut
 				got := f.Lookup(nil, &inRoot, "name", &found)
 				if got != fuse.OK {
 					t.Fatal(got)
 				}
 				replace()
-				if at := (fuse.InHeader{NodeId: found.NodeId}); spec.Type == fabric.TypeFile {
-					got = f.Open(nil, &fuse.OpenIn{InHeader: at}, &fuse.OpenOut{})
-				} else {
-					_, got = f.Readlink(nil, &at)
-				}
-				if got != want {
-					t.Errorf("type %d: %v, want %v", spec.Type, got, want)
+				if got := c.use(f, fuse.InHeader{NodeId: found.NodeId}); got != want {
+					t.Errorf("%s: %v, want %v", call, got, want)
 				}
 			}
 		})

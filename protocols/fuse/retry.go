@@ -10,7 +10,8 @@ import (
 
 // The kernel opens a path in two requests, a lookup and an open, between which a rename at any site may
 // replace the file. Told ESTALE, it walks the path once more, and only once. So that a name which is always
-// there can always be opened, what the second walk finds is kept alive until it is used.
+// there can always be opened, what the second walk finds is kept alive until it is used. The same goes for
+// the other calls that take a path, such as chmod and link.
 
 const (
 	// maxRetries bounds the threads whose second walk is awaited; further threads may get ESTALE.
