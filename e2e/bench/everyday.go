@@ -16,6 +16,9 @@ import (
 // everydayFiles is the size of the tree at scale 1.
 const everydayFiles = 2000
 
+// maxJuiceFSFiles bounds the tree for JuiceFS, which would take hours for the whole one over the link.
+const maxJuiceFSFiles = 20
+
 // everydayInputs adds to unpacking's tree a branch that changes three files in ten, and a conda package with the same files.
 const everydayInputs = `mkdir -p package/info; tar xf tree.tar -C package; cd package; find tree -type f >info/files
 echo '{"name":"tree","version":"1","build":"0","build_number":0,"depends":[]}' >info/index.json
@@ -71,6 +74,17 @@ func (b *bench) withTree(ctx context.Context, files int, f func(unpacking) error
 // everyday times real tools on the local disk, at a spoke beside the hub, at a far one, and on JuiceFS behind the same link.
 func (b *bench) everyday(ctx context.Context) error {
 	files := max(1, int(everydayFiles*b.cfg.Scale))
+	juiceFS := b.cfg.Peers && hasJuiceFS() && os.Getenv("SPOKEFS_MINIO") != ""
+	if juiceFS && files > maxJuiceFSFiles {
+		if err := b.everydayTable(ctx, files, false); err != nil {
+			return err
+		}
+		files = maxJuiceFSFiles
+	}
+	return b.everydayTable(ctx, files, juiceFS)
+}
+
+func (b *bench) everydayTable(ctx context.Context, files int, juiceFS bool) error {
 	return b.withTree(ctx, files, func(u unpacking) error {
 		e := &everydayRun{bench: b, u: u, rounds: max(1, files/100), cells: map[string][]string{}}
 		t := &table{title: fmt.Sprintf("Everyday work with %d files and n = %d, in seconds", files, e.rounds),
@@ -86,7 +100,7 @@ func (b *bench) everyday(ctx context.Context) error {
 				return err
 			}
 		}
-		if b.cfg.Peers && hasJuiceFS() && os.Getenv("SPOKEFS_MINIO") != "" {
+		if juiceFS {
 			t.heads = append(t.heads, "JuiceFS at "+trainLink)
 			if err := e.onJuiceFS(ctx); err != nil {
 				return err
