@@ -131,11 +131,13 @@ func TestARunOfRemovalsSparesWhatIsOpenElsewhere(t *testing.T) {
 	twoSites(t, fabric.Policy{}, func(t *testing.T, _ *local.Hub, a, b *farSite) {
 		files := b.makeTree(1, 10)
 		before := b.open(files[5])
+		a.entries("tree/0") // b gives up W on the other files, which alone would protect them
+		reader := must[fabric.File](t)(b.fs().Open(t.Context(), b.ino(files[3]), fabric.OpenRead))
 		a.removeAll(files[:4])
 		after := b.open(files[4]) // a has taken W on it by now
 		a.removeAll(files[4:])
 		a.sync(a.ino("tree/0"))
-		for _, f := range []fabric.File{before, after} {
+		for _, f := range []fabric.File{before, reader, after} {
 			got := make([]byte, 4)
 			if _, err := f.ReadAt(t.Context(), got, 0); string(got) != "text" {
 				t.Errorf("read %q: %v", got, err)

@@ -35,10 +35,11 @@ func TestRoundTripsOfReplacingFiles(t *testing.T) {
 func TestARunOfReplacementsSparesWhatIsOpenElsewhere(t *testing.T) {
 	twoSites(t, fabric.Policy{}, func(t *testing.T, _ *local.Hub, a, b *farSite) {
 		files := b.makeTree(1, 10)
-		before := b.open(files[7])
-		a.replaceAll(files[:6]...)
-		after := b.open(files[6]) // a has taken W on it by now
-		a.replaceAll(files[6:]...)
+		a.entries("tree/0") // b gives up W, which alone would protect the file
+		before := must[fabric.File](t)(b.fs().Open(t.Context(), b.ino(files[6]), fabric.OpenRead))
+		a.replaceAll(files[:7]...)
+		after := b.open(files[7]) // a has taken W on it by now; the lookup ends the run
+		a.replaceAll(files[7:]...)
 		a.sync(a.ino("tree/0"))
 		for _, f := range []fabric.File{before, after} {
 			got := make([]byte, 4)
