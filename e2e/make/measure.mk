@@ -1,6 +1,7 @@
 # The measurements behind the manual's figures. The Makefile includes this file.
 .PHONY: bench bench-cpu bench-sftp bench-nfs bench-congestion bench-encryption bench-tenants bench-standby bench-audit
-.PHONY: prefetch loaders loaders-nfs link slope first-copy site index cachescale import importdir exportscale busy namespace scale
+.PHONY: prefetch loaders loaders-tensorflow loaders-jax loaders-nfs
+.PHONY: link slope first-copy site index cachescale import importdir exportscale busy namespace scale
 LINK ?= 150ms,1gbit
 MIB ?= 2048
 SLOPE ?= 100ms,100mbit 100ms,1gbit 100ms,4gbit
@@ -57,12 +58,21 @@ $(LOADERS)/bin/python:
 	micromamba create -q -y -p $(LOADERS) -c conda-forge --override-channels \
 		python=3.12 pytorch-cpu numpy datasets h5py python-lmdb lightning accelerate transformers webdataset boto3 torchdata
 
+$(LOADERS)-tensorflow/bin/python:
+	micromamba create -q -y -p $(LOADERS)-tensorflow -c conda-forge --override-channels python=3.11 tensorflow-cpu
+
+$(LOADERS)-jax/bin/python:
+	micromamba create -q -y -p $(LOADERS)-jax -c conda-forge --override-channels python=3.11 'jaxlib=*=cpu*' jax orbax-checkpoint
+
 prefetch: build ## simulate the prefetch cache against simple caches and an oracle (PREFETCH="--gen guard")
 	./bin/spokefs bench prefetch $(PREFETCH)
 
-loaders: $(LOADERS)/bin/python ## run real PyTorch loaders at cold spokes (as root; needs micromamba)
+loaders: $(LOADERS)/bin/python loaders-tensorflow loaders-jax ## run real PyTorch, TensorFlow and JAX jobs at cold spokes (as root; needs micromamba)
 	cd deploy/python && $(LOADERS)/bin/python -B -m unittest tests/test_libraries.py tests/test_torchdata.py
 	$(GO) test -count=1 -v -timeout 2h -run TestRealLoaders ./e2e/train -loaders $(LOADERS)/bin/python
+
+loaders-tensorflow loaders-jax: loaders-%: $(LOADERS)-%/bin/python
+	$(GO) test -count=1 -v -timeout 1h -run TestRealLoaders ./e2e/train -loaders $< -framework $*
 
 loaders-nfs: $(LOADERS)/bin/python ## compare the hit ratios of PyTorch loaders over the kernel's NFS 4 client and over FUSE (as root)
 	$(WITH_TOOLS) $(GO) test -count=1 -v -timeout 1h -run TestLoadersOverNFS4 ./e2e/train -loaders $(LOADERS)/bin/python

@@ -26,6 +26,7 @@ import (
 
 var (
 	fullPython = flag.String("loaders", "", "run all loaders with this Python; at full size unless -short is set")
+	framework  = flag.String("framework", "", "run the jobs of 'tensorflow' or 'jax' instead, which that Python must have")
 	samples    = flag.Int("samples", 2048, "samples in a data set of full size")
 	sampleSize = flag.Int("size", 110_000, "bytes in each of those samples")
 	demand     = flag.Float64("rate", 14e6, "bytes per second that a job of full size wants")
@@ -49,7 +50,8 @@ type loaderJob struct {
 // model, that says little, so it returns the share of the bytes.
 func (job loaderJob) hitRatio(r epochResult) float64 {
 	_, order, _ := strings.Cut(job.name, "-")
-	if slices.Contains([]string{"sequential", "interleaved", "strided", "blocks", "stream", "mmap", "pretrained", "read"}, order) {
+	byBytes := []string{"sequential", "interleaved", "strided", "blocks", "stream", "submitted", "mmap", "pretrained", "read"}
+	if slices.Contains(byBytes, order) {
 		return float64(r.read-r.waited) / float64(max(1, r.read))
 	}
 	return r.hitRatio()
@@ -113,6 +115,15 @@ var (
 		{"torch-read", false, 0.3, []float64{0.25}, 1.5},
 		{"torch-mmap", false, 0.3, []float64{0.15}, 1.5},
 	}
+	// These are jobs of benchmarks/frameworks.py. Those of TensorFlow read a quarter of the shards.
+	frameworkJobs = map[string][]loaderJob{
+		"tensorflow": {
+			{"tfrecord-stream", false, 0.3, []float64{0.3}, 1.15 / 4},
+			{"tfrecord-stream", false, 2, []float64{0.3}, 1.15 / 4},
+			{"tfrecord-submitted", false, 0.3, []float64{0.6}, 1.15 / 4},
+		},
+		"jax": {{"orbax-read", false, 2, []float64{0}, 1.15}},
+	}
 )
 
 // loaderBench runs jobs at cold spokes of one hub.
@@ -144,6 +155,11 @@ func TestRealLoaders(t *testing.T) {
 	jobs := append(shortJobs, furtherJobs...)
 	if b.python == "" {
 		b.python, jobs = torchPython(t), shortJobs
+	}
+	if *framework != "" {
+		if jobs = frameworkJobs[*framework]; jobs == nil {
+			t.Fatalf("-framework must be tensorflow or jax, got %q", *framework)
+		}
 	}
 	if *fullPython == "" || testing.Short() {
 		b.link, b.samples, b.size, b.rate = "5ms", 960, 80_000, 0
@@ -207,7 +223,7 @@ func (b *loaderBench) check(t *testing.T, job loaderJob) {
 	for i, r := range b.run(t, job, filepath.Join(spoke.Address, kind), spoke) {
 		t.Logf("epoch %d: %.1f s, AU %.0f, hit ratio %.2f, %.2f times the bytes used", i+1, r.seconds, r.busy, job.hitRatio(r), float64(r.fetched)/used)
 		if job.hitRatio(r) < job.hits[i] || float64(r.fetched) > job.bytes*used {
-			t.Errorf("want a hit ratio of at least %.2f, and at most %.1f times the bytes", job.hits[i], job.bytes)
+			t.Errorf("want a hit ratio of at least %.2f, and at most %.2f times the bytes", job.hits[i], job.bytes)
 		}
 		if ratio := float64(r.reported) / float64(r.fetched); ratio < 0.85 || ratio > 1.15 {
 			t.Errorf("'spokefs jobs' reports %.2f times the bytes that were fetched", ratio)
@@ -238,7 +254,7 @@ func (b *loaderBench) check(t *testing.T, job loaderJob) {
 	}
 }
 
-// script returns the command for benchmarks/loaders.py. It ends with the test or after ten minutes, as do its workers.
+// script returns the command that makes or runs a job. It ends with the test or after ten minutes, as do its workers.
 func (b *loaderBench) script(t *testing.T, wrapped bool, args ...string) *exec.Cmd {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	t.Cleanup(cancel)
@@ -246,7 +262,11 @@ func (b *loaderBench) script(t *testing.T, wrapped bool, args ...string) *exec.C
 	if b.rate > 0 {
 		args = append(args, strings.Fields("--workers=4 "+*jobOptions)...)
 	}
-	args = append([]string{b.python, "-B", "benchmarks/loaders.py"}, args...)
+	script := "benchmarks/loaders.py"
+	if *framework != "" {
+		script = "benchmarks/frameworks.py"
+	}
+	args = append([]string{b.python, "-B", script}, args...)
 	if wrapped {
 		args = append([]string{b.bin, "run", "--"}, args...)
 	}

@@ -15,17 +15,16 @@ import itertools
 import mmap
 import os
 import random
-import sys
 import tarfile
 import tempfile
 import time
-import zlib
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
 import numpy as np
 import torch
+from common import Accelerator, check, command_line, sample
 from torch.utils.data import DataLoader, Dataset, DistributedSampler, RandomSampler, random_split
 
 import spokefs
@@ -35,20 +34,6 @@ JOB = argparse.Namespace(batch=16, workers=2, ranks=2, seed=42, shards=8, nodes=
 TARS = 32
 # The file of each kind of model. Those in Hugging Face's cache have no suffix.
 MODELS = {"safetensors": "weights", "named": "model.safetensors", "torch": "weights"}
-
-
-def sample(index: int, size: int) -> bytes:
-    body = index.to_bytes(4, "little") + os.urandom(size - 8)
-    return body + zlib.crc32(body).to_bytes(4, "little")
-
-
-def check(data: Any, index: int | None = None) -> int:
-    """Stands for decoding, and returns the sample's size."""
-    data = bytes(data)
-    intact = zlib.crc32(data[:-4]).to_bytes(4, "little") == data[-4:]
-    if not intact or index not in (None, int.from_bytes(data[:4], "little")):
-        raise RuntimeError(f"sample {index} is wrong")
-    return len(data)
 
 
 def make(kind: str, folder: Path, count: int, size: int) -> None:
@@ -246,32 +231,6 @@ def loader(data: Dataset, ranks: int = 1, collate_fn: Callable[[Any], int] = sum
     return DataLoader(data, JOB.batch // ranks, num_workers=workers, collate_fn=collate_fn, **options)
 
 
-class Accelerator:
-    """Measures the share of an epoch that is spent in steps."""
-
-    def __init__(self, rate: float) -> None:
-        self.rate = rate
-
-    def begin_epoch(self) -> None:
-        self.busy, self.began = 0.0, time.monotonic()
-
-    def step(self, size: int) -> None:
-        if self.rate == 0:
-            self.say("step")
-        else:
-            time.sleep(size / self.rate)
-            self.busy += size / self.rate
-
-    def end_epoch(self) -> None:
-        seconds = time.monotonic() - self.began
-        self.say(f"epoch {100 * self.busy / seconds:.1f} {seconds:.2f}")
-
-    def say(self, line: str) -> None:
-        print(line, flush=True)
-        if not sys.stdin.readline():
-            raise EOFError("the input has ended")
-
-
 def try_out(gpu: Accelerator, loaders: Sequence[Iterable[int]]) -> None:
     """Runs a quarter of the first epoch, as before a restart of the job. It is reported as an epoch."""
     gpu.begin_epoch()
@@ -439,14 +398,7 @@ def run(order: str, data: Dataset, epochs: int, gpu: Accelerator) -> None:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("verb", choices=["make", "run"])
-    parser.add_argument("job", help="a kind of data set, and for a run its order, as in files-shuffle")
-    parser.add_argument("folder", type=Path)
-    parser.add_argument("--samples", type=int, required=True)
-    parser.add_argument("--size", type=int, required=True)
-    parser.add_argument("--epochs", type=int, default=2)
-    parser.add_argument("--rate", type=float, default=0)
+    parser = command_line(__doc__)
     for name in vars(JOB):
         parser.add_argument(f"--{name}", type=int)
     args = parser.parse_args(namespace=JOB)
