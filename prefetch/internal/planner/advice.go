@@ -27,6 +27,8 @@ const (
 	seedDraws     = " If a sample chooses its files at random, seed that choice with the epoch and the index."
 )
 
+var tfRecord = prefetch.KindOf("shard.tfrecord")
+
 // remedies has the advice for each reason of a notice.
 var remedies = map[string]string{
 	"iterable": "its data set is iterable, and has no sampler. Submit the order of its files with spokefs.submit.",
@@ -91,7 +93,7 @@ func (p *Planner) mainAdvice(s *dataSet, job *prefetch.Job) string {
 	followed := func(o *schedule) bool {
 		return !o.Dormant() && !o.validation && (!o.planned() || int64(s.seq) >= job.Opens/4)
 	}
-	streamed := s.records == nil && !s.scattered() && (s.meanSize() > extent.LargeFile || s.shards())
+	streamed := s.records == nil && !s.scattered() && (s.meanSize() > extent.LargeFile || s.shards() || s.Kind == tfRecord)
 	switch n, noticed := p.noticeFor(s); {
 	case s.mode == prefetch.Frugal:
 		return "Frugal mode limits what is fetched ahead: use balanced mode."
@@ -99,7 +101,7 @@ func (p *Planner) mainAdvice(s *dataSet, job *prefetch.Job) string {
 		return "The files of a model load no faster than the link carries them. " + warm
 	case len(job.Plans) > 0 && s.records == nil && s.orders.validation.unexplained():
 		return "Many reads are of files that no plan names. Each loader needs a plan of its own." + seedDraws
-	case s.strided() || slices.ContainsFunc(s.orders.list, followed):
+	case s.strided() && !s.scattered() || slices.ContainsFunc(s.orders.list, followed):
 		return ""
 	case len(job.Plans) > 0:
 		return "The reads do not follow the submitted plan, so it is not used. " +
@@ -110,7 +112,7 @@ func (p *Planner) mainAdvice(s *dataSet, job *prefetch.Job) string {
 			line += " The files also fit into the cache: " + warm
 		}
 		return line
-	case s.fills() || s.fits() && streamed:
+	case s.fills() || s.fits() && (streamed || s.scattered()):
 		return "The files fit into the cache. " + warm
 	case streamed:
 		return "The next files are not known: submit their order with spokefs.submit."

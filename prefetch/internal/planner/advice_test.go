@@ -14,13 +14,28 @@ import (
 )
 
 func TestShardsAreNotAdvisedToWrapASampler(t *testing.T) {
-	for kind, want := range map[prefetch.Kind]string{prefetch.Tar: "next files are not known", prefetch.Image: "spokefs run"} {
+	for kind, want := range map[prefetch.Kind]string{
+		prefetch.Tar: "next files are not known", tfRecord: "next files are not known", prefetch.Image: "spokefs run",
+	} {
 		w := newWorld(0, 1<<30)
 		s := w.newSet(detect.Candidate{Root: setDir, Kind: kind}, 1)
 		s.addFile(firstIno, 7<<20, kind)
 		if got := fmt.Sprint(w.advice(s, &prefetch.Job{Read: 100, WaitedBytes: 50, Waited: time.Minute})); !strings.Contains(got, want) {
 			t.Errorf("kind %d: the advice %s lacks %q", kind, got, want)
 		}
+	}
+}
+
+// Orbax asks for all arrays at once. Those of one size also look like stripes.
+func TestAFewLongJumpsAreAdvisedToWarm(t *testing.T) {
+	w := newWorld(0, 1<<30)
+	s := w.newSet(detect.Candidate{Root: setDir}, 1)
+	s.addFile(firstIno, 200<<20, prefetch.NoSuffix)
+	s.scatter, s.stridedFor = &scatter{random: true}, 1
+	w.divideSpace()
+	job := &prefetch.Job{Read: 100, WaitedBytes: 97, Waited: time.Minute}
+	if got := fmt.Sprint(w.advice(s, job)); !strings.Contains(got, "spokefs warm") {
+		t.Errorf("the advice is %s", got)
 	}
 }
 
