@@ -50,11 +50,18 @@ func TestTrainingWorkloadsReachTheirTargets(t *testing.T) {
 	if testing.Short() {
 		names = []string{"ckpteval"}
 	}
+	// The hit ratios of release 0.3.0. AU hides a loss of hits for as long as the job's queues last.
+	// That of npz3d depends on chance, so it is the lowest of four seeds.
+	released := map[string]float64{"npz3d": 0.289, "tfrecord": 0.705, "cosmo": 0.588, "images": 0.586, "imagestorch": 0.798, "shards": 0.779,
+		"parquet": 0.541, "safetensors": 0.633, "ckpteval": 0.779, "curriculum": 0.591, "mixed": 0.836}
 	var sum, scored float64
 	for _, name := range names {
 		s := evaluate(t, generate(t, name, 1), Learned)
 		if s.WAN > 1.10 {
 			t.Errorf("%s: %.2f times the WAN bytes of LRU, want at most 1.10", name, s.WAN)
+		}
+		if s.Result.HitRatio < released[name]-0.02 {
+			t.Errorf("%s: hit ratio %.3f, want at most 0.02 below %.3f", name, s.Result.HitRatio, released[name])
 		}
 		if s.G == nil {
 			t.Fatalf("%s: the best baseline is as good as the oracle", name)

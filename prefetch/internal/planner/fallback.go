@@ -1,22 +1,20 @@
 package planner
 
-import (
-	"github.com/spokefs/spokefs/prefetch"
-	"github.com/spokefs/spokefs/prefetch/internal/model"
-)
+import "github.com/spokefs/spokefs/prefetch"
 
 // The waste guard sees only bytes that nobody reads. A guess can also cost by displacing files that are needed again. So
 // the arbiter compares each data set with a simple cache of the same size.
 
-// maxExtraBytes is by how much a data set may exceed the bytes of a simple cache without anything in return.
-const maxExtraBytes = 0.1
+// maxExtraBytes is by how much a data set may exceed the bytes of a simple cache without anything in return. With less, it
+// could not recover: while it falls back, it does only about as well as that cache.
+const maxExtraBytes = 0.05
 
 // score counts bytes over about the last two caches' worth of reads.
 type score struct {
 	read   float64
 	simple float64 // that the better of LRU and a cache that never evicts would have fetched
 	moved  float64 // that were fetched
-	waited float64 // that were not there when their file was opened
+	waited float64 // that a read waited for
 }
 
 // scoreRead takes the first read of a unit in a visit.
@@ -30,7 +28,7 @@ func (s *dataSet) scoreRead(u int32, missed bool) {
 	if missed || un.cost > 0 {
 		sc.moved += bytes
 	}
-	if missed || un.cost > 0 && model.SpecOf(un.model).Lifetime == staleAfter {
+	if missed {
 		sc.waited += bytes
 	}
 	if sc.read > 2*float64(s.share) {

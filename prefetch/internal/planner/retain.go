@@ -217,8 +217,20 @@ func (p *Planner) evict(s *dataSet, beyond int) bool {
 	if best < 0 {
 		return false
 	}
-	p.release(s, best)
+	p.releaseAround(s, best, farthest)
 	return true
+}
+
+// releaseAround releases a unit, and those of its neighbours that are needed no sooner than after so many visits. A file
+// with a gap costs its reader the same round trip as one that is missing.
+func (p *Planner) releaseAround(s *dataSet, unit int32, visits int) {
+	f := &s.files[s.units[unit].file]
+	for u := max(f.first, unit-15); u < min(f.first+f.units(), unit+16); u++ {
+		if u != unit && s.units[u].slot != 0 && p.need(s, u) >= visits {
+			p.release(s, u)
+		}
+	}
+	p.release(s, unit)
 }
 
 // evictLesser releases the unit of the least merit in a sample, if that is below the given one.
@@ -235,7 +247,7 @@ func (p *Planner) evictLesser(s *dataSet, merit float64) bool {
 	}
 	s.noteLoss(merit)
 	if best >= 0 {
-		p.release(s, best)
+		p.releaseAround(s, best, never)
 	}
 	return best >= 0
 }
