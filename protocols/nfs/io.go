@@ -69,6 +69,7 @@ func (s *Server) write(ctx context.Context, r *vfs.Request) uint32 {
 		return s.failWcc(ctx, r, &o, fabric.TooBig)
 	}
 	if how == vfs.Unstable && s.forwardToWriter(r, &o, h) {
+		r.Conn.Version3.Written.Add(int64(count)) // the writer does not list this client
 		return rpc.AcceptSuccess
 	}
 	// The verifier is read first, so that the client sees it change even if the data is lost right after the write.

@@ -26,7 +26,8 @@ type health struct {
 
 // check is one question about a node's health, which all callers share.
 type check struct {
-	done chan struct{}
+	done  chan struct{}
+	first bool // there is no earlier result
 	// Peers.mu guards these until done is closed.
 	result health    // until then, that of the check before
 	ended  time.Time // zero until then
@@ -51,7 +52,7 @@ func (p *Peers) check(name string) *check {
 	if last != nil && !last.olderThan(checkLife) {
 		return last
 	}
-	c := &check{done: make(chan struct{})}
+	c := &check{done: make(chan struct{}), first: last == nil}
 	if last != nil {
 		c.result = last.result
 	}
@@ -112,13 +113,13 @@ func (p *Peers) suspected(name string) bool {
 }
 
 // Others returns how many other nodes were asked, and how many of them could take over this node's clients. It does not
-// wait, so it tells what the previous call has found.
+// wait, so it tells what the previous call has found. A node counts as able until it has been asked.
 func (p *Peers) Others() (asked, able int) {
 	for _, name := range p.asked() {
 		c := p.check(name)
 		asked++
 		p.mu.Lock()
-		if c.result.ReachesHub && !c.result.Drained {
+		if c.first && c.ended.IsZero() || c.result.ReachesHub && !c.result.Drained {
 			able++
 		}
 		p.mu.Unlock()

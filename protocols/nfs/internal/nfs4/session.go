@@ -139,6 +139,9 @@ func (c *compound) createSession(context.Context) error {
 	id := state4.NewSessionID(c.s.tag(), r.Client, secret)
 	t := c.s.state.lock()
 	defer c.s.state.unlock()
+	if v := c.s.state.visits[t.InterruptedRecovery(r)]; v != nil && v.canStartOverLocked() {
+		c.s.state.evictLocked(v)
+	}
 	session, err := t.CreateSession(r, id)
 	if err == status(v4.NFS4ERR_STALE_CLIENTID) {
 		c.noteStaleClient(r.Client)

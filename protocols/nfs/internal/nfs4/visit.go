@@ -49,6 +49,12 @@ func (v *visit) describeLocked(grace time.Duration) fabric.SiteClient {
 	}
 }
 
+// canStartOverLocked reports whether an eviction would free no lock that the client has reclaimed. Only a claim keeps those.
+func (v *visit) canStartOverLocked() bool {
+	_, locks := v.client.Count()
+	return v.recovering || locks == 0
+}
+
 // claimIn returns nil if the client has no claim in a namespace.
 func (v *visit) claimIn(namespace uint64) *claim {
 	entry, _ := v.claims.Load(namespace)

@@ -3,6 +3,7 @@ package state4
 import (
 	"cmp"
 	"net/netip"
+	"strings"
 	"time"
 
 	v4 "github.com/buildbarn/go-xdr/pkg/protocols/nfsv4"
@@ -112,6 +113,16 @@ func (t *Table) LeftBehind(id Identity, former uint64) *Client {
 		return c
 	}
 	return nil
+}
+
+// InterruptedRecovery returns the client of a request, if that is Linux and replaces its session before it has reclaimed all its
+// state. Linux would go on without the file that it was reclaiming, and lose its locks. A stale ID makes it start over.
+func (t *Table) InterruptedRecovery(r SessionRequest) *Client {
+	c, err := t.clientAt(r.Addr, r.Client)
+	if err != nil || c.reclaimed || c.created == nil || r.Sequence != c.createSeq+1 || !strings.HasPrefix(c.Owner, "Linux NFS") {
+		return nil
+	}
+	return c
 }
 
 func (c *Client) busy() bool { return len(c.sessions) > 0 || len(c.states) > 0 }
