@@ -30,6 +30,16 @@ func (s *Store) FetchSlices(ctx context.Context, class storage.Class, wanted sli
 	}
 }
 
+// CountSliceRead counts a read that a slice has answered.
+func (s *Store) CountSliceRead(bytes int, waited bool) {
+	if waited {
+		s.late.Add(1)
+		return
+	}
+	s.hits.Add(1)
+	s.hitBytes.Add(int64(bytes))
+}
+
 // SiteLimit returns the bytes that this cache and those of its peers can hold together.
 func (s *Store) SiteLimit() int64 {
 	limit := s.Stats().Limit

@@ -47,10 +47,15 @@ func (j tokenJob) run(t *testing.T) (hits float64, moved int64) {
 	if err := node.SubmitPlan(plan); err != nil {
 		t.Fatal(err)
 	}
+	inKernel := map[int64]bool{}
 	for _, d := range plan.Files {
 		time.Sleep(j.pace)
 		began, p := time.Now(), make([]byte, j.unit)
 		for off := d.Off &^ (j.unit - 1); off < d.Off+d.Len; off += j.unit {
+			if inKernel[off] {
+				continue
+			}
+			inKernel[off] = true
 			if _, err := f.ReadAt(t.Context(), p, off); err != nil || !bytes.Equal(p, corpus[off:][:j.unit]) {
 				t.Fatalf("wrong bytes at %d, or %v", off, err)
 			}
@@ -68,7 +73,7 @@ func TestPlannedDocuments(t *testing.T) {
 		tokenJob
 		most int64 // bytes over the link
 	}{
-		"the corpus does not fit":       {tokenJob{32 << 20, 3000, time.Millisecond, 4096}, 10 * 3000 * documentSize},
+		"the corpus does not fit":       {tokenJob{16 << 20, 6000, time.Millisecond, 4096}, 10 * 6000 * documentSize},
 		"the corpus fits":               {tokenJob{128 << 20, 3000, 5 * time.Millisecond, 4096}, corpusSize * 21 / 20},
 		"the kernel reads around pages": {tokenJob{32 << 20, 600, 20 * time.Millisecond, 16 << 10}, 600 * 128 << 10},
 	} {

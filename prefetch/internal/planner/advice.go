@@ -76,7 +76,7 @@ func (p *Planner) advice(s *dataSet, job *prefetch.Job) (lines []string) {
 	if s.scattered() && !s.fills() && s.scatter.bytes > s.share {
 		lines = append(lines, fmt.Sprintf("A cache of %s would hold the files.", mebibytes(s.scatter.bytes*16/15)))
 	}
-	if inside && !s.fills() && job.Fetched > 3*job.Read {
+	if inside && !s.fills() && !s.sliced() && job.Fetched > 3*job.Read {
 		lines = append(lines, "Each sample brings the whole chunks that it lies in: read larger pieces, or shuffle blocks of samples.")
 	}
 	if job.CacheNeeded > s.share && p.link.Settled() {

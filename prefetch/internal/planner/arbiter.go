@@ -108,7 +108,10 @@ func (p *Planner) offer(s *dataSet, w model.Want) model.Verdict {
 	if verdict := p.admit(s, s.features(w.Unit, w.Model, w.Context), length); verdict != model.Issued {
 		return verdict
 	}
-	if !p.makeRoom(s, w, length) {
+	if s.sliced() && w.Distance >= residual { // no slice waits that long
+		return model.Refused
+	}
+	if !s.sliced() && !p.makeRoom(s, w, length) {
 		return model.Blocked
 	}
 	un.flags = un.flags&spare | inFlight
@@ -121,6 +124,9 @@ func (p *Planner) offer(s *dataSet, w model.Want) model.Verdict {
 	} else {
 		un.cost = uint32(length)
 		s.account.Fetched(w.Model, length)
+	}
+	if s.sliced() {
+		p.addSlice(s, w.Unit)
 	}
 	p.hold(s, w.Unit)
 	p.watch(expiry{set: s, unit: w.Unit}, w.Model)

@@ -157,7 +157,8 @@ func (p *Planner) Done(now fabric.Instant, b *Batch, res Result) {
 		case res.Bytes == nil || s.dropped || read && !s.retains() || s.isLoose() && p.inSet(f.ino):
 			p.letGo(s, bu.unit, Unhold)
 		case b.Ranges[i].Sliced && !s.sliced():
-			p.releaseBlameless(s, bu.unit)
+			s.excuse(bu.unit)
+			p.release(s, bu.unit)
 		case un.flags&finished != 0:
 			un.flags &^= finished
 			p.finish(s, bu.unit)

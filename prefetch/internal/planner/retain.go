@@ -45,6 +45,9 @@ func (p *Planner) hold(s *dataSet, u int32) {
 }
 
 func (p *Planner) countHeld(s *dataSet, u int32, n int64) {
+	if s.units[u].flags&asSlice != 0 {
+		return
+	}
 	s.heldBytes += n
 	p.held += n
 	if s.units[u].flags&bulk != 0 {
@@ -68,6 +71,7 @@ func (p *Planner) letGo(s *dataSet, u int32, how Retention) {
 	s.held[un.slot-1], s.units[last].slot = last, un.slot
 	s.held, un.slot = s.held[:len(s.held)-1], 0
 	p.countHeld(s, u, -s.rangeOf(u).Len)
+	un.flags &^= asSlice
 	p.effects.Retain(s.realRange(u), how)
 }
 
@@ -261,13 +265,12 @@ func (p *Planner) release(s *dataSet, u int32) {
 	}
 }
 
-// releaseBlameless is release for a unit that its model has not wasted.
-func (p *Planner) releaseBlameless(s *dataSet, u int32) {
+// excuse takes a unit that will go unread, although its model was right.
+func (s *dataSet) excuse(u int32) {
 	un := &s.units[u]
 	s.account.Fetched(un.model, -int64(un.cost))
 	s.uncharged += int64(un.cost)
 	un.cost = 0
-	p.release(s, u)
 }
 
 // Evicted takes files that somebody else has removed from the cache. Their data sets fetch nothing until they are used again.
@@ -279,7 +282,8 @@ func (p *Planner) Evicted(files []fabric.Ino) {
 	for _, s := range append(slices.Clone(p.sets), p.loose) {
 		for _, u := range slices.Backward(s.held) {
 			if un := &s.units[u]; un.flags&inFlight == 0 && gone[s.realRange(u).Ino] {
-				p.releaseBlameless(s, u)
+				s.excuse(u)
+				p.release(s, u)
 				s.evicted, s.score = true, score{}
 				s.sweep = p.rand(1 << 30)
 			}

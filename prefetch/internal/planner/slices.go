@@ -26,7 +26,8 @@ const (
 
 // slicing is how a data set's records are fetched.
 type slicing struct {
-	reach    int // how many slices may wait; 0 if whole chunks are fetched
+	reach    int         // how many slices may wait; 0 if whole chunks are fetched
+	latest   fifo[int32] // the units whose slices are still in memory
 	overread int
 	ended    bool                 // slices have turned out not to work
 	sizes    map[fabric.Ino]int64 // of the files that plans have named
@@ -58,6 +59,19 @@ func (p *Planner) chooseSlicing(s *dataSet, plan prefetch.Plan) {
 	}
 }
 
+// addSlice takes a unit that is about to be held, and gives up the oldest. Some records are never seen to be read, because the
+// kernel has their pages from a neighbour.
+func (p *Planner) addSlice(s *dataSet, u int32) {
+	sl := &s.records.slicing
+	s.units[u].flags |= asSlice
+	for sl.latest.push(u); sl.latest.len() > 2*sl.reach; {
+		if old := sl.latest.pop(); s.units[old].flags&(asSlice|inFlight) == asSlice {
+			s.excuse(old)
+			p.letGo(s, old, Unhold)
+		}
+	}
+}
+
 // checkSlice takes the first read of a record. A kernel that reads around page faults needs whole chunks.
 func (p *Planner) checkSlice(s *dataSet, u int32, a *prefetch.Access) {
 	sl, r := &s.records.slicing, s.realRange(u)
@@ -75,7 +89,8 @@ func (p *Planner) endSlicing(s *dataSet) {
 	s.records.slicing = slicing{ended: true}
 	for _, u := range slices.Backward(s.held) {
 		if s.units[u].flags&inFlight == 0 {
-			p.releaseBlameless(s, u)
+			s.excuse(u)
+			p.release(s, u)
 		}
 	}
 }

@@ -82,13 +82,18 @@ func (s *Store) readSlices(ctx context.Context, parts []cache.Part, r *Reader) [
 			return false
 		}
 		found := s.slices.find(p.Ref, slicing.MaskOf(p.Ref, int(p.Off), len(p.Dst)))
+		if found == nil {
+			return false
+		}
+		waited := slices.ContainsFunc(found, (*slice).pending)
 		for _, from := range found {
 			if !from.await(ctx, r) {
 				return false
 			}
 			from.copyTo(p)
 		}
-		return found != nil
+		s.cache.CountSliceRead(len(p.Dst), waited)
+		return true
 	})
 }
 
