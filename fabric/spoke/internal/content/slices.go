@@ -20,7 +20,7 @@ func (s *Store) SliceMemory() int64 { return max(s.cache.Stats().MemoryLimit/2, 
 // DropSlices frees the memory of all slices.
 func (s *Store) DropSlices() { s.slices.clear() }
 
-// WantSlices adds the blocks of a range to wanted, unless their chunks are cached, and returns their bytes.
+// WantSlices adds the blocks of a range to wanted, unless their chunks are cached. It returns about the bytes that are new.
 func (s *Store) WantSlices(wanted slicing.Wanted, r Range) (bytes int64) {
 	if r.Content.Root.IsZero() {
 		return 0
@@ -30,7 +30,9 @@ func (s *Store) WantSlices(wanted slicing.Wanted, r Range) (bytes int64) {
 		if !e.Ref.IsZero() && !s.cache.Has(e.Ref) {
 			blocks := slicing.MaskOf(e.Ref, int(e.At), int(e.Len))
 			wanted[e.Ref] |= blocks
-			bytes += int64(blocks.Blocks() * slicing.BlockSize(e.Ref))
+			if s.slices.find(e.Ref, blocks) == nil {
+				bytes += int64(blocks.Blocks() * slicing.BlockSize(e.Ref))
+			}
 		}
 		return true
 	})
