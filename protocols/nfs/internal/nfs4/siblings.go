@@ -67,7 +67,8 @@ func (s *Server) gatherOrphansLocked(v *visit) {
 	v.gathered = gathered
 	go func() {
 		defer close(gathered)
-		list := s.cfg.Siblings.TakeOrphans(v.ctx, v.client.Addr, v.client.Mount())
+		// The other nodes forget what they give, and the client's next visit would need it too.
+		list := s.cfg.Siblings.TakeOrphans(context.WithoutCancel(v.ctx), v.client.Addr, v.client.Mount())
 		orphans := make([]orphan, len(list)/binary.Size(orphan{}))
 		binary.Decode(list, binary.BigEndian, orphans) // the list is long enough
 		s.state.lock()
