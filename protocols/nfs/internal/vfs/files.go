@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/buildbarn/go-xdr/pkg/protocols/nfsv3"
+
 	"github.com/spokefs/spokefs/fabric"
 )
 
@@ -85,11 +87,14 @@ func (f *Files) get(ctx context.Context, key FileKey, open func() (fabric.File, 
 	if o := f.set[key]; o != nil {
 		o.refs++
 		f.mu.Unlock()
-		if err := o.await(ctx); err != nil {
-			f.Put(o)
-			return nil, false, err
+		if err = o.await(ctx); err == nil {
+			return o, false, nil
 		}
-		return o, false, nil
+		f.Put(o)
+		if ctx.Err() == nil && StatusFor(err) == nfsv3.NFS3ERR_JUKEBOX { // the other call may have lost its connection
+			return f.get(ctx, key, open)
+		}
+		return nil, false, err
 	}
 	o = &OpenFile{Key: key, ready: make(chan struct{}), refs: 1}
 	var out *OpenFile
@@ -103,7 +108,10 @@ func (f *Files) get(ctx context.Context, key FileKey, open func() (fabric.File, 
 	if out != nil {
 		out.File.Close(context.WithoutCancel(ctx))
 	}
-	o.File, o.err = open()
+	o.File, err = open()
+	f.mu.Lock() // a call that gives up reads the error in Put
+	o.err = err
+	f.mu.Unlock()
 	close(o.ready)
 	if o.err != nil {
 		f.Put(o)

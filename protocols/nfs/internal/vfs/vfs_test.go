@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"net/netip"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 )
@@ -62,4 +64,21 @@ func TestFailedGroupLookupsAreRepeated(t *testing.T) {
 			t.Errorf("%v, %v", groups, err)
 		}
 	}
+}
+
+// A client that has been moved repeats its call while the first copy still opens the file. JUKEBOX would pause it for 5 s.
+func TestACallDoesNotFailWithAnothersConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		files := NewFiles(1, time.Minute)
+		first, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		go files.get(first, FileKey{}, func() (fabric.File, error) {
+			<-first.Done()
+			return nil, fabric.Canceled
+		})
+		synctest.Wait()
+		if _, fresh, err := files.get(t.Context(), FileKey{}, func() (fabric.File, error) { return nil, nil }); err != nil || !fresh {
+			t.Errorf("the second call: opened the file %v, error %v", fresh, err)
+		}
+	})
 }
