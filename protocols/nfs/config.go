@@ -5,7 +5,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/internal/traffic/observe"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/lockmgr"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/nfs4"
@@ -36,7 +35,7 @@ type Config struct {
 	// IdleFile is how long a file stays open after its last call. 3 s: longer than a gap in a
 	// stream of WRITEs, shorter than what a reader elsewhere waits for.
 	IdleFile time.Duration
-	// Stuck is how long a call that has changed nothing may wait before it is answered with JUKEBOX. fabric.Stuck.
+	// Stuck is how long a call that has changed nothing may wait before it is answered with JUKEBOX. 6 s.
 	Stuck time.Duration
 	// RecordTime is how long the rest of a record may take after its first byte, and how long a
 	// reply may wait for a client that does not read. 60 s.
@@ -162,7 +161,7 @@ func (c Config) WithDefaults() Config {
 	setTime(&c.Lease, 45*time.Second)
 	setTime(&c.LockGrace, 45*time.Second)
 	setTime(&c.IdleFile, 3*time.Second)
-	setTime(&c.Stuck, fabric.Stuck)
+	setTime(&c.Stuck, defaultStuck)
 	setTime(&c.RecordTime, time.Minute)
 	if c.Memory == 0 {
 		c.Memory = 256 << 20
@@ -170,3 +169,6 @@ func (c Config) WithDefaults() Config {
 	c.Memory = max(c.Memory, 2*int64(c.MaxRecord)) // one record at least must fit
 	return c
 }
+
+// defaultStuck lets a call's second attempt outlast the 16 s of a dead node's lease. Linux pauses for 5 s after each JUKEBOX.
+const defaultStuck = 6 * time.Second

@@ -248,7 +248,7 @@ func TestStuckCallsAreJukebox(t *testing.T) {
 			start := time.Now()
 			sendTo(c, readOf(1, 11))
 			_, p := recvFrom(t, c)
-			if st := binary.BigEndian.Uint32(p); st != x.want || time.Since(start) != fabric.Stuck {
+			if st := binary.BigEndian.Uint32(p); st != x.want || time.Since(start) != defaultStuck {
 				t.Fatalf("%+v: status %d after %v", x, st, time.Since(start))
 			}
 		})
