@@ -57,15 +57,16 @@ def counter(root, _name):
 
 
 def git(root, name):
+    """Has a shell start git. A child of this process would flush all workers' files, and stop them meanwhile."""
     tree = f"{root}/out/{name}"
-    command = ["git", "-C", tree, "-c", "user.name=job", "-c", "user.email=job@example.com"]
-    command += ["-c", "maintenance.auto=false"]
+    command = f"git -C {tree} -c user.name=job -c user.email=job@example.com -c maintenance.auto=false"
     subprocess.run(["git", "init", "-q", "--template=", tree], check=True)
+    shell = subprocess.Popen(["sh"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
     for turn in range(sys.maxsize):
         with open(f"{tree}/file", "w") as f:
             print(turn, file=f)
-        subprocess.run([*command, "add", "file"], check=True)
-        subprocess.run([*command, "commit", "-qm", str(turn)], check=True)
+        print(f"{command} add file && {command} commit -qm {turn}; echo $?", file=shell.stdin, flush=True)
+        assert shell.stdout.readline() == "0\n"
         yield
 
 
