@@ -185,7 +185,8 @@ func (r *rig) run(t *testing.T, f fault) {
 		l.progress(west, east)
 		l.check()
 		if errs := l.failures(); f.unseen && len(errs) > 0 {
-			t.Errorf("%d calls failed, first: %v", len(errs), errs[0])
+			t.Errorf("%d calls failed, first: %v; sessions lost so far: %d at west, %d at east", len(errs), errs[0],
+				r.spokes[west].TimesLogged("session lost"), r.spokes[east].TimesLogged("session lost"))
 		}
 		fsck(t, r.World, round{r, l}.leader())
 	})

@@ -29,7 +29,8 @@ type Conn struct {
 	ns      string
 	standIn string // see standInKey
 
-	waits *putWaits
+	waits    *putWaits
+	searched time.Time // when the last search for the leader began; Client.mu guards it
 
 	applying atomic.Int32 // calls of Apply in progress
 	mu       sync.Mutex   // guards pipe
@@ -64,9 +65,13 @@ func tooLong(err error) bool {
 
 // Renew implements spoke.Hub.
 func (s *Conn) Renew(ctx context.Context, dropped fabric.Term, open []fabric.Ino) (rights.Lease, error) {
+	defer s.searchWhileLate()()
 	call := s.waits.report(s.with(ctx), time.Now())
 	r, err := s.control.Renew(call, &pb.RenewRequest{Dropped: uint64(dropped), Open: each(open, putIno)})
 	if err != nil {
+		if codeOf(ctx, err) == fabric.Unavailable {
+			s.search(nil)
+		}
 		return rights.Lease{}, fromStatus(ctx, "renew", err)
 	}
 	return getLease(r), nil

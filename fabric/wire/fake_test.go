@@ -23,6 +23,8 @@ type fakeSession struct {
 	blobs storage.Blobs
 	apply func(context.Context, namespace.Command) (namespace.Result, error) // if set, it answers commands
 
+	beforeRenew func(context.Context) // may be nil
+
 	mu     sync.Mutex // guards the fields below
 	asked  []any
 	grants []rights.Grant
@@ -46,7 +48,10 @@ func (f *fakeSession) ask(args ...any) error {
 	return f.err
 }
 
-func (f *fakeSession) Renew(_ context.Context, dropped fabric.Term, open []fabric.Ino) (rights.Lease, error) {
+func (f *fakeSession) Renew(ctx context.Context, dropped fabric.Term, open []fabric.Ino) (rights.Lease, error) {
+	if f.beforeRenew != nil {
+		f.beforeRenew(ctx)
+	}
 	return f.lease, f.ask("renew", dropped, open)
 }
 

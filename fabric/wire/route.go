@@ -202,7 +202,9 @@ func (r route) NewStream(ctx context.Context, desc *grpc.StreamDesc, method stri
 	}
 	if err != nil {
 		done()
-		r.c.redirect(r.ns, at, err)
+		if ctx.Err() == nil { // a caller that has given up says nothing about the node
+			r.c.redirect(r.ns, at, err)
+		}
 		return nil, err
 	}
 	context.AfterFunc(call, done) // a caller that stops early cancels ctx

@@ -115,6 +115,75 @@ func TestCallsLeaveAFrozenNode(t *testing.T) {
 	}
 }
 
+// A renewal needs no timeout to get past nodes that say nothing, even if the new leader is elected only after the first search.
+func TestALateRenewalFindsTheLeader(t *testing.T) {
+	w := newWorld(t, Config{})
+	c := w.connect(t)
+	silent, silentAddr, _ := w.second(t)
+	next, nextAddr, _ := w.second(t)
+	w.hub.session.beforeRenew = func(ctx context.Context) { <-ctx.Done() }
+	silent.session.beforeRenew = w.hub.session.beforeRenew
+	next.session.lease.Term = 7
+	next.session.beforeRenew = func(context.Context) {
+		next.session.mu.Lock()
+		defer next.session.mu.Unlock()
+		if next.session.err = nil; next.session.calls == 0 {
+			next.session.err = fabric.Unavailable
+		}
+	}
+	if err := w.client.SetHubs([]string{w.addr, silentAddr, nextAddr}); err != nil {
+		t.Fatal(err)
+	}
+	if lease, err := c.Renew(t.Context(), 0, nil); err != nil || lease.Term != 7 {
+		t.Errorf("got %+v, %v", lease, err)
+	}
+}
+
+// A node that gives a wrong answer at once holds the session no longer than a silent one.
+func TestAFailedRenewalFindsTheLeader(t *testing.T) {
+	w := newWorld(t, Config{})
+	c := w.connect(t)
+	_, addr, _ := w.second(t)
+	if err := w.client.SetHubs([]string{w.addr, addr}); err != nil {
+		t.Fatal(err)
+	}
+	w.hub.session.err = fabric.Unavailable
+	old := w.client.leaderOf(testNamespace)
+	c.Renew(t.Context(), 0, nil)
+	<-old.ctx.Done()
+	if u, err := c.StatFS(t.Context(), 0); err != nil || u.Bytes != 2 {
+		t.Errorf("got %+v, %v", u, err)
+	}
+}
+
+// Leaving the leader would cancel all calls there.
+func TestOnlyAFailedNodeIsLeft(t *testing.T) {
+	w := newWorld(t, Config{})
+	c := w.connect(t)
+	follower, addr, _ := w.second(t)
+	if err := w.client.SetHubs([]string{w.addr, addr}); err != nil {
+		t.Fatal(err)
+	}
+	leader := w.client.leaderOf(testNamespace)
+
+	asked := make(chan struct{}, 100)
+	follower.session.err = fabric.Unavailable
+	follower.session.beforeRenew = func(context.Context) { asked <- struct{}{} }
+	w.hub.session.beforeRenew = func(context.Context) {
+		<-asked
+		<-asked // so the client has had the first answer
+	}
+	if _, err := c.Renew(t.Context(), 0, nil); err != nil || leader.ctx.Err() != nil {
+		t.Errorf("after a slow renewal: got %v, and the calls at the leader got %v", err, leader.ctx.Err())
+	}
+
+	gone, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := c.fabric.Pipeline(gone); err == nil || leader.ctx.Err() != nil {
+		t.Errorf("after a cancelled stream: got %v, and the calls at the leader got %v", err, leader.ctx.Err())
+	}
+}
+
 func TestHubNodesJoin(t *testing.T) {
 	w := newWorld(t, Config{})
 	got, cluster, err := JoinHub(t.Context(), Config{}, w.hub.token, []byte("who"))
