@@ -13,17 +13,34 @@ import (
 // inviteTime is how long a lock is kept for a leased client that has been told to ask again. It may have stopped waiting.
 const inviteTime = time.Second
 
-// invite tells a leased client that its wait has ended, and gives it time to ask again. The caller has the turn.
-func (h *holder) invite(w *wait, outcome error) {
+// remindTime is how long a client that has missed its invitation is called again. After that, Linux asks by itself.
+const remindTime = 30 * time.Second
+
+// invite tells a leased client that its wait has ended, and gives it time to ask again. It reports whether the client has
+// heard. The caller has the turn.
+func (h *holder) invite(w *wait, outcome error) (heard bool) {
 	if isFinal(outcome) {
 		w.failed = outcome
 	} else if outcome != nil {
-		return
+		return false
 	}
 	ctx, cancel := context.WithTimeout(w.ctx, inviteTime)
 	defer cancel()
-	if _, err := w.grant(ctx); err == nil {
+	_, err := w.grant(ctx)
+	if err == nil {
 		h.pause(ctx, inviteTime)
+	}
+	return err == nil
+}
+
+// remind tells a leased client to ask again, without keeping the lock for it. A balancer may just have ended its connection.
+func (m *Manager) remind(w *wait) {
+	ctx, cancel := context.WithTimeout(m.ctx, remindTime)
+	defer cancel()
+	for sleep(ctx, inviteTime) {
+		if _, err := w.grant(ctx); err == nil {
+			return
+		}
 	}
 }
 

@@ -3,6 +3,7 @@ package lockmgr
 import (
 	"context"
 	"os"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -34,6 +35,25 @@ func TestLeasedClientsAreInvited(t *testing.T) {
 			r.expectLocked(2*inviteTime, asks)
 		})
 	}
+}
+
+func TestAMissedInvitationIsRepeated(t *testing.T) {
+	run(t, func(r *rig) {
+		var calls atomic.Int32
+		r.lock(r.leased(1), nil, nil)
+		r.lock(r.leased(2), func(context.Context) (bool, error) {
+			if calls.Add(1) < 3 {
+				return false, os.ErrClosed
+			}
+			return false, nil
+		}, ErrBlocked)
+		r.unlock(r.leased(1))
+		r.expectLocked(0, false) // others do not wait for that client
+		r.expectLocked(time.Minute, false)
+		if n := calls.Load(); n != 3 {
+			t.Errorf("the client was called %d times, want 3", n)
+		}
+	})
 }
 
 func TestClosingEndsAWait(t *testing.T) {

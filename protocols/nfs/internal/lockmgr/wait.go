@@ -85,10 +85,11 @@ func (m *Manager) Cancel(ctx context.Context, r Request) error {
 // runWait waits for a lock and offers it to the client. releases is that of the holder when the wait began.
 func (m *Manager) runWait(h *holder, w *wait, releases int) {
 	taken, err := h.acquire(w, releases)
+	missed := false
 	switch {
 	case w.ctx.Err() != nil:
 	case h.client.Leased:
-		h.invite(w, err)
+		missed = !h.invite(w, err)
 	case err == nil:
 		taken = !m.offer(h, w)
 	case isFinal(err):
@@ -99,10 +100,13 @@ func (m *Manager) runWait(h *holder, w *wait, releases int) {
 	if taken {
 		h.restore(m.ctx, w.lock) // a sweep tries again
 	}
+	m.leave(h)
+	if missed {
+		m.remind(w)
+	}
 	m.mu.Lock()
 	m.waits--
 	m.mu.Unlock()
-	m.leave(h)
 }
 
 // isFinal reports whether a wait has ended for a reason that the client must learn.
