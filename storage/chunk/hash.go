@@ -2,7 +2,6 @@ package chunk
 
 import (
 	"fmt"
-	"sync"
 
 	"github.com/zeebo/blake3"
 
@@ -12,17 +11,9 @@ import (
 
 // Hasher computes the Refs of one namespace. It is safe for concurrent use.
 type Hasher struct {
-	codec  *Codec
-	gear   [256]uint64
-	key    [32]byte  // of the chunks' digests
-	chunks sync.Pool // of *digest
-	nodes  sync.Pool // of *digest
-}
-
-// digest is a keyed hash with room for its result, so that neither is allocated per call.
-type digest struct {
-	hash *blake3.Hasher
-	sum  [32]byte
+	codec         *Codec
+	gear          [256]uint64
+	chunks, nodes slicing.Key // of their digests
 }
 
 // New returns the Hasher of a namespace's digest key. Its codec is its own; NewWith shares one.
@@ -32,35 +23,24 @@ func New(key [32]byte) *Hasher { return NewWith(key, NewCodec(Config{})) }
 func NewWith(key [32]byte, codec *Codec) *Hasher {
 	h := &Hasher{codec: codec}
 	fillGear(&h.gear, key[:])
-	h.key = deriveKey("spokefs 2026-12-01 chunk", key)
-	h.chunks.New = newDigest(h.key)
-	h.nodes.New = newDigest(deriveKey("spokefs 2026-12-01 manifest node", key))
+	h.chunks = deriveKey("spokefs 2026-12-01 chunk", key)
+	h.nodes = deriveKey("spokefs 2026-12-01 manifest node", key)
 	return h
 }
 
 // SliceKey returns the key with which parts of chunks are cut out and verified.
-func (h *Hasher) SliceKey() slicing.Key { return h.key }
+func (h *Hasher) SliceKey() slicing.Key { return h.chunks }
 
 func deriveKey(context string, key [32]byte) (sub [32]byte) {
 	blake3.DeriveKey(context, key[:], sub[:])
 	return sub
 }
 
-func newDigest(key [32]byte) func() any {
-	return func() any {
-		hash, err := blake3.NewKeyed(key[:])
-		if err != nil { // only a key of the wrong length fails
-			panic(err)
-		}
-		return &digest{hash: hash}
-	}
-}
-
 // Chunk returns the Ref of a chunk of 1 to storage.MaxRaw bytes, or the zero Ref for no bytes.
-func (h *Hasher) Chunk(p []byte) storage.Ref { return sum(&h.chunks, p) }
+func (h *Hasher) Chunk(p []byte) storage.Ref { return sum(h.chunks, p) }
 
 // Node names a manifest node.
-func (h *Hasher) Node(p []byte) storage.Ref { return sum(&h.nodes, p) }
+func (h *Hasher) Node(p []byte) storage.Ref { return sum(h.nodes, p) }
 
 // Ref names p as a blob of kind k.
 func (h *Hasher) Ref(k storage.Kind, p []byte) storage.Ref {
@@ -70,17 +50,11 @@ func (h *Hasher) Ref(k storage.Kind, p []byte) storage.Ref {
 	return h.Chunk(p)
 }
 
-func sum(pool *sync.Pool, p []byte) storage.Ref {
+func sum(key slicing.Key, p []byte) storage.Ref {
 	if len(p) == 0 {
 		return storage.Ref{}
 	}
-	d := pool.Get().(*digest)
-	d.hash.Reset()
-	_, _ = d.hash.Write(p) // never fails
-	d.hash.Sum(d.sum[:0])
-	r := storage.Ref{Sum: d.sum, Len: uint32(len(p))}
-	pool.Put(d)
-	return r
+	return storage.Ref{Sum: key.Sum(p), Len: uint32(len(p))}
 }
 
 // Seal makes a blob of 1 to storage.MaxRaw raw bytes. Its Data is either raw itself or appended to dst, which may be

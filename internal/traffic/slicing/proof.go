@@ -22,7 +22,7 @@ func decodeHash(p []byte) (h hash) {
 	return h
 }
 
-// Key is the key of a namespace's chunk digests.
+// Key is a key of a namespace's digests.
 type Key [32]byte
 
 // tree is the hash tree of a chunk, of which some blocks are wanted.
@@ -52,6 +52,16 @@ func (t *tree) node(p []byte, off int) guts.Node {
 	}
 	left := leftSize(len(p))
 	return t.parent(guts.ChainingValue(t.node(p[:left], off)), guts.ChainingValue(t.node(p[left:], off+left)))
+}
+
+// Sum returns the keyed BLAKE3 digest of p. It uses AVX-512 or NEON where the CPU has it, and unlike the library's own Hasher
+// it neither allocates nor starts goroutines.
+func (k Key) Sum(p []byte) [hashSize]byte {
+	t := tree{key: decodeHash(k[:])}
+	root := t.node(p, 0)
+	root.Flags |= guts.FlagRoot
+	out := guts.WordsToBytes(guts.CompressNode(root))
+	return [hashSize]byte(out[:])
 }
 
 // Cut returns a slice of a chunk whose bytes are raw.
