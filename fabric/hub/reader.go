@@ -62,10 +62,7 @@ func (n *Namespace) inSlices(wanted slicing.Wanted, fetch iter.Seq2[storage.Blob
 		for b, err := range fetch {
 			if err == nil && b.Kind == storage.Chunk && wanted[b.Ref] != 0 && !b.Ref.External() {
 				scratch = slices.Grow(scratch, int(b.Ref.Len))
-				var raw []byte
-				if raw, err = n.deps.Hasher.Verify(b, scratch); err == nil {
-					b = n.deps.Hasher.SliceKey().Cut(b.Ref, raw, wanted[b.Ref])
-				}
+				b, err = n.deps.Hasher.Slice(b, wanted[b.Ref], scratch)
 			}
 			if !yield(b, err) {
 				return

@@ -97,6 +97,18 @@ func (h *Hasher) Verify(b storage.Blob, dst []byte) (raw []byte, err error) {
 	return raw, nil
 }
 
+// Slice returns the wanted blocks of a chunk with their proof, or ErrCorrupt. It may decompress into scratch. The proof has the
+// hashes of all other blocks, so verifying the slice verifies the chunk without hashing those again.
+func (h *Hasher) Slice(b storage.Blob, wanted slicing.Mask, scratch []byte) (storage.Blob, error) {
+	raw, err := h.codec.Decompress(b, scratch)
+	if err != nil {
+		return b, err
+	}
+	slice := h.chunks.Cut(b.Ref, raw, wanted)
+	_, err = h.chunks.Verify(slice, wanted)
+	return slice, err
+}
+
 func corrupt(r storage.Ref, format string, args ...any) error {
 	return fmt.Errorf("blob %s %s: %w", r, fmt.Sprintf(format, args...), storage.ErrCorrupt)
 }

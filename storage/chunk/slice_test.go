@@ -44,6 +44,24 @@ func TestSlicesMatchTheDigestOfTheirChunk(t *testing.T) {
 	}
 }
 
+func TestSlicingFindsDamageAnywhereInAChunk(t *testing.T) {
+	h, raw := New(testKey), text(1, 70_000)
+	blob, wanted := h.Seal(storage.Chunk, raw, nil), slicing.Mask(1)
+	if got, err := h.Slice(blob, wanted, nil); err != nil || !bytes.Equal(got.Data, h.SliceKey().Cut(blob.Ref, raw, wanted).Data) {
+		t.Fatalf("an intact chunk gives %d bytes and %v", len(got.Data), err)
+	}
+	for name, damaged := range map[string][]byte{
+		"in the slice": append([]byte{^raw[0]}, raw[1:]...),
+		"beside it":    append(slices.Clone(raw[:len(raw)-1]), ^raw[len(raw)-1]),
+		"too short":    raw[:100],
+	} {
+		blob.Form, blob.Data = storage.Raw, damaged
+		if got, err := h.Slice(blob, wanted, nil); !errors.Is(err, storage.ErrCorrupt) || got.Ref != blob.Ref {
+			t.Errorf("%s: got %v and %v", name, got.Ref, err)
+		}
+	}
+}
+
 func TestSliceFormat(t *testing.T) {
 	h, raw := New([32]byte{1}), bytes.Repeat([]byte("slice"), 1500)
 	golden.Format(t, "testdata/slice-v1.golden", h.SliceKey().Cut(h.Chunk(raw), raw, 1<<2|1<<7).Data)
