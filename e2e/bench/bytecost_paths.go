@@ -53,7 +53,7 @@ func (r *release) provide(ctx context.Context, w trainbench.Workload, hubCache f
 		if set, err = trainbench.NewDataset(w); err != nil {
 			return job, nil, err
 		}
-		if err := r.copyIn(ctx, set); err != nil {
+		if err := r.copyIn(ctx, func(dir string) error { return writeUnsynced(ctx, set, dir) }); err != nil {
 			return job, nil, err
 		}
 		r.sets[w.Name] = set
@@ -65,14 +65,19 @@ func (r *release) provide(ctx context.Context, w trainbench.Workload, hubCache f
 	return job, set, r.bed.RestartCold(ctx, size)
 }
 
-// copyIn writes a data set through a mount, as cp would. An fsync for each file would make the packs unusually small.
-func (r *release) copyIn(ctx context.Context, set *trainbench.Dataset) error {
+// copyIn calls write with a mount beside the hub, and waits until the hub has what was written.
+func (r *release) copyIn(ctx context.Context, write func(dir string) error) error {
 	n, err := r.bed.StartSpoke(ctx, testbed.SpokeConfig{Protocol: "fuse", Cache: trainbench.MinCache})
 	if err != nil {
 		return err
 	}
-	err = each(ctx, 4, len(set.Files), func(_ context.Context, _, i int) error {
-		name := filepath.Join(n.Address, set.Name, set.Files[i].Path)
+	return errors.Join(write(n.Address), (&process{admin: n.Admin}).settled(ctx), n.Stop())
+}
+
+// writeUnsynced writes a data set as cp would. An fsync for each file would make the packs unusually small.
+func writeUnsynced(ctx context.Context, set *trainbench.Dataset, dir string) error {
+	return each(ctx, 4, len(set.Files), func(_ context.Context, _, i int) error {
+		name := filepath.Join(dir, set.Name, set.Files[i].Path)
 		if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
 			return err
 		}
@@ -80,7 +85,6 @@ func (r *release) copyIn(ctx context.Context, set *trainbench.Dataset) error {
 		_, err := set.Files[i].Reader().ReadAt(data, 0)
 		return errors.Join(err, os.WriteFile(name, data, 0o644))
 	})
-	return errors.Join(err, (&process{admin: n.Admin}).settled(ctx), n.Stop())
 }
 
 // atSite starts cold nodes and runs work at each in turn. It returns the cost of the last run. work returns its bytes.
@@ -158,7 +162,7 @@ func (j realJob) measure(r *release, ctx context.Context) (byteCost, error) {
 		return byteCost{}, err
 	}
 	job.Epochs = 3
-	spoke := testbed.SpokeConfig{Link: "60ms,2gbit", Cache: trainbench.CacheSize(set, trainCache), Protocol: j.protocol}
+	spoke := testbed.SpokeConfig{Link: realLink, Cache: trainbench.CacheSize(set, trainCache), Protocol: j.protocol}
 	return r.runJob(ctx, job, set, spoke)
 }
 

@@ -186,7 +186,7 @@ func (e *everydayRun) onJuiceFS(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, redis.kill()) }()
-	link, err := newRelays()
+	link, err := newRelays(trainLink)
 	if err != nil {
 		return err
 	}

@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"time"
 
 	"github.com/spokefs/spokefs/internal/bench/testbed"
 	"github.com/spokefs/spokefs/internal/bench/trainbench"
@@ -15,9 +14,8 @@ import (
 
 const (
 	trainLink  = "60ms,256mbit"
-	trainCache = 0.3 // of the data set
-	// slowEpoch ends an epoch of a system that is compared with; the table marks those.
-	slowEpoch = 2 * time.Minute
+	realLink   = "60ms,2gbit" // for a job at the rate of a real accelerator
+	trainCache = 0.3          // of the data set
 )
 
 // training is one run of the step "train": the reference job, with all data in one MinIO.
@@ -47,8 +45,7 @@ func (b *bench) train(ctx context.Context) (err error) {
 		return err
 	}
 	t.table = &table{
-		title: fmt.Sprintf("Training: the reference job, %d files, link %s, data in MinIO, seed %d (* cut short)",
-			w.Files, trainLink, t.job.Seed),
+		title: fmt.Sprintf("Training: the reference job, %d files, link %s, data in MinIO, seed %d", w.Files, trainLink, t.job.Seed),
 		heads: []string{"storage, order, cache", "AU %, epoch 1", "AU %, epoch 2",
 			"hit ratio, epoch 2", "WAN MB, epoch 1", "WAN MB, epoch 2"},
 	}
@@ -56,37 +53,22 @@ func (b *bench) train(ctx context.Context) (err error) {
 	if err := t.set.WriteTo(ctx, t.work, nil); err != nil {
 		return err
 	}
-	if err := t.measure(ctx, "local disk", t.work); err != nil {
+	local, err := t.job.Run(ctx, t.set, trainbench.DirTarget("local disk", t.work), trainbench.RunOptions{})
+	if err != nil {
 		return err
 	}
+	t.add(local.Name, local)
 	if t.store, err = t.startMinIO(ctx, minio, t.work); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, t.store.server.kill()) }()
-	if b.cfg.Peers {
-		if err := errors.Join(t.rcloneMount(ctx), t.juiceMount(ctx)); err != nil {
-			return err
-		}
-	}
 	return t.spokes(ctx)
-}
-
-// measure runs the job on a directory that holds the data set.
-func (t *training) measure(ctx context.Context, name, dir string) error {
-	t.say("training: %s", name)
-	row, err := t.job.Run(ctx, t.set, trainbench.DirTarget(name, dir), trainbench.RunOptions{Limit: slowEpoch})
-	if err == nil {
-		t.add(name, row)
-	}
-	return err
 }
 
 func (t *training) add(name string, row trainbench.Row) {
 	cells := []string{"", "", "–", "–", "–"}
 	for i, e := range row.Epochs {
-		if cells[i] = number(100 * e.AU); e.CutShort() {
-			cells[i] += " *"
-		}
+		cells[i] = number(100 * e.AU)
 		if e.HitRatio != nil && i == 1 {
 			cells[2] = number(*e.HitRatio)
 		}

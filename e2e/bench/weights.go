@@ -38,7 +38,7 @@ func (b *bench) weights(ctx context.Context) error {
 
 // saveAtPeers returns the MB/s of JuiceFS and rclone over the same link, or 0 for one that is absent.
 func (t *transfers) saveAtPeers(ctx context.Context, files []payload) (juice, rclone float64, err error) {
-	link, err := newRelays()
+	link, err := newRelays(trainLink)
 	if err != nil || !t.cfg.Peers {
 		return 0, 0, err
 	}

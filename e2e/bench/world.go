@@ -27,7 +27,7 @@ type Config struct {
 	Keep   bool          // leave the folder
 	Log    io.Writer     // what is under way
 	// Steps are of "in", "juicefs", "voters", "near", "far", "write", "weights", "overflow", "tar", "link", "memory", "creates",
-	// "unpack", "cost", "train", "everyday", "import". Empty means all of these. The step "cpu" runs only if it is named.
+	// "unpack", "cost", "train", "everyday", "import". Empty means all of these. "headline" and "cpu" run only if they are named.
 	Steps []string
 	Peers bool // compare with other servers where they are installed
 	// GoNFS is a program "gonfs ADDR DIR", a go-nfs server to compare with; empty: none.
@@ -37,6 +37,9 @@ type Config struct {
 	// Paths are what the step "cpu" measures, and Turns how often. Empty means all paths that have a target.
 	Paths []string
 	Turns int
+	// Loader is the command for deploy/python/benchmarks/loaders.py, which the step "headline" runs. Chart is the file that it draws.
+	Loader []string
+	Chart  string
 }
 
 // portal is the name of the namespace, portal and bucket.
@@ -67,7 +70,7 @@ type bench struct {
 }
 
 // ownHub lists the steps that start their own hub.
-var ownHub = []string{"cost", "voters", "write", "weights", "overflow", "link", "train", "everyday", "import", "cpu"}
+var ownHub = []string{"cost", "voters", "write", "weights", "overflow", "link", "train", "everyday", "import", "headline", "cpu"}
 
 // Run measures everything and leaves nothing behind.
 func Run(ctx context.Context, cfg Config) (r *Report, err error) {
@@ -100,6 +103,11 @@ func Run(ctx context.Context, cfg Config) (r *Report, err error) {
 			continue
 		}
 		if err := s.run(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if slices.Contains(cfg.Steps, "headline") {
+		if err := b.headline(ctx); err != nil {
 			return nil, err
 		}
 	}

@@ -1,5 +1,5 @@
 # The measurements behind the manual's figures. The Makefile includes this file.
-.PHONY: bench bench-cpu bench-sftp bench-nfs bench-congestion bench-encryption bench-tenants bench-standby bench-audit
+.PHONY: bench bench-headline bench-cpu bench-sftp bench-nfs bench-congestion bench-encryption bench-tenants bench-standby bench-audit
 .PHONY: prefetch loaders loaders-tensorflow loaders-jax loaders-nfs
 .PHONY: link slope first-copy site index cachescale import importdir exportscale busy namespace scale
 LINK ?= 150ms,1gbit
@@ -24,6 +24,11 @@ bench: build bin/spokefs-$(BASELINE) ## run the benchmarks and update docs/bench
 	$(GO) build -trimpath -o bin/bench ./e2e/bench/run
 	tools=$$(e2e/tools.sh bench) && eval "$$tools" && ./bin/bench -scale $(SCALE) -gonfs bin/gonfs -baseline bin/spokefs-$(BASELINE) \
 		$(if $(filter 1,$(SCALE)),-page docs/benchmarks/reads-and-writes.md) $(BENCH)
+
+bench-headline: build ## run the README's PyTorch job on spokefs, rclone and JuiceFS, and draw its chart (as root; a trial: SCALE=0.15)
+	$(GO) build -trimpath -o bin/bench ./e2e/bench/run
+	tools=$$(e2e/tools.sh bench) && eval "$$tools" && ./bin/bench -steps headline -scale $(SCALE) \
+		$(if $(filter 1,$(SCALE)),-chart docs/images/train.svg) $(BENCH)
 
 bench-cpu: build bin/spokefs-$(CPU_BASELINE) ## compare each path's CPU time per byte with release 0.3.0 (a trial: SCALE=0.2 BENCH="-turns 1")
 	$(GO) build -trimpath -o bin/bench ./e2e/bench/run

@@ -31,7 +31,7 @@ var (
 	sampleSize = flag.Int("size", 110_000, "bytes in each of those samples")
 	demand     = flag.Float64("rate", 14e6, "bytes per second that a job of full size wants")
 	jobOptions = flag.String("job", "", "options for benchmarks/loaders.py, such as '--seed=7 --workers=8 --ranks=4 --batch=32'")
-	beside     = flag.String("beside", "local", "further runs of each job of full size: any of 'local,off,rclone'")
+	beside     = flag.String("beside", "local", "further runs of each job of full size: any of 'local,off'")
 )
 
 // objects is the kind of data set that is read through S3.
@@ -240,13 +240,8 @@ func (b *loaderBench) check(t *testing.T, job loaderJob) {
 			t.Logf("prefetch off, epoch %d: %.1f s, AU %.0f, hit ratio %.2f", i+1, r.seconds, r.busy, job.hitRatio(r))
 		}
 	}
-	if kind == objects { // the other columns have no S3
+	if kind == objects { // the local disk has no S3
 		return
-	}
-	if b.rate > 0 && strings.Contains(*beside, "rclone") {
-		for i, r := range b.run(t, job, b.rcloneMount(t, kind, int64(job.cache*used)), nil) {
-			t.Logf("rclone mount, epoch %d: %.1f s, AU %.0f", i+1, r.seconds, r.busy)
-		}
 	}
 	if b.rate > 0 && strings.Contains(*beside, "local") {
 		job.hits = job.hits[:1]

@@ -19,9 +19,20 @@ const (
 	lineHeight = 18
 )
 
-// WriteSVG draws AU per row and epoch as a bar chart. It has its own background, so that it is
-// legible on light and dark pages.
+// Chart is a bar chart of AU per row and epoch.
+type Chart struct {
+	Setting   []string // lines below the title
+	Rows      []Row
+	Highlight string // rows whose name contains it stand out
+}
+
+// WriteSVG draws the report as a Chart.
 func (r *Report) WriteSVG(out io.Writer) error {
+	return Chart{Setting: r.setting(), Rows: r.Rows, Highlight: prefetchOn}.WriteSVG(out)
+}
+
+// WriteSVG draws the chart on its own background, so that it is legible on light and dark pages.
+func (c Chart) WriteSVG(out io.Writer) error {
 	const title, ink, faint = "Accelerator utilisation (higher is better)", "#1f2328", "#59636e"
 	var b strings.Builder
 	text := func(x, y, size int, color, attrs, s string) {
@@ -30,13 +41,13 @@ func (r *Report) WriteSVG(out io.Writer) error {
 	y := margin + 14
 	text(margin, y, 17, ink, ` font-weight="bold"`, title)
 	y += 4
-	for _, line := range r.setting() {
+	for _, line := range c.Setting {
 		y += lineHeight
 		text(margin, y, 12, faint, "", line)
 	}
 	top := y + 18
 	bottom := top + rowGap
-	for _, row := range r.Rows {
+	for _, row := range c.Rows {
 		bottom += len(row.Epochs)*barPitch + rowGap
 	}
 	bottom -= barPitch - barHeight
@@ -46,9 +57,9 @@ func (r *Report) WriteSVG(out io.Writer) error {
 		text(x, bottom+16, 11, faint, ` text-anchor="middle"`, fmt.Sprintf("%d %%", percent))
 	}
 	y = top + rowGap
-	for _, row := range r.Rows {
+	for _, row := range c.Rows {
 		color, weight := "#9aa4af", ""
-		if strings.Contains(row.Name, prefetchOn) {
+		if strings.Contains(row.Name, c.Highlight) {
 			color, weight = "#0969da", ` font-weight="bold"`
 		}
 		text(margin, y+len(row.Epochs)*barPitch/2+3, 14, ink, weight, row.Name)
@@ -57,7 +68,7 @@ func (r *Report) WriteSVG(out io.Writer) error {
 			if e.CutShort() {
 				label += " *"
 			}
-			if r.Job != nil {
+			if len(row.Epochs) > 1 {
 				text(plotLeft-8, y+14, 11, faint, ` text-anchor="end"`, fmt.Sprintf("epoch %d", i+1))
 			}
 			fmt.Fprintf(&b, "<rect x=\"%d\" y=\"%d\" width=\"%d\" height=\"%d\" rx=\"2\" fill=%q/>\n", plotLeft, y, width, barHeight, color)
@@ -67,7 +78,7 @@ func (r *Report) WriteSVG(out io.Writer) error {
 		y += rowGap
 	}
 	height := bottom + 16 + margin
-	if r.cutShort() {
+	if cutShort(c.Rows) {
 		text(margin, height-4, 11, faint, "", "* Measured over the first part of the epoch.")
 		height += 14
 	}

@@ -60,8 +60,8 @@ func (e *Epoch) setTimes(compute, stall, firstWait, total time.Duration) {
 // CutShort reports whether a time limit ended the epoch early.
 func (e Epoch) CutShort() bool { return e.Steps < e.TotalSteps }
 
-func (r *Report) cutShort() bool {
-	for _, row := range r.Rows {
+func cutShort(rows []Row) bool {
+	for _, row := range rows {
 		for _, e := range row.Epochs {
 			if e.CutShort() {
 				return true
@@ -132,7 +132,7 @@ func (r *Report) WriteText(out io.Writer) error {
 			}
 		}
 	}
-	if r.cutShort() {
+	if cutShort(r.Rows) {
 		fmt.Fprintln(w, "An epoch that was cut short is an estimate, and so are those after it; --off-limit 0 runs them in full.")
 	}
 	return w.Flush()
