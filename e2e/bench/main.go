@@ -39,7 +39,7 @@ func Main() int {
 	flag.BoolVar(&cfg.Keep, "keep", false, "keep the working directory")
 	page := flag.String("page", "", "Markdown `file` in which to replace the results between the bench markers")
 	steps := flag.String("steps", "", "comma-separated `steps` to run: in, juicefs, voters, near, far, write, "+
-		"weights, overflow, tar, link, memory, creates, unpack, cost, train, everyday, import, headline, cpu (default: all but the last two)")
+		"weights, overflow, tar, link, memory, creates, unpack, cost, train, everyday, import, headline, cpu (default: up to import)")
 	python := flag.String("python", debianPython, "a `program` with PyTorch, for the step headline")
 	flag.StringVar(&cfg.Chart, "chart", "bin/train.svg", "the `file` that the step headline draws")
 	flag.IntVar(&cfg.Turns, "turns", 5, "how often the step cpu measures each path")
