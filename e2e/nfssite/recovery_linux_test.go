@@ -31,3 +31,30 @@ func TestInterruptedRecoveryKeepsAllLocks(t *testing.T) {
 		s.want("a second holder of "+name, s.tryLock(s.nodes[0], name), errDenied)
 	}
 }
+
+// The client's own node is healthy, but the client loses its connection while a change waits for a dead node.
+func TestReadersGoOnAfterANewConnection(t *testing.T) {
+	t.Parallel()
+	s := openSite(t, time.Minute, 2, harness.Spec{Config: withNFS})
+	b := s.startBalancer()
+	b.use(s.nodes[0])
+	m := s.lan.Machine(t)
+	must(t, m.Boot())
+	m.Run(fmt.Sprintf("mount -t nfs %s:/main /mnt && echo text | tee /mnt/sample /mnt/cached", b.at.Addr))
+	_, err := s.dial(s.nodes[1]).Get("cached")
+	must(t, err)
+	s.nodes[1].Kill()
+	m.Run("chmod 600 /mnt/cached & waiting=$!")
+	harness.Eventually(t, "the change waits", func() error {
+		_, err := m.Try("grep -q setattr /proc/$waiting/stack")
+		return err
+	})
+	b.use()
+	b.use(s.nodes[0])
+	m.Run("cat /mnt/sample /mnt/sample /mnt/sample")
+	if s.world.Hub.Logged("session expired") {
+		t.Error("the reader has waited for the dead node")
+	}
+	start(s, s.nodes[1])
+	m.Run("wait $waiting")
+}

@@ -55,6 +55,7 @@ type backChannel struct {
 	minor   uint32
 	target  atomic.Pointer[rpc.CallbackTarget]
 	conn    atomic.Pointer[rpc.Conn]
+	missed  bool // the last callback found no connection; clientState.mu guards it
 
 	turn     chan struct{} // semaphore; capacity 1
 	sequence uint32        // of the last call that the client has accepted; it belongs to whoever has the turn
@@ -72,6 +73,13 @@ func (b *backChannel) broken() bool {
 	return c != nil && c.Ctx.Err() != nil
 }
 
+// shouldAskLocked reports whether a reply should ask the client for another connection. Linux then sends nothing until all its
+// requests have ended, and one of them may be waiting for a dead node's lease. So a client with other requests is asked only
+// when a callback needs the connection.
+func (b *backChannel) shouldAskLocked(otherRequests bool) bool {
+	return b.broken() && (b.missed || !otherRequests)
+}
+
 // backChannelLocked returns a working back channel of a client, or nil.
 func (cs *clientState) backChannelLocked(c *state4.Client) *backChannel {
 	for _, s := range c.Sessions() {
@@ -87,6 +95,9 @@ func (cs *clientState) backChannelLocked(c *state4.Client) *backChannel {
 func (cs *clientState) callBack(ctx context.Context, c *state4.Client, op []byte) error {
 	cs.lock()
 	b := cs.backChannelLocked(c)
+	for _, s := range c.Sessions() {
+		cs.backs[s].missed = b == nil
+	}
 	cs.unlock()
 	if b == nil {
 		return errNoBackChannel

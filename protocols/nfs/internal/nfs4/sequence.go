@@ -52,7 +52,7 @@ func (cs *clientState) wakeSlotLocked(r state4.Request) {
 
 func (c *compound) sequence(ctx context.Context) (err error) {
 	id := state4.RequestID{Session: decodeSessionID(&c.In), Sequence: c.In.Uint32(), Slot: c.In.Uint32()}
-	c.In.Uint32() // the highest slot in use
+	highestInUse := c.In.Uint32()
 	c.mustKeep = c.In.Bool()
 	if c.In.Bad {
 		return errBadXDR
@@ -72,7 +72,7 @@ func (c *compound) sequence(ctx context.Context) (err error) {
 	c.visit = cs.visits[c.client]
 	c.gathered = c.visit.gathered
 	var flags uint32
-	if cs.backs[session].broken() {
+	if cs.backs[session].shouldAskLocked(highestInUse > 0) {
 		flags |= v4.SEQ4_STATUS_CB_PATH_DOWN_SESSION
 	}
 	if c.client.HasRevoked() {
