@@ -1,5 +1,6 @@
 """Makes every DataLoader of a process submit its order."""
 
+import contextlib
 import importlib.abc
 import importlib.machinery
 import importlib.util
@@ -7,7 +8,7 @@ import logging
 import os
 import sys
 import weakref
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from types import ModuleType
 from typing import Any, TypeVar
 
@@ -16,6 +17,7 @@ from ._notice import notify
 from ._rehearsal import chain
 from ._sampler import PlannedSampler
 from ._scout import Epoch, NoPlan, Part, Scout
+from ._workers import Workers
 
 T = TypeVar("T")
 
@@ -86,6 +88,22 @@ def _patch(module: ModuleType) -> None:
         return sampler if iterable else planned[loader]
 
     module.DataLoader._index_sampler = _IndexSampler(index_sampler)
+    with contextlib.suppress(AttributeError):
+        _watch_workers(module._MultiProcessingDataLoaderIter)
+
+
+def _watch_workers(iterator_class: Any) -> None:
+    """Tells the sampler how the workers were seeded, just before an epoch asks for its first indices."""
+    original = iterator_class._reset
+
+    def reset(self: Any, loader: Any, *args: Any, **kwargs: Any) -> Any:
+        with contextlib.suppress(AttributeError):
+            fresh = kwargs.get("first_iter") and getattr(loader, "in_order", True)
+            if fresh and isinstance(self._index_sampler, _Foreseen):
+                self._index_sampler._workers = Workers(loader.num_workers, self._base_seed, loader.worker_init_fn)
+        return original(self, loader, *args, **kwargs)
+
+    iterator_class._reset = reset
 
 
 class _Foreseen(PlannedSampler[T]):
@@ -97,6 +115,8 @@ class _Foreseen(PlannedSampler[T]):
         self._warned = warned
         self._checked = False
         self._early: list[int] = []
+        self._workers: Workers | None = None
+        self._too_slow = False  # to foresee the workers' draws
         # This is in warned once a scout has failed, so that the next epoch's loader does not wait for another.
         self._failed = repr([id(data), type(data), *map(type, chain(sampler))])
 
@@ -110,7 +130,7 @@ class _Foreseen(PlannedSampler[T]):
         return self._locate is not None and all(map(_is_safe_to_copy, chain(self.sampler)))
 
     def _foresee(self, source: Iterator[T]) -> Iterator[T]:
-        scout = None if self._failed in self._warned else self._start_scout(source)
+        scout = None if self._failed in self._warned else self._start_scout(source, self._next_epoch)
         if scout is None or self._failed in self._warned:
             yield from super()._foresee(source) if self._can_copy() else _unclosed(source)
             return
@@ -120,11 +140,14 @@ class _Foreseen(PlannedSampler[T]):
                     scout.cancel()
                     self._give_up(NoPlan("order", "the sampler's order depends on what the job does meanwhile"))
                 yield item
+                if scout.overtaken and not self._too_slow:
+                    self._too_slow = True
+                    scout = self._start_scout(source, list) or scout
         except BaseException:  # the job has left the epoch
             scout.cancel()
             raise
 
-    def _start_scout(self, source: Iterator[T]) -> Scout | None:
+    def _start_scout(self, source: Iterator[T], upcoming: Callable[[], list[T] | None]) -> Scout | None:
         if os.environ.get("SPOKEFS_NO_FORK") or not _sandbox.available():
             if not self._can_copy():
                 self._give_up(NoPlan("failed", "no confined copy of the loader may run; use spokefs.PlannedSampler"))
@@ -133,7 +156,8 @@ class _Foreseen(PlannedSampler[T]):
             self._pending.cancel()
         self.wait(_sampler._PATIENCE)
         early, self._early = self._early, []
-        epoch = Epoch(source, self._batched, self._files, self._locate, self._checked, early, self._next_epoch() or [])
+        workers, self._workers = None if early or self._too_slow else self._workers, None
+        epoch = Epoch(source, self._batched, self._files, self._locate, self._checked, early, upcoming() or [], workers)
         try:
             scout = Scout(epoch, self._deliver_part, self._give_up)
         except OSError as error:

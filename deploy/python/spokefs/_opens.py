@@ -8,9 +8,12 @@ from typing import Any
 
 from ._channels import remote_devices
 from ._sandbox import intercept_opens, memory_file
+from ._workers import Draws, Workers
 
 # One sample in so many is loaded to its end, in case it has more files than the ones before.
 _CHECK_EVERY = 32
+# How often one sample is loaded to see whether it draws its files. It may have only a few to choose from.
+_REPEATS = 8
 # A larger file counts as a sample only if at least half of it is read. Otherwise it is a shard.
 _SMALL_FILE = 4 << 20
 _MAX_STAND_INS, _MAX_STAND_IN = 16, 64 << 20
@@ -21,6 +24,8 @@ class Opens:
     """Locates samples without reading their files: an open gets a copy of an earlier file, and the last one fails."""
 
     def __init__(self, data: Any) -> None:
+        self.draws: Draws | None = None
+        """Set if samples draw files, and must be located with these generators."""
         self._data = data
         self._opened: list[str] | None = None  # while a sample is being loaded
         self._stop_at: int | None = None
@@ -34,7 +39,7 @@ class Opens:
         self._previous: list[str] = []
         intercept_opens(self._redirect)
 
-    def learn(self, first: Any, second: Any) -> list[str]:
+    def learn(self, first: Any, second: Any, workers: Workers | None) -> list[str]:
         """Really loads two samples, and returns the files that only the second has on a network mount."""
         earlier, before = set(self._load(first)), _bytes_read()
         opened = self._load(second)
@@ -48,12 +53,30 @@ class Opens:
         self._tops = tuple({_top(path, main.st_dev) for path in own})
         self._shared = earlier.intersection(opened)
         self._keep_stand_ins(own)
-        again = self._load(second)
-        differs = [i for i, (path, other) in enumerate(zip(own, again, strict=False)) if path != other]
+        repeats = self._repeat(second, len(own))
+        differs = [i for again in repeats for i, path in enumerate(again[: len(own)]) if path != own[i]]
         self._random, self._count = bool(differs), min(differs, default=len(own))
-        return own[: self._count]
+        if self._random and workers:
+            with contextlib.suppress(Exception):  # the job's worker_init_fn may fail here
+                self.draws = self._foresee_draws(second, len(own), workers)
+        return [path for paths in (own, *repeats) for path in paths] if self.draws else own[: self._count]
+
+    def _repeat(self, index: Any, files: int) -> list[list[str]]:
+        return [self._load(index, files) for _ in range(_REPEATS)]
+
+    def _foresee_draws(self, index: Any, files: int, workers: Workers) -> Draws | None:
+        """Returns None unless the workers' seeds alone decide which files a sample draws."""
+        outcomes = []
+        for draws in Draws(workers, self._data), Draws(workers, self._data):
+            with draws.next_batch():
+                outcomes.append(self._repeat(index, files))
+        return Draws(workers, self._data) if outcomes[0] == outcomes[1] else None
 
     def __call__(self, index: Any) -> list[str]:
+        if self.draws:  # what it draws after its last open decides the next sample's files
+            paths = self._load(index)
+            self._keep_stand_ins(paths)
+            return paths
         self._loaded += 1
         whole = self._retries or self._loaded % _CHECK_EVERY == 0 and not self._random
         paths = self._load(index, None if whole else self._count)

@@ -49,17 +49,26 @@ def rehearse(sampler: Any, source: Any, data: object) -> Iterator[Any]:
     yield from twin
 
 
+def save_generators(only_torch: bool = False) -> Callable[[], object]:
+    """Returns a function that puts the global generators back into their present states."""
+    saved: list[tuple[Callable[[Any], object], Any]] = []
+    if torch := sys.modules.get("torch"):
+        saved.append((torch.set_rng_state, torch.get_rng_state()))
+    if not only_torch:
+        saved.append((random.setstate, random.getstate()))
+        if numpy := sys.modules.get("numpy"):
+            saved.append((numpy.random.set_state, numpy.random.get_state()))
+    return lambda: [restore(state) for restore, state in saved]
+
+
 @contextlib.contextmanager
 def keeping_generators(only_torch: bool = False) -> Iterator[None]:
     """Puts back the global generators afterwards. That also undoes other threads' draws."""
-    with contextlib.ExitStack() as undo:
-        if torch := sys.modules.get("torch"):
-            undo.callback(torch.set_rng_state, torch.get_rng_state())
-        if not only_torch:
-            undo.callback(random.setstate, random.getstate())
-            if numpy := sys.modules.get("numpy"):
-                undo.callback(numpy.random.set_state, numpy.random.get_state())
+    restore = save_generators(only_torch)
+    try:
         yield
+    finally:
+        restore()
 
 
 def undoing_draws(sampler: Any, source: object) -> contextlib.AbstractContextManager[None]:

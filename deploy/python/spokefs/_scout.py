@@ -22,6 +22,7 @@ from ._plans import MAX_ENTRIES, Range
 from ._reads import Reads
 from ._rehearsal import keeping_generators
 from ._sandbox import confine
+from ._workers import Draws, Workers
 
 # The scout is given up if one plan takes this many seconds.
 _TIMEOUT = 120
@@ -47,6 +48,7 @@ class Part:
     places: list[Place] = field(default_factory=list)
     early: bool = False  # it is the start of the next epoch
     traced: bool = False  # the places come from opens or reads
+    drawn: bool = False  # they include the files that the workers will draw
 
 
 @dataclass
@@ -60,6 +62,8 @@ class Epoch:
     checked: bool  # an earlier scout has found no more files than locate does
     announced: list[int]  # the marks of a part that was submitted early
     upcoming: list[Any]  # the start of the next epoch
+    workers: Workers | None  # None unless their generators are freshly seeded
+    draws: Draws | None = None
 
     def indices(self, item: Any) -> list[Any]:
         return list(item) if self.batched or isinstance(item, list) else [item]
@@ -84,7 +88,7 @@ class Epoch:
         while (part := self._part(items, locate, seconds)).marks:
             yield part
             seconds = _LATER_SECONDS
-        if self.upcoming:
+        if self.upcoming and not self.draws:  # the next workers have no seeds yet
             part = self._part(iter(self.upcoming), locate, _LATER_SECONDS)
             part.early = True
             yield part
@@ -107,7 +111,8 @@ class Epoch:
         if not self.checked and inside < SMALL_VALUE:
             opens = Opens(self.data)
             files = {os.path.realpath(place) for place in named if isinstance(place, str | os.PathLike)}
-            if not files.issuperset(map(os.path.realpath, opens.learn(first, second))):
+            if not files.issuperset(map(os.path.realpath, opens.learn(first, second, self.workers))):
+                self.draws = opens.draws
                 return opens
         if self.locate is None:
             if (reads := Reads(self.data)).learn(indices):
@@ -117,10 +122,11 @@ class Epoch:
         return self.locate
 
     def _part(self, items: Iterator[Any], locate: Locator, seconds: float) -> Part:
-        part, began = Part(traced=locate is not self.locate), time.monotonic()
+        part, began = Part(traced=locate is not self.locate, drawn=bool(self.draws)), time.monotonic()
         for item in items:
             part.marks.append(self.mark(item))
-            part.places += (place for index in self.indices(item) for place in locate(index))
+            with self.draws.next_batch() if self.draws else contextlib.nullcontext():
+                part.places += (place for index in self.indices(item) for place in locate(index))
             allowed = seconds if len(part.places) >= _MIN_ENTRIES else _LATER_SECONDS
             if len(part.places) >= MAX_ENTRIES or time.monotonic() - began > allowed:
                 break
@@ -134,6 +140,8 @@ class Scout(threading.Thread):
         super().__init__(daemon=True, name="spokefs")
         self.ready = threading.Event()
         """Set once the first part has been delivered, or none will be."""
+        self.overtaken = False
+        """Set if it has stopped because the workers load whole samples faster than it does."""
         self._epoch, self._deliver, self._fail = epoch, deliver, fail
         self._position = 0  # of the job
         self._foreseen: collections.deque[tuple[int, list[int]]] = collections.deque(maxlen=2)
@@ -165,6 +173,9 @@ class Scout(threading.Thread):
                 if self._cancelled:
                     break
                 start, end = end, end + len(part.marks)
+                if part.drawn and start > 0 and self._position > end:
+                    self.overtaken = True
+                    break
                 self._foreseen.append((start, part.marks))
                 self._deliver(part)
                 self.ready.set()

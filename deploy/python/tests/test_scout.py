@@ -26,6 +26,7 @@ from torch.utils.data import DataLoader, IterableDataset
 
 import spokefs
 from spokefs import _notice, _sampler, _scout
+from spokefs._workers import Workers
 from tests.test_sampler import MOUNT
 
 ROOT, SAMPLES, JOB = MOUNT / "scouted", 40, os.getpid()
@@ -93,6 +94,22 @@ def train(data: Data) -> list[list[int]]:
     return orders
 
 
+class Drawing(Data):
+    """Opens an image and the label that load draws, and returns their paths."""
+
+    def __getitem__(self, i: int) -> Any:
+        paths = [image(i), label(self.load(i) % SAMPLES)]
+        for path in paths:
+            open(path).close()
+        random.random()  # as an augmentation does
+        return paths
+
+
+def draw_from_all(i: int) -> int:
+    """Different samples among the first eight never draw the same label, which would count as a file that all read."""
+    return i % 8 + 8 * (random.randrange(5) + np.random.randint(5) + int(torch.randint(5, ())))
+
+
 def in_scout(effect: Callable[[], object]) -> Data:
     return Data(lambda i: (os.getpid() == JOB or effect(), np.load(image(i))))
 
@@ -138,6 +155,42 @@ class ScoutTest(unittest.TestCase):
                     want = train(data)
                 self.assertEqual(train(data), want)
                 self.assertEqual(self.plans(), [[file(i) for i in order for file in files] for order in want])
+
+    def test_files_that_the_workers_draw(self) -> None:
+        own = random.Random(1)
+        for name, draw, options, foreseen in (
+            ("global generators", draw_from_all, {}, (True, True)),
+            ("worker_init_fn", draw_from_all, {"worker_init_fn": np.random.seed}, (True, True)),
+            ("persistent workers", draw_from_all, {"persistent_workers": True}, (True, False)),
+            ("a generator of its own", lambda i: i % 8 + 8 * own.randrange(5), {}, (False,)),
+        ):
+            with self.subTest(name), self.assertNoLogs("spokefs"):
+                for seed in (random.seed, np.random.seed, torch.manual_seed):
+                    seed(1)
+                loader = DataLoader(Drawing(draw), 3, num_workers=2, collate_fn=list, **options)
+                for whole in foreseen:
+                    opened = [path for batch in loader for paths in batch for path in paths]
+                    loader._index_sampler.wait()
+                    self.assertEqual(self.plans(), [opened if whole else opened[::2]])
+
+    def test_a_scout_that_is_overtaken_leaves_the_draws_out(self) -> None:
+        overtaken, receive = threading.Event(), _scout.Scout._receive
+        sampler = DataLoader(Drawing(draw_from_all), batch_size=None)._index_sampler
+        sampler._workers = Workers(1, 1, None)
+
+        def slowly(scout: _scout.Scout) -> _scout.Part | None:
+            if scout.ready.is_set():
+                overtaken.wait()
+            return receive(scout)
+
+        with mock.patch.object(_scout, "MAX_ENTRIES", 16), mock.patch.object(_scout.Scout, "_receive", slowly):
+            indices = iter(sampler)
+            order = list(itertools.islice(indices, 24))
+            overtaken.set()
+            sampler.wait()
+            self.assertEqual([*order, *indices], list(range(SAMPLES)))
+            sampler.wait()
+        self.assertEqual(self.plans()[1:], [list(map(image, range(24, SAMPLES)))])
 
     def test_samples_inside_a_file_of_any_format(self) -> None:
         path, size = f"{ROOT}/all.zip", 5000
