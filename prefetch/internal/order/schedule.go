@@ -20,7 +20,7 @@ type Schedule struct {
 	tolerance int
 	span      int // over how many positions the visits were spread when the order was found; 0 for a plan
 	next      int // first position not yet offered by Peek
-	start     int // where the job was first seen
+	start     int // where the job was first seen, or the first position that Pass has not given up
 	matched   int
 	misses    uint32 // one bit per recent visit that no schedule explained
 	dormant   bool
@@ -199,10 +199,29 @@ func (s *Schedule) skipped(pos int) bool {
 	return pos < s.start || s.span > 0 && pos < int(s.at)-2*s.span
 }
 
+// Pass gives up the first position, and returns its file, if both the job and a visit at pos are more than lag visits beyond it.
+// A late visit still matches.
+func (s *Schedule) Pass(pos, lag int) (file int32, ok bool) {
+	if s.start >= min(pos, int(s.at))-lag*int(s.ranks.step()) {
+		return 0, false
+	}
+	s.start++
+	return s.files[s.start-1], true
+}
+
+// wanted is upcoming without the positions that are skipped.
+func (s *Schedule) wanted(file int32) int32 {
+	pos := s.upcoming(file)
+	for pos >= 0 && s.skipped(int(pos)) {
+		pos = s.after(pos)
+	}
+	return pos
+}
+
 // Distance returns the visits until a file is read next; ok is false if this node will not read it again.
 func (s *Schedule) Distance(file int32) (visits int, ok bool) {
-	pos := s.upcoming(file)
-	if pos < 0 || !s.ranks.local(int(pos)) || s.skipped(int(pos)) {
+	pos := s.wanted(file)
+	if pos < 0 || !s.ranks.local(int(pos)) {
 		return 0, false
 	}
 	return s.visits(int(pos)), true
@@ -224,7 +243,7 @@ func (s *Schedule) Advance() { s.next++ }
 
 // Refetch makes Peek offer a file again, because it has left the cache.
 func (s *Schedule) Refetch(file int32) {
-	if pos := s.upcoming(file); pos >= 0 {
+	if pos := s.wanted(file); pos >= 0 {
 		s.next = min(s.next, int(pos))
 	}
 }

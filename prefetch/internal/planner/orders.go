@@ -255,6 +255,7 @@ func (p *Planner) followOrders(s *dataSet, v order.Visit, begun []int32) *schedu
 			sched.backwards++
 		}
 		r.order, r.position, r.strayed = sched, pos, 0
+		p.passUnseen(s, sched, pos)
 		sched.Read(pos)
 		o.heldOutRun = 0
 		o.notePresence(sched, n, p.now)

@@ -22,6 +22,8 @@ const (
 	maxOverlapped = 256
 	// nearVisits is how soon an order must expect a record for any read that touches it to count as its visit.
 	nearVisits = 8
+	// minLag is by how many records a worker may trail its job, however small the cache is.
+	minLag = 128
 )
 
 // record is a range of a real file.
@@ -201,6 +203,21 @@ func (p *Planner) readRecords(s *dataSet, touched []int32, a *prefetch.Access, s
 		s.count(a)
 	}
 	return true
+}
+
+// passUnseen takes a visit at a position of an order. Some planned records are never seen to be read, because the kernel has their
+// pages from a neighbour. They count as read once the job is half a cache beyond them, or they would fill it.
+func (p *Planner) passUnseen(s *dataSet, sched *schedule, pos int) {
+	if s.records == nil || !sched.planned() || s.sliced() {
+		return
+	}
+	lag := max(minLag, int(s.filesThatFit())/2/s.orders.lanes())
+	for n, ok := sched.Pass(pos, lag); ok; n, ok = sched.Pass(pos, lag) {
+		if u := s.files[n].first; s.units[u].cost > 0 && !s.arriving(n) && s.orders.distance(n) > 2*lag {
+			s.excuse(u)
+			p.finish(s, u)
+		}
+	}
 }
 
 // beingRead reports whether a reader may still be in the middle of a record.

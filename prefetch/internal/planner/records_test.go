@@ -153,6 +153,21 @@ func TestPlansOfRanges(t *testing.T) {
 	}
 }
 
+// The kernel answers a third of the reads. A long plan tolerates far more disorder than this cache has room for.
+func TestRecordsThatAreNeverSeenDoNotFillTheCache(t *testing.T) {
+	const n = 40_000
+	a, random := newArchive(n, 1, 4*page, 0.04), rand.New(rand.NewPCG(1, 2))
+	samples := randperm.Perm(1<<31, n)
+	if err := a.Submit(a.now, a.plan("job", samples)); err != nil {
+		t.Fatal(err)
+	}
+	a.settleDown()
+	seen := slices.DeleteFunc(loader{1, 2, 16}.openings(samples[:4000], 1), func(opening) bool { return random.IntN(3) == 0 })
+	if ratio := a.read(seen); ratio < 0.99 || a.fetched > 4500*5*page {
+		t.Errorf("hit ratio %.3f, with %d bytes fetched", ratio, a.fetched)
+	}
+}
+
 func TestRecordsAreLearnedFromTheFirstEpoch(t *testing.T) {
 	const n = 2000
 	for name, c := range map[string]struct {

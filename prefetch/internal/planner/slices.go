@@ -21,7 +21,7 @@ const (
 	// maxSliced is the greatest mean length of records that are sliced.
 	maxSliced = extent.ChunkSlack / 2
 	// Each read beyond its slice adds overreadCost, each other read takes 1 away, and slicing ends at maxOverread.
-	overreadCost, maxOverread = 16, 64
+	overreadCost, maxOverread = 16, 256
 )
 
 // slicing is how a data set's records are fetched.
