@@ -24,6 +24,7 @@ type prefetcher struct {
 	*coherentState
 
 	prefetch *engine.Engine
+	source   *ahead.Source
 	streams  atomic.Uint32 // the last number given to an open file
 
 	totalMu sync.Mutex // guards total
@@ -31,10 +32,11 @@ type prefetcher struct {
 }
 
 func (s *Spoke) startPrefetch() {
+	s.source = ahead.New(metadata{s}, s.content, s.cache, s.deps.Boot)
 	s.prefetch = engine.Start(
 		engine.Config{InFlight: s.cfg.Prefetch, ReadAhead: s.cfg.ReadAhead, StreamsOnly: s.cfg.Ahead < 0},
 		engine.Deps{
-			Source: ahead.New(metadata{s}, s.content, s.cache, s.deps.Boot), Store: s.deps.PrefetchState,
+			Source: s.source, Store: s.deps.PrefetchState,
 			Namespace: s.info.ID, History: s.info.History, Now: s.deps.Boot, Slog: s.deps.Slog,
 		})
 }
@@ -183,6 +185,9 @@ func (h *handle) UsuallyMapped() bool {
 	}
 	return false
 }
+
+// HasPlannedRanges tells FUSE whether a job has said which ranges of the file it reads.
+func (h *handle) HasPlannedRanges() bool { return h.s.source.HasPlannedRanges(h.ino) }
 
 // observedRead reports one read to the prefetch cache.
 type observedRead struct {

@@ -26,6 +26,7 @@ const (
 type sparseFile interface {
 	ReadsMayBeWasted() bool
 	UsuallyMapped() bool
+	HasPlannedRanges() bool
 }
 
 // window is the read-ahead window of one mount. The zero value changes nothing.
@@ -61,6 +62,7 @@ func (w *window) start(set func(kib int) error, wideKiB int) {
 func (w *window) fit(file fabric.File, now time.Time) int {
 	sparse, ok := file.(sparseFile)
 	narrow := ok && sparse.ReadsMayBeWasted()
+	planned := narrow && sparse.HasPlannedRanges()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if narrow {
@@ -75,6 +77,9 @@ func (w *window) fit(file fabric.File, now time.Time) int {
 	}
 	if now.Sub(w.mapped) < narrowFor {
 		kib = min(kib, max(mappedKiB, os.Getpagesize()>>10)) // less than a page would turn read-ahead off
+	}
+	if planned { // only for this open: other files would lose more by such a window than this one does by a race
+		kib = min(kib, os.Getpagesize()>>10)
 	}
 	if kib != w.kib && w.set(kib) == nil {
 		w.kib = kib

@@ -12,11 +12,24 @@ import (
 
 type fileWithCost struct {
 	fabric.File
-	wasteful, mapped bool
+	wasteful, mapped, planned bool
 }
 
 func (f fileWithCost) ReadsMayBeWasted() bool { return f.wasteful }
 func (f fileWithCost) UsuallyMapped() bool    { return f.mapped }
+func (f fileWithCost) HasPlannedRanges() bool { return f.planned }
+
+func TestOnlyAColdFileWithPlannedRangesGetsOnePage(t *testing.T) {
+	var w window
+	w.start(func(int) error { return nil }, 1024)
+	now := time.Unix(1e9, 0)
+	if got := w.fit(fileWithCost{wasteful: true, planned: true}, now); got != os.Getpagesize()>>10 {
+		t.Errorf("a cold file gets %d KiB", got)
+	}
+	if w.fit(fileWithCost{planned: true}, now); w.kib != narrowKiB {
+		t.Errorf("the next file, which is cached, gets %d KiB", w.kib)
+	}
+}
 
 func TestWindowIsNarrowWhileAnOpenerMayStillCopyIt(t *testing.T) {
 	var w window

@@ -36,6 +36,8 @@ type Range struct {
 	Off, Len int64
 	// Shared is set for a record. It needs all chunks that it touches, and other ranges may need the same.
 	Shared bool
+	// Planned is set for a record that a plan has named. Its job needs nothing around it.
+	Planned bool
 	// Sliced means that a fetch should bring only the range itself, and not its chunks.
 	Sliced bool
 }

@@ -117,7 +117,7 @@ func (s *dataSet) realRange(u int32) Range {
 	}
 	rec := s.records.where[s.units[u].file]
 	from, to := (rec.Off+r.Off)&^(page-1), min(rec.Off+r.Off+r.Len, rec.End())
-	return Range{Ino: rec.Ino, Off: from, Len: (to+page-1)&^(page-1) - from, Shared: true, Sliced: s.sliced()}
+	return Range{Ino: rec.Ino, Off: from, Len: (to+page-1)&^(page-1) - from, Shared: true, Planned: !s.learned(), Sliced: s.sliced()}
 }
 
 // observeRecords takes a read or a wait of a file that has records in s. It reports false if the file's own models should see it.

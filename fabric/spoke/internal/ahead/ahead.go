@@ -61,10 +61,11 @@ type Source struct {
 // heldFile is the content whose chunks have a score. It outlives the spoke's knowledge of the inode, so that the
 // scores can always be cleared.
 type heldFile struct {
-	root   storage.Ref
-	ranges int32
-	size   int64
-	shared holdCounts // nil unless records are held
+	root    storage.Ref
+	ranges  int32
+	planned bool // a plan has named ranges of it
+	size    int64
+	shared  holdCounts // nil unless records are held
 }
 
 func (h heldFile) content() *namespace.Content { return &namespace.Content{Root: h.root, Size: h.size} }
@@ -83,7 +84,7 @@ func (s *Source) Fetch(ctx context.Context, urgent bool, ranges []engine.Range) 
 	inos := make([]fabric.Ino, len(ranges))
 	for i, r := range ranges {
 		inos[i] = r.Ino
-		s.count(r.Ino, 1)
+		s.count(r, 1)
 	}
 	contents, asked, err := s.Acquire(ctx, inos)
 	if err != nil {
@@ -191,14 +192,15 @@ func (s *Source) Prepare(ctx context.Context, ranges []engine.Range) error {
 }
 
 // count changes the number of a file's held ranges and returns its record.
-func (s *Source) count(ino fabric.Ino, change int32) heldFile {
+func (s *Source) count(r engine.Range, change int32) heldFile {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	h := s.held[ino]
+	h := s.held[r.Ino]
+	h.planned = h.planned || r.Planned
 	if h.ranges += change; h.ranges > 0 {
-		s.held[ino] = h
+		s.held[r.Ino] = h
 	} else {
-		delete(s.held, ino)
+		delete(s.held, r.Ino)
 	}
 	if len(s.held) == 0 {
 		s.content.DropSlices()
@@ -206,12 +208,19 @@ func (s *Source) count(ino fabric.Ino, change int32) heldFile {
 	return h
 }
 
+// HasPlannedRanges reports whether ranges of a file are held for a plan.
+func (s *Source) HasPlannedRanges(ino fabric.Ino) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.held[ino].planned
+}
+
 // setContent records the content that a file's holds apply to. Nobody will read the content that it replaces.
 func (s *Source) setContent(ino fabric.Ino, c *namespace.Content) {
 	s.mu.Lock()
 	old, ok := s.held[ino]
 	if ok {
-		now := heldFile{root: c.Root, size: c.Size, ranges: old.ranges}
+		now := heldFile{root: c.Root, size: c.Size, ranges: old.ranges, planned: old.planned}
 		if old.root == c.Root {
 			now.shared = old.shared
 		}
@@ -230,7 +239,7 @@ func (s *Source) Retain(r engine.Range, how engine.Retention) {
 	switch how {
 	case engine.Hold, engine.Rehold:
 		if how == engine.Hold {
-			s.count(r.Ino, 1)
+			s.count(r, 1)
 		}
 		if c, ok := s.Known(r.Ino); ok && !c.Root.IsZero() {
 			s.setContent(r.Ino, &c)
@@ -241,7 +250,7 @@ func (s *Source) Retain(r engine.Range, how engine.Retention) {
 			s.cache.Keep(refs, holdScore)
 		}
 	case engine.Unhold, engine.Release:
-		h := s.count(r.Ino, -1)
+		h := s.count(r, -1)
 		if h.root.IsZero() {
 			return
 		}

@@ -14,13 +14,13 @@ func TestSharedChunkGoesWithItsLastRecord(t *testing.T) {
 	s := &Source{held: map[fabric.Ino]heldFile{}}
 	record := engine.Range{Ino: ino, Shared: true}
 	first, second := []storage.Ref{{Len: 1}, {Len: 2}}, []storage.Ref{{Len: 2}, {Len: 3}}
-	s.count(ino, 3) // a third range stays held
+	s.count(engine.Range{Ino: ino}, 3) // a third range stays held
 	s.share(ino, first)
 	s.share(ino, second)
-	if got := s.unshare(s.count(ino, -1), record, slices.Clone(first)); !slices.Equal(got, first[:1]) {
+	if got := s.unshare(s.count(engine.Range{Ino: ino}, -1), record, slices.Clone(first)); !slices.Equal(got, first[:1]) {
 		t.Errorf("the first record lets go of %v", got)
 	}
-	if got := s.unshare(s.count(ino, -1), record, slices.Clone(second)); !slices.Equal(got, second) {
+	if got := s.unshare(s.count(engine.Range{Ino: ino}, -1), record, slices.Clone(second)); !slices.Equal(got, second) {
 		t.Errorf("the second record lets go of %v", got)
 	}
 }
