@@ -63,7 +63,7 @@ func (c corpus) submit(t *testing.T, node *testbed.Spoke, documents []int) {
 
 // Each of two nodes reads a third of the pages. A kernel takes a read behind cached pages for a stream, and reads on.
 func TestPlannedDocumentsAtASite(t *testing.T) {
-	harness.Root(t) // only root can set the kernel's window
+	harness.Root(t)                 // only root can set the kernel's window
 	const data, each = 6 << 20, 500 // with less than a 32nd of a file, the mount would find only holes and take it for cached
 	s := newSmallCache(t)
 	for _, c := range []struct {
