@@ -8,6 +8,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/spokefs/spokefs/e2e/harness"
 )
@@ -40,6 +41,9 @@ func TestKeepalived(t *testing.T) {
 	s.awaitHealth()
 
 	must(t, second.Signal(syscall.SIGSTOP)) // its kernel still acknowledges the calls, so the client does not send them again
+	frozen := time.Now()
+	s.awaitAddress(first)
+	t.Logf("the address has moved after %.1f s", time.Since(frozen).Seconds())
 	j.awaitProgress()
 	j.logLongest("freeze")
 	must(t, second.Signal(syscall.SIGCONT))
