@@ -3,8 +3,8 @@ package wire
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/spokefs/spokefs/storage"
@@ -21,25 +21,22 @@ var slots = [storage.Classes]int{storage.ReadAhead: 256, storage.Upload: 8, stor
 // maxWaiting bounds the transfers of a class that wait.
 const maxWaiting = 4096
 
-// classLimiter holds a client's semaphore for each class.
-type classLimiter [storage.Classes]struct {
-	slot chan struct{} // nil if there is no limit
-	want atomic.Int64  // in progress and waiting
+// slotsFor is slots for a link that calls for so many connections. A transfer uses one connection, so the limits on fetching
+// ahead grow from 16 connections on.
+func slotsFor(c storage.Class, conns int) int {
+	if isAhead(c) {
+		return slots[c] * max(conns, 16) / 16
+	}
+	return slots[c]
 }
 
-// newClassLimiter returns the limiter of a client that is configured for conns connections, or 0 by default. The limits
-// on fetching ahead grow from 16 connections on.
-func newClassLimiter(conns int) *classLimiter {
-	g := &classLimiter{}
-	for c, n := range slots {
-		if isAhead(storage.Class(c)) {
-			n = max(n, n*conns/16)
-		}
-		if n > 0 {
-			g[c].slot = make(chan struct{}, n)
-		}
-	}
-	return g
+// classLimiter admits a client's transfers of each class in the order of their arrival.
+type classLimiter struct {
+	conns func() int // for slotsFor
+
+	mu      sync.Mutex // guards the fields below
+	running [storage.Classes]int
+	waiting [storage.Classes][]chan struct{} // each is closed when its transfer has a slot
 }
 
 // enter waits for a slot, which leave releases. It returns ErrUnavailable if too many transfers are waiting.
@@ -49,30 +46,50 @@ func (g *classLimiter) enter(ctx context.Context, c storage.Class) (leave func()
 
 // enterWatched is enter, and calls queued first if it has to wait.
 func (g *classLimiter) enterWatched(ctx context.Context, c storage.Class, queued func()) (leave func(), err error) {
-	gate := &g[c]
-	if gate.slot == nil {
+	if slots[c] == 0 {
 		return func() {}, nil
 	}
-	if gate.want.Add(1) > int64(cap(gate.slot))+maxWaiting {
-		gate.want.Add(-1)
+	turn, full := make(chan struct{}), false
+	g.update(c, func() {
+		if full = len(g.waiting[c]) >= maxWaiting; !full {
+			g.waiting[c] = append(g.waiting[c], turn)
+		}
+	})
+	if full {
 		return nil, fmt.Errorf("%w: too many transfers of class %v are waiting", storage.ErrUnavailable, c)
 	}
-	leave = func() {
-		<-gate.slot
-		gate.want.Add(-1)
-	}
+	leave = func() { g.update(c, func() { g.running[c]-- }) }
 	select {
-	case gate.slot <- struct{}{}:
+	case <-turn:
 		return leave, nil
 	default:
 		queued()
 	}
 	select {
-	case gate.slot <- struct{}{}:
+	case <-turn:
 		return leave, nil
 	case <-ctx.Done():
-		gate.want.Add(-1)
-		return nil, ctx.Err()
+	}
+	g.update(c, func() {
+		if i := slices.Index(g.waiting[c], turn); i >= 0 {
+			g.waiting[c] = slices.Delete(g.waiting[c], i, i+1)
+		} else {
+			g.running[c]--
+		}
+	})
+	return nil, ctx.Err()
+}
+
+// update makes a change, and admits the transfers of a class for which there are slots then.
+func (g *classLimiter) update(c storage.Class, change func()) {
+	limit := slotsFor(c, g.conns())
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	change()
+	for len(g.waiting[c]) > 0 && g.running[c] < limit {
+		close(g.waiting[c][0])
+		g.waiting[c] = g.waiting[c][1:]
+		g.running[c]++
 	}
 }
 
@@ -87,17 +104,15 @@ const maxAheadWait = 50 * time.Millisecond
 type sendOrder struct {
 	mu      sync.Mutex // guards the fields below
 	sending [storage.Classes]int
-	changed chan struct{} // closed and replaced after each frame
+	changed chan struct{} // closed after the next frame; nil unless a frame has had to wait
 }
-
-func newSendOrder() *sendOrder { return &sendOrder{changed: make(chan struct{})} }
 
 // pass waits until no frame of a higher class is being sent, for at most limit or until ctx ends.
 func (t *sendOrder) pass(ctx context.Context, c storage.Class, limit time.Duration) {
 	var timeout <-chan time.Time
 	for {
 		t.mu.Lock()
-		higher, changed := 0, t.changed
+		higher := 0
 		for _, n := range t.sending[:c] {
 			higher += n
 		}
@@ -106,6 +121,10 @@ func (t *sendOrder) pass(ctx context.Context, c storage.Class, limit time.Durati
 			t.mu.Unlock()
 			return
 		}
+		if t.changed == nil {
+			t.changed = make(chan struct{})
+		}
+		changed := t.changed
 		t.mu.Unlock()
 		if timeout == nil {
 			timer := time.NewTimer(limit)
@@ -130,6 +149,8 @@ func (t *sendOrder) sent(c storage.Class) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.sending[c]--
-	close(t.changed)
-	t.changed = make(chan struct{})
+	if t.changed != nil {
+		close(t.changed)
+		t.changed = nil
+	}
 }

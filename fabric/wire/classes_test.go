@@ -66,9 +66,45 @@ func TestDemandOvertakes(t *testing.T) {
 	}
 }
 
+func (g *classLimiter) runningOf(c storage.Class) int {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.running[c]
+}
+
+func TestPrefetchesFollowTheLink(t *testing.T) {
+	const rtt, transfer = 60 * time.Millisecond, 4 << 20
+	for rate, want := range map[float64]int{32e6: 16, 10e9: 64} {
+		synctest.Test(t, func(t *testing.T) {
+			c := &Client{cfg: Config{}.WithDefaults()}
+			c.gauge.noteCall(time.Now(), rtt)
+			g := &classLimiter{conns: c.fetchConns}
+			link := line{shape: Shape{BitsPerSecond: int64(8 * rate)}}
+			ctx, cancel := context.WithCancel(t.Context())
+			var wg sync.WaitGroup
+			for range 3000 {
+				wg.Go(func() {
+					if leave, err := g.enter(ctx, storage.Prefetch); err == nil {
+						time.Sleep(time.Until(link.take(transfer)) + rtt)
+						c.gauge.noteBytes(time.Now(), 0, transfer)
+						leave()
+					}
+				})
+			}
+			time.Sleep(time.Second)
+			synctest.Wait()
+			if got := g.runningOf(storage.Prefetch); got != want {
+				t.Errorf("at %g bytes a second: %d prefetches at once, want %d", rate, got, want)
+			}
+			cancel()
+			wg.Wait()
+		})
+	}
+}
+
 func TestGatesAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newClassLimiter(16)
+		g := &classLimiter{conns: func() int { return 16 }}
 		ctx, cancel := context.WithCancel(t.Context())
 		leave, err := g.enter(ctx, storage.Scrub)
 		if err != nil {
@@ -91,7 +127,7 @@ func TestGatesAreBounded(t *testing.T) {
 		cancel()
 		synctest.Wait()
 		leave()
-		if n := g[storage.Scrub].want.Load(); n != 1 {
+		if n := g.runningOf(storage.Scrub) + len(g.waiting[storage.Scrub]); n != 1 {
 			t.Errorf("%d left", n) // the other slot is taken
 		}
 		if _, err := g.enter(t.Context(), storage.Scrub); err != nil {
@@ -102,7 +138,7 @@ func TestGatesAreBounded(t *testing.T) {
 
 func TestFramesWaitForHigherClasses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newSendOrder()
+		s := &sendOrder{}
 		began := time.Now()
 		passed := make(chan time.Duration, 1)
 		pass := func(c storage.Class) {
@@ -149,7 +185,7 @@ func (s sink) Send(*pb.Frame) error     { return nil }
 
 func TestTransfersPassTheTurnstile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newSendOrder()
+		s := &sendOrder{}
 		s.pass(t.Context(), storage.Demand, maxClassWait)
 		began := time.Now()
 		two := func(yield func(storage.Blob, error) bool) {
@@ -208,7 +244,7 @@ func TestUploadsLeaveAPut(t *testing.T) {
 	for range slots[storage.Upload] {
 		<-h.begun
 	}
-	if n := len(w.client.gates[storage.Upload].slot); n != slots[storage.Upload] {
+	if n := w.client.gates.runningOf(storage.Upload); n != slots[storage.Upload] {
 		t.Errorf("%d uploads have a slot", n)
 	}
 	put(storage.Demand, 99)

@@ -98,7 +98,8 @@ func (c *Client) Stats() Stats {
 // Dial returns a client of the hub whose nodes are at addrs (host:port). It discovers other hub nodes when they lead,
 // and connects on first use. tlsConfig comes from identity.ClientTLS.
 func Dial(cfg Config, tlsConfig *tls.Config, addrs ...string) (*Client, error) {
-	c := &Client{cfg: cfg.WithDefaults(), tls: tlsConfig, gates: newClassLimiter(cfg.MaxContentConns), spots: map[string]*destination{}}
+	c := &Client{cfg: cfg.WithDefaults(), tls: tlsConfig, spots: map[string]*destination{}}
+	c.gates = &classLimiter{conns: c.fetchConns}
 	c.uploads.conns = c.uploadConns
 	if err := c.SetHubs(addrs); err != nil {
 		c.Close()

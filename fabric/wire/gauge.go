@@ -149,6 +149,12 @@ func (c *Client) uploadConns() int {
 	return connsFor(up.rate, rtt, c.cfg.SocketWindow, c.mostBulkConns())
 }
 
+// fetchConns returns how many connections should carry fetches now. As for uploads, bursts do not count.
+func (c *Client) fetchConns() int {
+	rtt, _, down := c.link()
+	return connsFor(down.rate, rtt, c.cfg.SocketWindow, c.cfg.MaxContentConns)
+}
+
 // linkConns returns how many connections should be open now, for uploads and for fetches.
 func (c *Client) linkConns() (up, down int) {
 	rtt, sent, received := c.link()

@@ -59,7 +59,7 @@ func (c *Client) putGatesOf(namespace string) putGates {
 	}
 	gates, ok := c.tenantGates.Load(tenant)
 	if !ok {
-		gates, _ = c.tenantGates.LoadOrStore(tenant, putGates{&uploadGate{conns: c.uploads.conns}, newClassLimiter(c.cfg.MaxContentConns)})
+		gates, _ = c.tenantGates.LoadOrStore(tenant, putGates{&uploadGate{conns: c.uploads.conns}, &classLimiter{conns: c.gates.conns}})
 	}
 	return gates.(putGates)
 }

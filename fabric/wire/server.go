@@ -380,7 +380,7 @@ func (s *Server) session(ctx context.Context, p identity.Peer, anew bool) (*cach
 
 func (s *Server) newCachedSession(p identity.Peer, ns string, t namespace.Ticket, session Session) *cachedSession {
 	return &cachedSession{key: sessionKey{t.Session, t.Epoch}, peer: p, ns: ns, secret: sha256.Sum256(t.Secret[:]),
-		session: session, puts: make(chan struct{}, s.cfg.MaxPuts), out: newSendOrder()}
+		session: session, puts: make(chan struct{}, s.cfg.MaxPuts), out: &sendOrder{}}
 }
 
 // remember caches a session of which this node is the leader.
