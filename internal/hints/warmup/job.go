@@ -9,8 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
@@ -19,9 +17,8 @@ import (
 )
 
 const (
-	// A job has up to fetchGroups requests of groupBytes in flight.
-	groupBytes  = 2 << 20
-	fetchGroups = 16
+	// groupBytes is the size of a request.
+	groupBytes = 2 << 20
 	// A pin picks up changes to its subtree after refreshInterval, or retryInterval after a failure.
 	refreshInterval = time.Hour
 	retryInterval   = 5 * time.Minute
@@ -126,26 +123,25 @@ func (m *Manager) runOnce(ctx context.Context, j *job, r admin.WarmRequest) erro
 
 // fetch fetches all blobs that are missing. It goes on after an error, and returns the first.
 func (s *selection) fetch(ctx context.Context, progress func(bytes int64)) error {
-	var g errgroup.Group
-	g.SetLimit(fetchGroups)
+	requests := newWindow()
 	var group []storage.Ref
 	var groupRuns []cache.Run
 	var size int64
 	flush := func() {
 		refs, runs, bytes := group, groupRuns, size
 		group, groupRuns, size = nil, nil, 0
-		g.Go(func() error {
-			_, err := s.cache.FillRuns(ctx, storage.Prefetch, refs, runs, 0)
+		requests.start(func() (int64, error) {
+			fetched, err := s.cache.FillRuns(ctx, storage.Prefetch, refs, runs, 0)
 			if err == nil {
 				progress(bytes)
 			}
-			return err
+			return fetched, err
 		})
 	}
 	for file, refs := range s.blobs {
 		for i, ref := range refs {
 			if ctx.Err() != nil {
-				return errors.Join(ctx.Err(), g.Wait())
+				return errors.Join(ctx.Err(), requests.wait())
 			}
 			if groupRuns = append(groupRuns, 0); s.runs[file] != nil {
 				groupRuns[len(group)] = s.runs[file][i]
@@ -156,7 +152,7 @@ func (s *selection) fetch(ctx context.Context, progress func(bytes int64)) error
 		}
 	}
 	flush()
-	return g.Wait()
+	return requests.wait()
 }
 
 // verify returns an error unless every blob is in the cache. cause is the error of the fetch, if any.
