@@ -312,7 +312,8 @@ type HubLink struct {
 	// Window is how many bytes a spoke may have in flight on one connection, from 1MiB to 1GiB. Default 16MiB.
 	Window Size `toml:"window"`
 	// Uploads is how many uploads of up to 16MiB one spoke node may have in progress per namespace, up to 1024. Half as
-	// many packs are written to the bucket at once. Default 16, and one pack per 8GiB of the machine's memory, between 8 and 64.
+	// many packs are written to the bucket at once. Default: one upload per 4GiB of the machine's memory, between 16 and 64,
+	// and one pack per 8GiB, between 8 and 64.
 	Uploads int `toml:"uploads"`
 	// UploadMemory limits the uploads that this node holds in memory for all spokes together; at least 64MiB. Further
 	// ones wait at their spokes. If set, each 128MiB lets a namespace write a pack at once, if that is more than `uploads` does.

@@ -103,16 +103,6 @@ func Open(ctx context.Context, cfg config.Hub, deps Deps) (*Hub, error) {
 	return h, nil
 }
 
-// uploadMemory returns wire.Config.UploadMemory on a machine with so many bytes of memory or 0.
-func uploadMemory(link config.HubLink, machine int64) int64 {
-	if link.UploadMemory.Bytes > 0 {
-		return link.UploadMemory.Bytes
-	}
-	const most = 2 << 30 // has room for a Put on each of a node's connections
-	least := wire.Config{MaxPuts: link.Uploads}.WithDefaults().UploadMemory
-	return max(least, min(machine/8, most))
-}
-
 // newHub connects the parts of a node, without any I/O.
 func newHub(e *env, unlock func() error) *Hub {
 	h := &Hub{env: e, unlock: unlock}
@@ -261,8 +251,8 @@ func (h *Hub) Listen() (addr string, err error) {
 		return "", errors.Join(err, l.Close())
 	}
 	s, err := wire.NewServer(wire.Config{
-		Speaks: h.cfg.Versions(), Window: int32(h.cfg.Link.Window.Bytes), MaxPuts: h.cfg.Link.Uploads, Meter: h.deps.Meter,
-		UploadMemory: uploadMemory(h.cfg.Link, h.deps.Memory), CPUFull: h.deps.CPUFull,
+		Speaks: h.cfg.Versions(), Window: int32(h.cfg.Link.Window.Bytes), Meter: h.deps.Meter, CPUFull: h.deps.CPUFull,
+		MaxPuts: sessionUploads(h.cfg.Link, h.deps.Memory), UploadMemory: uploadMemory(h.cfg.Link, h.deps.Memory),
 	}, tls, rpcHandler{h})
 	if err != nil {
 		return "", errors.Join(err, l.Close())

@@ -13,7 +13,6 @@ import (
 	"sync/atomic"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/hub"
 	"github.com/spokefs/spokefs/fabric/hub/maintenance"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/datadir"
@@ -186,16 +185,6 @@ func (o *namespaceOpener) serve(ctx context.Context, n system.Namespace) error {
 	o.life.done.Go(s.done.Wait)
 	o.namespaces.add(s)
 	return nil
-}
-
-// packWriters returns how many packs a namespace writes at once, on a machine with so many bytes of memory or 0.
-// One connection to S3 carries about 90 MB/s.
-func packWriters(link config.HubLink, machine int64) int {
-	writers := (link.Uploads + 1) / 2
-	if writers == 0 {
-		writers = int(min(max(machine/(8<<30), 8), 64))
-	}
-	return max(writers, int(link.UploadMemory.Bytes/(128<<20)))
 }
 
 // packStore adapts pack.Store to hub.Packs.

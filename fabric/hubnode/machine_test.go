@@ -23,3 +23,17 @@ func TestUploadMemoryFollowsTheMachine(t *testing.T) {
 		}
 	}
 }
+
+func TestOneSessionCanUseAllPackWriters(t *testing.T) {
+	for _, link := range []config.HubLink{{}, {Uploads: 2}, {Uploads: 256}} {
+		for _, machine := range []int64{0, 16 << 30, 200 << 30, 512 << 30, 2 << 40} {
+			uploads := sessionUploads(link, machine)
+			if writers := packWriters(link, machine); uploads < writers {
+				t.Errorf("%+v with %d GiB: %d uploads for %d writers", link, machine>>30, uploads, writers)
+			}
+			if memory := uploadMemory(link, machine); int64(uploads)*16<<20 > memory/2 {
+				t.Errorf("%+v with %d GiB: %d uploads take over half of %d bytes", link, machine>>30, uploads, memory)
+			}
+		}
+	}
+}
