@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -59,8 +60,8 @@ func (x *Index) End(ctx context.Context, key string, size int64, entries []pack.
 func (x *Index) Locate(_ context.Context, refs []storage.Ref, dst []pack.Location) ([]pack.Location, error) {
 	v, done := x.state.View()
 	defer done()
-	for _, r := range refs {
-		l, _ := namespace.Locate(v, r)
+	dst = slices.Grow(dst, len(refs))
+	for l := range namespace.LocateAll(v, refs) {
 		dst = append(dst, pack.Location(l))
 	}
 	return dst, nil

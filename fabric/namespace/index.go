@@ -87,14 +87,30 @@ type Location struct {
 }
 
 // Locate reads where a blob is stored.
-func Locate(v kv.View, ref storage.Ref) (Location, bool) {
+func Locate(v kv.View, ref storage.Ref) (Location, bool) { return locate(v, ref, &Pack{}) }
+
+// LocateAll yields where each blob is stored, or the zero Location. It reads a pack's record once for neighbouring blobs.
+func LocateAll(v kv.View, refs []storage.Ref) iter.Seq[Location] {
+	return func(yield func(Location) bool) {
+		var last Pack
+		for _, ref := range refs {
+			if l, _ := locate(v, ref, &last); !yield(l) {
+				return
+			}
+		}
+	}
+}
+
+// locate reads the blob's pack into p, unless p is that pack already.
+func locate(v kv.View, ref storage.Ref, p *Pack) (Location, bool) {
 	s, ok := getStored(v, ref)
 	if !ok {
 		return Location{}, false
 	}
-	p, ok := GetPack(v, s.pack)
-	if !ok {
-		damaged(numberKey(s.pack))
+	if p.Key == "" || p.Number != s.pack {
+		if *p, ok = GetPack(v, s.pack); !ok {
+			damaged(numberKey(s.pack))
+		}
 	}
 	l := Location{Key: p.Key, Size: p.Size, Kind: s.kind, Form: s.form, Off: s.off, Len: s.len, Sum: s.sum, Gone: p.State >= PackBad}
 	if s.kind == storage.Node && !l.Gone {
