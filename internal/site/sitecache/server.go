@@ -152,21 +152,30 @@ func (s *Site) serveFetch(c net.Conn, op byte) error {
 	w := startReply(c, cancel)
 	buf := buffers.Get().(*[]byte)
 	defer buffers.Put(buf)
+	left := len(f.Refs)
 	deliver := func(i int, kind storage.Kind) error {
 		if kind == 0 {
-			return w.send(frameHead{frame: frameMissing, index: i}.append(nil))
+			*buf = frameHead{frame: frameMissing, index: i}.append((*buf)[:0])
+		} else {
+			frameHead{frameBlob, kind, i, len(*buf) - frameHeadLen}.append((*buf)[:0])
 		}
-		frameHead{frameBlob, kind, i, len(*buf) - frameHeadLen}.append((*buf)[:0])
-		return w.send(*buf)
+		if left--; left > 0 {
+			return w.send(*buf, false)
+		}
+		*buf = frameHead{frame: frameEnd}.append(*buf) // saves a system call at each end
+		return w.send(*buf, true)
 	}
 	if store := s.deps.Store(f.namespace); store != nil {
 		err = store.ServeRequest(ctx, f.PeerRequest, buf, frameHeadLen, deliver)
 	} else {
 		for i := range f.Refs {
-			deliver(i, 0)
+			err = deliver(i, 0)
 		}
 	}
-	return errors.Join(err, w.send(frameHead{frame: frameEnd}.append(nil)))
+	if left == 0 && len(f.Refs) > 0 {
+		return err
+	}
+	return errors.Join(err, w.send(frameHead{frame: frameEnd}.append(nil), true))
 }
 
 // reply writes the frames of one reply, and fills the pauses between them so that the peer knows that we are alive.
@@ -183,11 +192,11 @@ func startReply(c net.Conn, failed func()) *reply {
 	r := &reply{conn: c, failed: failed}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.timer = time.AfterFunc(waitingEvery, func() { r.send(frameHead{frame: frameWaiting}.append(nil)) })
+	r.timer = time.AfterFunc(waitingEvery, func() { r.send(frameHead{frame: frameWaiting}.append(nil), false) })
 	return r
 }
 
-func (r *reply) send(frame []byte) error {
+func (r *reply) send(frames []byte, last bool) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.err != nil {
@@ -195,11 +204,11 @@ func (r *reply) send(frame []byte) error {
 	}
 	r.timer.Stop()
 	r.conn.SetWriteDeadline(time.Now().Add(requestTime))
-	_, err := r.conn.Write(frame)
+	_, err := r.conn.Write(frames)
 	switch r.err = err; {
 	case err != nil:
 		r.failed()
-	case frame[0] == frameEnd:
+	case last:
 		r.err = net.ErrClosed
 	default:
 		r.timer.Reset(waitingEvery)
