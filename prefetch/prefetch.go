@@ -24,7 +24,7 @@ const (
 	Stat
 	Write
 	Rename
-	// Wait follows a Read that missed, once its bytes have arrived.
+	// Wait follows an Open or a Read that missed, once its bytes have arrived.
 	Wait
 )
 
@@ -53,7 +53,7 @@ type Access struct {
 	Kind           Kind
 	Mode           Mode          // of the portal that the client uses
 	Waited         time.Duration // Wait only
-	Missing        int64         // a Read that missed: the length of the chunks that it has asked for, or 0 if unknown
+	Missing        int64         // a Read that missed, or an Open's Wait: the bytes that it has asked for, or 0 if unknown
 	Client         netip.Addr    // the machine that reads, if the front end tells
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math/rand/v2"
 	"testing"
+	"time"
 
 	"github.com/spokefs/spokefs/e2e/local"
 	"github.com/spokefs/spokefs/fabric"
@@ -61,8 +62,23 @@ func TestAColdSmallFileCostsOneRoundTrip(t *testing.T) {
 					if n := trips(func() { c.read(b, got) }); n != 1 || !bytes.Equal(got, want) {
 						t.Errorf("%d bytes took %d round trips, want 1; right bytes: %v", size, n, bytes.Equal(got, want))
 					}
+					b.reportsOneMiss(int64(size))
 				})
 			}
 		})
+	}
+}
+
+// reportsOneMiss checks the report of a spoke that has read one cold file, whichever call has waited for its bytes.
+func (s *farSite) reportsOneMiss(size int64) {
+	s.t.Helper()
+	time.Sleep(time.Second) // in virtual time
+	report, err := s.PrefetchReport(s.t.Context())
+	s.must(err)
+	if len(report.Jobs) != 1 {
+		s.t.Fatalf("%d bytes: jobs %+v", size, report.Jobs)
+	}
+	if job := report.Jobs[0]; job.Hits != 0 || job.Waited == 0 || job.WaitedBytes != size {
+		s.t.Errorf("%d bytes: %d hits, and a wait of %v for %d bytes", size, job.Hits, job.Waited, job.WaitedBytes)
 	}
 }

@@ -175,6 +175,7 @@ func (r resolver) lookupAtHub(ctx context.Context, dir fabric.Ino, path []string
 	if s.cache.HasPeers() { // another node may have the content already
 		want = 0
 	}
+	began := s.deps.Boot()
 	return callHub(ctx, r, func(ctx context.Context, ss *session) ([]namespace.Found, error) {
 		s.mu.Lock()
 		asked := s.meta.replies
@@ -198,6 +199,7 @@ func (r resolver) lookupAtHub(ctx context.Context, dir fabric.Ino, path []string
 		links := last.Nlink
 		if ss == s.sess {
 			s.meta.storeLookup(ss, found, asked)
+			s.meta.noteLookupWait(&found[len(found)-1], began, s.deps.Boot())
 		}
 		for i := range found { // after a race with a rename, a grant may come without its state
 			if ino := found[i].Inode.Ino; slices.Contains(dirs, ino) {

@@ -57,6 +57,7 @@ type inode struct {
 	name              string     // and by which name
 	namedAt           uint64     // state.Iver then
 	kind              prefetch.Kind
+	lookupWait        *openWait // nil once the file has been opened
 
 	createdHere bool      // a directory that this process created
 	mayBeEmpty  bool      // a directory that this node has just made at the hub, until D is first granted on it

@@ -84,9 +84,13 @@ func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fab
 		h.parks = n.parks
 	}
 	s.describeLocked(n, &h.access)
+	wait := n.takeLookupWait(began)
 	s.mu.Unlock()
+	if !cached && !v.p.snapshot.catalogued() {
+		wait = &openWait{began: began, ended: s.deps.Boot()}
+	}
 	if m&fabric.OpenWrite == 0 {
-		s.observeOpen(h.access, cached || v.p.snapshot.catalogued(), began)
+		s.observeOpen(h.access, wait)
 	}
 	if st.Content.Root.External() && h.outdatedAtSource(ctx, &st) {
 		h.Close(ctx) // nothing was written, so it has nothing to report

@@ -225,18 +225,6 @@ func (r *observedRead) end() {
 	r.s.prefetch.Observe(&r.access)
 }
 
-// observeOpen reports an open. Unless the inode was cached, the open has waited for the hub since began.
-func (pf *prefetcher) observeOpen(a prefetch.Access, cached bool, began fabric.Instant) {
-	pf.prefetch.Observe(&a)
-	if !cached {
-		a.Op = prefetch.Wait
-		a.Hit = prefetch.Miss
-		a.Waited = pf.deps.Boot().Sub(began)
-		pf.counters.waitedFor(a.Waited)
-		pf.prefetch.Observe(&a)
-	}
-}
-
 // observeEntry reports a subdirectory in a client's listing, unless it can be listed without the hub.
 func (pf *prefetcher) observeEntry(dir fabric.Ino, e *fabric.Entry, mode prefetch.Mode) {
 	if e.Attr.Type != fabric.TypeDir {

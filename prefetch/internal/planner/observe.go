@@ -7,7 +7,6 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/detect"
-	"github.com/spokefs/spokefs/prefetch/internal/extent"
 	"github.com/spokefs/spokefs/prefetch/internal/model"
 	"github.com/spokefs/spokefs/prefetch/internal/order"
 )
@@ -20,6 +19,9 @@ const revisitGap = 8
 
 // minSample is the size from which a file that a walk opens again is taken for a sample, and not for a program's module.
 const minSample = 64 << 10
+
+// fetchedAtOnce is the size up to which a spoke fetches a whole file with its lookup or its first read.
+const fetchedAtOnce = 256 << 10
 
 // Observe takes one access. The planner acts on it at the next Step.
 func (p *Planner) Observe(a *prefetch.Access) {
@@ -83,7 +85,7 @@ func (p *Planner) observeFile(s *dataSet, n int32, a *prefetch.Access, run int64
 		p.wait(s, f, a)
 	case a.Op == prefetch.Read && a.Len > 0:
 		s.count(a)
-		if a.Hit == prefetch.Resident && f.size <= extent.SmallRequest && f.shift&waitedBit != 0 { // the bytes came with the open
+		if a.Hit == prefetch.Resident && f.size <= fetchedAtOnce && f.shift&waitedBit != 0 { // the bytes came with that wait
 			s.waitedBytes += a.Len
 		}
 		s.stridedFor = max(0, s.stridedFor-1)
@@ -126,6 +128,9 @@ func (s *dataSet) count(a *prefetch.Access) {
 
 func (p *Planner) wait(s *dataSet, f *file, a *prefetch.Access) {
 	s.waited += a.Waited
+	if a.Len == 0 { // of an open
+		s.uncharged += a.Missing
+	}
 	if a.Len > 0 && a.Mode != prefetch.Off {
 		for u := f.unitAt(a.Off); u <= f.unitAt(a.Off+a.Len-1); u++ {
 			p.settle(s, u, a)
