@@ -11,6 +11,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/alecthomas/kong"
+
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/internal/bench/trainbench"
@@ -64,10 +66,15 @@ created there unless it exists, and is kept for the next run.`
 }
 
 // Run implements the command.
-func (c *benchTrainCmd) Run(ctx context.Context) error {
+func (c *benchTrainCmd) Run(ctx context.Context, line *kong.Context) error {
 	cfg, err := c.config()
 	if err != nil {
 		return err
+	}
+	for _, p := range line.Path {
+		if c.Dir != "" && p.Flag != nil && p.Flag.Group != nil && p.Flag.Group.Key == "Without DIR" {
+			notef("--%s has no effect with a directory, which is measured as it is", p.Flag.Name)
+		}
 	}
 	if c.Prepare {
 		d, err := cfg.Dataset()
