@@ -10,6 +10,7 @@ type Plan struct {
 	// Root is the directory after which a new data set is named. If 0, it is that of the first file.
 	Root fabric.Ino
 	// Unplanned, if set, withdraws the job's plans, and says why it reads below Root without one. Files is then ignored.
+	// The reason "late" keeps the plans.
 	// docs/formats/plan.md lists the reasons.
 	Unplanned string
 }

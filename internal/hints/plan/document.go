@@ -38,7 +38,7 @@ type Document struct {
 	Files   Paths    `json:"files,omitempty"` // relative to Root, in the order of reading
 	Sampler *Sampler `json:"sampler,omitempty"`
 	Ranges  Ranges   `json:"ranges,omitempty"` // if set, these are the order of reading, and Files only names their files
-	// Unplanned withdraws the job's plans, and says why it reads below Root without one.
+	// Unplanned withdraws the job's plans, and says why it reads below Root without one. The reason "late" keeps them.
 	Unplanned string `json:"unplanned,omitempty"`
 
 	// Base is the directory through which the plan came; 0 stands for the portal's root.

@@ -22,6 +22,9 @@ type notice struct {
 	at          fabric.Instant
 }
 
+// latePlans is the one reason of a notice that leaves its job's plans in force.
+const latePlans = "late"
+
 const (
 	locateSamples = "Give spokefs.PlannedSampler a function that locates each sample."
 	seedDraws     = " If a sample chooses its files at random, seed that choice with the epoch and the index."
@@ -35,6 +38,7 @@ var remedies = map[string]string{
 	"samples":  "its samples could not be located. " + locateSamples + seedDraws,
 	"order":    "its sampler's order depends on what the job does meanwhile. Draw each epoch's order at its start.",
 	"failed":   "its loader could not be run ahead; see its log. " + locateSamples,
+	latePlans:  "its samples are located more slowly than they are read. " + locateSamples,
 }
 
 // takeNotice withdraws a job's plans, and remembers why it has none.
@@ -44,9 +48,12 @@ func (p *Planner) takeNotice(n notice) error {
 	}
 	for _, s := range p.sets {
 		for _, plan := range s.orders.plansOf(n.job) {
-			s.orders.remove(plan)
+			if n.reason != latePlans {
+				s.orders.remove(plan)
+			}
 		}
 	}
+	p.notices = slices.DeleteFunc(p.notices, func(old notice) bool { return old.job == n.job && old.dir == n.dir })
 	p.notices = append(p.notices[max(0, len(p.notices)-maxNotices+1):], n)
 	return nil
 }
@@ -54,7 +61,7 @@ func (p *Planner) takeNotice(n notice) error {
 // noticeFor returns the latest notice about a data set's directories, unless it is from long before the present job.
 func (p *Planner) noticeFor(s *dataSet) (notice, bool) {
 	for _, n := range slices.Backward(p.notices) {
-		if (n.dir == s.Root || slices.Contains(s.above[:], n.dir)) && s.activeSince.Sub(n.at) < setIdle {
+		if n.reason != latePlans && (n.dir == s.Root || slices.Contains(s.above[:], n.dir)) && s.activeSince.Sub(n.at) < setIdle {
 			return n, true
 		}
 	}
@@ -91,7 +98,10 @@ func (p *Planner) mainAdvice(s *dataSet, job *prefetch.Job) string {
 	const warm = "'spokefs warm' fetches them before a job starts."
 	// Reads of a file outside its planned ranges count as opens, but are no visits.
 	followed := func(o *schedule) bool {
-		return !o.Dormant() && !o.validation && (!o.planned() || int64(s.seq) >= job.Opens/4)
+		return !o.Dormant() && !o.validation && (!o.planned() || int64(s.seq) >= (job.Opens-s.opensBeforePlan)/4)
+	}
+	cameLate := func(n notice) bool {
+		return n.reason == latePlans && slices.Contains(job.Plans, n.job) && s.lastRead.Sub(n.at) < setIdle
 	}
 	streamed := s.records == nil && !s.scattered() && (s.meanSize() > extent.LargeFile || s.shards() || s.Kind == tfRecord)
 	switch n, noticed := p.noticeFor(s); {
@@ -99,6 +109,8 @@ func (p *Planner) mainAdvice(s *dataSet, job *prefetch.Job) string {
 		return "Frugal mode limits what is fetched ahead: use balanced mode."
 	case s.described() == model.Loading:
 		return "The files of a model load no faster than the link carries them. " + warm
+	case slices.ContainsFunc(p.notices, cameLate):
+		return "The job's plans come late, because " + remedies[latePlans]
 	case len(job.Plans) > 0 && s.records == nil && s.orders.validation.unexplained():
 		return "Many reads are of files that no plan names. Each loader needs a plan of its own." + seedDraws
 	case s.strided() && !s.scattered() || slices.ContainsFunc(s.orders.list, followed):

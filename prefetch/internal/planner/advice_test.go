@@ -3,6 +3,7 @@ package planner
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -110,6 +111,49 @@ func TestAJobIsToldWhyItHasNoPlan(t *testing.T) {
 	}
 	if err := newWorld(0, 0).Submit(0, prefetch.Plan{Unplanned: "tired"}); !strings.Contains(fmt.Sprint(err), "must be one of") {
 		t.Errorf("an unknown reason: %v", err)
+	}
+}
+
+func TestAJobIsToldThatItsPlansComeLate(t *testing.T) {
+	const n, part = 2000, 500
+	run := func(late int) (hits float64, advice string) {
+		w := newWorld(n, n*fileSize/10)
+		for files := range slices.Chunk(randperm.Perm(1<<30, n), part) {
+			if late > 0 {
+				w.run(loader{1, 1, 1}.openings(files[:late], 1))
+			}
+			err := w.Submit(w.now, planOf("job", setDir, files))
+			if late > 0 {
+				err = cmp.Or(err, w.Submit(w.now, prefetch.Plan{Job: "job", Root: setDir, Unplanned: latePlans}))
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			if rest := w.run(loader{1, 1, 1}.openings(files[late:], 1)); rest < 0.85 {
+				t.Errorf("the rest of a plan that is %d files late has a hit ratio of %.2f", late, rest)
+			}
+		}
+		job := w.Report(w.now).Jobs[0]
+		return float64(job.Hits) / float64(job.Opens), fmt.Sprint(job.Advice)
+	}
+	if hits, advice := run(200); hits > 0.8 || !strings.Contains(advice, "come late") {
+		t.Errorf("with late plans: hit ratio %.2f, advice %s", hits, advice)
+	}
+	if hits, advice := run(0); hits < 0.95 || advice != "[]" {
+		t.Errorf("with timely plans: hit ratio %.2f, advice %s", hits, advice)
+	}
+}
+
+func TestReadsBeforeAPlanOfRangesDoNotCountAgainstIt(t *testing.T) {
+	const n, late = 1000, 850
+	a, samples := newArchive(n, 1, 30_000, 0.3), randperm.Perm(1<<30, n)
+	a.read(loader{1, 1, 1}.openings(samples[:late], 1))
+	if err := a.Submit(a.now, a.plan("job", samples)); err != nil {
+		t.Fatal(err)
+	}
+	hits := a.read(loader{1, 1, 1}.openings(samples[late:], 1))
+	if advice := fmt.Sprint(a.job().Advice); hits < 0.8 || strings.Contains(advice, "do not follow") {
+		t.Errorf("hit ratio %.2f, advice %s", hits, advice)
 	}
 }
 

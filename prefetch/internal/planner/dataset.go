@@ -40,6 +40,8 @@ type dataSet struct {
 	activeSince fabric.Instant
 	planDirs    map[fabric.Ino]bool // directories of the files in its plans
 
+	opensBeforePlan int64 // of its files, before the first plan of ranges
+
 	mode        prefetch.Mode
 	account     gate.Account
 	pace        pace

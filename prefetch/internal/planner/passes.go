@@ -238,16 +238,16 @@ func (p *Planner) plannedFor(s *dataSet) (planned *dataSet) {
 }
 
 // gatherCounters keeps the reads inside and outside records together, in the data set that is reported.
-func (p *Planner) gatherCounters(s *dataSet) {
-	if planned := p.plannedFor(s); planned != nil {
-		planned.takeCounters(s)
-	}
-	switch sc := s.scatter; {
-	case sc == nil || sc.records == nil:
-	case sc.records.dropped:
-		s.takeCounters(sc.records)
-		sc.records = nil
-	default:
-		sc.records.takeCounters(s)
+func (p *Planner) gatherCounters() {
+	for _, s := range p.sets {
+		if sc := s.scatter; sc != nil && sc.records != nil && sc.records.dropped {
+			s.takeCounters(sc.records)
+			sc.records = nil
+		}
+		if planned := p.plannedFor(s); planned != nil {
+			planned.takeCounters(s)
+		} else if s.superseded() {
+			s.scatter.records.takeCounters(s)
+		}
 	}
 }

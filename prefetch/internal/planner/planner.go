@@ -165,10 +165,10 @@ func (p *Planner) tick() {
 	}
 	p.expire()
 	p.announce(model.Event{What: model.Tick})
+	p.gatherCounters()
 	p.loose.pace.tick(elapsed)
 	for _, s := range p.sets {
 		s.pace.tick(elapsed)
-		p.gatherCounters(s)
 		s.orders.forgetAbandoned(p.now)
 		if s.idle(p.now) > setIdle {
 			p.unholdAll(s)

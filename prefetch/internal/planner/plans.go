@@ -42,8 +42,13 @@ func (p *Planner) Submit(now fabric.Instant, plan prefetch.Plan) error {
 		return err
 	}
 	if ranges {
+		first := len(s.files) == 0
 		p.queuePlan(s, plan.Job, s.addRanges(plan))
 		p.chooseSlicing(s, plan)
+		if first {
+			p.gatherCounters()
+			s.opensBeforePlan = s.opens
+		}
 	} else {
 		p.queuePlan(s, plan.Job, p.addFiles(s, plan))
 	}
@@ -223,17 +228,21 @@ func (o *orders) live() (n int) {
 	return n
 }
 
-// skipInPlans takes a visit that no schedule expected, and moves a plan to where its job has resumed.
+// skipInPlans takes a visit that no schedule expected, and moves a plan to where its job is. The job has resumed there, or
+// the plan has come late.
 func (s *dataSet) skipInPlans(file int32) {
-	for _, sched := range s.orders.list {
-		if !sched.planned() || sched.waiting() || !sched.Skip(file) {
-			continue
-		}
-		sched.unit = 0
-		sched.lastMatch = s.seq
-		for _, plan := range s.orders.plansOf(sched.job) {
-			plan.ForgetMisses()
-		}
-		s.account.Pardon(model.Plan)
+	o := &s.orders
+	i := slices.IndexFunc(o.list, func(sched *schedule) bool { return sched.planned() && sched.offset() == 0 && sched.Skip(file) })
+	if i < 0 {
+		return
 	}
+	sched := o.list[i]
+	sched.unit, sched.lastMatch = 0, s.seq
+	for sched.prev != nil {
+		o.remove(sched.prev)
+	}
+	for _, plan := range o.plansOf(sched.job) {
+		plan.ForgetMisses()
+	}
+	s.account.Pardon(model.Plan)
 }

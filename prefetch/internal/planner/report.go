@@ -14,9 +14,7 @@ import (
 func (p *Planner) Report(now fabric.Instant) prefetch.Report {
 	r := prefetch.Report{Total: p.dropped, Pending: p.fetches + len(p.surveys)}
 	r.Bandwidth, r.RTT = p.link.Measured()
-	for _, s := range p.sets {
-		p.gatherCounters(s)
-	}
+	p.gatherCounters()
 	for _, s := range append(slices.Clone(p.sets), p.loose) {
 		if s.orders.searching {
 			r.Pending++
