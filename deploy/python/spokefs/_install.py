@@ -1,5 +1,6 @@
 """Makes every DataLoader of a process submit its order."""
 
+import collections
 import contextlib
 import importlib.abc
 import importlib.machinery
@@ -16,7 +17,7 @@ from . import _sampler, _sandbox
 from ._notice import notify
 from ._rehearsal import chain
 from ._sampler import PlannedSampler
-from ._scout import Epoch, NoPlan, Part, Scout
+from ._scout import Epoch, NoPlan, Part, Reserve, Scout
 from ._workers import Workers
 
 T = TypeVar("T")
@@ -75,6 +76,7 @@ def _patch(module: ModuleType) -> None:
         return
     planned: weakref.WeakKeyDictionary[Any, _Foreseen[Any]] = weakref.WeakKeyDictionary()
     warned: set[str] = set()  # shared, because some jobs make a new loader for each epoch
+    reserves: dict[str, Reserve] = collections.defaultdict(Reserve)  # by the class of the data set, for that reason too
 
     def index_sampler(loader: Any) -> Any:
         sampler = original.__get__(loader)
@@ -82,7 +84,8 @@ def _patch(module: ModuleType) -> None:
             return sampler
         iterable = isinstance(loader.dataset, module.IterableDataset)
         if loader not in planned or planned[loader].sampler is not sampler:
-            planned[loader] = _Foreseen(sampler, loader.dataset, loader.batch_sampler is not None, warned)
+            reserve = reserves[repr(type(loader.dataset))]
+            planned[loader] = _Foreseen(sampler, loader.dataset, loader.batch_sampler is not None, warned, reserve)
             if iterable:
                 planned[loader]._notify("iterable")
         return sampler if iterable else planned[loader]
@@ -109,10 +112,11 @@ def _watch_workers(iterator_class: Any) -> None:
 class _Foreseen(PlannedSampler[T]):
     """Takes the order from a scout, or else from a copy of the sampler. The sampler itself draws nothing early."""
 
-    def __init__(self, sampler: Any, data: object, batched: bool, warned: set[str]) -> None:
+    def __init__(self, sampler: Any, data: object, batched: bool, warned: set[str], reserve: Reserve) -> None:
         super().__init__(sampler, data)
         self._batched = batched
         self._warned = warned
+        self._reserve = reserve
         self._checked = False
         self._early: list[int] = []
         self._workers: Workers | None = None
@@ -159,13 +163,13 @@ class _Foreseen(PlannedSampler[T]):
         workers, self._workers = None if early or self._too_slow else self._workers, None
         epoch = Epoch(source, self._batched, self._files, self._locate, self._checked, early, upcoming() or [], workers)
         try:
-            scout = Scout(epoch, self._deliver_part, self._give_up)
+            scout = Scout(epoch, self._reserve, self._deliver_part, self._report_late, self._give_up)
         except OSError as error:
             self._give_up(NoPlan("failed", f"cannot fork: {error}"))
             return None
         self._pending = scout
         scout.start()
-        scout.ready.wait(_sampler._PATIENCE)
+        scout.await_plan()
         return scout
 
     def _deliver_part(self, part: Part) -> None:
@@ -174,6 +178,10 @@ class _Foreseen(PlannedSampler[T]):
             self._submit(None, part.places)
         if part.early:
             self._early = part.marks
+
+    def _report_late(self, part: Part) -> None:
+        """Logs nothing, because only the spoke knows whether the job waits for data."""
+        notify(self.job, "late", part.places[0]).join()
 
     def _give_up(self, error: NoPlan) -> None:
         reason, text = error.args

@@ -15,7 +15,7 @@ _DEPTH, _WIDTH, _MAX_NAMES, _MAX_DIRECTORIES = 4, 32, 256, 4
 
 
 def notify(job: str, reason: str, data: Any, after: threading.Thread | None = None) -> threading.Thread:
-    """Withdraws the job's plans and gives the reason, in the background.
+    """Gives the reason in the background. Any but "late" withdraws the job's plans.
 
     The notice goes to the directories that the data set's attributes name, or else the command line.
     """

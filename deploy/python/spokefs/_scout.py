@@ -3,6 +3,7 @@
 import collections
 import contextlib
 import itertools
+import math
 import multiprocessing
 import operator
 import os
@@ -24,7 +25,11 @@ from ._rehearsal import keeping_generators
 from ._sandbox import confine
 from ._workers import Draws, Workers
 
-# The scout is given up if one plan takes this many seconds.
+# A job does not wait for a scout that has not run for this many seconds.
+_STALLED = 10.0
+# The seconds that a job may spend waiting for scouts that do run, and how many of them each new scout gives back.
+_RESERVE, _REFILL = 120.0, 10.0
+# The scout is given up if it locates no batch in this many seconds.
 _TIMEOUT = 120
 # It ends itself after this many, in case the job is gone.
 _ORPHAN_TIMEOUT = 300
@@ -32,6 +37,8 @@ _POLL = 0.05
 # The job waits for the first plan, so that gets less time than later ones. But the spoke loses track of a plan that is
 # not much longer than what the workers load at once.
 _FIRST_SECONDS, _LATER_SECONDS, _MIN_ENTRIES = 2.0, 8.0, 4096
+# Each plan gets this many times the seconds of the one before, which the job is reading meanwhile.
+_GROWTH = 1.5
 # How many indices or batches are drawn at a time.
 _DRAWN = 1024
 
@@ -87,7 +94,7 @@ class Epoch:
         items, seconds = itertools.chain(head, items), _FIRST_SECONDS
         while (part := self._part(items, locate, seconds)).marks:
             yield part
-            seconds = _LATER_SECONDS
+            seconds = min(seconds * _GROWTH, _LATER_SECONDS)
         if self.upcoming and not self.draws:  # the next workers have no seeds yet
             part = self._part(iter(self.upcoming), locate, _LATER_SECONDS)
             part.early = True
@@ -133,16 +140,35 @@ class Epoch:
         return part
 
 
-class Scout(threading.Thread):
-    """Forks, and then passes each part to deliver once the job has begun the part before."""
+@dataclass
+class Reserve:
+    """How much longer a job may wait for its scouts. One that is slower than the job must not set its pace for good."""
 
-    def __init__(self, epoch: Epoch, deliver: Callable[[Part], None], fail: Callable[[NoPlan], None]) -> None:
+    seconds: float = _RESERVE
+
+
+class Scout(threading.Thread):
+    """Forks, and then passes each part to deliver once the job has begun the part before.
+
+    If the job has begun the part itself by then, that goes to late as well.
+    """
+
+    def __init__(
+        self,
+        epoch: Epoch,
+        reserve: Reserve,
+        deliver: Callable[[Part], None],
+        late: Callable[[Part], None],
+        fail: Callable[[NoPlan], None],
+    ) -> None:
         super().__init__(daemon=True, name="spokefs")
-        self.ready = threading.Event()
-        """Set once the first part has been delivered, or none will be."""
         self.overtaken = False
         """Set if it has stopped because the workers load whole samples faster than it does."""
-        self._epoch, self._deliver, self._fail = epoch, deliver, fail
+        self._epoch, self._deliver, self._late, self._fail = epoch, deliver, late, fail
+        self._reserve = reserve
+        reserve.seconds = min(reserve.seconds + _REFILL, _RESERVE)
+        self._changed = threading.Condition()
+        self._allowed: float = 0  # the position up to which the job need not wait
         self._position = 0  # of the job
         self._foreseen: collections.deque[tuple[int, list[int]]] = collections.deque(maxlen=2)
         self._cancelled = False
@@ -153,8 +179,23 @@ class Scout(threading.Thread):
             if self._child == 0:
                 _run_child(epoch, writer, state)
 
+    def await_plan(self) -> None:
+        """Waits until the job's next index or batch is planned, the scout stalls or ends, or the reserve is spent."""
+        if self._position < self._allowed or self._cancelled or not self._reserve.seconds:
+            return
+        began = time.monotonic()
+        with self._changed:
+            self._changed.wait_for(lambda: self._position < self._allowed, self._reserve.seconds)
+        self._reserve.seconds = max(0, self._reserve.seconds - (time.monotonic() - began))
+
+    def _allow(self, position: float) -> None:
+        with self._changed:
+            self._allowed = position
+            self._changed.notify()
+
     def follow(self, item: Any) -> bool:
         """Takes the job's next index or batch, and reports false if another was foreseen."""
+        self.await_plan()
         at, self._position = self._position, self._position + 1
         for start, marks in self._foreseen.copy():
             if 0 <= at - start < len(marks):
@@ -167,7 +208,7 @@ class Scout(threading.Thread):
     def run(self) -> None:
         try:
             start = end = 0
-            while part := self._receive():
+            while part := self._receive(end):
                 while self._position < start and not self._cancelled:
                     time.sleep(_POLL)
                 if self._cancelled:
@@ -178,23 +219,32 @@ class Scout(threading.Thread):
                     break
                 self._foreseen.append((start, part.marks))
                 self._deliver(part)
-                self.ready.set()
+                late = self._position > start
+                self._allow(end)
+                if late and part.places:
+                    self._late(part)
         except NoPlan as error:
             self._fail(error)
         finally:
-            self.ready.set()
+            self._allow(math.inf)
             self._channel.close()
             with contextlib.suppress(ChildProcessError, ProcessLookupError):  # the job may reap all its children
                 if os.waitpid(self._child, os.WNOHANG)[0] == 0:
                     os.kill(self._child, signal.SIGKILL)
                     os.waitpid(self._child, 0)
 
-    def _receive(self) -> Part | None:
-        deadline = time.monotonic() + _TIMEOUT
+    def _receive(self, planned: int) -> Part | None:
+        """Returns the next part. Meanwhile, it lets the job go beyond what is planned whenever the child stalls."""
+        began = ran = time.monotonic()
+        usage = b""
         while not self._channel.poll(_POLL):
             if self._cancelled:
                 return None
-            if time.monotonic() > deadline:
+            now, before, usage = time.monotonic(), usage, _usage(self._child)
+            if usage != before:
+                ran = now
+            self._allow(math.inf if now - ran > _STALLED else planned)
+            if now - began > _TIMEOUT:
                 raise NoPlan("failed", f"the copy of the loader that runs ahead hung for {_TIMEOUT} s")
         try:
             message: Part | NoPlan | None = self._channel.recv()
@@ -203,6 +253,13 @@ class Scout(threading.Thread):
         if isinstance(message, NoPlan):
             raise message
         return message
+
+
+def _usage(pid: int) -> bytes:
+    """Returns a process's CPU time and page faults, in a form that is only good for comparing."""
+    with contextlib.suppress(OSError), open(f"/proc/{pid}/stat", "rb") as counters:
+        return counters.read()
+    return b""
 
 
 def _run_child(epoch: Epoch, channel: Any, random_state: Any) -> NoReturn:

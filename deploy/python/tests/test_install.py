@@ -59,6 +59,7 @@ class InstallTest(unittest.TestCase):
         self.data = Folder(MOUNT / "installed")
         self.addCleanup(setattr, DataLoader, "_index_sampler", DataLoader._index_sampler)
         self.enterContext(mock.patch.object(_sampler, "_PATIENCE", None))
+        self.enterContext(mock.patch("spokefs._scout._STALLED", 1000))
 
     def loaders(self) -> list[DataLoader]:
         return [

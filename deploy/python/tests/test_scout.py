@@ -128,6 +128,7 @@ class ScoutTest(unittest.TestCase):
         self.addCleanup(setattr, DataLoader, "_index_sampler", self.unplanned)
         self.enterContext(mock.patch.object(_sampler, "_PATIENCE", None))
         self.enterContext(mock.patch.object(_scout, "_LATER_SECONDS", 1000))
+        self.enterContext(mock.patch.object(_scout, "_STALLED", 1000))
         self.submit = self.enterContext(mock.patch.object(_sampler, "submit", wraps=spokefs.submit))
         self.notices = self.enterContext(mock.patch.object(_notice, "deliver", wraps=_notice.deliver))
         self.enterContext(mock.patch.object(os, "memfd_create", None, create=True))  # conda's Python lacks it
@@ -173,24 +174,51 @@ class ScoutTest(unittest.TestCase):
                     loader._index_sampler.wait()
                     self.assertEqual(self.plans(), [opened if whole else opened[::2]])
 
-    def test_a_scout_that_is_overtaken_leaves_the_draws_out(self) -> None:
+    def overtake(self, sampler: Any, entries: int) -> None:
+        """Runs an epoch whose second plan comes only after 24 samples, since the job has spent its reserve."""
         overtaken, receive = threading.Event(), _scout.Scout._receive
-        sampler = DataLoader(Drawing(draw_from_all), batch_size=None)._index_sampler
-        sampler._workers = Workers(1, 1, None)
 
-        def slowly(scout: _scout.Scout) -> _scout.Part | None:
-            if scout.ready.is_set():
+        def slowly(scout: _scout.Scout, planned: int) -> _scout.Part | None:
+            if planned:
                 overtaken.wait()
-            return receive(scout)
+            return receive(scout, planned)
 
-        with mock.patch.object(_scout, "MAX_ENTRIES", 16), mock.patch.object(_scout.Scout, "_receive", slowly):
+        with mock.patch.object(_scout, "MAX_ENTRIES", entries), mock.patch.object(_scout.Scout, "_receive", slowly):
             indices = iter(sampler)
-            order = list(itertools.islice(indices, 24))
+            order = [next(indices)]
+            sampler._reserve.seconds = 0.01
+            order += itertools.islice(indices, 23)
+            self.assertEqual(sampler._reserve.seconds, 0)
             overtaken.set()
             sampler.wait()
             self.assertEqual([*order, *indices], list(range(SAMPLES)))
             sampler.wait()
+
+    def test_a_scout_that_is_overtaken_leaves_the_draws_out(self) -> None:
+        sampler = DataLoader(Drawing(draw_from_all), batch_size=None)._index_sampler
+        sampler._workers = Workers(1, 1, None)
+        self.overtake(sampler, 16)
         self.assertEqual(self.plans()[1:], [list(map(image, range(24, SAMPLES)))])
+
+    def test_a_late_plan_is_submitted_and_reported(self) -> None:
+        self.overtake(DataLoader(Data(load_in_c), batch_size=None)._index_sampler, 20)
+        self.assertEqual(self.plans(), [list(map(image, range(i, i + 20))) for i in (0, 20)])
+        self.notices.assert_called_once_with(f"{ROOT}/images", {"version": 3, "job": mock.ANY, "unplanned": "late"})
+
+    def test_the_job_does_not_pass_a_scout_that_runs(self) -> None:
+        with mock.patch.object(_scout, "_LATER_SECONDS", -1):  # each batch uses up the time of a plan
+            for i, batch in enumerate(DataLoader(Data(load_in_c), 4)._index_sampler):
+                self.assertEqual(self.submit.call_args_list[i].args[1], list(map(image, batch)))
+        self.assertEqual(len(self.plans()), SAMPLES // 4)
+        self.notices.assert_not_called()
+
+    def test_the_job_passes_a_scout_that_stalls(self) -> None:
+        sampler = DataLoader(in_scout(threading.Event().wait), batch_size=None)._index_sampler
+        with mock.patch.object(_scout, "_STALLED", 0.1), self.assertNoLogs("spokefs"):
+            self.assertEqual(list(sampler), list(range(SAMPLES)))
+            sampler._pending.cancel()
+            sampler.wait()
+        self.assertGreater(sampler._reserve.seconds, 0)
 
     def test_samples_inside_a_file_of_any_format(self) -> None:
         path, size = f"{ROOT}/all.zip", 5000
