@@ -36,17 +36,11 @@ func disorder(length int) int { return min(max(length/8, 32), 8192) }
 
 // NewSchedule returns a Schedule at the start of an order. Files are numbered below n.
 func NewSchedule(files []int32, n int) *Schedule {
-	s := &Schedule{files: files, first: make([]int32, n), tolerance: disorder(len(files))}
-	for i := range s.first {
-		s.first[i] = absent
-	}
+	s := &Schedule{files: files, first: slices.Repeat([]int32{absent}, n), tolerance: disorder(len(files))}
 	for pos := len(files) - 1; pos >= 0; pos-- {
 		later := max(-1, s.first[files[pos]])
 		if later >= 0 && s.again == nil {
-			s.again = make([]int32, len(files))
-			for i := range s.again {
-				s.again[i] = -1
-			}
+			s.again = slices.Repeat([]int32{-1}, len(files))
 		}
 		if s.again != nil {
 			s.again[pos] = later

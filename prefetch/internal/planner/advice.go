@@ -47,14 +47,10 @@ func (p *Planner) takeNotice(n notice) error {
 		return fmt.Errorf("unplanned must be one of %q, got %.40q", slices.Sorted(maps.Keys(remedies)), n.reason)
 	}
 	for _, s := range p.sets {
-		for _, plan := range s.orders.plansOf(n.job) {
-			if n.reason != latePlans {
-				s.orders.remove(plan)
-			}
-		}
+		s.orders.removeIf(func(o *schedule) bool { return n.reason != latePlans && o.planned() && o.job == n.job })
 	}
 	p.notices = slices.DeleteFunc(p.notices, func(old notice) bool { return old.job == n.job && old.dir == n.dir })
-	p.notices = append(p.notices[max(0, len(p.notices)-maxNotices+1):], n)
+	p.notices = keepLatest(p.notices, n, maxNotices)
 	return nil
 }
 

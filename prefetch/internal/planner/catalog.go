@@ -79,8 +79,8 @@ func (p *Planner) Surveyed(now fabric.Instant, c detect.Candidate, cat *Catalog)
 		return
 	}
 	fresh := len(s.files) == 0
-	for bytes>>max(s.leastShift, minShift) > maxUnits {
-		s.leastShift = max(s.leastShift, minShift) + 1
+	for bytes>>(minShift+s.coarser) > maxUnits {
+		s.coarser++
 	}
 	s.units = slices.Grow(s.units, max(0, len(cat.inos)-len(s.files)))
 	numbers := make([]int32, len(cat.inos))

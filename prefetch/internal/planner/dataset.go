@@ -32,7 +32,7 @@ type dataSet struct {
 	records     *records // nil unless its entries are ranges of files
 	stridedFor  int      // further reads outside stripes for which it counts as strided
 	scatter     *scatter // nil until a read of a large file has missed
-	leastShift  uint8
+	coarser     uint8    // how often its smallest unit has been doubled, to keep within maxUnits
 	dropped     bool
 	evicted     bool          // files were removed from the cache, and nobody has read or planned since
 	clients     []netip.Addr  // the zero value stands for this node's mounts
@@ -42,21 +42,16 @@ type dataSet struct {
 
 	opensBeforePlan int64 // of its files, before the first plan of ranges
 
-	mode        prefetch.Mode
-	account     gate.Account
-	pace        pace
-	seq         uint32         // visits so far
-	last        fabric.Instant // of a visit or a plan
-	lastRead    fabric.Instant
-	resumedAt   uint32 // seq after the last pause
-	restarted   bool   // this epoch began after a pause
-	opens       int64
-	hits        int64
-	read        int64
-	waitedBytes int64 // of reads that waited
-	uncharged   int64 // bytes fetched that no model is charged with
-	waited      time.Duration
-	byEpoch     epochLog
+	mode      prefetch.Mode
+	account   gate.Account
+	pace      pace
+	seq       uint32         // visits so far
+	last      fabric.Instant // of a visit or a plan
+	lastRead  fabric.Instant
+	resumedAt uint32 // seq after the last pause
+	restarted bool   // this epoch began after a pause
+	traffic
+	byEpoch epochLog
 
 	openedBy  []uint32 // by file, the process of its last visit; only for the loose files
 	queue     dueQueue
@@ -82,6 +77,15 @@ type dataSet struct {
 	passed    fifo[int32] // read lately, and not held
 }
 
+// traffic counts what a job has read.
+type traffic struct {
+	opens, hits int64
+	read        int64
+	waitedBytes int64 // of reads that waited
+	uncharged   int64 // bytes fetched that no model is charged with
+	waited      time.Duration
+}
+
 func (s *dataSet) isLoose() bool { return s.id == 0 }
 
 // idle returns for how long the data set has not been used. One visit to a large file may take hours.
@@ -99,8 +103,7 @@ func (s *dataSet) takeCounters(other *dataSet) {
 	s.uncharged += other.fetched()
 	s.waited += other.waited
 	s.waitedBytes += other.waitedBytes
-	other.uncharged -= other.fetched()
-	other.opens, other.hits, other.read, other.waited, other.waitedBytes = 0, 0, 0, 0, 0
+	other.traffic = traffic{uncharged: other.uncharged - other.fetched()}
 	other.byEpoch = epochLog{}
 }
 
@@ -116,7 +119,7 @@ func (s *dataSet) addFile(ino fabric.Ino, size int64, kind prefetch.Kind) int32 
 	} else {
 		s.openedBy = append(s.openedBy, 0)
 	}
-	return s.add(ino, size, kind, max(s.leastShift, minShift))
+	return s.add(ino, size, kind, minShift+s.coarser)
 }
 
 // pace measures how fast a job reads.
@@ -177,8 +180,7 @@ func (p *Planner) locate(ino fabric.Ino, size int64, kind prefetch.Kind) (*dataS
 func (p *Planner) resetLoose() {
 	old := p.loose
 	p.drop(old)
-	p.loose = &dataSet{planner: p, models: old.models, mode: old.mode, account: old.account, pace: old.pace, last: old.last,
-		opens: old.opens, hits: old.hits, read: old.read, uncharged: old.uncharged, waitedBytes: old.waitedBytes, waited: old.waited}
+	p.loose = &dataSet{planner: p, models: old.models, mode: old.mode, account: old.account, pace: old.pace, last: old.last, traffic: old.traffic}
 	for _, pc := range p.pieces {
 		if pc.set == old {
 			pc.set = p.loose
@@ -196,7 +198,7 @@ func (p *Planner) resizeFile(s *dataSet, n int32, size int64) {
 	for i := range units {
 		p.letGo(s, f.first+int32(i), Unhold)
 	}
-	s.resize(n, size, max(s.leastShift, minShift))
+	s.resize(n, size, minShift+s.coarser)
 }
 
 // SetFileLimit sets the most files of all data sets together. Beyond it the least read set is forgotten.

@@ -76,10 +76,7 @@ func (s *dataSet) counters() prefetch.EpochReport {
 
 // end closes the current epoch at the given totals.
 func (l *epochLog) end(totals prefetch.EpochReport) {
-	if len(l.ended) == prefetch.MaxEpochReports-1 {
-		l.ended = slices.Delete(l.ended, 0, 1)
-	}
-	l.ended, l.start = append(l.ended, l.current(totals)), totals
+	l.ended, l.start = keepLatest(l.ended, l.current(totals), prefetch.MaxEpochReports-1), totals
 }
 
 func (l *epochLog) current(totals prefetch.EpochReport) prefetch.EpochReport {

@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/spokefs/spokefs/prefetch/internal/order"
@@ -32,7 +33,7 @@ func (q *inquiry) queueScan(job *Search) {
 	case resumed && !job.Paused():
 		q.paused = q.paused[1:]
 	case !resumed && job.Paused():
-		q.paused = append(q.paused[max(0, len(q.paused)-maxPaused+1):], job)
+		q.paused = keepLatest(q.paused, job, maxPaused)
 	}
 	q.scannedLast = job.Prefix > 0
 }
@@ -44,9 +45,7 @@ func (s *dataSet) resumeSearch() *Search {
 		return s.resumeDrawn()
 	}
 	if o.scannedLast {
-		if job := s.resumeDrawn(); job != nil {
-			return job
-		}
+		return cmp.Or(s.resumeDrawn(), o.paused[0])
 	}
 	return o.paused[0]
 }

@@ -131,6 +131,13 @@ func (o *orders) remove(gone *schedule) {
 	}
 }
 
+// removeIf removes all schedules that meet a condition, the oldest first.
+func (o *orders) removeIf(gone func(*schedule) bool) {
+	for i := slices.IndexFunc(o.list, gone); i >= 0; i = slices.IndexFunc(o.list, gone) {
+		o.remove(o.list[i])
+	}
+}
+
 // predictedFrom returns the inferred epoch that follows another and has not begun, or nil.
 func (o *orders) predictedFrom(epoch *schedule) *schedule {
 	for _, s := range o.list {

@@ -169,7 +169,7 @@ func (p *Planner) tick() {
 	p.loose.pace.tick(elapsed)
 	for _, s := range p.sets {
 		s.pace.tick(elapsed)
-		s.orders.forgetAbandoned(p.now)
+		s.orders.removeIf(func(plan *schedule) bool { return plan.abandoned() && p.now.Sub(plan.presence.seen) > setIdle })
 		if s.idle(p.now) > setIdle {
 			p.unholdAll(s)
 			s.orders.list, s.sweep = nil, -1

@@ -120,12 +120,12 @@ func (p *Planner) setForPlan(plan prefetch.Plan, ranges bool) (*dataSet, error) 
 	if plans >= MaxPlans {
 		return nil, fmt.Errorf("the data set has %d plans already, which is the limit", plans)
 	}
-	for _, s := range slices.Clone(sets) {
+	for _, s := range sets {
 		if files > 2*MaxFiles || s.learned() { // the plan's ranges are exact
 			p.drop(s)
-			sets = slices.DeleteFunc(sets, func(other *dataSet) bool { return other == s })
 		}
 	}
+	sets = slices.DeleteFunc(sets, func(s *dataSet) bool { return s.dropped })
 	root := cmp.Or(plan.Root, plan.Files[0].Parent)
 	if len(sets) == 0 && ranges {
 		return p.newRecordSet(root, len(plan.Files)), nil
@@ -139,11 +139,7 @@ func (p *Planner) setForPlan(plan prefetch.Plan, ranges bool) (*dataSet, error) 
 			p.absorb(largest, s)
 		}
 	}
-	for _, sched := range slices.Clone(largest.orders.list) {
-		if len(largest.orders.list) >= MaxPlans && sched.over() {
-			largest.orders.remove(sched)
-		}
-	}
+	largest.orders.removeIf(func(sched *schedule) bool { return len(largest.orders.list) >= MaxPlans && sched.over() })
 	return largest, nil
 }
 

@@ -1,7 +1,6 @@
 package planner
 
 import (
-	"slices"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -60,13 +59,5 @@ func (o *orders) notePresence(matched *schedule, file int32, now fabric.Instant)
 	}
 	if matched.presence != nil && !contested {
 		matched.presence.see(now)
-	}
-}
-
-// forgetAbandoned removes a plan whose job has been gone for long.
-func (o *orders) forgetAbandoned(now fabric.Instant) {
-	old := func(sched *schedule) bool { return sched.abandoned() && now.Sub(sched.presence.seen) > setIdle }
-	if i := slices.IndexFunc(o.list, old); i >= 0 {
-		o.remove(o.list[i])
 	}
 }

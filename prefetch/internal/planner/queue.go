@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"container/heap"
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -17,46 +18,30 @@ type prediction struct {
 	visit uint8 // of the file, when it was made
 }
 
-// dueQueue is a heap of predictions, the earliest due first. container/heap would allocate for each push.
+// dueQueue is a heap of predictions, the earliest due first. None passes through an interface, which would allocate.
 type dueQueue []prediction
 
-func (q *dueQueue) push(p prediction) {
-	if len(*q) >= maxQueued {
-		return
-	}
-	h := append(*q, p)
-	for i := len(h) - 1; i > 0 && h[i].due < h[(i-1)/2].due; i = (i - 1) / 2 {
-		h[i], h[(i-1)/2] = h[(i-1)/2], h[i]
-	}
-	*q = h
-}
+func (q dueQueue) Len() int           { return len(q) }
+func (q dueQueue) Less(i, j int) bool { return q[i].due < q[j].due }
+func (q dueQueue) Swap(i, j int)      { q[i], q[j] = q[j], q[i] }
+func (q *dueQueue) Push(p any)        { *q = append(*q, p.(prediction)) }
 
-func (q *dueQueue) pop() {
-	h := *q
-	h[0], h = h[len(h)-1], h[:len(h)-1]
-	for i := 0; 2*i+1 < len(h); {
-		child := 2*i + 1
-		if child+1 < len(h) && h[child+1].due < h[child].due {
-			child++
-		}
-		if h[i].due <= h[child].due {
-			break
-		}
-		h[i], h[child], i = h[child], h[i], child
-	}
-	*q = h
+func (q *dueQueue) Pop() any {
+	*q = (*q)[:len(*q)-1]
+	return nil
 }
 
 func (v view) Expect(w model.Want, due fabric.Instant) {
 	un := &v.units[w.Unit]
-	if visit := v.files[un.file].visits; w.Rest || un.slot == 0 && un.visit != visit {
-		v.queue.push(prediction{w, due, visit})
+	if visit := v.files[un.file].visits; len(v.queue) < maxQueued && (w.Rest || un.slot == 0 && un.visit != visit) {
+		v.queue = append(v.queue, prediction{w, due, visit})
+		heap.Fix(&v.queue, len(v.queue)-1)
 	}
 }
 
 // pullQueued adds the earliest prediction within an open file to the batch, and reports whether there was one.
 func (p *Planner) pullQueued(s *dataSet) bool {
-	for ; len(s.queue) > 0; s.queue.pop() {
+	for ; len(s.queue) > 0; heap.Pop(&s.queue) {
 		next, v := s.queue[0], view{s}
 		f, read := v.File(s.units[next.Unit].file), v.Unit(next.Unit).Read
 		passed := read && (!next.Rest || p.now.Sub(next.due) > p.link.Latency())
@@ -73,7 +58,7 @@ func (p *Planner) pullQueued(s *dataSet) bool {
 		}
 		switch p.offer(s, next.Want) {
 		case model.Issued:
-			s.queue.pop()
+			heap.Pop(&s.queue)
 			return true
 		case model.Blocked:
 			return false

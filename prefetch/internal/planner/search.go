@@ -332,7 +332,7 @@ func (o *orders) remember(f order.Found) {
 	case f.Drawn:
 		o.wasDrawn, o.origin, o.batch = true, f.Origin, f.Batch
 	case f.Shuffled && !slices.Contains(o.seeds, f.Seed):
-		o.seeds = append(o.seeds[max(0, len(o.seeds)-maxSeeds+1):], f.Seed)
+		o.seeds = keepLatest(o.seeds, f.Seed, maxSeeds)
 	}
 }
 

@@ -2,7 +2,6 @@ package planner
 
 import (
 	"math/bits"
-	"slices"
 
 	"github.com/spokefs/spokefs/prefetch/internal/order"
 )
@@ -105,9 +104,7 @@ func (s *dataSet) repeatValidation(epoch *schedule) {
 
 func (s *dataSet) expectValidation(files []int32, after *schedule) *schedule {
 	o := &s.orders
-	if i := slices.IndexFunc(o.list, func(old *schedule) bool { return old.validation }); i >= 0 {
-		o.remove(o.list[i])
-	}
+	o.removeIf(func(old *schedule) bool { return old.validation })
 	sched := &schedule{Schedule: order.NewSchedule(files, len(s.files)), validation: true, prev: after}
 	o.list = append(o.list, sched)
 	return sched
