@@ -180,7 +180,8 @@ func (p *Planner) locate(ino fabric.Ino, size int64, kind prefetch.Kind) (*dataS
 func (p *Planner) resetLoose() {
 	old := p.loose
 	p.drop(old)
-	p.loose = &dataSet{planner: p, models: old.models, mode: old.mode, account: old.account, pace: old.pace, last: old.last, traffic: old.traffic}
+	p.loose = &dataSet{planner: p, models: old.models, mode: old.mode, account: old.account, pace: old.pace, last: old.last,
+		traffic: old.traffic}
 	for _, pc := range p.pieces {
 		if pc.set == old {
 			pc.set = p.loose
