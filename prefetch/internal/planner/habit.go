@@ -51,8 +51,6 @@ const (
 	mostlySoon = 0.85
 	// clearLead is by how much LRU must beat a cache that never evicts before epochs are ruled out.
 	clearLead = 0.15
-	// slightLead is by how much it must beat that cache to be the habit of reads that are not epochs.
-	slightLead = 0.05
 	// betFrom is the share of the files still unread in the first epoch that must fit before any of them is fetched. It is the
 	// hit ratio that the bet can win, whereas it can lose a whole cache of bytes at any share.
 	betFrom = 0.33
@@ -147,8 +145,6 @@ func (s *dataSet) judgeHabit() habit {
 		return returnsSoon
 	case s.epochs.Regular() && (r.expected.count < minReturns || r.expected.value > expectedToKeep) && !s.fallsBack():
 		return inEpochs
-	case known && lead > slightLead:
-		return returnsSoon
 	}
 	return noPattern
 }

@@ -138,12 +138,6 @@ func (s *dataSet) note(v order.Visit) {
 	}
 }
 
-// withReplacement reports whether more than a few visits of a sample repeat others.
-func withReplacement(sample []int32) bool {
-	distinct := slices.Compact(slices.Sorted(slices.Values(sample)))
-	return len(distinct)*32 < len(sample)*31
-}
-
 // searchSize returns how many visits the search for a seed takes.
 func (s *dataSet) searchSize() int { return min(maxSearchSize, len(s.files)/4) }
 
@@ -286,11 +280,8 @@ func (p *Planner) Searched(job *Search) {
 	case job.reader != nil:
 		o.remember(found)
 		s.adoptForReader(job, found)
-	case !found.Shuffled && s.records == nil && withReplacement(job.Sample): // a moving window, which skips many files
 	case job.samples != o.samples: // the job has moved on, but the seed tells the next one
 		o.learn(job, found)
-	case slices.ContainsFunc(o.list, func(old *schedule) bool { return old.follows(found) }): // these were stragglers
-		o.drawn = nil
 	default:
 		if found.Shuffled && !found.Drawn && len(o.seeds) > 0 && s.epochs.Number > 1 && found.Start < found.Span {
 			o.repeats = found.Seed == o.seeds[len(o.seeds)-1]
@@ -298,11 +289,6 @@ func (p *Planner) Searched(job *Search) {
 		o.learn(job, found)
 		s.adopt(job, found)
 	}
-}
-
-// follows reports whether a schedule is the given order, and has most of it before it.
-func (o *schedule) follows(f order.Found) bool {
-	return o.is(f) && o.prev == nil && o.Remaining() > o.Len()/2
 }
 
 // is reports whether a schedule is the given order, and in progress.
