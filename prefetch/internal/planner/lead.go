@@ -8,6 +8,10 @@ import "time"
 // maxFirstBatches is two batches of 256 for each of 16 workers.
 const maxFirstBatches = 8192
 
+// minPlanLead is the bytes that are fetched of queued plans, however short those are. A job may submit an epoch in parts that
+// are hardly longer than what its workers load at once.
+const minPlanLead = 16 << 20
+
 // firstBatches returns how many visits an epoch begins with. The sample in which an order was found spans one batch of each
 // worker. A plan does not say how large those are.
 func (o *schedule) firstBatches() int {
@@ -20,15 +24,18 @@ func (o *schedule) firstBatches() int {
 }
 
 // lead returns how many visits are fetched of an order that the job may never read. soon is how many its pace makes urgent.
-func (o *orders) lead(sched *schedule, soon int) int {
+func (s *dataSet) lead(sched *schedule, soon int) int {
 	if !sched.waiting() {
 		return 2 * soon
+	}
+	if sched.planned() {
+		soon = max(soon, int(min(minPlanLead, s.share/4)/s.meanSize())/s.orders.lanes())
 	}
 	if !sched.validation {
 		return max(soon, sched.firstBatches())
 	}
 	visits := 2 * soon
-	for _, epoch := range o.list { // validation is taken to have the same workers
+	for _, epoch := range s.orders.list { // validation is taken to have the same workers
 		if epoch.waiting() && !epoch.validation && !epoch.abandoned() {
 			visits = max(visits, epoch.firstBatches())
 		}
@@ -47,7 +54,7 @@ func (p *Planner) reach(s *dataSet) int {
 	room := int(s.filesThatFit()) / 3 / o.lanes()
 	for _, sched := range o.list {
 		if sched.prev != nil && !sched.prev.waiting() && !sched.Dormant() {
-			visits = max(visits, sched.offset()+min(o.lead(sched, soon), room))
+			visits = max(visits, sched.offset()+min(s.lead(sched, soon), room))
 		}
 	}
 	return visits

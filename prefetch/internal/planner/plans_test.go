@@ -158,3 +158,22 @@ func TestAPlanIsFollowedFromWhereItsJobResumes(t *testing.T) {
 		}
 	}
 }
+
+func TestAnEpochInShortPlansIsFetchedAhead(t *testing.T) {
+	const n, part = 960, 96
+	a, samples, job := newArchive(n, 1, 30_000, 30), randperm.Perm(1<<30, n), loader{1, 4, 16}
+	hits, planned := 0.0, 0
+	for i, o := range job.openings(samples, 1) {
+		for ; planned < n && planned <= i+2*job.workers*job.batch; planned += part {
+			if err := a.Submit(a.now, a.plan("job", samples[planned:][:part])); err != nil {
+				t.Fatal(err)
+			}
+			a.settleDown()
+		}
+		a.now = a.now.Add(100 * time.Millisecond)
+		hits += a.read([]opening{o})
+	}
+	if hits < 0.99*n {
+		t.Errorf("hit ratio %.3f", hits/n)
+	}
+}

@@ -63,7 +63,7 @@ func (v view) NextInOrder() (next model.Entry, ok bool) {
 	// An epoch that has not begun may never begin, so only its first files are fetched. One pass
 	// is not worth more of the cache than that either, nor is an order that the job keeps leaving.
 	if best.waiting() || v.onePass() || !v.keepsToOrder() {
-		next.Reach = best.offset() + v.orders.lead(best, v.Soon())
+		next.Reach = best.offset() + v.lead(best, v.Soon())
 	} else {
 		next.Reach = v.planner.transitReach(v.dataSet)
 	}
