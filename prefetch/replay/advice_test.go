@@ -41,6 +41,7 @@ func TestFollowingTheAdviceHelps(t *testing.T) {
 		{"next files are not known", shards, central, central, Learned, Planned},
 		{"use balanced mode", images, frugal, central, Learned, Learned},
 		{"it needs a cache of", images, slow, larger, Planned, Planned},
+		{"or a link of", images, slow, central, Planned, Planned},
 	} {
 		before, after := run(t, c.trace, c.before, c.from), run(t, c.trace, c.after, c.to)
 		if advice := fmt.Sprint(before.Jobs[0].Advice); !strings.Contains(advice, c.advice) || after.Stall > before.Stall*3/4 {

@@ -1,6 +1,8 @@
 package planner
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -131,5 +133,8 @@ func TestTheShardsOfAModelFollowEachOther(t *testing.T) {
 	}
 	if got := s.pattern(); got != "a model is loaded" {
 		t.Errorf("the pattern is %q", got)
+	}
+	if got := fmt.Sprint(w.advice(s, &prefetch.Job{Read: 100, WaitedBytes: 50, Waited: time.Minute})); !strings.Contains(got, "spokefs warm") {
+		t.Errorf("the advice is %s", got)
 	}
 }
