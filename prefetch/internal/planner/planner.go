@@ -165,11 +165,11 @@ func (p *Planner) tick() {
 	}
 	p.expire()
 	p.announce(model.Event{What: model.Tick})
+	p.gatherCounters()
 	p.loose.pace.tick(elapsed)
 	for _, s := range p.sets {
 		s.pace.tick(elapsed)
-		p.gatherCounters(s)
-		s.orders.forgetAbandoned(p.now)
+		s.orders.removeIf(func(plan *schedule) bool { return plan.abandoned() && p.now.Sub(plan.presence.seen) > setIdle })
 		if s.idle(p.now) > setIdle {
 			p.unholdAll(s)
 			s.orders.list, s.sweep = nil, -1

@@ -42,8 +42,13 @@ func (p *Planner) Submit(now fabric.Instant, plan prefetch.Plan) error {
 		return err
 	}
 	if ranges {
+		first := len(s.files) == 0
 		p.queuePlan(s, plan.Job, s.addRanges(plan))
 		p.chooseSlicing(s, plan)
+		if first {
+			p.gatherCounters()
+			s.opensBeforePlan = s.opens
+		}
 	} else {
 		p.queuePlan(s, plan.Job, p.addFiles(s, plan))
 	}
@@ -115,12 +120,12 @@ func (p *Planner) setForPlan(plan prefetch.Plan, ranges bool) (*dataSet, error) 
 	if plans >= MaxPlans {
 		return nil, fmt.Errorf("the data set has %d plans already, which is the limit", plans)
 	}
-	for _, s := range slices.Clone(sets) {
+	for _, s := range sets {
 		if files > 2*MaxFiles || s.learned() { // the plan's ranges are exact
 			p.drop(s)
-			sets = slices.DeleteFunc(sets, func(other *dataSet) bool { return other == s })
 		}
 	}
+	sets = slices.DeleteFunc(sets, func(s *dataSet) bool { return s.dropped })
 	root := cmp.Or(plan.Root, plan.Files[0].Parent)
 	if len(sets) == 0 && ranges {
 		return p.newRecordSet(root, len(plan.Files)), nil
@@ -134,11 +139,7 @@ func (p *Planner) setForPlan(plan prefetch.Plan, ranges bool) (*dataSet, error) 
 			p.absorb(largest, s)
 		}
 	}
-	for _, sched := range slices.Clone(largest.orders.list) {
-		if len(largest.orders.list) >= MaxPlans && sched.over() {
-			largest.orders.remove(sched)
-		}
-	}
+	largest.orders.removeIf(func(sched *schedule) bool { return len(largest.orders.list) >= MaxPlans && sched.over() })
 	return largest, nil
 }
 
@@ -223,17 +224,21 @@ func (o *orders) live() (n int) {
 	return n
 }
 
-// skipInPlans takes a visit that no schedule expected, and moves a plan to where its job has resumed.
+// skipInPlans takes a visit that no schedule expected, and moves a plan to where its job is. The job has resumed there, or
+// the plan has come late.
 func (s *dataSet) skipInPlans(file int32) {
-	for _, sched := range s.orders.list {
-		if !sched.planned() || sched.waiting() || !sched.Skip(file) {
-			continue
-		}
-		sched.unit = 0
-		sched.lastMatch = s.seq
-		for _, plan := range s.orders.plansOf(sched.job) {
-			plan.ForgetMisses()
-		}
-		s.account.Pardon(model.Plan)
+	o := &s.orders
+	i := slices.IndexFunc(o.list, func(sched *schedule) bool { return sched.planned() && sched.offset() == 0 && sched.Skip(file) })
+	if i < 0 {
+		return
 	}
+	sched := o.list[i]
+	sched.unit, sched.lastMatch = 0, s.seq
+	for sched.prev != nil {
+		o.remove(sched.prev)
+	}
+	for _, plan := range o.plansOf(sched.job) {
+		plan.ForgetMisses()
+	}
+	s.account.Pardon(model.Plan)
 }
