@@ -25,7 +25,8 @@ from ._rehearsal import keeping_generators
 from ._sandbox import confine
 from ._workers import Draws, Workers
 
-# A job does not wait for a scout that has not run for this many seconds.
+# A job does not wait for a scout that has been blocked for this many seconds in all. Its workers, which wait for the
+# network side by side, are faster.
 _STALLED = 10.0
 # The seconds that a job may spend waiting for scouts that do run, and how many of them each new scout gives back.
 _RESERVE, _REFILL = 120.0, 10.0
@@ -169,6 +170,7 @@ class Scout(threading.Thread):
         reserve.seconds = min(reserve.seconds + _REFILL, _RESERVE)
         self._changed = threading.Condition()
         self._allowed: float = 0  # the position up to which the job need not wait
+        self._blocked = 0.0  # seconds, of the child
         self._position = 0  # of the job
         self._foreseen: collections.deque[tuple[int, list[int]]] = collections.deque(maxlen=2)
         self._cancelled = False
@@ -234,16 +236,15 @@ class Scout(threading.Thread):
                     os.waitpid(self._child, 0)
 
     def _receive(self, planned: int) -> Part | None:
-        """Returns the next part. Meanwhile, it lets the job go beyond what is planned whenever the child stalls."""
-        began = ran = time.monotonic()
-        usage = b""
+        """Returns the next part. Meanwhile, it lets the job go beyond what is planned once the child has stalled."""
+        began = now = time.monotonic()
         while not self._channel.poll(_POLL):
             if self._cancelled:
                 return None
-            now, before, usage = time.monotonic(), usage, _usage(self._child)
-            if usage != before:
-                ran = now
-            self._allow(math.inf if now - ran > _STALLED else planned)
+            now, before = time.monotonic(), now
+            if not _wants_cpu(self._child):
+                self._blocked += now - before
+            self._allow(math.inf if self._blocked > _STALLED else planned)
             if now - began > _TIMEOUT:
                 raise NoPlan("failed", f"the copy of the loader that runs ahead hung for {_TIMEOUT} s")
         try:
@@ -255,11 +256,11 @@ class Scout(threading.Thread):
         return message
 
 
-def _usage(pid: int) -> bytes:
-    """Returns a process's CPU time and page faults, in a form that is only good for comparing."""
-    with contextlib.suppress(OSError), open(f"/proc/{pid}/stat", "rb") as counters:
-        return counters.read()
-    return b""
+def _wants_cpu(pid: int) -> bool:
+    """Reports whether a process is running, or waiting for a core."""
+    with contextlib.suppress(OSError), open(f"/proc/{pid}/stat", "rb") as status:
+        return status.read().rpartition(b") ")[2].startswith(b"R")
+    return False
 
 
 def _run_child(epoch: Epoch, channel: Any, random_state: Any) -> NoReturn:
