@@ -232,6 +232,18 @@ func (s *Spoke) Portal(name string) fabric.Portal {
 	return p
 }
 
+// ownDisk is a directory whose disk consists of its free space alone. A journal leaves a tenth of its disk free, so it would
+// otherwise behave differently on a machine whose disk is nearly full.
+type ownDisk struct{ directory }
+
+// directory lets ownDisk embed an interface that has a method of its own name.
+type directory = disk.Dir
+
+func (d ownDisk) Usage() (total, free int64, err error) {
+	_, free, err = d.directory.Usage()
+	return free, free, err
+}
+
 func (s *Spoke) start() error {
 	sub := func(name string) disk.Dir {
 		d, err := s.dir.Dir(name)
@@ -239,7 +251,7 @@ func (s *Spoke) start() error {
 		return d
 	}
 	var err error
-	if s.journal, err = journal.Open(s.hub.Journal, sub("journal"), "main"); err != nil {
+	if s.journal, err = journal.Open(s.hub.Journal, ownDisk{sub("journal")}, "main"); err != nil {
 		return err
 	}
 	log := slog.New(slog.DiscardHandler)
