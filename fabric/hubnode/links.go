@@ -116,21 +116,28 @@ func (nl *nodeLinks) ServePeers(ctx context.Context, handler http.Handler) error
 
 // Leader returns a link to the node that leads a namespace, or nil if that is this node. It waits for an election.
 func (nl *nodeLinks) Leader(ctx context.Context, ns string) (*Link, error) {
+	link, _, err := nl.Leadership(ctx, ns)
+	return link, err
+}
+
+// Leadership is Leader, and also returns a name that changes with every election, even if the same node wins it.
+func (nl *nodeLinks) Leadership(ctx context.Context, ns string) (*Link, string, error) {
 	if nl.cluster.peers == nil {
-		return nil, nil
+		return nil, "", nil
 	}
 	s, err := nl.find.synced(ctx, "find the leader", ns)
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
+	term, _, _ := s.group.log.Leading()
 	id := s.group.log.Leader().ID
+	name := fmt.Sprintf("%v in term %d", id, term)
 	for _, m := range nl.cluster.knownNodes() {
 		if m.ID == id && id != nl.cluster.self.ID {
-			link := nl.peerLink(m)
-			return &link, nil
+			return new(nl.peerLink(m)), name, nil
 		}
 	}
-	return nil, nil
+	return nil, name, nil
 }
 
 // tunnels holds the connections that spoke nodes have opened for the hub's calls.

@@ -33,27 +33,32 @@ func (g *Gateway) runHeld(w *heldResponse, c *call) {
 		g.run(w, c)
 		return
 	}
+	find := func() (*hubnode.Link, string, error) { return g.deps.Hub.Leadership(c.request.Context(), c.namespace) }
+	followLeader(w, find, func(link *hubnode.Link) {
+		if link == nil || g.forward(w, c, link) != nil {
+			// If the leader runs an older release, the route works here after all or says where to run the command.
+			g.runOn(w, c, nil)
+		}
+	})
+}
+
+// followLeader calls run, which answers to w, and calls it again if an election has made it fail.
+func followLeader(w *heldResponse, find func() (*hubnode.Link, string, error), run func(*hubnode.Link)) {
 	previous := "none"
 	for range leaderTries {
-		link, err := g.deps.Hub.Leader(c.request.Context(), c.namespace)
-		name := ""
-		if link != nil {
-			name = "node " + link.Name
-		}
-		if err == nil && name == previous {
+		link, leadership, err := find()
+		if err == nil && leadership == previous {
 			return // the failure had another reason
 		}
 		if w.reset(); err != nil {
 			sendError(w, err)
 			return
 		}
-		if link == nil || g.forward(w, c, link) != nil {
-			// If the leader runs an older release, the route works here after all or says where to run the command.
-			g.runOn(w, c, nil)
-		}
-		if previous = name; !errors.Is(w.err(), fabric.Unavailable) {
+		run(link)
+		if !errors.Is(w.err(), fabric.Unavailable) {
 			return
 		}
+		previous = leadership
 	}
 }
 

@@ -194,3 +194,21 @@ func TestAWarningReachesTheCallerOnceUnlessItIsASpokes(t *testing.T) {
 		}
 	}
 }
+
+func TestACallIsRepeatedAfterEachElection(t *testing.T) {
+	for _, c := range []struct {
+		terms           string // that each search for the leader finds
+		failures, calls int
+	}{{"1", 0, 1}, {"11", 9, 1}, {"123", 2, 3}, {"1234567", 9, leaderTries}} {
+		w, calls := &heldResponse{out: httptest.NewRecorder()}, 0
+		find := func() (*hubnode.Link, string, error) { return nil, c.terms[calls:][:1], nil }
+		followLeader(w, find, func(*hubnode.Link) {
+			if calls++; calls <= c.failures {
+				sendError(w, fabric.Unavailable)
+			}
+		})
+		if calls != c.calls || (w.err() == nil) != (calls > c.failures) {
+			t.Errorf("%+v: %d calls, and then %v", c, calls, w.err())
+		}
+	}
+}
