@@ -11,6 +11,8 @@ import (
 const (
 	minWindow  = 3 << 20
 	defaultRTT = 50 * time.Millisecond
+	// A window lasts for at least this time. Near the hub, one of a few round trips would be cut into tiny requests.
+	minWindowTime = 50 * time.Millisecond
 	// A window of more than one bandwidth-delay product finds spare bandwidth.
 	backgroundGain = 1.75
 	urgentGain     = 2.5
@@ -99,7 +101,8 @@ func (e *Estimator) Window(urgent bool) int64 {
 		gain = urgentGain
 	}
 	w := e.bandwidth * (gain*e.RTT().Seconds() + gain/backgroundGain*e.setup.Seconds())
-	return min(int64(max(w, minWindow*gain/backgroundGain)), e.limit)
+	least := max(minWindow, e.bandwidth*minWindowTime.Seconds())
+	return min(int64(max(w, least*gain/backgroundGain)), e.limit)
 }
 
 // Room returns the bytes that may be sent now.

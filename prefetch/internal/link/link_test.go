@@ -23,3 +23,11 @@ func TestFetchesBeyondABurstArePaced(t *testing.T) {
 		t.Error("paced by a fetch that found all its bytes cached")
 	}
 }
+
+func TestTheWindowStaysLargeNearTheHub(t *testing.T) {
+	e := New(1 << 30)
+	e.Done(fabric.Instant(0).Add(time.Millisecond), e.Sent(0, 1e6, true), 1e6, 0)
+	if got := e.Window(false); got < 49e6 || got > 51e6 {
+		t.Errorf("the window is %d bytes at 1 GB/s and 1 ms", got)
+	}
+}
