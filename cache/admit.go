@@ -1,12 +1,21 @@
 package cache
 
 import (
+	"context"
 	"time"
 
 	"github.com/spokefs/spokefs/storage"
 )
 
 // This file decides which fetched chunks go to memory instead of a disk.
+
+type readOnceKey struct{}
+
+// ReadOnce tells a fill which of the chunks that it fetches will be released after one read. Those wait in memory while that
+// has room.
+func ReadOnce(ctx context.Context, chunks map[storage.Ref]bool) context.Context {
+	return context.WithValue(ctx, readOnceKey{}, chunks)
+}
 
 // admitToMemory ends a flight with its chunk in memory, and reports whether it did.
 func (l *landing) admitToMemory(a *arrival, b storage.Blob) bool {
@@ -20,7 +29,7 @@ func (l *landing) admitToMemory(a *arrival, b storage.Blob) bool {
 	if f.delivered || f.handedOver || s.space.pins[key] > 0 || s.inMemory[f.ref] != nil {
 		return false
 	}
-	once := s.readOnceLocked(key, l.req.peer != nil)
+	once := f.once || s.readOnceLocked(key, l.req.peer != nil)
 	if !once && !p.lag.slow() {
 		return false
 	}

@@ -37,6 +37,7 @@ type flight struct {
 	released   bool
 	direct     bool // it must come from the hub
 	spare      bool // only FillSpare wants it
+	once       bool // see ReadOnce
 	handedOver bool // a peer has asked this node to keep it
 	failures   int  // of peers
 	late       Peer // the peer that a reader has stopped waiting for
@@ -212,7 +213,8 @@ func (s *Store) FillRuns(
 func (s *Store) fill(
 	ctx context.Context, class storage.Class, refs []storage.Ref, runs []Run, claimed func(storage.Ref),
 ) (fetched int64, err error) {
-	return s.fillBatch(ctx, batch{class: class}, refs, runs, claimed)
+	once, _ := ctx.Value(readOnceKey{}).(map[storage.Ref]bool)
+	return s.fillBatch(ctx, batch{class: class, once: once}, refs, runs, claimed)
 }
 
 func (s *Store) fillBatch(

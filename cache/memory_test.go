@@ -80,6 +80,28 @@ func TestAPeersChunkIsWrittenOnlyWhenItComesAgain(t *testing.T) {
 	})
 }
 
+func TestChunksThatAreReadOnceReachTheDiskOnlyIfPinned(t *testing.T) {
+	withMemory(t, disk.NewMem(), false, func(t *testing.T, r *rig) {
+		var refs []storage.Ref
+		once := map[storage.Ref]bool{}
+		for i := range byte(10) {
+			ref, _ := r.put(i, testChunk)
+			refs = append(refs, ref)
+			once[ref] = i < 7
+		}
+		if _, err := r.store.FillKeep(ReadOnce(t.Context(), once), storage.Prefetch, refs, 2); err != nil {
+			t.Fatal(err)
+		}
+		r.expectOnDisk(3)
+		r.store.Pin(refs[:1])
+		if misses := r.readChunks(0, 10); misses != 0 {
+			t.Errorf("%d chunks were fetched again", misses)
+		}
+		r.store.Release(refs)
+		r.expectOnDisk(4)
+	})
+}
+
 func TestHeldChunksLeaveMemoryOnlyForTheDisk(t *testing.T) {
 	withMemory(t, disk.NewMem(), true, func(t *testing.T, r *rig) {
 		refs := r.holdChunks(0, 20)

@@ -51,6 +51,8 @@ type batch struct {
 	requests []*request
 	size     int // flights in requests
 
+	once map[storage.Ref]bool // see ReadOnce
+
 	lastRun   Run // spares the search for the owner of each blob of a run
 	lastOwner Peer
 }
@@ -66,7 +68,7 @@ func (s *Store) claimLocked(b *batch, ref storage.Ref, run Run, force bool) (f *
 	}
 	f = s.flights[ref]
 	if created = f == nil; created {
-		f = &flight{ref: ref, run: run, spare: true, arrived: make(chan struct{}), done: make(chan struct{})}
+		f = &flight{ref: ref, run: run, spare: true, once: b.once[ref], arrived: make(chan struct{}), done: make(chan struct{})}
 		s.flights[ref] = f
 	}
 	// A flight that another node waits for must not wait for a node itself: the two may disagree about the owner.

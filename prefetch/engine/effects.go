@@ -87,11 +87,11 @@ func (e effects) Cached(r Range) bool {
 func (e effects) Space(held int64) int64 { return e.deps.Source.Space(held) }
 
 // TransitRoom implements planner.Transit, if the Source does.
-func (e effects) TransitRoom() int64 {
+func (e effects) TransitRoom() (bytes int64, peers bool) {
 	if source, ok := e.deps.Source.(planner.Transit); ok {
 		return source.TransitRoom()
 	}
-	return 0
+	return 0, false
 }
 
 // SliceLimits implements planner.Slicer, if the Source does.

@@ -111,7 +111,8 @@ func (p *Planner) offer(s *dataSet, w model.Want) model.Verdict {
 	if s.sliced() && w.Distance >= residual { // no slice waits that long
 		return model.Refused
 	}
-	if !s.sliced() && !p.makeRoom(s, w, length) {
+	transient := s.isTransient(w)
+	if !s.sliced() && !transient && !p.makeRoom(s, w, length) {
 		return model.Blocked
 	}
 	un.flags = un.flags&spare | inFlight
@@ -127,10 +128,14 @@ func (p *Planner) offer(s *dataSet, w model.Want) model.Verdict {
 	}
 	if s.sliced() {
 		p.addSlice(s, w.Unit)
+	} else if transient {
+		p.addTransient(s, w.Unit)
 	}
 	p.hold(s, w.Unit)
 	p.watch(expiry{set: s, unit: w.Unit}, w.Model)
-	p.batch.add(s.realRange(w.Unit), batchUnit{set: s, unit: w.Unit}, length)
+	r := s.realRange(w.Unit)
+	r.Transient = transient
+	p.batch.add(r, batchUnit{set: s, unit: w.Unit}, length)
 	return model.Issued
 }
 

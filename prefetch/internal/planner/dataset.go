@@ -75,6 +75,7 @@ type dataSet struct {
 	share     int64
 	spares    fifo[int32]
 	passed    fifo[int32] // read lately, and not held
+	transit   transit
 }
 
 // traffic counts what a job has read.

@@ -40,6 +40,8 @@ type Range struct {
 	Planned bool
 	// Sliced means that a fetch should bring only the range itself, and not its chunks.
 	Sliced bool
+	// Transient means that the range is released after one read, so a fetch need not write it to a disk.
+	Transient bool
 }
 
 // Retention is what the cache should do with a range.
@@ -122,7 +124,7 @@ type Planner struct {
 	shortBatches int
 
 	space, held int64
-	transit     int64 // see Transit
+	siteTransit int64 // the result of TransitRoom, or 0 without peers
 	expiries    [2]fifo[expiry]
 	ticked      fabric.Instant
 	faded       fabric.Instant
@@ -182,8 +184,8 @@ func (p *Planner) tick() {
 		p.drop(p.sets[i])
 	}
 	p.space = p.effects.Space(p.held)
-	p.measureTransit()
 	p.divideSpace()
+	p.planTransit()
 	for _, s := range p.sets {
 		p.sizeHeads(s)
 	}

@@ -45,7 +45,7 @@ func (p *Planner) hold(s *dataSet, u int32) {
 }
 
 func (p *Planner) countHeld(s *dataSet, u int32, n int64) {
-	if s.units[u].flags&asSlice != 0 {
+	if s.units[u].flags&inMemory != 0 {
 		return
 	}
 	s.heldBytes += n
@@ -71,7 +71,7 @@ func (p *Planner) letGo(s *dataSet, u int32, how Retention) {
 	s.held[un.slot-1], s.units[last].slot = last, un.slot
 	s.held, un.slot = s.held[:len(s.held)-1], 0
 	p.countHeld(s, u, -s.rangeOf(u).Len)
-	un.flags &^= asSlice
+	un.flags &^= inMemory
 	p.effects.Retain(s.realRange(u), how)
 }
 
@@ -130,7 +130,7 @@ func (p *Planner) finish(s *dataSet, u int32) {
 	un := &s.units[u]
 	if un.flags |= consumed; !s.retains() {
 		p.letGo(s, u, Unhold)
-	} else if p.transit > 0 || s.sliced() {
+	} else if p.siteTransit > 0 || s.sliced() || un.flags&inMemory != 0 {
 		p.release(s, u)
 	} else if un.flags&spare == 0 {
 		un.flags |= spare

@@ -63,9 +63,9 @@ func (p *Planner) chooseSlicing(s *dataSet, plan prefetch.Plan) {
 // kernel has their pages from a neighbour.
 func (p *Planner) addSlice(s *dataSet, u int32) {
 	sl := &s.records.slicing
-	s.units[u].flags |= asSlice
+	s.units[u].flags |= inMemory
 	for sl.latest.push(u); sl.latest.len() > 2*sl.reach; {
-		if old := sl.latest.pop(); s.units[old].flags&(asSlice|inFlight) == asSlice {
+		if old := sl.latest.pop(); s.units[old].flags&(inMemory|inFlight) == inMemory {
 			s.excuse(old)
 			p.letGo(s, old, Unhold)
 		}

@@ -64,6 +64,9 @@ func (v view) NextInOrder() (next model.Entry, ok bool) {
 	// is not worth more of the cache than that either, nor is an order that the job keeps leaving.
 	if best.waiting() || v.onePass() || !v.keepsToOrder() {
 		next.Reach = best.offset() + v.lead(best, v.Soon())
+		if v.bypassesDisk() {
+			next.Reach = min(next.Reach, v.transit.reach)
+		}
 	} else {
 		next.Reach = v.planner.transitReach(v.dataSet)
 	}

@@ -105,6 +105,7 @@ func (s *Source) Fetch(ctx context.Context, urgent bool, ranges []engine.Range) 
 	res := engine.Result{Bytes: make([]int64, len(ranges))}
 	var refs, shared []storage.Ref
 	counted := map[storage.Ref]bool{} // records share chunks, and a file may repeat one
+	transient := map[storage.Ref]bool{}
 	sliced := slicing.Wanted{}
 	for i, part := range parts {
 		if asked[i] {
@@ -124,6 +125,9 @@ func (s *Source) Fetch(ctx context.Context, urgent bool, ranges []engine.Range) 
 		for _, ref := range refs[first:] {
 			if s.cache.State(ref).Presence == cache.Absent && !counted[ref] {
 				counted[ref] = true
+				if ranges[i].Transient {
+					transient[ref] = true
+				}
 				res.Bytes[i] += int64(ref.Len)
 				res.Setup = s.now().Sub(began)
 			}
@@ -147,7 +151,7 @@ func (s *Source) Fetch(ctx context.Context, urgent bool, ranges []engine.Range) 
 			return err
 		})
 	}
-	err = cmp.Or(s.fill(ctx, class, refs, runs), cutting.Wait())
+	err = cmp.Or(s.fill(cache.ReadOnce(ctx, transient), class, refs, runs), cutting.Wait())
 	return res, err
 }
 
@@ -311,13 +315,14 @@ func (s *Source) Space(held int64) int64 {
 	return max(unpinned/8, unpinned-unpinned/16-others-min(st.Reused, unpinned/3))
 }
 
-// TransitRoom tells the engine how much may wait in memory at a node with peers. The rest of that memory is for read-ahead,
-// and for what the node fetches on behalf of the others.
-func (s *Source) TransitRoom() int64 {
-	if !s.cache.HasPeers() {
-		return 0
+// TransitRoom tells the engine how much may wait in memory. The rest of that memory is for read-ahead, and for what the node
+// fetches on behalf of its peers.
+func (s *Source) TransitRoom() (bytes int64, peers bool) {
+	limit := s.cache.Stats().MemoryLimit
+	if s.cache.HasPeers() {
+		return limit / 4, true
 	}
-	return s.cache.Stats().MemoryLimit / 4
+	return limit / 2, false
 }
 
 // SliceLimits tells the engine how much the site can cache, and how much memory there is for slices of what is larger.
