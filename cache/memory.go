@@ -98,8 +98,13 @@ func (t *memoryTier) add(m *memoryBlob) bool {
 
 // touch follows each use or change of a blob.
 func (t *memoryTier) touch(m *memoryBlob) {
+	m.touched = t.checks
+	if m.place != nil && m.stage == m.dueStage() {
+		t.queues[m.stage].MoveToBack(m.place)
+		return
+	}
 	t.unqueue(m)
-	m.stage, m.touched = m.dueStage(), t.checks
+	m.stage = m.dueStage()
 	m.place = t.queues[m.stage].PushBack(m)
 	t.queues[m.stage].bytes += m.cost
 	for t.queues[finished].bytes > maxFinished {
