@@ -32,3 +32,6 @@ func packWriters(link config.HubLink, machine int64) int {
 	}
 	return max(writers, int(link.UploadMemory.Bytes/(128<<20)))
 }
+
+// packReadAhead returns pack.Config.Ahead, which suffices for 4 to 32 streams. Only a namespace that is being read uses it.
+func packReadAhead(machine int64) int { return int(min(max(machine/64, 128<<20), 1<<30)) }

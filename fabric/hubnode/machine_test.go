@@ -37,3 +37,11 @@ func TestOneSessionCanUseAllPackWriters(t *testing.T) {
 		}
 	}
 }
+
+func TestReadAheadFollowsTheMachine(t *testing.T) {
+	for machine, want := range map[int64]int{0: 128 << 20, 32 << 30: 512 << 20, 2 << 40: 1 << 30} {
+		if got := packReadAhead(machine); got != want {
+			t.Errorf("with %d GiB: %d MiB, want %d", machine>>30, got>>20, want>>20)
+		}
+	}
+}

@@ -113,10 +113,7 @@ func (s *Store) plan(c storage.Class, r run, st *stream, off int64) piece {
 	}
 	if in != nil {
 		end := min(r.end, in.end)
-		used := min(end-off, in.unused)
-		in.unused -= used
-		cache.allowance.refund(used)
-		in.users++
+		cache.use(in, end-off)
 		return piece{end: end, span: in}
 	}
 	if to <= r.end {
@@ -124,7 +121,7 @@ func (s *Store) plan(c storage.Class, r run, st *stream, off int64) piece {
 	}
 
 	sp := &span{key: l.Key, off: off, end: r.end, ready: make(chan struct{}), users: 1}
-	memory := cache.limit - cache.pending
+	memory := cache.room()
 	room := min(to-r.end, memory-(r.end-off))
 	switch {
 	case room <= 0:
@@ -148,7 +145,11 @@ func (s *Store) plan(c storage.Class, r run, st *stream, off int64) piece {
 		return piece{end: r.end}
 	}
 	cache.pending += sp.end - sp.off
-	cache.add(sp)
+	cache.addAhead(sp, func() {
+		s.readMu.Lock()
+		defer s.readMu.Unlock()
+		cache.unhold(sp)
+	})
 	return piece{end: r.end, span: sp, owner: cache}
 }
 

@@ -1,6 +1,9 @@
 package pack
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // span is a range of a pack that is in memory or being read. Its bytes are not verified.
 type span struct {
@@ -10,6 +13,7 @@ type span struct {
 	body     []byte        // nil if the GET failed
 	unused   int64         // bytes that were read ahead and that nobody has asked for since
 	dropped  bool
+	expiry   *time.Timer // not nil while the span is held for its reader
 
 	buf   *[]byte // if not nil, body is in this pooled buffer, which is returned once the span is dropped and has no users
 	users int     // reads that fill it, wait for it or point into it
@@ -31,19 +35,29 @@ func (s *span) recycle() {
 // cost is what a span counts towards the limit. The minimum bounds the number of spans too.
 func (s *span) cost() int64 { return max(s.end-s.off, 4<<10) }
 
-// spans is a bounded cache of ranges of packs; the oldest goes first. Store.readMu guards it.
+// awaited reports whether a reader has yet to come for part of the span. Nobody asks for the index at the end of a pack.
+func (s *span) awaited() bool { return s.unused > (s.end-s.off)/64 }
+
+// holdTime is after how long without a read a span's reader is assumed to have left.
+const holdTime = 10 * time.Second
+
+// spans is a bounded cache of ranges of packs; the oldest goes first. Awaited spans are held outside that order, within a
+// limit of their own, so that streams do not evict each other's read-ahead. Store.readMu guards it.
 type spans struct {
 	limit     int64
+	holdLimit int64
 	allowance allowance
 
 	byPack  map[string][]*span // sorted by offset; they do not overlap
 	order   []*span            // oldest first, including dropped ones
-	bytes   int64
-	pending int64 // bytes of GETs in flight
+	bytes   int64              // of the spans in order
+	held    int64              // bytes of the other spans
+	pending int64              // bytes of GETs in flight
 }
 
-func newSpans(limit int64, a allowance) spans {
-	return spans{limit: limit, allowance: a, byPack: map[string][]*span{}}
+func newSpans(limit, holdLimit int64, a allowance) spans {
+	a.most = max(a.most, holdLimit) // all streams may enter a new pack at once
+	return spans{limit: limit, holdLimit: holdLimit, allowance: a, byPack: map[string][]*span{}}
 }
 
 // around returns the span that contains an offset, or else the free range around it. size is the size of
@@ -62,13 +76,63 @@ func (c *spans) around(key string, off, size int64) (in *span, from, to int64) {
 	return nil, from, size
 }
 
+// room returns the most bytes that a new GET may read into a span.
+func (c *spans) room() int64 { return max(c.limit-c.pending, c.holdLimit-max(c.held, c.pending)) }
+
 func (c *spans) add(s *span) {
+	c.insert(s)
+	c.enqueue(s)
+}
+
+// addAhead adds a span that is being read ahead, and holds it if there is room. expire must lock and call unhold.
+func (c *spans) addAhead(s *span, expire func()) {
+	if !s.awaited() || c.held+s.cost() > c.holdLimit {
+		c.add(s)
+		return
+	}
+	c.insert(s)
+	c.held += s.cost()
+	s.expiry = time.AfterFunc(holdTime, expire)
+}
+
+// use records that a reader has come for n bytes of a span, which it must release.
+func (c *spans) use(s *span, n int64) {
+	s.users++
+	n = min(n, s.unused)
+	s.unused -= n
+	c.allowance.refund(n)
+	if !s.awaited() {
+		c.unhold(s)
+	} else if s.expiry != nil {
+		s.expiry.Reset(holdTime)
+	}
+}
+
+// unhold lets a span be evicted in its turn.
+func (c *spans) unhold(s *span) {
+	if s.expiry == nil {
+		return
+	}
+	s.expiry.Stop()
+	s.expiry = nil
+	c.held -= s.cost()
+	if !s.dropped {
+		c.enqueue(s)
+	}
+}
+
+func (c *spans) insert(s *span) {
 	list := c.byPack[s.key]
 	i := 0
 	for i < len(list) && list[i].off < s.off {
 		i++
 	}
-	c.byPack[s.key], c.order = slices.Insert(list, i, s), append(c.order, s)
+	c.byPack[s.key] = slices.Insert(list, i, s)
+}
+
+// enqueue makes a span the newest, and evicts the oldest ones beyond the limit.
+func (c *spans) enqueue(s *span) {
+	c.order = append(c.order, s)
 	for c.bytes += s.cost(); c.bytes > c.limit; c.order = c.order[1:] {
 		c.drop(c.order[0])
 		c.bytes -= c.order[0].cost()
@@ -81,6 +145,7 @@ func (c *spans) drop(s *span) {
 		return
 	}
 	s.dropped = true
+	c.unhold(s)
 	s.recycle()
 	if list := slices.DeleteFunc(c.byPack[s.key], func(o *span) bool { return o == s }); len(list) > 0 {
 		c.byPack[s.key] = list
@@ -92,6 +157,7 @@ func (c *spans) drop(s *span) {
 func (c *spans) dropPack(key string) {
 	for _, s := range c.byPack[key] {
 		s.dropped = true
+		c.unhold(s)
 		s.recycle()
 	}
 	delete(c.byPack, key)

@@ -68,6 +68,9 @@ type Config struct {
 	// Cache is how many bytes of recent packs are kept; a quarter more is for their nodes. Their buffers may
 	// be about twice as large. Default 64 MiB.
 	Cache int
+	// Ahead is how many bytes of packs that were read ahead are held until their readers come for them, in addition to
+	// Cache. A stream needs up to two packs. Default twice Cache.
+	Ahead int
 	// Attempts is how often a PUT or a log entry is tried before the pack is given up. Default 6.
 	Attempts int
 	// Backoff is the pause before the second attempt, and doubles after that. Default 50 ms.
@@ -93,6 +96,7 @@ func (c Config) WithDefaults() Config {
 	set(&c.Readers, max(8, c.Writers))
 	set(&c.Whole, 1<<20)
 	set(&c.Cache, 64<<20)
+	set(&c.Ahead, 2*c.Cache)
 	set(&c.Attempts, 6)
 	if c.Linger <= 0 {
 		c.Linger = 4 * time.Millisecond
@@ -157,7 +161,7 @@ func New(cfg Config, deps Deps) *Store {
 		cfg: cfg, deps: deps,
 		queue: make(chan *batch, cfg.Writers+1), slots: make(chan struct{}, cfg.Writers+1),
 		lone: make(chan struct{}, 1), ended: make(chan struct{}),
-		chunks: newSpans(int64(cfg.Cache), chunkAllowance), tails: newSpans(int64(cfg.Cache/4), tailAllowance),
+		chunks: newSpans(int64(cfg.Cache), int64(cfg.Ahead), chunkAllowance), tails: newSpans(int64(cfg.Cache/4), 0, tailAllowance),
 		preloads: preloads{maxLoading: cfg.Readers, packs: map[string]*scatteredPack{}},
 	}
 }
