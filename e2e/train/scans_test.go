@@ -66,7 +66,7 @@ func (f *coldFile) scan(step int, after func(off int)) error {
 func TestScanWithANarrowWindowIsReadAhead(t *testing.T) {
 	harness.Root(t)
 	s := newSmallCache(t)
-	for _, step := range []int{0, 8 << 10, 128 << 10} {
+	for _, step := range []int{0, 8 << 10, 32 << 10} {
 		const size, lead = 20<<20 + 123, 768 << 10
 		f := s.openCold(fmt.Sprint(step, ".arrow"), size)
 		steps, ahead := 0, 0

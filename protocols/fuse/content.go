@@ -69,7 +69,7 @@ func (f *files) openInode(
 		file.Close(ctx)
 		return err
 	}
-	if o.windowKiB > 0 && !o.write && !o.direct && o.node == nil {
+	if o.windowKiB > 0 && o.windowKiB<<10 < largeRequest && !o.write && !o.direct && o.node == nil {
 		o.narrow = f.cache.watchScans(ctx, file)
 	}
 	f.handles.addFile(out.Fh, o)

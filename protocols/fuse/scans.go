@@ -7,6 +7,8 @@ const (
 	minScan = 64
 	// maxAhead is the most that it reads ahead. It never takes more than a quarter of what the scan has read.
 	maxAhead = 4 << 20
+	// largeRequest is the size from which the kernel's own requests cost less CPU time than the stores that would replace them.
+	largeRequest = narrowKiB << 10
 )
 
 // scan is bytes that the kernel has asked for in a row, or was given ahead.
@@ -30,7 +32,7 @@ func (all *scans) next(off, length, window int64) (from, to int64) {
 	}
 	s.asked = off
 	s.end = off + length
-	if s.end-s.start < minScan*window {
+	if length >= largeRequest || s.end-s.start < minScan*window {
 		return 0, 0
 	}
 	if s.bytes+pending < (s.end-s.start)*7/8 { // the gaps are not requests that have yet to arrive: the reader skips them

@@ -30,6 +30,20 @@ func TestScansSideBySideTakeFewRequests(t *testing.T) {
 	}
 }
 
+func TestOnlyScansInSmallRequestsAreReadAhead(t *testing.T) {
+	for length, want := range map[int64]bool{smallWindow: true, largeRequest / 2: true, largeRequest: false, maxRequest: false} {
+		var all scans
+		got := false
+		for off := int64(0); off < 64<<20 && !got; off += length {
+			from, to := all.next(off, length, smallWindow)
+			got = from < to
+		}
+		if got != want {
+			t.Errorf("requests of %d bytes are read ahead: %v, want %v", length, got, want)
+		}
+	}
+}
+
 func TestSamplesAreNotReadAhead(t *testing.T) {
 	const sample = 7 * smallWindow
 	var all scans
