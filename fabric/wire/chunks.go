@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/spokefs/spokefs/internal/base/stack"
 	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
@@ -21,6 +22,7 @@ type chunksServer struct {
 }
 
 func (c chunksServer) Fetch(r *pb.FetchRequest, stream pb.Chunks_FetchServer) error {
+	stack.Grow()
 	class, err := getClass(r.Class)
 	if err != nil {
 		return err
@@ -37,6 +39,7 @@ func (c chunksServer) Fetch(r *pb.FetchRequest, stream pb.Chunks_FetchServer) er
 }
 
 func (c chunksServer) FetchRange(r *pb.FetchRangeRequest, stream pb.Chunks_FetchRangeServer) error {
+	stack.Grow()
 	class, err := getClass(r.Class)
 	if err != nil {
 		return err
@@ -90,6 +93,7 @@ func send(stream frameSender, out *sendOrder, c storage.Class, blobs iter.Seq2[s
 // Put stores the incoming blobs in batches of bounded size. It keeps their order, so that children precede their
 // manifest nodes.
 func (c chunksServer) Put(stream pb.Chunks_PutServer) error {
+	stack.Grow()
 	ctx := stream.Context()
 	admission, err := c.s.admitPut(stream)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/internal/base/caller"
+	"github.com/spokefs/spokefs/internal/base/stack"
 	"github.com/spokefs/spokefs/internal/traffic/observe"
 )
 
@@ -40,11 +41,13 @@ type requests struct {
 
 // begin returns the context of a request that is safe to repeat. It must be ended.
 func (rs *requests) begin(interrupt <-chan struct{}, thread uint32) *request {
+	stack.Grow() // go-fuse starts a goroutine whenever all its others are busy
 	return &request{interrupt: interrupt, abandoned: rs.overdue(), set: rs, thread: thread}
 }
 
 // beginChange returns the context of a request that changes something. It must be ended.
 func (rs *requests) beginChange(interrupt <-chan struct{}, thread uint32) *request {
+	stack.Grow()
 	return &request{interrupt: interrupt, abandoned: rs.overdue(), set: rs, thread: thread, changes: true}
 }
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/manifest"
+	"github.com/spokefs/spokefs/internal/base/stack"
 	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -193,6 +194,7 @@ func (s *Store) get(ctx context.Context, who reader, runs []run, yield func(stor
 	var next atomic.Int64
 	for range min(s.cfg.Readers, len(runs)) {
 		wg.Go(func() {
+			stack.Grow()
 			for i := next.Add(1) - 1; int(i) < len(runs); i = next.Add(1) - 1 {
 				r := s.read(ctx, who.class, runs[i])
 				select {

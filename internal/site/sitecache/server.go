@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/spokefs/spokefs/cache"
+	"github.com/spokefs/spokefs/internal/base/stack"
 	"github.com/spokefs/spokefs/internal/base/tlsbatch"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -143,6 +144,7 @@ func readFetch(r io.Reader, op byte) (f fetchRequest, err error) {
 
 // serveFetch answers one fetch. Of a namespace that this node may not serve, it has no blobs.
 func (s *Site) serveFetch(c net.Conn, op byte) error {
+	stack.Grow()
 	f, err := readFetch(c, op)
 	if err != nil {
 		return err

@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/spokefs/spokefs/internal/base/stack"
 	"github.com/spokefs/spokefs/protocols/internal/splice"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/xdr"
 )
@@ -91,7 +92,7 @@ func (c *Conn) read() {
 		ctx := &CallContext{conn: c, began: time.Now()}
 		if !c.inline.suits(len(record), c.in.Buffered() > 0, len(c.slots)) {
 			go func() {
-				growStack(0)
+				stack.Grow()
 				c.run(ctx, b, record)
 			}()
 			continue
@@ -102,15 +103,6 @@ func (c *Conn) read() {
 			return
 		}
 	}
-}
-
-// growStack gives a new goroutine the stack that a call needs, while copying it is still cheap. Growing it step by
-// step, deep inside the call, took an eighth of the server's time.
-//
-//go:noinline
-func growStack(i int) byte {
-	var frame [20 << 10]byte
-	return frame[i]
 }
 
 // nextRecord takes a slot, and returns the next record with its block. A client may be idle between records for any time,
