@@ -128,8 +128,8 @@ func (s *Store) preloadFor(ctx context.Context, c storage.Class, r run) bool {
 // preload caches the intact blobs of a pack. Whoever reads a damaged one meets the damage with a GET of their own.
 func (s *Store) preload(ctx context.Context, l Location) bool {
 	buf := buffers.Get(int(l.Size))
-	defer buffers.Put(buf)
 	if s.ranged(ctx, l.Key, 0, *buf) != nil {
+		buffers.Put(buf)
 		return false
 	}
 	entries, _ := Read(*buf)
@@ -143,19 +143,25 @@ func (s *Store) preload(ctx context.Context, l Location) bool {
 			intact = append(intact, storage.Blob{Ref: p.cacheRef(), Kind: e.Kind, Form: storage.Raw, Data: b.Data})
 		}
 	}
-	addAll(s.deps.Cache, intact)
+	if addAll(s.deps.Cache, intact) {
+		buffers.Put(buf)
+	}
 	return true
 }
 
-// addAll lets a cache write blobs together if it can, which takes far fewer system calls.
-func addAll(c BlobCache, blobs []storage.Blob) {
-	if batching, ok := c.(interface{ AddAll([]storage.Blob) }); ok {
-		batching.AddAll(blobs)
-		return
+// addAll lets a cache write blobs together and without a copy if it can. It reports whether their memory may be reused.
+func addAll(c BlobCache, blobs []storage.Blob) (released bool) {
+	switch c := c.(type) {
+	case interface{ AddAllUncopied([]storage.Blob) bool }:
+		return c.AddAllUncopied(blobs)
+	case interface{ AddAll([]storage.Blob) }:
+		c.AddAll(blobs)
+	default:
+		for _, b := range blobs {
+			c.Add(b.Ref, b.Kind, b.Data)
+		}
 	}
-	for _, b := range blobs {
-		c.Add(b.Ref, b.Kind, b.Data)
-	}
+	return true
 }
 
 // readCached fills dst with the blobs of a run, and reports whether the BlobCache had them all.

@@ -112,3 +112,27 @@ func TestReadersAndWritersShareBuffers(t *testing.T) {
 		}
 	}
 }
+
+// stalledCache never finishes writing the blobs that it has not copied.
+type stalledCache struct {
+	mapCache
+	writing []storage.Blob
+}
+
+func (c *stalledCache) AddAllUncopied(blobs []storage.Blob) bool {
+	c.writing = blobs
+	return false
+}
+
+func TestAStalledCacheKeepsAPreloadedPack(t *testing.T) {
+	s, _, x := start(t, Config{}, testHasher)
+	blobs, refs := putNoise(t, s, 1, 1, 10_000)
+	cache := &stalledCache{}
+	s.deps.Cache = cache
+	if !s.preload(t.Context(), x.at[refs[0]]) || len(cache.writing) != 1 {
+		t.Fatalf("%d blobs were preloaded without a copy", len(cache.writing))
+	}
+	if !bytes.Equal(cache.writing[0].Data, blobs[0].Data) {
+		t.Error("the pack's buffer was reused during the write")
+	}
+}
