@@ -68,6 +68,23 @@ func TestAFrozenDiskIsPassedOverUntilItAnswers(t *testing.T) {
 	}
 }
 
+func TestUncopiedBlobsAreReleasedUnlessTheDiskStalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var frozen atomic.Bool
+		s := openStore(t, openPool(t, Config{}, freezable(&frozen, disk.Op.Changes)), "a", Deps{})
+		for i, stalls := range []bool{false, true} {
+			frozen.Store(stalls)
+			ref, raw := fake(i, 10_000)
+			released := s.AddAllUncopied([]storage.Blob{rawBlob(ref, storage.Chunk, raw)})
+			if cached := s.ReadCached(ref, make([]byte, len(raw))); released == stalls || cached == stalls {
+				t.Errorf("the disk stalls: %v; released: %v; cached: %v", stalls, released, cached)
+			}
+		}
+		frozen.Store(false)
+		time.Sleep(2 * time.Hour)
+	})
+}
+
 func TestABusyDiskIsNeverTakenOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var frozen atomic.Bool

@@ -280,15 +280,24 @@ func (s *Store) Add(ref storage.Ref, kind storage.Kind, raw []byte) {
 
 // AddAll is Add for blobs in their Raw form. It is cheaper, and keeps them together on the disk. In a site of several nodes
 // they count as written there; see FillSpare.
-func (s *Store) AddAll(blobs []storage.Blob) {
+func (s *Store) AddAll(blobs []storage.Blob) { s.addAll(blobs, putOptions{}) }
+
+// AddAllUncopied is AddAll, but writes from the caller's memory. If it returns false, a stalled disk may still read that
+// memory, so the caller must never change or reuse it.
+func (s *Store) AddAllUncopied(blobs []storage.Blob) (released bool) {
+	return s.addAll(blobs, putOptions{stable: true})
+}
+
+func (s *Store) addAll(blobs []storage.Blob, opt putOptions) (ok bool) {
 	p, inSite := s.pool, s.HasPeers()
-	failed := p.put(s.space, blobs, putOptions{}, func(ref storage.Ref, id evict.ID) {
+	failed := p.put(s.space, blobs, opt, func(ref storage.Ref, id evict.ID) {
 		if inSite {
 			p.markWrittenLocked(id)
 		}
 		s.retainLikeFlightLocked(ref, id)
 	})
 	s.unwritten.Add(int64(failed))
+	return failed == 0
 }
 
 func rawBlob(ref storage.Ref, kind storage.Kind, raw []byte) storage.Blob {

@@ -12,7 +12,7 @@ import (
 // block is consecutive chunks of a file in one buffer: the unit in which they are hashed and compressed.
 type block struct {
 	off      int64
-	buf      *[]byte // nil once no blob points into it
+	buf      *[]byte // nil once no blob points into it, or if it must not be reused
 	chunks   [][]byte
 	blobs    []storage.Blob // one per chunk, set by seal
 	uncached int            // how many of them were not in the cache before
@@ -65,8 +65,11 @@ func (s *Store) seal(b *block) {
 		}
 	}
 	b.uncached = len(uncached)
-	s.cache.AddAll(uncached)
-	if 4*rawBytes >= 3*cap(*b.buf) {
+	mostlyUsed := 4*rawBytes >= 3*cap(*b.buf)
+	if !s.cache.AddAllUncopied(uncached) {
+		b.buf = nil // a stalled disk may still read it
+	}
+	if mostlyUsed {
 		return
 	}
 	// Batches are limited by their stored bytes, so they must not hold on to buffers that are mostly unused.
