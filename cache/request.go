@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/spokefs/spokefs/internal/base/stack"
 	"github.com/spokefs/spokefs/internal/traffic/observe"
 	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
 	"github.com/spokefs/spokefs/storage"
@@ -141,6 +142,7 @@ func (s *Store) sendLocked(cause context.Context, req *request, run func(*reques
 	s.done.Go(func() {
 		select {
 		case slots <- struct{}{}:
+			stack.Grow()
 			run(req)
 			<-slots
 		case <-s.ctx.Done():

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/stack"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/detect"
 	"github.com/spokefs/spokefs/prefetch/internal/extent"
@@ -27,6 +28,7 @@ type effects struct{ *Engine }
 // start runs work in a goroutine, and then the function that it returns in the loop.
 func (e effects) start(timeout time.Duration, work func(ctx context.Context) func()) {
 	e.done.Go(func() {
+		stack.Grow()
 		ctx, cancel := context.WithTimeout(e.ctx, timeout)
 		defer cancel()
 		e.post(work(ctx))
