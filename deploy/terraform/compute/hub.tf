@@ -69,7 +69,13 @@ module "hub_user_data" {
   for_each = toset(local.hub_names)
 
   deployment = local.deployment
-  node       = { role = "hub", name = each.key, initial_cluster_version = var.initial_cluster_version }
+  node = {
+    role      = "hub"
+    name      = each.key
+    cache_gib = min(floor(var.hub.disk_gib / 4), 4096) # the rest is for the state and the collector
+
+    initial_cluster_version = var.initial_cluster_version
+  }
 }
 
 resource "aws_instance" "hub" {
