@@ -5,6 +5,7 @@ hub:
     eks.amazonaws.com/role-arn: arn:aws:iam::111122223333:role/spokefs-hub
   storage: {size: 200Gi, className: gp3}
   cache: 100GiB
+  resources: {requests: {cpu: "12", memory: 16Gi}}
   remoteSpokes:
     - name: training
   external:

@@ -5,7 +5,7 @@ spoke:
   joinSecret: spokefs-join
   siteCache: true
   nodeSelector: {sagemaker.amazonaws.com/compute-type: hyperpod}
-  resources: {requests: {cpu: "8", memory: 16Gi}}
+  resources: {requests: {cpu: "14", memory: 16Gi}}
   hostPath: /opt/dlami/nvme/spokefs-data
   cacheDirs: [/opt/dlami/nvme/spokefs]
   cache: 2TiB

@@ -5,10 +5,11 @@ hub:
     eks.amazonaws.com/role-arn: arn:aws:iam::111122223333:role/spokefs-hub
   storage: {size: 200Gi, className: gp3}
   cache: 100GiB
+  resources: {requests: {cpu: "12", memory: 16Gi}}
   nodeSelector: {eks.amazonaws.com/nodegroup: system}
 spoke:
   nodeSelector: {sagemaker.amazonaws.com/compute-type: hyperpod}
-  resources: {requests: {cpu: "8", memory: 16Gi}}
+  resources: {requests: {cpu: "10", memory: 16Gi}}
   hostPath: /opt/dlami/nvme/spokefs-data
   cacheDirs: [/opt/dlami/nvme/spokefs]
   cache: 2TiB
