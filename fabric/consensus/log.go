@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
+	"github.com/hashicorp/raft-wal/metadb"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -169,8 +170,10 @@ func New(cfg Config, m Machine, deps Deps) (*Log, error) {
 	if err := finishRotation(deps.Disk.Path()); err != nil {
 		return nil, fmt.Errorf("consensus: group %s: %w", cfg.Group, err)
 	}
-	w, err := wal.Open(deps.Disk.Path(), wal.WithLogger(logger), wal.WithSegmentSize(cfg.Segment))
+	meta := &metadb.BoltMetaDB{}
+	w, err := wal.Open(deps.Disk.Path(), wal.WithLogger(logger), wal.WithSegmentSize(cfg.Segment), wal.WithMetaStore(meta))
 	if err != nil {
+		meta.Close() // raft-wal leaves it open, and the next attempt would wait for its lock forever
 		return nil, fmt.Errorf("consensus: group %s: %w", cfg.Group, err)
 	}
 	snaps, err := raft.NewFileSnapshotStoreWithLogger(filepath.Join(deps.Disk.Path(), "snapshots"), 2, logger)

@@ -12,6 +12,9 @@ import (
 	wal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/types"
+	"golang.org/x/sys/unix"
+
+	"github.com/spokefs/spokefs/storage/disk"
 )
 
 // noRotation is a metadata store that fails to record a rotation, as a killed process would.
@@ -99,5 +102,25 @@ func TestLogSealedWithoutRotationIsRecovered(t *testing.T) {
 				w.Close()
 			}
 		})
+	}
+}
+
+// A file with a bad name stands in for a full disk: both make raft-wal fail after it has locked its metadata.
+func TestALogThatFailsToOpenIsNotLeftLocked(t *testing.T) {
+	path := t.TempDir()
+	dir, err := disk.OS(path)
+	if err = errors.Join(err, os.WriteFile(filepath.Join(path, "bad.wal"), nil, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := New(Config{Group: "g"}, nil, Deps{Disk: dir, Slog: quiet}); !errors.Is(err, types.ErrCorrupt) {
+		t.Fatalf("got %v", err)
+	}
+	f, err := os.Open(filepath.Join(path, metadb.FileName))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+		t.Errorf("the metadata is still locked: %v", err)
 	}
 }
