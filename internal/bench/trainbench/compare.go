@@ -10,6 +10,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/internal/bench/testbed"
 )
@@ -105,6 +107,12 @@ func (c Config) measureRows(ctx context.Context, runner Runner, d *Dataset, repo
 	if err := inRange("cache", c.CacheShare, 0.001, 100); err != nil {
 		return err
 	}
+	if len(c.Rows) == 0 {
+		return errors.New("rows must name at least one of local, off and on")
+	}
+	if err := checkTempSpace(c.spaceNeeded(d)); err != nil {
+		return err
+	}
 	dir, err := os.MkdirTemp("", "spokefs-train-")
 	if err != nil {
 		return err
@@ -126,7 +134,7 @@ func (c Config) measureRows(ctx context.Context, runner Runner, d *Dataset, repo
 		}
 		report.Rows = append(report.Rows, row)
 	}
-	if !slices.Contains(c.Rows, "off") && !slices.Contains(c.Rows, "on") {
+	if !c.needsHub() {
 		return nil
 	}
 	hubConfig := testbed.HubConfig{Binary: c.Binary, Dir: dir}
@@ -159,6 +167,35 @@ func (c Config) measureRows(ctx context.Context, runner Runner, d *Dataset, repo
 			return err
 		}
 		report.Rows = append(report.Rows, row)
+	}
+	return nil
+}
+
+func (c Config) needsHub() bool {
+	return slices.Contains(c.Rows, "off") || slices.Contains(c.Rows, "on")
+}
+
+// spaceNeeded returns the least that the rows store: a plain copy of the data set, the hub's copy, and one site's caches.
+func (c Config) spaceNeeded(d *Dataset) int64 {
+	need := d.Bytes()
+	if !c.needsHub() {
+		return need
+	}
+	if slices.Contains(c.Rows, "local") && !c.Imported {
+		need *= 2
+	}
+	return need + min(d.Bytes(), int64(max(c.Nodes, 1))*CacheSize(d, c.CacheShare))
+}
+
+// checkTempSpace fails early, because a hub whose disk is full would keep the run waiting.
+func checkTempSpace(need int64) error {
+	var fs unix.Statfs_t
+	if unix.Statfs(os.TempDir(), &fs) != nil || fs.Blocks == 0 {
+		return nil // the size is unknown
+	}
+	if free := int64(fs.Bavail) * int64(fs.Bsize); free < need {
+		return fmt.Errorf("this run needs at least %s in %s, which has %s free; set TMPDIR to a larger disk, or use fewer files",
+			megabytes(need), os.TempDir(), megabytes(free))
 	}
 	return nil
 }

@@ -136,7 +136,7 @@ func (d *Dataset) WriteTo(ctx context.Context, dir string, progress io.Writer) e
 		return errors.Join(err, out.Close())
 	})
 	if err != nil {
-		return err
+		return errors.Join(err, os.RemoveAll(partial)) // it may have filled the disk, and the next run starts over anyway
 	}
 	return os.Rename(partial, root)
 }

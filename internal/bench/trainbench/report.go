@@ -3,6 +3,7 @@ package trainbench
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -71,6 +72,14 @@ func cutShort(rows []Row) bool {
 	return false
 }
 
+// tooFewSteps reports whether the workers ask for a whole epoch at its start. AU leaves out the wait for the first batch, and
+// can then be 100 % on any link.
+func (r *Report) tooFewSteps() bool {
+	return r.Job != nil && slices.ContainsFunc(r.Rows, func(row Row) bool {
+		return len(row.Epochs) > 0 && row.Epochs[0].TotalSteps <= prefetchFactor*r.Job.Workers
+	})
+}
+
 // setting describes the data, the job and the link, one line each.
 func (r *Report) setting() []string {
 	lines := []string{fmt.Sprintf("Trace: %d files, %s", r.Files, megabytes(r.Bytes))}
@@ -131,6 +140,9 @@ func (r *Report) WriteText(out io.Writer) error {
 				fmt.Fprintf(w, "Epoch %d of %q was limited by %v.\n", i+1, row.Name, bottleneck.TimesOf(e.Spent))
 			}
 		}
+	}
+	if r.tooFewSteps() {
+		fmt.Fprintln(w, "These epochs are too short to measure AU: much of their data is read before the first step. Use more --files.")
 	}
 	if cutShort(r.Rows) {
 		fmt.Fprintln(w, "An epoch that was cut short is an estimate, and so are those after it; --off-limit 0 runs them in full.")
