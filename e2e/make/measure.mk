@@ -1,7 +1,7 @@
 # The measurements behind the manual's figures. The Makefile includes this file.
 .PHONY: bench bench-headline bench-cpu bench-sftp bench-nfs bench-congestion bench-encryption bench-tenants bench-standby bench-audit
 .PHONY: prefetch loaders loaders-tensorflow loaders-jax loaders-nfs
-.PHONY: link slope first-copy site index cachescale import importdir exportscale busy namespace scale
+.PHONY: link slope first-copy site index cachescale import importdir exportscale busy epochs namespace scale
 LINK ?= 150ms,1gbit
 MIB ?= 2048
 SLOPE ?= 100ms,100mbit 100ms,1gbit 100ms,4gbit
@@ -119,6 +119,9 @@ busy: ## measure a hub under BUSY_NODES busy nodes in simulated time (SPOKEFS_SI
 	for n in $(BUSY_NODES); do SPOKEFS_NODES=$$n SPOKEFS_SITES=$${SPOKEFS_SITES:-$$((n > 250 ? n / 50 : 5))} SPOKEFS_FILES=$${SPOKEFS_FILES:-1000} \
 		SPOKEFS_CHECKPOINT_KIB=$${SPOKEFS_CHECKPOINT_KIB:-64} GOMEMLIMIT=$${GOMEMLIMIT:-12500MiB} \
 		$(GO) test -count=1 -v -timeout 0 -run TestBusyNodes ./e2e/scale/busy || exit 1; done
+
+epochs: ## count the hub calls of two epochs over 1.3 million live files at a large machine, in simulated time (SPOKEFS_FILES)
+	SPOKEFS_FILES=$${SPOKEFS_FILES:-1300000} $(GO) test -count=1 -v -timeout 2h -run TestASecondEpochOfLiveFiles ./e2e/scale/busy
 
 namespace: ## measure a real hub with 20 million files, and a node that serves 14 million of them (SPOKEFS_FILES, _PACKED_EVERY)
 	SPOKEFS_TARGET=namespace $(GO) test -count=1 -v -timeout 0 -run TestLargeNamespace ./e2e/scale

@@ -225,6 +225,10 @@ type phase struct {
 	copies float64          // of the data set that crossed the WAN, at the site with the most
 }
 
+func (p phase) metadataCalls() int64 {
+	return p.calls["Lookup"] + p.calls["List"] + p.calls["Acquire"] + p.calls["Peek"]
+}
+
 func (w *world) run(name string, workers []*worker, work func(context.Context, *worker) error) phase {
 	received := func() []int64 {
 		bySite := make([]int64, workers[0].sites)
@@ -301,7 +305,7 @@ func TestBusyNodes(t *testing.T) {
 			t.Errorf("%.3f and %.3f copies crossed a site's WAN in the two epochs", first.copies, second.copies)
 		}
 		for _, p := range []phase{first, second} { // each loader asks for the one right at the start, and of a new leader
-			if n := p.calls["Lookup"] + p.calls["List"] + p.calls["Acquire"] + p.calls["Peek"]; n > 2*(batchSize+2)*int64(s.nodes) {
+			if n := p.metadataCalls(); n > 2*(batchSize+2)*int64(s.nodes) {
 				t.Errorf("%d nodes made %d calls for metadata in an epoch", s.nodes, n)
 			}
 		}

@@ -41,7 +41,8 @@ type world struct {
 	hubs    []*hubNode
 	running sync.WaitGroup
 
-	catalogued atomic.Bool
+	spokeMemory int64 // the bytes that the machines of new spoke nodes report; 0 means unknown
+	catalogued  atomic.Bool
 }
 
 // logWatcher receives the logs of all nodes, and shows them if SPOKEFS_LOG is set.
@@ -183,6 +184,7 @@ const refreshEvery = 2 * time.Second
 // node's search for the seed takes seconds of real CPU time.
 func (w *world) startSpoke(ctx context.Context, token string, region, i int) (*spokenode.Remote, error) {
 	machine, cut := w.machine(region, i, disk.NewMem())
+	machine.Memory = w.spokeMemory
 	const text = "[spoke]\ndata = \"/data\"\nprefetch_mode = %q\n[spoke.peer]\nlisten = \"%v:7072\"\n"
 	cfg, err := config.Parse("spoke", fmt.Appendf(nil, text, cmp.Or(os.Getenv("SPOKEFS_PREFETCH"), "off"), machine.Addrs()[0]))
 	if err == nil {
