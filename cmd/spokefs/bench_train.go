@@ -71,10 +71,8 @@ func (c *benchTrainCmd) Run(ctx context.Context, line *kong.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, p := range line.Path {
-		if c.Dir != "" && p.Flag != nil && p.Flag.Group != nil && p.Flag.Group.Key == "Without DIR" {
-			notef("--%s has no effect with a directory, which is measured as it is", p.Flag.Name)
-		}
+	for _, note := range c.ignoredFlags(line) {
+		notef("%s", note)
 	}
 	if c.Prepare {
 		d, err := cfg.Dataset()
@@ -100,6 +98,20 @@ func (c *benchTrainCmd) Run(ctx context.Context, line *kong.Context) error {
 		return err
 	}
 	return os.WriteFile(c.SVG, chart.Bytes(), 0o644)
+}
+
+// ignoredFlags returns a note for each flag that was given and changes nothing.
+func (c *benchTrainCmd) ignoredFlags(line *kong.Context) (notes []string) {
+	for _, p := range line.Path {
+		switch f := p.Flag; {
+		case f == nil:
+		case c.Dir != "" && f.Group != nil && f.Group.Key == "Without DIR":
+			notes = append(notes, fmt.Sprintf("--%s has no effect with a directory, which is measured as it is", f.Name))
+		case slices.Contains([]string{"files", "size", "workers", "batch", "step"}, f.Name) && f.Target.IsZero():
+			notes = append(notes, fmt.Sprintf("--%s 0 means the default of the workload", f.Name))
+		}
+	}
+	return notes
 }
 
 func (c *benchTrainCmd) config() (trainbench.Config, error) {
