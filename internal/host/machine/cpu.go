@@ -3,6 +3,7 @@ package machine
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"runtime"
 	"sync/atomic"
 	"time"
@@ -22,7 +23,8 @@ const (
 type cpuSample struct {
 	at         time.Time
 	own        time.Duration
-	busy, idle int64 // of the machine, in ticks
+	waited     time.Duration // for a core, by the threads that still exist
+	busy, idle int64         // of the machine, in ticks
 }
 
 // sampleCPU leaves zero what it cannot read.
@@ -32,6 +34,10 @@ func sampleCPU() *cpuSample {
 	if unix.Getrusage(unix.RUSAGE_SELF, &usage) == nil {
 		s.own = time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 	}
+	threads, _ := filepath.Glob("/proc/self/task/*")
+	for _, dir := range threads {
+		s.waited += cpuWait(dir)
+	}
 	stat, _ := os.ReadFile("/proc/stat")
 	var user, nice, system, idle, ioWait, irq, softIRQ, stolen int64
 	fmt.Sscanf(string(stat), "cpu %d %d %d %d %d %d %d %d", &user, &nice, &system, &idle, &ioWait, &irq, &softIRQ, &stolen)
@@ -39,10 +45,24 @@ func sampleCPU() *cpuSample {
 	return s
 }
 
-// fullSince reports whether the machine, or the cores that the process may use, were nearly always busy.
+// ThreadCPUWait returns how long the calling thread has waited for a core in all, or 0 if the kernel does not say.
+func ThreadCPUWait() time.Duration { return cpuWait("/proc/thread-self") }
+
+func cpuWait(threadDir string) time.Duration {
+	stat, _ := os.ReadFile(threadDir + "/schedstat")
+	var ran, waited int64
+	fmt.Sscan(string(stat), &ran, &waited)
+	return time.Duration(waited)
+}
+
+// fullSince reports whether the machine, or the cores that the process may use, were nearly always busy. A busy machine does
+// not count if all of the process's threads were often asleep, because they were then waiting for something else.
 func (s *cpuSample) fullSince(old *cpuSample, cores int) bool {
 	busy, idle := float64(s.busy-old.busy), float64(s.idle-old.idle)
-	return busy > fullShare*(busy+idle) || (s.own-old.own).Seconds() > fullShare*float64(cores)*s.at.Sub(old.at).Seconds()
+	own, waited := (s.own - old.own).Seconds(), (s.waited - old.waited).Seconds()
+	nearlyAlways := fullShare * s.at.Sub(old.at).Seconds()
+	slept := waited > 0 && own+waited < nearlyAlways // without a wait, the kernel does not count them or a thread has ended
+	return (busy > fullShare*(busy+idle) && !slept) || own > nearlyAlways*float64(cores)
 }
 
 // newCPUGauge returns host.Host.CPUFull. It takes samples only while it is being called, and no caller waits for one.

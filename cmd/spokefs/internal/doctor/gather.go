@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -257,6 +258,20 @@ func unnamedFile(dir string) (*os.File, error) {
 	return f, nil
 }
 
+// timeSyncedWrite returns how long a write and its fsync take. It leaves out the growth of cpuWait, the thread's waits for a
+// core, which would make any disk of a busy machine seem slow.
+func timeSyncedWrite(f *os.File, p []byte, cpuWait func() time.Duration) (time.Duration, error) {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	start, before := time.Now(), cpuWait()
+	if _, err := f.Write(p); err != nil {
+		return 0, err
+	}
+	err := f.Sync()
+	waited := cpuWait() - before
+	return max(time.Since(start)-waited, time.Microsecond), err
+}
+
 // measureWrites returns the bytes per second of large, synced writes. It stops after 256 MiB or about half a second.
 func measureWrites(dir string) (float64, error) {
 	f, err := unnamedFile(dir)
@@ -266,16 +281,15 @@ func measureWrites(dir string) (float64, error) {
 	defer f.Close()
 	piece := make([]byte, 32<<20)
 	rand.NewChaCha8([32]byte{}).Read(piece) // the file system may compress
-	written, start := 0, time.Now()
-	for ; written < 256<<20 && time.Since(start) < time.Second/2; written += len(piece) {
-		if _, err := f.Write(piece); err != nil {
+	written, total := 0, time.Duration(0)
+	for ; written < 256<<20 && total < time.Second/2; written += len(piece) {
+		took, err := timeSyncedWrite(f, piece, machine.ThreadCPUWait)
+		if err != nil {
 			return 0, err
 		}
-		if err := f.Sync(); err != nil {
-			return 0, err
-		}
+		total += took
 	}
-	return float64(written) / time.Since(start).Seconds(), nil
+	return float64(written) / total.Seconds(), nil
 }
 
 // measureFsync returns the median time of a few small, synced writes.
@@ -287,14 +301,9 @@ func measureFsync(dir string) (time.Duration, error) {
 	defer f.Close()
 	var times [5]time.Duration
 	for i := range times {
-		start := time.Now()
-		if _, err := f.Write(make([]byte, 4096)); err != nil {
+		if times[i], err = timeSyncedWrite(f, make([]byte, 4096), machine.ThreadCPUWait); err != nil {
 			return 0, err
 		}
-		if err := f.Sync(); err != nil {
-			return 0, err
-		}
-		times[i] = time.Since(start)
 	}
 	slices.Sort(times[:])
 	return times[len(times)/2], nil
