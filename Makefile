@@ -80,8 +80,13 @@ test-long: build ### run only the other long tests
 SEQUENTIAL = /(fabric/(namespace|rights|manifest)|prefetch/(replay|internal/planner)|internal/base/randperm)$$
 RACE = $$($(GO) list ./fabric/hubnode ./fabric/spoke ./cmd/... ./fabric/... ./cache/... ./storage/... ./prefetch/... ./internal/... ./protocols/... | grep -vE '$(SEQUENTIAL)')
 
+# Its tests run many nodes in one process, with real timeouts. Beside other packages they get too little CPU time to meet those.
+RACE_ALONE = cmd/spokefs/node
+RUN_RACE = CGO_ENABLED=1 $(GO) test -vet=off -count=1 -race -short -run . -p $(AT_ONCE) -parallel $(AT_ONCE) -timeout 30m
+
 race: ### run the tests outside e2e under the race detector, at their smallest size
-	$(WITH_TOOLS) CGO_ENABLED=1 $(GO) test -vet=off -count=1 -race -short -run . -p $(AT_ONCE) -parallel $(AT_ONCE) -timeout 30m $(RACE)
+	$(WITH_TOOLS) $(RUN_RACE) $$(echo "$(RACE)" | grep -v '/$(RACE_ALONE)$$')
+	$(WITH_TOOLS) $(RUN_RACE) ./$(RACE_ALONE)
 
 test-build: ### only compile the tests, also for the race detector
 	$(GO) list -test -deps -export ./... >/dev/null
