@@ -26,7 +26,8 @@ export function Overlays() {
   const [dialog, message] = [current.use(), report.use()];
   useLayoutEffect(() => closeDialog, [route.use()]);
   useEffect(() => {
-    const timer = setTimeout(() => report.set(null), message?.failed ? 20_000 : 6000);
+    // The timer is cleared only after the next paint, so it may fire when a newer message has already been set.
+    const timer = setTimeout(() => report.value === message && report.set(null), message?.failed ? 20_000 : 6000);
     return () => clearTimeout(timer);
   }, [message]);
   return (
