@@ -13,7 +13,7 @@ import (
 type Hasher struct {
 	codec         *Codec
 	gear          [256]uint64
-	chunks, nodes slicing.Key // of their digests
+	chunks, nodes digester
 }
 
 // New returns the Hasher of a namespace's digest key. Its codec is its own; NewWith shares one.
@@ -23,13 +23,13 @@ func New(key [32]byte) *Hasher { return NewWith(key, NewCodec(Config{})) }
 func NewWith(key [32]byte, codec *Codec) *Hasher {
 	h := &Hasher{codec: codec}
 	fillGear(&h.gear, key[:])
-	h.chunks = deriveKey("spokefs 2026-12-01 chunk", key)
-	h.nodes = deriveKey("spokefs 2026-12-01 manifest node", key)
+	h.chunks = newDigester(deriveKey("spokefs 2026-12-01 chunk", key), avx512Throttles)
+	h.nodes = newDigester(deriveKey("spokefs 2026-12-01 manifest node", key), avx512Throttles)
 	return h
 }
 
 // SliceKey returns the key with which parts of chunks are cut out and verified.
-func (h *Hasher) SliceKey() slicing.Key { return h.chunks }
+func (h *Hasher) SliceKey() slicing.Key { return h.chunks.Key }
 
 func deriveKey(context string, key [32]byte) (sub [32]byte) {
 	blake3.DeriveKey(context, key[:], sub[:])
@@ -37,10 +37,10 @@ func deriveKey(context string, key [32]byte) (sub [32]byte) {
 }
 
 // Chunk returns the Ref of a chunk of 1 to storage.MaxRaw bytes, or the zero Ref for no bytes.
-func (h *Hasher) Chunk(p []byte) storage.Ref { return sum(h.chunks, p) }
+func (h *Hasher) Chunk(p []byte) storage.Ref { return h.chunks.ref(p) }
 
 // Node names a manifest node.
-func (h *Hasher) Node(p []byte) storage.Ref { return sum(h.nodes, p) }
+func (h *Hasher) Node(p []byte) storage.Ref { return h.nodes.ref(p) }
 
 // Ref names p as a blob of kind k.
 func (h *Hasher) Ref(k storage.Kind, p []byte) storage.Ref {
@@ -48,13 +48,6 @@ func (h *Hasher) Ref(k storage.Kind, p []byte) storage.Ref {
 		return h.Node(p)
 	}
 	return h.Chunk(p)
-}
-
-func sum(key slicing.Key, p []byte) storage.Ref {
-	if len(p) == 0 {
-		return storage.Ref{}
-	}
-	return storage.Ref{Sum: key.Sum(p), Len: uint32(len(p))}
 }
 
 // Seal makes a blob of 1 to storage.MaxRaw raw bytes. Its Data is either raw itself or appended to dst, which may be
