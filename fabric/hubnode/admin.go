@@ -160,18 +160,24 @@ func (a namespaceFinder) synced(ctx context.Context, op, name string) (*served, 
 	return s, s.whileServed(ctx, s.group.sync)
 }
 
+var errNotLeader = errors.New("not the leader")
+
 // leading is like synced, for an operation that only the namespace's leader can perform.
-func (a namespaceFinder) leading(ctx context.Context, op, name string) (*served, error) {
-	s, err := a.synced(ctx, op, name)
-	if err != nil {
-		return nil, err
+// Rebalancing leaves the leadership here until the caller calls release.
+func (a namespaceFinder) leading(ctx context.Context, op, name string) (s *served, release func(), err error) {
+	if s, err = a.synced(ctx, op, name); err != nil {
+		return nil, nil, err
+	}
+	if err := s.group.gate.enter(ctx); err != nil {
+		return nil, nil, withOp(op, err)
 	}
 	if _, ours, _ := s.group.log.Leading(); ours {
-		return s, nil
+		return s, s.group.gate.leave, nil
 	}
-	return nil, &fabric.Error{
+	s.group.gate.leave()
+	return nil, nil, &fabric.Error{
 		Op: op, Code: fabric.Unavailable,
-		Err: fmt.Errorf("not the leader of namespace %s; run this command on node %s", name, a.cluster.nameOf(s.group.log.Leader().ID)),
+		Err: fmt.Errorf("%w of namespace %s; run this command on node %s", errNotLeader, name, a.cluster.nameOf(s.group.log.Leader().ID)),
 	}
 }
 

@@ -60,12 +60,15 @@ func (a encryptionAdmin) Rotate(ctx context.Context, r admin.Rotation) error {
 	case r == admin.Rotation{}:
 		return b.Rotate(ctx, hubbucket.BackupScope)
 	}
-	s, err := a.find.leading(ctx, "rotate", r.Namespace)
-	if err == nil && s.tenant != "" {
-		err = a.bucket.mayRotate(ctx, hubbucket.PackPrefix(s.info))
-	}
+	s, release, err := a.find.leading(ctx, "rotate", r.Namespace)
 	if err != nil {
 		return err
+	}
+	defer release()
+	if s.tenant != "" {
+		if err := a.bucket.mayRotate(ctx, hubbucket.PackPrefix(s.info)); err != nil {
+			return err
+		}
 	}
 	if err := b.Rotate(ctx, hubbucket.PackPrefix(s.info)); err != nil || !r.Rewrite {
 		return err

@@ -25,10 +25,11 @@ func checkPeriod(every *time.Duration) error {
 // StartExport implements ops.Node.
 func (a treeAdmin) StartExport(ctx context.Context, r admin.ExportRequest) (admin.Export, error) {
 	const op = "export"
-	s, err := a.find.leading(ctx, op, r.Namespace)
+	s, release, err := a.find.leading(ctx, op, r.Namespace)
 	if err != nil {
 		return admin.Export{}, err
 	}
+	defer release()
 	if err := checkPeriod(r.Every); err != nil {
 		return admin.Export{}, &fabric.Error{Op: op, Code: fabric.Invalid, Err: err}
 	}
@@ -46,10 +47,11 @@ func (a treeAdmin) RemoveExport(ctx context.Context, r admin.ExportRequest) erro
 }
 
 func (a treeAdmin) stopExport(ctx context.Context, r admin.ExportRequest, state namespace.ExportState) error {
-	s, err := a.find.leading(ctx, "export", r.Namespace)
+	s, release, err := a.find.leading(ctx, "export", r.Namespace)
 	if err != nil {
 		return err
 	}
+	defer release()
 	return s.exporter.Stop(ctx, r.ExportSpec, state)
 }
 

@@ -47,10 +47,11 @@ func (a maintenanceAdmin) Garbage(ctx context.Context, name string) (out admin.G
 
 // Collect implements ops.Node. If the last collection still waits, the caller gets a warning and no error.
 func (a maintenanceAdmin) Collect(ctx context.Context, name string) error {
-	s, err := a.find.leading(ctx, "gc", name)
+	s, release, err := a.find.leading(ctx, "gc", name)
 	if err != nil {
 		return err
 	}
+	defer release()
 	ctx, cancel := context.WithCancel(ctx) // canceled at shutdown too, which must not wait for this call
 	defer cancel()
 	defer context.AfterFunc(s.ctx, cancel)()
@@ -81,29 +82,32 @@ func whyNotCollected(last namespace.Collection, grace time.Duration) string {
 
 // Undelete implements ops.Node.
 func (a maintenanceAdmin) Undelete(ctx context.Context, u admin.Undelete) (int, error) {
-	s, err := a.find.leading(ctx, "undelete", u.Namespace)
+	s, release, err := a.find.leading(ctx, "undelete", u.Namespace)
 	if err != nil {
 		return 0, err
 	}
+	defer release()
 	return s.collector.Undelete(ctx, u.Packs)
 }
 
 // Verify implements ops.Node.
 func (a maintenanceAdmin) Verify(ctx context.Context, step admin.ScrubStep) (admin.Verified, error) {
-	s, err := a.find.leading(ctx, "scrub", step.Namespace)
+	s, release, err := a.find.leading(ctx, "scrub", step.Namespace)
 	if err != nil {
 		return admin.Verified{}, err
 	}
+	defer release()
 	v, err := s.collector.Verify(ctx, step.After, step.OnlyBad)
 	return admin.Verified(v), err
 }
 
 // Heal implements ops.Node.
 func (a maintenanceAdmin) Heal(ctx context.Context, name string) (admin.Damage, error) {
-	s, err := a.find.leading(ctx, "scrub", name)
+	s, release, err := a.find.leading(ctx, "scrub", name)
 	if err != nil {
 		return admin.Damage{}, err
 	}
+	defer release()
 	d, err := s.collector.Heal(ctx)
 	return admin.Damage(d), err
 }

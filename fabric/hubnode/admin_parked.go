@@ -15,10 +15,11 @@ const maxParkedListed = 10_000
 
 // ParkedFiles implements ops.Node.
 func (a treeAdmin) ParkedFiles(ctx context.Context, name string) ([]admin.ParkedFile, error) {
-	s, err := a.find.leading(ctx, "list parked files", name)
+	s, release, err := a.find.leading(ctx, "list parked files", name)
 	if err != nil {
 		return nil, err
 	}
+	defer release()
 	v, done := s.group.state.View()
 	defer done()
 	all := []admin.ParkedFile{}

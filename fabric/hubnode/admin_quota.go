@@ -36,10 +36,11 @@ func (a treeAdmin) Quotas(ctx context.Context, ns string) ([]admin.Quota, error)
 
 // SetQuota limits a directory's tree. At the root of a tenant's namespace, it returns Quota beyond the tenant's limit.
 func (a treeAdmin) SetQuota(ctx context.Context, q admin.Quota) error {
-	s, err := a.find.leading(ctx, "set quota", q.Namespace)
+	s, release, err := a.find.leading(ctx, "set quota", q.Namespace)
 	if err != nil {
 		return err
 	}
+	defer release()
 	dir, err := s.directory(q.Path)
 	if err != nil {
 		return err
@@ -52,10 +53,11 @@ func (a treeAdmin) SetQuota(ctx context.Context, q admin.Quota) error {
 
 // RemoveQuota implements ops.Node.
 func (a treeAdmin) RemoveQuota(ctx context.Context, q admin.Quota) error {
-	s, err := a.find.leading(ctx, "remove quota", q.Namespace)
+	s, release, err := a.find.leading(ctx, "remove quota", q.Namespace)
 	if err != nil {
 		return err
 	}
+	defer release()
 	dir, err := s.directory(q.Path)
 	if tree, ok := s.quotaTree(dir, cleanPath(q.Path)); ok {
 		dir = tree

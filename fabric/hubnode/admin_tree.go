@@ -44,10 +44,11 @@ func (a treeAdmin) Snapshots(ctx context.Context, ns string) ([]admin.Snapshot, 
 
 // TakeSnapshot implements ops.Node.
 func (a treeAdmin) TakeSnapshot(ctx context.Context, x admin.Snapshot) error {
-	s, err := a.find.leading(ctx, "take snapshot", x.Namespace)
+	s, release, err := a.find.leading(ctx, "take snapshot", x.Namespace)
 	if err != nil {
 		return err
 	}
+	defer release()
 	names := fsutil.Split(x.Path)
 	dir, err := s.directory(x.Path)
 	if err != nil {
@@ -59,10 +60,11 @@ func (a treeAdmin) TakeSnapshot(ctx context.Context, x admin.Snapshot) error {
 
 // DropSnapshot implements ops.Node. It warns of the portals that have shown the snapshot.
 func (a treeAdmin) DropSnapshot(ctx context.Context, x admin.Snapshot) error {
-	s, err := a.find.leading(ctx, "remove snapshot", x.Namespace)
+	s, release, err := a.find.leading(ctx, "remove snapshot", x.Namespace)
 	if err != nil {
 		return err
 	}
+	defer release()
 	if err := s.engine.DropSnapshot(ctx, x.Name); err != nil {
 		return withOp("snapshot "+x.Name, err)
 	}
@@ -91,10 +93,11 @@ func (a treeAdmin) Schedule(ctx context.Context, ns string) (admin.Schedule, err
 
 // SetSchedule implements ops.Node.
 func (a treeAdmin) SetSchedule(ctx context.Context, x admin.Schedule) error {
-	s, err := a.find.leading(ctx, "schedule", x.Namespace)
+	s, release, err := a.find.leading(ctx, "schedule", x.Namespace)
 	if err != nil {
 		return err
 	}
+	defer release()
 	err = s.engine.SetSchedule(ctx, x.Tiers)
 	if code := fabric.CodeOf(err); code == fabric.Invalid || code == fabric.TooBig {
 		return &fabric.Error{Op: "schedule", Code: code, Err: fmt.Errorf(
@@ -106,10 +109,11 @@ func (a treeAdmin) SetSchedule(ctx context.Context, x admin.Schedule) error {
 
 // Import starts or pauses an import. It refuses a prefix that overlaps the hub's own objects.
 func (a treeAdmin) Import(ctx context.Context, r admin.ImportRequest) error {
-	s, err := a.find.leading(ctx, "import", r.Namespace)
+	s, release, err := a.find.leading(ctx, "import", r.Namespace)
 	if err != nil {
 		return err
 	}
+	defer release()
 	what := fmt.Sprintf("import of %s to /%s", storage.SourceLocation(r.Spec.Bucket, r.Spec.Prefix), r.Spec.Path)
 	switch {
 	case r.Pause:
@@ -137,10 +141,11 @@ func (a treeAdmin) Imports(ctx context.Context, ns string) ([]namespace.Import, 
 
 // AcceptLoss releases the held files at and below a path, and returns them. It returns NotExist if there is none.
 func (a treeAdmin) AcceptLoss(ctx context.Context, l admin.Loss) (released []admin.Held, err error) {
-	s, err := a.find.leading(ctx, "revoke", l.Namespace)
+	s, release, err := a.find.leading(ctx, "revoke", l.Namespace)
 	if err != nil {
 		return nil, err
 	}
+	defer release()
 	v, done := s.group.state.View()
 	all := heldIn(v)
 	done()

@@ -18,6 +18,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/state"
+	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -34,40 +35,61 @@ func (a maintenanceAdmin) Fsck(ctx context.Context, f admin.Fsck) (out []admin.P
 		return nil, err
 	}
 	for _, s := range a.namespaces.all() {
-		if name := s.info.Name; f.Namespace == "" || f.Namespace == name {
-			if found, ok := a.repairAtLeader(ctx, name, f); ok {
-				out = append(out, found...)
-				continue
-			}
-			out = append(out, findings(name, func(note func(...maintenance.Finding)) error {
-				if f.Repair {
-					if err := a.repair(ctx, name, note); err != nil {
-						return err
-					}
-				}
-				if err := s.group.sync(ctx); err != nil {
-					return err
-				}
-				return examine(ctx, s.group.state, s.collector, note)
-			})...)
+		if f.Namespace == "" || f.Namespace == s.info.Name {
+			out = append(out, a.fsckNamespace(ctx, s, f)...)
 		}
 	}
 	return out, nil
 }
 
-// repairAtLeader has another node repair a namespace. ok is false if no repair is wanted, or no other node did it.
-func (a maintenanceAdmin) repairAtLeader(ctx context.Context, name string, f admin.Fsck) (found []admin.Problem, ok bool) {
+func (a maintenanceAdmin) fsckNamespace(ctx context.Context, s *served, f admin.Fsck) []admin.Problem {
+	f.Namespace = s.info.Name
 	if !f.Repair {
-		return nil, false
+		return findings(f.Namespace, func(note func(...maintenance.Finding)) error { return s.examine(ctx, note) })
 	}
-	link, _ := a.nodeLinks.Leader(ctx, name) // without a leader, the attempt at this node reports that
-	if link == nil {
-		return nil, false
+	leaderChanged := func(err error) bool { return errors.Is(err, errNotLeader) }
+	found, err := retry.Race(leaderChanged, func() ([]admin.Problem, error) { return a.repairAtLeader(ctx, f) })
+	if err != nil {
+		return []admin.Problem{{Namespace: f.Namespace, What: unfinished + err.Error()}}
 	}
-	f.Namespace = name
-	found, err := link.Client().Fsck(ctx, f)
-	return found, err == nil
+	return found
 }
+
+// repairAtLeader repairs and then checks a namespace, at this node or at the one that leads it.
+func (a maintenanceAdmin) repairAtLeader(ctx context.Context, f admin.Fsck) ([]admin.Problem, error) {
+	link, err := a.nodeLinks.Leader(ctx, f.Namespace)
+	if err != nil {
+		return nil, err
+	}
+	if link != nil {
+		// After a failure this node may lead. If it does not, the error below says where to run the command.
+		if found, err := link.Client().Fsck(ctx, f); err == nil {
+			return found, nil
+		}
+	}
+	s, release, err := a.find.leading(ctx, "repair", f.Namespace)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	return findings(f.Namespace, func(note func(...maintenance.Finding)) error {
+		if err := a.repair(ctx, s, note); err != nil {
+			return err
+		}
+		return s.examine(ctx, note)
+	}), nil
+}
+
+// examine checks a namespace after this node has caught up with its log.
+func (s *served) examine(ctx context.Context, note func(...maintenance.Finding)) error {
+	if err := s.group.sync(ctx); err != nil {
+		return err
+	}
+	return examine(ctx, s.group.state, s.collector, note)
+}
+
+// unfinished begins the problem that reports a failure of fsck itself.
+const unfinished = "fsck did not finish: "
 
 // findings collects what run reports about a namespace. A failure of run becomes one more finding, so that the repairs
 // made before it are still reported.
@@ -83,7 +105,7 @@ func findings(name string, run func(note func(...maintenance.Finding)) error) (o
 		}
 	}()
 	if err := run(note); err != nil {
-		note(maintenance.Finding{What: "fsck did not finish: " + err.Error()})
+		note(maintenance.Finding{What: unfinished + err.Error()})
 	}
 	return out
 }
@@ -96,16 +118,12 @@ func examine(ctx context.Context, s hub.State, c *maintenance.Collector, note fu
 }
 
 // repair reports and logs each repair. Packs come first, because file sizes are checked against their index.
-func (a maintenanceAdmin) repair(ctx context.Context, name string, note func(...maintenance.Finding)) error {
-	s, err := a.find.leading(ctx, "repair", name)
-	if err != nil {
-		return err
-	}
+func (a maintenanceAdmin) repair(ctx context.Context, s *served, note func(...maintenance.Finding)) error {
 	ofPacks, packsErr := s.collector.CheckPacks(ctx, true)
 	ofTree, treeErr := s.engine.RepairTree(ctx)
 	for _, f := range append(ofPacks, ofTree...) {
 		if f.Repaired != "" {
-			a.slog.Warn("fsck made a repair", "namespace", name, "ino", f.Ino, "problem", f.What, "repair", f.Repaired)
+			a.slog.Warn("fsck made a repair", "namespace", s.info.Name, "ino", f.Ino, "problem", f.What, "repair", f.Repaired)
 			note(f)
 		}
 	}

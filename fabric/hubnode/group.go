@@ -49,6 +49,7 @@ func (l raftLog) Anywhere() hub.Log { return consensus.Anywhere{Log: l.Log} }
 type group struct {
 	log   Log
 	state State
+	gate  transferGate
 }
 
 // database identifies the database in which the group's state is stored now, or returns nil.
@@ -79,7 +80,7 @@ func (ms *membership) openGroup(
 		if err != nil {
 			return nil, err
 		}
-		return &group{log, machine}, nil
+		return &group{log: log, state: machine}, nil
 	}
 	stateDir, err := dir.Dir("state")
 	if err != nil {
@@ -107,7 +108,7 @@ func (ms *membership) openGroup(
 		machine.Close()
 		return nil, err
 	}
-	return &group{raftLog{log}, machine}, nil
+	return &group{log: raftLog{log}, state: machine}, nil
 }
 
 // leaderTimeout is how long an admin call waits for a leader.

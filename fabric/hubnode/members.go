@@ -107,7 +107,7 @@ func (ms *membership) reconcileMembers(ctx context.Context, all []system.Member,
 			continue
 		}
 		if best := preferred(name, all); done && rebalance && best.ID != ms.self.ID {
-			if err := g.log.Hand(ctx, voter(best)); err != nil {
+			if err := g.gate.ifIdle(func() error { return g.log.Hand(ctx, voter(best)) }); err != nil {
 				ms.slog.Debug("leadership transfer failed", "group", name, "err", err)
 			}
 		}

@@ -67,7 +67,9 @@ func TestAnyOfThreeNodesAnswers(t *testing.T) {
 		got(c.PutSnapshot(ctx, "data", "api-"+name, api.SnapshotRequest{})).must(t)
 		noError(t, f.hubs[i].socket.TakeSnapshot(ctx, admin.Snapshot{Namespace: "data", Name: "socket-" + name}))
 		equal(t, "quota", got(c.PutQuota(ctx, "data", "/", api.QuotaLimits{Inodes: int64(100 + i)})).must(t).Inodes, int64(100+i))
-		equal(t, "problems after a repair", len(got(f.hubs[i].socket.Fsck(ctx, admin.Fsck{Repair: true})).must(t)), 0)
+		if problems := got(f.hubs[i].socket.Fsck(ctx, admin.Fsck{Repair: true})).must(t); len(problems) > 0 {
+			t.Errorf("problems after a repair: %+v", problems)
+		}
 		equal(t, "role of the spoke", got(c.SpokeStatus(ctx, api.SpokeNode{Spoke: "west"})).must(t).Role, "spoke")
 		equal(t, "hub node", got(c.HubNodeStatus(ctx, "hub-2")).must(t).Node, "hub-2")
 	}
