@@ -27,8 +27,15 @@ gotool() {
 	[ -x "$d/$1" ] || (
 		flock 9
 		[ -x "$d/$1" ] || { echo "building $1 $3" >&2; cd "$d" && GOFLAGS=-trimpath GOBIN=$d nice go install "$2@$3" >&2; }
-	) 9>"$d.lock"
+	) 9>"$d.lock" || return
 	echo "$d/$1"
+}
+
+# export_tool VARIABLE COMMAND... prints an export of the path that the command prints, or fails if the command fails.
+export_tool() {
+	local path
+	path=$("${@:2}")
+	echo "export $1=$path"
 }
 
 # debian installs the packages whose command is missing.
@@ -87,12 +94,12 @@ python_linters() {
 export PATH=$PATH:/usr/sbin:/sbin
 [ "${1:-all}" != arm64 ] || { debian qemu-aarch64:qemu-user; exit 0; }
 if [ "${1:-all}" = lint ]; then
-	echo "export SPOKEFS_STATICCHECK=$(gotool staticcheck honnef.co/go/tools/cmd/staticcheck $staticcheck)"
-	echo "export SPOKEFS_ACTIONLINT=$(gotool actionlint github.com/rhysd/actionlint/cmd/actionlint $actionlint)"
+	export_tool SPOKEFS_STATICCHECK gotool staticcheck honnef.co/go/tools/cmd/staticcheck $staticcheck
+	export_tool SPOKEFS_ACTIONLINT gotool actionlint github.com/rhysd/actionlint/cmd/actionlint $actionlint
 	python_linters
 	exit 0
 fi
-echo "export SPOKEFS_NFPM=$(gotool nfpm github.com/goreleaser/nfpm/v2/cmd/nfpm $nfpm)"
+export_tool SPOKEFS_NFPM gotool nfpm github.com/goreleaser/nfpm/v2/cmd/nfpm $nfpm
 [ "${1:-all}" != dist ] || exit 0
 [ "${1:-all}" != bench ] || debian ganesha.nfsd:nfs-ganesha-vfs rclone:rclone
 debian linux.uml:user-mode-linux mount.nfs:nfs-common busybox:busybox-static ip:iproute2 fusermount3:fuse3 \
@@ -109,6 +116,6 @@ fi
 # The test of 'go install' takes the libraries' go.mod files from the cache, and a build downloads only some of them.
 go -C "$(dirname "$0")" mod graph >/dev/null
 "$(dirname "$0")/clouds/tools.sh"
-echo "export SPOKEFS_MINIO=$(minio_server)"
-echo "export SPOKEFS_VERSITYGW=$(gotool versitygw github.com/versity/versitygw/cmd/versitygw $versitygw)"
+export_tool SPOKEFS_MINIO minio_server
+export_tool SPOKEFS_VERSITYGW gotool versitygw github.com/versity/versitygw/cmd/versitygw $versitygw
 echo "export PATH=\$PATH:/usr/sbin:/sbin"
