@@ -111,8 +111,8 @@ func (p *Planner) offer(s *dataSet, w model.Want) model.Verdict {
 	if s.sliced() && w.Distance >= residual { // no slice waits that long
 		return model.Refused
 	}
-	transient := s.isTransient(w)
-	if !s.sliced() && !transient && !p.makeRoom(s, w, length) {
+	readOnce := s.isReadOnce(w)
+	if !s.sliced() && !readOnce && !p.makeRoom(s, w, length) {
 		return model.Blocked
 	}
 	un.flags = un.flags&spare | inFlight
@@ -128,13 +128,13 @@ func (p *Planner) offer(s *dataSet, w model.Want) model.Verdict {
 	}
 	if s.sliced() {
 		p.addSlice(s, w.Unit)
-	} else if transient {
-		p.addTransient(s, w.Unit)
+	} else if readOnce {
+		p.addReadOnce(s, w.Unit)
 	}
 	p.hold(s, w.Unit)
 	p.watch(expiry{set: s, unit: w.Unit}, w.Model)
 	r := s.realRange(w.Unit)
-	r.Transient = transient
+	r.ReadOnce = readOnce
 	p.batch.add(r, batchUnit{set: s, unit: w.Unit}, length)
 	return model.Issued
 }

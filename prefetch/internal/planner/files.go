@@ -78,7 +78,7 @@ const (
 	finished    // read to its end while in flight
 	consumed    // read to its end in its last visit
 	bulk        // it was fetched for a model.Want with Bulk
-	inMemory    // it is a slice or transient, and so takes no room in the cache
+	inMemory    // it is a slice or is read once, and so takes no room in the cache
 )
 
 // fileTable holds files and their units, and finds a file by its inode number. It uses open addressing because

@@ -40,8 +40,8 @@ type Range struct {
 	Planned bool
 	// Sliced means that a fetch should bring only the range itself, and not its chunks.
 	Sliced bool
-	// Transient means that the range is released after one read, so a fetch need not write it to a disk.
-	Transient bool
+	// ReadOnce means that the range is released after one read, so a fetch need not write it to a disk.
+	ReadOnce bool
 }
 
 // Retention is what the cache should do with a range.

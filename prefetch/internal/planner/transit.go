@@ -71,9 +71,9 @@ func (s *dataSet) bypassesDisk() bool {
 	return s.transit.reach > 0 && s.heldBytes+s.meanSize() > s.share-s.share/64
 }
 
-// isTransient reports whether a wanted unit should wait in memory. The disk keeps those of the next epoch's first batches
+// isReadOnce reports whether a wanted unit should wait in memory. The disk keeps those of the next epoch's first batches
 // that the memory has no room for.
-func (s *dataSet) isTransient(w model.Want) bool {
+func (s *dataSet) isReadOnce(w model.Want) bool {
 	if !s.bypassesDisk() || w.Distance > s.transit.reach {
 		return false
 	}
@@ -85,8 +85,8 @@ func (s *dataSet) isTransient(w model.Want) bool {
 	return true
 }
 
-// addTransient takes a unit that is about to be held in memory, and gives up an old one that its job has skipped.
-func (p *Planner) addTransient(s *dataSet, u int32) {
+// addReadOnce takes a unit that is about to be held in memory, and gives up an old one that its job has skipped.
+func (p *Planner) addReadOnce(s *dataSet, u int32) {
 	t := &s.transit
 	s.units[u].flags |= inMemory
 	t.latest.push(u)

@@ -40,10 +40,10 @@ func (*singleWorld) TransitRoom() (int64, bool) { return 200 * fileSize, false }
 func (w *singleWorld) Fetch(b *Batch) {
 	for i, r := range b.Ranges {
 		w.fetched++
-		if !r.Transient {
+		if !r.ReadOnce {
 			w.written++
 		}
-		b.Ranges[i].Transient = false // the world knows its holds by their ranges
+		b.Ranges[i].ReadOnce = false // the world knows its holds by their ranges
 	}
 	w.world.Fetch(b)
 }

@@ -105,7 +105,7 @@ func (s *Source) Fetch(ctx context.Context, urgent bool, ranges []engine.Range) 
 	res := engine.Result{Bytes: make([]int64, len(ranges))}
 	var refs, shared []storage.Ref
 	counted := map[storage.Ref]bool{} // records share chunks, and a file may repeat one
-	transient := map[storage.Ref]bool{}
+	readOnce := map[storage.Ref]bool{}
 	sliced := slicing.Wanted{}
 	for i, part := range parts {
 		if asked[i] {
@@ -125,8 +125,8 @@ func (s *Source) Fetch(ctx context.Context, urgent bool, ranges []engine.Range) 
 		for _, ref := range refs[first:] {
 			if s.cache.State(ref).Presence == cache.Absent && !counted[ref] {
 				counted[ref] = true
-				if ranges[i].Transient {
-					transient[ref] = true
+				if ranges[i].ReadOnce {
+					readOnce[ref] = true
 				}
 				res.Bytes[i] += int64(ref.Len)
 				res.Setup = s.now().Sub(began)
@@ -151,7 +151,7 @@ func (s *Source) Fetch(ctx context.Context, urgent bool, ranges []engine.Range) 
 			return err
 		})
 	}
-	err = cmp.Or(s.fill(cache.ReadOnce(ctx, transient), class, refs, runs), cutting.Wait())
+	err = cmp.Or(s.fill(cache.ReadOnce(ctx, readOnce), class, refs, runs), cutting.Wait())
 	return res, err
 }
 
