@@ -277,7 +277,7 @@ var table = map[string]rule{
 	"internal/host/mounts":          {imports: []string{"fabric/config"}},
 	"internal/setup": {imports: []string{"fabric", "fabric/admin", "fabric/api",
 		"fabric/config", "fabric/host", "fabric/hubnode", "fabric/identity", "fabric/spokenode",
-		"fabric/system", "fabric/wire", "storage", "storage/crypt", "storage/pack"}},
+		"fabric/system", "fabric/wire", "internal/site/diskcache", "storage", "storage/crypt", "storage/pack"}},
 	"cmd/spokefs/node/internal/reload": {imports: []string{"fabric/config"}},
 
 	// Kubernetes and Slurm

@@ -219,6 +219,8 @@ type Spoke struct {
 	Hub string `toml:"hub"`
 	// Cache limits the chunk cache on disk, for all namespaces together; at least 64MiB. Default 10GiB.
 	Cache Size `toml:"cache"`
+	// CachePercent raises `cache` to that share of its disks' size, up to 4TiB. From 0 to 100. Default 0.
+	CachePercent int `toml:"cache_percent"`
 	// CacheDirs are the directories of the cache, one per disk. Default: inside `data`.
 	CacheDirs []string `toml:"cache_dirs" type:"list of paths"`
 	// CacheMinFree is the space that the cache leaves free on each disk. Default 5% of the disk, at most 1GiB.

@@ -30,6 +30,7 @@ func TestConfigErrorsNameTheLine(t *testing.T) {
 		{"splice on an encrypted node", "[spoke]\ndata = \"/d\"\nencrypt = true\nsplice = true\n", "spoke.encrypt excludes it"},
 		{"unknown bucket", "[hub]\ndata = \"/d\"\n[hub.bucket]\nkind = \"tape\"\n", "hub.bucket.kind"},
 		{"secret for all to read", "[hub]\ndata = \"/d\"\n[hub.bucket]\nkind = \"s3\"\nbucket = \"abc\"\ncredentials = \"" + secret + "\"\n", "chmod 600"},
+		{"more than the whole disk", "[spoke]\ndata = \"/d\"\ncache_percent = 101\n", "spoke.cache_percent must be"},
 		{"cache directory twice", "[spoke]\ndata = \"/d\"\ncache_dirs = [\"/a\", \"/a/\"]\n", "spoke.cache_dirs lists"},
 		{"no room for a cache", "[spoke]\ndata = \"/d\"\ncache_min_free_percent = 100\n", "must be from 0 to 90"},
 		{"hub cache too small", "[hub]\ndata = \"/d\"\ncache = \"1MiB\"\n", "hub.cache must be at least 64MiB"},

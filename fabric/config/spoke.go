@@ -72,6 +72,9 @@ func (c *Spoke) validate() error {
 		c.DiskCache().validate("spoke"),
 		c.Link.validate(), c.Peer.validate(),
 	}
+	if c.CachePercent < 0 || c.CachePercent > 100 {
+		errs = append(errs, fmt.Errorf("spoke.cache_percent must be from 0 to 100, got %d", c.CachePercent))
+	}
 	if len(c.MountKeeper) > maxSocketPath {
 		errs = append(errs, fmt.Errorf("spoke.mount_keeper must have at most %d bytes, got %d", maxSocketPath, len(c.MountKeeper)))
 	}

@@ -111,6 +111,7 @@ func Open(cfg config.Spoke, connector func(namespace string) spoke.Connector, de
 
 // openClaimed is Open for a claimed directory, which it unlocks if it fails.
 func openClaimed(cfg config.Spoke, dir host.DataDir, connector func(namespace string) spoke.Connector, deps Deps) (*Node, error) {
+	cfg.Cache = diskcache.SpokeSize(cfg, deps.Host)
 	s := &Node{
 		cfg: cfg, deps: deps, dir: dir, private: withKey(dir.Dir, deps.diskKey, false), slog: deps.Log, connector: connector,
 		spokes: map[string]*attached{}, purges: map[string]wire.PurgeReport{},

@@ -6,6 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/internal/site/diskcache"
 )
 
 // The part of its disk's free space that a new node's cache gets, as a divisor. The rest is for a spoke's journal, or a
@@ -17,11 +18,11 @@ const (
 
 // cacheSetting returns the value of the key cache for a node with so much room, or "" if the default is no smaller.
 func cacheSetting(room int64) string {
-	const gib, byDefault, most = 1 << 30, 10, 4096 // the index of the largest takes about 1.2 GB of memory
+	const gib, byDefault = 1 << 30, 10
 	if room/gib <= byDefault {
 		return ""
 	}
-	return config.Size{Bytes: min(room/gib, most) * gib}.String()
+	return config.Size{Bytes: min(room, diskcache.MaxDerivedSize) / gib * gib}.String()
 }
 
 // freeSpace returns the free bytes where a directory is or would be created, or 0.
