@@ -49,7 +49,8 @@ hub:
     className: ""
     # Whether 'helm uninstall' deletes the volumes.
     deleteOnUninstall: false
-  cache: 10GiB
+  # Default: a quarter of the volume, between 10GiB and 4TiB.
+  cache: ""
   # File systems that 'spokefs import' may read.
   imports:
     # Volumes by name, each mounted read-only at /imports/NAME, such as {nas: {nfs: {server: nas.example.org, path: /export}}}.
@@ -106,7 +107,8 @@ spoke:
   name: cluster
   # For a hub elsewhere: a Secret whose key "token" has a join token.
   joinSecret: ""
-  cache: 10GiB
+  # Default: half of a StatefulSet's volume, or of a DaemonSet's cache disks, between 10GiB and 4TiB.
+  cache: ""
   # DaemonSet: the share of each disk that the cache leaves free. By default the kubelet evicts pods below 10 or 15 %.
   cacheMinFreePercent: 20
   # Lets the spoke's nodes pool their caches, so that data crosses the link to the hub once for all of them.

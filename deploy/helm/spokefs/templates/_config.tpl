@@ -45,6 +45,23 @@ reads the same way, so that no value can add a key. Helm's toToml would write ev
 {{- toJson (dict "kind" (.kind | default "s3") "bucket" .name "prefix" .prefix "endpoint" .endpoint "region" .region) }}
 {{- end }}
 
+{{/* (the values of hub or spoke, divisor): its cache size, by default that part of its volume. */}}
+{{- define "spokefs.cacheOnVolume" -}}
+{{- $size := (first .).storage.size -}}
+{{- $unit := regexFind "[A-Za-z]+" $size -}}
+{{- $bytes := trimSuffix $unit $size | float64 -}}
+{{- range until (get (dict "M" 2 "G" 3 "T" 4 "P" 5) (trimSuffix "i" $unit)) }}
+  {{- $bytes = mulf $bytes (hasSuffix "i" $unit | ternary 1024 1000) }}
+{{- end -}}
+{{- $gib := divf $bytes (last .) 1073741824 | minf 4096 | int64 | max 10 -}}
+{{- (first .).cache | default (printf "%dGiB" $gib) }}
+{{- end }}
+
+{{/* (root, the values of hub or spoke): not empty if its image may be of a release before 0.4.0, which refuses newer keys. */}}
+{{- define "spokefs.mayBeOlder" -}}
+{{- if or (last .).imageTag (regexMatch `^v?0\.[1-3]\.` (first .).Values.images.spokefs.tag) }}true{{ end }}
+{{- end }}
+
 {{/* (root, ordinal): the config file of a hub node. */}}
 {{- define "spokefs.hubConfig" -}}
 {{- $root := first . -}}
@@ -59,13 +76,12 @@ reads the same way, so that no value can add a key. Helm's toToml would write ev
   "advertise" (print $advertise ":7070")
   "cluster" ":7071"
   "cluster_advertise" (print $pod ":7071")
-  "cache" $hub.cache
+  "cache" (include "spokefs.cacheOnVolume" (list $hub 4))
   "bucket" (include "spokefs.bucket" $hub.bucket | fromJson)
   "api" (dict "listen" ":7443" "names" (prepend $hub.external.hosts (include "spokefs.host" (list $root "hub"))))
   "metrics" (dict "listen" ":9470") -}}
-{{- /* An image of an earlier release refuses the key. */ -}}
-{{- $mayBeOlder := or (not (empty $hub.imageTag)) (regexMatch `^v?0\.[1-3]\.` $root.Values.images.spokefs.tag) -}}
-{{- $_ := set $own "initial_cluster_version" ($hub.initialClusterVersion | default (ternary "" "newest" $mayBeOlder)) -}}
+{{- $version := include "spokefs.mayBeOlder" (list $root $hub) | empty | ternary "newest" "" -}}
+{{- $_ := set $own "initial_cluster_version" ($hub.initialClusterVersion | default $version) -}}
 {{- with dig "standby" "address" "" $hub }}
   {{- $bucket := include "spokefs.bucket" $hub.standby.bucket | fromJson }}
   {{- if $hub.standby.bucket.credentialsSecret }}{{ $_ := set $bucket "credentials" "/run/standby/credentials" }}{{ end }}
@@ -119,7 +135,12 @@ reads the same way, so that no value can add a key. Helm's toToml would write ev
   {{- if and $spoke.cacheMinFreePercent (not $spoke.imageTag) (not (dig "spoke" "cache_min_free" "" $spoke.config)) }}
     {{- $_ := set $own "cache_min_free_percent" $spoke.cacheMinFreePercent }}
   {{- end }}
+  {{- $sized := or $spoke.cache (hasKey (dig "spoke" dict $spoke.config) "cache_percent") }}
+  {{- if not (or $sized (include "spokefs.mayBeOlder" (list . $spoke))) }}
+    {{- $_ := set $own "cache_percent" 50 }}
+  {{- end }}
 {{- else }}
+  {{- $_ := set $own "cache" (include "spokefs.cacheOnVolume" (list $spoke 2)) }}
   {{- $own = merge $own (dict "nfs" (dict "listen" ":2049" "portmap" ":111") "s3" (dict "listen" ":9000")) }}
   {{- $tls := ternary (dict) (dict "cert_file" "/run/tls/tls.crt" "key_file" "/run/tls/tls.key") (empty $spoke.tlsSecret) }}
   {{- if $spoke.smb.enabled }}{{ $_ := set $own "smb" (dict "listen" ":445") }}{{ end }}
