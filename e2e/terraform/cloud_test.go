@@ -35,6 +35,7 @@ type cloud struct {
 	storeAt  *harness.Region
 	files    string
 	hosts    map[string]string
+	disks    int // how many disks of instance storage the next instances use
 	// What deploy/terraform/compute/main.tf passes to the module that renders user data.
 	deployment map[string]any
 }
@@ -143,7 +144,7 @@ func (c *cloud) launch(role, name string) *instance {
 	for _, name := range slices.Sorted(maps.Keys(c.hosts)) {
 		hosts += fmt.Sprintf("%s %s\n", c.hosts[name], name)
 	}
-	node := map[string]any{"role": role, "name": name, "cache_gib": 1, "nfs": true, "balanced": role == "spoke"}
+	node := map[string]any{"role": role, "name": name, "cache_gib": 1, "disks": c.disks, "nfs": true, "balanced": role == "spoke"}
 	script := c.userData.render(c.deployment, node)
 	must(c.T, errors.Join(os.WriteFile(c.files+"/hosts", []byte(hosts), 0o644), os.WriteFile(c.files+"/user-data", script, 0o600)))
 

@@ -72,7 +72,8 @@ module "hub_user_data" {
   node = {
     role      = "hub"
     name      = each.key
-    cache_gib = min(floor(var.hub.disk_gib / 4), 4096) # the rest is for the state and the collector
+    cache_gib = local.caches["hub"].gib
+    disks     = local.caches["hub"].disks
 
     initial_cluster_version = var.initial_cluster_version
   }

@@ -53,7 +53,8 @@ module "spoke_user_data" {
   node = {
     role      = "spoke"
     name      = each.key
-    cache_gib = each.value.cache_gib
+    cache_gib = local.caches[each.key].gib
+    disks     = local.caches[each.key].disks
     nfs       = length(each.value.nfs_clients) > 0
     balanced  = each.value.nfs_balancer
   }

@@ -101,6 +101,8 @@ variable "hub" {
     disk_mibps    = optional(number, 500)
     api_clients   = optional(set(string), []) # networks that may use the admin API
     other_spokes  = optional(set(string), []) # networks with spokes that are not made here, such as those of EKS
+
+    instance_storage = optional(bool, false) # puts the cache on the NVMe disks of a type such as m6id.4xlarge
   })
   nullable = false
 
@@ -141,6 +143,8 @@ variable "spokes" {
     disk_mibps    = optional(number, 500)
     nfs_clients   = optional(set(string), []) # networks that may reach the NFS server; without any, it is off
     nfs_balancer  = optional(bool, false)     # one name for all nodes, which then share their cache
+
+    instance_storage = optional(bool, false) # puts the cache on the NVMe disks of a type such as i4i.4xlarge
   }))
   default  = {}
   nullable = false

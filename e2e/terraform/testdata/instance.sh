@@ -10,11 +10,12 @@ mkdir "$scratch"/{upper,work,root}
 mount -t overlay overlay -o "lowerdir=/,upperdir=$scratch/upper,workdir=$scratch/work" "$root"
 mount -t proc proc "$root/proc"
 mount --rbind /dev "$root/dev"
-for dir in run tmp mnt root; do
+mkdir -p "$root/dev/disk"
+for dir in run tmp mnt root dev/disk; do # the last hides this machine's own instance storage
 	mount -t tmpfs tmpfs "$root/$dir"
 done
 # What this machine has of spokefs is not the instance's.
-rm -rf "$root"/{etc,var/lib}/spokefs
+rm -rf "$root"/{etc,var/lib,var/cache}/spokefs
 mount --bind "$files/hosts" "$root/etc/hosts"
 install -m 755 "$files"/{aws,systemctl} "$root/usr/local/bin"
 cp "$files/user-data" "$root/run"
@@ -22,6 +23,14 @@ mkdir "$root/run/old"
 cd "$root"
 pivot_root . run/old
 umount --lazy /run/old
+# Two files stand in for instance storage, each with two names, as udev gives them.
+mkdir /dev/disk/by-id
+for disk in 1 2; do
+	truncate --size 2G /run/nvme$disk
+	for name in AWS$disk AWS${disk}_1; do
+		ln -s /run/nvme$disk /dev/disk/by-id/nvme-Amazon_EC2_NVMe_Instance_Storage_$name
+	done
+done
 bash /run/user-data
 echo booted
 while :; do sleep 3600; done

@@ -160,3 +160,35 @@ run "a_standby" {
     error_message = "The standby's bucket and address are not those that its own deployment makes."
   }
 }
+
+run "caches_on_instance_storage" {
+  command = plan
+
+  variables {
+    hub = { subnet_ids = ["subnet-0a"], instance_type = "i4i.8xlarge", instance_storage = true }
+    spokes = {
+      plain = { subnet_id = "subnet-0a" }
+      large = { subnet_id = "subnet-0a", instance_type = "i4i.8xlarge", instance_storage = true, cache_gib = 8000 }
+    }
+  }
+
+  override_data {
+    target = data.aws_ec2_instance_type.with_storage
+    values = { total_instance_storage = 7500, instance_disks = [{ count = 2, size = 3750, type = "ssd" }] }
+  }
+
+  assert {
+    condition     = local.caches == { hub = { disks = 2, gib = 4096 }, large = { disks = 2, gib = 6286 }, plain = { disks = 0, gib = 500 } }
+    error_message = "The caches do not follow the disks."
+  }
+}
+
+run "refuses_instance_storage_for_a_type_without_any" {
+  command = plan
+
+  variables {
+    hub = { subnet_ids = ["subnet-0a"], instance_storage = true }
+  }
+
+  expect_failures = [data.aws_ec2_instance_type.with_storage]
+}

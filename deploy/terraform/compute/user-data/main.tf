@@ -21,6 +21,7 @@ variable "node" {
     role      = string
     name      = string
     cache_gib = optional(number, 10)
+    disks     = optional(number, 0) # of instance storage, for the cache
     nfs       = optional(bool, false)
     balanced  = optional(bool, false) # it is behind a load balancer for NFS
 
@@ -43,13 +44,15 @@ locals {
     package_sha256 = var.deployment.package_sha256
     is_standby     = tostring(var.deployment.is_standby)
     balanced       = tostring(var.node.balanced)
+    disks          = tostring(var.node.disks)
   }
 
   files = {
-    "/etc/spokefs/aws.settings"               = join("", [for key, value in local.settings : "${key}='${replace(value, "'", "'\\''")}'\n"])
-    "/etc/spokefs/${var.node.role}.toml"      = templatefile("${path.module}/${var.node.role}.toml.tftpl", merge(var.deployment, var.node, { hub_hosts = local.hub_hosts }))
-    "/etc/systemd/system/spokefs-aws.service" = file("${path.module}/spokefs-aws.service")
-    "/usr/local/libexec/spokefs-aws.sh"       = file("${path.module}/spokefs-aws.sh")
+    "/etc/spokefs/aws.settings"                 = join("", [for key, value in local.settings : "${key}='${replace(value, "'", "'\\''")}'\n"])
+    "/etc/spokefs/${var.node.role}.toml"        = templatefile("${path.module}/${var.node.role}.toml.tftpl", merge(var.deployment, var.node, { hub_hosts = local.hub_hosts }))
+    "/etc/systemd/system/spokefs-aws.service"   = file("${path.module}/spokefs-aws.service")
+    "/etc/systemd/system/spokefs-disks.service" = file("${path.module}/spokefs-disks.service")
+    "/usr/local/libexec/spokefs-aws.sh"         = file("${path.module}/spokefs-aws.sh")
   }
 }
 
@@ -62,6 +65,7 @@ output "script" {
     write() { mkdir -p "$(dirname "$1")" && base64 -d <<<"$2" | gunzip >"$1"; }
     ${join("\n", [for name, text in local.files : "write ${name} ${base64gzip(text)}"])}
     systemctl daemon-reload
+    systemctl enable --now spokefs-disks.service
     systemctl enable --now spokefs-aws.service
   EOT
 }

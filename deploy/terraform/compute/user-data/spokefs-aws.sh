@@ -1,6 +1,7 @@
 #!/bin/bash
 # spokefs-aws.sh start|stop: installs spokefs, and creates, restores or joins the hub. On a hub node it then admits
 # other nodes. systemd runs it again if it fails, so every step can be repeated.
+# spokefs-aws.sh disks: mounts the instance storage, at every boot.
 #
 # Tokens pass through the bucket, below join/:
 #   generation           the apply of the compute phase whose hub has been created or restored
@@ -45,6 +46,43 @@ install_package() {
 	mkdir /var/lib/spokefs # last, because it says that the package is installed
 }
 
+add_hub_user() {
+	getent passwd spokefs >/dev/null || useradd --system --user-group --no-create-home --home-dir "$data" --shell /usr/sbin/nologin spokefs
+}
+
+# instance_disks prints each disk once, although udev gives it several names.
+instance_disks() {
+	udevadm settle || true
+	find /dev/disk/by-id -name 'nvme-Amazon_EC2_NVMe_Instance_Storage_*' ! -name '*-part*' -exec realpath {} + | sort -u
+}
+
+# claim_disk formats a blank disk, as each is after the instance was stopped. It fails for one that holds others' data.
+claim_disk() {
+	local signatures
+	signatures=$(wipefs --no-act "$1") || return
+	[ -n "$signatures" ] || mkfs.ext4 -q -L spokefs-cache -m 0 -T largefile -E nodiscard "$1" || return
+	[ "$(blkid --probe --match-tag LABEL --output value "$1")" = spokefs-cache ]
+}
+
+# mount_disks makes the directories of cache_dirs. One that gets no disk is on the root volume.
+mount_disks() {
+	local found i dir owner=root
+	if [ "$role" = hub ]; then
+		add_hub_user
+		owner=spokefs
+	fi
+	mapfile -t found < <(instance_disks)
+	for ((i = 0; i < disks; i++)); do
+		dir=/var/cache/spokefs/$i
+		mkdir -p "$dir"
+		if ! mountpoint -q "$dir"; then
+			[ -n "${found[i]:-}" ] && claim_disk "${found[i]}" && mount -o noatime "${found[i]}" "$dir" ||
+				echo "$dir stays on the root volume: its disk is missing, has failed or holds other data" >&2
+		fi
+		install -d -o $owner -m 700 "$dir/cache"
+	done
+}
+
 start_node() {
 	systemctl enable --now "spokefs-$role.service"
 	patiently spokefs status >/dev/null
@@ -81,7 +119,7 @@ join_hub() {
 }
 
 set_up_hub() {
-	getent passwd spokefs >/dev/null || useradd --system --user-group --no-create-home --home-dir "$data" --shell /usr/sbin/nologin spokefs
+	add_hub_user
 	install -d -o spokefs -g spokefs -m 700 "$data"
 	local founded
 	founded=$(list join/generation)
@@ -176,5 +214,6 @@ stop)
 		timeout 90 spokefs hub backup # a hub of several nodes does not back up when it stops
 	fi
 	;;
-*) fail "usage: $0 start|stop" ;;
+disks) [ "$disks" = 0 ] || mount_disks ;;
+*) fail "usage: $0 start|stop|disks" ;;
 esac
