@@ -3,14 +3,12 @@ package engine
 import (
 	"context"
 	"io"
-	"os"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/internal/base/stack"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/detect"
-	"github.com/spokefs/spokefs/prefetch/internal/extent"
 	"github.com/spokefs/spokefs/prefetch/internal/format"
 	"github.com/spokefs/spokefs/prefetch/internal/planner"
 	"github.com/spokefs/spokefs/prefetch/internal/walk"
@@ -35,25 +33,9 @@ func (e effects) start(timeout time.Duration, work func(ctx context.Context) fun
 	})
 }
 
-var pageSize = int64(os.Getpagesize())
-
-// inPages widens a record to what the kernel reads for it. The planner knows only the smallest size of a page.
-func inPages(r Range, page int64) Range {
-	if r.Shared && page > extent.Page {
-		end := (r.Off + r.Len + page - 1) &^ (page - 1)
-		r.Off &^= page - 1
-		r.Len = end - r.Off
-	}
-	return r
-}
-
 func (e effects) Fetch(b *planner.Batch) {
 	e.start(requestTimeout, func(ctx context.Context) func() {
-		ranges := make([]Range, len(b.Ranges))
-		for i, r := range b.Ranges {
-			ranges[i] = inPages(r, pageSize)
-		}
-		res, err := e.deps.Source.Fetch(ctx, b.Urgent, ranges)
+		res, err := e.deps.Source.Fetch(ctx, b.Urgent, b.Ranges)
 		if err != nil {
 			e.deps.Slog.Debug("prefetch failed", "ranges", len(b.Ranges), "err", err)
 			res = Result{}
@@ -79,11 +61,11 @@ func (e effects) Prepare(ranges []Range) {
 	})
 }
 
-func (e effects) Retain(r Range, how Retention) { e.deps.Source.Retain(inPages(r, pageSize), how) }
+func (e effects) Retain(r Range, how Retention) { e.deps.Source.Retain(r, how) }
 
 func (e effects) Cached(r Range) bool {
 	source, ok := e.deps.Source.(interface{ Cached(Range) bool })
-	return ok && source.Cached(inPages(r, pageSize))
+	return ok && source.Cached(r)
 }
 
 func (e effects) Space(held int64) int64 { return e.deps.Source.Space(held) }

@@ -6,6 +6,7 @@ package engine
 import (
 	"context"
 	"log/slog"
+	"os"
 	"sync"
 	"time"
 
@@ -105,6 +106,7 @@ func Start(cfg Config, deps Deps) *Engine {
 	e.ctx, e.cancel = context.WithCancel(context.Background())
 	e.planner = planner.New(cfg, effects{e})
 	e.planner.SetFileLimit(fileLimit())
+	e.planner.SetPageSize(int64(os.Getpagesize()))
 	e.accesses = make([]prefetch.Access, 0, 256)
 	e.load()
 	e.done.Go(e.loop)

@@ -194,16 +194,3 @@ func TestTracesSeeEveryAccessAndAreLimited(t *testing.T) {
 		traces.Wait()
 	})
 }
-
-func TestOnlyRecordsAreWidenedToLargePages(t *testing.T) {
-	const page = 64 << 10
-	for r, want := range map[Range]Range{
-		{Off: page - 4096, Len: 8192, Shared: true}: {Len: 2 * page, Shared: true},
-		{Off: page, Len: page, Shared: true}:        {Off: page, Len: page, Shared: true},
-		{Off: 4096, Len: 100}:                       {Off: 4096, Len: 100},
-	} {
-		if got := inPages(r, page); got != want {
-			t.Errorf("%+v became %+v", r, got)
-		}
-	}
-}

@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// Page is the least that a kernel reads.
-	Page = 4 << 10
-	// SmallRequest is the most that a kernel asks for at a time when it does not read ahead.
+	// MinPage is the smallest page of any kernel. A kernel reads whole pages.
+	MinPage = 4 << 10
+	// SmallRequest is the most that a kernel asks for at a time when it does not read ahead, unless a page is larger.
 	SmallRequest = 32 << 10
 	// ChunkSlack is what a range costs the link and the cache beyond its length, since its ends lie inside chunks.
 	ChunkSlack = 64 << 10
@@ -20,6 +20,9 @@ const (
 	// LargeFile is the smallest file in which jumps are followed, and MaxJump the longest read that counts as one.
 	LargeFile, MaxJump = 16 << 20, 4 << 20
 )
+
+// IsSmallRequest reports whether a kernel with pages of some size makes a read of that length when it does not read ahead.
+func IsSmallRequest(length, page int64) bool { return length <= max(SmallRequest, page) }
 
 // Range is part of a file.
 type Range struct {
@@ -54,7 +57,8 @@ func SampleLength(jumps []Range) int64 {
 }
 
 // EvenlySpaced returns those of the sorted samples that have a neighbour at the usual distance, and that distance.
-func EvenlySpaced(samples []Range) (even []Range, stride float64) {
+// Distances may differ by a page.
+func EvenlySpaced(samples []Range, page int64) (even []Range, stride float64) {
 	if len(samples) < 2 {
 		return nil, 0
 	}
@@ -65,7 +69,7 @@ func EvenlySpaced(samples []Range) (even []Range, stride float64) {
 	median := slices.Sorted(slices.Values(gaps))[len(gaps)/2]
 	var sum, count int64
 	for i, gap := range gaps {
-		if max(gap-median, median-gap) <= Page {
+		if max(gap-median, median-gap) <= page {
 			even = append(even, samples[i], samples[i+1])
 			sum += gap
 			count++

@@ -54,6 +54,8 @@ func (b *bench) Expect(w Want, _ fabric.Instant) { b.Offer(w) }
 
 func (b *bench) ExpectPiece(_ gate.Model, _ uint8, r extent.Range) { b.pieces = append(b.pieces, r) }
 
+func (b *bench) PageSize() int64 { return extent.MinPage }
+
 func (b *bench) Limits() Limits {
 	return Limits{Latency: 60 * time.Millisecond, Window: 4 << 20, ReadAhead: 1 << 30, Space: 1 << 30}
 }
@@ -162,7 +164,7 @@ func TestStrideWantsTheNextStripes(t *testing.T) {
 func TestSampleHelpsOnlySmallRequests(t *testing.T) {
 	b, miss := newBench(Sample, 1, 64), Event{What: SampleMiss, Sample: extent.Range{Len: 200_000}}
 	b.show(miss, 0, 0, 128<<10)
-	b.show(miss, 0, 0, extent.Page)
+	b.show(miss, 0, 0, extent.MinPage)
 	if !slices.Equal(b.pieces, []extent.Range{miss.Sample}) {
 		t.Errorf("the pieces are %v", b.pieces)
 	}

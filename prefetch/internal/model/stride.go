@@ -33,22 +33,23 @@ type stripes struct {
 	anchor extent.Range // any one of them
 	period float64
 	least  int64 // the bytes that are read of most; the kernel reads ahead in some
+	page   int64 // the size of the kernel's pages
 }
 
 // findStripes returns the stripes that most of the sorted, separate ranges are. Short ranges are taken for
 // reads of an index. A reader that skips less than a quarter is left to the stream model.
-func findStripes(ranges []extent.Range) (found stripes, ok bool) {
+func findStripes(ranges []extent.Range, page int64) (found stripes, ok bool) {
 	length := extent.SampleLength(ranges)
 	ranges = slices.DeleteFunc(slices.Clone(ranges), func(r extent.Range) bool { return r.Len < length/2 })
-	even, period := extent.EvenlySpaced(ranges)
+	even, period := extent.EvenlySpaced(ranges, page)
 	if len(even) < max(minStripes*3/4, len(ranges)*7/8) || length > extent.MaxJump || float64(length) > 0.75*period {
 		return stripes{}, false
 	}
 	// The latest stripes lack the parts of slower ranks, so the anchor is the last of the longest.
 	byLength := slices.SortedFunc(slices.Values(even), func(a, b extent.Range) int { return cmp.Compare(a.Len, b.Len) })
-	found = stripes{byLength[len(even)*3/4], period, byLength[len(even)/4].Len}
+	found = stripes{byLength[len(even)*3/4], period, byLength[len(even)/4].Len, page}
 	for _, r := range even {
-		if max(r.Len-found.anchor.Len, found.anchor.Len-r.Len) <= 2*extent.Page {
+		if max(r.Len-found.anchor.Len, found.anchor.Len-r.Len) <= 2*page {
 			found.anchor.Off = r.Off
 		}
 	}
@@ -57,14 +58,14 @@ func findStripes(ranges []extent.Range) (found stripes, ok bool) {
 
 // at returns the number of the last stripe that begins before or about at an offset.
 func (g stripes) at(off int64) int64 {
-	return int64(math.Floor(float64(off+extent.Page-g.anchor.Off) / g.period))
+	return int64(math.Floor(float64(off+g.page-g.anchor.Off) / g.period))
 }
 
 // span returns count stripes from a number on, with a page on each side because offsets are known only that well.
 func (g stripes) span(first, count int64) extent.Range {
 	off := g.anchor.Off + int64(float64(first)*g.period)
 	length := int64(float64(count-1)*g.period) + g.anchor.Len
-	return extent.Range{Ino: g.anchor.Ino, Off: max(0, off-extent.Page), Len: length + 2*extent.Page}
+	return extent.Range{Ino: g.anchor.Ino, Off: max(0, off-g.page), Len: length + 2*g.page}
 }
 
 // cost returns the bytes that one stripe brings.
@@ -82,9 +83,13 @@ type stride struct {
 	evicted   float64    // recent stripes that missed although they were predicted
 }
 
+func newStride(page int64) *stride {
+	return &stride{stripes: stripes{page: page}, credit: firstStripes}
+}
+
 // seek looks for stripes in what was read. Those that are known move along with the reader, since the period is not exact.
 func (st *stride) seek() {
-	if found, ok := findStripes(st.read); ok {
+	if found, ok := findStripes(st.read, st.page); ok {
 		st.stripes = found
 	}
 	switch {
@@ -159,7 +164,7 @@ func (st *stride) predict(off, fileSize, limit int64, want func(extent.Range)) {
 		if n > here+lead || piece.Off >= fileSize {
 			return
 		}
-		st.predicted.Add(extent.Range{Ino: piece.Ino, Off: piece.Off, Len: int64(float64(together)*st.period) + extent.Page})
+		st.predicted.Add(extent.Range{Ino: piece.Ino, Off: piece.Off, Len: int64(float64(together)*st.period) + st.page})
 		st.credit -= float64(together)
 		piece.Len = min(piece.Len, fileSize-piece.Off)
 		want(piece)
@@ -186,11 +191,11 @@ func (m *strides) Observe(v View, e *Event) {
 		if len(m.files) >= maxStrided {
 			clear(m.files)
 		}
-		st = &stride{credit: firstStripes}
+		st = newStride(v.PageSize())
 		m.files[e.Ino] = st
 	}
 	if !st.observe(extent.Range{Ino: e.Ino, Off: e.Off, Len: e.Len}, e.Hit) {
-		e.Claim.Sparse = st.period > 0 && e.Len <= extent.SmallRequest // an index
+		e.Claim.Sparse = st.period > 0 && extent.IsSmallRequest(e.Len, v.PageSize()) // an index
 		return
 	}
 	e.Claim.Sparse, e.Claim.Striped = true, true

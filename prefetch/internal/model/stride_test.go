@@ -9,15 +9,15 @@ import (
 )
 
 func TestAShuffleSeldomLooksStrided(t *testing.T) {
-	for _, length := range []int64{extent.Page, 30_000, 110_000, 1 << 20} {
+	for _, length := range []int64{extent.MinPage, 30_000, 110_000, 1 << 20} {
 		for _, size := range []int64{extent.LargeFile, 20 * extent.LargeFile} {
 			var taken, all int
 			for seed := range uint32(20) {
-				var st stride
+				st := newStride(extent.MinPage)
 				samples := randperm.Perm(seed, int(size/length))
 				for _, i := range samples[:min(len(samples), 2000)] {
 					if st.strays > maxStrays {
-						st = stride{}
+						st = newStride(extent.MinPage)
 					}
 					if all++; st.observe(extent.Range{Ino: 1, Off: int64(i) * length, Len: length}, prefetch.Miss) {
 						taken++

@@ -16,6 +16,8 @@ type View interface {
 	Arbiter
 	Now() fabric.Instant
 	Limits() Limits
+	// PageSize returns the bytes to which the kernel rounds a read.
+	PageSize() int64
 	Set() Set
 	File(n int32) File
 	Unit(u int32) Unit

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/prefetch"
+	"github.com/spokefs/spokefs/prefetch/internal/extent"
 	"github.com/spokefs/spokefs/prefetch/internal/order"
 )
 
@@ -38,7 +39,7 @@ type pass struct {
 
 type start struct {
 	ino  fabric.Ino
-	page int64
+	page int64 // in units of extent.MinPage, because larger ones would confuse a sample with its neighbours
 }
 
 // addSample notes whether a jump repeats another. The reads of an index are left out, since they repeat within an epoch.
@@ -51,7 +52,7 @@ func (ps *pass) addSample(jump *run) {
 	ps.samples++
 	ps.strays += int(ps.repeats >> 15)
 	ps.repeats <<= 1
-	at := jump.Off / page
+	at := jump.Off / extent.MinPage
 	if ps.starts[start{jump.Ino, at - 1}] || ps.starts[start{jump.Ino, at}] || ps.starts[start{jump.Ino, at + 1}] {
 		ps.repeats |= 1
 	}
@@ -77,7 +78,7 @@ func (sc *scatter) beginPass(first int) {
 	sc.pass = pass{first: first, previous: sc.pass.samples, starts: map[start]bool{}}
 	for _, jump := range sc.jumps[first-sc.dropped:] {
 		if jump.Len > sc.indexRead {
-			sc.pass.starts[start{jump.Ino, jump.Off / page}] = true
+			sc.pass.starts[start{jump.Ino, jump.Off / extent.MinPage}] = true
 		}
 	}
 	sc.forgetJumps(first)

@@ -15,6 +15,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/detect"
+	"github.com/spokefs/spokefs/prefetch/internal/extent"
 	"github.com/spokefs/spokefs/prefetch/internal/format"
 	"github.com/spokefs/spokefs/prefetch/internal/gate"
 	"github.com/spokefs/spokefs/prefetch/internal/link"
@@ -97,6 +98,7 @@ const (
 type Planner struct {
 	cfg       Config
 	fileLimit int
+	page      int64 // the size of the kernel's pages
 	effects   Effects
 	now       fabric.Instant
 
@@ -134,11 +136,14 @@ type Planner struct {
 
 // New returns a planner that knows nothing yet.
 func New(cfg Config, effects Effects) *Planner {
-	p := &Planner{cfg: cfg, fileLimit: MaxFiles, effects: effects, link: link.New(cfg.InFlight), random: 1,
+	p := &Planner{cfg: cfg, fileLimit: MaxFiles, page: extent.MinPage, effects: effects, link: link.New(cfg.InFlight), random: 1,
 		surveys: map[detect.Candidate]bool{}, scatters: map[fabric.Ino]*scatter{}}
 	p.loose = &dataSet{planner: p, models: p.newModels(), account: gate.Account{Credit: looseCredit}}
 	return p
 }
+
+// SetPageSize sets the size of the pages in which the kernel reads, a power of two. It is called before the first access.
+func (p *Planner) SetPageSize(bytes int64) { p.page = bytes }
 
 // Step issues what there is room for. It is called after accesses and results have been passed in.
 func (p *Planner) Step(now fabric.Instant) {

@@ -17,7 +17,6 @@ import (
 // translated on their way in, and ranges on their way out.
 
 const (
-	page = extent.Page
 	// maxOverlapped bounds the records that one read is compared with.
 	maxOverlapped = 256
 	// nearVisits is how soon an order must expect a record for any read that touches it to count as its visit.
@@ -116,6 +115,7 @@ func (s *dataSet) realRange(u int32) Range {
 		return r
 	}
 	rec := s.records.where[s.units[u].file]
+	page := s.planner.page
 	from, to := (rec.Off+r.Off)&^(page-1), min(rec.Off+r.Off+r.Len, rec.End())
 	return Range{Ino: rec.Ino, Off: from, Len: (to+page-1)&^(page-1) - from, Shared: true, Planned: !s.learned(), Sliced: s.sliced()}
 }
@@ -146,7 +146,7 @@ func (p *Planner) observeRecords(s *dataSet, a *prefetch.Access, r *run, jumped 
 	if s.learned() { // such records overlap if the kernel reads around faults, but it begins each where it did before
 		touched = slices.DeleteFunc(touched, func(n int32) bool {
 			apart := max(a.Off-where[n].Off, where[n].Off-a.Off)
-			begins := jumped && apart <= page || (apart == 0 || streaming) && s.orders.distance(n) <= nearVisits
+			begins := jumped && apart <= extent.MinPage || (apart == 0 || streaming) && s.orders.distance(n) <= nearVisits
 			return (!begins || s.takeForIndex(n)) && (jumped || !s.beingRead(n, p.now))
 		})
 	}
@@ -180,9 +180,9 @@ func (p *Planner) readRecords(s *dataSet, touched []int32, a *prefetch.Access, s
 			continue
 		}
 		distance := s.orders.distance(n)
-		atStart := a.Off <= where[n].Off+page // its first page may have come with its neighbour
+		atStart := a.Off <= where[n].Off+p.page // its first page may have come with its neighbour
 		switch {
-		case overlap(n) < min(page, where[n].Len/2):
+		case overlap(n) < min(p.page, where[n].Len/2):
 		case distance <= nearVisits:
 			p.readRecord(s, n, a, true)
 			visited = true

@@ -16,11 +16,14 @@ import (
 	"github.com/spokefs/spokefs/prefetch/internal/walk"
 )
 
+const page = 4 << 10
+
 // archive is samples of equal length in a few large files, read through a kernel.
 type archive struct {
 	*world
 	samples, shards int
 	length          int64
+	kernelPage      int64
 	request         int64 // the most that the kernel reads at once
 	around          int64 // what it reads before and after
 	missing         int64 // what a miss fetches beyond its length
@@ -30,7 +33,7 @@ type archive struct {
 }
 
 func newArchive(samples, shards int, length int64, cache float64) *archive {
-	a := &archive{samples: samples, shards: shards, length: length, request: 128 << 10, cached: map[start]int{}}
+	a := &archive{samples: samples, shards: shards, length: length, kernelPage: page, request: 128 << 10, cached: map[start]int{}}
 	a.world = newWorld(0, int64(cache*float64(samples)*float64(length)))
 	a.Planner.effects = a
 	return a
@@ -80,12 +83,19 @@ func (a *archive) plan(job string, samples []int32) prefetch.Plan {
 	return plan
 }
 
+// inPages returns what the kernel reads for a range of a file.
+func (a *archive) inPages(off, end int64) (from, to int64) {
+	mask := a.kernelPage - 1
+	return max(0, off) &^ mask, min(a.size(), (end+mask)&^mask)
+}
+
 // read reads samples, and returns the share that was held.
 func (a *archive) read(openings []opening) float64 {
 	hits := 0
 	for _, o := range openings {
 		r, hit := a.record(o.file), prefetch.Resident
-		for at := r.Off / page; at <= (r.End()-1)/page; at++ {
+		from, to := a.inPages(r.Off, r.End())
+		for at := from / page; at <= (to-1)/page; at++ {
 			if a.cached[start{r.Ino, at}] == 0 {
 				hit = prefetch.Miss
 			}
@@ -94,9 +104,9 @@ func (a *archive) read(openings []opening) float64 {
 			hits++
 		}
 		a.now = a.now.Add(8 * time.Millisecond)
-		end := min(a.size(), (r.End()+a.around+page-1)&^(page-1))
+		first, end := a.inPages(r.Off-a.around, r.End()+a.around)
 		var offsets []int64
-		for off := max(0, r.Off-a.around) &^ (page - 1); off < end; off += a.request {
+		for off := first; off < end; off += a.request {
 			offsets = append(offsets, off)
 		}
 		if a.overtaking && o.file%2 == 0 {

@@ -19,22 +19,22 @@ import (
 // merge into one jump, others come from the kernel's cache, and pages of the file's index lie between them.
 
 const (
-	// minStride is the least distance at which rows can be told apart, given that the kernel reads whole pages.
-	minStride = 4 * page
+	// The kernel reads whole pages, so rows can be told apart only at a distance of minStride bytes and minStridePages pages.
+	minStride, minStridePages = 16 << 10, 3
 	// maxRow keeps each row within one unit.
 	maxRow = 800 << 10
 )
 
 // rowsOf returns the rows of one file by offset, given the jumps of a pass. It returns nil if they do not lie evenly.
-func rowsOf(jumps []record) (rows []record) {
+func rowsOf(jumps []record, page int64) (rows []record) {
 	length := extent.SampleLength(jumps)
 	samples := slices.DeleteFunc(jumps, func(r record) bool { return r.Len < length/2 })
 	slices.SortFunc(samples, func(a, b record) int { return cmp.Compare(a.Off, b.Off) })
-	even, stride := extent.EvenlySpaced(samples)
+	even, stride := extent.EvenlySpaced(samples, page)
 	first := samples[0].Off
 	last := slices.MaxFunc(samples, func(a, b record) int { return cmp.Compare(a.End(), b.End()) }).End() - length
 	strides := func(bytes int64) int { return int(math.Round(float64(bytes) / stride)) }
-	distinct := stride >= minStride && float64(length) <= 1.75*stride && length <= maxRow
+	distinct := stride >= float64(max(minStride, minStridePages*page)) && float64(length) <= 1.75*stride && length <= maxRow
 	if !distinct || len(even) < len(samples)*3/4 || strides(last-first) > 2*len(samples) {
 		return nil
 	}
@@ -74,7 +74,7 @@ func (s *dataSet) findRows(pass []record) (all []record) {
 	}
 	byName := func(a, b fabric.Ino) int { return cmp.Or(cmp.Compare(place[a], place[b]), cmp.Compare(a, b)) }
 	for _, ino := range slices.SortedFunc(maps.Keys(byFile), byName) {
-		rows := rowsOf(byFile[ino])
+		rows := rowsOf(byFile[ino], s.planner.page)
 		if rows == nil {
 			return nil
 		}

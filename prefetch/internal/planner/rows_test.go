@@ -32,7 +32,7 @@ func TestRowsAreCountedDespiteNoise(t *testing.T) {
 			}
 			off += length
 		}
-		rows := rowsOf(jumps)
+		rows := rowsOf(jumps, page)
 		if len(rows) != n {
 			t.Fatalf("seed %d: %d rows for %d samples of %d bytes", seed, len(rows), n, length)
 		}
@@ -51,7 +51,7 @@ func TestSamplesOfManySizesAreNoRows(t *testing.T) {
 		jumps = append(jumps, record{Ino: 1, Off: jumps[i].End(), Len: 50_000 + random.Int64N(100_000)})
 	}
 	for _, jumps := range [][]record{jumps[:1], {jumps[0], jumps[0]}, jumps} {
-		if rows := rowsOf(jumps); rows != nil {
+		if rows := rowsOf(jumps, page); rows != nil {
 			t.Errorf("%d jumps give %d rows", len(jumps), len(rows))
 		}
 	}

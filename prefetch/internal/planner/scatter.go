@@ -49,7 +49,7 @@ func (p *Planner) extendRun(a *prefetch.Access) (r *run, begun bool) {
 		var gap int64
 		if r.Len >= 1<<wholeShift { // the requests of a stream overtake each other
 			gap = r.Len / 2
-		} else if a.Len <= extent.SmallRequest { // and so do those of the kernel's read-ahead in a map
+		} else if extent.IsSmallRequest(a.Len, p.page) { // and so do those of the kernel's read-ahead in a map
 			gap = 2 * a.Len
 		}
 		if r.Ino == a.Ino && r.process == a.Process && a.Off <= r.End()+gap && a.Off+a.Len >= r.Off &&
@@ -224,7 +224,7 @@ func (p *Planner) judge(s *dataSet, sc *scatter, a *prefetch.Access) {
 	}
 	slices.Sort(lengths)
 	sc.typical = lengths[len(lengths)/2]
-	sc.least = leastSample(lengths)
+	sc.least = leastSample(lengths, p.page)
 	sc.indexRead = min(extent.SampleLength(latest)/2, 2*extent.SmallRequest)
 	sc.adjoining = adjoin(latest[max(0, len(latest)-2*judgeEvery):])
 	random := lengths[len(lengths)*3/4] <= extent.MaxJump && len(files) >= min(len(sc.files)*3/4, judged*3/8) &&
@@ -247,8 +247,8 @@ func (p *Planner) judge(s *dataSet, sc *scatter, a *prefetch.Access) {
 
 // leastSample returns the length that three quarters of the samples reach, given the sorted lengths of jumps. Short jumps
 // are taken for reads of an index, unless nearly all are short.
-func leastSample(lengths []int64) int64 {
-	short, _ := slices.BinarySearch(lengths, extent.SmallRequest+1)
+func leastSample(lengths []int64, page int64) int64 {
+	short, _ := slices.BinarySearch(lengths, max(extent.SmallRequest, page)+1)
 	if long := lengths[short:]; len(long) > len(lengths)/4 {
 		return min(long[len(long)/4], minStream)
 	}

@@ -55,7 +55,7 @@ func (p *Planner) chooseSlicing(s *dataSet, plan prefetch.Plan) {
 	sl.reach = 0
 	mean := planned / int64(len(plan.Files))
 	if site, memory := slicer.SliceLimits(); sl.corpus > site && mean <= maxSliced {
-		sl.reach = int(memory / 4 / (mean + 2*page))
+		sl.reach = int(memory / 4 / (mean + 2*p.page))
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/prefetch/internal/extent"
 )
 
 // A validation file often lies beside those for training, and is read in order. Its samples must not be numbered with the
@@ -59,7 +60,7 @@ func adjoin(jumps []record) bool {
 	var last record // the one that reaches furthest
 	for _, jump := range jumps {
 		all += jump.Len
-		if jump.Ino == last.Ino && jump.Off <= last.End()+2*page {
+		if jump.Ino == last.Ino && jump.Off <= last.End()+2*extent.MinPage {
 			continuing += max(0, jump.End()-last.End())
 		}
 		if jump.Ino != last.Ino || jump.End() > last.End() {

@@ -13,6 +13,8 @@ type view struct{ *dataSet }
 
 func (v view) Now() fabric.Instant { return v.planner.now }
 
+func (v view) PageSize() int64 { return v.planner.page }
+
 func (v view) Limits() model.Limits {
 	p := v.planner
 	return model.Limits{Latency: p.link.Latency(), Window: p.link.Window(true), Background: p.link.Window(false),
