@@ -234,6 +234,7 @@ func (b *loaderBench) check(t *testing.T, job loaderJob) {
 		t.Logf("%s", report)
 	}
 	job.wrapped = false
+	job.name = strings.Replace(job.name, "-submitted", "-stream", 1) // the runs to compare with take no plans
 	if b.rate > 0 && strings.Contains(*beside, "off") {
 		off := b.coldSpoke(t, int64(job.cache*used), protocol, "off")
 		for i, r := range b.run(t, job, filepath.Join(off.Address, kind), off) {

@@ -22,14 +22,16 @@ def make_records(folder: Path, count: int, size: int) -> None:
 
 
 def stream_records(folder: Path, planned: bool, workers: int, gpu: Accelerator) -> None:
-    """Reads the shards of one of several nodes."""
-    import tensorflow as tf
-
-    gpu.begin_epoch()
+    """Reads the shards of one of several nodes. With a plan, the spoke fetches while TensorFlow loads."""
     if planned:
         paths = sorted(map(str, folder.glob("*.tfrecord")))[1::NODES]
         random.Random(42).shuffle(paths)
         spokefs.submit("node1", paths)
+
+    import tensorflow as tf
+
+    gpu.begin_epoch()
+    if planned:
         files = tf.data.Dataset.from_tensor_slices(paths)
     else:
         files = tf.data.Dataset.list_files(str(folder / "*.tfrecord"), shuffle=False).shard(NODES, 1)
