@@ -48,4 +48,9 @@ func TestCachesUseInstanceStorageAndSurviveItsLoss(t *testing.T) {
 	spoke.awaitOutput(checksums, want)
 	spoke.awaitOutput(mountedDisks, "1")
 	spoke.run("cksum /run/nvme1 | cmp - /run/before")
+
+	t.Log("a hub reports a missing disk, and does not cache on its volume instead")
+	hub.restart("hub", "rm /dev/disk/by-id/*AWS2*")
+	hub.awaitOutput("(spokefs status || true) | grep -c 'PROBLEM.*/var/cache/spokefs/1'", "1")
+	hub.run("[ ! -e /var/cache/spokefs/1/cache ]")
 }

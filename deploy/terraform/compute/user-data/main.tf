@@ -65,7 +65,7 @@ output "script" {
     write() { mkdir -p "$(dirname "$1")" && base64 -d <<<"$2" | gunzip >"$1"; }
     ${join("\n", [for name, text in local.files : "write ${name} ${base64gzip(text)}"])}
     systemctl daemon-reload
-    systemctl enable --now spokefs-disks.service
+    systemctl enable --now spokefs-disks.service || true # a node works without its cache disks
     systemctl enable --now spokefs-aws.service
   EOT
 }

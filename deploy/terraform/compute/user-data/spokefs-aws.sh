@@ -59,12 +59,14 @@ instance_disks() {
 # claim_disk formats a blank disk, as each is after the instance was stopped. It fails for one that holds others' data.
 claim_disk() {
 	local signatures
+	[ -n "$1" ] || return
 	signatures=$(wipefs --no-act "$1") || return
 	[ -n "$signatures" ] || mkfs.ext4 -q -L spokefs-cache -m 0 -T largefile -E nodiscard "$1" || return
 	[ "$(blkid --probe --match-tag LABEL --output value "$1")" = spokefs-cache ]
 }
 
-# mount_disks makes the directories of cache_dirs. One that gets no disk is on the root volume.
+# mount_disks makes the directories of cache_dirs. A spoke makes a missing one on the root volume. A hub may not,
+# which keeps that volume for its state.
 mount_disks() {
 	local found i dir owner=root
 	if [ "$role" = hub ]; then
@@ -75,11 +77,11 @@ mount_disks() {
 	for ((i = 0; i < disks; i++)); do
 		dir=/var/cache/spokefs/$i
 		mkdir -p "$dir"
-		if ! mountpoint -q "$dir"; then
-			[ -n "${found[i]:-}" ] && claim_disk "${found[i]}" && mount -o noatime "${found[i]}" "$dir" ||
-				echo "$dir stays on the root volume: its disk is missing, has failed or holds other data" >&2
+		if mountpoint -q "$dir" || { claim_disk "${found[i]:-}" && mount -o noatime "${found[i]}" "$dir"; }; then
+			install -d -o $owner -m 700 "$dir/cache"
+		else
+			echo "$dir is not mounted: its disk is missing, has failed or holds other data" >&2
 		fi
-		install -d -o $owner -m 700 "$dir/cache"
 	done
 }
 
