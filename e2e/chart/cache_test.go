@@ -26,6 +26,8 @@ func TestCachesFollowTheirDisks(t *testing.T) {
 		"images.spokefs.tag=0.3.0":            {12, 10, 0},
 		onVolume + "spoke.storage.size=600Gi": {12, 300, 0},
 		onVolume + "spoke.cache=1GiB":         {12, 1, 0},
+
+		onVolume + "spoke.config.spoke.cache_percent=20": {12, 10, 20},
 	} {
 		objects, err := Render("-f", "testdata/minimal.yaml", "--set", values)
 		must(t, err)

@@ -126,6 +126,7 @@ reads the same way, so that no value can add a key. Helm's toToml would write ev
 {{- define "spokefs.spokeConfig" -}}
 {{- $spoke := .Values.spoke -}}
 {{- $own := dict "data" "/var/lib/spokefs/spoke" "cache" $spoke.cache "metrics" (dict "listen" ":9470") -}}
+{{- $sized := or $spoke.cache (hasKey (dig "spoke" dict $spoke.config) "cache_percent") -}}
 {{- if $spoke.siteCache }}{{ $_ := set $own "peer" (dict "listen" "0.0.0.0:7072") }}{{ end -}}
 {{- if include "spokefs.csi" . }}
   {{- $dirs := list }}
@@ -135,12 +136,13 @@ reads the same way, so that no value can add a key. Helm's toToml would write ev
   {{- if and $spoke.cacheMinFreePercent (not $spoke.imageTag) (not (dig "spoke" "cache_min_free" "" $spoke.config)) }}
     {{- $_ := set $own "cache_min_free_percent" $spoke.cacheMinFreePercent }}
   {{- end }}
-  {{- $sized := or $spoke.cache (hasKey (dig "spoke" dict $spoke.config) "cache_percent") }}
   {{- if not (or $sized (include "spokefs.mayBeOlder" (list . $spoke))) }}
     {{- $_ := set $own "cache_percent" 50 }}
   {{- end }}
 {{- else }}
-  {{- $_ := set $own "cache" (include "spokefs.cacheOnVolume" (list $spoke 2)) }}
+  {{- if not $sized }}
+    {{- $_ := set $own "cache" (include "spokefs.cacheOnVolume" (list $spoke 2)) }}
+  {{- end }}
   {{- $own = merge $own (dict "nfs" (dict "listen" ":2049" "portmap" ":111") "s3" (dict "listen" ":9000")) }}
   {{- $tls := ternary (dict) (dict "cert_file" "/run/tls/tls.crt" "key_file" "/run/tls/tls.key") (empty $spoke.tlsSecret) }}
   {{- if $spoke.smb.enabled }}{{ $_ := set $own "smb" (dict "listen" ":445") }}{{ end }}
