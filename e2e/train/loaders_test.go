@@ -12,7 +12,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -46,13 +45,15 @@ type loaderJob struct {
 	bytes   float64 // the most that may cross the link for each byte used
 }
 
-// hitRatio returns the share of a job's opens that did not wait. For a job that streams a few large files or loads a
-// model, that says little, so it returns the share of the bytes.
+// hitRatio returns the share of a job's opens that did not wait. For a job that streams a few large files, that says
+// little, so it returns the share of the bytes. A job that loads a model always waits for the link, the more often the
+// faster its machine is, so there it returns the share of the bytes that prefetch had asked for first.
 func (job loaderJob) hitRatio(r epochResult) float64 {
-	_, order, _ := strings.Cut(job.name, "-")
-	byBytes := []string{"sequential", "interleaved", "strided", "blocks", "stream", "submitted", "mmap", "pretrained", "read"}
-	if slices.Contains(byBytes, order) {
+	switch _, order, _ := strings.Cut(job.name, "-"); order {
+	case "sequential", "interleaved", "strided", "blocks", "stream", "submitted":
 		return float64(r.read-r.waited) / float64(max(1, r.read))
+	case "mmap", "pretrained", "read":
+		return float64(r.predicted) / float64(max(1, r.read))
 	}
 	return r.hitRatio()
 }
@@ -109,11 +110,11 @@ var (
 		{"hdf5-blocks", false, 0.3, []float64{0.25}, 1.5},
 		{"array-blocks", false, 0.3, []float64{0.55}, 1.5},
 		{"parquet-stream", false, 0.3, []float64{0.1}, 1.5},
-		{"safetensors-mmap", false, 0.3, []float64{0.3}, 1.5},
-		{"named-mmap", false, 0.3, []float64{0.3}, 1.5},
-		{"sharded-pretrained", false, 2, []float64{0.4}, 1.5},
-		{"torch-read", false, 0.3, []float64{0.25}, 1.5},
-		{"torch-mmap", false, 0.3, []float64{0.15}, 1.5},
+		{"safetensors-mmap", false, 0.3, []float64{0.7}, 1.5},
+		{"named-mmap", false, 0.3, []float64{0.7}, 1.5},
+		{"sharded-pretrained", false, 2, []float64{0.7}, 1.5},
+		{"torch-read", false, 0.3, []float64{0.7}, 1.5},
+		{"torch-mmap", false, 0.3, []float64{0.7}, 1.5},
 	}
 	// These are jobs of benchmarks/frameworks.py. Those of TensorFlow read a quarter of the shards.
 	frameworkJobs = map[string][]loaderJob{
@@ -144,6 +145,7 @@ type epochResult struct {
 	seconds              float64
 	opens, hits, fetched int64
 	read, waited         int64 // bytes
+	predicted            int64 // the bytes read that prefetch had asked for, in time or late
 	reported             int64 // the bytes fetched according to 'spokefs jobs'
 }
 
@@ -328,6 +330,7 @@ func (b *loaderBench) run(t *testing.T, job loaderJob, folder string, spoke *tes
 		if text, ended := strings.CutPrefix(lines.Text(), "epoch "); ended {
 			now := totals(t, spoke)
 			r := epochResult{opens: now.opens - before.opens, hits: now.hits - before.hits, fetched: now.fetched - before.fetched}
+			r.predicted = now.predicted - before.predicted
 			r.reported = now.reported - before.reported
 			r.read, r.waited = now.read-before.read, now.waited-before.waited
 			_, err := fmt.Sscan(text, &r.busy, &r.seconds)
@@ -363,6 +366,9 @@ func totals(t *testing.T, spoke *testbed.Spoke) (r epochResult) {
 		r.reported += job.Fetched
 		r.read += job.Read
 		r.waited += job.WaitedBytes
+		for _, model := range job.Models {
+			r.predicted += model.Used + model.Late
+		}
 	}
 	return r
 }
