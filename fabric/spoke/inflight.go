@@ -17,6 +17,7 @@ type inflight struct {
 	attrs         map[fabric.Ino]int // mode, owner, times, links, extended attributes
 	closes        map[fabric.Ino]int // reports that the file is no longer open here
 	invalidations map[fabric.Ino]int // observer invalidations that an ack waits for
+	acks          map[fabric.Ino]int // acks that give up all rights to a file that is open here
 	// The remaining fields only prevent deferring.
 	publishes    map[fabric.Ino]int
 	unlinks      int    // commands that remove a name; only the hub knows of which inode
@@ -25,7 +26,7 @@ type inflight struct {
 
 func newInflight() inflight {
 	return inflight{names: map[entryName]int{}, dirs: map[fabric.Ino]int{}, attrs: map[fabric.Ino]int{}, closes: map[fabric.Ino]int{},
-		invalidations: map[fabric.Ino]int{}, publishes: map[fabric.Ino]int{}}
+		invalidations: map[fabric.Ino]int{}, acks: map[fabric.Ino]int{}, publishes: map[fabric.Ino]int{}}
 }
 
 // count adds by to the counts of everything that a command may change.

@@ -83,7 +83,7 @@ func (set *observers) invalidateAll(ctx context.Context) {
 	wg.Wait()
 }
 
-// invalidatePages tells the node's other observers of a local change of content.
+// invalidatePages makes the node's observers drop a range of a file, except the one that has changed it.
 func (set *observers) invalidatePages(ctx context.Context, ino fabric.Ino, off, n int64, skip fabric.Watcher) {
 	if len(set.except(skip)) > 0 {
 		set.invalidate(ctx, []fabric.Key{{Kind: fabric.KeyPages, Ino: ino, Off: off, Len: n}}, skip)

@@ -78,11 +78,16 @@ func (cs *commandSender) reportClosedLocked(ss *session, ino fabric.Ino) {
 
 // blockOpensLocked makes opens of an inode wait until unblock is called. Call unblock without s.mu.
 func (s *coherentState) blockOpensLocked(ino fabric.Ino) (unblock func()) {
-	addCount(s.inflight.closes, ino, 1)
+	return s.blockLocked(s.inflight.closes, ino)
+}
+
+// blockLocked raises an inode's count of something in flight. unblock lowers it, and wakes those who wait for that.
+func (s *coherentState) blockLocked(counts map[fabric.Ino]int, ino fabric.Ino) (unblock func()) {
+	addCount(counts, ino, 1)
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		addCount(s.inflight.closes, ino, -1)
+		addCount(counts, ino, -1)
 		s.broadcastLocked()
 	}
 }

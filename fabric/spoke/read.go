@@ -56,8 +56,8 @@ func (h *handle) ReadAt(ctx context.Context, p []byte, off int64) (int, error) {
 	return 0, fabric.Unavailable
 }
 
-// tryRead makes one attempt. ok is false if the right was lost meanwhile. begun records that an attempt has started
-// under the right: a recall repeats its invalidation for each new read, and retries must not count as new.
+// tryRead makes one attempt. ok is false if the right was lost meanwhile. begun records that an attempt has started:
+// a recall repeats its invalidation for each new read, and retries must not count as new.
 func (h *handle) tryRead(ctx context.Context, p []byte, off int64, begun *bool) (n int, ok bool, err error) {
 	s := h.s
 	if h.v.p.snapshot != nil {
@@ -71,12 +71,13 @@ func (h *handle) tryRead(ctx context.Context, p []byte, off int64, begun *bool) 
 	s.mu.Lock()
 	nd := s.meta.inodes[h.ino]
 	held := s.meta.readable(nd)
-	if held && !*begun && s.sess.rights.Recalled(h.ino) {
+	if nd != nil && !*begun && s.sess.rights.Recalled(h.ino) {
 		nd.readsDuringRecall++
 	}
+	*begun = true
 	var v content.Version
 	if held {
-		v, *begun = nd.version(), true
+		v = nd.version()
 	}
 	s.mu.Unlock()
 	if !held {
@@ -123,11 +124,18 @@ func (h *handle) beginRead(v *content.Version, off, n int64) observedRead {
 // It must not block at the hub during a recall, or it deadlocks: the hub waits for our ack, the ack waits for the
 // kernel to invalidate its pages, and the kernel waits for this read. If an invalidation is already running, we ask
 // for a reply without a grant. If one starts while we wait, we return ok == false and the caller retries.
+//
+// It does wait for an ack that is on its way. A request that overtook the ack would get the old content without a grant,
+// and nothing would make the kernel drop those pages.
 func (s *Spoke) fetchInodeForRead(ctx context.Context, r resolver, ino fabric.Ino) (st namespace.Inode, ok bool, err error) {
 	r.forRead = true
 	s.mu.Lock()
+	err = s.awaitLocked(ctx, func() bool { return s.inflight.acks[ino] == 0 || s.inflight.invalidations[ino] > 0 })
 	urgent := s.inflight.invalidations[ino] > 0
 	s.mu.Unlock()
+	if err != nil {
+		return st, false, err
+	}
 	if urgent {
 		st, err = r.acquireFull(ctx, rights.Want{Ino: ino, Right: rights.R, Wait: true, Urgent: true})
 		return st, err == nil, err

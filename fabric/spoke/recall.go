@@ -140,6 +140,7 @@ func (s *coherentState) acknowledge(ss *session, a rights.Ack) bool {
 func (rc *recaller) giveBack(ss *session, g rights.Give) {
 	ino := g.Recall.Ino
 	ack := rights.Ack{Ino: ino, Seq: g.Recall.Seq}
+	dropped := false // the kernels are known to have no pages of it
 	rc.mu.Lock()
 	if g.Had != 0 || g.Old {
 		keys := []fabric.Key{{Kind: fabric.KeyPages, Ino: ino}}
@@ -149,7 +150,7 @@ func (rc *recaller) giveBack(ss *session, g rights.Give) {
 				keys = append(keys, fabric.Key{Kind: fabric.KeyEntry, Ino: ino, Name: g.Recall.Name})
 			}
 		}
-		rc.invalidateForRecallLocked(ss, ino, keys)
+		dropped = rc.invalidateForRecallLocked(ss, ino, keys)
 	}
 	if g.Had&rights.W != 0 {
 		rc.stepLocked(ss, rights.Stopped{Ino: ino})
@@ -187,6 +188,12 @@ func (rc *recaller) giveBack(ss *session, g rights.Give) {
 	if !ack.Open && ack.Kept == 0 {
 		defer rc.blockOpensLocked(ino)()
 	}
+	if ack.Open && ack.Kept == 0 {
+		defer rc.blockLocked(rc.inflight.acks, ino)()
+		if !dropped { // new reads now wait for the ack, so this invalidation is the last, but the ack cannot wait for it
+			rc.workers.Go(func() { rc.observers.invalidatePages(ss.ctx, ino, 0, 0, 0) })
+		}
+	}
 	rc.mu.Unlock()
 	if !rc.acknowledge(ss, ack) {
 		return
@@ -215,8 +222,8 @@ const invalidateRounds = 64
 
 // invalidateForRecallLocked makes observers drop the recalled keys. A kernel makes an invalidation wait for the pages
 // that it is reading and then keeps them, so we repeat it if a read began meanwhile. It releases Spoke.mu only during the
-// invalidations, so no read can begin between the last check and its return.
-func (rc *recaller) invalidateForRecallLocked(ss *session, ino fabric.Ino, keys []fabric.Key) {
+// invalidations, so no read can begin between the last check and its return. It reports false if the reads never paused.
+func (rc *recaller) invalidateForRecallLocked(ss *session, ino fabric.Ino, keys []fabric.Key) bool {
 	n := rc.meta.inode(ino)
 	addCount(rc.inflight.invalidations, ino, 1)
 	defer addCount(rc.inflight.invalidations, ino, -1)
@@ -227,9 +234,10 @@ func (rc *recaller) invalidateForRecallLocked(ss *session, ino fabric.Ino, keys 
 		rc.observers.invalidate(ss.ctx, keys, 0)
 		rc.mu.Lock()
 		if n.readsDuringRecall == before {
-			return
+			return true
 		}
 	}
+	return false
 }
 
 // flushForRecall flushes a file whose W accepts no more writes. It reports false if the session ends first.
