@@ -104,31 +104,39 @@ func TestChangesDuringAnUpload(t *testing.T) {
 	}
 }
 
-// A file has the same chunks however its upload was divided, so a second copy adds nothing to the bucket.
+// A file has the same chunks however its upload was divided, so a copy that is uploaded in one piece adds nothing to the bucket.
 func TestAFollowedFileDeduplicates(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		h, data := local.NewHub(t), make([]byte, 12<<20)
-		h.Bucket.Latency = 30 * time.Millisecond
-		rand.NewChaCha8([32]byte{}).Read(data)
-		a := h.Volatile("a", smallBatches)
-		m := newMirrored(t, a)
-		for off := 0; off < len(data); off += 256 << 10 {
-			m.write(data[off:][:256<<10], off)
-			<-time.After(2 * time.Millisecond)
-		}
-		if stored := bucketBytes(t, h); stored == 0 {
-			t.Error("nothing was uploaded while the file was being written")
-		}
-		m.check(h.Volatile("b", spoke.Config{}))
-		before := bucketBytes(t, h)
-		second := makeFile(t, m.fs, "second", string(data))
-		if err := m.fs.Sync(t.Context(), second); err != nil {
-			t.Fatal(err)
-		}
-		if added := bucketBytes(t, h) - before; added > 0 || before > int64(len(data))*102/100 {
-			t.Errorf("%d bytes took %d in the bucket, and %d more for a copy", len(data), before, added)
-		}
-	})
+	for name, writer := range map[string]struct {
+		piece int
+		pause time.Duration
+	}{
+		"the writer stays ahead": {256 << 10, 2001 * time.Microsecond}, // it never wakes together with the upload
+		"the upload catches up":  {4 << 20, time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				h, data := local.NewHub(t), make([]byte, 12<<20)
+				h.Bucket.Latency = 30 * time.Millisecond
+				rand.NewChaCha8([32]byte{}).Read(data)
+				m := newMirrored(t, h.Volatile("a", smallBatches))
+				for off := 0; off < len(data); off += writer.piece {
+					<-time.After(writer.pause)
+					m.write(data[off:][:writer.piece], off)
+				}
+				if stored := bucketBytes(t, h); stored == 0 {
+					t.Error("nothing was uploaded while the file was being written")
+				}
+				// This spoke flushes only at the sync. An earlier flush would store the last chunk and the manifest of a shorter file.
+				other := h.Volatile("b", spoke.Config{UploadBatch: len(data)})
+				m.check(other)
+				before := bucketBytes(t, h)
+				makeFile(t, other.Portal("main").As(fabric.Root()), "second", string(data))
+				if added := bucketBytes(t, h) - before; added > 0 || before > int64(len(data))*102/100 {
+					t.Errorf("%d bytes took %d in the bucket, and %d more for a copy", len(data), before, added)
+				}
+			})
+		})
+	}
 }
 
 func bucketBytes(t *testing.T, h *local.Hub) (n int64) {
