@@ -118,3 +118,14 @@ func (s *coherentState) beginPublish(ino fabric.Ino) (done func()) {
 		s.broadcastLocked()
 	}
 }
+
+// blockLocked raises an inode's count of something in flight. unblock lowers it, and wakes those who wait for that.
+func (s *coherentState) blockLocked(counts map[fabric.Ino]int, ino fabric.Ino) (unblock func()) {
+	addCount(counts, ino, 1)
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		addCount(counts, ino, -1)
+		s.broadcastLocked()
+	}
+}

@@ -81,17 +81,6 @@ func (s *coherentState) blockOpensLocked(ino fabric.Ino) (unblock func()) {
 	return s.blockLocked(s.inflight.closes, ino)
 }
 
-// blockLocked raises an inode's count of something in flight. unblock lowers it, and wakes those who wait for that.
-func (s *coherentState) blockLocked(counts map[fabric.Ino]int, ino fabric.Ino) (unblock func()) {
-	addCount(counts, ino, 1)
-	return func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		addCount(counts, ino, -1)
-		s.broadcastLocked()
-	}
-}
-
 // awaitOpensAllowed waits while a report that the inode is closed is in flight. Otherwise the hub could grant a new
 // open and then process the older report.
 func (s *coherentState) awaitOpensAllowed(ctx context.Context, ino fabric.Ino) error {
