@@ -159,6 +159,11 @@ func TestHotPathsDoNotAllocate(t *testing.T) {
 	blob := h.Seal(storage.Chunk, raw, nil)
 	out := make([]byte, 0, len(raw))
 	c := h.Cutter(small)
+	for range (Config{}).WithDefaults().Workers { // the decoders take turns, and each allocates at its first use
+		if _, err := h.Verify(blob, out); err != nil {
+			t.Fatal(err)
+		}
+	}
 	for name, f := range map[string]func(){
 		"Chunk":  func() { h.Chunk(raw) },
 		"Node":   func() { h.Node(raw) },
