@@ -269,7 +269,8 @@ var table = map[string]rule{
 	"cmd/spokefs/internal/manpage":    {},
 	"cmd/spokefs/internal/doctor": {imports: []string{"fabric/admin", "fabric/config",
 		"fabric/host", "fabric/hubnode", "fabric/identity", "internal/host/machine", "internal/traffic/congestion",
-		"internal/host/mounts", "protocols/fuse", "storage", "storage/pack"}, testImports: []string{"storage/folder"}},
+		"internal/host/mounts", "internal/site/diskcache", "protocols/fuse", "storage", "storage/disk", "storage/pack"},
+		testImports: []string{"storage/folder"}},
 	"cmd/spokefs/internal/support": {imports: []string{
 		"fabric/admin", "fabric/config", "fabric/host", "cmd/spokefs/internal/doctor", "internal/host/mounts", "internal/base/textfile",
 	}},

@@ -111,7 +111,6 @@ func Open(cfg config.Spoke, connector func(namespace string) spoke.Connector, de
 
 // openClaimed is Open for a claimed directory, which it unlocks if it fails.
 func openClaimed(cfg config.Spoke, dir host.DataDir, connector func(namespace string) spoke.Connector, deps Deps) (*Node, error) {
-	cfg.Cache = diskcache.SpokeSize(cfg, deps.Host)
 	s := &Node{
 		cfg: cfg, deps: deps, dir: dir, private: withKey(dir.Dir, deps.diskKey, false), slog: deps.Log, connector: connector,
 		spokes: map[string]*attached{}, purges: map[string]wire.PurgeReport{},
@@ -120,10 +119,11 @@ func openClaimed(cfg config.Spoke, dir host.DataDir, connector func(namespace st
 		s.cache, s.journalLimit, s.Site = in.cache, in.journalLimit, in.Site
 		return s, nil
 	}
+	s.cfg.Cache = diskcache.SpokeSize(cfg, deps.OpenDir)
 	all, err := dir.Dir.Dir(namespacesDir)
 	if err == nil { // on a full disk, this makes room
 		memory := chunkMemory(cfg.Memory.Bytes, deps.Memory)
-		s.cache, err = diskcache.OpenThrough(cfg.DiskCache(), memory, all, deps.Host, func(dir disk.Dir) disk.Dir {
+		s.cache, err = diskcache.OpenThrough(s.cfg.DiskCache(), memory, all, deps.Host, func(dir disk.Dir) disk.Dir {
 			return withKey(dir, deps.diskKey, true)
 		})
 	}

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
@@ -12,7 +11,7 @@ import (
 const MaxDerivedSize = 4 << 40
 
 // SpokeSize returns the size of a spoke's cache: the setting `cache`, as `cache_percent` raises it.
-func SpokeSize(cfg config.Spoke, h host.Host) config.Size {
+func SpokeSize(cfg config.Spoke, openDir func(path string) (disk.Dir, error)) config.Size {
 	if cfg.CachePercent == 0 {
 		return cfg.Cache
 	}
@@ -20,16 +19,16 @@ func SpokeSize(cfg config.Spoke, h host.Host) config.Size {
 	if len(paths) == 0 {
 		paths = []string{cfg.Data}
 	}
-	share := sizeOfDisks(paths, h) * float64(cfg.CachePercent) / 100
+	share := sizeOfDisks(paths, openDir) * float64(cfg.CachePercent) / 100
 	return config.Size{Bytes: max(cfg.Cache.Bytes, int64(min(share, MaxDerivedSize)))}
 }
 
 // sizeOfDisks returns the bytes of the file systems that hold some directories. It skips a directory that fails,
 // which Open reports.
-func sizeOfDisks(paths []string, h host.Host) (sum float64) {
+func sizeOfDisks(paths []string, openDir func(path string) (disk.Dir, error)) (sum float64) {
 	var counted []disk.Dir
 	for _, path := range paths {
-		dir, err := h.OpenDir(path)
+		dir, err := openDir(path)
 		if err != nil || slices.ContainsFunc(counted, func(other disk.Dir) bool { return sameDevice(dir.Path(), other.Path()) }) {
 			continue
 		}

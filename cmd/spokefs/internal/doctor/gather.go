@@ -22,7 +22,9 @@ import (
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/internal/host/machine"
 	"github.com/spokefs/spokefs/internal/host/mounts"
+	"github.com/spokefs/spokefs/internal/site/diskcache"
 	"github.com/spokefs/spokefs/protocols/fuse"
+	"github.com/spokefs/spokefs/storage/disk"
 )
 
 // probeTimeout bounds each connection and each question to a node.
@@ -106,6 +108,7 @@ func gatherNode(ctx context.Context, file string, h host.Host) Node {
 		}
 	}
 	if spoke := cfg.Spoke; spoke != nil {
+		spoke.Cache = diskcache.SpokeSize(*spoke, func(path string) (disk.Dir, error) { return h.OpenDir(nearestExisting(path)) })
 		n.Disks = append(n.Disks, gatherDisks("spoke", spoke.Data, spoke.JournalQuota(), spoke.DiskCache())...)
 		if !n.IsHub {
 			n.gatherHubLink(ctx, *spoke, h)
