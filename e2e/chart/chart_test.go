@@ -319,8 +319,10 @@ func TestABalancerKeepsTheAddressesOfClients(t *testing.T) {
 
 func TestOnlyACurrentSpokeGetsTheShareOfFreeSpace(t *testing.T) {
 	needHelm(t)
-	for tag, want := range map[string]bool{"": true, "older": false} {
-		out, err := Run("template", Dir, "-f", "testdata/minimal.yaml", "--set=registry=localhost,spoke.imageTag="+tag)
+	for tag, want := range map[string]bool{
+		"spoke.imageTag=": true, "spoke.imageTag=older": false, "images.spokefs.tag=0.3.0": true, "images.spokefs.tag=0.2.0": false,
+	} {
+		out, err := Run("template", Dir, "-f", "testdata/minimal.yaml", "--set=registry=localhost,"+tag)
 		must(t, err)
 		if got := strings.Contains(string(out), "cache_min_free_percent = 20"); got != want {
 			t.Errorf("with the tag %q, the key is set: %v", tag, got)
@@ -442,6 +444,25 @@ func TestMonitoringHasOneSource(t *testing.T) {
 		if got := r.object("ConfigMap/fs-dashboards").Get("data").Map()[file].String(); strings.TrimSpace(got) != strings.TrimSpace(string(text)) {
 			t.Errorf("the chart's %s differs", file)
 		}
+	}
+}
+
+// A key without a value, such as "nodeSelector:", makes Helm drop the chart's default.
+func TestNullStandsForAnEmptyMapOrList(t *testing.T) {
+	needHelm(t)
+	args := []string{"template", Dir, "-f", "testdata/minimal.yaml", "--set=registry=localhost"}
+	want, err := Run(args...)
+	must(t, err)
+	for _, key := range []string{
+		"hub.config", "hub.nodeSelector", "hub.podAnnotations", "hub.serviceAccountAnnotations", "hub.external.hosts",
+		"spoke.config", "spoke.nodeSelector", "spoke.podAnnotations", "csi.controller.nodeSelector", "networkPolicy.hubClients",
+	} {
+		args = append(args, "--set="+key+"=null")
+	}
+	got, err := Run(args...)
+	must(t, err)
+	if string(got) != string(want) {
+		t.Errorf("the objects differ from those of the defaults:\n%s", got)
 	}
 }
 

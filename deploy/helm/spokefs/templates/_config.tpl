@@ -57,9 +57,10 @@ reads the same way, so that no value can add a key. Helm's toToml would write ev
 {{- (first .).cache | default (printf "%dGiB" $gib) }}
 {{- end }}
 
-{{/* (root, the values of hub or spoke): not empty if its image may be of a release before 0.4.0, which refuses newer keys. */}}
+{{/* (root, the values of hub or spoke, N): not empty if its image may be of a release before 0.N.0, which refuses newer keys. */}}
 {{- define "spokefs.mayBeOlder" -}}
-{{- if or (last .).imageTag (regexMatch `^v?0\.[1-3]\.` (first .).Values.images.spokefs.tag) }}true{{ end }}
+{{- $older := printf `^v?0\.[1-%d]\.` (sub (last .) 1) -}}
+{{- if or (index . 1).imageTag (regexMatch $older (first .).Values.images.spokefs.tag) }}true{{ end }}
 {{- end }}
 
 {{/* (root, ordinal): the config file of a hub node. */}}
@@ -78,9 +79,9 @@ reads the same way, so that no value can add a key. Helm's toToml would write ev
   "cluster_advertise" (print $pod ":7071")
   "cache" (include "spokefs.cacheOnVolume" (list $hub 4))
   "bucket" (include "spokefs.bucket" $hub.bucket | fromJson)
-  "api" (dict "listen" ":7443" "names" (prepend $hub.external.hosts (include "spokefs.host" (list $root "hub"))))
+  "api" (dict "listen" ":7443" "names" (prepend (default list $hub.external.hosts) (include "spokefs.host" (list $root "hub"))))
   "metrics" (dict "listen" ":9470") -}}
-{{- $version := include "spokefs.mayBeOlder" (list $root $hub) | empty | ternary "newest" "" -}}
+{{- $version := include "spokefs.mayBeOlder" (list $root $hub 4) | empty | ternary "newest" "" -}}
 {{- $_ := set $own "initial_cluster_version" ($hub.initialClusterVersion | default $version) -}}
 {{- with dig "standby" "address" "" $hub }}
   {{- $bucket := include "spokefs.bucket" $hub.standby.bucket | fromJson }}
@@ -91,7 +92,7 @@ reads the same way, so that no value can add a key. Helm's toToml would write ev
   {{- $_ := set $own "import_dirs" (append (get $own "import_dirs" | default list) (print "/imports/" $name)) }}
 {{- end -}}
 {{- if $hub.masterKeySecret }}{{ $_ := set $own "encryption" (dict "key_env" "SPOKEFS_MASTER_KEY") }}{{ end -}}
-{{- include "spokefs.config" (list "hub.config" $hub.config (dict "hub" $own)) }}
+{{- include "spokefs.config" (list "hub.config" (default dict $hub.config) (dict "hub" $own)) }}
 {{- end }}
 
 {{/* The hub's provisioning file, as JSON. */}}
@@ -126,17 +127,18 @@ reads the same way, so that no value can add a key. Helm's toToml would write ev
 {{- define "spokefs.spokeConfig" -}}
 {{- $spoke := .Values.spoke -}}
 {{- $own := dict "data" "/var/lib/spokefs/spoke" "cache" $spoke.cache "metrics" (dict "listen" ":9470") -}}
-{{- $sized := or $spoke.cache (hasKey (dig "spoke" dict $spoke.config) "cache_percent") -}}
+{{- $config := default dict $spoke.config -}}
+{{- $sized := or $spoke.cache (hasKey (dig "spoke" dict $config) "cache_percent") -}}
 {{- if $spoke.siteCache }}{{ $_ := set $own "peer" (dict "listen" "0.0.0.0:7072") }}{{ end -}}
 {{- if include "spokefs.csi" . }}
   {{- $dirs := list }}
   {{- range $spoke.cacheDirs }}{{ $dirs = append $dirs (print "/cache" .) }}{{ end }}
   {{- $own = merge $own (dict "mount_keeper" "/var/lib/spokefs/keeper.sock" "cache_dirs" $dirs) }}
-  {{- /* An image of the spoke's own may be of a release that refuses the key. */}}
-  {{- if and $spoke.cacheMinFreePercent (not $spoke.imageTag) (not (dig "spoke" "cache_min_free" "" $spoke.config)) }}
+  {{- $minFree := dig "spoke" "cache_min_free" "" $config }}
+  {{- if and $spoke.cacheMinFreePercent (not $minFree) (not (include "spokefs.mayBeOlder" (list . $spoke 3))) }}
     {{- $_ := set $own "cache_min_free_percent" $spoke.cacheMinFreePercent }}
   {{- end }}
-  {{- if not (or $sized (include "spokefs.mayBeOlder" (list . $spoke))) }}
+  {{- if not (or $sized (include "spokefs.mayBeOlder" (list . $spoke 4))) }}
     {{- $_ := set $own "cache_percent" 50 }}
   {{- end }}
 {{- else }}
@@ -155,5 +157,5 @@ reads the same way, so that no value can add a key. Helm's toToml would write ev
     {{- $_ := set $own "ftp" (merge (dict "listen" ":2121" "passive_ports" $range "public_address" $spoke.ftp.publicAddress) $tls) }}
   {{- end }}
 {{- end }}
-{{- include "spokefs.config" (list "spoke.config" $spoke.config (dict "spoke" $own)) }}
+{{- include "spokefs.config" (list "spoke.config" $config (dict "spoke" $own)) }}
 {{- end }}

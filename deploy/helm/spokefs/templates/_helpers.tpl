@@ -58,7 +58,7 @@ imagePullSecrets:
   - name: {{ quote . }}
   {{- end }}
 {{- end }}
-nodeSelector: {{ merge (dict) (last .).nodeSelector (dict "kubernetes.io/os" "linux") | toJson }}
+nodeSelector: {{ merge (dict) (default dict (last .).nodeSelector) (dict "kubernetes.io/os" "linux") | toJson }}
 {{- with (last .).tolerations }}
 tolerations: {{ toJson . }}
 {{- end }}

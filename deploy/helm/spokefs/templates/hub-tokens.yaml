@@ -15,7 +15,7 @@ apiVersion: v1
 kind: ServiceAccount
 metadata:
   {{- include "spokefs.metadata" (list . "hub" "hub") | nindent 2 }}
-  annotations: {{ toJson .Values.hub.serviceAccountAnnotations }}
+  annotations: {{ default dict .Values.hub.serviceAccountAnnotations | toJson }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role

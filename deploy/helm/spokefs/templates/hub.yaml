@@ -33,11 +33,11 @@ spec:
     metadata:
       labels:
         {{- include "spokefs.selector" (list . "hub") | nindent 8 }}
-        {{- if hasKey $hub.serviceAccountAnnotations "azure.workload.identity/client-id" }}
+        {{- if hasKey (default dict $hub.serviceAccountAnnotations) "azure.workload.identity/client-id" }}
         azure.workload.identity/use: "true"
         {{- end }}
       {{- /* The provisioning file is read again while the hub runs, so its changes restart nothing. */}}
-      annotations: {{ merge (dict "spokefs.io/config" (include "spokefs.hubConfig" (list . 0) | sha256sum)) $hub.podAnnotations | toJson }}
+      annotations: {{ merge (dict "spokefs.io/config" (include "spokefs.hubConfig" (list . 0) | sha256sum)) (default dict $hub.podAnnotations) | toJson }}
     spec:
       {{- include "spokefs.pod" (list . $hub) | nindent 6 }}
       serviceAccountName: {{ $name }}

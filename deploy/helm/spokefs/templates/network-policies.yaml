@@ -19,7 +19,7 @@ spec:
 {{- end }}
 
 {{- if .Values.hub.enabled }}
-{{- $clients := $policy.hubClients }}
+{{- $clients := default list $policy.hubClients }}
 {{- range .Values.hub.external.sourceRanges }}{{ $clients = append $clients (dict "ipBlock" (dict "cidr" .)) }}{{ end }}
 {{ include "spokefs.policy" (list . "hub") }}
   ingress:

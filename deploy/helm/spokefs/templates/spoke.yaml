@@ -37,7 +37,7 @@ spec:
     metadata:
       labels:
         {{- include "spokefs.selector" (list . "spoke") | nindent 8 }}
-      annotations: {{ merge (dict "spokefs.io/config" (sha256sum $config)) $spoke.podAnnotations | toJson }}
+      annotations: {{ merge (dict "spokefs.io/config" (sha256sum $config)) (default dict $spoke.podAnnotations) | toJson }}
     spec:
       {{- if $daemon }}
       {{- include "spokefs.nodePod" . | nindent 6 }}

@@ -44,7 +44,7 @@ spec:
         {{- include "spokefs.selector" (list . "upgrade-check") | nindent 8 }}
       {{- /* The ConfigMap still has the old file. */}}
       {{- $own := ternary (dict "spokefs.io/spoke.toml" (include "spokefs.spokeConfig" .)) (dict) $spoke.enabled }}
-      annotations: {{ merge $own $place.podAnnotations | toJson }}
+      annotations: {{ merge $own (default dict $place.podAnnotations) | toJson }}
     spec:
       {{- include "spokefs.pod" (list . (pick $place "nodeSelector" "tolerations")) | nindent 6 }}
       restartPolicy: Never
