@@ -9,7 +9,7 @@ hub:
   nodeSelector: {eks.amazonaws.com/nodegroup: system}
 spoke:
   nodeSelector: {sagemaker.amazonaws.com/compute-type: hyperpod}
-  resources: {requests: {cpu: "10", memory: 16Gi}}
+  resources: {requests: {cpu: "15", memory: 16Gi}}
   hostPath: /opt/dlami/nvme/spokefs-data
   cacheDirs: [/opt/dlami/nvme/spokefs]
   cache: 2TiB
