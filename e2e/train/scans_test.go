@@ -136,8 +136,16 @@ func TestScansLeaveNoOldPages(t *testing.T) {
 		s.must(errors.Join(err, f.scan(0, func(int) {})))
 	}
 
+	// Unlike a map, a read shows another site's change at once, even while the scans go on.
+	f := s.openCold("read.arrow", size)
+	stop := f.keepScanning()
+	clear(f.want)
+	err = errors.Join(punch(open(other, "read.arrow")), f.scan(1<<20, func(int) {}))
+	stop()
+	s.must(err)
+
 	// A store would overwrite the pages of a shared map that have not been written back.
-	f := s.openCold("mapped.arrow", size)
+	f = s.openCold("mapped.arrow", size)
 	shared, err := unix.Mmap(int(open(s.spoke, "mapped.arrow").Fd()), 0, size, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
 	s.must(err)
 	defer unix.Munmap(shared)

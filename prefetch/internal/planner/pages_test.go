@@ -69,3 +69,14 @@ func TestProbesOfTensorsCoverLargePages(t *testing.T) {
 		}
 	}
 }
+
+func TestARepeatedOrderIsFoundInLargePages(t *testing.T) {
+	const n = 1500
+	a := newArchive(n, 1, 110_000, 0.3).withLargePages()
+	a.scan = true
+	for epoch := range 3 {
+		if hits := a.read(loader{1, 4, 16}.openings(randperm.Perm(1<<31, n), 1)); epoch == 2 && hits < 0.9 {
+			t.Errorf("hit ratio %.2f", hits)
+		}
+	}
+}
