@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -90,14 +91,19 @@ func TestAFileBeyondTheJournalKeepsTheLinkBusy(t *testing.T) {
 	if testing.Short() {
 		t.Skip("moves a hundred megabytes")
 	}
-	synctest.Test(t, func(t *testing.T) {
-		h := local.NewHub(t)
-		h.Bucket.Latency = 50 * time.Millisecond
-		h.Journal = journal.Config{Quota: 16 << 20, Segment: 4 << 20, KeepFree: 1}
-		if x := transferFile(t, h, spoke.Config{UploadBatch: 9 << 17, UploadWindow: 8 << 20}, "100ms,100mbit", 96<<20, true); x.idleTrips > 10 {
-			t.Error("want the link to idle only at the start and the end")
-		}
-	})
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(0))
+	for _, cores := range []int{2, 32} {
+		runtime.GOMAXPROCS(cores)
+		synctest.Test(t, func(t *testing.T) {
+			h := local.NewHub(t)
+			h.Bucket.Latency = 50 * time.Millisecond
+			h.Journal = journal.Config{Quota: 16 << 20, Segment: 4 << 20, KeepFree: 1}
+			cfg := spoke.Config{UploadBatch: 9 << 17, UploadWindow: 8 << 20}
+			if x := transferFile(t, h, cfg, "100ms,100mbit", 96<<20, true); x.idleTrips > 10 {
+				t.Errorf("with %d cores, want the link to idle only at the start and the end", cores)
+			}
+		})
+	}
 }
 
 // TestSlopeOfLinks prints the figures of docs/benchmarks/links.md (`make slope`). Each connection holds 4 MiB, like a socket

@@ -30,6 +30,15 @@ func (s *Store) sealInBackground(b *block) {
 	}()
 }
 
+func (b *block) isSealed() bool {
+	select {
+	case <-b.sealed:
+		return true
+	default:
+		return b.sealed == nil
+	}
+}
+
 func (b *block) wait() {
 	if b.sealed != nil {
 		<-b.sealed

@@ -167,7 +167,7 @@ func (c *chunker) region(off int64) (int64, error) {
 		} else {
 			c.s.sealInBackground(b)
 		}
-		if err := c.collect(cap(c.s.sealers)); err != nil {
+		if err := c.collect(c.maxSealing()); err != nil {
 			return 0, err
 		}
 	}
@@ -252,9 +252,15 @@ func (c *chunker) data(off, want int64) int64 {
 	return want
 }
 
-// collect passes sealed blocks on in order, until at most keep are left.
+// maxSealing returns how many blocks may be cut and not yet passed on: one for each core, but only a part of the upload
+// window. A chunker that ran far ahead of the link would catch up with the writer, and so end the flush early.
+func (c *chunker) maxSealing() int {
+	return min(cap(c.s.sealers), max(2, int(c.s.cfg.UploadWindow()/4/c.blockSize())))
+}
+
+// collect passes the sealed blocks on in order. It waits for the others until at most keep are left.
 func (c *chunker) collect(keep int) error {
-	for len(c.sealing) > keep {
+	for len(c.sealing) > keep || len(c.sealing) > 0 && c.sealing[0].isSealed() {
 		b := c.sealing[0]
 		c.sealing[0], c.sealing = nil, c.sealing[1:]
 		b.wait()
