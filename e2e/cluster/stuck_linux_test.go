@@ -2,28 +2,14 @@ package cluster
 
 import (
 	"bytes"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"syscall"
 	"testing"
-	"time"
 
-	"github.com/spokefs/spokefs/e2e/harness"
+	"github.com/spokefs/spokefs/internal/base/testenv"
 )
-
-// stuck says whether a thread of a process is in the kernel and cannot be killed there.
-func stuck(n *harness.Node) bool {
-	list, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", n.PID()))
-	for _, name := range list {
-		p, _ := os.ReadFile(name)
-		if i := bytes.LastIndexByte(p, ')'); i > 0 && bytes.HasPrefix(p[i:], []byte(") D ")) {
-			return true
-		}
-	}
-	return false
-}
 
 // A spoke is killed while it waits for a request to its own mount, which only it can answer: the
 // kernel does not end it, and it keeps its data folder. The next start ends the mount, so the old
@@ -58,13 +44,8 @@ func TestRestartAfterAKillThatDidNotEnd(t *testing.T) {
 	if err := reader.Start(); err != nil {
 		t.Fatal(err)
 	}
-	f.Close()                   // else the next child of this process closes it at its exec, and waits for the dead mount
-	for seen := 0; seen < 20; { // a thread may also wait for a disk, for a moment
-		time.Sleep(10 * time.Millisecond)
-		if seen++; !stuck(p.spoke) {
-			seen = 0
-		}
-	}
+	f.Close() // else the next child of this process closes it at its exec, and waits for the dead mount
+	testenv.AwaitStuck(t, p.spoke.PID())
 	if err := p.spoke.Signal(syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}

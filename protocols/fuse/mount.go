@@ -48,6 +48,9 @@ type Config struct {
 	// Kept makes a mount that can outlive this process: see Mount.Kept. It needs root, and excludes Passthrough.
 	// With NoOpen it needs the portal of a snapshot.
 	Kept bool
+	// OthersOnly promises that this process opens no file in the mount. New then skips the request that would make that
+	// safe for Go's poller. A process that is killed during that request cannot exit until somebody aborts the mount.
+	OthersOnly bool
 	// Debug prints every request to standard error.
 	Debug bool
 }
@@ -148,9 +151,11 @@ func New(cfg Config, portal fabric.Portal, dir string, log *slog.Logger) (*Mount
 	m.files.startPassthrough(cfg)
 	m.watch()
 	go m.server.Serve()
-	if err := m.server.WaitMount(); err != nil {
-		m.Unmount()
-		return nil, fmt.Errorf("fuse: mount on %s: %w", dir, err)
+	if !cfg.OthersOnly {
+		if err := m.server.WaitMount(); err != nil {
+			m.Unmount()
+			return nil, fmt.Errorf("fuse: mount on %s: %w", dir, err)
+		}
 	}
 	m.files.window.start(setReadAhead(m.place), cfg.ReadAheadKiB)
 	return m, nil

@@ -78,16 +78,20 @@ func findProgram(name string) (string, error) {
 
 // initScript is the first process of smbd's PID namespace, and ends with smbd. It takes orders on descriptor 3, because
 // Samba's process numbers mean nothing outside. Its arguments are the paths of smbd and smbcontrol.
+//
+// SIGUSR2 or the end of the orders means that the spoke has died. The script then aborts the mounts, which nobody outside
+// the sandbox can reach: a killed spoke cannot exit while it waits for one of them.
 const initScript = `
-while read -r order pid; do
+trap 'umount -c -i -n -f -l ` + sharesDir + `/* 2>/dev/null; exit 1' USR2
+{ while read -r order pid; do
 	case $order in
 	reload) "$2" --configfile ` + configFile + ` smbd reload-config ;;
 	end) kill "$pid" 2>/dev/null ;;
 	tidy) for f in ` + connectionsDir + `/*; do pid=${f##*/}; kill -0 "${pid%%.*}" 2>/dev/null || rm -f "$f"; done ;;
 	esac
-done <&3 &
-"$1" --configfile ` + configFile + ` --log-basename ` + logDir + ` --foreground --no-process-group --debug-stdout 3<&-
-exit
+done; kill -USR2 $$; } <&3 &
+"$1" --configfile ` + configFile + ` --log-basename ` + logDir + ` --foreground --no-process-group --debug-stdout 3<&- &
+wait $!
 `
 
 // daemon is one run of smbd.

@@ -15,9 +15,10 @@ const (
 	passwordFile   = home + "/private/smbpasswd"
 	connectionsDir = home + "/connections"
 	logDir         = home + "/log"
+	sharesDir      = home + "/shares"
 )
 
-func mountDir(number int) string { return fmt.Sprint(home, "/shares/", number) }
+func mountDir(number int) string { return fmt.Sprint(sharesDir, "/", number) }
 
 // The accounts that Samba needs for itself. No user can have these names.
 const (

@@ -122,10 +122,11 @@ func replaceEtc() error {
 	return os.WriteFile("/etc/nsswitch.conf", []byte("passwd: files\ngroup: files\nhosts: files\n"), 0o644)
 }
 
-// confined makes a process the first of a PID namespace, all of which the kernel ends when the sandbox's thread ends.
+// confined makes a process the first of a PID namespace, all of which ends with it.
+// It gets SIGUSR2 when the sandbox's thread ends.
 // It gets a session of its own because smbd signals its process group when it exits.
 func confined() *syscall.SysProcAttr {
-	return &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWPID, Pdeathsig: unix.SIGKILL, Setsid: true}
+	return &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWPID, Pdeathsig: unix.SIGUSR2, Setsid: true}
 }
 
 // detach ends a FUSE mount, also if files are open on it.
