@@ -26,30 +26,37 @@ import (
 type modeMount struct {
 	t      *testing.T
 	reader *sites.Spoke
-	opens  atomic.Int64 // that reached the spoke
+	calls  callCounts // that reached the spoke
 	path   string
 	copies string
 	other  fabric.FS
 	file   fabric.File
 }
 
-// countingPortal and countingFS count opens.
+type callCounts struct{ opens, stats atomic.Int64 }
+
+// countingPortal and countingFS count calls.
 type (
 	countingPortal struct {
 		fabric.Portal
-		opens *atomic.Int64
+		calls *callCounts
 	}
 	countingFS struct {
 		fabric.FS
-		opens *atomic.Int64
+		calls *callCounts
 	}
 )
 
-func (p countingPortal) As(who fabric.Cred) fabric.FS { return countingFS{p.Portal.As(who), p.opens} }
+func (p countingPortal) As(who fabric.Cred) fabric.FS { return countingFS{p.Portal.As(who), p.calls} }
 
 func (fs countingFS) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fabric.File, error) {
-	fs.opens.Add(1)
+	fs.calls.opens.Add(1)
 	return fs.FS.Open(ctx, ino, m)
+}
+
+func (fs countingFS) Stat(ctx context.Context, ino fabric.Ino) (fabric.Attr, error) {
+	fs.calls.stats.Add(1)
+	return fs.FS.Stat(ctx, ino)
 }
 
 func mountInMode(t *testing.T, cfg fuse.Config) *modeMount {
@@ -63,7 +70,7 @@ func mountInMode(t *testing.T, cfg fuse.Config) *modeMount {
 	m.must(err)
 	m.file, err = m.other.Open(t.Context(), a.Ino, fabric.OpenWrite)
 	m.must(err)
-	mount, err := fuse.New(cfg, countingPortal{m.reader.Portal("read-only"), &m.opens}, dir, slog.Default())
+	mount, err := fuse.New(cfg, countingPortal{m.reader.Portal("read-only"), &m.calls}, dir, slog.Default())
 	m.must(err)
 	t.Cleanup(func() {
 		m.must(mount.Unmount())
@@ -151,11 +158,11 @@ func TestFUSEModeNoOpen(t *testing.T) {
 	m.write(want)
 	m.must(m.file.Close(t.Context()))
 	m.expect(want)
-	before := m.opens.Load()
+	before := m.calls.opens.Load()
 	for range 100 {
 		m.expect(want)
 	}
-	if n := m.opens.Load() - before; n > 10 { // the kernel may drop pages at any time
+	if n := m.calls.opens.Load() - before; n > 10 { // the kernel may drop pages at any time
 		t.Errorf("%d of 100 opens of a cached file reached the spoke", n)
 	}
 	if _, err := os.OpenFile(m.path, os.O_RDWR, 0); !errors.Is(err, unix.EROFS) {

@@ -1,4 +1,5 @@
-// Package testenv divides the tests into quick ones and long ones, and gives them directories for sockets.
+// Package testenv divides the tests into quick ones and long ones. It also gives them directories for sockets,
+// and waits for a process to get stuck in the kernel.
 //
 // A quick test needs only Go and takes a few seconds at most. Plain "go test" and "make test" run the quick tests.
 // A long test takes longer, or needs root or other programs. It runs only when -run selects it, as in "make test-all".

@@ -12,7 +12,7 @@ import (
 	"github.com/spokefs/spokefs/storage/chunk"
 )
 
-// An upload is a pipeline. The caller's goroutine reads and cuts blocks (this file), all cores hash and compress them
+// An upload is a pipeline. The caller's goroutine reads and cuts blocks (this file), many cores hash and compress them
 // (seal.go), and several batches travel at once (send.go).
 
 // Upload turns a version into content that can be published: inline if it is small, otherwise chunks and
