@@ -97,8 +97,8 @@ lint-console: ### run tsc and eslint on the web console
 
 ##@ Generate
 
-docs: generate ## write the generated code, and the reference pages of commands, config keys and metrics
-	$(GO) test -count=1 ./cmd/spokefs -run 'Test(CLI|Config)Reference' -update
+docs: generate ## write the generated code, the reference pages, and the version of the chart and the Python package
+	$(GO) test -count=1 ./cmd/spokefs -run 'Test(CLI|Config)Reference|TestPackagesHaveTheSourceVersion' -update
 	$(GO) test -count=1 ./internal/monitor/metrics -run TestReference -update
 	$(GO) test -count=1 ./e2e/manual -run Reference -update
 

@@ -8,8 +8,8 @@ import (
 )
 
 // sourceVersion is the number of the release that this source is, or with "-dev" of the release that it leads to.
-// deploy/packages/version.sh reads this line.
-const sourceVersion = "0.4.0"
+// deploy/packages/version.sh reads this line, and 'make docs' copies the number to the chart and the Python package.
+const sourceVersion = "0.5.0-dev"
 
 // release is set by 'make dist', with the linker's -X flag.
 var release string
@@ -44,5 +44,5 @@ func versionOfBuild(info *debug.BuildInfo) string {
 
 // initialVersion is the flag of the commands that make a new hub.
 type initialVersion struct {
-	InitialClusterVersion config.ClusterVersion `default:"newest" placeholder:"N" help:"The cluster version at which a new hub starts. Choose a lower one only if nodes of an older release must join: 3 for 0.1.0, 7 for 0.2.0, 11 for 0.3.0."`
+	InitialClusterVersion config.ClusterVersion `default:"newest" placeholder:"N" help:"The cluster version at which a new hub starts. Choose a lower one only if nodes of an older release must join: 3 for 0.1.0, 7 for 0.2.0, 11 for 0.3.0, 12 for 0.4.0."`
 }

@@ -1,11 +1,14 @@
 package main
 
 import (
+	"os"
+	"regexp"
 	"runtime/debug"
 	"strings"
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/golden"
 )
 
 func TestVersionIsANumberWithoutTags(t *testing.T) {
@@ -18,6 +21,25 @@ func TestVersionIsANumberWithoutTags(t *testing.T) {
 		if got := versionOfBuild(&info); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+}
+
+// Helm and pip install from a checkout without running our build, so their files hold a copy of the version.
+func TestPackagesHaveTheSourceVersion(t *testing.T) {
+	for _, field := range []struct{ file, prefix string }{
+		{"../../deploy/helm/spokefs/Chart.yaml", "version: "},
+		{"../../deploy/helm/spokefs/Chart.yaml", "appVersion: "},
+		{"../../deploy/python/pyproject.toml", "version = "},
+	} {
+		text, err := os.ReadFile(field.file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		line := regexp.MustCompile("(?m)^" + field.prefix + ".*")
+		if !line.Match(text) {
+			t.Fatalf("%s has no line that begins with %q", field.file, field.prefix)
+		}
+		golden.Generated(t, field.file, line.ReplaceAllLiteralString(string(text), field.prefix+`"`+sourceVersion+`"`))
 	}
 }
 

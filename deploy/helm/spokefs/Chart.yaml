@@ -2,6 +2,7 @@ apiVersion: v2
 name: spokefs
 description: A distributed caching file system, with a hub, spokes and a CSI driver
 type: application
-version: 0.1.0
-appVersion: dev
+# 'make docs' copies both versions from cmd/spokefs/version.go.
+version: "0.5.0-dev"
+appVersion: "0.5.0-dev"
 kubeVersion: ">=1.28.0-0"
