@@ -37,7 +37,9 @@ func TestTrainingWhileNodesAreReplaced(t *testing.T) {
 	job := training{t, s.lan.Machine(t)}
 	job.machine.Memory = "2G"
 	must(t, job.machine.Boot())
-	job.machine.Run(fmt.Sprintf("python=%q example=%q; mount -t nfs -o nconnect=4 %s:/main /mnt", python, example, b.at.Addr))
+	// The guest has its own /tmp and /var, so it may not find the checkout at its path.
+	job.machine.Run(fmt.Sprintf("mkdir /tmp/example && busybox mount -t hostfs -o ro,%q none /tmp/example", example))
+	job.machine.Run(fmt.Sprintf("python=%q; mount -t nfs -o nconnect=4 %s:/main /mnt", python, b.at.Addr))
 	job.machine.Run("mkdir /mnt/data && for i in {1..24}; do head -c 256K /dev/urandom >/mnt/data/$i.bin; done")
 
 	job.start()
@@ -68,7 +70,7 @@ const (
 func (j training) start() {
 	j.machine.Run(fmt.Sprintf(`export RANK=0 WORLD_SIZE=1 MASTER_ADDR=127.0.0.1 MASTER_PORT=7000 GLOO_SOCKET_IFNAME=lo OMP_NUM_THREADS=1
 		rm -f /tmp/out && mkfifo /tmp/out
-		"$python" -B "$example/train.py" --data /mnt/data --checkpoints /mnt/saved \
+		"$python" -B /tmp/example/train.py --data /mnt/data --checkpoints /mnt/saved \
 			--steps %d --checkpoint-every %d >/tmp/out 2>/tmp/errors &
 		job=$!
 		exec 7</tmp/out`, trainingSteps, checkpointEvery))
