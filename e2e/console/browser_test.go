@@ -87,6 +87,7 @@ func browse(t *testing.T, url, flow string, can actions) {
 	chromium, err := exec.LookPath("chromium")
 	must(t, err)
 	cmd := script(t, "test/run.ts", chromium, url, flow)
+	cmd.Env = append(cmd.Environ(), "LC_ALL=C.UTF-8") // in the C locale, Chromium drops the names of downloads that are not ASCII
 	var log bytes.Buffer
 	cmd.Stderr = &log
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // so that it closes the browser
