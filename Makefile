@@ -15,10 +15,10 @@ export CGO_ENABLED ?= 0
 export GOFLAGS := $(GOFLAGS) -trimpath
 # Tests also run the costly assertions (internal/base/invariant). bin/spokefs is built without them.
 # Without pebblegozstd, the race detector's build would compile a zstd in C that bin/spokefs does not have.
-test test-long e2e e2e-kube faults chaos race test-build sim soak sick site: export GOFLAGS += -tags=invariants,pebblegozstd
+test test-long e2e e2e-kube main-paths faults chaos race race-core test-build sim soak sick site: export GOFLAGS += -tags=invariants,pebblegozstd
 build: export GOFLAGS := $(GOFLAGS)
 
-.PHONY: build up demo test test-all e2e lint tools test-long faults race test-build lint-console
+.PHONY: build up demo test test-all e2e lint tools test-long main-paths faults race race-core test-build lint-console
 .PHONY: docs generate console console-screenshots dist dist-all image release clean help help-all
 
 ##@ Run
@@ -45,13 +45,26 @@ RUN_TESTS = $(GO) run ./e2e/internal/testrun -at-once $(AT_ONCE)
 FAULTS = ./e2e/cluster ./e2e/conform ./e2e/nfssite
 # These take longest, so they start first.
 SLOW = ./e2e/console ./e2e/matrix ./fabric/hubnode ./e2e/packages ./e2e/bench ./e2e/nfslock ./e2e/train ./e2e/sim ./fabric/spoke
-test test-long faults e2e: export SPOKEFS_BUILT = $(CURDIR)/bin/spokefs
+test test-long main-paths faults e2e: export SPOKEFS_BUILT = $(CURDIR)/bin/spokefs
 
 test: build ## run the quick tests, which need only Go
 	$(RUN_TESTS) $(SLOW) ./...
 
 test-all: tools ## install more tools, and run all tests (as root, for mounts and apt)
 	$(MAKE) -j1 --keep-going test faults test-long race
+
+# docs/testing.md says which path each test takes. The slowest start first.
+MAIN_PATHS = \
+	./e2e/train:TestRealLoaders \
+	./e2e/conform:TestFUSEPrograms \
+	./e2e/cluster:TestTwoSpokesKernel \
+	./e2e/story:TestShortStory \
+	./e2e/s3clients:TestClients \
+	./e2e/cluster:TestHubLeaderIsKilled \
+	./e2e/csi:TestSanity
+
+main-paths: build ## run one long test of each main path, with real mounts and clients (as root)
+	tools=$$(e2e/tools.sh main-paths) && eval "$$tools" && GO=$(GO) e2e/apart.sh $(AT_ONCE) $(MAIN_PATHS)
 
 e2e: build tools ## run the end-to-end tests of one directory of e2e, or of all (AREA=smb)
 	$(WITH_TOOLS) $(GO) test -vet=off -count=1 -timeout 1h -run . ./e2e/$(if $(AREA),$(AREA)/)...
@@ -78,19 +91,24 @@ test-long: build ### run only the other long tests
 
 # These and their tests start no goroutine, so the race detector would only make them slow.
 SEQUENTIAL = /(fabric/(namespace|rights|manifest)|prefetch/(replay|internal/planner)|internal/base/randperm)$$
-RACE = $$($(GO) list ./fabric/hubnode ./fabric/spoke ./cmd/... ./fabric/... ./cache/... ./storage/... ./prefetch/... ./internal/... ./protocols/... | grep -vE '$(SEQUENTIAL)')
+concurrent = $$($(GO) list $(1) | grep -vE '$(SEQUENTIAL)')
+RACE = $(call concurrent,./fabric/hubnode ./fabric/spoke ./cmd/... ./fabric/... ./cache/... ./storage/... ./prefetch/... ./internal/... ./protocols/...)
+RACE_CORE = $(call concurrent,./fabric/spoke ./fabric/hubnode ./cache/... ./fabric/... ./storage/pack ./prefetch/engine)
 
 # Its tests run many nodes in one process, with real timeouts. Beside other packages they get too little CPU time to meet those.
 RACE_ALONE = cmd/spokefs/node
-RUN_RACE = CGO_ENABLED=1 $(GO) test -vet=off -count=1 -race -short -run . -p $(AT_ONCE) -parallel $(AT_ONCE) -timeout 30m
+RUN_RACE = CGO_ENABLED=1 $(GO) test -vet=off -count=1 -race -short -p $(AT_ONCE) -parallel $(AT_ONCE) -timeout 30m
 
 race: ### run the tests outside e2e under the race detector, at their smallest size
-	$(WITH_TOOLS) $(RUN_RACE) $$(echo "$(RACE)" | grep -v '/$(RACE_ALONE)$$')
-	$(WITH_TOOLS) $(RUN_RACE) ./$(RACE_ALONE)
+	$(WITH_TOOLS) $(RUN_RACE) -run . $$(echo "$(RACE)" | grep -v '/$(RACE_ALONE)$$')
+	$(WITH_TOOLS) $(RUN_RACE) -run . ./$(RACE_ALONE)
 
-test-build: ### only compile the tests, also for the race detector
+race-core: ### run only the quick tests of the core packages under the race detector (needs gcc)
+	$(RUN_RACE) $(RACE_CORE)
+
+test-build: ### only compile the tests, those of the core also for the race detector
 	$(GO) list -test -deps -export ./... >/dev/null
-	CGO_ENABLED=1 $(GO) list -race -test -deps -export $(RACE) >/dev/null
+	CGO_ENABLED=1 $(GO) list -race -test -deps -export $(RACE_CORE) >/dev/null
 
 lint-console: ### run tsc and eslint on the web console
 	e2e/console/tools.sh npm && npm --prefix internal/control/console/web run --silent lint

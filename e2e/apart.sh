@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# apart.sh N DIR...: runs each test of the packages in those directories in a process of its own, N at a time.
+# apart.sh N DIR[:TEST]...: runs each test in a process of its own, N at a time. A directory alone stands for all its tests.
 #
 # t.Parallel would not do for tests that stop the servers of their own mounts. A program that one test starts
 # inherits the other tests' open files for a moment, with their locks, and closing those waits for the stopped server.
@@ -8,7 +8,19 @@ at_once=$1
 shift
 built=$(mktemp -d)
 trap 'rm -rf "$built"' EXIT
-"${GO:-go}" test -vet=off -ldflags=-w -c -o "$built/" "$@"
+"${GO:-go}" test -vet=off -ldflags=-w -c -o "$built/" "${@%:*}"
+
+# list DIR[:TEST] prints a line "DIR TEST" for each test. It fails if there is none, so that no renamed test drops out unseen.
+list() {
+	local dir=${1%:*} pattern='^(Test|Example|Fuzz)' tests
+	[[ $1 != *:* ]] || pattern="^${1##*:}\$"
+	tests=$(cd "$dir" && "$built/${dir##*/}.test" -test.list "$pattern")
+	if [ -z "$tests" ]; then
+		printf 'FAIL\t%s\tno such test\n' "$1" >&2
+		return 1
+	fi
+	sed "s|^|$dir |" <<<"$tests"
+}
 
 # one DIR TEST
 one() {
@@ -24,6 +36,7 @@ one() {
 export -f one
 export built
 
-for dir; do
-	(cd "$dir" && "$built/${dir##*/}.test" -test.list '^(Test|Example|Fuzz)') | sed "s|^|$dir |"
-done | xargs -P "$at_once" -L 1 bash -c 'one "$@"' one
+for selection; do
+	list "$selection"
+done >"$built/tests"
+xargs -P "$at_once" -L 1 bash -c 'one "$@"' one <"$built/tests"

@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
 # tools.sh: installs what the tests and the linter use, and prints the environment that finds it.
 #
-#   eval "$(e2e/tools.sh)"          what the long tests need
-#   eval "$(e2e/tools.sh lint)"     the linters alone
-#   eval "$(e2e/tools.sh dist)"     the package builder alone
-#   eval "$(e2e/tools.sh arm64)"    the emulator alone
-#   eval "$(e2e/tools.sh bench)"    what the long tests need, and servers to compare with
+#   eval "$(e2e/tools.sh)"              what the long tests need
+#   eval "$(e2e/tools.sh main-paths)"   the part of that which 'make main-paths' needs
+#   eval "$(e2e/tools.sh lint)"         the linters alone
+#   eval "$(e2e/tools.sh dist)"         the package builder alone
+#   eval "$(e2e/tools.sh arm64)"        the emulator alone
+#   eval "$(e2e/tools.sh bench)"        what the long tests need, and servers to compare with
 #
 # Programs of Debian come by apt if we are root; Go programs are built once per version into the
 # user's cache folder, outside the work tree, so that clones and jobs share them.
@@ -19,6 +20,7 @@ nfpm=v2.48.0
 ruff=0.16.9
 mypy=2.3.0
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/spokefs-tools
+e2e=$(dirname "$0")
 
 # gotool NAME PACKAGE VERSION builds one Go program, once.
 gotool() {
@@ -91,31 +93,53 @@ python_linters() {
 	echo "export PATH=$d/bin:\$PATH"
 }
 
-export PATH=$PATH:/usr/sbin:/sbin
-[ "${1:-all}" != arm64 ] || { debian qemu-aarch64:qemu-user; exit 0; }
-if [ "${1:-all}" = lint ]; then
+linters() {
 	export_tool SPOKEFS_STATICCHECK gotool staticcheck honnef.co/go/tools/cmd/staticcheck $staticcheck
 	export_tool SPOKEFS_ACTIONLINT gotool actionlint github.com/rhysd/actionlint/cmd/actionlint $actionlint
 	python_linters
-	exit 0
-fi
-export_tool SPOKEFS_NFPM gotool nfpm github.com/goreleaser/nfpm/v2/cmd/nfpm $nfpm
-[ "${1:-all}" != dist ] || exit 0
-[ "${1:-all}" != bench ] || debian ganesha.nfsd:nfs-ganesha-vfs rclone:rclone
-debian linux.uml:user-mode-linux mount.nfs:nfs-common busybox:busybox-static ip:iproute2 fusermount3:fuse3 \
-	fio:fio sqlite3:sqlite3 rsync:rsync nfs-ls:libnfs-utils aws:awscli curl:curl setpriv:util-linux groff:groff-base \
-	systemd-analyze:systemd keepalived:keepalived
-prometheus
-# These suites also get their tools by themselves, but then several would use apt at once.
-if [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null; then
-	bash "$(dirname "$0")/harness/testdata/samba.sh" smbd:samba smbclient:smbclient '/usr/lib*/*/samba/vfs/shadow_copy2.so:samba-vfs-modules' >&2
-	"$(dirname "$0")/transfer/tools.sh" >/dev/null
-	"$(dirname "$0")/console/tools.sh"
-fi
-/usr/bin/python3 -c 'import importlib.util as u; assert u.find_spec("torch")' 2>/dev/null || debian python3-torch:python3-torch
-# The test of 'go install' takes the libraries' go.mod files from the cache, and a build downloads only some of them.
-go -C "$(dirname "$0")" mod graph >/dev/null
-"$(dirname "$0")/clouds/tools.sh"
-export_tool SPOKEFS_MINIO minio_server
-export_tool SPOKEFS_VERSITYGW gotool versitygw github.com/versity/versitygw/cmd/versitygw $versitygw
-echo "export PATH=\$PATH:/usr/sbin:/sbin"
+}
+
+package_builder() {
+	export_tool SPOKEFS_NFPM gotool nfpm github.com/goreleaser/nfpm/v2/cmd/nfpm $nfpm
+}
+
+for_main_paths() {
+	debian linux.uml:user-mode-linux mount.nfs:nfs-common busybox:busybox-static ip:iproute2 setpriv:util-linux \
+		fusermount3:fuse3 fio:fio sqlite3:sqlite3 rsync:rsync
+	/usr/bin/python3 -c 'import importlib.util as u; assert u.find_spec("torch")' 2>/dev/null || debian python3-torch:python3-torch
+	export_tool SPOKEFS_MINIO minio_server
+	echo "export PATH=\$PATH:/usr/sbin:/sbin"
+}
+
+for_long_tests() {
+	for_main_paths
+	package_builder
+	debian nfs-ls:libnfs-utils aws:awscli curl:curl groff:groff-base systemd-analyze:systemd keepalived:keepalived
+	prometheus
+	# These suites also get their tools by themselves, but then several would use apt at once.
+	if [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null; then
+		bash "$e2e/harness/testdata/samba.sh" smbd:samba smbclient:smbclient '/usr/lib*/*/samba/vfs/shadow_copy2.so:samba-vfs-modules' >&2
+		"$e2e/transfer/tools.sh" >/dev/null
+		"$e2e/console/tools.sh"
+	fi
+	# The test of 'go install' takes the libraries' go.mod files from the cache, and a build downloads only some of them.
+	go -C "$e2e" mod graph >/dev/null
+	"$e2e/clouds/tools.sh"
+	export_tool SPOKEFS_VERSITYGW gotool versitygw github.com/versity/versitygw/cmd/versitygw $versitygw
+}
+
+for_benchmarks() {
+	debian ganesha.nfsd:nfs-ganesha-vfs rclone:rclone
+	for_long_tests
+}
+
+export PATH=$PATH:/usr/sbin:/sbin
+case ${1:-all} in
+all) for_long_tests ;;
+main-paths) for_main_paths ;;
+lint) linters ;;
+dist) package_builder ;;
+arm64) debian qemu-aarch64:qemu-user ;;
+bench) for_benchmarks ;;
+*) echo "usage: $0 [main-paths|lint|dist|arm64|bench]" >&2; exit 2 ;;
+esac

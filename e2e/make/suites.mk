@@ -1,4 +1,4 @@
-# Test suites that take too long for CI, or need more than its machine has. The Makefile includes this file.
+# Test suites that take too long for 'make test-all', or need more than CI's machine has. The Makefile includes this file.
 .PHONY: sim soak sick growth explore mutants fuzz chaos nfs-site e2e-kube e2e-regions e2e-dist terraform clouds s3-clients smb-judges arm64
 SEEDS ?= 300
 WORLD ?= 2 2 1 10000000
