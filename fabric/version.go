@@ -33,13 +33,15 @@ const (
 	VersionDirectoryImports = 12 // directories can be imported, and a read refreshes an imported file that has changed
 	VersionParkedPaths      = 12 // the hub records the paths of the names that it parks
 	VersionSiteClients      = 12 // NFS 4 clients keep their locks and removed files when they move between a spoke's nodes
+
+	VersionWriteOrder = 13 // the hub learns sizes from a file's writer, and lists the changes that it skips for a returning node
 )
 
 // Versions is the range of cluster versions from Min to Max.
 type Versions struct{ Min, Max uint32 }
 
 // Spoken returns the cluster versions that this program supports: its own and all released ones.
-func Spoken() Versions { return Versions{VersionBase, VersionDirectoryImports} }
+func Spoken() Versions { return Versions{VersionBase, VersionWriteOrder} }
 
 // Has reports whether version is among them.
 func (v Versions) Has(version uint32) bool { return v.Min <= version && version <= v.Max }
