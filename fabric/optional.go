@@ -56,3 +56,9 @@ type ExtentReader interface {
 	// If it or use reports false, the caller must discard what it has got, and call ReadAt.
 	ReadExtents(off, n int64, use func(fd uintptr, off, n int64) bool) bool
 }
+
+// Finisher is an optional interface of a File, for a front end that learns of a program's close before it can call Close.
+type Finisher interface {
+	// Finish makes the caller's later changes of names follow what has been written to the file. It does not wait.
+	Finish()
+}

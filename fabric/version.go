@@ -34,7 +34,7 @@ const (
 	VersionParkedPaths      = 12 // the hub records the paths of the names that it parks
 	VersionSiteClients      = 12 // NFS 4 clients keep their locks and removed files when they move between a spoke's nodes
 
-	VersionWriteOrder = 13 // the hub learns sizes from a file's writer, and lists the changes that it skips for a returning node
+	VersionWriteOrder = 13 // a writer's changes follow the files that it has closed, and other sites learn sizes from the writer
 )
 
 // Versions is the range of cluster versions from Min to Max.

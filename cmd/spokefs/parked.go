@@ -19,6 +19,7 @@ restore or a promotion has taken it back to an older version. Compare each parke
 path. Then move it there or remove it, as root on a mount of the whole namespace.
 
 Do not move an incomplete file over the original: it has only the listed bytes, and zeros elsewhere.
+A rename or a removal that was skipped appears as an empty file. Repeat the change if you want it, and remove that file.
 The command lists the oldest 10,000 files.`
 }
 
@@ -36,7 +37,9 @@ func (c *parkedCmd) Run(ctx context.Context) error {
 		rows := [][]string{{"ORIGINAL PATH", "SIZE", "CONTENT", "PARKED", "NOW AT"}}
 		for _, f := range all {
 			content := "whole"
-			if f.Incomplete {
+			if f.Skipped != "" {
+				content = "none: skipped " + f.Skipped
+			} else if f.Incomplete {
 				content = "incomplete: only bytes " + f.ValidRanges
 			}
 			when := f.Parked.Local().Format(time.DateTime)

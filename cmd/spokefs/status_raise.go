@@ -20,6 +20,7 @@ var raiseGains = []struct {
 	{fabric.VersionDirectoryImports, "a read refreshes an imported file that has changed at its source"},
 	{fabric.VersionSiteClients, "NFS clients keep their locks when they move between the nodes of a spoke"},
 	{fabric.VersionCachedLocks, "locks that nobody else wants need no round trip"},
+	{fabric.VersionWriteOrder, "a lost node cannot cost a job its last checkpoint"},
 }
 
 // raiseAdvice returns lines that say what 'hub raise' would bring, or "" if it would bring nothing. current is 0 at a

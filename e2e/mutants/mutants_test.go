@@ -45,6 +45,9 @@ var sims = map[string]struct{ pkg, test, seeds string }{
 	"site":      {"internal/site/sitecache", "^TestSimSite$", "1000"},
 	"peers":     {"internal/site/sitecache", "^TestOneNodeFails$", ""},
 	"fronts":    {"e2e/cluster", "^TestFrontEndsAreLinearizable$", "10"},
+
+	"checkpoints": {"e2e/sim", "^TestCheckpoints$", "1000"},
+	"returns":     {"e2e/sim", "^TestAReturningSpokeDestroysNothing$", ""},
 }
 
 // load reads all mutants, by name.

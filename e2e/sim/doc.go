@@ -28,6 +28,8 @@
 //   - ctime never goes back for one client.
 //   - The replicas are equal, and namespace.Check finds nothing.
 //
+// checkpoint_test.go has seeds of its own, for programs with an invariant across files.
+//
 // # Replay
 //
 // The same seed gives the same trace, of which a hash is compared. Go runs goroutines that wake at one instant

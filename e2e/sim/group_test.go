@@ -23,6 +23,8 @@ type replica struct {
 	view    *kv.Mem
 	readers int
 	applied uint64
+	// committed, if set, sees the state after each command.
+	committed func(*kv.Mem)
 }
 
 func (s *replica) apply(index uint64, cmd []byte) []byte {
@@ -32,6 +34,9 @@ func (s *replica) apply(index uint64, cmd []byte) []byte {
 		s.kv = *s.kv.Clone()
 	}
 	s.view, s.readers, s.applied = nil, 0, index
+	if s.committed != nil {
+		defer s.committed(&s.kv)
+	}
 	return s.machine(&s.kv, index, cmd)
 }
 

@@ -24,6 +24,7 @@ const keepalive = 8 * time.Second
 type wan struct {
 	w    *world
 	name string
+	rate int // of uploads, in bytes per second; 0 for no limit
 
 	mu        sync.Mutex // guards what follows
 	out, back bool       // cut towards the hubs, and from them
@@ -31,6 +32,19 @@ type wan struct {
 	mended    time.Time      // when the last cut ended
 	hub       int            // that answered last
 	calls     map[string]int // by kind
+	busyUntil time.Time      // when the link has carried what was handed to it
+}
+
+// upload waits while bytes cross the link, in pieces so that uploads share it.
+func (l *wan) upload(ctx context.Context, bytes int) {
+	const piece = 32 << 10
+	for ; l.rate > 0 && bytes > 0 && ctx.Err() == nil; bytes -= piece {
+		l.mu.Lock()
+		wait := max(0, time.Until(l.busyUntil)) + time.Duration(min(bytes, piece))*time.Second/time.Duration(l.rate)
+		l.busyUntil = time.Now().Add(wait)
+		l.mu.Unlock()
+		pause(ctx, wait)
+	}
 }
 
 func (l *wan) cut(out, back bool) {
@@ -508,6 +522,7 @@ func (b blobs) Put(ctx context.Context, class storage.Class, list []storage.Blob
 	for i := range list {
 		refs[i] = list[i].Ref
 		list[i].Data = append([]byte(nil), list[i].Data...) // it may arrive after we have gone
+		b.c.l.upload(ctx, len(list[i].Data))
 	}
 	list = append([]storage.Blob(nil), list...)
 	_, err := session(ctx, b.c, "put", refs, func(ctx context.Context, s wire.Session) (struct{}, error) {

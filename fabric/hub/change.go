@@ -97,7 +97,8 @@ func (s *Session) awaitSlotOrder(ctx context.Context, f namespace.Origin) (leave
 // See "Order of a change" in docs/internals/coherence.md.
 func (s *Session) attempt(ctx context.Context, c *namespace.Command) ([]rights.Grant, namespace.Result, bool, error) {
 	n := s.n
-	intents, victims := s.intentsOf(c.Ops)
+	undo := n.planUndo(s.node, c.Ops...)
+	intents, victims := s.intentsOf(c.Ops, undo.intents...)
 	id, err := s.recordIntents(ctx, intents)
 	if err != nil {
 		return nil, namespace.Result{}, false, err
@@ -129,6 +130,7 @@ func (s *Session) attempt(ctx context.Context, c *namespace.Command) ([]rights.G
 		return nil, namespace.Result{}, raced, err
 	}
 	n.noteParkedNames(leaderCtx, c.Ops, res.Ops) // while the intents keep other nodes from caching the inodes
+	n.finishUndo(leaderCtx, undo)
 	grants, err := s.finishCommand(c, id, creation, res)
 	n.sendPushes()
 	s.updateLockQueues(c.Ops, res.Ops)

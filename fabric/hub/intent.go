@@ -26,9 +26,9 @@ type intentSet struct {
 	made    []fabric.Ino // by deferred ops of this command
 }
 
-// intentsOf returns the sorted intents of ops, and fills in the inodes that the ops expect their names to refer to.
-func (s *Session) intentsOf(ops []namespace.Op) ([]rights.Intent, []unlinked) {
-	m := intentSet{s: s}
+// intentsOf returns the intents of ops and some more, sorted, and fills in the inodes that the ops expect their names to refer to.
+func (s *Session) intentsOf(ops []namespace.Op, more ...rights.Intent) ([]rights.Intent, []unlinked) {
+	m := intentSet{s: s, list: more}
 	s.n.view(func(v kv.View) {
 		m.v = v
 		for _, op := range ops {
@@ -48,9 +48,16 @@ func (s *Session) intentsOf(ops []namespace.Op) ([]rights.Intent, []unlinked) {
 }
 
 func (m *intentSet) addOp(op namespace.Op) {
-	if op, ok := op.(*namespace.Reintegrate); ok {
+	switch op := op.(type) {
+	case *namespace.Reintegrate:
 		m.addDeferred(op)
-		return
+	case *namespace.Ordered:
+		for _, p := range op.Promises {
+			m.addContent(p.Ino)
+		}
+		if slices.ContainsFunc(op.Steps, func(s namespace.StepOrder) bool { return s.Skip }) {
+			m.addParkDir()
+		}
 	}
 	f := namespace.FootprintOf(op)
 	var last fabric.Ino
@@ -128,8 +135,12 @@ func (m *intentSet) addDeferred(op *namespace.Reintegrate) {
 		}
 	}
 	if len(m.list) > before { // a name may have to be parked
-		parked, _ := namespace.ParkDir(m.v)
-		m.addInode(parked)
-		m.addInode(fabric.RootIno)
+		m.addParkDir()
 	}
+}
+
+func (m *intentSet) addParkDir() {
+	parked, _ := namespace.ParkDir(m.v)
+	m.addInode(parked)
+	m.addInode(fabric.RootIno)
 }

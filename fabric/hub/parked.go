@@ -21,11 +21,15 @@ func (n *Namespace) noteParkedNames(leaderCtx context.Context, ops []namespace.O
 		}
 		var notes []namespace.Op
 		n.view(func(v kv.View) { notes = namespace.ParkedNotes(v, op) })
-		for some := range slices.Chunk(notes, notesPerCommand) {
-			if _, err := n.propose(leaderCtx, some...); err != nil {
-				n.deps.Slog.Warn("cannot record the paths of parked names", "err", err)
-				return
-			}
+		n.proposeNotes(leaderCtx, notes)
+	}
+}
+
+func (n *Namespace) proposeNotes(ctx context.Context, notes []namespace.Op) {
+	for some := range slices.Chunk(notes, notesPerCommand) {
+		if _, err := n.propose(ctx, some...); err != nil {
+			n.deps.Slog.Warn("cannot record the paths of parked names", "err", err)
+			return
 		}
 	}
 }

@@ -46,7 +46,13 @@ func needsSpace(op namespace.Op) bool {
 	return adds(op)
 }
 
-func refusable(ops []namespace.Op) bool { return len(ops) == 1 && adds(ops[0]) }
+// refusable reports whether a command is one change that adds a record, for which a client still waits.
+func refusable(ops []namespace.Op) bool {
+	if _, ok := ops[len(ops)-1].(*namespace.Ordered); ok {
+		ops = ops[:len(ops)-1]
+	}
+	return len(ops) == 1 && adds(ops[0])
+}
 
 // waitsForSpace reports whether the spoke must send a command again later.
 func (n *Namespace) waitsForSpace(ops []namespace.Op) bool {

@@ -94,7 +94,7 @@ func (s *Session) dirtyElsewhere(v kv.View, ino fabric.Ino) bool {
 // applied or parked.
 func (n *Namespace) AcceptLoss(ctx context.Context, inos []fabric.Ino) error {
 	for some := range slices.Chunk(inos, n.cfg.MaxWants) {
-		if err := n.administer(ctx, &namespace.AcceptLoss{Inos: some}); err != nil {
+		if err := n.commitLoss(ctx, &namespace.AcceptLoss{Inos: some}); err != nil {
 			return err
 		}
 		n.deps.Slog.Warn("released held inodes without their unpublished data", "inos", some)

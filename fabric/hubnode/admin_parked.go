@@ -35,6 +35,9 @@ func (a treeAdmin) ParkedFiles(ctx context.Context, name string) ([]admin.Parked
 			switch x.Name {
 			case parkname.PathXattr:
 				file.OriginalPath = string(x.Value)
+			case parkname.SkippedXattr:
+				file.Skipped = string(x.Value)
+				file.Incomplete = true
 			case parkname.IncompleteXattr:
 				file.Incomplete = true
 				file.ValidRanges = string(x.Value)

@@ -19,6 +19,8 @@ type machine struct {
 	sess  Session // the sender's session; zero for the hub itself
 
 	deferring bool // the op being applied is a deferred one
+	inGroup   bool // it is in the group of an Ordered
+	logging   bool // it goes into an undo log, which keeps what it removes
 }
 
 // Apply executes a committed command, with the same result on every replica. A command whose session is gone changes
@@ -38,15 +40,18 @@ func Apply(v kv.View, index uint64, c Command) Result {
 		return Result{Verdict: Applied, Index: index, Ops: raced}
 	}
 	res := Result{Verdict: Applied, Index: index, Ops: make([]OpResult, len(c.Ops))}
+	grouped := copy(res.Ops, m.applyGroup(c.Ops))
 	for i, o := range c.Ops {
-		res.Ops[i] = m.applyOnce(o, fromSession)
+		if i >= grouped {
+			res.Ops[i] = m.applyOnce(o, fromSession)
+		}
 		if invariant.Enabled {
 			m.assertContentStored(o, &res.Ops[i])
 		}
 	}
 	save(v, []byte{keyCounters}, func(w *writer) { w.counters(&m.c) })
 	if fromSession {
-		m.remember(&res)
+		m.remember(&res, grouped > 0)
 	}
 	return res
 }
@@ -87,8 +92,8 @@ func (m *machine) admit() (res Result, done bool) {
 	return old, true
 }
 
-// remember stores the result for retries. The session may have ended with the command.
-func (m *machine) remember(res *Result) {
+// remember stores the result for retries, unless it is long and need not be whole. The session may have ended with the command.
+func (m *machine) remember(res *Result, whole bool) {
 	id := m.sess.ID
 	if _, ok := GetSession(m.v, id); !ok {
 		return
@@ -98,7 +103,7 @@ func (m *machine) remember(res *Result) {
 	}
 	m.v.Set(slotKey(id, m.from.Slot), binary.BigEndian.AppendUint32(nil, m.from.Seq))
 	p := AppendResult(nil, res)
-	if len(p) > MaxResult {
+	if len(p) > MaxResult && !whole {
 		p = nil
 	}
 	m.v.Set(resultKey(id, m.from.Slot, m.from.Seq), p)

@@ -28,7 +28,7 @@ type checker struct {
 // Check verifies all records of the namespace against each other:
 //   - Link counts match the entries, and the two records of each entry agree.
 //   - Every directory has one parent and reaches the root.
-//   - Inodes without a name are pinned by a session.
+//   - Inodes without a name are pinned by a session or an undo log.
 //   - Content roots are stored and as long as their files, also in snapshots.
 //   - Catalogues are stored, and belong to a snapshot.
 //   - The counters and quotas are correct.
@@ -174,7 +174,7 @@ func (c *checker) links(n *node) {
 
 // parent walks up to the root; c.up has every directory's dentry by now.
 func (c *checker) parent(n *node) {
-	if n.Ino == fabric.RootIno {
+	if n.Ino == fabric.RootIno || n.Nlink == 0 && getLoggedInode(c.v, n.Ino).entries > 0 {
 		return
 	}
 	if up, ok := c.up[n.Ino]; ok && up != n.Parent {

@@ -169,6 +169,7 @@ func (m *machine) file(ino fabric.Ino, base uint64, res *OpResult) *node {
 		return nil
 	}
 	m.dropUngrantedPrivileges(n)
+	m.overtake(ino, m.sess.Node)
 	return n
 }
 
@@ -218,6 +219,7 @@ func (m *machine) publish(o *Publish) (res OpResult) {
 	n.Iver += max(1, o.Changes)
 	n.Ctime = max(n.Ctime+1, ctime)
 	m.store(n, o.Content)
+	m.notePublished(n.Ino, 0)
 	m.unpin(o.Content.Root)
 	if o.DropW {
 		m.dropW(m.sess.ID, n.Ino)
@@ -228,7 +230,7 @@ func (m *machine) publish(o *Publish) (res OpResult) {
 
 // unpin ends the pin that a publish has used, since the inode now references the root.
 func (m *machine) unpin(root storage.Ref) {
-	if !root.IsZero() {
+	if !root.IsZero() && !m.inGroup {
 		m.v.Delete(pinKey(m.sess.ID, root))
 	}
 }
@@ -266,6 +268,7 @@ func (m *machine) clone(o *Clone) (res OpResult) {
 	m.touch(n)
 	n.Mtime = max(o.Mtime, n.Ctime)
 	m.store(n, o.Content)
+	m.notePublished(n.Ino, 0)
 	m.unpin(o.Content.Root)
 	res.Attr = n.Attr
 	return res

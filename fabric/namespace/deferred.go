@@ -156,19 +156,27 @@ func (m *machine) allot(*Allot) OpResult {
 	return OpResult{Number: first}
 }
 
-func (m *machine) reintegrate(o *Reintegrate) (res OpResult) {
+func (m *machine) reintegrate(o *Reintegrate) OpResult {
+	return m.reintegrateInOrder(o, make([]StepOrder, len(o.Steps)))
+}
+
+// reintegrateInOrder applies deferred ops. In a group, all ops after the first conflict are conflicts too, unless they are harmless.
+func (m *machine) reintegrateInOrder(o *Reintegrate, order []StepOrder) (res OpResult) {
 	l := getReplayCursor(m.v, m.sess.Node)
 	for i := range o.Steps {
 		s := &o.Steps[i]
+		skip := m.inGroup && (res.Number > 0 || m.mustSkip(s, order[i])) && !m.isHarmless(s)
 		switch {
 		case s.Number <= l.last:
 		case !l.has(s.Number): // reserved after the backup from which the hub was restored
 			l.conflict = s.Number
-		case m.applyDeferred(s):
+			m.listSkipped(s)
+		case !skip && m.applyDeferred(s, order[i].Writer):
 			l.last = s.Number
 		default:
 			l.last, l.conflict = s.Number, s.Number
 			m.parkConflict(s)
+			m.listSkipped(s)
 		}
 		if s.Number == l.conflict {
 			res.Number++
@@ -180,7 +188,7 @@ func (m *machine) reintegrate(o *Reintegrate) (res OpResult) {
 
 // applyDeferred applies a deferred op, unless another node has changed what it depends on. That can happen only after W
 // was lost.
-func (m *machine) applyDeferred(s *DeferredOp) bool {
+func (m *machine) applyDeferred(s *DeferredOp, writer uint64) bool {
 	if m.raced([]Op{s.Op}) != nil {
 		return false
 	}
@@ -188,7 +196,7 @@ func (m *machine) applyDeferred(s *DeferredOp) bool {
 		return false
 	}
 	leave := m.enter(s)
-	res := m.apply(m.opOf(s), true)
+	res := m.undoably(writer, s.Op, func() OpResult { return m.apply(m.opOf(s), true) })
 	leave()
 	if res.Code != fabric.OK {
 		return false
@@ -199,6 +207,8 @@ func (m *machine) applyDeferred(s *DeferredOp) bool {
 		}
 		if m.hasW(o.Dir) {
 			m.setW(m.sess.ID, s.Made())
+		} else if m.inGroup {
+			m.noteLostW(m.sess.Node, s.Made())
 		}
 		if d, ok := GetDirtyMark(m.v, o.Dir); ok && s.Marked {
 			m.putMarker(s.Made(), d.Node, d.Hold)
@@ -234,7 +244,7 @@ func (m *machine) parkConflict(s *DeferredOp) {
 		n := m.newNode(o, dir)
 		leave()
 		m.store(n, o.Content)
-		m.attach(dir, m.parkedName(dir, s, o.Name), n)
+		m.attach(dir, m.parkedName(dir, s.Number, o.Name), n)
 	case *Link:
 		n, ok := getNode(m.v, o.Ino)
 		if !ok || n.Type == fabric.TypeDir || n.Nlink == 0 || fabric.CheckName(o.Name) != fabric.OK {
@@ -243,7 +253,7 @@ func (m *machine) parkConflict(s *DeferredOp) {
 		n.Nlink++
 		m.put(n)
 		dir := m.parkDir()
-		m.attach(dir, m.parkedName(dir, s, o.Name), n)
+		m.attach(dir, m.parkedName(dir, s.Number, o.Name), n)
 	}
 }
 
@@ -274,8 +284,8 @@ func (m *machine) parkDir() *node {
 }
 
 // parkedName returns an unused name in dir that shows what the op intended.
-func (m *machine) parkedName(dir *node, s *DeferredOp, meant string) string {
-	for n := s.Number; ; n++ {
+func (m *machine) parkedName(dir *node, number uint64, meant string) string {
+	for n := number; ; n++ {
 		name := numberedName(n, meant)
 		if _, _, taken := GetDentry(m.v, dir.Ino, name); !taken {
 			return name

@@ -2,6 +2,7 @@ package namespace
 
 import (
 	"iter"
+	"maps"
 	"slices"
 	"time"
 
@@ -135,38 +136,58 @@ func (m *machine) markDirty(o *MarkDirty) OpResult {
 	return OpResult{}
 }
 
-func (m *machine) markClean(inos []fabric.Ino) OpResult {
-	for _, ino := range inos {
-		if m.ownsMarker(ino) {
-			m.v.Delete(inoKey(keyDirty, ino))
-		}
-	}
-	return OpResult{}
-}
-
-func (m *machine) keepMarks(o *KeepMarks) (res OpResult) {
+func (m *machine) keepMarks(o *KeepMarks) OpResult {
 	if o.First > o.Last || !slices.IsSorted(o.Keep) {
 		return OpResult{Code: fabric.Invalid}
 	}
-	for _, d := range collect(marksOn(m.v, o.First, o.Last)) {
-		switch _, keep := slices.BinarySearch(o.Keep, d.Ino); {
-		case d.Node != m.sess.Node:
-		case keep:
+	res := m.clearMarkers(o)
+	for d := range marksOn(m.v, o.First, o.Last) {
+		if d.Node == m.sess.Node {
 			res.Number++
-		default:
-			m.v.Delete(inoKey(keyDirty, d.Ino))
 		}
 	}
 	return res
 }
 
-func (m *machine) acceptLoss(o *AcceptLoss) OpResult {
-	for _, ino := range o.Inos {
-		if d, _ := GetDirtyMark(m.v, ino); d.Held {
+// clearMarkers applies an op that clears dirty markers, and undoes the changes that rely on the promises that it breaks.
+func (m *machine) clearMarkers(op Op) (res OpResult) {
+	inos := m.markersClearedBy(op)
+	for _, l := range m.brokenLogs(inos) {
+		m.undoForGood(l)
+		res.Credit++
+	}
+	nodes := map[string]bool{}
+	for _, ino := range inos {
+		if d, ok := GetDirtyMark(m.v, ino); ok {
+			nodes[d.Node] = true
 			m.v.Delete(inoKey(keyDirty, ino))
 		}
 	}
-	return OpResult{}
+	for _, node := range slices.Sorted(maps.Keys(nodes)) { // another writer may have removed a promised file
+		m.trimUndoLogs(node)
+	}
+	return res
+}
+
+// markersClearedBy returns the inodes whose dirty markers an op clears.
+func (m *machine) markersClearedBy(op Op) (inos []fabric.Ino) {
+	switch o := op.(type) {
+	case *MarkClean:
+		return slices.DeleteFunc(slices.Clone(o.Inos), func(ino fabric.Ino) bool { return !m.ownsMarker(ino) })
+	case *AcceptLoss:
+		for _, ino := range o.Inos {
+			if d, _ := GetDirtyMark(m.v, ino); d.Held {
+				inos = append(inos, ino)
+			}
+		}
+	case *KeepMarks:
+		for d := range marksOn(m.v, o.First, max(o.First, o.Last)) {
+			if _, keep := slices.BinarySearch(o.Keep, d.Ino); d.Node == m.sess.Node && !keep {
+				inos = append(inos, d.Ino)
+			}
+		}
+	}
+	return inos
 }
 
 // dirtyMarks checks that dirty markers are on existing inodes that no other node writes.

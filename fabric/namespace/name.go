@@ -210,6 +210,7 @@ func (m *machine) relink(n, dir *node, res *OpResult) {
 
 // unlink decrements the link count after an entry was removed, and pins or frees an inode without names.
 func (m *machine) unlink(n *node, holders []fabric.SessionID, res *OpResult) {
+	m.overtake(n.Ino, m.sess.Node)
 	m.touch(n)
 	if n.Type == fabric.TypeDir {
 		n.Nlink = 0
@@ -221,7 +222,7 @@ func (m *machine) unlink(n *node, holders []fabric.SessionID, res *OpResult) {
 		m.put(n)
 		return
 	}
-	kept := false
+	kept := m.logging || getLoggedInode(m.v, n.Ino).entries > 0
 	for _, id := range holders {
 		if _, live := GetSession(m.v, id); live && n.Type != fabric.TypeDir {
 			m.pinOrphan(id, n.Ino)

@@ -8,7 +8,7 @@ const (
 	MaxOps     = 1024    // in one command
 	Slots      = 256     // per session
 	SlotSeqs   = 32      // outstanding per slot
-	MaxResult  = 512     // bytes of a result stored for a slot; a retry of a longer one gets ReadAgain
+	MaxResult  = 512     // bytes of a result stored for a slot; a retry of a longer one gets ReadAgain, except with an Ordered
 )
 
 // Origin identifies a command by its sender and sequence number. The zero Origin is the hub itself, whose ops are
@@ -68,6 +68,8 @@ const (
 	opReclaimOrphan  Opcode = 26
 	opCacheLock      Opcode = 28
 	opReturnLock     Opcode = 29
+	opOrdered        Opcode = 30
+	opKeepContent    Opcode = 31
 	opOpenSession    Opcode = 32
 	opCloseSession   Opcode = 33
 	opExpireSession  Opcode = 34

@@ -52,16 +52,18 @@ func init() {
 	register("nextcookie", bySession, (*machine).nextCookie)
 	register("reintegrate", bySession, (*machine).reintegrate)
 	register("markdirty", bySession, (*machine).markDirty)
-	register("markclean", bySession, func(m *machine, o *MarkClean) OpResult { return m.markClean(o.Inos) })
+	register("markclean", bySession, func(m *machine, o *MarkClean) OpResult { return m.clearMarkers(o) })
 	register("keepmarks", bySession, (*machine).keepMarks)
-	register("acceptloss", byHub, (*machine).acceptLoss)
+	register("acceptloss", byHub, func(m *machine, o *AcceptLoss) OpResult { return m.clearMarkers(o) })
 	register("noteparked", byHub, (*machine).noteParked)
+	register("ordered", bySession, func(*machine, *Ordered) OpResult { return OpResult{Code: fabric.Invalid} }) // see applyGroup
+	register("keepcontent", bySession, (*machine).keepContent)
 
 	// Sessions and rights
 	register("init", byHub, (*machine).init)
 	register("opensession", byHub, (*machine).openSession)
 	register("closesession", byHub, (*machine).closeSession)
-	register("expiresession", byHub, func(m *machine, o *ExpireSession) OpResult { return m.endSession(o.ID, o.Epoch) })
+	register("expiresession", byHub, (*machine).expireSession)
 	register("reopen", byHub, (*machine).reopen)
 	register("announce", byHub, (*machine).announce)
 	register("setlimits", byHub, (*machine).setLimits)
@@ -69,7 +71,7 @@ func init() {
 	register("dropinterest", byHub, (*machine).dropInterest)
 	register("grantw", byHub, (*machine).grantW)
 	register("dropw", byHub, func(m *machine, o *DropW) OpResult { return m.dropAllW(o.Session, o.Inos) })
-	register("revoke", byHub, func(m *machine, o *Revoke) OpResult { return m.dropAllW(o.Session, o.Inos) })
+	register("revoke", byHub, (*machine).revoke)
 
 	// NFS clients
 	register("claimclient", bySession|readOnlyOK, (*machine).claimClient)
@@ -95,7 +97,7 @@ func init() {
 	register("drain", byHub, (*machine).drain)
 
 	// Snapshots
-	register("takesnapshot", byHub, (*machine).takeSnapshot)
+	register("takesnapshot", byHub, (*machine).takeWholeSnapshot)
 	register("dropsnapshot", byHub, (*machine).dropSnapshot)
 	register("sweepsnapshot", byHub, (*machine).sweepSnapshot)
 	register("addcatalogue", byHub, (*machine).addCatalogue)

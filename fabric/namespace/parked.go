@@ -36,52 +36,60 @@ func (m *machine) noteParked(o *NoteParked) OpResult {
 	if !ok || o.Ino.Snapshot() != 0 {
 		return OpResult{Code: fabric.Stale}
 	}
-	n.xattrs(m.v)
-	i, exists := slices.BinarySearchFunc(n.Xattrs, parkname.PathXattr, byName)
-	if !exists {
-		n.Xattrs = slices.Insert(n.Xattrs, i, Xattr{Name: parkname.PathXattr})
-	}
-	n.Xattrs[i].Value = []byte(o.Path)
-	if code := checkXattrs(n.Xattrs); code != fabric.OK {
-		return OpResult{Code: code}
-	}
-	m.storeXattrs(n)
-	m.put(n)
-	return OpResult{}
+	return OpResult{Code: m.setParkedXattr(n, parkname.PathXattr, o.Path)}
 }
 
-// ParkedNotes returns a NoteParked for each name that an applied Reintegrate has parked. Finding a path reads whole
-// directories, so Apply does not do it. A directory that no longer exists appears as "#" and its inode number.
+// Wanted reports whether an undo has parked the note's inode, and its path is still missing.
+func (o *NoteParked) Wanted(v kv.View) bool {
+	n, _ := GetInode(v, o.Ino)
+	i, ok := slices.BinarySearchFunc(n.Xattrs, parkname.PathXattr, byName)
+	return ok && len(n.Xattrs[i].Value) == 0
+}
+
+// setParkedXattr sets an extended attribute and stores the inode, without a change of its version.
+func (m *machine) setParkedXattr(n *node, name, value string) fabric.Code {
+	n.xattrs(m.v)
+	all := slices.Clone(n.Xattrs)
+	i, exists := slices.BinarySearchFunc(all, name, byName)
+	if !exists {
+		all = slices.Insert(all, i, Xattr{Name: name})
+	}
+	all[i].Value = []byte(value)
+	if code := checkXattrs(all); code != fabric.OK {
+		return code
+	}
+	n.Xattrs = all
+	m.storeXattrs(n)
+	m.put(n)
+	return fabric.OK
+}
+
+// ParkedNotes returns a NoteParked for each name that an applied Reintegrate has parked, or listed as skipped. Finding a path
+// reads whole directories, so Apply does not do it.
 func ParkedNotes(v kv.View, op *Reintegrate) (notes []Op) {
 	park, _ := ParkDir(v)
 	dirs := map[fabric.Ino]string{fabric.RootIno: ""}
 	for i := range op.Steps {
 		s := &op.Steps[i]
-		dir, name, ino := s.addedName()
-		if ino == 0 {
+		entries := FootprintOf(s.Op).Entries
+		if len(entries) == 0 {
 			continue
 		}
-		if found, _, _ := GetDentry(v, park, numberedName(s.Number, name)); found != ino {
-			continue
+		if ino, _, ok := GetDentry(v, park, numberedName(s.Number, entries[0].Name)); ok {
+			notes = append(notes, parkedNote(v, ino, place{entries[0].Dir, entries[0].Name}, dirs))
 		}
-		path := fmt.Sprintf("#%d/%s", dir, name)
-		if a, ok := GetAttr(v, dir); ok && a.Type == fabric.TypeDir && a.Nlink > 0 {
-			path = dirPath(v, dir, dirs) + "/" + name
-		}
-		notes = append(notes, &NoteParked{Ino: ino, Path: path[max(len(path)-maxParkedPath, 0):]})
 	}
 	return notes
 }
 
-// addedName returns the entry that a Make or a Link adds, or zeros.
-func (s *DeferredOp) addedName() (dir fabric.Ino, name string, ino fabric.Ino) {
-	switch o := s.Op.(type) {
-	case *Make:
-		return o.Dir, o.Name, s.Made()
-	case *Link:
-		return o.Dir, o.Name, o.Ino
+// parkedNote returns the note for an inode that was meant to be at a place. A directory that no longer exists appears as "#" and
+// its inode number. dirs caches the paths of directories.
+func parkedNote(v kv.View, ino fabric.Ino, at place, dirs map[fabric.Ino]string) *NoteParked {
+	path := fmt.Sprintf("#%d/%s", at.dir, at.name)
+	if a, ok := GetAttr(v, at.dir); ok && a.Type == fabric.TypeDir && a.Nlink > 0 {
+		path = dirPath(v, at.dir, dirs) + "/" + at.name
 	}
-	return 0, "", 0
+	return &NoteParked{Ino: ino, Path: path[max(len(path)-maxParkedPath, 0):]}
 }
 
 // numberedName returns a name for the park directory.

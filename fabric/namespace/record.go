@@ -47,6 +47,10 @@ const (
 	keyXattrs        byte = 'x' // ino -> xattrs
 	keyDirty         byte = 'y' // ino -> dirty marker
 	keyReplayCursor  byte = 'z' // node -> progress of its deferred ops
+	keyNodeOrder     byte = 'b' // node -> nodeOrder
+	keyUndoEntry     byte = 'u' // node, writer, number -> undoEntry
+	keyLoggedInode   byte = 'j' // ino -> loggedInode
+	keyLostW         byte = 'f' // ino -> lostW
 	keyReservations  byte = 'A' // -> inode reservations
 	keyReservedBytes byte = 'B' // session, tree -> bytes
 	keyQuota         byte = 'Q' // tree -> quota

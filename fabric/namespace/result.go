@@ -45,7 +45,8 @@ type OpResult struct {
 	W bool
 	// Epoch is the result of OpenSession, Reopen and MarkBegin.
 	Epoch uint64
-	// Credit is the reservation after Reserve or ReserveInodes.
+	// Credit is the reservation after Reserve or ReserveInodes. An op that clears dirty markers sets it to the number of
+	// undo logs that it has undone.
 	Credit int64
 	// Lock is the lock that was taken or, with Locked, the conflicting one. Its Token is 0 if there is none.
 	Lock GrantedLock

@@ -145,7 +145,7 @@ func (m *machine) openSession(o *OpenSession) OpResult {
 		}
 	}
 	for _, s := range ended {
-		m.endSession(s.ID, s.Epoch)
+		m.expireSession(&ExpireSession{ID: s.ID, Epoch: s.Epoch})
 	}
 	m.c.epoch++
 	s := Session{Epoch: m.c.epoch, Node: o.Node, SecretHash: o.SecretHash, ReadOnly: o.ReadOnly}
@@ -244,6 +244,7 @@ func (m *machine) grantW(o *GrantW) OpResult {
 	}
 	for _, ino := range o.Inos {
 		if _, ok := m.v.Get(inoKey(keyInode, ino)); ok {
+			m.overtake(ino, s.Node)
 			m.setW(o.Session, ino)
 		}
 	}
@@ -289,17 +290,22 @@ func (m *machine) pinOrphan(id fabric.SessionID, ino fabric.Ino) {
 func (m *machine) unpinOrphan(id fabric.SessionID, ino fabric.Ino) {
 	m.v.Delete(holdKey(ino, id))
 	m.v.Delete(sessionInoKey(keyHeld, id, ino))
+	m.freeIfUnused(ino)
+}
+
+func (m *machine) freeIfUnused(ino fabric.Ino) {
 	if n, ok := getNode(m.v, ino); ok && n.Nlink == 0 && !m.isPinnedOrphan(ino) {
 		m.free(n)
 	}
 }
 
+// isPinnedOrphan reports whether a session, a client or an undo log keeps an inode alive.
 func (m *machine) isPinnedOrphan(ino fabric.Ino) bool {
 	from := inoKey(keyHold, ino)
 	for range m.v.Scan(from, after(from)) {
 		return true
 	}
-	return false
+	return getLoggedInode(m.v, ino).entries > 0
 }
 
 // pinHolders returns the sessions and clients that have pinned an inode.
@@ -330,7 +336,7 @@ func (m *machine) dropHold(o *DropHold) OpResult {
 
 // free removes an inode that has neither a name nor a pin.
 func (m *machine) free(n *node) {
-	for _, kind := range []byte{keyInode, keyInline, keyXattrs} {
+	for _, kind := range []byte{keyInode, keyInline, keyXattrs, keyLostW} {
 		m.v.Delete(inoKey(kind, n.Ino))
 	}
 	if owner, ok := GetW(m.v, n.Ino); ok {

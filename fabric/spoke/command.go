@@ -14,7 +14,7 @@ import (
 // docs/internals/coherence.md.
 
 // commandSender sends commands on the session's slots, and applies their results to the cache. A command keeps its slot and
-// sequence number through all retries, and a namespace change never overtakes a deferred op.
+// sequence number through all retries, and a namespace change never overtakes a related deferred op.
 type commandSender struct {
 	*coherentState
 	markers *dirtyMarkers
@@ -23,12 +23,14 @@ type commandSender struct {
 }
 
 // runAtHub sends one op and returns its result, with the result's code as the error. When it returns, the node's other
-// observers have dropped what the op changed. Unknown means that the op may still take effect.
-func (cs *commandSender) runAtHub(ctx context.Context, op namespace.Op, skip fabric.Watcher) (namespace.OpResult, error) {
+// observers have dropped what the op changed. Unknown means that the op may still take effect. group is its Ordered, if any.
+func (cs *commandSender) runAtHub(
+	ctx context.Context, op namespace.Op, skip fabric.Watcher, group ...namespace.Op,
+) (namespace.OpResult, error) {
 	if err := cs.awaitLease(ctx); err != nil {
 		return namespace.OpResult{}, err
 	}
-	res, pending, err := cs.submit(ctx, cs.requesterOf(ctx), []namespace.Op{op}, func(res []namespace.OpResult) {
+	res, pending, err := cs.submit(ctx, cs.requesterOf(ctx), append([]namespace.Op{op}, group...), func(res []namespace.OpResult) {
 		cs.finishOp(cs.ctx, op, &res[0], 0) // the caller's own front end has not seen the result either
 	})
 	if pending {
@@ -88,7 +90,7 @@ func (cs *commandSender) sendOps(ctx context.Context, ops ...namespace.Op) ([]na
 
 // submit sends ops as one command and retries until the outcome is known or the session ends. If ctx ends after the
 // command was handed over, pending is true, and late receives the results if it takes effect after all. A command with a
-// requester has one op, and is withdrawn when the requester goes.
+// requester makes one change, and is withdrawn when the requester goes.
 func (cs *commandSender) submit(
 	ctx context.Context, by *requester, ops []namespace.Op, late func([]namespace.OpResult),
 ) (res []namespace.OpResult, pending bool, err error) {
@@ -142,12 +144,12 @@ func (cs *commandSender) submitIn(
 	}
 }
 
-// sendOnPublishSlot sends op on the publish slot of ino, which keeps the publishes of one file in order.
-func (cs *commandSender) sendOnPublishSlot(ss *session, ino fabric.Ino, op namespace.Op) (namespace.OpResult, error) {
+// sendOnPublishSlot sends ops on the publish slot of ino, which keeps the publishes of one file in order. It returns the first result.
+func (cs *commandSender) sendOnPublishSlot(ss *session, ino fabric.Ino, ops ...namespace.Op) (namespace.OpResult, error) {
 	i := uint64(ino) * 0x9e3779b97f4a7c15 >> 32 % publishSlots // hashed, because inode numbers may have any stride
 	ss.slots.publish[i].Lock()
 	defer ss.slots.publish[i].Unlock()
-	res, err := cs.send(ss, nil, uint16(changeSlots+i), []namespace.Op{op})
+	res, err := cs.send(ss, nil, uint16(changeSlots+i), ops)
 	if err != nil {
 		return namespace.OpResult{}, err
 	}
@@ -163,8 +165,7 @@ func (ss *session) command(slot uint16, ops []namespace.Op) namespace.Command {
 	}
 }
 
-// send sends a command and applies its result to the cache. On a change slot it first waits for all earlier deferred
-// ops.
+// send sends a command and applies its result to the cache. On a change slot it first waits for earlier deferred ops.
 func (cs *commandSender) send(ss *session, by *requester, slot uint16, ops []namespace.Op) ([]namespace.OpResult, error) {
 	err := cs.markers.syncJournalBefore(ops)
 	if err != nil {
@@ -173,7 +174,7 @@ func (cs *commandSender) send(ss *session, by *requester, slot uint16, ops []nam
 	cs.mu.Lock()
 	t := cs.inflight.begin(ops, cs.meta.dirs)
 	if slot < changeSlots {
-		err = cs.awaitDeferredLocked(ss.ctx, cs.deferred.tail)
+		err = cs.awaitDeferredLocked(ss.ctx, cs.beforeCommand(ops, &t))
 	}
 	cs.mu.Unlock()
 	if err == nil && by.gone() {

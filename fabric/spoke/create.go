@@ -77,18 +77,22 @@ func (df *deferrer) listForCreates(dir fabric.Ino) {
 // run executes a namespace op. It defers the op if it can, and sends it to the hub otherwise.
 func (v *view) run(ctx context.Context, op namespace.Op) (namespace.OpResult, error) {
 	s := v.s
+	c, err := v.beginChange(ctx, op)
+	if err != nil {
+		return namespace.OpResult{}, err
+	}
 	if !v.mayDefer() {
-		return s.commands.runAtHub(ctx, op, v.who.From)
+		return c.runAtHub(ctx, op)
 	}
 	s.mu.Lock()
-	r, ok, err := v.tryDeferLocked(ctx, op)
+	r, ok, err := v.tryDeferLocked(ctx, op, c)
 	conflicts := s.deferred.conflicts
 	s.mu.Unlock()
 	switch {
 	case err != nil:
 		return r, err
 	case !ok:
-		return s.commands.runAtHub(ctx, op, v.who.From)
+		return c.runAtHub(ctx, op)
 	}
 	if err = s.commands.finishOp(ctx, op, &r, v.who.From); err != nil || v.who.Commit != fabric.CommitReply {
 		return r, err

@@ -9,6 +9,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 )
 
 // A deferred op is a change of names or attributes that the node applies to its cache, journals and acknowledges by
@@ -29,7 +30,9 @@ type deferrer struct {
 	delegated  map[fabric.Ino]fabric.Instant // directories under W, and when W was last needed
 	inodeQuota inodeQuotas
 	removals   removalRun
-	early      []*earlyPublish
+	staged     map[fabric.Ino]*stagedPublish
+	unloaded   map[fabric.Ino]*file // recovered files that replayed ops promise
+	window     order.Window
 	requests   recent[requestKey, bool] // NFS requests seen recently
 	began      fabric.Instant           // when serving began; the hub had all ops of earlier processes by then
 }
@@ -56,7 +59,7 @@ func (v *view) mayDefer() bool {
 
 // tryDeferLocked waits for what op needs and defers it. ok is false if the op must go to the hub instead. It releases
 // s.mu while it waits.
-func (v *view) tryDeferLocked(ctx context.Context, op namespace.Op) (r namespace.OpResult, ok bool, err error) {
+func (v *view) tryDeferLocked(ctx context.Context, op namespace.Op, c *change) (r namespace.OpResult, ok bool, err error) {
 	s := v.s
 	b := &v.s.deferred
 	if s.deferrer.mayBeRetransmissionLocked(op) {
@@ -71,8 +74,11 @@ func (v *view) tryDeferLocked(ctx context.Context, op namespace.Op) (r namespace
 	if v.who.Commit == fabric.CommitSync {
 		s.deferrer.prepareRemovalLocked(ctx, op, &v.who)
 	}
-	if !s.deferrer.deferrableLocked(op) {
+	if len(c.Follows) > maxFollowed || s.deferrer.stalledLocked() || !s.deferrer.deferrableLocked(op) {
 		return r, false, nil
+	}
+	if err := s.awaitDeferredLocked(ctx, s.deferrer.mustLeaveBeforeLocked(op)); err != nil {
+		return r, false, err
 	}
 	ss := s.sess
 	credit := s.deferrer.inodeQuotaForLocked(op)
@@ -97,8 +103,38 @@ func (v *view) tryDeferLocked(ctx context.Context, op namespace.Op) (r namespace
 	if err := s.commands.checkNotLostHolder(ctx); err != nil {
 		return r, false, err
 	}
-	r, ok = v.deferOpLocked(op)
+	parking := func(file order.Version) bool { return s.dirty[file.Ino] != nil && s.dirty[file.Ino].file.parking }
+	if c.lostItsReason() || slices.ContainsFunc(c.Follows, parking) || s.deferrer.mustLeaveBeforeLocked(op) != 0 {
+		return r, false, nil
+	}
+	r, ok = v.deferOpLocked(op, c.Rule)
 	return r, ok, nil
+}
+
+// stalledLocked reports whether the oldest op has waited for an upload for longer than a bundle may take. Other writers' ops
+// would be stuck behind it.
+func (df *deferrer) stalledLocked() bool {
+	q := &df.deferred
+	return len(q.ops) > 0 && q.ops[0].rule.Waits() && df.deps.Boot().Sub(q.ops[0].since) > 30*df.cfg.Quiet
+}
+
+// mustLeaveBeforeLocked returns the newest queued op that must reach the hub before a deferrable op may join the queue, or 0. The
+// op must neither discard a file that queued ops follow, nor tie too many of them together.
+func (df *deferrer) mustLeaveBeforeLocked(op namespace.Op) (seq uint64) {
+	q := &df.deferred
+	touched := namespace.FootprintOf(op)
+	if touched.Holders != nil {
+		if n := df.dirty[touched.Entries[len(touched.Entries)-1].Expect.Ino]; n != nil && n.state.Nlink == 1 {
+			seq = q.lastFollower(n.ino)
+		}
+	}
+	subjects := namespace.Subjects(op)
+	if _, ok := q.tie(subjects); !ok {
+		for _, ino := range subjects {
+			seq = max(seq, q.lastFollower(ino))
+		}
+	}
+	return seq
 }
 
 // inflightWait bounds awaitInflightLocked, because a command may itself be waiting for another site.
@@ -168,7 +204,7 @@ func (df *deferrer) ownsFileLocked(ino fabric.Ino) bool {
 }
 
 // deferOpLocked journals a deferrable op, applies it to the cache and queues it, all in one critical section.
-func (v *view) deferOpLocked(op namespace.Op) (r namespace.OpResult, ok bool) {
+func (v *view) deferOpLocked(op namespace.Op, rule order.Rule) (r namespace.OpResult, ok bool) {
 	s := v.s
 	ss := v.s.sess
 	now := v.s.deps.Boot()
@@ -182,18 +218,14 @@ func (v *view) deferOpLocked(op namespace.Op) (r namespace.OpResult, ok bool) {
 	step := namespace.DeferredOp{Number: ss.inoRange.next, At: s.clock.next(), Op: op, Marked: covered}
 	if n := s.meta.inodes[step.Target()]; n != nil {
 		step.Base = n.state.Iver
-		step.Open = n.opens > 0
+		step.Open = n.opens > 0 || s.closed.Keeps(n.ino)
 	}
 	scene, dirs := s.meta.localView(op)
 	if r = scene.Predict(&step); r.Code != fabric.OK {
 		return r, v.who.Op == [16]byte{} // a retransmission may have succeeded before, which only the hub knows
 	}
-	data := namespace.AppendStep(nil, &step)
-	lockedIn := s.locks.tagLocked()
-	history := ss.link.Info.History
-	head := journal.Record{Type: journal.Step, Len: int64(len(data)), LockedIn: lockedIn, History: history}
-	place, seq, err := s.journal.Append(head, data)
-	if err != nil {
+	p := queuedOp{DeferredOp: step, since: now, quota: credit, rule: rule, lockedIn: s.locks.tagLocked(), history: ss.link.Info.History}
+	if v.enqueueLocked(p) != nil {
 		return r, false // sending it to the hub needs no journal space
 	}
 	ss.inoRange.next++
@@ -201,13 +233,6 @@ func (v *view) deferOpLocked(op namespace.Op) (r namespace.OpResult, ok bool) {
 	if credit != nil {
 		credit.left--
 		credit.unsent++
-	}
-	p := queuedOp{
-		DeferredOp: step, record: record{seq, place}, bytes: len(data), since: now, quota: credit, lockedIn: lockedIn, history: history,
-	}
-	s.deferred.push(p)
-	if !covered {
-		s.deferred.unprotected = seq
 	}
 	if m, ok := op.(*namespace.Make); ok {
 		s.meta.inodes[m.Dir].creates.deferred++
@@ -222,6 +247,38 @@ func (v *view) deferOpLocked(op namespace.Op) (r namespace.OpResult, ok bool) {
 		s.deferrer.forgetRemovedLocked(s.meta.inodes[r.Lost.Ino])
 	}
 	return r, true
+}
+
+// enqueueLocked adds an op to the journal and the queue, and starts the uploads that it waits for.
+func (v *view) enqueueLocked(p queuedOp) (err error) {
+	s := v.s
+	q := &s.deferred
+	p.rule.Follows = slices.DeleteFunc(slices.Clone(p.rule.Follows), func(file order.Version) bool {
+		return !s.deferrer.followedFileLocked(file.Ino).lacks(file)
+	})
+	step := namespace.AppendStep(nil, &p.DeferredOp)
+	data := p.rule.Append(step)
+	p.bytes = len(data)
+	head := journal.Record{Type: journal.Step, Len: int64(len(data)), LockedIn: p.lockedIn, History: p.history}
+	head.Off = int64(len(data) - len(step))
+	if p.place, p.seq, err = s.journal.Append(head, data); err != nil {
+		return err
+	}
+	if first, _ := q.tie(namespace.Subjects(p.Op)); first != 0 {
+		q.tied = span{first, p.seq}
+	}
+	p.skip = len(q.ops) > 0 && q.ops[len(q.ops)-1].skip
+	q.push(p)
+	s.closed.Follow(v.writer(), p.rule.Follows, p.seq)
+	if !p.Marked || slices.ContainsFunc(p.rule.Follows, func(file order.Version) bool { return !s.markers.hasLocked(file.Ino) }) {
+		q.unprotected = p.seq
+	}
+	if p.rule.Waits() {
+		for _, file := range p.rule.Follows {
+			s.flushFollowedLocked(file)
+		}
+	}
+	return nil
 }
 
 // sameQuotaTree reports whether cached inodes all count against the same quota, or all against none.

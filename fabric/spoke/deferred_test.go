@@ -220,7 +220,7 @@ func TestStepsOutliveProcessAndSession(t *testing.T) {
 				want := "{}"
 				if arrived {
 					time.Sleep(rtt * 5 / 4) // lingered, and there; the answer is in flight
-					want = "{0: 1:}"
+					want = "{0:d/0 1:d/1}"
 				}
 				a.Sever()
 				a.unpack("d/sub", 1)
@@ -254,10 +254,10 @@ func TestStepsThatMeetAConflictLoseNothing(t *testing.T) {
 		b.sees(namespace.ParkName, "<not exist>")
 		back()
 		for _, s := range []*farSite{a, b} {
-			s.sees("d", "{alone:a linked:b made:b removed:ab renamed:b tmp:renamed tree:b}")
-			s.sees(namespace.ParkName, "{linked made {0:d/tree/0}}")
+			s.sees("d", "{linked:b made:b removed:ab renamed:b tree:b}")
+			s.sees(namespace.ParkName, "{   a linked linked made renamed {0:d/tree/0}}") // three empty notes of what was skipped
 		}
-		if n := a.Status().Parked; n != 5 {
+		if n := a.Status().Parked; n != 9 {
 			t.Errorf("%d conflicts counted", n)
 		}
 	})

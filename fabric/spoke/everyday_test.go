@@ -156,9 +156,7 @@ func TestALateRemovalSparesWhatAnotherSiteHasWritten(t *testing.T) {
 		b.sync(b.add(files[4], " and more"))
 		back()
 		b.sees(files[4], "text and more")
-		if left := b.entries("tree/0"); len(left) != 1 {
-			t.Errorf("left: %v", left)
-		}
+		b.sees("tree/0", "{4:text and more 5:text}") // the removal after the conflict is skipped too
 	})
 }
 

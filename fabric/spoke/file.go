@@ -14,6 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 )
 
 // file is the write state of a file: the changes that the hub does not have yet, over the content that it has. It
@@ -28,6 +29,8 @@ type file struct {
 	uploaded atomic.Int64 // bytes that the flush in progress has uploaded
 	waiters  atomic.Int32 // callers waiting for the flush in progress
 	parking  bool         // its content is being parked or may be, and writers wait; Spoke.mu guards it
+
+	followed order.Version // what flushFollowedLocked is flushing, if anything; Spoke.mu guards it
 
 	identity      identity // as of its last base note; Spoke.mu guards it
 	unwrittenNote atomic.Pointer[encodedNote]
@@ -292,6 +295,7 @@ func (f *file) discard() {
 	for _, r := range f.records {
 		f.s.releaseRecord(r.place)
 	}
+	f.s.closed.Settle(f.ino, f.seq)
 	f.records = nil
 	f.overlay = nil
 	f.dirty = false

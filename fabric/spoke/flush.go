@@ -17,13 +17,14 @@ import (
 
 // flusher holds what the background flushes share.
 type flusher struct {
-	kick     chan struct{} // wakes runFlusher; capacity 1
-	chunking chan struct{} // semaphore for files that are being cut into chunks
-	inlining chan struct{} // semaphore for files small enough to travel in their publish
-	batcher  *content.Batcher
-	stored   atomic.Int64 // batches of blobs that the hub has accepted; a measure of progress
-	refused  atomic.Bool  // the latest flush has failed, and not because of an outage
-	followed atomic.Int64 // unpublished bytes that the hub has accepted from flushes while they followed a writer
+	kick      chan struct{} // wakes runFlusher; capacity 1
+	chunking  chan struct{} // semaphore for files that are being cut into chunks
+	inlining  chan struct{} // semaphore for files small enough to travel in their publish
+	following chan struct{} // like chunking, for files that changes wait for
+	batcher   *content.Batcher
+	stored    atomic.Int64 // batches of blobs that the hub has accepted; a measure of progress
+	refused   atomic.Bool  // the latest flush has failed, and not because of an outage
+	followed  atomic.Int64 // unpublished bytes that the hub has accepted from flushes while they followed a writer
 }
 
 func (f *flusher) wake() {
@@ -59,18 +60,22 @@ func (s *Spoke) runFlusher() {
 			return
 		}
 		s.quota.releaseIdle()
+		for _, ino := range s.closed.TakeReleased() {
+			s.commands.releaseOrphan(ino)
+		}
 		now := s.deps.Boot()
 		s.mu.Lock()
 		var due []*file
 		pause := pauseAfterScan(len(s.dirty))
 		for _, n := range s.dirty {
-			if n.file.flushDue(now, s.cfg.Linger, s.deferred.lastOf[n.ino] == 0) {
+			if n.file.followed.Seq == 0 && n.file.flushDue(now, s.cfg.Linger, s.deferred.lastOf[n.ino] == 0) &&
+				(n.file.inline() || !s.closed.Postpones(n.ino)) {
 				due = append(due, n.file)
 			}
 		}
 		s.mu.Unlock()
 		for _, f := range due {
-			if !f.flush.TryLock() {
+			if f.flush.Held() {
 				continue // it is being flushed
 			}
 			sem := s.flusher.chunking
@@ -79,10 +84,13 @@ func (s *Spoke) runFlusher() {
 			}
 			select {
 			case sem <- struct{}{}:
-				s.workers.Go(func() { s.flushInBackground(f, sem) })
 			case <-s.ctx.Done():
-				f.flush.Unlock()
 				return
+			}
+			if f.flush.TryLock() { // only now, or whoever waits for the file would wait for the slot
+				s.workers.Go(func() { s.flushInBackground(f, sem) })
+			} else {
+				<-sem
 			}
 		}
 		if pause > 0 {
@@ -121,7 +129,8 @@ func (s *Spoke) flushInBackground(f *file, sem chan struct{}) {
 		release() // other files may be chunked meanwhile
 		return b.Wait(ctx)
 	}
-	if err := s.flushVersion(s.ctx, f, putBatched, streaming); err != nil && s.ctx.Err() == nil {
+	mode := flushMode{store: putBatched, grows: streaming, freeSlot: release}
+	if err := s.flushVersion(s.ctx, f, mode); err != nil && s.ctx.Err() == nil {
 		s.deps.Slog.Warn("flush failed; will retry", "ino", f.ino, "err", err)
 		sleep(s.ctx, 200*time.Millisecond)
 	}
@@ -148,7 +157,11 @@ func (s *Spoke) flushFile(ctx context.Context, f *file) error {
 		return err
 	}
 	defer f.flush.Unlock()
-	return s.flushVersion(ctx, f, s.putNow, false)
+	return s.flushVersion(ctx, f, s.awaitedFlush())
+}
+
+func (s *Spoke) awaitedFlush() flushMode {
+	return flushMode{store: s.putNow, awaited: true, freeSlot: func() {}}
 }
 
 // lockFlush locks f.flush. If a background flush holds it, that flush stops waiting for other files to share its
@@ -160,12 +173,26 @@ func (s *Spoke) lockFlush(ctx context.Context, f *file) error {
 	f.waiters.Add(1)
 	defer f.waiters.Add(-1)
 	s.flusher.batcher.Flush()
+	s.mu.Lock()
+	s.deferred.expedite(s.deferred.lastOf[f.ino])
+	s.mu.Unlock()
 	return f.flush.Acquire(ctx)
 }
 
-// flushVersion uploads and publishes the file's current content and, with follow, what is appended meanwhile. The
-// caller holds f.flush.
-func (s *Spoke) flushVersion(ctx context.Context, f *file, store content.Putter, follow bool) (err error) {
+// flushVersion uploads and publishes the file's current content. The caller holds f.flush.
+func (s *Spoke) flushVersion(ctx context.Context, f *file, mode flushMode) error {
+	for {
+		err := s.tryFlush(ctx, f, mode)
+		if code := fabric.CodeOf(err); code == fabric.Quota || code == fabric.NoSpace {
+			s.loseFile(f.ino) // otherwise the removals that would make room could never reach the hub
+		}
+		if !errors.Is(err, errOutdated) {
+			return err
+		}
+	}
+}
+
+func (s *Spoke) tryFlush(ctx context.Context, f *file, mode flushMode) (err error) {
 	ss, err := s.session(ctx)
 	if err != nil {
 		return err
@@ -183,7 +210,7 @@ func (s *Spoke) flushVersion(ctx context.Context, f *file, store content.Putter,
 		return nil
 	}
 	defer func() { s.flusher.noteOutcome(err) }()
-	snap := &flushSnapshot{f: f}
+	snap := &flushSnapshot{flushMode: mode, f: f}
 	snap.takeLocked(right&rights.W != 0)
 	f.uploaded.Store(0)
 	uploading, endUpload := context.WithCancelCause(ctx)
@@ -191,11 +218,12 @@ func (s *Spoke) flushVersion(ctx context.Context, f *file, store content.Putter,
 	f.endUpload = endUpload
 	doubtful := moved || f.outlivedLockLocked(ss)
 	f.mu.Unlock()
-	if follow {
-		store = snap.follow(ss, store)
+	if mode.grows {
+		snap.store = snap.follow(ss, mode.store)
 		defer snap.endFollowing()
 	}
 	if doubtful {
+		mode.freeSlot()
 		ours, err := s.commands.hubHasMarker(ctx, f.ino)
 		if err != nil {
 			return err
@@ -205,10 +233,8 @@ func (s *Spoke) flushVersion(ctx context.Context, f *file, store content.Putter,
 		}
 	}
 
-	res, err := s.uploadAndPublish(uploading, ss, &snap.version, &snap.op, store, func(a fabric.Attr) {
-		s.finishPublish(f, &snap.op, a, snap.seq)
-		s.quota.settle(f, a.Used-snap.version.Base.Used)
-	})
+	res, err := s.uploadAndPublish(uploading, ss, snap)
+	mode.freeSlot()
 	if err != nil && errors.Is(context.Cause(uploading), errDiscarded) {
 		return nil
 	}
@@ -227,22 +253,22 @@ func (s *Spoke) flushVersion(ctx context.Context, f *file, store content.Putter,
 // publishTries bounds how often a publish is repeated because its root was no longer pinned.
 const publishTries = 10
 
-// uploadAndPublish uploads a version and publishes it with op. Two files that get the same content at once share the
-// pin of its root, and the first publish ends that pin, so the second must upload again. If the hub accepts the
-// publish, taken is called before any further deferred op touches the file.
-func (s *Spoke) uploadAndPublish(
-	ctx context.Context, ss *session, v *content.Version, op *namespace.Publish, store content.Putter, taken func(fabric.Attr),
-) (res namespace.OpResult, err error) {
+// uploadAndPublish uploads a snapshot and publishes it. Two files that get the same content at once share the pin of its
+// root, and the first publish ends that pin, so the second must upload again.
+func (s *Spoke) uploadAndPublish(ctx context.Context, ss *session, snap *flushSnapshot) (res namespace.OpResult, err error) {
+	op := &snap.op
+	taken := func(a fabric.Attr) {
+		s.finishPublish(snap.f, op, a, snap.seq)
+		s.quota.settle(snap.f, a.Used-snap.version.Base.Used)
+	}
 	for range publishTries {
-		if op.Content, err = s.upload(ctx, v, store); err != nil {
+		if op.Content, err = s.upload(ctx, &snap.version, snap.store); err != nil {
 			return res, &fabric.Error{Op: "flush", Ino: op.Ino, Code: storageCode(err), Err: err}
 		}
-		done := s.beginPublish(op.Ino)
-		res, err = s.deferrer.publish(ctx, ss, op)
-		if err == nil && res.Code == fabric.OK {
-			taken(res.Attr)
+		res, err = s.deferrer.publish(ctx, ss, snap, taken)
+		for err == nil && res.Code == fabric.Unavailable { // another part of its batch has failed
+			res, err = s.deferrer.publish(ctx, ss, snap, taken)
 		}
-		done()
 		if err != nil || res.Code != fabric.Invalid || op.Content.Root.IsZero() {
 			break
 		}
@@ -266,6 +292,7 @@ func (s *Spoke) finishPublish(f *file, op *namespace.Publish, a fabric.Attr, seq
 	f.hubIver = max(f.hubIver, a.Iver)
 	f.lockLost = f.lockLost && f.seq > seq
 	f.overlay.DropThrough(seq)
+	s.closed.Settle(f.ino, seq)
 	f.killPriv, f.urgent = f.killPriv && f.killPrivSeq > seq, false
 	kept := f.records[:0]
 	for _, r := range f.records {
@@ -313,6 +340,7 @@ func withoutContentXattr(x []namespace.Xattr) []namespace.Xattr {
 func (s *Spoke) handleRefusedPublish(f *file, code fabric.Code) error {
 	if code == fabric.Stale && !f.hasSyncedData() {
 		s.mu.Lock()
+		s.loseFileLocked(f.ino)
 		delete(s.dirty, f.ino)
 		s.mu.Unlock()
 		f.discard()

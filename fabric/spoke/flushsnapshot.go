@@ -12,8 +12,18 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
+// flushMode says how a flush runs.
+type flushMode struct {
+	store   content.Putter
+	grows   bool // it takes in what is appended meanwhile
+	awaited bool // a caller waits for it
+	// freeSlot lets another background flush start. It must be called before a wait for deferred ops, which may wait for that flush.
+	freeSlot func()
+}
+
 // flushSnapshot is the state of a file that one flush uploads and publishes.
 type flushSnapshot struct {
+	flushMode
 	f       *file
 	version content.Version
 	op      namespace.Publish

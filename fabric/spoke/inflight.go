@@ -18,6 +18,7 @@ type inflight struct {
 	closes        map[fabric.Ino]int // reports that the file is no longer open here
 	invalidations map[fabric.Ino]int // observer invalidations that an ack waits for
 	acks          map[fabric.Ino]int // acks that give up all rights to a file that is open here
+	promises      map[fabric.Ino]int
 	// The remaining fields only prevent deferring.
 	publishes    map[fabric.Ino]int
 	unlinks      int    // commands that remove a name; only the hub knows of which inode
@@ -26,7 +27,7 @@ type inflight struct {
 
 func newInflight() inflight {
 	return inflight{names: map[entryName]int{}, dirs: map[fabric.Ino]int{}, attrs: map[fabric.Ino]int{}, closes: map[fabric.Ino]int{},
-		invalidations: map[fabric.Ino]int{}, acks: map[fabric.Ino]int{}, publishes: map[fabric.Ino]int{}}
+		invalidations: map[fabric.Ino]int{}, acks: map[fabric.Ino]int{}, publishes: map[fabric.Ino]int{}, promises: map[fabric.Ino]int{}}
 }
 
 // count adds by to the counts of everything that a command may change.
@@ -104,10 +105,8 @@ func (f *inflight) conflictsWith(op namespace.Op) bool {
 	})
 }
 
-// beginPublish prevents new deferred ops on a file until done is called.
-func (s *coherentState) beginPublish(ino fabric.Ino) (done func()) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+// beginPublishLocked prevents new deferred ops on a file until done is called, without s.mu.
+func (s *coherentState) beginPublishLocked(ino fabric.Ino) (done func()) {
 	addCount(s.inflight.publishes, ino, 1)
 	s.inflight.begun++
 	return func() {
@@ -115,6 +114,9 @@ func (s *coherentState) beginPublish(ino fabric.Ino) (done func()) {
 		defer s.mu.Unlock()
 		addCount(s.inflight.publishes, ino, -1)
 		s.inflight.ended++
+		if s.deferred.lastFollower(ino) != 0 {
+			s.deferred.wake()
+		}
 		s.broadcastLocked()
 	}
 }

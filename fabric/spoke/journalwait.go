@@ -3,6 +3,7 @@ package spoke
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/spokefs/spokefs/cache/journal"
@@ -18,6 +19,11 @@ type journalWait struct {
 	progressed   time.Time
 	drainable    time.Time // when a flush could last be expected to free space
 	live, stored int64     // unpublished bytes and uploaded batches at the last check
+}
+
+// isRefusedFlush reports whether a flush has failed for another reason than an outage, a lost session or a conflict.
+func isRefusedFlush(err error) bool {
+	return !slices.Contains([]fabric.Code{fabric.OK, fabric.Unavailable, fabric.Unknown, fabric.Canceled, fabric.Fenced}, storageCode(err))
 }
 
 // noteOutcome records whether a flush was refused. An outage is no refusal, and neither is the loss of a session.

@@ -240,7 +240,7 @@ func (l *listing) fetch(ctx context.Context) ([]fabric.Entry, error) {
 		n *= laterPages
 	}
 	a, err := callHub(ctx, l.r, func(ctx context.Context, ss *session) (answer, error) {
-		grants, page, eof, err := ss.link.Hub.List(ctx, l.dir, l.pos, n)
+		grants, page, eof, err := currentHub{s, ss}.List(ctx, l.dir, l.pos, n)
 		return answer{page, eof, ss, grants}, err
 	})
 	if err != nil {

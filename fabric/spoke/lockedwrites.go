@@ -11,7 +11,6 @@ import (
 
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
 	"github.com/spokefs/spokefs/internal/base/caller"
 )
@@ -57,38 +56,6 @@ func (f *file) outlivedLock(ss *session) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.outlivedLockLocked(ss)
-}
-
-// inSession returns the op as a session sends it. One that has outlived its lock, or that may replace a file with lost
-// content, is made to conflict. The hub then parks the name that it adds and skips anything else.
-func (p *queuedOp) inSession(ss *session) namespace.DeferredOp {
-	step := p.DeferredOp
-	outlivedLock := p.lockedIn != 0 && p.lockedIn != ss.tag() && !step.Marked
-	if !outlivedLock && !p.replacesAfterRestore(ss) {
-		return step
-	}
-	nowhere := fabric.Ino(step.Number) // no inode has this number before the op
-	switch op := step.Op.(type) {
-	case *namespace.Make:
-		changed := *op
-		changed.Dir = nowhere
-		step.Op = &changed
-	case *namespace.Link:
-		changed := *op
-		changed.Dir = nowhere
-		step.Op = &changed
-	case *namespace.Rename:
-		changed := *op
-		changed.From = nowhere
-		step.Op = &changed
-	case *namespace.Remove:
-		changed := *op
-		changed.Dir = nowhere
-		step.Op = &changed
-	case *namespace.SetAttr:
-		step.Base = 0 // no inode has this version
-	}
-	return step
 }
 
 // publishLockedWrites must be called before an owner gives up l's range of a file. If it has that exclusively, the call

@@ -180,7 +180,7 @@ func (r resolver) lookupAtHub(ctx context.Context, dir fabric.Ino, path []string
 		s.mu.Lock()
 		asked := s.meta.replies
 		s.mu.Unlock()
-		grants, found, err := ss.link.Hub.Lookup(ctx, dir, path, want)
+		grants, found, err := currentHub{s, ss}.Lookup(ctx, dir, path, want)
 		if err == nil && len(found) == 0 {
 			err = fabric.Internal
 		}

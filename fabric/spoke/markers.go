@@ -159,13 +159,18 @@ func (dm *dirtyMarkers) requestsLocked(ss *session) (ops []namespace.Op) {
 func (dm *dirtyMarkers) applySetLocked(ss *session, inos []fabric.Ino, ok bool) {
 	ss.toMark = ss.toMark[len(inos):]
 	for _, ino := range inos {
-		switch m := dm.byIno[ino]; {
-		case m.stateIn(ss) != markerRequested:
-		case ok:
-			m.state = markerLogged
-		default:
-			m.state = markerUnknown
-		}
+		dm.noteSetLocked(ss, ino, ok)
+	}
+}
+
+// noteSetLocked records whether the hub has logged a requested marker.
+func (dm *dirtyMarkers) noteSetLocked(ss *session, ino fabric.Ino, ok bool) {
+	switch m := dm.byIno[ino]; {
+	case m.stateIn(ss) != markerRequested:
+	case ok:
+		m.state = markerLogged
+	default:
+		m.state = markerUnknown
 	}
 }
 
@@ -187,6 +192,8 @@ func (dm *dirtyMarkers) syncJournalBefore(ops []namespace.Op) error {
 		switch o := op.(type) {
 		case *namespace.MarkDirty, *namespace.MarkClean:
 			return true
+		case *namespace.Ordered:
+			return len(o.Promises) > 0
 		case *namespace.Publish:
 			return dm.byIno[o.Ino] != nil
 		case *namespace.Clone:

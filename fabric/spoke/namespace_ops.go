@@ -31,6 +31,13 @@ func (v *view) Replace(ctx context.Context, ino, dir fabric.Ino, name string, co
 	if err := v.s.syncFile(ctx, ino); err != nil {
 		return fabric.Attr{}, fabric.Change{}, err
 	}
+	if v.who.Commit == fabric.CommitSync { // a mount links a temporary file in this way
+		c := v.newChange(0)
+		c.UndoLog = 0 // it has waited for one upload already
+		if err := c.awaitTurn(ctx); err != nil {
+			return fabric.Attr{}, fabric.Change{}, err
+		}
+	}
 	op := &namespace.Replace{Ino: ino, Dir: dir, Name: strings.Clone(name), Cond: cond, Who: v.who}
 	r, err := v.s.commands.runAtHub(ctx, op, v.who.From)
 	return v.s.resultAttr(&r), r.Dir, err

@@ -201,6 +201,7 @@ func (h *handle) Close(context.Context) error {
 		return fabric.Invalid
 	}
 	s := h.s
+	h.Finish()
 	h.prealloc.release(fabric.MaxFileSize)
 	s.prefetch.Observe(&prefetch.Access{Op: prefetch.Close, Stream: h.access.Stream, Ino: h.ino})
 	s.mu.Lock()

@@ -18,13 +18,13 @@ func (cs *commandSender) releaseOrphan(ino fabric.Ino) {
 	}
 }
 
-// forgetOrphan drops the state of a pinned orphan, unless it is open or waits for Replace. If it returns true, the
-// caller must call unpinOrphan.
+// forgetOrphan drops the state of a pinned orphan, unless it is open, or waits for Replace or for its upload. If it returns
+// true, the caller must call unpinOrphan.
 func (cs *commandSender) forgetOrphan(ino fabric.Ino) bool {
 	cs.mu.Lock()
 	n := cs.meta.inodes[ino]
 	var f *file
-	free := ino != 0 && n != nil && n.orphanPinned && n.opens == 0 && !n.tmpfile
+	free := ino != 0 && n != nil && n.orphanPinned && n.opens == 0 && !n.tmpfile && !cs.closed.Keeps(ino)
 	if free {
 		n.orphanPinned, n.stateValid = false, false // later requests must ask the hub
 		delete(cs.dirty, ino)

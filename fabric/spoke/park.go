@@ -32,6 +32,7 @@ type parker struct {
 func (pk *parker) park(ctx context.Context, f *file) error {
 	pk.setParking(f, true)
 	defer pk.setParking(f, false)
+	pk.loseFile(f.ino)
 	f.waitForWrites()
 	dir, dirName, err := pk.parkDir(ctx)
 	if err != nil {
@@ -67,6 +68,7 @@ func (pk *parker) park(ctx context.Context, f *file) error {
 	}
 	pk.restoreAccess(ss, res.Attr.Ino, access)
 	pk.mu.Lock()
+	pk.loseFileLocked(f.ino) // again, for the changes that have begun meanwhile
 	pk.parked++
 	pk.verifier++
 	delete(pk.dirty, f.ino)

@@ -21,14 +21,14 @@ func TestNamesThatTheHubParksKeepTheirPath(t *testing.T) {
 			b.sync(b.add("top/d/"+name, "b"))
 		}
 		back()
-		b.sees(parkname.First, "{a a {}}")
+		b.sees(parkname.First, "{a a a a {}}")
 		var paths []string
 		for _, ino := range inos {
 			path := make([]byte, 100)
 			n, _ := b.fs().Xattr(t.Context(), ino, parkname.PathXattr, path)
 			paths = append(paths, string(path[:n]))
 		}
-		if !slices.Equal(paths, []string{"/top/d/file", "/top/d/tree", "/top/d/link", ""}) {
+		if !slices.Equal(paths, []string{"/top/d/file", "/top/d/tree", "/top/d/link", "/top/d/alone"}) {
 			t.Errorf("the paths are %q", paths)
 		}
 	})

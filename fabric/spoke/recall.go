@@ -155,7 +155,7 @@ func (rc *recaller) giveBack(ss *session, g rights.Give) {
 	if g.Had&rights.W != 0 {
 		rc.stepLocked(ss, rights.Stopped{Ino: ino})
 		rc.mu.Unlock()
-		if rc.awaitDeferred(ss.ctx) != nil || !rc.flushForRecall(ss, g.Recall) {
+		if !rc.flushForRecall(ss, g.Recall) {
 			return
 		}
 		if g.Recall.Kind == rights.Shared {
@@ -240,14 +240,21 @@ func (rc *recaller) invalidateForRecallLocked(ss *session, ino fabric.Ino, keys 
 	return false
 }
 
-// flushForRecall flushes a file whose W accepts no more writes. It reports false if the session ends first.
+// flushForRecall sends the changes of an inode whose W accepts no more. It reports false if the session ends first.
 func (rc *recaller) flushForRecall(ss *session, r rights.Recall) bool {
 	rc.mu.Lock()
 	var f *file // read once, because parking replaces n.file
 	if n := rc.meta.inodes[r.Ino]; n != nil {
 		f = n.file
 	}
+	ops := rc.deferred.before(r.Ino)
 	rc.mu.Unlock()
+	done, stop := context.WithCancel(ss.ctx)
+	defer stop()
+	rc.workers.Go(func() { rc.reportProgress(done, ss, r, f, ops) })
+	if rc.awaitDeferredUpTo(ss.ctx, ops) != nil {
+		return false
+	}
 	if f != nil {
 		f.waitForWrites()
 	}
@@ -257,9 +264,6 @@ func (rc *recaller) flushForRecall(ss *session, r rights.Recall) bool {
 	if f == nil {
 		return true
 	}
-	done, stop := context.WithCancel(ss.ctx)
-	defer stop()
-	rc.workers.Go(func() { rc.reportProgress(done, ss, r, f) })
 	var pause time.Duration
 	for {
 		err := rc.flushFile(ss.ctx, f)
@@ -277,8 +281,8 @@ func (rc *recaller) flushForRecall(ss *session, r rights.Recall) bool {
 }
 
 // reportProgress tells the hub how much of a recalled file is left to flush, until ctx ends. A silent holder would lose
-// its session. Kept tells the hub whether the file is still being read here.
-func (rc *recaller) reportProgress(ctx context.Context, ss *session, r rights.Recall, f *file) {
+// its session. Kept tells the hub whether the file is still being read here. f may be nil, and ops is the last deferred op to send.
+func (rc *recaller) reportProgress(ctx context.Context, ss *session, r rights.Recall, f *file, ops uint64) {
 	t := time.NewTicker(rights.ReportEvery(ss.link.Lease.Length))
 	defer t.Stop()
 	shared := r.Kind == rights.Shared
@@ -290,13 +294,17 @@ func (rc *recaller) reportProgress(ctx context.Context, ss *session, r rights.Re
 		}
 		rc.mu.Lock()
 		taken := ss.rights.Taken(r.Ino)
+		left := rc.bytesBeforeLocked(ops)
 		rc.mu.Unlock()
 		if shared && taken { // the hub has escalated the recall, so reads must stop too
 			rc.observers.invalidate(ctx, []fabric.Key{{Kind: fabric.KeyPages, Ino: r.Ino}}, 0)
 			shared = false
 		}
-		ack := rights.Ack{Ino: r.Ino, Seq: r.Seq, Left: f.bytesLeft()}
-		if shared {
+		if f != nil {
+			left += f.bytesLeft()
+		}
+		ack := rights.Ack{Ino: r.Ino, Seq: r.Seq, Left: max(left, 1)}
+		if shared || f == nil { // a directory's entries are in use until the ack
 			ack.Kept = rights.R
 		}
 		if ctx.Err() == nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -29,20 +30,22 @@ type recoverer struct {
 	writes   writePath
 }
 
-// writePath is what the recoverer needs of write.go and flush.go.
+// writePath is what the recoverer needs of write.go, writeorder.go and flush.go.
 type writePath interface {
 	newFileLocked(n *inode) *file
 	openForWrite(ctx context.Context, ino fabric.Ino) (*inode, *file, error)
 	handleRefusedPublish(f *file, code fabric.Code) error
+	flushFollowedLocked(v order.Version)
+	awaitPublished(ctx context.Context, versions []order.Version) error
 }
 
 // replay recovers what an earlier process wrote and did not publish, before anything is served. If the session is the
 // same, it still has its W rights. We reclaim them before we listen for recalls, so other nodes get them only after the
 // publish. See "Restarts" in docs/internals/coherence.md.
 func (rv *recoverer) replay(ctx context.Context, ss *session, same bool) error {
-	todo, err := rv.readJournal()
+	ops, todo, err := rv.readJournal()
 	if err == nil {
-		err = rv.awaitDeferred(ctx)
+		todo, err = rv.replayOps(ctx, ops, todo)
 	}
 	if err == nil {
 		err = rv.replayMarkers(ctx, todo)
@@ -70,13 +73,16 @@ func (rv *recoverer) replay(ctx context.Context, ss *session, same bool) error {
 	return nil
 }
 
-// readJournal queues the journal's deferred ops and returns its unpublished writes by file.
-func (rv *recoverer) readJournal() (todo []*recoveredFile, err error) {
+// readJournal returns the journal's deferred ops, and its unpublished writes by file.
+func (rv *recoverer) readJournal() (ops []queuedOp, todo []*recoveredFile, err error) {
 	files := map[fabric.Ino]*recoveredFile{}
 	notes := rv.journal.TakeNotes()
 	err = rv.journal.Replay(func(r journal.Record, p journal.Place) error {
 		if r.Type == journal.Step {
-			return rv.deferrer.replayDeferredOp(r, p)
+			op, err := rv.readDeferredOp(r, p)
+			op.skip = string(notes[r.Seq]) == skipNote
+			ops = append(ops, op)
+			return err
 		}
 		u := files[r.Ino]
 		if r.Type == journal.Promised {
@@ -95,7 +101,7 @@ func (rv *recoverer) readJournal() (todo []*recoveredFile, err error) {
 		u.places = append(u.places, p)
 		return nil
 	})
-	return todo, err
+	return ops, todo, err
 }
 
 // reclaimTimeout bounds reclaimWriteRights. The hub grants a W that is still ours at once, and other nodes wait
@@ -196,6 +202,9 @@ func (rv *recoverer) resolveRecovered(ctx context.Context, u *recoveredFile) err
 	}
 	if ours {
 		rv.confirmBase(u.file)
+		if state.Nlink > 0 && rv.ordered() {
+			rv.closed.Recover(state.UID, order.Version{Ino: u.ino, Seq: u.file.lastSeq(), Bytes: u.file.bytesLeft()})
+		}
 		u.file.endReplay()
 		rv.flusher.wake()
 		return nil

@@ -60,8 +60,8 @@ func TestALateReplacementSparesWhatAnotherSiteHasWritten(t *testing.T) {
 		b.sync(b.add(files[6], " and more"))
 		back()
 		b.sees(files[6], "text and more")
-		b.sees(files[6]+".tmp", "new")
-		b.sees(files[7], "new")
+		b.sees(files[7], "text")
+		b.sees(".spokefs-parked", "{  new new}")
 	})
 }
 

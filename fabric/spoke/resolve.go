@@ -117,7 +117,7 @@ func (r resolver) acquireAll(ctx context.Context, wants []rights.Want) (all []na
 func (r resolver) acquireSome(ctx context.Context, wants []rights.Want) ([]namespace.Inode, error) {
 	s := r.s
 	return callHub(ctx, r, func(ctx context.Context, ss *session) ([]namespace.Inode, error) {
-		grants, states, err := ss.link.Hub.Acquire(ctx, wants)
+		grants, states, err := currentHub{s, ss}.Acquire(ctx, wants)
 		if err == nil && (len(states) == 0 || len(states) > len(wants) || len(grants) != len(states)) {
 			err = &fabric.Error{Op: "acquire", Code: fabric.Internal}
 		}

@@ -86,13 +86,6 @@ func (rv *recoverer) reconcileFile(ctx context.Context, f *file) error {
 // hub that was rolled back has given the number out again.
 func createdAfter(a *fabric.Attr, written fabric.Time) bool { return written != 0 && a.Btime > written }
 
-// replacesAfterRestore reports whether the op renames a file over another, at a hub that has since been restored. That hub
-// may have only a part of the new file, which must not take the place of a whole one.
-func (p *queuedOp) replacesAfterRestore(ss *session) bool {
-	rename, ok := p.Op.(*namespace.Rename)
-	return ok && rename.Dst.Ino != 0 && p.history != 0 && p.history != ss.link.Info.History
-}
-
 // markerSweep is the progress of clearing the dirty markers that a restore has brought back. The node has forgotten them, so
 // their files would be held for good.
 type markerSweep struct {

@@ -32,7 +32,7 @@ func (s *coherentState) applyResultLocked(ss *session, before map[fabric.Ino]*di
 		return
 	}
 	s.meta.replies++
-	for i, o := range ops {
+	for i, o := range ops[:min(len(ops), len(res.Ops))] { // a refusal has only one result
 		r := &res.Ops[i]
 		if r.Held {
 			s.meta.inode(r.Lost.Ino).orphanPinned = true
@@ -103,6 +103,9 @@ func (cs *commandSender) finishOp(ctx context.Context, op namespace.Op, r *names
 	cs.journalVersion(&r.Lost)
 	if r.Code == fabric.OK {
 		cs.observers.invalidateOp(ctx, op, r, skip)
+	}
+	if r.Lost.Ino != 0 && r.Lost.Nlink == 0 {
+		cs.closed.Remove(r.Lost.Ino)
 	}
 	cs.releaseOrphan(r.Lost.Ino)
 	if r.Code != fabric.OK {

@@ -76,7 +76,7 @@ func (sm *sessionManager) startSession(link Link, sent fabric.Instant) *session 
 	sm.mu.Lock()
 	sm.noteLeaseLocked()
 	sm.sess, sm.meta.sess = ss, ss
-	sm.deferred.unprotected = sm.deferred.tail
+	sm.inheritOpsLocked(ss)
 	sm.broadcastLocked()
 	sm.stepLocked(ss, rights.Leased{Sent: sent, Lease: link.Lease})
 	sm.mu.Unlock()
@@ -221,6 +221,7 @@ func (sm *sessionManager) reestablishSession() {
 	}
 	if was := sm.history.Swap(link.Info.History); was != link.Info.History {
 		sm.deps.Slog.Warn("hub was restored; parking writes to content that it no longer has", "was", was, "is", link.Info.History)
+		sm.closed.LoseOps(0)
 		sm.recovery.forgetVersions()
 		sm.recovery.suspendFlushesAfterRestore()
 		sm.recovery.markers.startSweep(link.Info)
@@ -229,9 +230,8 @@ func (sm *sessionManager) reestablishSession() {
 	sm.recovery.recoverDirtyFiles(sm.ctx)
 }
 
-// readySession returns the session once the hub has all earlier deferred ops. Except for reads it also waits until
-// observers have dropped what they cached under a lost session, since a reply would make a kernel trust its pages
-// again.
+// readySession returns the session once the hub has the earlier deferred ops that wait for no upload. Except for reads it also
+// waits until observers have dropped what they cached under a lost session, since a reply would make a kernel trust its pages again.
 func (r resolver) readySession(ctx context.Context) (*session, error) {
 	s := r.s
 	ss, err := s.session(ctx)
@@ -243,5 +243,5 @@ func (r resolver) readySession(ctx context.Context) (*session, error) {
 	if err := s.awaitLocked(ctx, func() bool { return s.staleSessions == 0 || r.forRead }); err != nil {
 		return nil, err
 	}
-	return ss, s.awaitDeferredLocked(ctx, s.deferred.tail)
+	return ss, s.awaitDeferredLocked(ctx, s.deferred.unhindered())
 }

@@ -130,8 +130,8 @@ func TestRoundTripsOfAScatteredCheckout(t *testing.T) {
 				b.add(p, "new")
 			}
 		})
-		if t.Logf("20 files: %d round trips", n); n > 40 {
-			t.Error("want at most 40")
+		if t.Logf("20 files: %d round trips", n); n > 60 { // each removal waits for the file before it
+			t.Error("want at most 60")
 		}
 	})
 }

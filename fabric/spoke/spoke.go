@@ -49,14 +49,15 @@ func newSpoke(cfg Config, deps Deps) *Spoke {
 			clock:     hubClock{wall: deps.Wall},
 			inflight:  newInflight(),
 			dirty:     map[fabric.Ino]*inode{},
-			deferred:  opQueue{lastOf: map[fabric.Ino]uint64{}, kick: make(chan struct{}, 1)},
+			deferred:  opQueue{lastOf: map[fabric.Ino]uint64{}, followers: map[fabric.Ino][]uint64{}, kick: make(chan struct{}, 1)},
 			verifier:  uint64(deps.Wall().UnixNano()),
 		},
 		snapshots: snapshotTrees{pages: catalogue.NewCache(cataloguePages)},
 		flusher: flusher{
-			kick:     make(chan struct{}, 1),
-			chunking: make(chan struct{}, cfg.Flushes),
-			inlining: make(chan struct{}, 4*publishSlots),
+			kick:      make(chan struct{}, 1),
+			chunking:  make(chan struct{}, cfg.Flushes),
+			following: make(chan struct{}, cfg.Flushes),
+			inlining:  make(chan struct{}, 4*publishSlots),
 		},
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
@@ -70,6 +71,7 @@ func newSpoke(cfg Config, deps Deps) *Spoke {
 		coherentState: state, flusher: &s.flusher, markers: s.markers, commands: s.commands,
 		delegated: map[fabric.Ino]fabric.Instant{}, inodeQuota: inodeQuotas{}, requests: recent[requestKey, bool]{limit: 64 << 10},
 		removals: removalRun{ahead: map[fabric.Ino]fabric.Ino{}},
+		staged:   map[fabric.Ino]*stagedPublish{}, unloaded: map[fabric.Ino]*file{},
 	}
 	s.parker = &parker{coherentState: state, commands: s.commands, upload: s.upload, putNow: s.putNow}
 	s.locks = &lockManager{coherentState: state, flusher: &s.flusher, flushFile: s.flushFile, current: locktable.New()}
@@ -116,7 +118,7 @@ func New(ctx context.Context, cfg Config, deps Deps) (*Spoke, error) {
 		DenseForm: s.denseForm, Offer: deps.Offer,
 	}, s.hasher, s.cache, s.journal)
 	s.flusher.batcher = content.NewBatcher(s.ctx, content.BatchConfig{Bytes: s.cfg.Bundle, Batches: s.cfg.Bundles, Quiet: s.cfg.Quiet,
-		Busy: func() bool { return len(s.flusher.chunking) > 0 }, Store: s.putBlobs, Go: s.workers.Go})
+		Busy: func() bool { return len(s.flusher.chunking)+len(s.flusher.following) > 0 }, Store: s.putBlobs, Go: s.workers.Go})
 	s.startPrefetch()
 	ss := s.sessions.startSession(link, sent)
 	s.locks.table().SetContinued(old.Epoch != 0 && link.Ticket.Session == old.Session)

@@ -11,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 	"github.com/spokefs/spokefs/internal/base/waits"
 	"github.com/spokefs/spokefs/storage/chunk"
 )
@@ -36,7 +37,8 @@ type env struct {
 	access    atomic.Pointer[accessGrant]
 	abandoned atomic.Bool // see Abandon
 	counters  counters
-	waits     waits.Set // has its own mutex
+	closed    order.Tracker // has its own mutex
+	waits     waits.Set     // has its own mutex
 }
 
 // clusterHas reports whether the hub has announced at least this cluster version.

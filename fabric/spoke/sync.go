@@ -11,11 +11,14 @@ import (
 	"github.com/spokefs/spokefs/internal/traffic/observe"
 )
 
-// Sync returns once an inode's writes and all earlier deferred ops are durable: at the hub, or under durable=spoke in the
-// journal. For a directory in which a deferred op has met a conflict, it returns Fenced once.
+// Sync returns once an inode's writes and its and the caller's deferred ops are durable: at the hub, or under durable=spoke in
+// the journal. For a directory in which a deferred op has met a conflict, it returns Fenced once.
 func (v *view) Sync(ctx context.Context, ino fabric.Ino) error {
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
+	if v.durableAtSpoke() {
+		v.finish(ino)
+	}
 	if err := v.commit(ctx, ino); err != nil {
 		return err
 	}
@@ -45,22 +48,25 @@ func (h *handle) Sync(ctx context.Context) error {
 	return nil
 }
 
-// commit makes all deferred ops so far, and the writes to ino unless it is 0, as durable as the caller requires.
+// commit makes the caller's deferred ops, and the writes to ino unless it is 0, as durable as the caller requires.
 func (v *view) commit(ctx context.Context, ino fabric.Ino) error {
 	s := v.s
+	s.mu.Lock()
+	ops := max(s.deferred.before(ino), s.closed.State(v.writer(), 0).LastOp)
+	s.mu.Unlock()
 	for v.durableAtSpoke() {
-		ok, err := s.commitToJournal(ctx, ino, v.p.policy.HoldMax)
+		ok, err := s.commitToJournal(ctx, ino, ops, v.p.policy.HoldMax)
 		if !ok && err == nil {
 			break
 		}
 		if !errors.Is(err, errNoCopy) {
 			return err
 		}
-		if ok, err := s.commitWhileNoCopy(ctx, ino); ok || err != nil {
+		if ok, err := s.commitWhileNoCopy(ctx, ino, ops); ok || err != nil {
 			return err
 		}
 	}
-	return s.commitToHub(ctx, ino)
+	return s.commitToHub(ctx, ino, ops)
 }
 
 // errNoCopy means that the journal would be enough if it had its second copy.
@@ -70,7 +76,7 @@ var errNoCopy = errors.New("the journal has no second copy")
 const recheckCopy = time.Second
 
 // commitWhileNoCopy is commitToHub, but returns false as soon as the journal has a copy again. An upload may take hours.
-func (s *Spoke) commitWhileNoCopy(ctx context.Context, ino fabric.Ino) (ok bool, err error) {
+func (s *Spoke) commitWhileNoCopy(ctx context.Context, ino fabric.Ino, ops uint64) (ok bool, err error) {
 	waiting, stop := context.WithCancel(ctx)
 	defer stop()
 	go func() {
@@ -80,27 +86,24 @@ func (s *Spoke) commitWhileNoCopy(ctx context.Context, ino fabric.Ino) (ok bool,
 			}
 		}
 	}()
-	err = s.commitToHub(waiting, ino)
+	err = s.commitToHub(waiting, ino, ops)
 	if fabric.CodeOf(err) == fabric.Canceled && waiting.Err() != nil && ctx.Err() == nil {
 		return false, nil
 	}
 	return err == nil, err
 }
 
-// commitToHub is commit under durable=hub.
-func (s *Spoke) commitToHub(ctx context.Context, ino fabric.Ino) error {
+// commitToHub is commit under durable=hub, for the deferred ops up to ops.
+func (s *Spoke) commitToHub(ctx context.Context, ino fabric.Ino, ops uint64) error {
 	s.mu.Lock()
-	tail := s.deferred.tail
-	if !s.deferrer.mayPublishEarlyLocked(ino) {
-		s.deferred.expedite(tail) // they travel while the file is uploaded
+	if n := s.dirty[ino]; n == nil || !n.file.inline() || !s.deferrer.mayStageLocked(ino) {
+		s.deferred.expedite(ops) // they travel while the file is uploaded
 	}
 	s.mu.Unlock()
 	if err := s.syncFile(ctx, ino); err != nil {
 		return err
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.awaitDeferredLocked(ctx, tail)
+	return s.awaitDeferredUpTo(ctx, ops)
 }
 
 // durableAtSpoke reports whether the journal is durable enough for the caller.
@@ -128,7 +131,7 @@ func (s *Spoke) syncFile(ctx context.Context, ino fabric.Ino) error {
 	done := make(chan error, 1)
 	flushing, step := observe.StartStep(observe.Inherit(s.ctx, ctx), "spoke.flush")
 	s.workers.Go(func() {
-		err := s.flushVersion(flushing, f, s.putNow, false)
+		err := s.flushVersion(flushing, f, s.awaitedFlush())
 		step.End(err)
 		if err == nil {
 			f.assertPublished(written)
@@ -146,7 +149,7 @@ func (s *Spoke) syncFile(ctx context.Context, ino fabric.Ino) error {
 
 // commitToJournal is commit under durable=spoke. ok is false if the journal is not enough and the data must go to the
 // hub. It returns errNoCopy if a second copy of the journal would do too.
-func (s *Spoke) commitToJournal(ctx context.Context, ino fabric.Ino, hold time.Duration) (ok bool, err error) {
+func (s *Spoke) commitToJournal(ctx context.Context, ino fabric.Ino, ops uint64, hold time.Duration) (ok bool, err error) {
 	if s.journalSyncPoint(ino) != nil {
 		return false, nil // syncing to the hub needs no journal space
 	}
@@ -160,7 +163,7 @@ func (s *Spoke) commitToJournal(ctx context.Context, ino fabric.Ino, hold time.D
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	ss := s.sess
-	if err := s.awaitDeferredLocked(ctx, s.deferred.unprotected); err != nil {
+	if err := s.awaitDeferredLocked(ctx, min(ops, s.deferred.unprotected)); err != nil {
 		return false, err
 	}
 	if s.dirty[ino] != nil {

@@ -100,6 +100,11 @@ func (h *handle) write(ctx context.Context, c contentChange) (int64, fabric.Chan
 
 // truncate sets a file's size under W.
 func (v *view) truncate(ctx context.Context, a *fabric.Attr, size int64) (fabric.Change, error) {
+	if size < a.Size {
+		if err := v.orderTruncation(ctx, a); err != nil {
+			return fabric.Change{}, err
+		}
+	}
 	_, ch, err := v.s.write(ctx, a.Ino, contentChange{
 		record:   journal.Record{Type: journal.Truncate, Off: size},
 		killPriv: v.dropsPrivileges(a), skip: v.who.From, waitLimit: v.fetchLimit(),

@@ -62,6 +62,7 @@ func (s *Node) announceAfter(ctx context.Context, site *system.Site, ask siteSou
 
 // attachAll detaches the namespaces that were removed, and attaches those that are granted.
 func (s *Node) attachAll(ctx context.Context, site *system.Site) error {
+	s.noteClusterVersion(site)
 	s.applyGrants(site.Grants) // also before attaching, which may take long
 	errs := []error{s.detachRemoved(site)}
 	for _, g := range site.Grants {
@@ -75,8 +76,16 @@ func (s *Node) announce(site *system.Site) {
 	s.applyGrants(site.Grants)
 	s.applyKeys(site)
 	s.shareCache(site)
+	s.noteClusterVersion(site)
 	s.announced.Store(site)
 	s.Show(site.Portals)
+}
+
+// noteClusterVersion ignores the empty site of a node that the hub refuses.
+func (s *Node) noteClusterVersion(site *system.Site) {
+	if site.Level != 0 {
+		s.clusterVersion.Store(site.Level)
+	}
 }
 
 // Announced returns what the hub last assigned to the node, which must not be changed. It is empty before the first Serve.

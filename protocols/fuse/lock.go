@@ -114,8 +114,13 @@ func (f *files) Flush(cancel <-chan struct{}, in *fuse.FlushIn) fuse.Status {
 		return fuse.ENOSYS // the kernel does not ask again
 	}
 	synced := fuse.OK
-	if o := f.handles.file(in.Fh); o != nil && o.write && (f.portal.Policy().SyncOnClose || fabric.IsControlFile(o.file)) {
-		synced = f.Fsync(cancel, &fuse.FsyncIn{InHeader: in.InHeader, Fh: in.Fh})
+	if o := f.handles.file(in.Fh); o != nil && o.write {
+		if file, ok := o.file.(fabric.Finisher); ok { // the program's next call may arrive before the release
+			file.Finish()
+		}
+		if f.portal.Policy().SyncOnClose || fabric.IsControlFile(o.file) {
+			synced = f.Fsync(cancel, &fuse.FsyncIn{InHeader: in.InHeader, Fh: in.Fh})
+		}
 	}
 	unlocked := f.locks.unlock(cancel, &in.InHeader, fabric.LockPosix, in.LockOwner) // a failed close still closes the descriptor
 	f.locks.noteClose(in, unlocked == fuse.OK)

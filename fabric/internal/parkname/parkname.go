@@ -14,6 +14,7 @@ const First = ".spokefs-parked"
 const (
 	PathXattr       = "user.spokefs.parked.path"       // the path that the file had in the namespace
 	IncompleteXattr = "user.spokefs.parked.incomplete" // set if only some ranges of bytes are valid, and lists them
+	SkippedXattr    = "user.spokefs.parked.skipped"    // set if the file only stands for a change that was not applied, and names it
 )
 
 // Candidate returns the name to try after i others.

@@ -638,6 +638,7 @@ export interface ParkedFile {
   parked: string;
   incomplete?: boolean;
   valid_ranges?: string;
+  skipped?: string;
 }
 
 export interface PasswordChange {

@@ -1,0 +1,105 @@
+package namespace
+
+import (
+	"slices"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/internal/parkname"
+)
+
+// A deferred op is late if its node has lost W before the op reaches the hub. This file decides which late ops are still
+// applied. See "Returning nodes" in docs/internals/write-order.md.
+
+// mustSkip reports whether a deferred op of a group follows a loss that the node or the hub knows of.
+func (m *machine) mustSkip(s *DeferredOp, order StepOrder) bool {
+	return order.Skip || s.Number < getNodeOrder(m.v, m.sess.Node).overtaken && m.isLate(s)
+}
+
+// isLate reports whether other nodes have been able to use something that a deferred op touches.
+func (m *machine) isLate(s *DeferredOp) bool {
+	return slices.ContainsFunc(Subjects(s.Op), func(ino fabric.Ino) bool { return !m.hasW(ino) && !m.ownsMarker(ino) })
+}
+
+// isHarmless reports whether a deferred op changes no name outside the parked directories.
+func (m *machine) isHarmless(s *DeferredOp) bool {
+	park, _ := ParkDir(m.v)
+	return !slices.ContainsFunc(FootprintOf(s.Op).Entries, func(e Entry) bool {
+		dir, code := m.dir(e.Dir, &fabric.Change{})
+		return code != fabric.OK || e.Dir == park || m.outside(park, dir) == fabric.OK
+	})
+}
+
+// listSkipped leaves an empty file in the park directory for a rename or a removal of a group that is not applied.
+func (m *machine) listSkipped(s *DeferredOp) {
+	var name, what string
+	switch o := s.Op.(type) {
+	case *Rename:
+		name = o.Old
+		what = "rename to " + o.Name[:min(len(o.Name), fabric.MaxName)]
+	case *Remove:
+		name = o.Name
+		what = "removal"
+	}
+	if !m.inGroup || fabric.CheckName(name) != fabric.OK {
+		return
+	}
+	dir := m.parkDir()
+	name = numberedName(s.Number, name)
+	if _, _, listed := GetDentry(m.v, dir.Ino, name); listed {
+		return
+	}
+	n := m.newNode(&Make{Name: name, Spec: fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o600}}, dir)
+	m.setParkedXattr(n, parkname.SkippedXattr, what)
+	m.attach(dir, name, n)
+}
+
+// lostW says that a node has lost W on a file. Its deferred ops with numbers below next may rely on the file's content.
+type lostW struct {
+	node string
+	next uint64
+}
+
+// noteLostRights records that a session is about to lose W on some inodes against its will.
+func (m *machine) noteLostRights(id fabric.SessionID, inos []fabric.Ino) {
+	s, _ := GetSession(m.v, id)
+	if _, ordered := m.v.Get(nodeOrderKey(s.Node)); !ordered {
+		return
+	}
+	for _, ino := range inos {
+		m.noteLostW(s.Node, ino)
+	}
+}
+
+func (m *machine) noteLostW(node string, ino fabric.Ino) {
+	if a, _ := GetAttr(m.v, ino); a.Type == fabric.TypeFile {
+		save(m.v, inoKey(keyLostW, ino), func(w *writer) {
+			w.str(node)
+			w.uint(m.c.nextIno)
+		})
+	}
+}
+
+// overtake records that a node is about to write or remove a file. If another node has lost W on the file, that node's
+// late ops become conflicts.
+func (m *machine) overtake(ino fabric.Ino, by string) {
+	lost, ok := load(m.v, inoKey(keyLostW, ino), func(r *reader) lostW { return lostW{r.str(), r.uint()} })
+	if !ok || lost.node == by {
+		return
+	}
+	m.v.Delete(inoKey(keyLostW, ino))
+	order := getNodeOrder(m.v, lost.node)
+	order.overtaken = max(order.overtaken, lost.next)
+	m.putNodeOrder(&order)
+}
+
+func (m *machine) expireSession(o *ExpireSession) OpResult {
+	if s, ok := GetSession(m.v, o.ID); ok && s.Epoch == o.Epoch {
+		m.noteLostRights(o.ID, OwnedBy(m.v, o.ID))
+	}
+	return m.endSession(o.ID, o.Epoch)
+}
+
+func (m *machine) revoke(o *Revoke) OpResult {
+	m.noteLostRights(o.Session, o.Inos)
+	return m.dropAllW(o.Session, o.Inos)
+}

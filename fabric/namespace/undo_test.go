@@ -1,0 +1,119 @@
+package namespace
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/internal/base/golden"
+)
+
+const testWriter = 7
+
+func (s *stepper) group(ops ...Op) []OpResult {
+	s.from.Seq++
+	results := Apply(s, 1, Command{From: s.from, Ops: ops}).Ops
+	if results[0].Raced {
+		s.from.Seq--
+	}
+	return results
+}
+
+func (s *stepper) asHub(ops ...Op) { Apply(s, 1, Command{Ops: ops}) }
+
+func (s *stepper) file(name string) fabric.Ino {
+	op := &Make{Dir: fabric.RootIno, Name: name, Spec: fabric.NodeSpec{Type: fabric.TypeFile}, WantW: true}
+	return s.group(op, &Ordered{Writer: testWriter})[0].Attr.Ino
+}
+
+func (s *stepper) promise(name string) fabric.Ino {
+	ino := s.file(name)
+	s.do(&Ordered{Promises: []Promise{{Writer: testWriter, Ino: ino, Seq: 5}}})
+	return ino
+}
+
+func publishOf(ino fabric.Ino, text string) *Publish {
+	return &Publish{Ino: ino, Content: Content{Size: int64(len(text)), Inline: []byte(text)}}
+}
+
+// namesBelow describes a tree without its park directory.
+func namesBelow(v kv.View, dir fabric.Ino) string {
+	var names []string
+	entries, _ := ListByName(v, dir, "", 100)
+	for _, e := range entries {
+		if n, _ := GetInode(v, e.Inode.Ino); e.Name != ParkName {
+			names = append(names, fmt.Sprintf("%s=%d%s(%s)", e.Name, n.Ino.Live(), n.Content.Inline, namesBelow(v, n.Ino)))
+		}
+	}
+	return strings.Join(names, " ")
+}
+
+func TestUndoRecords(t *testing.T) {
+	s := newStepper()
+	old := s.file("last")
+	next := s.promise("tmp")
+	s.do(&KeepContent{Writer: testWriter, Ino: old, Data: []byte("old")})
+	rename := &Rename{From: fabric.RootIno, Old: "tmp", To: fabric.RootIno, Name: "last", Src: Expect{Ino: next}, Dst: Expect{Ino: old}}
+	s.group(rename, &Ordered{Writer: testWriter})
+	s.asHub(&ExpireSession{ID: s.from.Session, Epoch: 1})
+	golden.Format(t, "testdata/undo-v1.golden", []byte(s.records(keyNodeOrder, keyUndoEntry, keyLoggedInode, keyLostW)))
+}
+
+// Whatever follows a promise is in no snapshot, is undone by the loss, and stays after the publish.
+func TestAnyChangesCanBeUndone(t *testing.T) {
+	for seed := range uint64(60) {
+		s, r := newStepper(), rand.New(rand.NewPCG(seed, 2))
+		change := func() {
+			for range 300 {
+				op := s.anyOp(r)
+				if link, ok := op.(*Link); !ok && !strings.Contains(fmt.Sprint(op), ParkName) || ok && link.Name == "a" {
+					s.group(op, &Ordered{Writer: testWriter})
+				}
+			}
+		}
+		change()
+		s.asHub(&TakeSnapshot{Name: "earlier", Root: fabric.RootIno})
+		earlier := namesBelow(s, fabric.RootIno)
+		promised := s.promise("promised")
+		before := namesBelow(s, fabric.RootIno)
+		change()
+		want := namesBelow(s, fabric.RootIno)
+		s.asHub(&TakeSnapshot{Name: "during", Root: fabric.RootIno})
+		problems := Check(s)
+		if seed%2 == 0 {
+			s.group(publishOf(promised, ""), &Ordered{Published: []uint64{5}})
+		} else {
+			s.group(publishOf(promised, ""), &Ordered{Published: []uint64{4}})
+			s.asHub(&ExpireSession{ID: s.from.Session, Epoch: 1}, &AcceptLoss{Inos: []fabric.Ino{promised}})
+			want = before
+		}
+		for snapshot, want := range []string{want, earlier, before} {
+			if got := namesBelow(WithPast(s), fabric.RootIno.In(uint16(snapshot))); got != want {
+				t.Fatalf("seed %d: snapshot %d has\n%s, want\n%s", seed, snapshot, got, want)
+			}
+		}
+		if problems = append(problems, Check(s)...); len(problems) > 0 || s.records(keyUndoEntry, keyLoggedInode) != "" {
+			t.Fatalf("seed %d: %v; left: %s", seed, problems, s.records(keyUndoEntry, keyLoggedInode))
+		}
+	}
+}
+
+func TestAGroupWithARefusedPublishChangesNothing(t *testing.T) {
+	s := newStepper()
+	old := s.file("old")
+	before := s.records(keyInode, keyDentry, keyInline, keyReplayCursor, keyCounters)
+	removal := DeferredOp{Number: s.first, Op: &Remove{Dir: fabric.RootIno, Name: "old", Expect: Expect{Ino: old}}}
+	res := s.group(&Reintegrate{Steps: []DeferredOp{removal}}, publishOf(old+1, "gone"), &Ordered{Steps: []StepOrder{{}}, Published: []uint64{1}})
+	if res[0].Code != fabric.Unavailable || res[1].Code != fabric.Stale || res[2].Code != fabric.Stale {
+		t.Errorf("the results are %v, %v and %v", res[0].Code, res[1].Code, res[2].Code)
+	}
+	if res := s.group(publishOf(old, "new"), &Ordered{}); res[0].Code != fabric.Invalid {
+		t.Errorf("a group that does not describe its publish: %v", res[0].Code)
+	}
+	if s.records(keyInode, keyDentry, keyInline, keyReplayCursor, keyCounters) != before {
+		t.Error("the records have changed")
+	}
+}

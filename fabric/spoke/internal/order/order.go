@@ -1,0 +1,234 @@
+// Package order tracks the files that each writer has closed and the hub does not have yet. A writer's later changes of names
+// follow those files. See docs/internals/write-order.md.
+//
+// The invariant: a closed version stays pending for its writer until it is settled, removed or lost. The package does no I/O,
+// and calls nothing under its lock.
+package order
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/spokefs/spokefs/fabric"
+)
+
+// Writer is one user on one portal, over one kind of protocol.
+type Writer struct {
+	Portal string
+	UID    uint32
+	Commit fabric.Commit
+}
+
+// Version is a file's content up to a journal record.
+type Version struct {
+	Ino   fabric.Ino
+	Seq   uint64
+	Bytes int64 // that were left to upload when it was closed
+}
+
+// Tracker has the pending versions of all writers. The zero value is empty.
+type Tracker struct {
+	mu        sync.Mutex
+	writers   map[Writer]*writer
+	busy      map[*writer]bool     // those with a pending version
+	recovered map[fabric.Ino]owned // what an earlier process has left
+	released  []fabric.Ino         // see TakeReleased
+}
+
+type owned struct {
+	Version
+	uid uint32
+}
+
+type writer struct {
+	pending    map[fabric.Ino]Version // the newest closed version of each file
+	unfollowed map[fabric.Ino]Version // those that no change has followed yet
+	bytes      int64                  // of pending
+	losses     int
+	lastOp     uint64
+
+	// round has the versions that were followed at one moment. They are uploaded even if they are removed, so that the hub gets a
+	// whole state of a writer that saves faster than its link.
+	round   map[fabric.Ino]Version
+	changes int  // since the round began
+	outrun  bool // a file of the round has been removed
+}
+
+// maxWriters is where the writers without a pending version are forgotten. An NFS client can name any user.
+const maxWriters = 64 << 10
+
+func (t *Tracker) writer(who Writer) *writer {
+	if w := t.writers[who]; w != nil {
+		return w
+	}
+	if t.writers == nil {
+		t.writers = map[Writer]*writer{}
+		t.busy = map[*writer]bool{}
+	}
+	if len(t.writers)-len(t.busy) >= maxWriters {
+		maps.DeleteFunc(t.writers, func(_ Writer, w *writer) bool { return !t.busy[w] })
+	}
+	w := &writer{pending: map[fabric.Ino]Version{}, unfollowed: map[fabric.Ino]Version{}, round: map[fabric.Ino]Version{}}
+	t.writers[who] = w
+	for _, file := range t.recovered {
+		if file.uid == who.UID && who.Commit != fabric.CommitHub {
+			t.add(w, file.Version)
+		}
+	}
+	return w
+}
+
+// Close records that a writer has finished a version.
+func (t *Tracker) Close(who Writer, v Version) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.add(t.writer(who), v)
+}
+
+// Recover records a version from the journal of an earlier process, which does not say who has closed it. The version counts
+// as closed by the file's owner, on every portal. Call it before any writer is used.
+func (t *Tracker) Recover(owner uint32, v Version) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.recovered == nil {
+		t.recovered = map[fabric.Ino]owned{}
+	}
+	t.recovered[v.Ino] = owned{v, owner}
+}
+
+func (t *Tracker) add(w *writer, v Version) {
+	if old := w.pending[v.Ino]; v.Seq > old.Seq {
+		w.bytes += v.Bytes - old.Bytes
+		w.pending[v.Ino] = v
+		w.unfollowed[v.Ino] = v
+		t.busy[w] = true
+	}
+}
+
+func (t *Tracker) drop(w *writer, ino fabric.Ino) {
+	w.bytes -= w.pending[ino].Bytes
+	delete(w.pending, ino)
+	delete(w.unfollowed, ino)
+	if len(w.pending) > 0 {
+		return
+	}
+	delete(t.busy, w)
+	for ino := range w.round { // the hub has the writer's present state, and needs no older one
+		t.leaveRound(w, ino)
+	}
+}
+
+// Settle records that a file's records up to seq are published or discarded.
+func (t *Tracker) Settle(ino fabric.Ino, seq uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.recovered[ino].Seq <= seq {
+		delete(t.recovered, ino)
+	}
+	for w := range t.busy {
+		if v, ok := w.round[ino]; ok && v.Seq <= seq {
+			t.leaveRound(w, ino)
+		}
+		if w.pending[ino].Seq <= seq {
+			t.drop(w, ino)
+		}
+	}
+}
+
+// Remove records that no change need follow a file any more, usually because the file has lost its last name.
+func (t *Tracker) Remove(ino fabric.Ino) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.recovered, ino)
+	for w := range t.busy {
+		if _, ok := w.round[ino]; ok {
+			w.outrun = true
+		}
+		t.drop(w, ino)
+	}
+}
+
+// LoseFile counts a loss for the writers that have closed a file which will not be published.
+func (t *Tracker) LoseFile(ino fabric.Ino) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for w := range t.busy {
+		if _, ok := w.pending[ino]; ok {
+			w.losses++
+		}
+		t.leaveRound(w, ino)
+	}
+}
+
+// LoseOps counts a loss for the writers that have deferred an op from the journal record first on. With 0, that is all writers.
+func (t *Tracker) LoseOps(first uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, w := range t.writers {
+		if w.lastOp >= first {
+			w.losses++
+		}
+	}
+}
+
+// State describes a writer.
+type State struct {
+	Files   int    // with a pending version
+	Bytes   int64  // of those versions
+	Changes int    // since its round began
+	Losses  int    // so far
+	LastOp  uint64 // the journal record of its newest deferred op
+}
+
+// State returns a writer's state. The file except does not count.
+func (t *Tracker) State(who Writer, except fabric.Ino) State {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	w := t.writer(who)
+	s := State{len(w.pending), w.bytes, w.changes, w.losses, w.lastOp}
+	if v, ok := w.pending[except]; ok {
+		s.Files--
+		s.Bytes -= v.Bytes
+	}
+	return s
+}
+
+// Pending returns a writer's pending versions, oldest first, without that of the file except.
+func (t *Tracker) Pending(who Writer, except fabric.Ino) []Version {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return sorted(t.writer(who).pending, except)
+}
+
+// Unfollowed is Pending without the versions that an earlier change has followed. Changes keep their order, so a later one
+// follows those anyway.
+func (t *Tracker) Unfollowed(who Writer, except fabric.Ino) []Version {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return sorted(t.writer(who).unfollowed, except)
+}
+
+func sorted(versions map[fabric.Ino]Version, except fabric.Ino) (list []Version) {
+	for ino, v := range versions {
+		if ino != except {
+			list = append(list, v)
+		}
+	}
+	slices.SortFunc(list, func(a, b Version) int { return cmp.Compare(a.Seq, b.Seq) })
+	return list
+}
+
+// Follow records that a change follows some versions. op is the change's journal record, or 0 if it was not deferred.
+func (t *Tracker) Follow(who Writer, versions []Version, op uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	w := t.writer(who)
+	w.lastOp = max(w.lastOp, op)
+	for _, v := range versions {
+		if w.unfollowed[v.Ino].Seq <= v.Seq {
+			delete(w.unfollowed, v.Ino)
+		}
+	}
+}

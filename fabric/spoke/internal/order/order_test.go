@@ -1,0 +1,77 @@
+package order
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/golden"
+)
+
+var job, neighbour = Writer{"runs", 1000, fabric.CommitSync}, Writer{"runs", 1001, fabric.CommitSync}
+
+func expect[T any](t *testing.T, got, want T) {
+	t.Helper()
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestAVersionIsPendingUntilAllOfItIsSettled(t *testing.T) {
+	var closed Tracker
+	first, second, recovered := Version{1, 10, 100}, Version{1, 20, 150}, Version{2, 5, 7}
+	closed.Recover(job.UID, recovered)
+	closed.Close(job, first)
+	closed.Close(job, second)
+	closed.Follow(job, []Version{first, recovered}, 11)
+	closed.Settle(1, first.Seq)
+	expect(t, closed.Pending(job, 0), []Version{recovered, second})
+	expect(t, closed.Unfollowed(job, 0), []Version{second})
+	closed.LoseFile(1)
+	expect(t, closed.State(job, 2), State{Files: 1, Bytes: 150, Losses: 1, LastOp: 11})
+	expect(t, closed.State(neighbour, 0), State{})
+	closed.Settle(1, second.Seq)
+	closed.Remove(2)
+	expect(t, closed.Pending(job, 0), nil)
+}
+
+func TestARoundOutlastsTheRemovalOfItsFiles(t *testing.T) {
+	var closed Tracker
+	for ino := fabric.Ino(1); ino <= 3; ino++ { // each replaces the one before
+		closed.Close(job, Version{Ino: ino, Seq: uint64(ino)})
+		closed.Change(job)
+		closed.Follow(job, closed.Unfollowed(job, 0), 0)
+		closed.Remove(ino - 1)
+	}
+	expect(t, []bool{closed.Keeps(1), closed.Keeps(2), closed.Postpones(1), closed.Postpones(3)}, []bool{true, false, false, true})
+	closed.Remove(3) // nothing is left that needs an older version
+	expect(t, closed.TakeReleased(), []fabric.Ino{1})
+	expect(t, closed.Keeps(1), false)
+}
+
+func TestTheWindowFollowsTheLink(t *testing.T) {
+	var w Window
+	for _, rate := range []int64{10 << 20, 1 << 30, 1000} {
+		for range 5 {
+			w = w.After(rate, time.Second)
+		}
+		expect(t, w.Bytes(), min(max(2*rate, leastWindow), mostWindow))
+	}
+	expect(t, len(w.Excess(slices.Repeat([]Version{{Bytes: leastWindow / 4}}, 5))), 3)
+}
+
+func TestRuleFormat(t *testing.T) {
+	rule := Rule{UndoLog: job.ID(), Hold: time.Hour, Follows: []Version{{Ino: 300, Seq: 2}, {Ino: 4, Seq: 500}}}
+	p := rule.Append(nil)
+	golden.Format(t, "testdata/rule-v1.golden", fmt.Appendf(nil, "%x\n", p))
+	got, err := DecodeRule(p)
+	expect(t, err, nil)
+	expect(t, got, rule)
+	for _, bad := range [][]byte{p[:len(p)-1], p[:len(p)-2], {2, 0, 0}} {
+		_, err := DecodeRule(bad)
+		expect(t, err, errRule)
+	}
+}
