@@ -1,5 +1,5 @@
 # Test suites that take too long for 'make test-all', or need more than CI's machine has. The Makefile includes this file.
-.PHONY: sim soak sick growth explore mutants fuzz chaos nfs-site e2e-kube e2e-regions e2e-dist terraform clouds s3-clients smb-judges arm64
+.PHONY: sim soak sick growth explore mutants fuzz chaos nfs-site e2e-kube e2e-regions e2e-checkpoints e2e-dist terraform clouds s3-clients smb-judges arm64
 SEEDS ?= 300
 WORLD ?= 2 2 1 10000000
 PACKAGES ?= ./fabric/... ./cache/... ./storage/... ./prefetch/... ./internal/... ./protocols/...
@@ -8,14 +8,14 @@ PACKAGES ?= ./fabric/... ./cache/... ./storage/... ./prefetch/... ./internal/...
 
 sim: ## run the seeded simulations; SEED=n replays one seed, SEEDS=n runs that many
 	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -v -run 'TestSim' ./fabric/rights ./fabric/namespace
-	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) SPOKEFS_REPLAY=1 $(GO) test -count=1 -timeout 1h -v -run 'TestSim|TestReplay' -p 1 ./e2e/sim/...
+	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) SPOKEFS_REPLAY=1 $(GO) test -count=1 -timeout 1h -v -run 'TestSim|TestCheckpoints|TestReplay' -p 1 ./e2e/sim/...
 	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -run 'TestRandom|TestRace|TestStepsAre' ./fabric/memfs ./fabric/spoke
 	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -timeout 1h -run 'TestSimCollect' ./fabric/hub
 	SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -timeout 1h -run 'TestSimCut' ./fabric/hubnode/internal/replica
 	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -timeout 1h -run 'TestSimSite|TestSimCopy' ./internal/site/sitecache ./fabric/spokenode/internal/mirror
 
 soak: ## simulate whole nodes for SEEDS=n seeds starting at FIRST=n, continuing after a failure
-	SPOKEFS_ALL=1 SPOKEFS_FIRST=$(FIRST) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -timeout 0 -v -run 'TestSim' ./e2e/sim
+	SPOKEFS_ALL=1 SPOKEFS_FIRST=$(FIRST) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -timeout 0 -v -run 'TestSim|TestCheckpoints' ./e2e/sim
 
 sick: ## make each part sick in each way, in simulated time (CELL=hub_bucket/frozen runs one)
 	$(GO) test -count=1 -timeout 1h -v -run 'TestOneSickPart/$(CELL)' ./e2e/sim/sick
@@ -49,6 +49,12 @@ e2e-regions: ## train with PyTorch FSDP across three regions and their faults, b
 	tools=$$(e2e/tools.sh && e2e/regions/tools.sh) && eval "$$tools" && \
 		SPOKEFS_REQUIRE_TOOLS=1 SPOKEFS_SCALE=$(SCALE) $(GO) test -count=1 -v -timeout 2h -run . ./e2e/regions && \
 		SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 -v -timeout 1h -run TestTraining ./e2e/nfssite
+
+LOSSES ?= 6
+e2e-checkpoints: ## destroy the nodes of PyTorch jobs while they save, 18 × LOSSES times, and resume at another site (as root)
+	$(MAKE) $(LOADERS)/bin/python
+	tools=$$(e2e/tools.sh) && eval "$$tools" && SPOKEFS_REQUIRE_TOOLS=1 \
+		$(GO) test -count=1 -v -timeout 3h -parallel 3 -run . ./e2e/checkpoints -python $(LOADERS)/bin/python -losses $(LOSSES)
 
 e2e-dist: ## build a whole release into dist/, and run a PyTorch job with its program and its wheel (as root)
 	$(MAKE) dist-all VERSION=0.0.0-rc.1
