@@ -13,3 +13,6 @@ csi:
   api:
     urls: ["https://hub-1.example.org:7443", "https://hub-2.example.org:7443", "https://hub-3.example.org:7443"]
     secret: spokefs-api
+  storageClasses:
+    - {name: spokefs}
+    - {name: checkpoints, sync-on-close: true}

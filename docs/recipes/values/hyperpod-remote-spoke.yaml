@@ -18,3 +18,4 @@ csi:
     secret: spokefs-api
   storageClasses:
     - {name: spokefs, prefetch: eager}
+    - {name: checkpoints, sync-on-close: true}

@@ -14,5 +14,8 @@ spoke:
   cacheDirs: [/opt/dlami/nvme/spokefs]
   cache: 2TiB
 csi:
+  storageClasses:
+    - {name: spokefs}
+    - {name: checkpoints, sync-on-close: true}
   controller:
     nodeSelector: {eks.amazonaws.com/nodegroup: system}
