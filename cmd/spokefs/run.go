@@ -52,17 +52,45 @@ func (c *runCmd) Run() error {
 // further interpreters.
 func hookPython() error {
 	cache, err := os.UserCacheDir()
-	if err != nil {
-		return err
-	}
 	dir := filepath.Join(cache, "spokefs", "run")
-	if err := writeHook(dir); err != nil {
-		return err
+	if err != nil || writeHook(dir) != nil {
+		if dir, err = writeHookInShared(os.TempDir(), "/dev/shm"); err != nil {
+			return fmt.Errorf("%w; use 'python -m spokefs run', which writes no file", err)
+		}
 	}
 	if rest := os.Getenv("PYTHONPATH"); rest != "" {
 		dir += string(os.PathListSeparator) + rest
 	}
 	return os.Setenv("PYTHONPATH", dir)
+}
+
+// writeHookInShared serves users without a home. It returns a private directory with the hook, in the first of the
+// shared parents that can have one. Another user's directory will not do, because Python runs what it finds there.
+func writeHookInShared(parents ...string) (dir string, err error) {
+	for _, parent := range parents {
+		dir = filepath.Join(parent, fmt.Sprint("spokefs-run-", os.Geteuid()))
+		if err = makePrivateDir(dir); err != nil {
+			continue
+		}
+		if err = writeHook(dir); err == nil {
+			return filepath.Abs(dir)
+		}
+	}
+	return "", err
+}
+
+func makePrivateDir(dir string) error {
+	if err := os.Mkdir(dir, 0o700); !errors.Is(err, os.ErrExist) {
+		return err
+	}
+	info, err := os.Lstat(dir)
+	if err != nil {
+		return err
+	}
+	if !info.IsDir() || info.Mode()&0o022 != 0 || int(info.Sys().(*syscall.Stat_t).Uid) != os.Geteuid() {
+		return fmt.Errorf("%s is not a directory that only this user can write", dir)
+	}
+	return nil
 }
 
 // writeHook replaces the file in one step, because all ranks of a job get here at once.

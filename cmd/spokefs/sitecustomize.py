@@ -1,4 +1,4 @@
-"""Written by `spokefs run`. Python runs it at start-up, and it makes PyTorch's DataLoaders submit their orders."""
+"""`spokefs run` makes Python run this at start-up, so that PyTorch's DataLoaders submit their orders."""
 
 import importlib.machinery
 import importlib.util

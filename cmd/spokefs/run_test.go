@@ -1,0 +1,31 @@
+package main
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+func TestPythonPackageHasTheSameHook(t *testing.T) {
+	const name = "../../deploy/python/spokefs/_startup/sitecustomize.py"
+	if text, err := os.ReadFile(name); err != nil || !bytes.Equal(text, pythonHook) {
+		t.Errorf("copy sitecustomize.py to %s (%v)", name, err)
+	}
+}
+
+func TestHookAvoidsADirectoryThatOthersCanWrite(t *testing.T) {
+	first, second := t.TempDir(), t.TempDir()
+	for _, want := range []string{first, second} {
+		dir, err := writeHookInShared(filepath.Join(first, "missing"), first, second)
+		if err != nil || filepath.Dir(dir) != want {
+			t.Fatalf("got %q, %v; want a directory in %s", dir, err, want)
+		}
+		if err := os.Chmod(dir, 0o777); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if dir, err := writeHookInShared(first, second); err == nil {
+		t.Errorf("got %s, which anybody can write", dir)
+	}
+}
