@@ -36,6 +36,12 @@ func (h *Hub) Far(name string, cfg spoke.Config, rtt time.Duration) (*Spoke, *Li
 	return s, l
 }
 
+// DefaultFar is Far with the default configuration.
+func (h *Hub) DefaultFar(name string, rtt time.Duration) *Spoke {
+	s, _ := h.Far(name, spoke.Config{}, rtt)
+	return s
+}
+
 // Sever loses all messages, those on their way too, until Heal.
 func (l *Link) Sever() { l.severed.Store(true) }
 

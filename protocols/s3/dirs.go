@@ -100,29 +100,25 @@ func (v *view) emptied(ctx context.Context, dir fabric.Ino) (bool, error) {
 	return !has, err
 }
 
-// prune goes up a path whose last key may have been deleted, and removes or hides the directories that have no
-// keys left.
-func (v *view) prune(ctx context.Context, names []string) { v.upward(ctx, names, true) }
-
 // pruneImplicit removes the directories that were created for a key which then could not be written.
-func (v *view) pruneImplicit(ctx context.Context, names []string) { v.upward(ctx, names, false) }
-
-// upward calls pruneDir until a directory stays. The request's outcome is settled, so errors only end the walk.
-func (v *view) upward(ctx context.Context, names []string, hide bool) {
-	ctx = caller.WithWaiting(ctx, nil) // otherwise a client that has gone would leave empty directories in listings
-	for n := len(names); n > 0; n-- {
-		attrs, err := v.Walk(ctx, v.Root(), names[:n])
-		if err != nil {
-			return
-		}
-		parent := v.Root()
-		if n > 1 {
-			parent = attrs[n-2].Ino
-		}
-		if !v.pruneDir(ctx, parent, names[n-1], &attrs[n-1], hide) {
-			return
-		}
+func (v *view) pruneImplicit(ctx context.Context, names []string) {
+	for len(names) > 0 && v.pruneLast(ctx, names, false) {
+		names = names[:len(names)-1]
 	}
+}
+
+// pruneLast calls pruneDir for the end of a path. The request's outcome is settled, so an error only keeps the directory.
+func (v *view) pruneLast(ctx context.Context, names []string, hide bool) bool {
+	ctx = caller.WithWaiting(ctx, nil) // otherwise a client that has gone would leave empty directories in listings
+	attrs, err := v.Walk(ctx, v.Root(), names)
+	if err != nil {
+		return false
+	}
+	n, parent := len(names), v.Root()
+	if n > 1 {
+		parent = attrs[n-2].Ino
+	}
+	return v.pruneDir(ctx, parent, names[n-1], &attrs[n-1], hide)
 }
 
 // pruneDir reports whether it has taken a directory out of listings.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"sync"
+	"sync/atomic"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -44,9 +44,10 @@ var errPageFull = errors.New("page full")
 // walker walks a bucket in the byte order of its keys, which is not that of its names: the
 // directory "a" stands where "a/" does, after the file "a-b".
 type walker struct {
-	v    *view
-	l    listing
-	page page
+	v     *view
+	l     listing
+	page  page
+	ahead *readAhead
 }
 
 func (v *view) list(ctx context.Context, l listing) (page, error) {
@@ -56,11 +57,15 @@ func (v *view) list(ctx context.Context, l listing) (page, error) {
 // listFrom lists the keys below a directory whose own key is base, as far as the caller's key may see them.
 func (v *view) listFrom(ctx context.Context, l listing, dir fabric.Ino, base string) (page, error) {
 	l, rollup := l.within(v.key.Prefix)
-	w := &walker{v: v, l: l}
+	w := &walker{v: v, l: l, ahead: newReadAhead(v, l)}
 	if l.max <= 0 {
 		return w.page, nil
 	}
-	if err := w.dir(ctx, dir, base); err != nil && !errors.Is(err, errPageFull) {
+	walking, stop := context.WithCancel(ctx)
+	err := w.dir(walking, dir, base)
+	stop()
+	w.ahead.running.Wait()
+	if err != nil && !errors.Is(err, errPageFull) {
 		return w.page, failed(ctx, err)
 	}
 	if rollup != "" && w.page.last != "" {
@@ -113,7 +118,7 @@ func (w *walker) dir(ctx context.Context, dir fabric.Ino, base string) error {
 			}
 		}
 	}
-	for e, err := range w.v.ReadDir(ctx, dir, fabric.Pos{ByName: true, At: from}) {
+	for e, err := range w.ahead.entries(ctx, dir, from, only) {
 		if err == nil && e.Attr.Type == fabric.TypeNone { // its inode is gone, and the name may have another
 			e, err = w.lookup(ctx, dir, e.Name)
 		}
@@ -128,9 +133,6 @@ func (w *walker) dir(ctx context.Context, dir fabric.Ino, base string) error {
 				return err
 			}
 			waiting = waiting[1:]
-		}
-		if !strings.HasPrefix(e.Name, only) {
-			break
 		}
 		switch e.Attr.Type {
 		case fabric.TypeDir:
@@ -293,9 +295,6 @@ func (w *walker) room() error {
 	return nil
 }
 
-// listWorkers is how many objects of a page are described at once.
-const listWorkers = 16
-
 // contents returns the page's keys in S3's form.
 func (v *view) contents(ctx context.Context, p page) ([]s3response.Object, error) {
 	out, err := v.describeAll(ctx, p.objects)
@@ -305,20 +304,17 @@ func (v *view) contents(ctx context.Context, p page) ([]s3response.Object, error
 // describeAll calls entry for each item.
 func (v *view) describeAll(ctx context.Context, items []item) ([]s3response.Object, error) {
 	out := make([]s3response.Object, len(items))
-	errs := make([]error, listWorkers)
-	var wg sync.WaitGroup
-	for w := range min(listWorkers, len(items)) {
-		wg.Go(func() {
-			for i := w; i < len(items) && errs[w] == nil; i += listWorkers {
-				errs[w] = v.entry(ctx, &items[i], &out[i])
-			}
-		})
-	}
-	wg.Wait()
-	for _, err := range errs {
-		if err != nil {
-			return nil, err
+	var failure atomic.Pointer[error]
+	inParallel(len(items), func(i int) {
+		if failure.Load() != nil {
+			return
 		}
+		if err := v.entry(ctx, &items[i], &out[i]); err != nil {
+			failure.CompareAndSwap(nil, &err)
+		}
+	})
+	if err := failure.Load(); err != nil {
+		return nil, *err
 	}
 	return out, nil
 }

@@ -229,63 +229,6 @@ func (s *store) GetObject(ctx context.Context, in *s3.GetObjectInput) (*s3.GetOb
 	return out, nil
 }
 
-// DeleteObject implements backend.Backend. Deleting a missing key succeeds.
-func (s *store) DeleteObject(ctx context.Context, in *s3.DeleteObjectInput) (*s3.DeleteObjectOutput, error) {
-	v, err := s.authorizeObject(ctx, str(in.Bucket), policy.DeleteObject, str(in.Key), str(in.VersionId))
-	if err != nil {
-		return nil, err
-	}
-	p, err := parseKey(str(in.Key))
-	if err != nil {
-		return nil, err
-	}
-	return retryOvertaken(ctx, func() (*s3.DeleteObjectOutput, error) { return &s3.DeleteObjectOutput{}, v.remove(ctx, p, in) })
-}
-
-// remove makes one attempt to delete a key.
-func (v *view) remove(ctx context.Context, p path, in *s3.DeleteObjectInput) error {
-	a, parent, err := v.find(ctx, p)
-	if isNoSuchKey(err) && !errors.Is(err, errOvertaken) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	var cond fabric.Cond
-	if in.IfMatch != nil || in.IfMatchLastModifiedTime != nil || in.IfMatchSize != nil {
-		c, err := v.describe(ctx, &a)
-		if err != nil {
-			return err
-		}
-		err = backend.EvaluateObjectDeletePreconditions(c.ETag, s3Time(a.Mtime), a.Size, backend.ObjectDeletePreconditions{
-			IfMatch: c.current(in.IfMatch), IfMatchLastModTime: in.IfMatchLastModifiedTime, IfMatchSize: in.IfMatchSize,
-		})
-		if err != nil {
-			return err
-		}
-		cond = fabric.Cond{Ino: a.Ino, Iver: a.Iver}
-	}
-	kind := fabric.RemoveFile
-	if p.dir {
-		kind = fabric.RemoveDir
-	}
-	dirs, name := p.parent()
-	_, err = v.Remove(ctx, parent, name, kind, cond)
-	if p.dir && errors.Is(err, fabric.NotEmpty) {
-		// The key goes; the directory stays for what is below it.
-		if err := v.SetXattr(ctx, a.Ino, dirXattr, []byte(markImplicit), fabric.XattrAny); err != nil {
-			return failed(ctx, err)
-		}
-		v.prune(ctx, p.segments)
-		return nil
-	}
-	if err != nil {
-		return overtakenIf(ctx, err, fabric.NotExist, fabric.Precondition, fabric.IsDir, fabric.NotDir)
-	}
-	v.prune(ctx, dirs)
-	return nil
-}
-
 func isNoSuchKey(err error) bool   { return hasCode(err, s3err.ErrNoSuchKey) }
 func isUnavailable(err error) bool { return hasCode(err, s3err.ErrSlowDown) }
 

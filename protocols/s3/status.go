@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"sync"
 
 	"github.com/valyala/fasthttp"
 	"github.com/versity/versitygw/s3err"
@@ -54,12 +55,17 @@ const opHeader = "x-spokefs-op-id"
 // retryAfter is when a client should ask again for what is unavailable, in seconds.
 const retryAfter = "5"
 
+// failureHeaders guards the headers that failed sets, since several goroutines of one request may fail at once.
+var failureHeaders sync.Mutex
+
 // failed converts an error with toS3, and sets the response headers that go with it.
 func failed(ctx context.Context, err error) error {
 	if err == nil {
 		return nil
 	}
 	if request, ok := ctx.(*fasthttp.RequestCtx); ok {
+		failureHeaders.Lock()
+		defer failureHeaders.Unlock()
 		var id fabric.OpID
 		if errors.As(err, &id) {
 			request.Response.Header.Set(opHeader, string(id))

@@ -1,9 +1,11 @@
 package s3
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
+	"sync"
 
 	"github.com/versity/versitygw/backend"
 	"github.com/versity/versitygw/s3err"
@@ -50,13 +52,7 @@ func (v *view) write(ctx context.Context, to *target, m meta, fill func(fabric.I
 		_, err = v.reauthorize(ctx, nil)
 	}
 	if err == nil {
-		err = v.save(ctx, ino, fabric.ContentXattr, c)
-	}
-	if err == nil {
-		err = v.save(ctx, ino, metaXattr, m)
-	}
-	if err == nil && to.acl != "" {
-		err = v.setObjectACL(ctx, ino, to.acl)
+		err = v.annotate(ctx, ino, to, c, m)
 	}
 	if err == nil {
 		made := a
@@ -68,6 +64,20 @@ func (v *view) write(ctx context.Context, to *target, m meta, fill func(fabric.I
 		v.discard(ctx, ino)
 	}
 	return a, err
+}
+
+// annotate stores what describes a new object, and looks its key up for bind. The round trips overlap.
+func (v *view) annotate(ctx context.Context, ino fabric.Ino, to *target, c content, m meta) error {
+	var wg sync.WaitGroup
+	var metaErr error
+	wg.Go(func() { metaErr = v.save(ctx, ino, metaXattr, m) })
+	wg.Go(func() { v.Walk(ctx, v.Root(), to.segments) })
+	err := v.save(ctx, ino, fabric.ContentXattr, c)
+	wg.Wait()
+	if err = cmp.Or(err, metaErr); err != nil || to.acl == "" {
+		return err
+	}
+	return v.setObjectACL(ctx, ino, to.acl)
 }
 
 func (v *view) makeUnnamed(ctx context.Context, dir fabric.Ino) (fabric.Attr, error) {
