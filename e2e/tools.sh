@@ -113,6 +113,7 @@ for_main_paths() {
 
 for_long_tests() {
 	for_main_paths
+	/usr/bin/python3 -c 'import pip, wheel' 2>/dev/null || debian python3-pip:python3-pip
 	package_builder
 	debian nfs-ls:libnfs-utils aws:awscli curl:curl groff:groff-base systemd-analyze:systemd keepalived:keepalived
 	prometheus

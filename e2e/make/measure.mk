@@ -74,7 +74,7 @@ prefetch: build ## simulate the prefetch cache against simple caches and an orac
 
 loaders: $(LOADERS)/bin/python loaders-tensorflow loaders-jax ## run real PyTorch, TensorFlow and JAX jobs at cold spokes (as root; needs micromamba)
 	cd deploy/python && $(LOADERS)/bin/python -B -m unittest tests/test_libraries.py tests/test_torchdata.py
-	$(GO) test -count=1 -v -timeout 2h -run TestRealLoaders ./e2e/train -loaders $(LOADERS)/bin/python
+	$(GO) test -count=1 -v -timeout 2h -run 'TestRealLoaders|TestRunDoesNoHarm' ./e2e/train -loaders $(LOADERS)/bin/python
 
 loaders-tensorflow loaders-jax: loaders-%: $(LOADERS)-%/bin/python
 	$(GO) test -count=1 -v -timeout 1h -run TestRealLoaders ./e2e/train -loaders $< -framework $*

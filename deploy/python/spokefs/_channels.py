@@ -8,6 +8,9 @@ import struct
 import uuid
 from typing import Any
 
+from . import _mounts
+
+_NO_CHANNEL = "{!r} is not on a mount that takes plans; over NFS, mount a whole spokefs portal without 'ro'"
 _CONTROL_DIR = ".spokefs"
 # The inode number that tells the virtual directory from a real one of the same name.
 _CONTROL_INODE = 0xFFFF_0000_0000
@@ -20,9 +23,7 @@ _HEADER = struct.Struct("<II")
 
 def deliver(root: str, document: dict[str, Any]) -> dict[str, Any]:
     """Submits a plan whose paths are relative to root. Returns the node's result, or raises OSError."""
-    mount = root
-    while not os.path.ismount(mount):
-        mount = os.path.dirname(mount)
+    mount = _mount_of(root)
     control = os.path.join(mount, _CONTROL_DIR)
     if _takes_files(control):
         return _by_file(control, {**document, "root": os.path.relpath(root, mount)})
@@ -31,16 +32,24 @@ def deliver(root: str, document: dict[str, Any]) -> dict[str, Any]:
     except OSError as error:
         if error.errno not in (errno.ENOTTY, errno.ENOSYS, errno.EINVAL, errno.EOPNOTSUPP):
             raise
-        raise OSError(
-            f"{root!r} is not on a mount that takes plans; over NFS, mount a whole spokefs portal without 'ro'"
-        ) from error
+        raise OSError(_NO_CHANNEL.format(root)) from error
 
 
-def remote_devices() -> set[int]:
-    """Returns the devices of the FUSE and NFS mounts, without touching them."""
-    with open("/proc/self/mountinfo", "rb") as table:
-        numbers = [line.split()[2] for line in table if line.partition(b" - ")[2].startswith((b"fuse", b"nfs"))]
-    return {os.makedev(*map(int, number.split(b":"))) for number in numbers}
+def refusal(directory: str) -> str | None:
+    """Returns why the mount of a directory can take no plan, or None if it may."""
+    try:
+        is_fuse = _mounts.devices().get(os.stat(directory).st_dev) == _mounts.FUSE
+        if is_fuse or _takes_files(os.path.join(_mount_of(directory), _CONTROL_DIR)):
+            return None
+    except OSError as error:
+        return str(error)
+    return _NO_CHANNEL.format(_mount_of(directory))
+
+
+def _mount_of(path: str) -> str:
+    while not os.path.ismount(path):
+        path = os.path.dirname(path)
+    return path
 
 
 def _takes_files(control: str) -> bool:

@@ -1,13 +1,13 @@
 """Finds the bytes of a sample inside large files, without reading them. It imports none of the libraries it knows."""
 
 import bisect
-import collections
 import contextlib
 import itertools
 import os
 import struct
 import sys
-from collections.abc import Callable, Iterator
+from array import array as Numbers
+from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
@@ -20,6 +20,46 @@ Ranges = Callable[[Any], list[Range]]
 # Labels and other values below this size share their pages with many samples, and so stay in the kernel's cache.
 SMALL_VALUE = 256
 _READERS = 16
+_MAX_INDEXES = 4096
+
+
+class Index:
+    """The offsets and lengths of a file's values, in the order of their numeric keys, at 24 bytes each."""
+
+    def __init__(self) -> None:
+        self.keys, self.offsets, self.lengths = (Numbers("Q") for _ in range(3))
+
+    def add(self, key: int, offset: int, length: int) -> None:
+        self.keys.append(key)
+        self.offsets.append(offset)
+        self.lengths.append(length)
+
+    def sort(self) -> None:
+        if any(a > b for a, b in itertools.pairwise(self.keys)):
+            order = sorted(range(len(self.keys)), key=self.keys.__getitem__)
+            for column in (self.keys, self.offsets, self.lengths):
+                column[:] = Numbers("Q", (column[i] for i in order))
+
+    def ranges(self, path: str, positions: Iterable[int]) -> list[Range]:
+        return [Range(path, self.offsets[i], self.lengths[i]) for i in positions]
+
+
+# Reading an index takes many round trips, so a scout hands it to the job, from which the next scout inherits it.
+indexes: dict[object, Index] = {}
+
+
+def remember(fresh: dict[object, Index]) -> None:
+    if len(indexes) + len(fresh) > _MAX_INDEXES:
+        indexes.clear()
+    indexes.update(fresh)
+
+
+def _index_of(path: str, name: str, read: Callable[[], Index]) -> Index:
+    status = os.stat(path)
+    key = (path, name, status.st_size, status.st_mtime_ns)
+    index = indexes.get(key) or read()
+    remember({key: index})
+    return index
 
 
 def ranges_of(data: Any) -> Ranges | None:
@@ -58,24 +98,33 @@ def _hdf5(data: Any) -> Ranges:
             raise TypeError("the HDF5 data set is not stored in one piece")
         return lambda index: [Range(path, start + int(index) * length, length)]
     rows = data.chunks[0]
-    chunks: dict[int, list[Range]] = collections.defaultdict(list)
 
-    def add(chunk: Any) -> None:
-        chunks[chunk.chunk_offset[0] // rows].append(Range(path, chunk.byte_offset, chunk.size))
+    def read() -> Index:
+        found = Index()
+        warm_index(data)
+        data.id.chunk_iter(lambda chunk: found.add(chunk.chunk_offset[0] // rows, chunk.byte_offset, chunk.size))
+        found.sort()
+        return found
 
-    warm_index(data)
-    data.id.chunk_iter(add)
-    return lambda index: chunks[int(index) // rows]
+    def ranges(index: Any) -> list[Range]:
+        key = int(index) // rows
+        return chunks.ranges(path, range(bisect.bisect_left(chunks.keys, key), bisect.bisect_right(chunks.keys, key)))
+
+    chunks = _index_of(path, data.name, read)
+    return ranges
 
 
 def _lmdb(env: Any) -> Ranges:
-    """Sample i is the value of the i-th key, in numeric order if all keys are numbers.
-
-    A cursor may touch every value, so the tree is parsed instead.
-    """
+    """Sample i is the value of the i-th key, in numeric order if all keys are numbers."""
     path = os.path.realpath(os.path.join(env.path(), "data.mdb") if env.flags()["subdir"] else env.path())
     if sys.modules["lmdb"].version()[:2] != (0, 9) or struct.calcsize("P") != 8:
         raise TypeError("only LMDB 0.9 on 64 bits is supported")
+    values = _index_of(path, "", lambda: _read_lmdb(env, path))
+    return lambda index: values.ranges(path, [index])
+
+
+def _read_lmdb(env: Any, path: str) -> Index:
+    """A cursor may touch every value, so the tree is parsed instead."""
     page_size = env.stat()["psize"]
     node_header, page_header, main_tree, on_own_pages = 8, 16, 88, 1
 
@@ -89,9 +138,10 @@ def _lmdb(env: Any) -> Ranges:
             length, flags, key_length = struct.unpack_from("=IHH", page, start)
             yield length, flags, slice(start + node_header, start + node_header + key_length)
 
-    entries = []
-    # The transaction keeps a writer from reusing the pages.
-    with env.begin(), open(path, "rb") as file, ThreadPoolExecutor(_READERS) as pool:
+    values, numeric = Index(), True
+    with contextlib.ExitStack() as stack, open(path, "rb") as file, ThreadPoolExecutor(_READERS) as pool:
+        with contextlib.suppress(sys.modules["lmdb"].Error):  # a scout can take no lock
+            stack.enter_context(env.begin())  # keeps a writer from reusing the pages
         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_RANDOM)
         headers = [struct.unpack_from("=6xH32xQ8xQ", read(number), main_tree) for number in (0, 1)]
         depth, root, _ = max(headers, key=lambda header: header[2])  # that of the later transaction
@@ -103,11 +153,11 @@ def _lmdb(env: Any) -> Ranges:
                 offset = number * page_size + key.stop
                 if flags & on_own_pages:
                     offset = struct.unpack_from("=Q", page, key.stop)[0] * page_size + page_header
-                entries.append((page[key], Range(path, offset, length)))
-    if all(name.isdigit() for name, _ in entries):
-        entries.sort(key=lambda entry: int(entry[0]))
-    values = [value for _, value in entries]
-    return lambda index: [values[index]]
+                numeric = numeric and page[key].isdigit() and int(page[key]) < 1 << 64
+                values.add(int(page[key]) if numeric else 0, offset, length)
+    if numeric:
+        values.sort()
+    return values
 
 
 def _arrow(data: Any) -> Ranges:

@@ -3,9 +3,11 @@
 import bisect
 import contextlib
 import os
+import sys
 from collections.abc import Callable, Sequence
 from typing import Any
 
+from . import _mounts
 from ._formats import SMALL_VALUE, ranges_of
 from ._plans import Range, StrPath
 from ._tables import is_path, paths_in
@@ -16,7 +18,7 @@ Locator = Callable[[Any], Sequence[Place]]
 
 def locator(data: Any) -> Locator:
     """Returns the function from an index to the files or ranges of that sample. Raises TypeError if there is none."""
-    if hasattr(data, "samples"):
+    if hasattr(data, "samples") and _may_list_files(data.samples):
         return paths_in(data.samples, _roots(data)) or (lambda index: [_place_in(data.samples[index])])
     if paths := paths_in(data):
         return paths
@@ -35,6 +37,18 @@ def locator(data: Any) -> Locator:
     if parts := _attributes(data):
         return lambda index: [place for part in parts for place in part(index)]
     raise TypeError(f"cannot find the paths in a {type(data).__name__}; pass a list of paths or a function")
+
+
+def is_remote(place: object) -> bool:
+    """Reports whether something is a file or a range that may be on spokefs."""
+    path: Any = place.path if isinstance(place, Range) else place
+    return is_path(path) and _mounts.directory_on(_mounts.devices(), path) is not None
+
+
+def _may_list_files(samples: object) -> bool:
+    """Indexing another data set would load its samples."""
+    data_set = getattr(sys.modules.get("torch.utils.data"), "Dataset", ())
+    return hasattr(samples, "__getitem__") and not isinstance(samples, data_set)
 
 
 def _roots(data: Any) -> list[str]:
@@ -59,7 +73,7 @@ def _concatenated(parts: list[Locator], starts: list[int]) -> Locator:
 def _attributes(data: Any) -> list[Locator]:
     """Returns the locators of those attributes of a data set that have one file or range for each of its samples."""
     files: dict[str, Locator] = {}  # by the first file, since a table and a list may name the same
-    ranges: list[tuple[int, Locator]] = []
+    ranges: list[tuple[Range, Locator]] = []
     roots = _roots(data)
     for value in getattr(data, "__dict__", {}).values():
         with contextlib.suppress(Exception):  # most attributes are something else
@@ -68,11 +82,14 @@ def _attributes(data: Any) -> list[Locator]:
             locate = paths_in(value, roots) or locator(value)
             first = locate(0)[0]
             if isinstance(first, Range):
-                ranges.append((first.length, locate))
+                ranges.append((first, locate))
             elif is_path(first) and os.path.isfile(first):
                 files.setdefault(os.path.abspath(first), locate)
-    least = min(SMALL_VALUE, max((length for length, _ in ranges), default=0))
-    return list(files.values()) or [locate for length, locate in ranges if length >= least]
+    if any(map(is_remote, [*files, *dict(ranges)])):  # the others are caches or labels
+        files = {path: locate for path, locate in files.items() if is_remote(path)}
+        ranges = [(first, locate) for first, locate in ranges if is_remote(first)]
+    least = min(SMALL_VALUE, max((first.length for first, _ in ranges), default=0))
+    return list(files.values()) or [locate for first, locate in ranges if first.length >= least]
 
 
 def _length(value: Any) -> int:

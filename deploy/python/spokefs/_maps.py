@@ -2,7 +2,6 @@
 
 import bisect
 import ctypes
-import mmap
 import os
 from collections.abc import Container
 from typing import NamedTuple
@@ -15,6 +14,7 @@ class _Map(NamedTuple):
     end: int
     offset: int
     path: str
+    writable: bool
 
 
 class Maps:
@@ -27,7 +27,7 @@ class Maps:
                 fields = line.rstrip(b"\n").split(maxsplit=5)
                 if len(fields) == 6 and fields[5].startswith(b"/"):
                     start, end = (int(address, 16) for address in fields[0].split(b"-"))
-                    self._maps.append(_Map(start, end, int(fields[2], 16), os.fsdecode(fields[5])))
+                    self._maps.append(_Map(start, end, int(fields[2], 16), os.fsdecode(fields[5]), b"w" in fields[1]))
         self._starts = [found.start for found in self._maps]
 
     def range_at(self, address: int, length: int) -> Range:
@@ -38,12 +38,27 @@ class Maps:
         found = self._maps[i]
         return Range(found.path, found.offset + address - found.start, length)
 
-    def advise_random(self, paths: Container[str]) -> None:
-        """Stops the kernel from reading around page faults in those files. Forked processes inherit that."""
+    def advise(self, paths: Container[str], advice: int) -> None:
+        """Calls madvise on the maps of those files. Forked processes inherit its effect."""
         madvise = ctypes.CDLL(None).madvise
         for found in self._maps:
             if found.path in paths:
-                madvise(ctypes.c_void_p(found.start), ctypes.c_size_t(found.end - found.start), mmap.MADV_RANDOM)
+                madvise(ctypes.c_void_p(found.start), ctypes.c_size_t(found.end - found.start), advice)
 
     def paths(self) -> set[str]:
         return {found.path for found in self._maps}
+
+    def writable_paths(self) -> set[str]:
+        return {found.path for found in self._maps if found.writable}
+
+
+def paths_with_advice() -> set[str]:
+    """Returns the files that are mapped for random or sequential access."""
+    paths, path = set(), b""
+    with open("/proc/self/smaps", "rb") as table:
+        for line in table:
+            if not line[:1].isupper():
+                path = line.rstrip(b"\n").split(maxsplit=5)[-1]
+            elif line.startswith(b"VmFlags:") and (b" rr" in line or b" sr" in line):
+                paths.add(os.fsdecode(path))
+    return paths

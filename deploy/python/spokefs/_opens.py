@@ -2,11 +2,16 @@
 
 import contextlib
 import errno
+import itertools
 import os
+import sys
+import threading
+import time
 from pathlib import Path
 from typing import Any
 
-from ._channels import remote_devices
+from . import _mounts
+from ._limits import bounded_cpu
 from ._sandbox import intercept_opens, memory_file
 from ._workers import Draws, Workers
 
@@ -18,6 +23,14 @@ _REPEATS = 8
 _SMALL_FILE = 4 << 20
 _MAX_STAND_INS, _MAX_STAND_IN = 16, 64 << 20
 _CODE = (".py", ".pyc", ".so")
+# Samples that open nothing may come from a cache. Others are sought among so many, for about so many seconds.
+_MAX_TRIES, _SEARCH_SECONDS = 32, 0.5
+# A sample that opens files this much more often than the real examples rejects the stand-ins, and keeps retrying.
+_RUNAWAY = 64
+
+
+class _Abandoned(BaseException):
+    """Leaves a sample's retry loop, which catches only Exception."""
 
 
 class Opens:
@@ -26,7 +39,12 @@ class Opens:
     def __init__(self, data: Any) -> None:
         self.draws: Draws | None = None
         """Set if samples draw files, and must be located with these generators."""
+        self.local = False
+        """Set if samples have files of their own, but none on a network mount."""
         self._data = data
+        self._thread = threading.get_ident()
+        self._opens_left = self._max_opens = sys.maxsize  # before a sample is abandoned
+        self._completed = False  # the latest sample was loaded without an error
         self._opened: list[str] | None = None  # while a sample is being loaded
         self._stop_at: int | None = None
         self._tops: tuple[str, ...] = ("/",)  # the directories in which opens count
@@ -34,18 +52,35 @@ class Opens:
         self._stand_ins: dict[str, str] = {}  # by suffix
         self._count = 0  # of a sample's files
         self._random = False  # further files are drawn at random, as for a mosaic
-        self._retries = False  # the data set loads another sample if one fails
+        self._retries = False  # the data set tries again if an open fails
         self._loaded = 0
         self._previous: list[str] = []
         intercept_opens(self._redirect)
+        sys.addaudithook(self._audit)
 
-    def learn(self, first: Any, second: Any, workers: Workers | None) -> list[str]:
-        """Really loads two samples, and returns the files that only the second has on a network mount."""
-        earlier, before = set(self._load(first)), _bytes_read()
-        opened = self._load(second)
-        largest, devices = max(_SMALL_FILE, 2 * (_bytes_read() - before)), remote_devices()
-        files = {path: os.stat(path) for path in opened if path not in earlier and os.path.isfile(path)}
-        files = {path: found for path, found in files.items() if found.st_dev in devices}
+    def learn(self, indices: list[Any], workers: Workers | None) -> tuple[Any, list[str]]:
+        """Really loads two samples. Returns the second, and the files that only it has on a network mount."""
+        others = (index for index in indices[min(len(indices) - 1, 7) :] if repr(index) != repr(indices[0]))
+        earlier, seconds = self._load(indices[0]), 0.0
+        for index in itertools.islice(others, _MAX_TRIES):
+            before, began = _bytes_read(), time.monotonic()
+            opened = self._load(index)
+            if earlier and opened:
+                return index, self._compare(index, opened, set(earlier), _bytes_read() - before, workers)
+            earlier = earlier or opened
+            seconds += 0 if opened else time.monotonic() - began
+            if seconds > _SEARCH_SECONDS:
+                break
+        return indices[0], []
+
+    def _compare(
+        self, second: Any, opened: list[str], earlier: set[str], read: int, workers: Workers | None
+    ) -> list[str]:
+        self._max_opens = _RUNAWAY * len(opened)
+        largest, devices = max(_SMALL_FILE, 2 * read), _mounts.devices()
+        anywhere = {path: os.stat(path) for path in opened if path not in earlier and os.path.isfile(path)}
+        files = {path: found for path, found in anywhere.items() if found.st_dev in devices}
+        self.local = bool(anywhere) and not files
         main = max(files.values(), key=lambda found: found.st_size, default=None)
         if main is None or main.st_size > largest:
             return []
@@ -78,11 +113,9 @@ class Opens:
             self._keep_stand_ins(paths)
             return paths
         self._loaded += 1
-        whole = self._retries or self._loaded % _CHECK_EVERY == 0 and not self._random
+        whole = self._loaded % _CHECK_EVERY == 0 and not self._random
         paths = self._load(index, None if whole else self._count)
-        if not whole:
-            self._retries = len(paths) > self._count
-        elif not self._random:
+        if whole and (self._completed or not self._retries):
             self._count = max(self._count, len(paths))
         previous, self._previous = self._previous, paths[: self._count]
         self._keep_stand_ins(self._previous)
@@ -91,18 +124,30 @@ class Opens:
     def _load(self, index: Any, stop_at: int | None = None) -> list[str]:
         opened: list[str] = []
         self._opened, self._stop_at = opened, stop_at
-        with contextlib.suppress(Exception):
-            self._data[index]
+        self._opens_left, self._completed = self._max_opens, False
+        with contextlib.suppress(Exception, _Abandoned), bounded_cpu():
+            self._completed = self._data[index] is not None
         self._opened = None
         return opened
+
+    def _audit(self, event: str, _: object) -> None:
+        """Abandons a sample at an open in Python, once. A signal handler such as _redirect can only fail the call."""
+        if event != "open" or self._opened is None or threading.get_ident() != self._thread:
+            return
+        self._opens_left -= 1
+        if self._opens_left == -1:
+            self._retries = True
+            raise _Abandoned
 
     def _redirect(self, name: str) -> str:
         path = os.path.abspath(name)
         if self._opened is None or not path.startswith(self._tops) or path in self._shared or path.endswith(_CODE):
             return name
         if path not in self._opened:
+            self._retries |= len(self._opened) == self._stop_at
             self._opened.append(path)
             if len(self._opened) == self._stop_at:
+                self._opens_left = 0
                 raise OSError(errno.ECANCELED, "the sample has been located")
         return self._stand_ins.get(os.path.splitext(path)[1]) or next(iter(self._stand_ins.values()), name)
 

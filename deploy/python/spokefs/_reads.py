@@ -5,7 +5,8 @@ import errno
 import os
 from typing import Any
 
-from ._channels import remote_devices
+from . import _mounts
+from ._limits import bounded_cpu
 from ._plans import Range
 from ._sandbox import intercept_reads
 
@@ -22,7 +23,7 @@ class Reads:
 
     def __init__(self, data: Any) -> None:
         self._data = data
-        self._devices = remote_devices()
+        self._devices = _mounts.devices()
         self._known: dict[str, set[int]] = {}  # by file, the offsets that its first sample has read
         self._fresh: set[str] = set()  # the files whose first sample is being loaded
         self._reads: list[Range] | None = None  # while a sample is being loaded
@@ -45,13 +46,17 @@ class Reads:
                 self._length = max(lengths)
         return False
 
+    def touched_files(self) -> bool:
+        """Reports whether any sample has read from a network mount."""
+        return bool(self._known)
+
     def __call__(self, index: Any) -> list[Range]:
         return [read._replace(length=max(read.length, self._length)) for read in self._load(index)[:1]]
 
     def _load(self, index: Any) -> list[Range]:
         reads: list[Range] = []
         self._reads, self._fresh = reads, set()
-        with contextlib.suppress(Exception):
+        with contextlib.suppress(Exception), bounded_cpu():
             self._data[index]
         self._reads = None
         return reads

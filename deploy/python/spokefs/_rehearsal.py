@@ -7,6 +7,8 @@ import sys
 from collections.abc import Callable, Iterator
 from typing import Any, Generic, TypeVar
 
+from ._inspect import attributes
+
 T = TypeVar("T")
 
 
@@ -16,9 +18,9 @@ def chain(sampler: Any) -> Iterator[Any]:
         if sampler is None:
             return
         yield sampler
-        own = getattr(sampler, "__dict__", {})
+        own = attributes(sampler)
         # Lightning keeps the sampler that it distributes in a data set.
-        sampler = own.get("batch_sampler", own.get("sampler", getattr(own.get("dataset"), "_sampler", None)))
+        sampler = own.get("batch_sampler", own.get("sampler", attributes(own.get("dataset")).get("_sampler")))
 
 
 def has_state(part: object) -> bool:
@@ -40,7 +42,7 @@ def rehearse(sampler: Any, source: Any, data: object) -> Iterator[Any]:
         for name, value in getattr(part, "__dict__", {}).items():
             if torch is not None and isinstance(value, torch.Generator):  # older versions cannot copy one
                 keep[id(value)] = torch.Generator(value.device).set_state(value.get_state())
-            elif name in ("data_source", "dataset") and not hasattr(value, "_sampler"):
+            elif name in ("data_source", "dataset") and "_sampler" not in attributes(value):
                 keep[id(value)] = value
     twin = iter(copy.deepcopy(sampler, keep))
     # A sampler with state has passed its position on to the copy, and reports an old one until it is running.

@@ -11,8 +11,9 @@ import uuid
 from collections.abc import Callable, Iterable, Iterator, Sized
 from typing import Any, Generic, TypeVar, cast
 
+from ._advice import advise_random
+from ._channels import refusal
 from ._locate import Locator, Place, locator
-from ._maps import Maps
 from ._plans import MAX_ENTRIES, PlanResult, Range, submit
 from ._rehearsal import Resumable, chain, has_state, is_distributed_sampler, rehearse, undoing_draws
 
@@ -102,7 +103,7 @@ class PlannedSampler(Generic[T]):
     def _prepare(self) -> None:
         """Finds the samples, and advises the kernel before the loader forks its workers."""
         try:
-            self._locate = self._locate or locator(self._files)
+            self._locate = self._locate or self._locator()
         except Exception as error:
             self._cannot_locate(error)
             return
@@ -112,12 +113,16 @@ class PlannedSampler(Generic[T]):
                 examples.append(self._locate(index))
         places = [place for example in examples for place in example]
         self._entries_each = max(1, len(places) // max(1, len(examples)))
-        if not self._advise or type(_unbatched(self.sampler)).__name__ == "SequentialSampler":
-            return
         with contextlib.suppress(Exception):
-            if files := {place.path for place in places if isinstance(place, Range)}:
-                maps, shards = Maps(), {_folder_and_suffix(os.path.realpath(path)) for path in files}
-                maps.advise_random({path for path in maps.paths() if _folder_and_suffix(path) in shards})
+            first = places[0]
+            if self._wants_advice() and isinstance(first, Range) and not refusal(os.path.realpath(first.path)):
+                advise_random(places)
+
+    def _wants_advice(self) -> bool:
+        return self._advise and type(_unbatched(self.sampler)).__name__ != "SequentialSampler"
+
+    def _locator(self) -> Locator:
+        return locator(self._files)
 
     def _cannot_locate(self, error: Exception) -> None:
         self._warn(f"continuing without a plan: {error}")
@@ -153,7 +158,8 @@ class PlannedSampler(Generic[T]):
                 return
 
     def _iterate(self, source: Iterator[T], take: Callable[[Iterator[T]], list[T]]) -> Iterator[T]:
-        upcoming, taken = self._next_epoch(), 0
+        draw_upcoming = self._next_epoch()
+        upcoming, taken = draw_upcoming(), 0
         while window := take(source):
             taken += len(window)
             announced, self._announced = self._announced, None
@@ -162,29 +168,31 @@ class PlannedSampler(Generic[T]):
                 self.wait(_PATIENCE)
             if upcoming and taken == len(self):  # the last part of this epoch
                 self._announce(upcoming)
-                self._announced, upcoming = upcoming, None
+                self._announced, upcoming = upcoming, []
             yield from window
 
-    def _next_epoch(self) -> list[T] | None:
-        """Returns the start of the next epoch's order, if it can be known without side effects."""
-        if not self._lookahead or not is_distributed_sampler(_unbatched(self.sampler)):
-            return None
+    def _next_epoch(self) -> Callable[[], list[T]]:
+        """Returns a function that draws the start of the next epoch, if that can be known without side effects."""
+        inner = _unbatched(self.sampler)
+        if not self._lookahead or not is_distributed_sampler(inner):
+            return list
+        epoch = getattr(inner, "epoch", 0)
+        previous, self._previous_epoch = self._previous_epoch, epoch
+        if previous is None and not self._epoch_was_set:
+            return list
+        return lambda: self._start_of(epoch + (epoch != previous))  # Some jobs never advance the epoch.
+
+    def _start_of(self, epoch: int) -> list[T]:
         try:
             outer: Any = copy.copy(self.sampler)
             twin = outer
             if _unbatched(outer) is not outer:
                 twin = outer.sampler = copy.copy(outer.sampler)
-            previous, self._previous_epoch = self._previous_epoch, twin.epoch
-            if previous is not None:  # Some jobs never advance the epoch.
-                twin.set_epoch(twin.epoch + (twin.epoch != previous))
-            elif self._epoch_was_set:
-                twin.set_epoch(twin.epoch + 1)
-            else:
-                return None
+            twin.set_epoch(epoch)
             return self._take(iter(outer))
         except Exception as error:
             self._warn(f"cannot compute the next epoch's order: {error}")
-            return None
+            return []
 
     def _announce(self, order: list[T]) -> None:
         """Submits order in the background, after the plans before it."""
@@ -199,16 +207,18 @@ class PlannedSampler(Generic[T]):
         except Exception as error:
             self._warn(f"continuing without a plan: {error}")
 
-    def _submit(self, before: threading.Thread | None, paths: list[Place]) -> None:
+    def _submit(self, before: threading.Thread | None, paths: list[Place]) -> bool:
+        """Reports whether the node has accepted the plan."""
         if before is not None:
             before.join()
         try:
             result = self.last_result = submit(self.job, paths)
         except Exception as error:
             self._warn(f"continuing without a plan: {error}")
-            return
+            return False
         if result.skipped:
             self._warn(f"{result.skipped} files will not be prefetched, such as {result.examples[0]}", kind="skipped")
+        return True
 
     def _warn(self, message: str, kind: str = "") -> None:
         """Logs a message, unless it or another of its kind has been logged."""
@@ -220,10 +230,6 @@ class PlannedSampler(Generic[T]):
 def _indices(item: object) -> list[Any]:
     """Returns the indices in a batch, or in a single index."""
     return item if isinstance(item, list) else [item]
-
-
-def _folder_and_suffix(path: str) -> tuple[str, str]:
-    return os.path.dirname(path), os.path.splitext(path)[1]
 
 
 def _unbatched(sampler: Any) -> Any:

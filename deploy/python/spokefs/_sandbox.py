@@ -16,6 +16,7 @@ import stat
 import struct
 import sys
 from collections.abc import Callable
+from typing import Any
 
 _MACHINES = ("x86_64", "aarch64")
 _AUDIT_ARCH = (0xC000_003E, 0xC000_00B7)
@@ -33,14 +34,16 @@ _HARMLESS = {
     "rseq": (334, 293), "sched_yield": (24, 124), "sched_getaffinity": (204, 123), "rt_sigaction": (13, 134),
     "rt_sigprocmask": (14, 135), "rt_sigreturn": (15, 139), "sigaltstack": (131, 132), "alarm": (37, -1),
     "setitimer": (38, 103), "clock_gettime": (228, 113), "clock_getres": (229, 114), "gettimeofday": (96, 169),
-    "nanosleep": (35, 101), "clock_nanosleep": (230, 115), "getrandom": (318, 278), "getrusage": (98, 165),
+    "getrandom": (318, 278), "getrusage": (98, 165),
     "sysinfo": (99, 179), "uname": (63, 160), "getpid": (39, 172), "getppid": (110, 173), "gettid": (186, 178),
     "getuid": (102, 174), "geteuid": (107, 175), "getgid": (104, 176), "getegid": (108, 177), "prctl": (157, 167),
     "restart_syscall": (219, 128), "exit": (60, 93), "exit_group": (231, 94),
 }  # fmt: skip
+# These succeed at once and do nothing: a data set may sleep before it retries, and HDF5 locks each file.
+_SKIPPED = {"nanosleep": (35, 101), "clock_nanosleep": (230, 115), "flock": (73, 32)}
 _RESTRICTED = {
     "open": (2, -1), "openat": (257, 56), "fcntl": (72, 25), "madvise": (28, 233), "clone": (56, 220),
-    "clone3": (435, 435),
+    "clone3": (435, 435), "select": (23, -1), "pselect6": (270, 72),
 }  # fmt: skip
 
 # Where a signal's context has a system call's first four arguments and its result, in words of 64 bits.
@@ -50,14 +53,17 @@ _SI_SYSCALL = 24
 
 _LOAD, _IF_EQUAL, _IF_ABOVE, _IF_ANY_BIT, _RETURN = 0x20, 0x15, 0x25, 0x45, 0x06
 _ALLOW, _TRAP, _FAIL = 0x7FFF_0000, 0x0003_0000, 0x0005_0000
+_SKIP = _FAIL  # with the error number 0
 _NUMBER, _ARCH, _ARGUMENTS = 0, 4, 16
 _RLIMIT_CORE, _PR_GET_SECCOMP, _PR_SET_SECCOMP, _PR_SET_NO_NEW_PRIVS, _MODE_FILTER = 4, 21, 22, 38, 2
 _CLONE_THREAD, _MAP_FIXED, _MADV_REMOVE, _SA_SIGINFO, _SA_NODEFER, _AT_FDCWD = 0x10000, 0x10, 9, 4, 0x4000_0000, -100
-_F_SETFL, _F_DUPFD_CLOEXEC = 4, 1030
+_F_SETFL, _F_DUPFD_CLOEXEC, _PR_SET_PDEATHSIG, _MAP_NORESERVE = 4, 1030, 1, 0x4000
 # A call with this as its fifth argument is not intercepted. The kernel ignores it, since those calls take at most four.
 _DIRECT = 0x5F0E_0000
-# Shared memory up to this size, such as a lock, becomes a private copy. Any larger becomes read-only.
-_MAX_COPIED = 1 << 20
+# Shared memory up to this size, such as a lock, is copied at once, and so does not show the job's later writes.
+_SMALL_MAP = 1 << 20
+# How much shared memory is copied in all.
+_MAX_COPIED = 32 << 20
 
 # By system call, a function that takes its arguments, and returns those with which it is really made.
 _Hook = Callable[[int, int, int, int], tuple[int | bytes, ...]]
@@ -65,10 +71,16 @@ _hooks: dict[int, _Hook] = {}
 _handlers: list[object] = []  # the kernel has their addresses
 
 
+@functools.cache
 def available() -> bool:
     """Reports whether this kernel can confine a process."""
     known = sys.platform == "linux" and platform.machine() in _MACHINES and struct.calcsize("P") == 8
     return known and ctypes.CDLL(None).prctl(_PR_GET_SECCOMP) >= 0
+
+
+def die_with_parent() -> None:
+    """Makes the kernel kill this process when the thread that has forked it ends."""
+    _call("prctl", _PR_SET_PDEATHSIG, signal.SIGKILL)
 
 
 def confine(channel: int) -> None:
@@ -80,13 +92,17 @@ def confine(channel: int) -> None:
     for number in signal.valid_signals():
         if callable(signal.getsignal(number)):
             signal.signal(number, signal.SIG_IGN)
-    signal.signal(signal.SIGALRM, signal.SIG_DFL)
+    signal.signal(signal.SIGPROF, signal.SIG_DFL)
     _detach_files(channel)
     _detach_memory()
+    _detach_managers()
     _call("setrlimit", _RLIMIT_CORE, bytes(16))
     _call("prctl", _PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)
     deny, writes = _FAIL | errno.EACCES, os.O_WRONLY | os.O_RDWR | os.O_CREAT | os.O_TRUNC
     rules = [_rule(name, _ALLOW) for name in _HARMLESS] + [
+        *(_rule(name, _SKIP) for name in _SKIPPED),
+        _rule_by_argument("select", 0, _IF_EQUAL, 0, _SKIP, deny),  # how Python 3.10 sleeps
+        _rule_by_argument("pselect6", 0, _IF_EQUAL, 0, _SKIP, deny),
         _rule_by_argument("open", 1, _IF_ANY_BIT, writes, deny, _ALLOW),
         _rule_by_argument("openat", 2, _IF_ANY_BIT, writes, deny, _ALLOW),
         _rule_by_argument("fcntl", 1, _IF_EQUAL, _F_DUPFD_CLOEXEC, _ALLOW, None),
@@ -132,7 +148,7 @@ def _intercept(name: str, hook: _Hook) -> None:
         except Exception as error:
             registers[result] = -(getattr(error, "errno", None) or errno.EIO)
 
-    _hooks[_number(name)] = hook
+    _hooks[call_number(name)] = hook
     handler = ctypes.CFUNCTYPE(None, ctypes.c_int, ctypes.c_void_p, ctypes.c_void_p)(handle)
     _handlers.append(handler)
     action = struct.pack("P128xiP", ctypes.cast(handler, ctypes.c_void_p).value, _SA_SIGINFO | _SA_NODEFER, 0)
@@ -142,7 +158,7 @@ def _intercept(name: str, hook: _Hook) -> None:
 
 def memory_file() -> int:
     """Returns the descriptor of a new file in memory. Conda's Python lacks os.memfd_create."""
-    return _call("syscall", _number("memfd_create"), b"spokefs", 0)
+    return _call("syscall", call_number("memfd_create"), b"spokefs", 0)
 
 
 def _detach_files(channel: int) -> None:
@@ -160,18 +176,48 @@ def _detach_files(channel: int) -> None:
 
 
 def _detach_memory() -> None:
+    """Makes writable shared memory private. What has no file and is too large to copy starts empty, as a cache may."""
     with open("/proc/self/maps", "rb") as table:
-        maps = [line.split(maxsplit=5) for line in table]
-    for addresses, permissions, *_, name in maps:
-        if permissions[1:2] + permissions[3:] != b"ws":
-            continue
-        start, end = (int(address, 16) for address in addresses.split(b"-"))
-        if end - start > _MAX_COPIED or not name.startswith((b"/dev/shm/", b"/dev/zero")):
-            _call("mprotect", start, end - start, mmap.PROT_READ)
-            continue
-        content, private = ctypes.string_at(start, end - start), mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS | _MAP_FIXED
-        _call("mmap", start, end - start, mmap.PROT_READ | mmap.PROT_WRITE, private, -1, 0)
-        ctypes.memmove(start, content, len(content))
+        lines = [line.rstrip(b"\n").split(maxsplit=5) for line in table]
+    maps = []
+    for addresses, permissions, position, _, inode, *path in lines:
+        if permissions[1:2] + permissions[3:] == b"ws":
+            start, end = (int(address, 16) for address in addresses.split(b"-"))
+            maps.append((end - start, start, int(position, 16), int(inode), b"".join(path)))
+    files, room = _open_files(), _MAX_COPIED
+    writable, private = mmap.PROT_READ | mmap.PROT_WRITE, mmap.MAP_PRIVATE | _MAP_FIXED | _MAP_NORESERVE
+    for length, start, offset, number, name in sorted(maps):
+        in_memory = name.startswith((b"/dev/shm/", b"/dev/zero", b"/SYSV"))
+        source = files.get((name, number), name)
+        if not (in_memory and length <= min(_SMALL_MAP, room)) and os.path.isfile(source):
+            with open(source, "rb") as file:
+                _call("mmap", start, length, writable, private, file.fileno(), offset)
+        elif in_memory:
+            content = ctypes.string_at(start, length) if length <= room else b""
+            room -= len(content)
+            _call("mmap", start, length, writable, private | mmap.MAP_ANONYMOUS, -1, 0)
+            ctypes.memmove(start, content, len(content))
+        else:  # a device
+            _call("mprotect", start, length, mmap.PROT_READ)
+
+
+def _open_files() -> dict[tuple[bytes, int], bytes]:
+    """Returns paths that open this process's files even if those are deleted, by name and inode number."""
+    files = {}
+    for entry in os.scandir(b"/proc/self/fd"):
+        with contextlib.suppress(OSError):
+            files[os.readlink(entry.path), entry.stat().st_ino] = entry.path
+    return files
+
+
+def _detach_managers() -> None:
+    """Replaces each dictionary of a multiprocessing.Manager, whose server is out of reach, with an empty one."""
+
+    def call(proxy: Any, method: str, args: Any = (), kwds: Any = None) -> Any:
+        return getattr(vars(proxy).setdefault("_private", {}), method)(*args, **kwds or {})
+
+    if managers := sys.modules.get("multiprocessing.managers"):
+        managers.DictProxy._callmethod = call
 
 
 @functools.cache
@@ -191,9 +237,9 @@ def _machine() -> int:
     return _MACHINES.index(platform.machine())
 
 
-def _number(name: str) -> int:
+def call_number(name: str) -> int:
     """Returns the number of a system call, or -1 if this machine lacks it."""
-    return (_HARMLESS.get(name) or _RESTRICTED[name])[_machine()]
+    return (_HARMLESS.get(name) or _SKIPPED.get(name) or _RESTRICTED[name])[_machine()]
 
 
 def _step(code: int, value: int, skip_if_true: int = 0, skip_if_false: int = 0) -> bytes:
@@ -201,14 +247,14 @@ def _step(code: int, value: int, skip_if_true: int = 0, skip_if_false: int = 0) 
 
 
 def _rule(name: str, action: int) -> bytes:
-    return _step(_IF_EQUAL, _number(name), 0, 1) + _step(_RETURN, action)
+    return _step(_IF_EQUAL, call_number(name), 0, 1) + _step(_RETURN, action)
 
 
 def _rule_by_argument(name: str, argument: int, test: int, value: int, then: int, otherwise: int | None) -> bytes:
     """With None for otherwise, the later rules decide."""
     rest = _step(_LOAD, _NUMBER) if otherwise is None else _step(_RETURN, otherwise)
     check = _step(_LOAD, _ARGUMENTS + 8 * argument) + _step(test, value, 0, 1)
-    return _step(_IF_EQUAL, _number(name), 0, 4) + check + _step(_RETURN, then) + rest
+    return _step(_IF_EQUAL, call_number(name), 0, 4) + check + _step(_RETURN, then) + rest
 
 
 def _install(rules: list[bytes], otherwise: int) -> None:

@@ -21,7 +21,7 @@ def paths_in(table: Any, roots: Iterable[str] = ()) -> Paths | None:
     A name may be relative to one of the roots. Files on another mount than the first are left out.
     """
     found: dict[str, tuple[str, Column]] = {}
-    for column in _columns(table)[:_MAX_COLUMNS]:
+    for column in columns(table)[:_MAX_COLUMNS]:
         if is_path(name := column(0)):
             for root in ("", *roots):
                 if os.path.isfile(path := os.path.join(root, name)):
@@ -41,12 +41,12 @@ def _is_a(value: Any, module: str, name: str) -> bool:
     return isinstance(value, getattr(sys.modules.get(module), name, ()))
 
 
-def _columns(table: Any) -> list[Column]:
+def columns(table: Any) -> list[Column]:
     """Returns none for an empty table, and for one of an unknown kind, whose rows may be costly to get."""
     if _is_a(table, "pandas", "DataFrame"):
-        return [column for _, series in table.items() for column in _columns(series)]
+        return [column for _, series in table.items() for column in columns(series)]
     if _is_a(table, "pandas", "Series"):
-        return _columns(table.to_numpy())
+        return columns(table.to_numpy())
     if _is_a(table, "datasets", "Dataset") and len(table) > 0:
         return _text_columns(table)
     has_text = _is_a(table, "numpy", "ndarray") and table.dtype.kind in "UO"

@@ -11,7 +11,7 @@ import torch
 from torch.utils.data import DataLoader, DistributedSampler, SubsetRandomSampler, WeightedRandomSampler
 
 import spokefs
-from spokefs import _install, _sampler
+from spokefs import _loaders, _sampler
 from tests.test_sampler import MOUNT, Folder, train
 
 
@@ -84,12 +84,12 @@ class InstallTest(unittest.TestCase):
         self.assertEqual(random.getstate(), state)
 
     def test_the_same_without_a_fork(self) -> None:
-        with mock.patch.dict(os.environ, SPOKEFS_NO_FORK="1"), mock.patch.object(_install, "Scout") as scout:
+        with mock.patch.dict(os.environ, SPOKEFS_NO_FORK="1"), mock.patch.object(_loaders, "Scout") as scout:
             self.test_orders_are_announced_and_unchanged()
         scout.assert_not_called()
 
     def test_a_loader_that_cannot_be_planned_costs_one_warning(self) -> None:
-        cases = [(self.data, Reactive(), "depends on what"), (["a"] * 30, None, "not on a mount")]
+        cases = [(self.data, Reactive(), "depends on what"), ([str(MOUNT / "missing")] * 30, None, "no such file")]
         wanted = [train(DataLoader(data, batch_size=4, sampler=sampler)) for data, sampler, _ in cases]
         spokefs.install()
         for (data, sampler, warning), want in zip(cases, wanted, strict=True):

@@ -22,10 +22,11 @@ from unittest import mock
 
 import numpy as np
 import torch
-from torch.utils.data import DataLoader, IterableDataset
+from torch.utils.data import ConcatDataset, DataLoader, IterableDataset, Subset
 
 import spokefs
-from spokefs import _notice, _sampler, _scout
+from spokefs import _epoch, _limits, _loaders, _notice, _sampler, _scout
+from spokefs._maps import paths_with_advice
 from spokefs._workers import Workers
 from tests.test_sampler import MOUNT
 
@@ -127,11 +128,16 @@ class ScoutTest(unittest.TestCase):
         self.unplanned = DataLoader._index_sampler
         self.addCleanup(setattr, DataLoader, "_index_sampler", self.unplanned)
         self.enterContext(mock.patch.object(_sampler, "_PATIENCE", None))
-        self.enterContext(mock.patch.object(_scout, "_LATER_SECONDS", 1000))
+        self.enterContext(mock.patch.object(_epoch, "_LATER_SECONDS", 1000))
         self.enterContext(mock.patch.object(_scout, "_STALLED", 1000))
         self.submit = self.enterContext(mock.patch.object(_sampler, "submit", wraps=spokefs.submit))
         self.notices = self.enterContext(mock.patch.object(_notice, "deliver", wraps=_notice.deliver))
         self.enterContext(mock.patch.object(os, "memfd_create", None, create=True))  # conda's Python lacks it
+        spokefs.install()
+
+    def reinstall(self) -> None:
+        """Forgets the earlier loaders and warnings."""
+        DataLoader._index_sampler = self.unplanned
         spokefs.install()
 
     def plans(self) -> list[list[str]]:
@@ -183,12 +189,12 @@ class ScoutTest(unittest.TestCase):
                 overtaken.wait()
             return receive(scout, planned)
 
-        with mock.patch.object(_scout, "MAX_ENTRIES", entries), mock.patch.object(_scout.Scout, "_receive", slowly):
+        with mock.patch.object(_epoch, "MAX_ENTRIES", entries), mock.patch.object(_scout.Scout, "_receive", slowly):
             indices = iter(sampler)
             order = [next(indices)]
-            sampler._reserve.seconds = 0.01
+            sampler._history.reserve.seconds = 0.01
             order += itertools.islice(indices, 23)
-            self.assertEqual(sampler._reserve.seconds, 0)
+            self.assertEqual(sampler._history.reserve.seconds, 0)
             overtaken.set()
             sampler.wait()
             self.assertEqual([*order, *indices], list(range(SAMPLES)))
@@ -206,7 +212,7 @@ class ScoutTest(unittest.TestCase):
         self.notices.assert_called_once_with(f"{ROOT}/images", {"version": 3, "job": mock.ANY, "unplanned": "late"})
 
     def test_the_job_does_not_pass_a_scout_that_runs(self) -> None:
-        with mock.patch.object(_scout, "_LATER_SECONDS", -1):  # each batch uses up the time of a plan
+        with mock.patch.object(_epoch, "_LATER_SECONDS", -1):  # each batch uses up the time of a plan
             for i, batch in enumerate(DataLoader(Data(load_in_c), 4)._index_sampler):
                 self.assertEqual(self.submit.call_args_list[i].args[1], list(map(image, batch)))
         self.assertEqual(len(self.plans()), SAMPLES // 4)
@@ -214,11 +220,63 @@ class ScoutTest(unittest.TestCase):
 
     def test_the_job_passes_a_scout_that_stalls(self) -> None:
         sampler = DataLoader(in_scout(threading.Event().wait), batch_size=None)._index_sampler
-        with mock.patch.object(_scout, "_STALLED", 0.1), self.assertNoLogs("spokefs"):
+        with mock.patch.multiple(_scout, _STALLED=0.1, _DEADLOCKED=1e9), self.assertLogs("spokefs") as logs:
             self.assertEqual(list(sampler), list(range(SAMPLES)))
-            sampler._pending.cancel()
             sampler.wait()
-        self.assertGreater(sampler._reserve.seconds, 0)
+        self.assertEqual(["slower than the job" in line for line in logs.output], [True])
+        self.assertGreater(sampler._history.reserve.seconds, 0)
+        self.assertIs(type(iter(sampler)), type(iter(sampler.sampler)))
+
+    def test_a_loader_without_a_sign_of_spokefs_is_probed(self) -> None:
+        local = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for i in range(SAMPLES):
+            (local / f"{i}.npy").touch()
+        self.enterContext(mock.patch.object(_loaders, "_PROBE_AFTER", 0))
+        for folder, want in (ROOT / "images", [list(map(image, range(1, SAMPLES)))]), (local, []):
+
+            class Hidden(list):
+                def __getitem__(self, i: int, pattern: bytes = bytes(folder / "%d.npy")) -> None:
+                    open(pattern % i).close()
+
+            sampler = DataLoader(Hidden(range(-SAMPLES, 0)), batch_size=None)._index_sampler
+            with self.assertNoLogs("spokefs"):
+                indices = iter(sampler)
+                next(indices)
+                sampler.wait()
+                self.assertEqual(list(indices), list(range(1, SAMPLES)))
+            self.assertEqual(self.plans(), want)
+
+    def test_workers_follow_the_advice_only_while_there_is_a_plan(self) -> None:
+        path = f"{ROOT}/rows.npy"
+        np.save(path, np.zeros((SAMPLES, 1000)))
+        data, order = np.load(path, mmap_mode="r"), list(range(SAMPLES))
+        options = {"num_workers": 1, "persistent_workers": True, "collate_fn": lambda _: path in paths_with_advice()}
+        loader = DataLoader(data, 4, sampler=order, **options)
+        self.assertEqual(set(loader), {True})
+        with self.assertLogs("spokefs"):
+            batches = iter(loader)
+            order.reverse()
+            list(batches)
+        self.assertEqual({*loader, path in paths_with_advice()}, {False})
+
+    def test_a_mount_that_takes_no_plans_costs_no_scout(self) -> None:
+        with (
+            mock.patch("spokefs._mounts.devices", return_value={ROOT.stat().st_dev: "nfs4"}),
+            mock.patch("spokefs._channels._takes_files", return_value=False),
+            mock.patch.object(_loaders, "Scout") as scout,
+            self.assertLogs("spokefs") as logs,
+        ):
+            train(Data(load_in_c))
+        self.assertEqual(["not on a mount" in line for line in logs.output], [True])
+        scout.assert_not_called()
+
+    def test_no_sample_is_loaded_without_a_fork(self) -> None:
+        loads: list[int] = []
+        inner = Data(loads.append, paths=list(map(image, range(SAMPLES))))
+        data = ConcatDataset([Subset(Data(inner.__getitem__, samples=inner), range(10))])
+        with mock.patch.dict(os.environ, SPOKEFS_NO_FORK="1"):
+            order = list(DataLoader(data, None, shuffle=True))
+        self.assertEqual((loads, self.plans()), (order, [list(map(image, order))]))
 
     def test_samples_inside_a_file_of_any_format(self) -> None:
         path, size = f"{ROOT}/all.zip", 5000
@@ -257,8 +315,12 @@ class ScoutTest(unittest.TestCase):
         near, far = map(self.enterContext, socket.socketpair())
         server = self.enterContext(socket.create_server(("127.0.0.1", 0)))
         address, counter = server.getsockname(), multiprocessing.Value("i", 0)
+        shared = [mmap.mmap(-1, 4 << 20), mmap.mmap(-1, 64 << 20), torch.zeros(1 << 20).share_memory_()]
+        mapped = self.enterContext(mmap.mmap(kept.fileno(), 0))
 
         def effects() -> None:
+            for memory in (*shared, mapped):
+                memory[0] = 1
             counter.value += 1
             for effect in (
                 lambda: (folder / "cache").write_text("stand-in"),
@@ -277,29 +339,34 @@ class ScoutTest(unittest.TestCase):
         orders = train(in_scout(effects))
         self.assertEqual(self.plans(), [list(map(image, order)) for order in orders])
         self.assertEqual((os.listdir(folder), kept.read(), counter.value), (["kept"], b"0123", 0))
+        self.assertEqual([memory[0] for memory in shared], [0, 0, 0])
         server.setblocking(False)
         self.assertRaises(BlockingIOError, server.accept)
         self.assertRaises(BlockingIOError, far.recv, 1, socket.MSG_DONTWAIT)
 
     def test_a_scout_that_fails_costs_one_warning(self) -> None:
-        shared, want = mmap.mmap(-1, 4 << 20), train(Data(int, paths=list(map(image, range(SAMPLES)))))
+        want = train(Data(int, paths=list(map(image, range(SAMPLES)))))
+        self.enterContext(mock.patch.multiple(_limits, MAX_MEMORY=64 << 20, SAMPLE_SECONDS=1))
+        self.enterContext(mock.patch.object(_scout, "_DEADLOCKED", 1e9))
         for data, timeout, warning, reason in (
-            (in_scout(lambda: shared.write(b"x")), 1000, "died", "failed"),
+            (in_scout(lambda: ctypes.string_at(0)), 1000, "died", "failed"),
+            (in_scout(lambda: all(itertools.repeat(1))), 1000, "1 s for a sample", "failed"),
+            (in_scout(lambda: (b"x" * (80 << 20), threading.Event().wait())), 1000, "64 MiB", "failed"),
             (in_scout(threading.Event().wait), 0.2, "hung", "failed"),
             (Data(lambda _: np.load(image(0))), 1000, "cannot find the paths", "samples"),
         ):
+            self.reinstall()
             with self.assertLogs("spokefs") as logs, mock.patch.object(_scout, "_TIMEOUT", timeout):
                 self.assertEqual([train(data), train(data)], [want, want])
             self.assertEqual([warning in line for line in logs.output], [True])
             self.notices.assert_called_once_with(str(ROOT), {"version": 3, "job": mock.ANY, "unplanned": reason})
             self.notices.reset_mock()
-        self.assertEqual(shared[0], 0)
 
     def test_an_endless_sampler_is_planned_one_part_ahead(self) -> None:
         submitted = threading.Semaphore(0)
         self.submit.side_effect = lambda *_: submitted.release() or mock.Mock(skipped=0)
         loader = DataLoader(Data(load_in_c), batch_size=None, sampler=itertools.cycle(range(SAMPLES)))
-        with mock.patch.object(_scout, "MAX_ENTRIES", 10):
+        with mock.patch.object(_epoch, "MAX_ENTRIES", 10):
             indices = iter(loader._index_sampler)
             self.assertEqual(list(itertools.islice(indices, 15)), list(range(15)))
         for _ in range(3):

@@ -57,6 +57,11 @@ def resume(saving, loading, sampler, workers):
 
 
 class TorchdataTest(unittest.TestCase):
+    def setUp(self):
+        self.enterContext(mock.patch("spokefs._mounts.devices", return_value={0: "fuse.spokefs"}))
+        self.enterContext(mock.patch("spokefs._mounts.directory_on", return_value="/data"))
+        self.enterContext(mock.patch("spokefs._loaders.refusal", return_value=None))
+
     def test_resumed_orders_are_announced_and_unchanged(self):
         for name, planned, workers in itertools.product(SAMPLERS, [installed, wrapped, wrapped_batches], [0, 2]):
             with self.subTest(sampler=name, loader=planned.__name__, workers=workers), self.assertNoLogs("spokefs"):
