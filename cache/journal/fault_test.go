@@ -56,3 +56,34 @@ func TestAJournalGoesOnAfterAFailedWrite(t *testing.T) {
 		}
 	}
 }
+
+func TestAFailedReadIsAFaultWhileItsRecordIsNeeded(t *testing.T) {
+	var failure error
+	j, err := Open(Config{}, disk.Faulty(disk.NewMem(), func(disk.Op, string) error { return failure }), "node")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer j.Close()
+	data := make([]byte, 10)
+	write := func() Place {
+		p, _, err := j.Append(Record{Type: Write, Ino: 2, Len: 10}, data)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return p
+	}
+	for how, end := range map[string]func(Place){"read": func(p Place) { j.ReadAt(p, data, 0) }, "done": j.Done} {
+		p := write()
+		failure = syscall.EIO
+		j.ReadAt(p, data, 0)
+		failure = nil
+		j.ReadAt(write(), data, 0)
+		if !errors.Is(j.Fault(), syscall.EIO) {
+			t.Errorf("after a failed read, the fault is %v", j.Fault())
+		}
+		end(p)
+		if j.Fault() != nil {
+			t.Errorf("the record is %s, and the fault is %v", how, j.Fault())
+		}
+	}
+}

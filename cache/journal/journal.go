@@ -109,6 +109,8 @@ type Journal struct {
 	live  atomic.Int64
 	fault atomic.Pointer[error]
 
+	unreadable atomic.Pointer[failedRead]
+
 	endMu      sync.Mutex // see endLock; taken before mu
 	mu         sync.Mutex // guards what follows
 	segments   []*segment
@@ -282,6 +284,7 @@ func (j *Journal) ReadAt(p Place, dst []byte, off int64) error {
 	if err != nil && j.fileOf(p) == nil { // closed under the read
 		return ErrDone
 	}
+	j.noteRead(Position{p.segment, p.off + headLen + off}, len(dst), err)
 	return err
 }
 
@@ -316,6 +319,7 @@ func (j *Journal) Release(p Place) {
 	if i < 0 || i >= len(j.segments) {
 		return
 	}
+	j.forgetFailedRead(Position{p.segment, p.off}, int(p.size))
 	j.segments[i].live -= int64(p.size)
 	j.live.Add(-int64(p.size))
 	j.refundLocked(int64(p.size), p.overflows)

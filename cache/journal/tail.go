@@ -55,6 +55,7 @@ func (j *Journal) Tail(from Position, buf []byte) (Piece, error) {
 		}
 		_, err := f.ReadAt(buf[:n], piece.Off)
 		if piece.Data = buf[:n]; err == nil || !j.isTrimmed(piece.Segment) {
+			j.noteRead(piece.Position, n, err)
 			return piece, err
 		}
 	}

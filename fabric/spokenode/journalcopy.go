@@ -46,6 +46,7 @@ func (r *Remote) newSender(name string, a *attached) (*mirror.Sender, error) {
 	}
 	return mirror.StartSender(mirror.SenderDeps{
 		Journal: a.journal, Dir: a.dir, Receivers: r.receivers, Replace: r.cfg.Peer.CopyJournal, Log: r.slog.With("namespace", name),
+		Fatal: r.fatal,
 		Source: func() (mirror.Source, bool) {
 			sp := a.started.Load()
 			if sp == nil || !r.cfg.Peer.CopyJournal || !r.Site.DurableAt(sp) {

@@ -42,6 +42,7 @@ type world struct {
 	serial  uint64
 	current bool
 	conn    net.Conn
+	stopped bool // the writer has called Fatal
 	// What the hub and the network do apart from chance:
 	tooOld, revoked, receiverAway, dialHangs bool
 }
@@ -111,6 +112,7 @@ func (w *world) startSender() *Sender {
 	s, err := StartSender(SenderDeps{
 		Journal: w.journal, Dir: w.dir, Record: w.record, Permit: w.permit, Replace: true, Log: slog.New(slog.DiscardHandler),
 		Source:    func() (Source, bool) { return w.source(0), true },
+		Fatal:     func(error) { w.set(&w.stopped, true) },
 		Receivers: func() []string { return []string{"receiver"} },
 		Dial: func(ctx context.Context, _ string) (net.Conn, error) {
 			if w.is(&w.receiverAway) {

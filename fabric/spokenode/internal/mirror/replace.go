@@ -36,6 +36,7 @@ func (o *oldCopy) overdue() bool {
 }
 
 // withdrawUnlessNeeded is withdraw, but keeps an old copy while the journal has unpublished records, until it is overdue.
+// It keeps any copy while the journal's disk is failing.
 func (s *Sender) withdrawUnlessNeeded(ctx context.Context) error {
 	live, _ := s.deps.Journal.Live()
 	s.mu.Lock()
@@ -43,6 +44,9 @@ func (s *Sender) withdrawUnlessNeeded(ctx context.Context) error {
 	s.mu.Unlock()
 	if needed {
 		return nil
+	}
+	if err := s.checkDisk(); err != nil {
+		return err
 	}
 	return s.withdraw(ctx)
 }

@@ -42,7 +42,9 @@ type SenderDeps struct {
 	// Record has the hub record that receiver has the current copy, or with "" that none has. It returns Stale if the hub
 	// takes a later copy for current.
 	Record func(ctx context.Context, serial uint64, receiver string) error
-	Log    *slog.Logger
+	// Fatal ends the process without a word to the hub.
+	Fatal func(error)
+	Log   *slog.Logger
 }
 
 // Sender keeps a copy of one journal up to date. It implements spoke.Mirror.
@@ -85,6 +87,7 @@ func StartSender(deps SenderDeps) (*Sender, error) {
 	var ctx context.Context
 	ctx, s.stop = context.WithCancel(context.Background())
 	s.done.Go(func() { s.run(ctx) })
+	s.done.Go(func() { s.watchDisk(ctx) })
 	return s, nil
 }
 
