@@ -31,9 +31,10 @@ type Bucket struct {
 
 	mu      sync.Mutex // guards the maps; never held across I/O
 	keys    map[keyName][]byte
-	newest  map[string]choice // by scope
-	tenants map[string]uint64 // by scope
-	keyIDs  map[string]uint64 // of the objects that were shared
+	intact  map[keyName]intactCopy // the last that was read
+	newest  map[string]choice      // by scope
+	tenants map[string]uint64      // by scope
+	keyIDs  map[string]uint64      // of the objects that were shared
 }
 
 // choice is the data key for new objects of a scope.
@@ -49,7 +50,10 @@ var buffers bufpool.Pool
 
 // New returns a Bucket that encrypts what it stores in next. It makes no request.
 func New(next storage.Bucket, kms KMS) *Bucket {
-	return &Bucket{next: next, kms: kms, keys: map[keyName][]byte{}, newest: map[string]choice{}, tenants: map[string]uint64{}}
+	return &Bucket{
+		next: next, kms: kms, keys: map[keyName][]byte{}, intact: map[keyName]intactCopy{},
+		newest: map[string]choice{}, tenants: map[string]uint64{},
+	}
 }
 
 func scopeOf(key string) string {

@@ -77,28 +77,42 @@ func (b *Bucket) dataKey(ctx context.Context, name keyName) ([]byte, error) {
 	err = fmt.Errorf("it is not in the bucket: %w", storage.ErrCorrupt)
 	for _, k := range copies { // several while it is being wrapped again
 		if secret, err = b.unwrap(ctx, k); err == nil {
-			b.mu.Lock()
-			defer b.mu.Unlock()
-			b.keys[name] = secret
 			return secret, nil
 		}
 	}
 	return nil, fmt.Errorf("data key %s%s: %w", prefix, name, err)
 }
 
-func (b *Bucket) unwrap(ctx context.Context, k Key) ([]byte, error) {
+func (b *Bucket) readWrapped(ctx context.Context, k Key) ([]byte, error) {
 	wrapped := make([]byte, k.object.Size)
 	err := b.next.Get(ctx, k.object.Key, 0, wrapped)
 	if errors.Is(err, storage.ErrNotExist) {
 		return nil, fmt.Errorf("it is being wrapped again: %w", storage.ErrUnavailable)
 	}
+	return wrapped, err
+}
+
+// unwrap reads one copy of a key, and remembers both.
+func (b *Bucket) unwrap(ctx context.Context, k Key) (secret []byte, _ error) {
+	wrapped, err := b.readWrapped(ctx, k)
 	if err != nil {
 		return nil, err
 	}
 	if wrapper, ok := k.wrapper(); ok {
-		return b.unwrapWith(ctx, wrapper, k.name, wrapped)
+		secret, err = b.unwrapWith(ctx, wrapper, k.name, wrapped)
+	} else {
+		secret, err = b.kms.Unwrap(ctx, k.Master, wrapped, k.name.String())
 	}
-	return b.kms.Unwrap(ctx, k.Master, wrapped, k.name.String())
+	if err != nil {
+		return nil, err
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.keys[k.name] == nil {
+		b.keys[k.name] = secret
+	}
+	b.intact[k.name] = intactCopy{k.object, wrapped}
+	return secret, nil
 }
 
 // store writes another copy of a data key under the current key of the KMS or of its tenant, and checks that it reads back.
