@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,7 +51,7 @@ func (c *fsckCmd) Run(ctx context.Context) error {
 			if p.Ino != 0 {
 				p.What = fmt.Sprintf("inode %#x: %s", uint64(p.Ino), p.What)
 			}
-			printf("%s: %s\n", p.Namespace, p.What)
+			printf("%s: %s\n", cmp.Or(p.Namespace, "the hub"), p.What)
 			if p.Repaired != "" {
 				printLine("  repaired:", p.Repaired)
 			}

@@ -81,7 +81,7 @@ func (c *statusCmd) gather(ctx context.Context) (s fullStatus, err error) {
 func findingsOfOlderNode(s *admin.Status) []admin.Finding {
 	problems := slices.Clone(s.Problems)
 	if s.Bucket.Fault != "" {
-		problems = append(problems, "bucket requests are failing: "+s.Bucket.Fault)
+		problems = append(problems, "the bucket is failing: "+s.Bucket.Fault)
 	}
 	if s.Renewal != "" {
 		problems = append(problems, "certificate renewal is failing: "+s.Renewal)

@@ -42,6 +42,8 @@ var sims = map[string]struct{ pkg, test, seeds string }{
 	"recheck":   {"fabric/spoke", "^TestChangesUnderANewLeaderAreSeen$", ""},
 	"parks":     {"fabric/spoke", "^TestAcceptedLossIsParked$", ""},
 	"restores":  {"fabric/spoke", "^TestWritesOverLostContentAreParked$", ""},
+	"rollback":  {"fabric/hubnode", "^Test(AnOldDiskLeavesANewerStandbyAlone|NewBackupsDoNotPushOutTheLostHubs)$", ""},
+	"deaddisk":  {"fabric/spokenode/internal/mirror", "^TestADeadDiskStopsTheNodeAndKeepsTheCopy$", ""},
 	"site":      {"internal/site/sitecache", "^TestSimSite$", "1000"},
 	"peers":     {"internal/site/sitecache", "^TestOneNodeFails$", ""},
 	"fronts":    {"e2e/cluster", "^TestFrontEndsAreLinearizable$", "10"},

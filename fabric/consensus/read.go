@@ -55,6 +55,19 @@ func (l *Log) Since(after EntryID) iter.Seq2[Entry, error] {
 	}
 }
 
+// Lacks reports whether this node has not applied an entry, or has applied another in its place. A truncated entry is
+// assumed to have been the same.
+func (l *Log) Lacks(id EntryID) (bool, error) {
+	if id.Index > l.appliedIndex() {
+		return true, nil
+	}
+	e, err := l.entry(id.Index)
+	if id.Index == 0 || errors.Is(err, ErrGap) {
+		return false, nil
+	}
+	return err == nil && e.EntryID != id, err
+}
+
 func (l *Log) entry(index uint64) (e Entry, _ error) {
 	var stored raft.Log
 	err := l.wal.GetLog(index, &stored)

@@ -53,12 +53,16 @@ func (h *Hub) admin() Admin {
 			adminBase: base, commit: commit, authenticator: &h.authenticator, directory: &h.directory,
 			restores: h.restores,
 		},
-		admissionAdmin:   admissionAdmin{adminBase: base, commit: commit, ca: h.ca, cluster: h.cluster, restores: h.restores},
-		auditAdmin:       auditAdmin{adminBase: base, find: find, audit: h.audit, namespaces: h.namespaces},
-		backupAdmin:      backupAdmin{adminBase: base, backups: h.backups, bucket: h.bucket, namespaces: h.namespaces},
-		clusterAdmin:     clusterAdmin{adminBase: base, commit: commit, cluster: h.cluster},
-		encryptionAdmin:  encryptionAdmin{adminBase: base, find: find, bucket: h.bucket},
-		maintenanceAdmin: maintenanceAdmin{adminBase: base, find: find, namespaces: h.namespaces, nodeLinks: &h.nodeLinks},
+		admissionAdmin: admissionAdmin{adminBase: base, commit: commit, ca: h.ca, cluster: h.cluster, restores: h.restores},
+		auditAdmin:     auditAdmin{adminBase: base, find: find, audit: h.audit, namespaces: h.namespaces},
+		backupAdmin: backupAdmin{
+			adminBase: base, backups: h.backups, bucket: h.bucket, namespaces: h.namespaces, rollback: h.rollback, shipping: h.shipping,
+		},
+		clusterAdmin:    clusterAdmin{adminBase: base, commit: commit, cluster: h.cluster},
+		encryptionAdmin: encryptionAdmin{adminBase: base, find: find, bucket: h.bucket},
+		maintenanceAdmin: maintenanceAdmin{
+			adminBase: base, find: find, namespaces: h.namespaces, nodeLinks: &h.nodeLinks, rollback: h.rollback, keys: h.keys,
+		},
 		namespaceAdmin: namespaceAdmin{
 			adminBase: base, commit: commit, rules: rules, life: h.life, bucket: h.bucket, cluster: h.cluster,
 			namespaces: h.namespaces, opener: h.opener, restores: h.restores, colocated: h.colocated,

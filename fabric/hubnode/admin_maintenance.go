@@ -20,6 +20,8 @@ type maintenanceAdmin struct {
 	find       namespaceFinder
 	namespaces *servedSet
 	nodeLinks  *nodeLinks
+	rollback   *rollbackGuard
+	keys       *keyChecker
 }
 
 // Garbage implements ops.Node.
@@ -55,15 +57,17 @@ func (a maintenanceAdmin) Collect(ctx context.Context, name string) error {
 	ctx, cancel := context.WithCancel(ctx) // canceled at shutdown too, which must not wait for this call
 	defer cancel()
 	defer context.AfterFunc(s.ctx, cancel)()
-	if err := s.collector.Reap(ctx); err != nil {
+	if err := a.rollback.lookAt(ctx, s); err != nil {
+		return err
+	}
+	if a.rollback.unconfirmed(s) {
+		notice.Send(ctx, "nothing is deleted until you run 'spokefs hub confirm', because the namespace was restored or rolled back")
+	} else if err := s.collector.Reap(ctx); err != nil {
 		return err
 	}
 	err = s.collector.Collect(ctx)
 	v, done := s.group.state.View()
 	defer done()
-	if namespace.Restored(v) != 0 {
-		notice.Send(ctx, "nothing is deleted until you run 'spokefs hub confirm', because the namespace was restored")
-	}
 	if !errors.Is(err, fabric.Precondition) {
 		return err
 	}
@@ -97,6 +101,14 @@ func (a maintenanceAdmin) Verify(ctx context.Context, step admin.ScrubStep) (adm
 		return admin.Verified{}, err
 	}
 	defer release()
+	if step.After == 0 { // the packs would pass with the keys in memory
+		if err := a.keys.check(ctx, true); err != nil {
+			return admin.Verified{}, &fabric.Error{Op: "scrub", Code: fabric.Unavailable, Err: err}
+		}
+		if problem := a.keys.problem(); problem != "" {
+			return admin.Verified{}, &fabric.Error{Op: "scrub", Code: fabric.Precondition, Err: errors.New(problem)}
+		}
+	}
 	v, err := s.collector.Verify(ctx, step.After, step.OnlyBad)
 	return admin.Verified(v), err
 }

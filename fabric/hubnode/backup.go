@@ -26,6 +26,7 @@ type backupScheduler struct {
 	system     *systemGroup
 	namespaces *servedSet
 	opener     *namespaceOpener
+	rollback   *rollbackGuard
 
 	mu     longlock.Mutex // one backup at a time
 	saver  backup.Saver   // guarded by mu
@@ -79,15 +80,8 @@ func (h *Hub) BackupAtStop(ctx context.Context) {
 		h.shipping.SaveLostChanges(h.life.ctx)
 		return
 	}
-	if len(h.cluster.knownNodes()) > 1 || h.life.ctx.Err() != nil {
+	if len(h.cluster.knownNodes()) > 1 || h.life.ctx.Err() != nil || h.rollback.anyUnconfirmed() {
 		return
-	}
-	for _, n := range h.namespaces.all() {
-		v, done := n.group.state.View()
-		unconfirmed := namespace.Restored(v) != 0
-		if done(); unconfirmed {
-			return
-		}
 	}
 	if fault := h.bucket.stored.fault(); fault != "" {
 		h.slog.Warn("no metadata backup at shutdown: the bucket is failing", "err", fault)
@@ -153,20 +147,46 @@ func (s *backupScheduler) save(ctx context.Context) (name string, err error) {
 		}
 		defer n.group.state.Forget(checkpointName)
 	}
-	name, err = s.saver.Save(ctx, s.bucket.plain, id, began, from, databases)
-	if err != nil {
+	if name, err = s.upload(ctx, id, began, from, databases); err != nil {
 		return "", err
 	}
-	oldest, err := backup.Prune(ctx, s.bucket.plain, s.cfg.Backup.Keep)
+	oldest, err := s.prune(ctx)
 	if err != nil {
 		return "", err
-	}
-	if r, promoted := s.predecessor(); promoted {
-		if err := r.DeleteStreams(ctx); err != nil {
-			return "", err
-		}
 	}
 	return name, s.namespaces.proposeToAll(ctx, s.now(), &namespace.Saved{Oldest: fabric.Time(oldest.UnixNano())})
+}
+
+// upload saves checkpoints together with the positions of their logs.
+func (s *backupScheduler) upload(
+	ctx context.Context, cluster string, began time.Time, from []backup.Source, databases map[string]any,
+) (name string, _ error) {
+	positions, err := positionsOf(s.bucket.owned.Generation, s.rollback.groups()).source()
+	if err != nil {
+		return "", err
+	}
+	if err := s.rollback.look(ctx); err != nil { // while the newest backup may still be the lost hub's
+		return "", err
+	}
+	return s.saver.Save(ctx, s.bucket.plain, cluster, began, append(from, positions), databases)
+}
+
+// prune deletes what a new backup replaces, and returns the time of the oldest one left. All backups stay while a restore
+// or a rollback is unconfirmed, because the operator may need another.
+func (s *backupScheduler) prune(ctx context.Context) (oldest time.Time, _ error) {
+	if r, promoted := s.predecessor(); promoted {
+		if err := r.DeleteStreams(ctx); err != nil {
+			return oldest, err
+		}
+	}
+	if !s.rollback.anyUnconfirmed() {
+		return backup.Prune(ctx, s.bucket.plain, s.cfg.Backup.Keep)
+	}
+	names, err := backup.List(ctx, s.bucket.plain)
+	if len(names) > 0 {
+		oldest, _ = backup.TimeOf(names[0])
+	}
+	return oldest, err
 }
 
 // predecessor returns the replica in the hub's own bucket from which it was promoted, if it was.

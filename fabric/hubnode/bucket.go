@@ -23,6 +23,8 @@ type hubBucket struct {
 	owned  *hubbucket.Owned
 	stored *countingBucket // as stored, possibly encrypted
 	plain  storage.Bucket  // decrypted
+
+	rollbacks *hubbucket.Rollbacks
 }
 
 // open opens the bucket and verifies that it is this hub's and can be decrypted. Only a new hub claims a bucket.
@@ -39,6 +41,7 @@ func (b *hubBucket) open(ctx context.Context, joined bool) error {
 		return err
 	}
 	b.owned = t
+	b.rollbacks = &hubbucket.Rollbacks{Bucket: t, Generation: t.Generation}
 	b.stored = newCountingBucket(t, b.deps.Meter, b.slog)
 	_, err = b.dir.Stat("system")
 	isNew := err != nil && !joined

@@ -17,6 +17,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/standby"
 	"github.com/spokefs/spokefs/fabric/state"
+	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -27,10 +28,14 @@ func (o *namespaceOpener) startExporter(s *served, dir disk.Dir) {
 	s.exporter = exports.New(&o.cfg, exports.Deps{
 		Host: o.deps.Host, Info: s.info, Engine: s.engine, State: s.group.state, Scratch: dir, Directory: s.directory,
 		System: o.system.state, SyncSystem: o.system.sync, RaiseVersion: o.system.raiseVersion, Jobs: o.jobs,
-		Namespaces: o.namespaces.states,
+		Namespaces: o.namespaces.states, RolledBack: o.bucket.rollbacks.Unconfirmed,
 	})
 	if o.deps.OpenTarget != nil {
-		s.done.Go(func() { s.exporter.Run(s.ctx) })
+		s.done.Go(func() {
+			for o.rollback.lookAt(s.ctx, s) != nil && retry.Sleep(s.ctx, time.Second) { // the guard's own job reports a failure
+			}
+			s.exporter.Run(s.ctx)
+		})
 	}
 }
 

@@ -34,6 +34,7 @@ func (a maintenanceAdmin) Fsck(ctx context.Context, f admin.Fsck) (out []admin.P
 	if _, err := a.namespaces.get(f.Namespace); err != nil && f.Namespace != "" {
 		return nil, err
 	}
+	out = a.keys.fsck(ctx, f.Repair)
 	for _, s := range a.namespaces.all() {
 		if f.Namespace == "" || f.Namespace == s.info.Name {
 			out = append(out, a.fsckNamespace(ctx, s, f)...)

@@ -6,7 +6,7 @@
 //   - rpc.go answers spokes; grant.go and version.go decide which of them may have sessions.
 //   - residency.go keeps namespaces from barred spokes and records where they went; diskkey.go hands out disk keys.
 //   - members.go and health.go keep the hub's nodes together.
-//   - backup.go, restore.go and rollback.go save the metadata to the bucket and recover from it.
+//   - backup.go, restore.go and rollback*.go save the metadata to the bucket and recover from it.
 //   - shipping.go, standby.go and exports.go connect the packages of those names below internal.
 //   - admin*.go have the operator's commands, in the groups that [Admin] embeds.
 //   - colocated.go connects the spoke that runs in the hub's own process.
@@ -48,12 +48,14 @@ type Hub struct {
 	life       *lifetime
 	ca         *identity.CA
 	bucket     *hubBucket
+	keys       *keyChecker
 	cache      *bucketCache
 	sources    *importSources
 	system     *systemGroup
 	namespaces *servedSet
 	cluster    *membership
 	shipping   *shipping.Service
+	rollback   *rollbackGuard
 	restores   *restoreLog
 	residency  *residencyGuard
 	audit      *accessAudit
@@ -110,12 +112,14 @@ func newHub(e *env, unlock func() error) *Hub {
 	h.life = &lifetime{failed: make(chan error, 1)}
 	h.life.ctx, h.life.cancel = context.WithCancel(context.Background())
 	h.bucket = &hubBucket{env: e}
+	h.keys = &keyChecker{env: e, bucket: h.bucket}
 	h.cache = &bucketCache{env: e, stores: map[string]*cache.Store{}}
 	h.sources = &importSources{env: e, life: h.life}
 	h.system = &systemGroup{env: e, sessionsSupport: h.sessionsSupport}
 	h.namespaces = &servedSet{byName: map[string]*served{}}
 	h.cluster = &membership{env: e, system: h.system, namespaces: h.namespaces}
 	h.shipping = shipping.New(&e.cfg, e.dir, e.deps.Host, e.jobs)
+	h.rollback = &rollbackGuard{env: e, bucket: h.bucket, system: h.system, namespaces: h.namespaces}
 	h.restores = &restoreLog{env: e, life: h.life, bucket: h.bucket, shipping: h.shipping, system: h.system}
 	h.residency = &residencyGuard{env: e, system: h.system, restores: h.restores}
 	h.audit = &accessAudit{env: e, bucket: h.bucket, namespaces: h.namespaces}
@@ -123,10 +127,10 @@ func newHub(e *env, unlock func() error) *Hub {
 	h.opener = &namespaceOpener{
 		env: e, life: h.life, bucket: h.bucket, cache: h.cache, sources: h.sources, system: h.system,
 		cluster: h.cluster, namespaces: h.namespaces, restores: h.restores, residency: h.residency,
-		audit: h.audit, allotter: h.allotter, shipping: h.shipping, cataloguing: make(chan struct{}, 1),
+		audit: h.audit, allotter: h.allotter, shipping: h.shipping, rollback: h.rollback, cataloguing: make(chan struct{}, 1),
 	}
 	h.backups = &backupScheduler{
-		env: e, bucket: h.bucket, system: h.system, namespaces: h.namespaces, opener: h.opener,
+		env: e, bucket: h.bucket, system: h.system, namespaces: h.namespaces, opener: h.opener, rollback: h.rollback,
 	}
 	h.directory = directory{system: h.system}
 	h.authenticator = authenticator{env: e, system: h.system, signIns: login.NewLimits()}
@@ -158,6 +162,7 @@ func (h *Hub) open(ctx context.Context) error {
 		return err
 	}
 	h.life.run("use the bucket", func(ctx context.Context) error { return h.bucket.owned.Watch(ctx, h.jobs) })
+	h.life.done.Go(func() { h.keys.watch(h.life.ctx) })
 	h.colocated = &colocated{
 		env: h.env, ca: h.ca, system: h.system, cluster: h.cluster, namespaces: h.namespaces, audit: h.audit,
 		node: system.HomeSpoke + "/" + h.cfg.Name,
@@ -259,6 +264,7 @@ func (h *Hub) Listen() (addr string, err error) {
 	}
 	h.life.run("serve spokes", func(ctx context.Context) error { return s.Serve(ctx, l) })
 	h.life.done.Go(func() { h.shipping.Run(h.life.ctx, h.system.shipped()) })
+	h.life.done.Go(func() { h.rollback.watch(h.life.ctx) })
 	if h.cluster.peers != nil {
 		h.Reconcile()
 		h.life.run("watch the other nodes", h.cluster.watchPeers)

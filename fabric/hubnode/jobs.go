@@ -60,12 +60,16 @@ func (o *namespaceOpener) runJobs(s *served) {
 	}
 	look := maintenance.Config{}.WithDefaults().Look
 	run(scanJob("scrub and repair"), jobs.Schedule{Leads: leads, Every: look, Round: s.collector.Maintain, Follow: s.collector.Follow})
-	run(scanJob("collect garbage"), jobs.Schedule{Leads: leads, Every: look, Round: s.collectIfDue})
+	collect := func(ctx context.Context) error { return o.collectIfDue(ctx, s) }
+	run(scanJob("collect garbage"), jobs.Schedule{Leads: leads, Every: look, Round: collect})
 	run(scanJob("measure the bucket"), s.meter.schedule(o.env, s))
 }
 
 // collectIfDue takes it for no failure that the last collection's garbage still waits.
-func (s *served) collectIfDue(ctx context.Context) error {
+func (o *namespaceOpener) collectIfDue(ctx context.Context, s *served) error {
+	if err := o.rollback.lookAt(ctx, s); err != nil || o.rollback.unconfirmed(s) {
+		return err
+	}
 	if err := s.collector.CollectIfDue(ctx); !errors.Is(err, fabric.Precondition) {
 		return err
 	}

@@ -51,6 +51,7 @@ type namespaceOpener struct {
 	audit      *accessAudit
 	allotter   *allotter
 	shipping   *shipping.Service
+	rollback   *rollbackGuard
 
 	mu           sync.Mutex    // held while a namespace starts or stops
 	cataloguing  chan struct{} // full while a catalogue is written

@@ -165,5 +165,5 @@ func (c *countingBucket) List(ctx context.Context, prefix, after string) iter.Se
 func (h *Hub) Requests() admin.Requests {
 	c := h.bucket.stored
 	return admin.Requests{Puts: c.puts.Load(), Gets: c.gets.Load(), Heads: c.heads.Load(), Deletes: c.deletes.Load(), Lists: c.lists.Load(),
-		Fault: c.fault()}
+		Fault: cmp.Or(h.keys.problem(), c.fault())}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
@@ -60,6 +61,13 @@ func Restore(ctx context.Context, cfg config.Hub, name string, h host.Host) (m b
 		return m, err
 	}
 	if err := hubbucket.BeginGeneration(ctx, stored, dir); err != nil {
+		return m, err
+	}
+	rollbacks := hubbucket.Rollbacks{Bucket: stored}
+	if rollbacks.Generation, err = datadir.ReadNumber(dir, datadir.GenerationFile); err != nil {
+		return m, err
+	}
+	if err := rollbacks.Record(ctx, hubbucket.Restored); err != nil {
 		return m, err
 	}
 	// This comes last: without the cluster ID, a hub started on a partial restore cannot open the bucket.
@@ -118,6 +126,7 @@ func unpack(ctx context.Context, b storage.Bucket, m backup.Manifest, dir disk.D
 	if err != nil {
 		return err
 	}
+	m.Files = slices.DeleteFunc(slices.Clone(m.Files), isPositions)
 	if err := backup.Restore(ctx, b, m, dir); err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/fsutil"
@@ -38,7 +39,8 @@ type served struct {
 	stop context.CancelCauseFunc
 	done sync.WaitGroup // of its goroutines
 
-	pathSearches pathSearches
+	pathSearches       pathSearches
+	comparedWithBackup atomic.Bool // see rollbackGuard.lookAt
 
 	checkpointing sync.Mutex // held while a backup uses the state's files; guards removed
 	removed       bool
@@ -64,6 +66,13 @@ func (s *served) hasRoot() bool {
 	defer done()
 	_, ok := namespace.GetInfo(v)
 	return ok
+}
+
+// restored reports whether the namespace has begun a history that no operator has confirmed.
+func (s *served) restored() bool {
+	v, done := s.group.state.View()
+	defer done()
+	return namespace.Restored(v) != 0
 }
 
 // directory resolves the path of a directory.

@@ -66,10 +66,10 @@ func (h *Hub) describe(n *admin.Namespace, listHeld bool) {
 	n.Scrubbed = scrubbed.Bytes
 	n.BadPacks = scrubbed.Bad
 	n.Lost = scrubbed.Lost
+	n.Unconfirmed = h.rollback.unconfirmed(served)
 	v, done := served.group.state.View()
 	defer done()
 	n.Usage = namespace.Usage(v, fabric.RootIno)
-	n.Unconfirmed = namespace.Restored(v) != 0
 	n.Added = h.system.bytesAdded(v)
 	n.Hub = &admin.HubCounts{
 		Commands: engine.Counts.Applied, Recalls: engine.Counts.Recalls, RecallsPending: engine.Rights.Recalls,

@@ -150,14 +150,22 @@ func (c *Collector) packs(first, last namespace.PackState) (out []namespace.Pack
 	return out
 }
 
-// Confirm re-enables deletion after a restore. It registers the packs that the lost hub wrote after its backup as
-// unfinished uploads, so that they are collected like those.
+// Confirm re-enables deletion after a restore. It adopts the packs that the lost hub wrote after its backup.
 func (c *Collector) Confirm(ctx context.Context, anywhere group.Log) error {
 	restored := false
 	c.view(func(v kv.View) { restored = namespace.Restored(v) != 0 })
 	if !restored {
 		return nil
 	}
+	if err := c.Adopt(ctx, anywhere); err != nil {
+		return err
+	}
+	_, err := group.Propose(ctx, anywhere, c.deps.Wall(), &namespace.Confirm{})
+	return err
+}
+
+// Adopt registers the bucket's unknown packs as unfinished uploads, so that they are collected like those.
+func (c *Collector) Adopt(ctx context.Context, anywhere group.Log) error {
 	for o, err := range c.deps.Bucket.List(ctx, c.deps.Prefix+"/", "") {
 		known := false
 		c.view(func(v kv.View) { _, known = namespace.FindPack(v, o.Key) })
@@ -168,6 +176,5 @@ func (c *Collector) Confirm(ctx context.Context, anywhere group.Log) error {
 			return err
 		}
 	}
-	_, err := group.Propose(ctx, anywhere, c.deps.Wall(), &namespace.Confirm{})
-	return err
+	return nil
 }

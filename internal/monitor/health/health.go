@@ -194,7 +194,7 @@ func (f *findings) checkHub(s *admin.Status) {
 			groups, max(reachable, 1), max(len(s.Members), 1))
 	}
 	if s.Bucket.Fault != "" {
-		f.add(bucketFailing, "", "bucket requests are failing: %s", s.Bucket.Fault)
+		f.add(bucketFailing, "", "the bucket is failing: %s", s.Bucket.Fault)
 	}
 	if b := s.Backup; b != nil && LeadsHub(s) {
 		if age := s.Time.Sub(b.Last); b.Error != "" {
@@ -288,7 +288,7 @@ func OrphanedJournals(s *admin.Status) (orphaned []admin.KeptJournal) {
 
 func (f *findings) checkNamespace(n *admin.Namespace) {
 	if n.JournalError != "" {
-		f.add(journalFailing, n.Name, "a write to the journal of %s failed: %s", n.Name, n.JournalError)
+		f.add(journalFailing, n.Name, "the disk with the journal of %s is failing: %s", n.Name, n.JournalError)
 	}
 	if n.CopyMissing {
 		f.add(copyMissing, n.Name, "the journal of %s has no second copy, so fsync waits for the hub", n.Name)
@@ -322,7 +322,7 @@ func (f *findings) checkNamespace(n *admin.Namespace) {
 		f.add(dataLost, n.Name, "%d blobs of %s are missing from the bucket", n.Lost, n.Name)
 	}
 	if n.Unconfirmed {
-		f.add(restoreUnconfirmed, n.Name, "%s was restored or rolled back, and garbage collection waits for confirmation", n.Name)
+		f.add(restoreUnconfirmed, n.Name, "%s was restored or rolled back, and nothing is deleted until you confirm that", n.Name)
 	}
 }
 

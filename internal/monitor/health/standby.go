@@ -11,7 +11,7 @@ import (
 
 var (
 	standbyBehind = Kind{"SpokefsStandbyBehind", admin.Warning,
-		"Check the link to the standby's bucket and the settings in [hub.standby]. The hub catches up by itself."}
+		"Check the link to the standby's bucket and the settings in [hub.standby]. After an outage the hub catches up by itself."}
 	standbyDown = Kind{"SpokefsStandbyDown", admin.Warning,
 		"Check that 'spokefs hub standby' runs, and see its log. The hub copies without it, but a promotion needs it."}
 	hubPaused = Kind{"SpokefsHubPaused", admin.Critical,

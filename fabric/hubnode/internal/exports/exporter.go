@@ -47,6 +47,8 @@ type Deps struct {
 	SyncSystem func(context.Context) error
 	// RaiseVersion raises the cluster version, if all nodes support that.
 	RaiseVersion func(ctx context.Context, to uint32) error
+	// RolledBack returns an error while the hub has gone back in time, and no operator has confirmed that.
+	RolledBack func() error
 }
 
 // Exporter runs the exports of a namespace while this node leads it. Each export has at most one worker, which serves one
@@ -187,7 +189,7 @@ func (x *Exporter) permit(job *namespace.Export) error {
 	defer doneRules()
 	v, done := x.deps.State.View()
 	defer done()
-	if namespace.Restored(v) != 0 {
+	if namespace.Restored(v) != 0 || x.deps.RolledBack() != nil {
 		return errors.New("the namespace was restored, and the target may have newer files: exports wait for 'spokefs hub confirm'")
 	}
 	return errors.Join(target.checkResidency(rules, x.deps.Info.Name), target.checkImports(v, job.Path))

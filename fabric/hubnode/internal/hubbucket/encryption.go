@@ -63,8 +63,9 @@ func Unlock(ctx context.Context, c config.Encryption, stored storage.Bucket, h h
 		return nil, fmt.Errorf("the bucket is encrypted: configure the master key %s in [hub.encryption]: %w",
 			keys[0].Master, storage.ErrDenied)
 	case len(keys) == 0:
-		return nil, fmt.Errorf("the bucket is not encrypted: remove [hub.encryption], or create a new hub on a new prefix: %w",
-			storage.ErrInvalid)
+		return nil, fmt.Errorf("the bucket is not encrypted, or has lost its keys: "+
+			"if it was encrypted, bring back the objects under keys/; "+
+			"otherwise remove [hub.encryption], or create a new hub on a new prefix: %w", storage.ErrInvalid)
 	}
 	master, err := masterKeys(ctx, c, h)
 	if err != nil {

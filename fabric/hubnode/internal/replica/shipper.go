@@ -60,6 +60,8 @@ type Shipper struct {
 	Log     *slog.Logger
 	// Repair, if set, gets the objects that may be damaged in one of the two buckets.
 	Repair func(ctx context.Context, keys []string) error
+	// MayDiscard, if set, can forbid replacing or deleting a stream, which may have changes that the hub has lost.
+	MayDiscard func(context.Context) error
 
 	appending longlock.Mutex         // held to replace head
 	width     int64                  // guarded by appending; 0 before the first segment
@@ -100,10 +102,20 @@ func (s *Shipper) Resume(ctx context.Context) error {
 	if !errors.Is(err, consensus.ErrGap) {
 		return err
 	}
+	if err := s.mayDiscard(ctx); err != nil {
+		return err
+	}
 	if s.head.Load().Usable() {
 		s.Log.Info("the standby's copy begins again from the present state", "why", err)
 	}
 	return s.beginAgain(ctx)
+}
+
+func (s *Shipper) mayDiscard(ctx context.Context) error {
+	if s.MayDiscard == nil || s.head.Load().Number == 0 {
+		return nil
+	}
+	return s.MayDiscard(ctx)
 }
 
 // readHead takes a damaged newest segment for one without a base.

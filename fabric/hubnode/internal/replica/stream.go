@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/spokefs/spokefs/fabric/consensus"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/backup"
 )
@@ -31,6 +32,22 @@ func (s Stream) Head(ctx context.Context) (Header, error) {
 	}
 	seg, err := s.read(ctx, last)
 	return seg.Header, err
+}
+
+// Newest returns the last entry of the log that the stream's readable segments may have, or zero.
+func (s Stream) Newest(ctx context.Context) (consensus.EntryID, error) {
+	first, last, err := s.span(ctx, 0)
+	for number := last; number >= max(first, 1); number-- {
+		seg, err := s.read(ctx, number)
+		switch {
+		case IsDamage(err):
+		case seg.Ahead.Index > seg.Last.Index:
+			return seg.Ahead, nil
+		default:
+			return seg.Last, err
+		}
+	}
+	return consensus.EntryID{}, err
 }
 
 // span returns the lowest and the highest number of the segments from some number on, or zeros.

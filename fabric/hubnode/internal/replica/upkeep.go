@@ -122,6 +122,11 @@ func (s *Shipper) LeaveOut(ctx context.Context, why string) error {
 	if err := s.readHead(ctx); err != nil {
 		return err
 	}
+	if s.head.Load().LeftOut == "" {
+		if err := s.mayDiscard(ctx); err != nil {
+			return err
+		}
+	}
 	seg := segment{Header: Header{Number: s.head.Load().Number + 1, LeftOut: why}}
 	if err := s.append(ctx, &seg); err != nil {
 		return err
@@ -153,6 +158,9 @@ func (s *Shipper) DropRemoved(ctx context.Context, present func(context.Context)
 	names = slices.DeleteFunc(names, func(name string) bool { return name == System || slices.Contains(keep, name) })
 	if len(names) == 0 {
 		return nil
+	}
+	if err := s.mayDiscard(ctx); err != nil {
+		return err
 	}
 	if err := s.settle(ctx, func(*Header) {}); err != nil {
 		return err

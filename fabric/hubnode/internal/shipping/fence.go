@@ -182,10 +182,16 @@ func (f *Fence) answerOperator(ctx context.Context, ownErr error) error {
 		obstacle = fmt.Errorf("it cannot reach its own bucket: %w", ownErr)
 	} else if last := f.sealErr.Load(); last != nil {
 		obstacle = *last
+	} else {
+		obstacle = f.node.Rollbacks.Unconfirmed()
 	}
 	hubbucket.AnswerIfAsked(ctx, f.standby.stored, obstacle)
 	wanted, err := replica.Promotion{Bucket: f.standby.stored, Number: own.number + 1}.Has(ctx, replica.Handover)
-	if wanted && obstacle == nil {
+	if !wanted || obstacle != nil {
+		return err
+	}
+	err = f.node.Rollbacks.Refresh(ctx) // another node may just have found one, and would never ship its seal
+	if err == nil && f.node.Rollbacks.Unconfirmed() == nil {
 		f.beginHandover()
 	}
 	return err

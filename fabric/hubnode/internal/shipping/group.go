@@ -21,6 +21,7 @@ import (
 type LogReader interface {
 	Newest() (consensus.EntryID, error)
 	Since(after consensus.EntryID) iter.Seq2[consensus.Entry, error]
+	Lacks(consensus.EntryID) (bool, error)
 }
 
 // Log is this node's end of a group's log.

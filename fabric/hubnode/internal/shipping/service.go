@@ -27,6 +27,8 @@ type Node struct {
 	CA     *identity.CA
 	Joined bool // the node did not found the hub
 
+	Rollbacks *hubbucket.Rollbacks
+
 	// Namespaces returns those that the node serves, and ServeAll starts those that it does not serve yet.
 	Namespaces func() []Group
 	ServeAll   func(context.Context) error

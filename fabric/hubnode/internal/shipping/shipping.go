@@ -30,6 +30,8 @@ const (
 	uploadPatience = 12 * time.Hour
 	// recentAudit is how far back batches of the access audit are looked for. A sweep finds those that came later.
 	recentAudit = 10 * time.Minute
+	// compareTime is how long a confirmation waits for the standby's bucket.
+	compareTime = time.Minute
 )
 
 // Run ships a group whenever this node leads it, until ctx ends.
@@ -101,7 +103,8 @@ func (sh *Service) resume(ctx context.Context, s *Shipment) error {
 	}
 	shipper := &replica.Shipper{
 		Replica: r, Copier: sh.standby.copier, Name: g.Stream, Group: g, Now: sh.deps.Now, Log: sh.slog.With("stream", g.Stream),
-		Repair: func(ctx context.Context, keys []string) error { return sh.repair(ctx, g.Group, keys) },
+		Repair:     func(ctx context.Context, keys []string) error { return sh.repair(ctx, g.Group, keys) },
+		MayDiscard: func(ctx context.Context) error { return sh.mayDiscard(ctx, r, g.Group) },
 	}
 	if s.Barred != "" {
 		return shipper.LeaveOut(ctx, s.Barred)

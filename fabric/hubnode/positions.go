@@ -1,0 +1,70 @@
+package hubnode
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/spokefs/spokefs/fabric/consensus"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/shipping"
+	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/backup"
+	"github.com/spokefs/spokefs/storage/disk"
+)
+
+// A backup has its logPositions in this directory and file. A later version gets another file.
+const (
+	positionsDir  = "positions"
+	positionsFile = "v1"
+)
+
+// logPositions says how far the hub's logs had come when a backup was made (docs/formats/backup.md).
+type logPositions struct {
+	Generation uint64                       `json:"generation"`
+	Newest     map[string]consensus.EntryID `json:"newest"` // by the name of the group's stream
+}
+
+func positionsOf(generation uint64, groups []shipping.Group) logPositions {
+	p := logPositions{Generation: generation, Newest: map[string]consensus.EntryID{}}
+	for _, g := range groups {
+		if log, ok := g.Log.(shipping.LogReader); ok {
+			if id, err := log.Newest(); err == nil { // a node that has just received a snapshot has no entry
+				p.Newest[g.Stream] = id
+			}
+		}
+	}
+	return p
+}
+
+// source returns the positions as a part of a backup.
+func (p logPositions) source() (backup.Source, error) {
+	s := backup.Source{Path: positionsDir, Dir: disk.NewMem()}
+	text, err := json.Marshal(p)
+	if err != nil {
+		return s, err
+	}
+	return s, disk.WriteFile(s.Dir, positionsFile, text)
+}
+
+func isPositions(f backup.File) bool { return f.Path == positionsDir+"/"+positionsFile }
+
+// readPositions returns none for the backup of an earlier release.
+func readPositions(ctx context.Context, b storage.Bucket, name string) (p logPositions, _ error) {
+	m, err := backup.Read(ctx, b, name)
+	i := slices.IndexFunc(m.Files, isPositions)
+	if err != nil || i < 0 {
+		return p, err
+	}
+	m.Files = m.Files[i : i+1]
+	m.Files[0].Path = positionsFile
+	dir := disk.NewMem()
+	if err := backup.Restore(ctx, b, m, dir); err != nil {
+		return p, err
+	}
+	text, err := disk.ReadFile(dir, positionsFile)
+	if err == nil && json.Unmarshal(text, &p) != nil {
+		err = fmt.Errorf("the log positions of backup %s: %w", name, storage.ErrCorrupt)
+	}
+	return p, err
+}
