@@ -124,7 +124,11 @@ func TestCommandsPrintJSON(t *testing.T) {
 	if got := sh.run("ls data:/dir --json --socket hub"); !strings.Contains(got, `\u009b\u202e`) {
 		t.Errorf("control characters are not escaped: %q", got)
 	}
-	for _, line := range []string{"cat data:/missing", "fsck missing", "quota list missing", "revoke data --accept-loss"} {
+	for _, line := range []string{
+		"cat data:/missing", "fsck missing", "quota list missing", "revoke data --accept-loss",
+		"key remove missing", "portal remove missing", "user remove missing", "group remove missing", "tenant remove missing",
+		"spoke revoke missing", "spoke revoke missing/node", "hub remove missing", "namespace remove missing", "snapshot remove data missing",
+	} {
 		if out, err := sh.try(line + " --json --socket hub"); err == nil || out != "" {
 			t.Errorf("%s: printed %q, with the error %v", line, out, err)
 		}

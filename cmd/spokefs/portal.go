@@ -163,5 +163,12 @@ type portalRemove struct {
 
 // Run implements the command.
 func (c *portalRemove) Run(ctx context.Context) error {
-	return c.done(c.node().RemovePortal(ctx, c.Name))
+	portals, err := c.node().Portals(ctx)
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(portals, func(p system.Portal) bool { return p.Name == c.Name }) {
+		return c.done(c.node().RemovePortal(ctx, c.Name))
+	}
+	return fmt.Errorf("no portal is named %q; 'spokefs portal list' shows the names: %w", c.Name, fabric.NotExist)
 }
