@@ -36,6 +36,9 @@ type world struct {
 	buckets [2]mem.Bucket
 	copyCut atomic.Bool // the hub cannot write to the standby's bucket
 
+	undeletable atomic.Value // the key of an object
+	requests    requestCounts
+
 	hub       *hubnode.Hub
 	admin     hubnode.Admin
 	killHub   func()
@@ -64,7 +67,15 @@ func (w *world) until(what string, check func() error) {
 // reachedBucket is a bucket as one process reaches it.
 type reachedBucket struct {
 	storage.Bucket
-	writable func() bool
+	writable    func() bool
+	undeletable *atomic.Value
+}
+
+func (b reachedBucket) Delete(ctx context.Context, key string) error {
+	if b.undeletable.Load() == key {
+		return storage.ErrDenied
+	}
+	return b.Bucket.Delete(ctx, key)
 }
 
 func (b reachedBucket) Put(ctx context.Context, key string, body []byte) error {
@@ -80,7 +91,8 @@ func (w *world) machine(region int, dir disk.Dir) (h host.Host, cut func()) {
 	h = port.Host(dir)
 	h.OpenBucket = func(_ context.Context, b config.Bucket) (storage.Bucket, error) {
 		in := map[string]int{"/bucket0": east, "/bucket1": west}[b.Path]
-		return reachedBucket{&w.buckets[in], func() bool { return port.Connected() && (in == region || !w.copyCut.Load()) }}, nil
+		writable := func() bool { return port.Connected() && (in == region || !w.copyCut.Load()) }
+		return reachedBucket{countedBucket{&w.buckets[in], &w.requests}, writable, &w.undeletable}, nil
 	}
 	h.Exit = func() { w.t.Errorf("the node in region %d has exited", region) }
 	h.Log = slog.New(slog.DiscardHandler)

@@ -103,19 +103,19 @@ func (f *Follower) reach(ctx context.Context, first uint64, head *segment) error
 	case head.ClusterVersion > f.Speaks.Max:
 		return fmt.Errorf("the hub is at cluster version %d: upgrade the standby: %w", head.ClusterVersion, fabric.Unsupported)
 	}
-	err := f.advance(ctx, first, &head.Header)
+	err := f.advance(ctx, first, head)
 	if _, damaged := errors.AsType[*Damage](err); !errors.Is(err, errBehind) && !(damaged && f.at.Number == 0) {
 		return err
 	}
-	err = f.rebuild(ctx, head.Base, &head.Header)
+	err = f.rebuild(ctx, head.Base, head)
 	if _, damaged := errors.AsType[*Damage](err); !damaged || f.machine != nil {
 		return err
 	}
-	return f.rebuildFromOlder(ctx, &head.Header, err)
+	return f.rebuildFromOlder(ctx, head, err)
 }
 
 // rebuild replaces the state with a base, and brings it to head.
-func (f *Follower) rebuild(ctx context.Context, base Base, head *Header) error {
+func (f *Follower) rebuild(ctx context.Context, base Base, head *segment) error {
 	if err := f.restore(ctx, base, head); err != nil {
 		return err
 	}
@@ -126,7 +126,7 @@ func (f *Follower) rebuild(ctx context.Context, base Base, head *Header) error {
 
 // rebuildFromOlder uses the base before the newest, which a stream keeps with its segments. It returns the damage of the
 // newest if that is of no use either.
-func (f *Follower) rebuildFromOlder(ctx context.Context, head *Header, damage error) error {
+func (f *Follower) rebuildFromOlder(ctx context.Context, head *segment, damage error) error {
 	before, err := f.Stream.read(ctx, head.Base.Next-1)
 	switch {
 	case err != nil && !IsDamage(err):
@@ -165,7 +165,7 @@ func (f *Follower) UnpackNewest(ctx context.Context, name string, dir disk.Dir) 
 }
 
 // advance brings the state that is on the disk to head. first is the oldest segment that may be of use.
-func (f *Follower) advance(ctx context.Context, first uint64, head *Header) error {
+func (f *Follower) advance(ctx context.Context, first uint64, head *segment) error {
 	origin, err := disk.ReadFile(f.Dir, originFile)
 	switch {
 	case err != nil:
@@ -188,14 +188,18 @@ func (f *Follower) advance(ctx context.Context, first uint64, head *Header) erro
 }
 
 // replay applies the segments from a number to head. The state skips the commands that it has.
-func (f *Follower) replay(ctx context.Context, from uint64, head *Header) error {
+func (f *Follower) replay(ctx context.Context, from uint64, head *segment) error {
 	var lost error // of a segment since the last one that was applied
 	for number := from; number <= head.Number; number++ {
-		seg, err := f.Stream.read(ctx, number)
+		seg := *head
+		var err error
+		if number < head.Number {
+			seg, err = f.Stream.read(ctx, number)
+		}
 		switch {
 		case IsDamage(err) && number < head.Base.Next:
 			return errBehind
-		case IsDamage(err) && number < head.Number:
+		case IsDamage(err):
 			lost = cmp.Or(lost, err) // the next segment tells whether this one had any new command
 			continue
 		case err != nil:
@@ -215,7 +219,7 @@ func (f *Follower) replay(ctx context.Context, from uint64, head *Header) error 
 }
 
 // restore replaces the state with a base.
-func (f *Follower) restore(ctx context.Context, base Base, head *Header) error {
+func (f *Follower) restore(ctx context.Context, base Base, head *segment) error {
 	if err := f.discard(); err != nil {
 		return err
 	}

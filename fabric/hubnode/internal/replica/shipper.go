@@ -46,8 +46,9 @@ const (
 	segmentPackBytes = 512 << 20
 )
 
-// Heartbeat is the time after which an idle group gets an empty segment.
-const Heartbeat = 10 * time.Second
+// Heartbeat is the time after which an idle group gets an empty segment. It must stay well below the minute of lag at
+// which a planned switch is refused.
+const Heartbeat = 30 * time.Second
 
 // Shipper writes one group's stream. Resume comes first, and the other methods can then run concurrently. After an error
 // of Ship, a new Shipper must resume.
