@@ -12,4 +12,6 @@ type BackgroundJob struct {
 	// Stalled is how long the job has worked without making progress. Up to Patience, that is normal.
 	Stalled  time.Duration `json:"stalled_ns,omitempty"`
 	Patience time.Duration `json:"patience_ns"`
+	// Refused means that a store has denied the last attempt, which a retry is unlikely to change.
+	Refused bool `json:"refused,omitempty"`
 }

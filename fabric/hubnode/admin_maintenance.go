@@ -1,6 +1,7 @@
 package hubnode
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -62,10 +63,15 @@ func (a maintenanceAdmin) Collect(ctx context.Context, name string) error {
 	}
 	if a.rollback.unconfirmed(s) {
 		notice.Send(ctx, "nothing is deleted until you run 'spokefs hub confirm', because the namespace was restored or rolled back")
-	} else if err := s.collector.Reap(ctx); err != nil {
-		return err
+	} else {
+		err = s.collector.Reap(ctx)
 	}
-	err = s.collector.Collect(ctx)
+	return cmp.Or(err, a.collect(ctx, s))
+}
+
+// collect finds new garbage, whether or not the old could be deleted.
+func (a maintenanceAdmin) collect(ctx context.Context, s *served) error {
+	err := s.collector.Collect(ctx)
 	v, done := s.group.state.View()
 	defer done()
 	if !errors.Is(err, fabric.Precondition) {

@@ -175,6 +175,9 @@ func (s *backupScheduler) upload(
 // or a rollback is unconfirmed, because the operator may need another.
 func (s *backupScheduler) prune(ctx context.Context) (oldest time.Time, _ error) {
 	if r, promoted := s.predecessor(); promoted {
+		if err := s.adoptGarbage(ctx, r); err != nil {
+			return oldest, err
+		}
 		if err := r.DeleteStreams(ctx); err != nil {
 			return oldest, err
 		}
@@ -187,6 +190,24 @@ func (s *backupScheduler) prune(ctx context.Context) (oldest time.Time, _ error)
 		oldest, _ = backup.TimeOf(names[0])
 	}
 	return oldest, err
+}
+
+// adoptGarbage takes over the packs that the earlier hub had collected, but not yet deleted from this bucket. That hub's
+// streams stay until it is done. After a takeover, the confirmation does it.
+func (s *backupScheduler) adoptGarbage(ctx context.Context, earlier replica.Replica) error {
+	if streams, err := earlier.Streams(ctx); len(streams) == 0 {
+		return err
+	}
+	for _, n := range s.namespaces.all() {
+		if s.rollback.unconfirmed(n) {
+			continue
+		}
+		adopt := func(ctx context.Context) error { return n.collector.Adopt(ctx, n.group.log.Anywhere()) }
+		if err := n.whileServed(ctx, adopt); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // predecessor returns the replica in the hub's own bucket from which it was promoted, if it was.

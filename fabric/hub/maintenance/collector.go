@@ -125,6 +125,7 @@ type Collector struct {
 	listing     listingState
 
 	nextDrain, nextHeal, nextReap fabric.Instant // each is used by only one step of Run
+	reapErr                       error          // of the last Reap by CollectIfDue
 
 	// Run has waited since awaitingSince for another node to continue the collection awaitedGen.
 	awaitedGen    uint64
@@ -227,12 +228,15 @@ func (c *Collector) drainIfDue(ctx context.Context) error {
 func (c *Collector) CollectIfDue(ctx context.Context) error {
 	began := c.deps.Boot()
 	if began < c.nextReap {
-		return nil
+		return c.reapErr
 	}
-	if err := c.Reap(ctx); err != nil {
-		return err
-	}
+	c.reapErr = c.Reap(ctx)
 	c.nextReap = c.rest(began)
+	return cmp.Or(c.reapErr, c.collectAfterReap(ctx))
+}
+
+// collectAfterReap collects if that is due, even if some garbage could not be deleted.
+func (c *Collector) collectAfterReap(ctx context.Context) error {
 	last := c.collection()
 	if last.Stage == namespace.Sweeping && c.since(last.Since) < max(c.cfg.Every, c.cfg.Orphan) {
 		return nil

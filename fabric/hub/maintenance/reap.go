@@ -99,14 +99,13 @@ func (c *Collector) dropFromIndex(ctx context.Context, doomed bool) error {
 	})
 }
 
-// remove deletes objects and forgets the keys of those that are gone.
-func (c *Collector) remove(ctx context.Context, packs []namespace.Pack) error {
+// remove deletes objects and forgets the keys of those that are gone. One that the bucket refuses to delete holds up no other.
+func (c *Collector) remove(ctx context.Context, packs []namespace.Pack) (failed error) {
 	for part := range slices.Chunk(packs, c.cfg.Batch) {
 		var gone []namespace.Pack
-		var failed error
 		for _, p := range part {
 			if err := c.delete(ctx, p.Key); err != nil {
-				failed = err // continue with the others
+				failed = err
 				continue
 			}
 			gone = append(gone, p)
@@ -117,11 +116,11 @@ func (c *Collector) remove(ctx context.Context, packs []namespace.Pack) error {
 		if len(gone) > 0 {
 			c.deps.Slog.Info("garbage deleted", "packs", len(gone))
 		}
-		if failed != nil {
-			return failed
+		if len(gone) == 0 && errors.Is(failed, storage.ErrUnavailable) { // an outage, and no refusal
+			break
 		}
 	}
-	return nil
+	return failed
 }
 
 func (c *Collector) delete(ctx context.Context, key string) error {

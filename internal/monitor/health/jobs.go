@@ -17,10 +17,10 @@ var jobStuck = Kind{"SpokefsBackgroundJobStuck", admin.Warning,
 // maxJobFailing lets a job fail during an election or a short outage. A job that runs every minute must fail twice.
 const maxJobFailing = 50 * time.Second
 
-// StuckJobs returns the background jobs that keep failing or make no progress.
+// StuckJobs returns the background jobs that are refused, keep failing or make no progress.
 func StuckJobs(s *admin.Status) (stuck []admin.BackgroundJob) {
 	for _, j := range s.BackgroundJobs {
-		if j.Failing > maxJobFailing || j.Stalled > j.Patience {
+		if j.Refused || j.Failing > maxJobFailing || j.Stalled > j.Patience {
 			stuck = append(stuck, j)
 		}
 	}
@@ -34,6 +34,8 @@ func (f *findings) checkJobs(s *admin.Status) {
 		problem := fmt.Sprintf("%q has made no progress for %v", j.Name, j.Stalled.Round(time.Second))
 		if j.Failing > maxJobFailing {
 			problem = fmt.Sprintf("%q has been failing for %v: %s", j.Name, j.Failing.Round(time.Second), j.Error)
+		} else if j.Refused {
+			problem = fmt.Sprintf("%q was refused: %s", j.Name, j.Error)
 		}
 		problems[j.Namespace] = append(problems[j.Namespace], problem)
 	}

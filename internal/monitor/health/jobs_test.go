@@ -23,3 +23,12 @@ func TestOnlyJobsThatStayStuckAreFound(t *testing.T) {
 		t.Errorf("got %+v", found)
 	}
 }
+
+func TestARefusedJobIsFoundAtOnce(t *testing.T) {
+	s := healthy("hub-1")
+	s.BackgroundJobs = []admin.BackgroundJob{{Name: "collect", Namespace: "main", Error: "on hold", Refused: true}}
+	const want = `background jobs of main are stuck: "collect" was refused: on hold`
+	if found := Check(&s); len(found) != 1 || found[0].Summary != want {
+		t.Errorf("got %+v", found)
+	}
+}

@@ -3,10 +3,12 @@ package jobs
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/storage"
 )
 
 // maxError bounds the text of an error in the status.
@@ -21,6 +23,7 @@ type Tracker struct {
 	working                bool // an attempt runs, or the last one was cut short
 	progressed             fabric.Instant
 	failure                string
+	refused                bool           // the failure is a store's denial
 	failingSince, failedAt fabric.Instant // the first and the last failure in a row
 }
 
@@ -80,6 +83,7 @@ func (t *Tracker) end(err error) (wasFailing bool) {
 	t.failure = ""
 	if err != nil {
 		t.failure = fmt.Sprintf("%.*s", maxError, err)
+		t.refused = errors.Is(err, storage.ErrDenied)
 		t.failedAt = t.r.now()
 	}
 	return wasFailing
@@ -106,6 +110,7 @@ func (t *Tracker) describeLocked(now fabric.Instant) admin.BackgroundJob {
 		Name: t.job.Name, Namespace: t.job.Namespace, Error: t.failure, Patience: cmp.Or(t.job.Patience, defaultPatience),
 	}
 	if t.failure != "" {
+		out.Refused = t.refused
 		out.Failing = t.failedAt.Sub(t.failingSince) // not until now, because a long retry may be going well
 	}
 	if t.working {

@@ -97,6 +97,7 @@ export interface BackgroundJob {
   failing_ns?: number;
   stalled_ns?: number;
   patience_ns: number;
+  refused?: boolean;
 }
 
 export interface Backup {
