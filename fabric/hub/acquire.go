@@ -31,23 +31,20 @@ func (s *Session) Acquire(ctx context.Context, wants []rights.Want) ([]rights.Gr
 			return nil, nil, err
 		}
 		inodes := make([]namespace.Inode, len(wants))
-		var young []fabric.Ino
+		current := true
 		s.n.view(func(v kv.View) {
 			for i, w := range wants {
 				inodes[i], _ = namespace.GetInode(v, w.Ino)
-				young = s.appendUnsettled(v, w.Ino, settled, young)
-				if code := s.lag(v, w.Ino); code != fabric.OK {
-					if w.Wait && s.dirtyElsewhere(v, w.Ino) {
-						err = &fabric.Error{Op: "acquire", Ino: w.Ino, Code: code}
-					}
-					grants[i].Right = 0
+				current = s.vouch(v, &grants[i], settled) && current
+				if w.Wait && s.dirtyElsewhere(v, w.Ino) {
+					err = &fabric.Error{Op: "acquire", Ino: w.Ino, Code: s.lag(v, w.Ino)}
 				}
 			}
 		})
 		if err != nil {
 			return nil, nil, err
 		}
-		if len(young) == 0 {
+		if current {
 			s.confirmSole(grants, sole)
 			return s.releaseMissing(grants, inodes), inodes, nil
 		}
@@ -140,6 +137,7 @@ func (s *Session) confirmInterest(ctx context.Context, buckets []uint16) error {
 // submitWants submits all wants to the table in one critical section.
 func (s *Session) submitWants(wants []rights.Want) (*wait, error) {
 	w := newWait(len(wants))
+	takesReport := s.takesReports()
 	n := s.n
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -157,7 +155,7 @@ func (s *Session) submitWants(wants []rights.Want) (*wait, error) {
 			w.answerNoRight(i, x.Ino)
 			continue
 		}
-		n.stepLocked(rights.Wanted{ID: n.expectLocked(w, i), Session: s.id, Epoch: s.epoch, Want: x})
+		n.stepLocked(rights.Wanted{ID: n.expectLocked(w, i), Session: s.id, Epoch: s.epoch, Want: x, TakesReport: takesReport})
 	}
 	return w, nil
 }
@@ -233,18 +231,6 @@ func (s *Session) logW(grants []rights.Grant, buckets []uint16) (logged bool, er
 	}
 	s.n.stepLocked(rights.Interested(interest))
 	return true, nil
-}
-
-// appendUnsettled appends ino to dst if the log gives another session W on it and the table may not have known that
-// when it was asked. That happens only for an inode above settled, whose creating command was still in progress then.
-func (s *Session) appendUnsettled(v kv.View, ino, settled fabric.Ino, dst []fabric.Ino) []fabric.Ino {
-	if ino <= settled {
-		return dst
-	}
-	if owner, ok := namespace.GetW(v, ino); ok && owner != s.id {
-		dst = append(dst, ino)
-	}
-	return dst
 }
 
 // awaitCreations waits until the table knows the results of the creating commands that are in progress now.

@@ -40,7 +40,8 @@ type Config struct {
 	// MaxMessages limits the messages queued for one node's event stream. Beyond it the stream ends, and the next one
 	// starts with all unanswered recalls. Default 65,536.
 	MaxMessages int
-	// ListWait is how long a List waits for files that other nodes are writing. Default 5 s.
+	// ListWait is how long a List waits for files that other nodes are writing, before it leaves out their
+	// attributes. Default 5 s.
 	ListWait time.Duration
 	// Upkeep is the time between checks for scheduled snapshots, quotas that are still being counted, and failed
 	// imports. Default 10 s.

@@ -3,6 +3,7 @@ package hub
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
@@ -10,12 +11,9 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 )
 
-// listRounds is how often a List requests rights on entries that appeared while it waited. After that it returns them
-// without a right, so that a storm of creates cannot starve it.
-const listRounds = 3
-
 // List returns a page of a directory, with R on the entries for which it can be had within Config.ListWait. It reads the
-// page again after granting, so the attributes are current under their grants.
+// page again after granting, so the attributes are current under their grants. An entry whose writer has not answered for
+// it has only its inode number, and the node asks for the rest.
 func (s *Session) List(ctx context.Context, dir fabric.Ino, from fabric.Pos, n int) ([]rights.Grant, []namespace.Dirent, bool, error) {
 	end, err := s.begin(ctx)
 	if err != nil {
@@ -26,41 +24,27 @@ func (s *Session) List(ctx context.Context, dir fabric.Ino, from fabric.Pos, n i
 		return nil, nil, false, fabric.Invalid
 	}
 	n = min(n, s.n.cfg.MaxPage)
-	page, _, err := s.page(ctx, dir, from, n, nil)
+	asked, _, err := s.page(ctx, dir, from, n, func(kv.View, []namespace.Dirent) {})
 	if err != nil {
 		return nil, nil, false, err
 	}
-	patience, stop := context.WithTimeout(ctx, s.n.cfg.ListWait)
-	defer stop()
-	granted := map[fabric.Ino]rights.Grant{} // includes those that were requested and not granted
-	for round := range listRounds {
-		settled, err := s.acquirePage(ctx, patience, page, granted)
-		if err != nil {
-			return nil, nil, false, err
-		}
-		var eof bool
-		if page, eof, err = s.page(ctx, dir, from, n, granted); err != nil {
-			return nil, nil, false, err
-		}
-		young, missing := s.uncovered(page, granted, settled)
-		if len(young) > 0 {
-			if err := s.awaitCreations(ctx); err != nil {
-				return nil, nil, false, err
-			}
-		}
-		for _, ino := range young {
-			delete(granted, ino) // the table did not know of its W, so ask again
-		}
-		if (len(young) == 0 && !missing) || round == listRounds-1 || patience.Err() != nil {
-			return grantsOf(page, granted), page, eof, nil
-		}
+	answers, err := s.acquirePage(ctx, asked)
+	if err != nil {
+		return nil, nil, false, err
 	}
-	panic("unreachable")
+	var grants []rights.Grant
+	page, eof, err := s.page(ctx, dir, from, n, func(v kv.View, page []namespace.Dirent) {
+		grants = s.vouchForPage(v, page, answers)
+	})
+	if err != nil {
+		return nil, nil, false, err
+	}
+	return grants, page, eof, nil
 }
 
-// page reads entries from the committed state, and removes from granted the rights that must not be given.
+// page reads entries from the committed state. The last call of inspect gets that state and the result.
 func (s *Session) page(
-	ctx context.Context, dir fabric.Ino, from fabric.Pos, max int, granted map[fabric.Ino]rights.Grant,
+	ctx context.Context, dir fabric.Ino, from fabric.Pos, max int, inspect func(kv.View, []namespace.Dirent),
 ) (page []namespace.Dirent, eof bool, err error) {
 	behind := s.readCurrent(ctx, func(v kv.View) []fabric.Ino {
 		d, ok := namespace.GetAttr(v, dir)
@@ -77,78 +61,80 @@ func (s *Session) page(
 			page, eof = namespace.ListByCookie(v, dir, from.After, max)
 		}
 		for i := range page {
-			ino := page[i].Inode.Ino
-			page[i].Inode, _ = namespace.GetPartial(v, ino)
-			if granted[ino].Right != 0 && s.dirtyElsewhere(v, ino) {
-				granted[ino] = rights.Grant{}
-			}
+			page[i].Inode, _ = namespace.GetPartial(v, page[i].Inode.Ino)
 		}
+		inspect(v, page)
 		return []fabric.Ino{dir}
 	})
 	return page, eof, cmp.Or(behind, err)
 }
 
-// acquirePage requests R on the entries that have not been requested yet. It waits for their writers until patience
-// ends, and leaves the rest without a right.
-func (s *Session) acquirePage(
-	ctx, patience context.Context, page []namespace.Dirent, granted map[fabric.Ino]rights.Grant,
-) (fabric.Ino, error) {
+// pageAnswers is what the table has said about the entries of a page.
+type pageAnswers struct {
+	entries map[fabric.Cookie]fabric.Ino // as they were before it was asked
+	grants  map[fabric.Ino]rights.Grant  // zero where it has not answered in time
+	settled fabric.Ino
+}
+
+// acquirePage requests R on the entries, and waits up to Config.ListWait for their writers.
+func (s *Session) acquirePage(ctx context.Context, page []namespace.Dirent) (*pageAnswers, error) {
+	a := &pageAnswers{entries: make(map[fabric.Cookie]fabric.Ino, len(page)), grants: make(map[fabric.Ino]rights.Grant, len(page))}
 	var wants []rights.Want
 	for _, e := range page {
-		if _, ok := granted[e.Inode.Ino]; !ok {
-			granted[e.Inode.Ino] = rights.Grant{}
+		a.entries[e.Cookie] = e.Inode.Ino
+		if _, ok := a.grants[e.Inode.Ino]; !ok {
+			a.grants[e.Inode.Ino] = rights.Grant{}
 			wants = append(wants, rights.Want{Ino: e.Inode.Ino, Right: rights.R})
 		}
 	}
 	w, err := s.submitWants(wants)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
+	patience, stop := context.WithTimeout(ctx, s.n.cfg.ListWait)
+	defer stop()
 	select {
 	case <-w.done:
 	case <-s.done:
-		return 0, s.err()
+		return nil, s.err()
 	case <-patience.Done():
 		s.withdraw(w)
 		if ctx.Err() != nil {
-			return 0, fabric.Canceled
+			return nil, fabric.Canceled
 		}
 	}
 	s.n.mu.Lock()
 	code, buckets := w.code, w.buckets
 	for _, g := range w.grants {
-		if g.Right != 0 {
-			granted[g.Ino] = g
-		}
+		a.grants[g.Ino] = g
 	}
 	s.n.mu.Unlock()
 	if code != fabric.OK {
-		return 0, code
+		return nil, code
 	}
-	return w.settled, s.confirmInterest(ctx, buckets)
+	a.settled = w.settled
+	return a, s.confirmInterest(ctx, buckets)
 }
 
-// uncovered returns the entries whose W the table may not have known, and reports whether the table was never asked
-// about some entry.
-func (s *Session) uncovered(
-	page []namespace.Dirent, granted map[fabric.Ino]rights.Grant, settled fabric.Ino,
-) (young []fabric.Ino, missing bool) {
-	s.n.view(func(v kv.View) {
-		for _, e := range page {
-			if _, ok := granted[e.Inode.Ino]; !ok {
-				missing = true
-			}
-			young = s.appendUnsettled(v, e.Inode.Ino, settled, young)
-		}
-	})
-	return young, missing
-}
-
-func grantsOf(page []namespace.Dirent, granted map[fabric.Ino]rights.Grant) (grants []rights.Grant) {
+// vouchForPage returns the grants for a page, and removes from it the attributes that may be out of date.
+func (s *Session) vouchForPage(v kv.View, page []namespace.Dirent, a *pageAnswers) (grants []rights.Grant) {
+	// An answer from before a rename or a marker's creation would make an unfinished size look final.
+	newNames := slices.ContainsFunc(page, func(e namespace.Dirent) bool { return a.entries[e.Cookie] != e.Inode.Ino })
 	seen := make(map[fabric.Ino]bool, len(page))
-	for _, e := range page {
-		if g := granted[e.Inode.Ino]; g.Right != 0 && !seen[g.Ino] {
-			seen[g.Ino] = true
+	for i := range page {
+		ino := page[i].Inode.Ino
+		g := a.grants[ino]
+		var current bool
+		if g.Ino == ino && !newNames {
+			current = s.vouch(v, &g, a.settled)
+		} else {
+			g.Report = nil
+			current = s.lag(v, ino) == fabric.OK
+		}
+		if !current || g.Held {
+			page[i].Inode = namespace.Inode{Attr: fabric.Attr{Ino: ino}}
+		} else if (g.Right != 0 || g.Report != nil) && !seen[ino] {
+			seen[ino] = true
 			grants = append(grants, g)
 		}
 	}

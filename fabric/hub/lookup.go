@@ -2,6 +2,7 @@ package hub
 
 import (
 	"context"
+	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
@@ -27,42 +28,48 @@ func (s *Session) Lookup(ctx context.Context, dir fabric.Ino, path []string, wan
 			return nil, nil, c
 		}
 	}
-	met, err := s.walk(ctx, dir, path, nil)
+	met, err := s.walk(ctx, dir, path, func(kv.View, []namespace.Found) {})
 	if err != nil {
 		return nil, nil, err
 	}
 	for range s.n.cfg.Races {
-		wants := wantsOf(met)
-		grants, settled, err := s.acquireRights(ctx, wants)
+		asked := met
+		answers, settled, err := s.acquireRights(ctx, wantsOf(asked))
 		if err != nil {
 			return nil, nil, err
 		}
-		if met, err = s.walk(ctx, dir, path, grants); err != nil {
-			return nil, nil, err
-		}
-		ok, err := s.covered(ctx, met, wants, settled)
+		var grants []rights.Grant
+		var current bool
+		met, err = s.walk(ctx, dir, path, func(v kv.View, met []namespace.Found) {
+			grants = slices.Clone(answers)
+			current = covers(asked, met)
+			for i := range grants {
+				current = s.vouch(v, &grants[i], settled) && current
+			}
+		})
 		if err != nil {
 			return nil, nil, err
 		}
-		if ok {
+		if current {
 			return grants, s.attachFirstBytes(ctx, met, want), nil
+		}
+		if err := s.awaitCreations(ctx); err != nil {
+			return nil, nil, err
 		}
 	}
 	return nil, nil, &fabric.Error{Op: "lookup", Ino: dir, Code: fabric.Unavailable}
 }
 
-// walk follows path in the committed state, and removes from grants the rights that must not be given.
-func (s *Session) walk(ctx context.Context, dir fabric.Ino, path []string, grants []rights.Grant) (met []namespace.Found, err error) {
+// walk follows path in the committed state. The last call of inspect gets that state and the result.
+func (s *Session) walk(
+	ctx context.Context, dir fabric.Ino, path []string, inspect func(kv.View, []namespace.Found),
+) (met []namespace.Found, err error) {
 	err = s.readCurrent(ctx, func(v kv.View) (dirs []fabric.Ino) {
 		met = follow(v, dir, path)
 		for _, f := range met[1:] {
 			dirs = append(dirs, f.Dir)
 		}
-		for i, g := range grants {
-			if s.dirtyElsewhere(v, g.Ino) {
-				grants[i].Right = 0
-			}
-		}
+		inspect(v, met)
 		return dirs
 	})
 	return met, err
@@ -100,27 +107,14 @@ func wantsOf(met []namespace.Found) (wants []rights.Want) {
 	return wants
 }
 
-// covered reports whether the table was asked about every inode on the path, so that none is under an unpublished W. It
-// waits for the commands that created them.
-func (s *Session) covered(ctx context.Context, met []namespace.Found, wants []rights.Want, settled fabric.Ino) (bool, error) {
-	asked := make(map[fabric.Ino]bool, len(wants))
-	for _, w := range wants {
-		asked[w.Ino] = true
-	}
-	ok := true
-	var young []fabric.Ino
-	s.n.view(func(v kv.View) {
-		for _, f := range met {
-			if f.Inode.Ino != 0 {
-				ok = ok && asked[f.Inode.Ino]
-				young = s.appendUnsettled(v, f.Inode.Ino, settled, young)
-			}
+// covers reports whether every inode that was met had its entry already when the table was asked about it.
+func covers(asked, met []namespace.Found) bool {
+	for i, f := range met {
+		if f.Inode.Ino != 0 && (i >= len(asked) || f.Inode.Ino != asked[i].Inode.Ino || f.Cookie != asked[i].Cookie) {
+			return false
 		}
-	})
-	if len(young) == 0 {
-		return ok, nil
 	}
-	return false, s.awaitCreations(ctx)
+	return true
 }
 
 // attachFirstBytes attaches the manifest root and the first want bytes of a file at the end of the path. This is best

@@ -22,6 +22,11 @@ func (n *Namespace) versionOf(id fabric.SessionID) (version uint32) {
 	return version
 }
 
+// takesReports reports whether writers may answer the session's node with a rights.Report.
+func (s *Session) takesReports() bool {
+	return s.n.deps.Version != nil && min(s.n.deps.Version(), s.n.versionOf(s.id)) >= fabric.VersionWriteOrder
+}
+
 // readingFor returns the context of a session's Fetch. Every node verifies what it gets, but an older one would fail
 // its client's read instead of asking again, and so the hub would not learn of the damage.
 func (n *Namespace) readingFor(ctx context.Context, id fabric.SessionID) context.Context {

@@ -54,7 +54,7 @@ func (s *Session) lag(v kv.View, ino fabric.Ino) fabric.Code {
 }
 
 // readCurrent calls read until the directories that it returns are up to date, recalling W on them if necessary.
-// Attributes may be answered as last published, but names never. It returns Held if one of the directories is held.
+// It returns Held if one of the directories is held.
 func (s *Session) readCurrent(ctx context.Context, read func(v kv.View) []fabric.Ino) error {
 	for range s.n.cfg.Races {
 		var code fabric.Code
@@ -82,9 +82,33 @@ func (s *Session) readCurrent(ctx context.Context, read func(v kv.View) []fabric
 	return &fabric.Error{Op: "read directory", Code: fabric.Unavailable}
 }
 
-// dirtyElsewhere reports whether another node has a dirty marker on an inode. Its attributes are then returned as last
-// published, without a right. The table still records that right, which is harmless: the node answers a recall of it at
-// once.
+// vouch fits the table's answer g to the state v, which is later. It reports whether the two together tell the truth about
+// the inode's attributes. If not, the table must be asked again.
+//
+// The table still records a right that is taken out of g, which is harmless: the node answers a recall of it at once.
+func (s *Session) vouch(v kv.View, g *rights.Grant, settled fabric.Ino) bool {
+	report := g.Report
+	g.Report = nil
+	lag := s.lag(v, g.Ino)
+	if lag == fabric.OK {
+		return true
+	}
+	g.Right = 0
+	switch {
+	case lag == fabric.Held:
+		a, _ := namespace.GetAttr(v, g.Ino)
+		g.Held = a.Type == fabric.TypeFile
+	case report == nil:
+		// The table knew no writer. All unpublished writes then began after the request, unless the inode was still being
+		// created, or was held for a node that has returned since.
+		return g.Ino <= settled && !s.dirtyElsewhere(v, g.Ino)
+	case *report != rights.Report{}:
+		g.Report = report
+	}
+	return true
+}
+
+// dirtyElsewhere reports whether another node has a dirty marker on an inode.
 func (s *Session) dirtyElsewhere(v kv.View, ino fabric.Ino) bool {
 	d, ok := namespace.GetDirtyMark(v, ino)
 	return ok && d.Node != s.node

@@ -12,7 +12,6 @@ import (
 
 // deadline tracks the progress of one recall.
 type deadline struct {
-	began  fabric.Instant // when the recall was first sent
 	heard  fabric.Instant // time of the last report
 	due    fabric.Instant // progress must be reported before this
 	last   fabric.Instant // the flush must finish before this
@@ -21,7 +20,7 @@ type deadline struct {
 }
 
 func newDeadline(now fabric.Instant, l time.Duration) deadline {
-	return deadline{began: now, heard: now, due: now.Add(ProgressWithin(l)), last: now.Add(FlushDeadline)}
+	return deadline{heard: now, due: now.Add(ProgressWithin(l)), last: now.Add(FlushDeadline)}
 }
 
 // progressReported handles an ack that says that the node is still flushing.

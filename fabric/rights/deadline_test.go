@@ -17,8 +17,8 @@ func TestWaitingForTheHubDoesNotCountAgainstAFlush(t *testing.T) {
 	for i, id := range writers {
 		ino := fabric.Ino(7 + i)
 		for _, e := range []Event{
-			Opened{id, 1}, Wanted{1, id, 1, Want{Ino: ino, Right: W}}, Logged{Session: id, Ino: ino},
-			Wanted{uint64(2 + i), reader, 1, Want{Ino: ino, Right: R, Wait: true}},
+			Opened{id, 1}, Wanted{ID: 1, Session: id, Epoch: 1, Want: Want{Ino: ino, Right: W}}, Logged{Session: id, Ino: ino},
+			Wanted{ID: uint64(2 + i), Session: reader, Epoch: 1, Want: Want{Ino: ino, Right: R, Wait: true}},
 		} {
 			table.Step(0, e, nil)
 		}

@@ -23,7 +23,7 @@ func TestAssertionsCatchABrokenTable(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			table := NewTable(Config{SpanFrom: c.spanFrom})
-			for _, e := range []Event{Led{Term: 1}, Opened{a, 1}, Opened{b, 2}, Wanted{1, a, 1, Want{Ino: 7, Right: c.held}}} {
+			for _, e := range []Event{Led{Term: 1}, Opened{a, 1}, Opened{b, 2}, Wanted{ID: 1, Session: a, Epoch: 1, Want: Want{Ino: 7, Right: c.held}}} {
 				table.Step(0, e, nil)
 			}
 			table.assertCounts()

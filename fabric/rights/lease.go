@@ -23,12 +23,8 @@ const (
 
 	// FlushDeadline is how long a W holder may take to answer a recall in full.
 	FlushDeadline = 10 * time.Minute
-	// PublishWithin bounds how long a stat waits for another node to publish the file. After that it returns the
-	// last published attributes.
+	// PublishWithin is how long a writer may leave a request for a file's attributes unanswered before it is asked again.
 	PublishWithin = 5 * time.Second
-	// publishWait is the hub's share of PublishWithin. The rest is for the round trip, so that the answer arrives
-	// before a front end tells its client to retry.
-	publishWait = PublishWithin - time.Second
 	// InvalidateWithin is how long an Invalidation may be unanswered before D is recalled instead.
 	InvalidateWithin = time.Second
 	// Courtesy is how long a silent session that nobody waits for is kept.

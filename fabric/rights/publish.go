@@ -1,29 +1,58 @@
 package rights
 
-import "github.com/spokefs/spokefs/fabric"
+import (
+	"cmp"
 
-// This file serves requests that need only the attributes of an inode that another node is writing. The writer
-// publishes and keeps W, and the requester gets an answer without a right.
+	"github.com/spokefs/spokefs/fabric"
+)
+
+// This file serves requests that need only the attributes of an inode that another node is writing. The writer reports
+// them or publishes, and keeps W. The requester gets an answer without a right.
 // See "Attributes of a file that is being written" in docs/internals/coherence.md.
 
-// peeks reports whether w is such a request.
+// Report has an inode's attributes as the clients of its writer see them. The zero value means that the hub has them.
+type Report struct {
+	Attr fabric.Attr
+	Base uint64 // the change attribute without the unpublished writes
+}
+
+// Over returns the attributes to show, given those that the hub has had at some time after the report.
+func (r *Report) Over(committed fabric.Attr) fabric.Attr {
+	a := r.Attr
+	a.Fresh = 0
+	if committed.Iver <= r.Base {
+		return a
+	}
+	// The writer did not know the result of some command yet, which others may have seen. The change attribute stays
+	// with the size that it belongs to.
+	dropped := (fabric.ModeSetuid | fabric.ModeSetgid) &^ a.Mode // by an unpublished write
+	a.Mode = committed.Mode &^ dropped
+	a.UID = committed.UID
+	a.GID = committed.GID
+	a.Nlink = committed.Nlink
+	a.Parent = committed.Parent
+	a.Ctime = max(a.Ctime, committed.Ctime)
+	return a
+}
+
+// peeks reports whether w needs only attributes.
 func (w *want) peeks() bool { return !w.want.Wait && w.want.Right&W == 0 }
 
-// peek answers w if the writer has published since w arrived, or if the writer is too slow. Otherwise it asks the
-// writer to publish.
+// peek answers w if the writer has answered a round that began after w arrived. Otherwise it begins one if it can.
 func (t *Table) peek(now fabric.Instant, w *want, writer *holder, out []Effect) (bool, []Effect) {
-	w.due = min(w.since, writer.flushingSince(now)).Add(publishWait)
-	if w.writer == writer && w.round <= writer.published || now >= w.due {
-		return true, t.answer(w, 0, out)
+	if w.writer == writer && w.round <= writer.published && (w.takesReport || *writer.report == Report{}) {
+		g := Grant{Ino: w.i.ino, Epoch: w.s.epoch, Term: t.term, Report: writer.report}
+		return true, append(out, GrantEffect{ID: w.id, Session: w.s.id, Grant: g})
 	}
-	if !w.listed {
-		w.listed = true
-		t.peeking = append(t.peeking, w)
-	}
-	if writer.publishing || writer.recalled || writer.dropping {
-		return false, out // the flush in progress may have begun before w arrived
+	w.peeking = true
+	if writer.publishing || writer.dropping || writer.recalled && !w.takesReport {
+		return false, out // what is in progress may have begun before w arrived
 	}
 	writer.publishing, writer.publishAsked = true, now
+	writer.roundKind = RecallPublish
+	if w.takesReport {
+		writer.roundKind = RecallReport
+	}
 	writer.s.seq++ // distinguishes this round's ack from those of earlier rounds
 	writer.round = writer.s.seq
 	for _, x := range w.i.queue { // this round serves every request that has arrived so far
@@ -35,56 +64,31 @@ func (t *Table) peek(now fabric.Instant, w *want, writer *holder, out []Effect) 
 	return false, append(out, t.publishOf(writer))
 }
 
-// flushingSince returns the time of the oldest request to flush that h has not completed, or now if there is none.
-//
-// All requests that meet one slow flush share its deadline. A single stat is several requests (a lookup, a getattr,
-// an NFS retry), and with a deadline for each it would last as long as the upload.
-func (h *holder) flushingSince(now fabric.Instant) fabric.Instant {
-	since := now
-	if h.publishing {
-		since = h.publishAsked
-	}
-	if h.recalled {
-		since = min(since, h.flush.began)
-	}
-	return since
-}
-
 func (t *Table) publishOf(h *holder) RecallEffect {
-	return RecallEffect{Session: h.s.id, Recall: Recall{Ino: h.i.ino, Kind: RecallPublish, Seq: h.round, Term: t.term}}
+	return RecallEffect{Session: h.s.id, Recall: Recall{Ino: h.i.ino, Kind: h.roundKind, Seq: h.round, Term: t.term}}
 }
 
-// publishedBy handles the ack of a RecallPublish. It returns false if the caller must process the ack further,
-// because it answers something else or gives W up.
+// publishedBy handles the ack of a round. It returns false if the caller must process the ack further, because it
+// answers something else or gives W up.
 func (t *Table) publishedBy(h *holder, a Ack) bool {
-	if !h.publishing || a.Seq != h.round {
-		return false
-	}
-	h.publishing = false
-	if a.Kept&W != 0 {
-		h.published = h.round
-	}
-	return a.Kept&W != 0
-}
-
-// answerOverduePeeks answers the requests whose writer has not published in time.
-func (t *Table) answerOverduePeeks(now fabric.Instant, out []Effect) []Effect {
-	left := t.peeking[:0]
-	var late []*inode
-	for _, w := range t.peeking {
-		switch {
-		case t.wants[w.id] != w:
-		case now >= w.due:
-			late = append(late, w.i)
-			left = append(left, w) // it keeps waiting if the slow writer has been replaced
-		default:
-			left = append(left, w)
+	if h.publishing && a.Seq == h.round {
+		h.publishing = false
+		if a.Kept&W != 0 {
+			h.published = h.round
+			h.report = cmp.Or(a.Report, &Report{})
 		}
 	}
-	clear(t.peeking[len(left):])
-	t.peeking = left
-	for _, i := range late {
-		out = t.settle(now, i, out)
+	return a.Kept&W != 0 // a round that was repeated has several acks
+}
+
+// repeatRounds asks again the writers that have not answered. A node ignores a round that meets another recall, which
+// need not be one that ends its W.
+func (t *Table) repeatRounds(now fabric.Instant, out []Effect) []Effect {
+	for _, h := range t.recalls {
+		if h.publishing && !h.dropping && now >= h.publishAsked.Add(PublishWithin) {
+			h.publishAsked = now
+			out = append(out, t.publishOf(h))
+		}
 	}
 	return out
 }

@@ -42,7 +42,7 @@ func crowded(cfg Config, nodes int, right Right) *Table {
 	for n := range nodes + 1 {
 		table.Step(0, Opened{nodeID(n), 1}, nil)
 		if n > 0 {
-			table.Step(0, Wanted{1, nodeID(n), 1, Want{Ino: 7, Right: right}}, nil)
+			table.Step(0, Wanted{ID: 1, Session: nodeID(n), Epoch: 1, Want: Want{Ino: 7, Right: right}}, nil)
 		}
 	}
 	return table
@@ -88,7 +88,7 @@ func BenchmarkGrant(b *testing.B) {
 				table := crowded(Config{SpanFrom: spanFrom}, nodes, R)
 				var out []Effect
 				for b.Loop() {
-					out = table.Step(0, Wanted{1, nodeID(0), 1, Want{Ino: 7, Right: R}}, out[:0])
+					out = table.Step(0, Wanted{ID: 1, Session: nodeID(0), Epoch: 1, Want: Want{Ino: 7, Right: R}}, out[:0])
 					out = table.Step(0, Released{nodeID(0), 1, out[0].(GrantEffect).Grant}, out[:0])
 				}
 			})

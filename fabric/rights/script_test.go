@@ -64,7 +64,7 @@ func parseKind(s string) RecallKind {
 	return Take
 }
 
-func showKind(k RecallKind) string { return [...]string{"take", "shared", "publish"}[k] }
+func showKind(k RecallKind) string { return [...]string{"take", "shared", "publish", "report"}[k] }
 
 func (s *script) id(name string) uint64 {
 	if s.ids[name] == 0 {
@@ -166,7 +166,8 @@ func (s *script) run(t *testing.T, line string) string {
 	case "tick":
 		return table(Ticked{Stalled: flagged("stalled")})
 	case "want":
-		return table(Wanted{ID: s.id(a["id"]), Session: sid(who), Epoch: 1, Want: Want{Ino: a.ino(), Right: parseRight(pos[1]), Wait: flagged("wait")}})
+		return table(Wanted{ID: s.id(a["id"]), Session: sid(who), Epoch: 1, Want: Want{Ino: a.ino(), Right: parseRight(pos[1]), Wait: flagged("wait")},
+			TakesReport: flagged("report")})
 	case "withdraw":
 		return table(Withdrawn{ID: s.id(a["id"])})
 	case "logged":
@@ -181,6 +182,9 @@ func (s *script) run(t *testing.T, line string) string {
 		return table(Created{ID: s.id(a["id"]), Session: sid(who), Epoch: 1, Ino: a.ino()})
 	case "dropped":
 		return table(Dropped{Session: sid(who), Ino: a.ino()})
+	case "report":
+		report := &Report{Attr: fabric.Attr{Ino: a.ino(), Size: int64(a.num("size"))}}
+		return table(Acked{Session: sid(who), Epoch: 1, Ack: Ack{Ino: a.ino(), Seq: a.seq(), Kept: R | W, Report: report}})
 	case "ack":
 		return table(Acked{Session: sid(who), Epoch: 1, Ack: Ack{Ino: a.ino(), Seq: a.seq(), Kept: parseRight(a["kept"]), Open: flagged("open"), Left: int64(a.num("left"))}})
 	case "release":
@@ -260,6 +264,9 @@ func (s *script) showTable(effects []Effect) string {
 			fmt.Fprintf(&b, "lease %s term=%d %v\n", sname(e.Session), e.Lease.Term, e.Code)
 		case GrantEffect:
 			fmt.Fprintf(&b, "grant %s %s ino=%d seq=%s id=%s", sname(e.Session), showRight(e.Grant.Right), e.Grant.Ino, showSeq(e.Grant.Seq), s.nameOf(e.ID))
+			if r := e.Grant.Report; r != nil && r.Attr.Ino != 0 {
+				fmt.Fprintf(&b, " size=%d", r.Attr.Size)
+			}
 			if e.Code != fabric.OK {
 				fmt.Fprintf(&b, " %v", e.Code)
 			}

@@ -86,37 +86,21 @@ type sim struct {
 	w                        map[fabric.Ino]fabric.SessionID
 	interest                 map[fabric.SessionID]map[uint16]bool
 	next                     uint64
-	recalled                 map[Owned]time.Duration      // when a recall was last sent
-	unanswered               map[sentRecall]time.Duration // when it was first sent
-	grants                   map[uint64]func(GrantEffect)
-	proceeds                 map[uint64]func(Proceed)
-	flight                   []*proposal
-	expiring                 map[fabric.SessionID]bool
-	lease                    LeaseEffect
-	epochs                   uint64
-	cut                      time.Duration // no message gets through before
-	served                   int           // changes committed
-	reopened                 int           // sessions that outlived their process
-	peeked                   int           // publishes that left W where it was
-	revoked                  int           // W that was taken from who could not flush
-	survived                 int           // D that was held through a change of another
-	uses                     int           // instants at which a right was usable
-}
+	recalled                 map[Owned]time.Duration // when a recall was last sent
 
-type sentRecall struct {
-	Owned
-	seq uint64
-}
-
-// slowWriter reports whether the holder of W on ino has left a recall unanswered for so long that a stat may return
-// the last published attributes.
-func (s *sim) slowWriter(ino fabric.Ino) bool {
-	for r, sent := range s.unanswered {
-		if r.Owned == (Owned{s.w[ino], ino}) && s.now-sent > publishWait*99/100 {
-			return true
-		}
-	}
-	return false
+	grants   map[uint64]func(GrantEffect)
+	proceeds map[uint64]func(Proceed)
+	flight   []*proposal
+	expiring map[fabric.SessionID]bool
+	lease    LeaseEffect
+	epochs   uint64
+	cut      time.Duration // no message gets through before
+	served   int           // changes committed
+	reopened int           // sessions that outlived their process
+	peeked   int           // publishes that left W where it was
+	revoked  int           // W that was taken from who could not flush
+	survived int           // D that was held through a change of another
+	uses     int           // instants at which a right was usable
 }
 
 // proposal is a command in flight into the log.
@@ -161,8 +145,7 @@ func newSim(t *testing.T, seed uint64) *sim {
 	s := &sim{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 7)), hash: 14695981039346656037,
 		written: map[fabric.Ino]int{}, published: map[fabric.Ino]int{}, lost: map[fabric.Ino]int{},
 		w: map[fabric.Ino]fabric.SessionID{}, table: NewTable(simConfig(seed)), interest: map[fabric.SessionID]map[uint16]bool{}, grants: map[uint64]func(GrantEffect){},
-		proceeds: map[uint64]func(Proceed){}, expiring: map[fabric.SessionID]bool{}, recalled: map[Owned]time.Duration{},
-		unanswered: map[sentRecall]time.Duration{}}
+		proceeds: map[uint64]func(Proceed){}, expiring: map[fabric.SessionID]bool{}, recalled: map[Owned]time.Duration{}}
 	for i := range simNodes {
 		n := &simNode{s: s, name: i, clock: s.newClock()}
 		s.nodes = append(s.nodes, n)
@@ -301,9 +284,6 @@ func (s *sim) live(id fabric.SessionID, epoch uint64) bool {
 }
 
 func (s *sim) step(e Event) {
-	if a, ok := e.(Acked); ok && a.Ack.Left == 0 && a.Ack.Change == 0 && s.live(a.Session, a.Epoch) {
-		delete(s.unanswered, sentRecall{Owned{a.Session, a.Ack.Ino}, a.Ack.Seq})
-	}
 	for _, e := range s.table.Step(s.clock.at(s.now), e, nil) {
 		s.trace("%T %+v", e, e)
 		switch e := e.(type) {
@@ -321,11 +301,14 @@ func (s *sim) step(e Event) {
 			}
 		case RecallEffect:
 			s.recalled[Owned{e.Session, e.Recall.Ino}] = s.now
-			if key := (sentRecall{Owned{e.Session, e.Recall.Ino}, e.Recall.Seq}); s.unanswered[key] == 0 {
-				s.unanswered[key] = s.now
-			}
 			s.toNode(e.Session, func(n *simNode) {
 				r := e.Recall
+				if r.Kind == RecallReport {
+					if n.stream && n.report(r) {
+						return
+					}
+					r.Kind = RecallPublish
+				}
 				if r.Kind == RecallPublish && s.rng.IntN(3) == 0 {
 					r.Kind, r.Name = Shared, "idle" // nothing is being written
 				}
@@ -813,6 +796,25 @@ func (n *simNode) leased(e Leased, received time.Duration) {
 	}
 }
 
+// report answers a RecallReport if the node has unpublished writes. The size is the number of writes.
+func (n *simNode) report(r Recall) bool {
+	s := n.s
+	if right, _ := n.held.Right(r.Ino); right&W == 0 {
+		return false
+	}
+	if s.written[r.Ino] == s.published[r.Ino] {
+		return n.held.Recalled(r.Ino)
+	}
+	report := &Report{Attr: fabric.Attr{Ino: r.Ino, Size: int64(s.written[r.Ino])}}
+	e := Acked{Session: n.id, Epoch: n.epoch, Ack: Ack{Ino: r.Ino, Seq: r.Seq, Kept: R | W, Report: report}}
+	s.send(func() {
+		if s.up {
+			s.step(e)
+		}
+	})
+	return true
+}
+
 func (n *simNode) acquire(w Want) {
 	s, id, epoch := n.s, n.id, n.epoch
 	s.send(func() {
@@ -821,12 +823,16 @@ func (n *simNode) acquire(w Want) {
 		}
 		s.next++
 		term := s.term
-		asked, written, lost := s.now, s.written[w.Ino], s.lost[w.Ino]
+		takesReport := s.next%3 != 0
+		written, lost := s.written[w.Ino], s.lost[w.Ino]
 		s.grants[s.next] = func(e GrantEffect) {
-			slow := s.slowWriter(w.Ino)
 			reply := func() {
-				if late := slow || s.now-asked > publishWait*99/100; !late && e.Code == fabric.OK && lost == s.lost[w.Ino] && s.published[w.Ino] < written && s.w[w.Ino] != id {
-					s.t.Errorf("seed %d at %v: %x is told of %d writes to %d, which has %d", s.seed, s.now, id[:3], s.published[w.Ino], w.Ino, written)
+				told := s.published[w.Ino]
+				if r := e.Grant.Report; r != nil && takesReport {
+					told = max(told, int(r.Attr.Size))
+				}
+				if e.Code == fabric.OK && lost == s.lost[w.Ino] && told < written && s.w[w.Ino] != id {
+					s.t.Errorf("seed %d at %v: %x is told of %d writes to %d, which has %d", s.seed, s.now, id[:3], told, w.Ino, written)
 				}
 				s.toNode(id, func(n *simNode) { n.step(Granted{Grant: e.Grant}) })
 			}
@@ -860,7 +866,7 @@ func (n *simNode) acquire(w Want) {
 				}
 			})
 		}
-		s.step(Wanted{ID: s.next, Session: id, Epoch: epoch, Want: w})
+		s.step(Wanted{ID: s.next, Session: id, Epoch: epoch, Want: w, TakesReport: takesReport})
 	})
 }
 

@@ -77,7 +77,6 @@ type Table struct {
 	changes     map[uint64]*change
 	recalls     []*holder // with an outstanding recall, oldest first; pruned at each tick
 	stalled     []*inode  // inodes on which a want waits for interest to be dropped
-	peeking     []*want   // wants that wait for a publish
 	hotDirs     []*inode  // recently recalled directories, kept until their counts expire
 	ticked      fabric.Instant
 	granted     int // inodes × sessions with rights
@@ -127,11 +126,13 @@ type holder struct {
 	listed   bool // in Table.recalls
 	overdue  bool
 
-	// publishing is set while a RecallPublish with the seq round is outstanding. published is the last round that was
-	// answered.
+	// publishing is set while a RecallPublish or RecallReport with the seq round is outstanding. published is the last
+	// round that was answered, and report is that answer.
 	publishing       bool
+	roundKind        RecallKind
 	round, published uint64
 	publishAsked     fabric.Instant
+	report           *Report
 
 	// W is granted and dropped through the log. logging counts the GrantW ops in flight, and logged is set once one is
 	// committed. dropping is set until a DropW is committed, after which kept remains.
@@ -164,11 +165,10 @@ type want struct {
 	want     Want
 	notified bool // a WaitingEffect was produced
 
-	since  fabric.Instant
-	due    fabric.Instant // when it stops waiting for a publish
-	listed bool           // in Table.peeking
-	writer *holder        // it is answered once this holder has published in round or later
-	round  uint64
+	takesReport bool
+	peeking     bool    // it has met a writer, and holds up no later want
+	writer      *holder // it is answered once this holder has answered round or a later one
+	round       uint64
 }
 
 type change struct {
@@ -382,7 +382,7 @@ func (t *Table) tick(now fabric.Instant, stalled bool, out []Effect) []Effect {
 	})
 	out = t.escalate(now, out)
 	out = t.checkRecalls(now, stalled, out)
-	out = t.answerOverduePeeks(now, out)
+	out = t.repeatRounds(now, out)
 	for _, s := range t.order {
 		if t.shouldExpire(now, s) {
 			s.expiring = true

@@ -22,7 +22,7 @@ const (
 const Sole Right = W << 1
 
 // Want asks for rights. With Wait, which an open needs, it queues while the inode is being changed or is under another
-// node's W. Without Wait it is answered without a grant instead, after the writer has published.
+// node's W. Without Wait it is answered without a grant instead, after the writer has reported or published.
 type Want struct {
 	Ino   fabric.Ino
 	Right Right
@@ -40,6 +40,10 @@ type Grant struct {
 	Seq   uint64
 	Epoch uint64
 	Term  fabric.Term
+	// Report, if not nil, has newer attributes than the state. Right is then 0.
+	Report *Report
+	// Held means that the file is held, so nobody knows its size and times. Right is then 0.
+	Held bool
 }
 
 // RecallKind says what a recall asks for.
@@ -50,6 +54,7 @@ const (
 	Take          RecallKind = iota // keep nothing
 	Shared                          // flush, publish, keep R (and D on a directory)
 	RecallPublish                   // flush, publish, keep W; or keep only R if nothing is being written
+	RecallReport                    // send a Report and keep W; or act as for RecallPublish. Cache never sees it.
 )
 
 // Message is an event from the hub to a spoke node: *Recall, *Invalidation, *Push, *Waiting, *LockAvailable,
@@ -115,6 +120,8 @@ type Ack struct {
 	// Change, , if not 0, makes this the answer to that Invalidation. If Kept lacks D, the node prefers a recall to
 	// further invalidations.
 	Change uint64
+	// Report answers a RecallReport. It is nil if the hub has all changes of the inode.
+	Report *Report
 }
 
 // Lease is the answer to a renewal.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/namespace"
 )
 
 // maxAwaitedUpload is the most unpublished data, in bytes, whose publication ContentID waits for.
@@ -31,8 +32,8 @@ func (v *view) ContentID(ctx context.Context, ino fabric.Ino, wait time.Duration
 			return id, false, nil
 		}
 	}
-	st, err := v.resolver().loadInode(ctx, ino, false)
-	if err != nil {
+	st, ok, err := v.resolver().loadPublished(ctx, ino, wait)
+	if !ok {
 		return id, false, err
 	}
 	version, attr := v.s.versionWithAttr(ino, &st)
@@ -42,6 +43,24 @@ func (v *view) ContentID(ctx context.Context, ino fabric.Ino, wait time.Duration
 	root := v.s.content.Root(&version.Base)
 	sum := sha256.Sum256(fmt.Appendf(nil, "%x %x %x", root.Sum, root.Len, version.Size))
 	return fabric.ContentID{Sum: [16]byte(sum[:]), Iver: attr.Iver}, true, nil
+}
+
+// loadPublished loads an inode of which no other node has unpublished writes. It waits up to wait for those of a small file.
+func (r resolver) loadPublished(ctx context.Context, ino fabric.Ino, wait time.Duration) (st namespace.Inode, ok bool, err error) {
+	if st, err = r.loadInode(ctx, ino, false); err != nil || st.Fresh > 0 {
+		return st, err == nil, err
+	}
+	a, err := r.stat(ctx, ino)
+	if err != nil || a.Iver == st.Iver {
+		return st, err == nil, err
+	}
+	if wait <= 0 || a.Size > maxAwaitedUpload {
+		return st, false, nil
+	}
+	publishing, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	st, err = r.loadInode(publishing, ino, true)
+	return st, err == nil, nil
 }
 
 // readFixed reads the version that a file had when it was opened. If its writes have left the journal since, the

@@ -185,16 +185,18 @@ func (l *listing) next(ctx context.Context) ([]fabric.Entry, error) {
 	return l.fillAttrs(ctx, page)
 }
 
-// fillAttrs fetches the attributes that a page lacks, in batches.
+// fillAttrs fetches the attributes that a page lacks, in batches. Files that are held or gone stay without.
 func (l *listing) fillAttrs(ctx context.Context, page []fabric.Entry) ([]fabric.Entry, error) {
 	const batch = 1024
+	r := l.r
+	r.forStat = true
 	var wants []rights.Want
 	var where []int
 	flush := func() error {
 		if len(wants) == 0 {
 			return nil
 		}
-		states, err := l.r.acquireAll(ctx, wants)
+		states, err := r.acquireAll(ctx, wants)
 		if err != nil {
 			return err
 		}
@@ -251,13 +253,14 @@ func (l *listing) fetch(ctx context.Context) ([]fabric.Entry, error) {
 	for _, g := range a.got {
 		s.acceptGrantLocked(a.ss, g)
 	}
+	unpublished := unpublishedIn(a.got)
 	after := l.pos.After
 	out := make([]fabric.Entry, 0, len(a.page))
 	for i := range a.page {
 		e := &a.page[i]
 		attr := e.Inode.Attr
 		if e.Inode.Type != fabric.TypeNone {
-			attr = s.meta.store(a.ss, &e.Inode)
+			attr = shownAttr(s.meta.store(a.ss, &e.Inode), unpublished[e.Inode.Ino])
 			s.meta.noteName(e.Inode.Ino, l.dir, e.Name)
 		}
 		out = append(out, fabric.Entry{Name: e.Name, Cookie: e.Cookie, Attr: attr})

@@ -153,7 +153,7 @@ func (r resolver) lookup(ctx context.Context, dir fabric.Ino, name string, want 
 	if want > 0 && found[1].Inode.Type != fabric.TypeDir { // the portal's prefetch mode allows guesses
 		s.noteNameFoundAtHub(dir)
 	}
-	return found[1].Inode.Attr, nil
+	return unlessHeld(found[1].Inode.Attr)
 }
 
 // stillNamed reports whether a name still refers to the same entry. If not, attributes fetched in the meantime may be
@@ -211,7 +211,9 @@ func (r resolver) lookupAtHub(ctx context.Context, dir fabric.Ino, path []string
 		if torn { // the name predates one of our own changes and the attributes follow it; retry
 			return nil, fabric.Unavailable
 		}
+		unpublished := unpublishedIn(grants)
 		for i := range found {
+			found[i].Inode.Attr = shownAttr(found[i].Inode.Attr, unpublished[found[i].Inode.Ino])
 			for _, b := range found[i].Blobs {
 				if err := s.cache.Take(b); err != nil {
 					s.deps.Slog.Warn("lookup reply contained a bad blob", "blob", b.Ref, "err", err)

@@ -62,6 +62,12 @@ func (h *minHold) begin(asked, now fabric.Instant, most time.Duration) {
 
 // handleRecall starts a recall, at once or at the end of the minimum hold time.
 func (rc *recaller) handleRecall(ss *session, r rights.Recall) {
+	if r.Kind == rights.RecallReport {
+		if rc.report(ss, r) {
+			return
+		}
+		r.Kind = rights.RecallPublish
+	}
 	rc.mu.Lock()
 	n := rc.meta.inodes[r.Ino]
 	overtook := n != nil && recallOvertookGrant(ss, n, r)

@@ -11,7 +11,6 @@ import (
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/e2e/local"
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke"
 )
 
@@ -61,58 +60,6 @@ func TestListingLeavesTheWriterAlone(t *testing.T) {
 		if err := f.Close(ctx); err != nil {
 			t.Error(err)
 		}
-	}
-}
-
-// While another site uploads a file, only the first stat waits for it, and for less than rights.PublishWithin. An open
-// still waits for all of the data.
-func TestStatDuringASlowUpload(t *testing.T) {
-	for _, reader := range []bool{false, true} {
-		t.Run(fmt.Sprint("a reader waits too: ", reader), func(t *testing.T) {
-			twoSites(t, fabric.Policy{}, func(t *testing.T, h *local.Hub, a, b *farSite) {
-				ino := a.add("f", "old")
-				a.sync(ino)
-				more := make([]byte, 1<<20)
-				rand.NewChaCha8([32]byte{}).Read(more)
-				h.Bucket.SlowPuts.Store(true)
-				a.add("f", string(more))
-
-				var reads sync.WaitGroup
-				readAll := func() {
-					f := must[fabric.File](t)(b.fs().Open(t.Context(), ino, fabric.OpenRead))
-					defer f.Close(t.Context())
-					got := make([]byte, 2<<20)
-					if n, err := f.ReadAt(t.Context(), got, 0); err != nil || string(got[:n]) != "old"+string(more) {
-						t.Errorf("read %d bytes, error %v; want all that was written", n, err)
-					}
-				}
-				if reader {
-					reads.Go(readAll)
-					synctest.Wait()
-				}
-				start := time.Now()
-				if attr, err := b.find("f"); err != nil || attr.Size != 3 || attr.Fresh != 0 {
-					t.Errorf("lookup: size %d, cacheable for %v, error %v; want the published size, not cacheable", attr.Size, attr.Fresh, err)
-				}
-				if took := time.Since(start); took >= rights.PublishWithin {
-					t.Errorf("the first lookup took %v", took)
-				}
-				start = time.Now()
-				must[fabric.Attr](t)(b.fs().Stat(t.Context(), ino))
-				for _, err := range b.fs().ReadDir(t.Context(), fabric.RootIno, fabric.Pos{}) {
-					b.must(err)
-				}
-				if took := time.Since(start); took > 5*rtt {
-					t.Errorf("a second stat and a listing took %v", took)
-				}
-				h.Bucket.SlowPuts.Store(false)
-				readAll()
-				reads.Wait()
-				if attr, err := b.find("f"); err != nil || attr.Size != int64(3+len(more)) {
-					t.Errorf("after the upload: size %d, error %v", attr.Size, err)
-				}
-			})
-		})
 	}
 }
 

@@ -106,24 +106,6 @@ func (ss *session) grantedWriteSinceLocked(r rights.Recall) bool {
 	return right&rights.W != 0 && seq > r.Seq && !ss.rights.Recalled(r.Ino)
 }
 
-// publishForStat publishes a file for another node that wants its attributes, and keeps W.
-func (rc *recaller) publishForStat(ss *session, r rights.Recall, f *file) {
-	if rc.awaitDeferred(ss.ctx) != nil {
-		return
-	}
-	var pause time.Duration
-	for {
-		err := rc.flushFile(ss.ctx, f)
-		if err == nil {
-			break
-		}
-		if fabric.CodeOf(err) == fabric.Fenced || !backoff(ss.ctx, &pause) {
-			return // W or the session is lost
-		}
-	}
-	rc.acknowledge(ss, rights.Ack{Ino: r.Ino, Seq: r.Seq, Kept: rights.W | rights.R})
-}
-
 // acknowledge sends an ack until the hub accepts it. It reports false if the session ends first.
 func (s *coherentState) acknowledge(ss *session, a rights.Ack) bool {
 	var pause time.Duration

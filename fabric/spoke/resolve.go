@@ -17,6 +17,8 @@ type resolver struct {
 	stale *portal
 	// forRead is set for a read of content, which must not wait for observers because the kernel waits for it.
 	forRead bool
+	// forStat is set if acquired inodes are to have the attributes of shownAttr, rather than those of their content.
+	forStat bool
 	// snapshot, if not nil, is the only tree that the request may see.
 	snapshot *snapshotTree
 }
@@ -57,8 +59,12 @@ func (r resolver) attributes(ctx context.Context, ino fabric.Ino, exact bool) (f
 	}
 	want := rights.Want{Ino: ino, Right: s.meta.rightsForStat(ino)}
 	s.mu.Unlock()
+	r.forStat = true
 	state, err := r.acquire(ctx, want)
-	return state.Attr, err
+	if err != nil {
+		return fabric.Attr{}, err
+	}
+	return unlessHeld(state.Attr)
 }
 
 // loadInode returns the complete inode, including its content root or inline data and its xattrs.
@@ -138,6 +144,12 @@ func (r resolver) acquireSome(ctx context.Context, wants []rights.Want) ([]names
 			grants[i].Right &^= rights.Sole
 			accepted := s.acceptGrantLocked(ss, grants[i])
 			st.Attr = s.meta.store(ss, st)
+			if r.forStat {
+				st.Attr = shownAttr(st.Attr, grants[i])
+			}
+			if grants[i].Held || grants[i].Report != nil {
+				st.Xattrs = withoutContentXattr(st.Xattrs)
+			}
 			if sole && accepted && s.exclusiveLocked(st.Ino) {
 				s.meta.inode(st.Ino).sole = true
 			}

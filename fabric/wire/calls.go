@@ -118,10 +118,11 @@ func (f fabricServer) Acquire(ctx context.Context, r *pb.AcquireRequest) (*pb.Ac
 		}
 		for i := range n {
 			p := namespace.AppendInode(nil, &n[i])
-			if size += len(p) + grantSize; size > maxPage && len(reply.Inodes) > 0 {
+			grant := putGrant(g[i])
+			if size += len(p) + grantSize + len(grant.Report); size > maxPage && len(reply.Inodes) > 0 {
 				return reply, nil // the remaining grants stay recorded, and the caller asks again
 			}
-			reply.Grants = append(reply.Grants, putGrant(g[i]))
+			reply.Grants = append(reply.Grants, grant)
 			reply.Inodes = append(reply.Inodes, p)
 		}
 		wants = wants[len(part):]
@@ -132,7 +133,7 @@ func (f fabricServer) Acquire(ctx context.Context, r *pb.AcquireRequest) (*pb.Ac
 const (
 	// acquireBatch is how many wants are passed to the session at a time. With the largest inodes that takes 40 MiB.
 	acquireBatch = 256
-	// grantSize is an upper bound on the bytes that a grant and its value's length take in a reply.
+	// grantSize is an upper bound on the bytes that a grant without a report and its value's length take in a reply.
 	grantSize = 64
 )
 

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"encoding/binary"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -47,12 +48,38 @@ func decodeAll[T any](list [][]byte, f func([]byte) (T, error)) ([]T, error) {
 }
 
 func putGrant(g rights.Grant) *pb.Grant {
-	return &pb.Grant{Ino: uint64(g.Ino), Right: uint32(g.Right), Seq: g.Seq, Epoch: g.Epoch, Term: uint64(g.Term)}
+	return &pb.Grant{Ino: uint64(g.Ino), Right: uint32(g.Right), Seq: g.Seq, Epoch: g.Epoch, Term: uint64(g.Term),
+		Report: putReport(g.Report), Held: g.Held}
 }
 
+// getGrant decodes a grant. A malformed report leaves the size unknown.
 func getGrant(g *pb.Grant) rights.Grant {
+	report, ok := getReport(g.GetReport(), g.GetIno())
 	return rights.Grant{Ino: fabric.Ino(g.GetIno()), Right: getRightOrSole(g.GetRight()), Seq: g.GetSeq(),
-		Epoch: g.GetEpoch(), Term: fabric.Term(g.GetTerm())}
+		Epoch: g.GetEpoch(), Term: fabric.Term(g.GetTerm()), Report: report, Held: g.GetHeld() || !ok}
+}
+
+func putReport(r *rights.Report) []byte {
+	if r == nil {
+		return nil
+	}
+	return namespace.AppendInode(binary.AppendUvarint(nil, r.Base), &namespace.Inode{Attr: r.Attr})
+}
+
+// getReport decodes the report about an inode, if there is one. ok is false if it is malformed.
+func getReport(p []byte, ino uint64) (r *rights.Report, ok bool) {
+	if len(p) == 0 {
+		return nil, true
+	}
+	base, n := binary.Uvarint(p)
+	if n <= 0 {
+		return nil, false
+	}
+	inode, err := namespace.DecodeInode(p[n:])
+	if err != nil || uint64(inode.Ino) != ino || inode.Size < 0 {
+		return nil, false
+	}
+	return &rights.Report{Attr: inode.Attr, Base: base}, true
 }
 
 // getRight drops the bits of rights that this version does not know.
@@ -69,13 +96,19 @@ func getWant(w *pb.Want) rights.Want {
 }
 
 func putAck(a rights.Ack) *pb.Ack {
-	return &pb.Ack{Ino: uint64(a.Ino), Seq: a.Seq, Kept: uint32(a.Kept), Open: a.Open, Left: a.Left, Change: a.Change}
+	return &pb.Ack{Ino: uint64(a.Ino), Seq: a.Seq, Kept: uint32(a.Kept), Open: a.Open, Left: a.Left, Change: a.Change,
+		Report: putReport(a.Report)}
 }
 
+// getAck decodes an ack. One with a malformed report answers nothing.
 func getAck(a *pb.Ack) rights.Ack {
+	report, ok := getReport(a.GetReport(), a.GetIno())
+	if !ok {
+		return rights.Ack{}
+	}
 	return rights.Ack{
 		Ino: fabric.Ino(a.GetIno()), Seq: a.GetSeq(), Kept: getRight(a.GetKept()),
-		Open: a.GetOpen(), Left: a.GetLeft(), Change: a.GetChange(),
+		Open: a.GetOpen(), Left: a.GetLeft(), Change: a.GetChange(), Report: report,
 	}
 }
 
@@ -119,7 +152,7 @@ func getMessage(e *pb.Event) rights.Message {
 	case *pb.Event_Recall:
 		r := &rights.Recall{Ino: fabric.Ino(m.Recall.GetIno()), Seq: m.Recall.GetSeq(), Term: fabric.Term(m.Recall.GetTerm()),
 			Name: string(m.Recall.GetName())}
-		if k := m.Recall.GetKind(); k <= uint32(rights.RecallPublish) {
+		if k := m.Recall.GetKind(); k <= uint32(rights.RecallReport) {
 			r.Kind = rights.RecallKind(k)
 		}
 		return r

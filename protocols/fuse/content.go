@@ -50,6 +50,11 @@ func (f *files) openInode(
 		return err
 	}
 	o.file = file
+	if a.Fresh == 0 && !o.write { // the open may have waited for another site's upload, and has a lease now
+		if now, err := file.Stat(ctx); err == nil {
+			*a = now
+		}
+	}
 	out.OpenFlags = cacheFlags(flags, a, f.directMaps)
 	o.direct = out.OpenFlags&fuse.FOPEN_DIRECT_IO != 0
 	if m&fabric.OpenRead != 0 {

@@ -119,7 +119,7 @@ func (w *walker) dir(ctx context.Context, dir fabric.Ino, base string) error {
 		}
 	}
 	for e, err := range w.ahead.entries(ctx, dir, from, only) {
-		if err == nil && e.Attr.Type == fabric.TypeNone { // its inode is gone, and the name may have another
+		if err == nil && e.Attr.Type == fabric.TypeNone { // it is held, or was replaced
 			e, err = w.lookup(ctx, dir, e.Name)
 		}
 		if err != nil {

@@ -36,6 +36,9 @@ func (s *sharedFS) isHiddenLink(ctx context.Context, dir fabric.Ino, entry fabri
 		rest = append(strings.FieldsFunc(target, func(r rune) bool { return r == '/' }), rest...)
 		at = fabric.Attr{Ino: dir, Type: fabric.TypeDir}
 	}
+	if errors.Is(err, fabric.Held) { // an error would end the listing
+		return false, nil
+	}
 	leadsNowhere := []fabric.Code{fabric.NotExist, fabric.NotDir, fabric.Denied, fabric.Stale, fabric.NameTooLong, fabric.Invalid}
 	if slices.Contains(leadsNowhere, fabric.CodeOf(err)) {
 		return links > 0, nil

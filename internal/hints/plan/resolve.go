@@ -162,7 +162,7 @@ type resolver struct {
 // problemOf separates errors that concern one path from those that fail the whole plan.
 func problemOf(err error) (problem string, fatal error) {
 	switch fabric.CodeOf(err) {
-	case fabric.NotExist, fabric.NotDir, fabric.NameTooLong, fabric.Stale:
+	case fabric.NotExist, fabric.NotDir, fabric.NameTooLong, fabric.Stale, fabric.Held:
 		return missing, nil
 	case fabric.Denied:
 		return denied, nil

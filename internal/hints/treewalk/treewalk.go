@@ -107,8 +107,8 @@ func (w *walk) list(ctx context.Context, d directory) error {
 	for e, err := range w.fs.ReadDir(ctx, d.ino, fabric.Pos{}) {
 		if err == nil && e.Attr.Type == fabric.TypeNone {
 			e.Attr, err = w.fs.Stat(ctx, e.Attr.Ino)
-			if fabric.CodeOf(err) == fabric.Stale {
-				continue // removed since it was listed
+			if code := fabric.CodeOf(err); code == fabric.Stale || code == fabric.Held {
+				continue // removed since it was listed, or not readable for now
 			}
 		}
 		if err == nil {

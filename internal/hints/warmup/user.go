@@ -109,7 +109,7 @@ func (v *userView) ReadDir(ctx context.Context, dir fabric.Ino, from fabric.Pos)
 			if err == nil {
 				err = v.require(ctx, &e.Attr, neededToRead(&e.Attr))
 			}
-			if code := fabric.CodeOf(err); code == fabric.Denied || code == fabric.Stale {
+			if code := fabric.CodeOf(err); code == fabric.Denied || code == fabric.Stale || code == fabric.Held {
 				continue
 			}
 			if !yield(e, err) {

@@ -857,6 +857,8 @@ type Grant struct {
 	Seq           uint64                 `protobuf:"varint,3,opt,name=seq,proto3" json:"seq,omitempty"`
 	Epoch         uint64                 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	Term          uint64                 `protobuf:"varint,5,opt,name=term,proto3" json:"term,omitempty"`
+	Report        []byte                 `protobuf:"bytes,6,opt,name=report,proto3" json:"report,omitempty"` // as in Ack
+	Held          bool                   `protobuf:"varint,7,opt,name=held,proto3" json:"held,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -924,6 +926,20 @@ func (x *Grant) GetTerm() uint64 {
 		return x.Term
 	}
 	return 0
+}
+
+func (x *Grant) GetReport() []byte {
+	if x != nil {
+		return x.Report
+	}
+	return nil
+}
+
+func (x *Grant) GetHeld() bool {
+	if x != nil {
+		return x.Held
+	}
+	return false
 }
 
 type Want struct {
@@ -2204,6 +2220,7 @@ type Ack struct {
 	Open          bool                   `protobuf:"varint,4,opt,name=open,proto3" json:"open,omitempty"`
 	Left          int64                  `protobuf:"varint,5,opt,name=left,proto3" json:"left,omitempty"`
 	Change        uint64                 `protobuf:"varint,6,opt,name=change,proto3" json:"change,omitempty"` // of the Invalidation that it answers
+	Report        []byte                 `protobuf:"bytes,7,opt,name=report,proto3" json:"report,omitempty"`  // its base as a varint, and an inode with only its attributes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2278,6 +2295,13 @@ func (x *Ack) GetChange() uint64 {
 		return x.Change
 	}
 	return 0
+}
+
+func (x *Ack) GetReport() []byte {
+	if x != nil {
+		return x.Report
+	}
+	return nil
 }
 
 type AckRequest struct {
@@ -3116,13 +3140,15 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x16\n" +
 	"\x06length\x18\x03 \x01(\x03R\x06length\x12\x12\n" +
-	"\x04wall\x18\x04 \x01(\x03R\x04wall\"k\n" +
+	"\x04wall\x18\x04 \x01(\x03R\x04wall\"\x97\x01\n" +
 	"\x05Grant\x12\x10\n" +
 	"\x03ino\x18\x01 \x01(\x04R\x03ino\x12\x14\n" +
 	"\x05right\x18\x02 \x01(\rR\x05right\x12\x10\n" +
 	"\x03seq\x18\x03 \x01(\x04R\x03seq\x12\x14\n" +
 	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\x12\x12\n" +
-	"\x04term\x18\x05 \x01(\x04R\x04term\"Z\n" +
+	"\x04term\x18\x05 \x01(\x04R\x04term\x12\x16\n" +
+	"\x06report\x18\x06 \x01(\fR\x06report\x12\x12\n" +
+	"\x04held\x18\a \x01(\bR\x04held\"Z\n" +
 	"\x04Want\x12\x10\n" +
 	"\x03ino\x18\x01 \x01(\x04R\x03ino\x12\x14\n" +
 	"\x05right\x18\x02 \x01(\rR\x05right\x12\x12\n" +
@@ -3203,14 +3229,15 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\x04Turn\x12\x10\n" +
 	"\x03ino\x18\x01 \x01(\x04R\x03ino\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\x12\x14\n" +
-	"\x05owner\x18\x03 \x01(\x04R\x05owner\"}\n" +
+	"\x05owner\x18\x03 \x01(\x04R\x05owner\"\x95\x01\n" +
 	"\x03Ack\x12\x10\n" +
 	"\x03ino\x18\x01 \x01(\x04R\x03ino\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x12\n" +
 	"\x04kept\x18\x03 \x01(\rR\x04kept\x12\x12\n" +
 	"\x04open\x18\x04 \x01(\bR\x04open\x12\x12\n" +
 	"\x04left\x18\x05 \x01(\x03R\x04left\x12\x16\n" +
-	"\x06change\x18\x06 \x01(\x04R\x06change\"1\n" +
+	"\x06change\x18\x06 \x01(\x04R\x06change\x12\x16\n" +
+	"\x06report\x18\a \x01(\fR\x06report\"1\n" +
 	"\n" +
 	"AckRequest\x12#\n" +
 	"\x04acks\x18\x01 \x03(\v2\x0f.spokefs.v1.AckR\x04acks\"(\n" +
