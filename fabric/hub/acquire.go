@@ -20,6 +20,9 @@ func (s *Session) Acquire(ctx context.Context, wants []rights.Want) ([]rights.Gr
 	if err := s.checkWants(wants); err != nil {
 		return nil, nil, err
 	}
+	if len(wants) == 1 && wants[0].Right == rights.R && !wants[0].Urgent {
+		defer s.beginRead(ctx, wants[0].Ino)()
+	}
 	wants, sole := s.resolveSole(wants)
 	acquire := s.acquireRights
 	if len(sole) > 0 {

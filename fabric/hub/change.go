@@ -99,6 +99,7 @@ func (s *Session) attempt(ctx context.Context, c *namespace.Command) ([]rights.G
 	n := s.n
 	undo := n.planUndo(s.node, c.Ops...)
 	intents, victims := s.intentsOf(c.Ops, undo.intents...)
+	defer n.replacements.awaitReaders(ctx, n.deps.Boot, victims)()
 	id, err := s.recordIntents(ctx, intents)
 	if err != nil {
 		return nil, namespace.Result{}, false, err
@@ -131,6 +132,7 @@ func (s *Session) attempt(ctx context.Context, c *namespace.Command) ([]rights.G
 	}
 	n.noteParkedNames(leaderCtx, c.Ops, res.Ops) // while the intents keep other nodes from caching the inodes
 	n.finishUndo(leaderCtx, undo)
+	n.replacements.note(s.id, c.Ops, res.Ops)
 	grants, err := s.finishCommand(c, id, creation, res)
 	n.sendPushes()
 	s.updateLockQueues(c.Ops, res.Ops)

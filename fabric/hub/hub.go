@@ -149,6 +149,7 @@ type Namespace struct {
 	outdated        chan storage.ObjectID // for the refresher
 	sourceReads     recentReads
 	uploads         uploads
+	replacements    replacements
 	opening         sync.Map // nodes for which a session is being started
 
 	mu sync.Mutex // guards the fields below

@@ -33,31 +33,43 @@ func (s *Session) Lookup(ctx context.Context, dir fabric.Ino, path []string, wan
 		return nil, nil, err
 	}
 	for range s.n.cfg.Races {
-		asked := met
-		answers, settled, err := s.acquireRights(ctx, wantsOf(asked))
-		if err != nil {
-			return nil, nil, err
-		}
+		done := s.beginRead(ctx, met[len(met)-1].Inode.Ino)
 		var grants []rights.Grant
 		var current bool
-		met, err = s.walk(ctx, dir, path, func(v kv.View, met []namespace.Found) {
-			grants = slices.Clone(answers)
-			current = covers(asked, met)
-			for i := range grants {
-				current = s.vouch(v, &grants[i], settled) && current
-			}
-		})
-		if err != nil {
-			return nil, nil, err
+		if grants, met, current, err = s.acquirePath(ctx, dir, path, met); current {
+			met = s.attachFirstBytes(ctx, met, want)
 		}
-		if current {
-			return grants, s.attachFirstBytes(ctx, met, want), nil
+		done()
+		if err != nil || current {
+			return grants, met, err
 		}
 		if err := s.awaitCreations(ctx); err != nil {
 			return nil, nil, err
 		}
 	}
 	return nil, nil, &fabric.Error{Op: "lookup", Ino: dir, Code: fabric.Unavailable}
+}
+
+// acquirePath asks for rights on what an earlier walk has met, and walks again. current reports whether the answers fit
+// that second walk.
+func (s *Session) acquirePath(
+	ctx context.Context, dir fabric.Ino, path []string, asked []namespace.Found,
+) (grants []rights.Grant, met []namespace.Found, current bool, err error) {
+	answers, settled, err := s.acquireRights(ctx, wantsOf(asked))
+	if err != nil {
+		return nil, nil, false, err
+	}
+	met, err = s.walk(ctx, dir, path, func(v kv.View, met []namespace.Found) {
+		grants = slices.Clone(answers)
+		current = covers(asked, met)
+		for i := range grants {
+			current = s.vouch(v, &grants[i], settled) && current
+		}
+	})
+	if err != nil {
+		return nil, nil, false, err
+	}
+	return grants, met, current, nil
 }
 
 // walk follows path in the committed state. The last call of inspect gets that state and the result.

@@ -26,7 +26,7 @@ func (s *Session) resolveSole(wants []rights.Want) (resolved []rights.Want, sole
 			}
 			resolved[i] = rights.Want{Ino: w.Ino, Right: rights.R}
 			a, ok := namespace.GetAttr(v, w.Ino)
-			if !ok || s.readOnly || w.Ino.Snapshot() != 0 || s.lag(v, w.Ino) != fabric.OK {
+			if !ok || s.readOnly || w.Ino.Snapshot() != 0 || s.lag(v, w.Ino) != fabric.OK || s.n.replacements.hasReaders(w.Ino) {
 				continue
 			}
 			resolved[i] = rights.Want{Ino: w.Ino, Right: rights.R | rights.W}
