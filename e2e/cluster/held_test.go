@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -92,6 +93,7 @@ func TestHeldFiles(t *testing.T) {
 	if err := dialNFS(t, p.Hub).c.FS().Remove("/kept"); err != os.ErrInvalid { // what this client makes of JUKEBOX
 		t.Errorf("NFS: %v", err)
 	}
+	p.checkNoSize("kept")
 	p.says(p.Hub, "/kept", "status")
 	if out, err := p.Spokefs("revoke", "main", "--socket", p.Hub.Socket()); err == nil {
 		t.Errorf("without --accept-loss: %s", out)
@@ -107,6 +109,34 @@ func TestHeldFiles(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 	p.says(p.Hub, "", "fsck")
+}
+
+// checkNoSize checks that the hub's clients see a held file's name, but no size.
+func (p *policed) checkNoSize(name string) {
+	t := p.t
+	dir, err := os.Open(p.home)
+	p.must(err)
+	defer dir.Close()
+	if names, err := dir.Readdirnames(0); err != nil || !slices.Contains(names, name) {
+		t.Errorf("FUSE lists %q, error %v", names, err)
+	}
+	if entries, err := os.ReadDir(p.home); err != nil {
+		t.Errorf("FUSE lists the types %v, error %v", entries, err)
+	}
+	if info, err := os.Stat(filepath.Join(p.home, name)); !errors.Is(err, syscall.EIO) {
+		t.Errorf("FUSE: stat gives %v, error %v", info, err)
+	}
+	if info, _, err := dialNFS(t, p.Hub).c.FS().Lookup("/" + name); err == nil {
+		t.Errorf("NFS: lookup gives %v", info)
+	}
+	list := func(prefix string) error {
+		_, err := dialS3(t, p.World, p.Hub).c.ListObjectsV2(t.Context(), &s3.ListObjectsV2Input{Bucket: bucket, Prefix: &prefix})
+		return err
+	}
+	if err := list(name); err == nil || !strings.Contains(err.Error(), "FileHeld") {
+		t.Errorf("S3: listing it gives %v", err)
+	}
+	p.must(list("another"))
 }
 
 // Without its hub a spoke serves what it has by all protocols, and says that it is stale.

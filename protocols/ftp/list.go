@@ -35,7 +35,7 @@ func (d *driver) isPattern(name string, lookup error) bool {
 // for further entries.
 func (d *driver) ReadDir(name string) (all []os.FileInfo, err error) {
 	defer d.conn.Hold()()
-	entries, err := d.fs.ListFollowing(d.ctx, name)
+	entries, err := d.list(name)
 	if d.isPattern(name, err) {
 		entries, err = d.listMatches(name)
 	}
@@ -47,9 +47,16 @@ func (d *driver) ReadDir(name string) (all []os.FileInfo, err error) {
 	return all, d.reply(err)
 }
 
+func (d *driver) list(dir string) ([]userfs.Info, error) {
+	if d.command() == "NLST" {
+		return d.fs.ListNames(d.ctx, dir)
+	}
+	return d.fs.ListFollowing(d.ctx, dir)
+}
+
 // listMatches returns the entries that match the last element of a path, or NotExist.
 func (d *driver) listMatches(name string) ([]userfs.Info, error) {
-	entries, err := d.fs.ListFollowing(d.ctx, path.Dir(name))
+	entries, err := d.list(path.Dir(name))
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package fuse
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"syscall"
@@ -141,7 +142,9 @@ func (f *files) fillPage(ctx context.Context, d *openDir, dir fabric.Ino, at uin
 			e = &got
 		}
 		d.held = nil
-		if !add(e, fuse.DirEntry{Name: e.Name, Ino: uint64(e.Attr.Ino), Mode: typeBits[e.Attr.Type], Off: uint64(e.Cookie)}, d.asked) {
+		// An entry without attributes is a held file, or is gone. Without a type, programs would stat it and fail.
+		mode := typeBits[cmp.Or(e.Attr.Type, fabric.TypeFile)]
+		if !add(e, fuse.DirEntry{Name: e.Name, Ino: uint64(e.Attr.Ino), Mode: mode, Off: uint64(e.Cookie)}, d.asked) {
 			d.held = e
 			return nil
 		}

@@ -19,7 +19,12 @@ const (
 )
 
 // List returns the entries of a directory whose names come after a name, in byte order. An error ends the listing.
-func (f FS) List(ctx context.Context, name, after string) (_ iter.Seq2[Info, error], err error) {
+// A held file is such an error, since it has no size to show.
+func (f FS) List(ctx context.Context, name, after string) (iter.Seq2[Info, error], error) {
+	return f.list(ctx, name, after, false)
+}
+
+func (f FS) list(ctx context.Context, name, after string, namesOnly bool) (_ iter.Seq2[Info, error], err error) {
 	defer f.measure("list", name)(&err)
 	p, err := f.find(ctx, name, true)
 	switch {
@@ -33,7 +38,7 @@ func (f FS) List(ctx context.Context, name, after string) (_ iter.Seq2[Info, err
 		return nil, fabric.Denied
 	}
 	return func(yield func(Info, error) bool) {
-		for e, err := range entriesOf(ctx, p.fs, p.attr.Ino, fabric.Pos{ByName: true, At: after}) {
+		for e, err := range entriesOf(ctx, p.fs, p.attr.Ino, fabric.Pos{ByName: true, At: after}, namesOnly) {
 			if (err != nil || e.Base > after) && !yield(e, err) {
 				return
 			}
@@ -42,7 +47,8 @@ func (f FS) List(ctx context.Context, name, after string) (_ iter.Seq2[Info, err
 }
 
 // entriesOf lists a directory with the attributes of each entry, and without the reserved name. An error ends the listing.
-func entriesOf(ctx context.Context, fs fabric.FS, dir fabric.Ino, from fabric.Pos) iter.Seq2[Info, error] {
+// With namesOnly, a held file is listed with only its type.
+func entriesOf(ctx context.Context, fs fabric.FS, dir fabric.Ino, from fabric.Pos, namesOnly bool) iter.Seq2[Info, error] {
 	return func(yield func(Info, error) bool) {
 		for e, err := range fs.ReadDir(ctx, dir, from) {
 			if err == nil && isReserved(fs, dir, e.Name) {
@@ -51,6 +57,10 @@ func entriesOf(ctx context.Context, fs fabric.FS, dir fabric.Ino, from fabric.Po
 			if err == nil && e.Attr.Type == fabric.TypeNone { // the listing came without attributes
 				if e.Attr, err = fs.Stat(ctx, e.Attr.Ino); IsMissing(err) {
 					continue
+				}
+				if namesOnly && fabric.CodeOf(err) == fabric.Held {
+					e.Attr.Type = fabric.TypeFile
+					err = nil
 				}
 			}
 			if !yield(Info{e.Name, e.Attr}, err) || err != nil {
@@ -76,8 +86,17 @@ func (f FS) listPortals(ctx context.Context, after string) iter.Seq2[Info, error
 // ListFollowing returns a whole directory for a protocol that knows only files and directories. A link to a file appears
 // as that file. A link to a directory appears as a file that cannot be read, because a client that deletes or
 // synchronizes a tree would otherwise empty the target. Special files are left out, and so are links that cannot be followed.
-func (f FS) ListFollowing(ctx context.Context, name string) (all []Info, err error) {
-	entries, err := f.List(ctx, name, "")
+func (f FS) ListFollowing(ctx context.Context, name string) ([]Info, error) {
+	return f.listFollowing(ctx, name, false)
+}
+
+// ListNames is ListFollowing for a caller that shows only names, and can therefore show held files.
+func (f FS) ListNames(ctx context.Context, name string) ([]Info, error) {
+	return f.listFollowing(ctx, name, true)
+}
+
+func (f FS) listFollowing(ctx context.Context, name string, namesOnly bool) (all []Info, err error) {
+	entries, err := f.list(ctx, name, "", namesOnly)
 	if err != nil {
 		return nil, err
 	}
@@ -95,6 +114,8 @@ func (f FS) ListFollowing(ctx context.Context, name string) (all []Info, err err
 			return nil
 		}
 		switch target, err := f.Stat(ctx, path.Join(name, all[i].Base)); {
+		case namesOnly && fabric.CodeOf(err) == fabric.Held:
+			all[i].Attr.Type = fabric.TypeFile
 		case isOutage(err):
 			return err
 		case err != nil:

@@ -3,6 +3,7 @@ package userfs
 import (
 	"context"
 	"fmt"
+	"iter"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -63,4 +64,52 @@ func TestAListingTakesFewRoundTrips(t *testing.T) {
 			t.Errorf("the attributes are %q, %q and %q", values[0], values[1], values[125])
 		}
 	})
+}
+
+// The held types show every regular file as held.
+type (
+	heldPortals struct{ fabric.Portals }
+	heldPortal  struct{ fabric.Portal }
+	heldFS      struct{ fabric.FS }
+)
+
+func (h heldPortals) Portal(name string) (fabric.Portal, error) {
+	p, err := h.Portals.Portal(name)
+	return heldPortal{p}, err
+}
+
+func (h heldPortal) As(who fabric.Cred) fabric.FS { return heldFS{h.Portal.As(who)} }
+
+func (h heldFS) Stat(ctx context.Context, ino fabric.Ino) (fabric.Attr, error) {
+	a, err := h.FS.Stat(ctx, ino)
+	if a.Type == fabric.TypeFile {
+		return fabric.Attr{}, fabric.Held
+	}
+	return a, err
+}
+
+func (h heldFS) ReadDir(ctx context.Context, dir fabric.Ino, from fabric.Pos) iter.Seq2[fabric.Entry, error] {
+	return func(yield func(fabric.Entry, error) bool) {
+		for e, err := range h.FS.ReadDir(ctx, dir, from) {
+			e.Attr = fabric.Attr{Ino: e.Attr.Ino}
+			if !yield(e, err) {
+				return
+			}
+		}
+	}
+}
+
+func TestAHeldFileIsListedOnlyByName(t *testing.T) {
+	store := memfs.New(0o777, nil)
+	store.Show("main", fabric.RootIno, fabric.Policy{})
+	user := &login.User{UID: 1}
+	_, _, err := NewTree(store, "ftp", nil).As(user).Put(t.Context(), "main/f", strings.NewReader("x"), fabric.Cond{})
+	must(t, err)
+	fs := NewTree(heldPortals{store}, "ftp", nil).As(user)
+	if all, err := fs.ListNames(t.Context(), "main"); err != nil || len(all) != 1 || all[0].Base != "f" {
+		t.Errorf("names: %v, error %v", all, err)
+	}
+	if all, err := fs.ListFollowing(t.Context(), "main"); fabric.CodeOf(err) != fabric.Held {
+		t.Errorf("with sizes: %v, error %v", all, err)
+	}
 }

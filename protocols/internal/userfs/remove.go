@@ -91,7 +91,7 @@ func (p *place) checkEntryRemovable(ctx context.Context, dir, entry *fabric.Attr
 	if p.who.May(entry, fabric.PermRead) == 0 {
 		return errNotRemovable
 	}
-	for child, err := range entriesOf(ctx, p.fs, entry.Ino, fabric.Pos{}) {
+	for child, err := range entriesOf(ctx, p.fs, entry.Ino, fabric.Pos{}, false) {
 		if err == nil {
 			err = p.checkEntryRemovable(ctx, entry, &child.Attr)
 		}

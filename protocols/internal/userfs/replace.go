@@ -205,7 +205,7 @@ func copyTree(ctx context.Context, src fabric.Attr, dst *place, deep bool) (err 
 func copyEntries(ctx context.Context, from, to fabric.Ino, dst *place) error {
 	files, ctx := errgroup.WithContext(ctx)
 	files.SetLimit(copyWorkers)
-	for e, err := range entriesOf(ctx, dst.fs, from, fabric.Pos{}) {
+	for e, err := range entriesOf(ctx, dst.fs, from, fabric.Pos{}, false) {
 		child := place{fs: dst.fs, who: dst.who, names: []string{e.Base}, dir: to}
 		if err == nil && e.Attr.Type == fabric.TypeFile {
 			files.Go(func() error { return copyTree(ctx, e.Attr, &child, true) })
