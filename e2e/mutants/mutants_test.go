@@ -39,6 +39,8 @@ var sims = map[string]struct{ pkg, test, seeds string }{
 	"abandoned": {"fabric/spoke", "^TestAnAbandonedChangeNeverLands$", ""},
 	"removals":  {"fabric/spoke", "^TestARunOf(Removals|Replacements)SparesWhatIsOpenElsewhere$", ""},
 	"entries":   {"fabric/spoke", "^TestEntriesFollowOtherSitesAfterARecallOfW$", ""},
+	"sizes":     {"fabric/spoke", "^TestSize", ""},
+	"replaced":  {"fabric/spoke", "^TestAFileThatIsReplacedAllTheTimeCanBeRead$", ""},
 	"recheck":   {"fabric/spoke", "^TestChangesUnderANewLeaderAreSeen$", ""},
 	"parks":     {"fabric/spoke", "^TestAcceptedLossIsParked$", ""},
 	"restores":  {"fabric/spoke", "^TestWritesOverLostContentAreParked$", ""},

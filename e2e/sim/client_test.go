@@ -69,8 +69,10 @@ type client struct {
 }
 
 type seenTime struct {
-	ctime fabric.Time
-	loss  loss
+	ctime      fabric.Time
+	loss       loss
+	start, end time.Duration // of the stat
+	cacheable  bool
 }
 
 func newClient(w *world, number int) *client {
@@ -308,15 +310,17 @@ func (c *client) mode(p *process, fs fabric.FS, f file) {
 		return
 	}
 	e := c.begin(key, input{verb: read})
-	a, err := c.stat(p, fs, f.ino)
+	a, err := c.stat(p, fs, f)
 	c.done(p, e, output{v: uint32(a.Mode)}, err)
 	if e.open || a.Mode == 0o666 {
 		c.forget(e)
 	}
 }
 
-// stat gets an inode's attributes and checks that its ctime never goes back for this client.
-func (c *client) stat(p *process, fs fabric.FS, ino fabric.Ino) (a fabric.Attr, err error) {
+// stat gets a file's attributes, and notes if its ctime has gone back for this client.
+func (c *client) stat(p *process, fs fabric.FS, f file) (a fabric.Attr, err error) {
+	ino := f.ino
+	start := time.Since(c.w.start)
 	l := c.node.loss()
 	if c.manner == likeFUSE {
 		a, err = c.kernel.attr(p.ctx, fs, ino)
@@ -327,9 +331,11 @@ func (c *client) stat(p *process, fs fabric.FS, ino fabric.Ino) (a fabric.Attr, 
 		return a, errors.Join(err, p.ctx.Err())
 	}
 	if old := c.ctimes[ino]; old.loss == l && a.Ctime < old.ctime {
-		c.w.fail("client %d at %s saw the ctime of inode %#x go back by %v", c.number, c.node.name, uint64(ino), time.Duration(old.ctime-a.Ctime))
+		c.w.history.mu.Lock()
+		c.w.lostTimes = append(c.w.lostTimes, lostTime{old, fmt.Sprintf("file %d", f.size), c.node.i})
+		c.w.history.mu.Unlock()
 	}
-	c.ctimes[ino] = seenTime{a.Ctime, l}
+	c.ctimes[ino] = seenTime{a.Ctime, l, start, time.Since(c.w.start), a.Fresh > 0}
 	return a, nil
 }
 
@@ -384,9 +390,25 @@ type appended struct {
 	all map[uint64]bool // record -> synced
 }
 
+// checkLogSize checks that a client that appends at the size that it is told, as NFS clients do, overwrites no synced record.
+func (c *client) checkLogSize(p *process, fs fabric.FS) {
+	var least int64
+	c.w.log.mu.Lock()
+	for _, synced := range c.w.log.all {
+		if synced {
+			least += 8
+		}
+	}
+	c.w.log.mu.Unlock()
+	if a, err := fs.Stat(p.ctx, c.w.log.ino); err == nil && p.ctx.Err() == nil && a.Size < least {
+		c.w.fail("client %d at %s was told that the log has %d bytes, after %d were synced", c.number, c.node.name, a.Size, least)
+	}
+}
+
 func (c *client) append(p *process, fs fabric.FS) {
 	record := uint64(c.version())<<32 | uint64(c.rng.Uint32())
 	e := c.begin("log", input{verb: write, v: uint32(record >> 32)})
+	c.checkLogSize(p, fs)
 	h, err := fs.Open(p.ctx, c.w.log.ino, fabric.OpenWrite)
 	if err == nil {
 		_, _, err = h.Append(p.ctx, binary.LittleEndian.AppendUint64(nil, record))

@@ -22,10 +22,11 @@
 //   - Names, links, listings, mode bits and contents are linearizable (porcupine; history_test.go). The bytes
 //     of a file are a function of inode, offset and version, so that each read shows whether it is whole.
 //   - What an fsync acknowledged is there at the end; each record appended to the log is in it once.
+//   - The size that a stat gives of the log includes all synced records.
 //   - A ledger does not change under its lock, and keeps each record that an fsync or an unlock has confirmed
 //     (locks_test.go, in every other seed).
 //   - No invalidation waits for a request that waits for it.
-//   - ctime never goes back for one client.
+//   - ctime never goes back for one client, unless it was that of an unsynced write that is lost.
 //   - The replicas are equal, and namespace.Check finds nothing.
 //
 // checkpoint_test.go has seeds of its own, for programs with an invariant across files.

@@ -413,7 +413,11 @@ func (c *conn) Events(ctx context.Context) iter.Seq2[rights.Message, error] {
 				if err != nil {
 					return
 				}
-				stream <- m
+				select {
+				case stream <- m:
+				case <-there.Done():
+					return
+				}
 			}
 		})
 		broken := c.l.broken(there, r)

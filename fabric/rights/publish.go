@@ -48,7 +48,9 @@ func (t *Table) peek(now fabric.Instant, w *want, writer *holder, out []Effect) 
 	if writer.publishing || writer.dropping || writer.recalled && !w.takesReport {
 		return false, out // what is in progress may have begun before w arrived
 	}
-	writer.publishing, writer.publishAsked = true, now
+	writer.publishing = true
+	writer.publishAsked = now
+	writer.repeatAfter = PublishWithin
 	writer.roundKind = RecallPublish
 	if w.takesReport {
 		writer.roundKind = RecallReport
@@ -85,8 +87,8 @@ func (t *Table) publishedBy(h *holder, a Ack) bool {
 // need not be one that ends its W.
 func (t *Table) repeatRounds(now fabric.Instant, out []Effect) []Effect {
 	for _, h := range t.recalls {
-		if h.publishing && !h.dropping && now >= h.publishAsked.Add(PublishWithin) {
-			h.publishAsked = now
+		if h.publishing && !h.dropping && now >= h.publishAsked.Add(h.repeatAfter) {
+			h.repeatAfter *= 2 // a node that is merely slow must not be flooded
 			out = append(out, t.publishOf(h))
 		}
 	}

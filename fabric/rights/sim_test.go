@@ -1,6 +1,7 @@
 package rights
 
 import (
+	"cmp"
 	"container/heap"
 	"fmt"
 	"hash/fnv"
@@ -1148,3 +1149,6 @@ func TestSim(t *testing.T) {
 		}
 	}
 }
+
+// String keeps a report's address out of the trace, which must be the same in each run.
+func (r *Report) String() string { return fmt.Sprint(*cmp.Or(r, &Report{})) }

@@ -132,6 +132,7 @@ type holder struct {
 	roundKind        RecallKind
 	round, published uint64
 	publishAsked     fabric.Instant
+	repeatAfter      time.Duration
 	report           *Report
 
 	// W is granted and dropped through the log. logging counts the GrantW ops in flight, and logged is set once one is

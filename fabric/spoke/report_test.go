@@ -9,6 +9,7 @@ import (
 
 	"github.com/spokefs/spokefs/e2e/local"
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/spoke"
 )
 
 // listed returns the attributes with which the root lists a name.
@@ -152,5 +153,29 @@ func TestOldContentIsNotDescribedDuringAnUpload(t *testing.T) {
 		if _, ok, err := fabric.IdentifyContent(t.Context(), b.fs(), ino, 0); ok || err != nil {
 			t.Errorf("the content has an ID: %v, error %v", ok, err)
 		}
+	})
+}
+
+// The listing waits for a third site, while the writer finishes a file that it has already reported.
+func TestSizeBesideAMarkerIsFinal(t *testing.T) {
+	twoSites(t, fabric.Policy{}, func(t *testing.T, h *local.Hub, a, b *farSite) {
+		c := &farSite{t: t}
+		c.Spoke, c.Link = h.Far("c", spoke.Config{}, rtt)
+		slow := b.make("slow", fabric.TypeFile)
+		must[fabric.Change](t)(c.fs().SetAttr(t.Context(), slow, fabric.SetAttr{Set: fabric.SetSize, Size: 1}))
+		a.who.Commit = fabric.CommitHub
+		a.add("f", "half")
+		c.Sever()
+		defer returns["healed"](c)
+		var lister sync.WaitGroup
+		defer lister.Wait()
+		lister.Go(func() {
+			if got, err := b.listed("f"); err != nil || got.Size != 8 {
+				t.Errorf("got %d of 8 bytes, error %v", got.Size, err)
+			}
+		})
+		time.Sleep(5 * rtt)
+		a.add("f", "rest")
+		a.make("marker", fabric.TypeFile)
 	})
 }
