@@ -21,7 +21,7 @@ func (s *Session) Acquire(ctx context.Context, wants []rights.Want) ([]rights.Gr
 		return nil, nil, err
 	}
 	if len(wants) == 1 && wants[0].Right == rights.R && !wants[0].Urgent {
-		defer s.beginRead(ctx, wants[0].Ino)()
+		defer s.beginRead(ctx, wants[0].Ino, wants[0].Wait)()
 	}
 	wants, sole := s.resolveSole(wants)
 	acquire := s.acquireRights

@@ -33,7 +33,7 @@ func (s *Session) Lookup(ctx context.Context, dir fabric.Ino, path []string, wan
 		return nil, nil, err
 	}
 	for range s.n.cfg.Races {
-		done := s.beginRead(ctx, met[len(met)-1].Inode.Ino)
+		done := s.beginRead(ctx, met[len(met)-1].Inode.Ino, false)
 		var grants []rights.Grant
 		var current bool
 		if grants, met, current, err = s.acquirePath(ctx, dir, path, met); current {

@@ -3,6 +3,7 @@ package hub
 import (
 	"cmp"
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -42,6 +43,8 @@ type fileVersion struct {
 type replacedName struct {
 	writer     fabric.SessionID // the latest
 	turnsUntil fabric.Instant
+	// slow means that an upload has outlasted a turn. Only opens and reads then get turns, for as long as the upload takes.
+	slow bool
 }
 
 func (r *replacements) findLocked(ino fabric.Ino) *fileVersion {
@@ -88,20 +91,35 @@ func (r *replacements) noteIfMissed(now fabric.Instant, reader fabric.SessionID,
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if v := r.findLocked(ino); v != nil && v.replaced && v.name.writer != reader {
+		v.name.slow = v.name.slow && now < v.name.turnsUntil
 		v.name.turnsUntil = now.Add(turnsAfterMiss)
+	}
+}
+
+func (r *replacements) noteSlow(ino fabric.Ino) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if v := r.findLocked(ino); v != nil {
+		v.name.slow = true
 	}
 }
 
 // beginTurn begins a reader's turn at an inode, and returns the function that ends it. If a command is waiting already,
 // it returns that command's channel instead. left is how long the reader may wait, and is 0 if readers get no turns.
 func (r *replacements) beginTurn(
-	now fabric.Instant, reader fabric.SessionID, ino fabric.Ino,
+	now fabric.Instant, reader fabric.SessionID, ino fabric.Ino, opens bool,
 ) (end func(), changed <-chan struct{}, left time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	v := r.findLocked(ino)
 	if v == nil || v.replaced || v.name.writer == reader || now >= v.name.turnsUntil {
 		return nil, nil, 0
+	}
+	if v.name.slow {
+		if !opens || v.changed != nil { // a later open shares the first one's turn
+			return nil, nil, 0
+		}
+		v.deadline = now.Add(rights.FlushDeadline)
 	}
 	v.deadline = cmp.Or(v.deadline, now.Add(longestTurn))
 	left = max(0, v.deadline.Sub(now))
@@ -172,13 +190,16 @@ func awaitClosed(ctx context.Context, c <-chan struct{}, limit time.Duration) {
 
 // beginRead prepares a request about one inode. In a turn it recalls W, so that the reply can bring R and the open needs no
 // further round trip. A reader that is too late for this version waits for the next. Call done once the reply is ready.
-func (s *Session) beginRead(ctx context.Context, ino fabric.Ino) (done func()) {
+func (s *Session) beginRead(ctx context.Context, ino fabric.Ino, opens bool) (done func()) {
 	n := s.n
-	end, changed, left := n.replacements.beginTurn(n.deps.Boot(), s.id, ino)
+	end, changed, left := n.replacements.beginTurn(n.deps.Boot(), s.id, ino, opens)
 	if end != nil {
 		ctx, cancel := context.WithTimeout(ctx, left)
 		defer cancel()
 		_, _, _ = s.acquireRights(ctx, []rights.Want{{Ino: ino, Right: rights.R, Wait: true}}) // the request is correct without it
+		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			n.replacements.noteSlow(ino)
+		}
 	} else if left > 0 {
 		awaitClosed(ctx, changed, left)
 	}

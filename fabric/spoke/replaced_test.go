@@ -23,36 +23,61 @@ func TestAFileThatIsReplacedAllTheTimeCanBeRead(t *testing.T) {
 	}
 }
 
+func TestAFileThatIsReplacedFasterThanItsUploadCanBeRead(t *testing.T) {
+	for _, pause := range []time.Duration{2 * time.Second, 10 * time.Second} {
+		twoSites(t, durable, func(t *testing.T, h *local.Hub, a, b *farSite) {
+			h.Bucket.SlowPuts.Store(true)
+			defer a.keepReplacing(pause, 10*time.Minute)()
+			defer h.Bucket.SlowPuts.Store(false)
+			b.readsState(4 * time.Minute)
+		})
+	}
+}
+
 func readWhileReplaced(t *testing.T, a, b *farSite, pause time.Duration) {
 	const reads = 10
-	var saves atomic.Int64
-	save := func() {
-		a.add("run/tmp", strings.Repeat(fmt.Sprint("version ", saves.Add(1)), 2000))
-		a.rename("run/tmp", "run/state")
+	stop := a.keepReplacing(pause, time.Minute)
+	for i := range reads {
+		time.Sleep(time.Duration(i) * 37 * time.Millisecond)
+		b.readsState(5 * time.Second)
 	}
-	a.mkdir("run")
+	if saves := stop(); saves < reads/2 {
+		t.Errorf("the job has saved only %d times", saves)
+	}
+}
+
+// keepReplacing starts a job that replaces run/state until limit or stop, which returns how often it has done so.
+func (s *farSite) keepReplacing(pause, limit time.Duration) (stop func() int) {
+	saves := 0
+	save := func() {
+		saves++
+		s.add("run/tmp", strings.Repeat(fmt.Sprint("version ", saves), 2000))
+		s.rename("run/tmp", "run/state")
+	}
+	s.mkdir("run")
 	save()
 	var done atomic.Bool
 	var job sync.WaitGroup
-	defer job.Wait()
-	defer done.Store(true)
 	job.Go(func() {
-		for began := time.Now(); !done.Load() && time.Since(began) < time.Minute; time.Sleep(pause) {
+		for began := time.Now(); !done.Load() && time.Since(began) < limit; time.Sleep(pause) {
 			save()
 		}
 	})
-	for i := range reads {
-		time.Sleep(time.Duration(i) * 37 * time.Millisecond)
-		began := time.Now()
-		got := b.show("run/state")
-		if got == fmt.Sprintf("<%v>", fabric.Stale) {
-			got = b.show("run/state")
-		}
-		if took := time.Since(began); !strings.HasPrefix(got, "version") || took > 5*time.Second {
-			t.Fatalf("read %d gave %.20q after %v", i, got, took)
-		}
+	return func() int {
+		done.Store(true)
+		job.Wait()
+		return saves
 	}
-	if saves.Load() < reads/2 {
-		t.Errorf("the job has saved only %d times", saves.Load())
+}
+
+// readsState checks that run/state can be read in two attempts.
+func (s *farSite) readsState(within time.Duration) {
+	began := time.Now()
+	got := s.show("run/state")
+	if got == fmt.Sprintf("<%v>", fabric.Stale) {
+		got = s.show("run/state")
+	}
+	if took := time.Since(began); !strings.HasPrefix(got, "version") || took > within {
+		s.t.Errorf("a read gave %.20q after %v", got, took)
 	}
 }

@@ -55,7 +55,10 @@ func (rc *recaller) keepsWriteLocked(n *inode) bool {
 
 // publishForStat publishes a file for another node that wants its attributes, and keeps W.
 func (rc *recaller) publishForStat(ss *session, r rights.Recall, f *file) {
-	if rc.awaitDeferred(ss.ctx) != nil {
+	rc.mu.Lock()
+	ops := rc.deferred.before(r.Ino)
+	rc.mu.Unlock()
+	if rc.awaitDeferredUpTo(ss.ctx, ops) != nil {
 		return
 	}
 	var pause time.Duration
