@@ -21,6 +21,7 @@ var raiseGains = []struct {
 	{fabric.VersionSiteClients, "NFS clients keep their locks when they move between the nodes of a spoke"},
 	{fabric.VersionCachedLocks, "locks that nobody else wants need no round trip"},
 	{fabric.VersionWriteOrder, "a lost node cannot cost a job its last checkpoint"},
+	{fabric.VersionWriteOrder, "ls -l does not wait for another site's upload"},
 }
 
 // raiseAdvice returns lines that say what 'hub raise' would bring, or "" if it would bring nothing. current is 0 at a
