@@ -20,7 +20,6 @@ import (
 
 // withGarbage runs a test on a hub with a short grace period and one spoke.
 func withGarbage(t *testing.T, withStandby bool, test func(*site)) {
-	testenv.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(5 * time.Minute) }) // for the timers that are left
 		w := &world{t: t, hubKeys: "orphan = \"2s\"\nbackup.keep = 1\n"}
@@ -64,6 +63,7 @@ func (w *world) largePacks(region int) (keys []string) {
 }
 
 func TestOneUndeletablePackStopsNoOther(t *testing.T) {
+	testenv.Long(t)
 	withGarbage(t, false, func(s *site) {
 		s.makeGarbage(1)
 		s.undeletable.Store(s.largePacks(east)[0])
@@ -87,6 +87,7 @@ func TestOneUndeletablePackStopsNoOther(t *testing.T) {
 }
 
 func TestAPlannedSwitchStrandsNoGarbage(t *testing.T) {
+	testenv.Long(t)
 	withGarbage(t, true, func(s *site) {
 		ctx := s.t.Context()
 		collect := func() error {
