@@ -69,10 +69,8 @@ type client struct {
 }
 
 type seenTime struct {
-	ctime      fabric.Time
-	loss       loss
-	start, end time.Duration // of the stat
-	cacheable  bool
+	ctime fabric.Time
+	loss  loss
 }
 
 func newClient(w *world, number int) *client {
@@ -310,17 +308,15 @@ func (c *client) mode(p *process, fs fabric.FS, f file) {
 		return
 	}
 	e := c.begin(key, input{verb: read})
-	a, err := c.stat(p, fs, f)
+	a, err := c.stat(p, fs, f.ino)
 	c.done(p, e, output{v: uint32(a.Mode)}, err)
 	if e.open || a.Mode == 0o666 {
 		c.forget(e)
 	}
 }
 
-// stat gets a file's attributes, and notes if its ctime has gone back for this client.
-func (c *client) stat(p *process, fs fabric.FS, f file) (a fabric.Attr, err error) {
-	ino := f.ino
-	start := time.Since(c.w.start)
+// stat gets an inode's attributes and checks that its ctime never goes back for this client.
+func (c *client) stat(p *process, fs fabric.FS, ino fabric.Ino) (a fabric.Attr, err error) {
 	l := c.node.loss()
 	if c.manner == likeFUSE {
 		a, err = c.kernel.attr(p.ctx, fs, ino)
@@ -331,11 +327,9 @@ func (c *client) stat(p *process, fs fabric.FS, f file) (a fabric.Attr, err erro
 		return a, errors.Join(err, p.ctx.Err())
 	}
 	if old := c.ctimes[ino]; old.loss == l && a.Ctime < old.ctime {
-		c.w.history.mu.Lock()
-		c.w.lostTimes = append(c.w.lostTimes, lostTime{old, fmt.Sprintf("file %d", f.size), c.node.i})
-		c.w.history.mu.Unlock()
+		c.w.fail("client %d at %s saw the ctime of inode %#x go back by %v", c.number, c.node.name, uint64(ino), time.Duration(old.ctime-a.Ctime))
 	}
-	c.ctimes[ino] = seenTime{a.Ctime, l, start, time.Since(c.w.start), a.Fresh > 0}
+	c.ctimes[ino] = seenTime{a.Ctime, l}
 	return a, nil
 }
 

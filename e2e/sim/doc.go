@@ -26,7 +26,7 @@
 //   - A ledger does not change under its lock, and keeps each record that an fsync or an unlock has confirmed
 //     (locks_test.go, in every other seed).
 //   - No invalidation waits for a request that waits for it.
-//   - ctime never goes back for one client, unless it was that of an unsynced write that is lost.
+//   - ctime never goes back for one client.
 //   - The replicas are equal, and namespace.Check finds nothing.
 //
 // checkpoint_test.go has seeds of its own, for programs with an invariant across files.

@@ -69,22 +69,8 @@ type output struct {
 
 // history is what all clients saw.
 type history struct {
-	mu        sync.Mutex // guards the lists, and the events
-	events    []*event
-	lostTimes []lostTime
-}
-
-// lostTime is a ctime after which the same client has seen an earlier one.
-type lostTime struct {
-	seenTime
-	key  string // of the file's writes
-	node int
-}
-
-// reportedFor reports whether the time may be that of another node's write, which was not synced yet and may have been lost.
-func (t lostTime) reportedFor(e *event, now map[int]loss) bool {
-	unsynced := e.start <= t.end && (!e.synced || e.end >= t.start)
-	return !t.cacheable && e.in.verb == write && e.node != t.node && unsynced && e.loss != now[e.node]
+	mu     sync.Mutex // guards events, and the events in it
+	events []*event
 }
 
 func (h *history) add(e *event) {
@@ -226,11 +212,6 @@ func (h *history) check(now map[int]loss) (wrong []string) {
 	keys := map[string][]*event{}
 	for _, e := range h.events {
 		keys[e.key] = append(keys[e.key], e)
-	}
-	for _, t := range h.lostTimes {
-		if !slices.ContainsFunc(keys[t.key], func(e *event) bool { return t.reportedFor(e, now) }) {
-			wrong = append(wrong, fmt.Sprintf("the ctime of %s went back at node %d after %v", t.key, t.node, t.end))
-		}
 	}
 	names := make([]string, 0, len(keys))
 	for k := range keys {
