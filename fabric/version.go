@@ -34,6 +34,8 @@ const (
 	VersionParkedPaths      = 12 // the hub records the paths of the names that it parks
 	VersionSiteClients      = 12 // NFS 4 clients keep their locks and removed files when they move between a spoke's nodes
 
+	VersionImportMerge = 13 // imports keep migrated content and users' changes, can exclude keys, and can be ended
+
 	VersionWriteOrder = 13 // a writer's changes follow the files that it has closed, and other sites learn sizes from the writer
 )
 

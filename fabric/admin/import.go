@@ -24,4 +24,10 @@ type ImportRequest struct {
 	Every *time.Duration `json:"every_ns,omitempty"`
 	// Metadata takes owners, modes, times and links from the objects' metadata. Default: only if an export wrote them.
 	Metadata *bool `json:"metadata,omitempty"`
+	// Exclude replaces the patterns of the names and paths to pass over. nil keeps them.
+	Exclude *[]string `json:"exclude,omitempty"`
+	// Finish starts no run. It ends the import if the last run has found nothing new, and nothing depends on the source.
+	Finish bool `json:"finish,omitempty"`
+	// Force lets Finish give up what was not imported, and what the source no longer has.
+	Force bool `json:"force,omitempty"`
 }

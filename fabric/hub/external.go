@@ -106,10 +106,12 @@ func (n *Namespace) externalBlob(ctx context.Context, c storage.Class, ref stora
 }
 
 // node computes a manifest node of the object. A spoke that opens a file of several chunks fetches the root, to learn of a
-// change before its client has read anything.
+// change before its client has read anything. One that clones a file fetches the root in the class Upload, and must
+// learn of any failure.
 func (o *object) node(ctx context.Context, c storage.Class, ref storage.Ref) ([]byte, error) {
-	if ref == o.tree.Root() && o.Size > manifest.ExternalChunk && o.Root.IsZero() && o.n.hasSourcePages() {
-		if err := o.read(ctx, c, make([]byte, 1), 0); errors.Is(err, storage.ErrChanged) {
+	cloning := c == storage.Upload
+	if ref == o.tree.Root() && o.Root.IsZero() && (cloning || o.Size > manifest.ExternalChunk && o.n.hasSourcePages()) {
+		if err := o.read(ctx, c, make([]byte, 1), 0); errors.Is(err, storage.ErrChanged) || cloning && err != nil {
 			return nil, err
 		}
 	}
@@ -177,8 +179,20 @@ func (n *Namespace) object(ctx context.Context, ref storage.Ref) (*object, error
 // read fills p from an offset of the object. It reads from packs if the object was migrated and is still there, and
 // from the source otherwise. It logs failures, because a spoke learns only their kind and the user only an errno.
 func (o *object) read(ctx context.Context, c storage.Class, p []byte, off int64) error {
-	if !o.Root.IsZero() && o.readMigrated(ctx, c, p, off) == nil {
-		return nil
+	err := o.readQuietly(ctx, c, p, off)
+	if err != nil && ctx.Err() == nil {
+		o.n.deps.Slog.Warn("cannot read imported object", "bucket", o.from.Bucket, "key", o.from.Prefix+o.Key, "err", err)
+	}
+	return err
+}
+
+func (o *object) readQuietly(ctx context.Context, c storage.Class, p []byte, off int64) error {
+	err := storage.ErrChanged
+	if !o.Root.IsZero() {
+		err = o.readMigrated(ctx, c, p, off)
+	}
+	if err == nil || o.from.Bucket == "" { // an import that has ended has no source
+		return err
 	}
 	key := o.from.Prefix + o.Key
 	src, err := o.n.deps.Source(o.from.Bucket)
@@ -187,9 +201,6 @@ func (o *object) read(ctx context.Context, c storage.Class, p []byte, off int64)
 	}
 	if errors.Is(err, storage.ErrChanged) && o.from.OfDirectory() {
 		err = cmp.Or(o.n.checkMounted(ctx, &o.from, namespace.ObjectChange{Key: o.Key}), err)
-	}
-	if err != nil && ctx.Err() == nil {
-		o.n.deps.Slog.Warn("cannot read imported object", "bucket", o.from.Bucket, "key", key, "err", err)
 	}
 	return err
 }

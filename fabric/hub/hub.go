@@ -5,6 +5,7 @@ import (
 	"io"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -142,11 +143,12 @@ type Deps struct {
 type Namespace struct {
 	cfg             Config
 	deps            Deps
-	barrierRequests chan barrierRequest   // unbuffered, so a request that arrives during a round waits for the next
-	changes         chan struct{}         // semaphore for commands in progress
-	ownSession      chan struct{}         // semaphore for the hub's own session; capacity 1
-	imports         chan struct{}         // wakes the importer; capacity 1
-	outdated        chan storage.ObjectID // for the refresher
+	barrierRequests chan barrierRequest      // unbuffered, so a request that arrives during a round waits for the next
+	changes         chan struct{}            // semaphore for commands in progress
+	ownSession      chan struct{}            // semaphore for the hub's own session; capacity 1
+	imports         chan struct{}            // wakes the importer; capacity 1
+	outdated        chan storage.ObjectID    // for the refresher
+	lostImports     atomic.Pointer[[]string] // from the surveyor
 	sourceReads     recentReads
 	uploads         uploads
 	replacements    replacements
@@ -259,6 +261,7 @@ func (n *Namespace) serve(ctx context.Context, term fabric.Term, changed <-chan 
 	if n.deps.Source != nil {
 		wg.Go(func() { n.importer(leaderCtx) })
 		wg.Go(func() { n.refresher(leaderCtx) })
+		wg.Go(func() { n.surveyor(leaderCtx) })
 	}
 	tick := time.NewTicker(n.cfg.Tick)
 	defer tick.Stop()

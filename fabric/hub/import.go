@@ -54,7 +54,12 @@ func (n *Namespace) PauseImport(ctx context.Context, id namespace.ImportID) erro
 
 // Imports lists those of the namespace, as far as this node has applied the log.
 func (n *Namespace) Imports() (all []namespace.Import) {
-	n.view(func(v kv.View) { all = slices.Collect(namespace.Imports(v)) })
+	n.view(func(v kv.View) {
+		for job := range namespace.Imports(v) {
+			job.Exclude = namespace.GetExcludes(v, job.ID())
+			all = append(all, job)
+		}
+	})
 	return all
 }
 
@@ -183,7 +188,7 @@ func withRoot(id namespace.ImportID, c namespace.ObjectChange) namespace.ObjectC
 
 // importPage imports the next page of the source's listing.
 func (s *Session) importPage(ctx context.Context, job namespace.Import) error {
-	objects, more, err := s.n.listSource(ctx, &job)
+	objects, more, err := s.n.listIncluded(ctx, job)
 	if err != nil {
 		return err
 	}
@@ -195,9 +200,8 @@ func (s *Session) importPage(ctx context.Context, job namespace.Import) error {
 		objects = append(top, objects...)
 	}
 	for limit := len(objects); ; {
-		op := &namespace.SourcePage{}
 		some := objects[:min(limit, len(objects))]
-		s.n.view(func(v kv.View) { op.Page = *namespace.PlanPage(v, &job, some, !more && len(some) == len(objects)) })
+		op := &namespace.SourcePage{Page: s.n.planPage(&job, some, !more && len(some) == len(objects))}
 		err := s.commitPage(ctx, &job, op)
 		if errors.Is(err, fabric.TooBig) && op.Page.Listed > 1 { // with its links and extended attributes
 			limit = int(op.Page.Listed / 2)
@@ -230,10 +234,16 @@ func (s *Session) commitPage(ctx context.Context, job *namespace.Import, op *nam
 	if err != nil {
 		return err
 	}
-	if job.OfDirectory() || s.n.hasSourcePages() {
+	marked := op.Page.Marked
+	if s.n.mergesImports() {
+		merge, err := s.prepareMerge(ctx, job, op)
+		if err != nil {
+			return err
+		}
+		proposal, marked = merge, merge.Source.Page.Marked
+	} else if job.OfDirectory() || s.n.hasSourcePages() {
 		proposal = op
 	}
-	marked := op.Page.Marked
 	intents, victims := make([]rights.Intent, len(marked)), make([]unlinked, len(marked))
 	for i, m := range marked {
 		intents[i], victims[i] = rights.Intent{Ino: m.Ino}, unlinked{m.Ino, &marked[i].Holders}

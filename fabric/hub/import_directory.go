@@ -15,6 +15,9 @@ import (
 type directorySource interface {
 	// Inspect looks at the keys of changes again, and returns each as it is now, without a Root.
 	Inspect(ctx context.Context, changes []namespace.ObjectChange) ([]namespace.ObjectChange, []namespace.SourceEntry, error)
+	// Sample returns what to append to the ETag of each change, so that it can be read after it has grown. It waits until
+	// timestamps can hide no further write.
+	Sample(ctx context.Context, changes []namespace.ObjectChange) ([]string, error)
 	// CheckMounted fails with storage.ErrUnavailable if the source is empty, or if one of folders has lost the file system
 	// that it had when it got its ETag.
 	CheckMounted(ctx context.Context, folders []namespace.Object) error

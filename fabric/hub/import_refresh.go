@@ -55,7 +55,9 @@ func (n *Namespace) refresh(ctx context.Context, id storage.ObjectID) error {
 	known := false
 	n.view(func(v kv.View) {
 		old, known = namespace.GetObject(v, id)
-		job, _ = namespace.GetImport(v, old.Import)
+		if known {
+			job, known = namespace.GetImport(v, old.Import)
+		}
 	})
 	if !known || !old.Root.IsZero() { // it was refreshed or migrated meanwhile
 		return nil
@@ -64,7 +66,7 @@ func (n *Namespace) refresh(ctx context.Context, id storage.ObjectID) error {
 		return errNoImportSpace
 	}
 	now, err := n.lookUpKey(ctx, &job, old.Key)
-	if err != nil || now.ETag == old.ETag && now.Size == old.Size {
+	if err != nil || old.Import.Object(now.Key, now.ETag, now.Size) == id {
 		return err
 	}
 	return n.withSession(ctx, "(refresh)", func(ctx context.Context, s *Session) error {

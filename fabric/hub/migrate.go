@@ -27,15 +27,12 @@ func (s *Session) migrate(ctx context.Context, job *namespace.Import) error {
 	done()
 	op.Session = s.id
 
-	cut := make(chan []storage.Blob)
-	both, copying := errgroup.WithContext(ctx)
-	both.Go(func() error { return s.upload(copying, cut) })
-	both.Go(func() error {
-		defer close(cut)
-		return s.n.chunkFiles(copying, op.Files, cut)
-	})
-	if err := both.Wait(); err != nil {
+	roots, err := s.copyObjects(ctx, len(op.Files), func(i int) (*object, error) { return s.n.object(ctx, op.Files[i].From) })
+	if err != nil {
 		return err
+	}
+	for i, root := range roots {
+		op.Files[i].To = root
 	}
 	// Nodes must learn the new roots, and a node that is writing one of the files must publish first.
 	var intents []rights.Intent
@@ -47,19 +44,31 @@ func (s *Session) migrate(ctx context.Context, job *namespace.Import) error {
 	return s.commitExclusive(ctx, intents, op)
 }
 
-// chunkFiles sends the blobs of files to out, and sets To for those that can be read.
-func (n *Namespace) chunkFiles(ctx context.Context, files []namespace.Migration, out chan<- []storage.Blob) error {
-	readers, ctx := errgroup.WithContext(ctx)
-	readers.SetLimit(n.cfg.SourceReads)
-	for i := range files {
-		readers.Go(func() (err error) {
-			if files[i].To, err = n.chunkObject(ctx, files[i].From, out); unreadable(err) {
-				return nil // it is counted, and the others continue
-			}
-			return err
-		})
-	}
-	return readers.Wait()
+// copyObjects stores and pins count objects, and returns their roots. That of an unreadable one is zero.
+func (s *Session) copyObjects(ctx context.Context, count int, objectAt func(int) (*object, error)) ([]storage.Ref, error) {
+	roots := make([]storage.Ref, count)
+	cut := make(chan []storage.Blob)
+	both, ctx := errgroup.WithContext(ctx)
+	both.Go(func() error { return s.upload(ctx, cut) })
+	both.Go(func() error {
+		defer close(cut)
+		readers, ctx := errgroup.WithContext(ctx)
+		readers.SetLimit(s.n.cfg.SourceReads)
+		for i := range roots {
+			readers.Go(func() error {
+				o, err := objectAt(i)
+				if err == nil {
+					roots[i], err = s.n.chunkObject(ctx, o, cut)
+				}
+				if unreadable(err) {
+					return nil // it is counted, and the others continue
+				}
+				return err
+			})
+		}
+		return readers.Wait()
+	})
+	return roots, both.Wait()
 }
 
 // unreadable reports whether an error concerns one object and will not pass by itself.
@@ -70,11 +79,7 @@ func unreadable(err error) bool {
 
 // chunkObject chunks an imported object as a spoke would chunk the same bytes, sends its blobs to out, children first,
 // and returns the root.
-func (n *Namespace) chunkObject(ctx context.Context, from storage.Ref, out chan<- []storage.Blob) (root storage.Ref, err error) {
-	o, err := n.object(ctx, from)
-	if err != nil {
-		return root, err
-	}
+func (n *Namespace) chunkObject(ctx context.Context, o *object, out chan<- []storage.Blob) (root storage.Ref, err error) {
 	info, _ := n.info()
 	hasher := n.deps.Hasher
 	cutter, tree := hasher.Cutter(chunk.Params(info.Chunking)), manifest.NewBuilder(hasher)

@@ -116,6 +116,8 @@ func (a treeAdmin) Import(ctx context.Context, r admin.ImportRequest) error {
 	defer release()
 	what := fmt.Sprintf("import of %s to /%s", storage.SourceLocation(r.Spec.Bucket, r.Spec.Prefix), r.Spec.Path)
 	switch {
+	case r.Finish:
+		return withOp(what, a.finishImport(ctx, s, &r))
 	case r.Pause:
 		return withOp(what, s.engine.PauseImport(ctx, r.Spec.ID()))
 	case overlaps(&a.cfg, &r.Spec):

@@ -86,7 +86,7 @@ func (s *served) examine(ctx context.Context, note func(...maintenance.Finding))
 	if err := s.group.sync(ctx); err != nil {
 		return err
 	}
-	return examine(ctx, s.group.state, s.collector, note)
+	return errors.Join(examine(ctx, s.group.state, s.collector, note), s.examineImports(ctx, note))
 }
 
 // unfinished begins the problem that reports a failure of fsck itself.
@@ -217,5 +217,6 @@ func examineDir(
 	hasher := chunk.New(info.DigestKey)
 	store := pack.New(pack.Config{}, pack.Deps{Bucket: bucket, Index: hub.NewIndex(nil, m, on.Now), Hasher: hasher})
 	deps := maintenance.Deps{State: m, Packs: store, Bucket: bucket, Hasher: hasher, Marks: marks, Boot: on.Boot}
+	defer examineImportsOffline(m, note)
 	return examine(ctx, m, maintenance.New(maintenance.Config{}, deps), note)
 }

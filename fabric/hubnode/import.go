@@ -156,6 +156,9 @@ func (a treeAdmin) startImport(ctx context.Context, s *served, r *admin.ImportRe
 	if err != nil {
 		return &fabric.Error{Op: "import", Code: fabric.Invalid, Err: err}
 	}
+	if err := a.setExcludes(ctx, s, r, known); err != nil {
+		return err
+	}
 	if none := (namespace.ImportOptions{}); options == none && old.ImportOptions == none {
 		return s.engine.StartImport(ctx, r.Spec)
 	}

@@ -77,12 +77,19 @@ func (n *nas) reads(at *testNode, name, want string) {
 }
 
 func TestDirectoryImportFollowsItsSource(t *testing.T) {
+	for _, version := range []uint32{fabric.VersionDirectoryImports, fabric.VersionImportMerge} {
+		t.Run(fmt.Sprint("version ", version), func(t *testing.T) { followDirectory(t, version) })
+	}
+}
+
+func followDirectory(t *testing.T, version uint32) {
 	long := strings.Repeat(strings.Repeat("n", 250)+"/", 5) + "f"
-	n := startNAS(t, "d/e/f", "d/g", "to-dir", "to-link", "\xff", ".snapshot/old/f", "tool", long)
+	n := startNAS(t, "d/e/f", "d/g", "to-dir", "to-link", "\xff", ".snapshot/old/f", ".snapshots/old/f", "d/.zfs/f", "tool", long)
+	must(t, n.hub.system.raiseVersion(t.Context(), version))
 	then := time.Unix(1_700_000_000, 5)
 	must(t, errors.Join(os.Symlink("d", n.dir+"to-file"), os.Link(n.dir+"d/g", n.dir+"twin"), unix.Mkfifo(n.dir+"pipe", 0o644),
 		unix.Chmod(n.dir+"tool", 0o4750), os.Chmod(n.dir+"d", 0o710), os.Chtimes(n.dir+"d", then, then)))
-	if job := n.run(); job.Added != 8 || job.Skipped != 3 {
+	if job := n.run(); job.Added != 8 || job.Skipped != 2 {
 		t.Errorf("%+v", job)
 	}
 	if d, tool := n.stat("d"), n.stat("tool"); d.Mode != 0o710 || d.Mtime != fabric.Time(then.UnixNano()) || tool.Mode != 0o750 {
@@ -100,7 +107,7 @@ func TestDirectoryImportFollowsItsSource(t *testing.T) {
 		os.Remove(n.dir+"to-file"), os.Symlink("tool", n.dir+"to-link")))
 	n.put("to-dir/f", "below")
 	n.put("to-file", "plain")
-	if job := n.run(); job.Skipped != 3 || n.stat("d").Ino != 0 || n.stat("to-link").Type != fabric.TypeSymlink {
+	if job := n.run(); job.Skipped != 2 || n.stat("d").Ino != 0 || n.stat("to-link").Type != fabric.TypeSymlink {
 		t.Errorf("%+v, %+v", job, n.stat("d"))
 	}
 

@@ -82,6 +82,7 @@ func (h *Hub) describe(n *admin.Namespace, listHeld bool) {
 		}
 	}
 	countFailingTransfers(v, n.Hub)
+	countLostImports(served.engine, n.Hub)
 	if n.Leading {
 		n.Hub.Space = served.meter.latest.Load()
 	}

@@ -81,6 +81,8 @@ type Import struct {
 	// Archived counts the listed objects that are in an archive storage class. It is not stored: the hub node that
 	// lists the source adds it to its answers, and forgets it when it restarts.
 	Archived int64 `json:",omitempty"`
+	// Exclude has the patterns of SetExcludes. The hub adds them to its answers.
+	Exclude []string `json:",omitempty"`
 }
 
 // Active reports whether the leader has work to do for the import.
@@ -214,8 +216,8 @@ type Object struct {
 
 func objectKey(id storage.ObjectID) []byte { return append([]byte{keyObject}, id[:]...) }
 
-// GetObject reads an object. One that was not migrated is forgotten once a listing has found it changed or
-// gone.
+// GetObject reads an object. One that was not migrated is forgotten some time after a listing has found it
+// changed or gone.
 func GetObject(v kv.View, id storage.ObjectID) (Object, bool) {
 	return load(v, objectKey(id), func(r *reader) Object {
 		return Object{ImportID(r.uint()), r.str(), r.str(), r.int(), r.ref()}

@@ -1,6 +1,7 @@
 package namespace
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"iter"
@@ -128,6 +129,10 @@ func nameable(p string) bool {
 // PlanPage compares the objects after an import's cursor, in key order, with what was imported before. last means that
 // the source has no more. The op covers the first Listed of them. The caller fills in the Holders.
 func PlanPage(v kv.View, i *Import, objects []ObjectChange, last bool) *ImportPage {
+	return planPage(v, i, objects, last, false)
+}
+
+func planPage(v kv.View, i *Import, objects []ObjectChange, last, merge bool) *ImportPage {
 	id := i.ID()
 	op := &ImportPage{ID: id, Step: i.Step, After: i.After}
 	base := importKey(keyListed, id)
@@ -152,9 +157,11 @@ func PlanPage(v kv.View, i *Import, objects []ObjectChange, last bool) *ImportPa
 		o, same := objects[0], false
 		if more && string(k[len(base):]) == o.Key {
 			ino := fabric.Ino(binary.BigEndian.Uint64(was[16:]))
-			same = slices.Equal(was, i.listedValue(id, &o, ino))
+			entry, unchanged := bytes.CutPrefix(was, i.listedValue(id, &o, ino))
+			same = unchanged && (!merge || !i.Metadata || len(entry) > 0)               // a merge adds missing attributes
 			if same && ino != 0 && i.OfDirectory() && (topMissing != "" || ino < top) { // what went with a removed top comes back
-				_, same = GetAttr(v, ino)
+				_, exists := GetAttr(v, ino)
+				same = exists && !merge
 			}
 			k, was, more = next()
 		}
@@ -232,6 +239,7 @@ type importing struct {
 	dirs map[string]fabric.Ino // by path
 
 	newInodes bool // for changed files; see SourcePage
+	retires   bool // outdated objects keep their records; see retiredKey
 }
 
 func (m *machine) importPage(o *ImportPage) OpResult {
@@ -272,14 +280,21 @@ func (m *machine) applyPage(o *ImportPage, change func(p *importing, i int) fabr
 // beginPage checks that the rights on all that a page may change have been recalled.
 func (m *machine) beginPage(o *ImportPage, job *Import) (*importing, fabric.Code) {
 	for _, ino := range affected(m.v, job, o.Changes) {
-		if _, written := GetW(m.v, ino); written || o.marked(ino) == nil { // W on a new inode may not have been recalled
-			return nil, fabric.Precondition
-		}
-		if dirtyElsewhere(m.v, "", ino) {
-			return nil, fabric.Held
+		if code := m.checkRecalled(o, ino); code != fabric.OK {
+			return nil, code
 		}
 	}
 	return &importing{machine: m, op: o, job: *job, dirs: map[string]fabric.Ino{}}, fabric.OK
+}
+
+func (m *machine) checkRecalled(o *ImportPage, ino fabric.Ino) fabric.Code {
+	if _, written := GetW(m.v, ino); written || o.marked(ino) == nil { // W on a new inode may not have been recalled
+		return fabric.Precondition
+	}
+	if dirtyElsewhere(m.v, "", ino) {
+		return fabric.Held
+	}
+	return fabric.OK
 }
 
 // holders returns the sessions that may have a file open.
@@ -433,7 +448,11 @@ func (p *importing) refer(n *node, c *ObjectChange) {
 // and nodes may keep asking for its external Ref.
 func (p *importing) forgetKey(key string, was listed) {
 	p.v.Delete(listedKey(p.op.ID, key))
-	if o, _ := GetObject(p.v, was.object); o.Root.IsZero() {
+	switch o, _ := GetObject(p.v, was.object); {
+	case !o.Root.IsZero():
+	case p.retires && o.Size > 0:
+		p.v.Set(retiredKey(p.op.ID, was.object), nil)
+	default:
 		p.v.Delete(objectKey(was.object))
 	}
 }

@@ -26,17 +26,24 @@ type SourceEntry struct {
 	Skip   string  // why the change is reported and not made
 }
 
+func (w *writer) sourceEntry(e *SourceEntry) {
+	w.setAttr(&e.Attr)
+	w.str(e.Link)
+	w.xattrs(e.Xattrs)
+	w.str(e.Skip)
+}
+
+func (r *reader) sourceEntry() SourceEntry {
+	return SourceEntry{ObjectMetadata{r.setAttr(), r.str()}, r.xattrs(), r.str()}
+}
+
 func (*SourcePage) opcode() Opcode { return opSourcePage }
 
 func (o *SourcePage) put(w *writer) {
 	o.Page.put(w)
 	w.uint(uint64(len(o.Entries)))
 	for i := range o.Entries {
-		e := &o.Entries[i]
-		w.setAttr(&e.Attr)
-		w.str(e.Link)
-		w.xattrs(e.Xattrs)
-		w.str(e.Skip)
+		w.sourceEntry(&o.Entries[i])
 	}
 	w.session(fabric.SessionID(o.Refresh)) // also 16 bytes
 }
@@ -44,7 +51,7 @@ func (o *SourcePage) put(w *writer) {
 func (o *SourcePage) get(r *reader) {
 	o.Page.get(r)
 	for range r.count(11) {
-		o.Entries = append(o.Entries, SourceEntry{ObjectMetadata{r.setAttr(), r.str()}, r.xattrs(), r.str()})
+		o.Entries = append(o.Entries, r.sourceEntry())
 	}
 	o.Refresh = storage.ObjectID(r.session())
 }

@@ -122,6 +122,10 @@ const (
 	opDescribedPage   Opcode = 89
 	opSetExport       Opcode = 90
 	opSourcePage      Opcode = 91
+	opMergePage       Opcode = 92
+	opForgetObjects   Opcode = 93
+	opEndImport       Opcode = 94
+	opSetExcludes     Opcode = 95
 )
 
 // Expect is the inode that a name referred to (0 if none) when the hub recorded the op's intents. If the name has

@@ -118,6 +118,10 @@ func init() {
 	register("startimportwith", byHub, (*machine).startImportWith)
 	register("describedpage", byHub, (*machine).describedPage)
 	register("sourcepage", byHub, (*machine).sourcePage)
+	register("mergepage", byHub, (*machine).mergePage)
+	register("forgetobjects", byHub, (*machine).forgetObjects)
+	register("endimport", byHub, (*machine).endImport)
+	register("setexcludes", byHub, (*machine).setExcludes)
 	register("setexport", byHub, (*machine).setExport)
 
 	// Backup, restore and repair

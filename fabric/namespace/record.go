@@ -21,6 +21,8 @@ const (
 	keyImport        byte = 'I' // import -> Import
 	keyListed        byte = 'J' // import, key -> object, ino
 	keyObject        byte = 'M' // object -> Object
+	keyExcluded      byte = 'P' // import -> patterns
+	keyRetired       byte = 'R' // import, object
 	keyBlob          byte = 'K' // first half of a sum -> where it is
 	keyRepairs       byte = 'L' // -> how many fsck has made
 	keyInfo          byte = 'a' // -> Info

@@ -47,7 +47,7 @@ func (s *Spoke) compose(ctx context.Context, op *namespace.Clone, parts []fabric
 		op.Sources = append(op.Sources, namespace.Source{Ino: p.Ino, Iver: st.Iver})
 		if p.Len == st.Size && total == p.Len && i == len(parts)-1 { // all other parts are empty
 			op.Content = st.Content
-			return nil
+			return s.checkAtSource(ctx, &st)
 		}
 		if err := c.Add(&st.Content, p.Off, p.Len); err != nil {
 			return &fabric.Error{Op: fmt.Sprint("clone of part ", i), Ino: p.Ino, Code: storageCode(err), Err: err}

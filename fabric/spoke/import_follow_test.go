@@ -44,3 +44,26 @@ func TestAnImportFollowsItsSource(t *testing.T) {
 		}
 	})
 }
+
+func TestTheLeaderNamesImportedFilesThatHaveLostTheirSource(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, ctx := &imported{hub: local.NewHub(t), spec: namespace.ImportSpec{Bucket: "b", Prefix: "in/"}}, t.Context()
+		w.site = site{w.hub.Beside("first", spoke.Config{}).Portal("main").As(fabric.Root()), t}
+		w.upload("d/f", "old", "outside", "old")
+		w.run()
+		engine := w.hub.Engine()
+		w.ok(engine.TakeSnapshot(ctx, &namespace.TakeSnapshot{Name: "s", Root: w.must("d").Ino, Path: "/d"}, true))
+		w.hub.Source.Delete("in/d/f", "in/outside")
+		w.run()
+		time.Sleep(time.Minute)
+		if got := engine.LostImports(); len(got) != 1 || got[0] != "/d/.snapshot/s/f" {
+			t.Errorf("%q", got)
+		}
+		w.upload("d/f", "old")
+		w.run()
+		time.Sleep(time.Minute)
+		if got := engine.LostImports(); len(got) != 0 {
+			t.Errorf("after the object has come back: %q", got)
+		}
+	})
+}

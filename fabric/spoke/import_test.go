@@ -131,19 +131,19 @@ func TestImportAgain(t *testing.T) {
 	w.upload("added", "new", "changed", "new", "moved", "newer", "taken", "new", "written", "new")
 	w.hub.Source.Delete("in/deleted", "in/written2")
 
-	if job := w.run(); job.Added != 1 || job.Updated != 2 || job.Removed != 1 || job.Skipped != 2 {
+	if job := w.run(); job.Added != 2 || job.Updated != 1 || job.Removed != 1 || job.Skipped != 2 {
 		t.Errorf("%+v", job)
 	}
-	if got := w.list(""); got != "[taken changed same written written2 there added]" || w.must("same").Iver != same.Iver {
+	if got := w.list(""); got != "[taken changed same written written2 there added moved]" || w.must("same").Iver != same.Iver {
 		t.Errorf("%s, %+v", got, w.must("same"))
 	}
-	w.holds("added", "new", "changed", "new", "there", "newer", "taken", "mine", "written", "Old", "written2", "Old")
+	w.holds("added", "new", "changed", "new", "moved", "newer", "taken", "mine", "written", "Old", "written2", "Old")
 }
 
 func TestAnOpenRefreshesAChangedObject(t *testing.T) {
-	w := newImported(t, "large", objectBody(1, 2<<20), "moved", objectBody(1, 2<<20), "small", "old", "small2", "old")
+	w := newImported(t, "large", objectBody(1, 2<<20), "linked", objectBody(1, 2<<20), "small", "old", "small2", "old")
 	w.run()
-	_, _, err := w.Rename(t.Context(), w.Root(), "moved", w.Root(), "there", 0)
+	_, _, err := w.Link(t.Context(), w.must("linked").Ino, w.Root(), "there")
 	w.ok(err)
 	_, err = w.SetAttr(t.Context(), w.must("small").Ino, fabric.SetAttr{Set: fabric.SetMode, Mode: 0o600})
 	w.ok(err)
@@ -154,7 +154,7 @@ func TestAnOpenRefreshesAChangedObject(t *testing.T) {
 	w.ok(err)
 
 	body, second := objectBody(2, 3<<20), w.join("second")
-	w.upload("large", body, "moved", body, "small", "newer")
+	w.upload("large", body, "linked", body, "small", "newer")
 	for name, want := range map[string]string{"large": body, "there": body, "small": "newer"} {
 		// Prefetch may have caused the refresh already.
 		if f, err := second.Open(t.Context(), second.must(name).Ino, fabric.OpenRead); !errors.Is(err, fabric.Stale) {
@@ -248,7 +248,7 @@ func TestMigrationFreesAllFromTheSource(t *testing.T) {
 	_, err := w.Remove(t.Context(), w.Root(), "past", fabric.RemoveFile, fabric.Cond{})
 	w.ok(err)
 	before, kept := w.must("f"), w.must(".snapshot/s/past") // whose external root the spoke keeps
-	if n := w.hub.Source.BytesRead(); n != 0 {
+	if n := w.hub.Source.BytesRead(); n != 1 {              // which shows that the clone can be read
 		t.Errorf("a clone and a snapshot read %d bytes", n)
 	}
 
@@ -270,6 +270,18 @@ func TestMigrationFreesAllFromTheSource(t *testing.T) {
 	for _, s := range []site{w.site, w.join("second")} {
 		s.holds("empty", "", "f", f, "clone", f, "later", "new", ".snapshot/s/later", "old", ".snapshot/s/past", past, "restored", past)
 	}
+}
+
+func TestACachedFileWhoseObjectIsGoneCannotBeCloned(t *testing.T) {
+	w := newImported(t, "f", "old")
+	w.run()
+	w.holds("f", "old")
+	w.put("mine", "mine")
+	w.hub.Source.Delete("in/f")
+	if _, err := w.Clone(t.Context(), w.must("mine").Ino, []fabric.Part{{Ino: w.must("f").Ino, Len: -1}}); !errors.Is(err, storage.ErrChanged) {
+		t.Errorf("clone: %v", err)
+	}
+	w.holds("mine", "mine")
 }
 
 func TestImportOfOddKeys(t *testing.T) {

@@ -1,6 +1,7 @@
 package spoke
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -57,6 +58,25 @@ func (h *handle) fetchFirst(ctx context.Context, v *content.Version) error {
 	_, err := h.readVersion(ctx, v, make([]byte, v.Size), 0)
 	h.readAtOpen = err == nil
 	return err
+}
+
+// checkAtSource fails if a file is imported and its source cannot supply it, so that no clone or restore puts a dead reference
+// in the place of other content. It asks the hub, because caches prove nothing.
+func (s *Spoke) checkAtSource(ctx context.Context, file *namespace.Inode) error {
+	if !file.Content.Root.External() {
+		return nil
+	}
+	var failed error
+	err := s.putWith(ctx, func(hub storage.Blobs) error {
+		for _, err := range hub.Fetch(ctx, storage.Upload, []storage.Ref{file.Content.Root}) {
+			failed = cmp.Or(failed, err)
+		}
+		return nil // the caller decides how long to retry
+	})
+	if err = cmp.Or(err, failed); err != nil {
+		return &fabric.Error{Op: "clone", Ino: file.Ino, Code: storageCode(err), Err: err}
+	}
+	return nil
 }
 
 // checkSameObject refuses a second version of an imported object through one open file. That can happen where the file has

@@ -63,9 +63,14 @@ func (s *source) suspend(w *walk) {
 	}
 }
 
-// enter goes into a key if it is a directory that can be imported. A NAS shows its own snapshots in fabric.SnapshotDir.
+// showsSnapshots reports whether a name is a directory in which a NAS, GPFS or ZFS shows its own snapshots.
+func showsSnapshots(name string) bool {
+	return name == fabric.SnapshotDir+"/" || name == ".snapshots/" || name == ".zfs/"
+}
+
+// enter goes into a key if it is a directory that can be imported.
 func (w *walk) enter(key string) {
-	if _, name := split(key); isFolder(key) && len(key) <= namespace.MaxSourceKey && name != fabric.SnapshotDir {
+	if isFolder(key) && len(key) <= namespace.MaxSourceKey {
 		w.levels = append(w.levels, level{key: key})
 	}
 }
@@ -112,7 +117,8 @@ func (s *source) fill(l *level, after string, progress func()) error {
 	return err
 }
 
-// eachName yields the names in a directory, in its own order, with a '/' after those of directories.
+// eachName yields the names in a directory, in its own order, with a '/' after those of directories. It leaves out
+// the directories of snapshots.
 func (s *source) eachName(key string, progress func(), yield func(string) bool) error {
 	dir, err := s.openFolder(key)
 	if err != nil {
@@ -148,7 +154,7 @@ func (s *source) eachName(key string, progress func(), yield func(string) bool) 
 			if isDir {
 				name += "/"
 			}
-			if !yield(name) {
+			if !showsSnapshots(name) && !yield(name) {
 				return nil
 			}
 		}

@@ -10,7 +10,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
 
@@ -97,7 +96,7 @@ func (s *source) CheckMounted(ctx context.Context, folders []namespace.Object) e
 func (s *source) checkNotEmpty(folder string) error {
 	result := errEmpty
 	err := s.eachName(folder, func() {}, func(name string) bool {
-		if name != "lost+found/" && name != fabric.SnapshotDir+"/" { // even a new volume has these
+		if name != "lost+found/" { // even a new volume has it
 			result = nil
 		}
 		return result != nil

@@ -8,7 +8,6 @@ import (
 	"io"
 	"path"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -144,7 +143,8 @@ func (s *source) read(key, etag string, off int64, p []byte) error {
 		return err
 	}
 	defer unix.Close(dir)
-	if err := checkVersion(dir, name, etag, 0); err != nil {
+	v := parseVersion(etag)
+	if err := v.checkName(dir, name); err != nil {
 		return err
 	}
 	fd, err := openAt(dir, name, toRead)
@@ -152,9 +152,8 @@ func (s *source) read(key, etag string, off int64, p []byte) error {
 		return err
 	}
 	defer unix.Close(fd)
-	// An NFS client answers from attributes that it has cached, even if the bytes that it has just fetched are newer.
 	err = readFull(fd, off, p)
-	return cmp.Or(checkVersion(fd, "", etag, unix.AT_STATX_FORCE_SYNC), err)
+	return cmp.Or(v.checkFile(fd), err)
 }
 
 func readFull(fd int, off int64, p []byte) error {
@@ -169,19 +168,6 @@ func readFull(fd int, off int64, p []byte) error {
 	return nil
 }
 
-// checkVersion fails with ENOENT unless a file has an ETag. It asks the server before it says so, because another hub node
-// may have seen a newer version than this machine has cached.
-func checkVersion(dir int, name, etag string, flags int) error {
-	st, err := statAt(dir, name, flags)
-	switch {
-	case err != nil || versionOf(&st) == etag:
-		return err
-	case flags == 0:
-		return checkVersion(dir, name, etag, unix.AT_STATX_FORCE_SYNC)
-	}
-	return unix.ENOENT
-}
-
 func statAt(dir int, name string, flags int) (st unix.Statx_t, err error) {
 	_, err = uninterrupted(func() (int, error) {
 		return 0, unix.Statx(dir, name, flags|unix.AT_SYMLINK_NOFOLLOW|unix.AT_EMPTY_PATH, unix.STATX_BASIC_STATS, &st)
@@ -193,14 +179,4 @@ func statAt(dir int, name string, flags int) (st unix.Statx_t, err error) {
 func timeOf(t unix.StatxTimestamp) time.Time {
 	const most = (1<<63-1)/int64(time.Second) - 1
 	return time.Unix(min(max(t.Sec, -most), most), int64(t.Nsec))
-}
-
-// versionOf returns an ETag (docs/formats/external.md). It has the ctime, since programs can set the mtime back, and no
-// device number, since that differs between machines.
-func versionOf(st *unix.Statx_t) string {
-	p := strconv.AppendUint(make([]byte, 0, 64), st.Ino, 32)
-	for _, n := range [...]int64{int64(st.Size), timeOf(st.Mtime).UnixNano(), timeOf(st.Ctime).UnixNano()} {
-		p = strconv.AppendInt(append(p, '.'), n, 32)
-	}
-	return string(p)
 }

@@ -56,6 +56,9 @@ func (o *importedObjects) addPage(state hub.State, i *namespace.Import) (more bo
 	defer done()
 	page := namespace.PlanMigration(v, i)
 	for _, f := range page.Files {
+		if namespace.ObjectOutdated(v, f.From.Address().Object) {
+			continue
+		}
 		object, _ := namespace.GetObject(v, f.From.Address().Object)
 		if i.Every == 0 || f.Kept == 0 && lookup(v, i.Path+"/"+object.Key) != f.Ino {
 			o.keys[i.Prefix+object.Key] = true

@@ -1,0 +1,127 @@
+package hubnode
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/fsutil"
+	"github.com/spokefs/spokefs/fabric/hub"
+	"github.com/spokefs/spokefs/fabric/namespace"
+)
+
+func startMergingNAS(t *testing.T, files ...string) *nas {
+	n := startNAS(t, files...)
+	must(t, n.hub.system.raiseVersion(t.Context(), fabric.VersionImportMerge))
+	return n
+}
+
+func (n *nas) engine() *hub.Namespace {
+	s, err := n.hub.namespaces.get("main")
+	must(n.t, err)
+	return s.engine
+}
+
+func (n *nas) snapshot(name string) {
+	must(n.t, n.engine().TakeSnapshot(n.t.Context(), &namespace.TakeSnapshot{Name: name, Root: fabric.RootIno}, true))
+}
+
+func (n *nas) finish(force bool) error {
+	return n.Import(n.t.Context(), admin.ImportRequest{Namespace: "main", Spec: n.spec, Finish: true, Force: force})
+}
+
+func TestAnImportEndsOnlyWhenNothingNeedsItsSource(t *testing.T) {
+	n := startMergingNAS(t, "f", "g")
+	refused := func(force bool, why string) {
+		t.Helper()
+		if err := n.finish(force); !errors.Is(err, fabric.Precondition) || !strings.Contains(err.Error(), why) {
+			t.Fatalf("%v, want %q", err, why)
+		}
+	}
+	n.run()
+	refused(true, "/in/f")
+	n.spec.Migrate = true
+	n.run()
+	refused(false, "last run")
+	must(t, fsutil.ReplaceFile(t.Context(), n.root(t), "/in/g", strings.NewReader("mine")))
+	n.put("g", "theirs")
+	n.run()
+	refused(false, `"g"`)
+	must(t, os.Remove(n.dir+"g"))
+	n.run()
+	twin := admin.ImportRequest{Namespace: "main", Spec: namespace.ImportSpec{Bucket: n.spec.Bucket, Path: "twin/"}}
+	must(t, n.Import(t.Context(), twin))
+	eventually(t, "the second import ends", func() bool {
+		all := n.engine().Imports()
+		return !all[0].Active() && !all[1].Active()
+	})
+	refused(false, "main:/twin/f")
+	must(t, errors.Join(fsutil.RemoveAll(t.Context(), n.root(t), "/twin"), n.root(t).Sync(t.Context(), fabric.RootIno)))
+	must(t, errors.Join(n.finish(false), os.RemoveAll(n.dir)))
+	n.reads(n.testNode, "f", "f")
+	if err := n.finish(false); !errors.Is(err, fabric.NotExist) {
+		t.Errorf("a second time: %v", err)
+	}
+}
+
+func TestFsckNamesImportedFilesWhoseSourceHasChanged(t *testing.T) {
+	n := startMergingNAS(t, "f", "g")
+	n.run()
+	n.snapshot("s")
+	n.put("f", "new")
+	found, err := n.Fsck(t.Context(), admin.Fsck{})
+	if text := fmt.Sprint(found); len(found) != 2 || !strings.Contains(text, `"/in/f"`) || !strings.Contains(text, `"/.snapshot/s/in/f"`) {
+		t.Errorf("%s: %v", text, err)
+	}
+	n.spec.Migrate = true
+	if job, err := n.run(), n.finish(false); job.Unreadable != 1 || !strings.Contains(fmt.Sprint(err), "/.snapshot/s/in/f") {
+		t.Errorf("%+v: %v", job, err)
+	}
+}
+
+func TestAnOlderImportKeepsUsersChangesAfterTheUpgrade(t *testing.T) {
+	n, ctx := startNAS(t, "f", "d/f"), t.Context()
+	must(t, errors.Join(os.Symlink("f", n.dir+"link"), os.Symlink("f", n.dir+"d/link")))
+	n.run()
+	fs := n.root(t)
+	_, err := fs.SetAttr(ctx, n.stat("f").Ino, fabric.SetAttr{Set: fabric.SetMode, Mode: 0o400})
+	must(t, errors.Join(err, fsutil.RemoveAll(ctx, fs, "/in/d"), n.hub.system.raiseVersion(ctx, fabric.VersionImportMerge)))
+	if job := n.run(); job.Added+job.Updated+job.Removed+job.Skipped != 0 {
+		t.Errorf("without a change: %+v", job)
+	}
+	must(t, errors.Join(os.Link(n.dir+"f", n.dir+"../backup"), os.Chmod(n.dir+"d", 0o751), os.Chmod(n.dir+"d/f", 0o600)))
+	if n.run(); n.stat("f").Mode != 0o400 || n.stat("d").Ino != 0 {
+		t.Errorf("%+v, %+v", n.stat("f"), n.stat("d"))
+	}
+	n.put("d/new", "new")
+	if job := n.run(); job.Added != 1 || n.stat("d").Mode != 0o751 {
+		t.Errorf("%+v, %+v", job, n.stat("d"))
+	}
+	_, _, err = fs.Rename(ctx, fs.Root(), "in", fs.Root(), "old", 0)
+	must(t, errors.Join(err, fs.Sync(ctx, fs.Root())))
+	if job := n.run(); job.Added != 5 {
+		t.Errorf("after a rename of the top: %+v", job)
+	}
+}
+
+func TestAnImportPassesOverExcludedKeys(t *testing.T) {
+	n := startNAS(t, "a.tmp", "d/b.tmp", "d/logs/f", "d/cache", "cache/f", "logs/f")
+	exclude := func(patterns ...string) error {
+		return n.Import(t.Context(), admin.ImportRequest{Namespace: "main", Spec: n.spec, Exclude: &patterns})
+	}
+	if err := exclude("["); !errors.Is(err, fabric.Invalid) {
+		t.Errorf("a malformed pattern: %v", err)
+	}
+	must(t, exclude("*.tmp", "/logs", "cache/"))
+	if job := n.run(); job.Bytes != int64(len("d/logs/f"+"d/cache")) || job.Skipped != 0 || n.stat("logs").Ino != 0 {
+		t.Errorf("%+v", job)
+	}
+	must(t, exclude("d"))
+	n.run()
+	n.reads(n.testNode, "a.tmp", "a.tmp")
+	n.reads(n.testNode, "d/cache", "d/cache")
+}

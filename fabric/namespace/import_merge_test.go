@@ -1,0 +1,77 @@
+package namespace
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/golden"
+	"github.com/spokefs/spokefs/storage"
+)
+
+// merge runs an import of a source with the one key "f", and stores no copy.
+func (s importState) merge(spec ImportSpec, etag string) (toCopy []int) {
+	s.expect(fabric.OK, &StartImport{Spec: spec})
+	job, _ := GetImport(s.v, spec.ID())
+	at := storage.Address{Object: spec.ID().Object("f", etag, 1), Height: 1}
+	page := PlanMergePage(s.v, &job, []ObjectChange{{Key: "f", ETag: etag, Size: 1, Mtime: 7, Root: at.Ref(56)}}, true)
+	op, toCopy := NewMergePage(s.v, &job, &SourcePage{Page: *page})
+	s.expect(fabric.OK, op)
+	return toCopy
+}
+
+func TestMigratedContentStaysUntilItsSuccessorIsStored(t *testing.T) {
+	s, spec := newImportState(t), ImportSpec{Bucket: "b", Migrate: true}
+	s.merge(spec, "old")
+	job, _ := GetImport(s.v, spec.ID())
+	k, m, root := readKey(s.v, &job, spec.ID(), "f"), &machine{v: s.v}, storage.Ref{Len: 56}
+	k.node.Content.Root = root
+	m.put(k.node)
+	m.putObject(k.was.object, &Object{Import: spec.ID(), Key: "f", ETag: "old", Size: 1, Root: root})
+	for range 2 {
+		toCopy := s.merge(spec, "new")
+		job, _ = GetImport(s.v, spec.ID())
+		if k = readKey(s.v, &job, spec.ID(), "f"); len(toCopy) != 1 || job.Skipped != 1 || k.node.Content.Root != root {
+			t.Errorf("%v, %+v, %+v", toCopy, job, k.node)
+		}
+	}
+}
+
+func TestImportedAttributesMergeOneByOne(t *testing.T) {
+	xattrs := func(pairs string) (all []Xattr) {
+		for pair := range strings.FieldsSeq(pairs) {
+			all = append(all, Xattr{Name: "user." + pair[:1], Value: []byte(pair[1:])})
+		}
+		return all
+	}
+	last := sourceState{exists: true, kind: fabric.TypeFile}
+	last.Attr.Set = fabric.SetMode | fabric.SetUID | fabric.SetGID | fabric.SetMtime
+	now := last
+	now.Attr.GID = 5
+	last.Xattrs, now.Xattrs = xattrs("a1 b1 c1 d1"), xattrs("a1 b2 d1 e2")
+	got := mergeAttributes(&last, &now, xattrs("a3 b3 c3 f3"))
+	slices.SortFunc(got.Xattrs, func(a, b Xattr) int { return byName(a, b.Name) })
+	if got.Attr.Set != fabric.SetGID || fmt.Sprint(got.Xattrs) != fmt.Sprint(xattrs("a3 b2 e2 f3")) {
+		t.Errorf("%+v", got)
+	}
+}
+
+func TestMergedImportRecordsAreAsWritten(t *testing.T) {
+	s, spec := newImportState(t), ImportSpec{Bucket: "b"}
+	s.expect(fabric.OK, &SetExcludes{ID: spec.ID(), Patterns: []string{"*.tmp"}})
+	s.merge(spec, "old")
+	s.merge(spec, "new")
+	var text strings.Builder
+	for k, p := range s.v.Scan([]byte{keyImport}, []byte{keyRetired + 1}) {
+		fmt.Fprintf(&text, "%x=%x\n", k, p)
+	}
+	golden.Format(t, "testdata/import-merge-v1.golden", []byte(text.String()))
+
+	objects := []storage.ObjectID{spec.ID().Object("f", "old", 1), spec.ID().Object("f", "new", 1)}
+	s.expect(fabric.OK, &ForgetObjects{Objects: objects})
+	if has(s.v, objectKey(objects[0])) || !has(s.v, objectKey(objects[1])) {
+		t.Error("exactly the retired object must be forgotten")
+	}
+}
