@@ -26,6 +26,10 @@ type importCmd struct {
 
 	Every    *time.Duration `help:"Follow the source: run again at this interval, such as 5m. 0 ends the schedule." placeholder:"DURATION"`
 	Metadata *bool          `negatable:"" help:"Take owners, modes, times and links from metadata. Default: if 'spokefs export' wrote it."`
+
+	Exclude []string `help:"Pass over names or paths that match, such as '*.tmp'. Can be repeated. Later runs keep the list; '' clears it." sep:"none" placeholder:"PATTERN"`
+	Finish  bool     `help:"Migrate what is left, check that no file or snapshot needs the source, and end the import."`
+	Force   bool     `help:"With --finish: start no run, and give up what was not imported or is gone from the source."`
 }
 
 // Help is shown by --help.
@@ -37,7 +41,9 @@ The hub does the work, and resumes it after a restart. This command only shows t
 import running, and 'spokefs imports' shows it again.
 
 Run the import again, or use --every, to pick up new, changed and deleted objects. The hub also refreshes a
-file when a read finds it changed. Files that were written through spokefs are left alone.
+file when a read finds it changed. Files that were written or renamed through spokefs are left alone.
+
+Delete the source only after --finish has succeeded.
 
 A directory must be mounted on every hub node, below an entry of hub.import_dirs in the config file. Its files keep
 their owners, modes, times and extended attributes, and symbolic links stay links.
@@ -61,9 +67,13 @@ func (c *importCmd) request() (admin.ImportRequest, error) {
 		}
 		return strings.TrimSuffix(p, "/") + "/"
 	}
-	return admin.ImportRequest{Namespace: into.portal, Pause: c.Pause, Every: c.Every, Metadata: c.Metadata, Spec: namespace.ImportSpec{
+	r := admin.ImportRequest{Namespace: into.portal, Pause: c.Pause, Every: c.Every, Metadata: c.Metadata, Spec: namespace.ImportSpec{
 		Bucket: from.SourceName(), Prefix: folder(from.Prefix), Path: folder(into.path[1:]), UID: c.UID, GID: c.GID, Migrate: c.Migrate,
-	}}, nil
+	}}
+	if len(c.Exclude) > 0 {
+		r.Exclude = new(slices.DeleteFunc(slices.Clone(c.Exclude), func(p string) bool { return p == "" }))
+	}
+	return r, nil
 }
 
 // Run implements the command.
@@ -73,6 +83,14 @@ func (c *importCmd) Run(ctx context.Context) error {
 		return err
 	}
 	node := c.node()
+	switch {
+	case c.Force && !c.Finish:
+		return errors.New("--force needs --finish")
+	case c.Pause && (c.Finish || r.Exclude != nil):
+		return errors.New("--pause cannot be combined with --finish or --exclude")
+	case c.Finish:
+		return c.finish(ctx, node, r)
+	}
 	if err := node.Import(ctx, r); err != nil || c.Pause {
 		return c.done(err)
 	}
@@ -86,12 +104,16 @@ func (c *importCmd) Run(ctx context.Context) error {
 		return fmt.Errorf("%s; the hub will retry until the import is paused with --pause", job.Error)
 	case c.Every != nil && *c.Every != job.Every, c.Metadata != nil && *c.Metadata != job.Metadata:
 		return errors.New("the hub has ignored --every or --metadata: upgrade all its nodes")
+	case r.Exclude != nil && !slices.Equal(*r.Exclude, job.Exclude):
+		return errors.New("the hub has ignored --exclude: upgrade all its nodes")
 	case job.Paused:
 		return errors.New("the import was paused")
 	case job.Unreadable > 0:
-		return fmt.Errorf("%d files could not be migrated; the hub's log has their keys and the reasons", job.Unreadable)
+		return fmt.Errorf("%d files could not be migrated, so keep the source; see 'spokefs fsck' and the hub's log", job.Unreadable)
 	case job.Active() && !c.JSON:
 		printf("the files can be used; 'spokefs imports %s' shows the migration's progress\n", r.Namespace)
+	case job.Migrate && !c.JSON:
+		printLine("before you delete the source, run this command with --finish")
 	}
 	return err
 }

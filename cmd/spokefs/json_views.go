@@ -72,5 +72,6 @@ func importJSON(i namespace.Import) object {
 		"error": i.Error, "listed": i.Listed, "bytes": i.Bytes, "added": i.Added, "updated": i.Updated, "removed": i.Removed,
 		"skipped": i.Skipped, "notes": orEmpty(i.Notes), "archived": i.Archived, "migrate": i.Migrate, "migrated": i.Migrated,
 		"migrated_bytes": i.MigratedBytes, "unreadable": i.Unreadable, "every_ns": i.Every, "metadata": i.Metadata,
+		"exclude": orEmpty(i.Exclude),
 	}
 }

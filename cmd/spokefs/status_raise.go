@@ -18,6 +18,7 @@ var raiseGains = []struct {
 	{fabric.VersionOffers, "the nodes of a site share what they write, instead of fetching it from the hub"},
 	{fabric.VersionHomes, "the last use of each S3 key is recorded"},
 	{fabric.VersionDirectoryImports, "a read refreshes an imported file that has changed at its source"},
+	{fabric.VersionImportMerge, "imports keep snapshots, migrated content and users' changes when the source changes"},
 	{fabric.VersionSiteClients, "NFS clients keep their locks when they move between the nodes of a spoke"},
 	{fabric.VersionCachedLocks, "locks that nobody else wants need no round trip"},
 	{fabric.VersionWriteOrder, "a lost node cannot cost a job its last checkpoint"},

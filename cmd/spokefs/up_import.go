@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spokefs/spokefs/cmd/spokefs/node"
 	"github.com/spokefs/spokefs/fabric/admin"
@@ -52,15 +53,32 @@ func (c *upCmd) addImportDir(dirs []string, source string) ([]string, error) {
 	return dirs, nil
 }
 
-// startImport starts or repeats the imports of --import, and then remembers dirs.
+// upImportPeriod is how often `up` looks for new files, unless the import has another schedule.
+const upImportPeriod = time.Minute
+
+// startImport starts the imports of --import, repeats those of earlier starts, and then remembers dirs.
 func (c *upCmd) startImport(ctx context.Context, hub *node.Process, dirs []string) error {
-	if len(c.Import) == 0 {
+	if len(dirs) == 0 {
 		return nil
 	}
-	for _, source := range c.Import {
-		spec := namespace.ImportSpec{Bucket: filepath.Clean(source), Path: filepath.Base(source) + "/"}
-		if err := hub.Import(ctx, admin.ImportRequest{Namespace: "main", Spec: spec}); err != nil {
+	jobs, err := hub.Imports(ctx, "main")
+	if err != nil {
+		return err
+	}
+	for _, dir := range dirs {
+		r := admin.ImportRequest{Namespace: "main", Spec: namespace.ImportSpec{Bucket: dir, Path: filepath.Base(dir) + "/"}}
+		named := slices.ContainsFunc(c.Import, func(source string) bool { return filepath.Clean(source) == dir })
+		at := slices.IndexFunc(jobs, func(i namespace.Import) bool { return i.ID() == r.Spec.ID() })
+		if !named && (at < 0 || jobs[at].Paused) {
+			continue
+		}
+		if named && (at < 0 || jobs[at].Every == 0) {
+			r.Every = new(upImportPeriod)
+		}
+		if err := hub.Import(ctx, r); err != nil && named {
 			return err
+		} else if err != nil { // a missing source must not keep the other files away
+			printf("cannot look for new files: %v\n", err)
 		}
 	}
 	return atomicfile.Write(c.importsFile(), []byte(strings.Join(dirs, "\n")+"\n"), 0o600)

@@ -81,11 +81,11 @@ func TestUpImportsADirectory(t *testing.T) {
 		os.Symlink("kept", u.source+"link")))
 	u.begin("--import " + u.source)
 	must(t, u.up.stop(syscall.SIGINT))
+	u.begin("")
 	u.put("small", "longer")
 	u.put("large", changed)
 	must(t, os.Remove(u.source+"gone"))
 
-	u.begin("")
 	u.shows("small", "longer")
 	u.shows("large", changed)
 	u.shows("link", "kept")
@@ -198,5 +198,28 @@ func TestAnAppendFindsThatItsSourceHasChanged(t *testing.T) {
 	_, err = f.WriteString(" and more")
 	must(t, errors.Join(err, f.Sync(), f.Close()))
 	u.shows("log", "newer and more")
+	must(t, u.up.stop(syscall.SIGINT))
+}
+
+func TestUpFollowsAnImportUntilItIsFinished(t *testing.T) {
+	testenv.Long(t)
+	u := newImportingUp(t)
+	u.put("first", "first")
+	u.begin("--import " + u.source)
+	u.importAgain(true, "runs every 1m")
+	must(t, u.up.stop(syscall.SIGINT))
+	u.put("second", "second")
+	u.begin("")
+	u.shows("second", "second")
+
+	u.put("third", "third")
+	must(t, unix.Mkfifo(u.source+"pipe", 0o644))
+	finish := "import " + u.source + " main:/set --finish"
+	if out, err := u.try(finish); err == nil || !strings.Contains(fmt.Sprint(out, err), `"pipe"`) {
+		t.Errorf("with a skipped file: %v: %s", err, out)
+	}
+	u.run(finish + " --exclude pipe")
+	must(t, unix.Unmount(u.source, unix.MNT_DETACH))
+	u.shows("third", "third")
 	must(t, u.up.stop(syscall.SIGINT))
 }

@@ -1,0 +1,69 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/namespace"
+)
+
+// finishRuns bounds the runs of --finish: one migrates, one takes what has changed meanwhile, and one finds nothing new.
+const finishRuns = 3
+
+// finish migrates what is left, and has the hub check and end the import.
+func (c *importCmd) finish(ctx context.Context, node *admin.Client, r admin.ImportRequest) error {
+	exists := func() (bool, error) {
+		all, err := node.Imports(ctx, r.Namespace)
+		return slices.ContainsFunc(all, func(i namespace.Import) bool { return i.ID() == r.Spec.ID() }), err
+	}
+	if found, err := exists(); err != nil {
+		return err
+	} else if !found {
+		return fmt.Errorf("there is no import of %s to %s; see 'spokefs imports %s'", c.Source, c.Into, r.Namespace)
+	}
+	if !c.Force {
+		if err := c.catchUp(ctx, node, r); err != nil {
+			return fmt.Errorf("%w; if the source is gone for good, add --force", err)
+		}
+	}
+	r.Finish, r.Force = true, c.Force
+	if err := node.Import(ctx, r); err != nil {
+		return err
+	}
+	if found, err := exists(); err != nil {
+		return err
+	} else if found {
+		return errors.New("the hub has ignored --finish: upgrade all its nodes")
+	}
+	return c.show(object{"finished": true}, func() {
+		if c.Force {
+			printf("the import has ended; %s may hold data that was not imported, or that other imports need\n", c.Source)
+		} else {
+			printf("the import has ended; %s may be deleted, apart from what was excluded\n", c.Source)
+		}
+	})
+}
+
+// catchUp runs and migrates the import until a run finds nothing to do.
+func (c *importCmd) catchUp(ctx context.Context, node *admin.Client, r admin.ImportRequest) error {
+	r.Spec.Migrate, c.Wait = true, true
+	for run := range finishRuns {
+		if err := node.Import(ctx, r); err != nil {
+			return err
+		}
+		switch job, err := c.watch(ctx, node, &r); {
+		case err != nil:
+			return err
+		case job.Error != "":
+			return errors.New(job.Error)
+		case job.Paused:
+			return errors.New("the import was paused")
+		case run > 0 && job.Added+job.Updated+job.Migrated == 0: // the first may have resumed an old listing
+			return nil
+		}
+	}
+	return nil
+}
