@@ -75,3 +75,32 @@ func TestMergedImportRecordsAreAsWritten(t *testing.T) {
 		t.Error("exactly the retired object must be forgotten")
 	}
 }
+
+func TestABucketsMetadataIsMerged(t *testing.T) {
+	s, spec := newImportState(t), ImportSpec{Bucket: "b"}
+	for i, step := range []struct {
+		key, link string
+		mode      uint16
+	}{
+		{"d/f", "", 0o600}, {"d/f", "", 0o640}, {"d/f" + LinkSuffix, "x", 0o777}, {"d/f" + LinkSuffix, "y", 0o777}, {"d/f", "", 0o400},
+	} {
+		s.expect(fabric.OK, &StartImportWith{Spec: spec, Options: ImportOptions{Metadata: true}})
+		job, _ := GetImport(s.v, spec.ID())
+		at := storage.Address{Object: spec.ID().Object(step.key, "e"+step.link, 1), Height: 1}
+		objects := []ObjectChange{{Key: "d/"}, {Key: step.key, ETag: "e" + step.link, Size: 1, Mtime: fabric.Time(i), Root: at.Ref(56)}}
+		metadata := map[string]ObjectMetadata{
+			"d/":     {Attr: fabric.SetAttr{Set: fabric.SetMode | fabric.SetMtime, Mode: 0o710, Mtime: 99}},
+			step.key: {Attr: fabric.SetAttr{Set: fabric.SetMode, Mode: step.mode}, Link: step.link},
+		}
+		page := &SourcePage{Page: *PlanMergePage(s.v, &job, objects, true)}
+		for _, c := range page.Page.Changes {
+			page.Entries = append(page.Entries, SourceEntry{ObjectMetadata: metadata[c.Key]})
+		}
+		op, _ := NewMergePage(s.v, &job, page)
+		s.expect(fabric.OK, op)
+		dir, f := readKey(s.v, &job, spec.ID(), "d/").node, readKey(s.v, &job, spec.ID(), step.key).node
+		if f == nil || f.Mode != step.mode || f.Target != step.link || dir.Mode != 0o710 || dir.Mtime != 99 || len(Check(s.v)) != 0 {
+			t.Fatalf("step %d: %+v in %+v: %v", i, f, dir, Check(s.v))
+		}
+	}
+}
