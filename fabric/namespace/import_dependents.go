@@ -68,7 +68,7 @@ func DependentPaths(v kv.View, limit int, match func(storage.ObjectID) bool) (pa
 	}
 	search := func(tree kv.View, root fabric.Ino, shownAs string) {
 		found := map[fabric.Ino]bool{}
-		for ino := range inos {
+		for ino := range inos { // any order: it fills a set
 			if n, ok := getNode(tree, ino); ok && n.Nlink > 0 && objects[n.Content.Root.Address().Object] {
 				found[ino] = true
 			}
