@@ -69,6 +69,10 @@ func (c *lsCmd) Run(ctx context.Context) error {
 			continue
 		}
 		a := f.Attr
+		if a.Type == fabric.TypeNone { // it is held
+			rows = append(rows, []string{"?", "?", "?", "?", "?", "?", f.Name})
+			continue
+		}
 		rows = append(rows, []string{
 			modeText(a), fmt.Sprint(a.Nlink), fmt.Sprint(a.UID), fmt.Sprint(a.GID), fmt.Sprint(a.Size),
 			time.Unix(0, int64(a.Mtime)).Format("2006-01-02 15:04"), f.Name,

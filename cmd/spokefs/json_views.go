@@ -31,6 +31,9 @@ func attrJSON(a fabric.Attr) object {
 
 func fileJSON(f admin.File) object {
 	o := attrJSON(f.Attr)
+	if f.Attr.Type == fabric.TypeNone { // it is held
+		o["size"] = nil
+	}
 	if o["name"] = f.Name; !utf8.ValidString(f.Name) {
 		o["raw_name"] = []byte(f.Name)
 	}

@@ -39,6 +39,8 @@ func (c *parkedCmd) Run(ctx context.Context) error {
 			content := "whole"
 			if f.Skipped != "" {
 				content = "none: skipped " + f.Skipped
+			} else if f.Incomplete && f.Size == 0 {
+				content = "incomplete"
 			} else if f.Incomplete {
 				content = "incomplete: only bytes " + f.ValidRanges
 			}

@@ -20,7 +20,10 @@ func (*revokeCmd) Help() string {
 	return `A file is held when a spoke that has acknowledged writes to it under --durable=spoke becomes unreachable.
 'spokefs status' at the hub lists held files. After this command, other sites see them as they were last
 published. If the spoke comes back, its writes are applied to unchanged files, and moved to /.spokefs-parked
-otherwise.`
+otherwise.
+
+The hub also undoes the creates, renames and removals that the same user made after closing a lost file, anywhere
+in that portal. That brings the last whole checkpoint back. 'spokefs parked' lists the files that it takes away.`
 }
 
 // Run implements the command.
@@ -35,7 +38,9 @@ func (c *revokeCmd) Run(ctx context.Context) error {
 	}
 	return errors.Join(err, c.show(released, func() {
 		for _, h := range released {
-			printf("released %s:%s, dirty at %s\n", l.Namespace, h.Path, h.Node)
+			if h.Path != "" { // otherwise its writer had removed it
+				printf("released %s:%s, dirty at %s\n", l.Namespace, h.Path, h.Node)
+			}
 		}
 	}))
 }
