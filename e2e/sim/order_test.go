@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/kv"
 )
@@ -242,5 +243,49 @@ func TestAnAcceptedLossSparesWhatOthersHaveWritten(t *testing.T) {
 		tr.within(time.Second, other, func() { other.ok(fsutil.ReadFile(tr.ctx, other.fs, "run/last", io.Discard)) })
 		tr.parkedAre("/run/unfinished 0 none", "/run/notes 1 ", "/run/last 0 none")
 		tr.hubHas("last (102400 bytes), latest (3 bytes), shared (2 bytes)")
+	})
+}
+
+func TestAnUndoBringsBackOthersDataButNoJournal(t *testing.T) {
+	withJob(t, durablePortal, 100<<10, func(tr *training, j *job) {
+		other := tr.jobAt(1, 0)
+		tr.saveFirst()
+		j.put("db-journal", []byte("old pages"))
+		tr.hubs.bucket.set(true)
+		j.write("lost")
+		j.put("log", nil)
+		j.remove("db-journal")
+		other.append("log", []byte("line"))
+		j.remove("log")
+		tr.nodes[0].crash(tr.rng, false)
+		tr.hubs.bucket.set(false)
+		tr.acceptLoss()
+		tr.hubHas("last (102400 bytes), log (4 bytes)")
+	})
+}
+
+func TestKeptVersionsDoNotExhaustAQuota(t *testing.T) {
+	for _, quota := range []admin.Quota{{Bytes: 500 << 10}, {Inodes: 5}} {
+		withJob(t, durablePortal, 200<<10, func(tr *training, j *job) {
+			quota.Namespace = tr.hubs.info.Name
+			quota.Path = "/run"
+			j.ok(tr.hubs.admin().SetQuota(tr.ctx, quota))
+			for range 8 {
+				tr.within(10*time.Second, j, func() { tr.save(j) })
+			}
+		})
+	}
+}
+
+func TestASnapshotDoesNotChaseABusyJob(t *testing.T) {
+	withJob(t, durablePortal+4, 300<<10, func(tr *training, j *job) {
+		tr.pace = 200 * time.Millisecond
+		tr.saveFirst()
+		tr.resume()
+		defer tr.killJob()
+		pause(tr.ctx, 3*time.Second)
+		tr.within(10*time.Second, j, func() {
+			j.ok(tr.hubs.admin().TakeSnapshot(tr.ctx, admin.Snapshot{Namespace: tr.hubs.info.Name, Name: "busy", Path: "/"}))
+		})
 	})
 }

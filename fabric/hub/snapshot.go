@@ -129,29 +129,38 @@ func (n *Namespace) DropSnapshot(ctx context.Context, name string) error {
 // awaitPublished returns once everything written under W before the call is published. Writers continue, so each file
 // may or may not include later writes. Held inodes stay as they are.
 func (s *Session) awaitPublished(ctx context.Context) error {
+	// Recalling a directory brings the inodes created in it, which are under W too. Files come last and only once, because a
+	// busy job makes new ones during each upload.
 	asked := map[fabric.Ino]bool{}
 	for range s.n.cfg.Races {
-		var wants []rights.Want
-		more := false // recalling a directory brings the inodes created in it, which are under W too
-		s.n.view(func(v kv.View) {
-			for ino := range namespace.WRights(v) {
-				if !asked[ino] {
-					a, _ := namespace.GetAttr(v, ino)
-					asked[ino], more = true, more || a.Type == fabric.TypeDir
-					wants = append(wants, rights.Want{Ino: ino, Right: rights.R, Wait: true})
-				}
-			}
-		})
-		if err := s.awaitCreations(ctx); err != nil {
+		before := len(asked)
+		if err := s.recallWriters(ctx, asked, true); err != nil {
 			return err
 		}
-		for some := range slices.Chunk(wants, s.n.cfg.MaxWants) {
-			if _, _, err := s.acquireRights(ctx, some); err != nil {
-				return err
+		if len(asked) == before {
+			break
+		}
+	}
+	return s.recallWriters(ctx, asked, false)
+}
+
+// recallWriters recalls W on the inodes that have a name and are not in asked yet, and adds them to it.
+func (s *Session) recallWriters(ctx context.Context, asked map[fabric.Ino]bool, onlyDirs bool) error {
+	var wants []rights.Want
+	s.n.view(func(v kv.View) {
+		for ino := range namespace.WRights(v) {
+			if a, _ := namespace.GetAttr(v, ino); !asked[ino] && a.Nlink > 0 && (a.Type == fabric.TypeDir || !onlyDirs) {
+				asked[ino] = true
+				wants = append(wants, rights.Want{Ino: ino, Right: rights.R, Wait: true})
 			}
 		}
-		if !more {
-			break
+	})
+	if err := s.awaitCreations(ctx); err != nil {
+		return err
+	}
+	for some := range slices.Chunk(wants, s.n.cfg.MaxWants) {
+		if _, _, err := s.acquireRights(ctx, some); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -43,7 +43,7 @@ func Undoes(v kv.View, node string, op Op) (inos []fabric.Ino, notes []*NotePark
 		inos = append(inos, fabric.RootIno, park)
 		for e := range l.entries(v) {
 			inos = append(inos, e.ino, e.other, e.at.dir, e.from.dir)
-			if e.at.dir != 0 {
+			if e.at.dir != 0 && (e.kind != removed || e.last) { // the last note counts, and a temporary name should not
 				notes = append(notes, parkedNote(v, e.ino, e.at, dirs))
 			}
 		}
@@ -97,7 +97,8 @@ func (m *machine) undo(l undoLog, parks bool) {
 	for number := l.next; number > safe; number-- {
 		e := l.entry(m.v, number-1)
 		n, ok := getNode(m.v, e.ino)
-		if !ok || getLoggedInode(m.v, e.ino).node != l.node {
+		logged := getLoggedInode(m.v, e.ino)
+		if !ok || logged.node != l.node {
 			continue
 		}
 		switch {
@@ -106,7 +107,7 @@ func (m *machine) undo(l undoLog, parks bool) {
 		case e.kind == removed:
 			u.undoRemoval(n, e.at)
 		case e.kind == promised || u.inodeAt(e.at) != e.ino:
-		case e.kind == added:
+		case e.kind == added && !logged.shared:
 			u.undoAddition(n, e.at)
 		case e.kind == renamed:
 			u.detach(n, e.at)
@@ -149,7 +150,7 @@ func (u *undoer) undoAddition(n *node, at place) {
 		return
 	}
 	u.detach(n, at)
-	if n.Nlink > 1 || u.revived[n.Ino] { // an empty directory, a second name, or a file that its writer did not want
+	if n.Nlink > 1 || u.revived[n.Ino] && n.Size == 0 { // an empty directory, a second name, or a version that was skipped
 		u.unlink(n, nil, &OpResult{})
 		return
 	}

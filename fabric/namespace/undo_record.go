@@ -151,11 +151,12 @@ type loggedInode struct {
 	// promised and published are the newest journal records that this node has promised and published.
 	promised, published uint64
 	removedBy           uint64 // the writer that has logged the removal of its last name
+	shared              bool   // more than one node has changed it
 }
 
 func getLoggedInode(v kv.View, ino fabric.Ino) loggedInode {
 	i, _ := load(v, inoKey(keyLoggedInode, ino), func(r *reader) loggedInode {
-		return loggedInode{r.uint(), r.str(), r.uint(), r.uint(), r.uint()}
+		return loggedInode{r.uint(), r.str(), r.uint(), r.uint(), r.uint(), r.bool()}
 	})
 	return i
 }
@@ -167,6 +168,7 @@ func (m *machine) putLoggedInode(ino fabric.Ino, i loggedInode) {
 		w.uint(i.promised)
 		w.uint(i.published)
 		w.uint(i.removedBy)
+		w.bool(i.shared)
 	})
 }
 
@@ -175,5 +177,5 @@ func (i loggedInode) ownedBy(node string) loggedInode {
 	if i.node == node {
 		return i
 	}
-	return loggedInode{entries: i.entries, node: node}
+	return loggedInode{entries: i.entries, node: node, shared: i.entries > 0}
 }

@@ -39,6 +39,9 @@ func (v *view) Make(ctx context.Context, dir fabric.Ino, name string, spec fabri
 		op.Content.Inline = []byte{}
 	}
 	r, err := v.run(ctx, op)
+	if v.freeUndoLog(ctx, err) {
+		r, err = v.run(ctx, op)
+	}
 	if err != nil {
 		return fabric.Attr{}, r.Dir, err
 	}

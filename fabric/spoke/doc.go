@@ -3,8 +3,8 @@
 // docs/internals/coherence.md.
 //
 // Each path starts in the file named after it: read.go, write.go, create.go, lookup.go, list.go, flush.go, sync.go and
-// recall.go. command.go sends changes to the hub, deferred.go and opqueue.go make them without waiting for it, and
-// recovery.go replays the journal after a restart.
+// recall.go. command.go sends changes to the hub, deferred.go and opqueue.go make them without waiting for it, writeorder.go
+// keeps them behind the content that they follow, and recovery.go replays the journal after a restart.
 //
 // spoke.go lists the parts of a Spoke, and state.go has what they share. Spoke.mu guards the session, the metadata cache,
 // the commands in flight and the queue of deferred ops. Methods of those types assume that it is held. Other methods that

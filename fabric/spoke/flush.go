@@ -60,9 +60,7 @@ func (s *Spoke) runFlusher() {
 			return
 		}
 		s.quota.releaseIdle()
-		for _, ino := range s.closed.TakeReleased() {
-			s.commands.releaseOrphan(ino)
-		}
+		s.releaseKept()
 		now := s.deps.Boot()
 		s.mu.Lock()
 		var due []*file

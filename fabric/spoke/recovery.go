@@ -30,7 +30,7 @@ type recoverer struct {
 	writes   writePath
 }
 
-// writePath is what the recoverer needs of write.go, writeorder.go and flush.go.
+// writePath is what the recoverer needs of write.go, flush.go and followedflush.go.
 type writePath interface {
 	newFileLocked(n *inode) *file
 	openForWrite(ctx context.Context, ino fabric.Ino) (*inode, *file, error)

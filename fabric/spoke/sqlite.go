@@ -18,6 +18,12 @@ const (
 	walInUseByte   = 128
 )
 
+// isSQLiteJournal reports whether a name is that of a file which SQLite keeps beside a database. An undo must not change
+// those: it leaves the database's pages as they are, and SQLite would apply an old journal to them.
+func isSQLiteJournal(name string) bool {
+	return strings.HasSuffix(name, "-journal") || strings.HasSuffix(name, "-wal") || strings.HasSuffix(name, walIndexSuffix)
+}
+
 // errWALInUse becomes ENOLCK. After Locked, a caller that waits would try again at once, since the hub sees no conflict.
 var errWALInUse error = &fabric.Error{
 	Op: "lock", Code: fabric.NoSpace, Err: errors.New("a SQLite database in WAL mode is open through another mount"),

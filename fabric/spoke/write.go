@@ -95,7 +95,11 @@ func (h *handle) write(ctx context.Context, c contentChange) (int64, fabric.Chan
 	}
 	c.skip, c.through = h.v.who.From, h
 	c.waitLimit = h.v.fetchLimit()
-	return h.s.write(ctx, h.ino, c)
+	off, ch, err := h.s.write(ctx, h.ino, c)
+	if h.v.freeUndoLog(ctx, err) {
+		return h.s.write(ctx, h.ino, c)
+	}
+	return off, ch, err
 }
 
 // truncate sets a file's size under W.

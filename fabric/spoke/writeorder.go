@@ -2,7 +2,6 @@ package spoke
 
 import (
 	"context"
-	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -33,7 +32,7 @@ func (v *view) finish(ino fabric.Ino) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n := s.dirty[ino]
-	if n == nil || n.state.Nlink == 0 || !s.ordered() {
+	if n == nil || n.state.Nlink == 0 || isSQLiteJournal(n.name) || !s.ordered() {
 		return
 	}
 	left := n.file.bytesLeft()
@@ -74,7 +73,7 @@ func (c *change) lostItsReason() bool { return c.inOrder && c.state().Losses != 
 // beginChange returns once an op may be deferred. If the op goes to the hub instead, it must wait in awaitTurn.
 func (v *view) beginChange(ctx context.Context, op namespace.Op) (*change, error) {
 	names := entryNames(op)
-	if len(names) == 0 || !v.s.ordered() {
+	if len(names) == 0 || len(names) == 1 && isSQLiteJournal(names[0].name) && !ofDirectory(op) || !v.s.ordered() {
 		return &change{view: v}, nil
 	}
 	var victim fabric.Ino
@@ -93,6 +92,17 @@ func (v *view) beginChange(ctx context.Context, op namespace.Op) (*change, error
 	}
 	c := v.newChange(victim)
 	return c, c.limitBacklog(ctx)
+}
+
+// ofDirectory reports whether an op makes or removes a directory.
+func ofDirectory(op namespace.Op) bool {
+	switch op := op.(type) {
+	case *namespace.Make:
+		return op.Spec.Type == fabric.TypeDir
+	case *namespace.Remove:
+		return op.Kind == fabric.RemoveDir
+	}
+	return false
 }
 
 // dirtyFileAt returns the inode of a name if that file may have unpublished writes, and otherwise possibly 0.
@@ -197,8 +207,9 @@ func (v *view) orderTruncation(ctx context.Context, a *fabric.Attr) error {
 	c := v.newChange(a.Ino)
 	s.mu.Lock()
 	follows := c.state().Files > 0 || c.state().LastOp > max(s.deferred.done, s.deferred.lastOf[a.Ino])
+	name := s.meta.inode(a.Ino).name
 	s.mu.Unlock()
-	if !follows {
+	if !follows || isSQLiteJournal(name) {
 		return nil
 	}
 	if err := c.awaitTurn(ctx); err != nil || c.UndoLog == 0 {
@@ -224,90 +235,4 @@ func (c *change) keepContent(ctx context.Context) error {
 	}
 	_, err = s.commands.sendOps(ctx, op) // if the hub refuses the op, it refuses the truncation too
 	return err
-}
-
-// awaitPublished returns once some versions are published, parked or discarded. It waits through outages. If the hub refuses
-// a file, that fails one call, and later changes no longer follow the file: they may be what makes room for it.
-func (s *Spoke) awaitPublished(ctx context.Context, versions []order.Version) error {
-	if len(versions) == 0 {
-		return nil
-	}
-	defer s.waits.Begin("the upload of files that the same user has closed").End()
-	s.mu.Lock()
-	for _, v := range versions[1:] {
-		s.flushFollowedLocked(v)
-	}
-	s.mu.Unlock()
-	for _, v := range versions {
-		var pause time.Duration
-		for s.dirtyFile(v.Ino).lacks(v) {
-			err := s.syncFile(ctx, v.Ino)
-			if isRefusedFlush(err) {
-				s.closed.Remove(v.Ino)
-				return err
-			}
-			if s.ctx.Err() != nil {
-				return fabric.Unavailable
-			}
-			if err != nil && !backoff(ctx, &pause) {
-				return contextError(ctx)
-			}
-		}
-	}
-	return nil
-}
-
-// lacks reports whether a version of the file is still to be published. f may be nil.
-func (f *file) lacks(v order.Version) bool {
-	if f == nil {
-		return false
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return len(f.records) > 0 && f.records[0].seq <= v.Seq
-}
-
-// flushFollowedLocked flushes a version that a change waits for. Such flushes have slots of their own, so that they never queue
-// behind the long uploads of other writers.
-func (s *Spoke) flushFollowedLocked(v order.Version) {
-	n := s.dirty[v.Ino]
-	if n == nil {
-		return
-	}
-	f := n.file
-	running := f.followed.Seq != 0
-	if v.Seq > f.followed.Seq {
-		f.followed = v
-	}
-	if !running {
-		s.workers.Go(func() { s.runFollowedFlush(f) })
-	}
-}
-
-// runFollowedFlush flushes a file until f.followed is settled.
-func (s *Spoke) runFollowedFlush(f *file) {
-	for f.flush.Acquire(s.ctx) == nil {
-		if !s.stillFollowed(f) {
-			f.flush.Unlock()
-			return
-		}
-		slots := s.flusher.following
-		if f.inline() {
-			slots = s.flusher.inlining
-		}
-		slots <- struct{}{}
-		s.flushInBackground(f, slots)
-		if !s.stillFollowed(f) || sleep(s.ctx, retryPause) != nil { // the pause gives recovery its turn at f.flush
-			return
-		}
-	}
-}
-
-func (s *Spoke) stillFollowed(f *file) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !f.lacks(f.followed) {
-		f.followed = order.Version{}
-	}
-	return f.followed.Seq != 0
 }
