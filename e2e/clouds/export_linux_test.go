@@ -77,6 +77,8 @@ func (w *mounted) exportAndImportBack(to string) {
 	w.run(false, export, " 2 sent", "), 3 skipped, 1 special", `"empty": the target has`, `"bad\xff": a key`, `"dangling": another file`)
 	w.sh("rclone check --one-way ~/theirs store:archive/v1")
 	w.run(true, "audit", "export.start")
+	w.run(false, "fsck", `"/back/moved" depends on an imported object that was changed`)
+	w.run(true, "import "+to+" main:/back --every 1h")
 	w.run(true, "fsck")
 }
 
