@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -32,7 +33,8 @@ var markdown = strings.NewReplacer("|", `\|`, "<", `\<`, "*", `\*`)
 
 const cliIntro = `# Command reference
 
-` + "`spokefs COMMAND --help`" + ` prints the same text. Sizes and durations are written as in the [config file](config.md#values).
+` + "`spokefs COMMAND --help`" + ` and the man pages add a longer description of each command. Sizes and durations are written as in
+the [config file](config.md#values).
 The exit status is 0 on success, 80 for an invalid command line, and 1 for any other error.
 
 Commands marked *admin* talk to a running node. ` + "`--socket PATH` or `SPOKEFS_SOCKET`" + ` selects it by its admin socket or its data
@@ -55,25 +57,125 @@ Every command takes ` + "`--json`" + `, which prints its result as [one JSON doc
 
 `
 
+// subject is a section of the command reference.
+type subject struct {
+	title    string
+	guide    string // the page that explains the subject, below docs
+	commands string // their first words
+}
+
+var subjects = []subject{
+	{"Trying spokefs", "getting-started.md", "up demo"},
+	{"Hub nodes", "operate/hub-nodes.md", "hub"},
+	{"Spokes", "operate/spokes.md", "spoke outcome"},
+	{"Namespaces and portals", "operate/portals.md", "namespace portal"},
+	{"Mounts", "clients/fuse.md", "mount umount"},
+	{"Files", "", "ls cat rm cp mkdir set-access du"},
+	{"Training", "training.md", "jobs run explain trace bench"},
+	{"The cache", "operate/cache.md", "warm pin unpin evict"},
+	{"Snapshots", "operate/snapshots.md", "snapshot history"},
+	{"Quotas", "operate/quotas.md", "quota"},
+	{"Importing", "operate/import.md", "import imports"},
+	{"Exporting", "operate/export.md", "export exports"},
+	{"Held and parked files", "operate/write-back.md", "parked revoke"},
+	{"Signing in", "operate/admin-api.md", "console login logout context whoami"},
+	{"Users", "operate/users.md", "user group token"},
+	{"S3 keys", "clients/s3-access.md#s3-keys", "key"},
+	{"NFS clients of a site", "operate/nfs-site.md", "nfs"},
+	{"Tenants", "operate/tenants.md", "tenant"},
+	{"Residency", "operate/residency.md", "residency"},
+	{"Audits", "operate/audit.md", "audit accesses"},
+	{"Monitoring", "operate/monitoring.md", "status top"},
+	{"Checks and repairs", "operate/runbook.md", "doctor config fsck scrub gc undelete-pack support-bundle"},
+	{"Kubernetes", "operate/csi.md", "csi"},
+	{"Slurm", "recipes/slurm.md", "slurm"},
+	{"The program", "operate/install.md", "version completion man"},
+}
+
+func linkTo(heading string) string {
+	return fmt.Sprintf("[%s](#%s)", heading, strings.ToLower(strings.ReplaceAll(heading, " ", "-")))
+}
+
 func TestCLIReference(t *testing.T) {
 	app, err := kong.New(&cli{}, append(grammar(), kong.Vars{"data": "~/.local/share/spokefs"})...)
 	must(t, err)
-	var index, body strings.Builder
-	index.WriteString("| Command | Purpose |\n|---|---|\n")
+	commands := map[string][]*kong.Node{}
 	for _, cmd := range app.Model.Leaves(true) {
-		name := cmd.Name
-		for p := cmd.Parent; p.Parent != nil; p = p.Parent {
-			name = p.Name + " " + name
+		first := strings.Fields(commandName(cmd))[0]
+		commands[first] = append(commands[first], cmd)
+	}
+	var index, body strings.Builder
+	index.WriteString("| Subject | Commands |\n|---|---|\n")
+	var described describedFlags
+	for _, s := range subjects {
+		fmt.Fprintf(&index, "| %s | `%s` |\n", linkTo(s.title), strings.ReplaceAll(s.commands, " ", "`, `"))
+		fmt.Fprintf(&body, "\n## %s\n", s.title)
+		if s.guide != "" {
+			fmt.Fprintf(&body, "\nSee [the guide](../%s).\n", s.guide)
 		}
-		fmt.Fprintf(&index, "| [%s](#%s) | %s |\n", name, strings.ReplaceAll(name, " ", "-"), markdown.Replace(cmd.Help))
-		body.WriteString(describeCommand(t, name, cmd))
+		for first := range strings.FieldsSeq(s.commands) {
+			if commands[first] == nil {
+				t.Errorf("the subject %q names the command %q, which does not exist", s.title, first)
+			}
+			for _, cmd := range commands[first] {
+				body.WriteString(describeCommand(t, cmd, &described))
+			}
+			delete(commands, first)
+		}
+	}
+	for first := range commands {
+		t.Errorf("add the command %q to one of the subjects", first)
 	}
 	checkPage(t, "cli.md", cliIntro+index.String()+body.String())
 }
 
-func describeCommand(t *testing.T, name string, cmd *kong.Node) string {
-	usage, kind, rows := "spokefs "+name, "", ""
-	row := func(summary string, v *kong.Value) {
+func commandName(cmd *kong.Node) string {
+	name := cmd.Name
+	for p := cmd.Parent; p.Parent != nil; p = p.Parent {
+		name = p.Name + " " + name
+	}
+	return name
+}
+
+// flagItem is a flag's name, and its item in a command's list.
+type flagItem struct{ name, text string }
+
+// commandFlags is the flags that the page describes under one command.
+type commandFlags struct {
+	command string
+	flags   []flagItem
+}
+
+type describedFlags []commandFlags
+
+// describe returns the list of a command's flags. Where an earlier command describes several of them, it links to that command.
+func (d *describedFlags) describe(command string, flags []flagItem) string {
+	links := ""
+	for _, earlier := range *d {
+		isShared := func(f flagItem) bool { return slices.Contains(earlier.flags, f) }
+		var names []string
+		for _, f := range flags {
+			if isShared(f) {
+				names = append(names, "`--"+f.name+"`")
+			}
+		}
+		if len(names) > 1 {
+			links += fmt.Sprintf("- %s: See %s.\n", strings.Join(names, ", "), linkTo(earlier.command))
+			flags = slices.DeleteFunc(flags, isShared)
+		}
+	}
+	*d = append(*d, commandFlags{command, flags})
+	list := ""
+	for _, f := range flags {
+		list += f.text
+	}
+	return list + links
+}
+
+// describeCommand leaves out the command's longer description, which repeats the guides.
+func describeCommand(t *testing.T, cmd *kong.Node, described *describedFlags) string {
+	name := commandName(cmd)
+	item := func(summary string, v *kong.Value) string {
 		help := markdown.Replace(v.Help)
 		if help == "" {
 			t.Errorf("%s %s has no help text", name, summary)
@@ -81,12 +183,14 @@ func describeCommand(t *testing.T, name string, cmd *kong.Node) string {
 		if v.HasDefault && v.Default != "" {
 			help += " Default: `" + v.Default + "`."
 		}
-		rows += fmt.Sprintf("| `%s` | %s |\n", strings.ReplaceAll(summary, "|", `\|`), help)
+		return fmt.Sprintf("- `%s`: %s\n", summary, help)
 	}
+	usage, kind, list := "spokefs "+name, "", ""
 	for _, arg := range cmd.Positional {
 		usage += " " + arg.Summary()
-		row(arg.Summary(), arg)
+		list += item(arg.Summary(), arg)
 	}
+	var flags []flagItem
 	for _, f := range cmd.Flags {
 		if f.Name == "socket" && len(f.Envs) > 0 || f.Name == "context" || f.Name == "node" {
 			kind = " *(admin)*"
@@ -101,22 +205,16 @@ func describeCommand(t *testing.T, name string, cmd *kong.Node) string {
 			if f.Short != 0 {
 				summary = fmt.Sprintf("-%c, %s", f.Short, summary)
 			}
-			row(summary, f.Value)
+			flags = append(flags, flagItem{f.Name, item(summary, f.Value)})
 		}
 	}
-	text := fmt.Sprintf("\n## %s\n\n    %s\n\n%s%s\n", name, usage, markdown.Replace(cmd.Help), kind)
-	if cmd.Detail != "" {
-		text += "\n"
-		for line := range strings.Lines(cmd.Detail + "\n") {
-			if strings.HasPrefix(line, "  ") { // an example becomes a code block
-				text += "  " + line
-			} else {
-				text += markdown.Replace(line)
-			}
-		}
+	text := "\n### " + name + "\n\n"
+	if usage != "spokefs "+name {
+		text += "    " + usage + "\n\n"
 	}
-	if rows != "" {
-		text += "\n| Argument or flag | Meaning |\n|---|---|\n" + rows
+	text += markdown.Replace(cmd.Help) + kind + "\n"
+	if list += described.describe(name, flags); list != "" {
+		text += "\n" + list
 	}
 	return text
 }
@@ -124,7 +222,8 @@ func describeCommand(t *testing.T, name string, cmd *kong.Node) string {
 func TestConfigReference(t *testing.T) {
 	intro, err := os.ReadFile("testdata/config-intro.md")
 	must(t, err)
-	checkPage(t, "config.md", string(intro)+describeTable(t, reflect.TypeFor[config.Config](), "", fieldComments(t, "../../fabric/config")))
+	tables := describeTable(t, reflect.TypeFor[config.Config](), "", fieldComments(t, "../../fabric/config"), map[reflect.Type]string{})
+	checkPage(t, "config.md", string(intro)+tables)
 }
 
 // fieldComments returns the comments of a package's struct fields, by Type.Field.
@@ -152,8 +251,12 @@ func fieldComments(t *testing.T, dir string) map[string]string {
 	return comments
 }
 
-// describeTable renders the keys of a table, and then its subtables.
-func describeTable(t *testing.T, table reflect.Type, prefix string, comments map[string]string) string {
+// describeTable renders the keys of a table, and then its subtables. described has the tables that the page has already.
+func describeTable(t *testing.T, table reflect.Type, prefix string, comments map[string]string, described map[reflect.Type]string) string {
+	if name, ok := described[table]; ok {
+		return fmt.Sprintf("\nIt has the keys of [`[%s]`](#%s).\n", name, strings.ReplaceAll(name, ".", ""))
+	}
+	described[table] = strings.TrimSuffix(prefix, ".")
 	types := map[string]string{"string": "text", "int": "number", "bool": "boolean", "Size": "size", "Duration": "duration"}
 	rows, subtables := "", ""
 	for f := range table.Fields() {
@@ -178,7 +281,7 @@ func describeTable(t *testing.T, table reflect.Type, prefix string, comments map
 		if name := cmp.Or(f.Tag.Get("type"), types[typ.Name()]); name != "" {
 			rows += fmt.Sprintf("| `%s` | %s | %s |\n", key, name, text)
 		} else {
-			subtables += fmt.Sprintf("\n## `%s`\n\n%s\n%s", heading, text, describeTable(t, typ, prefix+key+".", comments))
+			subtables += fmt.Sprintf("\n## `%s`\n\n%s\n%s", heading, text, describeTable(t, typ, prefix+key+".", comments, described))
 		}
 	}
 	if rows != "" {
