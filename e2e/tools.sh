@@ -115,7 +115,7 @@ for_long_tests() {
 	for_main_paths
 	/usr/bin/python3 -c 'import pip, wheel' 2>/dev/null || debian python3-pip:python3-pip
 	package_builder
-	debian nfs-ls:libnfs-utils aws:awscli curl:curl groff:groff-base systemd-analyze:systemd keepalived:keepalived
+	debian nfs-ls:libnfs-utils aws:awscli curl:curl groff:groff-base systemd-analyze:systemd keepalived:keepalived rclone:rclone
 	prometheus
 	# These suites also get their tools by themselves, but then several would use apt at once.
 	if [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null; then
@@ -130,7 +130,7 @@ for_long_tests() {
 }
 
 for_benchmarks() {
-	debian ganesha.nfsd:nfs-ganesha-vfs rclone:rclone
+	debian ganesha.nfsd:nfs-ganesha-vfs
 	for_long_tests
 }
 

@@ -19,9 +19,9 @@ import (
 	"github.com/spokefs/spokefs/protocols/fuse"
 )
 
-// TestMain lets the test binary be the router of a link, or the plain FUSE server.
+// TestMain lets the test binary be the router of a link.
 func TestMain(m *testing.M) {
-	if os.Getenv(routerEnv) != "" || os.Getenv(plainFUSEEnv) != "" {
+	if os.Getenv(routerEnv) != "" {
 		os.Exit(Main())
 	}
 	os.Exit(harness.Main(testenv.LongPackage(m)))
@@ -46,7 +46,7 @@ func TestRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	r, err := Run(t.Context(), Config{
-		Binary: bin, Baseline: bin, Scale: 0.002, Mbit: 500, Spokes: 1, Least: 20 * time.Millisecond, Log: t.Output(),
+		Binary: bin, Scale: 0.002, Mbit: 500, Spokes: 1, Least: 20 * time.Millisecond, Log: t.Output(),
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -17,9 +17,9 @@ const (
 	checkpointShard   = 256 << 20 // bytes per writer at scale 1
 )
 
-// writes measures checkpoint-write, transfer-cpu and small-file-load, with a spoke beside the hub.
+// writes measures checkpoint-write and small-file-load, with a spoke beside the hub.
 func (b *bench) writes(ctx context.Context) error {
-	figures := []string{checkpointWrite, transferCPU, smallFileLoad}
+	figures := []string{checkpointWrite, smallFileLoad}
 	return b.withTransfers(ctx, "Checkpoints: four writers with fsync, data in MinIO",
 		figures, func(t *transfers, ctx context.Context) error {
 			spoke, err := t.spoke(ctx, nil)
@@ -27,8 +27,7 @@ func (b *bench) writes(ctx context.Context) error {
 				return err
 			}
 			return t.withJuiceFSOnMinIO(ctx, func(juice string) error {
-				err := t.withBaseline(ctx, func(baseline roundTrip) error { return t.checkpoints(ctx, spoke, juice, baseline) })
-				if err != nil {
+				if err := t.checkpoints(ctx, spoke, juice); err != nil {
 					return err
 				}
 				return errors.Join(t.smallFiles(ctx, spoke, juice), t.resident(spoke, "checkpoints and small files written"))
@@ -36,53 +35,16 @@ func (b *bench) writes(ctx context.Context) error {
 		})
 }
 
-// roundTrip saves a checkpoint and reads it at a cold spoke.
-type roundTrip func() (written, read metered, err error)
-
-// withBaseline calls measure with a roundTrip through nodes of the earlier release, or with nil if there is none.
-func (t *transfers) withBaseline(ctx context.Context, measure func(roundTrip) error) error {
-	if t.cfg.Baseline == "" {
-		return measure(nil)
-	}
-	earlier := &bench{cfg: t.cfg, dir: filepath.Dir(t.dir), report: &Report{}}
-	earlier.cfg.Binary = t.cfg.Baseline
-	earlier.isBaseline = true
-	return earlier.withTransfers(ctx, "", nil, func(t *transfers, ctx context.Context) error {
-		spoke, err := t.spoke(ctx, nil)
-		if err != nil {
-			return err
-		}
-		return measure(func() (written, read metered, err error) {
-			var saved []*file
-			for range 2 { // this release reads two checkpoints too, one from each portal
-				files := t.payloads(image, checkpointWriters, checkpointShard)
-				m, err := t.meter(ctx, spoke, func() (pass, error) { return save(ctx, t.mount(spoke), files) })
-				if err != nil {
-					return written, read, err
-				}
-				if saved == nil { // as for this release, the first counts
-					written = m
-				}
-				saved = append(saved, filesOf(files)...)
-			}
-			read, err = t.readCold(ctx, saved, checkpointWriters)
-			return written, read, err
-		})
-	})
-}
-
 // checkpoints saves checkpoints to each system in turn, and reads ours back at a cold spoke. juice is JuiceFS's mount,
 // or "".
-func (t *transfers) checkpoints(ctx context.Context, spoke *process, juice string, baseline roundTrip) error {
+func (t *transfers) checkpoints(ctx context.Context, spoke *process, juice string) error {
 	local, writeBack := filepath.Join(t.dir, "local"), t.mount(spoke)+"-spoke"
 	if err := errors.Join(os.Mkdir(local, 0o755),
 		spoke.admin.Mount(ctx, admin.Mount{Portal: writeBackPortal, Dir: writeBack})); err != nil {
 		return err
 	}
-	const disk, juiceFS, ours, oursAtSpoke, cold, baseWrite, baseCold, floor, stagedFloor = 0, 1, 2, 3, 4, 5, 6, 7, 8
-	names := []string{"local disk", "JuiceFS", "spokefs", "spokefs, durable=spoke", "spokefs, read back at a cold spoke",
-		"the baseline", "the baseline, read back at a cold spoke", "the floor: only cutting, hashing, encrypting and MinIO",
-		"the floor with one file and one socket"}
+	const disk, juiceFS, ours, oursAtSpoke, cold = 0, 1, 2, 3, 4
+	names := []string{"local disk", "JuiceFS", "spokefs", "spokefs, durable=spoke", "spokefs, read back at a cold spoke"}
 	runs := make([][]metered, len(names))
 	for range rounds {
 		var saved []*file
@@ -107,20 +69,6 @@ func (t *transfers) checkpoints(ctx context.Context, spoke *process, juice strin
 			return err
 		}
 		runs[cold] = append(runs[cold], m)
-		for _, i := range []int{floor, stagedFloor} {
-			if m, err = t.floor(ctx, t.payloads(image, checkpointWriters, checkpointShard), i == stagedFloor); err != nil {
-				return err
-			}
-			runs[i] = append(runs[i], m)
-		}
-		if baseline != nil {
-			written, read, err := baseline()
-			if err != nil {
-				return err
-			}
-			runs[baseWrite] = append(runs[baseWrite], written)
-			runs[baseCold] = append(runs[baseCold], read)
-		}
 	}
 	medians := make([]metered, len(names))
 	for i, r := range runs {
@@ -135,23 +83,10 @@ func (t *transfers) checkpoints(ctx context.Context, spoke *process, juice strin
 	}
 	t.report.figure(figure{id: checkpointWrite, what: "a checkpoint of four writers with fsync", conditions: []condition{
 		versus("JuiceFS on the same MinIO", medians[ours].mb(), juiceRate, 1),
-		versus("JuiceFS, of the floor", medians[floor].mb(), juiceRate, 1),
-		versus("JuiceFS, of the floor with one file and one socket", medians[stagedFloor].mb(), juiceRate, 1),
 		{what: "with durable=spoke, against the local disk",
 			value: medians[oursAtSpoke].mb() / medians[disk].mb(), unit: "ratio", target: 0.7},
 	}})
-	t.report.figure(figure{id: transferCPU, what: "CPU time of spoke and hub together", conditions: []condition{
-		cpuAgainst("written", medians[ours], medians[baseWrite]),
-		cpuAgainst("of the floor with one file and one socket", medians[stagedFloor], medians[baseWrite]),
-		cpuAgainst("read cold", medians[cold], medians[baseCold]),
-	}})
 	return nil
-}
-
-func cpuAgainst(what string, ours, baseline metered) condition {
-	c := versus("the baseline, "+what, ours.cpu(), baseline.cpu(), 0.5)
-	c.most = true
-	return c
 }
 
 // readCold reads and verifies files at a new spoke, which has the given extra settings.

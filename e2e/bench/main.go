@@ -20,13 +20,6 @@ func Main() int {
 		}
 		return 0
 	}
-	if os.Getenv(plainFUSEEnv) != "" {
-		if err := servePlainFUSE(os.Args[1], os.Args[2]); err != nil {
-			fmt.Fprintln(os.Stderr, "plain FUSE:", err)
-			return 1
-		}
-		return 0
-	}
 	cfg := Config{Log: os.Stderr, Spokes: 5}
 	flag.StringVar(&cfg.Binary, "spokefs", "bin/spokefs", "the `binary` to measure")
 	flag.StringVar(&cfg.Baseline, "baseline", "", "the `binary` of an earlier release, to compare CPU time with")
@@ -39,12 +32,16 @@ func Main() int {
 	flag.BoolVar(&cfg.Keep, "keep", false, "keep the working directory")
 	page := flag.String("page", "", "Markdown `file` in which to replace the results between the bench markers")
 	steps := flag.String("steps", "", "comma-separated `steps` to run: in, juicefs, voters, near, far, write, "+
-		"weights, overflow, tar, link, memory, creates, unpack, cost, train, everyday, import, headline, cpu (default: up to import)")
+		"weights, overflow, tar, link, memory, creates, unpack, cost, train, everyday, bytes, headline, cpu (default: up to everyday)")
 	python := flag.String("python", debianPython, "a `program` with PyTorch, for the step headline")
 	flag.StringVar(&cfg.Chart, "chart", "bin/train.svg", "the `file` that the step headline draws")
 	flag.IntVar(&cfg.Turns, "turns", 5, "how often the step cpu measures each path")
 	flag.Func("paths", "comma-separated `paths` of the step cpu (default: all that have a target)", func(list string) error {
 		cfg.Paths = strings.Split(list, ",")
+		return nil
+	})
+	flag.Func("tree", "a `directory` with a version of the real data for the step bytes; repeat it for later versions", func(dir string) error {
+		cfg.trees = append(cfg.trees, dir)
 		return nil
 	})
 	flag.Parse()

@@ -23,7 +23,6 @@ const (
 	weightsWrite     = "weights-write"
 	journalOverflow  = "journal-overflow"
 	longLink         = "long-link"
-	transferCPU      = "transfer-cpu"
 	smallFileLoad    = "small-file-load"
 	spokeMemory      = "spoke-memory"
 )
@@ -32,7 +31,7 @@ const (
 var reportOrder = []string{
 	cachedRead, warmFUSERead, warmNFSRead, warmSmallFiles, hotSmallFiles, warmS3Read, readLatency,
 	firstCopy, editedCopy, coldFirstByte,
-	checkpointWrite, weightsWrite, journalOverflow, longLink, transferCPU, smallFileLoad,
+	checkpointWrite, weightsWrite, journalOverflow, longLink, smallFileLoad,
 	createRate, remoteUnpack, nfsUnpack, leaderFailover, lostFsyncs,
 	bucketRequests, remoteSmallFiles, spokeMemory,
 }

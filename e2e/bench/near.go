@@ -291,11 +291,6 @@ func (w *near) streams(ctx context.Context) error {
 		return err
 	}
 	w.row("FUSE, shards in sequence, warm, pages dropped", l, f, "MB/s")
-	plain, ours, err := w.againstPlainFUSE(ctx, shards)
-	if err != nil {
-		return err
-	}
-	w.row("the same, against a FUSE server that only splices", plain, ours, "MB/s")
 	if _, err := readAll(ctx, w.passthrough, shards, 1); err != nil { // makes the copies
 		return err
 	}
@@ -307,7 +302,6 @@ func (w *near) streams(ctx context.Context) error {
 	w.report.figure(figure{id: warmFUSERead, what: "warm FUSE sequential read, page cache dropped for both", conditions: []condition{
 		{what: "against the local file system, with passthrough", value: direct / local, unit: "ratio", target: 0.9},
 		{what: "the same in the default mode", value: f / l, unit: "ratio", target: 0.9},
-		{what: "against a FUSE server that only splices, in the default mode", value: ours / plain, unit: "ratio", target: 0.85},
 		versus("rclone mount, in the default mode", f, w.rcloneMB, 2),
 	}})
 	for _, x := range []struct {

@@ -47,11 +47,8 @@ func (b *bench) withTransfers(
 		return err
 	}
 	t.all = append(t.all, t.store.server)
-	config := testbed.NewHub
-	if b.isBaseline { // an earlier release does not know that key
-		config = "[hub]\n"
-	}
-	config += fmt.Sprintf("data = %q\nlisten = \"127.0.0.1:0\"\n[hub.bucket]\n%s\n", filepath.Join(dir, "hub"), t.store.hubBucket)
+	config := testbed.NewHub + fmt.Sprintf("data = %q\nlisten = \"127.0.0.1:0\"\n[hub.bucket]\n%s\n",
+		filepath.Join(dir, "hub"), t.store.hubBucket)
 	if t.hub, err = run(ctx, t.cfg.Binary, dir, "hub", nil, config, "hub"); err != nil {
 		return err
 	}

@@ -85,15 +85,25 @@ func (t *transfers) copyWithRclone(ctx context.Context, objects string, files []
 		return 0, err
 	}
 	began := time.Now()
-	rclone, err := t.start("rclone", nil, []string{"AWS_CA_BUNDLE=", "AWS_EC2_METADATA_DISABLED=true"},
-		"rclone", "copy", dir, ":s3:plain", "--config", "/dev/null", "--s3-provider", "Minio", "--s3-endpoint", "http://"+objects,
-		"--s3-region", "us-east-1", "--s3-access-key-id", peerCred, "--s3-secret-access-key", peerCred)
-	if err != nil {
-		return 0, err
-	}
-	defer context.AfterFunc(ctx, rclone.Kill)()
-	err = rclone.Explain(rclone.Wait())
+	err = t.rcloneCopy(ctx, objects, dir, "")
 	saved.seconds = time.Since(began).Seconds()
 	t.row("rclone copy", metered{pass: saved})
 	return saved.mb(), err
+}
+
+// rcloneCopy copies a directory to a prefix in the MinIO at the address objects.
+func (t *transfers) rcloneCopy(ctx context.Context, objects, dir, prefix string, flags ...string) error {
+	return t.runTool(ctx, "rclone", append([]string{"copy", dir, ":s3:plain/" + prefix, "--config", "/dev/null",
+		"--s3-provider", "Minio", "--s3-endpoint", "http://" + objects, "--s3-region", "us-east-1",
+		"--s3-access-key-id", peerCred, "--s3-secret-access-key", peerCred}, flags...)...)
+}
+
+// runTool runs a program to its end.
+func (b *bench) runTool(ctx context.Context, program string, args ...string) error {
+	tool, err := b.start(program, nil, []string{"AWS_CA_BUNDLE=", "AWS_EC2_METADATA_DISABLED=true"}, program, args...)
+	if err != nil {
+		return err
+	}
+	defer context.AfterFunc(ctx, tool.Kill)()
+	return tool.Explain(tool.Wait())
 }

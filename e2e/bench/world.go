@@ -27,7 +27,7 @@ type Config struct {
 	Keep   bool          // leave the folder
 	Log    io.Writer     // what is under way
 	// Steps are of "in", "juicefs", "voters", "near", "far", "write", "weights", "overflow", "tar", "link", "memory", "creates",
-	// "unpack", "cost", "train", "everyday", "import". Empty means all of these. "headline" and "cpu" run only if they are named.
+	// "unpack", "cost", "train", "everyday". Empty means all of these. "bytes", "headline" and "cpu" run only if they are named.
 	Steps []string
 	Peers bool // compare with other servers where they are installed
 	// GoNFS is a program "gonfs ADDR DIR", a go-nfs server to compare with; empty: none.
@@ -40,6 +40,8 @@ type Config struct {
 	// Loader is the command for deploy/python/benchmarks/loaders.py, which the step "headline" runs. Chart is the file that it draws.
 	Loader []string
 	Chart  string
+
+	trees []string // the versions of a directory that the step "bytes" sends, oldest first
 }
 
 // portal is the name of the namespace, portal and bucket.
@@ -65,12 +67,10 @@ type bench struct {
 
 	rcloneMB, rcloneFiles float64 // per second, as for warm-fuse-read and warm-small-files; 0: there is none
 	juice                 juiceRates
-
-	isBaseline bool // cfg.Binary is of an earlier release
 }
 
 // ownHub lists the steps that start their own hub.
-var ownHub = []string{"cost", "voters", "write", "weights", "overflow", "link", "train", "everyday", "import", "headline", "cpu"}
+var ownHub = []string{"cost", "voters", "write", "weights", "overflow", "link", "train", "everyday", "bytes", "headline", "cpu"}
 
 // Run measures everything and leaves nothing behind.
 func Run(ctx context.Context, cfg Config) (r *Report, err error) {
@@ -96,13 +96,18 @@ func Run(ctx context.Context, cfg Config) (r *Report, err error) {
 	}{
 		{"in", b.inProcess}, {"juicefs", b.juiceFS}, {"voters", b.voters}, {"near", b.nearby},
 		{"far", b.distant}, {"write", b.writes}, {"weights", b.weights}, {"overflow", b.overflow},
-		{"tar", b.tarCalls}, {"link", b.longLink}, {"everyday", b.everyday}, {"import", b.pythonImport},
+		{"tar", b.tarCalls}, {"link", b.longLink}, {"everyday", b.everyday},
 		{"memory", b.memory}, {"creates", b.creates}, {"unpack", b.unpack}, {"cost", b.cost}, {"train", b.train},
 	} {
 		if len(cfg.Steps) > 0 && !slices.Contains(cfg.Steps, s.name) {
 			continue
 		}
 		if err := s.run(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if slices.Contains(cfg.Steps, "bytes") {
+		if err := b.wanBytes(ctx); err != nil {
 			return nil, err
 		}
 	}

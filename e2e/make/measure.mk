@@ -1,7 +1,7 @@
 # The measurements behind the manual's figures. The Makefile includes this file.
-.PHONY: bench bench-headline bench-cpu bench-sftp bench-nfs bench-congestion bench-encryption bench-tenants bench-standby bench-audit
+.PHONY: bench bench-headline bench-cpu bench-bytes bench-nfs bench-congestion bench-encryption bench-tenants bench-standby bench-audit
 .PHONY: prefetch loaders loaders-tensorflow loaders-jax loaders-nfs
-.PHONY: link slope first-copy site index cachescale import importdir exportscale busy epochs namespace scale
+.PHONY: link slope first-copy site index cachescale import busy epochs namespace scale
 LINK ?= 150ms,1gbit
 MIB ?= 2048
 SLOPE ?= 100ms,100mbit 100ms,1gbit 100ms,4gbit
@@ -9,20 +9,18 @@ BUSY_NODES ?= 10 100 1000
 
 ##@ Measure speed
 
-# The commit of the release whose CPU time the benchmarks compare with: 0.2.0.
-BASELINE ?= e87e1e3
-# The same for bench-cpu: 0.3.0.
+# The commit of the release whose CPU time bench-cpu compares with: 0.3.0.
 CPU_BASELINE ?= 967ce6b
 
-$(sort bin/spokefs-$(BASELINE) bin/spokefs-$(CPU_BASELINE)): bin/spokefs-%:
+bin/spokefs-$(CPU_BASELINE): bin/spokefs-%:
 	tree=$$(mktemp -d) && trap 'rm -rf "$$tree"' EXIT && git archive $* | tar -x -C "$$tree" && \
 		$(GO) -C "$$tree" build -o '$(CURDIR)/$@' ./cmd/spokefs
 
 # A trial on a smaller data set does not touch the page.
-bench: build bin/spokefs-$(BASELINE) ## run the benchmarks and update docs/benchmarks/reads-and-writes.md (SCALE=0.05: a trial; BENCH="more flags")
+bench: build ## run the benchmarks and update docs/benchmarks/reads-and-writes.md (SCALE=0.05: a trial; BENCH="more flags")
 	cd e2e/bench/gonfs && $(GO) build -trimpath -o ../../../bin/gonfs .
 	$(GO) build -trimpath -o bin/bench ./e2e/bench/run
-	tools=$$(e2e/tools.sh bench) && eval "$$tools" && ./bin/bench -scale $(SCALE) -gonfs bin/gonfs -baseline bin/spokefs-$(BASELINE) \
+	tools=$$(e2e/tools.sh bench) && eval "$$tools" && ./bin/bench -scale $(SCALE) -gonfs bin/gonfs \
 		$(if $(filter 1,$(SCALE)),-page docs/benchmarks/reads-and-writes.md) $(BENCH)
 
 bench-headline: build ## run the README's PyTorch job on spokefs, rclone and JuiceFS, and draw its chart (as root; a trial: SCALE=0.15)
@@ -34,8 +32,12 @@ bench-cpu: build bin/spokefs-$(CPU_BASELINE) ## compare each path's CPU time per
 	$(GO) build -trimpath -o bin/bench ./e2e/bench/run
 	$(WITH_TOOLS) ./bin/bench -steps cpu -scale $(SCALE) -baseline bin/spokefs-$(CPU_BASELINE) $(BENCH)
 
-bench-sftp: ## compare a warm SFTP read with OpenSSH's server on the local disk (as root)
-	$(GO) test -count=1 ./e2e/transfer -run '^$$' -bench SFTPRead -benchtime 5x
+# Two releases of a source tree that anybody can download.
+TREES ?= $(shell $(GO) -C / mod download -json golang.org/x/tools@v0.51.0 golang.org/x/tools@v0.54.0 | sed -n 's/.*"Dir": "\(.*\)",/\1/p')
+
+bench-bytes: build ## count the WAN bytes of real data beside rsync -z and rclone copy (as root; TREES="OLD NEW": your own versions)
+	$(GO) build -trimpath -o bin/bench ./e2e/bench/run
+	tools=$$(e2e/tools.sh bench) && eval "$$tools" && ./bin/bench -steps bytes -scale 0.01 $(addprefix -tree ,$(TREES)) $(BENCH)
 
 bench-nfs: ## compare NFS 4.1 with NFS 3 and nfs-ganesha, through the kernel's client (as root)
 	tools=$$(e2e/tools.sh bench) && eval "$$tools" && $(GO) test -count=1 ./e2e/conform -run '^$$' -bench NFS -benchtime 15x
@@ -108,12 +110,6 @@ cachescale: ## measure startup time, memory and open files of a cache of ten mil
 
 import: ## measure the CPU time to import a generated listing of a million objects across a hub restart
 	SPOKEFS_OBJECTS=1000000 $(GO) test -count=1 -v -timeout 1h -run TestImportGoesOnAfterARestart ./fabric/hubnode
-
-importdir: ## compare the CPU time to list a directory of a million files with that of find
-	$(GO) test -run '^$$' -bench Listing -benchtime 1x -timeout 1h ./fabric/hubnode/internal/dirsource
-
-exportscale: ## measure the CPU time to export a million empty files to a store in memory, and to find them unchanged
-	SPOKEFS_OBJECTS=1000000 $(GO) test -count=1 -v -timeout 1h -run TestExportOfManyFiles ./fabric/hubnode
 
 busy: ## measure a hub under BUSY_NODES busy nodes in simulated time (SPOKEFS_SITES, _FILES, _FILE_KIB or _FILE_BYTES, _CHECKPOINT_KIB, _PREFETCH)
 	for n in $(BUSY_NODES); do SPOKEFS_NODES=$$n SPOKEFS_SITES=$${SPOKEFS_SITES:-$$((n > 250 ? n / 50 : 5))} SPOKEFS_FILES=$${SPOKEFS_FILES:-1000} \

@@ -1,17 +1,9 @@
 #!/usr/bin/env bash
 # tools.sh: unpacks Debian's file transfer programs and the libraries that the machine lacks for them, and prints the
 # directory that has them. Nothing is installed, so no service starts.
-#
-#   tools.sh            the clients: OpenSSH, lftp, curl, rclone and litmus
-#   tools.sh sshd       OpenSSH's server, to compare with
 set -euo pipefail
-which=${1:-clients}
-case $which in
-clients) packages=(openssh-client lftp curl rclone litmus) ;;
-sshd) packages=(openssh-server openssh-sftp-server) ;;
-*) echo "usage: $0 [clients | sshd]" >&2; exit 2 ;;
-esac
-d=${XDG_CACHE_HOME:-$HOME/.cache}/spokefs-tools/transfer-$which
+packages=(openssh-client lftp curl rclone litmus)
+d=${XDG_CACHE_HOME:-$HOME/.cache}/spokefs-tools/transfer-clients
 
 mkdir -p "$d"
 [ -e "$d/unpacked" ] || (

@@ -24,18 +24,18 @@ func TestMain(m *testing.M) {
 	os.Exit(harness.Main(testenv.LongPackage(m)))
 }
 
-func unpack(which string) (string, error) {
+func unpack() (string, error) {
 	var log bytes.Buffer
-	cmd := exec.Command("./tools.sh", which)
+	cmd := exec.Command("./tools.sh")
 	cmd.Stderr = &log
 	dir, err := cmd.Output()
 	if err != nil {
-		return "", fmt.Errorf("tools.sh %s: %w: %s", which, err, &log)
+		return "", fmt.Errorf("tools.sh: %w: %s", err, &log)
 	}
 	return strings.TrimSpace(string(dir)), nil
 }
 
-var clientTools = sync.OnceValues(func() (string, error) { return unpack("clients") })
+var clientTools = sync.OnceValues(unpack)
 
 // toolCommand returns a command for a program that tools.sh has unpacked into root. It has none of our environment.
 func toolCommand(ctx context.Context, root, home, program string, args ...string) *exec.Cmd {
