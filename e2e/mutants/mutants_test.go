@@ -125,7 +125,7 @@ var seedOf = regexp.MustCompile(`(?:seed[ =]|FAIL: \S+/seed_)(\d+)`)
 // failure finds the start of what a test has logged.
 var failure = regexp.MustCompile(`(?m)(^ +\w+_test\.go:\d+: .*\n){1,8}`)
 
-// TestMutants runs each mutant until it is caught. SPOKEFS_MUTANTS is "all", which writes the table, or a
+// TestMutants runs each mutant until it is caught. SPOKEFS_MUTANTS is "all", which writes the result, or a
 // pattern of names.
 func TestMutants(t *testing.T) {
 	testenv.Long(t)
@@ -133,7 +133,6 @@ func TestMutants(t *testing.T) {
 	if which == "" {
 		t.Skip("builds and runs each mutant: make mutants")
 	}
-	var rows strings.Builder
 	caught, list := 0, load(t)
 	for _, m := range list {
 		if ok, err := path.Match(which, m.name); which != "all" && !ok {
@@ -144,17 +143,15 @@ func TestMutants(t *testing.T) {
 		}
 		start := time.Now()
 		how := m.run(t)
-		t.Logf("%s: %s (%v)", m.name, how, time.Since(start).Round(time.Second))
+		t.Logf("%s (%s): %s (%v)", m.name, m.rule, how, time.Since(start).Round(time.Second))
 		if strings.HasPrefix(how, "seed") {
 			caught++
 		} else {
 			t.Errorf("%s: %s", m.name, how)
 		}
-		fmt.Fprintf(&rows, "| %s | %s | %s | %s |\n", m.name, m.rule, m.sim, how)
 	}
 	if which == "all" {
-		write(t, fmt.Sprintf("%d of %d caught within 1,000 seeds.\n\n| mutant | rule it breaks | simulation | caught at |\n|---|---|---|---|\n%s",
-			caught, len(list), rows.String()))
+		write(t, fmt.Sprintf("In the last full run, %d of %d bugs were caught within 1,000 seeds and the saved ones.\n", caught, len(list)))
 	}
 }
 
@@ -220,8 +217,8 @@ func (m *mutant) control(seed string) string {
 	return "seed " + seed
 }
 
-// write puts the table into its place in the page.
-func write(t *testing.T, table string) {
+// write puts the result into its place in the page.
+func write(t *testing.T, result string) {
 	const page, begin, end = root + "/docs/correctness.md", "<!-- mutants -->\n", "<!-- end -->"
 	p, err := os.ReadFile(page)
 	if err != nil {
@@ -230,9 +227,9 @@ func write(t *testing.T, table string) {
 	head, rest, ok := strings.Cut(string(p), begin)
 	_, tail, ok2 := strings.Cut(rest, end)
 	if !ok || !ok2 {
-		t.Fatal("the page has no place for the table")
+		t.Fatal("the page has no place for the result")
 	}
-	if err := os.WriteFile(page, []byte(head+begin+table+end+tail), 0o644); err != nil {
+	if err := os.WriteFile(page, []byte(head+begin+result+end+tail), 0o644); err != nil {
 		t.Fatal(err)
 	}
 }
