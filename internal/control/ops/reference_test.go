@@ -22,8 +22,8 @@ func TestRoutesReference(t *testing.T) {
 <!-- Generated from internal/control/ops by 'make docs'. -->
 
 All paths are below ` + "`/api/v1`" + `. [The admin API](../operate/admin-api.md) explains tokens, errors, paging and jobs, and
-[openapi.json](openapi.json) has every field. A role is needed in the namespace that the request concerns, unless it says
-"of the hub". Lists also take ` + "`limit` and `after`" + `. The last column is the method of the Go client, ` + "`fabric/api`" + `.
+[openapi.json](openapi.json) has every field and status. Its ` + "`operationId`" + ` is the method of the Go client, ` + "`fabric/api`" + `.
+A role is needed in the namespace that the request concerns, unless it says "of the hub". Lists also take ` + "`limit` and `after`" + `.
 `)
 	tables, order := map[string]string{}, []string{}
 	for _, r := range Routes() {
@@ -37,11 +37,10 @@ All paths are below ` + "`/api/v1`" + `. [The admin API](../operate/admin-api.md
 			}
 		}
 		request := strings.TrimSuffix(r.Method+" "+r.Path+"?"+strings.Join(query, "&"), "?")
-		status := strings.ReplaceAll(strings.Trim(fmt.Sprint(r.Status), "[]"), " ", ", ")
-		tables[r.Tag()] += fmt.Sprintf("| `%s` | %s | %s | %s | `%s` |\n", request, r.Summary, r.Needs(), status, r.ID)
+		tables[r.Tag()] += fmt.Sprintf("| `%s` | %s | %s |\n", request, r.Summary, r.Needs())
 	}
 	for _, tag := range order {
-		fmt.Fprintf(&page, "\n## %s\n\n| Request | Purpose | Needs | Status | Go |\n|---|---|---|---|---|\n%s", strings.ToUpper(tag[:1])+tag[1:], tables[tag])
+		fmt.Fprintf(&page, "\n## %s\n\n| Request | Purpose | Needs |\n|---|---|---|\n%s", strings.ToUpper(tag[:1])+tag[1:], tables[tag])
 	}
 	golden.Generated(t, "../../../docs/reference/api.md", page.String())
 }
