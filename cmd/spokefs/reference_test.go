@@ -34,7 +34,7 @@ var markdown = strings.NewReplacer("|", `\|`, "<", `\<`, "*", `\*`)
 const cliIntro = `# Command reference
 
 ` + "`spokefs COMMAND --help`" + ` and the man pages add a longer description of each command. Sizes and durations are written as in
-the [config file](config.md#values).
+the [config file](config.md#values). A command's arguments are listed in their order, and optional ones are in brackets.
 The exit status is 0 on success, 80 for an invalid command line, and 1 for any other error.
 
 Commands marked *admin* talk to a running node. ` + "`--socket PATH` or `SPOKEFS_SOCKET`" + ` selects it by its admin socket or its data
@@ -183,11 +183,13 @@ func describeCommand(t *testing.T, cmd *kong.Node, described *describedFlags) st
 		if v.HasDefault && v.Default != "" {
 			help += " Default: `" + v.Default + "`."
 		}
+		if v.Flag != nil && v.Required {
+			help += " Required."
+		}
 		return fmt.Sprintf("- `%s`: %s\n", summary, help)
 	}
-	usage, kind, list := "spokefs "+name, "", ""
+	kind, list := "", ""
 	for _, arg := range cmd.Positional {
-		usage += " " + arg.Summary()
 		list += item(arg.Summary(), arg)
 	}
 	var flags []flagItem
@@ -199,20 +201,13 @@ func describeCommand(t *testing.T, cmd *kong.Node, described *describedFlags) st
 			if !f.IsBool() {
 				summary += " " + cmp.Or(f.PlaceHolder, "VALUE")
 			}
-			if f.Required {
-				usage += " " + summary
-			}
 			if f.Short != 0 {
 				summary = fmt.Sprintf("-%c, %s", f.Short, summary)
 			}
 			flags = append(flags, flagItem{f.Name, item(summary, f.Value)})
 		}
 	}
-	text := "\n### " + name + "\n\n"
-	if usage != "spokefs "+name {
-		text += "    " + usage + "\n\n"
-	}
-	text += markdown.Replace(cmd.Help) + kind + "\n"
+	text := fmt.Sprintf("\n### %s\n\n%s%s\n", name, markdown.Replace(cmd.Help), kind)
 	if list += described.describe(name, flags); list != "" {
 		text += "\n" + list
 	}
