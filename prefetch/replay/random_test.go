@@ -14,8 +14,8 @@ import (
 
 var firstSeed = flag.Uint64("seed", 0, "the first seed of the fresh random workloads; 0 draws one")
 
-// Nobody can tune the planner for these workloads. Each bound is more than five standard errors from the mean that
-// docs/benchmarks/prefetch-simulator.md gives.
+// Nobody can tune the planner for these workloads. Each bound is more than five standard errors from the mean of the 120
+// seeds from 7001. There G had a mean of 0.37 and a deviation of 0.34, and the logarithm of the relative bytes 0.00 and 0.09.
 func TestFreshRandomWorkloads(t *testing.T) {
 	testenv.Long(t)
 	const count, minG, maxBytes = 40, 0.07, 1.09
