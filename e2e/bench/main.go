@@ -40,7 +40,7 @@ func Main() int {
 		cfg.Paths = strings.Split(list, ",")
 		return nil
 	})
-	flag.Func("tree", "a `directory` with a version of the real data for the step bytes; repeat it for later versions", func(dir string) error {
+	flag.Func("tree", "a `directory` for the step bytes; repeat it for later versions", func(dir string) error {
 		cfg.trees = append(cfg.trees, dir)
 		return nil
 	})

@@ -104,7 +104,8 @@ func (t *transfers) startRsyncServer(ctx context.Context) (string, error) {
 	if err := errors.Join(os.Mkdir(files, 0o755), os.WriteFile(config, []byte(text), 0o600)); err != nil {
 		return "", err
 	}
-	server, err := t.peer(ctx, "rsyncd", nil, addr, "rsync", "--daemon", "--no-detach", "--config", config, "--address", host, "--port", port)
+	server, err := t.peer(ctx, "rsyncd", nil, addr,
+		"rsync", "--daemon", "--no-detach", "--config", config, "--address", host, "--port", port)
 	if err != nil {
 		return "", err
 	}
