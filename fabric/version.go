@@ -36,6 +36,9 @@ const (
 
 	VersionImportMerge = 13 // imports keep migrated content and users' changes, can exclude keys, and can be ended
 
+	VersionBulk      = 13 // content travels on the bulk protocol
+	VersionDataFiles = 13 // journals keep large writes in files of their own
+
 	VersionWriteOrder = 13 // a writer's changes follow the files that it has closed, and other sites learn sizes from the writer
 )
 

@@ -110,9 +110,10 @@ var table = map[string]rule{
 		"prefetch", "prefetch/engine", "storage", "storage/chunk", "fabric/internal/parkname",
 	}},
 	"fabric/wire": {imports: []string{
-		"internal/base/tlsbatch",
+		"internal/base/tlsbatch", "fabric/wire/internal/bulk",
 		"fabric", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/identity", "storage", "proto/...",
 	}},
+	"fabric/wire/internal/bulk": {},
 	"fabric/admin": {imports: []string{
 		"fabric", "prefetch", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/identity", "storage", "proto/...",
 	}},

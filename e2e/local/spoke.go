@@ -87,7 +87,9 @@ type wired struct {
 }
 
 func (r *wired) dial() (err error) {
-	r.client, err = r.dialer()
+	if r.client, err = r.dialer(); err == nil {
+		r.client.SetClusterVersion(fabric.Spoken().Max)
+	}
 	return err
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/base/stack"
 	"github.com/spokefs/spokefs/internal/traffic/directread"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/crypt"
@@ -71,6 +72,7 @@ func (b *hubBucket) signAll(ctx context.Context, ranges []directread.Range) erro
 	signers.SetLimit(concurrentSigners)
 	for _, ofPack := range byPack {
 		signers.Go(func() error {
+			stack.GrowForBucket()
 			for _, r := range ofPack {
 				if err := b.sign(ctx, r); errors.Is(err, storage.ErrNotExist) || errors.Is(err, storage.ErrCorrupt) {
 					return nil

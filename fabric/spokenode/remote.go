@@ -158,7 +158,7 @@ func OpenRemoteContext(ctx context.Context, cfg config.Spoke, deps Deps) (*Remot
 	deps.OwnHub = id.Pin
 	wc := wireConfig(cfg, r.link.watchDials(dial))
 	r.direct = directread.NewReader(directread.Deps{Dial: dial, Limiter: r.limiter, Decrypt: crypt.NewReader, Log: log})
-	wc.Limiter, wc.Direct = r.limiter, r.direct
+	wc.Limiter, wc.Direct, wc.CPUFull = r.limiter, r.direct, deps.CPUFull
 	if r.hubs, err = loadHubAddresses(dir, cfg.Hubs()); err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
 	"github.com/spokefs/spokefs/internal/traffic/slicing"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
@@ -132,6 +133,7 @@ func (b blobs) readStream(
 	if err != nil {
 		return err, false
 	}
+	handover := bufpool.HandoverOf(ctx)
 	var f inFrame
 	defer f.free()
 	for {
@@ -161,7 +163,8 @@ func (b blobs) readStream(
 		} else {
 			b.s.c.count.countBlobIn(blob)
 		}
-		if !yield(blob, err) {
+		buf := f.buf
+		if f.buf = nil; !handover.Offer(buf, func() bool { return yield(blob, err) }) {
 			return nil, true
 		}
 	}
@@ -175,7 +178,7 @@ func (b blobs) shouldRetry(ctx context.Context, at *destination, l *lane, tries 
 	if tries > b.s.c.cfg.Retries || !moved && !broken {
 		return false, err
 	}
-	return moved || b.s.c.ready(ctx, l.conn), err
+	return moved || awaitReady(ctx, l.conn, b.s.c.cfg.Patience), err
 }
 
 func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) error {
@@ -275,7 +278,7 @@ func (b blobs) Missing(ctx context.Context, refs, dst []storage.Ref) ([]storage.
 	if len(refs) == 0 {
 		return dst, ctx.Err()
 	}
-	chunks := pb.NewChunksClient(route{b.s.c, b.s.ns, content})
+	chunks := pb.NewChunksClient(route{b.s.c, b.s.ns, calls})
 	r, err := chunks.Missing(b.s.with(ctx), &pb.MissingRequest{Refs: putRefs(refs)})
 	if err != nil {
 		err, _ = fromBlobs(ctx, err)

@@ -155,7 +155,7 @@ func TestSessionsOutliveServers(t *testing.T) {
 	}
 	serve(t, Config{}, hub, addr)
 	for _, cc := range w.client.nodes[0].conns {
-		if !w.client.ready(t.Context(), cc) {
+		if !awaitReady(t.Context(), grpcConn{cc}, w.client.cfg.Patience) {
 			t.Fatal("no connection")
 		}
 	}

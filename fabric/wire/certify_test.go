@@ -43,7 +43,7 @@ func TestCertificateExpiresUnderAConnection(t *testing.T) {
 	}
 	id.Store(next)
 	for conn.Release(t.Context(), nil) != nil {
-		w.client.ready(t.Context(), w.client.nodes[0].conns[calls])
+		awaitReady(t.Context(), grpcConn{w.client.nodes[0].conns[calls]}, w.client.cfg.Patience)
 	}
 }
 

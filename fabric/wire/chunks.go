@@ -22,7 +22,7 @@ type chunksServer struct {
 }
 
 func (c chunksServer) Fetch(r *pb.FetchRequest, stream pb.Chunks_FetchServer) error {
-	stack.Grow()
+	stack.GrowForBucket()
 	class, err := getClass(r.Class)
 	if err != nil {
 		return err

@@ -13,13 +13,13 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
-	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/experimental"
 	"google.golang.org/grpc/keepalive"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/internal/traffic/directread"
 	"github.com/spokefs/spokefs/internal/traffic/slicing"
 	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
@@ -76,7 +76,7 @@ type Stats struct {
 	RawOut         int64
 	StoredOut      int64
 
-	MessagesIn, MessagesOut int64 // bytes of all gRPC messages as transferred, blobs included
+	MessagesIn, MessagesOut int64 // bytes of all messages as transferred, blobs included
 	ShrunkIn, ShrunkOut     int64 // bytes by which compression shrank the messages other than blobs
 	NotSent                 int64 // raw bytes of blobs that the hub turned out to have
 }
@@ -143,16 +143,13 @@ func (c *Client) SetHubs(addrs []string) error {
 // dial creates a hubNode and its usual connections, which are opened when they are first used.
 func (c *Client) dial(addr string) (*hubNode, error) {
 	n := &hubNode{addr: addr, ours: c.cfg.Speaks}
-	for range content + c.cfg.ContentConns {
+	for i := range n.conns {
 		cc, err := c.newConn(addr, 0) // never idle
 		if err != nil {
 			n.close()
 			return nil, err
 		}
-		n.conns = append(n.conns, cc)
-	}
-	for _, cc := range n.conns[content:] {
-		n.lanes = append(n.lanes, newLane(cc))
+		n.conns[i] = cc
 	}
 	return n, nil
 }
@@ -163,15 +160,18 @@ func (n *hubNode) close() error {
 	n.closed = true
 	var errs []error
 	for _, cc := range n.conns {
-		errs = append(errs, cc.Close())
-	}
-	for _, l := range n.lanes {
-		if !slices.Contains(n.conns, l.conn) {
-			errs = append(errs, l.conn.Close())
+		if cc != nil {
+			errs = append(errs, cc.Close())
 		}
+	}
+	for _, l := range n.allLanesLocked() {
+		errs = append(errs, l.conn.Close())
 	}
 	return errors.Join(errs...)
 }
+
+// firstBackoff is the pause after a first failed attempt to connect.
+const firstBackoff = 50 * time.Millisecond
 
 // connectTime limits one attempt to connect, including its TLS handshake.
 const connectTime = 5 * time.Second
@@ -187,8 +187,8 @@ func (c *Client) newConn(addr string, idle time.Duration) (*grpc.ClientConn, err
 		grpc.WithMaxHeaderListSize(maxHeader),
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: c.cfg.Keepalive, Timeout: c.cfg.Keepalive, PermitWithoutStream: true}),
 		grpc.WithConnectParams(grpc.ConnectParams{MinConnectTimeout: connectTime,
-			Backoff: backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: c.cfg.MaxBackoff}}),
-		experimental.WithBufferPool(&frameBuffers), grpc.WithIdleTimeout(idle), grpc.WithDisableServiceConfig(), grpc.WithNoProxy(),
+			Backoff: backoff.Config{BaseDelay: firstBackoff, Multiplier: 1.6, Jitter: 0.2, MaxDelay: c.cfg.MaxBackoff}}),
+		experimental.WithBufferPool(&bufpool.Shared), grpc.WithIdleTimeout(idle), grpc.WithDisableServiceConfig(), grpc.WithNoProxy(),
 	)
 }
 
@@ -293,25 +293,4 @@ func (c *Client) Resume(ctx context.Context, ns string, t namespace.Ticket) (*Co
 		return nil, fromStatus(ctx, "resume", err)
 	}
 	return conn, nil
-}
-
-// ready waits up to Config.Patience for a connection to come back.
-func (c *Client) ready(ctx context.Context, cc *grpc.ClientConn) bool {
-	return awaitReady(ctx, cc, c.cfg.Patience)
-}
-
-// awaitReady connects, and reports whether that has succeeded in time.
-func awaitReady(ctx context.Context, cc *grpc.ClientConn, limit time.Duration) bool {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	for {
-		state := cc.GetState()
-		if state == connectivity.Ready {
-			return true
-		}
-		cc.Connect()
-		if !cc.WaitForStateChange(ctx, state) {
-			return false
-		}
-	}
 }

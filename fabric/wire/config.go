@@ -76,7 +76,7 @@ type Config struct {
 	Direct *directread.Reader
 	// Meter, if set, counts, times and traces the calls that a server answers.
 	Meter *observe.Meter
-	// CPUFull, if set, is as in host.Host. A server tells its clients.
+	// CPUFull, if set, is as in host.Host. A server tells its clients, and a client then compresses less.
 	CPUFull func() bool
 }
 

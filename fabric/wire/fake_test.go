@@ -271,6 +271,7 @@ func (w *world) dial(t testing.TB, cfg Config, id *identity.Identity) *Client {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
+	c.SetClusterVersion(fabric.VersionBulk)
 	return c
 }
 

@@ -15,8 +15,8 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// chunkCodec is the content subtype of transfers: frames of blobs as they are, other messages as
-// protobuf. A blob is copied once at each end: protobuf would copy it twice where it arrives.
+// chunkCodec is the content subtype of transfers on gRPC: frames of blobs as they are, other messages as
+// protobuf. The bulk protocol has the same messages.
 //
 //	Frame     kind, form, error, 0: a byte each; ref: 36; the rest: data
 //	PutFrame  class, 0, 0, 0: a byte each; count: 4, little endian; Frame
@@ -38,80 +38,86 @@ func (frames) Name() string { return chunkCodec }
 // errBadFrame says that a message is no frame.
 var errBadFrame = errors.New("malformed blob frame")
 
-// Marshal implements encoding.CodecV2.
-func (c frames) Marshal(v any) (mem.BufferSlice, error) {
-	switch v := v.(type) {
-	case *pb.Frame:
-		return frameOf(nil, v)
-	case *pb.PutFrame:
-		if v.Class > 255 {
-			return nil, errBadFrame
+// splitFrame returns the encoding of a frame in two parts, so that its data need not be copied.
+func splitFrame(m any) (head, data []byte, isFrame bool, _ error) {
+	f, isFrame := m.(*pb.Frame)
+	head = make([]byte, 0, putHead+frameHead)
+	if put, ok := m.(*pb.PutFrame); ok {
+		if put.Class > 255 {
+			return nil, nil, true, errBadFrame
 		}
-		head := binary.LittleEndian.AppendUint32([]byte{byte(v.Class), 0, 0, 0}, v.Count)
-		return frameOf(head, v.GetBlob())
+		head = binary.LittleEndian.AppendUint32(append(head, byte(put.Class), 0, 0, 0), put.Count)
+		f, isFrame = put.GetBlob(), true
 	}
-	return c.CodecV2.Marshal(v)
-}
-
-// frameOf copies f, after a prefix, into a pooled buffer. The caller may reuse f's data when the call returns, which is
-// before it is sent.
-func frameOf(before []byte, f *pb.Frame) (mem.BufferSlice, error) {
+	if !isFrame {
+		return nil, nil, false, nil
+	}
 	if len(f.GetRef()) != storage.RefLen || f.Kind > 255 || f.Form > 255 || f.Error > 255 {
-		return nil, errBadFrame
+		return nil, nil, true, errBadFrame
 	}
-	pool := &frameBuffers
-	buf := pool.Get(len(before) + frameHead + len(f.Data))
-	p := append((*buf)[:0], before...)
-	p = append(p, byte(f.Kind), byte(f.Form), byte(f.Error), 0)
-	p = append(p, f.Ref...)
-	*buf = append(p, f.Data...)
-	return mem.BufferSlice{mem.NewBuffer(buf, pool)}, nil
+	head = append(head, byte(f.Kind), byte(f.Form), byte(f.Error), 0)
+	return append(head, f.Ref...), f.Data, true, nil
 }
 
-// frameBuffers is a mem.BufferPool whose buffers are not cleared: its users overwrite every byte that they pass on.
-// gRPC's own pool clears 1 MiB for any frame above 32 KiB.
-var frameBuffers bufpool.Pool
+// Marshal implements encoding.CodecV2. It copies a frame, because the caller may reuse its data before gRPC has sent it.
+func (c frames) Marshal(v any) (mem.BufferSlice, error) {
+	head, data, isFrame, err := splitFrame(v)
+	if !isFrame {
+		return c.CodecV2.Marshal(v)
+	}
+	if err != nil {
+		return nil, err
+	}
+	buf := bufpool.Get(len(head) + len(data))
+	*buf = append(append((*buf)[:0], head...), data...)
+	return mem.BufferSlice{mem.NewBuffer(buf, &bufpool.Shared)}, nil
+}
 
 // Unmarshal implements encoding.CodecV2.
 func (c frames) Unmarshal(data mem.BufferSlice, v any) error {
-	switch v := v.(type) {
-	case *inFrame:
-		return readFrame(v.fill(data), &v.Frame)
-	case *inPutFrame:
-		p := v.fill(data)
-		if len(p) < putHead || p[1]|p[2]|p[3] != 0 {
-			return errBadFrame
-		}
-		v.class, v.count = uint32(p[0]), binary.LittleEndian.Uint32(p[4:])
-		return readFrame(p[putHead:], &v.Frame)
+	f, ok := v.(receivedFrame)
+	if !ok {
+		return c.CodecV2.Unmarshal(data, v)
 	}
-	return c.CodecV2.Unmarshal(data, v)
+	buf := bufpool.Get(data.Len())
+	data.CopyTo(*buf)
+	return f.take(buf)
 }
 
-// inFrame is a Frame that was received into a pooled buffer.
+// receivedFrame is a frame that points into the pooled buffer in which it has arrived.
+type receivedFrame interface{ take(buf *[]byte) error }
+
+// inFrame is a Frame that was received.
 type inFrame struct {
 	pb.Frame
 	buf *[]byte
 }
 
-// inPutFrame is a PutFrame that was received likewise.
+func (f *inFrame) take(buf *[]byte) error {
+	f.buf = buf
+	return readFrame(*buf, &f.Frame)
+}
+
+// free ends the use of the frame's data.
+func (f *inFrame) free() {
+	bufpool.Put(f.buf)
+	f.buf = nil
+}
+
+// inPutFrame is a PutFrame that was received.
 type inPutFrame struct {
 	inFrame
 	class, count uint32
 }
 
-func (f *inFrame) fill(data mem.BufferSlice) []byte {
-	f.buf = frameBuffers.Get(data.Len())
-	data.CopyTo(*f.buf)
-	return *f.buf
-}
-
-// free ends the use of the frame's data.
-func (f *inFrame) free() {
-	if f.buf != nil {
-		frameBuffers.Put(f.buf)
-		f.buf = nil
+func (f *inPutFrame) take(buf *[]byte) error {
+	f.buf = buf
+	p := *buf
+	if len(p) < putHead || p[1]|p[2]|p[3] != 0 {
+		return errBadFrame
 	}
+	f.class, f.count = uint32(p[0]), binary.LittleEndian.Uint32(p[4:])
+	return readFrame(p[putHead:], &f.Frame)
 }
 
 // readFrame decodes a frame, which then points into p.

@@ -11,36 +11,104 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
 
+	"github.com/spokefs/spokefs/fabric"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
 )
 
-// lane is a connection for content.
+// contentConn is a connection for content, which is opened on demand.
+type contentConn interface {
+	grpc.ClientConnInterface
+	GetState() connectivity.State
+	Connect()
+	ResetConnectBackoff()
+	Close() error
+	// await connects, and reports whether that has succeeded before ctx ends.
+	await(ctx context.Context) bool
+}
+
+// grpcConn is the contentConn of hubs below cluster version 13.
+type grpcConn struct{ *grpc.ClientConn }
+
+func (c grpcConn) await(ctx context.Context) bool {
+	for state := c.GetState(); state != connectivity.Ready; state = c.GetState() {
+		if c.Connect(); !c.WaitForStateChange(ctx, state) {
+			return false
+		}
+	}
+	return true
+}
+
+func awaitReady(ctx context.Context, conn contentConn, limit time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	return conn.await(ctx)
+}
+
+// The transports of content.
+const (
+	overGRPC = iota
+	overBulk
+	transports
+)
+
+func (c *Client) transport() int {
+	if c.version.Load() >= fabric.VersionBulk {
+		return overBulk
+	}
+	return overGRPC
+}
+
+// lane is a connection for content, and its load.
 type lane struct {
-	conn   *grpc.ClientConn
+	conn   contentConn
 	chunks pb.ChunksClient
 	busy   atomic.Int64 // transfers in progress
 	bulk   atomic.Int64 // bytes of those that are prefetches or large uploads
 }
 
-func newLane(cc *grpc.ClientConn) *lane { return &lane{conn: cc, chunks: pb.NewChunksClient(cc)} }
-
 // spareIdle is after how long an unused connection beyond Config.ContentConns is closed.
 const spareIdle = time.Minute
 
-// lanesOf returns up to want lanes of a hub node. It creates those beyond the usual ones when they are first wanted, so
-// that a high limit costs nothing on a slow link.
+// lanesOf returns the first lanes of a hub node. It creates them when they are first wanted, so that a high limit costs
+// nothing on a slow link.
 func (c *Client) lanesOf(n *hubNode, want int) []*lane {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for len(n.lanes) < want && !n.closed {
-		cc, err := c.newConn(n.addr, spareIdle)
-		if err != nil { // the usual lanes were created with the same options, and can carry the transfer
-			break
+	transport := c.transport()
+	lanes := &n.lanes[transport]
+	for len(*lanes) < want {
+		var idle time.Duration
+		if len(*lanes) >= c.cfg.ContentConns {
+			idle = spareIdle
 		}
-		n.lanes = append(n.lanes, newLane(cc))
+		var conn contentConn
+		if transport == overBulk {
+			conn = c.newBulkConn(n.addr, idle)
+		} else {
+			cc, _ := c.newConn(n.addr, idle) // the same address has worked for n.conns
+			conn = grpcConn{cc}
+		}
+		if n.closed {
+			conn.Close()
+		}
+		*lanes = append(*lanes, &lane{conn: conn, chunks: pb.NewChunksClient(conn)})
 	}
-	return n.lanes[:min(want, len(n.lanes))]
+	return (*lanes)[:want]
+}
+
+func (n *hubNode) allLanesLocked() []*lane { return slices.Concat(n.lanes[:]...) }
+
+// resetBackoff lets all connections to a node be tried again at once.
+func (n *hubNode) resetBackoff() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, cc := range n.conns {
+		cc.ResetConnectBackoff()
+	}
+	for _, l := range n.allLanesLocked() {
+		l.conn.ResetConnectBackoff()
+	}
 }
 
 // takeLane picks the least busy lane of a hub node for a transfer, which must release it. bulk is the size of a bulk

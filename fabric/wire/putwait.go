@@ -16,7 +16,7 @@ import (
 
 // This file is the client's side of admission.go.
 
-// SetClusterVersion tells the client the hub's cluster version, which decides what its uploads may rely on.
+// SetClusterVersion tells the client the hub's cluster version, which decides what its transfers may rely on.
 func (c *Client) SetClusterVersion(version uint32) { c.version.Store(version) }
 
 func (c *Client) queuesUploads() bool { return c.version.Load() >= fabric.VersionUploadQueue }

@@ -28,7 +28,7 @@ func (e *Elsewhere) Unwrap() error { return fabric.Unavailable }
 // hubNode is one node of the hub.
 type hubNode struct {
 	addr     string
-	conns    []*grpc.ClientConn // for control, for other calls, and one for each of the usual lanes
+	conns    [2]*grpc.ClientConn // for control, and for other calls
 	ours     fabric.Versions
 	greeted  atomic.Bool // it supports our version
 	greeting sync.Once   // see greetEarly
@@ -36,16 +36,15 @@ type hubNode struct {
 	crowding crowding
 	follower follower
 
-	mu     sync.Mutex // guards the fields below
-	lanes  []*lane    // the usual ones, and then those that the link has called for
+	mu     sync.Mutex          // guards the fields below
+	lanes  [transports][]*lane // the usual ones, and then those that the link has called for
 	closed bool
 }
 
-// The connections of a hubNode; from content on there is one per lane.
+// The connections of a hubNode, beside its lanes.
 const (
 	control = iota
 	calls
-	content
 )
 
 // negotiate negotiates the version once. It returns gRPC errors.

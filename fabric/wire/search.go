@@ -55,9 +55,7 @@ func (s *Conn) followIfLeader(n *hubNode) {
 	if _, err := pb.NewFabricClient(n.conns[control]).Renew(ctx, &pb.RenewRequest{}); err != nil {
 		return
 	}
-	for _, cc := range n.conns { // the node may have restarted, and a call on a connection that is still down would leave it again
-		cc.ResetConnectBackoff()
-	}
+	n.resetBackoff() // the node may have restarted, and a call on a connection that is still down would leave it again
 	s.c.mu.Lock()
 	defer s.c.mu.Unlock()
 	if s.c.spots[s.ns].node != n {

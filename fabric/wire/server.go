@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"iter"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -24,6 +25,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/fabric/wire/internal/bulk"
+	"github.com/spokefs/spokefs/internal/base/bufpool"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -76,10 +79,12 @@ type Deps interface {
 
 // Server is the hub's end.
 type Server struct {
-	cfg  Config
-	deps Deps
-	grpc *grpc.Server
-	now  func() time.Time // the clock by which certificates expire
+	cfg     Config
+	deps    Deps
+	grpc    *grpc.Server
+	meter   serverMeter
+	serving context.Context  // ends when Serve returns
+	now     func() time.Time // the clock by which certificates expire
 
 	mu    sync.Mutex // guards known and followed
 	known map[sessionKey]*cachedSession
@@ -118,13 +123,15 @@ func NewServer(cfg Config, tlsConfig *tls.Config, deps Deps) (*Server, error) {
 	if s.now == nil {
 		s.now = time.Now
 	}
-	meter := newServerMeter(s)
+	s.meter = newServerMeter(s)
+	tlsConfig = tlsConfig.Clone()
+	tlsConfig.NextProtos = append(slices.Clip(tlsConfig.NextProtos), bulk.Protocol) // gRPC adds its own
 	s.grpc = grpc.NewServer(
-		grpc.Creds(newAnonLimiter(newBatchingTLS(tlsConfig, cfg.Buffer), cfg.MaxStrangers)),
-		grpc.ChainUnaryInterceptor(meter.unary, s.unary), grpc.ChainStreamInterceptor(meter.stream, s.stream),
+		grpc.Creds(newAnonLimiter(bulkAcceptor{newBatchingTLS(tlsConfig, cfg.Buffer), s}, cfg.MaxStrangers)),
+		grpc.ChainUnaryInterceptor(s.meter.unary, s.unary), grpc.ChainStreamInterceptor(s.meter.stream, s.stream),
 		grpc.StaticStreamWindowSize(cfg.Window), grpc.StaticConnWindowSize(cfg.Window),
 		grpc.ReadBufferSize(0), grpc.WriteBufferSize(cfg.Buffer),
-		experimental.BufferPool(&frameBuffers), grpc.MaxRecvMsgSize(maxMessage), grpc.MaxSendMsgSize(maxMessage),
+		experimental.BufferPool(&bufpool.Shared), grpc.MaxRecvMsgSize(maxMessage), grpc.MaxSendMsgSize(maxMessage),
 		grpc.MaxHeaderListSize(maxHeader), grpc.MaxConcurrentStreams(maxStreams),
 		grpc.ConnectionTimeout(cfg.Handshake),
 		grpc.NumStreamWorkers(maxStreams/2), // they keep their grown stacks; further calls get goroutines
@@ -149,6 +156,9 @@ func NewServer(cfg Config, tlsConfig *tls.Config, deps Deps) (*Server, error) {
 
 // Serve answers calls until ctx ends, and then ends those in progress and returns nil. Call it only once.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
+	serving, end := context.WithCancel(context.Background())
+	defer end()
+	s.serving = serving
 	stop := context.AfterFunc(ctx, s.grpc.Stop)
 	defer stop()
 	defer s.grpc.Stop() // the listener may fail first
@@ -288,6 +298,8 @@ func (s *Server) admit(ctx context.Context, method string) (context.Context, err
 	return context.WithValue(ctx, callerKey{}, c), nil
 }
 
+var errNoCertificate = errors.New("no certificate")
+
 // peerOf returns the calling spoke node, after checking that its certificate is still valid.
 func (s *Server) peerOf(ctx context.Context) (identity.Peer, error) {
 	denied := func(err error) (identity.Peer, error) {
@@ -299,7 +311,7 @@ func (s *Server) peerOf(ctx context.Context) (identity.Peer, error) {
 	}
 	info, ok := p.AuthInfo.(certified)
 	if !ok {
-		return denied(errors.New("no certificate"))
+		return denied(errNoCertificate)
 	}
 	who, err := identity.PeerOf(info.State)
 	if err != nil {

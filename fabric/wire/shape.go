@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/bufpool"
 )
 
 // Shape makes a link as slow as a distant one, for trials on one machine. The zero value changes nothing.
@@ -159,7 +160,7 @@ func (l *line) pump(to, from net.Conn) {
 	go func() {
 		defer close(queue)
 		for {
-			buf := frameBuffers.Get(l.shape.piece())
+			buf := bufpool.Get(l.shape.piece())
 			n, err := from.Read(*buf)
 			if n > 0 {
 				taken := l.take(n)
@@ -184,7 +185,7 @@ func (l *line) pump(to, from net.Conn) {
 			if _, err := to.Write((*p.buf)[:p.n]); err != nil {
 				return
 			}
-			frameBuffers.Put(p.buf)
+			bufpool.Put(p.buf)
 		}
 	}()
 }

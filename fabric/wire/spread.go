@@ -56,28 +56,32 @@ func (s *Conn) contentNode(mayUseFollower bool) *destination {
 		if at == nil {
 			continue
 		}
-		switch n.connect() {
+		switch s.c.connectNode(n) {
 		case connectivity.Ready:
 			return at
-		case connectivity.Idle, connectivity.Connecting:
+		case connectivity.Connecting:
 			return leader
 		}
 	}
 	return leader
 }
 
-// connect begins to connect a node's usual connections other than that for control. It returns Ready if all are, and
-// otherwise the state of one that is not.
-func (n *hubNode) connect() connectivity.State {
+// connectNode begins to connect a node's usual connections other than that for control. It returns Ready if all are, and
+// otherwise Connecting or the state of one that has failed.
+func (c *Client) connectNode(n *hubNode) connectivity.State {
 	n.greeting.Do(func() { go n.greetEarly() })
-	all := connectivity.Ready
-	for _, cc := range n.conns[calls:] {
-		if state := cc.GetState(); state != connectivity.Ready {
-			cc.Connect()
-			all = max(state, connectivity.Connecting)
+	conns := []contentConn{grpcConn{n.conns[calls]}}
+	for _, l := range c.lanesOf(n, c.cfg.ContentConns) {
+		conns = append(conns, l.conn)
+	}
+	worst := connectivity.Idle
+	for _, conn := range conns {
+		if state := conn.GetState(); state != connectivity.Ready {
+			conn.Connect()
+			worst = max(worst, state, connectivity.Connecting)
 		}
 	}
-	return all
+	return cmp.Or(worst, connectivity.Ready)
 }
 
 // greetEarly spares the first transfer a round trip. If it fails, that transfer negotiates by itself.

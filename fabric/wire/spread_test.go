@@ -166,7 +166,7 @@ func TestTheLeaderStandsInForAFollower(t *testing.T) {
 		node := w.conn.contentNode(true).node
 		w.frozen.Store(true)
 		w.transfer(t, 0, 0)
-		if state := node.conns[content].GetState().String(); state != "READY" {
+		if state := node.lanes[w.conn.c.transport()][0].conn.GetState().String(); state != "READY" {
 			t.Errorf("the fetch waited until its connection was %s", state)
 		}
 	})

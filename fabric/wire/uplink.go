@@ -7,6 +7,7 @@ type uplinkUse struct {
 	bytes   float64       // that have been sent
 	sending time.Duration // during which a Put was being sent
 	crowded time.Duration // the part of that during which another waited for a connection
+	fastest float64       // the rate of the fastest Put, in bytes per second
 }
 
 const (
@@ -14,6 +15,10 @@ const (
 	uplinkMemory = 128 << 20
 	// slowUplink is the rate below which one core compresses faster than the link sends, in bytes per second.
 	slowUplink = 125e6
+	// nearHub is the round-trip time below which an unused link counts as fast.
+	nearHub = 2 * time.Millisecond
+	// timedPut is the size from which a Put's rate says something. Socket buffers take its first megabytes at once.
+	timedPut = 12 << 20
 )
 
 // elapse counts time in which nothing has changed.
@@ -27,24 +32,38 @@ func (u *uplinkUse) elapse(d time.Duration, sending, crowded bool) {
 }
 
 // count counts a Put that has been sent.
-func (u *uplinkUse) count(bytes int) {
+func (u *uplinkUse) count(bytes int, took time.Duration) {
 	if u.bytes += float64(bytes); u.bytes > uplinkMemory {
-		u.bytes, u.sending, u.crowded = u.bytes/2, u.sending/2, u.crowded/2
+		u.bytes, u.sending, u.crowded, u.fastest = u.bytes/2, u.sending/2, u.crowded/2, u.fastest*3/4
+	}
+	if bytes >= timedPut && took > 0 {
+		u.fastest = max(u.fastest, float64(bytes)/took.Seconds())
 	}
 }
 
-// isLimit reports whether uploads would end sooner if they had fewer bytes: the link is slow, or Puts mostly queue for
-// it. A link that has not been used counts as slow, because wasted bytes cost more than wasted CPU time.
-func (u uplinkUse) isLimit() bool {
+// isLimit reports whether uploads would end sooner if they had fewer bytes: the link is slow, or Puts mostly queue for it.
+//
+// A full CPU has the same signs, and compressing would make them worse. So then the link counts only if no Put has been fast.
+// An unused link to a far hub counts as slow, because wasted bytes cost more than wasted CPU time.
+func (u uplinkUse) isLimit(rtt time.Duration, cpuFull bool) bool {
+	switch {
+	case u.bytes == 0:
+		return rtt == 0 || rtt >= nearHub
+	case cpuFull && u.fastest > 1.5*slowUplink:
+		return false
+	}
 	return u.bytes <= slowUplink*u.sending.Seconds() || 2*u.crowded > u.sending
 }
 
 // LinkIsLimit reports whether the link or a limit on its rate, rather than this node, has recently held up uploads.
 func (b blobs) LinkIsLimit() bool {
-	g := b.s.c.putGatesOf(b.s.ns).large
+	c := b.s.c
+	rtt, _, _ := c.link()
+	cpuFull := c.cfg.CPUFull != nil && c.cfg.CPUFull()
+	g := c.putGatesOf(b.s.ns).large
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.use.isLimit()
+	return g.use.isLimit(rtt, cpuFull)
 }
 
 // UploadWindow returns how many bytes an uploader should have on their way, in Puts of the given size: those that may be

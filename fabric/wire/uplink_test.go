@@ -11,18 +11,20 @@ func TestWhenTheLinkIsTheLimit(t *testing.T) {
 	const batch, ms = 16 << 20, time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
 		g := &uploadGate{conns: func() int { return 1 }}
-		if !g.use.isLimit() {
-			t.Error("a link that has not been used is not the limit")
+		if !g.use.isLimit(30*ms, false) || g.use.isLimit(ms/4, false) {
+			t.Error("want an unused link to be the limit only if the hub is far")
 		}
 		for _, c := range []struct { // one after another, so that each has to outweigh the last
 			name              string
 			seal, send, store time.Duration // of each batch
-			want              bool
+			cpuFull, want     bool
 		}{
-			{"slow CPU", 200 * ms, 20 * ms, 20 * ms, false},
-			{"slow link and slower writer", 2000 * ms, 500 * ms, 20 * ms, true},
-			{"slow bucket", 50 * ms, 20 * ms, 2000 * ms, false},
-			{"fast link and faster CPU", 5 * ms, 20 * ms, 20 * ms, true},
+			{"slow CPU", 200 * ms, 20 * ms, 20 * ms, false, false},
+			{"slow link and slower writer", 2000 * ms, 500 * ms, 20 * ms, false, true},
+			{"slow bucket", 50 * ms, 20 * ms, 2000 * ms, false, false},
+			{"fast link and faster CPU", 5 * ms, 20 * ms, 20 * ms, false, true},
+			{"fast link and a full CPU", 5 * ms, 20 * ms, 20 * ms, true, false},
+			{"slow link and a full CPU", 5 * ms, 500 * ms, 20 * ms, true, true},
 		} {
 			var puts sync.WaitGroup
 			for range 32 {
@@ -35,7 +37,7 @@ func TestWhenTheLinkIsTheLimit(t *testing.T) {
 					leave()
 				})
 			}
-			if puts.Wait(); g.use.isLimit() != c.want {
+			if puts.Wait(); g.use.isLimit(30*ms, c.cpuFull) != c.want {
 				t.Errorf("%s: the link is the limit: %v, after %+v", c.name, !c.want, g.use)
 			}
 		}

@@ -52,10 +52,11 @@ const smallPut = 1 << 20
 func (g *uploadGate) enter(ctx context.Context, size int) (sent, leave func(), err error) {
 	p := &waitingPut{upload: ctx.Done(), turn: make(chan struct{})}
 	g.update(func() { g.enqueueLocked(p) })
+	var began time.Time
 	sent = sync.OnceFunc(func() {
 		g.update(func() {
 			g.sending--
-			g.use.count(size)
+			g.use.count(size, time.Since(began))
 		})
 	})
 	leave = func() {
@@ -64,6 +65,7 @@ func (g *uploadGate) enter(ctx context.Context, size int) (sent, leave func(), e
 	}
 	select {
 	case <-p.turn:
+		began = time.Now()
 		return sent, leave, nil
 	case <-ctx.Done():
 	}

@@ -45,9 +45,6 @@ type choice struct {
 
 var _ storage.Bucket = (*Bucket)(nil)
 
-// buffers holds encrypted segments.
-var buffers bufpool.Pool
-
 // New returns a Bucket that encrypts what it stores in next. It makes no request.
 func New(next storage.Bucket, kms KMS) *Bucket {
 	return &Bucket{
@@ -91,10 +88,10 @@ func (b *Bucket) Put(ctx context.Context, key string, body []byte) error {
 	if err != nil {
 		return fmt.Errorf("encrypt %s: %w", key, err)
 	}
-	sealed := buffers.Get(segmentsFor(len(body)) * segmentLen)
+	sealed := bufpool.Get(segmentsFor(len(body)) * segmentLen)
 	taken := b.next.Put(ctx, key, seal((*sealed)[:0], gcm, id, body))
 	if storage.ReleasesBodies(b.next) {
-		buffers.Put(sealed)
+		bufpool.Put(sealed)
 	}
 	if !errors.Is(taken, storage.ErrExist) {
 		return taken
@@ -131,8 +128,8 @@ func (b *Bucket) Get(ctx context.Context, key string, off int64, p []byte) error
 // read fills p, which is not empty and may reach into the padding, and returns the object's size.
 func (b *Bucket) read(ctx context.Context, key string, off int64, p []byte) (size int64, damage error) {
 	first, last := off/payloadLen, (off+int64(len(p))-1)/payloadLen
-	buf := buffers.Get(int(last-first+1) * segmentLen)
-	defer buffers.Put(buf)
+	buf := bufpool.Get(int(last-first+1) * segmentLen)
+	defer bufpool.Put(buf)
 	stored := *buf
 	if err := b.next.Get(ctx, key, first*segmentLen, stored); err != nil {
 		return 0, err

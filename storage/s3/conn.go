@@ -11,8 +11,6 @@ import (
 // ioSize is how many bytes one system call moves to or from a store.
 const ioSize = 256 << 10
 
-var buffers bufpool.Pool
-
 type dialFunc = func(ctx context.Context, network, addr string) (net.Conn, error)
 
 // withLargeWrites makes connections send bodies in pieces of ioSize. Without TLS, net/http bypasses its write buffer for
@@ -31,7 +29,7 @@ type largeWriter struct{ net.Conn }
 
 // ReadFrom implements io.ReaderFrom.
 func (c largeWriter) ReadFrom(r io.Reader) (int64, error) {
-	buf := buffers.Get(ioSize)
-	defer buffers.Put(buf)
+	buf := bufpool.Get(ioSize)
+	defer bufpool.Put(buf)
 	return io.CopyBuffer(struct{ io.Writer }{c.Conn}, r, *buf)
 }

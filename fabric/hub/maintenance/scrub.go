@@ -159,12 +159,10 @@ func (c *Collector) Verify(ctx context.Context, last uint64, onlyBad bool) (v Ve
 	return v, nil
 }
 
-var buffers bufpool.Pool
-
 // scrubPack is verify for a caller that does not need the blobs.
 func (c *Collector) scrubPack(ctx context.Context, p namespace.Pack) (bad bool, err error) {
-	object := buffers.Get(int(p.Size))
-	defer buffers.Put(object)
+	object := bufpool.Get(int(p.Size))
+	defer bufpool.Put(object)
 	_, bad, err = c.verify(ctx, p, namespace.PackWhole, *object)
 	return bad, err
 }

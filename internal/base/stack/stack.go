@@ -18,3 +18,15 @@ func reserve(i int) byte {
 	var frame [20 << 10]byte
 	return frame[i]
 }
+
+// GrowForBucket is Grow for work that makes a request of a bucket. The AWS SDK needs twice the room.
+func GrowForBucket() { reserveMore(-1) }
+
+//go:noinline
+func reserveMore(i int) byte {
+	if i < 0 {
+		return 0
+	}
+	var frame [44 << 10]byte
+	return frame[i]
+}

@@ -3,6 +3,7 @@
 package tlsbatch
 
 import (
+	"io"
 	"net"
 	"sync/atomic"
 
@@ -11,8 +12,6 @@ import (
 
 // maxRecord is the most plain text in one TLS record, in bytes.
 const maxRecord = 16 << 10
-
-var buffers bufpool.Pool
 
 // announcingConn lies above TLS, and tells the connection below how much is about to be written.
 type announcingConn struct {
@@ -35,6 +34,7 @@ type Socket struct {
 	// longer than their plain text. So nothing is held back beyond that call.
 	coming atomic.Int64
 	held   *[]byte
+	sink   io.Writer // see Divert
 
 	buffer  int
 	behind  bool    // the last read got all that it asked for, so more has probably arrived
@@ -50,24 +50,33 @@ func (c *Socket) Start(secured net.Conn, buffer int) net.Conn {
 	return announcingConn{secured, c}
 }
 
+// SocketOf returns the Socket below a connection that Start has returned.
+func SocketOf(c net.Conn) *Socket { return c.(announcingConn).below }
+
+// Divert sends all later records to w, which batches them itself. Nothing may be using the connection during the call.
+func (c *Socket) Divert(w io.Writer) { c.sink = w }
+
 // NetConn serves socket.Below.
 func (c *Socket) NetConn() net.Conn { return c.Conn }
 
 // Write implements net.Conn.
 func (c *Socket) Write(p []byte) (int, error) {
+	if c.sink != nil {
+		return c.sink.Write(p)
+	}
 	coming := int(c.coming.Add(-int64(len(p))))
 	if c.held == nil {
 		if coming <= 0 {
 			return c.Conn.Write(p)
 		}
-		c.held = buffers.Get(coming + 2*len(p))
+		c.held = bufpool.Get(coming + 2*len(p))
 		*c.held = (*c.held)[:0]
 	}
 	if *c.held = append(*c.held, p...); coming > 0 {
 		return len(p), nil
 	}
 	_, err := c.Conn.Write(*c.held)
-	buffers.Put(c.held)
+	bufpool.Put(c.held)
 	if c.held = nil; err != nil {
 		return 0, err
 	}
@@ -82,7 +91,7 @@ func (c *Socket) Read(p []byte) (n int, err error) {
 			c.behind = n == len(p)
 			return n, err
 		}
-		c.in = buffers.Get(c.buffer)
+		c.in = bufpool.Get(c.buffer)
 		n, c.readErr = c.Conn.Read(*c.in)
 		c.unread, c.behind = (*c.in)[:n], n == c.buffer
 	}
@@ -90,7 +99,7 @@ func (c *Socket) Read(p []byte) (n int, err error) {
 	if c.unread = c.unread[n:]; len(c.unread) > 0 {
 		return n, nil
 	}
-	buffers.Put(c.in)
+	bufpool.Put(c.in)
 	c.in, c.unread = nil, nil
 	return n, c.readErr
 }

@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"iter"
 	"os"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/spokefs/spokefs/cache"
+	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -119,7 +119,7 @@ func (p *peer) exchange(ctx context.Context, request []byte, refs []storage.Ref,
 		stop := context.AfterFunc(ctx, c.abort)
 		frames := 0
 		if err = c.send(request); err == nil {
-			frames, err = readReply(c, refs, yield)
+			frames, err = readReply(c, refs, bufpool.HandoverOf(ctx), yield)
 		}
 		if !stop() {
 			return ctx.Err()
@@ -132,9 +132,7 @@ func (p *peer) exchange(ctx context.Context, request []byte, refs []storage.Ref,
 }
 
 // readReply yields the blobs of a reply, and counts its frames.
-func readReply(c *conn, refs []storage.Ref, yield func(storage.Blob, error) bool) (frames int, err error) {
-	buf := buffers.Get().(*[]byte)
-	defer buffers.Put(buf)
+func readReply(c *conn, refs []storage.Ref, handover *bufpool.Handover, yield func(storage.Blob, error) bool) (frames int, err error) {
 	var p [frameHeadLen]byte
 	for seen := make([]bool, len(refs)); ; {
 		if err := c.receive(p[:]); err != nil {
@@ -151,14 +149,15 @@ func readReply(c *conn, refs []storage.Ref, yield func(storage.Blob, error) bool
 			return frames, fmt.Errorf("malformed reply: %w", storage.ErrCorrupt)
 		}
 		b, problem := storage.Blob{Ref: refs[h.index], Kind: h.kind, Form: storage.Raw}, errMissing
+		var buf *[]byte
 		if seen[h.index] = true; h.frame == frameBlob {
-			*buf = slices.Grow((*buf)[:0], h.length)
-			b.Data, problem = (*buf)[:h.length], nil
+			buf = bufpool.Get(h.length)
+			b.Data, problem = *buf, nil
 			if err := c.receive(b.Data); err != nil {
 				return frames, err
 			}
 		}
-		if !yield(b, problem) {
+		if !handover.Offer(buf, func() bool { return yield(b, problem) }) {
 			return frames, errStopped
 		}
 	}

@@ -21,8 +21,9 @@ const (
 	Lifetime = time.Minute
 	// MaxRefs limits the blobs of one request for URLs, so that the reply fits a message even with a URL for each.
 	MaxRefs = 256
-	// maxRange limits the bytes of a range that has several blobs. A large fetch then uses several connections.
-	maxRange = 4 << 20
+	// maxRange limits the bytes of a range that has several blobs. A step of read-ahead fits, and a larger fetch uses
+	// several connections.
+	maxRange = 6 << 20
 )
 
 // ErrCannotSign means that a bucket has no signed URLs, or that its credentials cannot make any.
@@ -82,7 +83,9 @@ type Place struct {
 
 // Group returns the ranges that cover places and no other byte, in the order in which their blobs were asked for. The
 // ranges have no URLs yet.
-func Group(places []Place) (ranges []Range) {
+func Group(places []Place) []Range { return group(places, maxRange) }
+
+func group(places []Place, limit int64) (ranges []Range) {
 	places = slices.SortedFunc(slices.Values(places), func(a, b Place) int {
 		return cmp.Or(cmp.Compare(a.Pack, b.Pack), cmp.Compare(a.Off, b.Off), cmp.Compare(a.Index, b.Index))
 	})
@@ -90,7 +93,7 @@ func Group(places []Place) (ranges []Range) {
 	var end int64 // of the last range
 	for _, p := range places {
 		last := len(ranges) - 1
-		if last < 0 || ranges[last].Pack != p.Pack || p.Off != end || end+int64(p.Len)-ranges[last].Off > maxRange {
+		if last < 0 || ranges[last].Pack != p.Pack || p.Off != end || end+int64(p.Len)-ranges[last].Off > limit {
 			ranges = append(ranges, Range{Pack: p.Pack, Off: p.Off})
 			last++
 		}

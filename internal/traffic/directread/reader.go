@@ -112,16 +112,17 @@ func (r *Reader) Fetch(ctx context.Context, namespace string, c storage.Class, r
 			defer close(f.out)
 			err = f.run(ctx, refs, locate)
 		}()
-		delivered := false
+		delivered, handover := false, bufpool.HandoverOf(ctx)
 		for d := range f.out {
 			if ctx.Err() == nil {
 				delivered = true
 				r.bytes.Add(int64(len(d.blob.Data)))
-				if !yield(d.blob) {
+				if !handover.Offer(d.buf, func() bool { return yield(d.blob) }) {
 					cancel()
 				}
+			} else {
+				bufpool.Put(d.buf)
 			}
-			buffers.Put(d.buf)
 		}
 		switch {
 		case ctx.Err() != nil, errors.Is(err, errHubBusy):
@@ -166,8 +167,6 @@ func (r *Reader) succeed(began time.Time) {
 
 // errHubBusy means that the hub node that was asked could not answer, which says nothing about the bucket.
 var errHubBusy = errors.New("the hub is unavailable")
-
-var buffers bufpool.Pool
 
 // fetch is one call of Reader.Fetch.
 type fetch struct {
@@ -229,9 +228,9 @@ func (f *fetch) read(ctx context.Context, r *Range, refs []storage.Ref, expires 
 		}
 	}
 	for _, b := range r.Blobs {
-		buf := buffers.Get(int(b.Len))
+		buf := bufpool.Get(int(b.Len))
 		if _, err := io.ReadFull(plain, *buf); err != nil {
-			buffers.Put(buf)
+			bufpool.Put(buf)
 			return fmt.Errorf("read the bucket's reply: %w", err)
 		}
 		f.out <- delivery{storage.Blob{Ref: refs[b.Index], Kind: b.Kind, Form: b.Form, Data: *buf}, buf}

@@ -28,8 +28,6 @@ const (
 	keyPrefix = "keys/"
 )
 
-var buffers bufpool.Pool
-
 // Copier copies objects from a hub's bucket to its replica as they are stored, without decrypting them. A node's shippers
 // share one.
 type Copier struct {
@@ -74,9 +72,9 @@ func (c *Copier) copyObject(ctx context.Context, key string, budgets ...*semapho
 		}
 		defer budget.Release(share)
 	}
-	body := buffers.Get(int(size))
+	body := bufpool.Get(int(size))
 	if storage.ReleasesBodies(c.to) {
-		defer buffers.Put(body)
+		defer bufpool.Put(body)
 	}
 	if err := c.from.Get(ctx, key, 0, *body); err != nil {
 		return readError(key, err)
