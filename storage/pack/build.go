@@ -1,6 +1,9 @@
 package pack
 
-import "github.com/spokefs/spokefs/storage"
+import (
+	"github.com/spokefs/spokefs/internal/base/bufpool"
+	"github.com/spokefs/spokefs/storage"
+)
 
 // Builder builds a pack object. Chunks come first and manifest nodes after them, each in the order in which they were
 // added. So a node follows its children, neighbours stay together, and one read gets all nodes of a pack. The zero
@@ -38,9 +41,9 @@ func (b *Builder) reserve(n, blobs int) {
 		return
 	}
 	old := b.buf
-	b.buf = buffers.Get(need)
+	b.buf = bufpool.Get(need)
 	b.body = append((*b.buf)[:0], b.body...)
-	buffers.Put(old)
+	bufpool.Put(old)
 }
 
 // Len returns the number of blobs.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/manifest"
+	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/internal/base/stack"
 	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
 	"github.com/spokefs/spokefs/storage"
@@ -77,11 +78,12 @@ func ReaderVerifies(ctx context.Context) context.Context {
 type reader struct {
 	class    storage.Class
 	verifies bool // see ReaderVerifies
+	large    bool // its fetch has at least a third of Config.MaxGet
 }
 
 // Fetch implements storage.Blobs.
 func (s *Store) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
-	return s.fetch(ctx, reader{c, ctx.Value(readerVerifiesKey{}) != nil}, refs)
+	return s.fetch(ctx, reader{class: c, verifies: ctx.Value(readerVerifiesKey{}) != nil}, refs)
 }
 
 func (s *Store) fetch(ctx context.Context, who reader, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
@@ -119,8 +121,16 @@ func (s *Store) fetch(ctx context.Context, who reader, refs []storage.Ref) iter.
 				return
 			}
 		}
+		who.large = storedBytes(places) >= s.cfg.MaxGet/3
 		s.get(ctx, who, s.runs(who.class, places), yield)
 	}
+}
+
+func storedBytes(places []place) (n int) {
+	for i := range places {
+		n += int(places[i].Len)
+	}
+	return n
 }
 
 // runs groups places into reads.
@@ -183,7 +193,7 @@ func (s *Store) get(ctx context.Context, who reader, runs []run, yield func(stor
 		return more
 	}
 	if len(runs) == 1 {
-		deliver(s.read(ctx, who.class, runs[0]))
+		deliver(s.read(ctx, who, runs[0]))
 		return
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -194,9 +204,9 @@ func (s *Store) get(ctx context.Context, who reader, runs []run, yield func(stor
 	var next atomic.Int64
 	for range min(s.cfg.Readers, len(runs)) {
 		wg.Go(func() {
-			stack.Grow()
+			stack.GrowForBucket()
 			for i := next.Add(1) - 1; int(i) < len(runs); i = next.Add(1) - 1 {
-				r := s.read(ctx, who.class, runs[i])
+				r := s.read(ctx, who, runs[i])
 				select {
 				case results <- r:
 				case <-ctx.Done():
@@ -221,7 +231,7 @@ func (s *Store) get(ctx context.Context, who reader, runs []run, yield func(stor
 
 // deliver yields the blobs of a run and reports whether the caller wants more.
 func (s *Store) deliver(ctx context.Context, who reader, r result, yield func(storage.Blob, error) bool) bool {
-	defer buffers.Put(r.buf)
+	defer bufpool.Put(r.buf)
 	defer s.release(r.span)
 	if r.err != nil && ctx.Err() != nil {
 		yield(storage.Blob{}, ctx.Err())
@@ -265,8 +275,8 @@ func (s *Store) unpack(p place, r result, verify bool) (storage.Blob, error) {
 	if verify {
 		var scratch []byte
 		if b.Form != storage.Raw {
-			buf := buffers.Get(min(int(p.ref.Len), storage.MaxRaw))
-			defer buffers.Put(buf)
+			buf := bufpool.Get(min(int(p.ref.Len), storage.MaxRaw))
+			defer bufpool.Put(buf)
 			scratch = (*buf)[:0]
 		}
 		if _, err := s.deps.Hasher.Verify(b, scratch); err != nil {

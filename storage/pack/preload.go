@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -127,9 +128,9 @@ func (s *Store) preloadFor(ctx context.Context, c storage.Class, r run) bool {
 
 // preload caches the intact blobs of a pack. Whoever reads a damaged one meets the damage with a GET of their own.
 func (s *Store) preload(ctx context.Context, l Location) bool {
-	buf := buffers.Get(int(l.Size))
+	buf := bufpool.Get(int(l.Size))
 	if s.ranged(ctx, l.Key, 0, *buf) != nil {
-		buffers.Put(buf)
+		bufpool.Put(buf)
 		return false
 	}
 	entries, _ := Read(*buf)
@@ -144,7 +145,7 @@ func (s *Store) preload(ctx context.Context, l Location) bool {
 		}
 	}
 	if addAll(s.deps.Cache, intact) {
-		buffers.Put(buf)
+		bufpool.Put(buf)
 	}
 	return true
 }

@@ -3,6 +3,8 @@ package pack
 import (
 	"slices"
 	"time"
+
+	"github.com/spokefs/spokefs/internal/base/bufpool"
 )
 
 // span is a range of a pack that is in memory or being read. Its bytes are not verified.
@@ -27,7 +29,7 @@ func (s *span) release() {
 
 func (s *span) recycle() {
 	if s.dropped && s.users == 0 {
-		buffers.Put(s.buf)
+		bufpool.Put(s.buf)
 		s.buf, s.body = nil, nil
 	}
 }

@@ -58,7 +58,8 @@ type Config struct {
 	Writers int
 	// Gap is the most unwanted bytes that a GET reads between two wanted blobs. Default 64 KiB.
 	Gap int
-	// MaxGet is how many bytes a GET reads at most, if it is for several blobs. Default 4 MiB.
+	// MaxGet is how many bytes a GET reads at most, if it is for several blobs. Default 6 MiB, which covers a step of a
+	// spoke's read-ahead.
 	MaxGet int
 	// Readers is how many GETs one Fetch has in progress, and how many packs are preloaded at once. Default 8, or
 	// Writers if that is more.
@@ -92,7 +93,7 @@ func (c Config) WithDefaults() Config {
 	set(&c.MaxChildren, 16<<10)
 	set(&c.Writers, 8)
 	set(&c.Gap, 64<<10)
-	set(&c.MaxGet, 4<<20)
+	set(&c.MaxGet, 6<<20)
 	set(&c.Readers, max(8, c.Writers))
 	set(&c.Whole, 1<<20)
 	set(&c.Cache, 64<<20)

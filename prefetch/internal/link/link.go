@@ -13,6 +13,10 @@ const (
 	defaultRTT = 50 * time.Millisecond
 	// A window lasts for at least this time. Near the hub, one of a few round trips would be cut into tiny requests.
 	minWindowTime = 50 * time.Millisecond
+	// On a fast link near the hub, the cost of each fetch matters more than a queue. The window then has room for
+	// the steps of several streams.
+	fastLink      = 100e6    // bytes per second
+	minFastWindow = 22 << 20 // an eighth of the urgent window is then a step
 	// A window of more than one bandwidth-delay product finds spare bandwidth.
 	backgroundGain = 1.75
 	urgentGain     = 2.5
@@ -102,6 +106,9 @@ func (e *Estimator) Window(urgent bool) int64 {
 	}
 	w := e.bandwidth * (gain*e.RTT().Seconds() + gain/backgroundGain*e.setup.Seconds())
 	least := max(minWindow, e.bandwidth*minWindowTime.Seconds())
+	if e.bandwidth >= fastLink && e.RTT() < minWindowTime/2 {
+		least = max(least, minFastWindow)
+	}
 	return min(int64(max(w, least*gain/backgroundGain)), e.limit)
 }
 

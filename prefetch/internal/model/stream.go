@@ -38,7 +38,11 @@ func (m *stream) readAhead(v View, e *Event) {
 	}
 	w := Want{Model: Stream, Context: next.Strength, Guess: true, Paced: next.Strength == readahead.MaxStrength}
 	for w.Unit = f.UnitAt(next.From); next.From < next.To && w.Unit <= f.UnitAt(next.To-1); w.Unit++ {
-		v.Expect(w, next.Order.Next(dueAfter(v, f.offsetOf(w.Unit)-end)))
+		off := f.offsetOf(w.Unit)
+		if next.Step > 0 && off > next.From { // a step is due at once, or other streams' units would come in between
+			off -= (off - next.From) % next.Step
+		}
+		v.Expect(w, next.Order.Next(dueAfter(v, off-end)))
 	}
 }
 

@@ -18,6 +18,10 @@ const (
 
 	firstWindow = 1 << 20
 	minWindow   = 4 << 20 // of an established stream
+
+	// A long stream advances by a step at a time, since each fetch costs CPU time at both ends and a request of the bucket.
+	maxStep        = 4 << 20
+	stepsPerWindow = 3
 )
 
 type stream struct {
@@ -63,6 +67,8 @@ type Prediction struct {
 	Sequential bool
 	// Strength is 0 for the first read of a file and grows with the length of the run, up to MaxStrength.
 	Strength uint8
+	// Step is how many bytes should be fetched together. It is 0 while the stream is short.
+	Step int64
 	// Order is that of the stream. It is valid until the next read.
 	Order *Order
 }
@@ -88,7 +94,7 @@ func (t *Table) Observe(r Read, latency time.Duration, limit int64) Prediction {
 	if s.holes() > 0 { // slower readers have yet to fill them
 		from = max(s.ahead, s.start, s.next-window)
 	}
-	if to > from {
+	if p.Step = min(s.step(), window/stepsPerWindow); to > from && (to-from >= p.Step || to == r.Size) {
 		p.From, p.To, s.ahead = from, to, to
 	}
 	return p
@@ -111,7 +117,15 @@ func (s *stream) window(latency time.Duration) int64 {
 	if s.start == 0 || s.run >= 2*firstWindow {
 		grown = max(4*s.run, firstWindow)
 	}
-	return min(grown, max(minWindow, int64(8*s.pace(latency)*latency.Seconds())))
+	return min(grown, max(minWindow, stepsPerWindow*s.step(), int64(8*s.pace(latency)*latency.Seconds())))
+}
+
+// step is the least that is worth predicting. It is a small part of what the stream has read, which bounds the waste.
+func (s *stream) step() int64 {
+	if s.run < 4*minWindow || s.end > 0 {
+		return 0
+	}
+	return min(s.run/8, maxStep)
 }
 
 const (

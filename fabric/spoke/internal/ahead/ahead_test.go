@@ -8,7 +8,7 @@ import (
 )
 
 func TestLargeFetchesAreSplit(t *testing.T) {
-	for _, c := range []struct{ chunks, parts int }{{0, 0}, {1, 1}, {47, 1}, {63, 2}, {64, 2}, {130, 4}, {5000, maxRequests}} {
+	for _, c := range []struct{ chunks, parts int }{{0, 0}, {1, 1}, {95, 1}, {127, 2}, {128, 2}, {260, 4}, {5000, maxRequests}} {
 		refs := make([]storage.Ref, c.chunks)
 		for i := range refs {
 			refs[i].Len = 64 << 10
