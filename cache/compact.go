@@ -37,7 +37,7 @@ func (p *Pool) nextToCompactLocked() *segment {
 	if p.closed {
 		return nil
 	}
-	if i := slices.IndexFunc(p.index.segments, func(seg *segment) bool { return seg.copy != nil && !seg.copy.open }); i >= 0 {
+	if i := slices.IndexFunc(p.index.segments, (*segment).inClosedCopy); i >= 0 {
 		return p.index.segments[i]
 	}
 	for _, v := range p.volumes {
@@ -52,11 +52,12 @@ func (p *Pool) nextToCompactLocked() *segment {
 			}
 		}
 	}
-	if int64(len(p.index.segments)) <= maxSpread*p.bytes/p.segmentSize+int64(4+2*len(p.spaces)*len(p.volumes)) {
+	mergeable := slices.DeleteFunc(slices.Clone(p.index.segments), (*segment).isWorthKeeping)
+	if int64(len(mergeable)) <= maxSpread*p.bytes/p.segmentSize+int64(4+2*len(p.spaces)*len(p.volumes)) {
 		return nil
 	}
 	var sparsest *segment
-	for _, seg := range p.index.segments {
+	for _, seg := range mergeable {
 		if !seg.isHead() && !seg.inOpenCopy() && len(seg.slots) < maxRecords/maxSpread && seg.used < p.segmentSize/maxSpread &&
 			(sparsest == nil || seg.used < sparsest.used) {
 			sparsest = seg

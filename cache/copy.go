@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -16,10 +17,11 @@ import (
 // Such chunks are read, checked, pinned and evicted like any others. Once the Copy is closed, or its process has ended,
 // compaction moves them back into records. The cache never changes the file, because a program may have it mapped even then.
 type Copy struct {
-	store  *Store // nil if an earlier process has left it
-	shelf  *shelf
-	number uint64 // in the file's name
-	size   int64
+	store   *Store // nil if an earlier process has left it
+	shelf   *shelf
+	number  uint64 // in the file's name
+	size    int64
+	adopted bool // see adopt.go
 
 	// Guarded by Pool.mu.
 	open     bool
@@ -178,8 +180,8 @@ func (m *copyMove) run(chunks iter.Seq2[storage.Ref, int64]) {
 // add takes a chunk into the segment if it is cached, and the copy has the same bytes at off.
 func (m *copyMove) add(f disk.File, ref storage.Ref, off int64) {
 	s := m.copy.store
-	buf := checkBuffers.Get(2 * int(ref.Len))
-	defer checkBuffers.Put(buf)
+	buf := bufpool.Get(2 * int(ref.Len))
+	defer bufpool.Put(buf)
 	cached, copied := (*buf)[:ref.Len], (*buf)[ref.Len:]
 	kind, ok := s.read(ref, cached, 0, false)
 	if !ok {
@@ -208,10 +210,7 @@ func (m *copyMove) commit() bool {
 	p.mu.Lock()
 	seg.number = p.newNumberLocked()
 	p.mu.Unlock()
-	err := writeNewFile(seg.shelf.dir, seg.dataName(), append(headsHeader(seg), m.heads...))
-	if err == nil {
-		err = writeTable(seg, m.table)
-	}
+	err := writeHeads(seg, append(headsHeader(seg), m.heads...), m.table)
 
 	var after cleanup
 	defer p.clean(&after)

@@ -48,8 +48,6 @@ func (s *Store) Extents(spans []Span, use func(fd uintptr, off, n int64) bool) b
 	return true
 }
 
-var checkBuffers bufpool.Pool
-
 var errNoExtent = errors.New("the bytes cannot be spliced")
 
 // extent checks that a record is the blob's, and calls use with the span's place.
@@ -69,9 +67,9 @@ func (p *Pool) extent(h *hit, use func(fd uintptr, off, n int64) bool) error {
 	if h.trusted {
 		_, err = f.ReadAt(head, h.at)
 	} else {
-		data := checkBuffers.Get(int(h.Ref.Len))
+		data := bufpool.Get(int(h.Ref.Len))
 		_, err = readBlob(f, h.at, h.Ref.Len, *data, 0, buf)
-		checkBuffers.Put(data)
+		bufpool.Put(data)
 	}
 	if err == nil {
 		_, err = parseHeadOf(head, h.Ref)

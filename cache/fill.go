@@ -43,13 +43,10 @@ type flight struct {
 	late       Peer // the peer that a reader has stopped waiting for
 }
 
-// fetchedBuffers holds the bytes of fetched blobs.
-var fetchedBuffers bufpool.Pool
-
 // leaveLocked ends one reader's use of raw. If a reader never calls it, the buffer is garbage collected.
 func (f *flight) leaveLocked() {
 	if f.readers--; f.readers == 0 {
-		fetchedBuffers.Put(f.buf)
+		bufpool.Put(f.buf)
 		f.buf = nil
 	}
 }
@@ -139,7 +136,8 @@ func (s *Store) fetchOnce(
 	}
 	ctx, end := s.timeFetch(ctx)
 	defer end()
-	landed := landing{req: req, spent: bottleneck.FetchOf(ctx)}
+	ctx, handover := bufpool.WithHandover(ctx)
+	landed := landing{req: req, spent: bottleneck.FetchOf(ctx), handover: handover}
 	if req.peer != nil {
 		landed.spent.SetRest(bottleneck.Peers)
 	}

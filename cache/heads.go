@@ -16,6 +16,7 @@ const (
 	copySuffix  = ".copy"
 
 	headsMagic     = "CKPH\x01\x00\x00\x00" // with the version
+	adoptedMagic   = "CKPH\x02\x00\x00\x00" // the copy is adopted
 	headsHeaderLen = len(headsMagic) + 2*8 + 4
 	maxHeadsFile   = int64(headsHeaderLen) + maxRecords*(8+recordFixed+4) + 4*(maxSegment+storage.MaxRaw)/blockSize
 )
@@ -23,7 +24,11 @@ const (
 func copyName(n uint64) string { return fileName(n, copySuffix) }
 
 func headsHeader(seg *segment) []byte {
-	p := binary.LittleEndian.AppendUint64([]byte(headsMagic), seg.copy.number)
+	magic := headsMagic
+	if seg.isAdopted() {
+		magic = adoptedMagic
+	}
+	p := binary.LittleEndian.AppendUint64([]byte(magic), seg.copy.number)
 	p = binary.LittleEndian.AppendUint64(p, uint64(seg.size))
 	return binary.LittleEndian.AppendUint32(p, crc32.Checksum(p, castagnoli))
 }
@@ -40,11 +45,21 @@ func readHeadsHeader(seg *segment, copies map[uint64]*Copy) error {
 		return err
 	}
 	fields, sum := p[:len(p)-4], binary.LittleEndian.Uint32(p[len(p)-4:])
-	if string(p[:len(headsMagic)]) == headsMagic && crc32.Checksum(fields, castagnoli) == sum {
-		seg.copy = copies[binary.LittleEndian.Uint64(p[8:])]
+	magic, c := string(p[:len(headsMagic)]), copies[binary.LittleEndian.Uint64(p[8:])]
+	if (magic == headsMagic || magic == adoptedMagic) && crc32.Checksum(fields, castagnoli) == sum && c != nil {
+		c.adopted = magic == adoptedMagic
+		seg.copy = c
 		seg.size = int64(binary.LittleEndian.Uint64(p[16:]))
 	}
 	return nil
+}
+
+// writeHeads writes the two files of a new segment in a copy.
+func writeHeads(seg *segment, heads, table []byte) error {
+	if err := writeNewFile(seg.shelf.dir, seg.dataName(), heads); err != nil {
+		return err
+	}
+	return writeTable(seg, table)
 }
 
 // appendPlacedHead encodes the head of a blob whose data lies at offset off of the copy.

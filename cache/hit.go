@@ -73,6 +73,9 @@ func (s *Store) readHits(ctx context.Context, parts []Part) bool {
 	}
 	s.pool.mu.Lock()
 	ok := s.locateLocked(hits)
+	for i := 0; ok && i < len(hits) && len(s.inMemory) > 0; i++ {
+		ok = s.inMemory[hits[i].Ref] == nil
+	}
 	for i := 0; ok && i < len(hits); i++ {
 		s.useLocked(hits[i].id, int(hits[i].Len))
 	}

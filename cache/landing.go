@@ -3,6 +3,7 @@ package cache
 import (
 	"time"
 
+	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -13,11 +14,12 @@ const maxHeld = 3 << 19
 // landing verifies and stores the blobs of one request, and ends their flights. It holds back chunks, and nodes that are
 // fetched ahead, to store them in large pieces. Readers get those from memory meanwhile.
 type landing struct {
-	req   *request
-	spent *bottleneck.Fetch // may be nil
-	held  []arrival
-	blobs []storage.Blob // those of held that are to be stored
-	bytes int
+	req      *request
+	spent    *bottleneck.Fetch // may be nil
+	handover *bufpool.Handover // may be nil
+	held     []arrival
+	blobs    []storage.Blob // those of held that are to be stored
+	bytes    int
 
 	inherited bool // the blobs come from their former owner, although the request is for the hub
 }
@@ -27,6 +29,7 @@ func (l *landing) fromPeer() bool { return l.req.peer != nil || l.inherited }
 // arrival is what has come for a flight.
 type arrival struct {
 	flight *flight
+	kind   storage.Kind
 	raw    []byte
 	buf    *[]byte // the pooled buffer that raw is in; until own is called, raw may end with the next blob
 	err    error
@@ -34,9 +37,12 @@ type arrival struct {
 }
 
 // own makes raw outlast the next blob.
-func (a *arrival) own() {
+func (a *arrival) own(handover *bufpool.Handover) {
 	if a.buf == nil {
-		a.buf = fetchedBuffers.Get(len(a.raw))
+		a.buf = handover.Take(a.raw)
+	}
+	if a.buf == nil {
+		a.buf = bufpool.Get(len(a.raw))
 		a.raw = append((*a.buf)[:0], a.raw...)
 	}
 }
@@ -45,20 +51,20 @@ func (a *arrival) own() {
 // flight open and returns the error.
 func (l *landing) add(f *flight, b storage.Blob, err error, more bool) (mismatch error) {
 	s := l.req.store
-	a := arrival{flight: f, err: err}
+	a := arrival{flight: f, kind: b.Kind, err: err}
 	switch {
 	case err != nil:
 	case b.Form == storage.Raw:
 		a.raw, a.err = s.deps.Verify(b, nil)
 	default:
-		a.buf = fetchedBuffers.Get(int(min(f.ref.Len, storage.MaxRaw)))
+		a.buf = bufpool.Get(int(min(f.ref.Len, storage.MaxRaw)))
 		a.raw, a.err = s.deps.Verify(b, (*a.buf)[:0])
 	}
 	if a.err != nil {
 		l.flush()
 		return l.refuse(&a, err == nil)
 	}
-	a.own()
+	a.own(l.handover)
 	if l.admitToMemory(&a, b) {
 		if !more {
 			l.flush()
@@ -80,7 +86,7 @@ func (l *landing) add(f *flight, b storage.Blob, err error, more bool) (mismatch
 
 // refuse is add for a blob that is missing or does not match.
 func (l *landing) refuse(a *arrival, arrived bool) (mismatch error) {
-	defer fetchedBuffers.Put(a.buf)
+	defer bufpool.Put(a.buf)
 	switch {
 	case l.req.peer != nil:
 		l.req.store.refusePeerBlob(l.req, a.flight, a.err)
@@ -129,16 +135,21 @@ func (l *landing) flush() {
 		return
 	}
 	began := time.Now()
-	if !l.req.store.put(putOptions{ahead: isAhead(l.req.class), stable: true}, l.blobs...) {
+	uncached := l.beginUncached(began)
+	if !l.req.store.put(putOptions{ahead: isAhead(l.req.class), stable: true, uncached: uncached}, l.blobs...) {
 		l.abandonBuffers()
 	}
-	l.req.store.noteWriteTime(time.Since(began), l.bytes)
+	if uncached {
+		l.endUncached(began, time.Now())
+	} else {
+		l.req.store.noteWriteTime(time.Since(began), l.bytes)
+	}
 	took := bottleneck.OfDisk(time.Since(began), int64(l.bytes))
 	l.spent.Add(bottleneck.CPU, took[bottleneck.CPU])
 	l.spent.Add(bottleneck.Disk, took[bottleneck.Disk])
 	for i := range l.held {
 		l.finish(&l.held[i])
-		fetchedBuffers.Put(l.held[i].buf)
+		bufpool.Put(l.held[i].buf)
 	}
 	l.held, l.blobs, l.bytes = l.held[:0], l.blobs[:0], 0
 }

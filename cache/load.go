@@ -97,7 +97,9 @@ func (p *Pool) adoptLocked(seg *segment, wanted [][2]uint32, c *cleanup) {
 		p.index.insert(seg, i, seg.share().policy.Admit(s.key, int64(s.size()), false))
 	}
 	p.restoreWantedLocked(seg, wanted)
-	if seg.shelf.volume.noPunch {
+	if seg.isAdopted() {
+		garbage = max(seg.copy.size-used, 0)
+	} else if seg.shelf.volume.noPunch {
 		garbage = roundUp(seg.size) - used
 	}
 	table := seg.tableLen
@@ -116,7 +118,7 @@ func (l *loader) loadShelf(sh *shelf) ([]*segment, error) {
 	for _, e := range entries {
 		sizes[e.Name] = e.Size
 		if n, ok := fileNumber(e.Name, copySuffix); ok && e.Plain {
-			copies[n] = &Copy{shelf: sh, number: n}
+			copies[n] = &Copy{shelf: sh, number: n, size: e.Size}
 		}
 	}
 	var segments []*segment

@@ -15,7 +15,7 @@ const (
 	memoryChecks = 12
 )
 
-// memoryTier holds fetched chunks that are not on a disk, within Config.Memory. Pool.mu guards it.
+// memoryTier holds fetched chunks that are not on a disk or not in its page cache, within Config.Memory. Pool.mu guards it.
 type memoryTier struct {
 	limit  int64
 	queues [stages]memoryQueue
@@ -49,6 +49,7 @@ type memoryBlob struct {
 	ahead    bool // no reader had asked for it
 	fresh    bool // whoever fetched it has neither read it nor given it up
 	required bool // it must reach the disk
+	written  bool // it is on a disk too, and the index counts its use
 
 	stage   stage
 	place   *list.Element // in its stage's queue; nil once it has left
@@ -60,7 +61,7 @@ func (m *memoryBlob) unread() bool { return m.ahead && m.read == 0 }
 
 func (m *memoryBlob) dueStage() stage {
 	switch {
-	case m.fresh || m.required || m.score > 0:
+	case !m.written && (m.fresh || m.required || m.score > 0):
 		return awaited
 	case m.read < int(m.ref.Len) || m.spill != nil:
 		return idle
@@ -163,7 +164,11 @@ func (s *Store) useMemoryLocked(m *memoryBlob, n int) {
 	if m.unread() {
 		s.warmedUsed.Add(1)
 	}
-	s.cycle.read(s.space.key(&m.ref), n)
+	if !m.written {
+		s.cycle.read(s.space.key(&m.ref), n)
+	} else if id, ok := s.findLocked(m.ref); ok {
+		s.useLocked(id, n)
+	}
 	m.read += n
 	m.fresh = false
 	s.pool.memory.touch(m)

@@ -36,6 +36,7 @@ type Pool struct {
 	memory     memoryTier
 	borrowed   recentKeys // chunks that came from peers
 	lag        diskLag
+	uncached   uncachedWrites
 
 	limit       int64 // the configured capacity, or less if the disks have less room
 	segmentSize int64

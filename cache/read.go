@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 
+	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -64,7 +65,7 @@ func (p *Pool) readRecord(seg *segment, at int64, n uint32, dst []byte, off int6
 		return p.readUnguarded(seg, at, n, dst, off)
 	}
 	var r record
-	buf := checkBuffers.Get(len(dst))
+	buf := bufpool.Get(len(dst))
 	err := v.reads.run(func() (err error) {
 		r, err = p.readUnguarded(seg, at, n, *buf, off)
 		return err
@@ -73,7 +74,7 @@ func (p *Pool) readRecord(seg *segment, at int64, n uint32, dst []byte, off int6
 		return record{}, err
 	}
 	copy(dst, *buf)
-	checkBuffers.Put(buf)
+	bufpool.Put(buf)
 	return r, nil
 }
 

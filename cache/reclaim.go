@@ -134,9 +134,9 @@ func (p *Pool) freeLocked(seg *segment, i int, c *cleanup) {
 	}
 	freed := h.to - h.from
 	var garbage, table int64
-	if seg.copy != nil {
+	if seg.copy != nil && !seg.isAdopted() {
 		h.to = h.from // the space is freed with the copy
-	} else if seg.shelf.volume.noPunch {
+	} else if seg.shelf.volume.noPunch || seg.isAdopted() { // the journal may still need an adopted file
 		garbage, h.to = freed, h.from
 	} else if seg.isHead() {
 		h.to = max(h.from, min(h.to, seg.size)) // the next record may be written before the punch

@@ -105,8 +105,9 @@ func (s *Store) Evict(refs []storage.Ref) (bytes int64) {
 	s.each(refs, func(ref storage.Ref, c *cleanup) {
 		s.retainUnwrittenLocked(ref, 0, true)
 		if m := s.inMemory[ref]; m != nil && s.space.pins[s.space.key(&ref)] == 0 {
-			s.pool.memory.drop(m)
-			bytes += int64(ref.Len)
+			if s.pool.memory.drop(m); !m.written {
+				bytes += int64(ref.Len)
+			}
 		}
 		// A crash during compaction can leave a blob in two segments.
 		for id, ok := s.findLocked(ref); ok && !s.pool.index.Blob(id).State.Pinned(); id, ok = s.findLocked(ref) {

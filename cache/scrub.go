@@ -1,5 +1,7 @@
 package cache
 
+import "github.com/spokefs/spokefs/internal/base/bufpool"
+
 // With Config.Splice, reads do not check the bytes. So each Pool.Check reads some records, and drops the damaged ones.
 const (
 	// scrubSteps is over how many calls a pass is spread, unless each would then read more than maxScrubStep bytes.
@@ -40,8 +42,8 @@ func (p *Pool) dropDamageAfter(damaged *segment, off int64) {
 
 // dropIfUnreadable reads a whole record, and returns the error of that.
 func (p *Pool) dropIfUnreadable(seg *segment, s slot) error {
-	buf := checkBuffers.Get(int(s.size()))
-	defer checkBuffers.Put(buf)
+	buf := bufpool.Get(int(s.size()))
+	defer bufpool.Put(buf)
 	_, err := p.readRecord(seg, s.off(), s.size(), *buf, 0)
 	if err != nil {
 		p.readFailed(seg, s.off(), err)

@@ -64,6 +64,10 @@ func (seg *segment) empty() bool { return seg.dead == len(seg.slots) }
 
 func (seg *segment) inOpenCopy() bool { return seg.copy != nil && seg.copy.open }
 
+func (seg *segment) inClosedCopy() bool {
+	return seg.copy != nil && !seg.copy.open && !seg.copy.adopted
+}
+
 // bytes is the disk space that the segment takes.
 func (seg *segment) bytes() int64 { return seg.used + seg.garbage + roundUp(seg.tableLen) }
 

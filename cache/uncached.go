@@ -1,6 +1,11 @@
 package cache
 
-import "github.com/spokefs/spokefs/storage/disk"
+import (
+	"time"
+
+	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/disk"
+)
 
 // The kernel keeps what a mount reads in the mount's page cache. Reading the segment past its own page cache then saves
 // as much memory, and the time to allocate it. The price is the kernel's read-ahead.
@@ -38,4 +43,69 @@ func readUncached(f disk.File, at, gap int64, buffers [][]byte) bool {
 			data = data[copy(p, data):]
 		}
 	})
+}
+
+// A stream's reader comes for its chunks within moments. It takes them from the buffers in which they have arrived, so the
+// write to the disk need not leave another copy in the page cache.
+
+const (
+	// maxUncachedWrites limits the writes past the page cache at a time. The page cache absorbs what the disks cannot take
+	// at once, so that they do not hold up readers.
+	maxUncachedWrites = 4
+	// After a write that has taken slowUncachedWrite, the page cache takes all writes for uncachedPause.
+	slowUncachedWrite = 250 * time.Millisecond
+	uncachedPause     = 10 * time.Second
+)
+
+// uncachedWrites admits writes past the page cache. Pool.mu guards it.
+type uncachedWrites struct {
+	running int
+	resume  time.Time
+}
+
+func (u *uncachedWrites) begin(now time.Time) bool {
+	if u.running == maxUncachedWrites || now.Before(u.resume) {
+		return false
+	}
+	u.running++
+	return true
+}
+
+func (u *uncachedWrites) end(began, now time.Time) {
+	if u.running--; now.Sub(began) >= slowUncachedWrite {
+		u.resume = now.Add(uncachedPause)
+	}
+}
+
+// beginUncached reports whether the held chunks are to be written past the page cache, and endUncached must then follow. Peers
+// and splice read the disk, so their chunks need the page cache.
+func (l *landing) beginUncached(now time.Time) bool {
+	s, p := l.req.store, l.req.store.pool
+	if l.req.class != storage.ReadAhead || l.bytes < largePiece || s.cfg.Splice || s.HasPeers() {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.memory.bytes()+int64(l.bytes) <= p.memory.limit/2 && p.uncached.begin(now)
+}
+
+// endUncached keeps the chunks in memory, until they are read or others need the room.
+func (l *landing) endUncached(began, now time.Time) {
+	s, p := l.req.store, l.req.store.pool
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.uncached.end(began, now)
+	for i := range l.held {
+		a, f := &l.held[i], l.held[i].flight
+		buf := a.buf
+		if a.lent {
+			buf = f.buf
+		}
+		if _, stored := s.findLocked(f.ref); !stored || buf == nil || a.lent != f.delivered || f.req != l.req || s.inMemory[f.ref] != nil {
+			continue
+		}
+		if p.memory.add(&memoryBlob{flight: f, store: s, kind: a.kind, cost: int64(cap(*buf)) + memoryOverhead, written: true}) {
+			l.deliverLocked(a)
+		}
+	}
 }

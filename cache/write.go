@@ -22,14 +22,16 @@ type reservation struct {
 // newRecord is a blob in its Raw form, and the place for it.
 type newRecord struct {
 	reservation
-	blob   storage.Blob
-	stable bool // see putOptions
+	blob storage.Blob
+	putOptions
 }
 
 type putOptions struct {
 	ahead bool // no reader has asked for the blobs yet
 	// stable promises that if any blob fails, the caller leaves the data of all unchanged for good. That saves a copy.
 	stable bool
+	// uncached asks to keep the records out of the page cache.
+	uncached bool
 }
 
 // follows reports whether a record and its table entry come directly after those of another.
@@ -38,7 +40,7 @@ func (r *newRecord) follows(last *newRecord) bool {
 }
 
 // maxAdjacent is the most records that one system call writes.
-const maxAdjacent = 24
+const maxAdjacent = 32
 
 // put stores the blobs that are not cached yet, evicting others to make room. They must be in their Raw form. Once a blob
 // is in the index, admitted is called with the lock held. put returns how many blobs it could not store.
@@ -73,7 +75,7 @@ func (p *Pool) put(sp *space, blobs []storage.Blob, opt putOptions, admitted fun
 			}
 			continue
 		}
-		next := newRecord{place, b, opt.stable}
+		next := newRecord{place, b, opt}
 		if reserved > 0 && !next.follows(&room[reserved-1]) {
 			commit()
 		}
@@ -242,17 +244,15 @@ func (p *Pool) sealLocked(seg *segment, c *cleanup) {
 	}
 }
 
-var recordBuffers bufpool.Pool
-
 // writeRecords writes adjacent records. The write may outlast the call, so it first copies data that is not stable.
 func (p *Pool) writeRecords(records []newRecord) error {
-	at, size := records[0].reservation, 0
+	at, uncached, size := records[0].reservation, records[0].uncached, 0
 	for _, r := range records {
 		if size += int(headLen(r.blob.Ref.Len)); !r.stable {
 			size += len(r.blob.Data)
 		}
 	}
-	buf := recordBuffers.Get(size + len(records)*entryLen)
+	buf := bufpool.Get(size + len(records)*entryLen)
 	piece, entries := (*buf)[:0], (*buf)[size:size]
 	pieces := make([][]byte, 0, 2*len(records))
 	for _, r := range records {
@@ -267,8 +267,8 @@ func (p *Pool) writeRecords(records []newRecord) error {
 		pieces = append(pieces, piece)
 	}
 	return at.seg.shelf.volume.writes.run(func() error {
-		defer recordBuffers.Put(buf)
-		return p.writeEncoded(at, pieces, entries)
+		defer bufpool.Put(buf)
+		return p.writeEncoded(at, pieces, entries, uncached)
 	})
 }
 
@@ -281,8 +281,8 @@ func writeAtOnce(f disk.File, off int64, pieces [][]byte) error {
 	for _, p := range pieces {
 		size += len(p)
 	}
-	buf := recordBuffers.Get(size)
-	defer recordBuffers.Put(buf)
+	buf := bufpool.Get(size)
+	defer bufpool.Put(buf)
 	joined := (*buf)[:0]
 	for _, p := range pieces {
 		joined = append(joined, p...)
@@ -293,14 +293,16 @@ func writeAtOnce(f disk.File, off int64, pieces [][]byte) error {
 
 // writeEncoded writes records and then their table entries, so that a process that dies in between leaves no entry for a
 // partial record.
-func (p *Pool) writeEncoded(at reservation, records [][]byte, entries []byte) error {
+func (p *Pool) writeEncoded(at reservation, records [][]byte, entries []byte, uncached bool) error {
 	data, err := p.files.acquire(at.seg, &at.seg.data, disk.Create)
 	if err != nil {
 		return err
 	}
 	defer p.files.release(&at.seg.data)
-	if err := writeAtOnce(data, at.off, records); err != nil {
-		return err
+	if !uncached || !disk.WriteUncached(data, at.off, records...) {
+		if err := writeAtOnce(data, at.off, records); err != nil {
+			return err
+		}
 	}
 	table, err := p.files.acquire(at.seg, &at.seg.table, disk.Create)
 	if err != nil {

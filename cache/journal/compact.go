@@ -47,18 +47,28 @@ func (j *Journal) nextToCompact() *segment {
 }
 
 func (j *Journal) compact(s *segment) error {
-	f, size, err := s.writeReplacement(j.dir)
+	log, size, err := s.writeReplacement(j.dir)
 	if err != nil {
 		return err
 	}
-	defer func() { f.Close() }()
+	old, err := j.replace(s, &segmentFile{dir: j.dir, number: s.number, log: log}, size)
+	if old == nil {
+		log.Close()
+	} else {
+		old.free(len(old.files) > 0 && j.syncDir())
+	}
+	return err
+}
+
+// replace makes f the file of a segment, and returns the old one. It returns nil if the segment is to stay as it is.
+func (j *Journal) replace(s *segment, f *segmentFile, size int64) (*segmentFile, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if !slices.Contains(j.segments, s) || j.tail.needs(s) { // a writer has trimmed it on a full disk, or a new copy has begun
-		return nil
+		return nil, nil
 	}
 	if err := j.dir.Rename(compactName, segmentName(s.number)); err != nil { // a power loss may leave either file
-		return err
+		return nil, err
 	}
 	s.file, f = f, s.file
 	s.size = size
@@ -66,7 +76,7 @@ func (j *Journal) compact(s *segment) error {
 	if j.tail != nil {
 		j.tail.untold = append(j.tail.untold, compaction{s.number, j.lastLocked().number})
 	}
-	return nil
+	return f, nil
 }
 
 // writeReplacement writes what must stay of a full segment to compactName, durably, and returns that file.

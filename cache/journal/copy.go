@@ -86,7 +86,7 @@ func (c *Copy) compact(number uint64) error {
 		return err
 	}
 	defer old.Close()
-	s := segment{file: old, size: c.sizes[number-c.first]}
+	s := segment{file: &segmentFile{log: old}, size: c.sizes[number-c.first]}
 	f, size, err := s.writeReplacement(c.dir)
 	if err != nil {
 		return err

@@ -9,7 +9,7 @@
 //
 // Records are appended to segment files (docs/formats/journal.md). A segment is removed when all its
 // records are done and no older segment is left, so a Published record outlives the records it covers.
-// Until then, Compact can shrink it.
+// Until then, Compact can shrink it. The data of large writes lies in further files of the segment (datafile.go).
 //
 // # Failure
 //
@@ -80,11 +80,13 @@ var ErrForeign = errors.New("the journal is another node's")
 // segment is one file of records.
 type segment struct {
 	number uint64
-	file   disk.File
+	file   *segmentFile
 	size   int64
 	live   int64 // bytes of records not done
 	synced int64 // size at the last fsync
 	padded int64 // the file may have zeros from size up to here
+
+	staging int // writers that are writing to its data files
 
 	changes, durable uint64 // counts the changes of the file; that count at the last fsync
 	named            bool   // the directory has been synced since the file was created
@@ -103,7 +105,8 @@ type Journal struct {
 	durable uint64            // appended, as of the last fsync; syncMu guards it
 	trimMu  longlock.Mutex    // one segment is removed or compacted at a time; taken before syncMu
 
-	room diskRoom
+	room          diskRoom
+	usesDataFiles atomic.Bool
 
 	// These change under mu. A status reads them without it, because a frozen disk can keep it locked.
 	live  atomic.Int64
@@ -115,7 +118,7 @@ type Journal struct {
 	mu         sync.Mutex // guards what follows
 	segments   []*segment
 	rolling    bool      // a writer is syncing the last segment, which is full
-	rolled     sync.Cond // signals the end of that
+	rolled     sync.Cond // signals the end of that, and of a segment's staging
 	overflow   int64     // the part of live that does not count against the quota
 	seq        uint64
 	marked     uint64         // the seq of the last synced record
@@ -156,10 +159,14 @@ func (j *Journal) append(r Record, data []byte, mayOverflow bool) (Place, uint64
 	sum := crc32.Checksum(data, castagnoli)
 	j.end().Lock()
 	j.prepareRollLocked(int64(headLen + len(data)))
-	p, seq, err := j.appendLocked(r, data, sum, mayOverflow)
+	var apart staged
+	if j.belongsApart(&r) {
+		apart = j.stageLocked(&r, data, mayOverflow)
+	}
+	p, seq, err := j.appendLocked(r, data, sum, mayOverflow, apart)
 	var f disk.File
-	if end := p.off + int64(p.size); p.off/writeBehind != end/writeBehind {
-		f = j.segments[len(j.segments)-1].file
+	if end := p.off + int64(p.size); p.off/writeBehind != end/writeBehind && apart.segment == nil {
+		f = j.lastLocked().file.log
 	}
 	j.end().Unlock()
 	if f != nil {
@@ -181,7 +188,7 @@ const writeBehind = 4 << 20
 func isMeta(r *Record) bool { return r.Type == Published || r.Type == Promised || r.Type == synced }
 
 // appendLocked implements Append. sum is the checksum of data.
-func (j *Journal) appendLocked(r Record, data []byte, sum uint32, mayOverflow bool) (Place, uint64, error) {
+func (j *Journal) appendLocked(r Record, data []byte, sum uint32, mayOverflow bool, apart staged) (Place, uint64, error) {
 	n := int64(headLen + len(data))
 	if err := j.resumeLocked(); err != nil {
 		j.noteUnwrittenLocked(&r)
@@ -199,10 +206,7 @@ func (j *Journal) appendLocked(r Record, data []byte, sum uint32, mayOverflow bo
 		r.Seq = j.seq + 1
 	}
 	encodeHead(j.small[:headLen], &r, sum)
-	s, err := j.segmentForLocked(n)
-	if err == nil {
-		err = j.writeLocked(s, data)
-	}
+	s, err := j.placeLocked(data, apart)
 	if errors.Is(err, ErrNoRoom) && j.failed == nil && j.live.Load() == 0 && s != nil && (s.size > 0 || len(j.segments) > 1) {
 		// The hub has everything, so start a new segment and free the old ones.
 		if err = nil; s.size > 0 {
@@ -233,6 +237,25 @@ func (j *Journal) appendLocked(r Record, data []byte, sum uint32, mayOverflow bo
 		j.live.Add(n)
 	}
 	return p, r.Seq, nil
+}
+
+// placeLocked writes the record whose head is in j.small. If its data is staged in the last segment, only the head is left to do.
+func (j *Journal) placeLocked(data []byte, apart staged) (*segment, error) {
+	s := apart.segment
+	if s == nil || s != j.lastLocked() || s.file.wouldRewrite(s.size) {
+		s, err := j.segmentForLocked(int64(headLen + len(data)))
+		if err != nil {
+			return nil, err
+		}
+		return s, j.writeLocked(s, data)
+	}
+	splitHead(j.small[:headLen], apart.dataPlace)
+	err := j.writeLocked(s, nil)
+	joinHead(j.small[:headLen]) // for another attempt
+	if err == nil {
+		s.file.addApart(s.size, int64(len(data)), apart.dataPlace)
+	}
+	return s, err
 }
 
 func (j *Journal) noteUnwrittenLocked(r *Record) {
@@ -289,7 +312,7 @@ func (j *Journal) ReadAt(p Place, dst []byte, off int64) error {
 }
 
 // fileOf returns the segment file of a record, or nil if it has been removed.
-func (j *Journal) fileOf(p Place) disk.File {
+func (j *Journal) fileOf(p Place) *segmentFile {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if i := int(p.segment - j.first()); i >= 0 && i < len(j.segments) && !j.segments[i].compacted {
@@ -327,46 +350,64 @@ func (j *Journal) Release(p Place) {
 
 // Trim removes the oldest segments while all their records are done.
 func (j *Journal) Trim() {
-	for f := j.removeOldest(); f != nil; f = j.removeOldest() {
-		f.Close() // frees the file's pages and blocks, which takes long
+	j.rollIfLargeAndDone()
+	for {
+		f, durable := j.removeOldest()
+		if f == nil {
+			return
+		}
+		f.free(durable) // that takes long, so no lock is held
+	}
+}
+
+// free ends the use of a segment's files, whose log has been removed or replaced.
+func (f *segmentFile) free(durably bool) {
+	if durably {
+		f.discard()
+	} else {
+		f.Close()
 	}
 }
 
 // removeOldest is removeOldestLocked, and then syncs the directory without stopping writers.
-func (j *Journal) removeOldest() disk.File {
+func (j *Journal) removeOldest() (_ *segmentFile, durable bool) {
 	j.trimMu.Lock()
 	defer j.trimMu.Unlock()
 	j.mu.Lock()
 	f := j.removeOldestLocked()
 	j.mu.Unlock()
-	if f == nil {
-		return nil
-	}
-	if err := j.dir.Sync(); err != nil {
+	return f, f != nil && j.syncDir()
+}
+
+func (j *Journal) syncDir() (ok bool) {
+	err := j.dir.Sync()
+	if err != nil {
 		j.mu.Lock()
 		defer j.mu.Unlock()
 		j.fsyncFailedLocked(err)
 	}
-	return f
+	return err == nil
 }
 
 // trimLocked is Trim for a caller that needs the space before it unlocks.
 func (j *Journal) trimLocked() {
-	for {
-		if err := j.dir.Sync(); err != nil { // the first one covers a removal by a concurrent Trim
+	for f := (*segmentFile)(nil); ; {
+		err := j.dir.Sync() // the first one covers a removal by a concurrent Trim
+		if err != nil {
 			j.fsyncFailedLocked(err)
 		}
-		f := j.removeOldestLocked()
-		if f == nil {
+		if f != nil {
+			f.free(err == nil)
+		}
+		if f = j.removeOldestLocked(); f == nil {
 			return
 		}
-		f.Close()
 	}
 }
 
 // removeOldestLocked removes the oldest segment if all its records are done, and returns its file for closing, or nil.
 // The directory must be synced before the next call: a power loss must not restore a segment without the next one.
-func (j *Journal) removeOldestLocked() disk.File {
+func (j *Journal) removeOldestLocked() *segmentFile {
 	if len(j.segments) <= 1 || j.segments[0].live > 0 || j.failed != nil {
 		return nil
 	}
@@ -403,7 +444,7 @@ func (j *Journal) Sync() error {
 	if seq > j.marked {
 		// This record lets recovery tell damage from a torn tail. It becomes durable with the next fsync or
 		// kernel writeback, and is skipped if the disk is full.
-		if _, _, err := j.appendLocked(Record{Type: synced, Seq: seq}, nil, 0, false); err == nil {
+		if _, _, err := j.appendLocked(Record{Type: synced, Seq: seq}, nil, 0, false, staged{}); err == nil {
 			j.marked = seq
 		}
 	}

@@ -81,7 +81,7 @@ func (j *Journal) load() error {
 		if err != nil {
 			return fmt.Errorf("%q is not a segment's name", e.Name)
 		}
-		f, err := j.dir.Open(e.Name, disk.ReadWrite)
+		f, err := openSegmentFile(j.dir, n)
 		if err != nil {
 			return err
 		}
@@ -96,7 +96,7 @@ func (j *Journal) load() error {
 			return fmt.Errorf("%s: %w", segmentName(s.number), err)
 		}
 	}
-	return nil
+	return j.removeStrayDataFiles(entries)
 }
 
 // read reads one segment's records and cuts off a torn tail.

@@ -45,6 +45,15 @@ func (j *Journal) chargeLocked(n int64, mayOverflow bool) (overflows, ok bool) {
 	return mayOverflow, mayOverflow
 }
 
+// hasRoomLocked reports whether chargeLocked would succeed now.
+func (j *Journal) hasRoomLocked(n int64, mayOverflow bool) bool {
+	overflows, ok := j.chargeLocked(n, mayOverflow)
+	if ok {
+		j.refundLocked(n, overflows)
+	}
+	return ok
+}
+
 // refundLocked undoes chargeLocked.
 func (j *Journal) refundLocked(n int64, overflows bool) {
 	if overflows {

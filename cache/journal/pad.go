@@ -1,7 +1,5 @@
 package journal
 
-import "github.com/spokefs/spokefs/storage/disk"
-
 // An fsync after an append has to store the file's size and blocks as well as the data. So while small records are synced
 // one by one, zeros are written ahead of them. To a reader those are a torn tail, which only the last segment may have.
 const (
@@ -41,7 +39,7 @@ func (s *segment) pad(limit int64) error {
 }
 
 // canOverwrite reports whether the segment has records and could be overwritten in place, unlike an encrypted one.
-func (s *segment) canOverwrite() bool { return s.size > 0 && !disk.WouldRewrite(s.file, s.size-1) }
+func (s *segment) canOverwrite() bool { return s.size > 0 && !s.file.wouldRewrite(1) }
 
 // unpad removes the zeros after the last record.
 func (s *segment) unpad() error {

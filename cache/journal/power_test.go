@@ -36,6 +36,7 @@ type work struct {
 	places       []Place
 	synced, done int
 	form         form
+	off          int64 // of its writes
 }
 
 // form is how a journal sees its disk.
@@ -59,7 +60,7 @@ func bytesOf(seq uint64, n int64) []byte {
 
 func (w *work) append(j *Journal, n int64) error {
 	seq := uint64(len(w.places) + 1)
-	p, got, err := j.Append(Record{Type: Write, Ino: 2, Base: 1, Off: int64(seq), Len: n}, bytesOf(seq, n))
+	p, got, err := j.Append(Record{Type: Write, Ino: 2, Base: 1, Off: w.off + int64(seq), Len: n}, bytesOf(seq, n))
 	if err == nil && got != seq {
 		return errors.New("another number")
 	}

@@ -42,6 +42,8 @@ const (
 	headLen = 84
 	magic   = 0x4c4a4b53 // "SKJL"
 	version = 3          // 1 has no synced, 2 no Promised and Step; both are read
+	// versionApart marks the head of a Write whose data lies in a data file. The reserved fields say where.
+	versionApart = 4
 	// MaxData bounds the data of one record, in bytes.
 	MaxData = 4 << 20
 	suffix  = ".journal"
@@ -70,12 +72,36 @@ func encodeHead(p []byte, r *Record, sum uint32) {
 	le.PutUint64(p[56:], r.History)
 	le.PutUint32(p[72:], sum)
 	le.PutUint32(p[76:], r.LockedIn)
-	le.PutUint32(p[headLen-4:], crc32.Checksum(p[:headLen-4], castagnoli))
+	sealHead(p)
+}
+
+func headSum(p []byte) uint32 { return crc32.Checksum(p[:headLen-4], castagnoli) }
+
+func sealHead(p []byte) { binary.LittleEndian.PutUint32(p[headLen-4:], headSum(p)) }
+
+// splitHead makes a Write's head refer to a data file.
+func splitHead(p []byte, to dataPlace) {
+	p[4], p[6] = versionApart, byte(to.file)
+	binary.LittleEndian.PutUint64(p[64:], uint64(to.at))
+	sealHead(p)
+}
+
+// joinHead undoes splitHead. It leaves any other head as it is, also a damaged one.
+func joinHead(p []byte) (_ dataPlace, wasApart bool) {
+	at := dataPlace{int(p[6]), int64(binary.LittleEndian.Uint64(p[64:]))}
+	if p[4] != versionApart || Type(p[5]) != Write || binary.LittleEndian.Uint32(p[headLen-4:]) != headSum(p) ||
+		at.file < 1 || at.file > maxDataFiles || at.at < 0 || at.at > fabric.MaxFileSize/2 {
+		return dataPlace{}, false
+	}
+	p[4], p[6] = version, 0
+	clear(p[64:72])
+	sealHead(p)
+	return at, true
 }
 
 func decodeHead(p []byte) (r Record, sum uint32, ok bool) {
 	le := binary.LittleEndian
-	if le.Uint32(p) != magic || p[4] < 1 || p[4] > version || le.Uint32(p[headLen-4:]) != crc32.Checksum(p[:headLen-4], castagnoli) {
+	if le.Uint32(p) != magic || p[4] < 1 || p[4] > version || le.Uint32(p[headLen-4:]) != headSum(p) {
 		return r, 0, false
 	}
 	r = Record{

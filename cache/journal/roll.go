@@ -25,22 +25,55 @@ func (j *Journal) lastLocked() *segment {
 	return j.segments[len(j.segments)-1]
 }
 
-// takes reports whether n more bytes leave a segment within limit. An encrypted one is not continued after a restart or a
-// failed write, because that would need a copy of it.
-func (s *segment) takes(n, limit int64) bool {
-	return s.size == 0 || s.size+n <= limit && !disk.WouldRewrite(s.file, s.size)
+// takes reports whether n more bytes leave a segment within Config.Segment and some extra. An encrypted one is not continued
+// after a restart or a failed write, because that would need a copy of it.
+func (j *Journal) takes(s *segment, n, extra int64) bool {
+	spread := min(max(j.cfg.Quota/8/j.cfg.Segment, 1), maxSpread)
+	return s.size == 0 || s.file.fill(s.size, spread)+n <= j.cfg.Segment+extra && !s.file.wouldRewrite(s.size)
 }
 
 // prepareRollLocked makes sure that appending n bytes will not sync a whole segment. It may release the lock.
 func (j *Journal) prepareRollLocked(n int64) {
-	for j.rolling && (n > int64(len(j.small)) || !j.lastLocked().takes(n, j.cfg.Segment+maxOvershoot)) {
+	for j.rolling && (n > int64(len(j.small)) || !j.takes(j.lastLocked(), n, maxOvershoot)) {
 		j.rolled.Wait()
 	}
 	s := j.lastLocked()
-	if j.rolling || s == nil || s.takes(n, j.cfg.Segment) {
+	if !j.rolling && s != nil && !j.takes(s, n, 0) {
+		j.syncFullLocked(s)
+	}
+}
+
+// rollIfLargeAndDone lets Trim remove the last segment too, if data files have made it larger than Config.Segment.
+func (j *Journal) rollIfLargeAndDone() {
+	due := func() bool {
+		s := j.lastLocked()
+		return s != nil && j.live.Load() == 0 && s.size > j.cfg.Segment+maxOvershoot+MaxData && !j.rolling && j.failed == nil
+	}
+	j.mu.Lock()
+	worthWaiting := due()
+	j.mu.Unlock()
+	if !worthWaiting {
 		return
 	}
+	j.end().Lock()
+	defer j.end().Unlock()
+	if due() {
+		j.syncFullLocked(j.lastLocked())
+	}
+	if due() {
+		if _, err := j.rollLocked(); err == nil {
+			// The segment must not be empty, and records must not be numbered anew after a restart.
+			j.appendLocked(Record{Type: synced, Seq: j.seq}, nil, 0, false, staged{})
+		}
+	}
+}
+
+// syncFullLocked makes the last segment durable while large records wait. It releases the lock meanwhile.
+func (j *Journal) syncFullLocked(s *segment) {
 	j.rolling = true
+	for s.staging > 0 {
+		j.rolled.Wait()
+	}
 	for i := 0; i < maxRollSyncs && j.failed == nil && s == j.lastLocked() && j.unpadLocked(s) == nil && !s.isDurable(); i++ {
 		j.end().Unlock()
 		j.syncMu.Lock()
@@ -70,7 +103,7 @@ func (j *Journal) syncSegmentLocked(s *segment) error {
 	return err
 }
 
-func (j *Journal) syncFile(f disk.File, named bool) error {
+func (j *Journal) syncFile(f *segmentFile, named bool) error {
 	if err := f.Sync(); err != nil || named {
 		return err
 	}
@@ -86,11 +119,11 @@ func (j *Journal) unpadLocked(s *segment) error {
 
 // segmentForLocked returns the segment to which n bytes should be appended.
 func (j *Journal) segmentForLocked(n int64) (*segment, error) {
-	limit := j.cfg.Segment
+	var extra int64
 	if j.rolling {
-		limit += maxOvershoot
+		extra = maxOvershoot
 	}
-	if s := j.lastLocked(); s != nil && s.takes(n, limit) {
+	if s := j.lastLocked(); s != nil && j.takes(s, n, extra) {
 		return s, nil
 	}
 	return j.rollLocked()
@@ -123,7 +156,7 @@ func (j *Journal) rollLocked() (*segment, error) {
 	if err != nil {
 		return nil, j.writeFailedLocked(err)
 	}
-	s := &segment{number: number, file: f}
+	s := &segment{number: number, file: &segmentFile{dir: j.dir, number: number, log: f}}
 	j.segments = append(j.segments, s)
 	return s, nil
 }

@@ -3,8 +3,6 @@ package journal
 import (
 	"cmp"
 	"slices"
-
-	"github.com/spokefs/spokefs/storage/disk"
 )
 
 // Position is an offset in the journal's files. The zero Position is before all of them.
@@ -67,7 +65,7 @@ func (j *Journal) isTrimmed(segment uint64) bool {
 	return segment < j.first()
 }
 
-func (j *Journal) nextPiece(from Position, limit int) (piece Piece, f disk.File, n int) {
+func (j *Journal) nextPiece(from Position, limit int) (piece Piece, f *segmentFile, n int) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.tail == nil {

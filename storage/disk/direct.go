@@ -11,9 +11,9 @@ import (
 const (
 	// directAlign is a multiple of the alignment that usual disks need for O_DIRECT.
 	directAlign = 4096
-	// hugePage is the size of a buffer, and so the limit of a read.
+	// hugePage is the size of a buffer, and so the limit of a read or a write.
 	hugePage = 2 << 20
-	// maxHugePages limits the reads at a time.
+	// maxHugePages limits the reads and writes at a time.
 	maxHugePages = 32
 )
 
@@ -31,7 +31,7 @@ func ReadUncached(f File, off int64, n int, use func([]byte)) bool {
 		return false
 	}
 	defer directBuffers.put(buf)
-	fd, err := unix.Open("/proc/self/fd/"+strconv.Itoa(int(file.File.Fd())), unix.O_RDONLY|unix.O_DIRECT|unix.O_CLOEXEC, 0)
+	fd, err := file.reopenDirect(unix.O_RDONLY)
 	if err != nil {
 		return false
 	}
@@ -42,6 +42,45 @@ func ReadUncached(f File, off int64, n int, use func([]byte)) bool {
 	}
 	use(buf[lead:][:n])
 	return true
+}
+
+// WriteUncached writes the buffers to consecutive bytes at off. Only the partial blocks at both ends enter the page cache.
+// It reports false if the caller should write as usual, for the same reasons as ReadUncached.
+func WriteUncached(f File, off int64, buffers ...[]byte) bool {
+	start, end := int(off%directAlign), int(off%directAlign)
+	for _, p := range buffers {
+		end += len(p)
+	}
+	from, to := (start+directAlign-1)&^(directAlign-1), end&^(directAlign-1)
+	file, ok := f.(osFile)
+	if !ok || end > hugePage || to <= from {
+		return false
+	}
+	buf := directBuffers.get()
+	if buf == nil {
+		return false
+	}
+	defer directBuffers.put(buf)
+	fd, err := file.reopenDirect(unix.O_WRONLY)
+	if err != nil {
+		return false
+	}
+	defer unix.Close(fd)
+	joined := buf[:start]
+	for _, p := range buffers {
+		joined = append(joined, p...)
+	}
+	base := off - int64(start)
+	if n, err := unix.Pwrite(fd, buf[from:to], base+int64(from)); err != nil || n < to-from {
+		return false
+	}
+	_, first := file.WriteAt(buf[start:from], off)
+	_, last := file.WriteAt(buf[to:end], base+int64(to))
+	return first == nil && last == nil
+}
+
+func (f osFile) reopenDirect(mode int) (fd int, _ error) {
+	return unix.Open("/proc/self/fd/"+strconv.Itoa(int(f.File.Fd())), mode|unix.O_DIRECT|unix.O_CLOEXEC, 0)
 }
 
 // mostlyUncached reports false before Linux 6.5, which cannot tell.

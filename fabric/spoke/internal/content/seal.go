@@ -14,6 +14,7 @@ type block struct {
 	off      int64
 	buf      *[]byte // nil once no blob points into it, or if it must not be reused
 	chunks   [][]byte
+	places   []chunkPlace   // one per chunk
 	blobs    []storage.Blob // one per chunk, set by seal
 	uncached int            // how many of them were not in the cache before
 	sealed   chan struct{}  // nil if it was sealed at once
@@ -47,10 +48,10 @@ func (b *block) wait() {
 
 // seal turns a block's chunks into blobs, and caches them so that this node reads its own writes without the hub.
 func (s *Store) seal(b *block) {
-	scratch := buffers.Get(2 * int(s.cfg.Chunking.Max))
-	defer buffers.Put(scratch)
+	scratch := bufpool.Get(2 * int(s.cfg.Chunking.Max))
+	defer bufpool.Put(scratch)
 	b.blobs = make([]storage.Blob, len(b.chunks))
-	uncached := make([]storage.Blob, 0, len(b.chunks))
+	var copied []storage.Blob
 	rawBytes := 0
 	newest, dense := s.cfg.DenseForm()
 	for i, raw := range b.chunks {
@@ -69,13 +70,17 @@ func (s *Store) seal(b *block) {
 			b.blobs[i].Data = bytes.Clone(b.blobs[i].Data)
 		}
 		ref := b.blobs[i].Ref
-		if !s.cache.Has(ref) && !slices.ContainsFunc(uncached, func(other storage.Blob) bool { return other.Ref == ref }) {
-			uncached = append(uncached, storage.Blob{Ref: ref, Kind: storage.Chunk, Form: storage.Raw, Data: raw})
+		if s.cache.Has(ref) || slices.ContainsFunc(b.blobs[:i], func(other storage.Blob) bool { return other.Ref == ref }) {
+			continue
+		}
+		if b.uncached++; b.places[i].file != nil {
+			b.places[i].file.adoption.Add(ref, raw, b.places[i].off)
+		} else {
+			copied = append(copied, storage.Blob{Ref: ref, Kind: storage.Chunk, Form: storage.Raw, Data: raw})
 		}
 	}
-	b.uncached = len(uncached)
 	mostlyUsed := 4*rawBytes >= 3*cap(*b.buf)
-	if !s.cache.AddAllUncopied(uncached) {
+	if !s.cache.AddAllUncopied(copied) {
 		b.buf = nil // a stalled disk may still read it
 	}
 	if mostlyUsed {
@@ -87,14 +92,12 @@ func (s *Store) seal(b *block) {
 			b.blobs[i].Data = bytes.Clone(b.blobs[i].Data)
 		}
 	}
-	buffers.Put(b.buf)
+	bufpool.Put(b.buf)
 	b.buf = nil
 }
 
-var buffers bufpool.Pool
-
 func putBuffers(list []*[]byte) {
 	for _, buf := range list {
-		buffers.Put(buf)
+		bufpool.Put(buf)
 	}
 }

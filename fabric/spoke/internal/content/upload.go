@@ -3,11 +3,13 @@ package content
 import (
 	"context"
 	"errors"
+	"math"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 )
@@ -36,11 +38,15 @@ func (s *Store) chunks(ctx context.Context, v *Version, store Putter, all bool) 
 	c := chunker{s: s, ctx: ctx, v: v, src: s.source(ctx), all: all, out: s.newSender(ctx, store, v.Sent)}
 	defer c.out.close()
 	c.site = s.newOfferer()
+	if v.Over.bytes() >= minAdopted {
+		c.adopter = &adopter{s: s}
+	}
 	base := v.Base
 	if all {
 		base = namespace.Content{}
 	}
-	if err := c.run(); err != nil {
+	err := c.run()
+	if c.cacheBefore(math.MaxInt64); err != nil {
 		return namespace.Content{}, err
 	}
 	tree, err := manifest.Splice(s.hasher, c.src, base.Root, base.Size, v.Size, c.extents)
@@ -63,15 +69,22 @@ func (s *Store) chunks(ctx context.Context, v *Version, store Putter, all bool) 
 
 // chunker cuts the changed parts of a version into chunks.
 type chunker struct {
-	s       *Store
-	ctx     context.Context
-	v       *Version
-	src     manifest.Source
-	all     bool // nothing of the base can stay
-	out     *sender
-	site    *offerer
-	sealing []*block // oldest first
-	extents []manifest.Extent
+	s         *Store
+	ctx       context.Context
+	v         *Version
+	src       manifest.Source
+	all       bool // nothing of the base can stay
+	out       *sender
+	site      *offerer
+	adopter   *adopter      // nil for a small upload
+	unoffered []placedChunk // sealed, oldest first
+	sealing   []*block      // oldest first
+	extents   []manifest.Extent
+}
+
+type placedChunk struct {
+	ref storage.Ref
+	chunkPlace
 }
 
 // run cuts each dirty range, from the start of the chunk that it is in to where the cuts meet
@@ -202,7 +215,7 @@ func (c *chunker) read(off int64) (*block, error) {
 		n = min(n, c.dirtyEnd(off, n)-off+int64(c.s.cfg.Chunking.Max))
 	}
 	n = c.data(off, n)
-	b := &block{off: off, buf: buffers.Get(int(n))}
+	b := &block{off: off, buf: bufpool.Get(int(n))}
 	return b, c.s.Read(c.ctx, c.v, *b.buf, off, storage.Upload, nil)
 }
 
@@ -228,6 +241,7 @@ func (c *chunker) cut(b *block, cutter *chunk.Cutter) (off int64, ended bool, er
 		if end := off + int64(n); !whole && end < c.v.Size && c.hole(end) < holeMin {
 			break
 		}
+		b.places = append(b.places, c.adopter.place(c.v, off, int64(n)))
 		b.chunks, rest, off = append(b.chunks, rest[:n]), rest[n:], off+int64(n)
 		if off >= c.v.Size {
 			return off, true, nil
@@ -266,10 +280,10 @@ func (c *chunker) collect(keep int) error {
 		b.wait()
 		c.out.uncached += b.uncached
 		off := b.off
-		for _, blob := range b.blobs {
+		for i, blob := range b.blobs {
 			c.extents = append(c.extents, manifest.Extent{Off: off, Len: int64(blob.Ref.Len), Ref: blob.Ref})
 			off += int64(blob.Ref.Len)
-			c.site.add(blob.Ref)
+			c.unoffered = append(c.unoffered, placedChunk{blob.Ref, b.places[i]})
 			if err := c.out.add(blob); err != nil {
 				return err
 			}
@@ -277,8 +291,17 @@ func (c *chunker) collect(keep int) error {
 		if b.buf != nil {
 			c.out.recycle(b.buf)
 		}
+		c.cacheBefore(off - adoptAfter)
 	}
 	return nil
+}
+
+// cacheBefore completes the caching of the chunks before off as far as that is due, and then offers them to the site.
+func (c *chunker) cacheBefore(off int64) {
+	c.adopter.commitBefore(off)
+	for ; len(c.unoffered) > 0 && c.unoffered[0].isCached(); c.unoffered = c.unoffered[1:] {
+		c.site.add(c.unoffered[0].ref)
+	}
 }
 
 // abandon waits for the blocks that a failure has left, because the cache may be closed next.

@@ -49,13 +49,15 @@ func (w *Writer) denseForm() (newest storage.Form, worthIt bool) {
 	return newest, link != nil && link.LinkIsLimit()
 }
 
-// leastUploadWindow is what may be in flight before the link has been measured, in bytes.
+// leastUploadWindow is what may be in flight to a far hub before the link has been measured, in bytes.
 const leastUploadWindow = 256 << 20
 
 // uploadWindow implements content.Config.UploadWindow.
 func (w *Writer) uploadWindow() int64 {
 	window := int64(leastUploadWindow)
-	if link := w.uplink(); link != nil {
+	if link := w.uplink(); link != nil && w.Meta.RoundTrip() < farHub { // more would only take memory
+		window = link.UploadWindow(w.cfg.UploadBatch)
+	} else if link != nil {
 		window = max(window, link.UploadWindow(w.cfg.UploadBatch))
 	}
 	return min(window, w.cfg.UploadWindow)

@@ -170,6 +170,9 @@ func (w *Writer) finishWrite(f *dirty.File, basis *meta.WriteBasis, r *dirty.Wri
 
 // appendRecord journals a change, and decides whether it may exceed the journal's quota.
 func (w *Writer) appendRecord(r journal.Record, c *Change) (journal.Place, uint64, error) {
+	if len(c.Data) > fabric.MaxInline && w.ClusterHas(fabric.VersionDataFiles) { // from then on, no node goes back to an older release
+		w.Journal.UseDataFiles()
+	}
 	if c.Overflows {
 		return w.Journal.AppendOrOverflow(r, c.Data)
 	}
