@@ -43,7 +43,7 @@ type Job struct {
 	// Records is the number of samples if they are ranges of the files. Bytes then includes the chunks around each, and
 	// each read of a sample counts as an open.
 	Records int `json:"records,omitempty"`
-	// Advice says in sentences what would help a job that waits.
+	// Advice says in sentences what would make the job faster.
 	Advice []string `json:"advice,omitempty"`
 
 	// Opens counts the times that a file was read, and Hits those in which no read waited for the hub.

@@ -22,6 +22,7 @@ type mountCmd struct {
 	ReadOnly    bool        `help:"Let the kernel refuse all changes, and plan files. A snapshot of small files then gets faster by itself."`
 	NoOpen      bool        `help:"For small files on a read-only portal: open them without asking the node. A file that is removed or replaced stops being readable at once."`
 	Passthrough config.Size `help:"For large files on a read-only portal: use this much disk for copies that the kernel reads directly. Open files see changes only after the next open." placeholder:"SIZE"`
+	Stream      bool        `help:"For large files that are read in order: bypass the mount's page cache. Small reads, maps and repeated reads of them get slower."`
 	Wan         string      `help:"If this command starts the node: simulate a slow link to the hub, such as 40ms,200mbit."`
 }
 
@@ -52,13 +53,13 @@ func (c *mountCmd) Run(ctx context.Context) error {
 	if _, err := os.Stat(socket); err == nil {
 		n := admin.Dial(socket)
 		if _, err := n.Status(ctx); err == nil {
-			m := admin.Mount{Portal: c.Portal, Dir: c.Dir, ReadOnly: c.ReadOnly, NoOpen: c.NoOpen, Passthrough: c.Passthrough.Bytes}
+			m := admin.Mount{Portal: c.Portal, Dir: c.Dir, ReadOnly: c.ReadOnly, NoOpen: c.NoOpen, Passthrough: c.Passthrough.Bytes, Stream: c.Stream}
 			return c.done(mountAt(ctx, n, m))
 		}
 	} else if !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	m := config.FUSEMount{Portal: c.Portal, Dir: c.Dir, ReadOnly: c.ReadOnly, NoOpen: c.NoOpen, Passthrough: c.Passthrough}
+	m := config.FUSEMount{Portal: c.Portal, Dir: c.Dir, ReadOnly: c.ReadOnly, NoOpen: c.NoOpen, Passthrough: c.Passthrough, Stream: c.Stream}
 	s := &config.Spoke{Data: c.Data, Wan: c.Wan, FUSE: []config.FUSEMount{m}}
 	return serve(ctx, config.Config{Spoke: s.WithDefaults()}, "", c.logger(), func(p *node.Process) error {
 		if err := p.MountError(); err != nil {

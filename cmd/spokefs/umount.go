@@ -105,7 +105,7 @@ func mountThroughNode(ctx context.Context, r mounts.Request) error {
 			return fmt.Errorf("%s is already mounted on %s", e.Note, dir)
 		}
 	}
-	m := admin.Mount{Portal: r.Portal, Dir: dir, ReadOnly: r.ReadOnly, NoOpen: r.NoOpen, Passthrough: r.Passthrough.Bytes}
+	m := admin.Mount{Portal: r.Portal, Dir: dir, ReadOnly: r.ReadOnly, NoOpen: r.NoOpen, Passthrough: r.Passthrough.Bytes, Stream: r.Stream}
 	return mountAt(ctx, node, m)
 }
 

@@ -21,10 +21,10 @@ type near struct {
 	local mounted
 	fuse  mounted
 	// Mounts of a read-only portal, in each mode.
-	fixed, noOpen, passthrough mounted
-	nfs                        *nfsReader
-	s3                         *object
-	reads                      *table
+	fixed, noOpen, passthrough, stream mounted
+	nfs                                *nfsReader
+	s3                                 *object
+	reads                              *table
 	// A second spoke, which splices.
 	splicing  *process
 	spliceNFS *nfsReader
@@ -90,8 +90,8 @@ func (w *near) readOnly(ctx context.Context) error {
 	if err := w.hub.admin.SetPortal(ctx, system.Portal{Name: name, Namespace: portal, Path: "/", ReadOnly: true}); err != nil {
 		return err
 	}
-	modes := []admin.Mount{{}, {NoOpen: true}, {Passthrough: 2 * max(bytesOf(refs(w.data.shards)), 8<<20)}}
-	for i, m := range []*mounted{&w.fixed, &w.noOpen, &w.passthrough} {
+	modes := []admin.Mount{{}, {NoOpen: true}, {Passthrough: 2 * max(bytesOf(refs(w.data.shards)), 8<<20)}, {Stream: true}}
+	for i, m := range []*mounted{&w.fixed, &w.noOpen, &w.passthrough, &w.stream} {
 		*m = mounted{fmt.Sprint(w.mount(w.n), "-ro", i), 1 << 20, w.n.data}
 		modes[i].Portal, modes[i].Dir = name, m.dir
 		err := w.n.admin.Mount(ctx, modes[i])
@@ -299,6 +299,11 @@ func (w *near) streams(ctx context.Context) error {
 		return err
 	}
 	w.row("FUSE with passthrough, the same", local, direct, "MB/s")
+	streamLocal, streamed, err := w.compare(ctx, w.stream, shards, 1, true, pass.mb)
+	if err != nil {
+		return err
+	}
+	w.row("FUSE with stream, the same", streamLocal, streamed, "MB/s")
 	w.report.figure(figure{id: warmFUSERead, what: "warm FUSE sequential read, page cache dropped for both", conditions: []condition{
 		{what: "against the local file system, with passthrough", value: direct / local, unit: "ratio", target: 0.9},
 		{what: "the same in the default mode", value: f / l, unit: "ratio", target: 0.9},
@@ -307,7 +312,7 @@ func (w *near) streams(ctx context.Context) error {
 	for _, x := range []struct {
 		name string
 		r    reader
-	}{{"FUSE", w.fuse}, {"S3", w.s3}} {
+	}{{"FUSE", w.fuse}, {"FUSE with stream", w.stream}, {"S3", w.s3}} {
 		l, s, err := w.compare(ctx, x.r, shards, 1, false, pass.mb)
 		if err != nil {
 			return err

@@ -106,7 +106,10 @@ func (m *modeMount) expect(want []byte) {
 	}
 }
 
-const largeFile = 9 << 20
+const (
+	largeFile    = 9 << 20
+	streamedFile = 16 << 20
+)
 
 // In every mode, a file that is opened after another site's write has returned shows that write, and readers never
 // keep the writer from its right.
@@ -114,7 +117,10 @@ func TestFUSEModesAreCoherent(t *testing.T) {
 	for name, c := range map[string]struct {
 		cfg          fuse.Config
 		size, writes int
-	}{"default": {size: 300 << 10, writes: 40}, "no-open": {fuse.Config{NoOpen: true}, 300 << 10, 40}, "passthrough": {fuse.Config{Passthrough: 64 << 20}, largeFile, 6}} {
+	}{
+		"default": {size: 300 << 10, writes: 40}, "no-open": {fuse.Config{NoOpen: true}, 300 << 10, 40},
+		"passthrough": {fuse.Config{Passthrough: 64 << 20}, largeFile, 6}, "stream": {fuse.Config{Stream: true}, streamedFile, 3},
+	} {
 		t.Run(name, func(t *testing.T) {
 			m := mountInMode(t, c.cfg)
 			m.write(edition(0, c.size))
@@ -174,12 +180,53 @@ func TestFUSEModeNoOpen(t *testing.T) {
 	}
 }
 
-func TestFUSEModePassthrough(t *testing.T) {
-	var major, minor int
-	release, _ := os.ReadFile("/proc/sys/kernel/osrelease")
-	if fmt.Sscanf(string(release), "%d.%d", &major, &minor); os.Geteuid() != 0 || 100*major+minor < 609 {
-		harness.Lacking(t, errors.New("passthrough needs root and Linux 6.9"))
+func TestFUSEModeStream(t *testing.T) {
+	harness.Linux(t, 6, 6)
+	m := mountInMode(t, fuse.Config{Stream: true})
+	for _, size := range []int{streamedFile - 8, streamedFile} {
+		want := edition(uint64(size), size)
+		m.write(want)
+		m.expect(want)
+		harness.Eventually(t, "only a large file bypasses the page cache", func() error {
+			before := m.reader.Asked()
+			m.expect(want)
+			if asked := m.reader.Asked() - before; (asked >= int64(size)) != (size == streamedFile) {
+				return fmt.Errorf("the spoke served %d of %d bytes", asked, size)
+			}
+			return nil
+		})
 	}
+
+	f, err := os.Open(m.path)
+	m.must(err)
+	defer f.Close()
+	for version, kind := range []int{unix.MAP_SHARED, unix.MAP_PRIVATE} {
+		mapped, err := unix.Mmap(int(f.Fd()), 0, streamedFile, unix.PROT_READ, kind)
+		m.must(err)
+		defer unix.Munmap(mapped)
+		// The kernel takes the page faults. One in Go code would hold up the collector, and so this process's own mount.
+		shows := func(want []byte) {
+			name := filepath.Join(t.TempDir(), "copy")
+			m.must(os.WriteFile(name, mapped[:len(want)], 0o600))
+			if got, err := os.ReadFile(name); err != nil || !bytes.Equal(got, want) {
+				t.Fatalf("a map of kind %d shows other bytes: %v", kind, err)
+			}
+		}
+		for i := range 2 {
+			want := edition(uint64(2*version+i), 1<<20)
+			m.write(want)
+			shows(want)
+			got := make([]byte, len(want))
+			if _, err := f.ReadAt(got, 0); err != nil || !bytes.Equal(got, want) {
+				t.Fatalf("the open file shows other bytes: %v", err)
+			}
+		}
+	}
+}
+
+func TestFUSEModePassthrough(t *testing.T) {
+	harness.Root(t)
+	harness.Linux(t, 6, 9)
 	m, want := mountInMode(t, fuse.Config{Passthrough: largeFile + 8}), edition(1, largeFile+8)
 	m.write(want)
 	m.must(m.file.Close(t.Context()))
@@ -235,7 +282,11 @@ func TestFUSEModesThatAreRefused(t *testing.T) {
 	for _, c := range []struct {
 		portal string
 		cfg    fuse.Config
-	}{{"main", fuse.Config{NoOpen: true}}, {"main", fuse.Config{Passthrough: 1 << 30}}, {"read-only", fuse.Config{Passthrough: 1}}, {"read-only", fuse.Config{NoOpen: true, Passthrough: 1 << 30}}} {
+	}{
+		{"main", fuse.Config{NoOpen: true}}, {"main", fuse.Config{Passthrough: 1 << 30}}, {"read-only", fuse.Config{Passthrough: 1}},
+		{"read-only", fuse.Config{NoOpen: true, Passthrough: 1 << 30}},
+		{"read-only", fuse.Config{Stream: true, NoOpen: true}}, {"read-only", fuse.Config{Stream: true, Passthrough: 1 << 30}},
+	} {
 		if _, err := fuse.New(c.cfg, s.Portal(c.portal), t.TempDir(), slog.Default()); fabric.CodeOf(err) != fabric.Invalid {
 			t.Errorf("%+v: %v", c, err)
 		}

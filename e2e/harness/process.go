@@ -243,6 +243,17 @@ func Root(t TB) {
 	}
 }
 
+// Linux is Lacking unless the kernel has at least the given version.
+func Linux(t TB, major, minor int) {
+	t.Helper()
+	var hasMajor, hasMinor int
+	release, _ := os.ReadFile("/proc/sys/kernel/osrelease")
+	fmt.Sscanf(string(release), "%d.%d", &hasMajor, &hasMinor)
+	if hasMajor < major || hasMajor == major && hasMinor < minor {
+		Lacking(t, fmt.Errorf("it needs Linux %d.%d", major, minor))
+	}
+}
+
 // hung is when a wait is taken for a hang, however slow the machine.
 const hung = 2 * time.Minute
 

@@ -172,10 +172,11 @@ type Join struct {
 type Mount struct {
 	Portal string `json:"portal"`
 	Dir    string `json:"dir"`
-	// NoOpen, ReadOnly and Passthrough, in bytes, are the keys of [[spoke.fuse]] with these names.
+	// NoOpen, ReadOnly, Stream and Passthrough, in bytes, are the keys of [[spoke.fuse]] with these names.
 	NoOpen      bool  `json:"no_open,omitempty"`
 	Passthrough int64 `json:"passthrough,omitempty"`
 	ReadOnly    bool  `json:"read_only,omitempty"`
+	Stream      bool  `json:"stream,omitempty"`
 }
 
 // Fsck says what to check.

@@ -340,6 +340,8 @@ type FUSEMount struct {
 	Passthrough Size `toml:"passthrough"`
 	// ReadOnly makes the kernel refuse all changes, and plan files. A snapshot of small files then gets `no_open` by itself.
 	ReadOnly bool `toml:"read_only"`
+	// Stream makes reads of files of 16MiB or more bypass the mount's page cache. It excludes `no_open` and `passthrough`.
+	Stream bool `toml:"stream"`
 }
 
 // Metrics configures the endpoint for monitoring.

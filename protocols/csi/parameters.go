@@ -145,6 +145,7 @@ type access struct {
 	singleNode  bool
 	group       int // the pod's fsGroup, or -1
 	noOpen      bool
+	stream      bool
 	passthrough config.Size
 }
 
@@ -198,8 +199,10 @@ func (a *access) addOption(option string) error {
 		a.readOnly = true
 	case "no_open":
 		a.noOpen, a.readOnly = true, true
+	case "stream":
+		a.stream = true
 	default:
-		return fmt.Errorf("not supported; the options of %s are ro, no_open and passthrough=SIZE", DriverName)
+		return fmt.Errorf("not supported; the options of %s are ro, no_open, stream and passthrough=SIZE", DriverName)
 	}
 	return nil
 }

@@ -119,6 +119,7 @@ type connection struct {
 	relay      relayedPortal // nil if the callers are local programs
 	root       fabric.Ino
 	readOnly   bool
+	stream     bool
 	noOpen     atomic.Bool
 	handover   *handover // nil unless the mount is kept
 	directMaps bool      // the kernel allows shared maps of files that bypass its page cache

@@ -55,7 +55,7 @@ func (f *files) openInode(
 			*a = now
 		}
 	}
-	out.OpenFlags = cacheFlags(flags, a, f.directMaps)
+	out.OpenFlags = f.cacheFlags(flags, a)
 	o.direct = out.OpenFlags&fuse.FOPEN_DIRECT_IO != 0
 	if m&fabric.OpenRead != 0 {
 		o.windowKiB = f.window.fit(file, time.Now())

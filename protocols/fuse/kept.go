@@ -45,6 +45,7 @@ type description struct {
 	RootHandle []byte `json:"root_handle"`
 	Init       []byte `json:"init"`
 	Takeovers  uint64 `json:"takeovers"`
+	Stream     bool   `json:"stream,omitempty"`
 }
 
 // handlesPerProcess keeps the numbers of open files and directories of successive processes apart.
@@ -110,7 +111,7 @@ func (m *Mount) Kept() (k Kept, ok bool) {
 	k.Description, _ = json.Marshal(description{
 		Version: descriptionVersion, ID: m.kept.id, Dir: m.dir, Place: m.place,
 		Portal: f.portal.Name(), Namespace: f.portal.ID(), Root: f.root,
-		RootHandle: root[:], Init: firstRequest(m.server), Takeovers: m.kept.takeovers,
+		RootHandle: root[:], Init: firstRequest(m.server), Takeovers: m.kept.takeovers, Stream: f.stream,
 	})
 	k.ID, k.Files = m.kept.id, []*os.File{m.kept.device, m.kept.table.File()}
 	return k, true
@@ -141,6 +142,7 @@ func Resume(ctx context.Context, cfg Config, portals fabric.Portals, k Kept, log
 		return nil, nil, fmt.Errorf("fuse: take over %s: %w", d.Dir, err)
 	}
 	cfg = cfg.WithDefaults()
+	cfg.Stream = d.Stream
 	m = &Mount{dir: d.Dir, place: d.Place, files: newFiles(cfg, portal, log)}
 	m.files.cache.ownPages = map[uint64]bool{}
 	table, entries, err := opentable.Load(k.Files[1])

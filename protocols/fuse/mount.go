@@ -45,6 +45,9 @@ type Config struct {
 	// portal, and excludes NoOpen. On a kernel without passthrough it has no effect.
 	Passthrough int64
 	CopiesDir   string
+	// Stream makes readers of large files bypass the page cache, which saves a copy but sends every read to us. It
+	// excludes NoOpen and Passthrough. Before Linux 6.6 it has no effect.
+	Stream bool
 	// Kept makes a mount that can outlive this process: see Mount.Kept. It needs root, and excludes Passthrough.
 	// With NoOpen it needs the portal of a snapshot.
 	Kept bool
@@ -75,6 +78,8 @@ func (c Config) check(portal fabric.Portal) error {
 	switch {
 	case c.NoOpen && c.Passthrough > 0:
 		problem = errors.New("a mount cannot have both no-open and passthrough: mount the portal twice")
+	case c.Stream && (c.NoOpen || c.Passthrough > 0):
+		problem = errors.New("a mount with stream cannot have no-open or passthrough: mount the portal twice")
 	case (c.NoOpen || c.Passthrough > 0) && !portal.Policy().ReadOnly:
 		problem = errors.New("no-open and passthrough need a portal that was created with --read-only")
 	case c.NoOpen && portal.Policy().Audit:
@@ -231,7 +236,16 @@ func (m *Mount) newServer(cfg Config, target string, o fuse.MountOptions) (err e
 	}
 	fs.server = m.server
 	fs.directMaps = m.server.KernelSettings().Flags64()&fuse.CAP_DIRECT_IO_ALLOW_MMAP != 0
+	if fs.stream && !fs.directMaps {
+		fs.log.Warn("the mount option stream has no effect before Linux 6.6", "dir", m.dir)
+	}
 	return nil
+}
+
+// CachesLargeFiles reports whether the mount shows a namespace, and Config.Stream would save its large files a copy.
+func (m *Mount) CachesLargeFiles(namespace uint64) bool {
+	f := m.files
+	return f.portal.ID() == namespace && f.directMaps && !f.stream && f.passthrough == nil
 }
 
 // watch makes the mount follow the portal's invalidations until it stops.

@@ -7,16 +7,18 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/streaming"
 )
 
-// cacheFlags returns how the kernel is to cache a file that is opened with the given flags. Writers, and readers
-// without a lease, bypass the page cache. Before Linux 6.6 such a file cannot have a shared map, so there every file
+// cacheFlags returns how the kernel is to cache a file that is opened with the given flags. Writers, streams and readers
+// without a lease bypass the page cache. Before Linux 6.6 such a file cannot have a shared map, so there every file
 // that is likely to be mapped goes through the cache. Its writes still reach us at once.
-func cacheFlags(flags uint32, a *fabric.Attr, directMaps bool) uint32 {
+func (c *connection) cacheFlags(flags uint32, a *fabric.Attr) uint32 {
 	mode := flags & syscall.O_ACCMODE
 	// The kernel would cache an append at the size that it knows, which need not be where the bytes go.
 	mappable := mode == syscall.O_RDONLY || mode == syscall.O_RDWR && flags&syscall.O_APPEND == 0
-	cached := mode == syscall.O_RDONLY && a.Fresh > 0 || mappable && !directMaps
+	streamed := c.stream && a.Size >= streaming.MinSize
+	cached := mode == syscall.O_RDONLY && a.Fresh > 0 && !streamed || mappable && !c.directMaps
 	switch {
 	case cached && a.Fresh > 0:
 		return fuse.FOPEN_KEEP_CACHE

@@ -39,6 +39,7 @@ func (p *Process) Mount(ctx context.Context, m admin.Mount) error {
 	}
 	return p.frontEnds.mount(config.FUSEMount{
 		Portal: m.Portal, Dir: m.Dir, ReadOnly: m.ReadOnly, NoOpen: m.NoOpen, Passthrough: config.Size{Bytes: m.Passthrough},
+		Stream: m.Stream,
 	})
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/fsutil"
+	"github.com/spokefs/spokefs/internal/base/streaming"
 	"github.com/spokefs/spokefs/internal/hints/ownjobs"
 	"github.com/spokefs/spokefs/prefetch"
 )
@@ -29,6 +30,11 @@ func (p *Process) Jobs(ctx context.Context) ([]admin.PrefetchReport, error) {
 			return nil, err
 		}
 		ownjobs.Untag(r.Jobs)
+		if !p.frontEnds.cacheLargeFiles(spokes[name].Info().ID) {
+			for i := range r.Jobs {
+				r.Jobs[i].Advice = slices.DeleteFunc(r.Jobs[i].Advice, func(line string) bool { return line == streaming.Advice })
+			}
+		}
 		all = append(all, admin.PrefetchReport{Namespace: name, Report: r})
 	}
 	return all, nil

@@ -43,7 +43,9 @@ func (f *frontEnds) mount(c config.FUSEMount) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
 		f.log.Debug("mount point", "dir", dir, "err", err) // it may be a dead mount of an earlier process, which New clears
 	}
-	cfg := fuse.Config{Meter: f.meter, ReadOnly: c.ReadOnly, NoOpen: c.NoOpen, Passthrough: c.Passthrough.Bytes, CopiesDir: f.copiesDir}
+	cfg := fuse.Config{
+		Meter: f.meter, ReadOnly: c.ReadOnly, NoOpen: c.NoOpen, Stream: c.Stream, Passthrough: c.Passthrough.Bytes, CopiesDir: f.copiesDir,
+	}
 	cfg.Kept = f.keeper != nil && (!cfg.NoOpen || p.Policy().SnapshotRoot != 0) && cfg.Passthrough == 0
 	m, err := fuse.New(cfg, p, dir, f.log)
 	if errors.Is(err, fabric.Invalid) { // the options do not suit the portal
@@ -90,6 +92,13 @@ func (f *frontEnds) isMounted(portal, dir string, orRefusing bool) bool {
 	return slices.ContainsFunc(f.mounts, func(m *fuse.Mount) bool {
 		return m.Portal() == portal && m.Dir() == dir && (orRefusing || !m.Refuses())
 	})
+}
+
+// cacheLargeFiles reports whether some mount of a namespace would gain from the option stream.
+func (f *frontEnds) cacheLargeFiles(namespace uint64) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.ContainsFunc(f.mounts, func(m *fuse.Mount) bool { return m.CachesLargeFiles(namespace) })
 }
 
 // refusingMounts describes the mounts whose access has been withdrawn, unless another mount covers them.

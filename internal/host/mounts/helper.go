@@ -20,10 +20,11 @@ type Request struct {
 	Data string
 	// Wait is how long to wait for a node that is still starting.
 	Wait time.Duration
-	// ReadOnly, NoOpen and Passthrough are the keys of [[spoke.fuse]] with these names.
+	// ReadOnly, NoOpen, Passthrough and Stream are the keys of [[spoke.fuse]] with these names.
 	ReadOnly    bool
 	NoOpen      bool
 	Passthrough config.Size
+	Stream      bool
 	// Fake asks for everything but the mount itself.
 	Fake bool
 }
@@ -66,10 +67,12 @@ func ParseHelperArgs(args []string) (Request, error) {
 			r.NoOpen = true
 		case key == "passthrough":
 			err = r.Passthrough.UnmarshalText([]byte(value))
+		case option == "stream":
+			r.Stream = true
 		case option == "ro":
 			r.ReadOnly = true
 		case !sloppy && !slices.Contains(harmless, key) && key != "comment" && !strings.HasPrefix(strings.ToLower(key), "x-"):
-			err = errors.New("not supported; the options of spokefs are data, wait, ro, no_open and passthrough")
+			err = errors.New("not supported; the options of spokefs are data, wait, ro, no_open, passthrough and stream")
 		}
 		if err != nil {
 			return r, fmt.Errorf("mount option %q: %w", option, err)

@@ -19,9 +19,10 @@ func TestParse(t *testing.T) {
 
 func TestParseHelperArgs(t *testing.T) {
 	for args, want := range map[string]string{
-		"spokefs:main /mnt -o rw,_netdev,x-systemd.automount,data=/d,wait=5s -t fuse.spokefs": "/d 5s false false 0B false} <nil>",
-		"main /mnt -sf -o sync":                 "{main /mnt  1m0s false false 0B true} <nil>",
-		"main /mnt -o no_open,passthrough=2GiB": "{main /mnt  1m0s false true 2GiB false} <nil>",
+		"spokefs:main /mnt -o rw,_netdev,x-systemd.automount,data=/d,wait=5s -t fuse.spokefs": "/d 5s false false 0B false false} <nil>",
+		"main /mnt -sf -o sync":                 "{main /mnt  1m0s false false 0B false true} <nil>",
+		"main /mnt -o no_open,passthrough=2GiB": "{main /mnt  1m0s false true 2GiB false false} <nil>",
+		"main /mnt -o stream":                   "{main /mnt  1m0s false false 0B true false} <nil>",
 		"main /mnt -o passthrough=2":            "passthrough=2",
 		"main /mnt -o sync":                     `"sync": not supported`,
 		"main /mnt -o ro=1":                     "not supported",

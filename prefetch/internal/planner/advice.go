@@ -3,10 +3,12 @@ package planner
 import (
 	"fmt"
 	"maps"
+	"net/netip"
 	"slices"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/streaming"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/extent"
 	"github.com/spokefs/spokefs/prefetch/internal/model"
@@ -67,8 +69,19 @@ func (p *Planner) noticeFor(s *dataSet) (notice, bool) {
 	return notice{}, false
 }
 
-// advice says what would help a job that waits for more than a tenth of its bytes or samples. job is its report so far.
+// streamsCachedFiles reports whether a job has read at least 1 GiB of large files in order from a mount, with few waits.
+func (s *dataSet) streamsCachedFiles(job *prefetch.Job) bool {
+	inOrder := s.records == nil && !s.scattered() && !s.strided() && s.described() != model.Loading
+	cached := job.Read >= 1<<30 && job.WaitedBytes*10 <= job.Read
+	return !s.isLoose() && inOrder && cached && s.meanSize() >= streaming.MinSize && slices.Contains(s.clients, netip.Addr{})
+}
+
+// advice says what would help a job that streams cached files, or waits for more than a tenth of its bytes or samples. job
+// is its report so far.
 func (p *Planner) advice(s *dataSet, job *prefetch.Job) (lines []string) {
+	if s.streamsCachedFiles(job) {
+		return []string{streaming.Advice}
+	}
 	inside := s.scattered() || s.records != nil // of a mapped sample, only a page or two wait
 	waits := job.WaitedBytes*10 > job.Read || inside && job.Hits*10 < job.Opens*9
 	// Workers that stream shards have time to spare if they pause for longer than they wait: their queues hide the waits.

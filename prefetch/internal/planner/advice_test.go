@@ -3,12 +3,14 @@ package planner
 import (
 	"cmp"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/spokefs/spokefs/internal/base/randperm"
+	"github.com/spokefs/spokefs/internal/base/streaming"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/detect"
 	"github.com/spokefs/spokefs/prefetch/internal/extent"
@@ -219,5 +221,31 @@ func TestAWaitInTheOpenCounts(t *testing.T) {
 	}
 	if job := w.Report(w.now).Jobs[0]; job.WaitedBytes != 200 {
 		t.Errorf("%+v", job)
+	}
+}
+
+func TestOnlyLargeCachedFilesOnAMountAreAdvisedToStream(t *testing.T) {
+	for name, c := range map[string]struct {
+		size, waited int64
+		client       netip.Addr
+		strided      bool
+		want         bool
+	}{
+		"large and cached": {size: 64 << 20, want: true},
+		"small":            {size: 1 << 20},
+		"not cached":       {size: 64 << 20, waited: 1 << 30},
+		"over NFS":         {size: 64 << 20, client: netip.IPv6Loopback()},
+		"strided":          {size: 64 << 20, strided: true},
+	} {
+		w := newWorld(0, 1<<30)
+		s := w.newSet(detect.Candidate{Root: setDir, Kind: prefetch.Tar}, 1)
+		s.addFile(firstIno, c.size, prefetch.Tar)
+		s.clients = []netip.Addr{c.client}
+		if c.strided {
+			s.stridedFor = 1
+		}
+		if got := w.advice(s, &prefetch.Job{Read: 2 << 30, WaitedBytes: c.waited}); slices.Contains(got, streaming.Advice) != c.want {
+			t.Errorf("%s: the advice is %q", name, got)
+		}
 	}
 }
