@@ -15,6 +15,8 @@ import (
 	"github.com/spokefs/spokefs/cmd/spokefs/node"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/internal/base/budget"
+	"github.com/spokefs/spokefs/internal/base/bufpool"
 )
 
 // closeTime is how long a stopping node may take to publish its dirty data, as long as that makes progress.
@@ -35,9 +37,7 @@ func serve(ctx context.Context, cfg config.Config, file string, log *slog.Logger
 		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
 		defer stop()
 	}
-	if cfg.Hub == nil && cfg.Spoke != nil && cfg.Spoke.Memory.Bytes > 0 {
-		debug.SetMemoryLimit(cfg.Spoke.Memory.Bytes)
-	}
+	limitMemory(cfg, node.Host(log).Memory)
 	if os.Getenv("GOMAXPROCS") == "" && runtime.GOMAXPROCS(0) < minProcs {
 		runtime.GOMAXPROCS(minProcs)
 	}
@@ -58,6 +58,18 @@ func serve(ctx context.Context, cfg config.Config, file string, log *slog.Logger
 		err = e
 	}
 	return err
+}
+
+// limitMemory applies the shares that belong to the whole process, on a machine with so many bytes of memory or 0.
+func limitMemory(cfg config.Config, machine int64) {
+	shares := budget.Divide(machine)
+	if cfg.Hub == nil && cfg.Spoke != nil && cfg.Spoke.Memory.Bytes > 0 {
+		shares = budget.Divide(cfg.Spoke.Memory.Bytes)
+		debug.SetMemoryLimit(shares.Heap)
+	} else if machine > 0 && os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(shares.Heap)
+	}
+	bufpool.LimitIdle(shares.Idle)
 }
 
 // waitAndReload is p.Wait, with a reload for each signal.

@@ -26,6 +26,8 @@ type World struct {
 	Dir string     // of all nodes; its path is short, since sockets are below it
 	Key system.Key // of root, for S3 at every node
 	Hub *Node
+	// Grants are what spokes get when they join, beside the world's own namespace.
+	Grants []system.Grant
 
 	name    string // of the namespace, the portal and the bucket
 	binary  string
@@ -45,6 +47,9 @@ type Spec struct {
 	Store     *MinIO        // packs of a hub are kept there; nil: in a folder
 	Net       *Net          // the node gets a host of its own there; nil: the loopback
 	Jumps     bool          // of the hub that is given to Open: SIGUSR1 and SIGUSR2 move the clocks of all nodes
+	// Memory, if not 0, is the container's limit that a node is shown, in bytes. Nothing enforces it. The node gets a mount
+	// namespace of its own, so nobody sees its mounts.
+	Memory int64
 	// Config is more TOML for the node's file: keys of [spoke], and then any other tables.
 	Config string
 	// HubConfig is more keys of [hub].
@@ -129,7 +134,8 @@ func (w *World) Join(ctx context.Context, name string, spec Spec) (*Node, error)
 
 // JoinSpoke is Join for one of several nodes of a spoke.
 func (w *World) JoinSpoke(ctx context.Context, spoke, name string, spec Spec) (*Node, error) {
-	token, err := w.Hub.Admin.Token(ctx, admin.Join{Spoke: spoke, Grants: []system.Grant{{Namespace: w.name}}, TTL: time.Minute, Uses: 1})
+	grants := append([]system.Grant{{Namespace: w.name}}, w.Grants...)
+	token, err := w.Hub.Admin.Token(ctx, admin.Join{Spoke: spoke, Grants: grants, TTL: time.Minute, Uses: 1})
 	if err != nil {
 		return nil, err
 	}
@@ -149,6 +155,11 @@ func (w *World) JoinSpoke(ctx context.Context, spoke, name string, spec Spec) (*
 func (w *World) node(name string, spec Spec, verb ...string) (*Node, error) {
 	n := &Node{spec: spec, hub: verb[0] == "hub", data: filepath.Join(w.Dir, name), portal: w.name}
 	n.Process = Process{name: name, log: n.file("log"), args: append(append([]string{w.binary}, verb...), n.file("toml"))}
+	if spec.Memory > 0 {
+		const show = `mount -t tmpfs limit /sys/fs/cgroup && mkdir /sys/fs/cgroup/memory &&
+			echo "$0" >/sys/fs/cgroup/memory/memory.limit_in_bytes && exec "$@"`
+		n.args = append([]string{"unshare", "--mount", "--propagation", "private", "sh", "-c", show, fmt.Sprint(spec.Memory)}, n.args...)
+	}
 	n.free = n.endRequests
 	n.Admin = admin.Dial(n.Socket())
 	n.bucket = w.bucket()

@@ -53,7 +53,7 @@ type Hub struct {
 	// CacheMinFree is the space that the cache leaves free on each disk. Default 5% of the disk, at most 1GiB.
 	CacheMinFree Size `toml:"cache_min_free"`
 	// StateCache is the memory in which each namespace caches blocks of its metadata and chunk index; at least 8MiB.
-	// Default 64MiB.
+	// Default: all namespaces share an eighth of the machine's memory.
 	StateCache Size `toml:"state_cache"`
 	// Drain is how long a small file stays inline in the metadata before it moves to the bucket. Default 1h.
 	Drain Duration `toml:"drain"`
@@ -236,9 +236,9 @@ type Spoke struct {
 	// Encrypt encrypts the cache and the journal with a key that the hub hands out at each start. Changing it keeps
 	// unpublished writes and empties the cache. Not in a hub's file. Default: the disk stays as it is, at first in the clear.
 	Encrypt *bool `toml:"encrypt"`
-	// Memory is the memory that the process aims to stay within; at least 512MiB. Each namespace caches one inode
-	// per 4KiB of it. Inside a hub's process it limits only the inodes. Default: no limit, and one inode per 64KiB of
-	// the machine's memory, between 262,144 and 4,194,304.
+	// Memory is the memory that the spoke aims to stay within; at least 512MiB. Each namespace caches one inode
+	// per 4KiB of it. Default: the machine's or container's memory, and one inode per 64KiB of that, between 262,144
+	// (fewer below 1GiB) and 4,194,304.
 	Memory Size `toml:"memory"`
 	// Wan simulates a slow link to the hub, such as "40ms,200mbit". For trials only.
 	Wan string `toml:"wan"`
@@ -315,11 +315,11 @@ type HubLink struct {
 	Window Size `toml:"window"`
 	// Uploads is how many uploads of up to 16MiB one spoke node may have in progress per namespace, up to 1024. Half as
 	// many packs are written to the bucket at once. Default: one upload per 4GiB of the machine's memory, between 16 and 64,
-	// and one pack per 8GiB, between 8 and 64.
+	// and one pack per 8GiB, between 8 (fewer below 2GiB) and 64.
 	Uploads int `toml:"uploads"`
 	// UploadMemory limits the uploads that this node holds in memory for all spokes together; at least 64MiB. Further
 	// ones wait at their spokes. If set, each 128MiB lets a namespace write a pack at once, if that is more than `uploads` does.
-	// Default: an eighth of the machine's memory, from 1GiB to 2GiB, or 32MiB for each of `uploads` if that is more.
+	// Default: an eighth of the machine's memory, up to 2GiB, or 32MiB for each of `uploads` if that is more.
 	UploadMemory Size `toml:"upload_memory"`
 	// CongestionControl is the TCP algorithm with which this node sends to spokes. Default: chosen as for
 	// `spoke.link.congestion_control`.

@@ -11,7 +11,10 @@ import (
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/diskspace"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/jobs"
+	"github.com/spokefs/spokefs/fabric/state"
+	"github.com/spokefs/spokefs/internal/base/budget"
 	"github.com/spokefs/spokefs/storage/disk"
+	"github.com/spokefs/spokefs/storage/pack"
 )
 
 // env is the configuration and the machine that the parts of a hub node share. Only cfg.Listen changes, once, in Listen.
@@ -23,6 +26,11 @@ type env struct {
 	jobs *jobs.Runner
 
 	space diskspace.Watcher // of dir
+
+	// All namespaces use these together.
+	shares     budget.Shares
+	packMemory *pack.Memory
+	stateCache *state.SharedCache
 }
 
 // clusterID returns the ID under which this hub owns its bucket. The ID is created at the first start.

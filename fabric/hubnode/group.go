@@ -94,7 +94,9 @@ func (ms *membership) openGroup(
 	if err != nil {
 		return nil, err
 	}
-	machine, err := state.Open(state.Config{Apply: replica.Sealable(apply), Cache: ms.cfg.StateCache.Bytes}, stateDir)
+	machine, err := state.Open(state.Config{
+		Apply: replica.Sealable(apply), Cache: ms.cfg.StateCache.Bytes, Shared: ms.stateCache, MemTable: uint64(ms.shares.MemTable),
+	}, stateDir)
 	if err != nil {
 		return nil, err
 	}

@@ -35,11 +35,13 @@ import (
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/shipping"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/fabric/state"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/internal/traffic/congestion"
 	"github.com/spokefs/spokefs/internal/traffic/observe"
 	"github.com/spokefs/spokefs/storage/disk"
+	"github.com/spokefs/spokefs/storage/pack"
 )
 
 // Hub is a hub node: the system group, and a group with its engine per namespace. It opens and closes the parts below,
@@ -118,6 +120,8 @@ func Open(ctx context.Context, cfg config.Hub, deps Deps) (*Hub, error) {
 // newHub connects the parts of a node, without any I/O.
 func newHub(e *env, unlock func() error) *Hub {
 	h := &Hub{env: e, unlock: unlock}
+	h.shares = hubShares(e.cfg.Link, e.deps.Memory)
+	h.packMemory, h.stateCache = pack.NewMemory(h.shares), state.NewSharedCache(h.shares.State)
 	h.jobs = jobs.NewRunner(e.deps.Boot, e.slog)
 	h.life = &lifetime{failed: make(chan error, 1)}
 	h.life.ctx, h.life.cancel = context.WithCancel(context.Background())
@@ -269,7 +273,7 @@ func (h *Hub) Listen() (addr string, err error) {
 	}
 	s, err := wire.NewServer(wire.Config{
 		Speaks: h.cfg.Versions(), Window: int32(h.cfg.Link.Window.Bytes), Meter: h.deps.Meter, CPUFull: h.deps.CPUFull,
-		MaxPuts: sessionUploads(h.cfg.Link, h.deps.Memory), UploadMemory: uploadMemory(h.cfg.Link, h.deps.Memory),
+		MaxPuts: sessionUploads(h.cfg.Link, h.deps.Memory), UploadMemory: h.shares.Uploads,
 	}, tls, rpcHandler{h})
 	if err != nil {
 		return "", errors.Join(err, l.Close())

@@ -12,13 +12,13 @@ func TestUploadMemoryFollowsTheMachine(t *testing.T) {
 		machine, want int64
 	}{
 		{config.HubLink{}, 0, 1 << 30},
-		{config.HubLink{}, 4 << 30, 1 << 30},
+		{config.HubLink{}, 4 << 30, 512 << 20},
 		{config.HubLink{}, 12 << 30, 3 << 29},
 		{config.HubLink{}, 1 << 40, 2 << 30},
 		{config.HubLink{Uploads: 256}, 16 << 30, 8 << 30},
 		{config.HubLink{UploadMemory: config.Size{Bytes: 64 << 20}}, 1 << 40, 64 << 20},
 	} {
-		if got := uploadMemory(c.link, c.machine); got != c.want {
+		if got := hubShares(c.link, c.machine).Uploads; got != c.want {
 			t.Errorf("%+v: %d", c, got)
 		}
 	}
@@ -31,7 +31,7 @@ func TestOneSessionCanUseAllPackWriters(t *testing.T) {
 			if writers := packWriters(link, machine); uploads < writers {
 				t.Errorf("%+v with %d GiB: %d uploads for %d writers", link, machine>>30, uploads, writers)
 			}
-			if memory := uploadMemory(link, machine); int64(uploads)*16<<20 > memory/2 {
+			if memory := hubShares(link, machine).Uploads; int64(uploads)*16<<20 > memory/2 {
 				t.Errorf("%+v with %d GiB: %d uploads take over half of %d bytes", link, machine>>30, uploads, memory)
 			}
 		}
@@ -39,9 +39,18 @@ func TestOneSessionCanUseAllPackWriters(t *testing.T) {
 }
 
 func TestReadAheadFollowsTheMachine(t *testing.T) {
-	for machine, want := range map[int64]int{0: 128 << 20, 32 << 30: 512 << 20, 2 << 40: 1 << 30} {
-		if got := packReadAhead(machine); got != want {
+	for machine, want := range map[int64]int64{1 << 30: 64 << 20, 32 << 30: 2 << 30, 2 << 40: 4 << 30} {
+		if got := hubShares(config.HubLink{}, machine).Ahead; got != want {
 			t.Errorf("with %d GiB: %d MiB, want %d", machine>>30, got>>20, want>>20)
 		}
+	}
+}
+
+// The ceilings of package pack assume these.
+func TestALargeMachineHasRoomForAllItsWriters(t *testing.T) {
+	const machine = 512 << 30
+	shares := hubShares(config.HubLink{}, machine)
+	if writers := packWriters(config.HubLink{}, machine); writers != 64 || shares.Packs < 20*65*fullPack || shares.Uploads != 2<<30 {
+		t.Errorf("%d writers, and %+v", writers, shares)
 	}
 }

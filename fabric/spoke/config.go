@@ -10,6 +10,7 @@ import (
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/base/budget"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/engine"
 	"github.com/spokefs/spokefs/storage"
@@ -146,6 +147,8 @@ type Deps struct {
 	Offer func(runs [][]storage.Ref)
 	// Audit, if set, takes the accesses through portals with Policy.Audit. It must not wait.
 	Audit func(fabric.Access)
+	// Sending and Fetching, if set, are the memory that all namespaces share for uploads and for prefetch.
+	Sending, Fetching *budget.Share
 	// Mirror, if not nil, keeps a copy of the journal at another node.
 	Mirror  Mirror
 	Journal *journal.Journal

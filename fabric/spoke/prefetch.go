@@ -32,7 +32,7 @@ type prefetcher struct {
 
 func (s *Spoke) startPrefetch() {
 	s.prefetcher.s = s
-	s.source = ahead.New(metadata{s}, s.content, s.cache, s.deps.Boot)
+	s.source = ahead.New(metadata{s}, s.content, s.cache, s.deps.Fetching, s.deps.Boot)
 	s.prefetch = engine.Start(
 		engine.Config{InFlight: s.cfg.Prefetch, ReadAhead: s.cfg.ReadAhead, StreamsOnly: s.cfg.Ahead < 0},
 		engine.Deps{

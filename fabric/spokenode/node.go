@@ -24,6 +24,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/internal/access/accesslog"
+	"github.com/spokefs/spokefs/internal/base/budget"
 	"github.com/spokefs/spokefs/internal/site/diskcache"
 	"github.com/spokefs/spokefs/internal/site/sitecache"
 	"github.com/spokefs/spokefs/storage"
@@ -46,9 +47,10 @@ type Node struct {
 
 	Site *spoke.Site
 
-	cache        *diskcache.Cache // shared by all namespaces
-	journalLimit *journal.Limit   // likewise
-	peers        *sitecache.Site  // nil unless the cache is shared with other nodes
+	cache             *diskcache.Cache // shared by all namespaces
+	journalLimit      *journal.Limit   // likewise
+	sending, fetching *budget.Share    // likewise
+	peers             *sitecache.Site  // nil unless the cache is shared with other nodes
 
 	attaching sync.Mutex // serializes Attach and Close; it is held while waiting for the hub, and taken before mu
 
@@ -119,13 +121,15 @@ func openClaimed(cfg config.Spoke, dir host.DataDir, connector func(namespace st
 	}
 	if in := deps.within; in != nil {
 		s.cache, s.journalLimit, s.Site = in.cache, in.journalLimit, in.Site
+		s.sending, s.fetching = in.sending, in.fetching
 		return s, nil
 	}
+	shares := spokeShares(cfg, deps.Memory)
+	s.sending, s.fetching = budget.NewShare(shares.Sending), budget.NewShare(shares.Fetching)
 	s.cfg.Cache = diskcache.SpokeSize(cfg, deps.OpenDir)
 	all, err := dir.Dir.Dir(namespacesDir)
 	if err == nil { // on a full disk, this makes room
-		memory := chunkMemory(cfg.Memory.Bytes, deps.Memory)
-		s.cache, err = diskcache.OpenThrough(s.cfg.DiskCache(), memory, all, deps.Host, func(dir disk.Dir) disk.Dir {
+		s.cache, err = diskcache.OpenThrough(s.cfg.DiskCache(), shares.Chunks, all, deps.Host, func(dir disk.Dir) disk.Dir {
 			return withKey(dir, deps.diskKey, true)
 		})
 	}
@@ -217,8 +221,8 @@ func (s *Node) attach(ctx context.Context, name string, generation uint64, conne
 	a.spoke, err = spoke.New(ctx, conf, spoke.Deps{
 		Connector: connector, Tickets: tickets{dir, s.dir.LockID}, Journal: a.journal, Mirror: copies, History: history,
 		PrefetchState: prefetchState{dir}, MayPrefetch: s.deps.mayPrefetch, Audit: a.accesses.Record,
-		ClusterVersion: s.clusterVersion.Load,
-		Offer:          s.offerFor(connector),
+		ClusterVersion: s.clusterVersion.Load, Sending: s.sending, Fetching: s.fetching,
+		Offer: s.offerFor(connector),
 		OpenCache: func(h *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error) {
 			deps := cache.Deps{Blobs: blobs, Verify: h.Verify, Slog: s.slog, CountShared: s.deps.CountShared, CPUFull: s.deps.CPUFull}
 			if s.peers != nil {

@@ -7,48 +7,44 @@ import (
 	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/wire"
+	"github.com/spokefs/spokefs/internal/base/budget"
 )
 
-// spokeConfig returns the settings of one namespace, on a machine with so many bytes of memory or 0.
+// spokeShares returns the node's budget on a machine with so many bytes of memory or 0, with the shares that settings override.
+func spokeShares(cfg config.Spoke, machine int64) budget.Shares {
+	shares := budget.Divide(cmp.Or(cfg.Memory.Bytes, machine))
+	shares.Sending = max(shares.Sending, 2*cfg.Link.InFlight.Bytes)
+	shares.Fetching = max(shares.Fetching, cfg.Link.InFlight.Bytes)
+	if cfg.Memory.Bytes > 0 || machine == 0 { // a setting counts no memory of jobs
+		shares.Chunks = min(cfg.Memory.Bytes/16, 4<<30)
+	}
+	return shares
+}
+
+// The most that one namespace uses by default, in bytes. Below that, its windows follow the link.
+const (
+	maxUploadWindow = 2 << 30 // what the default number of connections can use
+	maxFetchWindow  = 1 << 30
+)
+
+// spokeConfig returns the settings of one namespace, given the same as spokeShares.
 func spokeConfig(cfg config.Spoke, machine int64) spoke.Config {
-	inFlight := cfg.Link.InFlight.Bytes
-	c := spoke.Config{
+	shares, inFlight := spokeShares(cfg, machine), cfg.Link.InFlight.Bytes
+	ahead := cmp.Or(inFlight, min(shares.Fetching, maxFetchWindow))
+	return spoke.Config{
 		Inodes: cachedInodes(cfg.Memory.Bytes, machine), PrefetchMode: cfg.Mode(),
-		ReadAhead: inFlight, Prefetch: inFlight, UploadWindow: inFlight,
+		ReadAhead: ahead, Prefetch: ahead, UploadWindow: cmp.Or(inFlight, min(shares.Sending/2, maxUploadWindow)),
 	}
-	if inFlight == 0 {
-		memory := cmp.Or(cfg.Memory.Bytes, machine)
-		c.UploadWindow = min(memory/8, maxUploadWindow)
-		c.Prefetch = readAheadLimit(memory)
-		c.ReadAhead = c.Prefetch
-	}
-	return c
 }
 
 // cachedInodes returns how many inodes a namespace caches, given the setting `memory` and the machine's, each in bytes or 0.
-// By default the cache takes about a fiftieth of the machine, since that runs jobs too.
+// By default the cache takes about a fiftieth of a large machine, since that runs jobs too.
 func cachedInodes(setting, machine int64) int {
-	if setting > 0 {
-		return int(setting / (4 << 10))
-	}
 	const least, most = 1 << 18, 1 << 22 // an eviction sorts all inodes
-	return int(min(max(machine/(64<<10), least), most))
-}
-
-// chunkMemory returns cache.Config.Memory, given the same as cachedInodes.
-func chunkMemory(setting, machine int64) int64 { return min(cmp.Or(setting/16, machine/64), 4<<30) }
-
-// maxUploadWindow is what the default number of connections can use, in bytes.
-const maxUploadWindow = 2 << 30
-
-// readAheadLimit returns the default limit on the bytes being fetched ahead, given the node's memory or 0. Below it
-// they follow the link. They go to the cache's disk, but wait in memory while that falls behind.
-func readAheadLimit(memory int64) int64 {
-	const least, most = 256 << 20, 1 << 30
-	if memory == 0 {
-		return most
+	if setting > 0 || machine > 0 && machine < least*(4<<10) {
+		return int(cmp.Or(setting, machine) / (4 << 10))
 	}
-	return min(max(memory/4, least), most)
+	return int(min(max(machine/(64<<10), least), most))
 }
 
 // keepFreeOf returns journal.Config.KeepFree. A limit that the operator has set is never exceeded, and neither is the one by

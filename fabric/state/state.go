@@ -19,6 +19,7 @@ import (
 	"errors"
 	"fmt"
 	"hash"
+	"runtime"
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -34,6 +35,8 @@ import (
 type Config struct {
 	// Cache is the size of the block cache in bytes. Default 64 MiB: a hub has a few groups.
 	Cache int64
+	// Shared, if set, is used instead of a cache of the default size.
+	Shared *SharedCache
 	// MemTable is the size of Pebble's memtable in bytes. Default 32 MiB.
 	MemTable uint64
 	// Recent is how many bytes of writes are collected before Pebble gets them. Default 2 MiB, which is a few thousand
@@ -48,7 +51,7 @@ type Config struct {
 
 // WithDefaults returns c with its zero fields filled.
 func (c Config) WithDefaults() Config {
-	if c.Cache == 0 {
+	if c.Cache == 0 && c.Shared == nil {
 		c.Cache = 64 << 20
 	}
 	if c.MemTable == 0 {
@@ -107,7 +110,7 @@ func (m *Machine) open(generation int) (*store, uint64, error) {
 		return failed(err)
 	}
 	vfs, path := sub.VFS()
-	cache := newCache(m.cfg.Cache, m.cfg.MemTable)
+	cache := m.cfg.blockCache()
 	defer cache.Unref()
 	o := &pebble.Options{
 		FS: vfs, Cache: cache, MemTableSize: m.cfg.MemTable, DisableWAL: true,
@@ -136,6 +139,25 @@ func (m *Machine) open(generation int) (*store, uint64, error) {
 	defer closer.Close()
 	s.share(binary.BigEndian.Uint64(p))
 	return s, s.now.index, nil
+}
+
+// SharedCache is a block cache for several Machines. Their memtables count towards its size.
+type SharedCache struct{ blocks *pebble.Cache }
+
+// NewSharedCache returns a cache of so many bytes.
+func NewSharedCache(size int64) *SharedCache {
+	c := &SharedCache{pebble.NewCache(size)}
+	runtime.AddCleanup(c, (*pebble.Cache).Unref, c.blocks)
+	return c
+}
+
+// blockCache returns a cache, which the caller must Unref.
+func (c *Config) blockCache() *pebble.Cache {
+	if c.Cache != 0 {
+		return newCache(c.Cache, c.MemTable)
+	}
+	c.Shared.blocks.Ref()
+	return c.Shared.blocks
 }
 
 // newCache returns a cache with room for so many bytes of blocks. Pebble also charges its two memtables to the cache.

@@ -143,10 +143,7 @@ func (s *Store) runs(c storage.Class, places []place) []run {
 		next := runOf(p)
 		next.cached = s.deps.Cache != nil && s.deps.Cache.Has(p.cacheRef())
 		if n := len(out); n > 0 && s.mergeable(c, out[n-1], next) {
-			last := &out[n-1]
-			last.places = append(last.places, p)
-			last.end = max(last.end, next.end)
-			last.wanted += next.wanted
+			out[n-1].extend(next)
 		} else {
 			out = append(out, next)
 		}
@@ -183,6 +180,8 @@ type result struct {
 
 // get reads runs, a few at a time, and yields their blobs.
 func (s *Store) get(ctx context.Context, who reader, runs []run, yield func(storage.Blob, error) bool) {
+	runs, readers, held := s.admit(ctx, runs)
+	defer s.reading.Give(held)
 	spent, idle := bottleneck.FetchOf(ctx), time.Now()
 	deliver := func(r result) bool {
 		if !r.run.cached {
@@ -202,7 +201,7 @@ func (s *Store) get(ctx context.Context, who reader, runs []run, yield func(stor
 	defer cancel()
 	results := make(chan result)
 	var next atomic.Int64
-	for range min(s.cfg.Readers, len(runs)) {
+	for range readers {
 		wg.Go(func() {
 			stack.GrowForBucket()
 			for i := next.Add(1) - 1; int(i) < len(runs); i = next.Add(1) - 1 {

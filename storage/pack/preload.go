@@ -128,6 +128,11 @@ func (s *Store) preloadFor(ctx context.Context, c storage.Class, r run) bool {
 
 // preload caches the intact blobs of a pack. Whoever reads a damaged one meets the damage with a GET of their own.
 func (s *Store) preload(ctx context.Context, l Location) bool {
+	held := s.reading.Fit(l.Size)
+	if !s.reading.TryTake(held) {
+		return false
+	}
+	defer s.reading.Give(held)
 	buf := bufpool.Get(int(l.Size))
 	if s.ranged(ctx, l.Key, 0, *buf) != nil {
 		bufpool.Put(buf)

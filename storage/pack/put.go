@@ -146,16 +146,25 @@ func (s *Store) putAlone(ctx context.Context, entries []Entry, blobs []storage.B
 	return s.wait(ctx, []*batch{b}, blobs)
 }
 
-// takeSlot waits until fewer than Writers+1 packs are unfinished.
+// takeSlot waits until fewer than Writers+1 packs are unfinished, and there is memory for another.
 func (s *Store) takeSlot(ctx context.Context) error {
 	select {
 	case s.slots <- struct{}{}:
-		return nil
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-s.ended:
 		return errEnded
 	}
+	err := s.room.take(ctx)
+	if err != nil {
+		<-s.slots
+	}
+	return err
+}
+
+func (s *Store) freeSlot() {
+	s.room.give()
+	<-s.slots
 }
 
 // opened returns the open pack, or opens one.
@@ -172,7 +181,7 @@ func (s *Store) opened(ctx context.Context) (*batch, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.open != nil { // another Put was faster
-		<-s.slots
+		s.freeSlot()
 		return s.open, nil
 	}
 	s.open = newBatch()

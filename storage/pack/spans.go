@@ -44,7 +44,7 @@ func (s *span) awaited() bool { return s.unused > (s.end-s.off)/64 }
 const holdTime = 10 * time.Second
 
 // spans is a bounded cache of ranges of packs; the oldest goes first. Awaited spans are held outside that order, within a
-// limit of their own, so that streams do not evict each other's read-ahead. Store.readMu guards it.
+// limit of their own, so that streams do not evict each other's read-ahead. shared.readMu guards it.
 type spans struct {
 	limit     int64
 	holdLimit int64

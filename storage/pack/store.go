@@ -116,6 +116,8 @@ type Deps struct {
 	Wall   func() time.Time // for keys, and to forget preloaded packs
 	Rand   io.Reader        // for keys only
 	Cache  BlobCache        // optional
+	// Memory, if set, is shared with other Stores, and replaces Config.Cache and Config.Ahead.
+	Memory *Memory
 	// NewestForm returns the newest form that all readers of the packs know. If it is nil, that is storage.Zstd.
 	NewestForm func() storage.Form
 }
@@ -143,13 +145,9 @@ type Store struct {
 
 	randMu sync.Mutex // guards deps.Rand, which need not allow overlapping calls
 
-	readMu  sync.Mutex // guards the spans and streams
-	chunks  spans      // packs just written, and what was read ahead
-	tails   spans      // the nodes at the ends of packs
-	streams streams
-
-	nodes    nodes
-	misses   misses
+	*shared
+	room     packRoom
+	streams  streams
 	preloads preloads
 }
 
@@ -158,11 +156,14 @@ var _ storage.Blobs = (*Store)(nil)
 // New returns a Store; Puts wait until Run runs.
 func New(cfg Config, deps Deps) *Store {
 	cfg = cfg.WithDefaults()
+	memory := deps.Memory
+	if memory == nil {
+		memory = newMemory(int64(cfg.Cache), int64(cfg.Ahead))
+	}
 	return &Store{
-		cfg: cfg, deps: deps,
+		cfg: cfg, deps: deps, shared: &memory.shared, room: packRoom{share: memory.writing, each: memory.writing.Fit(int64(cfg.Target))},
 		queue: make(chan *batch, cfg.Writers+1), slots: make(chan struct{}, cfg.Writers+1),
 		lone: make(chan struct{}, 1), ended: make(chan struct{}),
-		chunks: newSpans(int64(cfg.Cache), int64(cfg.Ahead), chunkAllowance), tails: newSpans(int64(cfg.Cache/4), 0, tailAllowance),
 		preloads: preloads{maxLoading: cfg.Readers, packs: map[string]*scatteredPack{}},
 	}
 }
@@ -184,6 +185,7 @@ func (s *Store) Run(ctx context.Context) error {
 	}
 	wg.Wait()
 	close(s.ended)
+	s.room.close()
 	return nil
 }
 
@@ -213,7 +215,7 @@ func (s *Store) finish(ctx context.Context, b *batch) {
 		b.err = errEnded // whatever error the bucket returned for the cancellation
 	}
 	close(b.done)
-	<-s.slots
+	s.freeSlot()
 }
 
 func (s *Store) write(ctx context.Context, b *batch) error {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/internal/base/budget"
 	"github.com/spokefs/spokefs/internal/site/nfspeers"
 	"github.com/spokefs/spokefs/protocols/nfs"
 )
@@ -28,7 +29,7 @@ func (p *Process) startNFS(spoke config.Spoke) error {
 	}
 	server := nfs.Config{
 		Meter: f.meter, LockNode: locks, ClientHub: clientHub{p.spoke}, LockGrace: cfg.LockGrace.Duration,
-		MaxVersion: cfg.MaxVersion, Lease: cfg.Lease.Duration, Delegations: cfg.Delegations,
+		MaxVersion: cfg.MaxVersion, Lease: cfg.Lease.Duration, Delegations: cfg.Delegations, Memory: budget.Divide(Host(p.log).Memory).NFS,
 	}
 	if cfg.Groups == "server" {
 		server.Groups = systemGroups{}

@@ -177,7 +177,9 @@ func (p *Process) openHub(ctx context.Context, cfg config.Config) (config.Spoke,
 	}
 	front.WithDefaults()
 	p.startup.enter("opening the cache")
-	if p.spoke, err = spokenode.Open(front, p.hub.Connector, spokenode.Deps{Host: Host(p.log), OwnHub: p.hub.Pin}); err != nil {
+	besideHub := Host(p.log)
+	besideHub.Memory /= 2 // the hub's shares take the rest
+	if p.spoke, err = spokenode.Open(front, p.hub.Connector, spokenode.Deps{Host: besideHub, OwnHub: p.hub.Pin}); err != nil {
 		return front, err
 	}
 	if p.hub.Replicated() && len(front.FUSE) == 0 {

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/semaphore"
 
+	"github.com/spokefs/spokefs/internal/base/budget"
 	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -33,7 +34,7 @@ const (
 type Copier struct {
 	from, to  storage.Bucket
 	encrypted bool
-	unit      int64 // copyMemory, or less in tests
+	unit      int64 // copyMemory, or less on a small machine
 	widest    int64
 	memory    *semaphore.Weighted // for all calls together: that of the widest one
 	copied    atomic.Int64
@@ -42,9 +43,9 @@ type Copier struct {
 
 // NewCopier returns a Copier between two buckets as they are stored, on a machine with so many bytes of memory or 0.
 func NewCopier(from, to storage.Bucket, encrypted bool, machine int64) *Copier {
-	most := widest(machine)
+	most, unit := widest(machine), budget.Divide(machine).Copies
 	return &Copier{
-		from: from, to: to, encrypted: encrypted, unit: copyMemory, widest: most, memory: semaphore.NewWeighted(most * copyMemory),
+		from: from, to: to, encrypted: encrypted, unit: unit, widest: most, memory: semaphore.NewWeighted(most * unit),
 	}
 }
 
@@ -66,11 +67,11 @@ func (c *Copier) copyObject(ctx context.Context, key string, budgets ...*semapho
 		}
 	}
 	share := min(size, c.unit)
-	for _, budget := range budgets {
-		if err := budget.Acquire(ctx, share); err != nil {
+	for _, b := range budgets {
+		if err := b.Acquire(ctx, share); err != nil {
 			return err
 		}
-		defer budget.Release(share)
+		defer b.Release(share)
 	}
 	body := bufpool.Get(int(size))
 	if storage.ReleasesBodies(c.to) {

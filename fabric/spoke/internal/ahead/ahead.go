@@ -5,6 +5,7 @@ package ahead
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"sync"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
+	"github.com/spokefs/spokefs/internal/base/budget"
 	"github.com/spokefs/spokefs/internal/traffic/slicing"
 	"github.com/spokefs/spokefs/prefetch/engine"
 	"github.com/spokefs/spokefs/storage"
@@ -52,6 +54,7 @@ type Source struct {
 	Metadata
 	content *content.Store
 	cache   *cache.Store
+	memory  *budget.Share // for the fetches of all namespaces, or nil
 	now     func() fabric.Instant
 
 	mu   sync.Mutex // guards held
@@ -71,9 +74,11 @@ type heldFile struct {
 func (h heldFile) content() *namespace.Content { return &namespace.Content{Root: h.root, Size: h.size} }
 
 // New returns a Source.
-func New(m Metadata, content *content.Store, cache *cache.Store, now func() fabric.Instant) *Source {
-	return &Source{Metadata: m, content: content, cache: cache, now: now, held: map[fabric.Ino]heldFile{}}
+func New(m Metadata, content *content.Store, cache *cache.Store, memory *budget.Share, now func() fabric.Instant) *Source {
+	return &Source{Metadata: m, content: content, cache: cache, memory: memory, now: now, held: map[fabric.Ino]heldFile{}}
 }
+
+var errNoMemory = errors.New("the memory for fetching ahead is used up")
 
 // Fetch implements engine.Source in up to three steps of one round trip each: inodes, manifests and chunks.
 func (s *Source) Fetch(ctx context.Context, urgent bool, ranges []engine.Range) (engine.Result, error) {
@@ -82,10 +87,16 @@ func (s *Source) Fetch(ctx context.Context, urgent bool, ranges []engine.Range) 
 		class = storage.ReadAhead
 	}
 	inos := make([]fabric.Ino, len(ranges))
+	var size int64
 	for i, r := range ranges {
 		inos[i] = r.Ino
+		size += r.Len
 		s.count(r, 1)
 	}
+	if size = s.memory.Fit(size); !s.memory.TakeSoon(ctx, size) {
+		return engine.Result{}, errNoMemory
+	}
+	defer s.memory.Give(size)
 	contents, asked, err := s.Acquire(ctx, inos)
 	if err != nil {
 		return engine.Result{}, err

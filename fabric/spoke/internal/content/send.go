@@ -32,6 +32,7 @@ type sender struct {
 	fail    context.CancelCauseFunc
 	running sync.WaitGroup
 
+	room     room
 	open     batch
 	flying   []batch // oldest first
 	seen     map[storage.Ref]bool
@@ -47,7 +48,7 @@ type batch struct {
 }
 
 func (s *Store) newSender(ctx context.Context, put Putter, sent *atomic.Int64) *sender {
-	u := &sender{s: s, put: put, sent: sent, seen: map[storage.Ref]bool{}}
+	u := &sender{s: s, put: put, sent: sent, room: room{s: s}, seen: map[storage.Ref]bool{}}
 	u.ctx, u.fail = context.WithCancelCause(ctx)
 	return u
 }
@@ -66,6 +67,15 @@ func (u *sender) add(b storage.Blob) error {
 		return u.sendInOrder(false)
 	}
 	return u.launch()
+}
+
+// held returns the stored bytes of the batches that are in memory.
+func (u *sender) held() int64 {
+	n := u.open.bytes
+	for i := range u.flying {
+		n += u.flying[i].bytes
+	}
+	return int64(n)
 }
 
 // recycle returns a buffer to the pool once all blobs so far are stored.
@@ -114,6 +124,7 @@ func (u *sender) reap(mustWait func() bool) error {
 		}
 		u.flying[0], u.flying = batch{}, u.flying[1:]
 		putBuffers(b.buffers)
+		u.room.shrink(int64(b.bytes))
 	}
 	return nil
 }
@@ -167,6 +178,7 @@ func chunksIn(blobs []storage.Blob) (n int) {
 
 // finish uploads the manifest nodes, and returns once everything is stored.
 func (u *sender) finish(nodes []storage.Blob) error {
+	u.room.shrink(u.room.size() - u.held()) // the last batch may wait long for other files
 	if err := u.endChunks(); err != nil {
 		return err
 	}
@@ -182,4 +194,5 @@ func (u *sender) finish(nodes []storage.Blob) error {
 func (u *sender) close() {
 	u.fail(context.Canceled)
 	u.running.Wait()
+	u.room.leave()
 }

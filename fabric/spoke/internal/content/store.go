@@ -10,6 +10,7 @@ import (
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/base/budget"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 )
@@ -21,6 +22,10 @@ type Config struct {
 	Nodes       int // bytes of decoded manifest nodes kept in memory
 	// UploadWindow returns the stored bytes in flight from which on each file waits for its own batches.
 	UploadWindow func() int64
+	// Sending is the memory for the uploads of all namespaces, or nil.
+	Sending *budget.Share
+	// Crowded, if set, is called before an upload waits for that memory.
+	Crowded func()
 	// DenseForm returns the newest form that the hub takes, and reports whether fewer bytes are worth CPU time now.
 	DenseForm func() (newest storage.Form, worthIt bool)
 	// Offer, if set, takes the runs of blobs that have been written and cached. It must not wait.
@@ -36,8 +41,9 @@ type Store struct {
 	nodes   nodeCache
 	slices  sliceTable
 
-	sealers   chan struct{} // semaphore for blocks that are being hashed and compressed
-	uploading atomic.Int64  // stored bytes of the batches in flight
+	sealers      chan struct{} // semaphore for blocks that are being hashed and compressed
+	uploading    atomic.Int64  // stored bytes of the batches in flight
+	reserveInUse atomic.Bool   // see reserveBlocks
 }
 
 // New returns a Store.

@@ -215,6 +215,9 @@ func (c *chunker) read(off int64) (*block, error) {
 		n = min(n, c.dirtyEnd(off, n)-off+int64(c.s.cfg.Chunking.Max))
 	}
 	n = c.data(off, n)
+	if err := c.makeRoom(off, n); err != nil {
+		return nil, err
+	}
 	b := &block{off: off, buf: bufpool.Get(int(n))}
 	return b, c.s.Read(c.ctx, c.v, *b.buf, off, storage.Upload, nil)
 }

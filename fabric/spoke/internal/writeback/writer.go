@@ -56,6 +56,7 @@ func New(cfg Config, cl *remote.Client, q *quota.Bytes, hasher *chunk.Hasher, st
 	store.UploadBatch = cfg.UploadBatch
 	store.UploadWindow = w.uploadWindow
 	store.DenseForm = w.denseForm
+	store.Crowded = func() { w.batcher.Flush() }
 	w.content = content.New(store, hasher, cl.Chunks, cl.Journal.Journal)
 	w.batcher = content.NewBatcher(w.Ctx, content.BatchConfig{
 		Bytes: cfg.Bundle, Batches: cfg.Bundles, Quiet: cfg.Quiet, Store: w.putBlobs, Go: w.Go,

@@ -1,0 +1,56 @@
+// Package budget divides the memory of a process among its kinds of work. All namespaces use each share together.
+// docs/operate/sizing.md states the same for operators.
+package budget
+
+import "cmp"
+
+// Shares are limits in bytes. The buffers of one role add up to a little over half of the memory. The rest is for metadata,
+// connections and garbage.
+type Shares struct {
+	Heap int64 // Go's memory limit
+	Idle int64 // buffers that wait for their next use
+	NFS  int64 // calls and replies
+
+	// Of a hub:
+	Uploads  int64 // batches that arrive from spokes
+	Packs    int64 // packs that are being filled or written
+	Reads    int64 // GETs whose bytes have not been passed on, and preloads
+	Ahead    int64 // packs that were read ahead
+	Recent   int64 // packs that were recently read or written
+	Copies   int64 // packs on their way to a standby, before the copy widens
+	State    int64 // Pebble's blocks and memtables
+	MemTable int64 // one memtable, of which each namespace has up to two
+
+	// Of a spoke:
+	Sending  int64 // content that is cut and not yet stored at the hub
+	Fetching int64 // content that is being fetched ahead
+	Chunks   int64 // fetched chunks that are not on a disk
+}
+
+const (
+	assumed = 8 << 30   // if the memory is unknown
+	least   = 256 << 20 // with less, a share would not hold one pack
+)
+
+// Divide returns the shares of so many bytes of memory, which is 0 if unknown.
+func Divide(memory int64) Shares {
+	m := max(cmp.Or(memory, assumed), least)
+	return Shares{
+		Heap: m - m/8,
+		Idle: min(m/16, 256<<20),
+		NFS:  min(m/8, 256<<20),
+
+		Uploads:  min(m/8, 2<<30),
+		Packs:    m / 8,
+		Reads:    m / 16,
+		Ahead:    min(m/16, 4<<30),
+		Recent:   min(m/32, max(m/512, 64<<20)),
+		Copies:   min(m/16, 256<<20),
+		State:    min(m/8, 16<<30),
+		MemTable: min(m/256, 32<<20),
+
+		Sending:  m / 4,
+		Fetching: m / 4,
+		Chunks:   min(m/64, 4<<30),
+	}
+}

@@ -1,0 +1,57 @@
+package budget
+
+import (
+	"context"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+)
+
+// Patience is how long work waits for a share whose holders may be stuck, as behind a dead link. It then goes on in
+// small steps or is skipped, so that no namespace or client can stop another.
+const Patience = time.Second
+
+// Share hands out bytes in the order of the requests. A nil Share has no limit.
+type Share struct {
+	size int64
+	free *semaphore.Weighted
+}
+
+// NewShare returns a Share of so many bytes.
+func NewShare(size int64) *Share { return &Share{size, semaphore.NewWeighted(size)} }
+
+// Fit returns n, or the size of the whole share if that is less.
+func (s *Share) Fit(n int64) int64 {
+	if s == nil {
+		return n
+	}
+	return min(n, s.size)
+}
+
+// TryTake takes n bytes if they are free and nobody waits.
+func (s *Share) TryTake(n int64) bool { return s == nil || s.free.TryAcquire(n) }
+
+// Take waits for n bytes until ctx ends. The caller must hold none of the share, or two callers could wait for each other.
+func (s *Share) Take(ctx context.Context, n int64) error {
+	if s.TryTake(n) {
+		return nil
+	}
+	return s.free.Acquire(ctx, n)
+}
+
+// TakeSoon is Take, but gives up after Patience. It reports whether it has taken the bytes.
+func (s *Share) TakeSoon(ctx context.Context, n int64) bool {
+	if s.TryTake(n) {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, Patience)
+	defer cancel()
+	return s.free.Acquire(ctx, n) == nil
+}
+
+// Give returns n bytes.
+func (s *Share) Give(n int64) {
+	if s != nil && n > 0 {
+		s.free.Release(n)
+	}
+}
