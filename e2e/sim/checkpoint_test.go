@@ -22,6 +22,9 @@ import (
 // The first seeds run each program on both kinds of portal.
 func TestFirstCheckpoints(t *testing.T) { runCheckpointSeeds(t, 0, uint64(2*len(programs))) }
 
+// In seed 854, a returning node would add a marker while the resumed job removes that checkpoint's shards.
+func TestCheckpointsThatOnceFailed(t *testing.T) { runCheckpointSeeds(t, 854, 1) }
+
 // TestCheckpoints takes the variables of TestSim.
 func TestCheckpoints(t *testing.T) {
 	testenv.Long(t)

@@ -222,6 +222,56 @@ func TestAReturningSpokeDestroysNothing(t *testing.T) {
 	}
 }
 
+// A job that has seen shards without their marker may remove them at any time, so the marker must not arrive later.
+func TestLateOpsStayOutOfADirectoryThatAnotherSiteHasUsed(t *testing.T) {
+	const (
+		before = "1.done (0 bytes), 2.shard (9 bytes)"
+		after  = "2.done (0 bytes), 2.shard (9 bytes)"
+	)
+	for name, c := range map[string]struct {
+		meanwhile func(other *job)
+		want      string
+	}{
+		"listed":            {func(other *job) { other.match("*") }, before},
+		"looked up":         {func(other *job) { fsutil.Lookup(other.ctx, other.fs, "run/2.done") }, before},
+		"changed":           {func(other *job) { other.mkdir("3") }, before + ", 3 (0 bytes)"},
+		"another directory": {func(*job) {}, after},
+	} {
+		for _, crashes := range []bool{false, true} {
+			t.Run(fmt.Sprint(name, crashes), func(t *testing.T) {
+				withJob(t, defaultPortal, 9, func(tr *training, j *job) {
+					n, other := tr.nodes[0], tr.jobAt(1, 0)
+					j.ok(fsutil.MkdirAll(j.ctx, j.fs, "other/a"))
+					j.ok(fsutil.MkdirAll(j.ctx, j.fs, "other/b"))
+					j.sync = true
+					j.put("1.done", nil)
+					j.write("2.shard")
+					n.link.cut(true, true)
+					j.sync = false
+					tr.within(time.Second, j, func() {
+						j.put("2.done", nil)
+						j.remove("1.done")
+					})
+					if crashes {
+						n.crash(tr.rng, false)
+					}
+					fsutil.Lookup(other.ctx, other.fs, "other/a") // this ends the session
+					c.meanwhile(other)
+					if n.link.cut(false, false); crashes {
+						n.restart(tr.rng)
+					}
+					tr.flush(0)
+					if tr.hubHas(c.want); c.want == after {
+						tr.parkedAre()
+					} else {
+						tr.parkedAre("/run/2.done 0 ", "/run/1.done 0 removal")
+					}
+				})
+			})
+		}
+	}
+}
+
 func TestAnAcceptedLossSparesWhatOthersHaveWritten(t *testing.T) {
 	withJob(t, durablePortal, 100<<10, func(tr *training, j *job) {
 		other := tr.jobAt(1, 0)

@@ -40,23 +40,33 @@ func (s *Session) lag(v kv.View, ino fabric.Ino) fabric.Code {
 }
 
 // readCurrent calls read until the directories that it returns are up to date, recalling W on them if necessary.
-// It returns Held if one of the directories is held.
+// It returns Held if one of the directories is held. No op that was deferred before the call changes them afterwards.
 func (s *Session) readCurrent(ctx context.Context, read func(v kv.View) []fabric.Ino) error {
 	for range s.n.cfg.Races {
 		var code fabric.Code
 		var dir fabric.Ino
+		var first *namespace.ReadDirs // set if this is the first read since another node has lost W
 		s.n.view(func(v kv.View) {
-			for _, dir = range read(v) {
+			op := namespace.ReadDirs{Node: s.node, Dirs: read(v)}
+			for _, dir = range op.Dirs {
 				if code = s.lag(v, dir); code != fabric.OK {
 					return
 				}
 			}
+			if op.Needed(v) {
+				first = &namespace.ReadDirs{Node: op.Node, Dirs: op.Dirs}
+			}
 		})
-		switch code {
-		case fabric.OK:
-			return nil
-		case fabric.Held:
+		switch {
+		case code == fabric.Held:
 			return &fabric.Error{Op: "read directory", Ino: dir, Code: code}
+		case first != nil:
+			if _, err := s.n.propose(ctx, first); err != nil {
+				return &fabric.Error{Op: "read directory", Code: fabric.Unavailable, Err: err}
+			}
+			continue
+		case code == fabric.OK:
+			return nil
 		}
 		if err := s.awaitCreations(ctx); err != nil {
 			return err

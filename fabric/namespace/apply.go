@@ -166,6 +166,9 @@ func (m *machine) apply(o Op, fromSession bool) OpResult {
 	case f.frozen():
 		return OpResult{Code: fabric.ReadOnly}
 	}
+	for _, e := range f.Entries { // even an op that fails tells its sender about the directory
+		m.overtake(e.Dir, m.sess.Node)
+	}
 	return info.apply(m, o)
 }
 

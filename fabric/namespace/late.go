@@ -5,6 +5,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/internal/parkname"
+	"github.com/spokefs/spokefs/fabric/kv"
 )
 
 // A deferred op is late if its node has lost W before the op reaches the hub. This file decides which late ops are still
@@ -12,7 +13,19 @@ import (
 
 // mustSkip reports whether a deferred op of a group follows a loss that the node or the hub knows of.
 func (m *machine) mustSkip(s *DeferredOp, order StepOrder) bool {
-	return order.Skip || s.Number < getNodeOrder(m.v, m.sess.Node).overtaken && m.isLate(s)
+	return order.Skip || m.changesSeenDir(s) || s.Number < getNodeOrder(m.v, m.sess.Node).overtaken && m.isLate(s)
+}
+
+// changesSeenDir reports whether another node has used one of a deferred op's directories without the op. That node may
+// still act on what it saw, for example by removing the shards to which the op adds a marker.
+func (m *machine) changesSeenDir(s *DeferredOp) bool {
+	return slices.ContainsFunc(FootprintOf(s.Op).Entries, func(e Entry) bool {
+		if m.hasW(e.Dir) || m.ownsMarker(e.Dir) {
+			return false
+		}
+		lost, _ := getLostW(m.v, e.Dir)
+		return lost.node != m.sess.Node
+	})
 }
 
 // isLate reports whether other nodes have been able to use something that a deferred op touches.
@@ -53,10 +66,15 @@ func (m *machine) listSkipped(s *DeferredOp) {
 	m.attach(dir, name, n)
 }
 
-// lostW says that a node has lost W on a file. Its deferred ops with numbers below next may rely on the file's content.
+// lostW says that a node has lost W on an inode. It lasts until another node changes the file, or uses the directory. The
+// node's deferred ops with numbers below next may rely on a file's content. next is 0 for a directory.
 type lostW struct {
 	node string
 	next uint64
+}
+
+func getLostW(v kv.View, ino fabric.Ino) (lostW, bool) {
+	return load(v, inoKey(keyLostW, ino), func(r *reader) lostW { return lostW{r.str(), r.uint()} })
 }
 
 // noteLostRights records that a session is about to lose W on some inodes against its will.
@@ -71,25 +89,64 @@ func (m *machine) noteLostRights(id fabric.SessionID, inos []fabric.Ino) {
 }
 
 func (m *machine) noteLostW(node string, ino fabric.Ino) {
-	if a, _ := GetAttr(m.v, ino); a.Type == fabric.TypeFile {
-		save(m.v, inoKey(keyLostW, ino), func(w *writer) {
-			w.str(node)
-			w.uint(m.c.nextIno)
-		})
+	var next uint64
+	switch a, _ := GetAttr(m.v, ino); a.Type {
+	case fabric.TypeFile:
+		next = m.c.nextIno
+	case fabric.TypeDir:
+	default:
+		return
 	}
+	save(m.v, inoKey(keyLostW, ino), func(w *writer) {
+		w.str(node)
+		w.uint(next)
+	})
 }
 
-// overtake records that a node is about to write or remove a file. If another node has lost W on the file, that node's
-// late ops become conflicts.
+// overtake records that a node is about to write or remove a file, or to use a directory. If another node has lost W on a
+// file, all of that node's late ops become conflicts. For a directory, only those that change it do.
 func (m *machine) overtake(ino fabric.Ino, by string) {
-	lost, ok := load(m.v, inoKey(keyLostW, ino), func(r *reader) lostW { return lostW{r.str(), r.uint()} })
+	lost, ok := getLostW(m.v, ino)
 	if !ok || lost.node == by {
 		return
 	}
 	m.v.Delete(inoKey(keyLostW, ino))
-	order := getNodeOrder(m.v, lost.node)
-	order.overtaken = max(order.overtaken, lost.next)
-	m.putNodeOrder(&order)
+	if order := getNodeOrder(m.v, lost.node); lost.next > order.overtaken {
+		order.overtaken = lost.next
+		m.putNodeOrder(&order)
+	}
+}
+
+// ReadDirs records that a node is about to read directories, so that no late op of another node changes them afterwards.
+// Only the hub sends it, and only if it is Needed, which implies fabric.VersionWriteOrder.
+type ReadDirs struct {
+	Node string
+	Dirs []fabric.Ino
+}
+
+// Needed drops the directories for which the op would change nothing, and reports whether any are left.
+func (o *ReadDirs) Needed(v kv.View) bool {
+	o.Dirs = slices.DeleteFunc(o.Dirs, func(dir fabric.Ino) bool {
+		lost, ok := getLostW(v, dir)
+		return !ok || lost.node == o.Node
+	})
+	return len(o.Dirs) > 0
+}
+
+func (*ReadDirs) opcode() Opcode { return opReadDirs }
+
+func (o *ReadDirs) put(w *writer) {
+	w.str(o.Node)
+	w.inos(o.Dirs)
+}
+
+func (o *ReadDirs) get(r *reader) { o.Node, o.Dirs = r.str(), r.inos() }
+
+func (m *machine) readDirs(o *ReadDirs) OpResult {
+	for _, dir := range o.Dirs {
+		m.overtake(dir, o.Node)
+	}
+	return OpResult{}
 }
 
 func (m *machine) expireSession(o *ExpireSession) OpResult {

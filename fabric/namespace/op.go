@@ -127,6 +127,7 @@ const (
 	opEndImport       Opcode = 94
 	opSetExcludes     Opcode = 95
 	opRecordDigests   Opcode = 96
+	opReadDirs        Opcode = 97
 )
 
 // Expect is the inode that a name referred to (0 if none) when the hub recorded the op's intents. If the name has

@@ -215,17 +215,19 @@ func TestDirectoryIsGivenBack(t *testing.T) {
 func TestStepsOutliveProcessAndSession(t *testing.T) {
 	for _, arrived := range []bool{false, true} {
 		for _, expired := range []bool{false, true} {
-			eachReturn(t, fabric.Policy{}, func(t *testing.T, _ *local.Hub, a, b *farSite, back func()) {
+			eachReturn(t, fabric.Policy{}, func(t *testing.T, h *local.Hub, a, b *farSite, back func()) {
 				a.unpack("d", 2)
-				want := "{}"
+				dir := a.ino("d")
 				if arrived {
 					time.Sleep(rtt * 5 / 4) // lingered, and there; the answer is in flight
-					want = "{0:d/0 1:d/1}"
 				}
 				a.Sever()
 				a.unpack("d/sub", 1)
 				if expired {
-					b.sees("d", want)
+					b.must(b.setMode(dir, 0o755)) // which ends the session, without a look at the names
+					if _, ok := namespace.GetW(h.State(), dir); ok {
+						t.Error("the directory is still under W")
+					}
 				}
 				back()
 				b.sees(".", "{d:{0:d/0 1:d/1 sub:{0:d/sub/0}}}")
@@ -361,4 +363,9 @@ func TestRequestOfAnEarlierProcessHasOneEffect(t *testing.T) {
 			t.Errorf("%d round trips when all earlier requests are over", n)
 		}
 	})
+}
+
+func (s *farSite) setMode(ino fabric.Ino, mode uint16) error {
+	_, err := s.fs().SetAttr(s.t.Context(), ino, fabric.SetAttr{Set: fabric.SetMode, Mode: mode})
+	return err
 }

@@ -74,7 +74,7 @@ func TestCreditOutlivesItsSessionAndComesBack(t *testing.T) {
 		a.sync(a.add("q/d/1", ""))
 		a.Sever()
 		a.add("q/d/2", "")
-		b.sees("q/d", "{1:}") // which ends the session
+		b.must(b.setMode(b.ino("q/d"), 0o755)) // which ends the session, without a look at the names
 		made := b.fill(b.ino("q"))
 		back()
 		b.sees("q/d", "{1: 2:}")
