@@ -36,6 +36,8 @@ const (
 
 	VersionImportMerge = 13 // imports keep migrated content and users' changes, can exclude keys, and can be ended
 
+	VersionPulses = 13 // a standby learns from one object per hub node that the groups are idle
+
 	VersionWriteOrder = 13 // a writer's changes follow the files that it has closed, and other sites learn sizes from the writer
 )
 

@@ -24,6 +24,7 @@ func (h *Hub) openShipping(ctx context.Context) error {
 	})
 	if err == nil {
 		h.life.run("go on serving", h.shipping.Fence.Watch)
+		h.life.run("write to the standby", h.shipping.Pulse)
 	}
 	return err
 }

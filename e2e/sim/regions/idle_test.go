@@ -2,6 +2,7 @@ package regions
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 	"maps"
@@ -12,6 +13,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/spokefs/spokefs/fabric/fsutil"
+	"github.com/spokefs/spokefs/fabric/hubnode"
+	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/base/testenv"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -71,32 +75,107 @@ func (b countedBucket) List(ctx context.Context, prefix, after string) iter.Seq2
 	return b.Bucket.List(ctx, prefix, after)
 }
 
-// The count is of both buckets and both regions, without the hourly backups and bases.
-func TestRequestsOfAnIdleHub(t *testing.T) {
-	testenv.Long(t)
+// withIdleHub runs a test with a hub whose namespaces have not changed for some minutes, and whose spoke renews its lease.
+func withIdleHub(t *testing.T, clusterVersion string, namespaces int, test func(w *world, s *site, promote func(planned bool))) {
 	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(5 * time.Minute) }) // for the timers that are left
-		w := &world{t: t}
+		w := &world{t: t, clusterVersion: clusterVersion}
 		w.startHub(east, w.hubDisk(), true)
-		for i := range 20 {
+		w.must(w.admin.CreateNamespace(t.Context(), "main"))
+		w.must(w.admin.SetPortal(t.Context(), system.Portal{Name: "main", Namespace: "main", Path: "/"}))
+		for i := range namespaces - 1 {
 			w.must(w.admin.CreateNamespace(t.Context(), fmt.Sprint("team", 10+i)))
 		}
-		w.startStandby()
+		s := w.joinSite(2)
+		s.start()
+		promote := w.startStandby()
 		t.Cleanup(synctest.Wait) // until the standby has closed its directory
-		time.Sleep(time.Minute)
-		const window = 2 * time.Minute
-		w.requests.take()
-		time.Sleep(window)
-		counts := w.requests.take()
+		time.Sleep(6 * time.Minute)
+		test(w, s, promote)
+	})
+}
+
+// requestsIn returns the requests of some time to both buckets, from both regions.
+func (w *world) requestsIn(window time.Duration) map[string]int {
+	w.requests.take()
+	time.Sleep(window)
+	return w.requests.take()
+}
+
+func TestRequestsOfAnIdleHub(t *testing.T) {
+	testenv.Long(t)
+	withIdleHub(t, "newest", 20, func(w *world, _ *site, _ func(bool)) {
+		counts := w.requestsIn(time.Hour) // which has one base of each group
 		total := 0
 		for _, kind := range slices.Sorted(maps.Keys(counts)) {
-			daily := counts[kind] * int(24*time.Hour/window)
-			t.Logf("%7d %s", daily, kind)
-			total += daily
+			w.t.Logf("%7d %s", 24*counts[kind], kind)
+			total += 24 * counts[kind]
 		}
-		t.Logf("%7d requests a day", total)
-		if total > 1_350_000 {
-			t.Error("an idle hub and its standby make more requests than they did")
+		w.t.Logf("%7d requests a day", total)
+		if total > 140_000 {
+			w.t.Error("an idle hub and its standby make too many requests")
+		}
+	})
+}
+
+// A standby of release 0.4.0 knows no pulses, and follows up to cluster version 12.
+func TestEmptySegmentsGoOnForAnOlderStandby(t *testing.T) {
+	testenv.Long(t)
+	for version, want := range map[string]int{"12": 4, "newest": 0} {
+		withIdleHub(t, version, 1, func(w *world, _ *site, _ func(bool)) {
+			if got := w.requestsIn(2 * time.Minute)["PUT backup/standby/0/*/log*"]; got != want {
+				w.t.Errorf("at cluster version %s, %d segments in two minutes, want %d", version, got, want)
+			}
+		})
+	}
+}
+
+func TestAnIdleStandbyIsPromotedWithTheLastChange(t *testing.T) {
+	testenv.Long(t)
+	for _, planned := range []bool{false, true} {
+		withIdleHub(t, "newest", 2, func(w *world, s *site, promote func(bool)) {
+			ctx := w.t.Context()
+			machine, _ := w.machine(west, nil)
+			began := time.Now()
+			plan, err := hubnode.PlanPromotion(ctx, w.hubConfig(west, false), machine)
+			w.must(err)
+			if err := plan.CheckHandover(); err != nil || time.Since(began) > 7*time.Second {
+				w.t.Errorf("after %v: %v", time.Since(began), err)
+			}
+			time.Sleep(3 * time.Minute) // the standby is idle again
+			w.must(fsutil.MkdirAll(ctx, s.mount("main"), "last"))
+			if planned {
+				old := w.hub
+				go func() {
+					<-old.Failed()
+					old.HandOver(ctx)
+				}()
+			} else {
+				time.Sleep(copyLag)
+				w.killHub()
+			}
+			promote(planned)
+			s = w.joinSite(3)
+			s.start()
+			_, err = fsutil.Lookup(ctx, s.mount("main"), "last")
+			w.must(err)
+		})
+	}
+}
+
+func TestAnIdleHubRefillsAnEmptiedBucket(t *testing.T) {
+	testenv.Long(t)
+	withIdleHub(t, "newest", 2, func(w *world, _ *site, _ func(bool)) {
+		ctx, far := w.t.Context(), &w.buckets[west]
+		for o, err := range far.List(ctx, "", "") {
+			w.must(errors.Join(err, far.Delete(ctx, o.Key)))
+		}
+		time.Sleep(2 * time.Minute)
+		machine, _ := w.machine(west, nil)
+		plan, err := hubnode.PlanPromotion(ctx, w.hubConfig(west, false), machine)
+		w.must(err)
+		if err := plan.CheckHandover(); err != nil || len(plan.Groups) != 3 {
+			w.t.Errorf("%+v: %v", plan.Groups, err)
 		}
 	})
 }

@@ -1,6 +1,7 @@
 package regions
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,6 +37,8 @@ type world struct {
 	network simnet.Network
 	buckets [2]mem.Bucket
 	copyCut atomic.Bool // the hub cannot write to the standby's bucket
+
+	clusterVersion string // the newest by default
 
 	undeletable atomic.Value // the key of an object
 	requests    requestCounts
@@ -105,7 +108,7 @@ func (w *world) machine(region int, dir disk.Dir) (h host.Host, cut func()) {
 
 func (w *world) hubConfig(region int, withStandby bool) config.Hub {
 	text := fmt.Appendf(nil, "[hub]\ndata = \"/data\"\nlisten = \"10.%d.0.1:7070\"\nbucket.path = \"/bucket%[1]d\"\n", region)
-	text = append(text, "initial_cluster_version = \"newest\"\n"+w.hubKeys...)
+	text = fmt.Appendf(text, "initial_cluster_version = %q\n%s", cmp.Or(w.clusterVersion, "newest"), w.hubKeys)
 	if withStandby {
 		text = append(text, "[hub.standby]\naddress = \"10.1.0.1:7070\"\nbucket.path = \"/bucket1\"\n"...)
 	}

@@ -38,6 +38,24 @@ var WatchEvery, AnswerTime = 5 * time.Second, 12 * time.Second
 
 func generationKey(n uint64) string { return generationPrefix + strconv.FormatUint(n, 10) }
 
+// Claims is the set of a bucket's keys below claims/. One listing answers all that a node must keep asking a bucket.
+type Claims map[string]bool
+
+// ReadClaims lists a bucket's claims.
+func ReadClaims(ctx context.Context, b storage.Bucket) (Claims, error) {
+	claims := Claims{}
+	for o, err := range b.List(ctx, "claims/", "") {
+		if err != nil {
+			return nil, err
+		}
+		claims[o.Key] = true
+	}
+	return claims, nil
+}
+
+// Asked reports whether a caller of AskForHub waits for an Answer.
+func (c Claims) Asked() bool { return c[askKey] }
+
 // Owned is a bucket that deletes only while it is still this hub's.
 type Owned struct {
 	storage.Bucket
@@ -60,15 +78,11 @@ func (t *Owned) VerifyOwner(ctx context.Context) error {
 	case owner != t.Cluster:
 		return fmt.Errorf("%s: the bucket belongs to cluster %q: %w", pack.OwnerKey, owner, storage.ErrDenied)
 	}
-	superseded, err := t.superseded(ctx)
+	superseded, err := Exists(ctx, t.Bucket, generationKey(t.Generation+1))
 	if superseded {
 		return t.errSuperseded()
 	}
 	return err
-}
-
-func (t *Owned) superseded(ctx context.Context) (bool, error) {
-	return Exists(ctx, t.Bucket, generationKey(t.Generation+1))
 }
 
 func (t *Owned) errSuperseded() error {
@@ -138,9 +152,11 @@ func (t *Owned) Watch(ctx context.Context, runner *jobs.Runner) error {
 	defer job.Forget()
 	for {
 		superseded := false
-		job.Attempt(ctx, func(ctx context.Context) (err error) {
-			if superseded, err = t.superseded(ctx); !superseded {
-				AnswerIfAsked(ctx, t.Bucket, nil)
+		job.Attempt(ctx, func(ctx context.Context) error {
+			claims, err := ReadClaims(ctx, t.Bucket)
+			superseded = claims[generationKey(t.Generation+1)]
+			if claims.Asked() && !superseded {
+				Answer(ctx, t.Bucket, nil)
 			}
 			return err
 		})
@@ -159,15 +175,13 @@ const (
 	maxObstacle = 1000
 )
 
-// AnswerIfAsked tells a caller of AskForHub that this hub runs. obstacle, if not nil, keeps it from handing over.
-func AnswerIfAsked(ctx context.Context, b storage.Bucket, obstacle error) {
+// Answer tells a caller of AskForHub that this hub runs. obstacle, if not nil, keeps it from handing over.
+func Answer(ctx context.Context, b storage.Bucket, obstacle error) {
 	answer := []byte(aliveLine)
 	if obstacle != nil {
 		answer = fmt.Appendf(answer, "%.*s", maxObstacle, obstacle)
 	}
-	if asked, _ := Exists(ctx, b, askKey); asked {
-		b.Put(ctx, aliveKey, answer)
-	}
+	b.Put(ctx, aliveKey, answer) // or the next look does
 }
 
 // ReadObstacle returns why the hub that has answered AskForHub cannot hand over, or "".

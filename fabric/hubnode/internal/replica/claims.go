@@ -14,6 +14,7 @@ type Step string
 // The steps.
 const (
 	Possible Step = "standby"   // the hub begins to copy itself; this one is in its own bucket
+	Planned  Step = "plan"      // the operator asks the standby for new reports
 	Handover Step = "handover"  // the operator asks the hub to seal its groups
 	Takeover Step = "takeover"  // the operator asks the standby to go on without the hub
 	Claimed  Step = "promotion" // the hub is replaced, for good
@@ -48,6 +49,9 @@ func (p Promotion) key(s Step) string { return fmt.Sprintf("claims/%s-%d", s, p.
 func (p Promotion) Has(ctx context.Context, s Step) (bool, error) {
 	return exists(ctx, p.Bucket, p.key(s))
 }
+
+// In is Has for the result of hubbucket.ReadClaims.
+func (p Promotion) In(claims map[string]bool, s Step) bool { return claims[p.key(s)] }
 
 // Record records a step, unless somebody has.
 func (p Promotion) Record(ctx context.Context, s Step) error {

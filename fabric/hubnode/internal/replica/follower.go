@@ -67,7 +67,14 @@ func (f *Follower) Sealed() bool {
 // has succeeded are all packs of the state sure to be in the replica.
 func (f *Follower) CatchUp(ctx context.Context) error {
 	first, last, err := f.Stream.span(ctx, f.at.Number)
-	if err == nil && last == 0 && f.at.Number > 0 { // the bucket was emptied
+	emptied := err == nil && last == 0 && f.at.Number > 0
+	if err == nil && last == f.at.Number && f.at.Pulsed() { // a stream that has begun again may rest at the same number
+		seg, readErr := f.Stream.read(ctx, last)
+		if !IsDamage(readErr) {
+			emptied, err = readErr == nil && seg.Origin != f.at.Origin, readErr
+		}
+	}
+	if emptied {
 		f.at = Header{}
 		first, last, err = f.Stream.span(ctx, 0)
 	}

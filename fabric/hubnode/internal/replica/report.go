@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/spokefs/spokefs/storage"
@@ -65,33 +64,8 @@ func (g *GroupReport) PackProblem() string {
 
 func (r Replica) reports() storage.Bucket { return prefixed{r.Plain, r.prefix() + "reports/"} }
 
-func reportKey(at time.Time) string { return fmt.Sprintf("%020d", at.UnixNano()) }
-
-// newestReports returns the keys of the last reports. A bucket with versioning keeps a marker for each deleted report, and a
-// listing must step over those. So it begins shortly before the time near, and reaches further back only if it finds nothing.
-func (r Replica) newestReports(ctx context.Context, near time.Time) (keys []string, _ error) {
-	if near.IsZero() {
-		return keysOf(ctx, r.reports(), "")
-	}
-	for _, back := range []time.Duration{time.Minute, time.Hour, 24 * time.Hour, 30 * 24 * time.Hour} {
-		for o, err := range r.reports().List(ctx, "", reportKey(near.Add(-back))) {
-			if err != nil {
-				return nil, err
-			}
-			keys = append(keys, o.Key)
-		}
-		if len(keys) > 0 {
-			return keys, nil
-		}
-	}
-	return keysOf(ctx, r.reports(), "")
-}
-
 // Reporter writes a standby's reports to one replica. The zero value is ready. It is not safe for concurrent use.
-type Reporter struct {
-	written []string // the keys that are not deleted yet, oldest first
-	listed  bool     // written is complete
-}
+type Reporter struct{ series series }
 
 // Write adds a report, and deletes all others but the one that a reader may just have found.
 func (w *Reporter) Write(ctx context.Context, r Replica, report Report) error {
@@ -100,32 +74,14 @@ func (w *Reporter) Write(ctx context.Context, r Replica, report Report) error {
 	if err != nil {
 		return err
 	}
-	if !w.listed {
-		found, err := r.newestReports(ctx, report.At)
-		if err != nil {
-			return err
-		}
-		w.written = slices.Compact(slices.Sorted(slices.Values(append(found, w.written...))))
-	}
-	key := reportKey(report.At)
-	err = r.reports().Put(ctx, key, p)
-	if w.listed = err == nil; err != nil { // the report may have arrived all the same
-		return err
-	}
-	w.written = append(slices.DeleteFunc(w.written, func(k string) bool { return k == key }), key)
-	old := max(len(w.written)-2, 0)
-	if err := deleteKeys(ctx, r.reports(), w.written[:old]); err != nil {
-		return err
-	}
-	w.written = w.written[old:]
-	return nil
+	return w.series.add(ctx, r.reports(), report.At, "", p)
 }
 
 // ReadReport returns the newest report, which is zero if no standby has run. near is the time of the last report that the
 // caller has seen, zero if it has found none, or else the present. It affects only the cost.
 func (r Replica) ReadReport(ctx context.Context, near time.Time) (report Report, _ error) {
 	for missed := ""; ; {
-		keys, err := r.newestReports(ctx, near)
+		keys, err := newestKeys(ctx, r.reports(), near)
 		if err != nil || len(keys) == 0 {
 			return report, err
 		}
@@ -146,3 +102,7 @@ func (r Replica) ReadReport(ctx context.Context, near time.Time) (report Report,
 
 // FollowEvery is how often a standby catches up and reports. It does not affect what a promotion loses.
 var FollowEvery = 5 * time.Second
+
+// PulseEvery returns how often a hub node writes a Pulse, and how often a standby reports while nothing changes. It must
+// stay well below the minute of lag at which a planned switch is refused.
+func PulseEvery() time.Duration { return 6 * FollowEvery }

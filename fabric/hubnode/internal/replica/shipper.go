@@ -46,9 +46,13 @@ const (
 	segmentPackBytes = 512 << 20
 )
 
-// Heartbeat is the time after which an idle group gets an empty segment. It must stay well below the minute of lag at
-// which a planned switch is refused.
+// Heartbeat is the time after which an idle group gets an empty segment, unless its leader writes pulses. It must stay well
+// below the minute of lag at which a planned switch is refused.
 const Heartbeat = 30 * time.Second
+
+// maxUnshipped is after how many entries without commands a group with pulses gets an empty segment. It is far less than a
+// log keeps, so that the next leader finds the entry at which the stream ends.
+const maxUnshipped = 2048
 
 // Shipper writes one group's stream. Resume comes first, and the other methods can then run concurrently. After an error
 // of Ship, a new Shipper must resume.
@@ -66,7 +70,8 @@ type Shipper struct {
 
 	appending longlock.Mutex         // held to replace head
 	width     int64                  // guarded by appending; 0 before the first segment
-	head      atomic.Pointer[Header] // the stream's newest
+	shipped   uint64                 // guarded by appending; the index of Last as the stream has it
+	head      atomic.Pointer[Header] // the stream's newest, with Last moved past entries without commands
 	asOf      atomic.Pointer[time.Time]
 	sinceBase atomic.Int64 // bytes of commands
 
@@ -86,6 +91,7 @@ func (s *Shipper) AsOf() (_ time.Time, known bool) {
 }
 
 func (s *Shipper) setHead(h Header) {
+	s.shipped = h.Last.Index
 	s.head.Store(&h)
 	s.asOf.Store(&h.AsOf)
 }
@@ -227,7 +233,10 @@ func (s *Shipper) Ship(ctx context.Context) error {
 		if complete {
 			seg.AsOf = now
 		}
-		if len(seg.commands) == 0 && now.Sub(head.AsOf).Abs() < Heartbeat {
+		if len(seg.commands) == 0 && !s.needsEmptySegment(head, seg.Last, now) {
+			passed := *head
+			passed.Last = seg.Last
+			s.head.Store(&passed)
 			s.asOf.Store(&now)
 			return nil
 		}
@@ -240,6 +249,16 @@ func (s *Shipper) Ship(ctx context.Context) error {
 			return err
 		}
 	}
+}
+
+// needsEmptySegment reports whether the stream must get a header although the log has no new command up to last. A standby
+// must know the present leader, because that says how long a takeover waits.
+func (s *Shipper) needsEmptySegment(head *Header, last consensus.EntryID, now time.Time) bool {
+	due := now.Sub(head.AsOf).Abs() >= Heartbeat
+	if leader := s.Group.Leader(); leader.Pulsed() {
+		return leader != head.Leader || due && last.Index-s.shipped >= maxUnshipped
+	}
+	return due
 }
 
 // after returns an empty segment that follows head.

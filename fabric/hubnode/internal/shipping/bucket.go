@@ -40,10 +40,12 @@ func (b *standbyBucket) open(ctx context.Context) (err error) {
 	if b.stored, err = b.deps.OpenBucket(ctx, b.cfg.Standby.Bucket); err != nil {
 		return fmt.Errorf("hub.standby.bucket: %w", err)
 	}
-	b.copier = replica.NewCopier(b.node.Stored, b.stored, b.cfg.Encryption != config.Encryption{}, b.deps.Memory)
+	b.copier = replica.NewCopier(b.node.Stored, b.stored, b.encrypted(), b.deps.Memory)
 	b.attaching = make(chan struct{}, 1)
 	return nil
 }
+
+func (b *standbyBucket) encrypted() bool { return b.cfg.Encryption != config.Encryption{} }
 
 // checkOwner returns ErrNotExist for a bucket that no hub has claimed, and ErrDenied for another hub's.
 func (b *standbyBucket) checkOwner(ctx context.Context) error {

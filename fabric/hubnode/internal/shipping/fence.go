@@ -28,6 +28,9 @@ var errReplaced = fmt.Errorf("%w; to make this machine the new standby, move the
 // FenceEvery is the time between two looks for a promotion.
 var FenceEvery = 2 * time.Second
 
+// ownLookEvery is after how many looks the hub's own bucket is checked even though the standby's has answered.
+const ownLookEvery = 30
+
 // fenceTimeout bounds one look at one bucket.
 const fenceTimeout = 5 * time.Second
 
@@ -69,6 +72,11 @@ func (f *Fence) inOwnBucket() replica.Promotion {
 	return replica.Promotion{Bucket: f.node.Owned, Number: f.promotions().number + 1}
 }
 
+// inStandbyBucket is inOwnBucket for the standby's bucket.
+func (f *Fence) inStandbyBucket() replica.Promotion {
+	return replica.Promotion{Bucket: f.standby.stored, Number: f.promotions().number + 1}
+}
+
 // open refuses to start a hub that was replaced. A standby's bucket that cannot be reached is no error.
 func (f *Fence) open(ctx context.Context) error {
 	err := f.checkOwnBucket(ctx)
@@ -81,13 +89,13 @@ func (f *Fence) open(ctx context.Context) error {
 	if !f.cfg.Standby.Enabled() {
 		return nil
 	}
-	return f.look(ctx)
+	return f.look(ctx, false)
 }
 
 // Watch returns an error once the hub was replaced, and nil when ctx ends or if there is no standby.
 func (f *Fence) Watch(ctx context.Context) error {
-	for f.cfg.Standby.Enabled() && retry.Sleep(ctx, FenceEvery) {
-		if err := f.look(ctx); err != nil {
+	for looks := 1; f.cfg.Standby.Enabled() && retry.Sleep(ctx, FenceEvery); looks++ {
+		if err := f.look(ctx, looks%ownLookEvery == 0); err != nil {
 			return err
 		}
 	}
@@ -117,18 +125,26 @@ func (f *Fence) checkOwnBucket(ctx context.Context) error {
 }
 
 // look returns an error only if the hub was replaced. The shippers report a bucket that fails.
-func (f *Fence) look(ctx context.Context) error {
+//
+// A standby claims its promotion in its own bucket first. So the hub's bucket can add nothing while that one answers, unless
+// the config now names another. both makes it look there anyway.
+func (f *Fence) look(ctx context.Context, both bool) error {
+	var claims hubbucket.Claims
 	var ownErr error
-	farErr := briefly(ctx, f.checkStandbyBucket)
-	if !errors.Is(farErr, replica.ErrReplaced) {
+	farErr := briefly(ctx, func(ctx context.Context) (err error) {
+		claims, err = f.checkStandbyBucket(ctx)
+		return err
+	})
+	called := claims != nil && (claims.Asked() || f.inStandbyBucket().In(claims, replica.Handover))
+	if !errors.Is(farErr, replica.ErrReplaced) && (both || called || farErr != nil || !f.standby.ours.Load()) {
 		ownErr = briefly(ctx, f.checkOwnBucket)
 	}
 	if errors.Is(errors.Join(farErr, ownErr), replica.ErrReplaced) {
 		f.standDown()
 		return errReplaced
 	}
-	if farErr == nil {
-		briefly(ctx, func(ctx context.Context) error { return f.answerOperator(ctx, ownErr) }) // or the next look does
+	if called {
+		briefly(ctx, func(ctx context.Context) error { return f.answerOperator(ctx, claims, ownErr) }) // or the next look does
 	}
 	return f.CheckSeal()
 }
@@ -151,30 +167,32 @@ func (f *Fence) CheckSeal() error {
 	return nil
 }
 
-func (f *Fence) checkStandbyBucket(ctx context.Context) error {
+// checkStandbyBucket returns no claims with an error, and at a node that has no state yet.
+func (f *Fence) checkStandbyBucket(ctx context.Context) (claims hubbucket.Claims, _ error) {
 	own, asked := f.promotions(), f.deps.Boot()
 	if own == nil {
-		return nil
+		return nil, nil
 	}
-	next := replica.Promotion{Bucket: f.standby.stored, Number: own.number + 1}
 	err := f.standby.checkOwner(ctx)
 	if err == nil || errors.Is(err, storage.ErrNotExist) {
-		err = next.Check(ctx)
+		claims, err = hubbucket.ReadClaims(ctx, f.standby.stored)
+	}
+	if f.inStandbyBucket().In(claims, replica.Claimed) {
+		err = replica.ErrReplaced
 	}
 	if err != nil {
 		f.standby.failures.Add(1)
-		return err
+		return nil, err
 	}
 	f.standby.failures.Store(0)
 	f.confirmed.Store(&asked)
-	return nil
+	return claims, nil
 }
 
 // answerOperator answers an operator who asks whether the hub runs, or wants it to hand over. ownErr is how the hub's own
 // bucket has just failed. Without that bucket a handover could not end, so the hub goes on serving what it can.
-func (f *Fence) answerOperator(ctx context.Context, ownErr error) error {
-	own := f.promotions()
-	if own == nil || f.node.System.Log.Leader().ID == "" { // a minority cannot hand over
+func (f *Fence) answerOperator(ctx context.Context, claims hubbucket.Claims, ownErr error) error {
+	if f.node.System.Log.Leader().ID == "" { // a minority cannot hand over
 		return nil
 	}
 	var obstacle error
@@ -185,12 +203,13 @@ func (f *Fence) answerOperator(ctx context.Context, ownErr error) error {
 	} else {
 		obstacle = f.node.Rollbacks.Unconfirmed()
 	}
-	hubbucket.AnswerIfAsked(ctx, f.standby.stored, obstacle)
-	wanted, err := replica.Promotion{Bucket: f.standby.stored, Number: own.number + 1}.Has(ctx, replica.Handover)
-	if !wanted || obstacle != nil {
-		return err
+	if claims.Asked() {
+		hubbucket.Answer(ctx, f.standby.stored, obstacle)
 	}
-	err = f.node.Rollbacks.Refresh(ctx) // another node may just have found one, and would never ship its seal
+	if !f.inStandbyBucket().In(claims, replica.Handover) || obstacle != nil {
+		return nil
+	}
+	err := f.node.Rollbacks.Refresh(ctx) // another node may just have found one, and would never ship its seal
 	if err == nil && f.node.Rollbacks.Unconfirmed() == nil {
 		f.beginHandover()
 	}

@@ -100,7 +100,7 @@ func (sh *Service) repairCopy(ctx context.Context, r replica.Replica) error {
 	brief, cancel := context.WithTimeout(ctx, repairTime)
 	defer cancel()
 	return sh.eachStream(func(g Group) error {
-		suspects := sh.reported(ctx, r, g).BadPacks
+		suspects := sh.reported(ctx, r, g, 0).BadPacks
 		err := sh.standby.copier.Mirror(brief, g.Stream+"/", "", func(key string, alone bool) {
 			if !alone {
 				suspects = append(suspects, key)

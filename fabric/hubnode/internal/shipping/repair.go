@@ -97,22 +97,9 @@ func (sh *Service) salvage(ctx context.Context, g Group, refs []storage.Ref) err
 	return nil
 }
 
-// readReport returns the standby's newest report.
-func (sh *Service) readReport(ctx context.Context, r replica.Replica) (replica.Report, error) {
-	near := sh.deps.Now()
-	if last := sh.lastReport.Load(); last != nil {
-		near = *last
-	}
-	report, err := r.ReadReport(ctx, near)
-	if err == nil {
-		sh.lastReport.Store(new(report.At))
-	}
-	return report, err
-}
-
 // reported returns what the standby has last said of a group. A report that cannot be read asks for nothing.
-func (sh *Service) reported(ctx context.Context, r replica.Replica, g Group) replica.GroupReport {
-	report, _ := sh.readReport(ctx, r)
+func (sh *Service) reported(ctx context.Context, r replica.Replica, g Group, maxAge time.Duration) replica.GroupReport {
+	report, _ := sh.readReport(ctx, r, maxAge)
 	for _, of := range report.Groups {
 		if of.Namespace == g.Namespace {
 			return of

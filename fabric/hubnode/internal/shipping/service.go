@@ -6,7 +6,6 @@ import (
 	"context"
 	"log/slog"
 	"sync/atomic"
-	"time"
 
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/host"
@@ -71,17 +70,20 @@ type Service struct {
 	jobs       *jobs.Runner
 	hopeless   hopelessPacks
 	shipments  shipments
-	lastReport atomic.Pointer[time.Time] // when the standby wrote the last report that this node has read
+	lastReport sharedReport
+	pulsing    *jobs.Tracker
+	lostPulses atomic.Int64 // how often this node has missed its last pulse
 }
 
 // New returns a Service, also for a hub without a standby. Until Open, only Fence.Replaced may be called.
 func New(cfg *config.Hub, dir disk.Dir, h host.Host, runner *jobs.Runner) *Service {
 	e := &env{cfg: cfg, deps: h, dir: dir, slog: h.Log}
 	b := &standbyBucket{env: e}
-	return &Service{env: e, jobs: runner, standby: b, Fence: &Fence{env: e, standby: b}}
+	pulsing := runner.Track(jobs.Job{Name: "tell the standby what is idle"})
+	return &Service{env: e, jobs: runner, standby: b, pulsing: pulsing, Fence: &Fence{env: e, standby: b}}
 }
 
-// Open refuses to start a hub that was replaced. The caller then runs Fence.Watch, and Run for each group.
+// Open refuses to start a hub that was replaced. The caller then runs Fence.Watch and Pulse, and Run for each group.
 func (sh *Service) Open(ctx context.Context, n Node) error {
 	sh.node = n
 	if err := sh.standby.open(ctx); err != nil {

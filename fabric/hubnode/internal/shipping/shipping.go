@@ -21,7 +21,7 @@ import (
 	"github.com/spokefs/spokefs/internal/base/retry"
 )
 
-// A leader ships its group's log every ShipEvery, and does the rest every TidyEvery.
+// A leader ships its group's log every ShipEvery, and does the rest every TidyEvery unless the group is idle.
 var ShipEvery, TidyEvery = time.Second, time.Minute
 
 const (
@@ -107,7 +107,11 @@ func (sh *Service) resume(ctx context.Context, s *Shipment) error {
 		MayDiscard: func(ctx context.Context) error { return sh.mayDiscard(ctx, r, g.Group) },
 	}
 	if s.Barred != "" {
-		return shipper.LeaveOut(ctx, s.Barred)
+		if err := shipper.LeaveOut(ctx, s.Barred); err != nil {
+			return err
+		}
+		s.leftOut.Store(shipper)
+		return nil
 	}
 	s.use(shipper)
 	return shipper.Resume(ctx)
@@ -128,9 +132,14 @@ func (sh *Service) ship(ctx context.Context, s *Shipment) {
 		})
 	}
 	repeat(ShipEvery, func(ctx context.Context) error { return s.copying.Attempt(ctx, shipper.Ship) })
+	var schedule tidySchedule
 	repeat(TidyEvery, func(ctx context.Context) error {
+		asked := sh.reported(ctx, shipper.Replica, s.group.Group, replica.PulseEvery())
+		disturbed := asked.DamagedBase != "" || len(asked.BadPacks) > 0 || s.tidying.Failure() != "" || sh.changesBesideLog(s.group.Group)
+		if !schedule.due(s.group.Applied(), sh.lostPulses.Load(), disturbed) {
+			return nil
+		}
 		err := s.tidying.Attempt(ctx, func(ctx context.Context) error {
-			asked := sh.reported(ctx, shipper.Replica, s.group.Group)
 			return errors.Join(shipper.ReplaceBase(ctx, asked.DamagedBase), shipper.Repair(ctx, asked.BadPacks), sh.Tidy(ctx, shipper))
 		})
 		if errors.Is(err, consensus.ErrGap) {
@@ -141,7 +150,7 @@ func (sh *Service) ship(ctx context.Context, s *Shipment) {
 	})
 	if s.group.Namespace == "" {
 		repeat(replica.FollowEvery, func(ctx context.Context) error {
-			if report, err := sh.readReport(ctx, shipper.Replica); err == nil { // else the last one grows old
+			if report, err := sh.readReport(ctx, shipper.Replica, replica.PulseEvery()); err == nil { // else the last one grows old
 				s.report.Store(&report)
 			}
 			return nil

@@ -24,6 +24,7 @@ type Shipment struct {
 	latest  atomic.Pointer[replica.Shipper]
 	earlier atomic.Pointer[replica.Shipper] // the last one before that which had read the stream
 	running atomic.Pointer[replica.Shipper] // latest, between its Resume and its failure
+	leftOut atomic.Pointer[replica.Shipper] // the one that has taken a barred namespace out of the replica
 	report  atomic.Pointer[replica.Report]  // the standby's; only for the system group
 }
 
@@ -90,7 +91,7 @@ func (sh *Service) Status() *admin.StandbyStatus {
 	now := sh.deps.Now()
 	out := &admin.StandbyStatus{Address: sh.cfg.Standby.Address, Copied: sh.standby.copier.Copied(), Paused: sh.Fence.paused()}
 	for _, s := range sh.Shipments() {
-		out.Error = cmp.Or(out.Error, s.copying.Failure(), s.tidying.Failure())
+		out.Error = cmp.Or(out.Error, s.copying.Failure(), s.tidying.Failure(), sh.pulsing.Failure())
 		if s.Barred != "" {
 			out.LeftOut = append(out.LeftOut, s.group.Namespace)
 			continue

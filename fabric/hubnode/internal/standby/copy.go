@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -50,10 +51,12 @@ func OpenReplica(ctx context.Context, cfg config.Hub, h host.Host) (r replica.Re
 type hubCopy struct {
 	cfg     config.Hub
 	dir     disk.Dir
+	now     func() time.Time
 	replica replica.Replica
 
 	groups []*copiedGroup // the system group, and then the namespaces that it lists
-	scrubs int            // so far; each begins with another group
+	pulses replica.Pulses
+	scrubs int // so far; each begins with another group
 }
 
 type copiedGroup struct {
@@ -63,11 +66,16 @@ type copiedGroup struct {
 	namespace system.Namespace // zero for the system group
 
 	damage *replica.Damage // that the last catchUp has met
+	idle   bool            // the pulses have spared the last catchUp a listing
 	scrub  scrubber
 }
 
 // catchUp takes damage for no failure, so that one stream does not keep the others from being promoted.
-func (g *copiedGroup) catchUp(ctx context.Context) error {
+func (g *copiedGroup) catchUp(ctx context.Context, pulses *replica.Pulses, now time.Time, skipIdle bool) error {
+	if g.idle = skipIdle && g.damage == nil && pulses.Confirm(&g.Follower, g.stream, now); g.idle {
+		return nil
+	}
+	defer pulses.Confirm(&g.Follower, g.stream, now)
 	err := g.CatchUp(ctx)
 	if g.damage, _ = errors.AsType[*replica.Damage](err); g.damage == nil {
 		return err
@@ -124,14 +132,24 @@ func (c *hubCopy) group(stream, at string, apply replica.ApplyFunc) (*copiedGrou
 }
 
 // catchUp applies all that was shipped before the call.
-func (c *hubCopy) catchUp(ctx context.Context) error {
+func (c *hubCopy) catchUp(ctx context.Context) error { return c.follow(ctx, false) }
+
+// follow is catchUp. With skipIdle, it can miss what was shipped since the last pulses.
+func (c *hubCopy) follow(ctx context.Context, skipIdle bool) error {
 	sys, err := c.group(replica.System, "system", system.Apply)
 	if err != nil {
 		return err
 	}
-	if err := sys.catchUp(ctx); err != nil {
+	now := c.now()
+	if at := sys.At(); at.Number == 0 || at.Pulsed() {
+		if err := c.pulses.Refresh(ctx, c.replica, now); err != nil {
+			return err
+		}
+	}
+	if err := sys.catchUp(ctx, &c.pulses, now, skipIdle); err != nil {
 		return err
 	}
+	skipIdle = skipIdle && !sys.Sealed() // clients wait for the rest of a planned switch
 	if sys.State() == nil && sys.damage != nil {
 		return sys.damage
 	}
@@ -153,7 +171,7 @@ func (c *hubCopy) catchUp(ctx context.Context) error {
 		}
 		g.namespace = n
 		work.Go(func() error {
-			if err := g.catchUp(ctx); err != nil {
+			if err := g.catchUp(ctx, &c.pulses, now, skipIdle); err != nil {
 				return fmt.Errorf("namespace %s: %w", n.Info.Name, err)
 			}
 			return nil
@@ -191,6 +209,11 @@ func (c *hubCopy) sealed() bool {
 	return !slices.ContainsFunc(c.groups, func(g *copiedGroup) bool { return !g.Sealed() && g.At().LeftOut == "" })
 }
 
+// idle reports whether the last follow has had nothing to do, and no scrub since.
+func (c *hubCopy) idle() bool {
+	return !slices.ContainsFunc(c.groups, func(g *copiedGroup) bool { return !g.idle })
+}
+
 func (c *hubCopy) report() (all []replica.GroupReport) {
 	for _, g := range c.groups {
 		all = append(all, g.report())
@@ -214,5 +237,6 @@ func (c *hubCopy) close() error {
 		errs = append(errs, g.Close())
 	}
 	c.groups = nil
+	c.pulses = replica.Pulses{}
 	return errors.Join(errs...)
 }

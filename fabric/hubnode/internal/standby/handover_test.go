@@ -29,7 +29,9 @@ func TestTheOperatorDoesNotWaitForEver(t *testing.T) {
 			ctx, b, began := t.Context(), &mem.Bucket{}, time.Now()
 			go func() {
 				for c.answers && retry.Sleep(ctx, 2*time.Second) {
-					hubbucket.AnswerIfAsked(ctx, b, c.obstacle)
+					if claims, _ := hubbucket.ReadClaims(ctx, b); claims.Asked() {
+						hubbucket.Answer(ctx, b, c.obstacle)
+					}
 				}
 			}()
 			p := &Promotion{replica: replica.Replica{Stored: b, Plain: b}, now: time.Now}

@@ -103,7 +103,7 @@ func (s *Standby) claim(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	s.report(ctx, nil)
+	s.report(ctx, nil, true)
 	plan := s.copy.plan()
 	if err := s.copy.close(); err != nil {
 		return err
@@ -186,7 +186,7 @@ func continueHistory(m *state.Machine, later AccessChanges, h host.Host) error {
 
 // Unpack fills an empty directory with the state that a promotion would serve now. It only reads the standby's bucket.
 func Unpack(ctx context.Context, cfg config.Hub, dir disk.Dir, deps Deps) (groups []Group, err error) {
-	c := hubCopy{cfg: cfg, dir: dir}
+	c := hubCopy{cfg: cfg, dir: dir, now: deps.Now}
 	if c.replica, err = OpenReplica(ctx, cfg, deps.Host); err != nil {
 		return nil, err
 	}

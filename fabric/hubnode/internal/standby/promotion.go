@@ -83,6 +83,9 @@ func PlanPromotion(ctx context.Context, cfg config.Hub, h host.Host) (*Promotion
 		return nil, err
 	}
 	first := p.reported
+	if err := r.Next().Record(ctx, replica.Planned); err != nil {
+		return nil, err
+	}
 	if p.HubAnswers, p.obstacle, err = askHub(ctx, r.Stored); err != nil {
 		return nil, err
 	}

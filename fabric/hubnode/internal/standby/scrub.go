@@ -47,6 +47,7 @@ func (s *Standby) scrub(ctx context.Context) {
 			continue
 		}
 		g.queuePacks(began, cfg.ScrubEvery)
+		g.idle = g.idle && len(g.scrub.queue) == 0
 		budget := float64(cfg.ScrubBytes) * replica.FollowEvery.Minutes()
 		for err == nil && budget > 0 && len(g.scrub.queue) > 0 && s.deps.Now().Sub(began) < replica.FollowEvery {
 			var size int64

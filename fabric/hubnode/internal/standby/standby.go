@@ -14,6 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/datadir"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
 	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/storage"
@@ -43,6 +44,9 @@ type Standby struct {
 	failing       bool
 	scrubError    string // of the last round
 	reporter      replica.Reporter
+	claims        hubbucket.Claims // as rest has last read them, or nil
+	attentive     int              // for so many more steps, because an operator plans a promotion
+	reported      bool             // the last step has written a report
 	opened        time.Time
 	last          atomic.Pointer[replica.Report] // nil until the first step has ended
 }
@@ -53,7 +57,7 @@ func Open(cfg config.Hub, deps Deps) (*Standby, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Standby{deps: deps, unlock: data.Unlock, opened: deps.Now(), copy: hubCopy{cfg: cfg, dir: data.Dir}}
+	s := &Standby{deps: deps, unlock: data.Unlock, opened: deps.Now(), copy: hubCopy{cfg: cfg, dir: data.Dir, now: deps.Now}}
 	if err := s.load(); err != nil {
 		return nil, errors.Join(err, data.Unlock())
 	}
@@ -125,8 +129,9 @@ func (s *Standby) Run(ctx context.Context) error {
 		case errors.As(err, &fatal):
 			return fatal.error
 		}
-		s.report(ctx, err)
-		s.rest(ctx)
+		idle := err == nil && !s.failing && s.copy.idle()
+		s.report(ctx, err, !idle || !s.reported)
+		s.rest(ctx, idle)
 	}
 	return nil
 }
@@ -140,15 +145,18 @@ func (s *Standby) step(ctx context.Context) error {
 		return err
 	}
 	if s.record.Promotion == 0 {
-		if err := s.copy.catchUp(ctx); err != nil {
+		wanted := s.copy.replica.Next().In(s.claims, replica.Takeover)
+		if err := s.copy.follow(ctx, s.attentive == 0); err != nil {
 			return err
 		}
 		if err := s.checkConfig(ctx); err != nil {
 			return err
 		}
-		wanted, err := s.copy.replica.Next().Has(ctx, replica.Takeover)
-		if err != nil {
-			return err
+		if wanted { // unless the operator has given up while the standby caught up
+			var err error
+			if wanted, err = s.copy.replica.Next().Has(ctx, replica.Takeover); err != nil {
+				return err
+			}
 		}
 		if !wanted && !s.copy.sealed() {
 			s.scrub(ctx)
@@ -168,12 +176,19 @@ func (s *Standby) findHub(ctx context.Context) (err error) {
 		if s.record.Promotion != 0 {
 			return nil
 		}
-		if keys, err = crypt.Keys(ctx, s.copy.replica.Stored); err != nil {
-			return err
+		if s.claims == nil {
+			if s.claims, err = hubbucket.ReadClaims(ctx, s.copy.replica.Stored); err != nil {
+				return err
+			}
 		}
-		later, err := s.copy.replica.Next().Has(ctx, replica.Claimed)
-		if err != nil || !later && slices.EqualFunc(keys, s.unlocked, sameKey) {
-			return err
+		keys = s.unlocked
+		if !s.reported || !s.copy.idle() || s.failing { // so only before a step that writes a report
+			if keys, err = crypt.Keys(ctx, s.copy.replica.Stored); err != nil {
+				return err
+			}
+		}
+		if !s.copy.replica.Next().In(s.claims, replica.Claimed) && slices.EqualFunc(keys, s.unlocked, sameKey) {
+			return nil
 		}
 	}
 	r, err := OpenReplica(ctx, s.copy.cfg, s.deps.Host)
@@ -212,13 +227,14 @@ func (s *Standby) checkConfig(ctx context.Context) error {
 	return nil
 }
 
-// report tells the log, the status and the bucket how a step has ended.
-func (s *Standby) report(ctx context.Context, err error) {
+// report tells the log and the status how a step has ended, and with write the bucket too.
+func (s *Standby) report(ctx context.Context, err error, write bool) {
+	s.reported = write
 	r := replica.Report{At: s.deps.Now(), Groups: s.copy.report(), Warnings: s.copy.warnings(), ScrubError: s.scrubError}
 	if err != nil {
 		r.Error = err.Error()
 	}
-	if s.copy.replica.Plain != nil && !errors.Is(err, ErrNothingShipped) { // else it may be a hub's own bucket
+	if write && s.copy.replica.Plain != nil && !errors.Is(err, ErrNothingShipped) { // else it may be a hub's own bucket
 		err = errors.Join(err, s.reporter.Write(ctx, s.copy.replica, r))
 	}
 	switch {
@@ -260,17 +276,36 @@ func (s *Standby) Describe(status *admin.Status) {
 	}
 }
 
-// rest waits for the next step, which comes early while the operator asks for a promotion.
-func (s *Standby) rest(ctx context.Context) {
-	const looks = 5
+const (
+	// idleLooks is how many times FollowEvery an idle standby rests. It reports after every second step.
+	idleLooks = 3
+	// While an operator is at work, the standby looks attentiveLooks times as often, for attentiveSteps after the last request.
+	attentiveLooks = 5
+	attentiveSteps = 24
+)
+
+// rest waits for the next step, which comes early if the operator asks for something.
+func (s *Standby) rest(ctx context.Context, idle bool) {
+	looks, every := 1, replica.FollowEvery
+	if s.attentive > 0 {
+		s.attentive--
+		looks, every = attentiveLooks, every/attentiveLooks
+	} else if idle {
+		looks = idleLooks
+	}
 	for range looks {
-		if !retry.Sleep(ctx, replica.FollowEvery/looks) || s.copy.replica.Plain == nil {
+		if !retry.Sleep(ctx, every) || s.copy.replica.Plain == nil {
 			continue
 		}
-		for _, step := range []replica.Step{replica.Handover, replica.Takeover} {
-			if wanted, _ := s.copy.replica.Next().Has(ctx, step); wanted {
-				return
-			}
+		next := s.copy.replica.Next()
+		s.claims, _ = hubbucket.ReadClaims(ctx, next.Bucket) // the next step tries again, and reports a failure
+		planned := next.In(s.claims, replica.Planned)
+		if planned {
+			next.Cancel(ctx, replica.Planned) // or the next look does
+		}
+		if planned || next.In(s.claims, replica.Handover) || next.In(s.claims, replica.Takeover) {
+			s.attentive = attentiveSteps
+			return
 		}
 	}
 }
