@@ -50,11 +50,15 @@ func (rs *requests) setLockStatus(in *fuse.LkIn, err error) fuse.Status {
 	return rs.lockStatus(err)
 }
 
-// GetLk implements fuse.RawFileSystem.
+// GetLk tests a lock. Like SetLk, it waits for the release of files that were just closed before it reports a conflict.
 func (f *files) GetLk(cancel <-chan struct{}, in *fuse.LkIn, out *fuse.LkOut) fuse.Status {
 	ctx := f.begin(cancel, in.Pid)
 	defer ctx.end()
+	closed := f.locks.closedLockers(in)
 	l, free, err := f.locker().TestLock(ctx, f.ino(in.NodeId), f.lock(in))
+	if err == nil && !free && f.locks.awaitReleases(ctx, closed, releaseDelay) {
+		l, free, err = f.locker().TestLock(ctx, f.ino(in.NodeId), f.lock(in))
+	}
 	if fabric.CodeOf(err) == fabric.ReadOnly { // see setLockStatus
 		free = true
 	} else if err != nil {

@@ -146,6 +146,33 @@ func TestLocksOfAnOpenFileEndWithItsLastClose(t *testing.T) {
 	}
 }
 
+func TestATestFindsNoLockOfAClosedFile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := inMemory()
+		h, first := create(t, f, "file")
+		_, second := create(t, f, "file")
+		lock := fuse.FileLock{Typ: syscall.F_WRLCK, End: 9}
+		found := make(chan uint32)
+		closeAndTest := func() {
+			f.Flush(nil, &fuse.FlushIn{InHeader: h, Fh: first, LockOwner: 99})
+			var out fuse.LkOut
+			f.GetLk(nil, &fuse.LkIn{InHeader: h, Fh: second, Owner: second, Lk: lock}, &out)
+			found <- out.Lk.Typ
+		}
+		f.SetLk(nil, &fuse.LkIn{InHeader: h, Fh: first, Owner: first, Lk: lock})
+		go closeAndTest()
+		if kind := <-found; kind != syscall.F_WRLCK {
+			t.Errorf("while a descriptor is left, the lock has the type %d", kind)
+		}
+		go closeAndTest()
+		synctest.Wait()
+		f.Release(nil, &fuse.ReleaseIn{InHeader: h, Fh: first})
+		if kind := <-found; kind != syscall.F_UNLCK {
+			t.Errorf("after the last close, the lock has the type %d", kind)
+		}
+	})
+}
+
 // heldListing is a portal whose listings have attributes that stay valid for a given time.
 type heldListing struct {
 	fabric.Portal
