@@ -44,7 +44,7 @@ func (c *hubKeys) Run(ctx context.Context) error {
 type hubRotate struct {
 	target
 	output
-	Namespace string `arg:"" optional:"" help:"Namespace that gets a new data key."`
+	Namespace string `arg:"" optional:"" help:"The namespace that gets a new data key, or any path in it."`
 	Rewrite   bool   `help:"Also re-encrypt all of its packs at the next garbage collection." xor:"what"`
 	Backups   bool   `help:"Give the backups a new data key." xor:"what"`
 	Master    bool   `help:"Rewrap all data keys with the first master key." xor:"what"`
@@ -69,7 +69,12 @@ func (c *hubRotate) Run(ctx context.Context) (err error) {
 	case c.Master:
 		err = c.node().Rewrap(ctx)
 	default:
-		err = c.node().Rotate(ctx, admin.Rotation{Namespace: c.Namespace, Rewrite: c.Rewrite})
+		if !c.Backups {
+			c.Namespace, err = c.namespaceOf(ctx, c.Namespace)
+		}
+		if err == nil {
+			err = c.node().Rotate(ctx, admin.Rotation{Namespace: c.Namespace, Rewrite: c.Rewrite})
+		}
 	}
 	if err != nil {
 		return err

@@ -18,7 +18,7 @@ import (
 // exportArgs are what 'export' and 'hub export' have in common.
 type exportArgs struct {
 	output
-	From     string `arg:"" help:"NAMESPACE, or NAMESPACE:/path of a directory."`
+	From     string `arg:"" help:"A directory: NAMESPACE:/PATH, NAMESPACE, or a path on a mount."`
 	To       string `arg:"" help:"s3://BUCKET, gs://BUCKET or az://CONTAINER, optionally with /PREFIX, or a directory."`
 	Snapshot string `help:"Export this snapshot instead of the newest state." placeholder:"NAME"`
 	Verify   bool   `help:"Also read every object back, and replace those that differ from their files."`
@@ -180,7 +180,7 @@ func (c *exportsCmd) Run(ctx context.Context) error {
 
 type hubExport struct {
 	logging
-	Config string `arg:"" type:"existingfile" help:"The hub's config file. Its data directory is not used."`
+	Config string `arg:"" type:"existingfile" help:"The hub's config file. Its node need not run, unless the directory is given as a path on a mount."`
 	exportArgs
 	Backup string `help:"The backup to use, or 'standby' for the copy in a standby's bucket. Default: that copy at a standby, else the newest backup." placeholder:"NAME"`
 }
@@ -204,9 +204,9 @@ func (c *hubExport) Run(ctx context.Context) error {
 			return err
 		}
 	}
-	from, ok := parsePortalPath(c.From) // no node is there to resolve the other forms
-	if !ok {
-		from = portalPath{portal: c.From, path: "/"}
+	from, err := target{Socket: cfg.Hub.Data}.resolve(ctx, c.From, inNamespace|offline)
+	if err != nil {
+		return err
 	}
 	bar := startBar("export")
 	job, err := hubnode.ExportBackup(ctx, *cfg.Hub, c.Backup, c.request(from), node.Host(c.logger()), func(e admin.Export) {

@@ -15,7 +15,7 @@ import (
 type fsckCmd struct {
 	target
 	output
-	Namespace string `arg:"" optional:"" help:"Namespace to check. Default: all."`
+	Namespace string `arg:"" optional:"" help:"The namespace to check, or any path in it. Default: all."`
 	Repair    bool   `help:"Repair what can be repaired, and print each repair."`
 	Offline   string `type:"existingfile" placeholder:"CONFIG" help:"Check the stopped hub node of this config file."`
 }
@@ -63,6 +63,13 @@ func (c *fsckCmd) Run(ctx context.Context) error {
 }
 
 func (c *fsckCmd) check(ctx context.Context, f admin.Fsck) ([]admin.Problem, error) {
+	if f.Namespace != "" {
+		p, err := c.resolve(ctx, f.Namespace, inNamespace|offline) // no name means all
+		if err != nil {
+			return nil, err
+		}
+		f.Namespace = p.portal
+	}
 	if c.Offline == "" {
 		return c.node().Fsck(ctx, f)
 	}

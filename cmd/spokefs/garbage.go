@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/spokefs/spokefs/fabric/admin"
 )
@@ -74,14 +75,20 @@ func printGarbage(g admin.Garbage) {
 }
 
 type undeleteCmd struct {
-	target
+	namespaceArg
 	output
-	Namespace string   `arg:"" help:"The namespace of the packs."`
-	Packs     []string `arg:"" optional:"" help:"Their object keys, without the bucket's prefix. Default: all that the last collection condemned."`
+	Packs []string `arg:"" optional:"" help:"Their object keys, without the bucket's prefix. Default: all that the last collection condemned."`
 }
 
 // Run implements the command.
 func (c *undeleteCmd) Run(ctx context.Context) error {
+	if first := c.Namespace; strings.Index(first, "/") > 0 && !strings.Contains(first, ":") && !existsLocally(first) { // a pack's key
+		c.Packs = append([]string{first}, c.Packs...)
+		c.Namespace = "/"
+	}
+	if err := c.resolveNamespace(ctx); err != nil {
+		return err
+	}
 	n, err := c.node().Undelete(ctx, admin.Undelete{Namespace: c.Namespace, Packs: c.Packs})
 	if err != nil {
 		return err

@@ -16,7 +16,7 @@ type spokeGrant struct {
 	target
 	output
 	Spoke     string      `arg:"" help:"The spoke's name."`
-	Namespace string      `arg:"" help:"The namespace."`
+	Namespace string      `arg:"" optional:"" default:"/" help:"The namespace. It may be left out if there is only one."`
 	ReadOnly  bool        `help:"Allow no changes."`
 	UIDs      []string    `name:"uids" help:"User IDs that may make changes, such as 1000-1999,65534. Default: all."`
 	GIDs      []string    `name:"gids" help:"Group IDs that may make changes. Default: all."`
@@ -34,7 +34,7 @@ User and group IDs restrict changes, not reads: a spoke can read all of a namesp
 
 // Run implements the command.
 func (c *spokeGrant) Run(ctx context.Context) (err error) {
-	g := system.Grant{Namespace: c.Namespace, ReadOnly: c.ReadOnly, DirectReads: c.DirectReads}
+	g := system.Grant{ReadOnly: c.ReadOnly, DirectReads: c.DirectReads}
 	if g.Protocols, err = parseProtocols(c.Protocols); err != nil {
 		return err
 	}
@@ -45,19 +45,35 @@ func (c *spokeGrant) Run(ctx context.Context) (err error) {
 	if g.GIDs, err = parseIDs("--gids", c.GIDs); err != nil {
 		return err
 	}
+	if g.Namespace, err = c.grantedNamespace(ctx, c.Namespace); err != nil {
+		return err
+	}
 	return c.done(c.node().SetGrant(ctx, admin.Grant{Spoke: c.Spoke, Grant: g}))
+}
+
+// grantedNamespace is namespaceOf, but refuses a directory, which would suggest that the grant ends there.
+func (t target) grantedNamespace(ctx context.Context, text string) (string, error) {
+	p, err := t.resolve(ctx, text, inNamespace)
+	if err == nil && p.path != "/" {
+		err = fmt.Errorf("a grant is for a whole namespace, so write %s in place of %s", p.portal, text)
+	}
+	return p.portal, err
 }
 
 type spokeWithdraw struct {
 	target
 	output
 	Spoke     string `arg:"" help:"The spoke's name."`
-	Namespace string `arg:"" help:"The namespace."`
+	Namespace string `arg:"" optional:"" default:"/" help:"The namespace. It may be left out if there is only one."`
 }
 
 // Run implements the command.
 func (c *spokeWithdraw) Run(ctx context.Context) error {
-	return c.done(c.node().SetGrant(ctx, admin.Grant{Spoke: c.Spoke, Grant: system.Grant{Namespace: c.Namespace}, Withdraw: true}))
+	name, err := c.grantedNamespace(ctx, c.Namespace)
+	if err != nil {
+		return err
+	}
+	return c.done(c.node().SetGrant(ctx, admin.Grant{Spoke: c.Spoke, Grant: system.Grant{Namespace: name}, Withdraw: true}))
 }
 
 func parseIDs(flag string, ranges []string) (ids namespace.IDs, err error) {

@@ -15,7 +15,7 @@ import (
 	"github.com/spokefs/spokefs/internal/host/mounts"
 )
 
-// All commands take a path in the same forms: NAME:/PATH, NAME for its root, a path on a FUSE mount, or /PATH if there is
+// All commands take a path in the same forms: NAME:/PATH, NAME for its root, a path on a mount, or /PATH if there is
 // only one namespace. NAME is a portal for the commands that go through one, and otherwise a namespace.
 
 // portalPath is a path in a portal or in a namespace.
@@ -43,6 +43,8 @@ const (
 	inNamespace pathRule = 1 << iota
 	// noFollow leaves the last name of a path on a mount alone: it may be a symbolic link, or a held file, which blocks.
 	noFollow
+	// offline leaves the only namespace unnamed, for a command that must work while no node runs.
+	offline
 )
 
 // resolve returns the place that a path argument names.
@@ -50,8 +52,12 @@ func (t target) resolve(ctx context.Context, text string, rule pathRule) (portal
 	if text == "" {
 		return portalPath{}, errors.New("the path is empty; write it as NAMESPACE:/PATH")
 	}
+	complete := t.orOnlyNamespace
+	if rule&offline != 0 {
+		complete = func(_ context.Context, p portalPath) (portalPath, error) { return p, nil }
+	}
 	if p, ok := parsePortalPath(text); ok {
-		return t.orOnlyNamespace(ctx, p)
+		return complete(ctx, p)
 	}
 	p, mounted := onLocalMount(text, rule)
 	if isName := !strings.Contains(text, "/") && text != "." && text != ".."; isName {
@@ -72,9 +78,9 @@ func (t target) resolve(ctx context.Context, text string, rule pathRule) (portal
 	case mounted:
 		return p, nil
 	case text != "/" && (!path.IsAbs(text) || existsLocally(text)): // a local file must not be taken for another
-		return p, fmt.Errorf("%q is not on a FUSE mount of spokefs; for a path in a namespace, write NAMESPACE:/PATH", text)
+		return p, fmt.Errorf("%q is not on a mount of spokefs; for a path in a namespace, write NAMESPACE:/PATH", text)
 	}
-	return t.orOnlyNamespace(ctx, portalPath{path: path.Clean(text)})
+	return complete(ctx, portalPath{path: path.Clean(text)})
 }
 
 // namespaceOf returns the namespace that a path argument is in.
@@ -93,6 +99,24 @@ type namespaceArg struct {
 func (a *namespaceArg) resolveNamespace(ctx context.Context) (err error) {
 	a.Namespace, err = a.namespaceOf(ctx, a.Namespace)
 	return err
+}
+
+// namespaceBefore resolves the first of two arguments. If only one was given, it becomes the second, which what
+// describes, and the only namespace is meant.
+func (t target) namespaceBefore(ctx context.Context, first string, second *string, what string) (portalPath, error) {
+	if *second != "" {
+		return t.resolve(ctx, first, inNamespace)
+	}
+	names, err := t.listNamespaces(ctx)
+	if err != nil {
+		return portalPath{}, err
+	}
+	if slices.Contains(names, first) || strings.Contains(first, ":") || first == "." || path.IsAbs(first) ||
+		strings.Contains(first, "/") && existsLocally(first) {
+		return portalPath{}, fmt.Errorf("give %s after %q", what, first)
+	}
+	*second = first
+	return t.resolve(ctx, "/", inNamespace)
 }
 
 func existsLocally(name string) bool {
@@ -121,6 +145,9 @@ func onLocalMount(name string, rule pathRule) (portalPath, bool) {
 	table, _ := os.ReadFile("/proc/self/mountinfo") // a system without it has no mounts of ours
 	name = physicalPath(name, rule)
 	portal, below, ok := mounts.PortalAt(string(table), name)
+	if !ok {
+		portal, below, ok = mounts.NFSPortalAt(string(table), name)
+	}
 	return portalPath{portal, below, name}, ok
 }
 

@@ -48,7 +48,7 @@ Every command takes ` + "`--json`" + `, which prints its result as [one JSON doc
 |---|---|
 | ` + "`data:/models`" + ` | A path in a namespace. Commands that read or change files, or the cache, take a portal's name here. Each namespace gets a portal of its own name. |
 | ` + "`data`" + ` | Its root |
-| ` + "`/mnt/data/models`, `./models`" + ` | A path on a FUSE mount, of this machine or of the node that is asked |
+| ` + "`/mnt/data/models`, `./models`" + ` | A path on a FUSE or NFS mount of this machine, or on a FUSE mount of the node that is asked. An NFS 3 mount must name its portal. |
 | ` + "`:/models`, `/models`" + ` | A path in the only namespace. The second form is refused if this machine has such a file. |
 
 ## Commands

@@ -22,13 +22,12 @@ type residencyCmd struct {
 }
 
 type residencySet struct {
-	target
+	namespaceArg
 	output
-	Namespace string   `arg:"" help:"The namespace."`
-	Allow     []string `sep:"none" placeholder:"LABEL=VALUE,..." help:"The label must have one of these values. LABEL is region, country or provider. May be repeated."`
-	Deny      []string `sep:"none" placeholder:"LABEL=VALUE,..." help:"The label must have none of these values. May be repeated."`
-	HubOnly   bool     `help:"Bar all spokes."`
-	DryRun    bool     `help:"Only show which spokes the rule would bar or admit."`
+	Allow   []string `sep:"none" placeholder:"LABEL=VALUE,..." help:"The label must have one of these values. LABEL is region, country or provider. May be repeated."`
+	Deny    []string `sep:"none" placeholder:"LABEL=VALUE,..." help:"The label must have none of these values. May be repeated."`
+	HubOnly bool     `help:"Bar all spokes."`
+	DryRun  bool     `help:"Only show which spokes the rule would bar or admit."`
 }
 
 // Help is shown by --help.
@@ -52,6 +51,9 @@ func (c *residencySet) Run(ctx context.Context) (err error) {
 	}
 	if rule.IsZero() {
 		return errors.New("give --allow, --deny or --hub-only; 'spokefs residency remove' removes a rule")
+	}
+	if err := c.resolveNamespace(ctx); err != nil {
+		return err
 	}
 	e, err := c.node().SetResidency(ctx, admin.ResidencySetting{Namespace: c.Namespace, Rule: rule, DryRun: c.DryRun})
 	if err != nil {
@@ -100,14 +102,16 @@ func printEffect(e admin.ResidencyEffect) {
 }
 
 type residencyRemove struct {
-	target
+	namespaceArg
 	output
-	Namespace string `arg:"" help:"The namespace."`
-	DryRun    bool   `help:"Only show which spokes it would admit."`
+	DryRun bool `help:"Only show which spokes it would admit."`
 }
 
 // Run implements the command.
 func (c *residencyRemove) Run(ctx context.Context) error {
+	if err := c.resolveNamespace(ctx); err != nil {
+		return err
+	}
 	if r, err := c.node().Residency(ctx, c.Namespace); err == nil && r.Rule.IsZero() {
 		notef("namespace %s has no rule to remove", c.Namespace)
 	}
@@ -217,21 +221,25 @@ func joinNotes(notes []string) string {
 type residencyDiscard struct {
 	target
 	output
-	Namespace  string `arg:"" help:"The namespace."`
-	Spoke      string `arg:"" help:"The barred spoke."`
+	Namespace  string `arg:"" help:"The namespace, or any path in it. It may be left out if there is only one."`
+	Spoke      string `arg:"" optional:"" help:"The barred spoke."`
 	AcceptLoss bool   `required:"" help:"Confirm that its unpublished writes are lost, including those that fsync has acknowledged under --durable=spoke."`
 }
 
 // Run implements the command.
 func (c *residencyDiscard) Run(ctx context.Context) error {
-	return c.done(c.node().DiscardWrites(ctx, admin.PurgeTarget{Namespace: c.Namespace, Spoke: c.Spoke}))
+	p, err := c.namespaceBefore(ctx, c.Namespace, &c.Spoke, "the spoke")
+	if err != nil {
+		return err
+	}
+	return c.done(c.node().DiscardWrites(ctx, admin.PurgeTarget{Namespace: p.portal, Spoke: c.Spoke}))
 }
 
 type residencyWriteOff struct {
 	target
 	output
-	Namespace string `arg:"" help:"The namespace."`
-	Name      string `arg:"" help:"SPOKE/NODE, or SPOKE for all of its nodes that have not confirmed."`
+	Namespace string `arg:"" help:"The namespace, or any path in it. It may be left out if there is only one."`
+	Name      string `arg:"" optional:"" help:"SPOKE/NODE, or SPOKE for all of its nodes that have not confirmed."`
 }
 
 // Help is shown by --help.
@@ -242,6 +250,10 @@ without them. If the node comes back, it still purges and confirms.`
 
 // Run implements the command.
 func (c *residencyWriteOff) Run(ctx context.Context) error {
+	p, err := c.namespaceBefore(ctx, c.Namespace, &c.Name, "the spoke or node")
+	if err != nil {
+		return err
+	}
 	spoke, node, _ := strings.Cut(c.Name, "/")
-	return c.done(c.node().WriteOff(ctx, admin.PurgeTarget{Namespace: c.Namespace, Spoke: spoke, Node: node}))
+	return c.done(c.node().WriteOff(ctx, admin.PurgeTarget{Namespace: p.portal, Spoke: spoke, Node: node}))
 }

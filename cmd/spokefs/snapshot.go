@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"path"
-	"slices"
 	"strings"
 	"time"
 
@@ -31,18 +30,7 @@ type snapshotArgs struct {
 
 // place returns the snapshot's directory, and leaves its name in Name.
 func (a *snapshotArgs) place(ctx context.Context) (portalPath, error) {
-	if a.Name != "" {
-		return a.resolve(ctx, a.Namespace, inNamespace)
-	}
-	a.Name = a.Namespace
-	names, err := a.listNamespaces(ctx)
-	if err != nil {
-		return portalPath{}, err
-	}
-	if slices.Contains(names, a.Name) || strings.ContainsAny(a.Name, ":/") || a.Name == "." {
-		return portalPath{}, fmt.Errorf("give the snapshot's name after %q", a.Name)
-	}
-	return a.resolve(ctx, "/", inNamespace)
+	return a.namespaceBefore(ctx, a.Namespace, &a.Name, "the snapshot's name")
 }
 
 type snapshotCreate struct {

@@ -92,6 +92,9 @@ func (s *savedHub) Unpack(ctx context.Context, dir disk.Dir, ns string) (taken t
 
 func (s *savedHub) unpackStandby(ctx context.Context, dir disk.Dir, ns string, h host.Host) (asOf time.Time, _ error) {
 	groups, err := standby.Unpack(ctx, s.cfg, dir, standbyDeps(h))
+	if ns == "" && len(groups) == 2 { // the hub's settings and the only namespace
+		ns = groups[1].Namespace
+	}
 	i := slices.IndexFunc(groups, func(g StandbyGroup) bool { return g.Namespace == ns })
 	switch {
 	case err != nil || i < 0: // the caller names the namespaces that exist

@@ -1,6 +1,7 @@
 package mounts
 
 import (
+	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -9,20 +10,54 @@ import (
 	"github.com/spokefs/spokefs/internal/base/mountinfo"
 )
 
-// PortalAt finds the portal that shows an absolute path without symbolic links, and the path in it. It goes by the kernel's
-// table and not by the spoke's, because a container sees a mount under another name, and perhaps only a part of it.
+// PortalAt finds the portal that shows an absolute path without symbolic links on a FUSE mount, and the path in it. It goes by
+// the kernel's table and not by the spoke's, because a container sees a mount under another name, and perhaps only a part of it.
 func PortalAt(table, name string) (portal, below string, ok bool) {
+	e, rel := mountOf(table, name)
+	if e.Type != Type {
+		return "", "", false
+	}
+	return strings.TrimPrefix(e.Source, SourcePrefix), path.Join(e.Root, rel), true
+}
+
+// greeting is a name that only a server of spokefs has in every directory. It begins a call, as docs/formats/plan.md
+// describes. Its ID is fixed, so that all commands of a user share one call.
+const greeting = ".spokefs-call-00000000000000000000000000000000"
+
+// NFSPortalAt is PortalAt for an NFS mount. The table does not tell spokefs from other servers, so it looks at the mount.
+func NFSPortalAt(table, name string) (portal, below string, ok bool) {
+	e, rel := mountOf(table, name)
+	_, export, found := strings.Cut(e.Source, ":/")
+	if !found || e.Type != "nfs" && e.Type != "nfs4" {
+		return "", "", false
+	}
+	export = path.Join("/", export, e.Root)
+	portal, below, _ = strings.Cut(path.Join(export, rel)[1:], "/")
+	dir := e.Dir
+	if export == "/" { // version 4 lists the portals there, and version 3 shows the only one without naming it
+		dir = filepath.Join(dir, portal)
+	}
+	if portal == "" || export == "/" && e.Type == "nfs" {
+		return "", "", false
+	}
+	if _, err := os.Lstat(filepath.Join(dir, greeting)); err != nil {
+		return "", "", false
+	}
+	return portal, "/" + below, true
+}
+
+// mountOf returns the mount that a path is on, or zero, and the path below it.
+func mountOf(table, name string) (_ mountinfo.Mount, rel string) {
+	var root mountinfo.Mount
 	for _, e := range slices.Backward(mountinfo.Parse(table)) { // a later mount covers the earlier ones
 		rel, err := filepath.Rel(e.Dir, name)
-		if err != nil || !filepath.IsLocal(rel) {
-			continue
-		}
-		if e.Type == Type {
-			return strings.TrimPrefix(e.Source, SourcePrefix), path.Join(e.Root, rel), true
-		}
-		if e.Dir != "/" { // the root may be listed after the mounts on it
-			break
+		switch {
+		case err != nil || !filepath.IsLocal(rel):
+		case e.Dir != "/":
+			return e, rel
+		case root.Dir == "": // the root may be listed after the mounts on it
+			root = e
 		}
 	}
-	return "", "", false
+	return root, strings.TrimPrefix(name, "/")
 }

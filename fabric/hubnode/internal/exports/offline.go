@@ -73,7 +73,7 @@ type offlineExport struct {
 	unpacked disk.Dir
 }
 
-// unpack unpacks the backup, and returns a namespace that may be exported to the target.
+// unpack unpacks the backup, and returns a namespace that may be exported to the target. The name "" means the only one.
 func (b *offlineExport) unpack(ctx context.Context, ns string) (n system.Namespace, err error) {
 	taken, err := b.from.Unpack(ctx, b.unpacked, ns)
 	if err != nil {
@@ -83,13 +83,18 @@ func (b *offlineExport) unpack(ctx context.Context, ns string) (n system.Namespa
 	err = datadir.EditState(b.unpacked, "system", state.Config{}, func(m *state.Machine) error {
 		v, done := m.View()
 		defer done()
-		var ok bool
-		if n, ok = system.GetNamespace(v, ns); ok {
-			return b.target.checkResidency(v, ns)
-		}
 		var names []string
 		for other := range system.Namespaces(v) {
 			names = append(names, other.Info.Name)
+		}
+		if ns == "" && len(names) != 1 {
+			return fmt.Errorf("the backup has the namespaces %q, so write the path as NAMESPACE:/PATH: %w", names, fabric.Invalid)
+		} else if ns == "" {
+			ns = names[0]
+		}
+		var ok bool
+		if n, ok = system.GetNamespace(v, ns); ok {
+			return b.target.checkResidency(v, ns)
 		}
 		return &fabric.Error{Op: "namespace " + ns, Code: fabric.NotExist, Err: fmt.Errorf("the backup has %q", names)}
 	})
