@@ -1,7 +1,10 @@
 package main
 
 import (
+	"fmt"
+	"net/netip"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/spokefs/spokefs/e2e/harness"
@@ -79,4 +82,30 @@ func TestCommandsTakePathsOnAMount(t *testing.T) {
 	sh.says("hub export hub.toml mnt/a out", "2 files")
 	sh.fails("rm -r mnt/a/..", "without '.' and '..'")
 	sh.fails("rm -r mnt/", "the root of a portal")
+}
+
+func TestCommandsTakePathsOnAnNFSMount(t *testing.T) {
+	testenv.Long(t)
+	if err := harness.Available(); err != nil {
+		harness.Lacking(t, err)
+	}
+	sh := newShell(t)
+	sh.startHub()
+	nfs := netip.MustParseAddrPort(sh.addr())
+	sh.startSpoke(fmt.Sprintf("[spoke.nfs]\nlisten = '%s'\n", nfs))
+	sh.run("mkdir data:/team/a --socket hub")
+	self, err := os.Executable()
+	must(t, err)
+	// The guest has no node, so the commands get only as far as naming the portal.
+	script := fmt.Sprintf(`export %s=1 HOME=/tmp
+mkdir /tmp/v3 /tmp/v4 /tmp/all
+mount.nfs $SERVER:/data/team /tmp/v3 -o vers=3,nolock,retry=0,proto=tcp,port=%[2]d,mountport=%[2]d,mountproto=tcp
+mount.nfs $SERVER:/data/team /tmp/v4 -o vers=4.2,retry=0,port=%[2]d
+mount.nfs $SERVER:/ /tmp/all -o vers=4.2,retry=0,port=%[2]d
+for dir in v3 v4 all/data/team; do /host/program snapshot restore other:/x s --to /tmp/$dir/a 2>&1 || true; done
+`, asProgram, nfs.Port())
+	out, err := harness.KernelNFS{NFS: int(nfs.Port()), Program: self}.Run(t.Context(), script)
+	if err != nil || strings.Count(out, "--to is in the portal data") != 3 {
+		t.Errorf("%v\n%s", err, out)
+	}
 }
