@@ -172,7 +172,8 @@ var table = map[string]rule{
 		"fabric", "fabric/admin", "fabric/config", "fabric/host", "fabric/hub/...", "fabric/hubnode/internal/hubbucket",
 		"fabric/namespace", "fabric/state", "storage", "storage/chunk", "storage/disk", "storage/pack"}},
 	"fabric/hubnode/internal/residency": {imports: []string{
-		"fabric", "fabric/admin", "fabric/hubnode/internal/adminop", "fabric/kv", "fabric/namespace", "fabric/system", "fabric/wire"}},
+		"fabric", "fabric/admin", "fabric/hub", "fabric/hubnode/internal/...", "fabric/kv", "fabric/namespace", "fabric/system",
+		"fabric/wire"}},
 	"fabric/hubnode/internal/backups": {imports: []string{
 		"fabric", "fabric/admin", "fabric/config", "fabric/consensus", "fabric/hub/...", "fabric/hubnode/internal/...",
 		"fabric/namespace", "storage", "storage/backup", "storage/disk"}},
@@ -180,12 +181,28 @@ var table = map[string]rule{
 		"fabric", "fabric/admin", "fabric/config", "fabric/fsutil", "fabric/host", "fabric/hubnode/internal/...", "fabric/kv",
 		"fabric/namespace", "fabric/state", "fabric/system", "storage", "storage/backup", "storage/disk", "storage/pack"}},
 	"fabric/hubnode/internal/adminop": {imports: []string{
-		"fabric", "fabric/admin", "fabric/kv", "fabric/system"}},
+		"fabric", "fabric/admin", "fabric/config", "fabric/kv", "fabric/system"}},
 	"fabric/hubnode/internal/accounts": {imports: []string{
 		"fabric", "fabric/admin", "fabric/hubnode/internal/...", "fabric/kv", "fabric/system", "internal/access/login",
 		"internal/access/password", "storage/backup"}},
 	"fabric/hubnode/internal/admission": {imports: []string{
 		"fabric", "fabric/admin", "fabric/hubnode/internal/...", "fabric/identity", "fabric/system", "storage/backup"}},
+	"fabric/hubnode/internal/serving": {imports: []string{
+		"fabric", "fabric/fsutil", "fabric/hub/...", "fabric/hubnode/internal/...", "fabric/namespace"}},
+	"fabric/hubnode/internal/accesses": {imports: []string{
+		"fabric", "fabric/admin", "fabric/hubnode/internal/...", "fabric/kv", "fabric/namespace", "fabric/system",
+		"internal/access/accesslog"}},
+	"fabric/hubnode/internal/imports": {imports: []string{
+		"fabric", "fabric/admin", "fabric/config", "fabric/hubnode/internal/...", "fabric/namespace", "internal/export/plain", "storage"}},
+	"fabric/hubnode/internal/settings": {imports: []string{
+		"fabric", "fabric/admin", "fabric/fsutil", "fabric/hubnode/internal/...", "fabric/kv", "fabric/namespace", "fabric/system",
+		"storage", "storage/chunk"}},
+	"fabric/hubnode/internal/trees": {imports: []string{
+		"fabric", "fabric/admin", "fabric/fsutil", "fabric/hubnode/internal/...", "fabric/internal/parkname", "fabric/kv",
+		"fabric/namespace", "fabric/system"}},
+	"fabric/hubnode/internal/upkeep": {imports: []string{
+		"fabric", "fabric/admin", "fabric/collect", "fabric/hub/maintenance", "fabric/hubnode/internal/...", "fabric/kv",
+		"fabric/namespace", "fabric/system", "storage", "storage/crypt"}},
 	"fabric/hubnode/internal/replica": {imports: []string{
 		"fabric", "fabric/consensus", "fabric/kv", "fabric/state", "storage", "storage/backup", "storage/disk"}},
 

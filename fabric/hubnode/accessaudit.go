@@ -37,9 +37,9 @@ type accessAudit struct {
 	namespaces *servedSet
 }
 
-func (au *accessAudit) storeOf(s *served) *accesslog.Store {
-	prefix := hubbucket.PackPrefix(s.info) + maintenance.AccessAuditDir
-	return &accesslog.Store{Bucket: au.bucket.plain, Prefix: prefix, Namespace: s.info.Name}
+func (au *accessAudit) storeOf(info namespace.Info) *accesslog.Store {
+	prefix := hubbucket.PackPrefix(info) + maintenance.AccessAuditDir
+	return &accesslog.Store{Bucket: au.bucket.plain, Prefix: prefix, Namespace: info.Name}
 }
 
 // StoreAccesses implements wire.AccessLog.
@@ -51,7 +51,7 @@ func (g rpcHandler) StoreAccesses(ctx context.Context, p identity.Peer, ns strin
 	if err != nil {
 		return err
 	}
-	return g.h.audit.storeOf(s).Put(ctx, p.Spoke, p.Node, batch, s.findPaths)
+	return g.h.audit.storeOf(s.info).Put(ctx, p.Spoke, p.Node, batch, s.findPaths)
 }
 
 // StoreAccesses stores a batch of the colocated spoke's access audit.
@@ -60,7 +60,7 @@ func (w *colocatedConnector) StoreAccesses(ctx context.Context, batch []byte) er
 	if err != nil {
 		return err
 	}
-	return w.audit.storeOf(s).Put(ctx, system.HomeSpoke, w.cfg.Name, batch, s.findPaths)
+	return w.audit.storeOf(s.info).Put(ctx, system.HomeSpoke, w.cfg.Name, batch, s.findPaths)
 }
 
 // pathSearches paces the searches for the paths of inodes.
@@ -88,7 +88,7 @@ func (s *served) findPaths(inodes map[fabric.Ino]bool) map[fabric.Ino]string {
 
 // expire deletes a namespace's old batches.
 func (au *accessAudit) expire(ctx context.Context, s *served) error {
-	return au.storeOf(s).Expire(ctx, au.deps.Wall().Add(-cmp.Or(au.cfg.AccessAudit.Duration, defaultAccessAudit)))
+	return au.storeOf(s.info).Expire(ctx, au.deps.Wall().Add(-cmp.Or(au.cfg.AccessAudit.Duration, defaultAccessAudit)))
 }
 
 // mark marks in the access audit a change of a portal that begins or ends a period without one. old is the portal
@@ -102,9 +102,9 @@ func (au *accessAudit) mark(ctx context.Context, old system.Portal, now *system.
 		return err
 	}
 	if old.Audit {
-		return au.storeOf(s).MarkOff(ctx, old.Name, au.deps.Wall())
+		return au.storeOf(s.info).MarkOff(ctx, old.Name, au.deps.Wall())
 	}
-	return au.storeOf(s).MarkOn(ctx, old.Name, au.deps.Wall())
+	return au.storeOf(s.info).MarkOn(ctx, old.Name, au.deps.Wall())
 }
 
 // markTime bounds the wait for the bucket in markChange.

@@ -7,10 +7,19 @@ import (
 	"fmt"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/accesses"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/accounts"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/adminop"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/admission"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/backups"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/imports"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/residency"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/restore"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/settings"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/trees"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/upkeep"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/base/notice"
 )
@@ -22,20 +31,24 @@ type Admin struct {
 	admissionAdmin
 	auditAdmin
 	backupAdmin
-	clusterAdmin
-	encryptionAdmin
+	importAdmin
 	maintenanceAdmin
-	namespaceAdmin
-	portalAdmin
+	settingsAdmin
 	residencyAdmin
-	tenantAdmin
 	treeAdmin
 }
 
-// These groups are packages of their own. The aliases keep the fields of Admin unexported.
+// Each group is in a package of its own. The aliases keep the fields of Admin unexported.
 type (
-	accountAdmin   = accounts.Admin
-	admissionAdmin = admission.Admin
+	accountAdmin     = accounts.Admin
+	admissionAdmin   = admission.Admin
+	auditAdmin       = accesses.Admin
+	backupAdmin      = backups.Admin
+	importAdmin      = imports.Admin
+	maintenanceAdmin = upkeep.Admin
+	settingsAdmin    = settings.Admin
+	residencyAdmin   = residency.Admin
+	treeAdmin        = trees.Admin
 )
 
 // Admin returns the hub's admin operations. They call refresh after each change of namespaces, portals, grants or
@@ -47,45 +60,53 @@ func (h *Hub) Admin(refresh func(context.Context) error) Admin {
 
 // admin gives each group of operations the parts that it uses.
 func (h *Hub) admin() Admin {
-	base := h.adminBase()
-	find := h.finder()
-	commit := committer{
-		adminBase: base, life: h.life, bucket: h.bucket, cluster: h.cluster, restores: h.restores, audit: h.audit,
-		colocated: h.colocated,
+	hub := &adminop.Hub{
+		System: h.system.forAdmin(), Config: &h.cfg, RecordForRestores: h.restores.RecordAccessChange,
+		Refresh: func(ctx context.Context) error { return h.colocated.refresh(ctx) },
 	}
-	base.hub.Commit = commit
-	rules := residencyAdmin{
-		adminBase: base, commit: commit, residency: h.residency, namespaces: h.namespaces, nodeLinks: &h.nodeLinks,
+	hub.Commit = committer{
+		env: h.env, hub: hub, system: h.system, life: h.life, bucket: h.bucket, cluster: h.cluster, restores: h.restores, audit: h.audit,
 	}
+	find := h.finder().forAdmin(hub)
+	rules := residency.NewAdmin(find, &residency.Node{
+		Guard: h.residency, AskToPublish: h.askToPublish, RemoteSessions: h.system.remoteSessions, HasConnected: h.tunnels.hasSeen,
+	})
 	return Admin{
-		accountAdmin: accounts.NewAdmin(base.hub, &h.authenticator, &h.directory, h.restores),
-		admissionAdmin: admission.NewAdmin(base.hub, &admission.Node{
+		accountAdmin: accounts.NewAdmin(hub, &h.authenticator, &h.directory, h.restores),
+		admissionAdmin: admission.NewAdmin(hub, &admission.Node{
 			Address: h.spokeAddress, Pin: h.Pin, Replicated: h.Replicated(), Restores: h.restores,
 		}),
-		auditAdmin: auditAdmin{adminBase: base, find: find, audit: h.audit, namespaces: h.namespaces},
-		backupAdmin: backupAdmin{
-			adminBase: base, backups: h.backups, bucket: h.bucket, rollback: h.rollback, shipping: h.shipping,
-		},
-		clusterAdmin:    clusterAdmin{adminBase: base, cluster: h.cluster},
-		encryptionAdmin: encryptionAdmin{adminBase: base, find: find, bucket: h.bucket},
-		maintenanceAdmin: maintenanceAdmin{
-			adminBase: base, find: find, namespaces: h.namespaces, nodeLinks: &h.nodeLinks, rollback: h.rollback, keys: h.keys,
-		},
-		namespaceAdmin: namespaceAdmin{
-			adminBase: base, commit: commit, rules: rules, life: h.life, bucket: h.bucket, cluster: h.cluster,
-			namespaces: h.namespaces, opener: h.opener, restores: h.restores, colocated: h.colocated,
-		},
-		portalAdmin:    portalAdmin{adminBase: base, find: find},
+		auditAdmin:  accesses.NewAdmin(find, &accesses.Node{StoreOf: h.audit.storeOf, Wall: h.deps.Wall}),
+		backupAdmin: backups.NewAdmin(hub, h.backups, h.shipping),
+		importAdmin: imports.NewAdmin(find, h.sources),
+		maintenanceAdmin: upkeep.NewAdmin(find, &upkeep.Node{
+			Stored: h.bucket.stored, Plain: h.bucket.plain, Rollback: h.rollback, Slog: h.slog,
+			Leader: h.leaderClient, CheckKeys: h.keys.readProblem, FsckKeys: h.keys.fsck,
+		}),
+		settingsAdmin: settings.NewAdmin(find, &settings.Node{
+			Life: h.life.ctx, Bucket: h.bucket.stored, Rules: rules, Create: h.opener.create, ServeAll: h.opener.serveAll,
+			Members: h.cluster.syncedMembers,
+		}),
 		residencyAdmin: rules,
-		tenantAdmin: tenantAdmin{
-			adminBase: base, namespaces: h.namespaces, restores: h.restores, colocated: h.colocated,
-		},
-		treeAdmin: treeAdmin{adminBase: base, find: find, allotter: h.allotter, sources: h.sources},
+		treeAdmin:      trees.NewAdmin(find),
 	}
 }
 
-func (h *Hub) adminBase() adminBase {
-	return adminBase{env: h.env, system: h.system, hub: &adminop.Hub{System: h.system.forAdmin()}}
+// syncedMembers describes the hub's nodes. Without a leader it answers from what this node knows.
+func (ms *membership) syncedMembers(ctx context.Context) []admin.Member {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	_ = ms.system.sync(ctx)
+	return ms.describeMembers()
+}
+
+// leaderClient is Leader for a caller that needs only the link's client.
+func (nl *nodeLinks) leaderClient(ctx context.Context, ns string) (*admin.Client, error) {
+	link, err := nl.Leader(ctx, ns)
+	if link == nil {
+		return nil, err
+	}
+	return link.Client(), err
 }
 
 func (h *Hub) spokeAddress() (string, error) {
@@ -94,28 +115,20 @@ func (h *Hub) spokeAddress() (string, error) {
 }
 
 func (h *Hub) finder() namespaceFinder {
-	base := h.adminBase()
-	return namespaceFinder{adminBase: base, cluster: h.cluster, namespaces: h.namespaces, opener: h.opener}
-}
-
-// adminBase is what all groups of admin operations have. It is zero at a spoke, as are the other fields of the groups, so an
-// operation must pass hub.Only before it uses any. The other methods of hub, and namespaceFinder, begin with that check.
-type adminBase struct {
-	*env
-	system *systemGroup
-	hub    *adminop.Hub
+	return namespaceFinder{system: h.system, cluster: h.cluster, namespaces: h.namespaces, opener: h.opener}
 }
 
 // committer commits an operator's change to the system group, with what must accompany it: the record for restores, the mark
 // in the access audit and the refresh of the colocated spoke.
 type committer struct {
-	adminBase
-	life      *lifetime
-	bucket    *hubBucket
-	cluster   *membership
-	restores  *restore.Log
-	audit     *accessAudit
-	colocated *colocated
+	*env
+	hub      *adminop.Hub
+	system   *systemGroup
+	life     *lifetime
+	bucket   *hubBucket
+	cluster  *membership
+	restores *restore.Log
+	audit    *accessAudit
 }
 
 // Set commits a change to the system group, refreshes the colocated spoke, and records the change for restores if it
@@ -140,7 +153,7 @@ func (a committer) Set(ctx context.Context, op string, c system.Command) error {
 	if _, err := a.system.change(ctx, op, c); err != nil {
 		return err
 	}
-	if err = a.colocated.refresh(ctx); record {
+	if err = a.hub.Refresh(ctx); record {
 		err = errors.Join(err, a.restores.RecordAccessChange(ctx, c))
 	}
 	return err
@@ -148,17 +161,14 @@ func (a committer) Set(ctx context.Context, op string, c system.Command) error {
 
 // namespaceFinder finds the namespace that an admin operation names, with all changes that were committed before the call.
 type namespaceFinder struct {
-	adminBase
+	system     *systemGroup
 	cluster    *membership
 	namespaces *servedSet
 	opener     *namespaceOpener
 }
 
 // synced returns a namespace after this node has caught up with its log.
-func (a namespaceFinder) synced(ctx context.Context, op, name string) (*served, error) {
-	if err := a.hub.Only(op); err != nil {
-		return nil, err
-	}
+func (a namespaceFinder) synced(ctx context.Context, name string) (*served, error) {
 	s, err := a.namespaces.get(name)
 	if err != nil && a.cluster.peers != nil { // another node may have just created it
 		if err = cmp.Or(a.system.sync(ctx), a.opener.serveAll(ctx)); err == nil {
@@ -171,33 +181,50 @@ func (a namespaceFinder) synced(ctx context.Context, op, name string) (*served, 
 	return s, s.whileServed(ctx, s.group.sync)
 }
 
-var errNotLeader = errors.New("not the leader")
-
-// leading is like synced, for an operation that only the namespace's leader can perform.
-// Rebalancing leaves the leadership here until the caller calls release.
-func (a namespaceFinder) leading(ctx context.Context, op, name string) (s *served, release func(), err error) {
-	if s, err = a.synced(ctx, op, name); err != nil {
-		return nil, nil, err
+func (a namespaceFinder) forAdmin(hub *adminop.Hub) *serving.Finder {
+	convert := func(s *served, err error) (*serving.Namespace, error) {
+		if err != nil {
+			return nil, err
+		}
+		return s.forAdmin, nil
 	}
-	if err := s.group.gate.enter(ctx); err != nil {
-		return nil, nil, withOp(op, err)
-	}
-	if _, ours, _ := s.group.log.Leading(); ours {
-		return s, s.group.gate.leave, nil
-	}
-	s.group.gate.leave()
-	return nil, nil, &fabric.Error{
-		Op: op, Code: fabric.Unavailable,
-		Err: fmt.Errorf("%w of namespace %s; run this command on node %s", errNotLeader, name, a.cluster.nameOf(s.group.log.Leader().ID)),
+	return &serving.Finder{
+		Hub: hub,
+		Get: func(name string) (*serving.Namespace, error) { return convert(a.namespaces.get(name)) },
+		CatchUp: func(ctx context.Context, name string) (*serving.Namespace, error) {
+			return convert(a.synced(ctx, name))
+		},
+		All: func() (all []*serving.Namespace) {
+			for _, s := range a.namespaces.all() {
+				all = append(all, s.forAdmin)
+			}
+			return all
+		},
 	}
 }
 
-// withOp adds the name of the operation or object to an error, and keeps its code.
-func withOp(what string, err error) error {
-	if err == nil {
-		return nil
+// forAdmin returns a namespace as admin operations see it, without its exporter.
+func (o *namespaceOpener) forAdmin(s *served) *serving.Namespace {
+	leader := func() string { return o.cluster.nameOf(s.group.log.Leader().ID) }
+	return &serving.Namespace{
+		Info: s.info, Tenant: s.tenant, State: s.group.state, Engine: s.engine, Collector: s.collector, BackedUp: s.backedUp,
+		Totals: s.totals, Ctx: s.ctx, Sync: s.group.sync, WhileServed: s.whileServed, Leader: leader,
+		MeasureSoon: s.meter.measureSoon,
+		ChangeQuota: func(ctx context.Context, dir fabric.Ino, bytes int64, change func() error) error {
+			return o.allotter.changeQuota(ctx, s, dir, bytes, change)
+		},
+		Lead: func(ctx context.Context, op string) (func(), error) {
+			if err := s.group.gate.enter(ctx); err != nil {
+				return nil, adminop.WithOp(op, err)
+			}
+			if _, ours, _ := s.group.log.Leading(); ours {
+				return s.group.gate.leave, nil
+			}
+			s.group.gate.leave()
+			why := fmt.Errorf("%w of namespace %s; run this command on node %s", serving.ErrNotLeader, s.info.Name, leader())
+			return nil, &fabric.Error{Op: op, Code: fabric.Unavailable, Err: why}
+		},
 	}
-	return &fabric.Error{Op: what, Code: fabric.CodeOf(err), Err: err}
 }
 
 // SetAccount commits a change to users, groups or tokens, and records it for restores if it changes an existing one.
@@ -225,13 +252,13 @@ func (a committer) SetAccount(ctx context.Context, op string, c system.Command, 
 		err = a.restores.RecordAccessChange(ctx, c)
 	}
 	if a.cluster.peers == nil { // otherwise the spoke polls, and a namespace without a leader must not delay this call
-		err = errors.Join(err, a.colocated.refresh(ctx))
+		err = errors.Join(err, a.hub.Refresh(ctx))
 	}
 	return err
 }
 
-// changeResidency commits an operator's change, and records it for restores.
-func (a committer) changeResidency(ctx context.Context, op string, change system.ResidencyChange) error {
+// ChangeResidency commits an operator's change, and records it for restores.
+func (a committer) ChangeResidency(ctx context.Context, op string, change system.ResidencyChange) error {
 	c := system.Command{Wall: a.now(), Residency: &change}
 	if _, err := a.system.change(ctx, op, c); err != nil {
 		return err

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/settings"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
@@ -14,16 +14,6 @@ import (
 
 // This file holds a tenant to its limit of bytes. The system group divides the limit among the tenant's namespaces, and
 // each namespace enforces its allotment as the quota of its root. That quota is never above the allotment.
-
-// addBytes adds two sizes without overflow.
-func addBytes(a, b int64) int64 { return a + min(b, math.MaxInt64-a) }
-
-func (s *served) usedBytes() int64 {
-	v, done := s.group.state.View()
-	defer done()
-	bytes, _ := namespace.Used(v)
-	return bytes
-}
 
 // rootQuota returns the quota of the whole namespace, which is zero if there is none.
 func (s *served) rootQuota() namespace.Quota {
@@ -54,9 +44,9 @@ func (al *allotter) unallotted(v kv.View, t system.Tenant, except string) int64 
 			continue
 		}
 		if s, err := al.namespaces.get(n.Info.Name); err == nil {
-			n.Bytes = max(n.Bytes, s.usedBytes())
+			n.Bytes = max(n.Bytes, s.forAdmin.UsedBytes())
 		}
-		taken = addBytes(taken, n.Bytes)
+		taken = settings.AddBytes(taken, n.Bytes)
 	}
 	return max(t.MaxBytes-taken, 0)
 }

@@ -1,14 +1,10 @@
 package hubnode
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 
-	"golang.org/x/sync/errgroup"
-
-	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/datadir"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
 	"github.com/spokefs/spokefs/storage"
@@ -75,24 +71,4 @@ func (b *hubBucket) open(ctx context.Context, joined bool) error {
 	}
 	b.plain, err = hubbucket.Unlock(ctx, b.cfg.Encryption, b.stored, b.deps.Host)
 	return err
-}
-
-// purgeWorkers is how many objects of a removed namespace are deleted at once.
-const purgeWorkers = 16
-
-// sweep counts the objects of a removed namespace, and deletes them if it is to be purged.
-func (b *hubBucket) sweep(ctx context.Context, r *admin.RemovedNamespace) error {
-	deletes, ctx := errgroup.WithContext(ctx)
-	deletes.SetLimit(purgeWorkers)
-	for o, err := range b.stored.List(ctx, r.Prefix, "") {
-		if err != nil {
-			return cmp.Or(deletes.Wait(), err)
-		}
-		r.Objects++
-		r.Bytes += o.Size
-		if r.Purged {
-			deletes.Go(func() error { return b.stored.Delete(ctx, o.Key) })
-		}
-	}
-	return deletes.Wait()
 }

@@ -10,7 +10,9 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/diskspace"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/imports"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/jobs"
+	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
@@ -39,6 +41,11 @@ func (e *env) clusterID() (string, error) {
 func (e *env) fatal(err error) {
 	e.slog.Error("fatal storage error; stopping the hub node", "err", err)
 	panic(err)
+}
+
+// newSources returns sources of imports that last as long as ctx.
+func (e *env) newSources(ctx context.Context) *imports.Sources {
+	return &imports.Sources{Config: &e.cfg, Open: func(c config.Source) (storage.Source, error) { return e.deps.OpenSource(ctx, c) }}
 }
 
 func (e *env) now() fabric.Time { return fabric.Time(e.deps.Now().UnixNano()) }

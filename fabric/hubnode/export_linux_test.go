@@ -67,7 +67,7 @@ func (x *exporting) refuses(words string) {
 
 // passPeriod moves the end of the last run back by one period.
 func (x *exporting) passPeriod() {
-	exporter := x.main(x.t).exporter
+	exporter := x.main(x.t).forAdmin.Exporter
 	must(x.t, exporter.Change(x.t.Context(), exporter.Records()[0].ID(), func(e *namespace.Export) error {
 		e.Run++
 		e.Finished -= fabric.Time(e.Every)
@@ -106,7 +106,7 @@ func TestAnExportsScheduleObeysResidency(t *testing.T) {
 		snapshots, err := x.Snapshots(t.Context(), "main")
 		must(t, err)
 		scratch, _ := filepath.Glob(x.cfg.Hub.Data + "/namespaces/*/export-*")
-		return len(snapshots)+len(scratch)+len(x.main(t).exporter.Records()) == 0
+		return len(snapshots)+len(scratch)+len(x.main(t).forAdmin.Exporter.Records()) == 0
 	})
 	for _, own := range []string{x.cfg.Hub.Data + "/ca", x.cfg.Hub.Bucket.Path, filepath.Dir(x.cfg.Hub.Data)} {
 		x.request.Target = own
@@ -136,7 +136,7 @@ func TestARestoredHubLeavesNewerExportsUntilItIsConfirmed(t *testing.T) {
 func TestExportsAndSchedulesWaitForTheUpgrade(t *testing.T) {
 	x := startExporting(t, fabric.Versions{Min: fabric.VersionBase, Max: fabric.VersionExports - 1})
 	x.refuses("upgrade it")
-	x.hub.sources.byBucket.Store("b", &mem.Source{})
+	x.hub.sources.Use("b", &mem.Source{})
 	r := admin.ImportRequest{Namespace: "main", Spec: namespace.ImportSpec{Bucket: "b"}}
 	must(t, x.Import(t.Context(), r))
 	r.Every = new(time.Hour)
@@ -146,7 +146,7 @@ func TestExportsAndSchedulesWaitForTheUpgrade(t *testing.T) {
 }
 
 func (x *exporting) importFrom(src storage.Source) {
-	x.hub.sources.byBucket.Store("b", src)
+	x.hub.sources.Use("b", src)
 	must(x.t, x.Import(x.t.Context(), admin.ImportRequest{Namespace: "main", Spec: namespace.ImportSpec{Bucket: "b"}}))
 	eventually(x.t, "the import ends", func() bool { return !x.main(x.t).engine.Imports()[0].Active() })
 }
@@ -168,7 +168,7 @@ func TestAFailingImportScheduleShowsInTheStatus(t *testing.T) {
 	t.Parallel()
 	h, src := startSingle(t), &brokenSource{}
 	src.listings.Store(1) // that of the command
-	h.hub.sources.byBucket.Store("b", src)
+	h.hub.sources.Use("b", src)
 	must(t, h.Import(t.Context(), admin.ImportRequest{Namespace: "main", Spec: namespace.ImportSpec{Bucket: "b"}, Every: new(time.Hour)}))
 	eventually(t, "the status has it", func() bool { return h.status().Namespaces[0].Hub.ImportProblem == "s3://b/ to /: refused" })
 }

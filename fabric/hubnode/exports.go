@@ -26,8 +26,8 @@ import (
 )
 
 func (o *namespaceOpener) startExporter(s *served, dir disk.Dir) {
-	s.exporter = exports.New(&o.cfg, exports.Deps{
-		Host: o.deps.Host, Info: s.info, Engine: s.engine, State: s.group.state, Scratch: dir, Directory: s.directory,
+	s.forAdmin.Exporter = exports.New(&o.cfg, exports.Deps{
+		Host: o.deps.Host, Info: s.info, Engine: s.engine, State: s.group.state, Scratch: dir, Directory: s.forAdmin.Directory,
 		System: o.system.state, SyncSystem: o.system.sync, RaiseVersion: o.system.raiseVersion, Jobs: o.jobs,
 		Namespaces: o.namespaces.states, RolledBack: o.bucket.rollbacks.Unconfirmed,
 	})
@@ -35,7 +35,7 @@ func (o *namespaceOpener) startExporter(s *served, dir disk.Dir) {
 		s.done.Go(func() {
 			for o.rollback.LookAt(s.ctx, s.backedUp) != nil && retry.Sleep(s.ctx, time.Second) { // the guard's own job reports a failure
 			}
-			s.exporter.Run(s.ctx)
+			s.forAdmin.Exporter.Run(s.ctx)
 		})
 	}
 }
@@ -110,6 +110,6 @@ func (s *savedHub) unpackStandby(ctx context.Context, dir disk.Dir, ns string, h
 // Engine implements exports.Saved.
 func (s *savedHub) Engine(ctx context.Context, m *state.Machine, hasher *chunk.Hasher) *hub.Namespace {
 	packs := pack.New(pack.Config{}, pack.Deps{Bucket: s.bucket, Index: hub.NewIndex(nil, m, s.deps.Now), Hasher: hasher})
-	sources := &importSources{env: s.env, life: &lifetime{ctx: ctx}}
-	return hub.New(hub.Config{}, hub.Deps{State: m, Packs: packStore{packs}, Source: sources.get, Hasher: hasher, Slog: s.slog})
+	sources := s.newSources(ctx)
+	return hub.New(hub.Config{}, hub.Deps{State: m, Packs: packStore{packs}, Source: sources.Get, Hasher: hasher, Slog: s.slog})
 }

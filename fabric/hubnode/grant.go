@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/hub"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/residency"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -47,8 +48,8 @@ func (sg *systemGroup) bytesAdded(ns kv.View) map[string]int64 {
 }
 
 // remoteSessions lists the sessions of spokes that joined with a token, without the hub's own and the colocated ones.
-func (sg *systemGroup) remoteSessions(n *served) []namespace.Session {
-	v, done := n.group.state.View()
+func (sg *systemGroup) remoteSessions(state hub.State) []namespace.Session {
+	v, done := state.View()
 	defer done()
 	sys, doneSys := sg.state.View()
 	defer doneSys()
@@ -72,10 +73,10 @@ type grantEnforcer struct {
 
 func (w *grantEnforcer) round(ctx context.Context, now time.Time) error {
 	var errs []error
-	for _, s := range w.system.remoteSessions(w.n) {
+	for _, s := range w.system.remoteSessions(w.n.group.state) {
 		errs = append(errs, w.system.copyLimits(ctx, w.n, namespace.SpokeOf(s.Node)))
 	}
-	errs = append(errs, w.residency.RecordSessions(ctx, &w.n.info, w.system.remoteSessions(w.n)))
+	errs = append(errs, w.residency.RecordSessions(ctx, &w.n.info, w.system.remoteSessions(w.n.group.state)))
 	errs = append(errs, w.n.engine.AcceptLoss(ctx, w.residency.PurgedFiles(&w.n.info, w.n.group.state)))
 	if len(w.sessionsToEnd(now)) > 0 {
 		// This replica of the system group may lag behind the one that admitted them.
@@ -94,7 +95,7 @@ func (w *grantEnforcer) round(ctx context.Context, now time.Time) error {
 func (w *grantEnforcer) sessionsToEnd(now time.Time) (all []namespace.Session) {
 	level := w.system.clusterVersion() // a session may have opened while the version was being raised
 	writers := map[fabric.SessionID]time.Time{}
-	for _, s := range w.system.remoteSessions(w.n) {
+	for _, s := range w.system.remoteSessions(w.n.group.state) {
 		g, _, ok := w.system.grantOf(namespace.SpokeOf(s.Node), w.n.info.Name)
 		switch {
 		case !ok, s.ReadOnly && !g.ReadOnly, versionOf(&s) < level:

@@ -29,6 +29,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/accounts"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/backups"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/datadir"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/imports"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/jobs"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/residency"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/restore"
@@ -54,7 +55,7 @@ type Hub struct {
 	bucket     *hubBucket
 	keys       *keyChecker
 	cache      *bucketCache
-	sources    *importSources
+	sources    *imports.Sources
 	system     *systemGroup
 	namespaces *servedSet
 	cluster    *membership
@@ -124,7 +125,7 @@ func newHub(e *env, unlock func() error) *Hub {
 	h.bucket = &hubBucket{env: e}
 	h.keys = &keyChecker{env: e, bucket: h.bucket}
 	h.cache = &bucketCache{env: e, stores: map[string]*cache.Store{}}
-	h.sources = &importSources{env: e, life: h.life}
+	h.sources = e.newSources(h.life.ctx)
 	h.system = &systemGroup{env: e, sessionsSupport: h.sessionsSupport}
 	h.namespaces = &servedSet{byName: map[string]*served{}}
 	h.cluster = &membership{env: e, system: h.system, namespaces: h.namespaces}

@@ -207,7 +207,7 @@ func runImportModel(t *testing.T, seed uint64) {
 	m.fs = m.root(t)
 	if seed%2 == 1 {
 		m.bucket, m.spec = &mem.Source{}, namespace.ImportSpec{Bucket: "b", Path: "in/"}
-		m.hub.sources.byBucket.Store("b", m.bucket)
+		m.hub.sources.Use("b", m.bucket)
 	}
 	names := []string{"a", "b", "c", "d", "constant"} // an empty directory would be an outage
 	for _, name := range names {

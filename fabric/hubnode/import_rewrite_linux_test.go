@@ -117,7 +117,7 @@ func TestAFileThatIsEditedWhileItIsScannedCountsAsChanged(t *testing.T) {
 	n.put("f", string(body))
 	n.run()
 	root := n.contentOf("f")
-	src, err := n.hub.sources.get(n.spec.Bucket)
+	src, err := n.hub.sources.Get(n.spec.Bucket)
 	must(t, err)
 	edit := func() {
 		body[manifest.ExternalChunk]++
@@ -125,7 +125,7 @@ func TestAFileThatIsEditedWhileItIsScannedCountsAsChanged(t *testing.T) {
 		n.put("f", string(body)+"more")
 	}
 	edit()
-	n.hub.sources.byBucket.Store(n.spec.Bucket, editingSource{src.(importDirectory), edit})
+	n.hub.sources.Use(n.spec.Bucket, editingSource{src.(importDirectory), edit})
 	if err := n.fetchChunk(root, 0); !errors.Is(err, storage.ErrChanged) {
 		t.Error(err)
 	}

@@ -63,7 +63,7 @@ func (s *site) checkedBlobs() (n int) {
 func TestMigratedContentIsLikeAnyOther(t *testing.T) {
 	t.Parallel()
 	s, src := newSite(t), &mem.Source{}
-	s.hub.sources.byBucket.Store("b", src)
+	s.hub.sources.Use("b", src)
 	portal, _ := s.join("here")
 	fs, body := portal.As(fabric.Root()), noise(1, 9<<20) // more than one GET
 	if err := fs.Sync(t.Context(), write(t, fs, fs.Root(), "written", body)); err != nil {

@@ -126,7 +126,7 @@ func (nl *nodeLinks) Leadership(ctx context.Context, ns string) (*Link, string, 
 	if nl.cluster.peers == nil {
 		return nil, "", nil
 	}
-	s, err := nl.find.synced(ctx, "find the leader", ns)
+	s, err := nl.find.synced(ctx, ns)
 	if err != nil {
 		return nil, "", err
 	}

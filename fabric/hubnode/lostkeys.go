@@ -63,6 +63,12 @@ func (k *keyChecker) check(ctx context.Context, read bool) error {
 	return nil
 }
 
+// readProblem is problem after a check that reads the keys.
+func (k *keyChecker) readProblem(ctx context.Context) (string, error) {
+	err := k.check(ctx, true)
+	return k.problem(), err
+}
+
 // problem describes what the last check has found, or returns "". It names no key, since tenants may see it.
 func (k *keyChecker) problem() string {
 	lost := k.lost.Load()

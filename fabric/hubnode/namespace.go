@@ -20,6 +20,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/datadir"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/dirtotals"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/imports"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/residency"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/restore"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/shipping"
@@ -46,7 +47,7 @@ type namespaceOpener struct {
 	life       *lifetime
 	bucket     *hubBucket
 	cache      *bucketCache
-	sources    *importSources
+	sources    *imports.Sources
 	system     *systemGroup
 	cluster    *membership
 	namespaces *servedSet
@@ -169,7 +170,7 @@ func (o *namespaceOpener) serve(ctx context.Context, n system.Namespace) error {
 	})
 	s.engine = hub.New(hub.Config{Rights: rights.Config{Lease: o.cfg.Lease.Duration}}, hub.Deps{
 		Log: log, Anywhere: anywhere, State: s.group.state, Packs: packStore{s.packs},
-		Source: o.sources.get, Hasher: hasher, Space: o.space.Space, Cache: o.cache.storeOf(info.Name), Version: o.system.clusterVersion,
+		Source: o.sources.Get, Hasher: hasher, Space: o.space.Space, Cache: o.cache.storeOf(info.Name), Version: o.system.clusterVersion,
 		Applied: func(c *namespace.Command, r *namespace.Result) { o.restores.RecordSettings(info, c, r) },
 		Applying: func(v kv.View, c *namespace.Command) func(*namespace.Result) {
 			return o.restores.WatchLostNames(info, v, c)
@@ -185,6 +186,7 @@ func (o *namespaceOpener) serve(ctx context.Context, n system.Namespace) error {
 	s.done.Go(func() { s.packs.Run(s.ctx) })
 	s.done.Go(func() { s.engine.Run(s.ctx) })
 	s.done.Go(func() { s.totals.Run(s.ctx, s.group.state) })
+	s.forAdmin = o.forAdmin(s)
 	o.startExporter(s, dir)
 	s.done.Go(func() { o.shipping.Run(s.ctx, s.shipped()) })
 	o.life.done.Go(s.done.Wait)

@@ -2,7 +2,12 @@ package hubnode
 
 import (
 	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
 
+	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/residency"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/system"
@@ -45,4 +50,33 @@ func (g rpcHandler) Purges(ctx context.Context, p identity.Peer, r wire.PurgeReq
 	}
 	defer done()
 	return residency.PurgeOrders(v, nodeName(p)), nil
+}
+
+// publishTime is how long nodes that are about to be barred may take to publish their writes.
+const publishTime = 10 * time.Second
+
+// askToPublish has the connected nodes of some spokes publish their writes, and returns a warning for each that did not.
+func (nl *nodeLinks) askToPublish(ctx context.Context, pairs []admin.NamespaceAtSpoke) (warnings []string) {
+	ctx, cancel := context.WithTimeout(ctx, publishTime)
+	defer cancel()
+	var mu sync.Mutex // guards warnings
+	var asking sync.WaitGroup
+	for _, l := range nl.SpokeLinks() {
+		for _, p := range pairs {
+			if p.Spoke != l.Spoke {
+				continue
+			}
+			asking.Go(func() {
+				if err := l.Client().PublishWrites(ctx, p.Namespace); err != nil {
+					mu.Lock()
+					defer mu.Unlock()
+					warnings = append(warnings,
+						fmt.Sprintf("%s did not publish all its writes to %s in time: %.200s", l.Name, p.Namespace, err))
+				}
+			})
+		}
+	}
+	asking.Wait()
+	slices.Sort(warnings)
+	return warnings
 }

@@ -9,12 +9,11 @@ import (
 	"sync"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/hub"
 	"github.com/spokefs/spokefs/fabric/hub/maintenance"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/backups"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/dirtotals"
-	"github.com/spokefs/spokefs/fabric/hubnode/internal/exports"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage/pack"
 )
@@ -27,8 +26,8 @@ type served struct {
 	engine     *hub.Namespace
 	collector  *maintenance.Collector
 	backedUp   *backups.Namespace
-	exporter   *exports.Exporter
 	totals     *dirtotals.Counter
+	forAdmin   *serving.Namespace
 	meter      spaceMeter
 	starts     []start    // only in a hub of one node
 	newHistory sync.Mutex // serializes the responses to a rollback
@@ -63,24 +62,6 @@ func (s *served) hasRoot() bool {
 	defer done()
 	_, ok := namespace.GetInfo(v)
 	return ok
-}
-
-// directory resolves the path of a directory.
-func (s *served) directory(path string) (fabric.Ino, error) {
-	v, done := s.group.state.View()
-	defer done()
-	dir := fabric.RootIno
-	for _, name := range fsutil.Split(path) {
-		ino, _, ok := namespace.GetDentry(v, dir, name)
-		if !ok {
-			return 0, &fabric.Error{Op: path, Code: fabric.NotExist}
-		}
-		dir = ino
-	}
-	if a, ok := namespace.GetAttr(v, dir); !ok || a.Type != fabric.TypeDir {
-		return 0, &fabric.Error{Op: path, Code: fabric.NotDir}
-	}
-	return dir, nil
 }
 
 var errRemoved = &fabric.Error{Op: "namespace", Code: fabric.NotExist, Err: errors.New("it was removed")}

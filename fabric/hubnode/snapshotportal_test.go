@@ -1,6 +1,7 @@
 package hubnode
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"slices"
@@ -163,9 +164,10 @@ func TestACatalogueLastsAsLongAsItsSnapshot(t *testing.T) {
 	v1 := admin.Snapshot{Namespace: "main", Name: "v1", Path: "/"}
 	must(t, o.admin.TakeSnapshot(ctx, v1))
 	p := system.Portal{Name: "set", Namespace: "main", Path: "/", Snapshot: "v1"}
-	must(t, o.admin.bindSnapshot(ctx, &p))
-	_, err := o.hub.system.change(ctx, "portal", system.Command{SetPortal: &p})
-	must(t, err)
+	must(t, o.hub.Admin(func(context.Context) error { return nil }).SetPortal(ctx, p))
+	stored, done := o.hub.system.state.View()
+	p, _ = system.GetPortal(stored, p.Name)
+	done()
 	root := awaitCatalogue(t, o.hub, p)
 
 	// collect returns whether the catalogue is still stored, after a collection and a check.
@@ -198,7 +200,7 @@ func TestACatalogueLastsAsLongAsItsSnapshot(t *testing.T) {
 		}
 	}
 	packs := len(o.objects("main-"))
-	_, err = o.hub.namespaces.byName["main"].collector.Drain(ctx)
+	_, err := o.hub.namespaces.byName["main"].collector.Drain(ctx)
 	if must(t, err); len(o.objects("main-")) == packs {
 		t.Fatal("the inline content has not moved")
 	}

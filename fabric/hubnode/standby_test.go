@@ -450,7 +450,7 @@ func TestBarredAndRemovedNamespacesLeaveTheStandby(t *testing.T) {
 	east, west := twoRegions(t, `country = "US"`)
 	east.startWithMain(t)
 	must(t, east.CreateNamespace(ctx, "scratch"))
-	east.hub.sources.byBucket.Store("b", &mem.Source{})
+	east.hub.sources.Use("b", &mem.Source{})
 	must(t, east.Import(ctx, admin.ImportRequest{Namespace: "main", Spec: namespace.ImportSpec{Bucket: "b"}}))
 	synced(t, east.root(t), "file", noise(1, 100_000))
 	promoted := west.follow(t)

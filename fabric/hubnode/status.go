@@ -1,10 +1,16 @@
 package hubnode
 
 import (
+	"fmt"
+
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/hub"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/residency"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/trees"
+	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/storage"
 )
 
 // Describe adds what the hub node knows to a status that lists the namespaces of its colocated spoke.
@@ -88,6 +94,53 @@ func (h *Hub) describe(n *admin.Namespace, listHeld bool) {
 		n.Hub.Space = served.meter.latest.Load()
 	}
 	if listHeld {
-		n.Held = heldIn(v)
+		n.Held = trees.HeldIn(v)
+	}
+}
+
+// countFailingTransfers adds to a status the exports, and the imports with a schedule, that need an operator.
+func countFailingTransfers(v kv.View, counts *admin.HubCounts) {
+	for e := range namespace.Exports(v) {
+		why := e.Error
+		if why == "" && e.Every != 0 && e.LastSkipped > 0 && e.State != namespace.ExportPaused {
+			why = fmt.Sprintf("its last run skipped %d files", e.LastSkipped)
+		}
+		if why != "" {
+			counts.FailingExports++
+			counts.ExportProblem = fmt.Sprintf("%s to %s: %s", e.Path, e.Target, why)
+		}
+	}
+	for i := range namespace.Imports(v) {
+		if i.Error != "" && !i.Paused {
+			counts.FailingImports++
+			counts.ImportProblem = fmt.Sprintf("%s to /%s: %s", storage.SourceLocation(i.Bucket, i.Prefix), i.Path, i.Error)
+		}
+	}
+}
+
+// hasParked reports whether a namespace's park directory has an entry.
+func hasParked(v kv.View) bool {
+	dir, _ := namespace.ParkDir(v)
+	if dir == 0 {
+		return false
+	}
+	entries, _ := namespace.ListByCookie(v, dir, 0, 1)
+	return len(entries) > 0
+}
+
+func countHeld(v kv.View) (n int) {
+	for d := range namespace.DirtyMarks(v) {
+		if d.Held {
+			n++
+		}
+	}
+	return n
+}
+
+// countLostImports adds to a status the files that have lost their source, unless it shows the failure of a run.
+func countLostImports(engine *hub.Namespace, counts *admin.HubCounts) {
+	if paths := engine.LostImports(); len(paths) > 0 && counts.FailingImports == 0 {
+		counts.FailingImports++
+		counts.ImportProblem = fmt.Sprintf("files such as %q depend on a source that has changed; 'spokefs fsck' lists them", paths)
 	}
 }

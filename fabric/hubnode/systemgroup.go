@@ -88,7 +88,10 @@ func (sg *systemGroup) localView() (kv.View, func()) { return sg.state.View() }
 
 // forAdmin returns the group as the packages of admin operations see it.
 func (sg *systemGroup) forAdmin() adminop.System {
-	return adminop.System{Local: sg.localView, Synced: sg.view, Change: sg.change, Now: sg.now, RandomBytes: sg.deps.RandomBytes}
+	return adminop.System{
+		Local: sg.localView, Synced: sg.view, Change: sg.change, RaiseVersion: sg.raiseVersion,
+		Now: sg.now, RandomBytes: sg.deps.RandomBytes,
+	}
 }
 
 // admitted reports whether this node's replica has a spoke that is not revoked.
@@ -104,20 +107,6 @@ func (sg *systemGroup) promotions() uint64 {
 	v, done := sg.state.View()
 	defer done()
 	return system.Promotions(v)
-}
-
-// namespaceRecord reads a namespace from the system group.
-func (sg *systemGroup) namespaceRecord(ctx context.Context, name string) (system.Namespace, error) {
-	v, done, err := sg.view(ctx)
-	if err != nil {
-		return system.Namespace{}, err
-	}
-	defer done()
-	n, ok := system.GetNamespace(v, name)
-	if !ok {
-		return n, &fabric.Error{Op: "namespace " + name, Code: fabric.NotExist}
-	}
-	return n, nil
 }
 
 // checkNameIsFree returns Exist if the hub has a node of that name. It comes before the token is used up, so that the join

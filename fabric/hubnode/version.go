@@ -97,7 +97,7 @@ func (h *Hub) sessionsSupport(ctx context.Context, to uint32) error {
 		if err := n.group.sync(ctx); err != nil {
 			return err
 		}
-		for _, s := range h.system.remoteSessions(n) {
+		for _, s := range h.system.remoteSessions(n.group.state) {
 			if versionOf(&s) < to {
 				n.engine.ExpireIfSilent(s.ID) // so that the next attempt succeeds
 				return errBehind(s.Node, versionOf(&s), to)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/system"
 )
@@ -22,6 +23,8 @@ type System struct {
 	Synced func(context.Context) (kv.View, func(), error)
 	// Change commits a command, without anything else.
 	Change func(ctx context.Context, op string, c system.Command) (system.Result, error)
+	// RaiseVersion raises the cluster version, if all nodes support that.
+	RaiseVersion func(ctx context.Context, to uint32) error
 
 	Now         func() fabric.Time
 	RandomBytes func(purpose string, n int) []byte
@@ -32,13 +35,18 @@ type Committer interface {
 	Set(ctx context.Context, op string, c system.Command) error
 	// SetAccount is Set for users, groups and tokens. With mustExist it returns NotExist unless it changes an existing one.
 	SetAccount(ctx context.Context, op string, c system.Command, mustExist bool) error
+	ChangeResidency(ctx context.Context, op string, change system.ResidencyChange) error
 }
 
 // Hub is the node at which an operation runs. It is nil at a spoke, so an operation must pass Only before it uses a field.
 // The other methods and List begin with that check.
 type Hub struct {
 	System
-	Commit Committer // nil for operations that only read
+	Commit Committer
+	Config *config.Hub
+	// Refresh makes the colocated spoke show a change, and RecordForRestores makes a restore repeat one. Commit calls both.
+	Refresh           func(context.Context) error
+	RecordForRestores func(context.Context, system.Command) error
 }
 
 // Only refuses an operation at a spoke.
@@ -111,4 +119,23 @@ func TimeOf(t fabric.Time) time.Time {
 		return time.Time{}
 	}
 	return time.Unix(0, int64(t)).UTC()
+}
+
+// WithOp adds the name of the operation or object to an error, and keeps its code.
+func WithOp(what string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return &fabric.Error{Op: what, Code: fabric.CodeOf(err), Err: err}
+}
+
+// minPeriod is the shortest period of an import's or export's schedule.
+const minPeriod = 10 * time.Second
+
+// CheckPeriod refuses a period that is too short. nil and 0 are allowed.
+func CheckPeriod(every *time.Duration) error {
+	if every != nil && *every != 0 && *every < minPeriod {
+		return fmt.Errorf("the period must be at least %v, or 0 for no schedule, got %v", minPeriod, *every)
+	}
+	return nil
 }

@@ -1,39 +1,36 @@
-package hubnode
+package imports
 
 import (
 	"context"
 	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/dirsource"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/internal/export/plain"
 	"github.com/spokefs/spokefs/storage"
 )
 
-// overlaps reports whether an import would include the hub's own objects. Those include the backups, which hold the
-// keys of all namespaces.
-func overlaps(c *config.Hub, s *namespace.ImportSpec) bool {
-	own := strings.TrimPrefix(strings.Trim(c.Bucket.Prefix, "/")+"/", "/")
-	l := storage.SourceLocation(s.Bucket, s.Prefix)
-	return l.Kind == c.Bucket.Kind && l.Bucket == c.Bucket.Bucket && c.Source(s.Bucket).Endpoint == c.Bucket.Endpoint &&
-		(strings.HasPrefix(own, s.Prefix) || strings.HasPrefix(s.Prefix, own))
-}
-
-// importSources holds one client for each imported bucket, which all namespaces share until the node closes.
-type importSources struct {
-	*env
-	life *lifetime
+// Sources holds one client for each imported bucket, which all namespaces share until the node closes.
+type Sources struct {
+	Config *config.Hub
+	Open   func(config.Source) (storage.Source, error)
 
 	byBucket sync.Map // bucket's name or directory's path -> storage.Source
 	roots    sync.Map // entry of hub.import_dirs -> *dirsource.Root
 }
 
-// get returns the client of an imported bucket, creating it on first use.
-func (is *importSources) get(bucket string) (storage.Source, error) {
+// Use sets the client of a bucket, for tests.
+func (is *Sources) Use(bucket string, src storage.Source) { is.byBucket.Store(bucket, src) }
+
+// Get returns the client of an imported bucket, creating it on first use.
+func (is *Sources) Get(bucket string) (storage.Source, error) {
 	if src, ok := is.byBucket.Load(bucket); ok {
 		return src.(storage.Source), nil
 	}
@@ -45,16 +42,16 @@ func (is *importSources) get(bucket string) (storage.Source, error) {
 	return src.(storage.Source), nil
 }
 
-func (is *importSources) open(bucket string) (storage.Source, error) {
+func (is *Sources) open(bucket string) (storage.Source, error) {
 	if spec := (namespace.ImportSpec{Bucket: bucket}); spec.OfDirectory() {
 		return is.openDirectory(bucket)
 	}
-	src, err := is.deps.OpenSource(is.life.ctx, is.cfg.Source(bucket))
+	src, err := is.Open(is.Config.Source(bucket))
 	return &countingSource{Source: src, listings: map[string]listing{}}, err
 }
 
 // opened returns the client of an imported bucket, if this node has used it.
-func (is *importSources) opened(bucket string) (*countingSource, bool) {
+func (is *Sources) opened(bucket string) (*countingSource, bool) {
 	src, _ := is.byBucket.Load(bucket)
 	counting, ok := src.(*countingSource)
 	return counting, ok
@@ -109,8 +106,8 @@ func (s *countingSource) Describe(ctx context.Context, key string) (plain.Object
 
 // isExport reports whether an export has written the object of a prefix, or the first one below it. Errors are left to
 // the import, except those that might pass and make it import private files as public ones.
-func (is *importSources) isExport(ctx context.Context, spec *namespace.ImportSpec) (bool, error) {
-	src, err := is.get(spec.Bucket)
+func (is *Sources) isExport(ctx context.Context, spec *namespace.ImportSpec) (bool, error) {
+	src, err := is.Get(spec.Bucket)
 	described, ok := src.(plain.Describer)
 	if !ok {
 		return false, err
@@ -130,40 +127,32 @@ func (is *importSources) isExport(ctx context.Context, spec *namespace.ImportSpe
 	return false, nil
 }
 
-// startImport starts an import with the options of a request. Those that it leaves out stay as they are.
-func (a treeAdmin) startImport(ctx context.Context, s *served, r *admin.ImportRequest) error {
-	if r.Spec.OfDirectory() {
-		if err := a.admitDirectory(ctx, s, r); err != nil {
-			return err
+// openDirectory opens a directory that this node's config file allows. Any other is an outage, since other nodes may
+// allow it.
+func (is *Sources) openDirectory(dir string) (storage.Source, error) {
+	// The innermost entry counts, because only an entry's own path may have symbolic links.
+	for _, allowed := range slices.Backward(slices.Sorted(slices.Values(is.Config.ImportDirs))) {
+		if below, err := filepath.Rel(allowed, dir); err == nil && filepath.IsLocal(below) {
+			root, _ := is.roots.LoadOrStore(allowed, dirsource.NewRoot(allowed, ownPaths(is.Config)))
+			return root.(*dirsource.Root).Source(below)
 		}
 	}
-	v, done := s.group.state.View()
-	old, known := namespace.GetImport(v, r.Spec.ID())
-	done()
-	options := old.ImportOptions
-	if r.Every != nil {
-		options.Every = *r.Every
+	return nil, fmt.Errorf("hub.import_dirs in the config file of node %s does not allow %q: %w",
+		is.Config.Name, dir, storage.ErrUnavailable)
+}
+
+// ownPaths lists where a hub node writes, and where it has the secrets of its buckets.
+func ownPaths(c *config.Hub) []string {
+	own := append([]string{
+		c.Data, c.Bucket.Path, c.Bucket.Credentials, c.Standby.Bucket.Path, c.Standby.Bucket.Credentials, c.Encryption.KeyFile,
+	}, c.CacheDirs...)
+	for _, s := range c.Sources {
+		own = append(own, s.Credentials)
 	}
-	err := checkPeriod(r.Every)
-	if r.Metadata != nil {
-		options.Metadata = *r.Metadata
-	} else if !known && err == nil {
-		options.Metadata, err = a.sources.isExport(ctx, &r.Spec)
+	for _, e := range c.Exports {
+		if own = append(own, e.Credentials); filepath.IsAbs(e.To) {
+			own = append(own, e.To)
+		}
 	}
-	if known && options.Metadata != old.Metadata {
-		err = errors.New("the first run has decided whether this import reads metadata: import to another path")
-	}
-	if err != nil {
-		return &fabric.Error{Op: "import", Code: fabric.Invalid, Err: err}
-	}
-	if err := a.setExcludes(ctx, s, r, known); err != nil {
-		return err
-	}
-	if none := (namespace.ImportOptions{}); options == none && old.ImportOptions == none {
-		return s.engine.StartImport(ctx, r.Spec)
-	}
-	if err := a.system.raiseVersion(ctx, fabric.VersionExports); err != nil {
-		return err
-	}
-	return s.engine.StartImportWith(ctx, r.Spec, options)
+	return slices.DeleteFunc(own, func(p string) bool { return p == "" })
 }

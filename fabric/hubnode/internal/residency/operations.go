@@ -1,36 +1,43 @@
-package hubnode
+package residency
 
 import (
 	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
-	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/hub"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/adminop"
-	"github.com/spokefs/spokefs/fabric/hubnode/internal/residency"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
-// publishTime is how long nodes that are about to be barred may take to publish their writes.
-const publishTime = 10 * time.Second
-
-// residencyAdmin administers residency rules, purges and the revocation of single nodes.
-type residencyAdmin struct {
-	adminBase
-	commit     committer
-	residency  *residency.Guard
-	namespaces *servedSet
-	nodeLinks  *nodeLinks
+// Admin administers residency rules, purges and the revocation of single nodes.
+type Admin struct {
+	hub  *adminop.Hub
+	find *serving.Finder
+	node *Node
 }
 
-// SetResidency replaces a namespace's rule, and returns the spokes that this bars or admits. The barred ones get publishTime
+// Node is what else an Admin needs of a hub node.
+type Node struct {
+	Guard *Guard
+	// AskToPublish gives the nodes of some spokes a short time to publish their writes, and returns a warning for each that did not.
+	AskToPublish func(context.Context, []admin.NamespaceAtSpoke) (warnings []string)
+	// RemoteSessions lists the sessions of spokes that joined with a token.
+	RemoteSessions func(hub.State) []namespace.Session
+	HasConnected   func(node string) bool // to this hub node
+}
+
+// NewAdmin returns the operations of a hub. The zero Admin has those of a spoke, which fail.
+func NewAdmin(find *serving.Finder, node *Node) Admin { return Admin{find.Hub, find, node} }
+
+// SetResidency replaces a namespace's rule, and returns the spokes that this bars or admits. The barred ones get a chance
 // to publish their writes first.
-func (a residencyAdmin) SetResidency(ctx context.Context, r admin.ResidencySetting) (e admin.ResidencyEffect, err error) {
+func (a Admin) SetResidency(ctx context.Context, r admin.ResidencySetting) (e admin.ResidencyEffect, err error) {
 	const op = "set the residency rule"
 	if err := r.Rule.Check(); err != nil {
 		return e, &fabric.Error{Op: op, Code: fabric.Invalid, Err: err}
@@ -41,11 +48,11 @@ func (a residencyAdmin) SetResidency(ctx context.Context, r admin.ResidencySetti
 	}
 	n, exists := system.GetNamespace(v, r.Namespace)
 	_, had := system.GetRule(v, r.Namespace)
-	e = residency.EffectOfRule(v, &n, r.Rule)
+	e = EffectOfRule(v, &n, r.Rule)
 	if done(); !exists {
 		return admin.ResidencyEffect{}, &fabric.Error{Op: fmt.Sprintf("namespace %.80q", r.Namespace), Code: fabric.NotExist}
 	}
-	if why := r.Rule.Bars(a.cfg.Standby.Labels()); a.cfg.Standby.Enabled() && why != "" {
+	if why := r.Rule.Bars(a.hub.Config.Standby.Labels()); a.hub.Config.Standby.Enabled() && why != "" {
 		e.Warnings = []string{fmt.Sprintf("the rule keeps %s from the standby, so a promotion loses it: %s", r.Namespace, why)}
 	}
 	if r.DryRun || !had && r.Rule.IsZero() { // removing nothing is no reason to raise the cluster version
@@ -57,7 +64,7 @@ func (a residencyAdmin) SetResidency(ctx context.Context, r admin.ResidencySetti
 }
 
 // SetLabels replaces a spoke's labels. Its effect on the spoke is as in SetResidency.
-func (a residencyAdmin) SetLabels(ctx context.Context, l admin.LabelSetting) (e admin.ResidencyEffect, err error) {
+func (a Admin) SetLabels(ctx context.Context, l admin.LabelSetting) (e admin.ResidencyEffect, err error) {
 	const op = "set labels"
 	if err := l.Labels.Check(); err != nil {
 		return e, &fabric.Error{Op: op, Code: fabric.Invalid, Err: err}
@@ -67,7 +74,7 @@ func (a residencyAdmin) SetLabels(ctx context.Context, l admin.LabelSetting) (e 
 		return e, err
 	}
 	s, exists := system.GetSpoke(v, l.Spoke)
-	e = residency.EffectOfLabels(v, &s, l.Labels)
+	e = EffectOfLabels(v, &s, l.Labels)
 	if done(); !exists {
 		return e, &fabric.Error{
 			Op: fmt.Sprintf("spoke %.80q", l.Spoke), Code: fabric.NotExist,
@@ -81,53 +88,27 @@ func (a residencyAdmin) SetLabels(ctx context.Context, l admin.LabelSetting) (e 
 }
 
 // applyEffect makes a change of labels or rules, after the nodes that it bars have had a chance to publish.
-func (a residencyAdmin) applyEffect(
+func (a Admin) applyEffect(
 	ctx context.Context, op string, e admin.ResidencyEffect, c system.ResidencyChange,
 ) (admin.ResidencyEffect, error) {
-	if err := a.system.raiseVersion(ctx, fabric.VersionGovernance); err != nil {
+	if err := a.hub.RaiseVersion(ctx, fabric.VersionGovernance); err != nil {
 		return e, fmt.Errorf("%s: %w", op, err)
 	}
 	for _, b := range e.Barred {
-		if n, err := a.namespaces.get(b.Namespace); err == nil {
-			if err := a.residency.RecordSessions(ctx, &n.info, a.system.remoteSessions(n)); err != nil {
+		if n, err := a.find.Get(b.Namespace); err == nil {
+			if err := a.node.Guard.RecordSessions(ctx, &n.Info, a.node.RemoteSessions(n.State)); err != nil {
 				return e, err
 			}
 		}
 	}
-	e.Warnings = append(e.Warnings, a.nodeLinks.askToPublish(ctx, e.Barred)...)
-	err := a.commit.changeResidency(ctx, op, c)
+	e.Warnings = append(e.Warnings, a.node.AskToPublish(ctx, e.Barred)...)
+	err := a.hub.Commit.ChangeResidency(ctx, op, c)
 	e.Applied = err == nil
 	return e, err
 }
 
-// askToPublish has the connected nodes of some spokes publish their writes, and returns a warning for each that did not.
-func (nl *nodeLinks) askToPublish(ctx context.Context, pairs []admin.NamespaceAtSpoke) (warnings []string) {
-	ctx, cancel := context.WithTimeout(ctx, publishTime)
-	defer cancel()
-	var mu sync.Mutex // guards warnings
-	var asking sync.WaitGroup
-	for _, l := range nl.SpokeLinks() {
-		for _, p := range pairs {
-			if p.Spoke != l.Spoke {
-				continue
-			}
-			asking.Go(func() {
-				if err := l.Client().PublishWrites(ctx, p.Namespace); err != nil {
-					mu.Lock()
-					defer mu.Unlock()
-					warnings = append(warnings,
-						fmt.Sprintf("%s did not publish all its writes to %s in time: %.200s", l.Name, p.Namespace, err))
-				}
-			})
-		}
-	}
-	asking.Wait()
-	slices.Sort(warnings)
-	return warnings
-}
-
 // DiscardWrites implements ops.Node.
-func (a residencyAdmin) DiscardWrites(ctx context.Context, p admin.PurgeTarget) error {
+func (a Admin) DiscardWrites(ctx context.Context, p admin.PurgeTarget) error {
 	const op = "discard unpublished writes"
 	if p.Node != "" {
 		return &fabric.Error{
@@ -139,41 +120,41 @@ func (a residencyAdmin) DiscardWrites(ctx context.Context, p admin.PurgeTarget) 
 	if err != nil {
 		return err
 	}
-	return a.commit.changeResidency(ctx, op, system.ResidencyChange{Discard: &at})
+	return a.hub.Commit.ChangeResidency(ctx, op, system.ResidencyChange{Discard: &at})
 }
 
 // WriteOff implements ops.Node.
-func (a residencyAdmin) WriteOff(ctx context.Context, p admin.PurgeTarget) error {
+func (a Admin) WriteOff(ctx context.Context, p admin.PurgeTarget) error {
 	const op = "write off"
 	at, err := a.place(ctx, op, p)
 	if err != nil {
 		return err
 	}
-	return a.commit.changeResidency(ctx, op, system.ResidencyChange{WriteOff: &at})
+	return a.hub.Commit.ChangeResidency(ctx, op, system.ResidencyChange{WriteOff: &at})
 }
 
 // place finds the purge that a request names.
-func (a residencyAdmin) place(ctx context.Context, op string, p admin.PurgeTarget) (system.Place, error) {
+func (a Admin) place(ctx context.Context, op string, p admin.PurgeTarget) (system.Place, error) {
 	v, done, err := a.hub.View(ctx, op)
 	if err != nil {
 		return system.Place{}, err
 	}
 	defer done()
-	return residency.FindPurge(v, op, p)
+	return FindPurge(v, op, p)
 }
 
 // Residency implements ops.Node.
-func (a residencyAdmin) Residency(ctx context.Context, ns string) (r admin.Residency, err error) {
+func (a Admin) Residency(ctx context.Context, ns string) (r admin.Residency, err error) {
 	v, done, err := a.hub.View(ctx, "show residency")
 	if err != nil {
 		return r, err
 	}
 	defer done()
-	return residency.Describe(v, ns)
+	return Describe(v, ns)
 }
 
 // SpokeNodes implements ops.Node.
-func (a residencyAdmin) SpokeNodes(ctx context.Context) ([]admin.SpokeNode, error) {
+func (a Admin) SpokeNodes(ctx context.Context) ([]admin.SpokeNode, error) {
 	all, err := adminop.List(ctx, a.hub, "list spoke nodes", system.SpokeNodes)
 	out := make([]admin.SpokeNode, len(all))
 	for i, n := range all {
@@ -185,31 +166,31 @@ func (a residencyAdmin) SpokeNodes(ctx context.Context) ([]admin.SpokeNode, erro
 
 // RevokeNode implements ops.Node. It refuses an unknown name, because a typing error must not look like
 // a revocation.
-func (a residencyAdmin) RevokeNode(ctx context.Context, name string) error {
+func (a Admin) RevokeNode(ctx context.Context, name string) error {
 	op := fmt.Sprintf("revoke node %.140q", name)
-	node := residency.ParseNodeName(name)
+	node := ParseNodeName(name)
 	v, done, err := a.hub.View(ctx, op)
 	if err != nil {
 		return err
 	}
-	known := residency.HasRecord(v, node)
+	known := HasRecord(v, node)
 	if done(); !known && !a.hasSeenNode(name) {
 		return &fabric.Error{
 			Op: op, Code: fabric.NotExist,
 			Err: errors.New("the hub has no record of it; see 'spokefs spoke nodes', or revoke the whole spoke"),
 		}
 	}
-	return a.commit.changeResidency(ctx, op, system.ResidencyChange{RevokeNode: &node})
+	return a.hub.Commit.ChangeResidency(ctx, op, system.ResidencyChange{RevokeNode: &node})
 }
 
 // hasSeenNode reports whether a spoke node has connected to this hub node, or has a session or held files. Below
 // fabric.VersionGovernance, these are the only records of a node.
-func (a residencyAdmin) hasSeenNode(name string) bool {
-	return a.nodeLinks.tunnels.hasSeen(name) || slices.ContainsFunc(a.namespaces.all(), func(n *served) bool {
-		if slices.ContainsFunc(a.system.remoteSessions(n), func(s namespace.Session) bool { return s.Node == name }) {
+func (a Admin) hasSeenNode(name string) bool {
+	return a.node.HasConnected(name) || slices.ContainsFunc(a.find.All(), func(n *serving.Namespace) bool {
+		if slices.ContainsFunc(a.node.RemoteSessions(n.State), func(s namespace.Session) bool { return s.Node == name }) {
 			return true
 		}
-		v, done := n.group.state.View()
+		v, done := n.State.View()
 		defer done()
 		for mark := range namespace.DirtyMarks(v) {
 			if mark.Node == name && namespace.SpokeOf(name) != system.HomeSpoke {

@@ -1,42 +1,54 @@
-package hubnode
+// Package accesses has the admin operations that read the access audit.
+package accesses
 
 import (
 	"context"
 	"fmt"
 	"io"
 	"strconv"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/adminop"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/access/accesslog"
 )
 
-// auditAdmin reads the access audit.
-type auditAdmin struct {
-	adminBase
-	find       namespaceFinder
-	audit      *accessAudit
-	namespaces *servedSet
+// Admin reads the access audit.
+type Admin struct {
+	hub  *adminop.Hub
+	find *serving.Finder
+	node *Node
 }
 
+// Node is what else an Admin needs of a hub node.
+type Node struct {
+	StoreOf func(namespace.Info) *accesslog.Store
+	Wall    func() time.Time
+}
+
+// NewAdmin returns the operations of a hub. The zero Admin has those of a spoke, which fail.
+func NewAdmin(find *serving.Finder, node *Node) Admin { return Admin{find.Hub, find, node} }
+
 // accessStores returns the stores that a query reads.
-func (a auditAdmin) accessStores(ctx context.Context, q admin.AccessQuery) (stores []*accesslog.Store, err error) {
+func (a Admin) accessStores(ctx context.Context, q admin.AccessQuery) (stores []*accesslog.Store, err error) {
 	const op = "read the access audit"
 	if err := a.hub.Only(op); err != nil {
 		return nil, err
 	}
-	all := a.namespaces.all()
+	all := a.find.All()
 	if q.Namespace != "" {
-		s, err := a.find.synced(ctx, op, q.Namespace)
+		s, err := a.find.Synced(ctx, op, q.Namespace)
 		if err != nil {
 			return nil, err
 		}
-		all = []*served{s}
+		all = []*serving.Namespace{s}
 	}
-	v, done, err := a.system.view(ctx)
+	v, done, err := a.hub.Synced(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -46,7 +58,7 @@ func (a auditAdmin) accessStores(ctx context.Context, q admin.AccessQuery) (stor
 	}
 	unaudited := map[string]map[string]bool{}
 	for _, s := range all {
-		unaudited[s.info.Name] = map[string]bool{}
+		unaudited[s.Info.Name] = map[string]bool{}
 	}
 	for p := range system.Portals(v) {
 		if portals := unaudited[p.Namespace]; portals != nil {
@@ -55,10 +67,10 @@ func (a auditAdmin) accessStores(ctx context.Context, q admin.AccessQuery) (stor
 	}
 	user, _ := system.GetUser(v, q.User)
 	for _, s := range all {
-		store := a.audit.storeOf(s)
-		store.Unaudited = unaudited[s.info.Name]
+		store := a.node.StoreOf(s.Info)
+		store.Unaudited = unaudited[s.Info.Name]
 		store.UserUnknown = !knowsUser(ctx, v, q.User)
-		if user.UID != nil && user.Tenant == system.TenantOf(v, s.info.Name) {
+		if user.UID != nil && user.Tenant == system.TenantOf(v, s.Info.Name) {
 			store.UIDs = map[string]uint32{user.Name: *user.UID}
 		}
 		stores = append(stores, store)
@@ -67,21 +79,21 @@ func (a auditAdmin) accessStores(ctx context.Context, q admin.AccessQuery) (stor
 }
 
 // SearchAccesses implements ops.Node.
-func (a auditAdmin) SearchAccesses(ctx context.Context, q admin.AccessQuery) (admin.AccessPage, error) {
+func (a Admin) SearchAccesses(ctx context.Context, q admin.AccessQuery) (admin.AccessPage, error) {
 	stores, err := a.accessStores(ctx, q)
 	if err != nil {
 		return admin.AccessPage{}, err
 	}
-	return accesslog.Search(ctx, stores, q, a.deps.Wall())
+	return accesslog.Search(ctx, stores, q, a.node.Wall())
 }
 
 // ExportAccesses implements ops.Node.
-func (a auditAdmin) ExportAccesses(ctx context.Context, q admin.AccessQuery, w io.Writer) error {
+func (a Admin) ExportAccesses(ctx context.Context, q admin.AccessQuery, w io.Writer) error {
 	stores, err := a.accessStores(ctx, q)
 	if err != nil {
 		return err
 	}
-	return accesslog.Export(ctx, stores, q, a.deps.Wall(), w)
+	return accesslog.Export(ctx, stores, q, a.node.Wall(), w)
 }
 
 // knowsSite reports whether a query's site, if any, is one that the caller may know. A tenant knows only its own.

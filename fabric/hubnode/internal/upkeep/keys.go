@@ -1,4 +1,4 @@
-package hubnode
+package upkeep
 
 import (
 	"cmp"
@@ -15,18 +15,12 @@ import (
 	"github.com/spokefs/spokefs/storage/crypt"
 )
 
-// encryptionAdmin administers the bucket's keys. Its operations return Precondition if the bucket is not encrypted.
-type encryptionAdmin struct {
-	adminBase
-	find   namespaceFinder
-	bucket *hubBucket
-}
-
-func (a encryptionAdmin) encrypted(op string) (*crypt.Bucket, error) {
+// encrypted returns Precondition if the bucket is not encrypted.
+func (a Admin) encrypted(op string) (*crypt.Bucket, error) {
 	if err := a.hub.Only(op); err != nil {
 		return nil, err
 	}
-	b, ok := a.bucket.plain.(*crypt.Bucket)
+	b, ok := a.node.Plain.(*crypt.Bucket)
 	if !ok {
 		return nil, &fabric.Error{Op: op, Code: fabric.Precondition, Err: errors.New("the bucket is not encrypted")}
 	}
@@ -34,19 +28,19 @@ func (a encryptionAdmin) encrypted(op string) (*crypt.Bucket, error) {
 }
 
 // DataKeys implements ops.Node.
-func (a encryptionAdmin) DataKeys(ctx context.Context) (out []admin.DataKey, err error) {
+func (a Admin) DataKeys(ctx context.Context) (out []admin.DataKey, err error) {
 	if _, err := a.encrypted("list data keys"); err != nil {
 		return nil, err
 	}
-	keys, err := crypt.Keys(ctx, a.bucket.stored)
-	v, done := a.system.state.View()
+	keys, err := crypt.Keys(ctx, a.node.Stored)
+	v, done := a.hub.Local()
 	defer done()
 	return describeKeys(ctx, v, keys), err
 }
 
 // Rotate makes a new key for a namespace, a tenant, or the backups if r names neither. Only with r.Rewrite are existing
 // packs encrypted again.
-func (a encryptionAdmin) Rotate(ctx context.Context, r admin.Rotation) error {
+func (a Admin) Rotate(ctx context.Context, r admin.Rotation) error {
 	b, err := a.encrypted("rotate")
 	if err != nil {
 		return err
@@ -61,24 +55,24 @@ func (a encryptionAdmin) Rotate(ctx context.Context, r admin.Rotation) error {
 	case r == admin.Rotation{}:
 		return b.Rotate(ctx, hubbucket.BackupScope)
 	}
-	s, release, err := a.find.leading(ctx, "rotate", r.Namespace)
+	s, release, err := a.find.Leading(ctx, "rotate", r.Namespace)
 	if err != nil {
 		return err
 	}
 	defer release()
-	if s.tenant != "" {
-		if err := a.bucket.mayRotate(ctx, hubbucket.PackPrefix(s.info)); err != nil {
+	if s.Tenant != "" {
+		if err := a.mayRotate(ctx, hubbucket.PackPrefix(s.Info)); err != nil {
 			return err
 		}
 	}
-	if err := b.Rotate(ctx, hubbucket.PackPrefix(s.info)); err != nil || !r.Rewrite {
+	if err := b.Rotate(ctx, hubbucket.PackPrefix(s.Info)); err != nil || !r.Rewrite {
 		return err
 	}
-	return s.collector.Rewrite(ctx)
+	return s.Collector.Rewrite(ctx)
 }
 
 // Rewrap implements ops.Node.
-func (a encryptionAdmin) Rewrap(ctx context.Context) error {
+func (a Admin) Rewrap(ctx context.Context) error {
 	b, err := a.encrypted("rewrap")
 	if err != nil {
 		return err
@@ -87,8 +81,8 @@ func (a encryptionAdmin) Rewrap(ctx context.Context) error {
 }
 
 // rotateTenant gives a tenant a new key, and each of its namespaces a new data key that the old one has never wrapped.
-func (a encryptionAdmin) rotateTenant(ctx context.Context, b *crypt.Bucket, name string) error {
-	v, done, err := a.system.view(ctx)
+func (a Admin) rotateTenant(ctx context.Context, b *crypt.Bucket, name string) error {
+	v, done, err := a.hub.Synced(ctx)
 	if err != nil {
 		return err
 	}
@@ -97,7 +91,7 @@ func (a encryptionAdmin) rotateTenant(ctx context.Context, b *crypt.Bucket, name
 	if done(); !ok || !adminop.Visible(ctx, name) {
 		return &fabric.Error{Op: fmt.Sprintf("rotate the key of tenant %.80q", name), Code: fabric.NotExist}
 	}
-	if err := a.bucket.mayRotate(ctx, crypt.TenantScope(t.ID())); err != nil {
+	if err := a.mayRotate(ctx, crypt.TenantScope(t.ID())); err != nil {
 		return err
 	}
 	err = b.RotateTenant(ctx, t.ID())
@@ -126,4 +120,21 @@ func describeKeys(ctx context.Context, v kv.View, keys []crypt.Key) (out []admin
 		}
 	}
 	return out
+}
+
+// maxTenantRotations bounds the versions of a tenant's key and of each of its data keys, all of which a node unwraps
+// when it starts.
+const maxTenantRotations = 256
+
+// mayRotate refuses another version of the key of a tenant's scope once it has too many.
+func (a Admin) mayRotate(ctx context.Context, scope string) error {
+	keys, err := crypt.Keys(ctx, a.node.Stored)
+	for _, k := range keys {
+		if k.Scope == scope && k.Version >= maxTenantRotations {
+			return &fabric.Error{
+				Op: "rotate", Code: fabric.NoSpace, Err: fmt.Errorf("a key of a tenant can have at most %d versions", maxTenantRotations),
+			}
+		}
+	}
+	return err
 }

@@ -1,0 +1,259 @@
+// Package trees has the admin operations on the content of a namespace.
+package trees
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/fsutil"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/adminop"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
+	"github.com/spokefs/spokefs/fabric/internal/parkname"
+	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/base/notice"
+)
+
+// Admin administers what a namespace's own group stores: snapshots, quotas, exports and held files. Any node answers
+// questions, but a change returns Unavailable unless this node leads the namespace.
+type Admin struct {
+	hub  *adminop.Hub
+	find *serving.Finder
+}
+
+// NewAdmin returns the operations of a hub. The zero Admin has those of a spoke, which fail.
+func NewAdmin(find *serving.Finder) Admin { return Admin{find.Hub, find} }
+
+// Snapshots implements ops.Node.
+func (a Admin) Snapshots(ctx context.Context, ns string) ([]admin.Snapshot, error) {
+	s, err := a.find.Synced(ctx, "list snapshots", ns)
+	if err != nil {
+		return nil, err
+	}
+	v, done := s.State.View()
+	defer done()
+	out := []admin.Snapshot{}
+	for x := range namespace.Snapshots(v) {
+		out = append(out, admin.Snapshot{Namespace: ns, Name: x.Name, Path: x.Path, Taken: x.Taken, Auto: x.Auto})
+	}
+	slices.SortFunc(out, func(a, b admin.Snapshot) int { return cmp.Compare(a.Taken, b.Taken) })
+	return out, nil
+}
+
+// TakeSnapshot implements ops.Node.
+func (a Admin) TakeSnapshot(ctx context.Context, x admin.Snapshot) error {
+	s, release, err := a.find.Leading(ctx, "take snapshot", x.Namespace)
+	if err != nil {
+		return err
+	}
+	defer release()
+	names := fsutil.Split(x.Path)
+	dir, err := s.Directory(x.Path)
+	if err != nil {
+		return err
+	}
+	op := &namespace.TakeSnapshot{Name: x.Name, Root: dir, Path: "/" + strings.Join(names, "/")}
+	return adminop.WithOp("snapshot "+x.Name, s.Engine.TakeSnapshot(ctx, op, !x.Crash))
+}
+
+// DropSnapshot implements ops.Node. It warns of the portals that have shown the snapshot.
+func (a Admin) DropSnapshot(ctx context.Context, x admin.Snapshot) error {
+	s, release, err := a.find.Leading(ctx, "remove snapshot", x.Namespace)
+	if err != nil {
+		return err
+	}
+	defer release()
+	if err := s.Engine.DropSnapshot(ctx, x.Name); err != nil {
+		return adminop.WithOp("snapshot "+x.Name, err)
+	}
+	v, done := a.hub.Local()
+	defer done()
+	var broken []string
+	for p := range system.Portals(v) {
+		if p.Namespace == x.Namespace && p.Snapshot == x.Name {
+			broken = append(broken, p.Name)
+		}
+	}
+	notice.List(ctx, "these portals no longer work", broken)
+	return nil
+}
+
+// Schedule implements ops.Node.
+func (a Admin) Schedule(ctx context.Context, ns string) (admin.Schedule, error) {
+	s, err := a.find.Synced(ctx, "schedule", ns)
+	if err != nil {
+		return admin.Schedule{}, err
+	}
+	v, done := s.State.View()
+	defer done()
+	return admin.Schedule{Namespace: ns, Tiers: namespace.SnapshotSchedule(v)}, nil
+}
+
+// SetSchedule implements ops.Node.
+func (a Admin) SetSchedule(ctx context.Context, x admin.Schedule) error {
+	s, release, err := a.find.Leading(ctx, "schedule", x.Namespace)
+	if err != nil {
+		return err
+	}
+	defer release()
+	err = s.Engine.SetSchedule(ctx, x.Tiers)
+	if code := fabric.CodeOf(err); code == fabric.Invalid || code == fabric.TooBig {
+		return &fabric.Error{Op: "schedule", Code: code, Err: fmt.Errorf(
+			"it can have %d periods of at least a minute, which keep at least 1 snapshot each and at most %d together",
+			namespace.MaxTiers, namespace.MaxSnapshots/2)}
+	}
+	return adminop.WithOp("schedule", err)
+}
+
+// AcceptLoss releases the held files at and below a path, and returns them. It returns NotExist if there is none.
+func (a Admin) AcceptLoss(ctx context.Context, l admin.Loss) (released []admin.Held, err error) {
+	s, release, err := a.find.Leading(ctx, "revoke", l.Namespace)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	v, done := s.State.View()
+	all := HeldIn(v)
+	done()
+	var inos []fabric.Ino
+	top := fsutil.Split(l.Path)
+	for _, h := range all {
+		if path := fsutil.Split(h.Path); len(path) >= len(top) && slices.Equal(path[:len(top)], top) {
+			released = append(released, h)
+			inos = append(inos, h.Ino)
+		}
+	}
+	if len(inos) == 0 {
+		return nil, &fabric.Error{Op: "held file at or below " + l.Path, Code: fabric.NotExist}
+	}
+	return released, s.Engine.AcceptLoss(ctx, inos)
+}
+
+// Outcome implements ops.Node.
+func (a Admin) Outcome(ctx context.Context, id fabric.OpID) (namespace.Outcome, error) {
+	name, from, err := namespace.ParseOpID(id)
+	if err != nil {
+		return namespace.Outcome{}, err
+	}
+	s, err := a.find.Synced(ctx, "outcome", name)
+	if err != nil {
+		return namespace.Outcome{}, err
+	}
+	v, done := s.State.View()
+	defer done()
+	return namespace.OutcomeOf(v, from), nil
+}
+
+// HeldIn lists the held files of a namespace, sorted by path. If there are any, finding their paths scans all directory
+// entries.
+func HeldIn(v kv.View) (all []admin.Held) {
+	inos := map[fabric.Ino]bool{}
+	for d := range namespace.DirtyMarks(v) {
+		if !d.Held {
+			continue
+		}
+		h := admin.Held{Ino: d.Ino, Node: d.Node, Since: time.Unix(0, int64(d.Since))}
+		if d.Hold > 0 {
+			h.Until = h.Since.Add(d.Hold)
+		}
+		all = append(all, h)
+		inos[d.Ino] = true
+	}
+	if len(all) == 0 {
+		return nil
+	}
+	paths := namespace.Paths(v, inos)
+	for i := range all {
+		all[i].Path = paths[all[i].Ino]
+	}
+	slices.SortFunc(all, func(a, b admin.Held) int { return strings.Compare(a.Path, b.Path) })
+	return all
+}
+
+// maxParkedListed bounds one answer. The operator sees the rest after moving or removing these.
+const maxParkedListed = 10_000
+
+// ParkedFiles implements ops.Node.
+func (a Admin) ParkedFiles(ctx context.Context, name string) ([]admin.ParkedFile, error) {
+	s, release, err := a.find.Leading(ctx, "list parked files", name)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	v, done := s.State.View()
+	defer done()
+	all := []admin.ParkedFile{}
+	dir, dirName := namespace.ParkDir(v)
+	if dir == 0 {
+		return all, nil
+	}
+	entries, _ := namespace.ListByCookie(v, dir, 0, maxParkedListed)
+	for _, e := range entries {
+		inode, _ := namespace.GetInode(v, e.Inode.Ino)
+		file := admin.ParkedFile{Path: path.Join("/", dirName, e.Name), Size: inode.Size, Parked: adminop.TimeOf(inode.Ctime)}
+		for _, x := range inode.Xattrs {
+			switch x.Name {
+			case parkname.PathXattr:
+				file.OriginalPath = string(x.Value)
+			case parkname.SkippedXattr:
+				file.Skipped = string(x.Value)
+				file.Incomplete = true
+			case parkname.IncompleteXattr:
+				file.Incomplete = true
+				file.ValidRanges = string(x.Value)
+			}
+		}
+		all = append(all, file)
+	}
+	return all, nil
+}
+
+// StartExport implements ops.Node.
+func (a Admin) StartExport(ctx context.Context, r admin.ExportRequest) (admin.Export, error) {
+	const op = "export"
+	s, release, err := a.find.Leading(ctx, op, r.Namespace)
+	if err != nil {
+		return admin.Export{}, err
+	}
+	defer release()
+	if err := adminop.CheckPeriod(r.Every); err != nil {
+		return admin.Export{}, &fabric.Error{Op: op, Code: fabric.Invalid, Err: err}
+	}
+	return s.Exporter.Start(ctx, r.ExportSpec)
+}
+
+// PauseExport implements ops.Node.
+func (a Admin) PauseExport(ctx context.Context, r admin.ExportRequest) error {
+	return a.stopExport(ctx, r, namespace.ExportPaused)
+}
+
+// RemoveExport implements ops.Node.
+func (a Admin) RemoveExport(ctx context.Context, r admin.ExportRequest) error {
+	return a.stopExport(ctx, r, namespace.ExportRemoved)
+}
+
+func (a Admin) stopExport(ctx context.Context, r admin.ExportRequest, state namespace.ExportState) error {
+	s, release, err := a.find.Leading(ctx, "export", r.Namespace)
+	if err != nil {
+		return err
+	}
+	defer release()
+	return s.Exporter.Stop(ctx, r.ExportSpec, state)
+}
+
+// Exports implements ops.Node.
+func (a Admin) Exports(ctx context.Context, ns string) ([]admin.Export, error) {
+	s, err := a.find.Synced(ctx, "list exports", ns)
+	if err != nil {
+		return nil, err
+	}
+	return s.Exporter.List(), nil
+}
