@@ -22,13 +22,15 @@ type dataPath struct {
 }
 
 var dataPaths = []dataPath{
-	{"retinanet", realJob{"retinanet-b200", "fuse", 0}.measure, 0.6, true},
-	{"cold-small", smallFileSet.readCold, 0.4, true},
-	{"peer-small", smallFileSet.readFromPeer, 0.7, false},
-	{"peer-large", largeFileSet.readFromPeer, 0.7, false},
-	{"cold-large", largeFileSet.readCold, 0.8, false},
-	{"checkpoint", (*release).checkpoint, 0.85, false},
+	{"cold-large", largeFileSet.readCold, 0.65, false},
+	{"direct-large", largeFileSet.readDirectly, 0.5, false},
+	{"checkpoint", checkpointOf(image), 0.7, false},
+	{"weights", checkpointOf(bf16), 0.6, false},
+	{"peer-large", largeFileSet.readFromPeer, 1, false},
+	{"peer-small", smallFileSet.readFromPeer, 1, false},
+	{"cold-small", smallFileSet.readCold, 1, true},
 
+	{"retinanet", realJob{"retinanet-b200", "fuse", 0}.measure, 0, true},
 	{"retinanet-nfs", realJob{"retinanet-b200", "nfs", 0}.measure, 0, true},
 	{"retinanet-small-hub", realJob{"retinanet-b200", "fuse", 0.1}.measure, 0, true},
 	{"resnet50", realJob{"resnet50-h100", "fuse", 0}.measure, 0, true},
@@ -53,6 +55,7 @@ func pathsNamed(names []string) (paths []dataPath, err error) {
 type byteCost struct {
 	spoke, peer, hub, bucket float64 // seconds of CPU time
 	gets, seconds            float64
+	written                  float64            // GB that the spoke has written to its disk
 	epochs                   []trainbench.Epoch // of a training job
 }
 
@@ -68,7 +71,9 @@ func (c byteCost) cells() []string {
 	for _, e := range c.epochs {
 		au += fmt.Sprintf("%.0f%s ", 100*e.AU, strings.TrimSuffix(":"+e.Limit, ":"))
 	}
-	return []string{number(1000 / c.seconds), number(c.spoke), number(c.peer), number(c.hub), number(c.bucket), number(c.gets), au}
+	return []string{
+		number(1000 / c.seconds), number(c.spoke), number(c.peer), number(c.hub), number(c.bucket), number(c.gets), number(c.written), au,
+	}
 }
 
 // byteCosts is the step "cpu". It measures each path with this release and the baseline in turns.
@@ -82,8 +87,8 @@ func (b *bench) byteCosts(ctx context.Context) error {
 	}
 	b.report.data = fmt.Sprintf("Scale %s, the median of %d turns.", number(b.cfg.Scale), b.cfg.Turns)
 	details := &table{
-		title: "The median turn: seconds of CPU time, and GETs, per GB",
-		heads: []string{"path", "MB/s", "spoke", "peer", "hub", "MinIO", "GETs", "AU by epoch"},
+		title: "The median turn: seconds of CPU time, GETs, and the spoke's disk writes, per GB",
+		heads: []string{"path", "MB/s", "spoke", "peer", "hub", "MinIO", "GETs", "GB written", "AU by epoch"},
 	}
 	b.report.tables = append(b.report.tables, details)
 	return b.withRelease(ctx, b.cfg.Binary, func(ours *release) error {

@@ -17,8 +17,9 @@ import (
 // release is a hub of one binary, on a MinIO of its own. Its nodes have default settings.
 type release struct {
 	transfers
-	bed  *testbed.Hub
-	sets map[string]*trainbench.Dataset // that the hub has, by workload
+	bed        *testbed.Hub
+	sets       map[string]*trainbench.Dataset // that the hub has, by workload
+	isBaseline bool
 }
 
 func (b *bench) withRelease(ctx context.Context, binary string, use func(*release) error) (err error) {
@@ -26,12 +27,12 @@ func (b *bench) withRelease(ctx context.Context, binary string, use func(*releas
 	if err != nil {
 		return err
 	}
-	r := &release{transfers: transfers{bench: b}, sets: map[string]*trainbench.Dataset{}}
+	r := &release{transfers: transfers{bench: b}, sets: map[string]*trainbench.Dataset{}, isBaseline: binary != b.cfg.Binary}
 	if r.store, err = b.startMinIO(ctx, os.Getenv("SPOKEFS_MINIO"), dir); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, r.store.server.kill()) }()
-	cfg := testbed.HubConfig{Binary: binary, Dir: dir, Bucket: r.store.hubBucket, Released: binary != b.cfg.Binary}
+	cfg := testbed.HubConfig{Binary: binary, Dir: dir, Bucket: r.store.hubBucket, Released: r.isBaseline}
 	if r.bed, err = testbed.StartHub(ctx, cfg); err != nil {
 		return err
 	}
@@ -112,6 +113,8 @@ func (r *release) atSite(ctx context.Context, cfg testbed.SpokeConfig, work func
 			return err
 		}
 		c.gets += sign * float64(status.Bucket.Gets)
+		written, err := diskWritesOf(last.PID())
+		c.written += sign * written / 1e9
 		for pid, account := range accounts {
 			seconds, cpuErr := cpuOf(pid)
 			*account += sign * seconds
@@ -127,7 +130,7 @@ func (r *release) atSite(ctx context.Context, cfg testbed.SpokeConfig, work func
 	bytes, err := work(last)
 	c.seconds = time.Since(began).Seconds()
 	err = errors.Join(err, sample(1))
-	for _, total := range []*float64{&c.spoke, &c.peer, &c.hub, &c.bucket, &c.gets, &c.seconds} {
+	for _, total := range []*float64{&c.spoke, &c.peer, &c.hub, &c.bucket, &c.gets, &c.written, &c.seconds} {
 		*total /= float64(bytes) / 1e9
 	}
 	return c, err
@@ -177,25 +180,34 @@ var (
 )
 
 func (s fileSet) readCold(r *release, ctx context.Context) (byteCost, error) {
-	return s.read(ctx, r, 1)
+	return s.read(ctx, r, testbed.SpokeConfig{})
+}
+
+// readDirectly leaves the baseline to read through the hub.
+func (s fileSet) readDirectly(r *release, ctx context.Context) (byteCost, error) {
+	return s.read(ctx, r, testbed.SpokeConfig{DirectReads: !r.isBaseline})
 }
 
 func (s fileSet) readFromPeer(r *release, ctx context.Context) (byteCost, error) {
-	return s.read(ctx, r, 2)
+	return s.read(ctx, r, testbed.SpokeConfig{Nodes: 2, OneOwner: true})
 }
 
-func (s fileSet) read(ctx context.Context, r *release, nodes int) (byteCost, error) {
+func (s fileSet) read(ctx context.Context, r *release, spoke testbed.SpokeConfig) (byteCost, error) {
 	job, set, err := r.provide(ctx, trainbench.Workload(s), 0)
 	if err != nil {
 		return byteCost{}, err
 	}
-	return r.runJob(ctx, job, set, testbed.SpokeConfig{Protocol: "fuse", Nodes: nodes, OneOwner: true})
+	spoke.Protocol = "fuse"
+	return r.runJob(ctx, job, set, spoke)
 }
 
-func (r *release) checkpoint(ctx context.Context) (byteCost, error) {
-	files := r.payloads(image, checkpointWriters, checkpointShard)
-	return r.atSite(ctx, testbed.SpokeConfig{Protocol: "fuse"}, func(n *testbed.Spoke) (int64, error) {
-		saved, err := save(ctx, n.Address, files)
-		return saved.bytes, err
-	})
+// checkpointOf measures a new spoke's first checkpoint.
+func checkpointOf(content kind) func(*release, context.Context) (byteCost, error) {
+	return func(r *release, ctx context.Context) (byteCost, error) {
+		files := r.payloads(content, checkpointWriters, checkpointShard)
+		return r.atSite(ctx, testbed.SpokeConfig{Protocol: "fuse"}, func(n *testbed.Spoke) (int64, error) {
+			saved, err := save(ctx, n.Address, files)
+			return saved.bytes, err
+		})
+	}
 }

@@ -70,6 +70,17 @@ func cpuOf(pid int) (float64, error) {
 	return float64(user+system) / ticks, errors.Join(err, err2)
 }
 
+// diskWritesOf returns how many bytes a process has written to disks, or to the page cache for them.
+func diskWritesOf(pid int) (bytes float64, _ error) {
+	p, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
+	if err != nil {
+		return 0, err
+	}
+	_, rest, _ := strings.Cut(string(p), "\nwrite_bytes:")
+	_, err = fmt.Sscan(rest, &bytes)
+	return bytes, err
+}
+
 // settled waits until nothing is dirty at the node.
 func (n *process) settled(ctx context.Context) error {
 	for {

@@ -9,8 +9,8 @@ BUSY_NODES ?= 10 100 1000
 
 ##@ Measure speed
 
-# The commit of the release whose CPU time bench-cpu compares with: 0.3.0.
-CPU_BASELINE ?= 967ce6b
+# The commit of the release whose CPU time bench-cpu compares with: 0.4.0.
+CPU_BASELINE ?= f2688c2
 
 bin/spokefs-$(CPU_BASELINE): bin/spokefs-%:
 	tree=$$(mktemp -d) && trap 'rm -rf "$$tree"' EXIT && git archive $* | tar -x -C "$$tree" && \
@@ -28,7 +28,7 @@ bench-headline: build ## run the README's PyTorch job on spokefs, rclone and Jui
 	tools=$$(e2e/tools.sh bench) && eval "$$tools" && ./bin/bench -steps headline -scale $(SCALE) \
 		$(if $(filter 1,$(SCALE)),-chart docs/images/train.svg) $(BENCH)
 
-bench-cpu: build bin/spokefs-$(CPU_BASELINE) ## compare each path's CPU time per byte with release 0.3.0 (a trial: SCALE=0.2 BENCH="-turns 1")
+bench-cpu: build bin/spokefs-$(CPU_BASELINE) ## compare each path's CPU time per byte with release 0.4.0 (a trial: SCALE=0.2 BENCH="-turns 1")
 	$(GO) build -trimpath -o bin/bench ./e2e/bench/run
 	$(WITH_TOOLS) ./bin/bench -steps cpu -scale $(SCALE) -baseline bin/spokefs-$(CPU_BASELINE) $(BENCH)
 

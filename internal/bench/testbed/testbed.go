@@ -129,13 +129,14 @@ func (h *Hub) Stop() error { return h.node.stop() }
 
 // SpokeConfig describes a spoke. Everything else has its default.
 type SpokeConfig struct {
-	Link       string // as "60ms,256mbit"; empty: not shaped
-	Cache      int64  // bytes; 0: the default
-	Protocol   string // "fuse", "nfs" or "s3"; empty: NFS and S3
-	NoPrefetch bool
-	Mode       string // prefetch_mode; empty: the default
-	Nodes      int    // for StartSite: nodes that share their caches; 0 means 1
-	OneOwner   bool   // for StartSite: the first node owns all of the site's cache
+	Link        string // as "60ms,256mbit"; empty: not shaped
+	Cache       int64  // bytes; 0: the default
+	Protocol    string // "fuse", "nfs" or "s3"; empty: NFS and S3
+	NoPrefetch  bool
+	DirectReads bool   // it may read the bucket itself
+	Mode        string // prefetch_mode; empty: the default
+	Nodes       int    // for StartSite: nodes that share their caches; 0 means 1
+	OneOwner    bool   // for StartSite: the first node owns all of the site's cache
 
 	clientOnly bool
 }
@@ -176,7 +177,8 @@ func (h *Hub) StartSite(ctx context.Context, cfg SpokeConfig) (nodes []*Spoke, e
 }
 
 func (h *Hub) startSpokeNode(ctx context.Context, name, data string, cfg SpokeConfig) (*Spoke, error) {
-	token, err := h.Admin.Token(ctx, admin.Join{Spoke: name, Grants: []system.Grant{{Namespace: Portal}}, TTL: 10 * time.Minute, Uses: 1})
+	grants := []system.Grant{{Namespace: Portal, DirectReads: cfg.DirectReads}}
+	token, err := h.Admin.Token(ctx, admin.Join{Spoke: name, Grants: grants, TTL: 10 * time.Minute, Uses: 1})
 	if err != nil {
 		return nil, err
 	}
