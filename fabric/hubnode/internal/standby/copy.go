@@ -19,6 +19,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/state"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/base/budget"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
 	"github.com/spokefs/spokefs/storage/pack"
@@ -53,8 +54,10 @@ type hubCopy struct {
 	dir     disk.Dir
 	now     func() time.Time
 	replica replica.Replica
+	memory  int64 // of the machine, or 0
 
-	groups []*copiedGroup // the system group, and then the namespaces that it lists
+	cache  *state.SharedCache // of all groups; nil before the first
+	groups []*copiedGroup     // the system group, and then the namespaces that it lists
 	pulses replica.Pulses
 	scrubs int // so far; each begins with another group
 }
@@ -122,10 +125,14 @@ func (c *hubCopy) group(stream, at string, apply replica.ApplyFunc) (*copiedGrou
 	if err != nil {
 		return nil, err
 	}
+	shares := budget.Divide(c.memory)
+	if c.cache == nil {
+		c.cache = state.NewSharedCache(shares.State)
+	}
 	g := &copiedGroup{stream: stream, at: at}
 	g.Follower = replica.Follower{
 		Stream: c.replica.Stream(stream), Dir: dir, Speaks: c.cfg.Versions(),
-		Config: state.Config{Apply: replica.Sealable(apply), Cache: c.cfg.StateCache.Bytes},
+		Config: state.Config{Apply: replica.Sealable(apply), Cache: c.cfg.StateCache.Bytes, Shared: c.cache, MemTable: uint64(shares.MemTable)},
 	}
 	c.groups = append(c.groups, g)
 	return g, nil

@@ -186,7 +186,7 @@ func continueHistory(m *state.Machine, later AccessChanges, h host.Host) error {
 
 // Unpack fills an empty directory with the state that a promotion would serve now. It only reads the standby's bucket.
 func Unpack(ctx context.Context, cfg config.Hub, dir disk.Dir, deps Deps) (groups []Group, err error) {
-	c := hubCopy{cfg: cfg, dir: dir, now: deps.Now}
+	c := hubCopy{cfg: cfg, dir: dir, now: deps.Now, memory: deps.Memory}
 	if c.replica, err = OpenReplica(ctx, cfg, deps.Host); err != nil {
 		return nil, err
 	}
