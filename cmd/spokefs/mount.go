@@ -53,13 +53,17 @@ func (c *mountCmd) Run(ctx context.Context) error {
 	if _, err := os.Stat(socket); err == nil {
 		n := admin.Dial(socket)
 		if _, err := n.Status(ctx); err == nil {
-			m := admin.Mount{Portal: c.Portal, Dir: c.Dir, ReadOnly: c.ReadOnly, NoOpen: c.NoOpen, Passthrough: c.Passthrough.Bytes, Stream: c.Stream}
+			m := admin.Mount{
+				Portal: c.Portal, Dir: c.Dir, ReadOnly: c.ReadOnly, NoOpen: c.NoOpen, Passthrough: c.Passthrough.Bytes, Stream: c.Stream,
+			}
 			return c.done(mountAt(ctx, n, m))
 		}
 	} else if !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	m := config.FUSEMount{Portal: c.Portal, Dir: c.Dir, ReadOnly: c.ReadOnly, NoOpen: c.NoOpen, Passthrough: c.Passthrough, Stream: c.Stream}
+	m := config.FUSEMount{
+		Portal: c.Portal, Dir: c.Dir, ReadOnly: c.ReadOnly, NoOpen: c.NoOpen, Passthrough: c.Passthrough, Stream: c.Stream,
+	}
 	s := &config.Spoke{Data: c.Data, Wan: c.Wan, FUSE: []config.FUSEMount{m}}
 	return serve(ctx, config.Config{Spoke: s.WithDefaults()}, "", c.logger(), func(p *node.Process) error {
 		if err := p.MountError(); err != nil {

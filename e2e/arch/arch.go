@@ -32,6 +32,8 @@ var table = map[string]rule{
 	"internal/base/bufpool":    {},
 	"internal/base/tlsbatch":   {imports: []string{"internal/base/bufpool"}},
 	"internal/base/percore":    {},
+	"internal/base/budget":     {},
+	"internal/base/streaming":  {},
 	"internal/base/caller":     {},
 	"internal/base/socket":     {},
 	"internal/base/invariant":  {pure: true},
@@ -63,10 +65,12 @@ var table = map[string]rule{
 	"fabric/system":             {imports: []string{"fabric", "fabric/kv", "fabric/namespace", "storage"}, pure: true},
 	"fabric/internal/catalogue": {imports: []string{"fabric", "fabric/namespace", "storage"}},
 	"prefetch/internal/format":  {imports: []string{"prefetch"}},
-	"prefetch/internal/...":     {imports: []string{"fabric", "prefetch", "prefetch/internal/...", "internal/base/randperm"}, pure: true},
-	"prefetch/stream":           {imports: []string{"fabric", "prefetch"}, pure: true},
-	"prefetch/listing":          {imports: []string{"fabric", "prefetch"}, pure: true},
-	"prefetch/gate":             {imports: []string{"fabric", "prefetch"}, pure: true},
+	"prefetch/internal/...": {imports: []string{
+		"fabric", "prefetch", "prefetch/internal/...", "internal/base/randperm", "internal/base/streaming",
+	}, pure: true},
+	"prefetch/stream":  {imports: []string{"fabric", "prefetch"}, pure: true},
+	"prefetch/listing": {imports: []string{"fabric", "prefetch"}, pure: true},
+	"prefetch/gate":    {imports: []string{"fabric", "prefetch"}, pure: true},
 
 	// Engines
 	"storage/mem":              {imports: []string{"storage", "storage/chunk", "fabric/manifest"}},
@@ -237,7 +241,7 @@ var table = map[string]rule{
 		"fabric", "internal/base/socket", "internal/access/squash", "protocols/internal/...", "protocols/nfs/...",
 	}, testImports: []string{"fabric/spoke"}},
 	"protocols/fuse": {imports: []string{
-		"fabric", "protocols/internal/...", "protocols/fuse/internal/...", "internal/base/caller",
+		"fabric", "protocols/internal/...", "protocols/fuse/internal/...", "internal/base/caller", "internal/base/streaming",
 	}},
 	"protocols/fuse/internal/...": {imports: []string{"internal/base/plaincopy"}},
 	"protocols/s3/...": {imports: []string{
@@ -337,7 +341,7 @@ var table = map[string]rule{
 var hooks = []string{"internal/base/atomicfile", "internal/base/mountinfo", "internal/base/plaincopy", "internal/base/retry",
 	"internal/base/notice", "internal/base/stall", "internal/base/waits", "internal/base/longlock",
 	"internal/base/bufpool", "internal/base/caller", "internal/traffic/observe", "internal/traffic/wanlimit", "internal/traffic/directread",
-	"internal/traffic/bottleneck", "internal/base/percore", "internal/traffic/slicing", "internal/base/stack"}
+	"internal/traffic/bottleneck", "internal/base/percore", "internal/traffic/slicing", "internal/base/stack", "internal/base/budget"}
 
 // testOnly may be imported by any test, and by nothing else outside e2e.
 var testOnly = []string{

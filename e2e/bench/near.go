@@ -304,6 +304,13 @@ func (w *near) streams(ctx context.Context) error {
 		return err
 	}
 	w.row("FUSE with stream, the same", streamLocal, streamed, "MB/s")
+	for _, x := range []struct{ name, dir string }{{"FUSE with stream", w.stream.dir}, {"FUSE", w.fuse.dir}} {
+		l, s, err := w.compare(ctx, mounted{dir: x.dir, size: 1 << 20}, shards, 1, true, pass.mb)
+		if err != nil {
+			return err
+		}
+		w.row(x.name+", the same, but the spoke's cache keeps its pages", l, s, "MB/s")
+	}
 	w.report.figure(figure{id: warmFUSERead, what: "warm FUSE sequential read, page cache dropped for both", conditions: []condition{
 		{what: "against the local file system, with passthrough", value: direct / local, unit: "ratio", target: 0.9},
 		{what: "the same in the default mode", value: f / l, unit: "ratio", target: 0.9},

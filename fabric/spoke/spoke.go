@@ -132,7 +132,9 @@ func (s *Spoke) assemble(hasher *chunk.Hasher) {
 	s.files = writeback.New(writeback.Config{
 		Flushes: cfg.Flushes, UploadBatch: cfg.UploadBatch, UploadWindow: cfg.UploadWindow, Bundle: cfg.Bundle, Bundles: cfg.Bundles,
 		Linger: cfg.Linger, Quiet: cfg.Quiet, FullWait: cfg.FullWait,
-	}, s.hub, s.quota, hasher, content.Config{Chunking: chunk.Params(s.info.Chunking), Nodes: cfg.Nodes, Offer: deps.Offer, Sending: deps.Sending})
+	}, s.hub, s.quota, hasher, content.Config{
+		Chunking: chunk.Params(s.info.Chunking), Nodes: cfg.Nodes, Offer: deps.Offer, Sending: deps.Sending,
+	})
 	s.content = s.files.Content()
 	s.changes = changes.New(s.files, cfg.Backlog > 0)
 	s.locks = locks.New(s.files, cfg.Shared)

@@ -67,7 +67,9 @@ func (n *node) mount(ctx context.Context, w wantedMount) (*mounts.Bind, *os.File
 		err = n.claims.take(ctx, newClaimRecord(w.portal, w.volumeID, w.staging))
 	}
 	if err == nil {
-		err = n.spoke.Mount(ctx, admin.Mount{Portal: w.portal, Dir: w.staging, NoOpen: w.noOpen, Passthrough: w.passthrough.Bytes, Stream: w.stream})
+		err = n.spoke.Mount(ctx, admin.Mount{
+			Portal: w.portal, Dir: w.staging, NoOpen: w.noOpen, Passthrough: w.passthrough.Bytes, Stream: w.stream,
+		})
 	}
 	if err != nil && ignoreMissing(err) == nil {
 		return nil, nil, explainMissing(w, err)

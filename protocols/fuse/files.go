@@ -30,7 +30,9 @@ type files struct {
 }
 
 func newFiles(cfg Config, p fabric.Portal, log *slog.Logger) *files {
-	c := &connection{portal: mountedPortal{p}, root: p.As(fabric.Root()).Root(), readOnly: p.Policy().ReadOnly, stream: cfg.Stream, log: log}
+	c := &connection{
+		portal: mountedPortal{p}, root: p.As(fabric.Root()).Root(), readOnly: p.Policy().ReadOnly, stream: cfg.Stream, log: log,
+	}
 	c.relay, _ = p.(relayedPortal)
 	c.noOpen.Store(cfg.NoOpen)
 	f := &files{

@@ -132,7 +132,9 @@ func (c *hubCopy) group(stream, at string, apply replica.ApplyFunc) (*copiedGrou
 	g := &copiedGroup{stream: stream, at: at}
 	g.Follower = replica.Follower{
 		Stream: c.replica.Stream(stream), Dir: dir, Speaks: c.cfg.Versions(),
-		Config: state.Config{Apply: replica.Sealable(apply), Cache: c.cfg.StateCache.Bytes, Shared: c.cache, MemTable: uint64(shares.MemTable)},
+		Config: state.Config{
+			Apply: replica.Sealable(apply), Cache: c.cfg.StateCache.Bytes, Shared: c.cache, MemTable: uint64(shares.MemTable),
+		},
 	}
 	c.groups = append(c.groups, g)
 	return g, nil

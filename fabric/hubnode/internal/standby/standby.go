@@ -57,7 +57,9 @@ func Open(cfg config.Hub, deps Deps) (*Standby, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Standby{deps: deps, unlock: data.Unlock, opened: deps.Now(), copy: hubCopy{cfg: cfg, dir: data.Dir, now: deps.Now, memory: deps.Memory}}
+	s := &Standby{
+		deps: deps, unlock: data.Unlock, opened: deps.Now(), copy: hubCopy{cfg: cfg, dir: data.Dir, now: deps.Now, memory: deps.Memory},
+	}
 	if err := s.load(); err != nil {
 		return nil, errors.Join(err, data.Unlock())
 	}
