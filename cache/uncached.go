@@ -51,10 +51,10 @@ func readUncached(f disk.File, at, gap int64, buffers [][]byte) bool {
 const (
 	// maxUncachedWrites limits the writes past the page cache at a time. The page cache absorbs what the disks cannot take
 	// at once, so that they do not hold up readers.
-	maxUncachedWrites = 4
+	maxUncachedWrites = 8
 	// After a write that has taken slowUncachedWrite, the page cache takes all writes for uncachedPause.
 	slowUncachedWrite = 250 * time.Millisecond
-	uncachedPause     = 10 * time.Second
+	uncachedPause     = 2 * time.Second
 )
 
 // uncachedWrites admits writes past the page cache. Pool.mu guards it.

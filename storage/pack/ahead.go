@@ -52,7 +52,6 @@ type stream struct {
 	reads   int
 	resumed bool // it continues a stream of another pack
 	long    bool // it has read half of the pack
-	large   bool // its fetches are worth a GET as they are, so nothing is read ahead of it
 }
 
 // streams finds the readers that go through packs in order. Store.readMu guards it.
@@ -65,7 +64,7 @@ type streams struct {
 
 // note records a read of n bytes at off in a pack, and returns its stream. gap is how far apart two
 // reads of one stream may lie.
-func (t *streams) note(l Location, off, n, gap int64, large bool) *stream {
+func (t *streams) note(l Location, off, n, gap int64) *stream {
 	if t.byPack == nil || len(t.byPack) >= maxPacks {
 		t.byPack = map[string][]*stream{}
 	}
@@ -88,7 +87,7 @@ func (t *streams) note(l Location, off, n, gap int64, large bool) *stream {
 		t.byPack[l.Key] = append(list[max(len(list)-maxStreams+1, 0):], st)
 	}
 	st.end, st.bytes, st.reads = max(st.end, off+n), st.bytes+n, st.reads+1
-	if st.large = st.large || large; !st.large && !st.long && st.bytes >= max(l.Size/2, 4<<20) {
+	if !st.long && st.bytes >= max(l.Size/2, 4<<20) {
 		st.long = true
 		t.leaving = min(t.leaving+1, maxStreamsLeaving)
 	}

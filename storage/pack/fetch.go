@@ -78,7 +78,6 @@ func ReaderVerifies(ctx context.Context) context.Context {
 type reader struct {
 	class    storage.Class
 	verifies bool // see ReaderVerifies
-	large    bool // its fetch has at least a third of Config.MaxGet
 }
 
 // Fetch implements storage.Blobs.
@@ -121,16 +120,8 @@ func (s *Store) fetch(ctx context.Context, who reader, refs []storage.Ref) iter.
 				return
 			}
 		}
-		who.large = storedBytes(places) >= s.cfg.MaxGet/3
 		s.get(ctx, who, s.runs(who.class, places), yield)
 	}
-}
-
-func storedBytes(places []place) (n int) {
-	for i := range places {
-		n += int(places[i].Len)
-	}
-	return n
 }
 
 // runs groups places into reads.
@@ -193,7 +184,7 @@ func (s *Store) get(ctx context.Context, who reader, runs []run, yield func(stor
 		return more
 	}
 	if len(runs) == 1 {
-		deliver(s.read(ctx, who, runs[0]))
+		deliver(s.read(ctx, who.class, runs[0]))
 		return
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -206,7 +197,7 @@ func (s *Store) get(ctx context.Context, who reader, runs []run, yield func(stor
 		wg.Go(func() {
 			stack.GrowForBucket()
 			for i := next.Add(1) - 1; int(i) < len(runs); i = next.Add(1) - 1 {
-				r := s.read(ctx, who, runs[i])
+				r := s.read(ctx, who.class, runs[i])
 				select {
 				case results <- r:
 				case <-ctx.Done():

@@ -31,7 +31,7 @@ func (s *Store) spansFor(r run) *spans {
 }
 
 // read returns a run's bytes from the BlobCache, from memory or from the bucket.
-func (s *Store) read(ctx context.Context, who reader, r run) result {
+func (s *Store) read(ctx context.Context, c storage.Class, r run) result {
 	res := result{run: r}
 	l := r.places[0].Location
 	dst := func() []byte {
@@ -46,11 +46,11 @@ func (s *Store) read(ctx context.Context, who reader, r run) result {
 			return res
 		}
 	}
-	st, scattered := s.noteRead(r, who.large)
+	st, scattered := s.noteRead(r)
 	for off := r.off; off < r.end && res.err == nil; {
-		p := s.plan(who.class, r, st, off)
+		p := s.plan(c, r, st, off)
 		switch body := s.await(ctx, p); {
-		case scattered && p.span == nil && off == r.off && s.preloadFor(ctx, who.class, r) && s.readCached(r, dst()):
+		case scattered && p.span == nil && off == r.off && s.preloadFor(ctx, c, r) && s.readCached(r, dst()):
 			res.verified = true
 			return res
 		case body == nil:
@@ -78,13 +78,13 @@ func (s *Store) release(sp *span) {
 
 // noteRead credits the allowances for a run and returns its stream, or nil for a run of nodes. scattered reports that
 // the run does not go on from where an earlier one has ended.
-func (s *Store) noteRead(r run, large bool) (st *stream, scattered bool) {
+func (s *Store) noteRead(r run) (st *stream, scattered bool) {
 	s.readMu.Lock()
 	defer s.readMu.Unlock()
 	s.chunks.allowance.earn(r.wanted)
 	s.tails.allowance.earn(r.wanted)
 	if first := r.places[0]; first.Kind != storage.Node {
-		st = s.streams.note(first.Location, r.off, r.end-r.off, int64(s.cfg.Gap), large)
+		st = s.streams.note(first.Location, r.off, r.end-r.off, int64(s.cfg.Gap))
 		return st, st.reads == 1
 	}
 	return nil, false
@@ -124,7 +124,7 @@ func (s *Store) plan(c storage.Class, r run, st *stream, off int64) piece {
 	memory := cache.room()
 	room := min(to-r.end, memory-(r.end-off))
 	switch {
-	case room <= 0, st != nil && st.large:
+	case room <= 0:
 	case st == nil && c == storage.Scrub:
 		sp.end += min(room, maxTail) // maintenance wants all nodes
 	case st == nil:

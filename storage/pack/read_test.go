@@ -175,17 +175,3 @@ func TestBlobsAreCachedOnTheSecondMiss(t *testing.T) {
 		}
 	}
 }
-
-func TestLargeFetchesAreRelayedWithoutHoldingTheirPacks(t *testing.T) {
-	s, b, x := start(t, Config{}, testHasher)
-	chunks := storeFiles(t, s, 1, 900, 73_000)[0].chunks
-	cold, wanted := New(s.cfg, s.deps), 0
-	b.gets, b.got = 0, 0
-	parts := slices.Collect(slices.Chunk(chunks, 60))
-	for _, part := range parts {
-		wanted += fetchAll(t, cold, storage.ReadAhead, part)
-	}
-	if b.gets > len(parts)+len(x.ended) || b.got != wanted || len(cold.chunks.byPack) > 0 {
-		t.Errorf("%d GETs of %d bytes for %d fetches of %d bytes; %d packs are held", b.gets, b.got, len(parts), wanted, len(cold.chunks.byPack))
-	}
-}
