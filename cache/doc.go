@@ -11,7 +11,8 @@
 // evictions, so a restart reads only the tables (docs/formats/cache.md). Eviction is per blob: it
 // punches a hole in the segment. Segments that have become sparse are compacted, which bounds the
 // number of files and is the only way to free space on a file system without hole punching.
-// The data of a segment can also lie in a [Copy], which a kernel reads as a whole file.
+// The data of a segment can also lie in a [Copy], which a kernel reads as a whole file, or in a file of the
+// journal (adopt.go).
 //
 // # In memory
 //

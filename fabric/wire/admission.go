@@ -10,8 +10,8 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// This file admits a Put to the server's memory. gRPC buffers a whole window of any stream that is not being read, so a
-// Put that is already sending cannot be kept waiting. It is refused instead, and the node then asks before it sends. See
+// This file admits a Put to the server's memory. A connection buffers a whole window of any stream that is not being read,
+// so a Put that is already sending cannot be kept waiting. It is refused instead, and the node then asks before it sends. See
 // "Memory for uploads" in docs/protocols/wire.md.
 
 // Keys of metadata, from cluster version 8 on.
@@ -87,7 +87,7 @@ func hasKey(ctx context.Context, key string) bool {
 
 func (a *putAdmission) site() uploadSite { return uploadSite{a.who.peer.Spoke, a.who.ns} }
 
-// mostHeld returns how much of a Put can be in memory at once: a batch that is being stored, and gRPC's window.
+// mostHeld returns how much of a Put can be in memory at once: a batch that is being stored, and the stream's window.
 func (a *putAdmission) mostHeld(size int64) int64 {
 	return min(size, int64(a.s.cfg.MaxBatch)+int64(a.s.cfg.Window))
 }

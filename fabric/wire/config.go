@@ -20,8 +20,8 @@ type DialFunc func(ctx context.Context, addr string) (net.Conn, error)
 type Config struct {
 	// Speaks is the range of cluster versions that this end announces. Default fabric.Spoken().
 	Speaks fabric.Versions
-	// Window is the flow control window of a stream and of a connection, in bytes, and so the most that a peer can make
-	// us buffer. It limits each connection to Window per round trip, which is 1.3 Gbit/s at
+	// Window is the flow control window of a stream and of a gRPC connection, in bytes, and so the most that a peer can make
+	// us buffer. It limits each of those to Window per round trip, which is 1.3 Gbit/s at
 	// 100 ms. Default 16 MiB, the most that gRPC would choose itself.
 	Window int32
 	// SocketWindow is how many bytes a connection is expected to keep in flight, which decides how many a link needs.
