@@ -7,6 +7,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/base/caller"
 )
 
 // Make creates an inode. A regular file without a name is a temporary one, for Replace or Discard. If the op is deferred,
@@ -70,8 +71,11 @@ func (v *view) Replace(ctx context.Context, ino, dir fabric.Ino, name string, co
 			return fabric.Attr{}, fabric.Change{}, err
 		}
 	}
-	op := &namespace.Replace{Ino: ino, Dir: dir, Name: strings.Clone(name), Cond: cond, Who: v.who}
-	r, err := v.s.hub.Run(ctx, op, v.who.From)
+	ops := []namespace.Op{&namespace.Replace{Ino: ino, Dir: dir, Name: strings.Clone(name), Cond: cond, Who: v.who}}
+	if d := caller.DescriptionOf(ctx); d != nil && d.Value != nil {
+		ops = append(ops, &namespace.SetXattr{Ino: ino, Name: fabric.ContentXattr, Value: d.Value, Who: v.who})
+	}
+	r, err := v.s.hub.Run(ctx, ops[0], v.who.From, ops[1:]...)
 	return v.s.meta.ResultAttr(&r), r.Dir, err
 }
 

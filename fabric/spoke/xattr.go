@@ -10,6 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
+	"github.com/spokefs/spokefs/internal/base/caller"
 )
 
 // Xattr implements fabric.FS.
@@ -111,6 +112,10 @@ func (v *view) SetXattr(ctx context.Context, ino fabric.Ino, name string, value 
 	if name == fabric.ContentXattr { // it describes the current content, so publish that first
 		if err := v.s.files.Sync(ctx, ino); err != nil {
 			return err
+		}
+		if d := caller.DescriptionOf(ctx); d != nil {
+			d.Value = slices.Clone(value)
+			return nil
 		}
 	}
 	_, err := v.s.hub.Run(ctx,

@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"crypto/md5"
 	"fmt"
 	"testing"
 	"testing/synctest"
@@ -82,6 +83,27 @@ func checkBulkRequests(t *testing.T, count int, limit time.Duration) {
 			writer.lists("", "", "")
 		})
 	}
+}
+
+func TestASmallPutTakesThreeRoundTrips(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := local.NewHub(t)
+		writer, reader := farClient(t, h, "writer"), farClient(t, h, "reader")
+		for _, key := range []string{"d/first", "d/second"} { // these create the directory and cache its attributes
+			writer.must(writer.put(key, "x"))
+		}
+		for _, body := range []string{"a new key", "the same key"} {
+			writer.takesAtMost(3*farRTT, "PUT of "+body, func() { writer.must(writer.put("d/key", body)) })
+		}
+		want := fmt.Sprintf(`"%x"`, md5.Sum([]byte("the same key")))
+		for _, c := range []*client{writer, reader} {
+			head, err := c.s.HeadObject(c, &s3.HeadObjectInput{Bucket: mainBucket, Key: new("d/key")})
+			c.must(err)
+			if *head.ETag != want {
+				t.Errorf("got the ETag %s, want %s", *head.ETag, want)
+			}
+		}
+	})
 }
 
 func TestBulkDeletionOfKeysThatDependOnEachOther(t *testing.T) {

@@ -3,14 +3,17 @@ package s3
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"strings"
 	"sync"
 
 	"github.com/versity/versitygw/backend"
 	"github.com/versity/versitygw/s3err"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/caller"
 	"github.com/spokefs/spokefs/protocols/internal/overwrite"
 )
 
@@ -47,12 +50,17 @@ func (v *view) write(ctx context.Context, to *target, m meta, fill func(fabric.I
 		return a, err
 	}
 	ino := a.Ino
+	var annotating errgroup.Group
+	annotating.Go(func() error { return v.annotate(ctx, ino, to, m) })
 	c, err := fill(ino)
-	if err == nil {
+	if err = cmp.Or(err, annotating.Wait()); err == nil {
 		_, err = v.reauthorize(ctx, nil)
 	}
 	if err == nil {
-		err = v.annotate(ctx, ino, to, c, m)
+		if surelyFit(c, m, to.acl) {
+			ctx = caller.WithDescription(ctx)
+		}
+		err = v.save(ctx, ino, fabric.ContentXattr, c)
 	}
 	if err == nil {
 		made := a
@@ -66,18 +74,21 @@ func (v *view) write(ctx context.Context, to *target, m meta, fill func(fabric.I
 	return a, err
 }
 
-// annotate stores what describes a new object, and looks its key up for bind. The round trips overlap.
-func (v *view) annotate(ctx context.Context, ino fabric.Ino, to *target, c content, m meta) error {
+// annotate stores a new object's headers and ACL, and looks its key up for bind. The round trips overlap.
+func (v *view) annotate(ctx context.Context, ino fabric.Ino, to *target, m meta) error {
 	var wg sync.WaitGroup
-	var metaErr error
-	wg.Go(func() { metaErr = v.save(ctx, ino, metaXattr, m) })
+	defer wg.Wait()
 	wg.Go(func() { v.Walk(ctx, v.Root(), to.segments) })
-	err := v.save(ctx, ino, fabric.ContentXattr, c)
-	wg.Wait()
-	if err = cmp.Or(err, metaErr); err != nil || to.acl == "" {
+	if err := v.save(ctx, ino, metaXattr, m); err != nil || to.acl == "" {
 		return err
 	}
 	return v.setObjectACL(ctx, ino, to.acl)
+}
+
+// surelyFit reports whether one file has ample room for these values as xattrs.
+func surelyFit(values ...any) bool {
+	p, err := json.Marshal(values)
+	return err == nil && len(p) <= fabric.MaxXattrs/2
 }
 
 func (v *view) makeUnnamed(ctx context.Context, dir fabric.Ino) (fabric.Attr, error) {

@@ -110,6 +110,10 @@ func WithoutContentXattr(x []namespace.Xattr) []namespace.Xattr {
 func (c *Cache) ForgetXattrs(ino fabric.Ino) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.forgetXattrsLocked(ino)
+}
+
+func (c *Cache) forgetXattrsLocked(ino fabric.Ino) {
 	if n := c.table.inodes[ino]; n != nil && n.valid() {
 		n.state.Partial = true
 	}

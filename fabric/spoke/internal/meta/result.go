@@ -39,6 +39,9 @@ func (c *Cache) applyResultLocked(ss *Session, before map[fabric.Ino]*directory,
 		if _, ok := o.(*namespace.Replace); ok {
 			c.table.inode(r.Attr.Ino).pin = notPinned
 		}
+		if _, ok := o.(*namespace.SetXattr); ok { // now, because a Replace in this command shows the file to readers
+			c.forgetXattrsLocked(r.Attr.Ino)
+		}
 		c.table.noteNewName(o, r.Attr.Ino)
 		for j, t := range entryNames(o) {
 			d := c.table.dirs[t.dir]

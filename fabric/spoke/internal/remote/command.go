@@ -12,7 +12,8 @@ import (
 )
 
 // Run sends one op and returns its result, with the result's code as the error. When it returns, the node's other
-// observers have dropped what the op changed. Unknown means that the op may still take effect. group is its Ordered, if any.
+// observers have dropped what the op changed. Unknown means that the op may still take effect. group is its Ordered, if any,
+// or further ops on the same inode, whose results are dropped.
 func (cl *Client) Run(
 	ctx context.Context, op namespace.Op, skip fabric.Watcher, group ...namespace.Op,
 ) (namespace.OpResult, error) {
