@@ -92,6 +92,27 @@ func TestUnpredictableReadsCostLittle(t *testing.T) {
 	}
 }
 
+func TestBlendedCorporaBeatEverySimpleCache(t *testing.T) {
+	s := evaluate(t, generate(t, "blended", 1), Learned)
+	if s.Result.AU < s.Best.AU || s.Result.WANBytes > s.Best.WANBytes {
+		t.Errorf("AU %.3f for %d bytes, but %s has %.3f for %d", s.Result.AU, s.Result.WANBytes, s.Best.Policy, s.Best.AU, s.Best.WANBytes)
+	}
+}
+
+// Such a job also reads its files unequally often. But a cache that kept what it has would soon hold nothing that the job needs.
+func TestAMovingPartOfLargeFilesIsNotKeptAsABlend(t *testing.T) {
+	const windows = 1000
+	g := newGenerator()
+	files, order := g.files("tables", "bin", 2, 0, fixed(windows*256*kiB)), g.rand.Perm(windows)
+	for i := range 8 * windows {
+		at := order[(i/10+g.rand.IntN(windows/5))%windows]
+		g.read(time.Duration(i/8)*50*ms, i/8%4, files[g.rand.IntN(4)/3], int64(at)*256*kiB, 256*kiB)
+	}
+	if ours, simple := run(t, &g.Trace, central, Learned), run(t, &g.Trace, central, "s3fifo"); ours.HitRatio < simple.HitRatio-0.02 {
+		t.Errorf("hit ratio %.3f, but %.3f without the planner", ours.HitRatio, simple.HitRatio)
+	}
+}
+
 // The hit ratios of shuffled epochs have closed forms, which check the simulator and the epoch model.
 func TestHitRatiosMatchTheory(t *testing.T) {
 	trace, s := generate(t, "images", 0.4), central

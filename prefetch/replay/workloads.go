@@ -24,7 +24,7 @@ func Workloads() []string {
 }
 
 // GuardWorkloads returns the names of those in which there is nothing to predict.
-func GuardWorkloads() []string { return []string{"uniform", "zipf", "onepass", "wrongplan"} }
+func GuardWorkloads() []string { return []string{"uniform", "zipf", "onepass", "wrongplan", "blended"} }
 
 // Generate returns a named workload. scale multiplies its number of files, and of bytes in its large files.
 func Generate(name string, seed uint64, scale float64) (*Trace, error) {
@@ -36,7 +36,7 @@ func Generate(name string, seed uint64, scale float64) (*Trace, error) {
 		"npz3d": g.npz3d, "tfrecord": g.tfrecord, "cosmo": g.cosmo, "images": g.images, "imagestorch": g.images,
 		"shards": g.shards, "parquet": g.parquet, "safetensors": g.safetensors, "ckpteval": g.ckpteval,
 		"curriculum": g.curriculum, "mixed": g.mixed, "uniform": g.guard, "zipf": g.guard, "onepass": g.guard, "wrongplan": g.guard,
-		randomWorkload: g.random,
+		"blended": g.blended, randomWorkload: g.random,
 	}[name]
 	if generate == nil {
 		known := slices.Concat(Workloads(), GuardWorkloads(), []string{randomWorkload})
@@ -280,6 +280,23 @@ func (g *generator) mixed() {
 	for i := range reads {
 		f := hot[int(float64(len(hot))*math.Pow(g.rand.Float64(), 4))]
 		g.read(end*time.Duration(i)/time.Duration(reads), 3*streamsPerJob+i%8, f, 0, f.size)
+	}
+}
+
+// blended reads windows of five corpora with unequal weights. Each corpus has epochs of its own, each in a new order.
+func (g *generator) blended() {
+	const window, header, workers, batch = 256 * kiB, 1000, 4, 8
+	weights := []int{0, 0, 0, 0, 0, 0, 0, 0, 1, 1, 1, 1, 1, 2, 2, 2, 2, 3, 3, 4}
+	windows := g.count(800)
+	corpora := g.files("tokens", "bin", 5, 0, fixed(header+int64(windows)*window))
+	unread := make([][]int, len(corpora))
+	for i := range 4 * windows * len(corpora) {
+		c := weights[g.rand.IntN(len(weights))]
+		if len(unread[c]) == 0 {
+			unread[c] = g.rand.Perm(windows)
+		}
+		g.read(time.Duration(i/batch)*50*ms, i/batch%workers, corpora[c], header+int64(unread[c][0])*window, window)
+		unread[c] = unread[c][1:]
 	}
 }
 

@@ -37,13 +37,14 @@ type Tracker struct {
 	indexRead int64 // jumps up to this length are taken for reads of an index
 
 	spread spread
+	blend  blend
 	pass   pass
 	drawn  bool // the pass before had more repeats than an epoch
 }
 
 // New returns a tracker that has seen no jump.
 func New() *Tracker {
-	return &Tracker{lastOff: map[fabric.Ino]int64{}, pass: pass{starts: map[start]bool{}}}
+	return &Tracker{lastOff: map[fabric.Ino]int64{}, pass: pass{starts: map[start]bool{}}, blend: blend{files: map[fabric.Ino]*corpus{}}}
 }
 
 // Random reports whether the job reads at random, by the last judgement.
@@ -79,6 +80,9 @@ type Read struct {
 
 // Note takes a read that has begun or extended a run.
 func (t *Tracker) Note(r *Run, begun bool, a *prefetch.Access) Read {
+	if r.sample {
+		t.blend.read(r.Range, a.Len)
+	}
 	jump, sample := t.note(r, begun, a.Size)
 	missed := a.Hit != prefetch.Resident && !r.missed
 	if missed {
@@ -102,8 +106,10 @@ func (t *Tracker) note(r *Run, begun bool, fileSize int64) (jump, sample bool) {
 	}
 	r.sample = true
 	t.spread.add(r.Range, fileSize)
+	t.blend.read(r.Range, r.Len)
 	if r.tracker == t {
 		t.pass.addSample(r)
+		t.blend.addSample(r.Ino, t.pass.repeats&1 != 0)
 	}
 	return jump, r.tracker == t
 }
@@ -148,4 +154,5 @@ func (t *Tracker) Judge(page int64, planned bool) {
 	t.random = lengths[len(lengths)*3/4] <= extent.MaxJump && len(files) >= min(len(t.files)*3/4, judged*3/8) &&
 		(t.back >= JudgeEvery/4 && !t.adjoining || t.random && t.back > 0) && t.missed >= JudgeEvery && !planned
 	t.back = 0
+	t.judgeBlend()
 }

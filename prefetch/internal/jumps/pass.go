@@ -67,6 +67,7 @@ func (t *Tracker) DrawsAgain() bool {
 // beginPass starts a pass at a jump.
 func (t *Tracker) beginPass(first int) {
 	t.drawn = t.pass.drawn()
+	t.blend.endPass()
 	t.pass = pass{first: first, previous: t.pass.samples, starts: map[start]bool{}}
 	for _, jump := range t.jumps[first-t.dropped:] {
 		if jump.Len > t.indexRead {
@@ -89,6 +90,8 @@ func (t *Tracker) Teaches(known bool) bool {
 	ps := &t.pass
 	switch {
 	case ps.previous > 0 && ps.drawn(): // random draws end a pass by chance, again and again
+		return false
+	case t.Blended():
 		return false
 	case !known:
 		return true

@@ -91,6 +91,9 @@ func (p *Planner) settle(s *dataSet, u int32, a *prefetch.Access) {
 		if a.Op == prefetch.Wait { // something evicted it all the same
 			p.effects.Retain(s.realRange(u), Rehold)
 		}
+	case s.blended():
+		p.keepOfBlend(s, u)
+		return
 	case s.retains() && (ended || r.Off+r.Len-a.Off > 2*a.Len) && p.adoptable(s, u):
 		p.hold(s, u)
 		p.effects.Retain(s.realRange(u), Hold)
@@ -122,7 +125,10 @@ func (p *Planner) pass(s *dataSet, u int32) {
 // epoch is then there at the start of the next.
 func (p *Planner) finish(s *dataSet, u int32) {
 	un := &s.units[u]
-	if un.flags |= consumed; !s.retains() {
+	if un.flags |= consumed; s.blended() {
+		return
+	}
+	if !s.retains() {
 		p.letGo(s, u, Unhold)
 	} else if p.siteTransit > 0 || s.sliced() || un.flags&inMemory != 0 {
 		p.release(s, u)

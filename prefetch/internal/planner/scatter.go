@@ -106,9 +106,12 @@ func (s *dataSet) countJump(begun, missed bool, now fabric.Instant) {
 
 // judge has the jumps judged. A job that begins to read at random gets a data set, and loses what was held for it.
 func (p *Planner) judge(s *dataSet, sc *scatter, a *prefetch.Access) {
-	wasRandom := sc.Random()
+	wasRandom, wasBlended := sc.Random(), s.blended()
 	sc.Judge(p.page, len(s.Orders.Jobs()) > 0)
 	p.boundJumps(s, sc)
+	if wasBlended && !s.blended() {
+		p.unholdAll(s)
+	}
 	if sc.Random() && !wasRandom {
 		if s.isLoose() {
 			delete(p.scatters, a.Ino)

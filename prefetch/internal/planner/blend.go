@@ -1,0 +1,32 @@
+package planner
+
+// A blend of corpora has no epochs as a whole, and yet a sample comes again only after all others of its file. A cache that
+// evicts then loses most samples before their next use. So such a job keeps what it has, and prefers the files that it reads most.
+
+// blended reports whether a data set is kept as a blend.
+func (s *dataSet) blended() bool {
+	return s.scatter != nil && s.scatter.Blended() && !s.isLoose() && !s.fills() && !s.superseded()
+}
+
+// keepOfBlend holds a unit that a client has read, if there is room or a file that is read less can make some.
+func (p *Planner) keepOfBlend(s *dataSet, u int32) {
+	r := s.rangeOf(u)
+	for p.held+r.Len > p.limit(s, true) {
+		if s.heldBytes+r.Len <= s.share && p.takeFromOthers(s) {
+			continue
+		}
+		victim, least := int32(-1), s.scatter.Density(r.Ino)/densityLead
+		for range min(victimSample, 2*len(s.held)) {
+			held := s.held[p.rand(len(s.held))]
+			if d := s.scatter.Density(s.rangeOf(held).Ino); d < least && s.units[held].flags&inFlight == 0 {
+				victim, least = held, d
+			}
+		}
+		if victim < 0 {
+			return
+		}
+		p.letGo(s, victim, Release)
+	}
+	p.hold(s, u)
+	p.effects.Retain(r, Hold)
+}
