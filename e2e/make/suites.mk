@@ -45,7 +45,7 @@ growth: ## soak real nodes in mixed work for an hour, and fail if heap, goroutin
 e2e-kube: ## install the chart on a real Kubernetes of three nodes, and break things under a running reader (as root, with cgroup v1)
 	tools=$$(e2e/tools.sh && e2e/kube/tools.sh) && eval "$$tools" && SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 -v -timeout 1h -run . ./e2e/kube $(KUBE)
 
-e2e-regions: ## train with PyTorch FSDP across three regions and their faults, beside copying the data first (as root; SCALE=0.1: a trial)
+e2e-regions: ## train with PyTorch FSDP across three regions and their faults (as root; SCALE=0.1: a trial)
 	tools=$$(e2e/tools.sh && e2e/regions/tools.sh) && eval "$$tools" && \
 		SPOKEFS_REQUIRE_TOOLS=1 SPOKEFS_SCALE=$(SCALE) $(GO) test -count=1 -v -timeout 2h -run . ./e2e/regions && \
 		SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 -v -timeout 1h -run TestTraining ./e2e/nfssite

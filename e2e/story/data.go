@@ -19,7 +19,7 @@ const (
 	checkpointDir = "checkpoints"
 )
 
-// sourceBucket has the data set before the import, and everything that the runs on copies need.
+// sourceBucket has the data set before the import.
 const sourceBucket = "datasets"
 
 // parallel is the number of files or objects that are transferred at once. It is enough to fill a link.
@@ -45,10 +45,10 @@ func each(first, end int, f func(i int) error) error {
 	return g.Wait()
 }
 
-// putShards stores shards in the source bucket, from within its region.
-func (s *story) putShards(first, end int) {
+// putShards stores the shards for the import in the source bucket, from within its region.
+func (s *story) putShards() {
 	client := s.home.S3(s, s.store)
-	s.must(each(first, end, func(i int) error {
+	s.must(each(0, s.Imported, func(i int) error {
 		name, content := s.shard(i)
 		_, err := client.PutObject(s.Context(),
 			&s3.PutObjectInput{Bucket: aws.String(sourceBucket), Key: &name, Body: bytes.NewReader(content)})
@@ -59,7 +59,7 @@ func (s *story) putShards(first, end int) {
 func (s *story) importShards(flags ...string) {
 	_, err := s.home.S3(s, s.store).CreateBucket(s.Context(), &s3.CreateBucketInput{Bucket: aws.String(sourceBucket)})
 	s.must(err)
-	s.putShards(0, s.Imported)
+	s.putShards()
 	args := []string{"import", "s3://" + sourceBucket + "/" + dataDir, "main:/" + dataDir, "--socket", s.leader().Socket()}
 	out, err := s.world.Spokefs(append(args, flags...)...)
 	if err != nil {

@@ -53,7 +53,7 @@ func (r *Result) add(e event) {
 // Goodput is the share of the wall time that was spent on steps.
 func (r *Result) Goodput() float64 { return r.Stepping.Seconds() / r.Wall.Seconds() }
 
-// Row is one run on spokefs, and the same steps on copies of the data.
+// Row is one run on spokefs. Copied is the run on a local disk whose weights it must have, which takes the steps of all rows.
 type Row struct {
 	Name            string
 	Spokefs, Copied *Result
@@ -72,15 +72,12 @@ func (r Report) String() string {
 	shards := r.Plan.Imported + r.Plan.Written
 	fmt.Fprintf(&b, "%d shards, %.0f MiB; a checkpoint every %d steps; links of %d Mbit/s.\n\n",
 		shards, float64(shards*r.Plan.ShardBytes)/mib, r.Plan.CheckpointEvery, linkMbit)
-	b.WriteString("| run | data | steps | goodput | first batch | WAN | wall time | start-up |\n|---|---|---|---:|---:|---:|---:|---:|\n")
-	line := func(name, data string, x *Result) {
-		fmt.Fprintf(&b, "| %s | %s | %d to %d | %.1f %% | %.1f s | %.0f MiB | %.1f s | %.1f s |\n",
-			name, data, x.From, x.To, 100*x.Goodput(), x.FirstBatch.Seconds(),
-			float64(x.WANBytes)/mib, x.Wall.Seconds(), x.StartUp.Seconds())
-	}
+	b.WriteString("| run | steps | goodput | first batch | WAN | wall time | start-up |\n|---|---|---:|---:|---:|---:|---:|\n")
 	for _, row := range r.Rows {
-		line(row.Name, "spokefs", row.Spokefs)
-		line("", "copied first", row.Copied)
+		x := row.Spokefs
+		fmt.Fprintf(&b, "| %s | %d to %d | %.1f %% | %.1f s | %.0f MiB | %.1f s | %.1f s |\n",
+			row.Name, x.From, x.To, 100*x.Goodput(), x.FirstBatch.Seconds(),
+			float64(x.WANBytes)/mib, x.Wall.Seconds(), x.StartUp.Seconds())
 	}
 	return b.String()
 }

@@ -11,7 +11,7 @@ import (
 
 // LoseHub plays another story: the hub's whole region is lost during training, and a standby beside the job takes over. It
 // fails the test unless the job resumes on the same mount from its last shipped checkpoint, and ends with the same weights
-// as on a copy of the data.
+// as on a local disk.
 func LoseHub(t *testing.T, p Plan) {
 	s := &story{T: t, Plan: p}
 	s.openRegions()
@@ -21,7 +21,7 @@ func LoseHub(t *testing.T, p Plan) {
 	s.importShards("--migrate", "--wait") // the source is lost with the region
 	s.writeShards()
 	steps := s.FirstSteps + max(s.LastSteps, 2*s.CheckpointEvery)
-	copied := s.newCopies().train(s.west, steps)
+	onDisk := s.trainOnDisk(steps)
 
 	lost := s.trainUntilHubIsLost(standby)
 	began := time.Now()
@@ -40,8 +40,8 @@ func LoseHub(t *testing.T, p Plan) {
 	if resumed.From < s.FirstSteps || resumed.weights[resumed.From] != lost.weights[resumed.From] {
 		t.Errorf("the job resumed at step %d with other weights, or before the shipped step %d", resumed.From, s.FirstSteps)
 	}
-	if got, want := resumed.weights[steps], copied.weights[steps]; got != want {
-		t.Errorf("the last weights are %s, but %s on a copy of the data", got, want)
+	if got, want := resumed.weights[steps], onDisk.weights[steps]; got != want {
+		t.Errorf("the last weights are %s, but %s on a local disk", got, want)
 	}
 	if out, err := s.world.Spokefs("fsck", "--socket", standby.Socket()); err != nil || string(out) != "clean\n" {
 		t.Errorf("fsck: %v: %s", err, out)

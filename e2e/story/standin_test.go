@@ -79,7 +79,7 @@ func (j *standIn) part(dir string, rank int) (name string, weights []byte) {
 
 // save writes a checkpoint, which counts once it has its .metadata. "saving" is printed when it is half written.
 func (j *standIn) save() error {
-	dir := filepath.Join(j.checkpoints, filepath.Base(checkpointName(j.step)))
+	dir := filepath.Join(j.checkpoints, fmt.Sprintf("step-%08d", j.step))
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}

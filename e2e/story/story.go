@@ -1,8 +1,9 @@
-// Package story takes one training job through three regions and their faults, and then repeats its steps on copies
-// of the data. Its own test runs a stand-in for the job; e2e/regions runs PyTorch.
+// Package story takes one training job through three regions and their faults, and then repeats its steps on a local
+// disk. Its own test runs a stand-in for the job; e2e/regions runs PyTorch.
 package story
 
 import (
+	"os"
 	"path/filepath"
 	"sync/atomic"
 	"testing"
@@ -43,7 +44,6 @@ type site struct {
 	*harness.Region
 	spoke *harness.Node
 	mount string
-	disk  string // holds the copies
 }
 
 type story struct {
@@ -56,7 +56,7 @@ type story struct {
 	west, east *site
 }
 
-// Run plays the story, and fails the test unless the job ends with the same weights as on copies of the data.
+// Run plays the story, and fails the test unless the job ends with the same weights as on a local disk.
 func Run(t *testing.T, p Plan) Report {
 	s := &story{T: t, Plan: p}
 	s.openRegions()
@@ -70,21 +70,31 @@ func Run(t *testing.T, p Plan) Report {
 		t.Errorf("fsck: %v: %s", err, out)
 	}
 
-	// The runs on copies end where the next run on spokefs began, and meet no faults.
-	copies := s.newCopies()
+	onDisk := s.trainOnDisk(last.To)
 	report := Report{Plan: p, Rows: []Row{
-		{"hub node killed", first, copies.train(s.west, second.From)},
-		{"link cut, region lost", second, copies.train(s.west, last.From)},
-		{"resumed in the other region", last, copies.train(s.east, last.To)},
+		{"hub node killed", first, onDisk},
+		{"link cut, region lost", second, onDisk},
+		{"resumed in the other region", last, onDisk},
 	}}
 	for _, row := range report.Rows {
 		for step, want := range row.Copied.weights {
 			if got, ok := row.Spokefs.weights[step]; ok && got != want {
-				t.Errorf("%s: the weights of step %d are %s, but %s on copies of the data", row.Name, step, got, want)
+				t.Errorf("%s: the weights of step %d are %s, but %s on a local disk", row.Name, step, got, want)
 			}
 		}
 	}
 	return report
+}
+
+// trainOnDisk runs the job without spokefs and without faults.
+func (s *story) trainOnDisk(steps int) *Result {
+	dir := s.TempDir()
+	s.must(os.Mkdir(filepath.Join(dir, dataDir), 0o755))
+	for i := range s.Imported + s.Written {
+		name, content := s.shard(i)
+		s.must(os.WriteFile(filepath.Join(dir, name), content, 0o644))
+	}
+	return s.train(s.west, dir, steps, nil)
 }
 
 func (s *story) must(err error) {
@@ -110,7 +120,7 @@ func (s *story) join(r *harness.Region) *site {
 	s.must(err)
 	mount := filepath.Join(s.world.Dir, r.Name+"-mount")
 	s.must(spoke.Mount(s.Context(), mount))
-	return &site{Region: r, spoke: spoke, mount: mount, disk: s.TempDir()}
+	return &site{Region: r, spoke: spoke, mount: mount}
 }
 
 func (s *story) leader() *harness.Node {
@@ -172,6 +182,5 @@ func (s *story) resumeElsewhere(lost *Result) *Result {
 	if got, want := r.weights[r.From], lost.weights[r.From]; got != want {
 		s.Fatalf("the job resumed at step %d with the weights %q, but had %q", r.From, got, want)
 	}
-	s.wan.Connect(s.home, s.west.Region, homeToWest, linkMbit) // for the runs on copies
 	return r
 }

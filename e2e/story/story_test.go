@@ -49,11 +49,11 @@ func TestShortStory(t *testing.T) {
 	t.Logf("\n%s", report)
 
 	// Lower bounds, which no load can break, show that the data has crossed the links and that those delay it.
-	first, last := report.Rows[0], report.Rows[2]
-	if read := int64(plan.FirstSteps * plan.ShardBytes); first.Spokefs.WANBytes < read || first.Copied.WANBytes < 2*read {
-		t.Errorf("the job read %d bytes, but the WAN carried %d, and %d for the copies", read, first.Spokefs.WANBytes, first.Copied.WANBytes)
+	first, last := report.Rows[0].Spokefs, report.Rows[2].Spokefs
+	if read := int64(plan.FirstSteps * plan.ShardBytes); first.WANBytes < read {
+		t.Errorf("the job read %d bytes, but the WAN carried %d", read, first.WANBytes)
 	}
-	if first.Copied.FirstBatch < 2*homeToWest || last.Copied.FirstBatch < 2*homeToEast {
-		t.Errorf("copying took %v and %v, which is less than two round trips", first.Copied.FirstBatch, last.Copied.FirstBatch)
+	if first.FirstBatch < homeToWest || last.FirstBatch < homeToEast {
+		t.Errorf("the first batches took %v and %v, which is less than a round trip", first.FirstBatch, last.FirstBatch)
 	}
 }
