@@ -55,7 +55,7 @@ func (b *blend) addSample(ino fabric.Ino, repeated bool) {
 }
 
 func (b *blend) endPass() {
-	for _, c := range b.files {
+	for _, c := range b.files { // each by itself, in any order
 		c.read, c.inPass = c.read/2, 0
 	}
 	b.repeats, b.byChance = b.repeats/2, b.byChance/2
