@@ -208,7 +208,7 @@ func TestReplace(t *testing.T) {
 	if err := os.WriteFile(page, []byte("before\n"+beginMark+"old\n"+endMark+"after\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if err := replace(page, &Report{machine: "a machine", data: "data"}); err != nil {
+	if err := replace(page, (&Report{machine: "a machine", data: "data"}).summary("measured", condition.cell)); err != nil {
 		t.Fatal(err)
 	}
 	got, err := os.ReadFile(page)

@@ -1,17 +1,13 @@
 package bench
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 
 	"golang.org/x/sys/unix"
 
@@ -23,23 +19,13 @@ const (
 	// headlineFiles is few enough for the slowest system to read whole epochs in minutes.
 	headlineFiles  = 6000
 	headlineEpochs = 2
-	headlineFolder = "retinanet"
-	// debianPython is the one that Debian's python3-torch is for.
-	debianPython = "/usr/bin/python3"
 )
-
-// loaderCommand returns Config.Loader for the source tree at root.
-func loaderCommand(python, root string) []string {
-	pkg := filepath.Join(root, "deploy", "python")
-	return []string{"env", "PYTHONPATH=" + pkg, "OMP_NUM_THREADS=1", python, "-B", filepath.Join(pkg, "benchmarks", "loaders.py")}
-}
 
 // headline is one run of the step "headline": RetinaNet's reads with PyTorch's DataLoader, on one system after another. All keep
 // their data in one MinIO, and get the same link and the same size of cache.
 type headline struct {
-	*release
+	*torchBench
 	job   trainbench.Workload
-	files []*file // below bench.local
 	cache int64
 	rows  []trainbench.Row
 }
@@ -48,21 +34,18 @@ func (b *bench) headline(ctx context.Context) error {
 	if _, noRclone := exec.LookPath("rclone"); b.cfg.Peers && (noRclone != nil || !hasJuiceFS()) {
 		return errors.New("the step headline needs rclone, juicefs and redis-server on the PATH, or -peers=false")
 	}
-	if os.Getenv("SPOKEFS_MINIO") == "" {
-		return errors.New("the step headline needs SPOKEFS_MINIO")
-	}
 	job, err := trainbench.WorkloadNamed("retinanet-b200")
 	if err != nil {
 		return err
 	}
 	job.Files = max(job.Batch, int(headlineFiles*b.cfg.Scale))
 	h := &headline{job: job, cache: max(trainbench.MinCache, int64(trainCache*float64(job.Files)*float64(job.Size)))}
-	stages := []func(context.Context) error{h.makeFiles, h.onLocalDisk, h.onSpoke}
+	stages := []func(context.Context) error{h.onLocalDisk, h.onSpoke}
 	if b.cfg.Peers {
 		stages = append(stages, h.onRclone, h.onJuiceFS)
 	}
-	return b.withRelease(ctx, b.cfg.Binary, func(r *release) error {
-		h.release = r
+	return b.withTorchFiles(ctx, job.Files, job.Size, func(t *torchBench) error {
+		h.torchBench = t
 		for _, stage := range stages {
 			if err := stage(ctx); err != nil {
 				return err
@@ -73,33 +56,19 @@ func (b *bench) headline(ctx context.Context) error {
 }
 
 // runLoader runs loaders.py on the data set below dir, and returns its output.
-func (h *headline) runLoader(ctx context.Context, verb, job, dir string) (string, error) {
-	args := slices.Concat(h.cfg.Loader, []string{verb, job, filepath.Join(dir, headlineFolder)},
+func (h *headline) runLoader(ctx context.Context, dir string) (string, error) {
+	args := slices.Concat(h.cfg.Loader, []string{"run", "files-distributed", filepath.Join(dir, torchFolder)},
 		strings.Fields(fmt.Sprintf("--samples=%d --size=%d --epochs=%d --rate=%f --batch=%d --workers=%d --ranks=1",
 			h.job.Files, h.job.Size, headlineEpochs, h.job.Demand(), h.job.Batch, h.job.Workers)))
-	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
+	cmd := groupCommand(ctx, args...)
 	cmd.Stdin = strings.NewReader(strings.Repeat("\n", headlineEpochs)) // it waits for a line after each epoch
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	out, err := cmd.Output()
 	if err != nil {
-		return "", fmt.Errorf("loaders.py %s in %s: %w: %s", verb, dir, err, &stderr)
+		return "", fmt.Errorf("loaders.py in %s: %w: %s", dir, err, &stderr)
 	}
 	return string(out), nil
-}
-
-func (h *headline) makeFiles(ctx context.Context) error {
-	h.say("writing %d files", h.job.Files)
-	if _, err := h.runLoader(ctx, "make", "files", h.local); err != nil {
-		return err
-	}
-	names, err := fs.Glob(os.DirFS(h.local), headlineFolder+"/*/*")
-	for _, name := range names {
-		h.files = append(h.files, &file{path: name})
-	}
-	return err
 }
 
 // measure runs the job on the data set below dir, and adds its row.
@@ -109,7 +78,7 @@ func (h *headline) measure(ctx context.Context, name, dir string) error {
 		return err
 	}
 	h.say("%s: training", name)
-	out, err := h.runLoader(ctx, "run", "files-distributed", dir)
+	out, err := h.runLoader(ctx, dir)
 	if err != nil {
 		return err
 	}
@@ -139,7 +108,7 @@ func (h *headline) onLocalDisk(ctx context.Context) error {
 }
 
 func (h *headline) onSpoke(ctx context.Context) error {
-	if err := h.copyIn(ctx, func(dir string) error { return h.copyTo(ctx, dir, h.files) }); err != nil {
+	if err := h.loadHub(ctx); err != nil {
 		return err
 	}
 	if err := h.bed.RestartCold(ctx, 0); err != nil {
@@ -149,20 +118,18 @@ func (h *headline) onSpoke(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	jobs := exec.CommandContext(ctx, h.cfg.Binary, "jobs", "--socket", n.Socket) // says what limited the job
-	jobs.Stdout = h.cfg.Log
-	return errors.Join(h.measure(ctx, "spokefs", n.Address), jobs.Run(), n.Stop())
+	return errors.Join(h.measure(ctx, "spokefs", n.Address), h.logJobs(ctx, n), n.Stop())
 }
 
 // present adds the rows to the report, and draws them.
 func (h *headline) present() error {
 	w := h.job
-	chart := trainbench.Chart{Rows: h.rows, Highlight: "spokefs", Setting: []string{
+	chart := trainbench.AUChart(h.rows, "spokefs", []string{
 		fmt.Sprintf("RetinaNet's reads with PyTorch's DataLoader: %d files of %.0f kB, %d workers, batch %d, step %v (%.0f MB/s).",
 			w.Files, float64(w.Size)/1e3, w.Workers, w.Batch, w.Step, w.Demand()/1e6),
 		fmt.Sprintf("The data is in MinIO, behind a link of %s. Each cache starts empty, and holds %.0f %% of the data.",
 			strings.ReplaceAll(realLink, ",", " and "), 100*float64(h.cache)/float64(int64(w.Files)*w.Size)),
-	}}
+	})
 	t := &table{title: "RetinaNet with PyTorch", heads: []string{"Data is on"}}
 	for i := range headlineEpochs {
 		t.heads = append(t.heads, fmt.Sprint("AU, epoch ", i+1), "Seconds")
@@ -175,9 +142,5 @@ func (h *headline) present() error {
 		t.add(row.Name, cells...)
 	}
 	h.report.data, h.report.tables = strings.Join(chart.Setting, " "), append(h.report.tables, t)
-	var svg bytes.Buffer
-	if err := chart.WriteSVG(&svg); err != nil {
-		return err
-	}
-	return os.WriteFile(h.cfg.Chart, svg.Bytes(), 0o644)
+	return h.draw(chart)
 }

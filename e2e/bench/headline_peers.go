@@ -4,27 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
-
-	"github.com/aws/aws-sdk-go-v2/service/s3"
 )
 
 // With their defaults, rclone and JuiceFS would ask for metadata across the link again and again. They are set up as for a data set
 // that never changes: read-only, and with metadata that is trusted for the whole run.
 
 func (h *headline) onRclone(ctx context.Context) error {
-	client := h.store.Client()
-	err := each(ctx, writers, len(h.files), func(ctx context.Context, _, i int) error {
-		f, err := os.Open(filepath.Join(h.local, h.files[i].path))
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		_, err = client.PutObject(ctx, &s3.PutObjectInput{Bucket: new("plain"), Key: &h.files[i].path, Body: f})
-		return err
-	})
-	if err != nil {
+	if err := h.loadBucket(ctx); err != nil {
 		return err
 	}
 	link, err := newRelays(realLink)
@@ -37,7 +24,7 @@ func (h *headline) onRclone(ctx context.Context) error {
 		return err
 	}
 	dir := filepath.Join(h.dir, "headline-rclone-mnt")
-	return h.withMount(ctx, "headline-rclone", dir, headlineFolder, func() error { return h.measure(ctx, "rclone mount", dir) },
+	return h.withMount(ctx, "headline-rclone", dir, torchFolder, func() error { return h.measure(ctx, "rclone mount", dir) },
 		"rclone", "mount", ":s3:plain", dir, "--config", "/dev/null", "--read-only",
 		"--s3-provider", "Minio", "--s3-endpoint", "http://"+addr, "--s3-region", "us-east-1",
 		"--s3-access-key-id", peerCred, "--s3-secret-access-key", peerCred,

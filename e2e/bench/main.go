@@ -2,10 +2,12 @@ package bench
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"os/signal"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -37,22 +39,35 @@ func Main() int {
 	flag.StringVar(&cfg.GoNFS, "gonfs", "", "a go-nfs `server` to compare with")
 	flag.BoolVar(&cfg.Peers, "peers", true, "compare with other servers where they are installed")
 	flag.BoolVar(&cfg.Keep, "keep", false, "keep the working directory")
-	page := flag.String("page", "", "Markdown `file` in which to replace the results between the bench markers")
-	steps := flag.String("steps", "", "comma-separated `steps` to run: in, juicefs, voters, near, far, write, "+
-		"weights, overflow, tar, link, memory, creates, unpack, cost, train, everyday, import, headline, cpu (default: up to import)")
-	python := flag.String("python", debianPython, "a `program` with PyTorch, for the step headline")
-	flag.StringVar(&cfg.Chart, "chart", "bin/train.svg", "the `file` that the step headline draws")
+	flag.StringVar(&cfg.page, "page", "", "Markdown `file` in which to replace the results between the bench markers")
+	steps := flag.String("steps", "", "comma-separated `steps` to run: in, juicefs, voters, near, far, write, weights, "+
+		"overflow, tar, link, memory, creates, unpack, cost, train, everyday, import, headline, copying, cpu (default: up to import)")
+	python := flag.String("python", debianPython, "a `program` with PyTorch, for the steps headline and copying")
+	flag.StringVar(&cfg.Chart, "chart", "bin/train.svg", "the `file` that the step headline or copying draws")
 	flag.IntVar(&cfg.Turns, "turns", 5, "how often the step cpu measures each path")
-	flag.Func("paths", "comma-separated `paths` of the step cpu (default: all that have a target)", func(list string) error {
+	flag.Func("paths", "comma-separated `paths` of the step cpu or copying (default: all that have a target)", func(list string) error {
 		cfg.Paths = strings.Split(list, ",")
 		return nil
 	})
+	flag.Func("link", "a link of the step copying, in `Mbit/s`; may be repeated (default: 50, 100 and 400)", func(text string) error {
+		mbit, err := strconv.Atoi(text)
+		if err != nil || mbit <= 0 {
+			return errors.New("want a positive whole number")
+		}
+		cfg.links = append(cfg.links, mbit)
+		return nil
+	})
 	flag.Parse()
-	cfg.Loader = loaderCommand(*python, ".")
+	var err error
+	if cfg.Loader, err = loaderCommand(*python, "."); err != nil {
+		fmt.Fprintln(os.Stderr, "bench:", err)
+		return 1
+	}
 	if *steps != "" {
 		cfg.Steps = strings.Split(*steps, ",")
 	}
-	if flag.NArg() > 0 || *page != "" && *steps != "" || cfg.Scale <= 0 || cfg.Scale > 10 || cfg.Mbit <= 0 || cfg.Turns < 1 {
+	if flag.NArg() > 0 || cfg.page != "" && *steps != "" && *steps != "copying" || cfg.Scale <= 0 || cfg.Scale > 10 || cfg.Mbit <= 0 ||
+		cfg.Turns < 1 {
 		flag.Usage()
 		return 2
 	}
@@ -63,8 +78,8 @@ func Main() int {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		return 1
 	}
-	if *page != "" {
-		if err := replace(*page, r); err != nil {
+	if cfg.page != "" && *steps == "" {
+		if err := replace(cfg.page, r.summary("measured", condition.cell)); err != nil {
 			fmt.Fprintln(os.Stderr, "bench:", err)
 			return 1
 		}
@@ -82,8 +97,8 @@ const (
 	endMark   = "<!-- bench: end -->\n"
 )
 
-// replace puts a report between the marks of a page.
-func replace(page string, r *Report) error {
+// replace puts results between the marks of a page.
+func replace(page, results string) error {
 	old, err := os.ReadFile(page)
 	if err != nil {
 		return err
@@ -93,5 +108,5 @@ func replace(page string, r *Report) error {
 	if !ok || !ok2 {
 		return fmt.Errorf("%s lacks the lines %q and %q", page, strings.TrimSpace(beginMark), strings.TrimSpace(endMark))
 	}
-	return os.WriteFile(page, []byte(head+beginMark+r.summary("measured", condition.cell)+endMark+tail), 0o644)
+	return os.WriteFile(page, []byte(head+beginMark+results+endMark+tail), 0o644)
 }

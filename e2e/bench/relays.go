@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 
@@ -17,6 +18,7 @@ import (
 type relays struct {
 	dial      wire.DialFunc
 	listeners []net.Listener
+	carried   atomic.Int64 // bytes, both ways
 }
 
 func newRelays(link string) (*relays, error) {
@@ -49,10 +51,16 @@ func (r *relays) forward(ctx context.Context, near net.Conn, server string) {
 		return
 	}
 	go func() {
-		io.Copy(far, near)
+		io.Copy(far, io.TeeReader(near, r))
 		far.Close()
 	}()
-	io.Copy(near, far)
+	io.Copy(near, io.TeeReader(far, r))
+}
+
+// Write counts bytes that cross the link.
+func (r *relays) Write(p []byte) (int, error) {
+	r.carried.Add(int64(len(p)))
+	return len(p), nil
 }
 
 func (r *relays) close() {

@@ -143,6 +143,15 @@ type table struct {
 
 func (t *table) add(what string, cells ...string) { t.rows = append(t.rows, row{what, cells}) }
 
+func (t *table) markdown() string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "| %s |\n|---%s|\n", strings.Join(t.heads, " | "), strings.Repeat("|---:", len(t.heads)-1))
+	for _, x := range t.rows {
+		fmt.Fprintf(&b, "| %s | %s |\n", x.what, strings.Join(x.cells, " | "))
+	}
+	return b.String()
+}
+
 // Report holds the results of a run.
 type Report struct {
 	machine string
@@ -186,10 +195,7 @@ func (r *Report) WriteTo(w io.Writer) (int64, error) {
 	var b strings.Builder
 	b.WriteString(r.summary("measured (target)", condition.cellWithTarget))
 	for _, t := range r.tables {
-		fmt.Fprintf(&b, "\n**%s**\n\n| %s |\n|---%s|\n", t.title, strings.Join(t.heads, " | "), strings.Repeat("|---:", len(t.heads)-1))
-		for _, x := range t.rows {
-			fmt.Fprintf(&b, "| %s | %s |\n", x.what, strings.Join(x.cells, " | "))
-		}
+		fmt.Fprintf(&b, "\n**%s**\n\n%s", t.title, t.markdown())
 	}
 	fmt.Fprintf(&b, "\n```\n%s\n```\n", strings.Join(r.Lines(), "\n"))
 	n, err := io.WriteString(w, b.String())

@@ -85,15 +85,20 @@ func (t *transfers) copyWithRclone(ctx context.Context, objects string, files []
 		return 0, err
 	}
 	began := time.Now()
-	rclone, err := t.start("rclone", nil, []string{"AWS_CA_BUNDLE=", "AWS_EC2_METADATA_DISABLED=true"},
-		"rclone", "copy", dir, ":s3:plain", "--config", "/dev/null", "--s3-provider", "Minio", "--s3-endpoint", "http://"+objects,
-		"--s3-region", "us-east-1", "--s3-access-key-id", peerCred, "--s3-secret-access-key", peerCred)
-	if err != nil {
-		return 0, err
-	}
-	defer context.AfterFunc(ctx, rclone.Kill)()
-	err = rclone.Explain(rclone.Wait())
+	err = t.runRclone(ctx, objects, "copy", dir, ":s3:plain")
 	saved.seconds = time.Since(began).Seconds()
 	t.row("rclone copy", metered{pass: saved})
 	return saved.mb(), err
+}
+
+// runRclone runs rclone to its end. The remote ":s3:" is the MinIO at the address objects.
+func (b *bench) runRclone(ctx context.Context, objects string, args ...string) error {
+	args = append(args, "--config", "/dev/null", "--s3-provider", "Minio", "--s3-endpoint", "http://"+objects,
+		"--s3-region", "us-east-1", "--s3-access-key-id", peerCred, "--s3-secret-access-key", peerCred)
+	rclone, err := b.start("rclone", nil, []string{"AWS_CA_BUNDLE=", "AWS_EC2_METADATA_DISABLED=true"}, "rclone", args...)
+	if err != nil {
+		return err
+	}
+	defer context.AfterFunc(ctx, rclone.Kill)()
+	return rclone.Explain(rclone.Wait())
 }

@@ -27,7 +27,8 @@ type Config struct {
 	Keep   bool          // leave the folder
 	Log    io.Writer     // what is under way
 	// Steps are of "in", "juicefs", "voters", "near", "far", "write", "weights", "overflow", "tar", "link", "memory", "creates",
-	// "unpack", "cost", "train", "everyday", "import". Empty means all of these. "headline" and "cpu" run only if they are named.
+	// "unpack", "cost", "train", "everyday", "import". Empty means all of these.
+	// "headline", "copying" and "cpu" run only if they are named.
 	Steps []string
 	Peers bool // compare with other servers where they are installed
 	// GoNFS is a program "gonfs ADDR DIR", a go-nfs server to compare with; empty: none.
@@ -35,11 +36,16 @@ type Config struct {
 	// Baseline is the spokefs of an earlier release; empty: none.
 	Baseline string
 	// Paths are what the step "cpu" measures, and Turns how often. Empty means all paths that have a target.
+	// Paths also chooses the clients of the step "copying".
 	Paths []string
 	Turns int
-	// Loader is the command for deploy/python/benchmarks/loaders.py, which the step "headline" runs. Chart is the file that it draws.
+	// Loader is the command for deploy/python/benchmarks/loaders.py, which ends with that file's absolute path.
+	// The steps "headline" and "copying" run it and the scripts beside it. Chart is the file that they draw.
 	Loader []string
 	Chart  string
+
+	links []int  // of the step "copying", in Mbit/s; empty: copyingLinks
+	page  string // the Markdown file that gets the results; empty: none
 }
 
 // portal is the name of the namespace, portal and bucket.
@@ -70,7 +76,7 @@ type bench struct {
 }
 
 // ownHub lists the steps that start their own hub.
-var ownHub = []string{"cost", "voters", "write", "weights", "overflow", "link", "train", "everyday", "import", "headline", "cpu"}
+var ownHub = []string{"cost", "voters", "write", "weights", "overflow", "link", "train", "everyday", "import", "headline", "copying", "cpu"}
 
 // Run measures everything and leaves nothing behind.
 func Run(ctx context.Context, cfg Config) (r *Report, err error) {
@@ -108,6 +114,11 @@ func Run(ctx context.Context, cfg Config) (r *Report, err error) {
 	}
 	if slices.Contains(cfg.Steps, "headline") {
 		if err := b.headline(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if slices.Contains(cfg.Steps, "copying") {
+		if err := b.copying(ctx); err != nil {
 			return nil, err
 		}
 	}

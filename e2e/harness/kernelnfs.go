@@ -14,6 +14,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -39,6 +40,8 @@ type KernelNFS struct {
 	Memory string
 	// Modules are kernel modules that are loaded beside the NFS client's, such as "cifs".
 	Modules []string
+	// Dirs are directories that the guest can read at the same paths, even below /tmp.
+	Dirs []string
 }
 
 // The guest's side and ours of the link between them.
@@ -127,6 +130,27 @@ func (k KernelNFS) Run(ctx context.Context, script string) (output string, err e
 	}, script)
 }
 
+// Start is Run in the background, for a bash script whose standard input and output are the returned connection.
+// wait returns what Run would, once the guest is down.
+func (k KernelNFS) Start(ctx context.Context, script string) (stdio net.Conn, wait func() (string, error), err error) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, nil, err
+	}
+	port := l.Addr().(*net.TCPAddr).Port
+	k.Ports = append(slices.Clone(k.Ports), port)
+	wait = sync.OnceValues(func() (string, error) {
+		defer l.Close()
+		return k.Run(ctx, fmt.Sprintf("{\n%s\n} <>/dev/tcp/$SERVER/%d >&0\n", script, port))
+	})
+	go wait()
+	if stdio, err = l.Accept(); err != nil {
+		out, runErr := wait()
+		return nil, nil, fmt.Errorf("the guest did not come up: %w: %s", errors.Join(runErr, err), out)
+	}
+	return stdio, wait, nil
+}
+
 // link is how a guest is connected.
 type link struct {
 	host         *Host    // where the guest runs
@@ -138,6 +162,9 @@ type link struct {
 
 // runOn is Run on a network that exists. dir is an empty folder for the guest's files.
 func (k KernelNFS) runOn(ctx context.Context, dir string, l link, script string) (string, error) {
+	for _, shared := range k.Dirs {
+		script = fmt.Sprintf("mkdir -p %[1]q && busybox mount -t hostfs -o ro,%[1]q none %[1]q || exit\n", shared) + script
+	}
 	files := map[string]string{
 		"first": firstInit, "second": secondInit, "script": script,
 		"env": fmt.Sprintf("SERVER=%s PORT=%d OUR=%s MODULES='nfsv3 nfsv4 %s'\n", l.server, k.NFS, l.addr, strings.Join(k.Modules, " ")),

@@ -1,5 +1,5 @@
 # The measurements behind the manual's figures. The Makefile includes this file.
-.PHONY: bench bench-headline bench-cpu bench-sftp bench-nfs bench-congestion bench-encryption bench-tenants bench-standby bench-audit
+.PHONY: bench bench-copying bench-headline bench-cpu bench-sftp bench-nfs bench-congestion bench-encryption bench-tenants bench-standby bench-audit
 .PHONY: prefetch loaders loaders-tensorflow loaders-jax loaders-nfs
 .PHONY: link slope first-copy site index cachescale import importdir exportscale busy epochs namespace scale
 LINK ?= 150ms,1gbit
@@ -25,7 +25,13 @@ bench: build bin/spokefs-$(BASELINE) ## run the benchmarks and update docs/bench
 	tools=$$(e2e/tools.sh bench) && eval "$$tools" && ./bin/bench -scale $(SCALE) -gonfs bin/gonfs -baseline bin/spokefs-$(BASELINE) \
 		$(if $(filter 1,$(SCALE)),-page docs/benchmarks/reads-and-writes.md) $(BENCH)
 
-bench-headline: build ## run the README's PyTorch job on spokefs, rclone and JuiceFS, and draw its chart (as root; a trial: SCALE=0.15)
+bench-copying: build ## time a PyTorch job over FUSE and NFS, and after rclone copy; write its chart and table (as root; a trial: SCALE=0.05)
+	$(GO) build -trimpath -o bin/bench ./e2e/bench/run
+	tools=$$(e2e/tools.sh main-paths) && eval "$$tools" && clients=$$(e2e/s3clients/tools.sh) && \
+		PATH=$$clients:$$PATH ./bin/bench -steps copying -scale $(SCALE) \
+		$(if $(filter 1,$(SCALE)),-chart docs/images/copying.svg -page docs/benchmarks/training.md,-chart bin/copying.svg) $(BENCH)
+
+bench-headline: build ## run RetinaNet's reads with PyTorch on spokefs, rclone mount and JuiceFS, and draw their chart (as root; a trial: SCALE=0.15)
 	$(GO) build -trimpath -o bin/bench ./e2e/bench/run
 	tools=$$(e2e/tools.sh bench) && eval "$$tools" && ./bin/bench -steps headline -scale $(SCALE) \
 		$(if $(filter 1,$(SCALE)),-chart docs/images/train.svg) $(BENCH)

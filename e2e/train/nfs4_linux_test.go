@@ -2,6 +2,8 @@ package train
 
 import (
 	"bufio"
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -89,28 +91,22 @@ func (b *loaderBench) runInGuest(t *testing.T, job loaderJob, kind string, spoke
 
 // startInGuest starts a command in a guest that has mounted the spoke at /mnt, and returns its standard input and output.
 func (b *loaderBench) startInGuest(t *testing.T, spoke *testbed.Spoke, cmd *exec.Cmd) net.Conn {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	port := l.Addr().(*net.TCPAddr).Port
 	words := slices.Concat(cmd.Env[len(os.Environ()):], cmd.Args)
 	script := fmt.Sprintf(`set -e
 		mount -t nfs -o ro,port=$PORT $SERVER:/%s /mnt
-		grep vers=4.2 /proc/mounts
-		for dir in %q %q; do mkdir -p "$dir"; busybox mount -t hostfs -o "ro,$dir" none "$dir"; done
-		cd "$dir"
-		env '%s' <>/dev/tcp/$SERVER/%d >&0
-		umount -l /mnt`, testbed.Portal, filepath.Dir(b.bin), cmd.Dir, strings.Join(words, "' '"), port)
-	guest := harness.KernelNFS{NFS: int(netip.MustParseAddrPort(spoke.Address).Port()), Ports: []int{port}, Memory: "1536M"}
-	down := make(chan struct{})
-	go func() {
-		defer close(down)
-		defer l.Close()
-		if out, err := guest.Run(t.Context(), script); err != nil && t.Context().Err() == nil {
+		grep vers=4.2 /proc/mounts >&2
+		cd %q
+		env '%s'
+		umount -l /mnt`, testbed.Portal, cmd.Dir, strings.Join(words, "' '"))
+	guest := harness.KernelNFS{
+		NFS: int(netip.MustParseAddrPort(spoke.Address).Port()), Memory: "1536M", Dirs: []string{filepath.Dir(b.bin), cmd.Dir},
+	}
+	stdio, wait, err := guest.Start(t.Context(), script)
+	must(t, err)
+	t.Cleanup(func() {
+		if out, err := wait(); err != nil && !errors.Is(err, context.Canceled) {
 			t.Errorf("%s\n%v", out, err)
 		}
-	}()
-	t.Cleanup(func() { <-down })
-	stdio, err := l.Accept()
-	must(t, err)
+	})
 	return stdio
 }

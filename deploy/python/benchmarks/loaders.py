@@ -111,16 +111,17 @@ class Files(Dataset):
     """Numbers its files as torchvision's ImageFolder does."""
 
     def __init__(self, folder: Path) -> None:
-        self.samples = [(str(path), 0) for path in sorted(folder.glob("*/*.jpg"))]
+        self.samples = [(str(path), i) for i, path in enumerate(sorted(folder.glob("*/*.jpg")))]
 
     def __len__(self) -> int:
         return len(self.samples)
 
     def __getitem__(self, index: int) -> int:
-        with open(self.samples[index][0], "rb") as file:
+        path, number = self.samples[index]
+        with open(path, "rb") as file:
             data = file.read()
             os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-        return check(data, index)
+        return check(data, number)
 
 
 class Hidden(Dataset):
