@@ -43,7 +43,9 @@ def main() -> None:
     torch.seed()  # a spoke cannot guess the order, and no two checkpoints share a chunk
     model = torch.nn.Linear(args.checkpoint_size // 4, 1)
     data = Listed(args.folder, args.manifest)
-    loader = DataLoader(data, args.batch, shuffle=True, num_workers=args.workers, collate_fn=sum, persistent_workers=True)
+    loader = DataLoader(
+        data, args.batch, shuffle=True, num_workers=args.workers, collate_fn=sum, persistent_workers=True
+    )
     gpu.begin_epoch()
     for _ in range(args.epochs):
         for size in loader:

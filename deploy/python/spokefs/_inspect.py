@@ -10,7 +10,7 @@ import os
 import pathlib
 import sys
 import types
-from collections.abc import Container, Iterable
+from collections.abc import Container, Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -48,8 +48,7 @@ def survey(data: object, mounts: Container[int]) -> Survey:
             result.options.update(item for item in attributes(part).items() if type(item[1]) in (str, bool))
         names = [value for value in fresh.values() if type(value) is str and len(value) <= _MAX_PATH][:names_left]
         names_left -= len(names)
-        found = filter(None, (_mounts.directory_on(mounts, name) for name in names))
-        result.directories = sorted(set(itertools.islice(found, _MAX_DIRECTORIES)))
+        result.directories = sorted(set(itertools.islice(_directories(names, mounts), _MAX_DIRECTORIES)))
         if result.directories:
             break
         level = []
@@ -57,6 +56,17 @@ def survey(data: object, mounts: Container[int]) -> Survey:
             with contextlib.suppress(Exception):  # such as a closed file, or a dictionary that another thread changes
                 level += _referents(value)
     return result
+
+
+def _directories(names: list[str], mounts: Container[int]) -> Iterator[str]:
+    """Looks up only one of the files that seem to be samples of one set, because each may cost several round trips."""
+    found = set()
+    for name in names:
+        stem, suffix = os.path.splitext(name)
+        kind = (os.path.dirname(os.path.dirname(stem)), suffix) if suffix else name
+        if kind not in found and (directory := _mounts.directory_on(mounts, name)):
+            found.add(kind)
+            yield directory
 
 
 def _referents(value: Any) -> Iterable[object]:

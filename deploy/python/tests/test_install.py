@@ -11,7 +11,7 @@ import torch
 from torch.utils.data import DataLoader, DistributedSampler, SubsetRandomSampler, WeightedRandomSampler
 
 import spokefs
-from spokefs import _loaders, _sampler
+from spokefs import _inspect, _loaders, _mounts, _sampler
 from tests.test_sampler import MOUNT, Folder, train
 
 
@@ -139,3 +139,9 @@ class InstallTest(unittest.TestCase):
             np.random.seed(1)
             orders.append(list(iter(sampler)))
         self.assertEqual(*orders)
+
+    def test_only_one_sample_is_looked_up_before_the_first_plan(self) -> None:
+        names = [f"/data/train/class{i}/{i}.jpg" for i in range(4)] + ["/other/labels.json"]
+        with mock.patch.object(_mounts, "directory_on", side_effect=lambda _, name: os.path.dirname(name)) as look_up:
+            self.assertEqual(_inspect.survey(names, {}).directories, ["/data/train/class0", "/other"])
+        self.assertEqual(look_up.call_count, 2)
