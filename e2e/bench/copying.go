@@ -21,7 +21,7 @@ import (
 
 // The job of the step "copying", at scale 1. Two cores sustain its rate even in user-mode Linux.
 const (
-	copyingFiles      = 5000
+	copyingFiles      = 6600
 	copyingFileSize   = 125_000
 	copyingShare      = 0.3 // of the files, which one run reads
 	copyingMbit       = 100 // per second, at which the job reads
@@ -153,6 +153,11 @@ func (c *copying) onLocalDisk(ctx context.Context) (err error) {
 	return err
 }
 
+// includes reports whether a variant is measured. The guest takes long, so it gets the other links only if they are named.
+func (c *copying) includes(v variant) bool {
+	return !v.inGuest || v.mbit == besideHub || v.mbit == copyingMbit || len(c.cfg.links) > 0
+}
+
 func (c *copying) measureAll(ctx context.Context) error {
 	for _, mbit := range c.links {
 		for _, way := range []string{wholeCopy, exactCopy} {
@@ -162,12 +167,17 @@ func (c *copying) measureAll(ctx context.Context) error {
 			}
 			c.say("%s, %s, without the job: %v", way, linkName(mbit), o)
 			for inGuest, job := range c.onDisk {
-				c.outcomes[variant{way, mbit, inGuest}] = outcome{[2]float64{o.seconds[0] + job[0], o.seconds[1] + job[1]}, o.wan}
+				if v := (variant{way, mbit, inGuest}); c.includes(v) {
+					c.outcomes[v] = outcome{[2]float64{o.seconds[0] + job[0], o.seconds[1] + job[1]}, o.wan}
+				}
 			}
 		}
 	}
 	for _, mbit := range append([]int{besideHub}, c.links...) {
 		for _, client := range c.clients {
+			if !c.includes(client.over(mbit)) {
+				continue
+			}
 			o, err := c.onSpoke(ctx, client, mbit)
 			if err != nil {
 				return fmt.Errorf("%s, %s: %w", client.title, linkName(mbit), err)
