@@ -27,7 +27,7 @@ const (
 	copyingMbit       = 100 // per second, at which the job reads
 	copyingEpochs     = 2
 	copyingCheckpoint = 10e6 // bytes
-	copyingRTT        = "60ms"
+	copyingRTT        = 60   // ms
 )
 
 // copyingLinks are in Mbit/s. The targets apply to the link that is as fast as the job.
@@ -200,7 +200,7 @@ func linkShape(mbit int) string {
 	if mbit == besideHub {
 		return ""
 	}
-	return fmt.Sprintf("%s,%dmbit", copyingRTT, mbit)
+	return fmt.Sprintf("%dms,%dmbit", copyingRTT, mbit)
 }
 
 // onSpoke runs the job at a new spoke, with nothing in its cache or the hub's.

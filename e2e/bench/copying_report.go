@@ -11,11 +11,11 @@ import (
 
 // present adds the outcomes to the report, draws them, and puts them on the page.
 func (c *copying) present() error {
-	chart := trainbench.Chart{Title: "Time until a job's checkpoint is safe, in a region without its data (lower is better)", Unit: "s"}
+	chart := trainbench.Chart{Title: "Time from a job's start until its checkpoint is safe (lower is better)", Unit: "s"}
 	chart.Setting = []string{
 		fmt.Sprintf("A PyTorch job reads %.0f %% of %d files of %d kB for %d epochs, at %d Mbit/s. Then it saves %s MB.",
 			100*copyingShare, len(c.files), copyingFileSize/1000, copyingEpochs, copyingMbit, number(float64(c.checkpointSize())/1e6)),
-		fmt.Sprintf("The data is in MinIO, %s away, behind the link on the left. All caches start empty.", copyingRTT),
+		fmt.Sprintf("The data is in MinIO, %d ms away, behind the link on the left. All caches start empty.", copyingRTT),
 	}
 	t := &table{title: "Against copying", heads: []string{"Link and method", "First run, s", "Second run, s", "WAN MB of both"}}
 	for _, mbit := range append(slices.Clone(c.links), besideHub) {

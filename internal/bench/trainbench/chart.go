@@ -12,8 +12,8 @@ import (
 const (
 	chartWidth = 760
 	margin     = 24
-	plotLeft   = 230
-	plotWidth  = 450
+	plotLeft   = 250
+	plotWidth  = 432
 	barHeight  = 20
 	barPitch   = 24
 	rowGap     = 14
