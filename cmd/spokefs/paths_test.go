@@ -1,7 +1,10 @@
 package main
 
 import (
+	"fmt"
+	"net/netip"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/spokefs/spokefs/e2e/harness"
@@ -24,11 +27,26 @@ func TestTheOnlyNamespaceMayBeLeftOut(t *testing.T) {
 	sh.says("du", "21 B")
 	sh.says("imports", "SOURCE")
 	sh.run("snapshot remove v1")
-	sh.fails("rm "+sh.dir+"/file", "not on a FUSE mount")
+	sh.run("residency set --allow country=de")
+	sh.says("residency show data:/file", "de")
+	sh.fails("residency write-off data", "give the spoke or node")
+	sh.fails("residency write-off gone/node", "gone")
+	sh.fails("residency discard gone --accept-loss", "gone")
+	sh.run("residency remove")
+	sh.says("undelete-pack", "0 packs")
+	sh.says("undelete-pack data:/file", "0 packs")
+	sh.fails("spoke grant west data:/file", "a whole namespace")
+	sh.says("fsck data:/file", "clean")
+	sh.run("hub backup")
+	sh.says("hub export hub.toml :/ out", "3 files")
+	sh.fails("rm "+sh.dir+"/file", "not on a mount")
 	sh.fails("cat data:/", "read data:/")
 
 	sh.run("namespace create other")
 	sh.fails("snapshot list", "there are 2 namespaces")
+	sh.fails("residency remove", "there are 2 namespaces")
+	sh.run("hub backup")
+	sh.fails("hub export hub.toml / out", "NAMESPACE:/PATH")
 	sh.fails("rm :/file", "as in data:/file")
 }
 
@@ -56,6 +74,38 @@ func TestCommandsTakePathsOnAMount(t *testing.T) {
 	sh.says("history "+sh.dir+"/mnt/a/f", "v1")
 	sh.run("snapshot restore mnt/a/f v1 --to mnt/a/g")
 	sh.says("cat data:/team/a/g", "content")
+	sh.run("residency set mnt/a --allow country=de")
+	sh.says("residency show data", "de")
+	sh.run("residency remove mnt/a")
+	sh.says("undelete-pack mnt/a", "0 packs")
+	sh.run("hub backup")
+	sh.says("hub export hub.toml mnt/a out", "2 files")
 	sh.fails("rm -r mnt/a/..", "without '.' and '..'")
 	sh.fails("rm -r mnt/", "the root of a portal")
+}
+
+func TestCommandsTakePathsOnAnNFSMount(t *testing.T) {
+	testenv.Long(t)
+	if err := harness.Available(); err != nil {
+		harness.Lacking(t, err)
+	}
+	sh := newShell(t)
+	sh.startHub()
+	nfs := netip.MustParseAddrPort(sh.addr())
+	sh.startSpoke(fmt.Sprintf("[spoke.nfs]\nlisten = '%s'\n", nfs))
+	sh.run("mkdir data:/team/a --socket hub")
+	self, err := os.Executable()
+	must(t, err)
+	// The guest has no node, so the commands get only as far as naming the portal.
+	script := fmt.Sprintf(`export %s=1 HOME=/tmp
+mkdir /tmp/v3 /tmp/v4 /tmp/all
+mount.nfs $SERVER:/data/team /tmp/v3 -o vers=3,nolock,retry=0,proto=tcp,port=%[2]d,mountport=%[2]d,mountproto=tcp
+mount.nfs $SERVER:/data/team /tmp/v4 -o vers=4.2,retry=0,port=%[2]d
+mount.nfs $SERVER:/ /tmp/all -o vers=4.2,retry=0,port=%[2]d
+for dir in v3 v4 all/data/team; do /host/program snapshot restore other:/x s --to /tmp/$dir/a 2>&1 || true; done
+`, asProgram, nfs.Port())
+	out, err := harness.KernelNFS{NFS: int(nfs.Port()), Program: self}.Run(t.Context(), script)
+	if err != nil || strings.Count(out, "--to is in the portal data") != 3 {
+		t.Errorf("%v\n%s", err, out)
+	}
 }

@@ -22,13 +22,6 @@ func Main() int {
 		}
 		return 0
 	}
-	if os.Getenv(plainFUSEEnv) != "" {
-		if err := servePlainFUSE(os.Args[1], os.Args[2]); err != nil {
-			fmt.Fprintln(os.Stderr, "plain FUSE:", err)
-			return 1
-		}
-		return 0
-	}
 	cfg := Config{Log: os.Stderr, Spokes: 5}
 	flag.StringVar(&cfg.Binary, "spokefs", "bin/spokefs", "the `binary` to measure")
 	flag.StringVar(&cfg.Baseline, "baseline", "", "the `binary` of an earlier release, to compare CPU time with")
@@ -41,7 +34,7 @@ func Main() int {
 	flag.BoolVar(&cfg.Keep, "keep", false, "keep the working directory")
 	flag.StringVar(&cfg.page, "page", "", "Markdown `file` in which to replace the results between the bench markers")
 	steps := flag.String("steps", "", "comma-separated `steps` to run: in, juicefs, voters, near, far, write, weights, "+
-		"overflow, tar, link, memory, creates, unpack, cost, train, everyday, import, headline, copying, cpu (default: up to import)")
+		"overflow, tar, link, memory, creates, unpack, cost, train, everyday, bytes, headline, copying, cpu (default: up to everyday)")
 	python := flag.String("python", debianPython, "a `program` with PyTorch, for the steps headline and copying")
 	flag.StringVar(&cfg.Chart, "chart", "bin/train.svg", "the `file` that the step headline or copying draws")
 	flag.IntVar(&cfg.Turns, "turns", 5, "how often the step cpu measures each path")
@@ -55,6 +48,10 @@ func Main() int {
 			return errors.New("want a positive whole number")
 		}
 		cfg.links = append(cfg.links, mbit)
+		return nil
+	})
+	flag.Func("tree", "a `directory` for the step bytes; repeat it for later versions", func(dir string) error {
+		cfg.trees = append(cfg.trees, dir)
 		return nil
 	})
 	flag.Parse()

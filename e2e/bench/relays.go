@@ -18,7 +18,7 @@ import (
 type relays struct {
 	dial      wire.DialFunc
 	listeners []net.Listener
-	carried   atomic.Int64 // bytes, both ways
+	carried   atomic.Int64 // bytes in both directions
 }
 
 func newRelays(link string) (*relays, error) {
@@ -57,7 +57,7 @@ func (r *relays) forward(ctx context.Context, near net.Conn, server string) {
 	io.Copy(near, io.TeeReader(far, r))
 }
 
-// Write counts bytes that cross the link.
+// Write counts bytes that are about to be forwarded.
 func (r *relays) Write(p []byte) (int, error) {
 	r.carried.Add(int64(len(p)))
 	return len(p), nil

@@ -95,10 +95,15 @@ func (t *transfers) copyWithRclone(ctx context.Context, objects string, files []
 func (b *bench) runRclone(ctx context.Context, objects string, args ...string) error {
 	args = append(args, "--config", "/dev/null", "--s3-provider", "Minio", "--s3-endpoint", "http://"+objects,
 		"--s3-region", "us-east-1", "--s3-access-key-id", peerCred, "--s3-secret-access-key", peerCred)
-	rclone, err := b.start("rclone", nil, []string{"AWS_CA_BUNDLE=", "AWS_EC2_METADATA_DISABLED=true"}, "rclone", args...)
+	return b.runTool(ctx, "rclone", args...)
+}
+
+// runTool runs a program to its end.
+func (b *bench) runTool(ctx context.Context, program string, args ...string) error {
+	tool, err := b.start(program, nil, []string{"AWS_CA_BUNDLE=", "AWS_EC2_METADATA_DISABLED=true"}, program, args...)
 	if err != nil {
 		return err
 	}
-	defer context.AfterFunc(ctx, rclone.Kill)()
-	return rclone.Explain(rclone.Wait())
+	defer context.AfterFunc(ctx, tool.Kill)()
+	return tool.Explain(tool.Wait())
 }
