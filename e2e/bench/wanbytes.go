@@ -81,7 +81,7 @@ func (t *transfers) senders(ctx context.Context, link *relays) ([]sender, error)
 		}, func() (int64, error) { return spoke.wan(ctx) }},
 		{"rsync -z", func(dir, to string) error { return rsync("-z", dir+"/", "rsync://"+farServer+"/files/"+to) }, relayed},
 		{"rclone copy", func(dir, to string) error {
-			return t.rcloneCopy(ctx, farStore, dir, to, "--transfers", "32", "--checkers", "32")
+			return t.runRclone(ctx, farStore, "copy", dir, ":s3:plain/"+to, "--transfers", "32", "--checkers", "32")
 		}, relayed},
 	}, errors.Join(serverErr, storeErr)
 }

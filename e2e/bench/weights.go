@@ -85,17 +85,17 @@ func (t *transfers) copyWithRclone(ctx context.Context, objects string, files []
 		return 0, err
 	}
 	began := time.Now()
-	err = t.rcloneCopy(ctx, objects, dir, "")
+	err = t.runRclone(ctx, objects, "copy", dir, ":s3:plain")
 	saved.seconds = time.Since(began).Seconds()
 	t.row("rclone copy", metered{pass: saved})
 	return saved.mb(), err
 }
 
-// rcloneCopy copies a directory to a prefix in the MinIO at the address objects.
-func (t *transfers) rcloneCopy(ctx context.Context, objects, dir, prefix string, flags ...string) error {
-	return t.runTool(ctx, "rclone", append([]string{"copy", dir, ":s3:plain/" + prefix, "--config", "/dev/null",
-		"--s3-provider", "Minio", "--s3-endpoint", "http://" + objects, "--s3-region", "us-east-1",
-		"--s3-access-key-id", peerCred, "--s3-secret-access-key", peerCred}, flags...)...)
+// runRclone runs rclone to its end. The remote ":s3:" is the MinIO at the address objects.
+func (b *bench) runRclone(ctx context.Context, objects string, args ...string) error {
+	args = append(args, "--config", "/dev/null", "--s3-provider", "Minio", "--s3-endpoint", "http://"+objects,
+		"--s3-region", "us-east-1", "--s3-access-key-id", peerCred, "--s3-secret-access-key", peerCred)
+	return b.runTool(ctx, "rclone", args...)
 }
 
 // runTool runs a program to its end.
