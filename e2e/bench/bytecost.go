@@ -24,8 +24,8 @@ type dataPath struct {
 var dataPaths = []dataPath{
 	{"cold-large", largeFileSet.readCold, 0.65, false},
 	{"direct-large", largeFileSet.readDirectly, 0.5, false},
-	{"checkpoint", checkpointOf(image), 0.7, false},
-	{"weights", checkpointOf(bf16), 0.6, false},
+	{"checkpoint", firstCheckpoint(image), 0.7, false},
+	{"weights", firstCheckpoint(bf16), 0.6, false},
 	{"peer-large", largeFileSet.readFromPeer, 1, false},
 	{"peer-small", smallFileSet.readFromPeer, 1, false},
 	{"cold-small", smallFileSet.readCold, 1, true},

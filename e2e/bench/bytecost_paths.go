@@ -201,8 +201,8 @@ func (s fileSet) read(ctx context.Context, r *release, spoke testbed.SpokeConfig
 	return r.runJob(ctx, job, set, spoke)
 }
 
-// checkpointOf measures a new spoke's first checkpoint.
-func checkpointOf(content kind) func(*release, context.Context) (byteCost, error) {
+// firstCheckpoint measures a new spoke's first checkpoint.
+func firstCheckpoint(content kind) func(*release, context.Context) (byteCost, error) {
 	return func(r *release, ctx context.Context) (byteCost, error) {
 		files := r.payloads(content, checkpointWriters, checkpointShard)
 		return r.atSite(ctx, testbed.SpokeConfig{Protocol: "fuse"}, func(n *testbed.Spoke) (int64, error) {

@@ -20,8 +20,9 @@ const (
 	minWindow   = 4 << 20 // of an established stream
 
 	// A long stream advances by a step at a time, since each fetch costs CPU time at both ends and a request of the bucket.
-	maxStep        = 4 << 20
-	stepsPerWindow = 3
+	// It does so only where the limit leaves room, because the lead must not shrink while a step gathers.
+	maxStep       = 4 << 20
+	stepsPerLimit = 12
 )
 
 type stream struct {
@@ -85,7 +86,8 @@ func (t *Table) Observe(r Read, latency time.Duration, limit int64) Prediction {
 	switch {
 	case p.Sequential:
 		p.Strength = uint8(min(MaxStrength, 1+bits.Len64(uint64(s.run>>19))))
-		window = s.fitToBlock(s.window(latency))
+		p.Step = s.step(limit)
+		window = s.fitToBlock(s.window(latency, p.Step)) + p.Step
 	case r.Off == 0:
 		window = max(firstWindow, min(4*r.Len, minWindow), r.Len)
 	}
@@ -94,7 +96,7 @@ func (t *Table) Observe(r Read, latency time.Duration, limit int64) Prediction {
 	if s.holes() > 0 { // slower readers have yet to fill them
 		from = max(s.ahead, s.start, s.next-window)
 	}
-	if p.Step = min(s.step(), window/stepsPerWindow); to > from && (to-from >= p.Step || to == r.Size) {
+	if to > from && (to-from >= p.Step || to == r.Size) {
 		p.From, p.To, s.ahead = from, to, to
 	}
 	return p
@@ -112,20 +114,20 @@ func (t *Table) Expects(r Read) bool {
 }
 
 // window grows with the run, but no further than the reader's own pace needs to hide the latency.
-func (s *stream) window(latency time.Duration) int64 {
+func (s *stream) window(latency time.Duration, step int64) int64 {
 	grown := s.run
 	if s.start == 0 || s.run >= 2*firstWindow {
 		grown = max(4*s.run, firstWindow)
 	}
-	return min(grown, max(minWindow, stepsPerWindow*s.step(), int64(8*s.pace(latency)*latency.Seconds())))
+	return min(grown, max(minWindow, 2*step, int64(8*s.pace(latency)*latency.Seconds())))
 }
 
 // step is the least that is worth predicting. It is a small part of what the stream has read, which bounds the waste.
-func (s *stream) step() int64 {
+func (s *stream) step(limit int64) int64 {
 	if s.run < 4*minWindow || s.end > 0 {
 		return 0
 	}
-	return min(s.run/8, maxStep)
+	return min(s.run/8, limit/stepsPerLimit, maxStep)
 }
 
 const (
