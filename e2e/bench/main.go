@@ -31,6 +31,7 @@ func Main() int {
 	flag.DurationVar(&cfg.Least, "least", 3*time.Second, "minimum time for which each rate is measured")
 	flag.StringVar(&cfg.GoNFS, "gonfs", "", "a go-nfs `server` to compare with")
 	flag.BoolVar(&cfg.Peers, "peers", true, "compare with other servers where they are installed")
+	flag.BoolVar(&cfg.tls, "tls", false, "give MinIO TLS, as a cloud's bucket has; only for -steps write or -steps cpu")
 	flag.BoolVar(&cfg.Keep, "keep", false, "keep the working directory")
 	flag.StringVar(&cfg.page, "page", "", "Markdown `file` in which to replace the results between the bench markers")
 	steps := flag.String("steps", "", "comma-separated `steps` to run: in, juicefs, voters, near, far, write, weights, "+
@@ -65,6 +66,10 @@ func Main() int {
 	}
 	if flag.NArg() > 0 || cfg.page != "" && *steps != "" && *steps != "copying" || cfg.Scale <= 0 || cfg.Scale > 10 || cfg.Mbit <= 0 ||
 		cfg.Turns < 1 {
+		flag.Usage()
+		return 2
+	}
+	if cfg.tls && *steps != "write" && *steps != "cpu" {
 		flag.Usage()
 		return 2
 	}

@@ -2,10 +2,14 @@ package bench
 
 import (
 	"context"
+	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -30,11 +34,17 @@ func (b *bench) startMinIO(ctx context.Context, program, dir string) (*objectSto
 	if err := os.WriteFile(secret, []byte(peerCred+"\n"+peerCred+"\n"), 0o600); err != nil {
 		return nil, err
 	}
-	s := &objectStore{MinIO: harness.MinIO{Endpoint: "http://" + addr, Access: peerCred, Secret: peerCred}}
+	scheme, certs := "http://", filepath.Join(dir, "certs")
+	if b.cfg.tls {
+		if scheme, err = "https://", trustTestCertificate(certs); err != nil {
+			return nil, err
+		}
+	}
+	s := &objectStore{MinIO: harness.MinIO{Endpoint: scheme + addr, Access: peerCred, Secret: peerCred}}
 	s.hubBucket = fmt.Sprintf("kind = \"s3\"\nendpoint = %q\nbucket = \"packs\"\ncredentials = %q", s.Endpoint, secret)
 	env := []string{"MINIO_ROOT_USER=" + peerCred, "MINIO_ROOT_PASSWORD=" + peerCred, "MINIO_BROWSER=off", "MINIO_UPDATE=off"}
 	s.server, err = b.start("minio", nil, env, program, "server", "--quiet", "--address", addr,
-		"--console-address", "127.0.0.1:0", filepath.Join(dir, "minio"))
+		"--console-address", "127.0.0.1:0", "--certs-dir", certs, filepath.Join(dir, "minio"))
 	if err != nil {
 		return nil, err
 	}
@@ -50,4 +60,19 @@ func (b *bench) startMinIO(ctx context.Context, program, dir string) (*objectSto
 	return s, nil
 }
 
-func (s *objectStore) addr() string { return s.Endpoint[len("http://"):] }
+func (s *objectStore) addr() string {
+	_, addr, _ := strings.Cut(s.Endpoint, "://")
+	return addr
+}
+
+// trustTestCertificate gives MinIO the standard library's test certificate. This process and its children then trust no other.
+func trustTestCertificate(dir string) error {
+	server := httptest.NewTLSServer(nil)
+	defer server.Close()
+	pair, cert := server.TLS.Certificates[0], filepath.Join(dir, "public.crt")
+	key, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
+	return errors.Join(err, os.MkdirAll(dir, 0o700),
+		os.WriteFile(cert, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: pair.Certificate[0]}), 0o600),
+		os.WriteFile(filepath.Join(dir, "private.key"), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), 0o600),
+		os.Setenv("SSL_CERT_FILE", cert), os.Unsetenv("AWS_CA_BUNDLE"))
+}

@@ -46,6 +46,7 @@ type Config struct {
 
 	trees []string // the versions of a directory that the step "bytes" sends, oldest first
 	links []int    // of the step "copying", in Mbit/s; empty: copyingLinks
+	tls   bool     // MinIO has TLS
 	page  string   // the Markdown file that gets the results; empty: none
 }
 
