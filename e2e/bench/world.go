@@ -27,7 +27,8 @@ type Config struct {
 	Keep   bool          // leave the folder
 	Log    io.Writer     // what is under way
 	// Steps are of "in", "juicefs", "voters", "near", "far", "write", "weights", "overflow", "tar", "link", "memory", "creates",
-	// "unpack", "cost", "train", "everyday". Empty means all of these. "bytes", "headline" and "cpu" run only if they are named.
+	// "unpack", "cost", "train", "everyday". Empty means all of these.
+	// "bytes", "headline", "copying" and "cpu" run only if they are named.
 	Steps []string
 	Peers bool // compare with other servers where they are installed
 	// GoNFS is a program "gonfs ADDR DIR", a go-nfs server to compare with; empty: none.
@@ -35,13 +36,18 @@ type Config struct {
 	// Baseline is the spokefs of an earlier release; empty: none.
 	Baseline string
 	// Paths are what the step "cpu" measures, and Turns how often. Empty means all paths that have a target.
+	// Paths also chooses the clients of the step "copying".
 	Paths []string
 	Turns int
-	// Loader is the command for deploy/python/benchmarks/loaders.py, which the step "headline" runs. Chart is the file that it draws.
+	// Loader is the command for deploy/python/benchmarks/loaders.py, which ends with that file's absolute path.
+	// The steps "headline" and "copying" run it and the scripts beside it. Chart is the file that they draw.
 	Loader []string
 	Chart  string
 
 	trees []string // the versions of a directory that the step "bytes" sends, oldest first
+	links []int    // of the step "copying", in Mbit/s; empty: copyingLinks
+	tls   bool     // MinIO has TLS
+	page  string   // the Markdown file that gets the results; empty: none
 }
 
 // portal is the name of the namespace, portal and bucket.
@@ -70,7 +76,7 @@ type bench struct {
 }
 
 // ownHub lists the steps that start their own hub.
-var ownHub = []string{"cost", "voters", "write", "weights", "overflow", "link", "train", "everyday", "bytes", "headline", "cpu"}
+var ownHub = []string{"cost", "voters", "write", "weights", "overflow", "link", "train", "everyday", "bytes", "headline", "copying", "cpu"}
 
 // Run measures everything and leaves nothing behind.
 func Run(ctx context.Context, cfg Config) (r *Report, err error) {
@@ -113,6 +119,11 @@ func Run(ctx context.Context, cfg Config) (r *Report, err error) {
 	}
 	if slices.Contains(cfg.Steps, "headline") {
 		if err := b.headline(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if slices.Contains(cfg.Steps, "copying") {
+		if err := b.copying(ctx); err != nil {
 			return nil, err
 		}
 	}
