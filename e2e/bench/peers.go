@@ -12,6 +12,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/internal/bench/child"
 )
 
@@ -138,9 +139,7 @@ func (w *near) fill(ctx context.Context, o *object) error {
 		if err == nil {
 			break
 		}
-		select {
-		case <-time.After(200 * time.Millisecond):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, 200*time.Millisecond) {
 			return err
 		}
 	}

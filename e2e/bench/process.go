@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/internal/bench/child"
 )
 
@@ -95,9 +96,7 @@ func (n *process) settled(ctx context.Context) error {
 		if dirty == 0 {
 			return nil
 		}
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, 50*time.Millisecond) {
 			return ctx.Err()
 		}
 	}

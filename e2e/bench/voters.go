@@ -18,6 +18,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/internal/bench/testbed"
 )
 
@@ -173,9 +174,7 @@ func (c *cluster) settled(ctx context.Context) error {
 				return nil
 			}
 		}
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, 100*time.Millisecond) {
 			return ctx.Err()
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"path/filepath"
 	"time"
+
+	"github.com/spokefs/spokefs/internal/base/retry"
 )
 
 // settle gives a node its host, and the addresses that it keeps over restarts.
@@ -49,9 +51,7 @@ func (w *World) Leader(ctx context.Context) (leader *Node, rest []*Node, err err
 		if leader, rest := w.agreed(ctx); leader != nil {
 			return leader, rest, nil
 		}
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, 50*time.Millisecond) {
 			return nil, nil, fmt.Errorf("the hub's nodes do not agree on a leader: %w", ctx.Err())
 		}
 	}

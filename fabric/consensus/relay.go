@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/retry"
 )
 
 // The requests between nodes; see docs/protocols/hubs.md.
@@ -109,10 +110,7 @@ func (l *Log) whileLeads(ctx context.Context, leader Voter) (context.Context, co
 	go func() {
 		defer cancel()
 		for ctx.Err() == nil && l.Leader() == leader {
-			select {
-			case <-time.After(l.cfg.Election):
-			case <-ctx.Done():
-			}
+			retry.Sleep(ctx, l.cfg.Election)
 		}
 	}()
 	return ctx, cancel

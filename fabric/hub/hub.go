@@ -12,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/pack"
@@ -251,10 +252,8 @@ func (n *Namespace) serve(ctx context.Context, term fabric.Term, changed <-chan 
 		end()
 	})
 	for !n.takeOver(leaderCtx, term) {
-		select {
-		case <-leaderCtx.Done():
+		if !retry.Sleep(leaderCtx, n.cfg.Tick) {
 			return
-		case <-time.After(n.cfg.Tick):
 		}
 	}
 	defer n.stepDown()

@@ -11,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/pack"
 )
@@ -36,9 +37,7 @@ func (n *Namespace) Recover(ctx context.Context, refs []storage.Ref) {
 	asked := len(n.sessions)
 	n.mu.Unlock()
 	for quiet := time.Duration(0); asked > 0 && len(refs) > 0 && quiet < n.cfg.RecoverWait; quiet += n.cfg.Tick {
-		select {
-		case <-time.After(n.cfg.Tick):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, n.cfg.Tick) {
 			return
 		}
 		if left := group.Unhealed(n.deps.State, refs); len(left) < len(refs) {

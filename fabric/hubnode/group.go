@@ -125,9 +125,7 @@ func await(ctx context.Context, call func(ctx context.Context) error) error {
 		if fabric.CodeOf(err) != fabric.Unavailable {
 			return err
 		}
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, 50*time.Millisecond) {
 			return fmt.Errorf("the hub has no leader; it needs a majority of its nodes: %w", errors.Join(err, ctx.Err()))
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/consensus"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/base/retry"
 )
 
 const (
@@ -86,9 +87,7 @@ func (ms *membership) watchPeers(ctx context.Context) error {
 		} else if was && !leader.down {
 			ms.slog.Info("the hub has a leader again")
 		}
-		select {
-		case <-time.After(probeEvery):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, probeEvery) {
 			return nil
 		}
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/identity"
+	"github.com/spokefs/spokefs/internal/base/retry"
 )
 
 // Spokes only dial out. So that the hub can call them, each spoke node keeps a stream open to each hub node. The stream
@@ -104,7 +105,7 @@ func (c *Client) Tunnels(ctx context.Context) net.Listener {
 				}
 			}
 			c.mu.Unlock()
-			l.pause(tunnelRetry)
+			retry.Sleep(l.ctx, tunnelRetry)
 		}
 	}()
 	return l
@@ -132,14 +133,7 @@ func (l *tunnelListener) run(n *hubNode) {
 	<-ctx.Done()
 	conn.Close()
 	if code := codeOf(l.ctx, context.Cause(ctx)); code == fabric.Unsupported || code == fabric.Denied {
-		l.pause(tunnelRetryRefused) // the hub is of an older release, or the spoke is revoked
-	}
-}
-
-func (l *tunnelListener) pause(d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-l.ctx.Done():
+		retry.Sleep(l.ctx, tunnelRetryRefused) // the hub is of an older release, or the spoke is revoked
 	}
 }
 

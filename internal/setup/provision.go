@@ -16,6 +16,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/base/retry"
 )
 
 const (
@@ -43,12 +44,7 @@ type Provisioner struct {
 // Run repeats Round until ctx ends.
 func (p *Provisioner) Run(ctx context.Context) {
 	wait, lastFailure := retryEvery, ""
-	for {
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
-			return
-		}
+	for retry.Sleep(ctx, wait) {
 		if err := p.Round(ctx); err == nil {
 			wait, lastFailure = provisionEvery, ""
 		} else if ctx.Err() == nil && err.Error() != lastFailure {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/internal/base/retry"
 )
 
 // hubUser is the user of the hub's unit. A spoke's unit runs as root, to mount for all users.
@@ -63,10 +64,8 @@ func AwaitNode(ctx context.Context, data string, alive func() bool) error {
 		if err == nil || !alive() {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, 200*time.Millisecond) {
 			return err
-		case <-time.After(200 * time.Millisecond):
 		}
 	}
 }

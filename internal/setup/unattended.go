@@ -22,6 +22,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/base/atomicfile"
+	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/pack"
 )
@@ -46,9 +47,7 @@ func keepTrying(ctx context.Context, log *slog.Logger, attempt func(context.Cont
 			reason, logged = err.Error(), time.Now()
 			log.Warn("cannot join yet; will retry", "err", err)
 		}
-		select {
-		case <-time.After(retryEvery):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, retryEvery) {
 			return fmt.Errorf("stopped before the node had joined: %w", err)
 		}
 	}

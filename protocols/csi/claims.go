@@ -17,6 +17,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/internal/base/retry"
 )
 
 const (
@@ -157,9 +158,7 @@ func (c *claims) keep(ctx context.Context, known time.Time) {
 				}
 			}
 		}
-		select {
-		case <-time.After(watchEvery):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, watchEvery) {
 			return
 		}
 	}

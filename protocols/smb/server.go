@@ -119,14 +119,10 @@ func (s *Server) Serve(ctx context.Context, ready func()) (err error) {
 		}
 		s.report(problems)
 		ready()
-		for {
-			select {
-			case <-time.After(updateEvery): // a full pause, on which tickets and retired mounts rely
-				s.step(ctx)
-			case <-ctx.Done():
-				return nil
-			}
+		for retry.Sleep(ctx, updateEvery) { // a full pause, on which tickets and retired mounts rely
+			s.step(ctx)
 		}
+		return nil
 	})
 }
 

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/spokefs/spokefs/internal/base/retry"
 )
 
 // prefetchFactor is how many batches each worker runs ahead: the default of PyTorch's DataLoader.
@@ -232,10 +234,8 @@ func (r *epochRun) train(ctx context.Context, began time.Time, limit time.Durati
 }
 
 func sleepUntil(ctx context.Context, t time.Time) error {
-	select {
-	case <-time.After(time.Until(t)):
-		return nil
-	case <-ctx.Done():
+	if !retry.Sleep(ctx, time.Until(t)) {
 		return ctx.Err()
 	}
+	return nil
 }

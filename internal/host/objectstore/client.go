@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/internal/base/percore"
+	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/internal/base/stall"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -115,10 +116,8 @@ func try(ctx context.Context, c Client, op, key string, size int, request func(c
 		}
 		advice, kind := classify(err)
 		if kind == storage.ErrUnavailable && n < attempts {
-			select {
-			case <-time.After(time.Duration(n-1) * retryPause):
+			if retry.Sleep(ctx, time.Duration(n-1)*retryPause) {
 				continue
-			case <-ctx.Done():
 			}
 		}
 		if errors.Is(ctx.Err(), context.Canceled) {

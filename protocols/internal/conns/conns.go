@@ -11,6 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/spokefs/spokefs/internal/base/retry"
 )
 
 // Defaults and fixed limits.
@@ -118,10 +120,8 @@ func (c *Conn) CloseWhenIdle(idle time.Duration) {
 	c.Touch()
 	go func() {
 		for wait := idle; wait > 0; {
-			select {
-			case <-c.ctx.Done():
+			if !retry.Sleep(c.ctx, wait) {
 				return
-			case <-time.After(wait):
 			}
 			if wait = idle; c.holds.Load() == 0 {
 				wait -= time.Since(epoch) - time.Duration(c.active.Load())

@@ -12,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/pack"
 )
@@ -65,10 +66,8 @@ func Commit(ctx context.Context, log Log, c *namespace.Command) (namespace.Resul
 		if !errors.Is(err, fabric.Unknown) {
 			return namespace.Result{}, &fabric.Error{Op: "propose", Code: fabric.Unavailable, Err: err}
 		}
-		select {
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, retryPause) {
 			return namespace.Result{}, &fabric.Error{Op: "propose", Code: fabric.Unavailable, Err: err}
-		case <-time.After(retryPause):
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/base/retry"
 )
 
 const (
@@ -72,9 +73,7 @@ func (c *Counter) countWhileAsked(ctx context.Context, r Replica) {
 			counted = revision
 		}
 		c.latest.Store(&dated{count, began})
-		select {
-		case <-time.After(max(minRest, restFactor*time.Since(began))):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, max(minRest, restFactor*time.Since(began))) {
 			return
 		}
 		select {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/hub"
+	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
@@ -88,9 +89,7 @@ func (w *Watcher) Run(ctx context.Context, dir disk.Dir, log *slog.Logger) {
 	defer held.release()
 	for {
 		w.check(held, log)
-		select {
-		case <-time.After(checkEvery):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, checkEvery) {
 			return
 		}
 	}

@@ -83,9 +83,7 @@ func (w *worker) step(ctx context.Context) error {
 	}
 	// A clock that was set back delays the next run by one period at most.
 	for job.State == namespace.ExportPaused || job.Every == 0 || time.Duration(w.x.now()-job.Finished).Abs() < job.Every {
-		select {
-		case <-time.After(exportTick):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, exportTick) {
 			return ctx.Err()
 		}
 	}
