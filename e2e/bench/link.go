@@ -7,8 +7,9 @@ import (
 	"os"
 	"os/exec"
 	"sync"
-	"sync/atomic"
 	"time"
+
+	"github.com/spokefs/spokefs/e2e/internal/tunlink"
 )
 
 // shape is what a link does to packets, each way alike.
@@ -20,7 +21,7 @@ type shape struct {
 
 func (s shape) String() string { return fmt.Sprintf("%v, %d Mbit/s", s.rtt, s.mbit) }
 
-// of gives the shape of a link whose queue holds twice what is under way.
+// shaped returns the shape of a link whose queue holds twice what is under way.
 func shaped(rtt time.Duration, mbit int64) shape {
 	return shape{rtt, mbit, max(2*int64(rtt.Seconds()*float64(mbit)*1e6/8), 256<<10)}
 }
@@ -65,7 +66,7 @@ func connect(near, far *site) (*link, error) {
 
 // set changes the shape, and gives what was carried so far.
 func (l *link) set(s shape) (traffic, error) {
-	return l.ask("%d %d %d\n", s.rtt.Nanoseconds(), s.mbit*1e6/8, s.queue)
+	return l.ask("%d %d %d\n", s.rtt/2, s.mbit*1e6/8, s.queue)
 }
 
 // carried gives what was carried so far.
@@ -122,96 +123,20 @@ func (l *link) close() error {
 // of settings at a time, until its input ends.
 func router() error {
 	near, far := os.NewFile(3, "near"), os.NewFile(4, "far")
-	down, up := newLane(), newLane()
-	go down.take(near)
-	go down.give(far)
-	go up.take(far)
-	go up.give(near)
+	down, up := tunlink.NewLane(tunlink.Shape{}), tunlink.NewLane(tunlink.Shape{})
+	go tunlink.Read(near, down.Send)
+	go down.Deliver(far, nil)
+	go tunlink.Read(far, up.Send)
+	go up.Deliver(near, nil)
 	for {
-		var rtt, rate, queue int64
-		if _, err := fmt.Scanln(&rtt, &rate, &queue); err != nil {
+		var s tunlink.Shape
+		if _, err := fmt.Scanln(&s.Delay, &s.Rate, &s.Queue); err != nil {
 			return nil
 		}
-		if rtt >= 0 {
-			down.set(rtt/2, rate, queue)
-			up.set(rtt/2, rate, queue)
+		if s.Delay >= 0 {
+			down.SetShape(s)
+			up.SetShape(s)
 		}
-		fmt.Println(down.bytes.Load(), up.bytes.Load(), down.dropped.Load()+up.dropped.Load())
-	}
-}
-
-// lane is one way of a link: a queue before a transmitter, and the way itself.
-type lane struct {
-	mu    sync.Mutex // guards what follows
-	delay time.Duration
-	rate  int64 // bytes per second; 0: no limit
-	queue int64 // bytes
-	free  time.Time
-
-	packets        chan packet
-	bytes, dropped atomic.Int64
-}
-
-// packet is one under way.
-type packet struct {
-	data []byte
-	due  time.Time
-}
-
-// onTheWay is the most packets a lane holds, whatever its shape: 250 Mbit/s for a second.
-const onTheWay = 1 << 15
-
-func newLane() *lane { return &lane{packets: make(chan packet, onTheWay)} }
-
-func (l *lane) set(delay, rate, queue int64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.delay, l.rate, l.queue = time.Duration(delay), rate, queue
-}
-
-// admit says when a packet of n bytes arrives at the other end; false: the queue is full.
-func (l *lane) admit(now time.Time, n int) (due time.Time, ok bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.free.Before(now) {
-		l.free = now
-	}
-	if l.rate > 0 {
-		if waiting := int64(l.free.Sub(now).Seconds() * float64(l.rate)); waiting+int64(n) > l.queue {
-			return due, false
-		}
-		l.free = l.free.Add(time.Duration(int64(n) * int64(time.Second) / l.rate))
-	}
-	return l.free.Add(l.delay), true
-}
-
-// take reads packets from a device and puts them on the way.
-func (l *lane) take(dev *os.File) {
-	buf := make([]byte, 64<<10)
-	for {
-		n, err := dev.Read(buf)
-		if err != nil {
-			return
-		}
-		if n == 0 || buf[0]>>4 != 4 {
-			continue // the kernel's own IPv6 chatter
-		}
-		due, ok := l.admit(time.Now(), n)
-		if !ok {
-			l.dropped.Add(1)
-			continue
-		}
-		l.packets <- packet{append([]byte(nil), buf[:n]...), due}
-		l.bytes.Add(int64(n))
-	}
-}
-
-// give delivers packets when they are due.
-func (l *lane) give(dev *os.File) {
-	for p := range l.packets {
-		time.Sleep(time.Until(p.due))
-		if _, err := dev.Write(p.data); err != nil {
-			return
-		}
+		fmt.Println(down.Bytes.Load(), up.Bytes.Load(), down.Dropped.Load()+up.Dropped.Load())
 	}
 }

@@ -8,9 +8,8 @@ import (
 	"os"
 	"os/exec"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/spokefs/spokefs/e2e/harness"
+	"github.com/spokefs/spokefs/e2e/internal/tunlink"
 )
 
 // site is a network namespace with the end of a link, or (nil) the machine's own.
@@ -38,18 +37,8 @@ func newSite(n int) (*site, error) {
 }
 
 func (s *site) open() (err error) {
-	if s.tun, err = os.OpenFile("/dev/net/tun", os.O_RDWR, 0); err != nil {
-		return err
-	}
-	req, err := unix.NewIfreq("wan0")
-	if err != nil {
-		return err
-	}
-	req.SetUint16(unix.IFF_TUN | unix.IFF_NO_PI)
-	if err := unix.IoctlIfreq(int(s.tun.Fd()), unix.TUNSETIFF, req); err != nil {
-		return fmt.Errorf("TUNSETIFF: %w", err)
-	}
-	return nil
+	s.tun, err = tunlink.Open("wan0", 0)
+	return err
 }
 
 // do runs f in the namespace: sockets it makes and processes it starts are there.

@@ -3,23 +3,23 @@ package harness
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"os"
 	"runtime"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/spokefs/spokefs/e2e/internal/tunlink"
 )
 
-// WAN routes IP packets between regions, with a delay and a rate for each pair. It works in this process, through
-// TUN devices, because not every kernel has netem. Nothing of it reaches the machine's own network.
+// WAN routes IP packets between regions, with a delay and a rate for each pair. It works in this process, and nothing of it
+// reaches the machine's own network.
 type WAN struct {
 	Regions []*Region
 
-	lanes   [][]lane // by source and destination
+	lanes   [][]*tunlink.Lane // by source and destination
 	closed  chan struct{}
 	workers sync.WaitGroup
 }
@@ -47,13 +47,13 @@ func OpenWAN(t TB, names ...string) *WAN {
 			Lacking(t, err)
 		}
 		w.Regions = append(w.Regions, r)
-		w.lanes = append(w.lanes, make([]lane, len(names)))
+		w.lanes = append(w.lanes, make([]*tunlink.Lane, len(names)))
 	}
 	for _, from := range w.Regions {
 		for _, to := range w.Regions {
-			l := w.lane(from, to)
-			l.packets = make(chan packet, maxInFlight)
-			w.workers.Go(func() { l.deliver(to.tun, w.closed) })
+			l := tunlink.NewLane(tunlink.Shape{Cut: true})
+			w.lanes[from.index][to.index] = l
+			w.workers.Go(func() { l.Deliver(to.tun, w.closed) })
 		}
 		w.workers.Go(func() { w.route(from) })
 	}
@@ -77,18 +77,8 @@ func newRegion(name string, index int) (*Region, error) {
 	return r, nil
 }
 
-func (r *Region) openTUN() error {
-	request, err := unix.NewIfreq("wan")
-	if err != nil {
-		return err
-	}
-	request.SetUint16(unix.IFF_TUN | unix.IFF_NO_PI)
-	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
-	if err != nil {
-		return fmt.Errorf("/dev/net/tun: %w", err)
-	}
-	err = unix.IoctlIfreq(fd, unix.TUNSETIFF, request) // before NewFile: only an attached device can be polled
-	r.tun = os.NewFile(uintptr(fd), "wan")
+func (r *Region) openTUN() (err error) {
+	r.tun, err = tunlink.Open("wan", unix.O_NONBLOCK)
 	return err
 }
 
@@ -110,21 +100,21 @@ func (r *Region) Dial(ctx context.Context, network, addr string) (conn net.Conn,
 	return conn, err
 }
 
-func (w *WAN) lane(from, to *Region) *lane { return &w.lanes[from.index][to.index] }
+func (w *WAN) lane(from, to *Region) *tunlink.Lane { return w.lanes[from.index][to.index] }
 
 // Connect links two regions, or heals their link. The rate applies to each direction.
 func (w *WAN) Connect(a, b *Region, roundTrip time.Duration, mbit int64) {
-	w.lane(a, b).set(roundTrip/2, mbit*1e6/8)
-	w.lane(b, a).set(roundTrip/2, mbit*1e6/8)
+	const maxQueued = 300 * time.Millisecond
+	rate := mbit * 1e6 / 8
+	shape := tunlink.Shape{Delay: roundTrip / 2, Rate: rate, Queue: int64(maxQueued.Seconds()*float64(rate)) + wanMTU, Cut: rate == 0}
+	w.lane(a, b).SetShape(shape)
+	w.lane(b, a).SetShape(shape)
 }
 
 // SetLoss makes the link between two regions drop a share of its packets at random.
 func (w *WAN) SetLoss(a, b *Region, share float64) {
-	for _, l := range []*lane{w.lane(a, b), w.lane(b, a)} {
-		l.mu.Lock()
-		l.loss = share
-		l.mu.Unlock()
-	}
+	w.lane(a, b).SetLoss(share)
+	w.lane(b, a).SetLoss(share)
 }
 
 // Cut drops all further packets between two regions, without telling either.
@@ -133,24 +123,19 @@ func (w *WAN) Cut(a, b *Region) { w.Connect(a, b, 0, 0) }
 // Bytes returns the bytes of IP that the links of a region have carried, in both directions.
 func (w *WAN) Bytes(r *Region) (n int64) {
 	for _, other := range w.Regions {
-		n += w.lane(r, other).bytes.Load() + w.lane(other, r).bytes.Load()
+		n += w.lane(r, other).Bytes.Load() + w.lane(other, r).Bytes.Load()
 	}
 	return n
 }
 
 // route puts the packets that leave a region on their lanes.
 func (w *WAN) route(from *Region) {
-	const ipv4Header, regionOfDestination = 20, 18
-	buf := make([]byte, wanMTU)
-	for {
-		n, err := from.tun.Read(buf)
-		if err != nil {
-			return
+	const regionOfDestination = 18
+	tunlink.Read(from.tun, func(packet []byte) {
+		if to := int(packet[regionOfDestination]); to < len(w.Regions) {
+			w.lane(from, w.Regions[to]).Send(packet)
 		}
-		if n >= ipv4Header && buf[0]>>4 == 4 && int(buf[regionOfDestination]) < len(w.Regions) {
-			w.lane(from, w.Regions[buf[regionOfDestination]]).send(buf[:n])
-		}
-	}
+	})
 }
 
 func (w *WAN) close() {
@@ -160,57 +145,4 @@ func (w *WAN) close() {
 		r.Close()
 	}
 	w.workers.Wait()
-}
-
-// lane is one direction of a link: a queue, a transmitter and a delay.
-type lane struct {
-	packets chan packet
-	bytes   atomic.Int64
-
-	mu     sync.Mutex // guards what follows
-	delay  time.Duration
-	rate   int64     // bytes per second; 0: the link is cut
-	loss   float64   // the share of packets that it drops
-	idleAt time.Time // when the transmitter has sent what is queued
-}
-
-type packet struct {
-	data []byte
-	due  time.Time
-}
-
-// A lane drops a packet that would be queued for longer than maxQueued, or finds maxInFlight on their way.
-const (
-	maxQueued   = 300 * time.Millisecond
-	maxInFlight = 1 << 15
-)
-
-func (l *lane) set(delay time.Duration, rate int64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.delay, l.rate = delay, rate
-}
-
-func (l *lane) send(data []byte) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	queued := max(0, time.Until(l.idleAt))
-	if l.rate == 0 || queued > maxQueued || len(l.packets) == maxInFlight || rand.Float64() < l.loss {
-		return
-	}
-	l.idleAt = time.Now().Add(queued + time.Duration(len(data))*time.Second/time.Duration(l.rate))
-	l.bytes.Add(int64(len(data)))
-	l.packets <- packet{append([]byte(nil), data...), l.idleAt.Add(l.delay)}
-}
-
-func (l *lane) deliver(to *os.File, closed <-chan struct{}) {
-	for {
-		select {
-		case p := <-l.packets:
-			time.Sleep(time.Until(p.due))
-			to.Write(p.data) // a packet that is refused is lost
-		case <-closed:
-			return
-		}
-	}
 }
