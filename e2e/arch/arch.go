@@ -48,6 +48,7 @@ var table = map[string]rule{
 	"internal/base/stack":      {},
 	"internal/base/stall":      {},
 	"internal/base/retry":      {},
+	"internal/base/recent":     {},
 	"proto/...":                {},
 	"prefetch":                 {imports: []string{"fabric"}},
 
@@ -339,7 +340,7 @@ var table = map[string]rule{
 
 // hooks may be imported by any package that imports something of ours and is not a pure core.
 var hooks = []string{"internal/base/atomicfile", "internal/base/mountinfo", "internal/base/plaincopy", "internal/base/retry",
-	"internal/base/notice", "internal/base/stall", "internal/base/waits", "internal/base/longlock",
+	"internal/base/notice", "internal/base/stall", "internal/base/waits", "internal/base/longlock", "internal/base/recent",
 	"internal/base/bufpool", "internal/base/caller", "internal/traffic/observe", "internal/traffic/wanlimit", "internal/traffic/directread",
 	"internal/traffic/bottleneck", "internal/base/percore", "internal/traffic/slicing", "internal/base/stack", "internal/base/budget"}
 

@@ -9,10 +9,10 @@ func init() { maps.Copy(table, spokeParts) }
 // spokeParts has the parts of a spoke, from the bottom up. Those up to meta hold state under its lock, so they must never import
 // a part that has a disk or the hub: cache, journaling, remote or one after those. They use only the types of content and journal.
 var spokeParts = map[string]rule{
-	part("env"):       {imports: []string{"fabric"}},
-	part("recent"):    {imports: []string{"fabric"}},
-	part("order"):     {imports: []string{"fabric"}},
-	part("locktable"): {imports: []string{"fabric", "fabric/namespace"}},
+	part("env"):        {imports: []string{"fabric"}},
+	part("contention"): {imports: []string{"fabric"}},
+	part("order"):      {imports: []string{"fabric"}},
+	part("locktable"):  {imports: []string{"fabric", "fabric/namespace"}},
 	part("content"): {imports: []string{
 		"cache", "cache/journal", "fabric", "fabric/manifest", "fabric/namespace", "storage", "storage/chunk",
 	}},
@@ -26,7 +26,7 @@ var spokeParts = map[string]rule{
 		part("env"), part("order"), "cache/journal", "fabric", "fabric/namespace", "internal/base/invariant",
 	}},
 	part("meta"): {imports: []string{
-		part("content"), part("dirty"), part("env"), part("locktable"), part("oplog"), part("order"), part("recent"), "fabric",
+		part("content"), part("dirty"), part("env"), part("locktable"), part("oplog"), part("order"), part("contention"), "fabric",
 		"fabric/namespace", "fabric/rights", "internal/base/invariant", "prefetch", "storage/chunk",
 	}},
 	part("journaling"): {imports: []string{
@@ -47,7 +47,7 @@ var spokeParts = map[string]rule{
 		"fabric/rights", "storage",
 	}},
 	part("locks"): {imports: []string{
-		part("dirty"), part("env"), part("locktable"), part("meta"), part("order"), part("recent"), part("remote"),
+		part("dirty"), part("env"), part("locktable"), part("meta"), part("order"), part("contention"), part("remote"),
 		part("writeback"), "fabric", "fabric/namespace",
 	}},
 	part("snapshot"): {imports: []string{

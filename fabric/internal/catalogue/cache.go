@@ -1,15 +1,15 @@
 package catalogue
 
-import "sync"
+import (
+	"sync"
+
+	"github.com/spokefs/spokefs/internal/base/recent"
+)
 
 // Cache keeps recently used pages of any catalogues in memory. It is safe for concurrent use.
 type Cache struct {
-	limit int
-
-	mu sync.Mutex // guards the fields below
-	// Each generation has at most half of the limit. When young is full, it replaces old.
-	young, old map[pageID]page
-	youngBytes int
+	mu    sync.Mutex
+	pages recent.Map[pageID, page]
 }
 
 type pageID struct {
@@ -19,31 +19,19 @@ type pageID struct {
 }
 
 // NewCache returns a Cache for limit bytes of pages.
-func NewCache(limit int) *Cache { return &Cache{limit: limit, young: map[pageID]page{}} }
+func NewCache(limit int) *Cache {
+	return &Cache{pages: recent.Map[pageID, page]{Limit: limit / 2, Size: func(p page) int { return len(p) }}}
+}
 
 // get returns a page, or nil.
 func (c *Cache) get(id pageID) page {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	p := c.young[id]
-	if p == nil {
-		if p = c.old[id]; p != nil {
-			c.putLocked(id, p)
-		}
-	}
-	return p
+	return c.pages.Use(id)
 }
 
 func (c *Cache) put(id pageID, p page) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.putLocked(id, p)
-}
-
-func (c *Cache) putLocked(id pageID, p page) {
-	if c.youngBytes+len(p) > c.limit/2 {
-		c.old, c.young, c.youngBytes = c.young, map[pageID]page{}, 0
-	}
-	c.young[id] = p
-	c.youngBytes += len(p)
+	c.pages.Put(id, p)
 }

@@ -208,13 +208,7 @@ func TestEverythingIsReadBackWithinTheCachesLimit(t *testing.T) {
 		t.Errorf("the test reaches only level %d", top.level())
 	}
 	compare(t, r, want)
-	held := 0
-	for _, generation := range []map[pageID]page{pages.young, pages.old} {
-		for _, p := range generation {
-			held += len(p)
-		}
-	}
-	if held == 0 || held > limit {
+	if held := pages.pages.Held(); held == 0 || held > limit {
 		t.Errorf("the cache has %d bytes", held)
 	}
 }

@@ -41,9 +41,9 @@ type Peers struct {
 	node Node
 	log  *slog.Logger
 
-	writers   recent[uint64, uint32]   // what arbiters have answered
-	decisions recent[uint64, uint32]   // what this node has answered
-	silent    recent[string, struct{}] // arbiters that have not answered
+	writers   memo[uint64, uint32]   // what arbiters have answered
+	decisions memo[uint64, uint32]   // what this node has answered
+	silent    memo[string, struct{}] // arbiters that have not answered
 	proposing singleflight.Group
 
 	mu     sync.Mutex        // guards checks, and is held during a decision

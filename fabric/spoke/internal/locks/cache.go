@@ -7,10 +7,11 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/contention"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/recent"
+	"github.com/spokefs/spokefs/internal/base/recent"
 	"github.com/spokefs/spokefs/internal/base/retry"
 )
 
@@ -24,7 +25,7 @@ type lockCache struct {
 	mu        env.Monitor // guards the fields below; taken before the metadata cache's lock
 	files     map[lockedFileKey]*lockedFile
 	count     int // of cached locks, with those that are being requested
-	contended recent.Map[fabric.Ino, recent.Contention]
+	contended recent.Map[fabric.Ino, contention.Pause]
 	stoppedIn *meta.Session // which gets no more cached locks
 }
 

@@ -20,7 +20,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/recent"
+	"github.com/spokefs/spokefs/internal/base/recent"
 	"github.com/spokefs/spokefs/storage/chunk"
 )
 

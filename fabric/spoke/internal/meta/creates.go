@@ -9,7 +9,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/recent"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/contention"
 )
 
 // The first create in a directory runs at the hub. A run of creates takes W on the directory, and from then on they are deferred.
@@ -17,8 +17,8 @@ import (
 
 // createRun tracks the creates in a directory, to decide whether taking W on it is worthwhile.
 type createRun struct {
-	contention  recent.Contention // for W
-	activeUntil fabric.Instant    // a create before this time continues the run
+	contention  contention.Pause // for W
+	activeUntil fabric.Instant   // a create before this time continues the run
 	acquiring   bool
 	creates     int    // creates of this run that found the directory without W
 	deferred    int    // creates since W was last recalled
@@ -48,7 +48,7 @@ func (d *createRun) noteVersion(iver uint64) bool {
 // endTurn records a recall of W. The pause grows only while W does not pay.
 func (d *createRun) endTurn(now fabric.Instant, longest time.Duration) {
 	if d.deferred >= createsWorthATurn {
-		d.contention = recent.Contention{}
+		d.contention = contention.Pause{}
 	}
 	d.deferred = 0
 	d.contention.NoteRecall(now, longest)

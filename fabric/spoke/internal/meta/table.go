@@ -4,7 +4,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/recent"
+	"github.com/spokefs/spokefs/internal/base/recent"
 )
 
 // table holds the inodes and directory entries that the node has cached, and decides whether the session's
