@@ -98,3 +98,24 @@ func BenchmarkWarmRead(b *testing.B) {
 		readWhole(b, f, p)
 	}
 }
+
+// BenchmarkWarmSmallFile looks up, opens, reads and closes a cached file of 4 KiB.
+func BenchmarkWarmSmallFile(b *testing.B) {
+	ctx, p := b.Context(), make([]byte, 4<<10)
+	fs, _ := warm(b, len(p))
+	b.ReportAllocs()
+	for b.Loop() {
+		a, err := fs.Lookup(ctx, fs.Root(), "x")
+		if err != nil {
+			b.Fatal(err)
+		}
+		f, err := fs.Open(ctx, a.Ino, fabric.OpenRead)
+		if err != nil {
+			b.Fatal(err)
+		}
+		readWhole(b, f, p)
+		if err := f.Close(ctx); err != nil {
+			b.Fatal(err)
+		}
+	}
+}
