@@ -6,12 +6,14 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/hub"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/storage/mem"
 )
 
 func startMergingNAS(t *testing.T, files ...string) *nas {
@@ -124,4 +126,22 @@ func TestAnImportPassesOverExcludedKeys(t *testing.T) {
 	n.run()
 	n.reads(n.testNode, "a.tmp", "a.tmp")
 	n.reads(n.testNode, "d/cache", "d/cache")
+}
+
+func TestABucketsImportStartsOverWithoutItsTarget(t *testing.T) {
+	n, ctx, bucket := startMergingNAS(t), t.Context(), &mem.Source{}
+	n.spec.Bucket = "b"
+	n.hub.sources.Use("b", bucket)
+	bucket.Put("d/f", "one", time.Unix(1, 0))
+	bucket.Put("g", "two", time.Unix(1, 0))
+	n.run()
+	fs := n.root(t)
+	_, _, err := fs.Rename(ctx, fs.Root(), "in", fs.Root(), "old", 0)
+	must(t, errors.Join(err, fs.Sync(ctx, fs.Root())))
+	n.run()
+	n.reads(n.testNode, "g", "two")
+	must(t, errors.Join(fsutil.RemoveAll(ctx, fs, "/in/d"), fs.Sync(ctx, fs.Root())))
+	if job := n.run(); job.Added != 0 {
+		t.Errorf("a removed subdirectory has come back: %+v", job)
+	}
 }

@@ -94,7 +94,7 @@ func readKey(v kv.View, i *Import, id ImportID, key string) (k keyState) {
 		k.node, found = getNode(v, ino)
 	}
 	if !found {
-		if k.last.exists && i.OfDirectory() {
+		if k.last.exists {
 			if top, _, missing := descend(v, i.Path); missing != "" || k.was.ino < top { // without its top, an import starts over
 				k.last = sourceState{}
 			}

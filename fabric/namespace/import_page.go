@@ -158,8 +158,9 @@ func planPage(v kv.View, i *Import, objects []ObjectChange, last, merge bool) *I
 		if more && string(k[len(base):]) == o.Key {
 			ino := fabric.Ino(binary.BigEndian.Uint64(was[16:]))
 			entry, unchanged := bytes.CutPrefix(was, i.listedValue(id, &o, ino))
-			same = unchanged && (!merge || !i.Metadata || len(entry) > 0)               // a merge adds missing attributes
-			if same && ino != 0 && i.OfDirectory() && (topMissing != "" || ino < top) { // what went with a removed top comes back
+			same = unchanged && (!merge || !i.Metadata || len(entry) > 0) // a merge adds missing attributes
+			// What went with a removed top comes back.
+			if same && ino != 0 && (merge || i.OfDirectory()) && (topMissing != "" || ino < top) {
 				_, exists := GetAttr(v, ino)
 				same = exists && !merge
 			}
