@@ -13,6 +13,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/hub"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/mem"
 )
 
@@ -143,5 +144,20 @@ func TestABucketsImportStartsOverWithoutItsTarget(t *testing.T) {
 	must(t, errors.Join(fsutil.RemoveAll(ctx, fs, "/in/d"), fs.Sync(ctx, fs.Root())))
 	if job := n.run(); job.Added != 0 {
 		t.Errorf("a removed subdirectory has come back: %+v", job)
+	}
+}
+
+func TestANewImportDoesNotRelyOnTheCopiesOfAnEndedOne(t *testing.T) {
+	n, ctx := startMergingNAS(t, "f"), t.Context()
+	fs := n.root(t)
+	n.spec.Migrate = true
+	n.run()
+	must(t, errors.Join(n.finish(true), fsutil.RemoveAll(ctx, fs, "/in"), fs.Sync(ctx, fs.Root())))
+	n.spec.Migrate = false
+	n.run()
+	n.snapshot("s")
+	n.put("f", "new")
+	if err := fsutil.Restore(ctx, fs, "s", "/in/f", "/in/f"); !errors.Is(err, storage.ErrChanged) {
+		t.Errorf("a restore of what only garbage holds: %v", err)
 	}
 }

@@ -369,7 +369,9 @@ func (k *keyMerge) record(ino fabric.Ino) {
 	} else {
 		o = Object{Import: k.op.ID, Key: k.c.Key, ETag: k.c.ETag + k.sample, Size: k.c.Size}
 	}
-	o.Root = cmp.Or(k.copied, o.Root)
+	if !k.copied.IsZero() || !k.job.Migrate { // the copy that an ended import has made may be garbage by now
+		o.Root = k.copied
+	}
 	k.putObject(id, &o)
 }
 
