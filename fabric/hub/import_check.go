@@ -34,7 +34,7 @@ func (n *Namespace) lostAtSource(ctx context.Context, id storage.ObjectID) (bool
 }
 
 // CheckImports lists the sources that files depend on, and returns up to limit paths of the files whose content they no
-// longer have.
+// longer have. A source that cannot be listed is an error, but the others are still checked.
 func (n *Namespace) CheckImports(ctx context.Context, limit int) (paths []string, err error) {
 	v, done := n.deps.State.View()
 	defer done()
@@ -43,13 +43,23 @@ func (n *Namespace) CheckImports(ctx context.Context, limit int) (paths []string
 		o, _ := namespace.GetObject(v, id)
 		unlisted[id], needed[o.Import] = true, true
 	}
+	var outages error
 	for _, job := range n.Imports() {
 		id := job.ID()
 		job.After = ""
 		for more := needed[id]; more; {
 			var objects []namespace.ObjectChange
 			if objects, more, err = n.listIncluded(ctx, job); err != nil {
-				return nil, fmt.Errorf("list %s, which files depend on: %w", storage.SourceLocation(job.Bucket, job.Prefix), err)
+				examples := namespace.DependentPaths(v, examplePaths, func(object storage.ObjectID) bool {
+					o, _ := namespace.GetObject(v, object)
+					if o.Import == id {
+						delete(unlisted, object)
+					}
+					return o.Import == id
+				})
+				source := storage.SourceLocation(job.Bucket, job.Prefix)
+				outages, err = errors.Join(outages, fmt.Errorf("list %s, which files such as %q depend on: %w", source, examples, err)), nil
+				break
 			}
 			for _, c := range objects {
 				delete(unlisted, id.Object(c.Key, c.ETag, c.Size))
@@ -58,7 +68,7 @@ func (n *Namespace) CheckImports(ctx context.Context, limit int) (paths []string
 		}
 	}
 	if len(unlisted) == 0 {
-		return nil, nil
+		return nil, outages
 	}
 	paths = namespace.DependentPaths(v, limit, func(id storage.ObjectID) (lost bool) {
 		if unlisted[id] && err == nil {
@@ -66,7 +76,7 @@ func (n *Namespace) CheckImports(ctx context.Context, limit int) (paths []string
 		}
 		return lost
 	})
-	return paths, err
+	return paths, errors.Join(outages, err)
 }
 
 // LostImports returns a few paths of files whose content the leader knows to be gone from their source.
@@ -157,6 +167,8 @@ func (n *Namespace) FinishImport(ctx context.Context, id namespace.ImportID, for
 	})
 	var why error
 	switch {
+	case len(paths) > 0 && outage != nil:
+		why = fmt.Errorf("it is unreachable, but may have files such as %q: bring it back, or remove them or their snapshots", paths)
 	case len(paths) > 0:
 		why = fmt.Errorf("files such as %q are not migrated: migrate them, or remove them or their snapshots; "+
 			"--force gives up those that the source has lost", paths)

@@ -161,3 +161,22 @@ func TestANewImportDoesNotRelyOnTheCopiesOfAnEndedOne(t *testing.T) {
 		t.Errorf("a restore of what only garbage holds: %v", err)
 	}
 }
+
+func TestAMissingSourceIsReportedWithItsFiles(t *testing.T) {
+	n := startMergingNAS(t, "f", "d/g")
+	n.run()
+	n.spec = namespace.ImportSpec{Bucket: n.dir + "d", Path: "twin/"}
+	must(t, n.Import(t.Context(), admin.ImportRequest{Namespace: "main", Spec: n.spec}))
+	eventually(t, "the second import has its file", func() bool {
+		_, err := fsutil.Lookup(t.Context(), n.root(t), "/twin/g")
+		return err == nil
+	})
+	must(t, os.RemoveAll(n.spec.Bucket))
+	found, err := n.Fsck(t.Context(), admin.Fsck{})
+	if text := fmt.Sprint(found); !strings.Contains(text, `"/twin/g"`) || !strings.Contains(text, `"/in/d/g"`) {
+		t.Errorf("%s: %v", text, err)
+	}
+	if err := n.finish(true); !strings.Contains(fmt.Sprint(err), "bring it back") {
+		t.Error(err)
+	}
+}
