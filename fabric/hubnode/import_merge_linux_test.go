@@ -116,8 +116,10 @@ func TestAnImportPassesOverExcludedKeys(t *testing.T) {
 	exclude := func(patterns ...string) error {
 		return n.Import(t.Context(), admin.ImportRequest{Namespace: "main", Spec: n.spec, Exclude: &patterns})
 	}
-	if err := exclude("["); !errors.Is(err, fabric.Invalid) {
-		t.Errorf("a malformed pattern: %v", err)
+	for _, pattern := range []string{"[", "", "./logs", "**/logs"} {
+		if err := exclude(pattern); !errors.Is(err, fabric.Invalid) {
+			t.Errorf("the pattern %q: %v", pattern, err)
+		}
 	}
 	must(t, exclude("*.tmp", "/logs", "cache/"))
 	if job := n.run(); job.Bytes != int64(len("d/logs/f"+"d/cache")) || job.Skipped != 0 || n.stat("logs").Ino != 0 {

@@ -144,8 +144,11 @@ func checkExcludes(patterns []string) error {
 		return fmt.Errorf("an import can exclude at most %d patterns, got %d", maxExcludes, len(patterns))
 	}
 	for _, p := range patterns {
-		if _, err := path.Match(p, ""); err != nil || p == "" || len(p) > namespace.MaxSourceKey {
-			return fmt.Errorf("cannot exclude %.100q: want a pattern such as *.tmp, of 1 to %d bytes", p, namespace.MaxSourceKey)
+		_, err := path.Match(p, "")
+		full := "/" + strings.Trim(p, "/")
+		if err != nil || path.Clean(full) != full || full == "/" || strings.Contains(p, "**/") || len(p) > namespace.MaxSourceKey {
+			return fmt.Errorf("cannot exclude %.100q: want a pattern such as *.tmp or /scratch, of 1 to %d bytes, without ./ and **/",
+				p, namespace.MaxSourceKey)
 		}
 	}
 	return nil
