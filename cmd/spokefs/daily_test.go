@@ -161,3 +161,19 @@ func TestACommandThatFindsNothingSaysSo(t *testing.T) {
 	sh.says("spoke revoke west", "revoked already")
 	sh.says("user remove bob", "")
 }
+
+func TestFinishingAnImportKeepsItsOwner(t *testing.T) {
+	testenv.Long(t)
+	sh, minio := newShell(t), harness.OpenMinIO(t)
+	sh.env = []string{"SPOKEFS_SOCKET=hub", "AWS_ACCESS_KEY_ID=" + minio.Access, "AWS_SECRET_ACCESS_KEY=" + minio.Secret}
+	sh.write("hub.toml", "[hub]\ndata = '~/hub'\nlisten = '%s'\n[hub.bucket]\nkind = 's3'\nbucket = '%s'\nprefix = 'hub'\nendpoint = '%s'\n",
+		sh.addr(), minio.Bucket, minio.Endpoint)
+	sh.start("hub hub.toml").await("ready\n")
+	sh.run("namespace create data")
+	source := "s3://" + minio.Bucket + "/set"
+	sh.run("cp hub.toml data:/late")
+	sh.run("export data " + source)
+	sh.says("import "+source+" data:/in --uid 7 --gid 8 --no-metadata --exclude *", "found nothing to import")
+	sh.says("import "+source+" data:/in --finish --exclude none", "all below "+source+"/ may be deleted")
+	sh.says("ls -l data:/in/late", "  7  8  ")
+}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -112,6 +113,8 @@ func (c *importCmd) Run(ctx context.Context) error {
 		return errors.New("the import was paused")
 	case job.Unreadable > 0:
 		return fmt.Errorf("%d files could not be migrated, so keep the source; see 'spokefs fsck' and the hub's log", job.Unreadable)
+	case job.Listed == 0:
+		notef("found nothing to import below %s/", strings.TrimSuffix(c.Source, "/"))
 	case job.Active() && !c.JSON:
 		printf("the files can be used; 'spokefs imports %s' shows the migration's progress\n", r.Namespace)
 	case job.Migrate && !c.JSON:
@@ -124,11 +127,19 @@ func (c *importCmd) pause(ctx context.Context, node *admin.Client, r admin.Impor
 	if err := node.Import(ctx, r); err != nil {
 		return err
 	}
-	all, _ := node.Imports(ctx, r.Namespace) // only for the remark
-	if slices.ContainsFunc(all, func(i namespace.Import) bool { return i.ID() == r.Spec.ID() && !i.Paused }) {
+	if job, _ := findImport(ctx, node, &r); job != nil && !job.Paused { // only for the remark
 		notef("there was nothing to pause: the import has ended, and has no schedule")
 	}
 	return c.done(nil)
+}
+
+// findImport returns the import of a request, or nil if there is none.
+func findImport(ctx context.Context, node *admin.Client, r *admin.ImportRequest) (*namespace.Import, error) {
+	all, err := node.Imports(ctx, r.Namespace)
+	if at := slices.IndexFunc(all, func(i namespace.Import) bool { return i.ID() == r.Spec.ID() }); at >= 0 {
+		return &all[at], nil
+	}
+	return nil, err
 }
 
 func printImport(job *namespace.Import) {
@@ -147,23 +158,18 @@ func (c *importCmd) watch(ctx context.Context, node *admin.Client, r *admin.Impo
 	bar := startBar("import")
 	defer bar.Stop()
 	for {
-		all, err := node.Imports(ctx, r.Namespace)
-		if err != nil {
-			return namespace.Import{}, err
+		job, err := findImport(ctx, node, r)
+		if job == nil {
+			return namespace.Import{}, cmp.Or(err, errors.New("the hub does not list the import"))
 		}
-		at := slices.IndexFunc(all, func(i namespace.Import) bool { return i.ID() == r.Spec.ID() })
-		if at < 0 {
-			return namespace.Import{}, errors.New("the hub does not list the import")
-		}
-		job := all[at]
 		if !job.Active() || job.Error != "" || job.Stage == namespace.ImportMigrating && !c.Wait {
-			return job, nil
+			return *job, nil
 		}
 		var total int64 // unknown until the listing is complete
 		if job.Stage == namespace.ImportMigrating {
 			total = job.Bytes
 		}
-		bar.Set(job.MigratedBytes, total, importProgress(&job))
+		bar.Set(job.MigratedBytes, total, importProgress(job))
 		time.Sleep(poll)
 	}
 }

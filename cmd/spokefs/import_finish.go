@@ -1,13 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
+	"strings"
 
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/fabric/namespace"
 )
 
 // finishRuns bounds the runs of --finish: one migrates, one takes what has changed meanwhile, and one finds nothing new.
@@ -15,15 +15,11 @@ const finishRuns = 3
 
 // finish migrates what is left, and has the hub check and end the import.
 func (c *importCmd) finish(ctx context.Context, node *admin.Client, r admin.ImportRequest) error {
-	exists := func() (bool, error) {
-		all, err := node.Imports(ctx, r.Namespace)
-		return slices.ContainsFunc(all, func(i namespace.Import) bool { return i.ID() == r.Spec.ID() }), err
+	job, err := findImport(ctx, node, &r)
+	if job == nil {
+		return cmp.Or(err, fmt.Errorf("there is no import of %s to %s; see 'spokefs imports %s'", c.Source, c.Into, r.Namespace))
 	}
-	if found, err := exists(); err != nil {
-		return err
-	} else if !found {
-		return fmt.Errorf("there is no import of %s to %s; see 'spokefs imports %s'", c.Source, c.Into, r.Namespace)
-	}
+	r.Spec.UID, r.Spec.GID = cmp.Or(c.UID, job.UID), cmp.Or(c.GID, job.GID)
 	if !c.Force {
 		if err := c.catchUp(ctx, node, r); err != nil {
 			return fmt.Errorf("%w; if the source is gone for good, add --force", err)
@@ -33,16 +29,14 @@ func (c *importCmd) finish(ctx context.Context, node *admin.Client, r admin.Impo
 	if err := node.Import(ctx, r); err != nil {
 		return err
 	}
-	if found, err := exists(); err != nil {
-		return err
-	} else if found {
-		return errors.New("the hub has ignored --finish: upgrade all its nodes")
+	if job, err := findImport(ctx, node, &r); err != nil || job != nil {
+		return cmp.Or(err, errors.New("the hub has ignored --finish: upgrade all its nodes"))
 	}
 	return c.show(object{"finished": true}, func() {
 		if c.Force {
 			printf("the import has ended; %s may hold data that was not imported, or that other imports need\n", c.Source)
 		} else {
-			printf("the import has ended; %s may be deleted, apart from what was excluded\n", c.Source)
+			printf("the import has ended; all below %s/ may be deleted, apart from what was excluded\n", strings.TrimSuffix(c.Source, "/"))
 		}
 	})
 }
