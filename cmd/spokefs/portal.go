@@ -28,12 +28,19 @@ type portalCreate struct {
 	target
 	output
 	Name      string `arg:"" help:"Also the name of its S3 bucket: 3 to 63 characters from a-z, 0-9 and -."`
-	Namespace string `help:"The namespace to export." required:""`
+	Namespace string `help:"The namespace to export. Default: that of --path, which may then be on a mount, or else the only one."`
 	portalOptions
 }
 
 // Run implements the command.
 func (c *portalCreate) Run(ctx context.Context) error {
+	if c.Namespace == "" {
+		at, err := c.resolve(ctx, c.Path, inNamespace)
+		if err != nil {
+			return err
+		}
+		c.Namespace, c.Path = at.portal, at.path
+	}
 	p := system.Portal{Name: c.Name, Namespace: c.Namespace}
 	if err := c.apply(&p, nil); err != nil {
 		return err

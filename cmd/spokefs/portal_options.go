@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"path"
 	"reflect"
 	"slices"
@@ -20,6 +21,12 @@ func (o *portalOptions) apply(p *system.Portal, line *kong.Context) error {
 	clients, err := parseClients(o.Clients)
 	if err != nil {
 		return err
+	}
+	if at, ok := parsePortalPath(o.Path); ok && strings.Contains(o.Path, ":/") {
+		if at.portal != "" && at.portal != p.Namespace {
+			return fmt.Errorf("--path is in the namespace %s, but the portal exports %s", at.portal, p.Namespace)
+		}
+		o.Path = at.path
 	}
 	parsed := map[string]any{
 		"Path": path.Join("/", o.Path), "Protocols": protocols, "Clients": clients,
