@@ -152,6 +152,11 @@ func TestACommandThatFindsNothingSaysSo(t *testing.T) {
 		"unpin data:/file":                 "not exist",
 		"import s3://b data --pause":       "not exist",
 		"export data s3://b --remove":      "not exist",
+		"spoke withdraw wets":              "see 'spokefs spoke list'",
+		"gc dtaa":                          "see 'spokefs namespace list'",
+		"snapshot create data a/b":         "must be a file name",
+		"import /nas data:/.snapshot/x":    "import to another path",
+		"outcome 7":                        "not the ID of an operation",
 		"revoke data --accept-loss":        "not exist",
 	} {
 		sh.fails(line, text)

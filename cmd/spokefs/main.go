@@ -110,7 +110,7 @@ func main() {
 	ctx = notice.To(ctx, func(text string) { notef("warning: %s", text) })
 	k := kong.Parse(&c, append(grammar(), kong.BindTo(ctx, (*context.Context)(nil)))...)
 	if err := k.Run(); err != nil {
-		printError(err)
+		printError(withRemedy(err, k.Selected().Path()))
 		os.Exit(1)
 	}
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -18,6 +19,8 @@ type outcomeCmd struct {
 func (c *outcomeCmd) Run(ctx context.Context) error {
 	o, err := c.node().Outcome(ctx, fabric.OpID(c.ID))
 	switch {
+	case errors.Is(err, fabric.Invalid):
+		return fmt.Errorf("%q is not the ID of an operation; copy the whole ID from the error or the spoke's log", c.ID)
 	case err != nil:
 		return err
 	case o.Fate == namespace.Forgotten:

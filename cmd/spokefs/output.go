@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/spokefs/spokefs/cmd/spokefs/internal/progress"
+	"github.com/spokefs/spokefs/fabric"
 )
 
 // File names and object keys are chosen by users, and reach the operator's terminal in listings and errors. Commands
@@ -71,6 +72,30 @@ func setBytes(bar *progress.Bar, done, total int64) {
 		return
 	}
 	bar.Set(done, total, size(done)+" of "+size(total))
+}
+
+// listedBy has the command that lists each thing that an error can name.
+var listedBy = map[string]string{
+	"namespace": "namespace list", "portal": "portal list", "snapshot": "snapshot list", "quota": "quota list", "spoke": "spoke list",
+	"grant": "spoke list", "user": "user list", "SSH": "user ssh-key list", "group": "group list", "token": "token list",
+	"tenant": "tenant list", "import": "imports", "export": "exports",
+}
+
+// withRemedy says where to look if an error of a command ends with a bare code.
+func withRemedy(err error, command string) error {
+	text, code := err.Error(), fabric.CodeOf(err)
+	if !strings.HasSuffix(text, code.String()) || strings.Contains(text, "'spokefs ") {
+		return err
+	}
+	for word := range strings.FieldsSeq(text) {
+		if list, ok := listedBy[word]; ok && (code == fabric.NotExist || code == fabric.Exist) {
+			return fmt.Errorf("%w; see 'spokefs %s'", err, list)
+		}
+	}
+	if code == fabric.Invalid || text == code.String() {
+		return fmt.Errorf("%w; check the arguments against 'spokefs %s --help'", err, command)
+	}
+	return err
 }
 
 // printError indents the further lines of an error, so that none can pass for a message of its own.

@@ -42,6 +42,8 @@ func (a Admin) Import(ctx context.Context, r admin.ImportRequest) error {
 		return adminop.WithOp(what, a.finishImport(ctx, s, &r))
 	case r.Pause:
 		return adminop.WithOp(what, s.Engine.PauseImport(ctx, r.Spec.ID()))
+	case strings.Contains("/"+r.Spec.Path, "/"+fabric.SnapshotDir+"/"):
+		return &fabric.Error{Op: what, Code: fabric.Invalid, Err: errors.New("snapshots are read-only: import to another path")}
 	case overlaps(a.hub.Config, &r.Spec):
 		return &fabric.Error{Op: what, Code: fabric.Invalid, Err: errors.New("the prefix contains the hub's own objects")}
 	}

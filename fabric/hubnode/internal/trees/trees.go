@@ -4,6 +4,7 @@ package trees
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -61,7 +62,10 @@ func (a Admin) TakeSnapshot(ctx context.Context, x admin.Snapshot) error {
 		return err
 	}
 	op := &namespace.TakeSnapshot{Name: x.Name, Root: dir, Path: "/" + strings.Join(names, "/")}
-	return adminop.WithOp("snapshot "+x.Name, s.Engine.TakeSnapshot(ctx, op, !x.Crash))
+	if err = s.Engine.TakeSnapshot(ctx, op, !x.Crash); errors.Is(err, fabric.Invalid) {
+		err = fmt.Errorf("%w: its name must be a file name without '/', other than %s", err, fabric.SnapshotDir)
+	}
+	return adminop.WithOp("snapshot "+x.Name, err)
 }
 
 // DropSnapshot implements ops.Node. It warns of the portals that have shown the snapshot.
