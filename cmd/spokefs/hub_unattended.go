@@ -50,7 +50,11 @@ func (c *hubPrepare) Run(ctx context.Context) error {
 func (c *hubRun) serveProvisioned(ctx context.Context, cfg config.Config, log *slog.Logger) error {
 	plan, err := setup.LoadPlan(c.Provision)
 	if err != nil {
-		return err
+		if plan.Kubernetes == filepath.IsAbs(plan.Directory) { // only this choice is not read again
+			return err
+		}
+		// The file changes under all running nodes at once, so a mistake must not keep them from restarting.
+		log.Error("invalid provisioning file; nothing is provisioned until it is corrected", "err", err)
 	}
 	p := setup.Provisioner{File: c.Provision, Hub: admin.Dial(socketOf(cfg.Hub.Data)),
 		Store: setup.SecretDir(plan.Directory), Log: log, Now: time.Now}

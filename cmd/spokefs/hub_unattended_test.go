@@ -187,3 +187,13 @@ func checkExpiredNodeRejoins(t *testing.T, data, tokenFile string) {
 		}
 	}
 }
+
+func TestAHubStartsWithAMistakeInItsProvisioningFile(t *testing.T) {
+	testenv.Long(t)
+	sh := newShell(t)
+	sh.write("hub.toml", "[hub]\ndata = '~/hub'\nlisten = '%s'\n", sh.addr())
+	sh.write("plan.toml", "directroy = '/unused'")
+	sh.fails("hub run hub.toml --provision plan.toml", "directroy")
+	sh.write("plan.toml", "directory = '/unused'\n[[namespace]]\nname = 'data'\nnfs_clients = ['10.0.300.0/24']")
+	sh.start("hub run hub.toml --provision plan.toml").await("ready\n")
+}

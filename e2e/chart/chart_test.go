@@ -533,6 +533,7 @@ func TestBadValues(t *testing.T) {
 	for values, want := range map[string]string{
 		"registry=":                                                          "images.spokefs.registry is required",
 		"spoke.service.sourceRanges={office}":                                `spoke.service.sourceRanges: "office" is not a network`,
+		"hub.nfsClients={10.0.300.0/24}":                                     "is not a network",
 		"hub.nfsClients={everybody}":                                         `hub.nfsClients: "everybody" is not a network`,
 		"hub.external.sourceRanges={10.0.0.1}":                               `sourceRanges: "10.0.0.1" is not a network`,
 		"spoke.ftp.enabled=true":                                             "spoke.ftp needs a spoke of kind StatefulSet",

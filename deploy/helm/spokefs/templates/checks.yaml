@@ -10,7 +10,8 @@
 {{- end }}
 
 {{- /* The schema would answer a host name with this pattern. */}}
-{{- $network := `^(([0-9]{1,3}\.){3}[0-9]{1,3}/([12]?[0-9]|3[0-2])|[0-9a-f]*:[0-9a-f:]+/[0-9]{1,3})$` }}
+{{- $octet := `(25[0-5]|(2[0-4]|1[0-9]|[1-9])?[0-9])` }}
+{{- $network := printf `^((%s\.){3}%[1]s/([12]?[0-9]|3[0-2])|[0-9a-f]*:[0-9a-f:]+/[0-9]{1,3})$` $octet }}
 {{- range $name, $list := dict "hub.nfsClients" $hub.nfsClients "hub.external.sourceRanges" $hub.external.sourceRanges
   "spoke.service.sourceRanges" $spoke.service.sourceRanges }}
   {{- range $list }}
