@@ -152,6 +152,11 @@ func TestACommandThatFindsNothingSaysSo(t *testing.T) {
 		"unpin data:/file":                 "not exist",
 		"import s3://b data --pause":       "not exist",
 		"export data s3://b --remove":      "not exist",
+		"spoke withdraw wets":              "see 'spokefs spoke list'",
+		"gc dtaa":                          "see 'spokefs namespace list'",
+		"snapshot create data a/b":         "must be a file name",
+		"import /nas data:/.snapshot/x":    "import to another path",
+		"outcome 7":                        "not the ID of an operation",
 		"revoke data --accept-loss":        "not exist",
 	} {
 		sh.fails(line, text)
@@ -160,4 +165,20 @@ func TestACommandThatFindsNothingSaysSo(t *testing.T) {
 	sh.says("snapshot schedule data --never", "no schedule to end")
 	sh.says("spoke revoke west", "revoked already")
 	sh.says("user remove bob", "")
+}
+
+func TestFinishingAnImportKeepsItsOwner(t *testing.T) {
+	testenv.Long(t)
+	sh, minio := newShell(t), harness.OpenMinIO(t)
+	sh.env = []string{"SPOKEFS_SOCKET=hub", "AWS_ACCESS_KEY_ID=" + minio.Access, "AWS_SECRET_ACCESS_KEY=" + minio.Secret}
+	sh.write("hub.toml", "[hub]\ndata = '~/hub'\nlisten = '%s'\n[hub.bucket]\nkind = 's3'\nbucket = '%s'\nprefix = 'hub'\nendpoint = '%s'\n",
+		sh.addr(), minio.Bucket, minio.Endpoint)
+	sh.start("hub hub.toml").await("ready\n")
+	sh.run("namespace create data")
+	source := "s3://" + minio.Bucket + "/set"
+	sh.run("cp hub.toml data:/late")
+	sh.run("export data " + source)
+	sh.says("import "+source+" data:/in --uid 7 --gid 8 --no-metadata --exclude *", "found nothing to import")
+	sh.says("import "+source+" data:/in --finish --exclude none", "all below "+source+"/ may be deleted")
+	sh.says("ls -l data:/in/late", "  7  8  ")
 }

@@ -6,12 +6,15 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/hub"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/mem"
 )
 
 func startMergingNAS(t *testing.T, files ...string) *nas {
@@ -113,8 +116,10 @@ func TestAnImportPassesOverExcludedKeys(t *testing.T) {
 	exclude := func(patterns ...string) error {
 		return n.Import(t.Context(), admin.ImportRequest{Namespace: "main", Spec: n.spec, Exclude: &patterns})
 	}
-	if err := exclude("["); !errors.Is(err, fabric.Invalid) {
-		t.Errorf("a malformed pattern: %v", err)
+	for _, pattern := range []string{"[", "", "./logs", "**/logs"} {
+		if err := exclude(pattern); !errors.Is(err, fabric.Invalid) {
+			t.Errorf("the pattern %q: %v", pattern, err)
+		}
 	}
 	must(t, exclude("*.tmp", "/logs", "cache/"))
 	if job := n.run(); job.Bytes != int64(len("d/logs/f"+"d/cache")) || job.Skipped != 0 || n.stat("logs").Ino != 0 {
@@ -124,4 +129,56 @@ func TestAnImportPassesOverExcludedKeys(t *testing.T) {
 	n.run()
 	n.reads(n.testNode, "a.tmp", "a.tmp")
 	n.reads(n.testNode, "d/cache", "d/cache")
+}
+
+func TestABucketsImportStartsOverWithoutItsTarget(t *testing.T) {
+	n, ctx, bucket := startMergingNAS(t), t.Context(), &mem.Source{}
+	n.spec.Bucket = "b"
+	n.hub.sources.Use("b", bucket)
+	bucket.Put("d/f", "one", time.Unix(1, 0))
+	bucket.Put("g", "two", time.Unix(1, 0))
+	n.run()
+	fs := n.root(t)
+	_, _, err := fs.Rename(ctx, fs.Root(), "in", fs.Root(), "old", 0)
+	must(t, errors.Join(err, fs.Sync(ctx, fs.Root())))
+	n.run()
+	n.reads(n.testNode, "g", "two")
+	must(t, errors.Join(fsutil.RemoveAll(ctx, fs, "/in/d"), fs.Sync(ctx, fs.Root())))
+	if job := n.run(); job.Added != 0 {
+		t.Errorf("a removed subdirectory has come back: %+v", job)
+	}
+}
+
+func TestANewImportDoesNotRelyOnTheCopiesOfAnEndedOne(t *testing.T) {
+	n, ctx := startMergingNAS(t, "f"), t.Context()
+	fs := n.root(t)
+	n.spec.Migrate = true
+	n.run()
+	must(t, errors.Join(n.finish(true), fsutil.RemoveAll(ctx, fs, "/in"), fs.Sync(ctx, fs.Root())))
+	n.spec.Migrate = false
+	n.run()
+	n.snapshot("s")
+	n.put("f", "new")
+	if err := fsutil.Restore(ctx, fs, "s", "/in/f", "/in/f"); !errors.Is(err, storage.ErrChanged) {
+		t.Errorf("a restore of what only garbage holds: %v", err)
+	}
+}
+
+func TestAMissingSourceIsReportedWithItsFiles(t *testing.T) {
+	n := startMergingNAS(t, "f", "d/g")
+	n.run()
+	n.spec = namespace.ImportSpec{Bucket: n.dir + "d", Path: "twin/"}
+	must(t, n.Import(t.Context(), admin.ImportRequest{Namespace: "main", Spec: n.spec}))
+	eventually(t, "the second import has its file", func() bool {
+		_, err := fsutil.Lookup(t.Context(), n.root(t), "/twin/g")
+		return err == nil
+	})
+	must(t, os.RemoveAll(n.spec.Bucket))
+	found, err := n.Fsck(t.Context(), admin.Fsck{})
+	if text := fmt.Sprint(found); !strings.Contains(text, `"/twin/g"`) || !strings.Contains(text, `"/in/d/g"`) {
+		t.Errorf("%s: %v", text, err)
+	}
+	if err := n.finish(true); !strings.Contains(fmt.Sprint(err), "bring it back") {
+		t.Error(err)
+	}
 }

@@ -42,6 +42,8 @@ func (a Admin) Import(ctx context.Context, r admin.ImportRequest) error {
 		return adminop.WithOp(what, a.finishImport(ctx, s, &r))
 	case r.Pause:
 		return adminop.WithOp(what, s.Engine.PauseImport(ctx, r.Spec.ID()))
+	case strings.Contains("/"+r.Spec.Path, "/"+fabric.SnapshotDir+"/"):
+		return &fabric.Error{Op: what, Code: fabric.Invalid, Err: errors.New("snapshots are read-only: import to another path")}
 	case overlaps(a.hub.Config, &r.Spec):
 		return &fabric.Error{Op: what, Code: fabric.Invalid, Err: errors.New("the prefix contains the hub's own objects")}
 	}
@@ -144,8 +146,11 @@ func checkExcludes(patterns []string) error {
 		return fmt.Errorf("an import can exclude at most %d patterns, got %d", maxExcludes, len(patterns))
 	}
 	for _, p := range patterns {
-		if _, err := path.Match(p, ""); err != nil || p == "" || len(p) > namespace.MaxSourceKey {
-			return fmt.Errorf("cannot exclude %.100q: want a pattern such as *.tmp, of 1 to %d bytes", p, namespace.MaxSourceKey)
+		_, err := path.Match(p, "")
+		full := "/" + strings.Trim(p, "/")
+		if err != nil || path.Clean(full) != full || full == "/" || strings.Contains(p, "**/") || len(p) > namespace.MaxSourceKey {
+			return fmt.Errorf("cannot exclude %.100q: want a pattern such as *.tmp or /scratch, of 1 to %d bytes, without ./ and **/",
+				p, namespace.MaxSourceKey)
 		}
 	}
 	return nil
