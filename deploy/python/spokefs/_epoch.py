@@ -79,13 +79,6 @@ class Epoch:
     def indices(self, item: Any) -> list[Any]:
         return list(item) if self.batched or isinstance(item, list) else [item]
 
-    def mark(self, item: Any) -> int:
-        """Returns a number that is the same for equal indices or batches, and uses no iterator up."""
-        try:
-            return operator.index(next(iter(item)) if self.batched and hasattr(item, "__len__") else item)
-        except Exception:
-            return -1
-
     def parts(self, full: Callable[[], bool]) -> Iterator[Part | Checking]:
         """Yields the plans. Each ends early if full reports that memory is short."""
         items = self._draw()
@@ -96,7 +89,7 @@ class Epoch:
             self.locate = locator(self.data)
         fresh = {key: index for key, index in _formats.indexes.items() if key not in known}
         locate = yield from self._locator(indices)
-        if self.announced and self.announced == [self.mark(item) for item in head[: len(self.announced)]]:
+        if self.announced and self.announced == [mark(item, self.batched) for item in head[: len(self.announced)]]:
             yield Part(self.announced, cut=True, traced=locate is not self.locate)
             del head[: len(self.announced)]
         items, seconds = itertools.chain(head, items), _FIRST_SECONDS
@@ -152,7 +145,7 @@ class Epoch:
     def _part(self, items: Iterator[Any], locate: Locator, seconds: float, full: Callable[[], bool]) -> Part:
         part, began = Part(traced=locate is not self.locate, drawn=bool(self.draws)), time.monotonic()
         for item in items:
-            part.marks.append(self.mark(item))
+            part.marks.append(mark(item, self.batched))
             with self.draws.next_batch() if self.draws else contextlib.nullcontext():
                 part.places += (place for index in self.indices(item) for place in locate(index))
             allowed = seconds if len(part.places) >= _MIN_ENTRIES else _LATER_SECONDS
@@ -160,6 +153,14 @@ class Epoch:
                 part.cut = True
                 break
         return part
+
+
+def mark(item: Any, batched: bool) -> int:
+    """Returns a number that is the same for equal indices or batches, and uses no iterator up."""
+    try:
+        return operator.index(next(iter(item)) if batched and hasattr(item, "__len__") else item)
+    except Exception:
+        return -1
 
 
 def _is_stored_sample(places: list[Place]) -> bool:

@@ -27,6 +27,16 @@ _LIBRARIES = {*sys.stdlib_module_names, *_CONTAINERS, "torch", "torchvision", "p
 
 
 @dataclass
+class Attachment:
+    """A value that this package stores in an object of the job. Surveys, pickles and deep copies leave it out."""
+
+    value: object
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return tuple, ()
+
+
+@dataclass
 class Survey:
     """What a data set's attributes and code refer to."""
 
@@ -72,7 +82,7 @@ def _directories(names: list[str], mounts: Container[int]) -> Iterator[str]:
 def _referents(value: Any) -> Iterable[object]:
     kind = type(value)
     package = _package(kind)
-    if kind is types.ModuleType or package == "logging":
+    if kind in (types.ModuleType, Attachment) or package == "logging":
         return []
     if kind is types.FunctionType:
         return [] if _package(value) in _LIBRARIES else _used_by(value)

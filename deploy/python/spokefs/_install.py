@@ -6,10 +6,10 @@ import importlib.machinery
 import importlib.util
 import logging
 import sys
-import weakref
 from types import ModuleType
 from typing import Any
 
+from ._inspect import Attachment
 from ._loaders import History, LoaderSampler
 from ._rehearsal import chain
 from ._sampler import PlannedSampler
@@ -65,7 +65,6 @@ def _patch(module: ModuleType) -> None:
     if not isinstance(original, property):
         _log.warning("spokefs: continuing without plans: this version of PyTorch is not supported")
         return
-    planned: weakref.WeakKeyDictionary[Any, LoaderSampler[Any]] = weakref.WeakKeyDictionary()
     warned: set[str] = set()  # shared, because some jobs make a new loader for each epoch
     histories: dict[object, History] = {}
 
@@ -74,12 +73,14 @@ def _patch(module: ModuleType) -> None:
         if any(isinstance(part, PlannedSampler) for part in chain(sampler)):
             return sampler
         iterable = issubclass(type(loader.dataset), module.IterableDataset)
-        if loader not in planned or planned[loader].sampler is not sampler:
-            batched = loader.batch_sampler is not None
-            planned[loader] = LoaderSampler(sampler, loader.dataset, batched, warned, histories)
+        # A table of all loaders, even a weak one, would keep those alive that their own data set refers to.
+        planned = getattr(vars(loader).get("_spokefs"), "value", None)
+        if planned is None or planned.sampler is not sampler:
+            planned = LoaderSampler(sampler, loader, warned, histories)
+            vars(loader)["_spokefs"] = Attachment(planned)
             if iterable:
-                planned[loader].report_iterable()
-        return sampler if iterable else planned[loader]
+                planned.report_iterable()
+        return sampler if iterable else planned
 
     module.DataLoader._index_sampler = _IndexSampler(index_sampler)
     with contextlib.suppress(AttributeError):

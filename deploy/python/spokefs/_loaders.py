@@ -5,6 +5,7 @@ import math
 import os
 import sys
 import time
+import weakref
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import Any, TypeVar
@@ -46,11 +47,9 @@ class History:
 class LoaderSampler(PlannedSampler[T]):
     """Takes the order from a scout, or else from a copy of the sampler. The sampler itself draws nothing early."""
 
-    def __init__(
-        self, sampler: Any, data: object, batched: bool, warned: set[str], histories: dict[object, History]
-    ) -> None:
-        super().__init__(sampler, data)
-        self._batched = batched
+    def __init__(self, sampler: Any, loader: Any, warned: set[str], histories: dict[object, History]) -> None:
+        super().__init__(sampler, loader.dataset)
+        self._batched = loader.batch_sampler is not None
         self._warned = warned
         self._histories = histories
         self._history = History()
@@ -86,7 +85,7 @@ class LoaderSampler(PlannedSampler[T]):
             self._history.left_alone = True
             return
         found = survey(self._files, mounts)
-        classes = map(type, [self._files, *chain(self.sampler)])
+        classes = [weakref.ref(type(part)) for part in (self._files, *chain(self.sampler))]
         key = (*classes, *found.directories, frozenset(found.code | found.options))
         self._history = history = self._histories.setdefault(key, History(found.directories, _PROBE_AFTER))
         if history.left_alone:

@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from typing import Any, NoReturn
 
 from . import _limits
-from ._epoch import Checking, Epoch, NoPlan, Part
+from ._epoch import Checking, Epoch, NoPlan, Part, mark
 from ._sandbox import confine
 
 # A job does not wait for a scout that has been blocked for this many seconds in all. Its workers, which wait for the
@@ -63,7 +63,7 @@ class Scout(threading.Thread):
         """Set if it has stopped because the workers load whole samples faster than it does."""
         self.passed_without_plan = False
         """Set while the job has gone on without this scout's first plan."""
-        self._epoch, self._deliver, self._late, self._fail = epoch, deliver, late, fail
+        self._batched, self._deliver, self._late, self._fail = epoch.batched, deliver, late, fail
         self._reserve = reserve
         reserve.seconds = min(reserve.seconds + _REFILL, _RESERVE)
         self._changed = threading.Condition()
@@ -106,7 +106,7 @@ class Scout(threading.Thread):
         at, self._position = self._position, self._position + 1
         for start, marks in self._foreseen.copy():
             if 0 <= at - start < len(marks):
-                return self._epoch.mark(item) in (marks[at - start], -1)
+                return mark(item, self._batched) in (marks[at - start], -1)
         return True
 
     def unfinished_parts(self) -> int:
@@ -144,6 +144,7 @@ class Scout(threading.Thread):
             self._fail(error)
             self._stopped_at = 0
         finally:
+            del self._deliver, self._late, self._fail  # a cycle would keep the data set until the next collection
             self._channel.close()
             self._end_child()
             self._allow(math.inf)

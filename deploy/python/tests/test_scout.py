@@ -3,17 +3,20 @@
 import contextlib
 import ctypes
 import functools
+import gc
 import itertools
 import json
 import mmap
 import multiprocessing
 import os
+import pickle
 import random
 import socket
 import subprocess
 import tempfile
 import threading
 import unittest
+import weakref
 import zipfile
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -375,6 +378,29 @@ class ScoutTest(unittest.TestCase):
         loader._index_sampler.wait()
         self.assertEqual(self.plans(), [list(map(image, range(i, i + 10))) for i in (0, 10, 20)])
         self.assertRaises(ChildProcessError, os.waitpid, loader._index_sampler._pending._child, 0)
+
+    def test_a_data_set_is_freed_with_its_loader(self) -> None:
+        gc.disable()
+        self.addCleanup(gc.enable)
+        for has_cycle in (False, True):
+            with self.subTest(has_cycle=has_cycle):
+                loader = DataLoader(Data(load_in_c), 4)
+                loader.dataset.owner = loader if has_cycle else None
+                list(loader)
+                loader._index_sampler.wait()
+                self.assertEqual(len(self.plans()), 1)
+                self.assertNotIn(b"spokefs._", pickle.dumps(loader))
+                data = weakref.ref(loader.dataset)
+                del loader
+                if has_cycle:
+                    gc.collect()
+                self.assertIsNone(data())
+
+    def test_a_loader_need_not_be_hashable(self) -> None:
+        class Loader(DataLoader):
+            __hash__ = None
+
+        self.assertEqual([list(map(image, Loader(Data(load_in_c), None)))], self.plans())
 
     def test_an_iterable_data_set_is_reported(self) -> None:
         class Stream(IterableDataset):
