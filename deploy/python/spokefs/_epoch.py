@@ -156,9 +156,9 @@ class Epoch:
 
 
 def mark(item: Any, batched: bool) -> int:
-    """Returns a number that is the same for equal indices or batches, and uses no iterator up."""
+    """Returns a number that is the same for equal indices or batches. Iterating over a batch could change it."""
     try:
-        return operator.index(next(iter(item)) if batched and hasattr(item, "__len__") else item)
+        return operator.index(item[0] if batched else item)
     except Exception:
         return -1
 

@@ -145,7 +145,8 @@ def _mapped_file(array: Any) -> object:
 
 
 def _is_data_set(value: object) -> bool:
-    return hasattr(type(value), "__getitem__") and not issubclass(type(value), dict) and bool(attributes(value))
+    bases = type(value).__mro__
+    return any("__getitem__" in vars(base) for base in bases) and dict not in bases and bool(attributes(value))
 
 
 def _package(definition: Any) -> str:
@@ -156,7 +157,7 @@ def attributes(value: object) -> dict[str, Any]:
     """Returns the attributes that an object itself stores."""
     try:
         return dict(object.__getattribute__(value, "__dict__"))
-    except (AttributeError, TypeError):
+    except Exception:  # a proxy may raise anything
         return {}
 
 

@@ -25,7 +25,9 @@ def chain(sampler: Any) -> Iterator[Any]:
 
 def has_state(part: object) -> bool:
     """Reports whether a sampler or an iterator can be saved in a checkpoint."""
-    return hasattr(part, "state_dict") and hasattr(part, "load_state_dict")
+    with contextlib.suppress(Exception):  # its __getattr__ may raise anything
+        return hasattr(part, "state_dict") and hasattr(part, "load_state_dict")
+    return False
 
 
 def is_distributed_sampler(sampler: object) -> bool:

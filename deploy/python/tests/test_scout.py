@@ -25,7 +25,7 @@ from unittest import mock
 
 import numpy as np
 import torch
-from torch.utils.data import ConcatDataset, DataLoader, IterableDataset, Subset
+from torch.utils.data import ConcatDataset, DataLoader, IterableDataset, Subset, SubsetRandomSampler
 
 import spokefs
 from spokefs import _epoch, _limits, _loaders, _notice, _sampler, _scout
@@ -401,6 +401,29 @@ class ScoutTest(unittest.TestCase):
             __hash__ = None
 
         self.assertEqual([list(map(image, Loader(Data(load_in_c), None)))], self.plans())
+
+    def test_looking_at_a_loader_does_not_change_the_job(self) -> None:
+        class Strict(type):
+            __getattr__ = {}.__getitem__
+
+        class Proxy(list):
+            __getattr__ = {}.__getitem__
+            __dict__ = property(lambda self: self.target)
+
+        def run(data: Data, batches: list[Any]) -> list[list[int]]:
+            torch.manual_seed(1)
+            return list(DataLoader(data, batch_sampler=batches, collate_fn=list))
+
+        batches = [range(i, i + 8) for i in range(0, SAMPLES, 8)]
+        for name, *job in (
+            ("batches that shuffle themselves", Data(load_in_c), list(map(SubsetRandomSampler, batches))),
+            ("a sampler that raises KeyError", Data(load_in_c), Proxy(batches)),
+            ("attributes that do", Data(load_in_c, proxy=Proxy(), config=Strict("Config", (), {})()), batches),
+        ):
+            with self.subTest(name), self.assertNoLogs("spokefs"):
+                with mock.patch.object(DataLoader, "_index_sampler", self.unplanned):
+                    want = run(*job)
+                self.assertEqual(run(*job), want)
 
     def test_an_iterable_data_set_is_reported(self) -> None:
         class Stream(IterableDataset):
