@@ -29,6 +29,8 @@ T = TypeVar("T")
 _KNOWN = {"torch", "torchdata", "accelerate", "transformers", "lightning", "lightning_fabric", "pytorch_lightning"}
 # A loader that shows no sign of spokefs is probed once, after it has run for so many seconds, on so many batches.
 _PROBE_AFTER, _PROBED = 5.0, 16
+# After so many calls of next(iter(loader)) in a row, an epoch gets its scout only when the job takes a second batch.
+_MAX_PEEKS = 3
 
 
 @dataclass
@@ -40,6 +42,7 @@ class History:
     left_alone: bool = False
     planned: bool = False  # the node has accepted a plan
     waited_in_vain: bool = False  # the job has left an epoch before its first plan
+    peeks: int = 0  # how many epochs in a row the job has left after one batch
     attributes_only: bool = False  # samples cannot be loaded in a scout
     reserve: Reserve = field(default_factory=Reserve)
 
@@ -50,6 +53,7 @@ class LoaderSampler(PlannedSampler[T]):
     def __init__(self, sampler: Any, loader: Any, warned: set[str], histories: dict[object, History]) -> None:
         super().__init__(sampler, loader.dataset)
         self._batched = loader.batch_sampler is not None
+        self._drawn_for_peek = 1 + loader.num_workers * (loader.prefetch_factor or 0)
         self._warned = warned
         self._histories = histories
         self._history = History()
@@ -113,11 +117,13 @@ class LoaderSampler(PlannedSampler[T]):
     def _follow(self, source: Iterator[T]) -> Iterator[T]:
         """A scout starts after the job has drawn an item, and so shares the order that the sampler has computed."""
         history, upcoming, began = self._history, self._next_epoch(), time.monotonic()
+        peeks = history.peeks
         scout: Scout | None = None
         finished, is_finalizing = False, sys.is_finalizing  # at exit, a generator may outlive the module's variables
         try:
-            for item in source:
-                if history.left_alone:
+            for drawn, item in enumerate(source, 1):
+                history.peeks = peeks + 1 if drawn <= self._drawn_for_peek else 0
+                if history.left_alone or history.peeks > _MAX_PEEKS:
                     pass
                 elif history.directories:
                     scout = self._await_plan(scout, item, source, upcoming)
@@ -125,7 +131,7 @@ class LoaderSampler(PlannedSampler[T]):
                     self._probe(itertools.chain([item], source))
                 self._workers = None  # their generators move on
                 yield item
-            finished = True
+            finished, history.peeks = True, 0
         finally:
             if not is_finalizing():
                 self._end_epoch(scout, finished, time.monotonic() - began)

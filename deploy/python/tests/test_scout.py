@@ -425,6 +425,15 @@ class ScoutTest(unittest.TestCase):
                     want = run(*job)
                 self.assertEqual(run(*job), want)
 
+    def test_a_job_that_takes_one_batch_of_each_epoch_stops_waiting_for_plans(self) -> None:
+        for workers in (0, 1):
+            loader = DataLoader(Data(load_in_c), None, num_workers=workers)
+            for _ in range(5):
+                next(iter(loader))
+            self.assertEqual(len(self.plans()), 3)
+            for unplanned in (1 + 2 * workers, 0):
+                self.assertEqual([list(map(image, loader))[unplanned:]], self.plans())
+
     def test_an_iterable_data_set_is_reported(self) -> None:
         class Stream(IterableDataset):
             def __iter__(self) -> Iterator[int]:
