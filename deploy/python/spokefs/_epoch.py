@@ -136,6 +136,8 @@ class Epoch:
             return opens
         if self.locate:
             return self.locate
+        if len(indices) == 1:  # too few to learn from, which must not cost longer loaders their plans
+            return lambda _: []
         if (reads := Reads(self.data)).learn(indices):
             return reads
         if (named or opens.local) and not reads.touched_files():

@@ -125,7 +125,7 @@ class Opens:
         opened: list[str] = []
         self._opened, self._stop_at = opened, stop_at
         self._opens_left, self._completed = self._max_opens, False
-        with contextlib.suppress(Exception, _Abandoned), bounded_cpu():
+        with contextlib.suppress(BaseException), bounded_cpu():  # some data sets exit if a file fails
             self._completed = self._data[index] is not None
         self._opened = None
         return opened

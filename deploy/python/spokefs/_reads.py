@@ -56,7 +56,7 @@ class Reads:
     def _load(self, index: Any) -> list[Range]:
         reads: list[Range] = []
         self._reads, self._fresh = reads, set()
-        with contextlib.suppress(Exception), bounded_cpu():
+        with contextlib.suppress(BaseException), bounded_cpu():
             self._data[index]
         self._reads = None
         return reads

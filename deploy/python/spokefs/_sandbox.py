@@ -3,6 +3,7 @@
 This guards against side effects, not against hostile code: the job could do anything before the fork.
 """
 
+import collections
 import contextlib
 import ctypes
 import errno
@@ -211,13 +212,15 @@ def _open_files() -> dict[tuple[bytes, int], bytes]:
 
 
 def _detach_managers() -> None:
-    """Replaces each dictionary of a multiprocessing.Manager, whose server is out of reach, with an empty one."""
+    """A multiprocessing.Manager is out of reach. Its dictionaries and lists become empty caches, and its locks free."""
 
-    def call(proxy: Any, method: str, args: Any = (), kwds: Any = None) -> Any:
-        return getattr(vars(proxy).setdefault("_private", {}), method)(*args, **kwds or {})
+    def call(proxy: Any, empty: Callable[[], object], method: str, args: Any = (), kwds: Any = None) -> Any:
+        return getattr(vars(proxy).setdefault("_private", empty()), method)(*args, **kwds or {})
 
     if managers := sys.modules.get("multiprocessing.managers"):
-        managers.DictProxy._callmethod = call
+        managers.DictProxy._callmethod = functools.partialmethod(call, dict)
+        managers.ListProxy._callmethod = functools.partialmethod(call, lambda: collections.defaultdict(lambda: None))
+        managers.AcquirerProxy._callmethod = lambda *_: True
 
 
 @functools.cache

@@ -63,6 +63,12 @@ def load_or_retry(i: int) -> object:
         return load_or_retry((i + 1) % SAMPLES)
 
 
+def load_or_exit(i: int) -> object:
+    with contextlib.suppress(OSError):
+        return np.load(image(i))
+    raise SystemExit(1)
+
+
 class Data:
     """Its attributes do not show where its samples are."""
 
@@ -156,6 +162,7 @@ class ScoutTest(unittest.TestCase):
             ("a list in another order", Data(load_in_c, paths=list(map(image, range(SAMPLES)))[::-1]), (image,)),
             ("opens in C", Data(load_in_c), (image,)),
             ("retries", Data(load_or_retry), (image,)),
+            ("exits", Data(load_or_exit), (image,)),
             ("a file that all read", Data(lambda i: (np.load(image(SAMPLES)), load_in_c(i))), (image,)),
             ("seeded draws", Data(lambda i: (load_in_c(i), open(drawn(i)).close())), (image, drawn)),
             ("further files", Data(lambda i: (load_in_c(i), open(label(next(extra) % 9)).close())), (image,)),
@@ -433,6 +440,23 @@ class ScoutTest(unittest.TestCase):
             self.assertEqual(len(self.plans()), 3)
             for unplanned in (1 + 2 * workers, 0):
                 self.assertEqual([list(map(image, loader))[unplanned:]], self.plans())
+
+    def test_a_cache_in_a_managers_list(self) -> None:
+        manager = self.enterContext(multiprocessing.Manager())
+        cache, lock = manager.list([None] * SAMPLES), manager.Lock()
+
+        def load(i: int) -> None:
+            with lock:
+                if cache[i] is None:
+                    cache[i] = np.load(image(i))
+
+        list(DataLoader(Data(load)))
+        self.assertEqual(list(map(len, self.plans())), [SAMPLES - 2])  # the scout has fetched two samples itself
+
+    def test_a_trial_on_one_sample_leaves_later_loaders_their_plans(self) -> None:
+        for count in (1, SAMPLES):
+            list(DataLoader(Subset(Data(load_in_c), range(count))))
+        self.assertEqual(self.plans(), [list(map(image, range(SAMPLES)))])
 
     def test_an_iterable_data_set_is_reported(self) -> None:
         class Stream(IterableDataset):
