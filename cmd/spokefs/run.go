@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"syscall"
 
@@ -24,6 +25,7 @@ type runCmd struct {
 
 // Run implements the command. The command replaces this process, so signals and the exit status are its own.
 func (c *runCmd) Run() error {
+	signal.Reset() // main's handler would stop a shell's background job from ignoring SIGINT
 	if c.Command[0] == "--" {
 		c.Command = c.Command[1:]
 	}

@@ -14,6 +14,14 @@ func TestPythonPackageHasTheSameHook(t *testing.T) {
 	}
 }
 
+func TestRunLeavesAnIgnoredInterruptIgnored(t *testing.T) {
+	s := newShell(t)
+	s.write("job", "kill -INT $$")
+	cmd := s.command("run -- sh job")
+	cmd.Path, cmd.Args = "/bin/sh", append([]string{"sh", "-c", `trap "" INT; exec "$@"`, "sh"}, cmd.Args...)
+	must(t, cmd.Run())
+}
+
 func TestHookAvoidsADirectoryThatOthersCanWrite(t *testing.T) {
 	first, second := t.TempDir(), t.TempDir()
 	for _, want := range []string{first, second} {
