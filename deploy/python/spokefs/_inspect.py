@@ -27,6 +27,16 @@ _LIBRARIES = {*sys.stdlib_module_names, *_CONTAINERS, "torch", "torchvision", "p
 
 
 @dataclass
+class Attachment:
+    """A value that this package stores in an object of the job. Surveys, pickles and deep copies leave it out."""
+
+    value: object
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return tuple, ()
+
+
+@dataclass
 class Survey:
     """What a data set's attributes and code refer to."""
 
@@ -72,7 +82,7 @@ def _directories(names: list[str], mounts: Container[int]) -> Iterator[str]:
 def _referents(value: Any) -> Iterable[object]:
     kind = type(value)
     package = _package(kind)
-    if kind is types.ModuleType or package == "logging":
+    if kind in (types.ModuleType, Attachment) or package == "logging":
         return []
     if kind is types.FunctionType:
         return [] if _package(value) in _LIBRARIES else _used_by(value)
@@ -135,7 +145,8 @@ def _mapped_file(array: Any) -> object:
 
 
 def _is_data_set(value: object) -> bool:
-    return hasattr(type(value), "__getitem__") and not issubclass(type(value), dict) and bool(attributes(value))
+    bases = type(value).__mro__
+    return any("__getitem__" in vars(base) for base in bases) and dict not in bases and bool(attributes(value))
 
 
 def _package(definition: Any) -> str:
@@ -146,7 +157,7 @@ def attributes(value: object) -> dict[str, Any]:
     """Returns the attributes that an object itself stores."""
     try:
         return dict(object.__getattribute__(value, "__dict__"))
-    except (AttributeError, TypeError):
+    except Exception:  # a proxy may raise anything
         return {}
 
 

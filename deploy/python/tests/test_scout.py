@@ -3,17 +3,20 @@
 import contextlib
 import ctypes
 import functools
+import gc
 import itertools
 import json
 import mmap
 import multiprocessing
 import os
+import pickle
 import random
 import socket
 import subprocess
 import tempfile
 import threading
 import unittest
+import weakref
 import zipfile
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -22,7 +25,7 @@ from unittest import mock
 
 import numpy as np
 import torch
-from torch.utils.data import ConcatDataset, DataLoader, IterableDataset, Subset
+from torch.utils.data import ConcatDataset, DataLoader, IterableDataset, Subset, SubsetRandomSampler
 
 import spokefs
 from spokefs import _epoch, _limits, _loaders, _notice, _sampler, _scout
@@ -58,6 +61,12 @@ def load_or_retry(i: int) -> object:
         return np.load(image(i))
     except OSError:
         return load_or_retry((i + 1) % SAMPLES)
+
+
+def load_or_exit(i: int) -> object:
+    with contextlib.suppress(OSError):
+        return np.load(image(i))
+    raise SystemExit(1)
 
 
 class Data:
@@ -153,6 +162,7 @@ class ScoutTest(unittest.TestCase):
             ("a list in another order", Data(load_in_c, paths=list(map(image, range(SAMPLES)))[::-1]), (image,)),
             ("opens in C", Data(load_in_c), (image,)),
             ("retries", Data(load_or_retry), (image,)),
+            ("exits", Data(load_or_exit), (image,)),
             ("a file that all read", Data(lambda i: (np.load(image(SAMPLES)), load_in_c(i))), (image,)),
             ("seeded draws", Data(lambda i: (load_in_c(i), open(drawn(i)).close())), (image, drawn)),
             ("further files", Data(lambda i: (load_in_c(i), open(label(next(extra) % 9)).close())), (image,)),
@@ -375,6 +385,78 @@ class ScoutTest(unittest.TestCase):
         loader._index_sampler.wait()
         self.assertEqual(self.plans(), [list(map(image, range(i, i + 10))) for i in (0, 10, 20)])
         self.assertRaises(ChildProcessError, os.waitpid, loader._index_sampler._pending._child, 0)
+
+    def test_a_data_set_is_freed_with_its_loader(self) -> None:
+        gc.disable()
+        self.addCleanup(gc.enable)
+        for has_cycle in (False, True):
+            with self.subTest(has_cycle=has_cycle):
+                loader = DataLoader(Data(load_in_c), 4)
+                loader.dataset.owner = loader if has_cycle else None
+                list(loader)
+                loader._index_sampler.wait()
+                self.assertEqual(len(self.plans()), 1)
+                self.assertNotIn(b"spokefs._", pickle.dumps(loader))
+                data = weakref.ref(loader.dataset)
+                del loader
+                if has_cycle:
+                    gc.collect()
+                self.assertIsNone(data())
+
+    def test_a_loader_need_not_be_hashable(self) -> None:
+        class Loader(DataLoader):
+            __hash__ = None
+
+        self.assertEqual([list(map(image, Loader(Data(load_in_c), None)))], self.plans())
+
+    def test_looking_at_a_loader_does_not_change_the_job(self) -> None:
+        class Strict(type):
+            __getattr__ = {}.__getitem__
+
+        class Proxy(list):
+            __getattr__ = {}.__getitem__
+            __dict__ = property(lambda self: self.target)
+
+        def run(data: Data, batches: list[Any]) -> list[list[int]]:
+            torch.manual_seed(1)
+            return list(DataLoader(data, batch_sampler=batches, collate_fn=list))
+
+        batches = [range(i, i + 8) for i in range(0, SAMPLES, 8)]
+        for name, *job in (
+            ("batches that shuffle themselves", Data(load_in_c), list(map(SubsetRandomSampler, batches))),
+            ("a sampler that raises KeyError", Data(load_in_c), Proxy(batches)),
+            ("attributes that do", Data(load_in_c, proxy=Proxy(), config=Strict("Config", (), {})()), batches),
+        ):
+            with self.subTest(name), self.assertNoLogs("spokefs"):
+                with mock.patch.object(DataLoader, "_index_sampler", self.unplanned):
+                    want = run(*job)
+                self.assertEqual(run(*job), want)
+
+    def test_a_job_that_takes_one_batch_of_each_epoch_stops_waiting_for_plans(self) -> None:
+        for workers in (0, 1):
+            loader = DataLoader(Data(load_in_c), None, num_workers=workers)
+            for _ in range(5):
+                next(iter(loader))
+            self.assertEqual(len(self.plans()), 3)
+            for unplanned in (1 + 2 * workers, 0):
+                self.assertEqual([list(map(image, loader))[unplanned:]], self.plans())
+
+    def test_a_cache_in_a_managers_list(self) -> None:
+        manager = self.enterContext(multiprocessing.Manager())
+        cache, lock = manager.list([None] * SAMPLES), manager.Lock()
+
+        def load(i: int) -> None:
+            with lock:
+                if cache[i] is None:
+                    cache[i] = np.load(image(i))
+
+        list(DataLoader(Data(load)))
+        self.assertEqual(list(map(len, self.plans())), [SAMPLES - 2])  # the scout has fetched two samples itself
+
+    def test_a_trial_on_one_sample_leaves_later_loaders_their_plans(self) -> None:
+        for count in (1, SAMPLES):
+            list(DataLoader(Subset(Data(load_in_c), range(count))))
+        self.assertEqual(self.plans(), [list(map(image, range(SAMPLES)))])
 
     def test_an_iterable_data_set_is_reported(self) -> None:
         class Stream(IterableDataset):
