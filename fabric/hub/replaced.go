@@ -19,6 +19,7 @@ import (
 const (
 	turnsAfterMiss = 10 * time.Second       // how long readers get turns
 	timeToOpen     = 250 * time.Millisecond // how long a turn outlasts the reply to its reader
+	timeToRetry    = 20 * time.Second       // the same if the reader gave up; NFS clients retry within 15 s
 	longestTurn    = 3 * time.Second        // below rights.Advice, so that no client is told to retry
 	maxVersions    = 8192                   // in one generation of replacements
 )
@@ -86,13 +87,14 @@ func (r *replacements) add(writer fabric.SessionID, old, successor fabric.Ino) {
 	r.current[successor] = &fileVersion{name: name}
 }
 
-// noteIfMissed gives readers turns if another node has replaced the inode that one has asked about.
-func (r *replacements) noteIfMissed(now fabric.Instant, reader fabric.SessionID, ino fabric.Ino) {
+// noteIfMissed gives readers turns if another node has replaced the inode that one has asked about. That reader
+// asks again within next.
+func (r *replacements) noteIfMissed(now fabric.Instant, reader fabric.SessionID, ino fabric.Ino, next time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if v := r.findLocked(ino); v != nil && v.replaced && v.name.writer != reader {
 		v.name.slow = v.name.slow && now < v.name.turnsUntil
-		v.name.turnsUntil = now.Add(turnsAfterMiss)
+		v.name.turnsUntil = now.Add(next + turnsAfterMiss)
 	}
 }
 
@@ -112,18 +114,18 @@ func (r *replacements) beginTurn(
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	v := r.findLocked(ino)
-	if v == nil || v.replaced || v.name.writer == reader || now >= v.name.turnsUntil {
+	if v == nil || v.replaced || v.name.writer == reader || now >= v.name.turnsUntil && v.readers == 0 {
 		return nil, nil, 0
 	}
 	if v.name.slow {
-		if !opens || v.changed != nil { // a later open shares the first one's turn
+		if !opens || v.changed != nil && v.readers == 0 { // a waiting command lets a turn go on, but none begin
 			return nil, nil, 0
 		}
 		v.deadline = now.Add(rights.FlushDeadline)
 	}
 	v.deadline = cmp.Or(v.deadline, now.Add(longestTurn))
 	left = max(0, v.deadline.Sub(now))
-	if left == 0 || v.changed != nil {
+	if left == 0 || v.changed != nil && !v.name.slow {
 		return nil, v.changed, left
 	}
 	if v.readers++; v.readers == 1 {
@@ -204,9 +206,13 @@ func (s *Session) beginRead(ctx context.Context, ino fabric.Ino, opens bool) (do
 		awaitClosed(ctx, changed, left)
 	}
 	return func() {
-		n.replacements.noteIfMissed(n.deps.Boot(), s.id, ino)
+		next := timeToOpen
+		if ctx.Err() != nil {
+			next = timeToRetry
+		}
+		n.replacements.noteIfMissed(n.deps.Boot(), s.id, ino, next)
 		if end != nil {
-			time.AfterFunc(timeToOpen, end)
+			time.AfterFunc(next, end)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package spoke_test
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"sync"
@@ -30,6 +31,34 @@ func TestAFileThatIsReplacedFasterThanItsUploadCanBeRead(t *testing.T) {
 			defer a.keepReplacing(pause, 10*time.Minute)()
 			defer h.Bucket.SlowPuts.Store(false)
 			b.readsState(4 * time.Minute)
+		})
+	}
+}
+
+// An NFS request gives up after 6 s. Linux repeats it after 5 s in version 3, and after up to 15 s in version 4.
+func TestAReaderThatMustRetryKeepsItsTurn(t *testing.T) {
+	for _, pause := range []time.Duration{5 * time.Second, 15 * time.Second} {
+		twoSites(t, durable, func(t *testing.T, h *local.Hub, a, b *farSite) {
+			h.Bucket.SlowPuts.Store(true)
+			defer a.keepReplacing(2*time.Second, 10*time.Minute)()
+			defer h.Bucket.SlowPuts.Store(false)
+			open := func() error {
+				ctx, cancel := context.WithTimeout(t.Context(), 6*time.Second)
+				defer cancel()
+				f, err := b.fs().Open(ctx, b.ino("run/state"), fabric.OpenRead)
+				if ctx.Err() != nil {
+					time.Sleep(pause)
+				}
+				if err != nil {
+					return err
+				}
+				return f.Close(ctx)
+			}
+			for began := time.Now(); open() != nil; {
+				if time.Since(began) > 5*time.Minute {
+					t.Fatalf("with pauses of %v, the reader has missed every version", pause)
+				}
+			}
 		})
 	}
 }
