@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/internal/parkname"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -127,11 +128,14 @@ func (m *machine) store(n *node, c Content) {
 	m.put(n)
 }
 
-// dropContentXattr removes the xattr that describes the content, after the content has changed.
+// dropContentXattr removes the xattrs that describe the content, after the content has changed.
 func (m *machine) dropContentXattr(n *node) {
 	n.xattrs(m.v)
-	if i, ok := slices.BinarySearchFunc(n.Xattrs, fabric.ContentXattr, byName); ok {
-		n.Xattrs = slices.Delete(n.Xattrs, i, i+1)
+	had := len(n.Xattrs)
+	n.Xattrs = slices.DeleteFunc(n.Xattrs, func(x Xattr) bool {
+		return x.Name == fabric.ContentXattr || m.inGroup && x.Name == parkname.IncompleteXattr && string(x.Value) == noRanges
+	})
+	if len(n.Xattrs) < had {
 		m.storeXattrs(n)
 	}
 }

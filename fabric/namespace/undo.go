@@ -182,17 +182,20 @@ func (u *undoer) putBack(n *node, at place) {
 	u.reattach(dir, at.name, n)
 }
 
+// noRanges marks a parked file of which nothing was published. Its node may still return and publish it.
+const noRanges = "none"
+
 func (u *undoer) park(n *node, name string) {
 	if !u.parks {
 		return
 	}
 	_, marked := GetDirtyMark(u.v, n.Ino)
 	if i := getLoggedInode(u.v, n.Ino); n.Type == fabric.TypeFile && (i.promised > i.published || marked && i.published == 0) {
-		ranges := "none"
+		ranges := noRanges
 		if n.Size > 0 {
 			ranges = fmt.Sprintf("0-%d", n.Size-1)
 		}
-		u.touch(n) // a node that returns then parks its whole version beside this one
+		u.touch(n) // a node that restarts then parks its whole version beside this one
 		u.setParkedXattr(n, parkname.IncompleteXattr, ranges)
 	}
 	u.setParkedXattr(n, parkname.PathXattr, "") // see NoteParked.Wanted
