@@ -74,6 +74,48 @@ func TestWritesOverKeptContentArePublished(t *testing.T) {
 	})
 }
 
+// startSave replaces last with a file that takes a minute to upload.
+func (s *farSite) startSave(h *local.Hub) {
+	s.publish("last", "old")
+	h.Bucket.SlowPuts.Store(true)
+	s.add("tmp", strings.Repeat("new", fabric.MaxInline))
+	s.rename("tmp", "last")
+	time.Sleep(time.Second)
+}
+
+func TestARenamedFileIsPublishedAfterARestore(t *testing.T) {
+	eachReturn(t, durable, func(t *testing.T, h *local.Hub, a, b *farSite, back func()) {
+		a.startSave(h)
+		restore := h.Backup()
+		a.Sever()
+		h.Bucket.SlowPuts.Store(false)
+		restore()
+		time.Sleep(time.Minute)
+		back()
+		if got := b.show("last"); !strings.HasPrefix(got, "new") {
+			t.Errorf("last has %.20q", got)
+		}
+	})
+}
+
+func TestAnUndoneFileIsWholeOnceItsNodeHasPublishedIt(t *testing.T) {
+	twoSites(t, durable, func(t *testing.T, h *local.Hub, a, b *farSite) {
+		a.startSave(h)
+		text := strings.Repeat("next", fabric.MaxInline)
+		next := a.add("next", text)
+		a.mkdir("marker")
+		a.must(a.remove("last"))
+		time.Sleep(time.Second)
+		a.Sever()
+		h.Bucket.SlowPuts.Store(false)
+		b.sees("next", "<held>")
+		a.must(h.Engine().AcceptLoss(t.Context(), []fabric.Ino{next}))
+		time.Sleep(time.Minute)
+		returns["healed"](a)
+		b.hasParked("/next", text)
+	})
+}
+
 func TestAFileThatTheHubHasLostKeepsItsPath(t *testing.T) {
 	eachReturn(t, durable, func(t *testing.T, h *local.Hub, a, b *farSite, back func()) {
 		restore := h.Backup()

@@ -41,6 +41,7 @@ type File struct {
 	baseState baseState
 	iver      uint64   // of base
 	hubIver   uint64   // the newest version at the hub that ctime accounts for
+	lostIver  uint64   // hubIver when the hub last went back in time
 	identity  Identity // as of the last note
 
 	dirty      bool

@@ -123,6 +123,7 @@ func (f *File) NoteRestore() {
 		f.recovery = Restored
 	}
 	f.baseState = max(f.baseState, baseMayBeLost)
+	f.lostIver = f.hubIver
 }
 
 // Reconcile allows flushes again if the restored hub has the very file and content that the writes were made over, and
@@ -130,7 +131,9 @@ func (f *File) NoteRestore() {
 func (f *File) Reconcile(h *chunk.Hasher, there *namespace.Inode) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if there.Ino == 0 || CreatedAfter(&there.Attr, f.ctime) || there.Iver != f.iver || !SameContent(h, &there.Content, &f.base) {
+	// The node's own renames have raised the version too. Another node's truncation would show in the mtime.
+	known := there.Iver == f.iver || there.Iver > f.iver && there.Iver <= f.lostIver && there.Mtime <= f.ctime
+	if there.Ino == 0 || CreatedAfter(&there.Attr, f.ctime) || !known || !SameContent(h, &there.Content, &f.base) {
 		return false
 	}
 	f.recovery = Publishable
