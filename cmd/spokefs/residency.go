@@ -11,6 +11,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/base/retry"
 )
 
 type residencyCmd struct {
@@ -148,9 +149,7 @@ func (c *residencyShow) Run(ctx context.Context) error {
 			}
 			return fmt.Errorf("not all nodes have confirmed the purge after %v", c.Wait)
 		}
-		select {
-		case <-time.After(250 * time.Millisecond):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, 250*time.Millisecond) {
 			return ctx.Err()
 		}
 	}

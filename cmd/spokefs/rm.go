@@ -13,6 +13,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/base/retry"
 )
 
 type rmCmd struct {
@@ -90,9 +91,6 @@ func showFilesLeft(ctx context.Context, node *admin.Client, p portalPath) {
 			total = max(total, left.Total.Files)
 			bar.Set(total-left.Total.Files, total, fmt.Sprintf("%d files to go", left.Total.Files))
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(max(time.Second, 4*time.Since(began))): // counting walks the tree
-		}
+		retry.Sleep(ctx, max(time.Second, 4*time.Since(began))) // counting walks the tree
 	}
 }

@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -92,10 +92,8 @@ func (n *Namespace) surveyor(ctx context.Context) {
 	defer n.lostImports.Store(nil)
 	var surveyed namespace.Revision
 	for rest := n.cfg.Upkeep; ; {
-		select {
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, rest) {
 			return
-		case <-time.After(rest):
 		}
 		began := n.deps.Boot()
 		v, done := n.deps.State.View()

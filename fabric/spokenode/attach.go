@@ -22,6 +22,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/spokenode/internal/mirror"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
@@ -164,10 +165,7 @@ func (h *furtherHub) refreshLoop(ctx context.Context) {
 			last = err.Error()
 			h.slog.Warn("cannot update namespaces and portals; will retry", "err", err)
 		}
-		select {
-		case <-time.After(refreshEvery):
-		case <-ctx.Done():
-		}
+		retry.Sleep(ctx, refreshEvery)
 	}
 }
 

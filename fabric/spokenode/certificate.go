@@ -11,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/wire"
+	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
@@ -36,9 +37,7 @@ func (c *certificate) renewLoop(ctx context.Context, hub *wire.Client, log *slog
 		if err := c.renewIfDue(ctx, hub); err != nil && ctx.Err() == nil {
 			log.Warn("cannot renew the certificate", "expires", c.id.Load().Cert.NotAfter, "err", err)
 		}
-		select {
-		case <-time.After(certifyEvery):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, certifyEvery) {
 			return
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/internal/base/retry"
 )
 
 // copiesTime is how long Drain waits for other nodes to move the copies of their journals.
@@ -34,9 +35,7 @@ func (r *Remote) Drain(ctx context.Context) (d admin.Drained, err error) {
 	ctx, cancel := context.WithTimeout(ctx, copiesTime)
 	defer cancel()
 	for r.receiver != nil && len(r.receiver.Copies()) > 0 {
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, 100*time.Millisecond) {
 			return d, &fabric.Error{
 				Op: "drain", Code: fabric.Unavailable, Err: errors.New("the node still keeps another node's journal; see 'spokefs status'"),
 			}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/wire"
+	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
@@ -135,9 +136,7 @@ func (r *Remote) awaitKey(ctx context.Context, request wire.DiskKeyRequest) (key
 		if err := r.cert.lockedOut(); err != nil {
 			return nil, err
 		}
-		select {
-		case <-time.After(askKeyEvery):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, askKeyEvery) {
 			return nil, fmt.Errorf("wait for the key of the encrypted disk: %w", err)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -43,10 +44,7 @@ func (r *Remote) watchBudget(ctx context.Context) {
 	var stage wanlimit.Stage
 	failing := false
 	for ctx.Err() == nil {
-		select {
-		case <-time.After(saveEgressEvery):
-		case <-ctx.Done():
-		}
+		retry.Sleep(ctx, saveEgressEvery)
 		now := r.limiter.Status()
 		if now.Stage != stage {
 			stage = now.Stage

@@ -14,6 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/identity"
+	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/internal/site/sitecache"
 )
 
@@ -92,12 +93,10 @@ func (r *Remote) meetPeers() {
 		close(r.joined)
 		r.done.Go(func() {
 			for {
-				select {
-				case <-time.After(introduceEvery):
-					r.introduce()
-				case <-r.ctx.Done():
+				if !retry.Sleep(r.ctx, introduceEvery) {
 					return
 				}
+				r.introduce()
 			}
 		})
 	})

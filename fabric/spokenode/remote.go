@@ -23,6 +23,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spokenode/internal/mirror"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
+	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/internal/traffic/congestion"
 	"github.com/spokefs/spokefs/internal/traffic/directread"
 	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
@@ -212,9 +213,7 @@ func (r *Remote) Refresh(ctx context.Context) error {
 		if err := r.cert.lockedOut(); err != nil {
 			return err
 		}
-		select {
-		case <-time.After(500 * time.Millisecond):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, 500*time.Millisecond) {
 			return err
 		}
 	}

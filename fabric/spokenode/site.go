@@ -6,12 +6,12 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/base/retry"
 )
 
 // Serve makes the node serve what the hub has assigned to it. It attaches new namespaces, and so may wait for the hub.
@@ -41,9 +41,7 @@ func (s *Node) announceAfter(ctx context.Context, site *system.Site, ask siteSou
 	var asking sync.WaitGroup
 	asking.Go(func() {
 		for {
-			select {
-			case <-time.After(refreshEvery):
-			case <-ctx.Done():
+			if !retry.Sleep(ctx, refreshEvery) {
 				return
 			}
 			// A node that the hub refuses gets an empty site.

@@ -11,6 +11,7 @@ import (
 	"github.com/buildbarn/go-xdr/pkg/protocols/nfsv3"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/rpc"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/vfs"
 )
@@ -161,9 +162,7 @@ func (s *Server) awaitPortal(ctx context.Context, name string) (fabric.Portal, e
 		if fabric.CodeOf(err) != fabric.Unavailable {
 			return p, err
 		}
-		select {
-		case <-time.After(mountPoll):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, mountPoll) {
 			return nil, err
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/versity/versitygw/s3err"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/protocols/s3/internal/policy"
 )
 
@@ -120,10 +121,8 @@ func (s *store) expireUploads(ctx context.Context, idleLimit time.Duration, log 
 		every = min(every, max(idleLimit/4, time.Second))
 	}
 	for wait := min(every, 5*time.Minute); ; wait = every {
-		select {
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, wait) {
 			return
-		case <-time.After(wait):
 		}
 		for _, bucket := range s.portals.Names() {
 			n, err := s.expireIn(ctx, bucket, time.Now(), idleLimit)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/internal/host/mountkeeper"
 	"github.com/spokefs/spokefs/protocols/fuse"
 )
@@ -89,9 +90,7 @@ func (f *frontEnds) resumeNowOrLater(ctx context.Context, held mountkeeper.Mount
 	k.retries.Go(func() {
 		defer k.waiting.Add(-1)
 		for {
-			select {
-			case <-time.After(resumeEvery):
-			case <-k.retrying.Done():
+			if !retry.Sleep(k.retrying, resumeEvery) {
 				k.mu.Lock()
 				defer k.mu.Unlock()
 				k.unserved = append(k.unserved, held)

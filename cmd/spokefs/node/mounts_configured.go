@@ -8,10 +8,10 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/internal/base/retry"
 )
 
 // portalError means that a mount failed because of its portal, which can change while the node runs.
@@ -112,13 +112,8 @@ func (c *configuredMounts) try(m config.FUSEMount, cover bool) (done bool, err e
 }
 
 func (c *configuredMounts) retryLoop() {
-	for {
-		select {
-		case <-time.After(refreshEvery):
-			c.retry()
-		case <-c.ctx.Done():
-			return
-		}
+	for retry.Sleep(c.ctx, refreshEvery) {
+		c.retry()
 	}
 }
 

@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
-	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/spokenode"
+	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
@@ -110,9 +110,7 @@ func (n *lockNode) releaseAbandoned(ctx context.Context) error {
 		return nil
 	}
 	for n.ReleaseInheritedLocks(ctx) != nil || n.SaveLockClients(nil) != nil {
-		select {
-		case <-time.After(refreshEvery):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, refreshEvery) {
 			return nil
 		}
 	}

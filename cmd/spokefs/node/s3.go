@@ -13,6 +13,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/internal/access/keyuse"
+	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/internal/base/tlsfiles"
 	"github.com/spokefs/spokefs/protocols/s3"
 )
@@ -93,12 +94,7 @@ func (p *Process) reportKeyUses(ctx context.Context, uses *keyuse.Recorder) {
 		}
 		return p.frontEndHub().RecordKeyUses(ctx, message)
 	}
-	for {
-		select {
-		case <-time.After(refreshEvery):
-		case <-ctx.Done():
-			return
-		}
+	for retry.Sleep(ctx, refreshEvery) {
 		if p.spoke.Announced().Level < fabric.VersionHomes {
 			continue
 		}

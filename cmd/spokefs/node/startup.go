@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"sync/atomic"
 	"time"
+
+	"github.com/spokefs/spokefs/internal/base/retry"
 )
 
 // startup tells the operator what a process that is starting waits for.
@@ -23,11 +25,9 @@ func (s *startup) describe() string { return (*s.stage.Load())() }
 // report logs the current stage after 5 s and then every 30 s, until ctx ends.
 func (s *startup) report(ctx context.Context, log *slog.Logger) {
 	for wait := 5 * time.Second; ; wait = 30 * time.Second {
-		select {
-		case <-time.After(wait):
-			log.Warn("still starting", "stage", s.describe())
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, wait) {
 			return
 		}
+		log.Warn("still starting", "stage", s.describe())
 	}
 }

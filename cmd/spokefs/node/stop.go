@@ -3,6 +3,8 @@ package node
 import (
 	"context"
 	"time"
+
+	"github.com/spokefs/spokefs/internal/base/retry"
 )
 
 const (
@@ -46,9 +48,7 @@ func whileGrowing(ctx context.Context, sent func() int64) (context.Context, cont
 	go func() {
 		defer cancel()
 		for {
-			select {
-			case <-time.After(stopPatience):
-			case <-ctx.Done():
+			if !retry.Sleep(ctx, stopPatience) {
 				return
 			}
 			now := sent()

@@ -12,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/internal/hints/treewalk"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -39,9 +40,7 @@ func (m *Manager) work(ctx context.Context, j *job, r admin.WarmRequest) {
 			m.deps.Log.Warn("cannot keep a pinned subtree cached; will retry", "portal", r.Portal, "path", r.Path, "err", err)
 			wait = retryInterval
 		}
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, wait) {
 			return
 		}
 	}

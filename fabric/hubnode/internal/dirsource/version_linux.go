@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/base/retry"
 )
 
 const (
@@ -134,9 +135,7 @@ func (s *source) Sample(ctx context.Context, changes []namespace.ObjectChange) (
 			}
 		}
 	}
-	select {
-	case <-time.After(wait):
-	case <-ctx.Done():
+	if !retry.Sleep(ctx, wait) {
 		return nil, ctx.Err()
 	}
 	samples := make([]string, len(changes))

@@ -16,6 +16,7 @@ import (
 
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
@@ -171,9 +172,7 @@ func (k *Receiver) resolve(source Source) {
 		return
 	}
 	k.done.Go(func() {
-		select {
-		case <-time.After(retryEvery): // the node's request to record this copy may still be on its way
-		case <-k.ctx.Done():
+		if !retry.Sleep(k.ctx, retryEvery) { // the node's request to record this copy may still be on its way
 			return
 		}
 		for logged := ""; ; {
@@ -186,9 +185,7 @@ func (k *Receiver) resolve(source Source) {
 				k.deps.Log.Warn("cannot settle the copy of another node's journal; will retry",
 					"node", source.Node, "namespace", source.Namespace, "err", err)
 			}
-			select {
-			case <-time.After(askEvery):
-			case <-k.ctx.Done():
+			if !retry.Sleep(k.ctx, askEvery) {
 				return
 			}
 		}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/spokefs/spokefs/internal/base/retry"
 )
 
 // A copy without a stream may have the only other copy of acknowledged writes. It stays current until a new one replaces it,
@@ -63,9 +65,7 @@ func (s *Sender) endWhenOverdue(ctx context.Context, end context.CancelCauseFunc
 		if !interrupted {
 			return
 		}
-		select {
-		case <-time.After(retryEvery):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, retryEvery) {
 			return
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
@@ -166,10 +167,7 @@ func (s *Sender) run(ctx context.Context) {
 			lastErr = err.Error()
 			s.deps.Log.Warn("the journal has no second copy, so fsync waits for the hub; will retry", "err", err)
 		}
-		select {
-		case <-time.After(retryEvery):
-		case <-ctx.Done():
-		}
+		retry.Sleep(ctx, retryEvery)
 	}
 }
 
@@ -212,9 +210,7 @@ func (s *Sender) recordUntilKnown(ctx context.Context, serial uint64, receiver s
 		if code != fabric.Unavailable && code != fabric.Unknown && code != fabric.Canceled {
 			return err
 		}
-		select {
-		case <-time.After(retryEvery):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, retryEvery) {
 			return err
 		}
 	}
@@ -230,9 +226,7 @@ func (s *Sender) permit(ctx context.Context, receiver string) error {
 // reached refuses nothing.
 func (s *Sender) awaitRefusal(ctx context.Context, receiver string) error {
 	for {
-		select {
-		case <-time.After(permitEvery):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, permitEvery) {
 			return ctx.Err()
 		}
 		if err := s.permit(ctx, receiver); fabric.CodeOf(err) == fabric.Precondition {

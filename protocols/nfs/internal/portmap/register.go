@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/rpc"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/xdr"
 )
@@ -41,9 +42,7 @@ func (all Table) Register(ctx context.Context, socket string, host netip.Addr, l
 			log.Warn("nfs: not fully registered with rpcbind; will retry", "err", problem)
 		}
 		last = problem
-		select {
-		case <-time.After(registerEvery):
-		case <-ctx.Done():
+		if !retry.Sleep(ctx, registerEvery) {
 			// If rpcbind cannot be reached, the next start replaces what is left.
 			withRpcbind(context.WithoutCancel(ctx), socket, func(b rpcbind) error { return b.withdraw(want) })
 			return

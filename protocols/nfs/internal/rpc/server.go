@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/xdr"
 )
 
@@ -73,10 +74,7 @@ func (s *Server) Listen(ctx context.Context, l net.Listener, answer Answerer) er
 			// A temporary error, such as too many open files.
 			pause = min(max(2*pause, 5*time.Millisecond), time.Second)
 			s.log.Warn("nfs: accept failed; will retry", "error", err, "pause", pause)
-			select {
-			case <-time.After(pause):
-			case <-ctx.Done():
-			}
+			retry.Sleep(ctx, pause)
 			continue
 		}
 		pause = 0
