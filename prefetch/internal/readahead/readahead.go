@@ -23,6 +23,8 @@ const (
 	// It does so only where the limit leaves room, because the lead must not shrink while a step gathers.
 	maxStep       = 4 << 20
 	stepsPerLimit = 12
+	// stepTime is how long a step lasts its reader at most. A slow stream would save little, and delay the others.
+	stepTime = 100 * time.Millisecond
 )
 
 type stream struct {
@@ -86,8 +88,9 @@ func (t *Table) Observe(r Read, latency time.Duration, limit int64) Prediction {
 	switch {
 	case p.Sequential:
 		p.Strength = uint8(min(MaxStrength, 1+bits.Len64(uint64(s.run>>19))))
-		p.Step = s.step(limit)
-		window = s.fitToBlock(s.window(latency, p.Step)) + p.Step
+		pace := s.pace(latency)
+		p.Step = s.step(pace, limit)
+		window = s.fitToBlock(s.window(pace, latency, p.Step)) + p.Step
 	case r.Off == 0:
 		window = max(firstWindow, min(4*r.Len, minWindow), r.Len)
 	}
@@ -114,20 +117,20 @@ func (t *Table) Expects(r Read) bool {
 }
 
 // window grows with the run, but no further than the reader's own pace needs to hide the latency.
-func (s *stream) window(latency time.Duration, step int64) int64 {
+func (s *stream) window(pace float64, latency time.Duration, step int64) int64 {
 	grown := s.run
 	if s.start == 0 || s.run >= 2*firstWindow {
 		grown = max(4*s.run, firstWindow)
 	}
-	return min(grown, max(minWindow, 2*step, int64(8*s.pace(latency)*latency.Seconds())))
+	return min(grown, max(minWindow, 2*step, int64(8*pace*latency.Seconds())))
 }
 
 // step is the least that is worth predicting. It is a small part of what the stream has read, which bounds the waste.
-func (s *stream) step(limit int64) int64 {
+func (s *stream) step(pace float64, limit int64) int64 {
 	if s.run < 4*minWindow || s.end > 0 {
 		return 0
 	}
-	return min(s.run/8, limit/stepsPerLimit, maxStep)
+	return min(s.run/8, limit/stepsPerLimit, int64(pace*stepTime.Seconds()), maxStep)
 }
 
 const (
