@@ -117,9 +117,11 @@ func (f *files) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse.At
 	}
 	fs := f.portal.As(who)
 	if h := f.handles.file(in.Fh); in.Valid&fuse.FATTR_FH != 0 && h != nil && h.write && s.Set == fabric.SetSize {
-		// ftruncate is permitted by the open, whatever the mode bits are now.
-		if a, err := fs.Stat(ctx, f.ino(in.NodeId)); err == nil {
-			fs = f.portal.As(fabric.Cred{UID: a.UID, GID: a.GID, From: f.from, Origin: who.Origin})
+		// ftruncate is permitted by the open, whatever the mode bits are now. But it must follow the caller's closed files, so
+		// the owner stands in only where that is needed.
+		if a, err := fs.Stat(ctx, f.ino(in.NodeId)); err == nil && !mayWrite(ctx, fs, a.Ino) {
+			who.UID, who.GID = a.UID, a.GID
+			fs = f.portal.As(who)
 		}
 	}
 	c, err := fs.SetAttr(ctx, f.ino(in.NodeId), s)
@@ -143,6 +145,10 @@ func killsPrivileges(ctx context.Context, fs fabric.FS, ino fabric.Ino, s *fabri
 	if err != nil || s.Set&fabric.SetMode == 0 || a.Type != fabric.TypeFile || dropped == 0 || s.Mode|dropped != a.Mode {
 		return false
 	}
+	return mayWrite(ctx, fs, ino)
+}
+
+func mayWrite(ctx context.Context, fs fabric.FS, ino fabric.Ino) bool {
 	may, _ := fs.Access(ctx, ino, fabric.PermWrite)
 	return may != 0
 }

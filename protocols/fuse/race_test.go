@@ -87,6 +87,33 @@ func TestAppendFollowsTheFlagsOfTheWrite(t *testing.T) {
 	}
 }
 
+// lastCaller is a portal that remembers whom it has served last.
+type lastCaller struct {
+	fabric.Portal
+	who fabric.Cred
+}
+
+func (p *lastCaller) As(who fabric.Cred) fabric.FS {
+	p.who = who
+	return p.Portal.As(who)
+}
+
+// A spoke orders the changes of each user and kind of commit.
+func TestFtruncateIsAChangeOfItsCaller(t *testing.T) {
+	f := inMemory()
+	h, fh := create(t, f, "old")
+	portal := &lastCaller{Portal: f.portal}
+	f.portal = portal
+	for mode, want := range map[uint32]uint32{0o666: 7, 0o444: 0} {
+		f.SetAttr(nil, &fuse.SetAttrIn{SetAttrInCommon: fuse.SetAttrInCommon{InHeader: h, Valid: fuse.FATTR_MODE, Mode: mode}}, &fuse.AttrOut{})
+		in := fuse.SetAttrIn{SetAttrInCommon: fuse.SetAttrInCommon{InHeader: h, Valid: fuse.FATTR_SIZE | fuse.FATTR_FH, Fh: fh}}
+		in.Caller.Uid = 7
+		if st := f.SetAttr(nil, &in, &fuse.AttrOut{}); st != fuse.OK || portal.who.UID != want || portal.who.Commit != fabric.CommitSync {
+			t.Errorf("mode %o: %v as %+v, want user %d of a mount", mode, st, portal.who, want)
+		}
+	}
+}
+
 // stuckListing is a portal whose listings wait until their context ends.
 type stuckListing struct {
 	fabric.Portal
