@@ -36,7 +36,7 @@ func lookupParent(ctx context.Context, fs fabric.FS, path string) (dir fabric.At
 	if len(names) == 0 {
 		return dir, "", fabric.IsDir
 	}
-	dir, err = Lookup(ctx, fs, strings.Join(names[:len(names)-1], "/"))
+	dir, err = Lookup(ctx, fs, "/"+strings.Join(names[:len(names)-1], "/"))
 	return dir, names[len(names)-1], err
 }
 
@@ -149,6 +149,9 @@ func MkdirAll(ctx context.Context, fs fabric.FS, path string) error {
 		}
 		if err != nil {
 			return err
+		}
+		if a.Type != fabric.TypeDir {
+			return withOp(name, fabric.NotDir)
 		}
 		dir = a.Ino
 	}

@@ -2,6 +2,7 @@ package fsutil
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"path"
 	"slices"
@@ -95,6 +96,8 @@ func (r restorer) restore(ctx context.Context, was fabric.Attr, dir fabric.Ino, 
 	if fabric.CodeOf(err) == fabric.Exist {
 		if made, err = r.fs.Lookup(ctx, dir, name); err == nil && made.Type != was.Type {
 			err = fmt.Errorf("a file of another type has that name: %w", fabric.Exist)
+		} else if err == nil && was.Type != fabric.TypeDir {
+			made, err = r.replaceNode(ctx, dir, name, spec)
 		}
 	}
 	if err != nil {
@@ -106,6 +109,19 @@ func (r restorer) restore(ctx context.Context, was fabric.Attr, dir fabric.Ino, 
 		}
 	}
 	return withOp("restore "+name, copyAttrs(ctx, r.fs, was, made.Ino))
+}
+
+// replaceNode replaces a symbolic link or a special file. Only regular files can be made without a name.
+func (r restorer) replaceNode(ctx context.Context, dir fabric.Ino, name string, spec fabric.NodeSpec) (fabric.Attr, error) {
+	temporary := ".restore-" + rand.Text()
+	made, _, err := r.fs.Make(ctx, dir, temporary, spec)
+	if err != nil {
+		return made, err
+	}
+	if _, _, err = r.fs.Rename(ctx, dir, temporary, dir, name, fabric.RenameReplace); err != nil {
+		r.fs.Remove(context.WithoutCancel(ctx), dir, temporary, fabric.RemoveFile, fabric.Cond{})
+	}
+	return made, err
 }
 
 func (r restorer) restoreFile(ctx context.Context, was fabric.Attr, dir fabric.Ino, name string) error {

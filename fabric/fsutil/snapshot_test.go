@@ -63,3 +63,23 @@ func TestASnapshotOfADirectoryIsFoundFromAbove(t *testing.T) {
 		}
 	}
 }
+
+func TestARestoreTurnsASymbolicLinkBack(t *testing.T) {
+	h, ctx := local.NewHub(t), t.Context()
+	fs := h.Default("a").Portal("main").As(fabric.Root())
+	link := func(target string) error {
+		_, _, err := fs.Make(ctx, fs.Root(), "latest", fabric.NodeSpec{Type: fabric.TypeSymlink, Target: target})
+		return err
+	}
+	if err := link("step-1"); err != nil {
+		t.Fatal(err)
+	}
+	h.Snapshot(ctx, "s", fs.Root())
+	if err := errors.Join(fsutil.RemoveAll(ctx, fs, "/latest"), link("step-2"), fsutil.Restore(ctx, fs, "s", "/", "/")); err != nil {
+		t.Fatal(err)
+	}
+	a, _ := fsutil.Lookup(ctx, fs, "/latest")
+	if target, err := fs.ReadLink(ctx, a.Ino); target != "step-1" {
+		t.Errorf("the link leads to %q, want step-1: %v", target, err)
+	}
+}
