@@ -164,6 +164,9 @@ func TestACommandThatFindsNothingSaysSo(t *testing.T) {
 	sh.says("residency remove data", "no rule to remove")
 	sh.says("snapshot schedule data --never", "no schedule to end")
 	sh.says("spoke revoke west", "revoked already")
+	sh.says("token list --user bbo", "no token belongs")
+	sh.says("hub raise", "")
+	sh.says("hub raise", "already")
 	sh.says("user remove bob", "")
 }
 

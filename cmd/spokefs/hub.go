@@ -182,4 +182,11 @@ type hubRaise struct {
 }
 
 // Run implements the command.
-func (c *hubRaise) Run(ctx context.Context) error { return c.done(c.node().Raise(ctx)) }
+func (c *hubRaise) Run(ctx context.Context) error {
+	before, _ := c.node().Status(ctx) // only for the remark
+	err := c.node().Raise(ctx)
+	if err == nil && before.Level > 0 && before.Level == before.Speaks.Max && !c.JSON {
+		notef("the cluster version is %d already", before.Level)
+	}
+	return c.done(err)
+}

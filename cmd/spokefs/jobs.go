@@ -124,7 +124,7 @@ func (c *explainCmd) Run(ctx context.Context) error {
 type traceCmd struct {
 	target
 	output
-	Portal string        `arg:"" help:"A portal of the namespace whose reads are recorded."`
+	Portal string        `arg:"" optional:"" default:"/" help:"A portal of the namespace whose reads are recorded, or any path in it."`
 	For    time.Duration `help:"Stop after this long. Default: at Ctrl-C."`
 	Output string        `short:"o" type:"path" placeholder:"FILE" required:"" help:"Where to write the trace; it must not exist. Use - for standard output."`
 }
@@ -137,6 +137,12 @@ func (c *traceCmd) Run(ctx context.Context) (err error) {
 	if c.JSON && c.Output == "-" {
 		return errors.New("--json needs a file for --output, because the trace is CSV")
 	}
+	at, err := c.resolve(ctx, c.Portal, inPortal)
+	if name := strings.TrimSuffix(c.Portal, "/"); err != nil && name != "" && !strings.Contains(name, "/") {
+		at.portal = name
+	} else if err != nil {
+		return err
+	}
 	out := &lineWriter{w: os.Stdout}
 	if c.Output != "-" {
 		f, err := os.OpenFile(c.Output, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
@@ -146,7 +152,7 @@ func (c *traceCmd) Run(ctx context.Context) (err error) {
 		defer f.Close()
 		out.w = f
 	}
-	err = c.cacheNode(ctx).Trace(ctx, strings.TrimRight(c.Portal, ":/"), c.For, out)
+	err = c.cacheNode(ctx).Trace(ctx, at.portal, c.For, out)
 	if !out.wrote && c.Output != "-" {
 		os.Remove(c.Output)
 	}

@@ -71,6 +71,8 @@ func TestCommandsTakePathsOnAMount(t *testing.T) {
 	sh.fails("cat team:/a/link", `symbolic link to "f"`)
 	sh.run("rm mnt/a/link")
 	sh.says("du mnt/a", "7 B")
+	sh.run("trace mnt/a --for 1ms -o trace.csv")
+	sh.fails("mkdir mnt/a/f", "f: not ")
 	sh.run("portal create view --path mnt/a")
 	sh.says("cat view:/f", "content")
 	sh.run("quota set mnt/a/b --files 10")

@@ -89,6 +89,9 @@ func (c *tokenList) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if len(all) == 0 && c.User != "" && !c.JSON {
+		notef("no token belongs to a user named %s", c.User)
+	}
 	rows := [][]string{{"USER", "TOKEN", "ROLES", "CREATED", "EXPIRES"}}
 	for _, t := range all {
 		roles := "the user's"

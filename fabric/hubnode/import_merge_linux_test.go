@@ -116,7 +116,7 @@ func TestAnImportPassesOverExcludedKeys(t *testing.T) {
 	exclude := func(patterns ...string) error {
 		return n.Import(t.Context(), admin.ImportRequest{Namespace: "main", Spec: n.spec, Exclude: &patterns})
 	}
-	for _, pattern := range []string{"[", "", "./logs", "**/logs"} {
+	for _, pattern := range []string{"[", "", "./logs", "**/logs", n.spec.Bucket + "/logs"} {
 		if err := exclude(pattern); !errors.Is(err, fabric.Invalid) {
 			t.Errorf("the pattern %q: %v", pattern, err)
 		}

@@ -97,7 +97,7 @@ func (t exportTarget) isSourceOf(i *namespace.Import) bool {
 func (t exportTarget) checkImports(v kv.View, dir string) error {
 	for i := range namespace.Imports(v) {
 		if t.isSourceOf(&i) && nested(i.Path, dir) {
-			return fmt.Errorf("/%s is imported from the target: first finish that import with --migrate --every 0", i.Path)
+			return fmt.Errorf("/%s is imported from the target: first finish that import with --finish", i.Path)
 		}
 	}
 	return nil

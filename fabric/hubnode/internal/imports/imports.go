@@ -141,11 +141,14 @@ func overlaps(c *config.Hub, s *namespace.ImportSpec) bool {
 
 const maxExcludes = 64 // of one import
 
-func checkExcludes(patterns []string) error {
+func checkExcludes(patterns []string, spec *namespace.ImportSpec) error {
 	if len(patterns) > maxExcludes {
 		return fmt.Errorf("an import can exclude at most %d patterns, got %d", maxExcludes, len(patterns))
 	}
 	for _, p := range patterns {
+		if strings.HasPrefix(p, spec.Bucket+"/") && spec.OfDirectory() || strings.Contains(p, "://") {
+			return fmt.Errorf("cannot exclude %.100q: leave out the source's own path, since a pattern begins below it", p)
+		}
 		_, err := path.Match(p, "")
 		full := "/" + strings.Trim(p, "/")
 		if err != nil || path.Clean(full) != full || full == "/" || strings.Contains(p, "**/") || len(p) > namespace.MaxSourceKey {
@@ -164,7 +167,7 @@ func (a Admin) setExcludes(ctx context.Context, s *serving.Namespace, r *admin.I
 	} else if known {
 		return nil
 	}
-	if err := checkExcludes(patterns); err != nil {
+	if err := checkExcludes(patterns, &r.Spec); err != nil {
 		return &fabric.Error{Op: "import", Code: fabric.Invalid, Err: err}
 	}
 	v, done := s.State.View()
