@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 
@@ -187,6 +188,25 @@ func TestRenewedCredentialsAreFound(t *testing.T) {
 		write(t, file, "[default]\naws_access_key_id = new\naws_secret_access_key = s\n")
 		if err := listAndGet(t, b); err != nil {
 			t.Errorf("%s, after the renewal: %v", code, err)
+		}
+	}
+}
+
+func TestATokenIsRenewedBeforeItExpires(t *testing.T) {
+	dir := t.TempDir()
+	write := func(name, text string) {
+		if err := os.WriteFile(dir+name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write("/credentials", "[default]\ncredential_process = cat "+dir+"/token\n")
+	env := map[string]string{"AWS_SHARED_CREDENTIALS_FILE": dir + "/credentials"}
+	b := mock(t, Config{}, env, func(http.ResponseWriter, *http.Request) bool { return false })
+	soon := time.Now().Add(50 * time.Second).Format(time.RFC3339)
+	for _, key := range []string{"first", "second"} {
+		write("/token", `{"Version": 1, "AccessKeyId": "`+key+`", "SecretAccessKey": "s", "Expiration": "`+soon+`"}`)
+		if got, err := b.found.Retrieve(t.Context()); got.AccessKeyID != key {
+			t.Errorf("the key is %q, want %q: %v", got.AccessKeyID, key, err)
 		}
 	}
 }

@@ -140,6 +140,9 @@ func (s *sdkCredentials) Retrieve(ctx context.Context) (c aws.Credentials, err e
 	return c, nil
 }
 
+// renewEarly keeps a token from expiring while its request is on the way. For most sources, the SDK leaves no margin.
+func renewEarly(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = max(o.ExpiryWindow, time.Minute) }
+
 func (s *sdkCredentials) forget() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -93,7 +93,7 @@ func New(ctx context.Context, cfg Config) (*Bucket, error) {
 		t.ReadBufferSize, t.WriteBufferSize, t.DialContext = ioSize, ioSize, withLargeWrites(t.DialContext)
 	})
 	opts := []func(*config.LoadOptions) error{config.WithRegion(cfg.Region),
-		config.WithDefaultRegion("us-east-1"), config.WithHTTPClient(web)}
+		config.WithDefaultRegion("us-east-1"), config.WithHTTPClient(web), config.WithCredentialsCacheOptions(renewEarly)}
 	if cfg.AccessKey != "" {
 		opts = append(opts, config.WithCredentialsProvider(credentials.NewStaticCredentialsProvider(cfg.AccessKey, cfg.Secret, "")))
 	}
