@@ -26,7 +26,7 @@ func TestBlobsOnGRPC(t *testing.T) {
 	w.client.SetClusterVersion(fabric.VersionBulk - 1)
 	c := w.connect(t)
 	storagetest.Blobs(t, func(t *testing.T, h *chunk.Hasher) storage.Blobs {
-		w.hub.session.blobs = mem.New(h)
+		w.hub.session.setBlobs(mem.New(h))
 		return c.Blobs()
 	})
 }

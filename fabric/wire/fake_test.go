@@ -108,7 +108,19 @@ func (f *fakeSession) StatFS(context.Context, fabric.Ino) (fabric.Usage, error) 
 }
 
 func (f *fakeSession) Close(context.Context) error { return f.ask("close") }
-func (f *fakeSession) Blobs() storage.Blobs        { return f.blobs }
+
+func (f *fakeSession) Blobs() storage.Blobs {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.blobs
+}
+
+// setBlobs is for a session that a cancelled call may still reach.
+func (f *fakeSession) setBlobs(b storage.Blobs) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.blobs = b
+}
 
 // fakeHub has one session, of one node.
 type fakeHub struct {

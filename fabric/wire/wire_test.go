@@ -150,7 +150,7 @@ func TestBlobs(t *testing.T) {
 	w := newWorld(t, Config{MaxBatch: 4 << 10})
 	c := w.connect(t)
 	storagetest.Blobs(t, func(t *testing.T, h *chunk.Hasher) storage.Blobs {
-		w.hub.session.blobs = mem.New(h)
+		w.hub.session.setBlobs(mem.New(h))
 		return c.Blobs()
 	})
 	if s := w.client.Stats(); s.BlobsIn == 0 || s.BlobsOut == 0 || s.RawIn < s.StoredIn || s.Dials != 2 {

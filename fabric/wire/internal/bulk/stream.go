@@ -40,6 +40,9 @@ func (c *Conn) Open(ctx context.Context, request []byte) (*Stream, error) {
 	if len(request) > maxOpen {
 		return nil, fmt.Errorf("a request of %d bytes is too long", len(request))
 	}
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
 	select {
 	case c.slots <- struct{}{}:
 	case <-ctx.Done():
