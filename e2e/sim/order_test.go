@@ -339,3 +339,20 @@ func TestASnapshotDoesNotChaseABusyJob(t *testing.T) {
 		})
 	})
 }
+
+func TestASnapshotHasTheChangesBeforeItWhileAJobOutrunsItsLink(t *testing.T) {
+	for seed := uint64(durablePortal); seed < 10; seed += 2 {
+		withJob(t, seed, 300<<10, func(tr *training, j *job) {
+			tr.pace = 200 * time.Millisecond
+			tr.saveFirst()
+			tr.resume()
+			defer tr.killJob()
+			pause(tr.ctx, 3*time.Second)
+			j.ok(fsutil.MkdirAll(j.ctx, j.fs, "notes"))
+			j.ok(tr.hubs.admin().TakeSnapshot(tr.ctx, admin.Snapshot{Namespace: tr.hubs.info.Name, Name: "busy", Path: "/"}))
+			if _, err := fsutil.Lookup(tr.ctx, j.fs, ".snapshot/busy/notes"); !j.ok(err) {
+				tr.t.Error(context.Cause(j.ctx))
+			}
+		})
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/internal/base/retry"
 )
 
 // maxSnapshotDirs limits the SnapshotDirs on which nodes may have rights, because all of them are recalled when a
@@ -141,7 +142,21 @@ func (s *Session) awaitPublished(ctx context.Context) error {
 			break
 		}
 	}
-	return s.recallWriters(ctx, asked, false)
+	var wouldUndo func(kv.View) bool
+	s.n.view(func(v kv.View) { wouldUndo = namespace.WatchUndoLogs(v) })
+	if err := s.recallWriters(ctx, asked, false); err != nil {
+		return err
+	}
+	// With durable=spoke, a job may have replaced a file before its upload. Only a later upload then makes its changes final.
+	for {
+		var waiting bool
+		if s.n.view(func(v kv.View) { waiting = wouldUndo(v) }); !waiting {
+			return nil
+		}
+		if !retry.Sleep(ctx, s.n.cfg.Tick) {
+			return fabric.Canceled
+		}
+	}
 }
 
 // recallWriters recalls W on the inodes that have a name and are not in asked yet, and adds them to it.

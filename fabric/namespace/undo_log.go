@@ -1,6 +1,11 @@
 package namespace
 
-import "github.com/spokefs/spokefs/fabric"
+import (
+	"slices"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/kv"
+)
 
 // This file adds to a writer's undo log while the writer has a promise open, and trims the log as promises are kept. See
 // "Undo logs" in docs/design/write-order.md.
@@ -169,6 +174,35 @@ func (m *machine) safePoint(l *undoLog) uint64 {
 		}
 	}
 	return l.next
+}
+
+// WatchUndoLogs returns a function that reports whether a snapshot of a later view would leave out a change that v has.
+// The function ignores the nodes that have no session, because those cannot keep their promises.
+func WatchUndoLogs(v kv.View) (wouldUndo func(later kv.View) bool) {
+	logs := allUndoLogs(v)
+	ends := make([]undoEntry, len(logs))
+	for i, l := range logs {
+		ends[i] = l.entry(v, l.next-1)
+	}
+	return func(later kv.View) bool {
+		m := machine{v: later}
+		for i, was := range logs {
+			order, end := getNodeOrder(later, was.node), was.next-1
+			l := order.logOf(was.writer)
+			if l == nil || end < m.safePoint(l) || end >= l.next {
+				continue
+			}
+			// A log that has been empty is numbered anew.
+			if e := l.entry(later, end); e.ino == ends[i].ino && e.seq == ends[i].seq && hasSession(later, l.node) {
+				return true
+			}
+		}
+		return false
+	}
+}
+
+func hasSession(v kv.View, node string) bool {
+	return slices.ContainsFunc(slices.Collect(Sessions(v)), func(s Session) bool { return s.Node == node })
 }
 
 // trimUndoLogs deletes a node's entries before their safe points.
