@@ -9,7 +9,10 @@ import (
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
-var errNoRoom = errors.New("no room: the cache is too small, fully pinned, or has no working disk")
+var (
+	errNoRoom     = errors.New("no room: the cache is too small, fully pinned, or has no working disk")
+	errCompacting = errors.New("no room until a compaction has ended") // no fault, so it is not logged
+)
 
 // reservation is the place of a record that is being written.
 type reservation struct {
@@ -142,8 +145,9 @@ func (p *Pool) admitLocked(sp *space, seg *segment, i int, ahead bool) evict.ID 
 // noteWrite logs the first of a series of failed writes.
 func (p *Pool) noteWrite(err error) error {
 	p.mu.Lock()
-	first := err != nil && !p.writeFailing && !p.closed
-	p.writeFailing = err != nil
+	failed := err != nil && !errors.Is(err, errCompacting)
+	first := failed && !p.writeFailing && !p.closed
+	p.writeFailing = failed
 	p.mu.Unlock()
 	if first {
 		p.slog.Warn("cache: write failed; reads bypass the cache", "err", err)
@@ -170,10 +174,14 @@ func (p *Pool) reserve(sp *space, lane int, key uint64, n int64) (r reservation,
 		default:
 			wasteful = p.evictLocked(sp.share, p.limit-need, !compacted, &c)
 			// While compaction is freeing garbage, the cache may exceed its limit by one segment.
-			if wasteful == nil && p.bytes+need-min(p.garbage, p.segmentSize) > p.limit {
-				err = errNoRoom
-			} else if wasteful == nil {
+			switch {
+			case wasteful != nil:
+			case p.bytes+need-min(p.garbage, p.segmentSize) <= p.limit:
 				r, err = p.reserveLocked(sp, lane, key, n, &c)
+			case p.compacting:
+				err = errCompacting
+			default:
+				err = errNoRoom
 			}
 		}
 		p.mu.Unlock()

@@ -88,51 +88,114 @@ func (j *Journal) load() error {
 		j.segments = append(j.segments, &segment{number: n, file: f, changes: 1}) // its writer may not have synced it
 	}
 	slices.SortFunc(j.segments, func(a, b *segment) int { return int(int64(a.number) - int64(b.number)) })
+	var all []scanned
 	for i, s := range j.segments {
 		if i > 0 && s.number != j.segments[i-1].number+1 {
 			return fmt.Errorf("segment %s is missing: records between are lost", segmentName(j.segments[i-1].number+1))
 		}
-		if err := j.read(s, i == len(j.segments)-1); err != nil {
+		if all, err = s.scan(all); err != nil {
+			return fmt.Errorf("%s: %w", segmentName(s.number), err)
+		}
+	}
+	all = validPrefix(all)
+	for i, s := range j.segments {
+		for ; len(all) > 0 && all[0].place.segment == s.number && err == nil; all = all[1:] {
+			err = j.enter(s, &all[0])
+		}
+		if err == nil {
+			err = j.cutTornTail(s, i == len(j.segments)-1)
+		}
+		if err != nil {
 			return fmt.Errorf("%s: %w", segmentName(s.number), err)
 		}
 	}
 	return j.removeStrayDataFiles(entries)
 }
 
-// read reads one segment's records and cuts off a torn tail.
-func (j *Journal) read(s *segment, last bool) error {
+// scanned is a record whose head is valid.
+type scanned struct {
+	found
+	note    []byte
+	damaged bool // its data is not
+}
+
+// scan appends a segment's records to all, up to the first invalid head.
+func (s *segment) scan(all []scanned) ([]scanned, error) {
 	size, err := s.file.Size()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	data := make([]byte, min(size, MaxData))
-	for s.size < size {
-		rec, n, ok, err := j.decode(s, size, data)
-		if err != nil {
-			return err
+	head, buf := make([]byte, headLen), make([]byte, min(size, MaxData))
+	for off := int64(0); off+headLen <= size; {
+		if _, err := s.file.ReadAt(head, off); err != nil {
+			return nil, err
 		}
-		if !ok {
+		rec, sum, ok := decodeHead(head)
+		if !ok || off+headLen+dataLen(&rec) > size {
 			break
 		}
-		if !isMeta(&rec) && rec.Seq <= j.seq {
-			return fmt.Errorf("record %d at %d comes twice or out of order", rec.Seq, s.size)
+		data := buf[:dataLen(&rec)]
+		if _, err := s.file.ReadAt(data, off+headLen); err != nil {
+			return nil, err
 		}
-		// This includes Published: the records it covers may be gone, and their numbers must not be reused.
-		j.seq = max(j.seq, rec.Seq)
-		switch {
-		case rec.Type == synced:
-			j.marked = max(j.marked, rec.Seq)
-		case isNote(&rec):
-			j.notes[rec.Base] = slices.Clone(data[:rec.Len])
-		default:
-			j.old = append(j.old, found{rec, Place{s.number, s.size, int32(n), false}})
-			s.live += n
-			j.live.Add(n)
+		r := scanned{found: found{rec, Place{s.number, off, int32(headLen + len(data)), false}}}
+		r.damaged = crc32.Checksum(data, castagnoli) != sum
+		if isNote(&rec) {
+			r.note = slices.Clone(data)
 		}
-		s.size += n
+		all = append(all, r)
+		off += int64(r.place.size)
 	}
-	if s.size == size {
-		return nil
+	return all, nil
+}
+
+// validPrefix cuts records before the first one that is damaged. A write does not count as damaged if the records that
+// remain show that the hub has it.
+func validPrefix(all []scanned) []scanned {
+	for {
+		published := map[fabric.Ino]uint64{}
+		for _, r := range all {
+			if r.rec.Type == Published {
+				published[r.rec.Ino] = max(published[r.rec.Ino], r.rec.Seq)
+			}
+		}
+		first := slices.IndexFunc(all, func(r scanned) bool {
+			return r.damaged && (r.rec.Type != Write || isNote(&r.rec) || r.rec.Seq > published[r.rec.Ino])
+		})
+		if first < 0 {
+			return all
+		}
+		all = all[:first]
+	}
+}
+
+// enter adds the next record of a segment.
+func (j *Journal) enter(s *segment, r *scanned) error {
+	if !isMeta(&r.rec) && r.rec.Seq <= j.seq {
+		return fmt.Errorf("record %d at %d comes twice or out of order", r.rec.Seq, s.size)
+	}
+	// This includes Published: the records it covers may be gone, and their numbers must not be reused.
+	j.seq = max(j.seq, r.rec.Seq)
+	n := int64(r.place.size)
+	switch {
+	case r.rec.Type == synced:
+		j.marked = max(j.marked, r.rec.Seq)
+	case isNote(&r.rec):
+		j.notes[r.rec.Base] = r.note
+	default:
+		j.old = append(j.old, r.found)
+		s.live += n
+		j.live.Add(n)
+	}
+	s.size += n
+	return nil
+}
+
+// cutTornTail removes what follows the records that a segment has entered, unless that was durable.
+func (j *Journal) cutTornTail(s *segment, last bool) error {
+	size, err := s.file.Size()
+	if err != nil || s.size == size {
+		return err
 	}
 	if !last {
 		return fmt.Errorf("damaged at %d of %d bytes", s.size, size)
@@ -141,34 +204,6 @@ func (j *Journal) read(s *segment, last bool) error {
 		return errors.Join(err, fmt.Errorf("damaged at %d of %d bytes, which were synced", s.size, size))
 	}
 	return errors.Join(s.file.Truncate(s.size), s.file.Sync())
-}
-
-// decode reads the record at s.size; ok is false if there is no valid one.
-func (j *Journal) decode(s *segment, size int64, data []byte) (rec Record, n int64, ok bool, err error) {
-	var head [headLen]byte
-	if size-s.size < headLen {
-		return rec, 0, false, nil
-	}
-	if _, err := s.file.ReadAt(head[:], s.size); err != nil {
-		return rec, 0, false, err
-	}
-	rec, sum, ok := decodeHead(head[:])
-	if !ok {
-		return rec, 0, false, nil
-	}
-	length := dataLen(&rec)
-	if size-s.size-headLen < length {
-		return rec, 0, false, nil
-	}
-	if length > 0 {
-		if _, err := s.file.ReadAt(data[:length], s.size+headLen); err != nil {
-			return rec, 0, false, err
-		}
-	}
-	if crc32.Checksum(data[:length], castagnoli) != sum {
-		return rec, 0, false, nil
-	}
-	return rec, headLen + length, true, nil
 }
 
 // syncedAfter reports whether a later valid record shows that the data at s.size had been synced.

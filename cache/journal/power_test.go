@@ -155,3 +155,36 @@ func testDamageIsNoPowerLoss(t *testing.T, form form) {
 		t.Error("a damaged record that was synced is taken for a torn one, and lost")
 	}
 }
+
+// The cache shares data files with the journal, and their damage must not matter once the hub has the writes.
+func TestDamageToAPublishedWriteIsHarmless(t *testing.T) {
+	for _, torn := range []bool{false, true} {
+		d, w := disk.NewMem(), &work{off: minApartOffset}
+		j := openApart(t, Config{}, d)
+		mustWork(t, errors.Join(w.append(j, minApart), j.Sync(), w.append(j, 100)))
+		_, _, err := j.Append(Record{Type: Published, Ino: 2, Seq: 1}, nil)
+		mustWork(t, errors.Join(err, j.Close()))
+		damage := func(name string, off int64) {
+			f, err := d.Open(name, disk.ReadWrite)
+			mustWork(t, err)
+			_, err = f.WriteAt([]byte("rot"), off)
+			mustWork(t, err)
+		}
+		if damage(dataName(1, 1), 50); torn { // the second write, which takes the Published record with it
+			damage(segmentName(1), 3*headLen+50)
+		}
+		if j, err = Open(Config{}, d, "node"); (err != nil) != torn {
+			t.Fatalf("torn %v: %v", torn, err)
+		} else if torn {
+			continue
+		}
+		var replayed []uint64
+		mustWork(t, j.Replay(func(r Record, _ Place) error {
+			replayed = append(replayed, r.Seq)
+			return nil
+		}))
+		if len(replayed) != 1 || replayed[0] != 2 {
+			t.Errorf("replayed %v", replayed)
+		}
+	}
+}
