@@ -8,7 +8,8 @@ import (
 )
 
 // ErrChanged says that an object of a Source is no longer the version that was asked for.
-var ErrChanged = errors.New("the imported object was changed or deleted at its source; open the file again, or repeat 'spokefs import'")
+var ErrChanged = errors.New("the imported object was changed or deleted at its source; " +
+	"for the new version, open the file again or repeat 'spokefs import'")
 
 // ErrArchived means that an object must be restored from an archive storage class before it can be read.
 var ErrArchived = errors.New("the object is archived in its bucket")

@@ -17,13 +17,13 @@ import (
 type importCmd struct {
 	target
 	output
-	Source  string `arg:"" help:"s3://BUCKET, gs://BUCKET or az://CONTAINER, optionally with /PREFIX, or the absolute path of a directory at the hub."`
-	Into    string `arg:"" help:"NAMESPACE:/PATH, NAMESPACE, or a path on a mount. The path is created if necessary."`
-	Migrate bool   `help:"Also copy the data into the hub's own bucket, in the background. Later runs then do so too."`
-	Wait    bool   `help:"Wait until the migration has finished."`
-	Pause   bool   `help:"Pause this import until it is run again."`
-	UID     uint32 `help:"User ID of new files and directories."`
-	GID     uint32 `help:"Group ID of new files and directories."`
+	Source  string  `arg:"" help:"s3://BUCKET, gs://BUCKET or az://CONTAINER, optionally with /PREFIX, or the absolute path of a directory at the hub."`
+	Into    string  `arg:"" help:"NAMESPACE:/PATH, NAMESPACE, or a path on a mount. The path is created if necessary."`
+	Migrate bool    `help:"Also copy the data into the hub's own bucket, in the background. Later runs then do so too."`
+	Wait    bool    `help:"Wait until the migration has finished."`
+	Pause   bool    `help:"Pause this import until it is run again."`
+	UID     *uint32 `placeholder:"ID" help:"User ID of new files and directories. Later runs keep it."`
+	GID     *uint32 `placeholder:"ID" help:"Group ID of new files and directories. Later runs keep it."`
 
 	Every    *time.Duration `help:"Follow the source: run again at this interval, such as 5m. 0 ends the schedule." placeholder:"DURATION"`
 	Metadata *bool          `negatable:"" help:"Take owners, modes, times and links from metadata. Default: if 'spokefs export' wrote it."`
@@ -69,12 +69,18 @@ func (c *importCmd) request(ctx context.Context) (admin.ImportRequest, error) {
 		return strings.TrimSuffix(p, "/") + "/"
 	}
 	r := admin.ImportRequest{Namespace: into.portal, Pause: c.Pause, Every: c.Every, Metadata: c.Metadata, Spec: namespace.ImportSpec{
-		Bucket: from.SourceName(), Prefix: folder(from.Prefix), Path: folder(into.path[1:]), UID: c.UID, GID: c.GID, Migrate: c.Migrate,
+		Bucket: from.SourceName(), Prefix: folder(from.Prefix), Path: folder(into.path[1:]), Migrate: c.Migrate,
 	}}
 	if len(c.Exclude) > 0 {
 		r.Exclude = new(slices.DeleteFunc(slices.Clone(c.Exclude), func(p string) bool { return p == "" }))
 	}
-	return r, nil
+	owner := r.Spec
+	job, err := findImport(ctx, c.node(), &r)
+	if job != nil {
+		owner = job.ImportSpec
+	}
+	r.Spec.UID, r.Spec.GID = *cmp.Or(c.UID, &owner.UID), *cmp.Or(c.GID, &owner.GID)
+	return r, err
 }
 
 // Run implements the command.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 )
 
@@ -19,10 +20,9 @@ func (c *importCmd) finish(ctx context.Context, node *admin.Client, r admin.Impo
 	if job == nil {
 		return cmp.Or(err, fmt.Errorf("there is no import of %s to %s; see 'spokefs imports %s'", c.Source, c.Into, r.Namespace))
 	}
-	r.Spec.UID, r.Spec.GID = cmp.Or(c.UID, job.UID), cmp.Or(c.GID, job.GID)
 	if !c.Force {
 		if err := c.catchUp(ctx, node, r); err != nil {
-			return fmt.Errorf("%w; if the source is gone for good, add --force", err)
+			return err
 		}
 	}
 	r.Finish, r.Force = true, c.Force
@@ -43,6 +43,13 @@ func (c *importCmd) finish(ctx context.Context, node *admin.Client, r admin.Impo
 
 // catchUp runs and migrates the import until a run finds nothing to do.
 func (c *importCmd) catchUp(ctx context.Context, node *admin.Client, r admin.ImportRequest) error {
+	status, err := node.Status(ctx)
+	if err == nil && status.Level < fabric.VersionImportMerge { // the older rules could bring removed files back
+		err = fmt.Errorf("--finish needs cluster version %d: run 'spokefs hub raise' first", fabric.VersionImportMerge)
+	}
+	if err != nil {
+		return err
+	}
 	r.Spec.Migrate, c.Wait = true, true
 	for run := range finishRuns {
 		if err := node.Import(ctx, r); err != nil {
@@ -52,7 +59,7 @@ func (c *importCmd) catchUp(ctx context.Context, node *admin.Client, r admin.Imp
 		case err != nil:
 			return err
 		case job.Error != "":
-			return errors.New(job.Error)
+			return fmt.Errorf("%s; remove the cause, or add --force if the source is gone for good", job.Error)
 		case job.Paused:
 			return errors.New("the import was paused")
 		case run > 0 && job.Added+job.Updated+job.Migrated == 0: // the first may have resumed an old listing

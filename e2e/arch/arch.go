@@ -199,7 +199,8 @@ var table = map[string]rule{
 		"fabric", "fabric/admin", "fabric/hubnode/internal/...", "fabric/kv", "fabric/namespace", "fabric/system",
 		"internal/access/accesslog"}},
 	"fabric/hubnode/internal/imports": {imports: []string{
-		"fabric", "fabric/admin", "fabric/config", "fabric/hubnode/internal/...", "fabric/namespace", "internal/export/plain", "storage"}},
+		"fabric", "fabric/admin", "fabric/config", "fabric/fsutil", "fabric/hubnode/internal/...", "fabric/kv", "fabric/namespace",
+		"internal/export/plain", "storage"}},
 	"fabric/hubnode/internal/settings": {imports: []string{
 		"fabric", "fabric/admin", "fabric/fsutil", "fabric/hubnode/internal/...", "fabric/kv", "fabric/namespace", "fabric/system",
 		"storage", "storage/chunk"}},

@@ -1,19 +1,22 @@
 package fsutil
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
 	"path"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/spokefs/spokefs/fabric"
 )
 
 // Restore copies a file or tree from a snapshot to a path, sharing its content. Files at the destination are
 // replaced one by one, each atomically; files that the snapshot lacks stay. Hard links within the tree are kept.
-// It changes nothing if a name has a file of a type that it cannot replace.
+// It changes nothing if a name has a file of a type that it cannot replace. It passes over the files whose content is lost,
+// and then returns Corrupt.
 func Restore(ctx context.Context, fs fabric.FS, snapshot, from, to string) error {
 	all, err := snapshotsAlong(ctx, fs, Split(from))
 	if err != nil {
@@ -27,24 +30,25 @@ func Restore(ctx context.Context, fs fabric.FS, snapshot, from, to string) error
 	if err != nil {
 		return withOp(fmt.Sprintf("%s in snapshot %q", from, snapshot), err)
 	}
-	r := restorer{fs: fs, linked: map[fabric.Ino]fabric.Ino{}}
+	r := &restorer{fs: fs, linked: map[fabric.Ino]fabric.Ino{}}
 	if len(Split(to)) == 0 {
 		if err := r.checkAll(ctx, was.Ino, fs.Root(), "/"); err != nil {
 			return err
 		}
-		return incomplete(r.restoreAll(ctx, was.Ino, fs.Root()))
+		return cmp.Or(incomplete(r.restoreAll(ctx, was.Ino, fs.Root(), "/")), r.lostError())
 	}
-	dir, name, err := lookupParent(ctx, fs, to)
+	dir, _, err := lookupParent(ctx, fs, to)
 	if err != nil {
 		return err
 	}
-	if err := r.check(ctx, was, dir.Ino, path.Join("/", to)); err != nil {
+	to = "/" + strings.Join(Split(to), "/")
+	if err := r.check(ctx, was, dir.Ino, to); err != nil {
 		return err
 	}
-	if err = r.restore(ctx, was, dir.Ino, name); was.Type == fabric.TypeDir {
-		return incomplete(err)
+	if err = r.restore(ctx, was, dir.Ino, to); was.Type == fabric.TypeDir {
+		err = incomplete(err)
 	}
-	return err
+	return cmp.Or(err, r.lostError())
 }
 
 // incomplete marks an error that has stopped the restore of a tree.
@@ -53,7 +57,7 @@ func incomplete(err error) error {
 }
 
 // check returns an error if something at or below the path to, which is in dir, is in the way of a snapshot's file or tree.
-func (r restorer) check(ctx context.Context, was fabric.Attr, dir fabric.Ino, to string) error {
+func (r *restorer) check(ctx context.Context, was fabric.Attr, dir fabric.Ino, to string) error {
 	now, err := r.fs.Lookup(ctx, dir, path.Base(to))
 	switch {
 	case isMissing(err):
@@ -68,7 +72,7 @@ func (r restorer) check(ctx context.Context, was fabric.Attr, dir fabric.Ino, to
 	return nil
 }
 
-func (r restorer) checkAll(ctx context.Context, was, dir fabric.Ino, to string) error {
+func (r *restorer) checkAll(ctx context.Context, was, dir fabric.Ino, to string) error {
 	return forEachEntry(ctx, r.fs, was, func(a fabric.Attr) bool { return a.Type != fabric.TypeDir },
 		func(e fabric.Entry) error { return r.check(ctx, e.Attr, dir, path.Join(to, e.Name)) })
 }
@@ -79,14 +83,39 @@ const maxLinked = 1 << 20
 type restorer struct {
 	fs     fabric.FS
 	linked map[fabric.Ino]fabric.Ino // the copies of files that have several names
+
+	mu        sync.Mutex // guards the fields below
+	lost      int        // files whose content is lost
+	firstLost error
 }
 
-// restore recreates a snapshot's file or tree under a name in dir.
-func (r restorer) restore(ctx context.Context, was fabric.Attr, dir fabric.Ino, name string) (err error) {
+// passOverIfLost returns an error of a file's restore, unless it says that the file's content is lost.
+func (r *restorer) passOverIfLost(to string, err error) error {
+	if fabric.CodeOf(err) != fabric.Corrupt {
+		return withOp("restore "+to, err)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.lost++
+	r.firstLost = cmp.Or(r.firstLost, withOp(fmt.Sprintf("%q", to), err))
+	return nil
+}
+
+func (r *restorer) lostError() error {
+	if r.lost == 0 {
+		return nil
+	}
+	what := fmt.Sprintf("all is restored but %d files whose content in the snapshot is lost, which 'spokefs fsck' names", r.lost)
+	return withOp(what, r.firstLost)
+}
+
+// restore recreates a snapshot's file or tree at the path to, which is in dir.
+func (r *restorer) restore(ctx context.Context, was fabric.Attr, dir fabric.Ino, to string) (err error) {
+	name := path.Base(to)
 	spec := fabric.NodeSpec{Type: was.Type, Mode: was.Mode, Rdev: was.Rdev}
 	switch was.Type {
 	case fabric.TypeFile:
-		return withOp("restore "+name, r.restoreFile(ctx, was, dir, name))
+		return r.passOverIfLost(to, r.restoreFile(ctx, was, dir, name))
 	case fabric.TypeSymlink:
 		if spec.Target, err = r.fs.ReadLink(ctx, was.Ino); err != nil {
 			return err
@@ -101,18 +130,18 @@ func (r restorer) restore(ctx context.Context, was fabric.Attr, dir fabric.Ino, 
 		}
 	}
 	if err != nil {
-		return withOp("restore "+name, err)
+		return withOp("restore "+to, err)
 	}
 	if was.Type == fabric.TypeDir {
-		if err := r.restoreAll(ctx, was.Ino, made.Ino); err != nil {
+		if err := r.restoreAll(ctx, was.Ino, made.Ino, to); err != nil {
 			return err
 		}
 	}
-	return withOp("restore "+name, copyAttrs(ctx, r.fs, was, made.Ino))
+	return withOp("restore "+to, copyAttrs(ctx, r.fs, was, made.Ino))
 }
 
 // replaceNode replaces a symbolic link or a special file. Only regular files can be made without a name.
-func (r restorer) replaceNode(ctx context.Context, dir fabric.Ino, name string, spec fabric.NodeSpec) (fabric.Attr, error) {
+func (r *restorer) replaceNode(ctx context.Context, dir fabric.Ino, name string, spec fabric.NodeSpec) (fabric.Attr, error) {
 	temporary := ".restore-" + rand.Text()
 	made, _, err := r.fs.Make(ctx, dir, temporary, spec)
 	if err != nil {
@@ -124,7 +153,7 @@ func (r restorer) replaceNode(ctx context.Context, dir fabric.Ino, name string, 
 	return made, err
 }
 
-func (r restorer) restoreFile(ctx context.Context, was fabric.Attr, dir fabric.Ino, name string) error {
+func (r *restorer) restoreFile(ctx context.Context, was fabric.Attr, dir fabric.Ino, name string) error {
 	if first := r.linked[was.Ino]; first != 0 {
 		// The first copy may be under another quota, or have been removed meanwhile.
 		if _, _, err := r.fs.Replace(ctx, first, dir, name, fabric.Cond{}); err == nil {
@@ -150,9 +179,9 @@ func (r restorer) restoreFile(ctx context.Context, was fabric.Attr, dir fabric.I
 
 // restoreAll restores the entries of a directory. Files with one name are restored in parallel, so that they share the
 // hub's commits.
-func (r restorer) restoreAll(ctx context.Context, was, dir fabric.Ino) error {
+func (r *restorer) restoreAll(ctx context.Context, was, dir fabric.Ino, to string) error {
 	return forEachEntry(ctx, r.fs, was, func(a fabric.Attr) bool { return a.Type == fabric.TypeFile && a.Nlink == 1 },
-		func(e fabric.Entry) error { return r.restore(ctx, e.Attr, dir, e.Name) })
+		func(e fabric.Entry) error { return r.restore(ctx, e.Attr, dir, path.Join(to, e.Name)) })
 }
 
 // copyAttrs gives an inode the owner, mode, times and extended attributes of another.

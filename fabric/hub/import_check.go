@@ -124,16 +124,20 @@ func (n *Namespace) survey(ctx context.Context, v kv.View, always bool) []storag
 		return nil
 	}
 	var outage error
+	confirmed := 0
 	paths := namespace.DependentPaths(v, examplePaths, func(id storage.ObjectID) (lost bool) {
 		delete(unused, id)
 		if ctx.Err() != nil || !namespace.ObjectOutdated(v, id) {
 			return false
 		}
 		o, _ := namespace.GetObject(v, id)
-		if job, _ := namespace.GetImport(v, o.Import); !job.OfDirectory() || outage != nil {
+		job, _ := namespace.GetImport(v, o.Import)
+		if outage != nil || !job.OfDirectory() && (!o.Root.IsZero() || confirmed == examplePaths) { // a bucket charges for each question
 			return o.Root.IsZero()
 		}
-		lost, outage = n.lostAtSource(ctx, id) // the file may only have grown
+		if lost, outage = n.lostAtSource(ctx, id); lost && !job.OfDirectory() { // a file may only have grown, and an object may be back
+			confirmed++
+		}
 		return lost || outage != nil
 	})
 	n.lostImports.Store(&paths)
@@ -174,7 +178,8 @@ func (n *Namespace) FinishImport(ctx context.Context, id namespace.ImportID, for
 	case job.Stage != namespace.ImportDone || job.Added+job.Updated+job.Migrated > 0:
 		why = errors.New("the last run has not shown the source to be unchanged: stop its writers, and try again")
 	case job.Skipped > 0:
-		why = fmt.Errorf("%d objects were not imported, such as %s; give them up with --exclude or --force", job.Skipped, job.Notes[0])
+		why = fmt.Errorf("%d objects were not imported, such as %s. To give them up, add them to the --exclude patterns, or use --force",
+			job.Skipped, job.Notes[0])
 	}
 	if why != nil {
 		return &fabric.Error{Op: "the source is still needed", Code: fabric.Precondition, Err: errors.Join(why, outage)}

@@ -78,7 +78,7 @@ func (h *Hub) admin() Admin {
 		}),
 		auditAdmin:  accesses.NewAdmin(find, &accesses.Node{StoreOf: h.audit.storeOf, Wall: h.deps.Wall}),
 		backupAdmin: backups.NewAdmin(hub, h.backups, h.shipping),
-		importAdmin: imports.NewAdmin(find, h.sources),
+		importAdmin: imports.NewAdmin(find, h.sources, h.backups),
 		maintenanceAdmin: upkeep.NewAdmin(find, &upkeep.Node{
 			Stored: h.bucket.stored, Plain: h.bucket.plain, Rollback: h.rollback, Slog: h.slog,
 			Leader: h.leaderClient, CheckKeys: h.keys.readProblem, FsckKeys: h.keys.fsck,

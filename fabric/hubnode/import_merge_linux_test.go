@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -181,4 +182,58 @@ func TestAMissingSourceIsReportedWithItsFiles(t *testing.T) {
 	if err := n.finish(true); !strings.Contains(fmt.Sprint(err), "bring it back") {
 		t.Error(err)
 	}
+}
+
+func TestALinkAtTheSourceLosesNoWriteOfAnOpenFile(t *testing.T) {
+	n, ctx := startMergingNAS(t, "f"), t.Context()
+	n.run()
+	f, err := n.root(t).Open(ctx, n.stat("f").Ino, fabric.OpenRead|fabric.OpenWrite)
+	must(t, errors.Join(err, os.Link(n.dir+"f", n.dir+"../backup"), os.Chmod(n.dir+"f", 0o600)))
+	if job := n.run(); job.Skipped != 0 || n.stat("f").Mode != 0o600 {
+		t.Errorf("%+v, %+v", job, n.stat("f"))
+	}
+	_, _, err = f.WriteAt(ctx, []byte(" and mine"), 1)
+	must(t, errors.Join(err, f.Sync(ctx), f.Close(ctx)))
+	n.run()
+	n.reads(n.testNode, "f", "f and mine")
+}
+
+func TestAnImportEndsWithABackupAndSeesThroughLinks(t *testing.T) {
+	n, ctx := startMergingNAS(t, "f"), t.Context()
+	alias := t.TempDir() + "/alias"
+	must(t, os.Symlink(n.dir, alias))
+	n.stop()
+	n.cfg.Hub.ImportDirs = append(n.cfg.Hub.ImportDirs, alias)
+	n.start(t)
+	n.spec.Migrate = true
+	n.run()
+	n.run()
+	must(t, n.Import(ctx, admin.ImportRequest{Namespace: "main", Spec: namespace.ImportSpec{Bucket: alias, Path: "twin/"}}))
+	eventually(t, "the second import ends", func() bool {
+		all := n.engine().Imports()
+		return !all[0].Active() && !all[1].Active()
+	})
+	if err := n.finish(false); !strings.Contains(fmt.Sprint(err), "main:/twin/f") {
+		t.Fatal(err)
+	}
+	must(t, errors.Join(fsutil.RemoveAll(ctx, n.root(t), "/twin"), n.root(t).Sync(ctx, fabric.RootIno)))
+	before, err := n.ListBackups(ctx)
+	must(t, errors.Join(err, n.finish(false)))
+	if after, err := n.ListBackups(ctx); err != nil || slices.Equal(before, after) {
+		t.Errorf("the backups are still %q: %v", after, err)
+	}
+}
+
+func TestARestorePassesOverAFileThatItsSourceHasLost(t *testing.T) {
+	n, ctx := startMergingNAS(t, "a", "d/f"), t.Context()
+	n.run()
+	n.snapshot("s")
+	n.put("a", "new")
+	n.run()
+	must(t, fsutil.RemoveAll(ctx, n.root(t), "/in/d"))
+	if err := fsutil.Restore(ctx, n.root(t), "s", "/in", "/in"); !errors.Is(err, fabric.Corrupt) || !strings.Contains(err.Error(), `"/in/a"`) {
+		t.Error(err)
+	}
+	n.reads(n.testNode, "a", "new")
+	n.reads(n.testNode, "d/f", "d/f")
 }

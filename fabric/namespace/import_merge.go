@@ -150,11 +150,15 @@ func (k *keyMerge) merge() fabric.Code {
 	}
 	k.keyState = readKey(k.v, &k.job, k.op.ID, key)
 	if k.now.Skip != "" {
-		k.postpone(k.now.Skip)
+		k.job.skip(key, k.now.Skip)
+		k.postpone()
 		return fabric.OK
 	}
 	if k.refresh { // a read has shown that the content differs, whatever the listing says
 		k.last.exists = false
+	}
+	if k.local == localReference && (len(k.holders(k.node.Ino)) > 0 || len(GetLocks(k.v, k.node.Ino)) > 0) {
+		k.local = localInUse
 	}
 	action := decideImport(&k.last, &k.now, k.local)
 	switch {
@@ -169,18 +173,20 @@ func (k *keyMerge) merge() fabric.Code {
 	case action == actionConflict:
 		k.mergePermissions()
 		k.forgetKey(key, k.was)
-		k.job.skip(key, "its name is taken by a file that was written or put there through spokefs")
+		k.job.skip(key, "its name is taken by a file that does not follow it; remove that file to import it")
 	case action == actionCopyAndSwap && k.now.needsSource() && k.copied.IsZero():
-		k.postpone("its new version could not be copied, so the migrated one stays")
+		k.job.skip(key, "its new version could not be copied, so the migrated one stays")
+		k.postpone()
+	case action == actionWait:
+		k.postpone()
 	default:
 		return k.replaceContent()
 	}
 	return fabric.OK
 }
 
-// postpone reports a key, and leaves it to the next run.
-func (k *keyMerge) postpone(why string) {
-	k.job.skip(k.c.Key, why)
+// postpone leaves a key to the next run.
+func (k *keyMerge) postpone() {
 	if !k.mergePermissions() || k.last.Attr.Set == 0 || k.now.Attr.Set&fabric.SetMode == 0 {
 		return
 	}

@@ -30,6 +30,7 @@ const (
 	localAbsent    localState = iota // nothing
 	localOwn                         // what a user has written or put there
 	localReference                   // what was imported, which lasts only as long as the source has it
+	localInUse                       // the same, while it is open or locked
 	localRestored                    // a reference to an earlier version of the key
 	localStored                      // what was imported, and must outlast the source
 )
@@ -42,6 +43,7 @@ const (
 	actionCreate                          // create the name
 	actionReplace                         // refer to the source's version
 	actionCopyAndSwap                     // store the source's version, and only then replace the content
+	actionWait                            // keep the content for a later run, and merge the permissions
 	actionRemove                          // remove the name
 	actionForget                          // leave the name to its users
 	actionConflict                        // the same, and report that the source's version was not imported
@@ -51,7 +53,7 @@ const (
 func decideImport(last, now *sourceState, local localState) importAction {
 	changed := contentChanged(last, now)
 	switch {
-	case !now.exists && (local == localReference || local == localRestored):
+	case !now.exists && (local == localReference || local == localInUse || local == localRestored):
 		return actionRemove
 	case !now.exists:
 		return actionForget
@@ -59,13 +61,15 @@ func decideImport(last, now *sourceState, local localState) importAction {
 		return actionCreate
 	case changed && local == localOwn:
 		return actionConflict
-	case changed && local == localRestored:
+	case changed && (local == localRestored || local == localInUse):
 		return actionReplace
 	case !changed && (now.kind != fabric.TypeFile || now.size == 0 || last.etag == now.etag):
 		return actionKeep
 	// A new ETag alone overrules no user. But it may hide a rewrite that has set the mtime back, so the bytes are read again.
 	case local == localReference:
 		return actionReplace
+	case local == localInUse: // a new inode would take no later write of the old one, and no lock
+		return actionWait
 	case local == localStored:
 		return actionCopyAndSwap
 	}

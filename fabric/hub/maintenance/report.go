@@ -2,6 +2,7 @@ package maintenance
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -105,12 +106,14 @@ func (c *Collector) Undelete(ctx context.Context, keys []string) (restored int, 
 	}
 	defer end()
 	all := len(keys) == 0
-	missing := false
+	var missing []string
 	var packs []uint64
 	c.view(func(v kv.View) {
 		for _, k := range keys {
 			p, ok := namespace.FindPack(v, k)
-			missing = missing || !ok || p.State != namespace.PackCondemned
+			if !ok || p.State != namespace.PackCondemned {
+				missing = append(missing, k)
+			}
 			packs = append(packs, p.Number)
 		}
 		if all {
@@ -121,8 +124,9 @@ func (c *Collector) Undelete(ctx context.Context, keys []string) (restored int, 
 			}
 		}
 	})
-	if missing {
-		return 0, &fabric.Error{Op: "undelete", Code: fabric.NotExist}
+	if len(missing) > 0 {
+		why := fmt.Errorf("%q are not among the packs that await deletion; give keys as they are in the bucket, or none for all", missing)
+		return 0, &fabric.Error{Op: "undelete", Code: fabric.NotExist, Err: why}
 	}
 	for part := range slices.Chunk(packs, c.cfg.Batch) {
 		if _, err := c.propose(ctx, &namespace.RestorePacks{Packs: part}); err != nil {

@@ -64,7 +64,7 @@ var (
 	exportFailing = Kind{"SpokefsExportFailing", admin.Warning,
 		"Run 'spokefs exports NAMESPACE', and fix what it reports. The hub retries by itself."}
 	importFailing = Kind{"SpokefsImportFailing", admin.Warning,
-		"Run 'spokefs imports NAMESPACE', and fix what it reports. The hub retries by itself."}
+		"Run 'spokefs imports NAMESPACE' and 'spokefs fsck NAMESPACE', and fix what they report. The hub retries a failed run by itself."}
 	journalOrphaned = Kind{"SpokefsJournalOrphaned", admin.Warning,
 		"Keep this node running and its data directory. It publishes the copy once the other node's lease has expired."}
 	copyMissing = Kind{"SpokefsJournalCopyMissing", admin.Warning,

@@ -9,12 +9,15 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/adminop"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
+	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -24,10 +27,16 @@ type Admin struct {
 	hub     *adminop.Hub
 	find    *serving.Finder
 	sources *Sources
+	backups Backups
 }
 
+// Backups saves the hub's metadata.
+type Backups interface{ SaveAndLog(context.Context) error }
+
 // NewAdmin returns the operations of a hub. The zero Admin has those of a spoke, which fail.
-func NewAdmin(find *serving.Finder, sources *Sources) Admin { return Admin{find.Hub, find, sources} }
+func NewAdmin(find *serving.Finder, sources *Sources, backups Backups) Admin {
+	return Admin{find.Hub, find, sources, backups}
+}
 
 // Import starts or pauses an import. It refuses a prefix that overlaps the hub's own objects.
 func (a Admin) Import(ctx context.Context, r admin.ImportRequest) error {
@@ -35,11 +44,17 @@ func (a Admin) Import(ctx context.Context, r admin.ImportRequest) error {
 	if err != nil {
 		return err
 	}
+	release = sync.OnceFunc(release)
 	defer release()
 	what := fmt.Sprintf("import of %s to /%s", storage.SourceLocation(r.Spec.Bucket, r.Spec.Prefix), r.Spec.Path)
 	switch {
 	case r.Finish:
-		return adminop.WithOp(what, a.finishImport(ctx, s, &r))
+		if err := a.finishImport(ctx, s, &r); err != nil {
+			return adminop.WithOp(what, err)
+		}
+		release()
+		// A restore of an older backup would need the source.
+		return adminop.WithOp("the import has ended, but keep its source until 'spokefs hub backup' succeeds", a.backups.SaveAndLog(ctx))
 	case r.Pause:
 		return adminop.WithOp(what, s.Engine.PauseImport(ctx, r.Spec.ID()))
 	case strings.Contains("/"+r.Spec.Path, "/"+fabric.SnapshotDir+"/"):
@@ -74,7 +89,11 @@ func (a Admin) startImport(ctx context.Context, s *serving.Namespace, r *admin.I
 	}
 	v, done := s.State.View()
 	old, known := namespace.GetImport(v, r.Spec.ID())
+	blocked := !known && isBlockedByFile(v, r.Spec.Path)
 	done()
+	if blocked {
+		return &fabric.Error{Op: "import", Code: fabric.NotDir, Err: errors.New("a file is in the way: import to another path")}
+	}
 	options := old.ImportOptions
 	if r.Every != nil {
 		options.Every = *r.Every
@@ -101,6 +120,18 @@ func (a Admin) startImport(ctx context.Context, s *serving.Namespace, r *admin.I
 		return err
 	}
 	return s.Engine.StartImportWith(ctx, r.Spec, options)
+}
+
+// isBlockedByFile reports whether a path, or a part of it, names something other than a directory.
+func isBlockedByFile(v kv.View, p string) bool {
+	dir := fabric.RootIno
+	for _, name := range fsutil.Split(p) {
+		dir, _, _ = namespace.GetDentry(v, dir, name)
+		if a, exists := namespace.GetAttr(v, dir); !exists || a.Type != fabric.TypeDir {
+			return exists
+		}
+	}
+	return false
 }
 
 // admitDirectory checks a request to import a directory, and only then raises the cluster version.
@@ -207,9 +238,9 @@ func checkOtherImports(ctx context.Context, s *serving.Namespace, spec *namespac
 	}
 	v, done := s.State.View()
 	defer done()
-	source, overlapping := spec.Bucket+"/"+spec.Prefix, map[namespace.ImportID]string{}
+	source, overlapping := realSource(spec), map[namespace.ImportID]string{}
 	for i := range namespace.Imports(v) {
-		from := i.Bucket + "/" + i.Prefix
+		from := realSource(&i.ImportSpec)
 		if (!own || i.ID() != spec.ID()) && (strings.HasPrefix(from, source) || strings.HasPrefix(source, from)) {
 			overlapping[i.ID()] = from
 		}
@@ -227,4 +258,14 @@ func checkOtherImports(ctx context.Context, s *serving.Namespace, spec *namespac
 	}
 	why := fmt.Errorf("%q depends on it through another import: migrate that one too", s.Info.Name+":"+paths[0])
 	return &fabric.Error{Op: "the source is still needed", Code: fabric.Precondition, Err: why}
+}
+
+// realSource returns what precedes the keys of an import. Symbolic links can give one directory several names.
+func realSource(spec *namespace.ImportSpec) string {
+	if spec.OfDirectory() {
+		if dir, err := filepath.EvalSymlinks(spec.Bucket); err == nil {
+			return dir + "/"
+		}
+	}
+	return spec.Bucket + "/" + spec.Prefix
 }

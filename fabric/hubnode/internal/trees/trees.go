@@ -136,7 +136,8 @@ func (a Admin) AcceptLoss(ctx context.Context, l admin.Loss) (released []admin.H
 		}
 	}
 	if len(inos) == 0 {
-		return nil, &fabric.Error{Op: "held file at or below " + l.Path, Code: fabric.NotExist}
+		why := errors.New("a lost node's files are held only once its lease has ended; 'spokefs held' lists them")
+		return nil, &fabric.Error{Op: "held file at or below " + l.Path, Code: fabric.NotExist, Err: why}
 	}
 	return released, s.Engine.AcceptLoss(ctx, inos)
 }
