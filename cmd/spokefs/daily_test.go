@@ -156,6 +156,8 @@ func TestACommandThatFindsNothingSaysSo(t *testing.T) {
 		"gc dtaa":                          "see 'spokefs namespace list'",
 		"snapshot create data a/b":         "must be a file name",
 		"import /nas data:/.snapshot/x":    "import to another path",
+		"import s3://b data:/file/x":       "a file is in the way",
+		"undelete-pack data nope":          "await deletion",
 		"outcome 7":                        "not the ID of an operation",
 		"revoke data --accept-loss":        "not exist",
 	} {

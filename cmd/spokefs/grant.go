@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -48,7 +49,12 @@ func (c *spokeGrant) Run(ctx context.Context) (err error) {
 	if g.Namespace, err = c.grantedNamespace(ctx, c.Namespace); err != nil {
 		return err
 	}
-	return c.done(c.node().SetGrant(ctx, admin.Grant{Spoke: c.Spoke, Grant: g}))
+	known, listErr := c.node().Spokes(ctx) // only for the remark
+	err = c.node().SetGrant(ctx, admin.Grant{Spoke: c.Spoke, Grant: g})
+	if err == nil && listErr == nil && !slices.ContainsFunc(known, func(s system.Spoke) bool { return s.Name == c.Spoke }) {
+		notef("no spoke was called %q, so the grant is for a new one; 'spokefs spoke list' shows all", c.Spoke)
+	}
+	return c.done(err)
 }
 
 // grantedNamespace is namespaceOf, but refuses a directory, which would suggest that the grant ends there.

@@ -188,6 +188,8 @@ func (c *keyRemove) Run(ctx context.Context) error {
 		return err
 	}
 	found := slices.ContainsFunc(keys, func(k system.Key) bool { return k.Access == c.Key })
-	return c.withdrawn(c.node().RemoveKey(ctx, c.Key), found,
-		"no key has the ID %q; the first column of 'spokefs key list' shows the IDs", c.Key)
+	if c.Key != "" {
+		err = c.node().RemoveKey(ctx, c.Key)
+	}
+	return c.withdrawn(err, found, "no key has the ID %q; the first column of 'spokefs key list' shows the IDs", c.Key)
 }

@@ -28,7 +28,7 @@ type portalCreate struct {
 	target
 	output
 	Name      string `arg:"" help:"Also the name of its S3 bucket: 3 to 63 characters from a-z, 0-9 and -."`
-	Namespace string `help:"The namespace to export. Default: that of --path, which may then be on a mount, or else the only one."`
+	Namespace string `help:"The namespace to export. Default: that of --path, or else the only one."`
 	portalOptions
 }
 
@@ -40,6 +40,8 @@ func (c *portalCreate) Run(ctx context.Context) error {
 			return err
 		}
 		c.Namespace, c.Path = at.portal, at.path
+	} else if err := c.resolvePath(ctx, c.target, c.Namespace); err != nil {
+		return err
 	}
 	p := system.Portal{Name: c.Name, Namespace: c.Namespace}
 	if err := c.apply(&p, nil); err != nil {
@@ -81,6 +83,9 @@ func (c *portalUpdate) Run(ctx context.Context, line *kong.Context) error {
 		return cmp.Or(err, fmt.Errorf("no portal is called %q; 'spokefs portal create' makes one", c.Name))
 	}
 	old := *p
+	if err := c.resolvePath(ctx, c.target, p.Namespace); err != nil {
+		return err
+	}
 	if err := c.apply(p, line); err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"path"
 	"reflect"
@@ -22,12 +23,6 @@ func (o *portalOptions) apply(p *system.Portal, line *kong.Context) error {
 	if err != nil {
 		return err
 	}
-	if at, ok := parsePortalPath(o.Path); ok && strings.Contains(o.Path, ":/") {
-		if at.portal != "" && at.portal != p.Namespace {
-			return fmt.Errorf("--path is in the namespace %s, but the portal exports %s", at.portal, p.Namespace)
-		}
-		o.Path = at.path
-	}
 	parsed := map[string]any{
 		"Path": path.Join("/", o.Path), "Protocols": protocols, "Clients": clients,
 		"DurableAtSpoke": o.Durable == "spoke", "Prefetch": strings.ToLower(strings.TrimSpace(o.Prefetch)),
@@ -45,6 +40,25 @@ func (o *portalOptions) apply(p *system.Portal, line *kong.Context) error {
 			p.SnapshotRoot, p.SnapshotTaken = 0, 0
 		}
 	}
+	return nil
+}
+
+// resolvePath makes --path a path in a portal's namespace. A plain path is one already, unless it exists on a mount.
+func (o *portalOptions) resolvePath(ctx context.Context, t target, namespace string) (err error) {
+	at, ok := parsePortalPath(o.Path)
+	if !ok || !strings.Contains(o.Path, ":/") {
+		if at, ok = onLocalMount(o.Path, inPortal); !ok || o.Path == "/" || !existsLocally(o.Path) {
+			return nil
+		}
+		if at, err = t.toNamespace(ctx, at); err != nil {
+			return err
+		}
+		notef("%s is on a mount, so it stands for %s", o.Path, at.String())
+	}
+	if at.portal != "" && at.portal != namespace {
+		return fmt.Errorf("--path is in the namespace %s, but the portal exports %s", at.portal, namespace)
+	}
+	o.Path = at.path
 	return nil
 }
 

@@ -102,6 +102,23 @@ func homePath(text string) string {
 	return "/" + strings.Join(fsutil.Split(text), "/")
 }
 
+// resolveHome gives a --home on a mount the form PORTAL:/DIR, unless it begins with the name of a portal.
+func (f *userFlags) resolveHome(ctx context.Context, n *admin.Client) error {
+	if f.Home == nil || !strings.Contains(*f.Home, "/") || strings.Contains(*f.Home, ":") {
+		return nil
+	}
+	at, mounted := onLocalMount(*f.Home, inPortal)
+	if !mounted {
+		return nil
+	}
+	first, _, _ := strings.Cut(strings.TrimPrefix(*f.Home, "/"), "/")
+	portal, err := portalNamed(ctx, n, first)
+	if portal == nil {
+		*f.Home = at.String()
+	}
+	return err
+}
+
 // userNamed returns a user, or nil if there is none of that name.
 func userNamed(ctx context.Context, n *admin.Client, name string) (*admin.User, error) {
 	all, err := n.Users(ctx)
@@ -133,7 +150,7 @@ The first user raises the cluster version to 5, which all hub nodes and connecte
 func (c *userCreate) Run(ctx context.Context) error {
 	tenant, err := c.tenant()
 	n, u := c.node(), admin.User{Name: c.Name, Tenant: tenant}
-	if err := cmp.Or(err, c.apply(&u)); err != nil {
+	if err := cmp.Or(err, c.resolveHome(ctx, n), c.apply(&u)); err != nil {
 		return err
 	}
 	old, err := userNamed(ctx, n, c.Name)
@@ -186,7 +203,7 @@ func (c *userUpdate) Run(ctx context.Context) error {
 	if u == nil {
 		return cmp.Or(err, fmt.Errorf("no user is called %q", c.Name))
 	}
-	if err := c.apply(u); err != nil {
+	if err := cmp.Or(c.resolveHome(ctx, n), c.apply(u)); err != nil {
 		return err
 	}
 	noteUnknownPortals(ctx, n, u.Portals)
