@@ -38,6 +38,7 @@ func ParseShape(t testing.TB, s string) wire.Shape {
 
 // Shaped starts a spoke that reaches the hub by gRPC and TLS over a simulated link, with a cache of the given size. It
 // uses no sockets, so in a testing/synctest bubble transfers take exactly as long as the link and the protocol make them.
+// If Hub.Wire sets a Window, that is also what each connection holds.
 func (h *Hub) Shaped(name string, cfg spoke.Config, shape wire.Shape, cacheBytes int64) *Spoke {
 	h.t.Helper()
 	l := &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}
@@ -47,7 +48,7 @@ func (h *Hub) Shaped(name string, cfg spoke.Config, shape wire.Shape, cacheBytes
 	id, err := wire.Join(h.ctx, wire.Config{Dialer: l.dial}, token, "n1")
 	h.must(err)
 	link := h.Wire
-	link.Dialer = shape.Dialer(l.dial)
+	link.Dialer = dialWithWindow(shape, int(link.Window), l.dial)
 	r := &wired{dialer: func() (*wire.Client, error) { return wire.Dial(link, identity.ClientTLS(id), token.Hub) }}
 	h.must(r.dial())
 	h.t.Cleanup(func() {

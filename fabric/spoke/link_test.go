@@ -50,14 +50,14 @@ func TestOneFileFillsALongLink(t *testing.T) {
 func TestConnectionsFollowTheLinkUnlessTheyAreLimited(t *testing.T) {
 	testenv.Long(t)
 	if testing.Short() {
-		t.Skip("moves a hundred megabytes")
+		t.Skip("moves hundreds of megabytes")
 	}
 	synctest.Test(t, func(t *testing.T) {
-		const link, size = "100ms,100mbit", 48 << 20
+		const link, size = "100ms,400mbit", 192 << 20
 		h := local.NewHub(t)
-		h.Wire.Window = 256 << 10
+		h.Wire.Window = 1 << 20 // well above a write to the socket, whose bytes the spoke counts all at once
 		for _, write := range []bool{true, false} {
-			if x := transferFile(t, h, spoke.Config{UploadBatch: 9 << 17}, link, size, write); x.peak < 0.6 || x.conns < 6 || x.conns > 24 {
+			if x := transferFile(t, h, spoke.Config{UploadBatch: 9 << 19}, link, size, write); x.peak < 0.6 || x.conns < 6 || x.conns > 24 {
 				t.Error("want most of the link, with 6 to 24 connections")
 			}
 		}
