@@ -15,6 +15,7 @@ func TestPlanesAreStoredOnlyOnceTheVersionIsRaised(t *testing.T) {
 	t.Parallel()
 	h := hubWithMain(t, t.TempDir())
 	s := h.west(t)
+	s.cfg.Spoke.Wan = "10ms,100mbit" // beside its hub, a spoke does not compress weights
 	s.start(t)
 	files := map[string][]byte{}
 	// storedForms returns the forms of two new chunks: one that the spoke has written, and one that was sent as planes.
