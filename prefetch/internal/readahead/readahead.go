@@ -24,7 +24,7 @@ const (
 	maxStep       = 4 << 20
 	stepsPerLimit = 12
 	// stepTime is how long a step lasts its reader at most. A slow stream would save little, and delay the others.
-	stepTime = 100 * time.Millisecond
+	stepTime = 50 * time.Millisecond
 )
 
 type stream struct {
