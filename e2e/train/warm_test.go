@@ -92,7 +92,7 @@ func TestWarmAndEvict(t *testing.T) {
 
 	s.spokefs(false, "not exist", "warm", "bench:/none")
 	s.spokefs(false, "syntax error in pattern", "warm", "bench:/d", "--include=[")
-	s.spokefs(false, "not on a FUSE mount", "warm", s.TempDir())
+	s.spokefs(false, "not on a mount", "warm", s.TempDir())
 	s.spokefs(false, "no job 9", "warm", "wait", "9")
 }
 
