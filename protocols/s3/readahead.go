@@ -3,6 +3,7 @@ package s3
 import (
 	"context"
 	"iter"
+	"slices"
 	"strings"
 	"sync"
 
@@ -42,14 +43,21 @@ type readAhead struct {
 	running sync.WaitGroup
 
 	mu      sync.Mutex
-	needed  int // directories that the walk has reached
-	started map[fabric.Ino]bool
+	needed  int                   // directories that the walk has reached
+	started map[fabric.Ino]string // with their paths, which only order them
+	waiting []foundDir            // beyond the allowance, by path
+}
+
+// foundDir is a directory below one that was read early.
+type foundDir struct {
+	path string
+	ino  fabric.Ino
 }
 
 func newReadAhead(v *view, l listing) *readAhead {
 	return &readAhead{
 		v: v, descend: l.delimiter != "/", max: l.max,
-		sem: make(chan struct{}, maxParallel), started: map[fabric.Ino]bool{},
+		sem: make(chan struct{}, maxParallel), started: map[fabric.Ino]string{},
 	}
 }
 
@@ -59,23 +67,23 @@ func (r *readAhead) entries(ctx context.Context, dir fabric.Ino, from, only stri
 	return func(yield func(fabric.Entry, error) bool) {
 		var queue []fabric.Entry
 		var failure error
-		window := r.advance(fabric.TypeNone)
+		window := r.advance(ctx, fabric.TypeNone)
 		for e, err := range r.v.ReadDir(ctx, dir, fabric.Pos{ByName: true, At: from}) {
 			if failure = err; err != nil || !strings.HasPrefix(e.Name, only) {
 				break
 			}
-			r.start(ctx, &e, false)
+			r.start(ctx, dir, &e, false)
 			if queue = append(queue, e); len(queue) < window {
 				continue
 			}
-			window = r.advance(queue[0].Attr.Type)
+			window = r.advance(ctx, queue[0].Attr.Type)
 			if !yield(queue[0], nil) {
 				return
 			}
 			queue = queue[1:]
 		}
 		for _, e := range queue {
-			r.advance(e.Attr.Type)
+			r.advance(ctx, e.Attr.Type)
 			if !yield(e, nil) {
 				return
 			}
@@ -87,11 +95,12 @@ func (r *readAhead) entries(ctx context.Context, dir fabric.Ino, from, only stri
 }
 
 // advance notes that the walk has reached an entry, and returns how many entries to stay ahead of it.
-func (r *readAhead) advance(reached fabric.Type) int {
+func (r *readAhead) advance(ctx context.Context, reached fabric.Type) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if reached == fabric.TypeDir {
 		r.needed++
+		r.startWaitingLocked(ctx)
 	}
 	return min(r.allowanceLocked(), maxParallel, r.max)
 }
@@ -99,21 +108,38 @@ func (r *readAhead) advance(reached fabric.Type) int {
 func (r *readAhead) allowanceLocked() int { return firstAhead + aheadGrowth*r.needed }
 
 // start reads an entry in the background if it is a directory. nested is set if the walk has not reached its parent.
-func (r *readAhead) start(ctx context.Context, e *fabric.Entry, nested bool) {
+func (r *readAhead) start(ctx context.Context, parent fabric.Ino, e *fabric.Entry, nested bool) {
 	if e.Attr.Type != fabric.TypeDir || e.Name == hidden {
 		return
 	}
-	dir := e.Attr.Ino
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.started[dir] || nested && len(r.started) >= r.allowanceLocked() {
+	dir := foundDir{r.started[parent] + "/" + e.Name, e.Attr.Ino}
+	if !nested {
+		r.startLocked(ctx, dir)
 		return
 	}
-	r.started[dir] = true
+	at, _ := slices.BinarySearchFunc(r.waiting, dir, func(a, b foundDir) int { return strings.Compare(a.path, b.path) })
+	r.waiting = slices.Insert(r.waiting, at, dir)
+	r.waiting = r.waiting[:min(len(r.waiting), r.max)]
+	r.startWaitingLocked(ctx)
+}
+
+func (r *readAhead) startWaitingLocked(ctx context.Context) {
+	for ; len(r.waiting) > 0 && len(r.started) < r.allowanceLocked(); r.waiting = r.waiting[1:] {
+		r.startLocked(ctx, r.waiting[0])
+	}
+}
+
+func (r *readAhead) startLocked(ctx context.Context, dir foundDir) {
+	if _, ok := r.started[dir.ino]; ok {
+		return
+	}
+	r.started[dir.ino] = dir.path
 	r.running.Go(func() {
 		select {
 		case r.sem <- struct{}{}:
-			r.read(ctx, dir)
+			r.read(ctx, dir.ino)
 			<-r.sem
 		case <-ctx.Done():
 		}
@@ -125,10 +151,10 @@ func (r *readAhead) read(ctx context.Context, dir fabric.Ino) {
 		return
 	}
 	seen := 0
-	for e, err := range r.v.ReadDir(ctx, dir, fabric.Pos{ByName: true}) {
+	for e, err := range r.v.ReadDir(ctx, dir, fabric.Pos{}) { // a spoke does not cache a listing by name
 		if seen++; err != nil || seen > peekEntries {
 			return
 		}
-		r.start(ctx, &e, true)
+		r.start(ctx, dir, &e, true)
 	}
 }
