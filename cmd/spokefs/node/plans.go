@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -46,7 +47,7 @@ func (q readerRequests) Report(ctx context.Context, r *plan.Reader) (any, error)
 	if err != nil {
 		return nil, err
 	}
-	return ownjobs.Select(ctx, portal, r, all)
+	return ownjobs.Select(ctx, portal, r, all, &q.p.planDirs)
 }
 
 func (q readerRequests) Submit(ctx context.Context, r *plan.Reader, doc *plan.Document) (plan.Result, error) {
@@ -77,6 +78,9 @@ func (q readerRequests) Submit(ctx context.Context, r *plan.Reader, doc *plan.Do
 		return plan.Result{}, fmt.Errorf("plan: %w: %w", fabric.Invalid, err)
 	} else if err != nil {
 		return plan.Result{}, err
+	}
+	if len(files) > 0 {
+		q.p.planDirs.Note(job, cmp.Or(r.Dir, files[0].Parent))
 	}
 	return result, nil
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/spokefs/spokefs/internal/control/gateway"
 	"github.com/spokefs/spokefs/internal/control/ops"
 	"github.com/spokefs/spokefs/internal/control/usage"
+	"github.com/spokefs/spokefs/internal/hints/ownjobs"
 	"github.com/spokefs/spokefs/internal/hints/warmup"
 	"github.com/spokefs/spokefs/internal/host/machine"
 )
@@ -53,6 +54,7 @@ type Process struct {
 	signInLinks *console.Links  // nil unless the node serves the admin API
 	usage       *usage.Recorder // nil at a spoke
 	machines    machineNames
+	planDirs    ownjobs.Dirs
 
 	startup startup
 	monitor *monitor

@@ -55,7 +55,9 @@ type Report struct {
 
 // Select returns the data sets at or below the reader's directory for which it has a plan, and those without any plan that
 // it may list. Their paths are relative to that directory. Clients and the names of others' jobs are left out.
-func Select(ctx context.Context, portal fabric.Portal, r *plan.Reader, all prefetch.Report) (Report, error) {
+//
+// Overlapping plans share a data set, whose directory may be out of the reader's reach. The directory of its own plan then stands in.
+func Select(ctx context.Context, portal fabric.Portal, r *plan.Reader, all prefetch.Report, planned *Dirs) (Report, error) {
 	out := Report{RTT: all.RTT, Bandwidth: all.Bandwidth, Limit: all.Limit, Jobs: []prefetch.Job{}}
 	tag := Tag(r)
 	for _, j := range all.Jobs {
@@ -63,16 +65,12 @@ func Select(ctx context.Context, portal fabric.Portal, r *plan.Reader, all prefe
 		if j.Root == 0 || len(own) == 0 && len(j.Plans) > 0 {
 			continue
 		}
-		dir, err := pathOf(ctx, portal.As(fabric.Cred{FailAfter: r.Who.FailAfter}), r.Dir, &j)
-		if err == nil {
-			err = checkReader(ctx, portal, r, dir, j.Root, len(own) > 0)
+		dir, ok, err := firstReachable(ctx, portal, r, append([]fabric.Ino{j.Root}, planned.of(own)...), j.Path, len(own) > 0)
+		if err != nil {
+			return Report{}, err
 		}
-		switch fabric.CodeOf(err) {
-		case fabric.OK:
-		case fabric.Denied, fabric.NotExist, fabric.NotDir, fabric.Stale, fabric.Held:
+		if !ok {
 			continue
-		default:
-			return Report{}, fmt.Errorf("jobs: %w", fabric.CodeOf(err)) // err may name what the reader must not see
 		}
 		j.Root = 0
 		j.Path = cmp.Or(dir, ".")
@@ -83,6 +81,26 @@ func Select(ctx context.Context, portal fabric.Portal, r *plan.Reader, all prefe
 	}
 	Untag(out.Jobs)
 	return out, nil
+}
+
+// firstReachable returns the path of the first of some directories that the reader may be told of. hints is their likely path.
+func firstReachable(
+	ctx context.Context, portal fabric.Portal, r *plan.Reader, dirs []fabric.Ino, hints string, planned bool,
+) (dir string, ok bool, err error) {
+	for _, ino := range dirs {
+		dir, err := pathOf(ctx, portal.As(fabric.Cred{FailAfter: r.Who.FailAfter}), r.Dir, ino, hints)
+		if err == nil {
+			err = checkReader(ctx, portal, r, dir, ino, planned)
+		}
+		switch fabric.CodeOf(err) {
+		case fabric.OK:
+			return dir, true, nil
+		case fabric.Denied, fabric.NotExist, fabric.NotDir, fabric.Stale, fabric.Held:
+		default:
+			return "", false, fmt.Errorf("jobs: %w", fabric.CodeOf(err)) // err may name what the reader must not see
+		}
+	}
+	return "", false, nil
 }
 
 func withoutOtherJobs(advice []string, tag string) (lines []string) {
@@ -96,10 +114,10 @@ func withoutOtherJobs(advice []string, tag string) (lines []string) {
 }
 
 // pathOf returns the path from base to a data set's directory, or NotExist if that is not below base.
-func pathOf(ctx context.Context, fs fabric.FS, base fabric.Ino, j *prefetch.Job) (string, error) {
+func pathOf(ctx context.Context, fs fabric.FS, base, root fabric.Ino, hints string) (string, error) {
 	base = cmp.Or(base, fs.Root())
-	chain := []fabric.Ino{j.Root} // upwards
-	for dir := j.Root; dir != base; {
+	chain := []fabric.Ino{root} // upwards
+	for dir := root; dir != base; {
 		if dir == fs.Root() || len(chain) > maxDepth {
 			return "", fabric.NotExist
 		}
@@ -110,7 +128,6 @@ func pathOf(ctx context.Context, fs fabric.FS, base fabric.Ino, j *prefetch.Job)
 		chain = append(chain, dir)
 	}
 	found := ""
-	hints := j.Path
 	for i, dir := range chain[:len(chain)-1] {
 		name, err := nameIn(ctx, fs, chain[i+1], dir, path.Base(hints))
 		if err != nil {

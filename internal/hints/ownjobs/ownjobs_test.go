@@ -49,6 +49,9 @@ func TestSelect(t *testing.T) {
 	add("ours/private/open", own)
 	add("theirs")
 	add(".", own)
+	var planned Dirs
+	planned.Note("wide"+Tag(&alice), dirs["ours/plain/cat"])
+	add(".", bobs, "wide"+Tag(&alice))
 	all.Jobs[1].Path = "/#7/#9" // the node has not cached the names
 
 	below, withKey, otherTenant := alice, alice, alice
@@ -62,13 +65,13 @@ func TestSelect(t *testing.T) {
 		reader plan.Reader
 		want   string
 	}{
-		"a whole portal": {ours, alice, "planned[a] shared[a] plain[]"},
+		"a whole portal": {ours, alice, "planned[a] shared[a] plain[] plain/cat[wide]"},
 		"a subdirectory": {ours, below, ".[a]"},
 		"an access key":  {ours, withKey, "plain[]"},
-		"its rules":      {ours, mayOnlyGet, "planned[a]"},
+		"its rules":      {ours, mayOnlyGet, "planned[a] plain/cat[wide]"},
 		"another tenant": {store.Show("theirs", dirs["theirs"], fabric.Policy{}), otherTenant, ".[]"},
 	} {
-		report, err := Select(t.Context(), c.portal, &c.reader, all)
+		report, err := Select(t.Context(), c.portal, &c.reader, all, &planned)
 		var got []string
 		for _, j := range report.Jobs {
 			got = append(got, fmt.Sprint(j.Path+"[", strings.Join(j.Plans, " "), "]"))
