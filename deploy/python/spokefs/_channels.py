@@ -23,6 +23,8 @@ _THREADS, _PARTS_PER_THREAD = 8, 32
 _ATTEMPTS = 3
 _MAX_GREETING = 1024
 _POLL = 0.01
+# For how many seconds a node that refuses connections is taken to be restarting, and the pause between tries.
+_RESTART, _RETRY = 10.0, 0.25
 
 
 class NotSpokefs(OSError):
@@ -116,10 +118,21 @@ def channel_to(directory: str) -> Channel:
     return _s3.Bucket(directory) if _s3.is_url(directory) else Mount(directory)
 
 
+def await_node(channel: Channel) -> None:
+    """Returns once a node of spokefs answers, or raises OSError. It outwaits a restart, as the job's reads must."""
+    deadline = time.monotonic() + _RESTART
+    while time.monotonic() < deadline:
+        with contextlib.suppress(ConnectionError):
+            channel.node()
+            return
+        time.sleep(_RETRY)
+    channel.node()
+
+
 def refusal(directory: str) -> str | None:
     """Returns why a directory can take no plan, or None if it may."""
     try:
-        channel_to(directory).node()
+        await_node(channel_to(directory))
     except OSError as error:
         return str(error)
     return None

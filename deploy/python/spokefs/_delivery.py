@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from . import _s3
-from ._channels import Channel, channel_to
+from ._channels import Channel, await_node, channel_to
 
 _log = logging.getLogger("spokefs")
 
@@ -107,11 +107,17 @@ def deliver(root: str, document: dict[str, Any]) -> dict[str, Any]:
     with job.lock:
         if document.get("unplanned", "late") != "late":
             job.plans.clear()
-        plan.channel.node()  # another server must not get the plan
         if "unplanned" in document:
+            plan.channel.node()  # another server must not get the notice
             return plan.send()
-        _restore(job.unfinished(later=1))
-        answer = plan.send()
+        try:
+            await_node(plan.channel)  # nor the plan
+            _restore(job.unfinished(later=1))
+            answer = plan.send()
+        except (ConnectionError, TimeoutError):
+            if job.counter is not None and job.watched:  # a sampler does not try again, so its watcher does
+                job.plans.append(plan)
+            raise
         if "result" in answer:
             job.plans.append(plan)
             if not job.watched:

@@ -1,6 +1,7 @@
 """Makes plans of paths or ranges, and submits them."""
 
 import os
+import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
@@ -14,6 +15,8 @@ StrPath = str | os.PathLike[str]
 MAX_ENTRIES = 500_000
 # An S3 URL counts as so many entries, because a request has less room there.
 _URL_WEIGHT = 5
+# Finds ".", ".." or an empty name in a path.
+_DETOUR = re.compile(r"(^|/)\.{1,2}/|//")
 
 
 class Range(NamedTuple):
@@ -48,8 +51,10 @@ def submit(job: str, paths: Iterable[StrPath | Range]) -> PlanResult:
     one bucket. Raises PlanError on any failure. While the process lives, the job's last two plans are submitted again
     to any other node that answers.
     """
+    if isinstance(paths, str | bytes | Range):
+        raise PlanError("paths must be a list, not one path")
     places = list(paths)
-    names = [os.fspath(place) for place in places if not isinstance(place, Range)]
+    names = [_name(place) for place in places if not isinstance(place, Range)]
     document: dict[str, Any] = {"job": job}
     if ranges := [place for place in places if isinstance(place, Range)]:
         if names:
@@ -61,12 +66,12 @@ def submit(job: str, paths: Iterable[StrPath | Range]) -> PlanResult:
         names = [_resolved(path) for path in numbers]
     if not names:
         raise PlanError("the plan has no files")
-    prefix = os.path.dirname(os.path.commonprefix(names))
-    if any(map(_s3.is_url, names[:1] + names[-1:])) and not (_s3.is_url(prefix) and _s3.split(prefix)[0]):
-        raise PlanError("the objects of a plan must be in one bucket")
-    document["files"] = [name[len(prefix) :].lstrip("/") for name in names]
+    root, files = _below_one_root(names)
+    if not _s3.is_url(root) and any(map(_DETOUR.search, files)):
+        root, files = _below_one_root([os.path.normpath(os.path.join(root, file)) for file in files])
+    document["files"] = files
     try:
-        answer = deliver(_resolved(prefix), document)
+        answer = deliver(root, document)
     except OSError as error:
         raise PlanError(str(error)) from error
     if "result" not in answer:
@@ -75,6 +80,14 @@ def submit(job: str, paths: Iterable[StrPath | Range]) -> PlanResult:
     return PlanResult(
         result["job"], result["files"], result["bytes"], result["skipped"], tuple(result.get("examples", ()))
     )
+
+
+def _below_one_root(names: list[str]) -> tuple[str, list[str]]:
+    """Returns the directory that all names begin with, and the rest of each."""
+    prefix = os.path.dirname(os.path.commonprefix(names))
+    if any(map(_s3.is_url, names[:1] + names[-1:])) and not (_s3.is_url(prefix) and _s3.split(prefix)[0]):
+        raise PlanError("the objects of a plan must be in one bucket")
+    return _resolved(prefix), [name[len(prefix) :].lstrip("/") for name in names]
 
 
 def weight(places: Sequence[StrPath | Range]) -> int:
@@ -88,6 +101,13 @@ def directory_of(place: StrPath | Range) -> str:
     return _s3.directory_of(name) if _s3.is_url(name) else os.path.dirname(name)
 
 
+def _name(path: StrPath) -> str:
+    try:
+        return os.fsdecode(path)
+    except TypeError:
+        raise PlanError(f"{path!r:.80} is not a path") from None
+
+
 def _resolved(path: StrPath) -> str:
-    name = os.fspath(path)
+    name = _name(path)
     return name if _s3.is_url(name) else os.path.realpath(name)

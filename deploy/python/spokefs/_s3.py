@@ -63,7 +63,8 @@ class Bucket:
         if status in (200, 501):
             raise OSError(f"{endpoint()} is not an endpoint of spokefs 0.5 or later")
         code = re.search(rb"<Code>(\w+)</Code>", text)
-        raise OSError(f"{endpoint()} answers {code[1].decode() if code else status} for the bucket {self._name!r}")
+        kind = ConnectionError if status in (502, 503, 504) else OSError  # a balancer has no node
+        raise kind(f"{endpoint()} answers {code[1].decode() if code else status} for the bucket {self._name!r}")
 
 
 def _exchange(method: str, bucket: str, query: str, body: bytes, timeout: int) -> tuple[int, bytes]:

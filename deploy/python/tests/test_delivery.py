@@ -11,7 +11,7 @@ from unittest import mock
 from torch.utils.data import DataLoader, DistributedSampler
 
 import spokefs
-from spokefs import _delivery, _sampler, _scout
+from spokefs import _channels, _delivery, _sampler, _scout
 
 URLS = [f"s3://bucket/set/{i}" for i in range(8)]
 
@@ -27,7 +27,7 @@ class Site:
 
     def node(self) -> str:
         if not self.current:
-            raise OSError("unreachable")
+            raise ConnectionRefusedError
         return self.current
 
     def ask(self, _: str, body: bytes) -> dict[str, Any]:
@@ -85,6 +85,23 @@ class DeliveryTest(unittest.TestCase):
         self.submit("3")
         self.assertEqual(self.site.got, [["2"], ["3"]])
 
+    def test_a_first_plan_waits_for_a_node_that_restarts(self) -> None:
+        self.site.current = ""
+        self.enterContext(mock.patch.object(_channels, "_RESTART", 1000))
+        self.enterContext(mock.patch("time.sleep", lambda _: setattr(self.site, "current", "b")))
+        self.submit("1")
+        self.assertEqual(self.site.got, [["1"]])
+
+    def test_a_samplers_plan_outlasts_a_longer_outage(self) -> None:
+        self.enterContext(mock.patch.object(_channels, "_RESTART", 0))
+        sampler = spokefs.PlannedSampler([0, 1], URLS)
+        list(sampler)
+        self.site.current, sampler.sampler = "", [3, 2]
+        with self.assertLogs("spokefs"):
+            epoch = iter(sampler)
+            next(epoch)
+        self.assertEqual(self.move("b"), [["3", "2"]])
+
     def test_withdrawn_plans_are_not_sent_again(self) -> None:
         self.submit("1")
         _delivery.deliver("s3://bucket", {"version": 3, "job": "job", "unplanned": "late"})
@@ -100,6 +117,14 @@ class DeliveryTest(unittest.TestCase):
     def test_objects_must_share_a_bucket(self) -> None:
         for other in ("s3://bucket2/a", "s3://else/a", "/mnt/a"):
             self.assertRaisesRegex(spokefs.PlanError, "one bucket", spokefs.submit, "job", [URLS[0], other])
+
+    def test_paths_may_take_detours(self) -> None:
+        spokefs.submit("job", ["/absent/set/../images/1", "/absent/set/./2", b"/absent/set/a//3"])
+        self.assertEqual(self.site.got, [["images/1", "set/2", "set/a/3"]])
+
+    def test_only_a_list_of_paths_is_a_plan(self) -> None:
+        self.assertRaisesRegex(spokefs.PlanError, "not one path", spokefs.submit, "job", URLS[0])
+        self.assertRaisesRegex(spokefs.PlanError, "7 is not a path", spokefs.submit, "job", [7])
 
     def test_plans_of_objects_are_shorter(self) -> None:
         with mock.patch.object(_sampler, "MAX_ENTRIES", 20):
