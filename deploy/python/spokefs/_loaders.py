@@ -18,7 +18,7 @@ from ._inspect import survey, without_code
 from ._locate import Locator, locator
 from ._notice import notify
 from ._plans import directory_of
-from ._rehearsal import Resumable, chain, has_state
+from ._rehearsal import Followed, Resumable, chain, has_state
 from ._sampler import PlannedSampler
 from ._scout import Reserve, Scout
 from ._workers import Workers
@@ -77,7 +77,7 @@ class LoaderSampler(PlannedSampler[T]):
             self._advice = Advice()
         self._advice.attach(self._files)
         source = iter(self.sampler)
-        return Resumable(source, self._follow) if has_state(source) else self._follow(source)
+        return Resumable(source, self._follow) if has_state(source) else Followed(source, self._follow)
 
     def report_iterable(self) -> None:
         if (mounts := _mounts.devices()) or _s3.endpoint():

@@ -4,7 +4,7 @@ import contextlib
 import copy
 import random
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Generator, Iterator
 from typing import Any, Generic, TypeVar
 
 from ._inspect import attributes
@@ -83,8 +83,8 @@ def undoing_draws(sampler: Any, source: object) -> contextlib.AbstractContextMan
     return keeping_generators(only_torch=not any(map(has_state, [source, *chain(sampler)])))
 
 
-class Resumable(Generic[T]):
-    """Yields what follow makes of an iterator with state, and lets a loader save and restore that state."""
+class Followed(Generic[T]):
+    """Yields what the generator follow makes of an iterator. An error ends a generator, but not every iterator."""
 
     def __init__(self, source: Any, follow: Callable[[Any], Iterator[T]]) -> None:
         self._source = source
@@ -95,7 +95,20 @@ class Resumable(Generic[T]):
         return self
 
     def __next__(self) -> T:
-        return next(self._items)
+        try:
+            return next(self._items)
+        except BaseException:
+            self._items = self._source
+            raise
+
+    def close(self) -> None:
+        for items in (self._items, self._source):
+            if isinstance(items, Generator):
+                items.close()
+
+
+class Resumable(Followed[T]):
+    """Also lets a loader save and restore the iterator's state."""
 
     def __getattr__(self, name: str) -> Any:
         if name.startswith("_"):

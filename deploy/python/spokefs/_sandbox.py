@@ -40,8 +40,11 @@ _HARMLESS = {
     "getuid": (102, 174), "geteuid": (107, 175), "getgid": (104, 176), "getegid": (108, 177), "prctl": (157, 167),
     "restart_syscall": (219, 128), "exit": (60, 93), "exit_group": (231, 94),
 }  # fmt: skip
-# These succeed at once and do nothing: a data set may sleep before it retries, and HDF5 locks each file.
-_SKIPPED = {"nanosleep": (35, 101), "clock_nanosleep": (230, 115), "flock": (73, 32)}
+# These succeed at once and do nothing. A data set may sleep before it retries, or make its cache's directory before it
+# opens a sample, and HDF5 locks each file.
+_SKIPPED = {
+    "nanosleep": (35, 101), "clock_nanosleep": (230, 115), "mkdir": (83, -1), "mkdirat": (258, 34), "flock": (73, 32),
+}  # fmt: skip
 _RESTRICTED = {
     "open": (2, -1), "openat": (257, 56), "fcntl": (72, 25), "madvise": (28, 233), "clone": (56, 220),
     "clone3": (435, 435), "select": (23, -1), "pselect6": (270, 72),
@@ -122,6 +125,8 @@ def intercept_opens(redirect: Callable[[str], str]) -> None:
         path = ctypes.string_at(name)
         if ctypes.c_int(directory).value == _AT_FDCWD and not flags & os.O_DIRECTORY:
             path = os.fsencode(redirect(os.fsdecode(path)))
+            if stat.S_ISFIFO(os.stat(path).st_mode):  # a read would take the job's data
+                raise PermissionError(errno.EACCES, "a named pipe")
         return directory, path, flags, mode
 
     _intercept("openat", openat)

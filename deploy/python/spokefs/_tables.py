@@ -54,7 +54,9 @@ def columns(table: Any) -> list[Column]:
     if _is_a(table, "pandas", "DataFrame"):
         return [column for _, series in table.items() for column in columns(series)]
     if _is_a(table, "pandas", "Series"):
-        return columns(table.to_numpy())
+        if _is_a(table.dtype, "numpy", "dtype"):
+            return columns(table.to_numpy())
+        return [table.array.__getitem__] if len(table) > 0 else []  # to_numpy would make an object of each cell
     if _is_a(table, "datasets", "Dataset") and len(table) > 0:
         return _text_columns(table)
     has_text = _is_a(table, "numpy", "ndarray") and table.dtype.kind in "UO"

@@ -2,6 +2,7 @@
 
 import re
 import tempfile
+import tracemalloc
 import unittest
 from pathlib import Path
 
@@ -13,6 +14,7 @@ import pandas as pd
 
 from spokefs._hdf5 import warm_index
 from spokefs._locate import locator
+from spokefs._tables import columns
 
 
 def stored(data: object, index: int) -> bytes:
@@ -76,6 +78,13 @@ class LibrariesTest(unittest.TestCase):
         images = table.cast_column("path", datasets.Image(decode=False))
         for data in (frame[::-1], frame.path[::-1], table.select([3, 2]), images.select([3, 2])):
             self.assertEqual(locator(data)(1), [paths[2]])
+
+    def test_a_large_table_is_not_copied(self) -> None:
+        frame = pd.DataFrame({"text": pd.array([f"row {i}" for i in range(100_000)], "string[pyarrow]")})
+        tracemalloc.start()
+        self.addCleanup(tracemalloc.stop)
+        self.assertEqual([column(7) for column in columns(frame)], ["row 7"])
+        self.assertLess(tracemalloc.get_traced_memory()[1], 1 << 20)
 
     def test_all_large_columns_of_a_tokenized_set(self) -> None:
         tokens = self.rows[:, :512]

@@ -11,6 +11,7 @@ import multiprocessing
 import os
 import pickle
 import random
+import shutil
 import socket
 import subprocess
 import tempfile
@@ -327,6 +328,9 @@ class ScoutTest(unittest.TestCase):
         address, counter = server.getsockname(), multiprocessing.Value("i", 0)
         shared = [mmap.mmap(-1, 4 << 20), mmap.mmap(-1, 64 << 20), torch.zeros(1 << 20).share_memory_()]
         mapped = self.enterContext(mmap.mmap(kept.fileno(), 0))
+        os.mkfifo(pipe := Path(self.enterContext(tempfile.TemporaryDirectory()), "pipe"))
+        piped = self.enterContext(pipe.open("r+b", buffering=0))
+        piped.write(bytes(range(250)))
 
         def effects() -> None:
             for memory in (*shared, mapped):
@@ -338,6 +342,7 @@ class ScoutTest(unittest.TestCase):
                 (folder / "kept").unlink,
                 (folder / "new").mkdir,
                 lambda: kept.read(1),
+                lambda: os.read(os.open(pipe, os.O_RDONLY), 1),
                 lambda: kept.write(b"x"),
                 lambda: os.write(near.fileno(), b"x"),
                 lambda: socket.socket().connect(address),
@@ -350,6 +355,7 @@ class ScoutTest(unittest.TestCase):
         self.assertEqual(self.plans(), [list(map(image, order)) for order in orders])
         self.assertEqual((os.listdir(folder), kept.read(), counter.value), (["kept"], b"0123", 0))
         self.assertEqual([memory[0] for memory in shared], [0, 0, 0])
+        self.assertEqual(piped.read(1), b"\0")
         server.setblocking(False)
         self.assertRaises(BlockingIOError, server.accept)
         self.assertRaises(BlockingIOError, far.recv, 1, socket.MSG_DONTWAIT)
@@ -452,6 +458,28 @@ class ScoutTest(unittest.TestCase):
 
         list(DataLoader(Data(load)))
         self.assertEqual(list(map(len, self.plans())), [SAMPLES - 2])  # the scout has fetched two samples itself
+
+    def test_a_cache_on_the_local_disk(self) -> None:
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+        def load(i: int) -> None:
+            (folder / str(i)).mkdir(exist_ok=True)
+            np.load(shutil.copyfile(image(i), folder / str(i) / "copy.npy"))
+
+        list(DataLoader(Data(load)))
+        self.assertEqual(self.plans(), [list(map(image, range(SAMPLES)))])
+
+    def test_an_epoch_goes_on_after_its_sampler_has_raised(self) -> None:
+        class Failing:
+            def __iter__(self) -> Iterator[int]:
+                return map(int, ["1", "2", "bad", "4"])
+
+        epoch, got = iter(DataLoader(Data(load_in_c), None, sampler=Failing())), []
+        with self.assertLogs("spokefs"):
+            for _ in range(4):
+                with contextlib.suppress(ValueError):
+                    got.append(next(epoch))
+        self.assertEqual(got, [1, 2, 4])
 
     def test_a_trial_on_one_sample_leaves_later_loaders_their_plans(self) -> None:
         for count in (1, SAMPLES):
