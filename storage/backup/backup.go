@@ -148,7 +148,9 @@ func restore(ctx context.Context, b storage.Bucket, f File, dir disk.Dir) error 
 }
 
 // Prune keeps the newest backups and removes the others, with the files that only they use. It returns the time of the
-// oldest one left. Packs that were in use at that time must stay in the bucket.
+// oldest one that it keeps. Packs that were in use at that time must stay in the bucket.
+//
+// An object that the bucket refuses to delete stops no other, and the time is then returned with the error. After other errors it is zero.
 func Prune(ctx context.Context, b storage.Bucket, keep int) (oldest time.Time, err error) {
 	names, err := List(ctx, b)
 	if err != nil || len(names) == 0 {
@@ -160,7 +162,7 @@ func Prune(ctx context.Context, b storage.Bucket, keep int) (oldest time.Time, e
 	for i, name := range names {
 		m, err := Read(ctx, b, name)
 		if err != nil {
-			return oldest, err
+			return time.Time{}, err
 		}
 		if i == 0 {
 			oldest = m.Taken
@@ -169,15 +171,13 @@ func Prune(ctx context.Context, b storage.Bucket, keep int) (oldest time.Time, e
 			used[f.Key] = true
 		}
 	}
+	var unused []string // manifests first, so that no backup is listed without its files
 	for _, name := range gone {
-		if err := b.Delete(ctx, manifests+name); err != nil {
-			return oldest, fmt.Errorf("backup: remove %s: %w", name, err)
-		}
+		unused = append(unused, manifests+name)
 	}
-	var unused []string
 	for o, err := range b.List(ctx, files, "") {
 		if err != nil {
-			return oldest, fmt.Errorf("backup: list: %w", err)
+			return time.Time{}, fmt.Errorf("backup: list: %w", err)
 		}
 		if o.Key >= files+names[0] { // belongs to a kept backup, or a recent unfinished one
 			break
@@ -187,9 +187,9 @@ func Prune(ctx context.Context, b storage.Bucket, keep int) (oldest time.Time, e
 		}
 	}
 	for _, key := range unused {
-		if err := b.Delete(ctx, key); err != nil {
-			return oldest, fmt.Errorf("backup: remove %s: %w", key, err)
+		if refusal := b.Delete(ctx, key); refusal != nil && err == nil {
+			err = fmt.Errorf("backup: remove %s: %w", key, refusal)
 		}
 	}
-	return oldest, nil
+	return oldest, err
 }

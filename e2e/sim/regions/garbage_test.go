@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -83,6 +84,28 @@ func TestOneUndeletablePackStopsNoOther(t *testing.T) {
 		})
 		s.undeletable.Store("")
 		s.until("the first pack is deleted", func() error { return s.expectPacks(east, 0) })
+	})
+}
+
+func TestAnUndeletableBackupStopsNoCollection(t *testing.T) {
+	testenv.Long(t)
+	withGarbage(t, false, func(s *site) {
+		ctx := s.t.Context()
+		_, err := s.admin.Backup(ctx)
+		s.must(err)
+		for o, err := range s.buckets[east].List(ctx, "backup", "") {
+			s.must(err)
+			s.undeletable.Store(o.Key)
+		}
+		s.makeGarbage(1)
+		s.until("the pack is deleted", func() error {
+			_, err := s.admin.Backup(ctx)
+			return errors.Join(err, s.expectPacks(east, 0))
+		})
+		var status admin.Status
+		if s.hub.Describe(&status); !strings.Contains(status.Backup.Error, "not all deleted") {
+			t.Errorf("the status says %q", status.Backup.Error)
+		}
 	})
 }
 

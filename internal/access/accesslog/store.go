@@ -2,6 +2,7 @@ package accesslog
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -124,17 +125,15 @@ func splitInode(p string) (ino fabric.Ino, rest string, ok bool) {
 	return fabric.Ino(n), rest, ok && err == nil
 }
 
-// Expire deletes the batches that began before a time.
-func (s *Store) Expire(ctx context.Context, before time.Time) error {
+// Expire deletes the batches that began before a time. One that the bucket refuses to delete stops no other.
+func (s *Store) Expire(ctx context.Context, before time.Time) (refusal error) {
 	for o, err := range s.Bucket.List(ctx, s.Prefix, "") {
 		if err != nil || o.Key >= s.KeyAt(before) {
-			return err
+			return cmp.Or(err, refusal)
 		}
-		if err := s.Bucket.Delete(ctx, o.Key); err != nil {
-			return err
-		}
+		refusal = cmp.Or(refusal, s.Bucket.Delete(ctx, o.Key))
 	}
-	return nil
+	return refusal
 }
 
 // read returns the entries of a batch that match. The node is not trusted with its own name, nor with times outside the

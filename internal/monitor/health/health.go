@@ -198,7 +198,7 @@ func (f *findings) checkHub(s *admin.Status) {
 	}
 	if b := s.Backup; b != nil && LeadsHub(s) {
 		if age := s.Time.Sub(b.Last); b.Error != "" {
-			f.add(backupOld, "", "the last metadata backup failed: %s", b.Error)
+			f.add(backupOld, "", "the last metadata backup did not complete: %s", b.Error)
 		} else if !b.Last.IsZero() && age > maxBackupPeriods*b.Every {
 			f.add(backupOld, "", "the last metadata backup is %v old, and one is due every %v", age.Round(time.Minute), b.Every)
 		}

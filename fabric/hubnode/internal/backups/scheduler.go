@@ -1,7 +1,9 @@
 package backups
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"path"
 	"sync"
 	"time"
@@ -86,15 +88,16 @@ func (s *Scheduler) SaveAndLog(ctx context.Context) error {
 	return err
 }
 
-// Save makes a backup, prunes old ones, and returns the new one's name.
+// Save makes a backup, prunes old ones, and returns the new one's name. What the bucket refuses to delete appears in the status.
 func (s *Scheduler) Save(ctx context.Context) (name string, err error) {
 	if err := s.mu.Acquire(ctx); err != nil {
 		return "", err
 	}
 	defer s.mu.Unlock()
+	var leftover error
 	defer func() {
 		if ctx.Err() == nil {
-			s.record.attempted(name, err)
+			s.record.attempted(name, cmp.Or(err, leftover))
 		}
 	}()
 	id, err := s.node.ClusterID()
@@ -146,8 +149,11 @@ func (s *Scheduler) Save(ctx context.Context) (name string, err error) {
 		return "", err
 	}
 	oldest, err := s.prune(ctx)
-	if err != nil {
+	if oldest.IsZero() && err != nil {
 		return "", err
+	}
+	if err != nil {
+		leftover = fmt.Errorf("it is saved, but what it replaces was not all deleted: %w", err)
 	}
 	return name, s.node.ProposeToAll(ctx, &namespace.Saved{Oldest: fabric.Time(oldest.UnixNano())})
 }
@@ -167,24 +173,25 @@ func (s *Scheduler) upload(
 }
 
 // prune deletes what a new backup replaces, and returns the time of the oldest one left. All backups stay while a restore
-// or a rollback is unconfirmed, because the operator may need another.
+// or a rollback is unconfirmed, because the operator may need another. As in backup.Prune, a time that is not zero is valid
+// despite an error.
 func (s *Scheduler) prune(ctx context.Context) (oldest time.Time, _ error) {
+	var leftover error
 	if r, promoted := s.predecessor(); promoted {
 		if err := s.adoptGarbage(ctx, r); err != nil {
 			return oldest, err
 		}
-		if err := r.DeleteStreams(ctx); err != nil {
-			return oldest, err
-		}
+		leftover = r.DeleteStreams(ctx)
 	}
 	if !s.rollback.AnyUnconfirmed() {
-		return backup.Prune(ctx, s.node.Bucket().Plain, s.node.Config.Keep)
+		oldest, err := backup.Prune(ctx, s.node.Bucket().Plain, s.node.Config.Keep)
+		return oldest, cmp.Or(err, leftover)
 	}
 	names, err := backup.List(ctx, s.node.Bucket().Plain)
 	if len(names) > 0 {
 		oldest, _ = backup.TimeOf(names[0])
 	}
-	return oldest, err
+	return oldest, cmp.Or(err, leftover)
 }
 
 // adoptGarbage takes over the packs that the earlier hub had collected, but not yet deleted from this bucket. That hub's

@@ -48,8 +48,9 @@ func keysOf(ctx context.Context, b storage.Bucket, prefix string) (keys []string
 	return keys, nil
 }
 
+// deleteKeys goes on after a refusal, as for an object under a legal hold, and returns the first.
 func deleteKeys(ctx context.Context, b storage.Bucket, keys []string) error {
-	work, ctx := errgroup.WithContext(ctx)
+	var work errgroup.Group
 	work.SetLimit(deleters)
 	for _, key := range keys {
 		work.Go(func() error { return b.Delete(ctx, key) })
@@ -57,9 +58,9 @@ func deleteKeys(ctx context.Context, b storage.Bucket, keys []string) error {
 	return work.Wait()
 }
 
-// deleteAll deletes the objects with a prefix, and returns their number.
+// deleteAll is deleteKeys for the objects with a prefix, and returns their number.
 func deleteAll(ctx context.Context, b storage.Bucket, prefix string) (n int, _ error) {
-	work, ctx := errgroup.WithContext(ctx)
+	var work errgroup.Group
 	work.SetLimit(deleters)
 	for o, err := range b.List(ctx, prefix, "") {
 		if err != nil {

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -119,8 +120,6 @@ func (s Stream) prune(ctx context.Context, older, newer Base) error {
 		return err
 	}
 	earlier, _ := slices.BinarySearch(names, min(older.Name, newer.Name)) // their leaders' clocks may differ
-	if _, err := backup.Prune(ctx, s.bucket, len(names)-earlier); err != nil {
-		return err
-	}
-	return s.deleteSegments(ctx, older.Next)
+	_, err = backup.Prune(ctx, s.bucket, len(names)-earlier)
+	return cmp.Or(err, s.deleteSegments(ctx, older.Next))
 }

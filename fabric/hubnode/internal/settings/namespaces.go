@@ -125,7 +125,7 @@ const purgeWorkers = 16
 
 // sweep counts the objects of a removed namespace, and deletes them if it is to be purged.
 func (a Admin) sweep(ctx context.Context, r *admin.RemovedNamespace) error {
-	deletes, ctx := errgroup.WithContext(ctx)
+	var deletes errgroup.Group // one refusal stops no other
 	deletes.SetLimit(purgeWorkers)
 	for o, err := range a.node.Bucket.List(ctx, r.Prefix, "") {
 		if err != nil {
