@@ -384,9 +384,19 @@ func TestUpgradeCheck(t *testing.T) {
 		if want := images(r); !slices.Equal(slices.Compact(checked), want) {
 			t.Errorf("%s: it checks the images %v, want %v", name, checked, want)
 		}
-		got := pod.Get("metadata.annotations").Map()["spokefs.io/spoke.toml"]
-		if want := r.configs("spoke")["spoke.toml"]; got.Raw != want.Raw {
-			t.Errorf("%s: it checks the config file %q, want %q", name, got, want)
+		for _, c := range containers(pod) {
+			if c.Get("name").String() != "hub-config" {
+				continue
+			}
+			if want := r.pods()["StatefulSet/fs-hub"].Get("spec.containers").List()[0].Get("env"); !reflect.DeepEqual(c.Get("env"), want) {
+				t.Errorf("%s: it checks the hub's config with the variables %v, want %v", name, c.Get("env"), want)
+			}
+		}
+		for role, file := range map[string]string{"spoke": "spoke.toml", "hub": "fs-hub-0.toml"} {
+			got := pod.Get("metadata.annotations").Map()["spokefs.io/"+role+".toml"]
+			if want := r.configs(role)[file]; got.Raw != want.Raw {
+				t.Errorf("%s: it checks the config file %q, want %q", name, got, want)
+			}
 		}
 	}
 	for values, want := range map[string]bool{"upgradeCheckSeconds=0": false, "upgradeCheckSeconds=null": true} {

@@ -133,25 +133,30 @@ spec:
 {{ include "spokefs.image" (list . "spokefs" $hub.imageTag) }}
 {{ include "spokefs.unprivileged" . }}
 resources: {{ toJson $hub.resources }}
-env:
-  - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
-  - {name: SPOKEFS_MACHINE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
-  - {name: SPOKEFS_SOCKET, value: /var/lib/spokefs/hub}
-  {{- with $hub.masterKeySecret }}
-  - {name: SPOKEFS_MASTER_KEY, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: key}}}
-  {{- end }}
-  {{- with $hub.bucket.credentialsSecret }}
-  - {name: AWS_ACCESS_KEY_ID, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: AWS_ACCESS_KEY_ID}}}
-  - {name: AWS_SECRET_ACCESS_KEY, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: AWS_SECRET_ACCESS_KEY}}}
-  {{- end }}
-  {{- range $hub.env }}
-  - {{ toJson . }}
-  {{- end }}
+{{ include "spokefs.hubEnv" $hub }}
 volumeMounts:
   - {name: data, mountPath: /var/lib/spokefs}
   - {name: config, mountPath: /etc/spokefs, readOnly: true}
   - {name: tmp, mountPath: /tmp}
   {{- if dig "standby" "bucket" "credentialsSecret" "" $hub }}
   - {name: standby, mountPath: /run/standby, readOnly: true}
+  {{- end }}
+{{- end }}
+
+{{- /* The environment of a hub node, given the values below hub. Its config file names some of these variables. */}}
+{{- define "spokefs.hubEnv" -}}
+env:
+  - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+  - {name: SPOKEFS_MACHINE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+  - {name: SPOKEFS_SOCKET, value: /var/lib/spokefs/hub}
+  {{- with .masterKeySecret }}
+  - {name: SPOKEFS_MASTER_KEY, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: key}}}
+  {{- end }}
+  {{- with .bucket.credentialsSecret }}
+  - {name: AWS_ACCESS_KEY_ID, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: AWS_ACCESS_KEY_ID}}}
+  - {name: AWS_SECRET_ACCESS_KEY, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: AWS_SECRET_ACCESS_KEY}}}
+  {{- end }}
+  {{- range .env }}
+  - {{ toJson . }}
   {{- end }}
 {{- end }}

@@ -1,6 +1,7 @@
 {{- /*
 A DaemonSet deletes a pod before it starts the next, so an image that cannot be pulled, or a config file that it refuses,
-would leave a node without its spoke. Helm runs this Job first, and changes nothing if it fails.
+would leave a node without its spoke. A hub would be one lost pod away from losing its majority.
+Helm runs this Job first, and changes nothing if it fails.
 */}}
 {{- $values := .Values }}
 {{- /* 'helm upgrade --reuse-values' does not add the values that an older chart lacked. */}}
@@ -43,6 +44,7 @@ spec:
       labels:
         {{- include "spokefs.selector" (list . "upgrade-check") | nindent 8 }}
       {{- $own := ternary (dict "spokefs.io/spoke.toml" (include "spokefs.spokeConfig" .)) (dict) $spoke.enabled }}
+      {{- if $values.hub.enabled }}{{ $_ := set $own "spokefs.io/hub.toml" (include "spokefs.hubConfig" (list . 0)) }}{{ end }}
       annotations: {{ merge $own (default dict $place.podAnnotations) | toJson }}
     spec:
       {{- include "spokefs.pod" (list . (pick $place "nodeSelector" "tolerations")) | nindent 6 }}
@@ -58,6 +60,20 @@ spec:
           {{- include "spokefs.unprivileged" $ | nindent 10 }}
           resources: {{ toJson $values.csi.resources }}
         {{- end }}
+        {{- $standby := and $values.hub.enabled (dig "standby" "bucket" "credentialsSecret" "" $values.hub) }}
+        {{- if $values.hub.enabled }}
+        - name: hub-config
+          {{- include "spokefs.image" (list . "spokefs" $values.hub.imageTag) | nindent 10 }}
+          args: [config, check, /etc/spokefs/hub.toml]
+          {{- include "spokefs.unprivileged" . | nindent 10 }}
+          resources: {{ toJson $values.csi.resources }}
+          {{- include "spokefs.hubEnv" $values.hub | nindent 10 }}
+          volumeMounts:
+            - {name: config, mountPath: /etc/spokefs, readOnly: true}
+            {{- if $standby }}
+            - {name: standby, mountPath: /run/standby, readOnly: true}
+            {{- end }}
+        {{- end }}
         {{- if $spoke.enabled }}
         - name: spoke-config
           {{- include "spokefs.image" (list . "spokefs" $spoke.imageTag) | nindent 10 }}
@@ -68,11 +84,22 @@ spec:
           volumeMounts:
             - {name: config, mountPath: /etc/spokefs, readOnly: true}
             {{- include "spokefs.spokeSecretMounts" $spoke | indent 12 }}
+        {{- end }}
+      {{- if or $values.hub.enabled $spoke.enabled }}
       volumes:
         - name: config
           downwardAPI:
             items:
-              - {{ include "spokefs.configItem" (list "spoke.toml" "spoke.toml") }}
+              {{- range $role := list "hub" "spoke" }}
+              {{- if (get $values $role).enabled }}
+              - {{ include "spokefs.configItem" (list (print $role ".toml") (print $role ".toml")) }}
+              {{- end }}
+              {{- end }}
+        {{- with $standby }}
+        - {name: standby, secret: {secretName: {{ quote . }}, defaultMode: 288}}
+        {{- end }}
+        {{- if $spoke.enabled }}
         {{- include "spokefs.spokeSecrets" $spoke | indent 8 }}
         {{- end }}
+      {{- end }}
 {{- end }}
