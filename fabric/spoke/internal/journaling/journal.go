@@ -2,7 +2,7 @@
 //
 // The invariant: a replay never finds a change without what it relies on. Deferred ops reach the journal in the order of the
 // queue, and the note that ops are skipped comes before the record of the loss. Nothing here runs under the lock of the metadata
-// cache, so a disk that hangs stops only writers.
+// cache, so a disk that hangs stops no cached read.
 package journaling
 
 import (
