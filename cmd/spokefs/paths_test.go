@@ -22,6 +22,7 @@ func TestTheOnlyNamespaceMayBeLeftOut(t *testing.T) {
 	sh.says("snapshot list", "v1")
 	sh.run("snapshot restore :/file v1 --to data:/copy")
 	sh.fails("snapshot restore :/file v1 --to other:/copy", "stays within its own")
+	sh.fails("snapshot restore :/file v2", "a directory that was removed")
 	sh.says("cat :/copy", "content")
 	sh.run("cp file :/second")
 	sh.says("du", "21 B")

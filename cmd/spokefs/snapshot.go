@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -105,9 +106,14 @@ func (c *snapshotRestore) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return c.done(withBar("restoring", func() error {
+	err = withBar("restoring", func() error {
 		return c.node().Restore(ctx, admin.Restore{Portal: p.portal, Path: p.path, Snapshot: c.Snapshot, To: to})
-	}))
+	})
+	if fabric.CodeOf(err) == fabric.NotExist && strings.Contains(err.Error(), fmt.Sprintf("snapshot %q of ", c.Snapshot)) {
+		return fmt.Errorf("%w; see 'spokefs snapshot list'. "+
+			"If it is of a directory that was removed since, read it through 'spokefs portal create --snapshot'", err)
+	}
+	return c.done(err)
 }
 
 // destination returns the path of --to in the portal of from.
