@@ -39,6 +39,8 @@ func TestChartOnKubernetes(t *testing.T) {
 	c.step("an upgrade to a wrong config file changes nothing", func() {
 		c.refuseUpgrade("spoke.config.spoke.memroy=1GiB")
 		c.awaitText("-n storage logs job/fs-upgrade-check -c spoke-config", "memroy")
+		c.refuseUpgrade("hub.config.hub.leese=5s")
+		c.awaitText("-n storage logs job/fs-upgrade-check -c hub-config", "leese")
 		r.goesOn()
 	})
 	c.step("replace the plugin", func() { c.upgrade([]string{"csi-node"}, "csi.imageTag=second"); r.goesOn() })
