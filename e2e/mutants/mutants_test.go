@@ -39,6 +39,7 @@ var sims = map[string]struct{ pkg, test, seeds string }{
 	"abandoned": {"fabric/spoke", "^TestAnAbandonedChangeNeverLands$", ""},
 	"removals":  {"fabric/spoke", "^TestARunOf(Removals|Replacements)SparesWhatIsOpenElsewhere$", ""},
 	"entries":   {"fabric/spoke", "^TestEntriesFollowOtherSitesAfterARecallOfW$", ""},
+	"steps":     {"fabric/spoke", "^Test(SnapshotHasTheStepsBeforeIt|TwoNodesTakeTurnsAtADirectory)$", ""},
 	"sizes":     {"fabric/spoke", "^TestSize", ""},
 	"replaced":  {"fabric/spoke", "^TestAFileThatIsReplacedAllTheTimeCanBeRead$", ""},
 	"recheck":   {"fabric/spoke", "^TestChangesUnderANewLeaderAreSeen$", ""},
