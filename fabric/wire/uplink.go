@@ -15,7 +15,7 @@ const (
 	uplinkMemory = 128 << 20
 	// slowUplink is the rate below which one core compresses faster than the link sends, in bytes per second.
 	slowUplink = 125e6
-	// nearHub is the round-trip time below which an unused link counts as fast.
+	// nearHub is the round-trip time below which a link counts as fast, unless its Puts show that it is not.
 	nearHub = 2 * time.Millisecond
 	// timedPut is the size from which a Put's rate says something. Socket buffers take its first megabytes at once.
 	timedPut = 12 << 20
@@ -43,16 +43,19 @@ func (u *uplinkUse) count(bytes int, took time.Duration) {
 
 // isLimit reports whether uploads would end sooner if they had fewer bytes: the link is slow, or Puts mostly queue for it.
 //
-// A full CPU has the same signs, and compressing would make them worse. So then the link counts only if no Put has been fast.
-// An unused link to a far hub counts as slow, because wasted bytes cost more than wasted CPU time.
+// An unused link to a far hub counts as slow, because wasted bytes cost more than wasted CPU time. A full CPU slows Puts too,
+// and compressing would keep it full. So then only a queue counts, on a link that has shown no sign of being fast.
 func (u uplinkUse) isLimit(rtt time.Duration, cpuFull bool) bool {
+	near := rtt > 0 && rtt < nearHub
+	wasFast := u.fastest > 1.5*slowUplink
+	queues := 2*u.crowded > u.sending
 	switch {
 	case u.bytes == 0:
-		return rtt == 0 || rtt >= nearHub
-	case cpuFull && u.fastest > 1.5*slowUplink:
-		return false
+		return !near
+	case cpuFull:
+		return queues && !wasFast && !near
 	}
-	return u.bytes <= slowUplink*u.sending.Seconds() || 2*u.crowded > u.sending
+	return queues || !wasFast && u.bytes <= slowUplink*u.sending.Seconds()
 }
 
 // LinkIsLimit reports whether the link or a limit on its rate, rather than this node, has recently held up uploads.

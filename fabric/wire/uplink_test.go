@@ -25,6 +25,7 @@ func TestWhenTheLinkIsTheLimit(t *testing.T) {
 			{"fast link and faster CPU", 5 * ms, 20 * ms, 20 * ms, false, true},
 			{"fast link and a full CPU", 5 * ms, 20 * ms, 20 * ms, true, false},
 			{"slow link and a full CPU", 5 * ms, 500 * ms, 20 * ms, true, true},
+			{"a full CPU that slows sealing and sending", 400 * ms, 200 * ms, 20 * ms, true, false},
 		} {
 			var puts sync.WaitGroup
 			for range 32 {
