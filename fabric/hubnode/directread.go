@@ -53,8 +53,8 @@ func (sg *systemGroup) mayReadDirectly(spoke, ns string) error {
 
 // placesOf locates the blobs that are in good packs. The others must go through the hub, which can recover them.
 func placesOf(v kv.View, refs []storage.Ref) (places []directread.Place) {
-	for i, ref := range refs {
-		if l, ok := namespace.Locate(v, ref); ok && !l.Gone && !ref.External() {
+	for i, l := range slices.Collect(namespace.LocateAll(v, refs)) {
+		if l.Key != "" && !l.Gone && !refs[i].External() {
 			blob := directread.Blob{Index: i, Kind: l.Kind, Form: l.Form, Len: l.Len}
 			places = append(places, directread.Place{Blob: blob, Pack: l.Key, Off: int64(l.Off)})
 		}
