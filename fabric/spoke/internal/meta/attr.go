@@ -11,26 +11,26 @@ import (
 func (c *Cache) Attr(ino fabric.Ino, exact bool) (a fabric.Attr, missing rights.Right) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.table.inodes[ino]
-	if n == nil || !n.servable() || c.inflight.attrs[ino] > 0 || !c.table.searchable(ino) || c.staleSessions > 0 ||
+	n, now := c.table.inodes[ino], c.env.Now()
+	if n == nil || !n.servable() || c.inflight.attrs[ino] > 0 || !c.table.searchable(ino, now) || c.staleSessions > 0 ||
 		exact && (c.inflight.dirs[ino] > 0 || c.sess.rights.Suspended(ino)) {
 		return a, c.table.rightsForStat(ino)
 	}
 	c.table.touch(n)
-	return c.table.attrOf(n), 0
+	return c.table.attrAt(n, now), 0
 }
 
 // Inode returns a complete inode as clients see it, if that needs no call to the hub.
 func (c *Cache) Inode(ino fabric.Ino) (state namespace.Inode, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.table.inodes[ino]
-	if n == nil || !n.servable() || n.state.Partial || c.inflight.attrs[ino] > 0 || !c.table.valid(ino, rights.R) {
+	n, now := c.table.inodes[ino], c.env.Now()
+	if n == nil || !n.servable() || n.state.Partial || c.inflight.attrs[ino] > 0 || !c.sess.rights.Valid(now, ino, rights.R) {
 		return state, false
 	}
 	c.table.touch(n)
 	state = n.state
-	state.Attr = c.table.attrOf(n)
+	state.Attr = c.table.attrAt(n, now)
 	return state, true
 }
 

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"cmp"
+	"container/heap"
 	"slices"
 	"sort"
 	"strings"
@@ -149,24 +150,43 @@ func (m *table) trimEntries(n int) {
 	}
 	m.uncounted = 0
 	over := -m.maxEntries
-	var dirs []fabric.Ino
+	filled := make(byLastUse, 0, len(m.dirs))
 	for ino, d := range m.dirs {
 		if d.size() > 0 {
 			over += d.size()
-			dirs = append(dirs, ino)
+			filled = append(filled, dirUse{ino, d.lastUsed})
 		}
 	}
 	if over <= 0 {
 		return
 	}
-	slices.SortFunc(dirs, func(a, b fabric.Ino) int { return cmp.Compare(m.dirs[a].lastUsed, m.dirs[b].lastUsed) })
-	for ; over > 0; dirs = dirs[1:] {
-		over -= m.dirs[dirs[0]].size()
-		delete(m.dirs, dirs[0])
-		if m.valid(dirs[0], rights.D) {
-			m.ensureDir(dirs[0]) // we still hold D, so no new grant will recreate it
+	for heap.Init(&filled); over > 0; {
+		oldest := heap.Pop(&filled).(dirUse).ino
+		over -= m.dirs[oldest].size()
+		delete(m.dirs, oldest)
+		if m.valid(oldest, rights.D) {
+			m.ensureDir(oldest) // we still hold D, so no new grant will recreate it
 		}
 	}
+}
+
+type dirUse struct {
+	ino      fabric.Ino
+	lastUsed uint64
+}
+
+// byLastUse is a heap. It finds the few oldest directories without sorting all of them under the lock.
+type byLastUse []dirUse
+
+func (h byLastUse) Len() int           { return len(h) }
+func (h byLastUse) Less(i, j int) bool { return h[i].lastUsed < h[j].lastUsed }
+func (h byLastUse) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
+func (h *byLastUse) Push(x any)        { *h = append(*h, x.(dirUse)) }
+
+func (h *byLastUse) Pop() any {
+	last := (*h)[len(*h)-1]
+	*h = (*h)[:len(*h)-1]
+	return last
 }
 
 // applyPush caches the names in a Push. Of two values for one name, the one from the later version of the directory

@@ -13,7 +13,7 @@ func (c *Cache) NameCached(dir fabric.Ino, name string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if name == "" {
-		return c.table.searchable(dir)
+		return c.table.searchable(dir, c.env.Now())
 	}
 	d := c.table.dir(dir)
 	if d == nil || c.nameChangingLocked(dir, name) {

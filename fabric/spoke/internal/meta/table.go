@@ -72,8 +72,8 @@ func (m *table) readable(n *inode) bool {
 }
 
 // searchable reports whether an inode's cached type, mode and owner may be used.
-func (m *table) searchable(ino fabric.Ino) bool {
-	return m.valid(ino, rights.R) || m.valid(ino, rights.D)
+func (m *table) searchable(ino fabric.Ino, now fabric.Instant) bool {
+	return m.sess.rights.Valid(now, ino, rights.R) || m.sess.rights.Valid(now, ino, rights.D)
 }
 
 // store caches an inode's state if R or W is held and no newer version has been seen. It returns the attributes as
@@ -123,13 +123,16 @@ func (m *table) updateAttr(a *fabric.Attr) {
 
 // attrOf returns an inode's attributes as clients see them: with unpublished changes, and with the time for which they
 // may be cached.
-func (m *table) attrOf(n *inode) fabric.Attr {
+func (m *table) attrOf(n *inode) fabric.Attr { return m.attrAt(n, m.now()) }
+
+// attrAt is attrOf for a caller that has read the clock, which costs a third of a cached call.
+func (m *table) attrAt(n *inode, now fabric.Instant) fabric.Attr {
 	a := n.state.Attr
 	if n.file != nil {
 		n.file.OverlayAttr(&a)
 	}
-	if m.valid(n.ino, rights.R) {
-		a.Fresh = m.sess.rights.Until().Sub(m.now())
+	if m.sess.rights.Valid(now, n.ino, rights.R) {
+		a.Fresh = m.sess.rights.Until().Sub(now)
 	}
 	return a
 }
