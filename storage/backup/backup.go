@@ -171,7 +171,8 @@ func Prune(ctx context.Context, b storage.Bucket, keep int) (oldest time.Time, e
 			used[f.Key] = true
 		}
 	}
-	var unused []string // manifests first, so that no backup is listed without its files
+	// Manifests go first. One that cannot be deleted still loses its files, because its packs are not kept either.
+	var unused []string
 	for _, name := range gone {
 		unused = append(unused, manifests+name)
 	}
