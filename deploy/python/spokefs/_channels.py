@@ -118,9 +118,12 @@ def channel_to(directory: str) -> Channel:
     return _s3.Bucket(directory) if _s3.is_url(directory) else Mount(directory)
 
 
-def await_node(channel: Channel) -> None:
-    """Returns once a node of spokefs answers, or raises OSError. It outwaits a restart, as the job's reads must."""
-    deadline = time.monotonic() + _RESTART
+def await_node(channel: Channel, since: float | None = None) -> None:
+    """Returns once a node of spokefs answers, or raises OSError. It outwaits a restart, as the job's reads must.
+
+    since is the monotonic time at which the caller began to wait.
+    """
+    deadline = (time.monotonic() if since is None else since) + _RESTART
     while time.monotonic() < deadline:
         with contextlib.suppress(ConnectionError):
             channel.node()
@@ -129,13 +132,17 @@ def await_node(channel: Channel) -> None:
     channel.node()
 
 
-def refusal(directory: str) -> str | None:
-    """Returns why a directory can take no plan, or None if it may."""
-    try:
-        await_node(channel_to(directory))
-    except OSError as error:
-        return str(error)
-    return None
+def refusal(*directories: str) -> str | None:
+    """Returns why the first directory can take no plan, or None if any of them may. They share one wait."""
+    began = time.monotonic()
+    reasons = []
+    for directory in directories:
+        try:
+            await_node(channel_to(directory), began)
+            return None
+        except OSError as error:
+            reasons.append(str(error))
+    return reasons[0]
 
 
 def _is_ready(path: str) -> bool:

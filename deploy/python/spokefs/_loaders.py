@@ -94,11 +94,10 @@ class LoaderSampler(PlannedSampler[T]):
         self._history = history = self._histories.setdefault(key, History(found.directories, _PROBE_AFTER))
         if history.left_alone:
             return
-        refusals = [refusal(directory) for directory in history.directories]
         if not history.directories:
             history.left_alone = not mounts or not found.code or not _may_fork()
-        elif all(refusals):
-            self._give_up(NoPlan("failed", refusals[0]))
+        elif (reason := refusal(*history.directories)) is not None:
+            self._give_up(NoPlan("failed", reason))
         elif not _may_fork() and not all(map(_is_safe_to_copy, chain(self.sampler))):
             self._give_up(NoPlan("failed", "no confined copy of the loader may run; use spokefs.PlannedSampler"))
 

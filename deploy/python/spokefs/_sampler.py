@@ -7,7 +7,6 @@ import logging
 import os
 import sys
 import threading
-import uuid
 from collections.abc import Callable, Iterable, Iterator, Sized
 from typing import Any, Generic, TypeVar, cast
 
@@ -54,7 +53,7 @@ class PlannedSampler(Generic[T]):
         advise: bool = True,
     ) -> None:
         self.sampler = sampler
-        self.job = job or f"torch-rank{os.environ.get('RANK', 0)}-{uuid.uuid4().hex[:8]}"
+        self.job = job or f"torch-rank{os.environ.get('RANK', 0)}-{os.urandom(4).hex()}"
         self.last_result: PlanResult | None = None
         """The node's answer to the latest plan that it accepted."""
         self._files = files

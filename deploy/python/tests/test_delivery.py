@@ -92,6 +92,14 @@ class DeliveryTest(unittest.TestCase):
         self.submit("1")
         self.assertEqual(self.site.got, [["1"]])
 
+    def test_a_loaders_directories_share_one_wait(self) -> None:
+        self.site.current = ""
+        slept = []
+        self.enterContext(mock.patch("time.sleep", slept.append))
+        self.enterContext(mock.patch("time.monotonic", lambda: sum(slept)))
+        self.assertIsNotNone(_channels.refusal("s3://data/a", "s3://data/b", "s3://data/c"))
+        self.assertEqual(sum(slept), 10)
+
     def test_a_samplers_plan_outlasts_a_longer_outage(self) -> None:
         self.enterContext(mock.patch.object(_channels, "_RESTART", 0))
         sampler = spokefs.PlannedSampler([0, 1], URLS)
