@@ -95,6 +95,7 @@ class DeliveryTest(unittest.TestCase):
     def test_a_loaders_directories_share_one_wait(self) -> None:
         self.site.current = ""
         slept = []
+        self.enterContext(mock.patch.object(_channels, "channel_to", return_value=self.site))
         self.enterContext(mock.patch("time.sleep", slept.append))
         self.enterContext(mock.patch("time.monotonic", lambda: sum(slept)))
         self.assertIsNotNone(_channels.refusal("s3://data/a", "s3://data/b", "s3://data/c"))
