@@ -6,7 +6,6 @@ import (
 
 	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/storage"
-	"github.com/spokefs/spokefs/storage/chunk"
 )
 
 // block is consecutive chunks of a file in one buffer: the unit in which they are hashed and compressed.
@@ -54,15 +53,17 @@ func (s *Store) seal(b *block) {
 	var copied []storage.Blob
 	rawBytes := 0
 	newest, dense := s.cfg.DenseForm()
+	filter := compressionFilter{dense: dense}
 	for i, raw := range b.chunks {
 		switch {
-		// A sample cannot see repeats of random bytes, so it is trusted only after a chunk that did not compress.
-		case i > 0 && b.blobs[i-1].Form == storage.Raw && chunk.LooksRandom(raw):
+		case filter.isHopeless(raw):
 			b.blobs[i] = storage.Blob{Ref: s.hasher.Chunk(raw), Kind: storage.Chunk, Form: storage.Raw, Data: raw}
 		case dense:
 			b.blobs[i] = s.hasher.SealDense(raw, *scratch, newest)
+			filter.noteAttempt(raw, b.blobs[i].Form != storage.Raw)
 		default:
 			b.blobs[i] = s.hasher.Seal(storage.Chunk, raw, (*scratch)[:0])
+			filter.noteAttempt(raw, b.blobs[i].Form != storage.Raw)
 		}
 		if b.blobs[i].Form == storage.Raw {
 			rawBytes += len(raw)
