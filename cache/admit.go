@@ -21,12 +21,12 @@ func ReadOnce(ctx context.Context, chunks map[storage.Ref]bool) context.Context 
 func (l *landing) admitToMemory(a *arrival, b storage.Blob) bool {
 	s, f := l.req.store, a.flight
 	p, key := s.pool, s.space.key(&f.ref)
-	if b.Kind != storage.Chunk || !cacheable(f.ref) {
+	if b.Kind != storage.Chunk {
 		return false
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if f.delivered || f.handedOver || s.space.pins[key] > 0 || s.inMemory[f.ref] != nil {
+	if f.delivered || !s.mayWaitInMemoryLocked(f) {
 		return false
 	}
 	once := f.once || s.readOnceLocked(key, l.req.peer != nil)
@@ -45,6 +45,10 @@ func (l *landing) admitToMemory(a *arrival, b storage.Blob) bool {
 		s.spillLocked(m)
 	}
 	return true
+}
+
+func (s *Store) mayWaitInMemoryLocked(f *flight) bool {
+	return cacheable(f.ref) && !f.handedOver && s.space.pins[s.space.key(&f.ref)] == 0 && s.inMemory[f.ref] == nil
 }
 
 // readOnceLocked takes a chunk that has arrived, and reports whether a copy on the disk would probably be in vain.

@@ -18,7 +18,6 @@ type landing struct {
 	spent    *bottleneck.Fetch // may be nil
 	handover *bufpool.Handover // may be nil
 	held     []arrival
-	blobs    []storage.Blob // those of held that are to be stored
 	bytes    int
 
 	inherited bool // the blobs come from their former owner, although the request is for the hub
@@ -34,6 +33,8 @@ type arrival struct {
 	buf    *[]byte // the pooled buffer that raw is in; until own is called, raw may end with the next blob
 	err    error
 	lent   bool // the flight has the buffer, and counts the landing as a reader
+
+	unstored bool // the landing has yet to write it
 }
 
 // own makes raw outlast the next blob.
@@ -73,11 +74,10 @@ func (l *landing) add(f *flight, b storage.Blob, err error, more bool) (mismatch
 	}
 	l.bytes += len(a.raw)
 	hold := more && (b.Kind == storage.Chunk || isAhead(l.req.class)) && l.bytes < maxHeld && l.lend(&a)
-	l.held = append(l.held, a)
-	if !s.putIfSpare(f, b.Kind, a.raw) {
+	if a.unstored = !s.putIfSpare(f, b.Kind, a.raw); a.unstored {
 		s.countFetched(b, l.req.class, l.fromPeer())
-		l.blobs = append(l.blobs, rawBlob(b.Ref, b.Kind, a.raw))
 	}
+	l.held = append(l.held, a)
 	if !hold {
 		l.flush()
 	}
@@ -134,24 +134,36 @@ func (l *landing) flush() {
 	if len(l.held) == 0 {
 		return
 	}
-	began := time.Now()
-	uncached := l.beginUncached(began)
-	if !l.req.store.put(putOptions{ahead: isAhead(l.req.class), stable: true, uncached: uncached}, l.blobs...) {
-		l.abandonBuffers()
-	}
-	if uncached {
-		l.endUncached(began, time.Now())
-	} else {
-		l.req.store.noteWriteTime(time.Since(began), l.bytes)
-	}
-	took := bottleneck.OfDisk(time.Since(began), int64(l.bytes))
-	l.spent.Add(bottleneck.CPU, took[bottleneck.CPU])
-	l.spent.Add(bottleneck.Disk, took[bottleneck.Disk])
+	l.writeInBackground()
+	l.write()
 	for i := range l.held {
 		l.finish(&l.held[i])
 		bufpool.Put(l.held[i].buf)
 	}
-	l.held, l.blobs, l.bytes = l.held[:0], l.blobs[:0], 0
+	l.held, l.bytes = l.held[:0], 0
+}
+
+// write stores the held blobs that are still unstored.
+func (l *landing) write() {
+	var blobs []storage.Blob
+	bytes := 0
+	for _, a := range l.held {
+		if a.unstored {
+			blobs = append(blobs, rawBlob(a.flight.ref, a.kind, a.raw))
+			bytes += len(a.raw)
+		}
+	}
+	if len(blobs) == 0 {
+		return
+	}
+	began := time.Now()
+	if !l.req.store.put(putOptions{ahead: isAhead(l.req.class), stable: true}, blobs...) {
+		l.abandonBuffers()
+	}
+	l.req.store.noteWriteTime(time.Since(began), bytes)
+	took := bottleneck.OfDisk(time.Since(began), int64(bytes))
+	l.spent.Add(bottleneck.CPU, took[bottleneck.CPU])
+	l.spent.Add(bottleneck.Disk, took[bottleneck.Disk])
 }
 
 // abandonBuffers leaves what is held to the garbage collector, because a stalled write may still read it.

@@ -22,6 +22,8 @@ type Pool struct {
 	background sync.WaitGroup
 	copyTurn   chan struct{} // held while chunks move into a Copy
 
+	uncachedWrites chan struct{} // one slot for each write past the page cache
+
 	mu         sync.Mutex // guards what follows, and the segments, volumes, spaces and flights
 	index      index
 	shares     []*share
@@ -36,7 +38,6 @@ type Pool struct {
 	memory     memoryTier
 	borrowed   recentKeys // chunks that came from peers
 	lag        diskLag
-	uncached   uncachedWrites
 
 	limit       int64 // the configured capacity, or less if the disks have less room
 	segmentSize int64
@@ -92,6 +93,7 @@ func newPool(cfg Config, disks []Disk, log *slog.Logger) *Pool {
 	p.shares, p.tenants = []*share{{index: &p.index}}, map[string][]Tenant{}
 	p.memory.limit = cfg.Memory
 	p.copyTurn = make(chan struct{}, 1)
+	p.uncachedWrites = make(chan struct{}, maxUncachedWrites)
 	for _, d := range disks {
 		p.volumes = append(p.volumes, &volume{Disk: d, budget: unlimited, noPunch: cfg.Splice})
 	}

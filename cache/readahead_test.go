@@ -2,8 +2,8 @@ package cache
 
 import (
 	"bytes"
+	"runtime"
 	"testing"
-	"time"
 
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -25,6 +25,7 @@ func TestReadAheadIsOnTheDiskAndIsReadFromMemory(t *testing.T) {
 	if _, err := r.store.FillKeep(t.Context(), storage.ReadAhead, f.refs, 2); err != nil {
 		t.Fatal(err)
 	}
+	r.awaitWrites(f.refs)
 	if st := r.store.Stats(); st.Memory < int64(len(f.raw)) || st.Kept != int64(len(f.raw)) {
 		t.Errorf("want the file in memory, and with its score on the disk: %+v", st)
 	}
@@ -48,19 +49,42 @@ func TestReadAheadIsOnTheDiskAndIsReadFromMemory(t *testing.T) {
 	}
 }
 
-func TestThePageCacheAbsorbsWhatASlowDiskCannotTake(t *testing.T) {
-	var u uncachedWrites
-	now := time.Now()
-	for i := range maxUncachedWrites + 1 {
-		if u.begin(now) != (i < maxUncachedWrites) {
-			t.Errorf("write %d", i)
+func TestReadersDoNotWaitForTheWritesOfReadAhead(t *testing.T) {
+	r := newRig(t, Config{Memory: 16 << 20})
+	for range maxUncachedWrites { // as if the disk hung
+		r.store.pool.uncachedWrites <- struct{}{}
+	}
+	var all []storage.Ref
+	for i := range byte(12) {
+		f := r.putFile(20*i, 20)
+		got := make([]byte, len(f.raw))
+		if err := r.store.Fill(t.Context(), storage.ReadAhead, f.refs); err != nil {
+			t.Fatal(err)
 		}
+		if err := r.store.ReadParts(t.Context(), storage.Demand, f.parts(got, 0), func() { t.Error("a miss") }); err != nil {
+			t.Fatal(err)
+		}
+		if !bytes.Equal(got, f.raw) {
+			t.Error("wrong bytes")
+		}
+		all = append(all, f.refs...)
 	}
-	if u.end(now, now.Add(time.Millisecond)); !u.begin(now) {
-		t.Error("a quick write has not made room")
+	if st := r.store.Stats(); st.Memory == 0 || st.Memory > st.MemoryLimit*5/8 {
+		t.Errorf("want about half of the memory used, and the rest written through the page cache: %+v", st)
 	}
-	late := now.Add(slowUncachedWrite)
-	if u.end(now, late); u.begin(late) || !u.begin(late.Add(uncachedPause)) {
-		t.Error("want a pause after a slow write")
+	for range maxUncachedWrites {
+		<-r.store.pool.uncachedWrites
+	}
+	r.awaitWrites(all)
+}
+
+// awaitWrites returns once blobs are on the disk.
+func (r *rig) awaitWrites(refs []storage.Ref) {
+	for _, ref := range refs {
+		for stored := false; !stored; runtime.Gosched() {
+			r.store.pool.mu.Lock()
+			_, stored = r.store.findLocked(ref)
+			r.store.pool.mu.Unlock()
+		}
 	}
 }

@@ -17,7 +17,9 @@ func (s *Store) spillLocked(m *memoryBlob) {
 		s.spilling = true
 		s.done.Go(func() {
 			for next := s.nextSpills(); len(next) > 0; next = s.nextSpills() {
-				s.writeSpills(next)
+				began := time.Now()
+				bytes := s.writeFromMemory(next, putOptions{})
+				s.noteWriteTime(time.Since(began), bytes)
 			}
 		})
 	}
@@ -44,29 +46,40 @@ func (s *Store) nextSpills() (next []*memoryBlob) {
 	return next
 }
 
-// writeSpills moves blobs to the disk, with their scores and what has been read of them.
-func (s *Store) writeSpills(spills []*memoryBlob) {
-	p, bytes := s.pool, 0
-	blobs, byRef := make([]storage.Blob, len(spills)), make(map[storage.Ref]*memoryBlob, len(spills))
-	for i, m := range spills {
+// writeFromMemory stores blobs with their scores and what has been read of them, and ends the caller's reading of them. They
+// leave memory, unless the write skips the page cache. It returns their size.
+func (s *Store) writeFromMemory(list []*memoryBlob, opt putOptions) (bytes int) {
+	p := s.pool
+	blobs, byRef := make([]storage.Blob, len(list)), make(map[storage.Ref]*memoryBlob, len(list))
+	for i, m := range list {
 		blobs[i], byRef[m.ref] = rawBlob(m.ref, m.kind, m.raw), m
 		bytes += len(m.raw)
 	}
-	began := time.Now()
-	failed := p.put(s.space, blobs, putOptions{ahead: true}, func(ref storage.Ref, id evict.ID) {
+	opt.ahead, opt.stable = true, true
+	failed := p.put(s.space, blobs, opt, func(ref storage.Ref, id evict.ID) {
 		m := byRef[ref]
 		if m.read > 0 {
 			p.index.Set(id, s.space.share.policy.Read(p.index.Blob(id), int64(m.read)))
 		}
 		s.retainLikeLocked(m.flight, id)
-		p.memory.drop(m)
+		if opt.uncached && m.place != nil {
+			m.written, m.ahead = true, false
+			p.memory.touch(m)
+		} else {
+			p.memory.drop(m)
+		}
 	})
 	s.unwritten.Add(int64(failed))
-	s.noteWriteTime(time.Since(began), bytes)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for _, m := range spills {
-		p.memory.drop(m)
+	for _, m := range list {
+		if failed > 0 {
+			m.buf = nil // a stalled write may still read it
+		}
+		if !opt.uncached || !m.written {
+			p.memory.drop(m)
+		}
 		m.leaveLocked()
 	}
+	return bytes
 }

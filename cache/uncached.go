@@ -1,8 +1,6 @@
 package cache
 
 import (
-	"time"
-
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -46,66 +44,55 @@ func readUncached(f disk.File, at, gap int64, buffers [][]byte) bool {
 }
 
 // A stream's reader comes for its chunks within moments. It takes them from the buffers in which they have arrived, so the
-// write to the disk need not leave another copy in the page cache.
+// write to the disk need not leave another copy in the page cache. Nobody waits for that write.
 
-const (
-	// maxUncachedWrites limits the writes past the page cache at a time. The page cache absorbs what the disks cannot take
-	// at once, so that they do not hold up readers.
-	maxUncachedWrites = 8
-	// After a write that has taken slowUncachedWrite, the page cache takes all writes for uncachedPause.
-	slowUncachedWrite = 250 * time.Millisecond
-	uncachedPause     = 2 * time.Second
-)
+// maxUncachedWrites limits the writes past the page cache at a time.
+const maxUncachedWrites = 8
 
-// uncachedWrites admits writes past the page cache. Pool.mu guards it.
-type uncachedWrites struct {
-	running int
-	resume  time.Time
-}
-
-func (u *uncachedWrites) begin(now time.Time) bool {
-	if u.running == maxUncachedWrites || now.Before(u.resume) {
-		return false
-	}
-	u.running++
-	return true
-}
-
-func (u *uncachedWrites) end(began, now time.Time) {
-	if u.running--; now.Sub(began) >= slowUncachedWrite {
-		u.resume = now.Add(uncachedPause)
-	}
-}
-
-// beginUncached reports whether the held chunks are to be written past the page cache, and endUncached must then follow. Peers
-// and splice read the disk, so their chunks need the page cache.
-func (l *landing) beginUncached(now time.Time) bool {
+// writeInBackground moves the held chunks of read-ahead to memory, and starts to write them. It leaves them to the page cache
+// if a slow disk has let memory fill up, or if peers or splice will read them from the disk.
+func (l *landing) writeInBackground() {
 	s, p := l.req.store, l.req.store.pool
 	if l.req.class != storage.ReadAhead || l.bytes < largePiece || s.cfg.Splice || s.HasPeers() {
-		return false
+		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.memory.bytes()+int64(l.bytes) <= p.memory.limit/2 && p.uncached.begin(now)
+	if p.memory.bytes()+int64(l.bytes) > p.memory.limit/2 {
+		return
+	}
+	var chunks []*memoryBlob
+	for i := range l.held {
+		if m := l.moveToMemoryLocked(&l.held[i]); m != nil {
+			m.readers++
+			chunks = append(chunks, m)
+		}
+	}
+	if len(chunks) == 0 {
+		return
+	}
+	s.done.Go(func() {
+		p.uncachedWrites <- struct{}{}
+		defer func() { <-p.uncachedWrites }()
+		s.writeFromMemory(chunks, putOptions{uncached: true})
+	})
 }
 
-// endUncached keeps the chunks in memory, until they are read or others need the room.
-func (l *landing) endUncached(began, now time.Time) {
-	s, p := l.req.store, l.req.store.pool
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.uncached.end(began, now)
-	for i := range l.held {
-		a, f := &l.held[i], l.held[i].flight
-		buf := a.buf
-		if a.lent {
-			buf = f.buf
-		}
-		if _, stored := s.findLocked(f.ref); !stored || buf == nil || a.lent != f.delivered || f.req != l.req || s.inMemory[f.ref] != nil {
-			continue
-		}
-		if p.memory.add(&memoryBlob{flight: f, store: s, kind: a.kind, cost: int64(cap(*buf)) + memoryOverhead, written: true}) {
-			l.deliverLocked(a)
-		}
+// moveToMemoryLocked returns nil if the landing must store the blob itself.
+func (l *landing) moveToMemoryLocked(a *arrival) *memoryBlob {
+	s, f := l.req.store, a.flight
+	if !a.unstored || a.kind != storage.Chunk || a.lent != f.delivered || f.req != l.req || !s.mayWaitInMemoryLocked(f) {
+		return nil
 	}
+	buf := a.buf
+	if a.lent {
+		buf = f.buf
+	}
+	m := &memoryBlob{flight: f, store: s, kind: a.kind, cost: int64(cap(*buf)) + memoryOverhead, ahead: true, required: true}
+	if !s.pool.memory.add(m) {
+		return nil
+	}
+	l.deliverLocked(a)
+	a.unstored = false
+	return m
 }
