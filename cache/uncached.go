@@ -92,7 +92,11 @@ func (l *landing) moveToMemoryLocked(a *arrival) *memoryBlob {
 	if !s.pool.memory.add(m) {
 		return nil
 	}
-	l.deliverLocked(a)
+	if !a.lent { // the buffer must last until the flight ends, however soon it leaves memory
+		a.lent = true
+		f.readers++
+		l.deliverLocked(a)
+	}
 	a.unstored = false
 	return m
 }
