@@ -30,6 +30,7 @@ var table = map[string]rule{
 	"storage":                  {},
 	"storage/disk":             {},
 	"internal/base/bufpool":    {},
+	"internal/base/bytesample": {pure: true},
 	"internal/base/tlsbatch":   {imports: []string{"internal/base/bufpool"}},
 	"internal/base/percore":    {},
 	"internal/base/budget":     {},
@@ -54,7 +55,7 @@ var table = map[string]rule{
 
 	// Cores
 	"internal/traffic/slicing": {imports: []string{"storage"}},
-	"storage/chunk":            {imports: []string{"storage"}},
+	"storage/chunk":            {imports: []string{"storage", "internal/base/bytesample"}},
 	"cache/evict":              {imports: []string{"storage"}, pure: true},
 	"fabric/manifest":          {imports: []string{"storage", "storage/chunk"}},
 	"fabric/rights":            {imports: []string{"fabric", "internal/base/invariant"}, pure: true},

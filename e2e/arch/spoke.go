@@ -14,7 +14,7 @@ var spokeParts = map[string]rule{
 	part("order"):      {imports: []string{"fabric"}},
 	part("locktable"):  {imports: []string{"fabric", "fabric/namespace"}},
 	part("content"): {imports: []string{
-		"cache", "cache/journal", "fabric", "fabric/manifest", "fabric/namespace", "storage", "storage/chunk",
+		"cache", "cache/journal", "fabric", "fabric/manifest", "fabric/namespace", "storage", "storage/chunk", "internal/base/bytesample",
 	}},
 	part("ahead"):     {imports: []string{part("content"), "cache", "fabric", "fabric/namespace", "prefetch/engine", "storage"}},
 	part("observers"): {imports: []string{"fabric", "fabric/namespace"}},

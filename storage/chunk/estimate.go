@@ -1,6 +1,12 @@
 package chunk
 
-import "math"
+import (
+	"math"
+
+	"github.com/spokefs/spokefs/internal/base/bytesample"
+)
+
+const sampleLen = bytesample.Len
 
 // estimate is the share of its size that entropy coding would leave of a chunk, judged by a sample.
 type estimate struct {
@@ -24,9 +30,9 @@ type histogram [256]uint16
 // estimateOf samples p, which has at least sampleLen bytes.
 func estimateOf(p []byte) estimate {
 	var quarters [maxWidth]histogram
-	for i := range stripes {
-		at := i * (len(p) - stripeLen) / (stripes - 1) &^ (maxWidth - 1)
-		for j, b := range p[at:][:stripeLen] {
+	for i := range bytesample.Stripes {
+		at := bytesample.Offset(i, len(p)) &^ (maxWidth - 1)
+		for j, b := range p[at:][:bytesample.StripeLen] {
 			quarters[j%maxWidth][b]++
 		}
 	}

@@ -33,7 +33,9 @@ func TestOnlyChunksLikeOneThatDidNotCompressArePassedOver(t *testing.T) {
 				t.Errorf("%s gets no attempt", name)
 			}
 		}
-		if dense := (compressionFilter{dense: true, failed: weights()}); dense.isHopeless(weights()) {
+		dense := compressionFilter{dense: true}
+		dense.noteAttempt(weights(), false)
+		if dense.isHopeless(weights()) {
 			t.Error("weights get no attempt although the link is the limit")
 		}
 		if f.noteAttempt(padded, true); f.isHopeless(weights()) {
