@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"runtime"
 	"testing"
+	"time"
 
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -80,8 +81,12 @@ func TestReadersDoNotWaitForTheWritesOfReadAhead(t *testing.T) {
 
 // awaitWrites returns once blobs are on the disk.
 func (r *rig) awaitWrites(refs []storage.Ref) {
+	deadline := time.Now().Add(time.Minute)
 	for _, ref := range refs {
 		for stored := false; !stored; runtime.Gosched() {
+			if time.Now().After(deadline) {
+				r.t.Fatalf("blob %s was never written to the disk", ref)
+			}
 			r.store.pool.mu.Lock()
 			_, stored = r.store.findLocked(ref)
 			r.store.pool.mu.Unlock()
