@@ -304,17 +304,19 @@ func (w *near) streams(ctx context.Context) error {
 		return err
 	}
 	w.row("FUSE with stream, the same", streamLocal, streamed, "MB/s")
-	for _, x := range []struct{ name, dir string }{{"FUSE with stream", w.stream.dir}, {"FUSE", w.fuse.dir}} {
-		l, s, err := w.compare(ctx, mounted{dir: x.dir, size: 1 << 20}, shards, 1, true, pass.mb)
-		if err != nil {
-			return err
-		}
-		w.row(x.name+", the same, but the spoke's cache keeps its pages", l, s, "MB/s")
+	inMemory := func(m mounted) mounted { return mounted{dir: m.dir, size: m.size} } // the spoke's cache keeps its pages
+	withStream, byDefault, err := inTurns(ctx, inMemory(w.stream), inMemory(w.fuse), shards, min(4, len(shards)), true, pass.mb)
+	if err != nil {
+		return err
 	}
+	w.reads.add("FUSE, up to four shards at once from the spoke's page cache, MB/s", "", number(byDefault), "")
+	w.reads.add("the same with stream", "", number(withStream), "")
 	w.report.figure(figure{id: warmFUSERead, what: "warm FUSE sequential read, page cache dropped for both", conditions: []condition{
 		{what: "against the local file system, with passthrough", value: direct / local, unit: "ratio", target: 0.9},
+		{what: "the same with stream", value: streamed / streamLocal, unit: "ratio", target: 0.9},
 		{what: "the same in the default mode", value: f / l, unit: "ratio", target: 0.9},
 		versus("rclone mount, in the default mode", f, w.rcloneMB, 2),
+		{what: "stream against the default mode, from the spoke's page cache", value: withStream / byDefault, unit: "ratio", target: 2},
 	}})
 	for _, x := range []struct {
 		name string

@@ -59,16 +59,18 @@ func (c condition) sign() string {
 }
 
 // cell formats the value for the manual, which shows no targets.
-func (c condition) cell() string {
+func (c condition) cell() string { return c.withUnit(number(c.value)) }
+
+func (c condition) withUnit(value string) string {
 	if c.absent != "" {
 		return "not measured: " + c.absent
 	}
-	return strings.TrimSuffix(c.measured()+" "+c.unit, " ratio")
+	return strings.TrimSuffix(value+" "+c.unit, " ratio")
 }
 
 // cellWithTarget formats the value and its target. A value that misses the target is bold.
 func (c condition) cellWithTarget() string {
-	value := c.cell()
+	value := c.withUnit(c.measured())
 	if c.absent == "" && c.miss() > 0 {
 		value = "**" + value + "**"
 	}
