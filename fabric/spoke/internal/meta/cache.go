@@ -134,7 +134,7 @@ func (c *Cache) stepLocked(ss *Session, e rights.CacheEvent) []rights.CacheEffec
 		case rights.Resume:
 			c.table.applyPush(ss, &f.Push)
 		case rights.Gap:
-			delete(c.table.dirs, f.Ino)
+			c.table.dropDir(f.Ino)
 			c.table.inode(f.Ino).invalidate()
 		case rights.Changed:
 			c.env.Go(func() {

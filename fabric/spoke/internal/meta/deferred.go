@@ -295,7 +295,7 @@ func (c *Cache) applyDeferredLocked(d *Deferred, dirs map[fabric.Ino]*directory)
 	if r.Lost.Ino != 0 && r.Lost.Nlink == 0 && !r.Held { // it has lost its last name, and is not open
 		n := c.table.inodes[r.Lost.Ino]
 		n.invalidate()
-		delete(c.table.dirs, n.ino)
+		c.table.dropDir(n.ino)
 		delete(c.unpublished, n.ino)
 		d.Removed = n.file.Discard()
 	}

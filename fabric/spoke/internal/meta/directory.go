@@ -2,7 +2,7 @@ package meta
 
 import (
 	"cmp"
-	"container/heap"
+	"container/list"
 	"slices"
 	"sort"
 	"strings"
@@ -16,12 +16,11 @@ import (
 // that existed when the request was sent, never to a later one, even under the same grant.
 type directory struct {
 	entries         map[string]entry
-	complete        bool   // names that are not in entries do not exist
-	invalidated     bool   // another node has announced a change of it
-	ownChanges      uint64 // counts this node's changes, when sent and when answered
-	foreignChanges  uint64 // counts those that other nodes have announced
-	lastOwnChange   uint64 // table.replies at the last of them
-	lastUsed        uint64
+	complete        bool          // names that are not in entries do not exist
+	invalidated     bool          // another node has announced a change of it
+	ownChanges      uint64        // counts this node's changes, when sent and when answered
+	foreignChanges  uint64        // counts those that other nodes have announced
+	lastOwnChange   uint64        // table.replies at the last of them
 	minIver         uint64        // nothing here was cached before this version of the directory
 	idleDeltas      int           // changes by others since the last use
 	nextCookie      fabric.Cookie // cookie of the next new entry
@@ -34,6 +33,10 @@ type directory struct {
 	byName      *entryList
 	withRemoved *entryList      // like byCookie, but kept through removals
 	partial     *partialListing // nil unless a listing from the start is in progress
+
+	ino     fabric.Ino
+	counted int           // its share of table.entries
+	use     *list.Element // its place in table.filledDirs; nil until it has had an entry
 }
 
 // entry is a cached name, or a cached absence if ino is 0. dirIver is the directory's version when it was cached, or 0
@@ -82,20 +85,20 @@ func (d *directory) count() (n int) {
 
 // copyOfEntries returns the entries of a complete directory, for listings in one order.
 func (d *directory) copyOfEntries(byName bool) *entryList {
-	list := &d.byCookie
+	copied := &d.byCookie
 	if byName {
-		list = &d.byName
+		copied = &d.byName
 	}
-	if *list == nil {
+	if *copied == nil {
 		all := make([]namedEntry, 0, len(d.entries))
 		for name, e := range d.entries {
 			if e.ino != 0 {
 				all = append(all, namedEntry{name, e})
 			}
 		}
-		*list = &entryList{entries: all}
+		*copied = &entryList{entries: all}
 	}
-	return *list
+	return *copied
 }
 
 // entryList is the entries that a directory had at one moment. All its users ask for the same order.
@@ -122,8 +125,7 @@ func (m *table) dir(ino fabric.Ino) *directory {
 	if d == nil || !m.valid(ino, rights.D) {
 		return nil
 	}
-	m.tick++
-	d.lastUsed = m.tick
+	m.touchDir(d)
 	d.idleDeltas = 0
 	return d
 }
@@ -133,60 +135,57 @@ func (m *table) ensureDir(ino fabric.Ino) *directory {
 	d := m.dirs[ino]
 	if d == nil {
 		// One of our own changes that was answered before D arrived may be newer than the state that came with D.
-		d = &directory{entries: map[string]entry{}, lastOwnChange: m.replies, minIver: m.sess.ivers.newest(ino)}
+		d = &directory{ino: ino, entries: map[string]entry{}, lastOwnChange: m.replies, minIver: m.sess.ivers.newest(ino)}
 		d.invalidated = m.sess.rights.Suspended(ino)
 		m.dirs[ino] = d
 	}
-	m.tick++
-	d.lastUsed = m.tick
+	m.touchDir(d)
 	return d
 }
 
-// trimEntries is called after up to n entries were cached. If there are too many in total, it drops those of the least
-// recently used directories. To save time it counts them only after an eighth of the limit has been added.
-func (m *table) trimEntries(n int) {
-	if m.uncounted += n; m.uncounted <= m.maxEntries/8 {
-		return
+// touchDir records a use of d.
+func (m *table) touchDir(d *directory) {
+	m.tick++
+	if d.use != nil {
+		m.filledDirs.MoveToBack(d.use)
 	}
-	m.uncounted = 0
-	over := -m.maxEntries
-	filled := make(byLastUse, 0, len(m.dirs))
-	for ino, d := range m.dirs {
-		if d.size() > 0 {
-			over += d.size()
-			filled = append(filled, dirUse{ino, d.lastUsed})
-		}
+}
+
+// recountDir must follow each change of the size of a directory in m.dirs.
+func (m *table) recountDir(d *directory) {
+	m.entries += d.size() - d.counted
+	d.counted = d.size()
+	if d.use == nil && d.counted > 0 {
+		d.use = m.filledDirs.PushBack(d)
 	}
-	if over <= 0 {
-		return
+}
+
+// dropDir forgets a directory's entries, if any are cached.
+func (m *table) dropDir(ino fabric.Ino) {
+	if d := m.dirs[ino]; d != nil && d.use != nil {
+		m.entries -= d.counted
+		m.filledDirs.Remove(d.use)
 	}
-	for heap.Init(&filled); over > 0; {
-		oldest := heap.Pop(&filled).(dirUse).ino
-		over -= m.dirs[oldest].size()
-		delete(m.dirs, oldest)
+	delete(m.dirs, ino)
+}
+
+// dropAllDirs unlinks each directory, or one that is set aside would keep all the others in memory.
+func (m *table) dropAllDirs() {
+	for ino := range m.dirs {
+		m.dropDir(ino)
+	}
+}
+
+// trimEntries is called after entries were cached. If there are too many in total, it drops those of the least recently
+// used directories. It stops after evictionScan directories, and leaves the rest to the next call.
+func (m *table) trimEntries() {
+	for i := 0; i < evictionScan && m.entries > max(m.maxEntries, 0); i++ {
+		oldest := m.filledDirs.Front().Value.(*directory).ino
+		m.dropDir(oldest)
 		if m.valid(oldest, rights.D) {
 			m.ensureDir(oldest) // we still hold D, so no new grant will recreate it
 		}
 	}
-}
-
-type dirUse struct {
-	ino      fabric.Ino
-	lastUsed uint64
-}
-
-// byLastUse is a heap. It finds the few oldest directories without sorting all of them under the lock.
-type byLastUse []dirUse
-
-func (h byLastUse) Len() int           { return len(h) }
-func (h byLastUse) Less(i, j int) bool { return h[i].lastUsed < h[j].lastUsed }
-func (h byLastUse) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
-func (h *byLastUse) Push(x any)        { *h = append(*h, x.(dirUse)) }
-
-func (h *byLastUse) Pop() any {
-	last := (*h)[len(*h)-1]
-	*h = (*h)[:len(*h)-1]
-	return last
 }
 
 // applyPush caches the names in a Push. Of two values for one name, the one from the later version of the directory
@@ -199,9 +198,10 @@ func (m *table) applyPush(ss *Session, p *rights.Push) {
 	if d := m.dirs[p.Ino]; d != nil && p.Dir.Iver >= d.minIver {
 		for _, e := range p.Entries {
 			d.set(e.Name, entry{ino: e.Ino, cookie: e.Cookie, dirIver: p.Dir.Iver})
+			m.recountDir(d)
 			m.noteName(e.Ino, p.Ino, e.Name)
 		}
-		m.trimEntries(len(p.Entries))
+		m.trimEntries()
 	}
 }
 

@@ -41,7 +41,7 @@ func (m *table) remove(n *inode) {
 	m.byUse.remove(n)
 	m.payload -= n.payload
 	delete(m.inodes, n.ino)
-	delete(m.dirs, n.ino)
+	m.dropDir(n.ino)
 }
 
 // dropIfDeleted frees the content of a file that nobody at this node can read any more. n may be nil.
@@ -66,7 +66,7 @@ func (m *table) dropContent(n *inode) {
 	m.recount(n)
 }
 
-// evictionScan is how many inodes one eviction looks at, however large the cache is.
+// evictionScan is how many inodes or directories one eviction looks at, however large the cache is.
 const evictionScan = 4096
 
 // evictInodesLocked looks at the least recently used inodes. It drops the older quarter of those that nothing depends on, and

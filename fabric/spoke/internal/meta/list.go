@@ -54,6 +54,7 @@ func (c *Cache) Collect(l *Listing) {
 			return
 		}
 		d.partial = &partialListing{seen: map[string]entry{}, ownChanges: d.ownChanges}
+		c.table.recountDir(d)
 	}
 	l.cachedDir = d
 	l.partial = d.partial
@@ -141,6 +142,7 @@ func (c *Cache) collectLocked(l *Listing, after fabric.Cookie, page []namespace.
 	gap := after >= fabric.FirstCookie && after > p.upTo // an earlier page arrived while the lease had lapsed
 	if gap || d.ownChanges != p.ownChanges || len(p.seen)+len(page) > c.cfg.Entries {
 		d.partial = nil
+		c.table.recountDir(d)
 		return
 	}
 	for _, e := range page {
@@ -154,7 +156,8 @@ func (c *Cache) collectLocked(l *Listing, after fabric.Cookie, page []namespace.
 		d.partial = nil
 		d.byCookie, d.byName = nil, nil
 	}
-	c.table.trimEntries(len(page))
+	c.table.recountDir(d)
+	c.table.trimEntries()
 }
 
 // Complete reports whether all entries of a directory are cached under D.

@@ -44,7 +44,7 @@ func (c *Cache) startGivesLocked(ss *Session, out []rights.CacheEffect) {
 				n.invalidate() // a recalled state stays so, because two recalls may overlap
 			}
 			if r.Kind == rights.Take || give.Had&rights.D == 0 {
-				delete(c.table.dirs, r.Ino)
+				c.table.dropDir(r.Ino)
 			}
 		}
 		c.env.Go(func() { c.handler.GiveBack(ss, give) })
@@ -165,7 +165,7 @@ func (c *Cache) keepEntriesLocked(ss *Session, r rights.Recall) rights.Right {
 	right, seq := ss.rights.Right(r.Ino)
 	sameGrant := ss == c.sess && right&rights.W != 0 && seq <= r.Seq
 	if d == nil || !sameGrant || r.Kind != rights.Shared || ss.rights.Taken(r.Ino) {
-		delete(c.table.dirs, r.Ino)
+		c.table.dropDir(r.Ino)
 		return 0
 	}
 	d.startedEmpty = false // a dirty marker would hide what the other node has seen

@@ -95,7 +95,8 @@ func (m *table) finishRecheck(ino fabric.Ino, reported uint64, flying *inflight)
 	d.complete = d.complete || old.complete
 	d.nextCookie = max(d.nextCookie, old.nextCookie)
 	d.byCookie, d.byName = nil, nil
-	m.trimEntries(len(old.entries))
+	m.recountDir(d)
+	m.trimEntries()
 }
 
 func (m *table) forgetUnchecked() {

@@ -49,7 +49,7 @@ func (c *Cache) applyResultLocked(ss *Session, before map[fabric.Ino]*directory,
 				continue
 			}
 			if before[t.dir] != d {
-				delete(c.table.dirs, t.dir) // it was cached while the command was in flight
+				c.table.dropDir(t.dir) // it was cached while the command was in flight
 				continue
 			}
 			d.ownChanges++
@@ -62,7 +62,7 @@ func (c *Cache) applyResultLocked(ss *Session, before map[fabric.Ino]*directory,
 			case *namespace.Remove:
 			case *namespace.Rename:
 				if o.Mode == fabric.RenameExchange {
-					delete(c.table.dirs, t.dir) // the result lacks the cookie of the other name
+					c.table.dropDir(t.dir) // the result lacks the cookie of the other name
 					continue
 				}
 				if j == 1 {
@@ -74,9 +74,10 @@ func (c *Cache) applyResultLocked(ss *Session, before map[fabric.Ino]*directory,
 				e.ino, e.cookie = r.Attr.Ino, r.Cookie
 			}
 			d.set(t.name, e)
+			c.table.recountDir(d)
 		}
 	}
-	c.table.trimEntries(2 * len(ops))
+	c.table.trimEntries()
 }
 
 // cacheCreatedLocked caches an inode that was just created, if W came with it.

@@ -1,6 +1,8 @@
 package meta
 
 import (
+	"container/list"
+
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
@@ -20,11 +22,12 @@ type table struct {
 	// unchecked has the directories of earlier terms that are still to be checked.
 	unchecked map[fabric.Ino]uncheckedDir
 
-	byUse     useList
-	tick      uint64 // counts uses
-	uncounted int    // entries added since trimEntries last counted them
-	payload   int    // the bytes of all inodes' parts that vary in size
-	replies   uint64 // counts the results of this node's own changes
+	byUse      useList
+	filledDirs list.List // the directories that have had entries, the least recently used first
+	tick       uint64    // counts uses
+	entries    int       // the sizes of all directories in dirs
+	payload    int       // the bytes of all inodes' parts that vary in size
+	replies    uint64    // counts the results of this node's own changes
 }
 
 func newTable(cfg *Config, now func() fabric.Instant, evict func()) table {
@@ -145,6 +148,7 @@ func (m *table) storeLookup(ss *Session, found []namespace.Found, asked uint64) 
 		f := &found[i]
 		if d := m.dir(f.Dir); d != nil && current && f.Name != fabric.SnapshotDir && d.lastOwnChange <= asked {
 			d.set(f.Name, entry{ino: f.Inode.Ino, cookie: f.Cookie, dirIver: found[i-1].Inode.Iver})
+			m.recountDir(d)
 		}
 		if f.Inode.Ino != 0 {
 			current = ss.ivers.observe(&f.Inode.Attr)
@@ -155,14 +159,14 @@ func (m *table) storeLookup(ss *Session, found []namespace.Found, asked uint64) 
 			}
 		}
 	}
-	m.trimEntries(len(found))
+	m.trimEntries()
 }
 
 // forgetTouched drops the directories that ops with an unknown outcome may have changed.
 func (m *table) forgetTouched(ops []namespace.Op) {
 	for _, o := range ops {
 		for _, t := range entryNames(o) {
-			delete(m.dirs, t.dir)
+			m.dropDir(t.dir)
 			if n := m.inodes[t.dir]; n != nil {
 				n.invalidate()
 				n.origin = min(n.origin, madeHere)
@@ -174,7 +178,7 @@ func (m *table) forgetTouched(ops []namespace.Op) {
 // forgetShared is forgetAll except for files under W, which survives a new term. Their readers could not fetch them
 // again during a recall of W.
 func (m *table) forgetShared(ss *Session) {
-	clear(m.dirs)
+	m.dropAllDirs()
 	for ino, n := range m.inodes {
 		if right, _ := ss.rights.Right(ino); right&rights.W == 0 || n.state.Type != fabric.TypeFile {
 			n.invalidate()
@@ -187,7 +191,7 @@ func (m *table) forgetShared(ss *Session) {
 // forgetAll drops all cached names and attributes.
 func (m *table) forgetAll() {
 	m.forgetUnchecked()
-	clear(m.dirs)
+	m.dropAllDirs()
 	for _, n := range m.inodes {
 		n.validity = stateOutdated
 		n.ownership = mayBeShared
