@@ -351,7 +351,7 @@ var testOnly = []string{
 	"internal/base/golden", "internal/base/testenv", "fabric/fstest", "fabric/memfs", "storage/chunk", "fabric/hub/logtest",
 	"internal/control/hubtest",
 	"storage/storagetest", "storage/mem", "storage/disk", "fabric/kv", "fabric/consensus/model", "e2e/...",
-	"internal/examplehub", "internal/fronttest",
+	"internal/examplehub", "internal/fronttest", part("parttest"),
 }
 
 // importers says which packages may import a library; the key is a prefix of its import paths.

@@ -11,7 +11,7 @@ var layers = []layer{
 	{"nodes and front ends", []string{"fabric/hubnode/...", "fabric/spokenode/...", "protocols/..."}},
 	{"around a node", []string{"internal/bench/...", "internal/control/...", "internal/host/...", "internal/setup/..."}},
 	{"programs", []string{"cmd/...", "protocols/csi/..."}},
-	{"end-to-end tests", []string{"e2e/...", "internal/examplehub", "internal/fronttest"}},
+	{"end-to-end tests", []string{"e2e/...", "internal/examplehub", "internal/fronttest", part("parttest")}},
 }
 
 type layer struct {

@@ -62,4 +62,8 @@ var spokeParts = map[string]rule{
 		part("dirty"), part("env"), part("locks"), part("meta"), part("quota"), part("recovery"), part("remote"),
 		part("writeback"), "fabric", "fabric/namespace", "fabric/rights", "storage", "storage/chunk",
 	}},
+	part("parttest"): {imports: []string{ // only tests may import it
+		part("..."), "cache", "cache/journal", "e2e/local", "fabric", "fabric/namespace", "fabric/rights", "fabric/spoke",
+		"storage/chunk", "storage/disk",
+	}},
 }

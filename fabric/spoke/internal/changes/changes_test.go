@@ -1,0 +1,66 @@
+package changes_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/changes"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/parttest"
+	"github.com/spokefs/spokefs/storage/disk"
+)
+
+func create(n *parttest.Node, dir fabric.Ino) error {
+	_, err := n.Changes.Do(n.Ctx, parttest.Mount(), parttest.Create(dir, "marker"))
+	return err
+}
+
+// closeSlowFile closes a file whose upload takes a minute.
+func closeSlowFile(n *parttest.Node) fabric.Ino {
+	n.Hub.Bucket.SlowPuts.Store(true)
+	ino := n.DirtyFile(strings.Repeat("x", 2*fabric.MaxInline))
+	n.Meta.FinishFile(parttest.Mount().Writer, ino)
+	return ino
+}
+
+func TestADeferredChangeReachesTheHubAfterTheClosedFile(t *testing.T) {
+	parttest.Run(t, func(t *testing.T, n *parttest.Node) {
+		dir := n.DeferringDir()
+		ino := closeSlowFile(n)
+		n.Must(create(n, dir))
+		n.Must(<-n.Blocked("the upload", func() error { return n.Meta.AwaitAllOps(n.Ctx) }))
+		state, _ := namespace.GetInode(n.Hub.State(), ino)
+		if named := n.HubHas(dir, "marker"); !named || state.Size == 0 {
+			t.Errorf("the hub has the marker: %v, and %d bytes of the file; want both", named, state.Size)
+		}
+	})
+}
+
+func TestAChangeAtTheHubWaitsForTheClosedFileAndFailsIfThatIsLost(t *testing.T) {
+	parttest.Run(t, func(t *testing.T, n *parttest.Node) {
+		n.Changes = changes.New(n.Files, false)
+		ino := closeSlowFile(n)
+		done := n.Blocked("the upload", func() error { return create(n, fabric.RootIno) })
+		n.Must(n.Files.HandleRefusal(n.Meta.File(ino), fabric.Stale))
+		err := <-done
+		if named := n.HubHas(fabric.RootIno, "marker"); named || !errors.Is(err, fabric.Fenced) {
+			t.Errorf("the create returned %v, and the hub has the marker: %v; want %v and no marker", err, named, fabric.Fenced)
+		}
+	})
+}
+
+func TestAChangeThatTheJournalRefusesWaitsForTheHub(t *testing.T) {
+	parttest.Run(t, func(t *testing.T, n *parttest.Node) {
+		dir := n.DeferringDir()
+		n.JournalWrite.Fail(disk.ErrNoSpace)
+		thaw := n.Command.Freeze(t)
+		done := n.Blocked("the hub", func() error { return create(n, dir) })
+		thaw()
+		n.Must(<-done)
+		if !n.HubHas(dir, "marker") {
+			t.Error("the hub lacks the name, want it there when the create returns")
+		}
+	})
+}
