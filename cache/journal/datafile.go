@@ -42,8 +42,9 @@ type dataFile struct {
 	file   disk.File // nil until its first write has created it
 	plain  bool      // it is not encrypted
 	size   int64
-	busy   bool // a write is under way
-	sealed bool // it takes no more writes
+	reach  int64 // the offset in the inode at which the farthest write ends
+	busy   bool  // a write is under way
+	sealed bool  // it takes no more writes
 
 	records, durable int // how many heads refer to it; that count at its last fsync
 }
@@ -193,6 +194,13 @@ func (j *Journal) Locate(p Place) (_ DataFile, off int64, ok bool) {
 // Path returns the file's name, which lasts while any of its records is not done.
 func (d DataFile) Path() string {
 	return filepath.Join(d.segment.dir.Path(), dataName(d.segment.number, d.number))
+}
+
+// Reach returns the offset in the inode beyond which the file has no data so far.
+func (d DataFile) Reach() int64 {
+	d.segment.mu.RLock()
+	defer d.segment.mu.RUnlock()
+	return d.segment.files[d.number-1].reach
 }
 
 // Seal ends the file's growth, apart from a write that is under way.

@@ -206,7 +206,7 @@ func (j *Journal) appendLocked(r Record, data []byte, sum uint32, mayOverflow bo
 		r.Seq = j.seq + 1
 	}
 	encodeHead(j.small[:headLen], &r, sum)
-	s, err := j.placeLocked(data, apart)
+	s, err := j.placeLocked(&r, data, apart)
 	if errors.Is(err, ErrNoRoom) && j.failed == nil && j.live.Load() == 0 && s != nil && (s.size > 0 || len(j.segments) > 1) {
 		// The hub has everything, so start a new segment and free the old ones.
 		if err = nil; s.size > 0 {
@@ -240,7 +240,7 @@ func (j *Journal) appendLocked(r Record, data []byte, sum uint32, mayOverflow bo
 }
 
 // placeLocked writes the record whose head is in j.small. If its data is staged in the last segment, only the head is left to do.
-func (j *Journal) placeLocked(data []byte, apart staged) (*segment, error) {
+func (j *Journal) placeLocked(r *Record, data []byte, apart staged) (*segment, error) {
 	s := apart.segment
 	if s == nil || s != j.lastLocked() || s.file.wouldRewrite(s.size) {
 		s, err := j.segmentForLocked(int64(headLen + len(data)))
@@ -253,7 +253,7 @@ func (j *Journal) placeLocked(data []byte, apart staged) (*segment, error) {
 	err := j.writeLocked(s, nil)
 	joinHead(j.small[:headLen]) // for another attempt
 	if err == nil {
-		s.file.addApart(s.size, int64(len(data)), apart.dataPlace)
+		s.file.addApart(s.size, r, apart.dataPlace)
 	}
 	return s, err
 }

@@ -123,12 +123,13 @@ func (f *segmentFile) WriteAt(p []byte, off int64) (int, error) {
 }
 
 // addApart enters a record whose head has been written at off.
-func (f *segmentFile) addApart(off, length int64, at dataPlace) {
+func (f *segmentFile) addApart(off int64, r *Record, at dataPlace) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.apart = append(f.apart, apartRecord{off + headLen, length, f.lackedLocked(len(f.apart)), at})
+	f.apart = append(f.apart, apartRecord{off + headLen, r.Len, f.lackedLocked(len(f.apart)), at})
 	if d := f.files[at.file-1]; d != nil {
 		d.records++
+		d.reach = max(d.reach, r.Off+r.Len)
 	}
 }
 
@@ -242,7 +243,7 @@ func openSegmentFile(dir disk.Dir, number uint64) (*segmentFile, error) {
 			if err := f.openDataFile(at.file); err != nil {
 				return f, err
 			}
-			f.addApart(off, r.Len, at)
+			f.addApart(off, &r, at)
 		}
 		off += headLen + dataLen(&r)
 	}

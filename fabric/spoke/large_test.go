@@ -94,6 +94,31 @@ func TestLargeWritesAreCachedWithoutASecondCopy(t *testing.T) {
 	}
 }
 
+// A download in parallel parts spreads each data file of the journal over the whole file.
+func TestScatteredLargeWritesTakeTheirOwnSizeInTheCache(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const parts, partSize = 4, 16 << 20
+		h := local.NewHub(t)
+		h.Journal.Segment = 16 << 20
+		s := h.Shaped("gpu", spoke.Config{}, local.ParseShape(t, "20ms,1gbit"), 1<<30)
+		f := newLargeFile(t, s.Portal("main").As(fabric.Root()), "f")
+		for off := 0; off < partSize; off += 1 << 20 {
+			for part := range parts {
+				f.write(t, part*partSize+off, 1<<20)
+			}
+		}
+		if err := f.Sync(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if charged := s.Cache().Stats().Bytes; charged > parts*partSize*3/2 {
+			t.Errorf("the cache counts %d bytes, want about the file's %d", charged, parts*partSize)
+		}
+		if fetched := f.checkAt(t, s); fetched > 0 {
+			t.Errorf("the writer has fetched %d bytes of its own file", fetched)
+		}
+	})
+}
+
 // Writes of any size overtake and overwrite each other, and the spoke is killed before it has published them.
 func TestDisorderlyLargeWritesSurviveAKill(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -25,7 +25,6 @@ type adopter struct {
 type adoptedFile struct {
 	file      journal.DataFile
 	adoption  *cache.Adoption // nil if the cache cannot adopt the file
-	last      int64           // the offset of its last chunk in the version
 	committed bool
 }
 
@@ -52,7 +51,7 @@ func (a *adopter) place(v *Version, off, n int64) chunkPlace {
 		i = len(a.open)
 		a.open = append(a.open, &adoptedFile{file: file, adoption: a.s.cache.Adopt(file.Path())})
 	}
-	if a.open[i].last = off; a.open[i].adoption == nil {
+	if a.open[i].adoption == nil {
 		return chunkPlace{}
 	}
 	return chunkPlace{a.open[i], at}
@@ -75,13 +74,15 @@ func (a *adopter) locate(over Overlay, off, n int64) (file journal.DataFile, sta
 	return file, start, ok
 }
 
-// commitBefore caches the chunks of the files that have none from off on. The blocks up to off must be sealed.
+// commitBefore caches the chunks of the files that have no data from off on. The blocks up to off must be sealed.
+// The cache counts a whole file for each adoption, so an upload must not come back to a file that it has committed.
 func (a *adopter) commitBefore(off int64) {
 	if a == nil {
 		return
 	}
 	a.open = slices.DeleteFunc(a.open, func(f *adoptedFile) bool {
-		if f.committed = f.last < off; f.committed && f.adoption != nil {
+		f.committed = f.file.Reach() <= off
+		if f.committed && f.adoption != nil {
 			f.file.Seal()
 			a.s.cache.Commit(f.adoption)
 		}
