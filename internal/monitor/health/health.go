@@ -50,7 +50,7 @@ var (
 	authorityExpiring = Kind{"SpokefsAuthorityExpiring", admin.Warning,
 		"No node can connect once it has expired. Plan the move to a new hub, as the runbook describes."}
 	cacheDiskFailed = Kind{"SpokefsCacheDiskFailed", admin.Warning,
-		"Repair or replace the disk. The node then uses it again by itself. No data is lost."}
+		"Repair or replace the disk. The node then uses it again. If spoke.data is on it, keep that: it may have unpublished writes."}
 	cacheDiskFull = Kind{"SpokefsCacheDiskFull", admin.Warning,
 		"Free space on the disk, or lower cache_min_free. The cache grows again by itself."}
 	cacheDamaged = Kind{"SpokefsCacheDamaged", admin.Warning,

@@ -37,10 +37,25 @@ func New(e *env.Env, j *journal.Journal, m *meta.Cache, syncCopy func(context.Co
 	return &Journal{Journal: j, Env: e, meta: m, syncCopy: syncCopy, trimWanted: env.NewSignal()}
 }
 
+// awaitedDisk is what the node's status says about a call that hangs in the journal.
+const awaitedDisk = "the journal's disk"
+
+// Append is journal.Journal.Append, and records the wait.
+func (j *Journal) Append(r journal.Record, data []byte) (journal.Place, uint64, error) {
+	defer j.Waits.Begin(awaitedDisk).End()
+	return j.Journal.Append(r, data)
+}
+
+// AppendOrOverflow is journal.Journal.AppendOrOverflow, and records the wait.
+func (j *Journal) AppendOrOverflow(r journal.Record, data []byte) (journal.Place, uint64, error) {
+	defer j.Waits.Begin(awaitedDisk).End()
+	return j.Journal.AppendOrOverflow(r, data)
+}
+
 // SyncWithCopy syncs the journal, and its copy meanwhile. enough reports whether the journal is then as durable as the
 // operator has asked for.
 func (j *Journal) SyncWithCopy(ctx context.Context) (enough bool, err error) {
-	defer j.Waits.Begin("the journal's disk, or the node with its copy").End()
+	defer j.Waits.Begin(awaitedDisk + ", or the node with its copy").End()
 	if j.syncCopy == nil {
 		return true, j.Sync()
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/parttest"
+	"github.com/spokefs/spokefs/internal/base/waits"
 )
 
 // deferCreate queues and journals a create.
@@ -33,6 +34,9 @@ func TestAFrozenDiskHoldsBackLaterOpsButNoCachedRead(t *testing.T) {
 		}
 		if n.HubHas(dir, "a") {
 			t.Error("the hub has the op, want it held back until the journal has it")
+		}
+		if got := n.Waits.List(); !slices.ContainsFunc(got, func(w waits.Summary) bool { return w.For == "the journal's disk" }) {
+			t.Errorf("the status has the waits %+v, want one for the journal's disk", got)
 		}
 		n.Command.Freeze(t)
 		thaw()
