@@ -231,7 +231,7 @@ func torchPython(t *testing.T) string {
 func TestPythonWrapper(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), torchPython(t), "-B", "-m", "unittest", "-v",
 		"tests/test_sampler.py", "tests/test_read.py", "tests/test_ranges.py", "tests/test_install.py", "tests/test_scout.py",
-		"tests/test_delivery.py")
+		"tests/test_delivery.py", "tests/test_run.py")
 	cmd.Dir, cmd.Env = "../../deploy/python", append(os.Environ(), "SPOKEFS_TEST_MOUNT="+newSite(t).dir)
 	if out, err := cmd.CombinedOutput(); err != nil || strings.Contains(string(out), "Ran 0 tests") {
 		t.Fatalf("%v\n%s", err, out)

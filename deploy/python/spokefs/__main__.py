@@ -1,11 +1,15 @@
 """`python -m spokefs run` and `jobs` are like the program's commands, but need only the right to read."""
 
-import argparse
 import os
-import signal
 import sys
 
-from . import _jobs
+from ._stdlib import StandardImports
+
+with StandardImports():  # `python -m` puts the job's directory first on the path
+    import argparse
+    import signal
+
+    from . import _jobs
 
 
 def main() -> None:
@@ -36,4 +40,5 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    main()
+    with StandardImports():  # argparse imports more when it runs
+        main()
