@@ -16,9 +16,9 @@ func TestPythonPackageHasTheSameHook(t *testing.T) {
 
 func TestRunLeavesAnIgnoredInterruptIgnored(t *testing.T) {
 	s := newShell(t)
-	s.write("job", "kill -INT $$")
+	s.write("job", "kill -INT $$; kill -HUP $$")
 	cmd := s.command("run -- sh job")
-	cmd.Path, cmd.Args = "/bin/sh", append([]string{"sh", "-c", `trap "" INT; exec "$@"`, "sh"}, cmd.Args...)
+	cmd.Path, cmd.Args = "/bin/sh", append([]string{"sh", "-c", `trap "" INT HUP; exec "$@"`, "sh"}, cmd.Args...)
 	must(t, cmd.Run())
 }
 
