@@ -3,6 +3,7 @@ package s3
 import (
 	"crypto/md5"
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/versity/versitygw/s3response"
 
 	"github.com/spokefs/spokefs/e2e/local"
+	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/internal/base/testenv"
 )
 
@@ -102,6 +104,30 @@ func TestASmallPutTakesThreeRoundTrips(t *testing.T) {
 			if *head.ETag != want {
 				t.Errorf("got the ETag %s, want %s", *head.ETag, want)
 			}
+		}
+	})
+}
+
+// This link delays uploads too, unlike that of farClient.
+func TestRoundTripsOfUploadsAndNewDirectories(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		far := local.NewHub(t).Shaped("far", spoke.Config{}, local.ParseShape(t, farRTT.String()), 64<<20)
+		c := &client{t.Context(), t, &store{portals: far.Site, keys: anyKeys{}}, 0}
+		for _, key := range []string{"d/first", "d/second"} { // these cache the directory and open the connections
+			c.must(c.put(key, strings.Repeat(key, 3000)))
+		}
+		for _, put := range []struct {
+			key   string
+			size  int
+			trips time.Duration
+		}{
+			{"d/inline", 16 << 10, 3},
+			{"d/uploaded", 20_000, 4},
+			{"d/duplicate", 20_000, 4},
+			{"d/new/key", 1, 6},
+			{"d/two/new/key", 1, 8},
+		} {
+			c.takesAtMost(put.trips*farRTT+farRTT/2, put.key, func() { c.must(c.put(put.key, strings.Repeat("x", put.size))) })
 		}
 	})
 }
