@@ -36,10 +36,9 @@ func (h *Hub) Far(name string, cfg spoke.Config, rtt time.Duration) (*Spoke, *Li
 	return s, l
 }
 
-// DefaultFar is Far with the default configuration.
+// DefaultFar is Shaped with the default configuration, and a link that only delays.
 func (h *Hub) DefaultFar(name string, rtt time.Duration) *Spoke {
-	s, _ := h.Far(name, spoke.Config{}, rtt)
-	return s
+	return h.Shaped(name, spoke.Config{}, ParseShape(h.t, rtt.String()), 64<<20)
 }
 
 // Sever loses all messages, those on their way too, until Heal.

@@ -13,7 +13,6 @@ import (
 	"github.com/versity/versitygw/s3response"
 
 	"github.com/spokefs/spokefs/e2e/local"
-	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/internal/base/testenv"
 )
 
@@ -108,11 +107,9 @@ func TestASmallPutTakesThreeRoundTrips(t *testing.T) {
 	})
 }
 
-// This link delays uploads too, unlike that of farClient.
 func TestRoundTripsOfUploadsAndNewDirectories(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		far := local.NewHub(t).Shaped("far", spoke.Config{}, local.ParseShape(t, farRTT.String()), 64<<20)
-		c := &client{t.Context(), t, &store{portals: far.Site, keys: anyKeys{}}, 0}
+		c := farClient(t, local.NewHub(t), "far")
 		for _, key := range []string{"d/first", "d/second"} { // these cache the directory and open the connections
 			c.must(c.put(key, strings.Repeat(key, 3000)))
 		}
