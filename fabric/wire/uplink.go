@@ -69,6 +69,12 @@ func (b blobs) LinkIsLimit() bool {
 	return g.use.isLimit(rtt, cpuFull)
 }
 
+// LinkIsLimit also knows a low limit before any Put has met it.
+func (b limitedBlobs) LinkIsLimit() bool {
+	limit := b.limiter.Status().Upload
+	return limit > 0 && limit < slowUplink || b.blobs.LinkIsLimit()
+}
+
 // UploadWindow returns how many bytes an uploader should have on their way, in Puts of the given size: those that may be
 // sent or wait for the hub, and those for which it asks meanwhile whether the hub lacks them.
 func (b blobs) UploadWindow(batch int) int64 {

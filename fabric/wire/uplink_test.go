@@ -5,7 +5,22 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
 )
+
+func TestALowUploadRateIsTheLimitFromTheStart(t *testing.T) {
+	limiter := wanlimit.New(wanlimit.Limits{}, wanlimit.Usage{}, time.Now)
+	w := newWorld(t, Config{Limiter: limiter})
+	link := w.connect(t).Blobs().(limitedBlobs)
+	w.client.putGatesOf(testNamespace).large.use.count(timedPut, time.Millisecond) // the link itself is fast
+	for rate, want := range map[int64]bool{0: false, 10e6: true, 1e9: false} {
+		limiter.Set(wanlimit.Limits{Upload: rate})
+		if link.LinkIsLimit() != want {
+			t.Errorf("with a limit of %d bytes per second, the link is the limit: %v", rate, !want)
+		}
+	}
+}
 
 func TestWhenTheLinkIsTheLimit(t *testing.T) {
 	const batch, ms = 16 << 20, time.Millisecond
