@@ -198,12 +198,17 @@ func (j *Journal) cutTornTail(s *segment, last bool) error {
 		return err
 	}
 	if !last {
-		return fmt.Errorf("damaged at %d of %d bytes", s.size, size)
+		return s.damage(size)
 	}
 	if lost, err := j.syncedAfter(s, size); err != nil || lost {
-		return errors.Join(err, fmt.Errorf("damaged at %d of %d bytes, which were synced", s.size, size))
+		return errors.Join(err, s.damage(size))
 	}
 	return errors.Join(s.file.Truncate(s.size), s.file.Sync())
+}
+
+// damage returns the error for a durable record that follows the entered ones and is invalid.
+func (s *segment) damage(size int64) error {
+	return fmt.Errorf("the segment or one of its data files is damaged after %d of %d bytes, which were synced", s.size, size)
 }
 
 // syncedAfter reports whether a later valid record shows that the data at s.size had been synced.
