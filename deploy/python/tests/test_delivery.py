@@ -64,6 +64,10 @@ class DeliveryTest(unittest.TestCase):
             _delivery._restore(job.unfinished())
         return self.site.got
 
+    def fake_time(self, sleep, monotonic) -> None:
+        """Replaces the clock of the channels alone, because the threads of other tests' scouts may still sleep."""
+        self.enterContext(mock.patch.object(_channels, "time", mock.Mock(sleep=sleep, monotonic=monotonic)))
+
     def submit(self, *names: str, job: str = "job") -> None:
         for name in names:
             spokefs.submit(job, [f"s3://bucket/{name}"])
@@ -87,8 +91,7 @@ class DeliveryTest(unittest.TestCase):
 
     def test_a_first_plan_waits_for_a_node_that_restarts(self) -> None:
         self.site.current = ""
-        self.enterContext(mock.patch.object(_channels, "_RESTART", 1000))
-        self.enterContext(mock.patch("time.sleep", lambda _: setattr(self.site, "current", "b")))
+        self.fake_time(lambda _: setattr(self.site, "current", "b"), lambda: 0)
         self.submit("1")
         self.assertEqual(self.site.got, [["1"]])
 
@@ -96,8 +99,7 @@ class DeliveryTest(unittest.TestCase):
         self.site.current = ""
         slept = []
         self.enterContext(mock.patch.object(_channels, "channel_to", return_value=self.site))
-        self.enterContext(mock.patch("time.sleep", slept.append))
-        self.enterContext(mock.patch("time.monotonic", lambda: sum(slept)))
+        self.fake_time(slept.append, lambda: sum(slept))
         self.assertIsNotNone(_channels.refusal("s3://data/a", "s3://data/b", "s3://data/c"))
         self.assertEqual(sum(slept), 10)
 
