@@ -42,14 +42,17 @@ func (u *uplinkUse) count(bytes int, took time.Duration) {
 }
 
 // isLimit reports whether uploads would end sooner if they had fewer bytes: the link is slow, or Puts mostly queue for it.
+// maxRate is the operator's limit on uploads in bytes per second, or 0.
 //
 // An unused link to a far hub counts as slow, because wasted bytes cost more than wasted CPU time. A full CPU slows Puts too,
 // and compressing would keep it full. So then only a queue counts, on a link that has shown no sign of being fast.
-func (u uplinkUse) isLimit(rtt time.Duration, cpuFull bool) bool {
+func (u uplinkUse) isLimit(rtt time.Duration, maxRate int64, cpuFull bool) bool {
 	near := rtt > 0 && rtt < nearHub
 	wasFast := u.fastest > 1.5*slowUplink
 	queues := 2*u.crowded > u.sending
 	switch {
+	case maxRate > 0 && maxRate < slowUplink:
+		return true
 	case u.bytes == 0:
 		return !near
 	case cpuFull:
@@ -62,17 +65,15 @@ func (u uplinkUse) isLimit(rtt time.Duration, cpuFull bool) bool {
 func (b blobs) LinkIsLimit() bool {
 	c := b.s.c
 	rtt, _, _ := c.link()
+	var maxRate int64
+	if c.cfg.Limiter != nil {
+		maxRate = c.cfg.Limiter.UploadRate()
+	}
 	cpuFull := c.cfg.CPUFull != nil && c.cfg.CPUFull()
 	g := c.putGatesOf(b.s.ns).large
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.use.isLimit(rtt, cpuFull)
-}
-
-// LinkIsLimit also knows a low limit before any Put has met it.
-func (b limitedBlobs) LinkIsLimit() bool {
-	limit := b.limiter.Status().Upload
-	return limit > 0 && limit < slowUplink || b.blobs.LinkIsLimit()
+	return g.use.isLimit(rtt, maxRate, cpuFull)
 }
 
 // UploadWindow returns how many bytes an uploader should have on their way, in Puts of the given size: those that may be

@@ -26,7 +26,7 @@ func TestWhenTheLinkIsTheLimit(t *testing.T) {
 	const batch, ms = 16 << 20, time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
 		g := &uploadGate{conns: func() int { return 1 }}
-		if !g.use.isLimit(30*ms, false) || g.use.isLimit(ms/4, false) {
+		if !g.use.isLimit(30*ms, 0, false) || g.use.isLimit(ms/4, 0, false) {
 			t.Error("want an unused link to be the limit only if the hub is far")
 		}
 		for _, c := range []struct { // one after another, so that each has to outweigh the last
@@ -53,7 +53,7 @@ func TestWhenTheLinkIsTheLimit(t *testing.T) {
 					leave()
 				})
 			}
-			if puts.Wait(); g.use.isLimit(30*ms, c.cpuFull) != c.want {
+			if puts.Wait(); g.use.isLimit(30*ms, 0, c.cpuFull) != c.want {
 				t.Errorf("%s: the link is the limit: %v, after %+v", c.name, !c.want, g.use)
 			}
 		}
