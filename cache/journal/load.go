@@ -206,7 +206,7 @@ func (j *Journal) cutTornTail(s *segment, last bool) error {
 	return errors.Join(s.file.Truncate(s.size), s.file.Sync())
 }
 
-// damage returns the error for a durable record that follows the entered ones and is invalid.
+// damage returns the error for a segment that was synced up to size, but whose records are valid only up to s.size.
 func (s *segment) damage(size int64) error {
 	return fmt.Errorf("the segment or one of its data files is damaged after %d of %d bytes, which were synced", s.size, size)
 }
