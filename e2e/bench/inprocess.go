@@ -3,7 +3,6 @@ package bench
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -15,8 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// inProcess measures below the front ends, on a hub and a spoke in this process: the allocations of cached-read, and
-// create-rate.
+// inProcess measures the allocations of cached-read below the front ends, on a hub and a spoke in this process.
 func (b *bench) inProcess(ctx context.Context) (err error) {
 	b.say("below the front ends")
 	dir := filepath.Join(b.dir, "in")
@@ -32,11 +30,7 @@ func (b *bench) inProcess(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	fs := p.As(fabric.Root())
-	if b.allocs, err = allocations(ctx, fs); err != nil {
-		return err
-	}
-	b.made, err = b.makes(ctx, p, fabric.CommitHub)
+	b.allocs, err = allocations(ctx, p.As(fabric.Root()))
 	return err
 }
 
@@ -70,37 +64,6 @@ func allocations(ctx context.Context, fs fabric.FS) (n float64, err error) {
 		err = errors.Join(err, e1, e2, e3)
 	})
 	return n, errors.Join(err, f.Close(ctx))
-}
-
-// So many create at once, in so many directories.
-const makers, makerDirs = 64, 16
-
-// makes counts the files that are created in a second, each durable at the hub before its caller goes on: by the
-// answer, or under CommitSync by a Sync.
-func (b *bench) makes(ctx context.Context, p fabric.Portal, commit fabric.Commit) (perSecond float64, err error) {
-	fs := p.As(fabric.Cred{Commit: commit})
-	var dirs [makerDirs]fabric.Ino
-	for i := range dirs {
-		a, _, err := fs.Make(ctx, fs.Root(), fmt.Sprint("d", commit, i), fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o755})
-		if err != nil {
-			return 0, err
-		}
-		dirs[i] = a.Ino
-	}
-	rates := make([]float64, rounds)
-	for round := range rates {
-		rates[round], err = perSecondOf(ctx, b.cfg.Least, makers, func(ctx context.Context, i int) error {
-			a, _, err := fs.Make(ctx, dirs[i%len(dirs)], fmt.Sprint("f", round, i), fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o644})
-			if err == nil && commit == fabric.CommitSync {
-				err = fs.Sync(ctx, a.Ino)
-			}
-			return err
-		})
-		if err != nil {
-			return 0, err
-		}
-	}
-	return median(rates), nil
 }
 
 // perSecondOf calls f by several workers for a time and gives how often a second.

@@ -35,7 +35,7 @@ func Main() int {
 	flag.BoolVar(&cfg.Keep, "keep", false, "keep the working directory")
 	flag.StringVar(&cfg.page, "page", "", "Markdown `file` in which to replace the results between the bench markers")
 	steps := flag.String("steps", "", "comma-separated `steps` to run: in, juicefs, voters, near, far, write, weights, "+
-		"overflow, tar, link, memory, creates, unpack, cost, train, everyday, bytes, headline, copying, cpu (default: up to everyday)")
+		"overflow, tar, link, memory, unpack, cost, everyday, bytes, headline, copying, cpu (default: up to everyday)")
 	python := flag.String("python", debianPython, "a `program` with PyTorch, for the steps headline and copying")
 	flag.StringVar(&cfg.Chart, "chart", "bin/train.svg", "the `file` that the step headline or copying draws")
 	flag.IntVar(&cfg.Turns, "turns", 5, "how often the step cpu measures each path")

@@ -69,6 +69,37 @@ func (b *bench) voters(ctx context.Context) (err error) {
 	return c.survivors(ctx, writers)
 }
 
+// makers callers create files at once, in makerDirs directories.
+const makers, makerDirs = 64, 16
+
+// makes counts the files that are created in a second, each durable at the hub before its caller goes on: by the
+// answer, or under CommitSync by a Sync.
+func (b *bench) makes(ctx context.Context, p fabric.Portal, commit fabric.Commit) (perSecond float64, err error) {
+	fs := p.As(fabric.Cred{Commit: commit})
+	var dirs [makerDirs]fabric.Ino
+	for i := range dirs {
+		a, _, err := fs.Make(ctx, fs.Root(), fmt.Sprint("d", commit, i), fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o755})
+		if err != nil {
+			return 0, err
+		}
+		dirs[i] = a.Ino
+	}
+	rates := make([]float64, rounds)
+	for round := range rates {
+		rates[round], err = perSecondOf(ctx, b.cfg.Least, makers, func(ctx context.Context, i int) error {
+			a, _, err := fs.Make(ctx, dirs[i%len(dirs)], fmt.Sprint("f", round, i), fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o644})
+			if err == nil && commit == fabric.CommitSync {
+				err = fs.Sync(ctx, a.Ino)
+			}
+			return err
+		})
+		if err != nil {
+			return 0, err
+		}
+	}
+	return median(rates), nil
+}
+
 // survivors measures lost-fsyncs: a new spoke replaces the writing one and reads every acknowledged file.
 func (c *cluster) survivors(ctx context.Context, writers *fsyncs) error {
 	old := c.spoke

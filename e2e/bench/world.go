@@ -26,8 +26,8 @@ type Config struct {
 	Spokes int           // cold ones whose first bytes are timed, at most 5
 	Keep   bool          // leave the folder
 	Log    io.Writer     // what is under way
-	// Steps are of "in", "juicefs", "voters", "near", "far", "write", "weights", "overflow", "tar", "link", "memory", "creates",
-	// "unpack", "cost", "train", "everyday". Empty means all of these.
+	// Steps are of "in", "juicefs", "voters", "near", "far", "write", "weights", "overflow", "tar", "link", "memory", "unpack",
+	// "cost", "everyday". Empty means all of these.
 	// "bytes", "headline", "copying" and "cpu" run only if they are named.
 	Steps []string
 	Peers bool // compare with other servers where they are installed
@@ -53,6 +53,13 @@ type Config struct {
 // portal is the name of the namespace, portal and bucket.
 const portal = "bench"
 
+// The conditions that several steps share.
+const (
+	trainLink  = "60ms,256mbit"
+	realLink   = "60ms,2gbit" // for a job at the rate of a real accelerator
+	trainCache = 0.3          // of the data set
+)
+
 // bench is one run.
 type bench struct {
 	cfg       Config
@@ -68,7 +75,6 @@ type bench struct {
 	all       []*process // to stop, the last first
 	spokes    int
 	allocs    float64     // of cached-read, below the front ends
-	made      float64     // creates a second, below the front ends
 	peaks     []condition // of spoke-memory
 
 	rcloneMB, rcloneFiles float64 // per second, as for warm-fuse-read and warm-small-files; 0: there is none
@@ -76,7 +82,7 @@ type bench struct {
 }
 
 // ownHub lists the steps that start their own hub.
-var ownHub = []string{"cost", "voters", "write", "weights", "overflow", "link", "train", "everyday", "bytes", "headline", "copying", "cpu"}
+var ownHub = []string{"cost", "voters", "write", "weights", "overflow", "link", "everyday", "bytes", "headline", "copying", "cpu"}
 
 // Run measures everything and leaves nothing behind.
 func Run(ctx context.Context, cfg Config) (r *Report, err error) {
@@ -103,7 +109,7 @@ func Run(ctx context.Context, cfg Config) (r *Report, err error) {
 		{"in", b.inProcess}, {"juicefs", b.juiceFS}, {"voters", b.voters}, {"near", b.nearby},
 		{"far", b.distant}, {"write", b.writes}, {"weights", b.weights}, {"overflow", b.overflow},
 		{"tar", b.tarCalls}, {"link", b.longLink}, {"everyday", b.everyday},
-		{"memory", b.memory}, {"creates", b.creates}, {"unpack", b.unpack}, {"cost", b.cost}, {"train", b.train},
+		{"memory", b.memory}, {"unpack", b.unpack}, {"cost", b.cost},
 	} {
 		if len(cfg.Steps) > 0 && !slices.Contains(cfg.Steps, s.name) {
 			continue

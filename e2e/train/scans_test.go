@@ -155,23 +155,3 @@ func TestScansLeaveNoOldPages(t *testing.T) {
 	}
 	s.must(f.scan(0, func(int) {}))
 }
-
-// BenchmarkColdScan scans files whose suffixes give them windows of 1 MiB, 128 KiB and 16 KiB, on a link without a limit.
-func BenchmarkColdScan(b *testing.B) {
-	for _, step := range []int{0, 8 << 10, 1 << 20} {
-		for _, suffix := range []string{"zip", "h5", "arrow"} {
-			b.Run(fmt.Sprintf("step=%d/%s", step, suffix), func(b *testing.B) {
-				const size = 128 << 20
-				s := newSmallCache(b)
-				s.withPrefetch("", 1<<30)
-				b.SetBytes(size)
-				for i := 0; b.Loop(); i++ {
-					b.StopTimer()
-					f := s.openCold(fmt.Sprint(i, ".", suffix), size)
-					b.StartTimer()
-					s.must(f.scan(step, func(int) {}))
-				}
-			})
-		}
-	}
-}

@@ -52,7 +52,7 @@ func firstCopyTree(scale float64) (files []treeFile) {
 }
 
 // TestFirstCopyKeepsALinkBusy is the benchmark first-copy in simulated time: a client lists a tree, and 16 readers
-// read its files in order. `make first-copy` runs it at the benchmark's size.
+// read its files in order. SPOKEFS_SCALE=1 gives the tree the benchmark's size.
 func TestFirstCopyKeepsALinkBusy(t *testing.T) {
 	testenv.Long(t)
 	if testing.Short() {
