@@ -67,7 +67,7 @@ func (b blobs) LinkIsLimit() bool {
 	rtt, _, _ := c.link()
 	var maxRate int64
 	if c.cfg.Limiter != nil {
-		maxRate = c.cfg.Limiter.UploadRate()
+		maxRate = c.cfg.Limiter.Status().Upload
 	}
 	cpuFull := c.cfg.CPUFull != nil && c.cfg.CPUFull()
 	g := c.putGatesOf(b.s.ns).large

@@ -40,9 +40,6 @@ func (l *Limiter) Set(limits Limits) {
 	l.budget.setLimit(limits.DailyEgress)
 }
 
-// UploadRate returns the limit on uploads in bytes per second, or 0 if there is none.
-func (l *Limiter) UploadRate() int64 { return l.up.rate.Load() }
-
 // Received charges bytes that were read from a socket.
 func (l *Limiter) Received(n int) {
 	l.down.charge(int64(n))
