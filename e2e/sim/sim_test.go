@@ -103,8 +103,8 @@ func runSeeds(t *testing.T, seeds []uint64) {
 }
 
 // TestReplay checks that every run of a seed has the same history, which a new source of chance in hub, spoke or simulation
-// would break. It is not among the tests that must always pass: Go preempts a goroutine after 10 ms of real time, which cannot
-// be turned off, and on a busy machine that can change the order of two goroutines.
+// would break. Two timers for the same instant are such a source, because Go fires them in random order.
+// The test needs a quiet machine: Go preempts a goroutine after 10 ms of real time, which can change the order of two goroutines.
 func TestReplay(t *testing.T) {
 	testenv.Long(t)
 	if os.Getenv("SPOKEFS_REPLAY") == "" {

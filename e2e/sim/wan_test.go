@@ -133,8 +133,9 @@ func call[T any](ctx context.Context, l *wan, what string, args any, f func(ctx 
 	}
 	var none T
 	r := l.w.chance.of(l.name, what, args)
+	// Each call learns of a failure at its own instant. Otherwise equal calls would be repeated at one instant, in random order.
 	failed := func() (T, error) {
-		if ctx.Err() != nil {
+		if !pause(ctx, between(r, time.Nanosecond, 50*time.Microsecond)) {
 			return none, fabric.Canceled
 		}
 		return none, fabric.Unavailable

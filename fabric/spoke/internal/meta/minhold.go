@@ -79,7 +79,10 @@ func (c *Cache) AwaitMinHold(ss *Session, r rights.Recall) {
 	err := c.mu.Await(ctx, c.env, func() bool { return !c.recallOvertookGrantLocked(ss, r) })
 	now, ok := c.inMinHoldLocked(ss, r.Ino)
 	c.mu.Unlock()
-	for err == nil && ok && retry.Sleep(ctx, now.idle) && r.Kind != rights.RecallPublish {
+	// One grant can wake recalls of two kinds, and Go fires the timers of one instant in random order.
+	// A few nanoseconds between them let a simulation repeat its history.
+	stagger := time.Duration(r.Kind)
+	for err == nil && ok && retry.Sleep(ctx, now.idle+stagger) && r.Kind != rights.RecallPublish {
 		before := now
 		c.mu.Lock()
 		now, ok = c.inMinHoldLocked(ss, r.Ino)
