@@ -58,7 +58,8 @@ type stream struct {
 type streams struct {
 	byPack map[string][]*stream // most recent last
 	// leaving counts long streams that have not yet been seen to continue in another pack. The Store
-	// cannot know which pack that will be, so it takes the next one that is first read near its start.
+	// cannot know which pack that will be, so it takes the next one that is read for the first time. That read may be
+	// anywhere in the pack, because a reader's concurrent requests overtake each other.
 	leaving int
 }
 
@@ -80,7 +81,7 @@ func (t *streams) note(l Location, off, n, gap int64) *stream {
 	}
 	if st == nil {
 		st = &stream{}
-		if len(list) == 0 && t.leaving > 0 && off <= l.Size/4 {
+		if len(list) == 0 && t.leaving > 0 {
 			t.leaving--
 			st.resumed = true
 		}

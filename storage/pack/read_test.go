@@ -117,6 +117,25 @@ func TestSequentialReadsTakeOneGetPerPack(t *testing.T) {
 	}
 }
 
+// A spoke sends several fetches of 4 MiB at once, so the first one to reach a pack may ask for any part of it.
+func TestAStreamMayEnterAPackAnywhere(t *testing.T) {
+	s, b, x := start(t, Config{}, testHasher)
+	chunks := storeFiles(t, s, 1, 1800, 73_000)[0].chunks
+	cold, wanted := New(s.cfg, s.deps), 0
+	b.gets, b.got = 0, 0
+	parts := slices.Collect(slices.Chunk(chunks, 57))
+	for together := range slices.Chunk(parts[4:], 4) {
+		slices.Reverse(together)
+	}
+	for _, part := range parts {
+		wanted += fetchAll(t, cold, storage.ReadAhead, part)
+	}
+	t.Logf("%d GETs for %d packs", b.gets, len(x.ended))
+	if b.gets > len(x.ended)+4 || b.got > wanted*102/100 {
+		t.Errorf("%d GETs of %d bytes for %d bytes in %d packs", b.gets, b.got, wanted, len(x.ended))
+	}
+}
+
 func TestConcurrentReadersGetRightBytes(t *testing.T) {
 	s, _, _ := start(t, Config{Target: 1 << 20, Cache: 2 << 20, Whole: 50_000}, testHasher)
 	chunks := storeFiles(t, s, 1, 500, 10_000)[0].chunks
