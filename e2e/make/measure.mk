@@ -102,6 +102,7 @@ site: ## measure the WAN bytes of a site whose nodes share a cache, as processes
 	SPOKEFS_SITE_MIB=128 SPOKEFS_SITE_NODES=16 $(GO) test -count=1 -v -run TestSiteFetchesOnce ./e2e/cluster
 	SPOKEFS_SITE_MIB=256 SPOKEFS_SITE_NODES=8 $(GO) test -count=1 -v -run TestSiteLoses ./e2e/cluster
 	SPOKEFS_SITE_MIB=1536 SPOKEFS_SITE_CACHE_MIB=512 $(GO) test -count=1 -v -run TestSiteHoldsMore ./e2e/cluster
+	$(GO) test -count=1 -v -run TestSitePinsAndDrains ./e2e/cluster
 
 ##@ Measure scale
 
