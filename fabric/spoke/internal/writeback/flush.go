@@ -155,6 +155,11 @@ func (w *Writer) followWriter(ss *meta.Session, fl *flush) (end func()) {
 // publishTries bounds how often a publish is repeated because its root was no longer pinned.
 const publishTries = 10
 
+// lostItsPin reports whether the hub may have refused a publish because its root was no longer pinned.
+func lostItsPin(op *namespace.Publish, code fabric.Code) bool {
+	return code == fabric.Invalid && !op.Content.Root.IsZero()
+}
+
 // uploadAndPublish uploads a snapshot and publishes it. Two files that get the same content at once share the pin of its
 // root, and the first publish ends that pin, so the second must upload again.
 func (w *Writer) uploadAndPublish(ctx context.Context, ss *meta.Session, fl *flush) (res namespace.OpResult, err error) {
@@ -166,7 +171,7 @@ func (w *Writer) uploadAndPublish(ctx context.Context, ss *meta.Session, fl *flu
 		for err == nil && res.Code == fabric.Unavailable { // another part of its batch has failed
 			res, err = w.publish(ctx, ss, fl)
 		}
-		if err != nil || res.Code != fabric.Invalid || fl.Op.Content.Root.IsZero() {
+		if err != nil || !lostItsPin(&fl.Op, res.Code) {
 			break
 		}
 	}

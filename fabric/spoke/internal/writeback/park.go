@@ -30,7 +30,8 @@ func (w *Writer) Park(ctx context.Context, f *dirty.File) error {
 	if err != nil {
 		return err
 	}
-	content, whole, err := w.uploadWhatIsLeft(ctx, f)
+	v := f.Content()
+	content, whole, err := w.uploadWhatIsLeft(ctx, f, &v)
 	if err != nil {
 		return err
 	}
@@ -43,13 +44,9 @@ func (w *Writer) Park(ctx context.Context, f *dirty.File) error {
 	if err != nil {
 		return err
 	}
-	ss, err := w.Meta.AwaitSession(ctx)
+	ss, err := w.publishCopy(ctx, &v,
+		namespace.Publish{Ino: res.Attr.Ino, Base: res.Attr.Iver, Content: content, Mtime: remains.Mtime, DropW: true})
 	if err != nil {
-		return err
-	}
-	pub, err := w.SendOnPublishSlot(ss, res.Attr.Ino,
-		&namespace.Publish{Ino: res.Attr.Ino, Base: res.Attr.Iver, Content: content, Mtime: remains.Mtime, DropW: true})
-	if err = cmp.Or(err, env.CodeError(pub.Code)); err != nil {
 		return fmt.Errorf("spoke: park %#x: %w", uint64(f.Ino), err)
 	}
 	w.restoreAccess(ss, res.Attr.Ino, was.Access)
@@ -58,6 +55,24 @@ func (w *Writer) Park(ctx context.Context, f *dirty.File) error {
 	w.Log.Warn("parked unflushed data of a file that has changed at the hub, or whose lock was lost",
 		"path", was.Path, "ino", f.Ino, "as", dirName+"/"+name, "whole", whole)
 	return nil
+}
+
+// publishCopy publishes the uploaded version v as a parked file, and returns the session in which it did so. If the
+// session of the upload has ended, the root has lost its pin, and v is uploaded again.
+func (w *Writer) publishCopy(ctx context.Context, v *content.Version, op namespace.Publish) (*meta.Session, error) {
+	for try := 1; ; try++ {
+		ss, err := w.Meta.AwaitSession(ctx)
+		if err != nil {
+			return nil, err
+		}
+		res, err := w.SendOnPublishSlot(ss, op.Ino, &op)
+		if err != nil || !lostItsPin(&op, res.Code) || try == publishTries {
+			return ss, cmp.Or(err, env.CodeError(res.Code))
+		}
+		if op.Content, err = w.upload(ctx, v, w.PutNow); err != nil {
+			return nil, err
+		}
+	}
 }
 
 // restoreAccess gives a parked file the owner and permissions of its original, so that it can be moved back. It stays
@@ -70,16 +85,15 @@ func (w *Writer) restoreAccess(ss *meta.Session, ino fabric.Ino, a dirty.Access)
 	_, _ = w.SendOnPublishSlot(ss, ino, &namespace.SetAttr{Ino: ino, Set: set, Who: fabric.Root()})
 }
 
-// uploadWhatIsLeft uploads a dirty file. If the content under its writes is gone, as after a restore or a change of an
-// imported object, that content becomes holes. whole reports that the file needed no such hole.
-func (w *Writer) uploadWhatIsLeft(ctx context.Context, f *dirty.File) (c namespace.Content, whole bool, err error) {
-	v := f.Content()
+// uploadWhatIsLeft uploads the version v of a dirty file. If the content under its writes is gone, as after a restore or a
+// change of an imported object, that content becomes holes in v. whole reports that the file needed no such hole.
+func (w *Writer) uploadWhatIsLeft(ctx context.Context, f *dirty.File, v *content.Version) (c namespace.Content, whole bool, err error) {
 	whole = !f.Remains().BaseUnknown
-	c, err = w.upload(ctx, &v, w.PutNow)
+	c, err = w.upload(ctx, v, w.PutNow)
 	if errors.Is(err, storage.ErrChanged) || errors.Is(err, storage.ErrNotExist) {
 		whole = covers(v.Over, min(v.Size, v.Base.Size))
 		v.Base = namespace.Content{}
-		c, err = w.upload(ctx, &v, w.PutNow)
+		c, err = w.upload(ctx, v, w.PutNow)
 	}
 	return c, whole, err
 }

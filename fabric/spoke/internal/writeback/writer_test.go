@@ -1,6 +1,7 @@
 package writeback_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -67,6 +68,29 @@ func TestAWriteStaysInTheJournalUntilItsParkedCopyIsPublished(t *testing.T) {
 		wantWrites(t, n, "after parking has failed", 1)
 		time.Sleep(time.Second) // the name of a copy contains the time
 		n.Must(n.Files.Park(n.Ctx, n.Meta.File(ino)))
+		wantWrites(t, n, "after parking", 0)
+	})
+}
+
+// The hub pins an upload only for its session, and refuses to publish it in a later one.
+func TestParkingUploadsAgainInANewSession(t *testing.T) {
+	parttest.Run(t, func(t *testing.T, n *parttest.Node) {
+		f := n.Meta.File(n.DirtyFile(strings.Repeat("x", 2*fabric.MaxInline)))
+		first, replies := n.Meta.Current(), 0
+		n.Reply.Set(func() error {
+			replies++
+			if replies == 2 { // the copy has been uploaded and created
+				n.EndSession()
+				time.Sleep(time.Minute)
+			}
+			return nil
+		})
+		f.Flush.Lock()
+		defer f.Flush.Unlock()
+		n.Must(n.Files.Park(n.Ctx, f))
+		if n.Meta.Current() == first {
+			t.Error("the node still has its first session")
+		}
 		wantWrites(t, n, "after parking", 0)
 	})
 }
