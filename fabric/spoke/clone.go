@@ -26,7 +26,8 @@ const cloneTries = 8
 // clone makes dst the concatenation of parts.
 func (s *Spoke) clone(ctx context.Context, dst fabric.Ino, parts []fabric.Part, v *view) (ch fabric.Change, err error) {
 	free := !slices.ContainsFunc(parts, func(p fabric.Part) bool { return p.Cond.Iver != 0 })
-	for range cloneTries {
+	retry := s.files.NewPinRetry()
+	for tries := 1; ; {
 		var op *namespace.Clone
 		err = s.hub.Refetch(ctx, v.fetchLimit(), func() error {
 			op = &namespace.Clone{Dst: dst}
@@ -34,12 +35,15 @@ func (s *Spoke) clone(ctx context.Context, dst fabric.Ino, parts []fabric.Part, 
 		})
 		if err == nil {
 			ch, err = s.publishClone(ctx, op, v)
+			if retry.Again(op.Content.Root, fabric.CodeOf(err)) {
+				continue
+			}
 		}
-		if !free || fabric.CodeOf(err) != fabric.Precondition {
-			break
+		if !free || fabric.CodeOf(err) != fabric.Precondition || tries == cloneTries {
+			return ch, err
 		}
+		tries++
 	}
-	return ch, err
 }
 
 // compose builds the content of a clone and records the versions of its sources.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"testing"
 
@@ -38,5 +39,45 @@ func TestSameContentAtOnce(t *testing.T) {
 			})
 		}
 		wg.Wait()
+	}
+}
+
+// At a far hub the files advance in step, so that only one of them is published in each round.
+func TestManyFilesGetTheSameContentAtAFarHub(t *testing.T) {
+	const files = 64
+	half := strings.Repeat("x", fabric.MaxInline)
+	for name, fill := range map[string]func(a *farSite, f fabric.File, target, source fabric.Ino) error{
+		"written": func(a *farSite, f fabric.File, _, _ fabric.Ino) error {
+			return errors.Join(a.write(f, half+half), f.Sync(a.t.Context()))
+		},
+		"cloned": func(a *farSite, _ fabric.File, target, source fabric.Ino) error {
+			return errOf(a.fs().Clone(a.t.Context(), target, []fabric.Part{{Ino: source, Len: -1}, {Ino: source, Len: -1}}))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			lockSites(t, fabric.Policy{}, func(_ *local.Hub, a, b *farSite) {
+				source := a.add("source", half)
+				a.mkdir("d")
+				targets := map[fabric.Ino]fabric.File{}
+				for i := range files {
+					path := fmt.Sprint("d/", i)
+					target := a.make(path, fabric.TypeFile)
+					a.sync(target)
+					targets[target] = a.open(path)
+				}
+				var wg sync.WaitGroup
+				for target, f := range targets {
+					wg.Go(func() {
+						if err := fill(a, f, target, source); err != nil {
+							a.t.Error(err)
+						}
+					})
+				}
+				wg.Wait()
+				if got, want := b.count("d", 'x'), files*2*len(half); got != want {
+					a.t.Errorf("the files have %d bytes, want %d", got, want)
+				}
+			})
+		})
 	}
 }

@@ -152,18 +152,10 @@ func (w *Writer) followWriter(ss *meta.Session, fl *flush) (end func()) {
 	return func() { w.followed.Add(-stored.Swap(0)) }
 }
 
-// publishTries bounds how often a publish is repeated because its root was no longer pinned.
-const publishTries = 10
-
-// lostItsPin reports whether the hub may have refused a publish because its root was no longer pinned.
-func lostItsPin(op *namespace.Publish, code fabric.Code) bool {
-	return code == fabric.Invalid && !op.Content.Root.IsZero()
-}
-
-// uploadAndPublish uploads a snapshot and publishes it. Two files that get the same content at once share the pin of its
-// root, and the first publish ends that pin, so the second must upload again.
+// uploadAndPublish uploads a snapshot and publishes it, again if its root has lost its pin in between.
 func (w *Writer) uploadAndPublish(ctx context.Context, ss *meta.Session, fl *flush) (res namespace.OpResult, err error) {
-	for range publishTries {
+	retry := w.NewPinRetry()
+	for {
 		if fl.Op.Content, err = w.upload(ctx, &fl.Version, fl.store); err != nil {
 			return res, &fabric.Error{Op: "flush", Ino: fl.f.Ino, Code: content.Code(err), Err: err}
 		}
@@ -171,11 +163,10 @@ func (w *Writer) uploadAndPublish(ctx context.Context, ss *meta.Session, fl *flu
 		for err == nil && res.Code == fabric.Unavailable { // another part of its batch has failed
 			res, err = w.publish(ctx, ss, fl)
 		}
-		if err != nil || !lostItsPin(&fl.Op, res.Code) {
-			break
+		if err != nil || !retry.Again(fl.Op.Content.Root, res.Code) {
+			return res, err
 		}
 	}
-	return res, err
 }
 
 // publish sends a flush's op with or after the deferred ops of its file. Once the op is sent, the call waits for its outcome

@@ -57,16 +57,17 @@ func (w *Writer) Park(ctx context.Context, f *dirty.File) error {
 	return nil
 }
 
-// publishCopy publishes the uploaded version v as a parked file, and returns the session in which it did so. If the
-// session of the upload has ended, the root has lost its pin, and v is uploaded again.
+// publishCopy publishes the uploaded version v as a parked file, and returns the session in which it did so. It
+// uploads v again if the root has lost its pin.
 func (w *Writer) publishCopy(ctx context.Context, v *content.Version, op namespace.Publish) (*meta.Session, error) {
-	for try := 1; ; try++ {
+	retry := w.NewPinRetry()
+	for {
 		ss, err := w.Meta.AwaitSession(ctx)
 		if err != nil {
 			return nil, err
 		}
 		res, err := w.SendOnPublishSlot(ss, op.Ino, &op)
-		if err != nil || !lostItsPin(&op, res.Code) || try == publishTries {
+		if err != nil || !retry.Again(op.Content.Root, res.Code) {
 			return ss, cmp.Or(err, env.CodeError(res.Code))
 		}
 		if op.Content, err = w.upload(ctx, v, w.PutNow); err != nil {

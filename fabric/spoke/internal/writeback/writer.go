@@ -38,6 +38,8 @@ type Writer struct {
 	inlining  chan struct{} // semaphore for files small enough to travel in their publish
 	following chan struct{} // like chunking, for files that changes wait for
 
+	published publishedRoots
+
 	written     atomic.Int64                   // bytes, by clients
 	stored      atomic.Int64                   // batches of blobs that the hub has accepted; a measure of progress
 	refused     atomic.Bool                    // the latest flush has failed, and not because of an outage
