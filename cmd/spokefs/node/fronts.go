@@ -121,7 +121,7 @@ func (f *frontEnds) leaveToKeeper(ctx context.Context) bool {
 // close stops the front ends, after leaveToKeeper. Mounts go first, so that the kernel can write back its dirty pages.
 func (f *frontEnds) close(ctx context.Context) error {
 	f.mu.Lock()
-	var errs []error
+	var ending []mounted
 	var handing sync.WaitGroup
 	for _, m := range slices.Backward(f.mounts) {
 		if _, kept := m.Kept(); kept && f.handOver {
@@ -129,8 +129,9 @@ func (f *frontEnds) close(ctx context.Context) error {
 			continue
 		}
 		f.keeper.drop(m)
-		errs = append(errs, m.Unmount())
+		ending = append(ending, mounted{m.Place().Dir, m.Unmount})
 	}
+	errs := []error{unmountAll(ending)}
 	handing.Wait()
 	if len(f.mounts) > 0 {
 		f.mounts = nil
