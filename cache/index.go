@@ -23,7 +23,7 @@ const (
 	// maxBlobs leaves room in the ID space for partly used pages and dead slots.
 	maxBlobs = 200_000_000
 	// maxChain is the mean length of a hash chain at which the bucket array grows.
-	maxChain = 3
+	maxChain = 4
 	// blockLen is how many buckets are allocated at once.
 	blockLen = 1024
 )
@@ -203,8 +203,8 @@ func (x *index) remove(seg *segment, i int) {
 	seg.dead++
 }
 
-// squeeze frees the memory of a segment's dead slots once they are a sixteenth of all. It changes the
-// IDs of the others.
+// squeeze drops a segment's dead slots once they are a sixteenth of all. It changes the IDs of the others.
+// Go allocates over 2,048 slots in steps of 512, so not every squeeze frees memory.
 func (x *index) squeeze(seg *segment) {
 	if seg.dead < 8 || seg.dead*16 < len(seg.slots) {
 		return
