@@ -23,6 +23,8 @@ func TestTheOnlyNamespaceMayBeLeftOut(t *testing.T) {
 	sh.run("snapshot restore :/file v1 --to data:/copy")
 	sh.fails("snapshot restore :/file v1 --to other:/copy", "stays within its own")
 	sh.fails("snapshot restore :/file v2", "a directory that was removed")
+	sh.fails("snapshot restore :/flie v1", `/flie: not exist: snapshot "v1" has no such path`)
+	sh.fails("snapshot restore :/file v1 --to /gone/file", "/gone: not exist: the destination's directory must exist")
 	sh.says("cat :/copy", "content")
 	sh.run("cp file :/second")
 	sh.says("du", "21 B")

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -27,6 +28,9 @@ func Restore(ctx context.Context, fs fabric.FS, snapshot, from, to string) error
 		return &fabric.Error{Op: fmt.Sprintf("snapshot %q of %s", snapshot, from), Code: fabric.NotExist}
 	}
 	was, err := all[i].find(ctx, fs)
+	if fabric.CodeOf(err) == fabric.NotExist {
+		return &fabric.Error{Op: from, Code: fabric.NotExist, Err: fmt.Errorf("snapshot %q has no such path", snapshot)}
+	}
 	if err != nil {
 		return withOp(fmt.Sprintf("%s in snapshot %q", from, snapshot), err)
 	}
@@ -37,11 +41,14 @@ func Restore(ctx context.Context, fs fabric.FS, snapshot, from, to string) error
 		}
 		return cmp.Or(incomplete(r.restoreAll(ctx, was.Ino, fs.Root(), "/")), r.lostError())
 	}
+	to = "/" + strings.Join(Split(to), "/")
 	dir, _, err := lookupParent(ctx, fs, to)
+	if fabric.CodeOf(err) == fabric.NotExist {
+		return &fabric.Error{Op: path.Dir(to), Code: fabric.NotExist, Err: errNoDestination}
+	}
 	if err != nil {
 		return err
 	}
-	to = "/" + strings.Join(Split(to), "/")
 	if err := r.check(ctx, was, dir.Ino, to); err != nil {
 		return err
 	}
@@ -50,6 +57,8 @@ func Restore(ctx context.Context, fs fabric.FS, snapshot, from, to string) error
 	}
 	return cmp.Or(err, r.lostError())
 }
+
+var errNoDestination = errors.New("the destination's directory must exist, so create or restore it first")
 
 // incomplete marks an error that has stopped the restore of a tree.
 func incomplete(err error) error {
