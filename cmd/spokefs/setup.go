@@ -143,7 +143,7 @@ func (c *newHubNode) options() setup.HubOptions {
 
 type hubInit struct {
 	newHubNode
-	Namespace string `default:"main" help:"The first namespace, which is created with a portal of the same name."`
+	Namespace string `default:"main" help:"The first namespace, which is created with a portal of the same name once the node runs. --no-start prints the command for that."`
 	Encrypt   bool   `help:"Encrypt the bucket with a new master key. This cannot be turned on later."`
 	initialVersion
 }
