@@ -19,8 +19,6 @@ type shape struct {
 	queue int64 // bytes that wait for the transmitter; more are dropped
 }
 
-func (s shape) String() string { return fmt.Sprintf("%v, %d Mbit/s", s.rtt, s.mbit) }
-
 // shaped returns the shape of a link whose queue holds twice what is under way.
 func shaped(rtt time.Duration, mbit int64) shape {
 	return shape{rtt, mbit, max(2*int64(rtt.Seconds()*float64(mbit)*1e6/8), 256<<10)}
