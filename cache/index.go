@@ -204,7 +204,7 @@ func (x *index) remove(seg *segment, i int) {
 }
 
 // squeeze drops a segment's dead slots once they are a sixteenth of all. It changes the IDs of the others.
-// Go allocates over 2,048 slots in steps of 512, so not every squeeze frees memory.
+// That does not always free memory, because Go rounds a large allocation up to a multiple of 8 KiB.
 func (x *index) squeeze(seg *segment) {
 	if seg.dead < 8 || seg.dead*16 < len(seg.slots) {
 		return
