@@ -72,6 +72,7 @@ func (j *Journal) replace(s *segment, f *segmentFile, size int64) (*segmentFile,
 	}
 	s.file, f = f, s.file
 	s.size = size
+	s.sums = nil
 	s.compacted = true
 	if j.tail != nil {
 		j.tail.untold = append(j.tail.untold, compaction{s.number, j.lastLocked().number})

@@ -53,7 +53,7 @@ func TestACopyIsCompactedWithoutGaps(t *testing.T) {
 // The writer syncs each record, and the copy only the first. Small pieces divide the records' heads.
 func TestACopyTellsATornTailFromDamage(t *testing.T) {
 	for _, pieceSize := range []int{1, 50, 4096} {
-		for damaged, opens := range []bool{false, true} {
+		for damaged, left := range []string{"x..", "."} {
 			j, err := Open(Config{}, disk.NewMem(), "node")
 			mustWork(t, err)
 			dir := disk.NewMem()
@@ -71,10 +71,10 @@ func TestACopyTellsATornTailFromDamage(t *testing.T) {
 					mustWork(t, c.Sync())
 				}
 			}
-			_, err = c.last.WriteAt([]byte{1}, places[damaged].off+headLen)
+			_, err = c.last.WriteAt([]byte("rot"), places[damaged].off+headLen)
 			mustWork(t, errors.Join(err, c.Close()))
-			if _, err := Open(Config{}, dir, "node"); (err == nil) != opens {
-				t.Errorf("pieces of %d bytes, record %d changed: %v", pieceSize, damaged, err)
+			if got := readable(t, dir); got != left {
+				t.Errorf("pieces of %d bytes, record %d changed: %q is left", pieceSize, damaged, got)
 			}
 		}
 	}

@@ -144,8 +144,8 @@ func TestLostDataThatWasSyncedIsReported(t *testing.T) {
 		mustWork(t, errors.Join(err, j.Sync(), j.Close()))
 		f, err := dir.Open(dataName(1, 1), disk.ReadWrite)
 		mustWork(t, errors.Join(err, damage(dir, f)))
-		if _, err := Open(apartConfig, dir, "node"); err == nil || dataFilesIn(t, dir) == 0 && name != "missing" {
-			t.Errorf("%s: the journal opens, or removes the data file: %v", name, err)
+		if got := readable(t, dir); got != "x" || dataFilesIn(t, dir) == 0 && name != "missing" {
+			t.Errorf("%s: the journal has %q, or removes the data file", name, got)
 		}
 	}
 }

@@ -35,13 +35,17 @@ func (j *Journal) resumeLocked() error {
 	return nil
 }
 
-// Fault returns why the disk has refused the last record or cannot read an unpublished one, or nil. It never waits for the disk.
+// Fault returns why the disk has refused the last record, cannot read an unpublished one or has damaged one, or nil. It never
+// waits for the disk.
 func (j *Journal) Fault() error {
 	if err := j.fault.Load(); err != nil {
 		return *err
 	}
 	if r := j.unreadable.Load(); r != nil && j.live.Load() > 0 {
 		return r.err
+	}
+	if j.foundDamage.Load() {
+		return errDamaged
 	}
 	return nil
 }

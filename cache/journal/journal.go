@@ -14,13 +14,12 @@
 // # Failure
 //
 // A failed write or fsync is final, unless the disk was merely full: Append and Sync return the error
-// from then on, and the node must stop.
+// from then on, and the node must stop. Every read is checked (checksum.go), and damaged data costs only its record.
 package journal
 
 import (
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io/fs"
 	"sync"
 	"sync/atomic"
@@ -35,7 +34,9 @@ type Place struct {
 	off     int64
 	size    int32 // of the whole record
 
-	overflows bool // it does not count against the quota
+	firstSum  int32 // its first index in segment.sums
+	overflows bool  // it does not count against the quota
+	damaged   bool  // its data did not match its checksum at the start
 }
 
 // Config configures a Journal. WithDefaults fills zero fields.
@@ -86,6 +87,8 @@ type segment struct {
 	synced int64 // size at the last fsync
 	padded int64 // the file may have zeros from size up to here
 
+	sums blockSums // of all its records; only appended to
+
 	staging int // writers that are writing to its data files
 
 	changes, durable uint64 // counts the changes of the file; that count at the last fsync
@@ -112,7 +115,8 @@ type Journal struct {
 	live  atomic.Int64
 	fault atomic.Pointer[error]
 
-	unreadable atomic.Pointer[failedRead]
+	unreadable  atomic.Pointer[failedRead]
+	foundDamage atomic.Bool
 
 	endMu      sync.Mutex // see endLock; taken before mu
 	mu         sync.Mutex // guards what follows
@@ -156,14 +160,15 @@ func (j *Journal) Append(r Record, data []byte) (Place, uint64, error) {
 }
 
 func (j *Journal) append(r Record, data []byte, mayOverflow bool) (Place, uint64, error) {
-	sum := crc32.Checksum(data, castagnoli)
+	var room [MaxData / blockSize]uint32
+	sums := appendSums(room[:0], data)
 	j.end().Lock()
 	j.prepareRollLocked(int64(headLen + len(data)))
 	var apart staged
 	if j.belongsApart(&r) {
 		apart = j.stageLocked(&r, data, mayOverflow)
 	}
-	p, seq, err := j.appendLocked(r, data, sum, mayOverflow, apart)
+	p, seq, err := j.appendLocked(r, data, sums, mayOverflow, apart)
 	var f disk.File
 	if end := p.off + int64(p.size); p.off/writeBehind != end/writeBehind && apart.segment == nil {
 		f = j.lastLocked().file.log
@@ -187,8 +192,8 @@ const writeBehind = 4 << 20
 // does not count against the quota.
 func isMeta(r *Record) bool { return r.Type == Published || r.Type == Promised || r.Type == synced }
 
-// appendLocked implements Append. sum is the checksum of data.
-func (j *Journal) appendLocked(r Record, data []byte, sum uint32, mayOverflow bool, apart staged) (Place, uint64, error) {
+// appendLocked implements Append. sums are those of data.
+func (j *Journal) appendLocked(r Record, data []byte, sums blockSums, mayOverflow bool, apart staged) (Place, uint64, error) {
 	n := int64(headLen + len(data))
 	if err := j.resumeLocked(); err != nil {
 		j.noteUnwrittenLocked(&r)
@@ -205,7 +210,7 @@ func (j *Journal) appendLocked(r Record, data []byte, sum uint32, mayOverflow bo
 	if !isMeta(&r) {
 		r.Seq = j.seq + 1
 	}
-	encodeHead(j.small[:headLen], &r, sum)
+	encodeHead(j.small[:headLen], &r, sums.total())
 	s, err := j.placeLocked(&r, data, apart)
 	if errors.Is(err, ErrNoRoom) && j.failed == nil && j.live.Load() == 0 && s != nil && (s.size > 0 || len(j.segments) > 1) {
 		// The hub has everything, so start a new segment and free the old ones.
@@ -227,7 +232,8 @@ func (j *Journal) appendLocked(r Record, data []byte, sum uint32, mayOverflow bo
 	}
 	j.fault.Store(nil)
 	j.seq = max(j.seq, r.Seq)
-	p := Place{s.number, s.size, int32(n), overflows}
+	p := Place{segment: s.number, off: s.size, size: int32(n), firstSum: int32(len(s.sums)), overflows: overflows}
+	s.sums = append(s.sums, sums...)
 	s.size += n
 	if r.Type != synced {
 		j.appended++
@@ -294,29 +300,19 @@ func (j *Journal) writeLocked(s *segment, data []byte) error {
 	return j.writeFailedLocked(err)
 }
 
-// ReadAt reads a record's data from offset off. It returns ErrDone if the record has been removed.
-func (j *Journal) ReadAt(p Place, dst []byte, off int64) error {
-	if off+int64(len(dst)) > int64(p.size)-headLen {
-		return errors.New("journal: a read beyond its record")
-	}
-	f := j.fileOf(p)
-	if f == nil {
-		return ErrDone
-	}
-	_, err := f.ReadAt(dst, p.off+headLen+off)
-	if err != nil && j.fileOf(p) == nil { // closed under the read
-		return ErrDone
-	}
-	j.noteRead(Position{p.segment, p.off + headLen + off}, len(dst), err)
-	return err
-}
-
 // fileOf returns the segment file of a record, or nil if it has been removed.
 func (j *Journal) fileOf(p Place) *segmentFile {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	if s := j.segmentOfLocked(p); s != nil {
+		return s.file
+	}
+	return nil
+}
+
+func (j *Journal) segmentOfLocked(p Place) *segment {
 	if i := int(p.segment - j.first()); i >= 0 && i < len(j.segments) && !j.segments[i].compacted {
-		return j.segments[i].file
+		return j.segments[i]
 	}
 	return nil
 }
@@ -444,7 +440,7 @@ func (j *Journal) Sync() error {
 	if seq > j.marked {
 		// This record lets recovery tell damage from a torn tail. It becomes durable with the next fsync or
 		// kernel writeback, and is skipped if the disk is full.
-		if _, _, err := j.appendLocked(Record{Type: synced, Seq: seq}, nil, 0, false, staged{}); err == nil {
+		if _, _, err := j.appendLocked(Record{Type: synced, Seq: seq}, nil, nil, false, staged{}); err == nil {
 			j.marked = seq
 		}
 	}

@@ -93,28 +93,6 @@ func TestEveryTornTailIsCutOff(t *testing.T) {
 	}
 }
 
-// A flipped bit in the middle damages acknowledged data. It must cause an error, never wrong data.
-func TestAFlipIsNeverOtherData(t *testing.T) {
-	path := t.TempDir()
-	fill(t, path, 6)
-	file := segments(t, path)[0]
-	whole, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for at := 0; at < len(whole)-headLen; at += 11 { // the last record says that all before it was synced
-		bad := bytes.Clone(whole)
-		bad[at] ^= 0x10
-		if err := os.WriteFile(file, bad, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		rs, err := replayed(t, path)
-		if err == nil && len(rs) == 6 {
-			t.Errorf("a flip at %d was not noticed", at)
-		}
-	}
-}
-
 func TestZerosAndOthersAreRefused(t *testing.T) {
 	path := t.TempDir()
 	fill(t, path, 3)

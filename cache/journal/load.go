@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io/fs"
 	"slices"
 	"strconv"
@@ -64,9 +63,9 @@ func (j *Journal) take(owner string) error {
 	return errors.Join(j.dir.Rename(fresh, ownerFile), j.dir.Sync())
 }
 
-// load reads the records of earlier runs. An invalid record ends the last segment, even if good
-// records follow it, because a power loss can keep any pieces of what was not synced. An invalid record
-// that was synced, or is in an older segment, is an error: acknowledged writes would be lost.
+// load reads the records of earlier runs. A torn record ends the last segment, even if good records follow it, because a
+// power loss can keep any pieces of what was not synced. A record with damaged data stays, and cannot be read. It is an error
+// if a head that was synced is beyond repair: nothing then says where the next record begins, or whose writes are lost.
 func (j *Journal) load() error {
 	entries, err := j.dir.List()
 	if err != nil {
@@ -97,7 +96,7 @@ func (j *Journal) load() error {
 			return fmt.Errorf("%s: %w", segmentName(s.number), err)
 		}
 	}
-	all = validPrefix(all)
+	all = j.withoutTornTail(all)
 	for i, s := range j.segments {
 		for ; len(all) > 0 && all[0].place.segment == s.number && err == nil; all = all[1:] {
 			err = j.enter(s, &all[0])
@@ -116,7 +115,7 @@ func (j *Journal) load() error {
 type scanned struct {
 	found
 	note    []byte
-	damaged bool // its data is not
+	oneFlip bool // its data is damaged in what seems to be a single bit
 }
 
 // scan appends a segment's records to all, up to the first invalid head.
@@ -138,9 +137,12 @@ func (s *segment) scan(all []scanned) ([]scanned, error) {
 		if _, err := s.file.ReadAt(data, off+headLen); err != nil {
 			return nil, err
 		}
-		r := scanned{found: found{rec, Place{s.number, off, int32(headLen + len(data)), false}}}
-		r.damaged = crc32.Checksum(data, castagnoli) != sum
-		if isNote(&rec) {
+		r := scanned{found: found{rec, Place{segment: s.number, off: off, size: int32(headLen + len(data)), firstSum: int32(len(s.sums))}}}
+		s.sums = appendSums(s.sums, data)
+		got := s.sums[r.place.firstSum:].total()
+		r.place.damaged = got != sum
+		r.oneFlip = r.place.damaged && isOneFlippedBit(int64(len(data)), got, sum)
+		if isNote(&rec) && !r.place.damaged {
 			r.note = slices.Clone(data)
 		}
 		all = append(all, r)
@@ -149,9 +151,15 @@ func (s *segment) scan(all []scanned) ([]scanned, error) {
 	return all, nil
 }
 
-// validPrefix cuts records before the first one that is damaged. A write does not count as damaged if the records that
-// remain show that the hub has it.
-func validPrefix(all []scanned) []scanned {
+// withoutTornTail cuts records before the first one that a power loss may have torn. A write does not count as torn if the records
+// that remain show that the hub has it.
+func (j *Journal) withoutTornTail(all []scanned) []scanned {
+	var durable uint64
+	for _, r := range all {
+		if r.rec.Type == synced || r.place.segment != j.lastLocked().number { // a segment is synced before the next one begins
+			durable = max(durable, r.rec.Seq)
+		}
+	}
 	for {
 		published := map[fabric.Ino]uint64{}
 		for _, r := range all {
@@ -160,7 +168,8 @@ func validPrefix(all []scanned) []scanned {
 			}
 		}
 		first := slices.IndexFunc(all, func(r scanned) bool {
-			return r.damaged && (r.rec.Type != Write || isNote(&r.rec) || r.rec.Seq > published[r.rec.Ino])
+			atHub := r.rec.Type == Write && !isNote(&r.rec) && r.rec.Seq <= published[r.rec.Ino]
+			return r.place.damaged && !r.oneFlip && r.rec.Seq > durable && !atHub
 		})
 		if first < 0 {
 			return all
@@ -208,7 +217,7 @@ func (j *Journal) cutTornTail(s *segment, last bool) error {
 
 // damage returns the error for a segment that was synced up to size, but whose records are valid only up to s.size.
 func (s *segment) damage(size int64) error {
-	return fmt.Errorf("the segment or one of its data files is damaged after %d of %d bytes, which were synced", s.size, size)
+	return fmt.Errorf("the segment is damaged after %d of %d bytes, which were synced", s.size, size)
 }
 
 // syncedAfter reports whether a later valid record shows that the data at s.size had been synced.

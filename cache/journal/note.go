@@ -19,7 +19,7 @@ func (j *Journal) Annotate(seq uint64, note []byte) error {
 	return err
 }
 
-// TakeNotes returns the notes of earlier runs by the Seq of their records, and forgets them.
+// TakeNotes returns the notes of earlier runs by the Seq of their records, and forgets them. A damaged note is nil.
 func (j *Journal) TakeNotes() map[uint64][]byte {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -134,7 +134,7 @@ func testPowerLoss(t *testing.T, form form) {
 	}
 }
 
-// A bit that flips in what was synced is told from a torn tail also if more was written after it.
+// Damage to what was synced is told from a torn tail also if more was written after it.
 func TestDamageIsNoPowerLoss(t *testing.T) { inEachForm(t, testDamageIsNoPowerLoss) }
 
 func testDamageIsNoPowerLoss(t *testing.T, form form) {
@@ -148,11 +148,11 @@ func testDamageIsNoPowerLoss(t *testing.T, form form) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := f.WriteAt([]byte{1}, headLen+50); err != nil {
+	if _, err := f.WriteAt([]byte("rot"), headLen+50); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Open(Config{}, d, "node"); err == nil {
-		t.Error("a damaged record that was synced is taken for a torn one, and lost")
+	if got := readable(t, d); got != "x.." {
+		t.Errorf("the journal has %q: a damaged record that was synced is taken for a torn one", got)
 	}
 }
 
@@ -173,11 +173,14 @@ func TestDamageToAPublishedWriteIsHarmless(t *testing.T) {
 		if damage(dataName(1, 1), 50); torn { // the second write, which takes the Published record with it
 			damage(segmentName(1), 3*headLen+50)
 		}
-		if j, err = Open(Config{}, d, "node"); (err != nil) != torn {
-			t.Fatalf("torn %v: %v", torn, err)
-		} else if torn {
+		if torn {
+			if got := readable(t, d); got != "x" {
+				t.Errorf("the journal has %q", got)
+			}
 			continue
 		}
+		j, err = Open(Config{}, d, "node")
+		mustWork(t, err)
 		var replayed []uint64
 		mustWork(t, j.Replay(func(r Record, _ Place) error {
 			replayed = append(replayed, r.Seq)

@@ -77,6 +77,8 @@ func encodeHead(p []byte, r *Record, sum uint32) {
 
 func headSum(p []byte) uint32 { return crc32.Checksum(p[:headLen-4], castagnoli) }
 
+func isSealed(p []byte) bool { return binary.LittleEndian.Uint32(p[headLen-4:]) == headSum(p) }
+
 func sealHead(p []byte) { binary.LittleEndian.PutUint32(p[headLen-4:], headSum(p)) }
 
 // splitHead makes a Write's head refer to a data file.
@@ -89,7 +91,7 @@ func splitHead(p []byte, to dataPlace) {
 // joinHead undoes splitHead. It leaves any other head as it is, also a damaged one.
 func joinHead(p []byte) (_ dataPlace, wasApart bool) {
 	at := dataPlace{int(p[6]), int64(binary.LittleEndian.Uint64(p[64:]))}
-	if p[4] != versionApart || Type(p[5]) != Write || binary.LittleEndian.Uint32(p[headLen-4:]) != headSum(p) ||
+	if p[4] != versionApart || Type(p[5]) != Write || !isSealed(p) ||
 		at.file < 1 || at.file > maxDataFiles || at.at < 0 || at.at > fabric.MaxFileSize/2 {
 		return dataPlace{}, false
 	}
@@ -101,7 +103,7 @@ func joinHead(p []byte) (_ dataPlace, wasApart bool) {
 
 func decodeHead(p []byte) (r Record, sum uint32, ok bool) {
 	le := binary.LittleEndian
-	if le.Uint32(p) != magic || p[4] < 1 || p[4] > version || le.Uint32(p[headLen-4:]) != headSum(p) {
+	if le.Uint32(p) != magic || p[4] < 1 || p[4] > version || !isSealed(p) {
 		return r, 0, false
 	}
 	r = Record{

@@ -63,7 +63,7 @@ func (j *Journal) rollIfLargeAndDone() {
 	if due() {
 		if _, err := j.rollLocked(); err == nil {
 			// The segment must not be empty, and records must not be numbered anew after a restart.
-			j.appendLocked(Record{Type: synced, Seq: j.seq}, nil, 0, false, staged{})
+			j.appendLocked(Record{Type: synced, Seq: j.seq}, nil, nil, false, staged{})
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"maps"
 	"slices"
 	"sort"
 	"sync"
@@ -23,6 +24,8 @@ type segmentFile struct {
 	apart  []apartRecord
 	files  []*dataFile // by their numbers less one; nil where one is missing
 	closed bool
+	// repaired has the heads in which a bit had flipped, by their offsets in the log.
+	repaired map[int64][]byte
 }
 
 // apartRecord is a record whose data lies in a data file.
@@ -36,7 +39,7 @@ func (r *apartRecord) end() int64 { return r.off + r.length }
 
 // piece is a range of the sequence that lies in one file.
 type piece struct {
-	file   disk.File // nil if the data file is missing
+	file   disk.File // the data file, or nil if that is missing
 	off, n int64
 	isHead bool // it is a part of the head of an apartRecord, which ends at headEnd
 	inLog  bool
@@ -69,7 +72,7 @@ func (f *segmentFile) pieceAt(off, n int64) piece {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	i := f.firstAfterLocked(off)
-	p := piece{file: f.log, off: off - f.lackedLocked(i), n: n, inLog: true}
+	p := piece{off: off - f.lackedLocked(i), n: n, inLog: true}
 	if i == len(f.apart) {
 		return p
 	}
@@ -92,29 +95,58 @@ func (f *segmentFile) ReadAt(dst []byte, off int64) (done int, err error) {
 	for done < len(dst) && err == nil {
 		p := f.pieceAt(off+int64(done), int64(len(dst)-done))
 		var n int
-		n, err = p.read(dst[done:][:p.n])
+		n, err = f.readPiece(p, dst[done:][:p.n])
 		done += n
 	}
 	return done, err
 }
 
-func (p piece) read(dst []byte) (n int, err error) {
+func (f *segmentFile) readPiece(p piece, dst []byte) (n int, err error) {
 	if p.isHead {
 		var head [headLen]byte
-		if _, err := p.file.ReadAt(head[:], p.headEnd-headLen); err != nil {
+		if _, err := f.readLog(head[:], p.headEnd-headLen); err != nil {
 			return 0, err
 		}
 		joinHead(head[:])
 		return copy(dst, head[headLen-(p.headEnd-p.off):]), nil
 	}
+	if p.inLog {
+		return f.readLog(dst, p.off)
+	}
 	if p.file != nil {
 		n, err = p.file.ReadAt(dst, p.off)
 	}
-	if p.inLog || err != nil && !errors.Is(err, io.EOF) {
+	if err != nil && !errors.Is(err, io.EOF) {
 		return n, err
 	}
 	clear(dst[n:])
 	return len(dst), nil
+}
+
+// readLog reads the log with its repaired heads.
+func (f *segmentFile) readLog(dst []byte, off int64) (int, error) {
+	n, err := f.log.ReadAt(dst, off)
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	for at, head := range f.repaired {
+		if at < off+int64(n) && at+headLen > off {
+			copy(dst[max(at-off, 0):n], head[max(off-at, 0):])
+		}
+	}
+	return n, err
+}
+
+// repair corrects a head in which one bit has flipped, now and in all later reads. off is its place in the log.
+func (f *segmentFile) repair(head []byte, off int64) {
+	repaired, ok := repairHead(head)
+	if !ok {
+		return
+	}
+	if f.repaired == nil {
+		f.repaired = map[int64][]byte{}
+	}
+	f.repaired[off] = repaired
+	copy(head, repaired)
 }
 
 // WriteAt writes to the log, after the last apartRecord.
@@ -135,11 +167,13 @@ func (f *segmentFile) addApart(off int64, r *Record, at dataPlace) {
 
 // Truncate cuts the sequence where a record begins. Data files stay as they are, since the cache may have them too.
 func (f *segmentFile) Truncate(size int64) error {
-	if err := f.log.Truncate(f.logOffset(size)); err != nil {
+	end := f.logOffset(size)
+	if err := f.log.Truncate(end); err != nil {
 		return err
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	maps.DeleteFunc(f.repaired, func(at int64, _ []byte) bool { return at >= end })
 	f.apart = f.apart[:f.firstAfterLocked(size)]
 	return nil
 }
@@ -233,6 +267,9 @@ func openSegmentFile(dir disk.Dir, number uint64) (*segmentFile, error) {
 			return f, nil
 		} else if err != nil {
 			return f, err
+		}
+		if !isSealed(head[:]) {
+			f.repair(head[:], f.logOffset(off))
 		}
 		at, isApart := joinHead(head[:])
 		r, _, ok := decodeHead(head[:])

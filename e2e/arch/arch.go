@@ -86,7 +86,7 @@ var table = map[string]rule{
 	"cache":                    {imports: []string{"storage", "storage/disk", "storage/chunk", "cache/evict", "internal/base/caller"}},
 	"prefetch/engine":          {imports: []string{"fabric", "prefetch", "prefetch/internal/..."}},
 	"prefetch/replay":          {imports: []string{"fabric", "prefetch", "prefetch/internal/...", "internal/base/randperm"}},
-	"cache/journal":            {imports: []string{"fabric", "storage/disk"}},
+	"cache/journal":            {imports: []string{"fabric", "storage", "storage/disk"}},
 	"fabric/config":            {imports: []string{"fabric", "fabric/system", "prefetch", "storage", "internal/base/textfile"}},
 	"internal/base/textfile":   {},
 	"internal/access/password": {},

@@ -2,9 +2,12 @@ package content
 
 import (
 	"context"
+	"errors"
 	"math/bits"
+	"slices"
 
 	"github.com/spokefs/spokefs/cache"
+	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
@@ -122,4 +125,12 @@ func (s *Store) fetchRoot(ctx context.Context, class storage.Class, c *namespace
 func (s *Store) FetchRoot(ctx context.Context, root storage.Ref) error {
 	_, err := s.source(ctx)(root)
 	return err
+}
+
+// Undamaged returns the pieces of an overlay that the journal can still read correctly.
+func (s *Store) Undamaged(over Overlay) Overlay {
+	buf := make([]byte, journal.MaxData)
+	return slices.DeleteFunc(slices.Clone(over), func(p Piece) bool {
+		return !p.Hole && errors.Is(s.journal.ReadAt(p.Place, buf[:p.Len], p.At), storage.ErrCorrupt)
+	})
 }

@@ -58,9 +58,9 @@ func (p *Op) Encode() (journal.Record, []byte) {
 	return head, data
 }
 
-// Decode returns an op of an earlier process. note is the journal's note on its record.
-func Decode(r *journal.Record, place journal.Place, data, note []byte) (p Op, err error) {
-	p = Op{Record: Record{r.Seq, place}, Bytes: len(data), LockedIn: r.LockedIn, History: r.History, Skip: string(note) == SkipNote}
+// Decode returns an op of an earlier process.
+func Decode(r *journal.Record, place journal.Place, data []byte) (p Op, err error) {
+	p = Op{Record: Record{r.Seq, place}, Bytes: len(data), LockedIn: r.LockedIn, History: r.History}
 	ruleAt := r.Len - min(max(r.Off, 0), r.Len)
 	if p.DeferredOp, err = namespace.DecodeStep(data[:ruleAt]); err == nil {
 		p.Rule, err = order.DecodeRule(data[ruleAt:])

@@ -48,6 +48,8 @@ func New(cfg Config, files *writeback.Writer, hasher *chunk.Hasher) *Recoverer {
 type recoveredFile struct {
 	dirty.Recovered
 	file *dirty.File // set by load; its flush stays locked until resolve
+	// afterLostOp means that the file was first written after a damaged op, which may have been its create.
+	afterLostOp bool
 }
 
 // Replay recovers what an earlier process wrote and did not publish, before anything is served. If the session is the
@@ -85,13 +87,17 @@ func (rv *Recoverer) Replay(ctx context.Context, sameSession bool, listen func()
 func (rv *Recoverer) readJournal() (ops []oplog.Op, todo []*recoveredFile, err error) {
 	files := map[fabric.Ino]*recoveredFile{}
 	notes := rv.Journal.TakeNotes()
+	lostOp := false
 	err = rv.Journal.Replay(func(r journal.Record, p journal.Place) error {
 		if r.Type == journal.Step {
-			data := make([]byte, r.Len)
-			if err := rv.Journal.ReadAt(p, data, 0); err != nil {
-				return err
+			op, err := rv.readOp(&r, p, notes)
+			if errors.Is(err, storage.ErrCorrupt) {
+				rv.Log.Error("the journal's disk has damaged a change of names; parking or skipping the later ones")
+				rv.Journal.Free(p)
+				lostOp = true
+				return nil
 			}
-			op, err := oplog.Decode(&r, p, data, notes[r.Seq])
+			op.Skip = op.Skip || lostOp
 			ops = append(ops, op)
 			return err
 		}
@@ -103,7 +109,7 @@ func (rv *Recoverer) readJournal() (ops []oplog.Op, todo []*recoveredFile, err e
 			return nil
 		}
 		if u == nil {
-			u = &recoveredFile{Recovered: dirty.Recovered{Ino: r.Ino, Note: dirty.DecodeNote(notes[r.Seq])}}
+			u = &recoveredFile{Recovered: dirty.Recovered{Ino: r.Ino, Note: dirty.DecodeNote(notes[r.Seq])}, afterLostOp: lostOp}
 			files[r.Ino] = u
 			todo = append(todo, u)
 		}
@@ -113,6 +119,16 @@ func (rv *Recoverer) readJournal() (ops []oplog.Op, todo []*recoveredFile, err e
 		return nil
 	})
 	return ops, todo, err
+}
+
+func (rv *Recoverer) readOp(r *journal.Record, p journal.Place, notes map[uint64][]byte) (oplog.Op, error) {
+	data := make([]byte, r.Len)
+	if err := rv.Journal.ReadAt(p, data, 0); err != nil {
+		return oplog.Op{}, err
+	}
+	op, err := oplog.Decode(r, p, data)
+	_, op.Skip = notes[r.Seq] // a damaged note counts too
+	return op, err
 }
 
 // replayOps sends the deferred ops of an earlier process, with the files that they wait for. It returns the other files.
@@ -221,8 +237,9 @@ func (rv *Recoverer) publishOrPark(ctx context.Context, u *recoveredFile) error 
 	restored := rv.restoredSince(&u.Recovered) // the restored hub may have lost the file
 	if u.file == nil {
 		f, _, err := rv.files.OpenForWrite(ctx, u.Ino)
+		mayBeDropped := u.SyncedSeq == 0 && !restored && !u.afterLostOp
 		switch code := fabric.CodeOf(err); {
-		case code == fabric.Stale && u.SyncedSeq == 0 && !restored: // removed meanwhile, and nobody had it open
+		case code == fabric.Stale && mayBeDropped: // removed meanwhile, and nobody had it open
 			rv.Journal.Free(u.Places...)
 			rv.Meta.DropRecovered(u.Ino)
 			return nil
@@ -252,7 +269,7 @@ func (rv *Recoverer) publishOrPark(ctx context.Context, u *recoveredFile) error 
 		return nil
 	}
 	same, err := rv.alreadyPublished(ctx, f, &state)
-	if err != nil && !errors.Is(err, storage.ErrChanged) {
+	if err != nil && !errors.Is(err, storage.ErrChanged) && !errors.Is(err, storage.ErrCorrupt) {
 		return err
 	}
 	if !same {

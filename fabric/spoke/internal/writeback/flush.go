@@ -102,10 +102,18 @@ func (w *Writer) tryFlush(ctx context.Context, f *dirty.File, mode flushMode) (e
 		return nil
 	case errors.Is(err, storage.ErrChanged): // the imported object has changed, which counts as another writer
 		return w.HandleRefusal(f, fabric.Fenced)
+	case w.isDamaged(&fl.Version, err):
+		w.Log.Error("the journal's disk has damaged unpublished writes", "path", w.Meta.Identity(f).Path, "ino", f.Ino)
+		return w.HandleRefusal(f, fabric.Fenced)
 	case err == nil && res.Code != fabric.OK:
 		return w.HandleRefusal(f, res.Code)
 	}
 	return err
+}
+
+// isDamaged reports whether the upload of a version has failed because the journal has lost some of its writes.
+func (w *Writer) isDamaged(v *content.Version, err error) bool {
+	return errors.Is(err, storage.ErrCorrupt) && len(w.content.Undamaged(v.Over)) < len(v.Over)
 }
 
 // flushMode says how a flush runs.

@@ -18,7 +18,7 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// Park saves a file's dirty content under a new name in the park directory, because another node has changed the file,
+// Park saves a file's dirty content under a new name in the park directory, because it cannot be published in its place,
 // and then drops the dirty state. Writers wait meanwhile, or their changes would be dropped without being saved. The
 // caller must not hold f.Writing. See "Parking" in docs/design/coherence.md.
 func (w *Writer) Park(ctx context.Context, f *dirty.File) error {
@@ -39,7 +39,7 @@ func (w *Writer) Park(ctx context.Context, f *dirty.File) error {
 	name := parkedName(fmt.Sprintf("%x-%x-%d", uint64(f.Ino), remains.Iver, w.Wall().UnixNano()), was.Path)
 	res, err := w.Run(ctx, &namespace.Make{
 		Dir: dir, Name: name, Spec: fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o600}, Who: fabric.Root(), WantW: true,
-		Xattrs: parkedXattrs(was.Path, whole, f.Content().Over),
+		Xattrs: parkedXattrs(was.Path, whole, v.Over),
 	}, 0)
 	if err != nil {
 		return err
@@ -52,7 +52,7 @@ func (w *Writer) Park(ctx context.Context, f *dirty.File) error {
 	w.restoreAccess(ss, res.Attr.Ino, was.Access)
 	w.Meta.Parked(ss, f.Ino, res.Attr.Ino)
 	w.DiscardFile(f)
-	w.Log.Warn("parked unflushed data of a file that has changed at the hub, or whose lock was lost",
+	w.Log.Warn("parked unpublished writes: the file has changed at the hub, its lock was lost, or the journal is damaged",
 		"path", was.Path, "ino", f.Ino, "as", dirName+"/"+name, "whole", whole)
 	return nil
 }
@@ -87,10 +87,17 @@ func (w *Writer) restoreAccess(ss *meta.Session, ino fabric.Ino, a dirty.Access)
 }
 
 // uploadWhatIsLeft uploads the version v of a dirty file. If the content under its writes is gone, as after a restore or a
-// change of an imported object, that content becomes holes in v. whole reports that the file needed no such hole.
+// change of an imported object, that content becomes holes in v. So do writes that the journal has damaged. whole reports that
+// the file needed no such hole.
 func (w *Writer) uploadWhatIsLeft(ctx context.Context, f *dirty.File, v *content.Version) (c namespace.Content, whole bool, err error) {
 	whole = !f.Remains().BaseUnknown
 	c, err = w.upload(ctx, v, w.PutNow)
+	if w.isDamaged(v, err) {
+		whole = false
+		v.Over = w.content.Undamaged(v.Over)
+		v.Base = namespace.Content{}
+		c, err = w.upload(ctx, v, w.PutNow)
+	}
 	if errors.Is(err, storage.ErrChanged) || errors.Is(err, storage.ErrNotExist) {
 		whole = covers(v.Over, min(v.Size, v.Base.Size))
 		v.Base = namespace.Content{}
@@ -131,7 +138,7 @@ func describeRanges(over content.Overlay) string {
 		}
 		ranges = append(ranges, fmt.Sprintf("%d-%d", first, over[i].End()-1))
 	}
-	return strings.Join(ranges, ",")
+	return cmp.Or(strings.Join(ranges, ","), "none")
 }
 
 // parkedXattrs returns the extended attributes of a parked file, sorted by name.
