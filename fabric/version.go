@@ -2,11 +2,14 @@ package fabric
 
 import (
 	"fmt"
+
+	"github.com/spokefs/spokefs/internal/feature"
 )
 
-// Cluster versions, which determine what nodes send to each other and write to logs.
+// The cluster versions up to 13, which determine what nodes send to each other and write to logs. Later ones have no
+// constant: docs/operate/upgrades.md lists all, and Spoken returns the newest.
 const (
-	VersionBase          = 2 // the version of a new hub
+	VersionBase          = 2 // the oldest version, which every release supports
 	VersionLimits        = 3 // access grants can limit IDs, bytes and protocols
 	VersionPortalOptions = 4 // portals have a prefetch mode, and may require privileged ports
 	VersionAccounts      = 5 // the hub has users, groups and API tokens, and can remove namespaces
@@ -48,7 +51,7 @@ const (
 type Versions struct{ Min, Max uint32 }
 
 // Spoken returns the cluster versions that this program supports: its own and all released ones.
-func Spoken() Versions { return Versions{VersionBase, VersionWriteOrder} }
+func Spoken() Versions { return Versions{feature.Oldest, feature.Newest()} }
 
 // Has reports whether version is among them.
 func (v Versions) Has(version uint32) bool { return v.Min <= version && version <= v.Max }

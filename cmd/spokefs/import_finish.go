@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // finishRuns bounds the runs of --finish: one migrates, one takes what has changed meanwhile, and one finds nothing new.
@@ -44,8 +44,8 @@ func (c *importCmd) finish(ctx context.Context, node *admin.Client, r admin.Impo
 // catchUp runs and migrates the import until a run finds nothing to do.
 func (c *importCmd) catchUp(ctx context.Context, node *admin.Client, r admin.ImportRequest) error {
 	status, err := node.Status(ctx)
-	if err == nil && status.Level < fabric.VersionImportMerge { // the older rules could bring removed files back
-		err = fmt.Errorf("--finish needs cluster version %d: run 'spokefs hub raise' first", fabric.VersionImportMerge)
+	if err == nil && !feature.Has(status.Level, feature.ImportMerge) { // the older rules could bring removed files back
+		err = fmt.Errorf("--finish needs cluster version %d: run 'spokefs hub raise' first", feature.ImportMerge.Version())
 	}
 	if err != nil {
 		return err

@@ -19,6 +19,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/feature"
 )
 
 type keyCmd struct {
@@ -124,9 +125,9 @@ func (c *keyList) Run(ctx context.Context) error {
 	}
 	return c.show(each(ks, keyJSON), func() {
 		table(keyRows(ks, c.visibleUsers(ctx)))
-		if status, err := n.Status(ctx); err == nil && len(ks) > 0 && status.Level < fabric.VersionHomes {
+		if status, err := n.Status(ctx); err == nil && len(ks) > 0 && !feature.Has(status.Level, feature.Homes) {
 			fmt.Fprintf(os.Stderr, "The last use of keys is recorded from cluster version %d on; see 'spokefs hub raise --help'.\n",
-				fabric.VersionHomes)
+				feature.Homes.Version())
 		}
 	})
 }

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/feature"
 )
 
 type namespaceCmd struct {
@@ -107,7 +107,7 @@ func (c *namespaceList) Run(ctx context.Context) error {
 
 // namespaceTenants returns the tenant of each namespace. It is empty at a spoke, and at a hub that has no quorum.
 func namespaceTenants(ctx context.Context, n *admin.Client, s *admin.Status) map[string]string {
-	if s.Level < fabric.VersionGovernance {
+	if !feature.Has(s.Level, feature.Governance) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)

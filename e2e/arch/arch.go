@@ -25,7 +25,8 @@ var shipped = []string{"cache/...", "cmd/...", "fabric/...", "internal/...", "pr
 // package. Test files are bound by it too, but may import suites and the packages in testOnly.
 var table = map[string]rule{
 	// Types and interfaces
-	"fabric":                   {},
+	"fabric":                   {imports: []string{"internal/feature"}},
+	"internal/feature":         {},
 	"fabric/kv":                {},
 	"storage":                  {},
 	"storage/disk":             {},

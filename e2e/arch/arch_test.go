@@ -95,8 +95,11 @@ func TestImports(t *testing.T) {
 			continue
 		}
 		used[key] = true
-		if len(r.imports) > 0 && !r.pure {
+		if len(r.imports) > 0 && !r.pure && path != "fabric" {
 			r.imports = slices.Concat(r.imports, hooks)
+		}
+		if anyMatch(r.imports, "fabric") {
+			r.imports = slices.Concat(r.imports, table["fabric"].imports)
 		}
 		for _, imp := range p.Imports {
 			if of, mine := ours(imp); mine && !anyMatch(r.imports, of) {

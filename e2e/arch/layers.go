@@ -4,7 +4,7 @@ package arch
 // belongs to the layer with the longest pattern that matches it. Each group in internal/ lies in one layer.
 var layers = []layer{
 	{"base", []string{"internal/base/..."}},
-	{"types and interfaces", []string{"fabric", "fabric/kv", "prefetch", "proto/...", "storage", "storage/disk"}},
+	{"types and interfaces", []string{"fabric", "fabric/kv", "internal/feature", "prefetch", "proto/...", "storage", "storage/disk"}},
 	{"traffic", []string{"internal/traffic/..."}},
 	{"cores, engines and roles", []string{"cache/...", "fabric/...", "internal/export/...", "prefetch/...", "storage/..."}},
 	{"services of a node", []string{"internal/access/...", "internal/hints/...", "internal/monitor/...", "internal/site/..."}},

@@ -4,15 +4,15 @@ import (
 	"context"
 	"slices"
 
-	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/storage"
 )
 
 func (n *Namespace) mergesImports() bool {
-	return n.deps.Version != nil && n.deps.Version() >= fabric.VersionImportMerge
+	return n.deps.Version != nil && feature.Has(n.deps.Version(), feature.ImportMerge)
 }
 
 // planPage plans the next page of a run. What an earlier run has imported of excluded keys stays.

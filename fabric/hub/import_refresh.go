@@ -7,6 +7,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -31,7 +32,7 @@ func (n *Namespace) reportOutdated(id storage.ObjectID, c storage.Class) {
 }
 
 func (n *Namespace) hasSourcePages() bool {
-	return n.deps.Version != nil && n.deps.Version() >= fabric.VersionDirectoryImports
+	return n.deps.Version != nil && feature.Has(n.deps.Version(), feature.DirectoryImports)
 }
 
 // refresher refreshes the files of outdated objects, for one term.

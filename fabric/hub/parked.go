@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 
-	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // notesPerCommand keeps a command with the longest paths within namespace.MaxCommand.
@@ -16,7 +16,7 @@ const notesPerCommand = 128
 func (n *Namespace) noteParkedNames(leaderCtx context.Context, ops []namespace.Op, results []namespace.OpResult) {
 	for i := range min(len(ops), len(results)) {
 		op, ok := ops[i].(*namespace.Reintegrate)
-		if !ok || results[i].Number == 0 || n.deps.Version == nil || n.deps.Version() < fabric.VersionParkedPaths {
+		if !ok || results[i].Number == 0 || n.deps.Version == nil || !feature.Has(n.deps.Version(), feature.ParkedPaths) {
 			continue
 		}
 		var notes []namespace.Op

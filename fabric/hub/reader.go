@@ -8,6 +8,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/internal/traffic/slicing"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/pack"
@@ -24,13 +25,13 @@ func (n *Namespace) versionOf(id fabric.SessionID) (version uint32) {
 
 // takesReports reports whether writers may answer the session's node with a rights.Report.
 func (s *Session) takesReports() bool {
-	return s.n.deps.Version != nil && min(s.n.deps.Version(), s.n.versionOf(s.id)) >= fabric.VersionWriteOrder
+	return s.n.deps.Version != nil && feature.Has(min(s.n.deps.Version(), s.n.versionOf(s.id)), feature.WriteOrder)
 }
 
 // readingFor returns the context of a session's Fetch. Every node verifies what it gets, but an older one would fail
 // its client's read instead of asking again, and so the hub would not learn of the damage.
 func (n *Namespace) readingFor(ctx context.Context, id fabric.SessionID) context.Context {
-	if n.versionOf(id) < fabric.VersionRefetch {
+	if !feature.Has(n.versionOf(id), feature.Refetch) {
 		return ctx
 	}
 	return pack.ReaderVerifies(ctx)
@@ -39,7 +40,7 @@ func (n *Namespace) readingFor(ctx context.Context, id fabric.SessionID) context
 // inFormsFor returns the fetched blobs in forms that a session's node knows. Packs have later forms only after the
 // cluster version was raised, but an older node may have opened its session at that very moment.
 func (n *Namespace) inFormsFor(id fabric.SessionID, fetch iter.Seq2[storage.Blob, error]) iter.Seq2[storage.Blob, error] {
-	if n.versionOf(id) >= fabric.VersionPlanes {
+	if feature.Has(n.versionOf(id), feature.Planes) {
 		return fetch
 	}
 	return func(yield func(storage.Blob, error) bool) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/feature"
 )
 
 const (
@@ -68,7 +69,7 @@ func (c *cataloguer) round(ctx context.Context) error {
 func (c *cataloguer) snapshotPortals() (all []system.Portal) {
 	v, done := c.system.state.View()
 	defer done()
-	if system.Level(v) < fabric.VersionSnapshots {
+	if !feature.Has(system.Level(v), feature.Snapshots) {
 		return nil
 	}
 	for p := range system.Portals(v) {

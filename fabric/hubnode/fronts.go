@@ -10,6 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
+	"github.com/spokefs/spokefs/internal/feature"
 )
 
 var _ wire.FrontEndHelper = rpcHandler{}
@@ -24,7 +25,8 @@ func (g rpcHandler) RaiseVersion(ctx context.Context, p identity.Peer, to uint32
 	s, ok := system.GetSpoke(v, p.Spoke)
 	done()
 	mayAsk := func(grant system.Grant) bool { return !grant.ReadOnly && (grant.Shows("nfs") || grant.Shows("s3")) }
-	if !ok || s.Revoked || to > fabric.VersionProtocols || !slices.ContainsFunc(s.Grants, mayAsk) {
+	beyondProtocols := feature.Has(to, feature.Governance)
+	if !ok || s.Revoked || beyondProtocols || !slices.ContainsFunc(s.Grants, mayAsk) {
 		return fabric.Denied
 	}
 	return g.redirect(g.h.system.group, g.h.RaiseVersion(ctx, to))

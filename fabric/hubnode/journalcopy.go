@@ -11,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
+	"github.com/spokefs/spokefs/internal/feature"
 )
 
 var _ wire.JournalCopies = rpcHandler{}
@@ -63,7 +64,7 @@ func (g rpcHandler) mayKeep(ctx context.Context, p identity.Peer, c wire.Journal
 	if node.Revoked != 0 {
 		return &fabric.Error{Op: "journal copy", Code: fabric.Precondition, Err: errors.New("that node is revoked")}
 	}
-	return g.redirect(g.h.system.group, g.h.system.raiseVersion(ctx, fabric.VersionProtocols))
+	return g.redirect(g.h.system.group, feature.Require(ctx, g.h.system.raiseVersion, feature.Protocols))
 }
 
 // checkCurrent returns NotExist unless p keeps the current copy.

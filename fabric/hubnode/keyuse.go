@@ -11,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/internal/access/keyuse"
+	"github.com/spokefs/spokefs/internal/feature"
 )
 
 var _ wire.KeyUseRecorder = rpcHandler{}
@@ -40,7 +41,7 @@ func (h *Hub) recordKeyUses(ctx context.Context, spoke string, message []byte) e
 	uses := newUses(v, spoke, report, h.now())
 	done()
 	switch {
-	case level < fabric.VersionHomes:
+	case !feature.Has(level, feature.Homes):
 		return &fabric.Error{Op: op, Code: fabric.Unsupported}
 	case len(uses) > 0:
 		_, err = h.system.change(ctx, op, system.Command{UseKeys: &uses})

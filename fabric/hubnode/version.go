@@ -8,11 +8,12 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/storage"
 )
 
 // versionOf returns the highest cluster version that a session's node supports.
-func versionOf(s *namespace.Session) uint32 { return max(s.Version, fabric.VersionBase) }
+func versionOf(s *namespace.Session) uint32 { return max(s.Version, feature.Oldest) }
 
 // clusterVersion returns the cluster version according to this node's replica.
 func (sg *systemGroup) clusterVersion() uint32 {
@@ -23,7 +24,7 @@ func (sg *systemGroup) clusterVersion() uint32 {
 
 // newestForm returns the newest form of a blob that the cluster version allows.
 func (sg *systemGroup) newestForm() storage.Form {
-	if sg.clusterVersion() < fabric.VersionPlanes {
+	if !feature.Has(sg.clusterVersion(), feature.Planes) {
 		return storage.Zstd
 	}
 	return storage.Planes
@@ -44,7 +45,7 @@ func (sg *systemGroup) checkVersion(ctx context.Context, node string, speaks fab
 // so it has no other node and no session that could lack the version.
 func (sg *systemGroup) applyInitialVersion(ctx context.Context) error {
 	to := sg.cfg.InitialClusterVersion.Number
-	if to <= fabric.VersionBase || !sg.isEmpty() {
+	if to <= feature.Oldest || !sg.isEmpty() {
 		return nil
 	}
 	if err := sg.sync(ctx); err != nil || !sg.isEmpty() { // the replica of a node that has just joined is empty too

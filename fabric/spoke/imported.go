@@ -11,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
+	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -25,7 +26,7 @@ const refreshWait = 10 * time.Second
 // refreshed it. All other failures are left to the reads.
 func (h *handle) outdatedAtSource(ctx context.Context, opened *namespace.Inode) bool {
 	live := h.ino.Snapshot() == 0 && h.v.p.snapshot == nil
-	if !live || h.mode&fabric.OpenResumed != 0 || !h.s.env.ClusterHas(fabric.VersionDirectoryImports) {
+	if !live || h.mode&fabric.OpenResumed != 0 || !h.s.env.ClusterHas(feature.DirectoryImports) {
 		return false
 	}
 	v, _ := h.s.meta.Version(h.ino, opened)

@@ -27,6 +27,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/session"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/snapshot"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/writeback"
+	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
@@ -188,7 +189,7 @@ func (s *Spoke) Usage(ctx context.Context) (fabric.Usage, error) {
 }
 
 // ClaimsClients reports whether the hub supports ClaimClient.
-func (s *Spoke) ClaimsClients() bool { return s.env.ClusterHas(fabric.VersionSiteClients) }
+func (s *Spoke) ClaimsClients() bool { return s.env.ClusterHas(feature.SiteClients) }
 
 // ClaimClient makes this node the one that serves an NFS client. It fails with Precondition if the client has gone on to
 // another node. ctx ends only the wait for a lease, since nobody would release a claim whose outcome is unknown.

@@ -15,6 +15,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/internal/base/retry"
+	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
@@ -129,7 +130,7 @@ func (r *Remote) awaitKey(ctx context.Context, request wire.DiskKeyRequest) (key
 					"and check at the hub with 'spokefs spoke nodes' whether this node is revoked or only unknown: %w", err)
 		case code == fabric.Unsupported:
 			return nil, fmt.Errorf("spoke.encrypt needs cluster version %d at the hub and all connected spokes: %w",
-				fabric.VersionGovernance, err)
+				feature.Governance.Version(), err)
 		case code != fabric.Unavailable && code != fabric.Unknown && !timedOut:
 			return nil, err
 		}

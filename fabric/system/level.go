@@ -6,6 +6,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // level is the record of Level.
@@ -14,7 +15,7 @@ type level struct{ Level uint32 }
 // Level returns the cluster version. All hub nodes and sessions support it, and no command needs a later one.
 func Level(v kv.View) uint32 {
 	l, _ := get[level](v, kindLevel, "")
-	return max(l.Level, fabric.VersionBase)
+	return max(l.Level, feature.Oldest)
 }
 
 // Needs returns the cluster version that c requires. Below it, some node would refuse a command that the others apply.
@@ -28,38 +29,38 @@ func (c Command) Needs() uint32 {
 // fieldsNeed is Needs without the options of a portal. It tests for the latest versions first.
 func (c *Command) fieldsNeed() uint32 {
 	if c.UseKeys != nil || c.SetKey != nil && c.SetKey.LastUsed != 0 || c.SetUser != nil && c.SetUser.Home != "" {
-		return fabric.VersionHomes
+		return feature.Homes.Version()
 	}
 	if c.SetSpoke != nil && slices.ContainsFunc(c.SetSpoke.Grants, func(g Grant) bool { return g.DirectReads }) {
-		return fabric.VersionDirectReads
+		return feature.DirectReads.Version()
 	}
 	if c.concernsTeams() {
-		return fabric.VersionTeams
+		return feature.Teams.Version()
 	}
 	if c.concernsTenants() || c.NamedTenant() != "" {
-		return fabric.VersionGovernance
+		return feature.Governance.Version()
 	}
 	if c.Residency != nil || c.SetEgressPrice != nil {
-		return fabric.VersionGovernance
+		return feature.Governance.Version()
 	}
 	if c.SetKey != nil && c.SetKey.Narrowed() || c.SetJournalCopy != nil {
-		return fabric.VersionProtocols
+		return feature.Protocols.Version()
 	}
 	if c.SetPortal != nil && hasLaterProtocol(c.SetPortal.Protocols) ||
 		c.SetSpoke != nil && slices.ContainsFunc(c.SetSpoke.Grants, func(g Grant) bool { return hasLaterProtocol(g.Protocols) }) {
-		return fabric.VersionProtocols
+		return feature.Protocols.Version()
 	}
 	if c.AddSSHKey != nil || c.RemoveSSHKey != nil || c.SetSMBPassword != nil || c.SetUser != nil && len(c.SetUser.Portals) > 0 {
-		return fabric.VersionProtocols
+		return feature.Protocols.Version()
 	}
 	if c.RemoveNamespace != nil || c.SetUser != nil || c.SetPassword != nil || c.SetGroup != nil || c.CreateAPIToken != nil ||
 		c.RemoveUser+c.RemoveGroup+c.RemoveAPIToken != "" {
-		return fabric.VersionAccounts
+		return feature.Accounts.Version()
 	}
 	if c.SetSpoke != nil && slices.ContainsFunc(c.SetSpoke.Grants, func(g Grant) bool { return !g.None() || len(g.Protocols) > 0 }) {
-		return fabric.VersionLimits
+		return feature.Limits.Version()
 	}
-	return fabric.VersionBase
+	return feature.Oldest
 }
 
 // concernsTeams reports whether a command has a field that versions before fabric.VersionTeams do not know.
@@ -89,7 +90,7 @@ func Fits(v kv.View, node string, speaks fabric.Versions) Result {
 
 // versions returns the versions that the node has announced, or the first version if it has announced none.
 func (m *Member) versions() fabric.Versions {
-	return cmp.Or(m.Speaks, fabric.Versions{Min: fabric.VersionBase, Max: fabric.VersionBase})
+	return cmp.Or(m.Speaks, fabric.Versions{Min: feature.Oldest, Max: feature.Oldest})
 }
 
 // raise checks the hub's nodes in the same step, so that none can join in between. Sessions are in other groups, and

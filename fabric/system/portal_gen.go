@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // Portal is a subtree that spokes serve under one policy.
@@ -91,22 +92,22 @@ func (p *Portal) Policy() fabric.Policy {
 // optionsNeed returns the cluster version that knows all options that are set, or 0.
 func (p *Portal) optionsNeed() (version uint32) {
 	if p.PrivilegedPorts {
-		version = max(version, fabric.VersionPortalOptions)
+		version = max(version, feature.PortalOptions.Version())
 	}
 	if p.Prefetch != "" {
-		version = max(version, fabric.VersionPortalOptions)
+		version = max(version, feature.PortalOptions.Version())
 	}
 	if p.Audit {
-		version = max(version, fabric.VersionGovernance)
+		version = max(version, feature.Governance.Version())
 	}
 	if p.Delegations {
-		version = max(version, fabric.VersionDelegations)
+		version = max(version, feature.Delegations.Version())
 	}
 	if p.Umask != "" {
-		version = max(version, fabric.VersionTeams)
+		version = max(version, feature.Teams.Version())
 	}
 	if p.Snapshot != "" {
-		version = max(version, fabric.VersionSnapshots)
+		version = max(version, feature.Snapshots.Version())
 	}
 	return version
 }

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
 
-	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/feature"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -53,7 +53,7 @@ const (
 )
 
 func (c *Client) transport() int {
-	if c.version.Load() >= fabric.VersionBulk {
+	if feature.Has(c.version.Load(), feature.Bulk) {
 		return overBulk
 	}
 	return overGRPC

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
-	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // This file is the client's side of admission.go.
@@ -19,7 +19,7 @@ import (
 // SetClusterVersion tells the client the hub's cluster version, which decides what its transfers may rely on.
 func (c *Client) SetClusterVersion(version uint32) { c.version.Store(version) }
 
-func (c *Client) queuesUploads() bool { return c.version.Load() >= fabric.VersionUploadQueue }
+func (c *Client) queuesUploads() bool { return feature.Has(c.version.Load(), feature.UploadQueue) }
 
 // askFor is for how long Puts ask first after a hub node was short of memory. Asking costs a round trip.
 const askFor = 10 * time.Second

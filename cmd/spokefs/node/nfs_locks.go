@@ -12,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/internal/base/retry"
+	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
@@ -40,16 +41,16 @@ func (p *Process) frontEndHub() frontEndHub {
 }
 
 func (n *lockNode) enabled() bool {
-	return n.raised.Load() || n.node.Announced().Level >= fabric.VersionProtocols
+	return n.raised.Load() || feature.Has(n.node.Announced().Level, feature.Protocols)
 }
 
 func (n *lockNode) EnableLocks(ctx context.Context, portal string) (err error) {
 	if further := n.node.HubOf(portal); further != nil {
-		if further.Announced().Level < fabric.VersionProtocols {
-			err = further.RaiseVersion(ctx, fabric.VersionProtocols)
+		if !feature.Has(further.Announced().Level, feature.Protocols) {
+			err = feature.Require(ctx, further.RaiseVersion, feature.Protocols)
 		}
 	} else if !n.enabled() {
-		if err = n.hub.RaiseVersion(ctx, fabric.VersionProtocols); err == nil {
+		if err = feature.Require(ctx, n.hub.RaiseVersion, feature.Protocols); err == nil {
 			n.raised.Store(true)
 		}
 	}
@@ -86,7 +87,7 @@ func (n *lockNode) lockable() (all []*spoke.Spoke) {
 		}
 	}
 	for _, further := range n.node.FurtherHubs() {
-		if further.Announced().Level >= fabric.VersionProtocols {
+		if feature.Has(further.Announced().Level, feature.Protocols) {
 			all = slices.AppendSeq(all, maps.Values(further.Namespaces()))
 		}
 	}

@@ -8,13 +8,13 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/internal/access/keyuse"
 	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/internal/base/tlsfiles"
+	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/protocols/s3"
 )
 
@@ -40,12 +40,12 @@ type s3Cluster struct{ p *Process }
 
 func (c s3Cluster) EnableSettings(ctx context.Context, bucket string) error {
 	if further := c.p.spoke.HubOf(bucket); further != nil {
-		return further.RaiseVersion(ctx, fabric.VersionProtocols)
+		return feature.Require(ctx, further.RaiseVersion, feature.Protocols)
 	}
-	if c.p.spoke.Announced().Level >= fabric.VersionProtocols {
+	if feature.Has(c.p.spoke.Announced().Level, feature.Protocols) {
 		return nil
 	}
-	return c.p.frontEndHub().RaiseVersion(ctx, fabric.VersionProtocols)
+	return feature.Require(ctx, c.p.frontEndHub().RaiseVersion, feature.Protocols)
 }
 
 // startS3 serves S3 if it is configured.
@@ -95,7 +95,7 @@ func (p *Process) reportKeyUses(ctx context.Context, uses *keyuse.Recorder) {
 		return p.frontEndHub().RecordKeyUses(ctx, message)
 	}
 	for retry.Sleep(ctx, refreshEvery) {
-		if p.spoke.Announced().Level < fabric.VersionHomes {
+		if !feature.Has(p.spoke.Announced().Level, feature.Homes) {
 			continue
 		}
 		if err := uses.Flush(ctx, send); err != nil {

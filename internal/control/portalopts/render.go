@@ -115,7 +115,7 @@ func versionCheck(o option) string {
 	if o.since == "" {
 		return ""
 	}
-	return fmt.Sprintf("if %s {\nversion = max(version, fabric.%s)\n}", isSet(o), o.since)
+	return fmt.Sprintf("if %s {\nversion = max(version, feature.%s.Version())\n}", isSet(o), o.since)
 }
 
 const apiFile = `

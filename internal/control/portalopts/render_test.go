@@ -7,13 +7,13 @@ import (
 )
 
 func TestOneRowAddsAnOptionAtTheEndOfEveryForm(t *testing.T) {
-	row := option{name: "IdleTTL", goType: "time.Duration", since: "VersionNext", doc: "is new.", help: "New."}
+	row := option{name: "IdleTTL", goType: "time.Duration", since: "Next", doc: "is new.", help: "New."}
 	sources := renderer{append(slices.Clone(table), row), func(string) string { return "" }}.sources()
 	for file, parts := range map[string][]string{
 		"fabric/policy_gen.go": {"IdleTTL time.Duration\n}"},
 		"fabric/system/portal_gen.go": {
 			"IdleTTL time.Duration `json:\",omitempty\"`\n}", "IdleTTL: p.IdleTTL,",
-			"if p.IdleTTL != 0 {\nversion = max(version, fabric.VersionNext)",
+			"if p.IdleTTL != 0 {\nversion = max(version, feature.Next.Version())",
 		},
 		"fabric/api/portal_gen.go":            {"IdleTTL time.Duration `json:\"idle_ttl_ns,omitempty\"`\n}"},
 		"internal/control/ops/portals_gen.go": {"IdleTTL: p.IdleTTL,"},

@@ -11,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/internal/export"
+	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // Start begins a run of a new or existing export.
@@ -26,7 +27,7 @@ func (x *Exporter) Start(ctx context.Context, r admin.ExportSpec) (admin.Export,
 	if err != nil {
 		return admin.Export{}, &fabric.Error{Op: op, Code: fabric.Invalid, Err: err}
 	}
-	if err := x.deps.RaiseVersion(ctx, fabric.VersionExports); err != nil {
+	if err := feature.Require(ctx, x.deps.RaiseVersion, feature.Exports); err != nil {
 		return admin.Export{}, &fabric.Error{Op: op, Code: fabric.CodeOf(err), Err: err}
 	}
 	err = x.Change(ctx, job.ID(), func(e *namespace.Export) error {

@@ -19,6 +19,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -116,7 +117,7 @@ func (a Admin) startImport(ctx context.Context, s *serving.Namespace, r *admin.I
 	if none := (namespace.ImportOptions{}); options == none && old.ImportOptions == none {
 		return s.Engine.StartImport(ctx, r.Spec)
 	}
-	if err := a.hub.RaiseVersion(ctx, fabric.VersionExports); err != nil {
+	if err := feature.Require(ctx, a.hub.RaiseVersion, feature.Exports); err != nil {
 		return err
 	}
 	return s.Engine.StartImportWith(ctx, r.Spec, options)
@@ -158,7 +159,7 @@ func (a Admin) admitDirectory(ctx context.Context, s *serving.Namespace, r *admi
 		return &fabric.Error{Op: "import", Code: fabric.Invalid, Err: err}
 	}
 	r.Metadata = new(true)
-	return a.hub.RaiseVersion(ctx, fabric.VersionDirectoryImports)
+	return feature.Require(ctx, a.hub.RaiseVersion, feature.DirectoryImports)
 }
 
 // overlaps reports whether an import would include the hub's own objects. Those include the backups, which hold the
@@ -207,7 +208,7 @@ func (a Admin) setExcludes(ctx context.Context, s *serving.Namespace, r *admin.I
 	if slices.Equal(old, patterns) {
 		return nil
 	}
-	if err := a.hub.RaiseVersion(ctx, fabric.VersionImportMerge); err != nil {
+	if err := feature.Require(ctx, a.hub.RaiseVersion, feature.ImportMerge); err != nil {
 		return err
 	}
 	return s.Engine.SetImportExcludes(ctx, r.Spec.ID(), patterns)
@@ -225,7 +226,7 @@ func (a Admin) finishImport(ctx context.Context, s *serving.Namespace, r *admin.
 			}
 		}
 	}
-	if err := a.hub.RaiseVersion(ctx, fabric.VersionImportMerge); err != nil {
+	if err := feature.Require(ctx, a.hub.RaiseVersion, feature.ImportMerge); err != nil {
 		return err
 	}
 	return s.Engine.FinishImport(ctx, r.Spec.ID(), r.Force)

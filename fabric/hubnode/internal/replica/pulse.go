@@ -8,7 +8,7 @@ import (
 	"hash/crc32"
 	"time"
 
-	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -52,7 +52,7 @@ func decodePulse(body []byte) (p Pulse, _ error) {
 func (r Replica) pulses() storage.Bucket { return prefixed{r.Plain, r.prefix() + "pulses/"} }
 
 // Pulsed reports whether the leader writes pulses in place of empty segments.
-func (l Leader) Pulsed() bool { return l.ClusterVersion >= fabric.VersionPulses }
+func (l Leader) Pulsed() bool { return feature.Has(l.ClusterVersion, feature.Pulses) }
 
 // PulseWriter writes the pulses of one node. It is not safe for concurrent use.
 type PulseWriter struct {

@@ -15,6 +15,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
+	"github.com/spokefs/spokefs/internal/feature"
 )
 
 const (
@@ -142,7 +143,7 @@ func (g *Guard) Record(ctx context.Context, op string, change system.ResidencyCh
 func (g *Guard) RecordHolder(ctx context.Context, info *namespace.Info, node system.NodeName) error {
 	v, done := g.deps.System().View()
 	holder, known := system.GetHolder(v, info.ID, node)
-	needed := system.Level(v) >= fabric.VersionGovernance && node.Spoke != system.HomeSpoke &&
+	needed := feature.Has(system.Level(v), feature.Governance) && node.Spoke != system.HomeSpoke &&
 		(!known || holder.Settled() || holder.Remains != system.Remains{})
 	if done(); !needed {
 		return nil
@@ -158,7 +159,7 @@ func (g *Guard) RecordHolder(ctx context.Context, info *namespace.Info, node sys
 func (g *Guard) RecordSessions(ctx context.Context, info *namespace.Info, sessions []namespace.Session) error {
 	v, done := g.deps.System().View()
 	level := system.Level(v)
-	if done(); level < fabric.VersionGovernance {
+	if done(); !feature.Has(level, feature.Governance) {
 		return nil
 	}
 	for _, s := range sessions {

@@ -13,6 +13,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // Admin administers residency rules, purges and the revocation of single nodes.
@@ -91,7 +92,7 @@ func (a Admin) SetLabels(ctx context.Context, l admin.LabelSetting) (e admin.Res
 func (a Admin) applyEffect(
 	ctx context.Context, op string, e admin.ResidencyEffect, c system.ResidencyChange,
 ) (admin.ResidencyEffect, error) {
-	if err := a.hub.RaiseVersion(ctx, fabric.VersionGovernance); err != nil {
+	if err := feature.Require(ctx, a.hub.RaiseVersion, feature.Governance); err != nil {
 		return e, fmt.Errorf("%s: %w", op, err)
 	}
 	for _, b := range e.Barred {

@@ -16,6 +16,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/state"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/backup"
 )
@@ -259,7 +260,7 @@ func fitToBackup(v kv.View, recorded system.Command) (c system.Command, name str
 func (l *Log) RecordRevokedKeys(ctx context.Context, spoke string) error {
 	v, done := l.System()
 	level := system.Level(v)
-	if done(); level < fabric.VersionGovernance {
+	if done(); !feature.Has(level, feature.Governance) {
 		return nil
 	}
 	return l.RecordAccessChange(ctx, system.Command{

@@ -10,7 +10,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/consensus"
 	"github.com/spokefs/spokefs/fabric/hub/maintenance"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
@@ -19,6 +18,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/access/accesslog"
 	"github.com/spokefs/spokefs/internal/base/retry"
+	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // A leader ships its group's log every ShipEvery, and does the rest every TidyEvery unless the group is idle.
@@ -163,11 +163,11 @@ func (sh *Service) ship(ctx context.Context, s *Shipment) {
 // may have to wait for a namespace to stop, and so for its shipper.
 func (sh *Service) awaitVersion(ctx context.Context, g *shippedGroup) error {
 	if g.Namespace == "" {
-		if err := sh.node.RaiseVersion(ctx, fabric.VersionStandby); err != nil {
-			return fmt.Errorf("a standby needs cluster version %d: %w", fabric.VersionStandby, err)
+		if err := feature.Require(ctx, sh.node.RaiseVersion, feature.Standby); err != nil {
+			return fmt.Errorf("a standby needs cluster version %d: %w", feature.Standby.Version(), err)
 		}
 	}
-	for sh.clusterVersion() < fabric.VersionStandby {
+	for !feature.Has(sh.clusterVersion(), feature.Standby) {
 		if !retry.Sleep(ctx, ShipEvery) {
 			return ctx.Err()
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/internal/base/waits"
+	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // Env is the surroundings of one spoke. Only its atomic fields and Waits change after New.
@@ -43,10 +44,10 @@ func (e *Env) Go(f func()) { e.workers.Go(f) }
 // Wait returns once all goroutines of Go have ended.
 func (e *Env) Wait() { e.workers.Wait() }
 
-// ClusterHas reports whether the hub has announced at least this cluster version.
-func (e *Env) ClusterHas(version uint32) bool {
-	return e.ClusterVersion != nil && e.ClusterVersion() >= version
+// ClusterHas reports whether the hub has announced a cluster version with f.
+func (e *Env) ClusterHas(f *feature.Feature) bool {
+	return e.ClusterVersion != nil && feature.Has(e.ClusterVersion(), f)
 }
 
 // Ordered reports whether the hub can keep a writer's changes in order.
-func (e *Env) Ordered() bool { return e.ClusterHas(fabric.VersionWriteOrder) }
+func (e *Env) Ordered() bool { return e.ClusterHas(feature.WriteOrder) }

@@ -9,6 +9,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
+	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // DueFiles returns the files that the background should flush now, and the number of all dirty files.
@@ -67,7 +68,7 @@ func (c *Cache) mayStageLocked(ino fabric.Ino) bool {
 	}
 	n := c.unpublished[ino]
 	return n != nil && n.private() && c.ops.LastOf(ino) != 0 && c.ops.Staged() < maxUnorderedPublishes &&
-		n.file.Inline() && c.env.ClusterHas(fabric.VersionEarlyPublishes)
+		n.file.Inline() && c.env.ClusterHas(feature.EarlyPublishes)
 }
 
 // BeginPublish makes a publish go with or after the deferred ops of its file. If it is staged, a batch takes it and closes p.Done.

@@ -10,6 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
+	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -42,7 +43,7 @@ func (w *Writer) uplink() uplink {
 // denseForm implements content.Config.DenseForm.
 func (w *Writer) denseForm() (newest storage.Form, worthIt bool) {
 	newest = storage.Zstd
-	if w.ClusterHas(fabric.VersionPlanes) {
+	if w.ClusterHas(feature.Planes) {
 		newest = storage.Planes
 	}
 	link := w.uplink()

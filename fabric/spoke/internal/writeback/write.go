@@ -12,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/quota"
+	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // Change is a local change of a file's content.
@@ -170,7 +171,7 @@ func (w *Writer) finishWrite(f *dirty.File, basis *meta.WriteBasis, r *dirty.Wri
 
 // appendRecord journals a change, and decides whether it may exceed the journal's quota.
 func (w *Writer) appendRecord(r journal.Record, c *Change) (journal.Place, uint64, error) {
-	if len(c.Data) > fabric.MaxInline && w.ClusterHas(fabric.VersionDataFiles) { // from then on, no node goes back to an older release
+	if len(c.Data) > fabric.MaxInline && w.ClusterHas(feature.DataFiles) { // from then on, no node goes back to an older release
 		w.Journal.UseDataFiles()
 	}
 	if c.Overflows {

@@ -67,7 +67,7 @@ const module = "github.com/spokefs/spokefs/"
 var importable = []string{
 	"context", "encoding/json", "fmt", "io", "net/http", "net/netip", "net/url", "time", "",
 	module + "fabric", module + "fabric/admin", module + "fabric/api",
-	module + "fabric/namespace", module + "fabric/system", module + "prefetch",
+	module + "fabric/namespace", module + "fabric/system", module + "internal/feature", module + "prefetch",
 }
 
 var comments = regexp.MustCompile(`(?m)^\s*//.*$`)
