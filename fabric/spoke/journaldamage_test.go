@@ -74,8 +74,10 @@ func TestDamageInTheJournalCostsOnlyItsFile(t *testing.T) {
 				if len(parked) != 1 || !strings.Contains(a.Status().JournalError, "damaged") {
 					t.Fatalf("parked: %v; status: %+v", parked, a.Status())
 				}
-				if valid, err := b.fs().(fabric.Xattrs).GetXattr(ctx, parked[0].Attr.Ino, parkname.IncompleteXattr); string(valid) != "4-20003" {
-					t.Errorf("the valid bytes of the parked file are %q: %v", valid, err)
+				valid := make([]byte, 100)
+				n, err := b.fs().Xattr(ctx, parked[0].Attr.Ino, parkname.IncompleteXattr, valid)
+				if string(valid[:n]) != "4-20003" {
+					t.Errorf("the valid bytes of the parked file are %q: %v", valid[:n], err)
 				}
 			})
 		})

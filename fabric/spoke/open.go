@@ -29,9 +29,10 @@ type handle struct {
 	attr       fabric.Attr  // of fixed
 	parks      uint64       // see meta.Cache.TakeParks
 
-	access prefetch.Access // describes the file to the prefetch cache
-	closed atomic.Bool
-	object atomic.Pointer[storage.ObjectID] // the version of an imported file that it reads
+	access      prefetch.Access // describes the file to the prefetch cache
+	closed      atomic.Bool
+	closeFailed atomic.Bool                      // the last AwaitClose has returned an error
+	object      atomic.Pointer[storage.ObjectID] // the version of an imported file that it reads
 	// readAtOpen says that Open has read the whole file. The prefetch engine would take the client's reads for a second visit.
 	readAtOpen bool
 
@@ -174,13 +175,30 @@ func (h *handle) Finish() {
 	}
 }
 
+// AwaitClose is Finish for a front end that can make the program's close wait. On a default portal it returns once the hub has a
+// large file, or once the caller's smaller files are no longer far behind.
+func (h *handle) AwaitClose(ctx context.Context) (err error) {
+	ctx, cancel := h.v.withFailAfter(ctx)
+	defer cancel()
+	if !h.v.durableAtSpoke() && h.s.meta.IsLargeAndDirty(h.ino) {
+		err = h.Sync(ctx)
+	}
+	if err == nil {
+		err = h.s.changes.Close(ctx, h.v.caller(), h.ino)
+	}
+	h.closeFailed.Store(err != nil)
+	return err
+}
+
 // Close implements fabric.File. It starts to flush dirty data and does not wait.
 func (h *handle) Close(context.Context) error {
 	if h.closed.Swap(true) {
 		return fabric.Invalid
 	}
 	s := h.s
-	h.Finish()
+	if !h.closeFailed.Load() { // nobody may rely on the file of a killed job, so nobody should wait for it
+		h.Finish()
+	}
 	h.prealloc.Release(fabric.MaxFileSize)
 	s.prefetch.Observe(&prefetch.Access{Op: prefetch.Close, Stream: h.access.Stream, Ino: h.ino})
 	closing := s.meta.Close(h.ino)

@@ -89,6 +89,9 @@ func (v *view) truncate(ctx context.Context, a *fabric.Attr, size int64) (fabric
 		if err := v.s.changes.OrderTruncation(ctx, v.caller(), a); err != nil {
 			return fabric.Change{}, err
 		}
+		if err := v.checkWritable(a.Ino); err != nil { // the node may have begun to stop meanwhile, and would refuse the new content
+			return fabric.Change{}, err
+		}
 	}
 	c := writeback.Change{Record: journal.Record{Type: journal.Truncate, Off: size}, KillPriv: v.dropsPrivileges(a)}
 	_, ch, err := v.write(ctx, a.Ino, &c)

@@ -28,6 +28,6 @@
 // On a read-write portal, flock and fcntl locks are kept by the hub and bind all sites. On a read-only portal the
 // kernel keeps them, for this mount only.
 //
-// A close frees the process's fcntl locks (FLUSH). The last close frees flock locks and starts to publish the file
-// (RELEASE), and does not wait for either. Under Policy.SyncOnClose a close waits as fsync does.
+// A close frees the process's fcntl locks, and waits while the writer is too far ahead of the hub (FLUSH). Under
+// Policy.SyncOnClose it waits as fsync does. The last close frees flock locks, and does not wait for that (RELEASE).
 package fuse

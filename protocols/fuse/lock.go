@@ -2,6 +2,7 @@ package fuse
 
 import (
 	"cmp"
+	"context"
 	"math"
 	"syscall"
 
@@ -111,23 +112,39 @@ func (f *files) SetLkw(cancel <-chan struct{}, in *fuse.LkIn) fuse.Status {
 	return f.setLockStatus(in, f.kept.recordLock(in, l, f.locker().Lock(ctx, f.ino(in.NodeId), l)))
 }
 
-// Flush implements fuse.RawFileSystem. A process that closes any descriptor of a file loses its fcntl
-// locks on it; its writes are published after the release, unless the portal has SyncOnClose.
+// Flush implements fuse.RawFileSystem. A process that closes any descriptor of a file loses its fcntl locks on it.
 func (f *files) Flush(cancel <-chan struct{}, in *fuse.FlushIn) fuse.Status {
 	if f.noOpen.Load() {
 		return fuse.ENOSYS // the kernel does not ask again
 	}
-	synced := fuse.OK
+	written := fuse.OK
 	if o := f.handles.file(in.Fh); o != nil && o.write {
-		if file, ok := o.file.(fabric.Finisher); ok { // the program's next call may arrive before the release
-			file.Finish()
-		}
-		if f.portal.Policy().SyncOnClose || fabric.IsControlFile(o.file) {
-			synced = f.Fsync(cancel, &fuse.FsyncIn{InHeader: in.InHeader, Fh: in.Fh})
-		}
+		written = f.finishWrites(cancel, in.Pid, o.file)
 	}
 	unlocked := f.locks.unlock(cancel, &in.InHeader, fabric.LockPosix, in.LockOwner) // a failed close still closes the descriptor
 	f.locks.noteClose(in, unlocked == fuse.OK)
 	f.kept.recordUnlock(f.handles.file(in.Fh))
-	return cmp.Or(synced, unlocked)
+	return cmp.Or(written, unlocked)
+}
+
+// awaitedFile is a file whose close may have to wait for its upload.
+type awaitedFile interface {
+	AwaitClose(context.Context) error
+}
+
+// finishWrites tells the portal of a close. That cannot be left to the release, because the program's next call may come first.
+func (f *files) finishWrites(cancel <-chan struct{}, thread uint32, file fabric.File) fuse.Status {
+	ctx := f.beginChange(cancel, thread) // programs take EINTR from close for success
+	defer ctx.end()
+	var synced, closed error
+	if f.portal.Policy().SyncOnClose || fabric.IsControlFile(file) {
+		synced = file.Sync(ctx)
+	}
+	switch file := file.(type) {
+	case awaitedFile:
+		closed = file.AwaitClose(ctx)
+	case fabric.Finisher:
+		file.Finish()
+	}
+	return f.status(cmp.Or(synced, closed))
 }

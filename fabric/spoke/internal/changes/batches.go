@@ -7,6 +7,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
 )
 
@@ -50,10 +51,12 @@ func (d *Sender) waitForWork(ss *meta.Session, rest time.Duration) {
 }
 
 func (d *Sender) sendBatch(ss *meta.Session, b *meta.Batch) error {
+	began := d.Now()
 	results, err := d.SendBatch(ss, b.Ops)
 	if err != nil {
 		return d.Meta.FinishBatch(ss, b, nil, err)
 	}
+	d.files.Window.Add(order.Upload{Began: began, Ended: d.Now(), Bytes: int64(b.Bytes)}) // small files travel in batches
 	if count := d.Meta.NoteConflicts(ss, b, results); count > 0 {
 		d.Log.Warn("deferred operations conflict, or follow lost changes; parked new names and skipped the rest",
 			"changes", count, "in", namespace.ParkName)

@@ -6,7 +6,6 @@ package changes
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -31,9 +30,6 @@ type Sender struct {
 	*remote.Client
 	files     *writeback.Writer
 	deferring bool // ops may be deferred at all
-
-	mu     sync.Mutex // guards window
-	window order.Window
 }
 
 // New returns a Sender, whose deferred ops leave while RunBatches runs.
@@ -52,7 +48,7 @@ func (d *Sender) Do(ctx context.Context, by Caller, op namespace.Op) (namespace.
 	if err != nil {
 		return namespace.OpResult{}, err
 	}
-	if !d.MayDefer(&by) {
+	if !d.MayDefer(&by) || !c.isWithinLag() {
 		return c.runAtHub(ctx, op)
 	}
 	deferred, ok, err := c.tryDefer(ctx, op)

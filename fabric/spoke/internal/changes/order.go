@@ -50,15 +50,15 @@ func (d *Sender) beginChange(ctx context.Context, by Caller, op namespace.Op) (*
 	case *namespace.Remove:
 		victim = d.Meta.DirtyFileAt(op.Dir, op.Name)
 	case *namespace.Rename:
-		d.Meta.FinishFile(by.Writer, d.Meta.DirtyFileAt(op.From, op.Old))
-		if target := d.Meta.DirtyFileAt(op.To, op.Name); op.Mode == fabric.RenameReplace {
-			victim = target
+		d.Meta.FinishMoved(by.Writer, op.From, op.Old)
+		if op.Mode == fabric.RenameReplace {
+			victim = d.Meta.DirtyFileAt(op.To, op.Name)
 		} else if op.Mode == fabric.RenameExchange {
-			d.Meta.FinishFile(by.Writer, target)
+			d.Meta.FinishMoved(by.Writer, op.To, op.Name)
 		}
 	}
 	c := d.newChange(by, victim)
-	return c, c.limitBacklog(ctx)
+	return c, c.limitUndoLog(ctx)
 }
 
 // ofDirectory reports whether an op makes or removes a directory.
@@ -75,30 +75,12 @@ func ofDirectory(op namespace.Op) bool {
 // changesPerRound limits an undo log, which the hub may have to take back in one command.
 const changesPerRound = 32 << 10
 
-// limitBacklog makes the caller wait while its writer is too far ahead of the hub.
-func (c *change) limitBacklog(ctx context.Context) error {
-	d := c.d
-	before := c.state()
-	if c.rule.UndoLog != 0 {
-		if before.Changes < changesPerRound {
-			return nil
-		}
-		return d.files.AwaitPublished(ctx, d.Closed.Round(c.Writer))
-	}
-	d.mu.Lock()
-	window := d.window
-	d.mu.Unlock()
-	if before.Bytes <= window.Bytes() {
+// limitUndoLog makes the caller wait while its writer's round has too many changes.
+func (c *change) limitUndoLog(ctx context.Context) error {
+	if c.rule.UndoLog == 0 || c.state().Changes < changesPerRound {
 		return nil
 	}
-	began := d.Now()
-	if err := d.files.AwaitPublished(ctx, window.Excess(d.Closed.Pending(c.Writer, c.victim))); err != nil {
-		return err
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.window = window.After(before.Bytes-c.state().Bytes, d.Now().Sub(began))
-	return nil
+	return c.d.files.AwaitPublished(ctx, c.d.Closed.Round(c.Writer))
 }
 
 // awaitTurn returns once the hub has what the change follows: the writer's deferred ops, and its closed files or promises of

@@ -90,36 +90,6 @@ func (c *Cache) TruncationFollows(who order.Writer, ino fabric.Ino) bool {
 	return !order.IsSQLiteJournal(c.table.inode(ino).name) && (st.Files > 0 || st.LastOp > max(c.ops.Done(), c.ops.LastOf(ino)))
 }
 
-// FinishFile makes a writer's later changes follow a file's present content.
-func (c *Cache) FinishFile(who order.Writer, ino fabric.Ino) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	n := c.unpublished[ino]
-	if n == nil || n.state.Nlink == 0 || order.IsSQLiteJournal(n.name) || !c.env.Ordered() {
-		return
-	}
-	if v, ok := n.file.Newest(); ok {
-		c.closed.Close(who, v)
-	}
-}
-
-// DirtyFileAt returns the inode of a name if that file may have unpublished writes, and otherwise possibly 0.
-func (c *Cache) DirtyFileAt(dir fabric.Ino, name string) fabric.Ino {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if d := c.table.dir(dir); d != nil {
-		if e, ok := d.entries[name]; ok || d.complete {
-			return e.ino
-		}
-	}
-	for ino, n := range c.unpublished { // no other node can have renamed them
-		if n.parent == dir && n.name == name && n.state.Nlink > 0 {
-			return ino
-		}
-	}
-	return 0
-}
-
 // followedFileLocked returns the write state of a file that a change follows, or nil if it has no unpublished writes.
 func (c *Cache) followedFileLocked(ino fabric.Ino) *dirty.File {
 	if n := c.unpublished[ino]; n != nil {

@@ -60,7 +60,7 @@ type Batch struct {
 	Steps     int
 	Publishes []*Publish
 	Promises  []namespace.Promise
-	bytes     int // of the steps and publishes
+	Bytes     int // of the steps and publishes
 }
 
 // The limits of a batch. Together with the ops about markers, it stays below namespace.MaxCommand and namespace.MaxOps.
@@ -75,14 +75,14 @@ const (
 )
 
 func (b *Batch) fits() bool {
-	return b.Steps <= namespace.MaxSteps && b.bytes <= batchBytes && len(b.Publishes) <= maxPublishes && len(b.Promises) <= MaxPromises
+	return b.Steps <= namespace.MaxSteps && b.Bytes <= batchBytes && len(b.Publishes) <= maxPublishes && len(b.Promises) <= MaxPromises
 }
 
 func (b *Batch) addPublish(p *Publish) {
 	const fields = 128
 	if !slices.Contains(b.Publishes, p) {
 		b.Publishes = append(b.Publishes, p)
-		b.bytes += fields + len(p.Op.Content.Inline)
+		b.Bytes += fields + len(p.Op.Content.Inline)
 	}
 }
 
@@ -127,7 +127,7 @@ func (q *Queue) Longest(session uint64, files Files) (longest Batch) {
 			return longest
 		}
 		b.Steps++
-		b.bytes += op.Bytes
+		b.Bytes += op.Bytes
 		if !b.fits() {
 			break
 		}

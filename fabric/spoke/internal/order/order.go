@@ -202,6 +202,19 @@ func (t *Tracker) Pending(who Writer, except fabric.Ino) []Version {
 	return sorted(t.writer(who).pending, except)
 }
 
+// PendingOfOthers returns the pending versions of all writers but one, in any order.
+func (t *Tracker) PendingOfOthers(who Writer) (versions []Version) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	own := t.writer(who)
+	for w := range t.busy {
+		if w != own {
+			versions = slices.AppendSeq(versions, maps.Values(w.pending))
+		}
+	}
+	return versions
+}
+
 // Unfollowed is Pending without the versions that an earlier change has followed. Changes keep their order, so a later one
 // follows those anyway.
 func (t *Tracker) Unfollowed(who Writer, except fabric.Ino) []Version {

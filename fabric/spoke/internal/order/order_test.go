@@ -54,13 +54,25 @@ func TestARoundOutlastsTheRemovalOfItsFiles(t *testing.T) {
 
 func TestTheWindowFollowsTheLink(t *testing.T) {
 	var w Window
-	for _, rate := range []int64{10 << 20, 1 << 30, 1000} {
-		for range 5 {
-			w = w.After(rate, time.Second)
+	var now fabric.Instant
+	// upload sends files of one size side by side.
+	upload := func(files int, bytes int64, took time.Duration) {
+		began := now
+		now = now.Add(took)
+		for range files {
+			w.Add(Upload{began, now, bytes})
 		}
-		expect(t, w.Bytes(), min(max(2*rate, leastWindow), mostWindow))
 	}
-	expect(t, len(w.Excess(slices.Repeat([]Version{{Bytes: leastWindow / 4}}, 5))), 3)
+	expect(t, w.Bytes(), leastWindow)
+	upload(4, 1<<20, time.Second/4)
+	expect(t, w.Bytes(), 32<<20)
+	upload(1, 100, time.Second/4) // says nothing about the link
+	expect(t, w.Bytes(), 32<<20)
+	upload(8, 16<<20, 64*time.Second) // they end together, but have not crossed the link in that moment
+	expect(t, w.Bytes(), 4<<20)
+	upload(1, 1<<30, time.Second)
+	expect(t, w.Bytes(), mostWindow)
+	expect(t, len(Excess(slices.Repeat([]Version{{Bytes: 4}}, 5), 11)), 3)
 }
 
 func TestRuleFormat(t *testing.T) {

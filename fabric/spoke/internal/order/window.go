@@ -1,34 +1,78 @@
 package order
 
-import "time"
+import (
+	"slices"
+	"sync"
+	"time"
 
-// Window is how many bytes of closed files a writer's deferred ops may wait for. Other sites may wait for those ops, so it is
-// about what the link uploads in windowTime. The zero value is the least window.
-type Window struct{ bytes int64 }
-
-const (
-	windowTime  = 2 * time.Second
-	leastWindow = 1 << 20
-	mostWindow  = 256 << 20
+	"github.com/spokefs/spokefs/fabric"
 )
 
-// Bytes returns the window's size.
-func (w Window) Bytes() int64 { return max(w.bytes, leastWindow) }
+// LargeFile is the size from which a close waits until the hub has the file.
+const LargeFile = 64 << 20
 
-// Excess returns the oldest of the pending versions, without which the rest fills at most half of the window.
-func (w Window) Excess(pending []Version) []Version {
-	room := w.Bytes() / 2
-	for i := len(pending) - 1; i >= 0; i-- {
-		if room -= pending[i].Bytes; room < 0 {
-			return pending[:i+1]
+// Lag is how far a writer's closed files may be behind, in time on the link. A change of names can wait that long with its
+// directory locked.
+const Lag = 2 * time.Second
+
+const (
+	leastWindow = 2 << 20
+	mostWindow  = 256 << 20
+	// keptUploads limits the uploads that a Window remembers. Forgetting one can only make the window smaller.
+	keptUploads = 64
+)
+
+// Window is how many bytes the link carries in Lag. It counts only bytes that have really crossed the link, so neither
+// compression nor deduplication can inflate it. The zero value is the least window. It is safe for concurrent use.
+type Window struct {
+	mu     sync.Mutex
+	bytes  int64
+	recent []Upload // by their ends
+}
+
+// Upload is bytes that the hub has received and stored.
+type Upload struct {
+	Began, Ended fabric.Instant
+	Bytes        int64
+}
+
+// Bytes returns the window's size.
+func (w *Window) Bytes() int64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return min(max(w.bytes, leastWindow), mostWindow)
+}
+
+// Add records an upload that has just ended. A quick one may have left the link idle, so only one that took longer than Lag
+// shrinks the window.
+func (w *Window) Add(u Upload) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	shared := u // with the uploads that have had the link meanwhile
+	for _, other := range w.recent {
+		if other.Ended > u.Began {
+			shared.Began = min(shared.Began, other.Began)
+			shared.Bytes += other.Bytes
+		}
+	}
+	took := max(shared.Ended.Sub(shared.Began), time.Microsecond)
+	proven := int64(float64(shared.Bytes) * Lag.Seconds() / took.Seconds())
+	if proven > w.bytes || u.Ended.Sub(u.Began) > Lag {
+		w.bytes = proven
+	}
+	if len(w.recent) == keptUploads {
+		w.recent = slices.Delete(w.recent, 0, 1)
+	}
+	w.recent = append(w.recent, u)
+}
+
+// Excess returns the oldest versions, without which the rest has at most room bytes.
+func Excess(versions []Version, room int64) []Version {
+	for i, v := range slices.Backward(versions) {
+		room -= v.Bytes
+		if room < 0 {
+			return versions[:i+1]
 		}
 	}
 	return nil
-}
-
-// After returns the window after a writer has waited for an upload. The upload may have begun long before, so the window grows
-// by a limited factor.
-func (w Window) After(uploaded int64, waited time.Duration) Window {
-	measured := float64(uploaded) * windowTime.Seconds() / max(waited, time.Millisecond).Seconds()
-	return Window{int64(min(measured, float64(4*w.Bytes()), mostWindow))}
 }

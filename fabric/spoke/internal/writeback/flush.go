@@ -56,7 +56,7 @@ func (w *Writer) lockFlush(ctx context.Context, f *dirty.File) error {
 func (w *Writer) flushVersion(ctx context.Context, f *dirty.File, mode flushMode) error {
 	for {
 		err := w.tryFlush(ctx, f, mode)
-		if code := fabric.CodeOf(err); code == fabric.Quota || code == fabric.NoSpace {
+		if fabric.CodeOf(err) == fabric.Quota {
 			w.Meta.LoseFile(f.Ino) // otherwise the removals that would make room could never reach the hub
 		}
 		if !errors.Is(err, oplog.ErrOutdated) {

@@ -9,6 +9,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
 	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
@@ -83,24 +84,43 @@ func (w *Writer) putBlobs(ctx context.Context, blobs []storage.Blob) error {
 	return w.PutWith(ctx, func(to storage.Blobs) error { return storage.PutMissing(ctx, to, blobs) })
 }
 
-// PutWith runs an upload, and repeats it while the hub is unavailable.
+// PutWith runs an upload, and repeats it through outages. A full bucket is one too: somebody will make room, and the writes
+// are safe in the journal meanwhile.
 func (w *Writer) PutWith(ctx context.Context, put func(storage.Blobs) error) error {
 	defer w.Waits.Begin("the hub to store an upload").End()
 	var pause time.Duration
 	for {
 		ss, err := w.Meta.AwaitSession(ctx)
 		if err == nil {
-			err = put(remote.LinkOf(ss).Blobs)
+			err = put(timedBlobs{remote.LinkOf(ss).Blobs, w})
 		}
 		if err == nil {
 			w.stored.Add(1)
 			w.refused.Store(false)
 		}
-		if err == nil || !errors.Is(err, storage.ErrUnavailable) && fabric.CodeOf(err) != fabric.Unavailable {
-			return err
-		}
-		if !env.Backoff(ctx, &pause) {
+		outage := errors.Is(err, storage.ErrUnavailable) || errors.Is(err, storage.ErrNoSpace) || fabric.CodeOf(err) == fabric.Unavailable
+		if !outage || !env.Backoff(ctx, &pause) {
 			return err
 		}
 	}
+}
+
+// timedBlobs tells the window of each upload.
+type timedBlobs struct {
+	storage.Blobs
+	w *Writer
+}
+
+// Put implements storage.Blobs.
+func (t timedBlobs) Put(ctx context.Context, class storage.Class, blobs []storage.Blob) error {
+	u := order.Upload{Began: t.w.Now()}
+	for i := range blobs {
+		u.Bytes += int64(len(blobs[i].Data))
+	}
+	err := t.Blobs.Put(ctx, class, blobs)
+	if err == nil {
+		u.Ended = t.w.Now()
+		t.w.Window.Add(u)
+	}
+	return err
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/quota"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
 	"github.com/spokefs/spokefs/storage/chunk"
@@ -28,6 +29,9 @@ type Config struct {
 // Writer writes and flushes the files of one namespace. It is safe for concurrent use.
 type Writer struct {
 	*remote.Client
+	// Window follows the uploads.
+	Window order.Window
+
 	cfg     Config
 	quota   *quota.Bytes
 	content *content.Store

@@ -1,0 +1,34 @@
+package changes
+
+import (
+	"context"
+
+	"github.com/spokefs/spokefs/fabric"
+)
+
+// A writer that is ahead of its link waits in close. The kernel holds no directory's lock then, and the call belongs to the
+// process that has written.
+
+// Close returns once a file may count as closed, and makes the caller's later changes follow it. After an error they do not.
+func (d *Sender) Close(ctx context.Context, by Caller, ino fabric.Ino) error {
+	if by.Durable {
+		d.Meta.FinishFile(by.Writer, ino)
+		return nil
+	}
+	for {
+		first := d.Meta.TryFinishFile(by.Writer, ino, d.files.Window.Bytes())
+		if len(first) == 0 {
+			return nil
+		}
+		err := d.files.AwaitPublished(ctx, first)
+		if err != nil {
+			return err
+		}
+	}
+}
+
+// isWithinLag reports whether the change would wait in the queue for no longer than order.Lag, where other sites wait with it.
+// Close sees to that, except for files that are renamed while they are open, or that an earlier process has left.
+func (c *change) isWithinLag() bool {
+	return !c.inOrder || c.rule.UndoLog != 0 || c.state().Bytes <= c.d.files.Window.Bytes()
+}
