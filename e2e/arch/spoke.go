@@ -12,6 +12,7 @@ var spokeParts = map[string]rule{
 	part("env"):        {imports: []string{"fabric"}},
 	part("contention"): {imports: []string{"fabric"}},
 	part("order"):      {imports: []string{"fabric"}},
+	part("jobs"):       {imports: []string{part("env"), part("order"), "fabric"}},
 	part("locktable"):  {imports: []string{"fabric", "fabric/namespace"}},
 	part("content"): {imports: []string{
 		"cache", "cache/journal", "fabric", "fabric/manifest", "fabric/namespace", "storage", "storage/chunk", "internal/base/bytesample",
@@ -19,13 +20,16 @@ var spokeParts = map[string]rule{
 	part("ahead"):     {imports: []string{part("content"), "cache", "fabric", "fabric/namespace", "prefetch/engine", "storage"}},
 	part("observers"): {imports: []string{"fabric", "fabric/namespace"}},
 	part("dirty"): {imports: []string{
+		part("jobs"),
 		part("content"), part("env"), part("order"), "cache/journal", "fabric", "fabric/manifest", "fabric/namespace", "storage",
 		"storage/chunk",
 	}},
 	part("oplog"): {imports: []string{
+		part("jobs"),
 		part("env"), part("order"), "cache/journal", "fabric", "fabric/namespace", "internal/base/invariant",
 	}},
 	part("meta"): {imports: []string{
+		part("jobs"),
 		part("content"), part("dirty"), part("env"), part("locktable"), part("oplog"), part("order"), part("contention"), "fabric",
 		"fabric/namespace", "fabric/rights", "internal/base/invariant", "prefetch", "storage/chunk",
 	}},
@@ -33,16 +37,19 @@ var spokeParts = map[string]rule{
 		part("dirty"), part("env"), part("meta"), part("oplog"), "cache/journal", "fabric", "fabric/namespace",
 	}},
 	part("remote"): {imports: []string{
+		part("jobs"),
 		part("dirty"), part("env"), part("journaling"), part("locktable"), part("meta"), part("observers"), part("order"), "cache",
 		"fabric", "fabric/namespace", "fabric/rights", "storage",
 	}},
 	part("quota"): {imports: []string{part("dirty"), part("env"), "fabric", "fabric/namespace"}},
 	part("writeback"): {imports: []string{
+		part("jobs"),
 		part("content"), part("dirty"), part("env"), part("meta"), part("oplog"), part("order"), part("quota"), part("remote"),
 		"cache/journal", "fabric", "fabric/internal/parkname", "fabric/namespace", "fabric/rights", "internal/base/invariant",
 		"storage", "storage/chunk",
 	}},
 	part("changes"): {imports: []string{
+		part("jobs"),
 		part("env"), part("meta"), part("oplog"), part("order"), part("remote"), part("writeback"), "fabric", "fabric/namespace",
 		"fabric/rights", "storage",
 	}},
@@ -59,6 +66,7 @@ var spokeParts = map[string]rule{
 		"cache/journal", "fabric", "fabric/namespace", "fabric/rights", "storage", "storage/chunk",
 	}},
 	part("session"): {imports: []string{
+		part("oplog"),
 		part("dirty"), part("env"), part("locks"), part("meta"), part("quota"), part("recovery"), part("remote"),
 		part("writeback"), "fabric", "fabric/namespace", "fabric/rights", "storage", "storage/chunk",
 	}},

@@ -28,15 +28,21 @@ func TestCheckpointsThatOnceFailed(t *testing.T) { runCheckpointSeeds(t, 854, 1)
 // TestCheckpoints takes the variables of TestSim.
 func TestCheckpoints(t *testing.T) {
 	testenv.Long(t)
-	first, _ := number("SPOKEFS_FIRST")
+	first, count := chosenSeeds(160)
+	runCheckpointSeeds(t, first, count)
+}
+
+// chosenSeeds returns the seeds that the variables of TestSim ask for.
+func chosenSeeds(usual uint64) (first, count uint64) {
+	if one, ok := number("SPOKEFS_SEED"); ok {
+		return one, 1
+	}
+	first, _ = number("SPOKEFS_FIRST")
 	count, ok := number("SPOKEFS_SEEDS")
 	if !ok {
-		count = 160
+		count = usual
 	}
-	if one, ok := number("SPOKEFS_SEED"); ok {
-		first, count = one, 1
-	}
-	runCheckpointSeeds(t, first, count)
+	return first, count
 }
 
 func runCheckpointSeeds(t *testing.T, first, count uint64) {
@@ -114,7 +120,8 @@ func newTraining(ctx context.Context, t *testing.T, seed uint64) *training {
 func (tr *training) newJob() *job {
 	p := tr.nodes[tr.site].running(tr.ctx)
 	j := &job{fs: p.portal.As(fabric.Cred{Commit: tr.commit}), rng: rand.New(rand.NewPCG(tr.rng.Uint64(), 0)), size: tr.size, sync: tr.sync}
-	j.ctx, j.stop = context.WithCancelCause(p.ctx)
+	j.commit = tr.commit
+	j.start(p.ctx)
 	return j
 }
 
@@ -184,7 +191,7 @@ func (tr *training) resume() {
 		defer close(ended)
 		for pause(template.ctx, between(template.rng, time.Millisecond, tr.pace)) {
 			j := *template
-			j.ctx, j.stop = context.WithCancelCause(template.ctx)
+			j.start(template.ctx)
 			tr.save(&j)
 			j.stop(nil)
 		}

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -249,6 +250,7 @@ type bucket struct {
 	mem.Bucket
 	mu     sync.Mutex // guards what follows
 	down   bool
+	full   atomic.Bool
 	turned time.Time // when down was last set
 }
 
@@ -303,6 +305,9 @@ func (b *bucket) Put(ctx context.Context, key string, body []byte) error {
 	before, after := b.request(ctx, b.w.chance.of("bucket put", len(body)))
 	if before != nil {
 		return before
+	}
+	if b.full.Load() {
+		return storage.ErrNoSpace
 	}
 	return errors.Join(b.Bucket.Put(ctx, key, body), after)
 }

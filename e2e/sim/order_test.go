@@ -39,7 +39,8 @@ func withJob(t *testing.T, seed uint64, size int, test func(*training, *job)) {
 
 func (tr *training) jobAt(site int, uid uint32) *job {
 	j := tr.newJob()
-	j.ctx, j.stop = context.WithCancelCause(tr.ctx)
+	j.commit = fabric.CommitSync
+	j.start(tr.ctx)
 	j.fs = tr.nodes[site].running(tr.ctx).portal.As(fabric.Cred{UID: uid, Commit: fabric.CommitSync})
 	return j
 }
@@ -118,6 +119,7 @@ func TestAnUploadHoldsUpOnlyItsWriter(t *testing.T) {
 	withJob(t, defaultPortal, slowFile, func(tr *training, j *job) {
 		neighbour, remote := tr.jobAt(0, 7), tr.jobAt(1, 0)
 		remote.put("config", []byte("text"))
+		j.unflushed = true
 		j.write("tmp")
 		tr.hubs.bucket.set(true)
 		interrupted := make(chan struct{})
@@ -172,6 +174,7 @@ func TestOpenAndRemovedFilesHoldUpNothing(t *testing.T) {
 		tr.within(2*time.Second, j, func() {
 			_, _, err := open.Append(j.ctx, slices.Repeat([]byte("x"), slowFile))
 			j.ok(err)
+			j.unflushed = true
 			j.write("scratch")
 			j.remove("scratch")
 			j.sync = true
@@ -222,23 +225,25 @@ func TestAReturningSpokeDestroysNothing(t *testing.T) {
 	}
 }
 
-// A job that has seen shards without their marker may remove them at any time, so the marker must not arrive later.
-func TestLateOpsStayOutOfADirectoryThatAnotherSiteHasUsed(t *testing.T) {
+// A job that has taken the place of an ended one relies on what it has seen. A job that still runs has no such successor.
+func TestLateOpsInADirectoryThatAnotherSiteHasUsed(t *testing.T) {
 	const (
-		before = "1.done (0 bytes), 2.shard (9 bytes)"
-		after  = "2.done (0 bytes), 2.shard (9 bytes)"
+		neither = "1.done (0 bytes), 2.shard (9 bytes)"
+		marker  = "1.done (0 bytes), 2.done (0 bytes), 2.shard (9 bytes)"
+		both    = "2.done (0 bytes), 2.shard (9 bytes)"
 	)
+	parked := map[string][]string{neither: {"/run/2.done 0 ", "/run/1.done 0 removal"}, marker: {"/run/1.done 0 removal"}}
 	for name, c := range map[string]struct {
-		meanwhile func(other *job)
-		want      string
+		meanwhile    func(other *job)
+		ended, added string
 	}{
-		"listed":            {func(other *job) { other.match("*") }, before},
-		"looked up":         {func(other *job) { fsutil.Lookup(other.ctx, other.fs, "run/2.done") }, before},
-		"changed":           {func(other *job) { other.mkdir("3") }, before + ", 3 (0 bytes)"},
-		"another directory": {func(*job) {}, after},
+		"listed":            {func(other *job) { other.match("*") }, marker, ""},
+		"looked up":         {func(other *job) { fsutil.Lookup(other.ctx, other.fs, "run/2.done") }, marker, ""},
+		"changed":           {func(other *job) { other.mkdir("3") }, neither, ", 3 (0 bytes)"},
+		"another directory": {func(*job) {}, both, ""},
 	} {
-		for _, crashes := range []bool{false, true} {
-			t.Run(fmt.Sprint(name, crashes), func(t *testing.T) {
+		for _, fate := range []string{"runs", "ends", "crashes"} {
+			t.Run(name+" "+fate, func(t *testing.T) {
 				withJob(t, defaultPortal, 9, func(tr *training, j *job) {
 					n, other := tr.nodes[0], tr.jobAt(1, 0)
 					j.ok(fsutil.MkdirAll(j.ctx, j.fs, "other/a"))
@@ -252,20 +257,22 @@ func TestLateOpsStayOutOfADirectoryThatAnotherSiteHasUsed(t *testing.T) {
 						j.put("2.done", nil)
 						j.remove("1.done")
 					})
-					if crashes {
+					want := both
+					if fate != "runs" {
+						want = c.ended
+						j.stop(errKilled)
+					}
+					if fate == "crashes" {
 						n.crash(tr.rng, false)
 					}
 					fsutil.Lookup(other.ctx, other.fs, "other/a") // this ends the session
 					c.meanwhile(other)
-					if n.link.cut(false, false); crashes {
+					if n.link.cut(false, false); fate == "crashes" {
 						n.restart(tr.rng)
 					}
 					tr.flush(0)
-					if tr.hubHas(c.want); c.want == after {
-						tr.parkedAre()
-					} else {
-						tr.parkedAre("/run/2.done 0 ", "/run/1.done 0 removal")
-					}
+					tr.hubHas(want + c.added)
+					tr.parkedAre(parked[want]...)
 				})
 			})
 		}

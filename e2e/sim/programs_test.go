@@ -8,11 +8,14 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/base/caller"
 )
 
 // program is a job whose files depend on each other. On a local disk, its invariant holds after each of its calls.
@@ -123,12 +126,15 @@ func everyTask(holds func(task string) bool) bool {
 
 // job is one process of a program, in the directory "run". After its first error it does nothing.
 type job struct {
-	ctx  context.Context
-	stop context.CancelCauseFunc
-	fs   fabric.FS
-	rng  *rand.Rand
-	size int  // of a whole file
-	sync bool // it calls fsync before it closes a file
+	ctx    context.Context
+	stop   context.CancelCauseFunc
+	fs     fabric.FS
+	rng    *rand.Rand
+	size   int  // of a whole file
+	sync   bool // it calls fsync before it closes a file
+	commit fabric.Commit
+	// unflushed means that its closes do not wait, as when a file is still mapped.
+	unflushed bool
 	// first means that the job starts from nothing.
 	first bool
 }
@@ -188,6 +194,33 @@ func (j *job) store(name string, data []byte, truncate bool) {
 	if j.sync {
 		j.ok(f.Sync(j.ctx))
 	}
+	if j.commit == fabric.CommitSync && !j.unflushed && j.ok(nil) {
+		j.ok(f.(awaitedFile).AwaitClose(j.ctx))
+	}
+}
+
+// awaitedFile is what a mount uses at each close.
+type awaitedFile interface{ AwaitClose(context.Context) error }
+
+// processGroup implements caller.Job. It runs until its context ends.
+type processGroup struct {
+	id    uint32
+	ctx   context.Context
+	began time.Time
+}
+
+func (g processGroup) ID() uint32         { return g.id }
+func (g processGroup) Runs() bool         { return g.ctx.Err() == nil }
+func (g processGroup) Age() time.Duration { return time.Since(g.began) }
+
+var processGroups atomic.Uint32
+
+// start makes the job a process group of its own, which a mount can tell from others.
+func (j *job) start(ctx context.Context) {
+	j.ctx, j.stop = context.WithCancelCause(ctx)
+	if j.commit == fabric.CommitSync {
+		j.ctx = context.WithValue(j.ctx, caller.JobKey{}, processGroup{processGroups.Add(1), j.ctx, time.Now()})
+	}
 }
 
 func (j *job) mkdir(name string) {
@@ -198,8 +231,8 @@ func (j *job) mkdir(name string) {
 }
 
 func (j *job) rename(from, to string) {
-	if dir, _, ok := j.find(from); ok {
-		_, _, err := j.fs.Rename(j.ctx, dir, from, dir, to, fabric.RenameReplace)
+	if dir, old, ok := j.find(from); ok {
+		_, _, err := j.fs.Rename(j.ctx, dir, old, dir, path.Base(to), fabric.RenameReplace)
 		j.ok(err)
 	}
 }

@@ -19,6 +19,7 @@ type unlinked struct {
 
 // intentSet collects the intents of a command.
 type intentSet struct {
+	ops     []namespace.Op // the whole command
 	s       *Session
 	v       kv.View
 	list    []rights.Intent
@@ -28,7 +29,7 @@ type intentSet struct {
 
 // intentsOf returns the intents of ops and some more, sorted, and fills in the inodes that the ops expect their names to refer to.
 func (s *Session) intentsOf(ops []namespace.Op, more ...rights.Intent) ([]rights.Intent, []unlinked) {
-	m := intentSet{s: s, list: more}
+	m := intentSet{s: s, ops: ops, list: more}
 	s.n.view(func(v kv.View) {
 		m.v = v
 		for _, op := range ops {
@@ -112,11 +113,11 @@ func (m *intentSet) addUnlinked(ino fabric.Ino, holders *[]fabric.SessionID) {
 // addDeferred adds intents for what a Reintegrate touches without W. Unless the node has lost its session that is
 // nothing, so the command waits for nobody. It must not, because recalls wait for it.
 func (m *intentSet) addDeferred(op *namespace.Reintegrate) {
-	last, before := namespace.LastStep(m.v, m.s.node), len(m.list)
+	applied, before := namespace.StepApplied(m.v, m.s.node, m.ops), len(m.list)
 	owned := map[fabric.Ino]bool{0: true}
 	for i := range op.Steps {
 		step := &op.Steps[i]
-		if step.Number <= last {
+		if applied(i, step) {
 			continue
 		}
 		owned[step.Made()] = true

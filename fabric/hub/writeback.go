@@ -40,7 +40,7 @@ func (s *Session) lag(v kv.View, ino fabric.Ino) fabric.Code {
 }
 
 // readCurrent calls read until the directories that it returns are up to date, recalling W on them if necessary.
-// It returns Held if one of the directories is held. No op that was deferred before the call changes them afterwards.
+// It returns Held if one of the directories is held. It records the read if another node has lost W on one.
 func (s *Session) readCurrent(ctx context.Context, read func(v kv.View) []fabric.Ino) error {
 	for range s.n.cfg.Races {
 		var code fabric.Code

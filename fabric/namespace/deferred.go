@@ -114,15 +114,23 @@ func (m *machine) opOf(s *DeferredOp) Op {
 // replayCursor records how far one node's deferred ops have been applied. Like the node's journal, it outlives its
 // sessions.
 type replayCursor struct {
-	last     uint64       // number of the newest op
+	last     uint64       // the ops up to this number are applied
 	conflict uint64       // number of the newest op that met a conflict
 	ranges   []fabric.Ino // starts of the reserved number ranges, ascending
+	// ahead has the newest op of each queue that has overtaken another.
+	ahead map[uint64]uint64
 }
 
 func replayCursorKey(node string) []byte { return append([]byte{keyReplayCursor}, node...) }
 
 func getReplayCursor(v kv.View, node string) replayCursor {
-	l, _ := load(v, replayCursorKey(node), func(r *reader) replayCursor { return replayCursor{r.uint(), r.uint(), r.inos()} })
+	l, _ := load(v, replayCursorKey(node), func(r *reader) replayCursor {
+		l := replayCursor{last: r.uint(), conflict: r.uint(), ranges: r.inos()}
+		if len(r.p) > 0 {
+			l.ahead = r.queueCursors()
+		}
+		return l
+	})
 	return l
 }
 
@@ -134,6 +142,9 @@ func (m *machine) putReplayCursor(l *replayCursor) {
 		w.uint(l.last)
 		w.uint(l.conflict)
 		w.inos(l.ranges)
+		if len(l.ahead) > 0 {
+			w.queueCursors(l.ahead)
+		}
 	})
 }
 
@@ -141,7 +152,7 @@ func (l *replayCursor) has(number uint64) bool {
 	return slices.ContainsFunc(l.ranges, func(first fabric.Ino) bool { return number-uint64(first) < Allotment })
 }
 
-// LastStep returns the number of a node's newest applied deferred op, or 0.
+// LastStep returns the number up to which all deferred ops of a node are applied, or 0.
 func LastStep(v kv.View, node string) uint64 { return getReplayCursor(v, node).last }
 
 func (m *machine) allot(*Allot) OpResult {
@@ -160,7 +171,7 @@ func (m *machine) reintegrate(o *Reintegrate) OpResult {
 	return m.reintegrateInOrder(o, make([]StepOrder, len(o.Steps)))
 }
 
-// reintegrateInOrder applies deferred ops. In a group, all ops after the first conflict are conflicts too, unless they are harmless.
+// reintegrateInOrder applies deferred ops without Queues. In a group, all ops after the first conflict are conflicts too, unless they are harmless.
 func (m *machine) reintegrateInOrder(o *Reintegrate, order []StepOrder) (res OpResult) {
 	l := getReplayCursor(m.v, m.sess.Node)
 	for i := range o.Steps {

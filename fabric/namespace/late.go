@@ -11,21 +11,37 @@ import (
 // A deferred op is late if its node has lost W before the op reaches the hub. This file decides which late ops are still
 // applied. See "Returning nodes" in docs/design/write-order.md.
 
-// mustSkip reports whether a deferred op of a group follows a loss that the node or the hub knows of.
-func (m *machine) mustSkip(s *DeferredOp, order StepOrder) bool {
-	return order.Skip || m.changesSeenDir(s) || s.Number < getNodeOrder(m.v, m.sess.Node).overtaken && m.isLate(s)
+// mustSkip reports whether a deferred op of a group without Queues follows a loss that the node or the hub knows of.
+func (m *machine) mustSkip(s *DeferredOp, step StepOrder) bool {
+	order := getNodeOrder(m.v, m.sess.Node)
+	overtaken := s.Number < order.overtaken || slices.ContainsFunc(order.overtakes, func(o overtake) bool { return s.Number < o.next })
+	return step.Skip || m.useOfDirs(s) != unused || overtaken && m.isLate(s)
 }
 
-// changesSeenDir reports whether another node has used one of a deferred op's directories without the op. That node may
-// still act on what it saw, for example by removing the shards to which the op adds a marker.
-func (m *machine) changesSeenDir(s *DeferredOp) bool {
-	return slices.ContainsFunc(FootprintOf(s.Op).Entries, func(e Entry) bool {
+// dirUse is what other nodes have done in a directory since a node lost W on it.
+type dirUse uint8
+
+const (
+	unused dirUse = iota
+	wasRead
+	wasChanged
+)
+
+// useOfDirs returns the most that other nodes have done in a deferred op's directories without the op.
+func (m *machine) useOfDirs(s *DeferredOp) (use dirUse) {
+	for _, e := range FootprintOf(s.Op).Entries {
 		if m.hasW(e.Dir) || m.ownsMarker(e.Dir) {
-			return false
+			continue
 		}
 		lost, _ := getLostW(m.v, e.Dir)
-		return lost.node != m.sess.Node
-	})
+		if lost.node != m.sess.Node {
+			return wasChanged
+		}
+		if lost.read {
+			use = wasRead
+		}
+	}
+	return use
 }
 
 // isLate reports whether other nodes have been able to use something that a deferred op touches.
@@ -66,15 +82,26 @@ func (m *machine) listSkipped(s *DeferredOp) {
 	m.attach(dir, name, n)
 }
 
-// lostW says that a node has lost W on an inode. It lasts until another node changes the file, or uses the directory. The
+// lostW says that a node has lost W on an inode. It lasts until another node changes the inode. The
 // node's deferred ops with numbers below next may rely on a file's content. next is 0 for a directory.
 type lostW struct {
 	node string
 	next uint64
+	read bool // another node has read the directory
 }
 
 func getLostW(v kv.View, ino fabric.Ino) (lostW, bool) {
-	return load(v, inoKey(keyLostW, ino), func(r *reader) lostW { return lostW{r.str(), r.uint()} })
+	return load(v, inoKey(keyLostW, ino), func(r *reader) lostW { return lostW{r.str(), r.uint(), len(r.p) > 0 && r.bool()} })
+}
+
+func (m *machine) putLostW(ino fabric.Ino, lost lostW) {
+	save(m.v, inoKey(keyLostW, ino), func(w *writer) {
+		w.str(lost.node)
+		w.uint(lost.next)
+		if lost.read {
+			w.bool(true)
+		}
+	})
 }
 
 // noteLostRights records that a session is about to lose W on some inodes against its will.
@@ -97,14 +124,11 @@ func (m *machine) noteLostW(node string, ino fabric.Ino) {
 	default:
 		return
 	}
-	save(m.v, inoKey(keyLostW, ino), func(w *writer) {
-		w.str(node)
-		w.uint(next)
-	})
+	m.putLostW(ino, lostW{node: node, next: next})
 }
 
-// overtake records that a node is about to write or remove a file, or to use a directory. If another node has lost W on a
-// file, all of that node's late ops become conflicts. For a directory, only those that change it do.
+// overtake records that a node is about to write or remove a file, or to change a directory. If another node has lost W on
+// the file, any of that node's late ops may rely on it.
 func (m *machine) overtake(ino fabric.Ino, by string) {
 	lost, ok := getLostW(m.v, ino)
 	if !ok || lost.node == by {
@@ -112,12 +136,13 @@ func (m *machine) overtake(ino fabric.Ino, by string) {
 	}
 	m.v.Delete(inoKey(keyLostW, ino))
 	if order := getNodeOrder(m.v, lost.node); lost.next > order.overtaken {
-		order.overtaken = lost.next
+		a, _ := GetAttr(m.v, ino)
+		order.add(overtake{next: lost.next, ino: ino, uid: a.UID})
 		m.putNodeOrder(&order)
 	}
 }
 
-// ReadDirs records that a node is about to read directories, so that no late op of another node changes them afterwards.
+// ReadDirs records that a node is about to read directories, which limits what late ops of another node may do there.
 // Only the hub sends it, and only if it is Needed, which implies fabric.VersionWriteOrder.
 type ReadDirs struct {
 	Node string
@@ -128,7 +153,7 @@ type ReadDirs struct {
 func (o *ReadDirs) Needed(v kv.View) bool {
 	o.Dirs = slices.DeleteFunc(o.Dirs, func(dir fabric.Ino) bool {
 		lost, ok := getLostW(v, dir)
-		return !ok || lost.node == o.Node
+		return !ok || lost.node == o.Node || lost.read
 	})
 	return len(o.Dirs) > 0
 }
@@ -144,7 +169,13 @@ func (o *ReadDirs) get(r *reader) { o.Node, o.Dirs = r.str(), r.inos() }
 
 func (m *machine) readDirs(o *ReadDirs) OpResult {
 	for _, dir := range o.Dirs {
-		m.overtake(dir, o.Node)
+		lost, ok := getLostW(m.v, dir)
+		if ok && lost.node != o.Node && getNodeOrder(m.v, lost.node).queued {
+			lost.read = true
+			m.putLostW(dir, lost)
+		} else {
+			m.overtake(dir, o.Node) // without Queues, a read counts as a change
+		}
 	}
 	return OpResult{}
 }

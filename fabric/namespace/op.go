@@ -66,6 +66,7 @@ const (
 	opClaimClient    Opcode = 24
 	opReleaseClient  Opcode = 25
 	opReclaimOrphan  Opcode = 26
+	opQueues         Opcode = 27
 	opCacheLock      Opcode = 28
 	opReturnLock     Opcode = 29
 	opOrdered        Opcode = 30

@@ -90,18 +90,24 @@ func (o *Ordered) describes(ops []Op) bool {
 		!slices.ContainsFunc(o.Promises, func(p Promise) bool { return p.Writer == 0 || p.Hold < 0 })
 }
 
-// applyGroup applies the group at the start of a command, if there is one. It returns a result for each op up to the Ordered.
+// applyGroup applies the group at the start of a command, if there is one. It returns a result for each op up to the Ordered,
+// and for its Queues.
 func (m *machine) applyGroup(ops []Op) []OpResult {
 	end := slices.IndexFunc(ops, func(op Op) bool { return op.opcode() == opOrdered })
 	if end < 0 || m.sess.ID == (fabric.SessionID{}) || m.sess.ReadOnly {
 		return nil
 	}
 	o := ops[end].(*Ordered)
-	if !o.describes(ops[:end]) {
+	queues := queuesIn(ops[end:min(end+2, len(ops))])
+	if !o.describes(ops[:end]) || queues != nil && len(queues.Steps) != len(o.Steps) {
 		return slices.Repeat([]OpResult{{Code: fabric.Invalid}}, end+1)
 	}
 	var results []OpResult
-	revert := m.tentatively(func() { results = m.tryGroup(ops[:end], o) })
+	var conflict OpResult
+	revert := m.tentatively(func() { results, conflict = m.tryGroup(ops[:end], o, queues) })
+	if queues != nil {
+		results = append(results, conflict)
+	}
 	if results[end].Code == fabric.OK {
 		m.trimUndoLogs(m.sess.Node)
 		return results
@@ -117,9 +123,10 @@ func (m *machine) applyGroup(ops []Op) []OpResult {
 	return results
 }
 
-// tryGroup applies all of a group, even after a failure, so that the node learns of every publish that fails.
-func (m *machine) tryGroup(ops []Op, o *Ordered) (results []OpResult) {
-	m.ensureNodeOrder()
+// tryGroup applies all of a group, even after a failure, so that the node learns of every publish that fails. Only a conflict
+// ends it early, because the publishes may need the ops that remain. queues may be nil.
+func (m *machine) tryGroup(ops []Op, o *Ordered, queues *Queues) (results []OpResult, conflict OpResult) {
+	m.ensureNodeOrder(queues != nil)
 	for _, p := range o.Promises { // they come first in the log, so that the group is undone as a whole
 		m.logPromise(p)
 	}
@@ -130,7 +137,11 @@ func (m *machine) tryGroup(ops []Op, o *Ordered) (results []OpResult) {
 		var res OpResult
 		switch op := op.(type) {
 		case *Reintegrate:
-			res = m.reintegrateInOrder(op, o.Steps)
+			if queues == nil {
+				res = m.reintegrateInOrder(op, o.Steps)
+			} else {
+				res, conflict = m.reintegrateQueues(op, o.Steps, queues)
+			}
 		case *Publish:
 			if res = m.publishOnce(op); res.Code != fabric.OK {
 				outcome.Code = res.Code
@@ -141,8 +152,14 @@ func (m *machine) tryGroup(ops []Op, o *Ordered) (results []OpResult) {
 			res = m.undoably(o.Writer, op, func() OpResult { return m.applyOnce(op, true) })
 		}
 		results = append(results, res)
+		if conflict.Code != fabric.OK {
+			break
+		}
 	}
 	m.inGroup = false
+	if conflict.Code != fabric.OK {
+		return slices.Repeat([]OpResult{{Code: fabric.Unavailable}}, len(ops)+1), conflict
+	}
 	for _, op := range ops { // only now, because files with equal content share one pin
 		if op, ok := op.(*Publish); ok {
 			m.unpin(op.Content.Root)
@@ -150,10 +167,10 @@ func (m *machine) tryGroup(ops []Op, o *Ordered) (results []OpResult) {
 	}
 	for i, p := range o.Promises {
 		if code := m.markPromised(p); code != fabric.OK {
-			return append(results, OpResult{Code: code, Number: uint64(i + 1)})
+			return append(results, OpResult{Code: code, Number: uint64(i + 1)}), OpResult{}
 		}
 	}
-	return append(results, outcome)
+	return append(results, outcome), OpResult{}
 }
 
 // publishOnce applies a publish, and recognizes one that an earlier session has sent without getting the reply.

@@ -65,7 +65,7 @@ func (m *machine) undoForGood(l undoLog) {
 	}
 	m.deleteEntries(l, l.next)
 	order := getNodeOrder(m.v, l.node)
-	order.overtaken = m.c.nextIno
+	order.add(overtake{next: m.c.nextIno, writer: l.writer})
 	m.putNodeOrder(&order)
 }
 

@@ -15,6 +15,29 @@ type nodeOrder struct {
 	// overtaken is the number below which the node's late ops are conflicts.
 	overtaken uint64
 	logs      []undoLog
+	// queued means that the node has sent Queues. From then on, its records have the form of cluster version 14.
+	queued    bool
+	overtakes []overtake // oldest first; only if queued
+}
+
+// overtake is an event that concerns only some of a node's late ops with numbers below next.
+type overtake struct {
+	next   uint64
+	writer uint64     // whose log the hub has undone, or 0
+	ino    fabric.Ino // otherwise the file that another node has changed or removed
+	uid    uint32     // and its owner
+}
+
+// maxOvertakes limits the events that the hub tells apart. An older one concerns all of the node's late ops.
+const maxOvertakes = 64
+
+// add records an event.
+func (o *nodeOrder) add(event overtake) {
+	o.overtakes = append(o.overtakes, event)
+	if !o.queued || len(o.overtakes) > maxOvertakes {
+		o.overtaken = max(o.overtaken, o.overtakes[0].next)
+		o.overtakes = o.overtakes[1:]
+	}
 }
 
 // undoLog locates the entries of one writer, which have the numbers from first to before next. It is never empty, and it
@@ -33,6 +56,12 @@ func getNodeOrder(v kv.View, node string) nodeOrder {
 		for range r.count(3) {
 			o.logs = append(o.logs, undoLog{node, r.uint(), r.uint(), r.uint()})
 		}
+		o.queued = len(r.p) > 0
+		if o.queued {
+			for range r.count(4) {
+				o.overtakes = append(o.overtakes, overtake{r.uint(), r.uint(), fabric.Ino(r.uint()), uint32(r.uint())})
+			}
+		}
 		return o
 	})
 	o.node = node
@@ -49,12 +78,25 @@ func (m *machine) putNodeOrder(o *nodeOrder) {
 			w.uint(l.first)
 			w.uint(l.next)
 		}
+		if !o.queued {
+			return
+		}
+		w.uint(uint64(len(o.overtakes)))
+		for _, event := range o.overtakes {
+			w.uint(event.next)
+			w.uint(event.writer)
+			w.uint(uint64(event.ino))
+			w.uint(uint64(event.uid))
+		}
 	})
 }
 
-func (m *machine) ensureNodeOrder() {
-	if _, ok := m.v.Get(nodeOrderKey(m.sess.Node)); !ok {
-		m.putNodeOrder(&nodeOrder{node: m.sess.Node})
+func (m *machine) ensureNodeOrder(queued bool) {
+	_, exists := m.v.Get(nodeOrderKey(m.sess.Node))
+	order := getNodeOrder(m.v, m.sess.Node)
+	if !exists || queued && !order.queued {
+		order.queued = queued
+		m.putNodeOrder(&order)
 	}
 }
 

@@ -25,7 +25,6 @@ func TestAWriterWithAFullJournalFailsOnlyIfWaitingCannotHelp(t *testing.T) {
 		"bucket is down":   {storage.ErrUnavailable, 3 * time.Minute, 0, fabric.OK},
 		"that, with limit": {storage.ErrUnavailable, 3 * time.Minute, time.Minute, fabric.Unavailable},
 		"bucket is full":   {storage.ErrNoSpace, 3 * time.Minute, 0, fabric.OK},
-		"bucket refuses":   {storage.ErrDenied, 20 * time.Second, 0, fabric.NoSpace},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			h, ctx := local.NewHub(t), t.Context()

@@ -31,14 +31,15 @@ func (v *view) Make(ctx context.Context, dir fabric.Ino, name string, spec fabri
 	if spec.Type == fabric.TypeFile {
 		op.Content.Inline = []byte{}
 	}
-	r, err := v.s.changes.Do(ctx, v.caller(), op)
-	if v.s.changes.FreeUndoLog(ctx, v.caller(), err) {
-		r, err = v.s.changes.Do(ctx, v.caller(), op)
+	by := v.caller(ctx)
+	r, err := v.s.changes.Do(ctx, by, op)
+	if v.s.changes.FreeUndoLog(ctx, by, err) {
+		r, err = v.s.changes.Do(ctx, by, op)
 	}
 	if err != nil {
 		return fabric.Attr{}, r.Dir, err
 	}
-	if v.who.Commit == fabric.CommitReply && !v.s.changes.MayDefer(new(v.caller())) && name != "" {
+	if v.who.Commit == fabric.CommitReply && !v.s.changes.MayDefer(&by) && name != "" {
 		v.s.changes.ListForCreates(dir)
 	}
 	return v.s.meta.ResultAttr(&r), r.Dir, nil
@@ -51,7 +52,7 @@ func (v *view) Link(ctx context.Context, ino, dir fabric.Ino, name string) (fabr
 	}
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
-	r, err := v.s.changes.Do(ctx, v.caller(), &namespace.Link{Ino: ino, Dir: dir, Name: strings.Clone(name), Who: v.who})
+	r, err := v.s.changes.Do(ctx, v.caller(ctx), &namespace.Link{Ino: ino, Dir: dir, Name: strings.Clone(name), Who: v.who})
 	return v.s.meta.ResultAttr(&r), r.Dir, err
 }
 
@@ -63,19 +64,24 @@ func (v *view) Replace(ctx context.Context, ino, dir fabric.Ino, name string, co
 	}
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
+	by := v.caller(ctx)
+	ops := []namespace.Op{&namespace.Replace{Ino: ino, Dir: dir, Name: strings.Clone(name), Cond: cond, Who: v.who}}
+	if err := v.s.changes.EnterDirs(by, ops[0]); err != nil {
+		return fabric.Attr{}, fabric.Change{}, err
+	}
 	if err := v.s.files.Sync(ctx, ino); err != nil {
 		return fabric.Attr{}, fabric.Change{}, err
 	}
 	if v.who.Commit == fabric.CommitSync { // a mount links a temporary file in this way, and has waited for one upload already
-		if err := v.s.changes.AwaitTurn(ctx, v.caller()); err != nil {
+		if err := v.s.changes.AwaitTurn(ctx, by); err != nil {
 			return fabric.Attr{}, fabric.Change{}, err
 		}
 	}
-	ops := []namespace.Op{&namespace.Replace{Ino: ino, Dir: dir, Name: strings.Clone(name), Cond: cond, Who: v.who}}
 	if d := caller.DescriptionOf(ctx); d != nil && d.Value != nil {
 		ops = append(ops, &namespace.SetXattr{Ino: ino, Name: fabric.ContentXattr, Value: d.Value, Who: v.who})
 	}
 	r, err := v.s.hub.Run(ctx, ops[0], v.who.From, ops[1:]...)
+	v.s.changes.NoteResult(by, ops[0], &r)
 	return v.s.meta.ResultAttr(&r), r.Dir, err
 }
 
@@ -93,7 +99,7 @@ func (v *view) Rename(
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
 	op := &namespace.Rename{From: from, Old: strings.Clone(old), To: to, Name: strings.Clone(name), Mode: m, Who: v.who}
-	r, err := v.s.changes.Do(ctx, v.caller(), op)
+	r, err := v.s.changes.Do(ctx, v.caller(ctx), op)
 	return r.Dir, r.Dir2, err
 }
 
@@ -104,7 +110,8 @@ func (v *view) Remove(ctx context.Context, dir fabric.Ino, name string, k fabric
 	}
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
-	r, err := v.s.changes.Do(ctx, v.caller(), &namespace.Remove{Dir: dir, Name: strings.Clone(name), Kind: k, Cond: cond, Who: v.who})
+	op := &namespace.Remove{Dir: dir, Name: strings.Clone(name), Kind: k, Cond: cond, Who: v.who}
+	r, err := v.s.changes.Do(ctx, v.caller(ctx), op)
 	return r.Dir, err
 }
 

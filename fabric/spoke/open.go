@@ -7,6 +7,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/quota"
 	"github.com/spokefs/spokefs/internal/base/caller"
@@ -26,8 +27,10 @@ type handle struct {
 	inSnapshot atomic.Pointer[content.Version]
 	lockLost   atomic.Bool  // a lock taken through it was lost, so its reads and syncs fail
 	fence      *atomic.Bool // see writerFence; nil unless it is a mount's and open for writing
-	attr       fabric.Attr  // of fixed
-	parks      uint64       // see meta.Cache.TakeParks
+	job        *jobs.Job    // that has opened it for writing, or nil; the kernel does not say who makes each write
+	written    atomic.Bool
+	attr       fabric.Attr // of fixed
+	parks      uint64      // see meta.Cache.TakeParks
 
 	access      prefetch.Access // describes the file to the prefetch cache
 	closed      atomic.Bool
@@ -72,6 +75,7 @@ func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fab
 	h := &handle{history: s.env.History.Load(), v: v, s: s, ino: ino, mode: m}
 	if m&fabric.OpenWrite != 0 && v.who.Commit == fabric.CommitSync {
 		h.fence = v.writerFence()
+		h.job = v.job(ctx)
 	}
 	h.access = prefetch.Access{Op: prefetch.Open, Stream: s.streams.Add(1), Process: thread, Ino: ino, Size: st.Size, Mode: v.p.mode}
 	h.access.Client = caller.Client(ctx)
@@ -184,7 +188,7 @@ func (h *handle) AwaitClose(ctx context.Context) (err error) {
 		err = h.Sync(ctx)
 	}
 	if err == nil {
-		err = h.s.changes.Close(ctx, h.v.caller(), h.ino)
+		err = h.s.changes.Close(ctx, h.v.callerIn(h.job), h.ino)
 	}
 	h.closeFailed.Store(err != nil)
 	return err

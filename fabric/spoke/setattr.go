@@ -21,7 +21,7 @@ func (v *view) SetAttr(ctx context.Context, ino fabric.Ino, set fabric.SetAttr) 
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
 	if ch, err = v.setAttr(ctx, ino, set); err == nil && v.who.Commit != fabric.CommitSync && set.Set&(fabric.SetSize|dirty.TimeBits) != 0 {
-		err = env.InDoubt(v.s.changes.Commit(ctx, v.caller(), ino)) // sizes and times may have been set in the journal only
+		err = env.InDoubt(v.s.changes.Commit(ctx, v.caller(ctx), ino)) // sizes and times may have been set in the journal only
 	}
 	return ch, err
 }
@@ -64,7 +64,7 @@ func (v *view) setAttr(ctx context.Context, ino fabric.Ino, set fabric.SetAttr) 
 			return ch, err
 		}
 	}
-	r, err := v.s.changes.Do(ctx, v.caller(), &namespace.SetAttr{Ino: ino, Set: set, Who: v.who})
+	r, err := v.s.changes.Do(ctx, v.caller(ctx), &namespace.SetAttr{Ino: ino, Set: set, Who: v.who})
 	if err != nil {
 		return ch, err
 	}

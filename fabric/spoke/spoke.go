@@ -15,6 +15,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/changes"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/journaling"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/locks"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
@@ -114,12 +115,12 @@ func (s *Spoke) assemble(hasher *chunk.Hasher) {
 	s.env = env.New(deps.Boot, deps.Wall, deps.Slog)
 	s.env.ClusterVersion = deps.ClusterVersion
 	s.env.History.Store(s.info.History)
-	closed, held := &order.Tracker{}, locktable.NewCurrent()
+	closed, running, held := &order.Tracker{}, jobs.New(s.env), locktable.NewCurrent()
 	s.meta = meta.New(meta.Config{
 		Inodes: cfg.Inodes, Entries: cfg.Entries, IdleDeltas: cfg.IdleDeltas, Page: cfg.Page,
 		Backlog: cfg.Backlog, InodeCredit: cfg.InodeCredit, UploadBatch: cfg.UploadBatch,
 		Linger: cfg.Linger, Quantum: cfg.Quantum, Quiet: cfg.Quiet, Idle: cfg.Idle, Shared: cfg.Shared,
-	}, s.env, hasher, closed, held)
+	}, s.env, hasher, closed, running, held)
 	s.observers = &observers.Set{Log: deps.Slog}
 	var syncCopy func(context.Context) (bool, error)
 	if deps.Mirror != nil {
@@ -127,7 +128,8 @@ func (s *Spoke) assemble(hasher *chunk.Hasher) {
 	}
 	s.hub = &remote.Client{
 		Env: s.env, Meta: s.meta, Journal: journaling.New(s.env, deps.Journal, s.meta, syncCopy), Chunks: s.cache,
-		Observers: s.observers, Closed: closed, Locks: held, Namespace: s.info.Name, Page: cfg.Page, MayPrefetch: s.mayPrefetch,
+		Observers: s.observers, Closed: closed, Jobs: running, Locks: held,
+		Namespace: s.info.Name, Page: cfg.Page, MayPrefetch: s.mayPrefetch,
 	}
 	s.quota = quota.New(s.env, s.hub.Send, s.meta.AwaitPublishes)
 	s.files = writeback.New(writeback.Config{

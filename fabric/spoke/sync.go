@@ -7,20 +7,21 @@ import (
 )
 
 // Sync returns once an inode's writes and its and the caller's deferred ops are durable: at the hub, or under durable=spoke in
-// the journal. For a directory in which a deferred op has met a conflict, it returns Fenced once.
+// the journal. For a directory in which a deferred op has met a conflict, it returns Fenced once. It always fails for a stopped job.
 func (v *view) Sync(ctx context.Context, ino fabric.Ino) error {
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
 	if v.durableAtSpoke() {
 		v.s.meta.FinishFile(v.writer(), ino)
 	}
-	if err := v.s.changes.Commit(ctx, v.caller(), ino); err != nil {
+	by := v.caller(ctx)
+	if err := v.s.changes.Commit(ctx, by, ino); err != nil {
 		return err
 	}
 	if v.s.meta.TakeConflict(ino) {
 		return fabric.Fenced
 	}
-	return nil
+	return by.Job.Err()
 }
 
 // Sync implements fabric.File. If data has been parked since the last Sync, it returns Fenced once.

@@ -5,7 +5,9 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/changes"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
+	"github.com/spokefs/spokefs/internal/base/caller"
 )
 
 // view is one caller's fabric.FS. Its methods copy the names that they are given, because a command may outlive its
@@ -87,8 +89,15 @@ func (v *view) writer() order.Writer {
 	return order.Writer{Portal: v.p.name, UID: v.who.UID, Commit: v.who.Commit}
 }
 
-func (v *view) caller() changes.Caller {
-	return changes.Caller{Who: &v.who, Writer: v.writer(), Durable: v.durableAtSpoke(), Hold: v.p.policy.HoldMax}
+// job returns the job that makes a call, or nil if that is unknown.
+func (v *view) job(ctx context.Context) *jobs.Job {
+	return v.s.hub.Jobs.Of(caller.JobOf(ctx), v.writer())
+}
+
+func (v *view) caller(ctx context.Context) changes.Caller { return v.callerIn(v.job(ctx)) }
+
+func (v *view) callerIn(job *jobs.Job) changes.Caller {
+	return changes.Caller{Who: &v.who, Writer: v.writer(), Job: job, Durable: v.durableAtSpoke(), Hold: v.p.policy.HoldMax}
 }
 
 // NeedsOpens reports whether something would be lost if a kernel opened this portal's files without asking. It may read

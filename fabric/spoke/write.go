@@ -74,10 +74,14 @@ func (h *handle) write(ctx context.Context, c writeback.Change) (int64, fabric.C
 		}
 		c.KillPriv = h.v.dropsPrivileges(&a)
 	}
+	if h.job != nil && !h.written.Swap(true) {
+		_ = h.s.hub.Jobs.Enter(h.job, h.s.meta.DirOf(h.ino)) // the write checks the job
+	}
+	c.Job = h.job
 	c.Through = h
 	c.Overflows = h.v.durableAtSpoke()
 	off, ch, err := h.v.write(ctx, h.ino, &c)
-	if h.s.changes.FreeUndoLog(ctx, h.v.caller(), err) {
+	if h.s.changes.FreeUndoLog(ctx, h.v.callerIn(h.job), err) {
 		return h.v.write(ctx, h.ino, &c)
 	}
 	return off, ch, err
@@ -85,15 +89,22 @@ func (h *handle) write(ctx context.Context, c writeback.Change) (int64, fabric.C
 
 // truncate sets a file's size under W.
 func (v *view) truncate(ctx context.Context, a *fabric.Attr, size int64) (fabric.Change, error) {
+	by := v.caller(ctx)
+	if err := v.s.hub.Jobs.Enter(by.Job, v.s.meta.DirOf(a.Ino)); err != nil {
+		return fabric.Change{}, err
+	}
 	if size < a.Size {
-		if err := v.s.changes.OrderTruncation(ctx, v.caller(), a); err != nil {
+		if err := v.s.changes.OrderTruncation(ctx, by, a); err != nil {
 			return fabric.Change{}, err
 		}
 		if err := v.checkWritable(a.Ino); err != nil { // the node may have begun to stop meanwhile, and would refuse the new content
 			return fabric.Change{}, err
 		}
 	}
-	c := writeback.Change{Record: journal.Record{Type: journal.Truncate, Off: size}, KillPriv: v.dropsPrivileges(a)}
+	if err := v.s.changes.CheckJob(ctx, by); err != nil {
+		return fabric.Change{}, err
+	}
+	c := writeback.Change{Record: journal.Record{Type: journal.Truncate, Off: size}, KillPriv: v.dropsPrivileges(a), Job: by.Job}
 	_, ch, err := v.write(ctx, a.Ino, &c)
 	return ch, err
 }

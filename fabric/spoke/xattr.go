@@ -109,6 +109,9 @@ func (v *view) SetXattr(ctx context.Context, ino fabric.Ino, name string, value 
 	}
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
+	if err := v.s.changes.CheckJob(ctx, v.caller(ctx)); err != nil {
+		return err
+	}
 	if name == fabric.ContentXattr { // it describes the current content, so publish that first
 		if err := v.s.files.Sync(ctx, ino); err != nil {
 			return err
@@ -133,6 +136,9 @@ func (v *view) RemoveXattr(ctx context.Context, ino fabric.Ino, name string) err
 	}
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
+	if err := v.s.changes.CheckJob(ctx, v.caller(ctx)); err != nil {
+		return err
+	}
 	_, err := v.s.hub.Run(ctx, &namespace.RemoveXattr{Ino: ino, Name: strings.Clone(name), Who: v.who}, v.who.From)
 	if err == nil {
 		v.s.meta.ForgetXattrs(ino)

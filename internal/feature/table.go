@@ -56,4 +56,8 @@ var (
 	ImportMerge = add(13, "imports that [keep migrated content and your changes](import.md#when-the-source-changes), "+
 		"exclude objects and can be finished",
 		"imports keep snapshots, migrated content and users' changes when the source changes")
+
+	// WriterQueues lets one writer's deferred ops overtake another's, and the node decide what is lost with a conflict.
+	WriterQueues = add(14, "[Writers that neither wait for each other nor lose anything together](write-back.md#when-a-change-is-safe)",
+		"one user's upload does not hold up another's changes", "a reader at another site takes nothing from a job during an outage")
 )

@@ -121,6 +121,9 @@ func (r *request) Value(key any) any {
 	if key == (caller.GroupKey{}) {
 		return groupOf(r.thread)
 	}
+	if key == (caller.JobKey{}) {
+		return r.job()
+	}
 	if key == (caller.CachesKey{}) {
 		return r.caches
 	}
@@ -132,6 +135,15 @@ func (r *request) Value(key any) any {
 	}
 	span, _ := r.set.spans.Load(r.interrupt)
 	return span
+}
+
+// job returns the caller's process group, or nil. A server that relays its clients' calls is none of their jobs.
+func (r *request) job() caller.Job {
+	group := groupOf(r.thread)
+	if group == 0 || r.set == nil || r.set.relay != nil {
+		return nil
+	}
+	return processGroup{group, r.thread}
 }
 
 // relayedPortal is a portal whose mount is used by a server, on behalf of clients on other machines.

@@ -4,6 +4,7 @@ package caller
 import (
 	"context"
 	"net/netip"
+	"time"
 )
 
 // GroupKey is the context key of the caller's process group, a uint32. Only FUSE knows it.
@@ -46,3 +47,21 @@ type ReclaimsKey struct{}
 
 // Reclaims reports whether a lock must stay even if the caller gives up before it is granted.
 func Reclaims(ctx context.Context) bool { return ctx.Value(ReclaimsKey{}) == true }
+
+// JobKey is the context key of the caller's Job. Only FUSE knows it.
+type JobKey struct{}
+
+// Job is a process group on this machine. Its methods may take system calls.
+type Job interface {
+	ID() uint32
+	// Runs reports whether the group still has a process.
+	Runs() bool
+	// Age returns how long ago the group began. If that is unknown, it returns a long time.
+	Age() time.Duration
+}
+
+// JobOf returns nil if the front end cannot tell its callers' jobs apart.
+func JobOf(ctx context.Context) Job {
+	job, _ := ctx.Value(JobKey{}).(Job)
+	return job
+}

@@ -51,6 +51,9 @@ func (d *Sender) waitForWork(ss *meta.Session, rest time.Duration) {
 }
 
 func (d *Sender) sendBatch(ss *meta.Session, b *meta.Batch) error {
+	if b.Skips { // a crash must not let the ops behind them through
+		d.Journal.NoteSkips()
+	}
 	began := d.Now()
 	results, err := d.SendBatch(ss, b.Ops)
 	if err != nil {
@@ -60,9 +63,9 @@ func (d *Sender) sendBatch(ss *meta.Session, b *meta.Batch) error {
 	if count := d.Meta.NoteConflicts(ss, b, results); count > 0 {
 		d.Log.Warn("deferred operations conflict, or follow lost changes; parked new names and skipped the rest",
 			"changes", count, "in", namespace.ParkName)
-		d.Journal.NoteSkips()
 	}
-	if b.Steps == 0 || results[0].Code != fabric.OK {
+	if len(b.Steps) == 0 || results[0].Code != fabric.OK {
+		d.Journal.NoteSkips()
 		return d.Meta.FinishBatch(ss, b, results, nil)
 	}
 	d.Journal.Dequeue(b, func() { err = d.Meta.FinishBatch(ss, b, results, nil) })

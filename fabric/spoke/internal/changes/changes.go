@@ -11,6 +11,8 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/writeback"
@@ -20,6 +22,7 @@ import (
 type Caller struct {
 	Who    *fabric.Cred
 	Writer order.Writer
+	Job    *jobs.Job // nil if it is unknown
 	// Durable means that the journal is durable enough for the caller. The hub then holds its files for up to Hold.
 	Durable bool
 	Hold    time.Duration
@@ -44,6 +47,17 @@ func (d *Sender) MayDefer(by *Caller) bool {
 
 // Do makes a change, and returns its result with the result's code as the error.
 func (d *Sender) Do(ctx context.Context, by Caller, op namespace.Op) (namespace.OpResult, error) {
+	if err := d.EnterDirs(by, op); err != nil {
+		return namespace.OpResult{}, err
+	}
+	r, err := d.deferOrSend(ctx, by, op)
+	if err == nil {
+		d.NoteResult(by, op, &r)
+	}
+	return r, err
+}
+
+func (d *Sender) deferOrSend(ctx context.Context, by Caller, op namespace.Op) (namespace.OpResult, error) {
 	c, err := d.beginChange(ctx, by, op)
 	if err != nil {
 		return namespace.OpResult{}, err
@@ -64,7 +78,7 @@ func (d *Sender) Do(ctx context.Context, by Caller, op namespace.Op) (namespace.
 	}
 	switch {
 	case deferred.unjournaled:
-		err = d.Meta.AwaitOps(ctx, deferred.Seq)
+		err = d.Meta.AwaitOps(ctx, oplog.Point{deferred.Seq})
 	case by.Who.Commit == fabric.CommitReply:
 		err = d.Commit(ctx, by, 0)
 	default:
@@ -82,7 +96,7 @@ func (d *Sender) Do(ctx context.Context, by Caller, op namespace.Op) (namespace.
 
 // Commit makes a caller's deferred ops, and the writes to ino unless it is 0, as durable as the caller requires.
 func (d *Sender) Commit(ctx context.Context, by Caller, ino fabric.Ino) error {
-	ops := max(d.Meta.OpsBefore(ino), d.Closed.State(by.Writer, 0).LastOp)
+	ops := d.Meta.OpsBefore(ino).With(d.Closed.State(by.Writer, 0).LastOp)
 	return d.files.Commit(ctx, writeback.Durability{Ino: ino, Ops: ops, AtSpoke: by.Durable, Hold: by.Hold})
 }
 

@@ -2,8 +2,10 @@ package changes
 
 import (
 	"context"
+	"errors"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/writeback"
 )
 
 // A writer that is ahead of its link waits in close. The kernel holds no directory's lock then, and the call belongs to the
@@ -13,15 +15,17 @@ import (
 func (d *Sender) Close(ctx context.Context, by Caller, ino fabric.Ino) error {
 	if by.Durable {
 		d.Meta.FinishFile(by.Writer, ino)
-		return nil
+		return by.Job.Err()
 	}
 	for {
 		first := d.Meta.TryFinishFile(by.Writer, ino, d.files.Window.Bytes())
 		if len(first) == 0 {
-			return nil
+			return by.Job.Err()
 		}
 		err := d.files.AwaitPublished(ctx, first)
-		if err != nil {
+		refusal, refused := errors.AsType[*writeback.RefusedError](err)
+		concernsOthers := refused && refusal.Ino != ino && by.Job != nil
+		if err != nil && !concernsOthers {
 			return err
 		}
 	}

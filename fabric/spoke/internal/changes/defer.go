@@ -10,6 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
+	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // deferral is an op that the node has answered by itself.
@@ -32,13 +33,19 @@ func (c *change) tryDefer(ctx context.Context, op namespace.Op) (def deferral, o
 	if c.Who.Commit == fabric.CommitSync {
 		c.prepareRemoval(ctx, op)
 	}
-	ss, err := d.Meta.AwaitRoom(ctx, op, &c.rule)
+	req := meta.Request{Op: op, Rule: c.rule, Writer: c.Writer, Job: c.Job, Durable: c.Durable, Retransmittable: c.Who.Op != [16]byte{}}
+	if d.ClusterHas(feature.WriterQueues) {
+		req.Rule.Queue = c.Writer.ID()
+	}
+	if c.inOrder {
+		req.Losses = &c.losses
+	}
+	ss, err := d.Meta.AwaitRoom(ctx, &req)
 	if ss == nil {
 		return def, false, err
 	}
-	req := meta.Request{Op: op, Rule: c.rule, Writer: c.Writer, Durable: c.Durable, Retransmittable: c.Who.Op != [16]byte{}}
-	if c.inOrder {
-		req.Losses = &c.losses
+	if err := d.CheckJob(ctx, c.Caller); err != nil {
+		return def, false, err
 	}
 	var refusal error
 	journaled, err := d.Journal.Defer(ctx, func() *oplog.Op {

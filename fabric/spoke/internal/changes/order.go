@@ -2,6 +2,7 @@ package changes
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -9,6 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/writeback"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -18,9 +20,10 @@ type change struct {
 	d    *Sender
 	rule order.Rule
 	// inOrder is false if the change follows nothing.
-	inOrder bool
-	victim  fabric.Ino // a file whose content the change destroys, and therefore need not follow
-	losses  int        // of the writer when the call began
+	inOrder  bool
+	victim   fabric.Ino // a file whose content the change destroys, and therefore need not follow
+	losses   int        // of the writer when the call began
+	addsOnly bool       // it takes no name and no content away
 }
 
 func (d *Sender) newChange(by Caller, victim fabric.Ino) *change {
@@ -58,6 +61,7 @@ func (d *Sender) beginChange(ctx context.Context, by Caller, op namespace.Op) (*
 		}
 	}
 	c := d.newChange(by, victim)
+	c.addsOnly = namespace.FootprintOf(op).Holders == nil
 	return c, c.limitUndoLog(ctx)
 }
 
@@ -89,7 +93,7 @@ func (c *change) awaitTurn(ctx context.Context) error {
 	d := c.d
 	before := d.Meta.HurryForChange(c.Writer, c.victim)
 	if c.rule.UndoLog == 0 {
-		if err := d.files.AwaitPublished(ctx, d.Closed.Pending(c.Writer, c.victim)); err != nil {
+		if err := c.awaitClosedFiles(ctx); err != nil {
 			return err
 		}
 	}
@@ -102,24 +106,37 @@ func (c *change) awaitTurn(ctx context.Context) error {
 		}
 		d.Closed.Follow(c.Writer, c.rule.Follows, 0)
 	}
-	if err := d.Meta.AwaitLease(ctx); err != nil {
+	if err := d.Admit(ctx, c.Caller); err != nil {
 		return err
 	}
-	if _, err := d.Meta.AwaitSession(ctx); err != nil {
-		return err
-	}
-	if c.state().Losses != c.losses {
+	// A job that is not stopped has lost nothing itself. But like a queued op, it destroys nothing behind its writer's loss.
+	mayGoOn := c.Job != nil && c.addsOnly
+	if c.state().Losses != c.losses && !mayGoOn {
 		return fabric.Fenced
 	}
 	return nil
 }
 
+// awaitClosedFiles waits for the publishes that the change follows. A refused one concerns a known job only if it stops the job.
+func (c *change) awaitClosedFiles(ctx context.Context) error {
+	for {
+		err := c.d.files.AwaitPublished(ctx, c.d.Closed.Pending(c.Writer, c.victim))
+		if _, refused := errors.AsType[*writeback.RefusedError](err); !refused || c.Job == nil || c.Job.Err() != nil {
+			return err
+		}
+	}
+}
+
 // runAtHub sends the change's op when its turn has come.
 func (c *change) runAtHub(ctx context.Context, op namespace.Op) (namespace.OpResult, error) {
+	var err error
 	if c.inOrder {
-		if err := c.awaitTurn(ctx); err != nil {
-			return namespace.OpResult{}, err
-		}
+		err = c.awaitTurn(ctx)
+	} else {
+		err = c.d.Admit(ctx, c.Caller)
+	}
+	if err != nil {
+		return namespace.OpResult{}, err
 	}
 	if c.rule.UndoLog != 0 {
 		return c.d.Run(ctx, op, c.Who.From, &namespace.Ordered{Writer: c.rule.UndoLog})

@@ -1,6 +1,7 @@
 package content
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
@@ -35,12 +36,19 @@ type Batcher struct {
 
 // Batch is the blobs of several files that are uploaded together.
 type Batch struct {
-	blobs []storage.Blob
+	files []joined
+	blobs int
 	bytes int
 	since time.Time     // of the last file that joined
 	leave chan struct{} // closed when nothing more goes in
 	done  chan struct{} // closed after err is set
 	err   error
+}
+
+// joined is the blobs of one file in a batch. They are left out if ctx ends first, as when the file is removed.
+type joined struct {
+	ctx   context.Context
+	blobs []storage.Blob
 }
 
 // NewBatcher returns a Batcher that works until ctx ends.
@@ -58,12 +66,15 @@ func (g *Batcher) Join(ctx context.Context, blobs []storage.Blob, urgent func() 
 	for {
 		g.mu.Lock()
 		b := g.open
-		if b != nil && (b.bytes+size > g.cfg.Bytes || len(b.blobs)+len(blobs) > storage.MaxBatch) {
+		if b != nil && (b.bytes+size > g.cfg.Bytes || b.blobs+len(blobs) > storage.MaxBatch) {
 			g.closeLocked()
 			b = nil
 		}
 		if b != nil {
-			b.blobs, b.bytes, b.since = append(b.blobs, blobs...), b.bytes+size, time.Now()
+			b.files = append(b.files, joined{ctx, blobs})
+			b.blobs += len(blobs)
+			b.bytes += size
+			b.since = time.Now()
 			if urgent() {
 				g.closeLocked()
 			}
@@ -127,14 +138,22 @@ func (g *Batcher) carry(b *Batch) {
 		}
 		t.Stop()
 	}
-	b.err = g.cfg.Store(g.ctx, b.blobs)
+	var wanted []storage.Blob
+	for _, f := range b.files {
+		if f.ctx.Err() == nil {
+			wanted = append(wanted, f.blobs...)
+		}
+	}
+	if len(wanted) > 0 {
+		b.err = g.cfg.Store(g.ctx, wanted)
+	}
 }
 
-// Wait returns once the batch is stored.
+// Wait returns once the batch is stored. ctx must be that of Join.
 func (b *Batch) Wait(ctx context.Context) error {
 	select {
 	case <-b.done:
-		return b.err
+		return cmp.Or(ctx.Err(), b.err)
 	case <-ctx.Done():
 		return ctx.Err()
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 )
 
@@ -67,6 +68,9 @@ type File struct {
 	publishing *namespace.Publish      // sent to the hub, and not yet seen to be applied
 	endUpload  context.CancelCauseFunc // of the latest flush; may be nil
 
+	jobs []*jobs.Job // that have made the unpublished writes
+	lost bool        // see Lose
+
 	lockLost  bool   // written under a lock that was lost
 	lockedSeq uint64 // the newest record that was written under a lock
 	lockedIn  uint32 // and the tag of its session
@@ -104,6 +108,7 @@ type Write struct {
 	Atime          fabric.Time // 0 leaves it as it is
 	KillPriv       bool        // it clears setuid and setgid
 	Quota          int64       // bytes that ChargeQuota has counted for it
+	Job            *jobs.Job   // nil if it is unknown
 }
 
 // Add applies a change. The caller holds f.Writing. first means that the change is the oldest unpublished one, so the file needs
@@ -113,6 +118,7 @@ func (f *File) Add(w *Write, now fabric.Instant) (first, due bool) {
 	defer f.mu.Unlock()
 	wasStreaming := f.streamingLocked()
 	f.applyLocked(&w.Record, w.Place, now)
+	f.noteJobLocked(w.Job)
 	f.ctime = w.Ctime
 	f.atime = cmp.Or(w.Atime, f.atime)
 	f.quotaUnwritten -= w.Quota

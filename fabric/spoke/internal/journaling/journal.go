@@ -16,6 +16,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/internal/base/retry"
 )
 
@@ -27,8 +28,8 @@ type Journal struct {
 	// syncCopy, if not nil, is spoke.Mirror.Sync.
 	syncCopy func(context.Context) (enough bool, err error)
 
-	ops        env.Latch // held from a change of the queue until the journal has it; taken before the metadata cache's lock
-	skipNoted  uint64    // the record that has last got a skip note; guarded by ops
+	ops        env.Latch    // held from a change of the queue until the journal has it; taken before the metadata cache's lock
+	noted      []oplog.Note // the latest notes on ops; guarded by ops
 	trimWanted env.Signal
 }
 
@@ -86,7 +87,7 @@ func (j *Journal) WriteNote(f *dirty.File) {
 // site's change. If this record is lost, a replay compares the content or parks it. It does nothing while the journal lacks the
 // change itself.
 func (j *Journal) NoteVersion(a *fabric.Attr) {
-	if a.Ino != 0 && j.meta.IsUnpublished(a.Ino) && j.meta.UnjournaledOp(a.Ino) == 0 {
+	if a.Ino != 0 && j.meta.IsUnpublished(a.Ino) && j.meta.UnjournaledOp(a.Ino) == nil {
 		j.Append(journal.Record{Type: journal.Published, Ino: a.Ino, Base: a.Iver}, nil)
 	}
 }

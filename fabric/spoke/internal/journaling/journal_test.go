@@ -9,7 +9,6 @@ import (
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/parttest"
 	"github.com/spokefs/spokefs/internal/base/waits"
 )
@@ -73,7 +72,7 @@ func TestTheSkipNoteComesBeforeTheRecordOfTheLoss(t *testing.T) {
 
 		check := func() error {
 			notes := n.Replayable(journal.Step)
-			if len(n.Replayable(journal.Write)) == 0 && !slices.Equal(notes, []string{oplog.SkipNote}) {
+			if len(n.Replayable(journal.Write)) == 0 && !slices.Equal(notes, []string{"skip"}) {
 				t.Errorf("a replay finds ops with the notes %q without the file that they follow, want one skip note", notes)
 			}
 			return nil

@@ -2,6 +2,7 @@ package journaling
 
 import (
 	"context"
+	"slices"
 
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
@@ -29,34 +30,39 @@ func (j *Journal) Defer(ctx context.Context, apply func() *oplog.Op) (journaled 
 	return true, nil
 }
 
-// Dequeue drops the records of a batch that the hub has applied, and then calls pop, which removes its ops from the queue.
+// Dequeue records that the hub has applied a batch, and then calls pop, which removes its ops from their queues.
 func (j *Journal) Dequeue(b *meta.Batch, pop func()) {
 	j.ops.Lock()
 	defer j.ops.Unlock()
-	j.noteSkipsLocked(b.Steps)
-	if n := len(b.Records); n > 0 { // if this record is lost, a replay sends the ops again and the hub recognizes them
-		j.Append(journal.Record{Type: journal.Published, Seq: b.Records[n-1].Seq}, nil)
+	d := j.meta.Departure(&b.Batch)
+	j.writeNotesLocked(d.Notes)
+	if n := len(d.Done); n > 0 { // if this record is lost, a replay sends the ops again and the hub recognizes them
+		j.Append(journal.Record{Type: journal.Published, Seq: d.Done[n-1].Seq}, nil)
 	}
-	for _, r := range b.Records {
+	for _, r := range d.Done {
 		j.Free(r.Place)
 	}
 	pop()
-	j.noteSkipsLocked(0)
 }
 
 // NoteSkips returns once the journal says which queued ops are skipped.
 func (j *Journal) NoteSkips() {
 	j.ops.Lock()
 	defer j.ops.Unlock()
-	j.noteSkipsLocked(0)
+	j.writeNotesLocked(j.meta.Departure(&oplog.Batch{}).Notes)
 }
 
-func (j *Journal) noteSkipsLocked(leaving int) {
-	seq := j.meta.FirstSkipped(leaving)
-	if seq == 0 || seq == j.skipNoted {
-		return
-	}
-	if j.Annotate(seq, []byte(oplog.SkipNote)) == nil { // on a full disk, the record of the loss is missing too
-		j.skipNoted = seq
+// writeNotesLocked writes the notes that the last call has not written.
+func (j *Journal) writeNotesLocked(notes []oplog.Note) {
+	before := j.noted
+	j.noted = nil
+	for _, note := range notes {
+		written := slices.Contains(before, note)
+		if !written {
+			written = j.Annotate(note.Seq, []byte(note.Text)) == nil // on a full disk, the record of the loss is missing too
+		}
+		if written {
+			j.noted = append(j.noted, note)
+		}
 	}
 }

@@ -17,7 +17,7 @@ import (
 // as made under that lock. Such a change reaches the hub before the unlock, and never in a later session.
 
 // publishLockedWrites must be called before an owner gives up l's range of a file. If it has that exclusively, the call
-// returns once what was written under locks is published or parked, and the hub has all deferred ops.
+// returns once what was written under locks is published or parked, and the hub has the ops made under them.
 //
 // It passes over a large upload that was under way before the lock, which is most likely another program's. That stays
 // under W, and is parked if the session is lost.
@@ -35,7 +35,7 @@ func (lm *Manager) publishLockedWrites(t *locktable.Table, o *locktable.Owner, i
 	if err != nil {
 		return err
 	}
-	return lm.Meta.AwaitAllOps(lm.Ctx)
+	return lm.Meta.AwaitOpsUnderLocks(lm.Ctx)
 }
 
 // parkLostWrites returns once no unpublished change has outlived its lock, so that a new holder at this node does not

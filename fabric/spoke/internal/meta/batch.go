@@ -11,13 +11,15 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
+	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // Batch is the next command of deferred ops, with the changes of markers and reservations that are due.
 type Batch struct {
 	oplog.Batch
-	Ops     []namespace.Op // empty if there is nothing to send
-	Records []oplog.Record // of the steps that the journal has
+	Ops    []namespace.Op // empty if there is nothing to send
+	Skips  bool           // some of its deferred ops are skipped
+	queued bool           // the ops have Queues
 
 	Release []rights.Grant // idle rights to give back
 	// HeldUp means that somebody waits for deferred ops that wait for uploads.
@@ -36,6 +38,9 @@ func (c *Cache) Work() env.Signal { return c.ops.Work() }
 func (c *Cache) BeginBatch(ss *Session) *Batch {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.doubts > 0 {
+		return &Batch{}
+	}
 	b := &Batch{Release: c.releaseIdleLocked(ss)}
 	c.chooseStepsLocked(ss, b)
 	c.beginPromisesLocked(ss, b.Promises)
@@ -43,16 +48,16 @@ func (c *Cache) BeginBatch(ss *Session) *Batch {
 	for _, p := range b.Publishes {
 		c.countPublishLocked(p.Op.Ino)
 	}
-	for _, p := range c.ops.Ops()[:b.Steps] {
-		if p.Record.Seq != 0 {
-			b.Records = append(b.Records, p.Record)
-		}
-	}
-	ordered := c.env.Ordered() || len(b.Promises) > 0
+	b.Skips = slices.ContainsFunc(c.ops.Ops(&b.Batch), func(p *oplog.Op) bool { return p.Skip })
+	b.queued = c.env.ClusterHas(feature.WriterQueues) || c.ops.HasQueues()
+	ordered := c.env.Ordered() || len(b.Promises) > 0 || b.queued
 	ops, group := c.ops.Command(&b.Batch, ss.Tag(), ordered)
 	// The hub watches over the ops of a node from its first Ordered on, and the first op needs a range.
 	if ordered && (len(ops) > 0 || ss.inoRange.wanted) {
 		ops = append(ops, group)
+		if b.queued {
+			ops = append(ops, c.ops.Queues(&b.Batch))
+		}
 	}
 	b.Ops = slices.Concat(ops, c.markerRequestsLocked(ss), c.inodeQuota.requests(&c.cfg, c.env.Now()))
 	if ss.inoRange.wanted {
@@ -62,7 +67,7 @@ func (c *Cache) BeginBatch(ss *Session) *Batch {
 }
 
 func (c *Cache) chooseStepsLocked(ss *Session, b *Batch) {
-	if len(c.ops.Ops())+len(c.markers)+len(c.delegated)+len(c.inodeQuota) > 0 {
+	if c.ops.Len()+len(c.markers)+len(c.delegated)+len(c.inodeQuota) > 0 {
 		b.Rest = idleCheckEvery
 	}
 	if ss != c.sess {
@@ -99,32 +104,46 @@ func (f followedFiles) Promise(rule *order.Rule, v order.Version) (namespace.Pro
 func (c *Cache) NoteConflicts(ss *Session, b *Batch, results []namespace.OpResult) (count int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	undone := 0
 	for i, op := range b.Ops {
-		switch op.(type) {
+		switch r := &results[i]; op.(type) {
 		case *namespace.Reintegrate:
-			count += int(results[i].Number)
+			count += int(r.Number)
+		case *namespace.Queues:
+			c.skipConflictLocked(b, r)
 		case *namespace.MarkClean, *namespace.KeepMarks:
-			if undone := int(results[i].Credit); undone > 0 {
-				c.closed.LoseOps(0)
-				count += undone
-			}
+			undone += int(r.Credit)
 		}
 	}
+	if undone > 0 {
+		c.noteUndoLocked()
+	}
+	count += undone
 	if count == 0 {
 		return 0
 	}
 	c.conflicts += count
 	c.verifier++
-	c.skipFromLocked(c.ops.Done() + 1)
-	for ino := range c.ops.Inodes() { // the hub does not say which, so the next Sync of any of them fails
-		if n := c.table.inodes[ino]; n != nil {
-			n.parks++
-			n.conflict = n.state.Type == fabric.TypeDir
+	if !b.queued { // the hub does not say which ops have conflicted
+		c.skipLocked(oplog.Loss{Direct: func(*oplog.Op) bool { return true }})
+	}
+	for p := range c.ops.From(0) {
+		if p.Skip {
+			c.failNextSyncLocked(p.Inodes())
 		}
 	}
 	c.table.forgetAll()
 	c.env.Go(func() { c.handler.InvalidateAll(ss) })
 	return count
+}
+
+func (c *Cache) failNextSyncLocked(inos []fabric.Ino) {
+	for _, ino := range inos {
+		if n := c.table.inodes[ino]; n != nil {
+			n.parks++
+			n.conflict = n.state.Type == fabric.TypeDir
+		}
+	}
 }
 
 // FinishBatch takes the outcome of a batch. results is nil if err is not. It returns an error if the batch must be sent again
@@ -146,8 +165,8 @@ func (c *Cache) FinishBatch(ss *Session, b *Batch, results []namespace.OpResult,
 		switch r := &results[i]; op := op.(type) {
 		case *namespace.Reintegrate:
 			if r.Code == fabric.OK {
-				c.dequeueLocked(len(op.Steps))
-			} else if r.Code != fabric.Unavailable { // which means that a publish or a promise has failed
+				c.dequeueLocked(b)
+			} else if r.Code != fabric.Unavailable { // which means that another part of its group has failed
 				err = r.Code
 			}
 		case *namespace.MarkDirty:
@@ -171,7 +190,7 @@ func (c *Cache) FinishBatch(ss *Session, b *Batch, results []namespace.OpResult,
 
 // finishFollowedLocked hands the publishes and promises of a batch their outcomes.
 func (c *Cache) finishFollowedLocked(ss *Session, b *Batch, results []namespace.OpResult, err error) {
-	first := min(b.Steps, 1)
+	first := min(len(b.Steps), 1)
 	for i, p := range b.Publishes {
 		if p.Err = err; err == nil {
 			p.Result = results[first+i]
@@ -192,11 +211,11 @@ func (c *Cache) finishFollowedLocked(ss *Session, b *Batch, results []namespace.
 	}
 }
 
-func (c *Cache) dequeueLocked(n int) {
-	for _, p := range c.ops.Ops()[:n] {
+func (c *Cache) dequeueLocked(b *Batch) {
+	for _, p := range c.ops.Ops(&b.Batch) {
 		if p.Tree != 0 {
 			c.inodeQuota[p.Tree].unsent--
 		}
 	}
-	c.ops.Pop(n)
+	c.ops.Pop(&b.Batch)
 }

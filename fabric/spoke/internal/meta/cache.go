@@ -17,6 +17,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
@@ -53,6 +54,7 @@ type Cache struct {
 	env     *env.Env
 	hasher  *chunk.Hasher
 	closed  *order.Tracker
+	jobs    *jobs.Table
 	locks   *locktable.Current
 	handler Handler
 
@@ -61,6 +63,8 @@ type Cache struct {
 	sess          *Session
 	reconnected   *fabric.Instant // when the last outage ended; nil if there was none
 	staleSessions int             // lost sessions from which observers may still cache something
+	restored      bool            // the hub has gone back in time, and may have undo logs from before that
+	doubts        int             // see BeginDoubt
 	clock         hubClock
 	roundTrip     time.Duration // of the last renewal
 
@@ -75,7 +79,7 @@ type Cache struct {
 	verifier    uint64 // changes whenever unsynced writes may have been lost
 	parked      int    // files so far
 
-	ops        *oplog.Queue
+	ops        *oplog.Log
 	opsErr     error                         // why the hub refused the last batch
 	conflicts  int                           // ops so far that the hub parked or skipped
 	delegated  map[fabric.Ino]fabric.Instant // directories under W, and when W was last needed
@@ -86,9 +90,9 @@ type Cache struct {
 }
 
 // New returns an empty Cache. SetHandler and StartSession must come before any other call.
-func New(cfg Config, e *env.Env, hasher *chunk.Hasher, closed *order.Tracker, locks *locktable.Current) *Cache {
+func New(cfg Config, e *env.Env, hasher *chunk.Hasher, closed *order.Tracker, running *jobs.Table, locks *locktable.Current) *Cache {
 	c := &Cache{
-		cfg: cfg, env: e, hasher: hasher, closed: closed, locks: locks,
+		cfg: cfg, env: e, hasher: hasher, closed: closed, jobs: running, locks: locks,
 		clock:       hubClock{wall: e.Wall},
 		inflight:    newInflight(),
 		unpublished: map[fabric.Ino]*inode{},

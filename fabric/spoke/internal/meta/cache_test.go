@@ -11,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 )
@@ -36,7 +37,7 @@ func newBench(t *testing.T, inodes int) *bench {
 	b := &bench{gives: make(chan rights.Give, 1)}
 	e := env.New(func() fabric.Instant { return fabric.Instant(b.now.Load()) }, time.Now, slog.New(slog.DiscardHandler))
 	t.Cleanup(e.Stop)
-	b.Cache = New(Config{Inodes: inodes, Entries: inodes, Page: 8}, e, nil, &order.Tracker{}, locktable.NewCurrent())
+	b.Cache = New(Config{Inodes: inodes, Entries: inodes, Page: 8}, e, nil, &order.Tracker{}, jobs.New(e), locktable.NewCurrent())
 	b.SetHandler(b)
 	b.ss = b.StartSession(namespace.Ticket{}, 1, rights.Leased{Lease: rights.Lease{Epoch: 1, Term: 1, Length: time.Minute}}, nil)
 	return b

@@ -9,6 +9,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 )
@@ -74,55 +75,53 @@ func (c *Cache) IsNewRequest(op namespace.Op) bool {
 
 // AwaitRoom waits until the queue, the reservations and the commands in flight allow an op to be deferred. It returns the session
 // for Defer, or nil if the op must go to the hub.
-func (c *Cache) AwaitRoom(ctx context.Context, op namespace.Op, rule *order.Rule) (*Session, error) {
+func (c *Cache) AwaitRoom(ctx context.Context, req *Request) (*Session, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(rule.Follows) > oplog.MaxFollowed || c.stalledLocked() || !c.deferrableLocked(op) {
+	op := req.Op
+	if len(req.Rule.Follows) > oplog.MaxFollowed || c.wouldWaitForOthersLocked(req.Rule.Queue) || !c.deferrableLocked(op) {
 		return nil, nil
 	}
-	if err := c.awaitDeferredLocked(ctx, c.mustLeaveBeforeLocked(op)); err != nil {
+	if err := c.awaitDeferredLocked(ctx, c.mustLeaveBeforeLocked(req)); err != nil {
 		return nil, err
 	}
 	ss := c.sess
 	credit := c.inodeQuotaForLocked(op)
 	c.refillInoRangeLocked()
-	if c.ops.Bytes() >= c.cfg.Backlog {
-		c.ops.Expedite(c.ops.Tail())
+	if c.isBacklogFullLocked() {
+		c.ops.Expedite(c.ops.All())
 	}
 	err := c.mu.Await(ctx, c.env, func() bool {
-		return c.opsErr != nil || ss != c.sess ||
-			c.ops.Bytes() < c.cfg.Backlog && (ss.inoRange.left > 0 || !ss.inoRange.wanted) && !credit.refilling()
+		hasRoom := !c.isBacklogFullLocked() && (ss.inoRange.left > 0 || !ss.inoRange.wanted) && !credit.refilling()
+		return hasRoom || c.opsErr != nil || ss != c.sess || c.wouldWaitForOthersLocked(req.Rule.Queue)
 	})
-	if err != nil {
+	if err != nil || c.isBacklogFullLocked() {
 		return nil, err
 	}
 	c.awaitInflightLocked(ctx, op)
 	return ss, nil
 }
 
-// stalledLocked reports whether the oldest op has waited for an upload for longer than a bundle may take. Other writers' ops
-// would be stuck behind it.
-func (c *Cache) stalledLocked() bool {
-	ops := c.ops.Ops()
-	return len(ops) > 0 && ops[0].Rule.Waits() && c.env.Now().Sub(ops[0].Since) > 30*c.cfg.Quiet
+func (c *Cache) isBacklogFullLocked() bool { return c.ops.Bytes() >= c.cfg.Backlog }
+
+// wouldWaitForOthersLocked reports whether a new op of a queue would wait for another writer's upload. It then goes to the hub.
+func (c *Cache) wouldWaitForOthersLocked(queue uint64) bool {
+	oldest := c.ops.Oldest()
+	switch {
+	case oldest == nil || !oldest.Hindered():
+		return false
+	case oldest.Rule.Queue == 0: // all writers share that queue, so it counts once it has waited for longer than a bundle may take
+		return c.env.Now().Sub(oldest.Since) > 30*c.cfg.Quiet
+	}
+	return oldest.Rule.Queue != queue && c.isBacklogFullLocked()
 }
 
-// mustLeaveBeforeLocked returns the newest queued op that must reach the hub before a deferrable op may join the queue, or 0. The
-// op must neither discard a file that queued ops follow, nor tie too many of them together.
-func (c *Cache) mustLeaveBeforeLocked(op namespace.Op) (seq uint64) {
-	touched := namespace.FootprintOf(op)
-	if touched.Holders != nil {
-		if n := c.unpublished[touched.Entries[len(touched.Entries)-1].Expect.Ino]; n != nil && n.state.Nlink == 1 {
-			seq = c.ops.LastFollower(n.ino)
-		}
-	}
-	subjects := namespace.Subjects(op)
-	if !c.ops.MayJoin(subjects) {
-		for _, ino := range subjects {
-			seq = max(seq, c.ops.LastFollower(ino))
-		}
-	}
-	return seq
+// mustLeaveBeforeLocked returns the queued ops that must reach the hub before a deferrable op may join them.
+func (c *Cache) mustLeaveBeforeLocked(req *Request) oplog.Point {
+	p := &oplog.Op{DeferredOp: namespace.DeferredOp{Op: req.Op}, Rule: req.Rule, Since: c.env.Now()}
+	n := c.unpublished[p.Target()]
+	drops := p.Destroys() && n != nil && n.state.Nlink == 1
+	return c.ops.MustLeaveBefore(p, drops)
 }
 
 // inflightWait bounds awaitInflightLocked, because a command may itself be waiting for another site.
@@ -196,6 +195,7 @@ type Request struct {
 	Op     namespace.Op
 	Rule   order.Rule
 	Writer order.Writer
+	Job    *jobs.Job // nil if it is unknown
 	// Durable means that the caller relies on the journal, as under durable=spoke.
 	Durable bool
 	// Retransmittable means that the request may have succeeded before, so that only the hub can refuse it.
@@ -241,7 +241,7 @@ func (c *Cache) Defer(ss *Session, req *Request) (d Deferred, ok bool) {
 	if d.Result.Code != fabric.OK {
 		return d, !req.Retransmittable
 	}
-	d.Op = &oplog.Op{DeferredOp: step, Rule: req.Rule, Since: c.env.Now(), LockedIn: c.lockTagLocked(), History: ss.History}
+	d.Op = &oplog.Op{DeferredOp: step, Rule: req.Rule, Job: req.Job, Since: c.env.Now(), LockedIn: c.lockTagLocked(), History: ss.History}
 	ss.inoRange.next++
 	ss.inoRange.left--
 	if credit != nil {
@@ -255,7 +255,7 @@ func (c *Cache) Defer(ss *Session, req *Request) (d Deferred, ok bool) {
 }
 
 func (c *Cache) mayDeferLocked(ss *Session, req *Request) bool {
-	if ss != c.sess || c.opsErr != nil || ss.inoRange.left == 0 || c.ops.Unjournaled() != 0 {
+	if ss != c.sess || c.opsErr != nil || ss.inoRange.left == 0 || c.ops.Unjournaled() != 0 || req.Job.Err() != nil {
 		return false
 	}
 	if req.Losses != nil && *req.Losses != c.closed.State(req.Writer, 0).Losses {
@@ -263,7 +263,7 @@ func (c *Cache) mayDeferLocked(ss *Session, req *Request) bool {
 	}
 	parking := func(v order.Version) bool { return c.unpublished[v.Ino] != nil && c.unpublished[v.Ino].file.Parking() }
 	return c.deferrableLocked(req.Op) && !c.inflight.conflictsWith(req.Op) && !slices.ContainsFunc(req.Rule.Follows, parking) &&
-		c.mustLeaveBeforeLocked(req.Op) == 0
+		len(c.mustLeaveBeforeLocked(req)) == 0
 }
 
 // enqueueLocked adds an op to the queue, behind those of its files that are still unpublished.
@@ -298,6 +298,7 @@ func (c *Cache) applyDeferredLocked(d *Deferred, dirs map[fabric.Ino]*directory)
 		c.table.dropDir(n.ino)
 		delete(c.unpublished, n.ino)
 		d.Removed = n.file.Discard()
+		c.ops.UnstageFile(n.ino, dirty.ErrDiscarded)
 	}
 }
 

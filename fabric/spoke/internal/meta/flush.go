@@ -29,7 +29,7 @@ func (c *Cache) DueFiles() (due []*dirty.File, all int) {
 func (c *Cache) HurryAll() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.ops.Expedite(c.ops.Tail())
+	c.ops.Expedite(c.ops.All())
 	for _, n := range c.unpublished {
 		n.file.Hurry()
 	}
@@ -64,7 +64,7 @@ const maxUnorderedPublishes = 3
 // mayStageLocked reports whether a file's publish goes with the deferred ops.
 func (c *Cache) mayStageLocked(ino fabric.Ino) bool {
 	if c.env.Ordered() {
-		return c.ops.LastOf(ino) != 0 || c.ops.LastFollower(ino) != 0
+		return c.ops.LastOf(ino) != 0 || c.ops.FirstFollower(ino) != 0
 	}
 	n := c.unpublished[ino]
 	return n != nil && n.private() && c.ops.LastOf(ino) != 0 && c.ops.Staged() < maxUnorderedPublishes &&
@@ -84,13 +84,13 @@ func (c *Cache) BeginPublish(ctx context.Context, ss *Session, p *oplog.Publish,
 	if c.mayStageLocked(ino) {
 		c.ops.Stage(p)
 		if hurry {
-			c.ops.Expedite(c.ops.LastOf(ino))
+			c.ops.Expedite(c.opsOfLocked(ino))
 		}
 		return true
 	}
 	p.Sent = true
 	c.countPublishLocked(ino)
-	p.Err = c.awaitDeferredLocked(ctx, c.ops.LastOf(ino))
+	p.Err = c.awaitDeferredLocked(ctx, c.opsOfLocked(ino))
 	return false
 }
 
@@ -140,7 +140,7 @@ func (c *Cache) EndPublish(p *oplog.Publish) {
 	defer c.mu.Unlock()
 	addCount(c.inflight.publishes, p.Op.Ino, -1)
 	c.inflight.ended++
-	if c.ops.LastFollower(p.Op.Ino) != 0 {
+	if c.ops.FirstFollower(p.Op.Ino) != 0 {
 		c.ops.Wake()
 	}
 	c.mu.Broadcast()

@@ -7,6 +7,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/internal/base/invariant"
 )
 
@@ -137,8 +138,8 @@ func (c *Cache) BeginChange(ctx context.Context, ops []namespace.Op) (Flight, er
 	return t, c.awaitDeferredLocked(ctx, c.beforeCommandLocked(ops, &t))
 }
 
-// beforeCommandLocked is Queue.Before for a command. If it is unknown what the command touches, it follows all ops.
-func (c *Cache) beforeCommandLocked(ops []namespace.Op, t *Flight) uint64 {
+// beforeCommandLocked is Log.Before for a command. If it is unknown what the command touches, it follows all ops.
+func (c *Cache) beforeCommandLocked(ops []namespace.Op, t *Flight) oplog.Point {
 	inos := slices.Clone(t.attrs)
 	for _, op := range ops {
 		switch op := op.(type) {
@@ -152,10 +153,16 @@ func (c *Cache) beforeCommandLocked(ops []namespace.Op, t *Flight) uint64 {
 			inos = append(inos, op.Ino)
 		case *namespace.NextCookie:
 			inos = append(inos, op.Dir)
+		case *namespace.TestLock:
+			inos = append(inos, op.Ino)
+		case *namespace.DropHold:
+			inos = append(inos, op.Inos...)
+		case *namespace.ReturnLock:
+			inos = append(inos, op.Ino)
 		case *namespace.Ordered, *namespace.Reserve:
 		default:
 			if len(namespace.Subjects(op)) == 0 {
-				return c.ops.Tail()
+				return c.ops.All()
 			}
 		}
 	}
@@ -163,7 +170,7 @@ func (c *Cache) beforeCommandLocked(ops []namespace.Op, t *Flight) uint64 {
 		inos = append(inos, at.dir)
 		d := c.table.dir(at.dir)
 		if t.unlinks > 0 && (d == nil || !d.complete && d.entries[at.name] == entry{}) {
-			return c.ops.Tail()
+			return c.ops.All()
 		}
 	}
 	return c.ops.Before(inos...)
@@ -192,20 +199,24 @@ func (c *Cache) FinishCommand(ss *Session, t Flight, ops []namespace.Op, res *na
 }
 
 // BeginRequest returns once the hub has the deferred ops that a question about some inodes must follow. If the question overtakes
-// other ops, it returns the newest of those, and the caller must check the reply with Behind.
-func (c *Cache) BeginRequest(ctx context.Context, inos []fabric.Ino) (overtaken uint64, err error) {
+// other ops, the caller must check the reply with Behind.
+func (c *Cache) BeginRequest(ctx context.Context, inos []fabric.Ino) (overtakes bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	tail := c.ops.Tail()
-	if err := c.awaitDeferredLocked(ctx, c.ops.Before(inos...)); err != nil || c.ops.Done() >= tail {
-		return 0, err
-	}
-	return tail, nil
+	all := c.ops.All()
+	err = c.awaitDeferredLocked(ctx, c.ops.Before(inos...))
+	return !c.ops.Reached(all), err
 }
 
-// Behind reports whether a reply has attributes that a deferred op changes.
-func (c *Cache) Behind(ss *Session, reply []*fabric.Attr) bool {
+// Behind reports whether a reply has attributes that a deferred op changes, and returns those of the ops that the hub still lacks.
+func (c *Cache) Behind(ss *Session, reply []*fabric.Attr) (ops oplog.Point, behind bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.ContainsFunc(reply, func(a *fabric.Attr) bool { return c.ops.LastOf(a.Ino) != 0 || a.Iver < ss.ivers.newest(a.Ino) })
+	for _, a := range reply {
+		if last := c.ops.LastOf(a.Ino); last != 0 {
+			ops = append(ops, last)
+		}
+		behind = behind || len(ops) > 0 || a.Iver < ss.ivers.newest(a.Ino)
+	}
+	return ops, behind
 }

@@ -46,7 +46,7 @@ func (c *Cache) inodeQuotaForLocked(op namespace.Op) *inodeReservation {
 	a.lastUsed = c.env.Now()
 	if a.left <= a.granted/2 && !a.wanted {
 		a.wanted = true
-		c.ops.Expedite(c.ops.Tail())
+		c.ops.Expedite(c.ops.Before())
 		c.ops.Wake()
 	}
 	return a

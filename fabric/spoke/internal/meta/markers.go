@@ -8,6 +8,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 )
 
 // Under durable=spoke, Sync returns from the journal if the hub has logged a dirty marker, which keeps other nodes from
@@ -21,6 +22,7 @@ type dirtyMarker struct {
 	state     markerState
 	hold      time.Duration
 	lastUsed  fabric.Instant
+	promised  bool // the hub has accepted a promise of the file
 	replaying bool // the journal has writes of the previous process that are not loaded yet
 }
 
@@ -68,7 +70,7 @@ func (c *Cache) awaitMarkerLocked(ctx context.Context, ino fabric.Ino, hold time
 	if c.hasMarkerLocked(ino) {
 		return nil
 	}
-	if err := c.awaitDeferredLocked(ctx, c.ops.LastOf(ino)); err != nil { // the hub may not have the inode yet
+	if err := c.awaitDeferredLocked(ctx, c.opsOfLocked(ino)); err != nil { // the hub may not have the inode yet
 		return err
 	}
 	ss := c.sess
@@ -80,13 +82,13 @@ func (c *Cache) awaitMarkerLocked(ctx context.Context, ino fabric.Ino, hold time
 	return c.mu.Await(ctx, c.env, func() bool { return c.markers[ino].stateIn(c.sess) != markerRequested || c.opsErr != nil })
 }
 
-// Protect makes sure that no other node can change what the deferred ops up to seq and a file's writes rely on. It waits for the
+// Protect makes sure that no other node can change what some deferred ops and a file's writes rely on. It waits for the
 // ops that no marker covers, and gets a marker for the file. ok is false if the writes must go to the hub instead.
-func (c *Cache) Protect(ctx context.Context, ino fabric.Ino, seq uint64, hold time.Duration) (ok bool, err error) {
+func (c *Cache) Protect(ctx context.Context, ino fabric.Ino, ops oplog.Point, hold time.Duration) (ok bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	ss := c.sess
-	if err := c.awaitDeferredLocked(ctx, min(seq, c.ops.Unprotected())); err != nil {
+	if err := c.awaitDeferredLocked(ctx, c.ops.Unprotected(ops)); err != nil {
 		return false, err
 	}
 	if c.unpublished[ino] != nil {

@@ -2,9 +2,11 @@ package meta
 
 import (
 	"context"
+	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 )
 
@@ -13,43 +15,53 @@ import (
 //   - W is given back only after them, with the same exception.
 //   - No op is deferred if it touches something that a command in flight may change.
 
-// awaitDeferredLocked waits until the hub has the deferred ops up to seq.
-func (c *Cache) awaitDeferredLocked(ctx context.Context, seq uint64) error {
-	c.ops.Expedite(seq)
-	err := c.mu.Await(ctx, c.env, func() bool { return c.ops.Done() >= seq || c.opsErr != nil })
-	if err != nil || c.ops.Done() >= seq {
+// awaitDeferredLocked waits until the hub has some deferred ops.
+func (c *Cache) awaitDeferredLocked(ctx context.Context, ops oplog.Point) error {
+	c.ops.Expedite(ops)
+	err := c.mu.Await(ctx, c.env, func() bool { return c.ops.Reached(ops) || c.opsErr != nil })
+	if err != nil || c.ops.Reached(ops) {
 		return err
 	}
 	return c.opsErr
 }
 
+// opsOfLocked returns the point after an inode's deferred ops.
+func (c *Cache) opsOfLocked(ino fabric.Ino) oplog.Point { return oplog.Point{}.With(c.ops.LastOf(ino)) }
+
 // AwaitAllOps waits until the hub has all ops that were deferred before the call.
 func (c *Cache) AwaitAllOps(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.awaitDeferredLocked(ctx, c.ops.Tail())
+	return c.awaitDeferredLocked(ctx, c.ops.All())
 }
 
-// AwaitOps waits until the hub has the deferred ops up to seq.
-func (c *Cache) AwaitOps(ctx context.Context, seq uint64) error {
+// AwaitOpsUnderLocks is AwaitAllOps for the ops that were made under a lock.
+func (c *Cache) AwaitOpsUnderLocks(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.awaitDeferredLocked(ctx, seq)
+	return c.awaitDeferredLocked(ctx, c.ops.UnderLocks())
 }
 
-// AwaitJournaled waits until each deferred op up to seq is in the journal or at the hub.
-func (c *Cache) AwaitJournaled(ctx context.Context, seq uint64) error {
+// AwaitOps waits until the hub has some deferred ops.
+func (c *Cache) AwaitOps(ctx context.Context, ops oplog.Point) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	safe := func() bool { return c.ops.Unjournaled() == 0 || c.ops.Unjournaled() > seq }
+	return c.awaitDeferredLocked(ctx, ops)
+}
+
+// AwaitJournaled waits until each op up to a point is in the journal or at the hub.
+func (c *Cache) AwaitJournaled(ctx context.Context, ops oplog.Point) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	safe := func() bool { return !slices.Contains(ops, c.ops.Unjournaled()) }
 	if err := c.mu.Await(ctx, c.env, func() bool { return safe() || c.opsErr != nil }); err != nil || safe() {
 		return err
 	}
 	return c.opsErr
 }
 
-// OpsBefore returns the newest deferred op that must reach the hub before a request about an inode.
-func (c *Cache) OpsBefore(ino fabric.Ino) uint64 {
+// OpsBefore returns the deferred ops that must reach the hub before a request about an inode.
+func (c *Cache) OpsBefore(ino fabric.Ino) oplog.Point {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.ops.Before(ino)
@@ -59,27 +71,27 @@ func (c *Cache) OpsBefore(ino fabric.Ino) uint64 {
 func (c *Cache) HurryOpsOf(ino fabric.Ino) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.ops.Expedite(c.ops.LastOf(ino))
+	c.ops.Expedite(c.opsOfLocked(ino))
 }
 
-// HurryForSync ends the lingering of the ops up to seq, so that they travel while a file is uploaded. It does not if the file's
+// HurryForSync ends the lingering of some ops, so that they travel while a file is uploaded. It does not if the file's
 // publish can go with them at once.
-func (c *Cache) HurryForSync(ino fabric.Ino, seq uint64) {
+func (c *Cache) HurryForSync(ino fabric.Ino, ops oplog.Point) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if n := c.unpublished[ino]; n == nil || !n.file.Inline() || !c.mayStageLocked(ino) {
-		c.ops.Expedite(seq)
+		c.ops.Expedite(ops)
 	}
 }
 
-// HurryForChange ends the lingering of the ops that a writer's change must follow at the hub, and returns the newest. The change
+// HurryForChange ends the lingering of the ops that a writer's change must follow at the hub, and returns them. The change
 // destroys the content of victim, which may be 0.
-func (c *Cache) HurryForChange(who order.Writer, victim fabric.Ino) uint64 {
+func (c *Cache) HurryForChange(who order.Writer, victim fabric.Ino) oplog.Point {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	seq := max(c.closed.State(who, victim).LastOp, c.ops.LastFollower(victim))
-	c.ops.Expedite(seq)
-	return seq
+	ops := c.ops.Followers(victim).With(c.closed.State(who, victim).LastOp)
+	c.ops.Expedite(ops)
+	return ops
 }
 
 // TruncationFollows reports whether a writer's truncation of a file must follow other files or deferred ops.
@@ -87,7 +99,8 @@ func (c *Cache) TruncationFollows(who order.Writer, ino fabric.Ino) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	st := c.closed.State(who, ino)
-	return !order.IsSQLiteJournal(c.table.inode(ino).name) && (st.Files > 0 || st.LastOp > max(c.ops.Done(), c.ops.LastOf(ino)))
+	hasLaterOps := st.LastOp > c.ops.LastOf(ino) && !c.ops.Reached(oplog.Point{st.LastOp})
+	return !order.IsSQLiteJournal(c.table.inode(ino).name) && (st.Files > 0 || hasLaterOps)
 }
 
 // followedFileLocked returns the write state of a file that a change follows, or nil if it has no unpublished writes.
@@ -115,11 +128,14 @@ func (c *Cache) followLocked(versions []order.Version) (start []*dirty.File) {
 	return start
 }
 
-// BytesBefore returns how much is left to send before the hub has the deferred ops up to seq.
-func (c *Cache) BytesBefore(seq uint64) (left int64) {
+// BytesBefore returns how much is left to send before the hub has some deferred ops.
+func (c *Cache) BytesBefore(ops oplog.Point) (left int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, p := range c.ops.Ops()[:seq-min(seq, c.ops.Done())] {
+	for p := range c.ops.From(0) {
+		if len(ops) == 0 || p.Seq() > slices.Max(ops) {
+			break
+		}
 		left += int64(p.Bytes)
 		for _, v := range p.Rule.Follows {
 			if n := c.unpublished[v.Ino]; n != nil && p.Rule.Waits() {
@@ -130,30 +146,9 @@ func (c *Cache) BytesBefore(seq uint64) (left int64) {
 	return left
 }
 
-// skipFromLocked has the hub skip the queued ops from seq on, and fails the calls that are waiting to follow them.
-func (c *Cache) skipFromLocked(seq uint64) {
-	if seq != 0 && c.ops.SkipFrom(seq) {
-		c.closed.LoseOps(seq)
-	}
-}
-
-func (c *Cache) inheritOpsLocked() { c.skipFromLocked(c.ops.Inherit(c.sess.Tag(), c.sess.History)) }
-
-// LoseFile stops the changes that follow a file, because its writes will not be published in their place.
-func (c *Cache) LoseFile(ino fabric.Ino) {
+// Departure is oplog.Log.Departure.
+func (c *Cache) Departure(b *oplog.Batch) oplog.Departure {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.loseFileLocked(ino)
-}
-
-func (c *Cache) loseFileLocked(ino fabric.Ino) {
-	c.closed.LoseFile(ino)
-	c.skipFromLocked(c.ops.FirstFollower(ino))
-}
-
-// FirstSkipped is oplog.Queue.FirstSkipped.
-func (c *Cache) FirstSkipped(leaving int) uint64 {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.ops.FirstSkipped(leaving)
+	return c.ops.Departure(b)
 }

@@ -38,6 +38,9 @@ func (c *Cache) finishPromisesLocked(ss *Session, promises []namespace.Promise, 
 	for _, p := range promises {
 		addCount(c.inflight.promises, p.Ino, -1)
 		c.noteMarkedLocked(ss, p.Ino, accepted)
+		if m := c.markers[p.Ino]; m != nil && accepted {
+			m.promised = true
+		}
 	}
 	c.mu.Broadcast()
 	c.ops.Wake()
@@ -50,7 +53,7 @@ func (c *Cache) BeginPromises(ctx context.Context, rule *order.Rule, versions []
 	defer c.mu.Unlock()
 	ready := func() bool {
 		return !c.sess.Lost() && !slices.ContainsFunc(versions, func(v order.Version) bool {
-			c.ops.Expedite(c.ops.LastOf(v.Ino))
+			c.ops.Expedite(c.opsOfLocked(v.Ino))
 			return c.ops.LastOf(v.Ino) != 0 || !c.mayPromiseLocked(v.Ino)
 		})
 	}

@@ -252,5 +252,5 @@ func (c *Cache) knowsAttrLocked(n *inode) bool {
 
 // keepsWriteLocked reports whether W on an inode is in use, or could not be given back at once.
 func (c *Cache) keepsWriteLocked(n *inode) bool {
-	return n.file != nil && (n.opens > 0 || !n.file.Clean()) || len(c.ops.Ops()) > 0 || c.env.Now() < n.minHold.until
+	return n.file != nil && (n.opens > 0 || !n.file.Clean()) || c.ops.Len() > 0 || c.env.Now() < n.minHold.until
 }

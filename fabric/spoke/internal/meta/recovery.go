@@ -21,7 +21,7 @@ func (c *Cache) RecoverOps(ops []oplog.Op, files map[fabric.Ino]*dirty.Recovered
 		c.ops.Recover(p)
 	}
 	c.inheritOpsLocked()
-	for _, p := range c.ops.Ops() {
+	for p := range c.ops.From(0) {
 		for _, v := range p.Rule.Follows {
 			u := files[v.Ino]
 			if p.Skip || u == nil || c.unpublished[v.Ino] != nil || u.Records[0].Seq > v.Seq {
@@ -135,7 +135,8 @@ func (c *Cache) MustPark(f *dirty.File) bool {
 func (c *Cache) NoteRestore(restored namespace.Info) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.closed.LoseOps(0)
+	c.restored = true
+	c.closed.LoseOps(0, 0)
 	for _, n := range c.table.inodes {
 		n.state.Iver = 0
 		if n.file != nil {

@@ -31,7 +31,7 @@ func (c *Cache) Status() Status {
 	held := c.sess.rights
 	st := Status{
 		Lease: held.State(now), LeaseLeft: held.Until().Sub(now), RoundTrip: c.roundTrip, Epoch: held.Epoch(), Term: held.Term(),
-		Rights: held.Len(), Dirty: len(c.unpublished), Ops: len(c.ops.Ops()), Parked: c.parked + c.conflicts,
+		Rights: held.Len(), Dirty: len(c.unpublished), Ops: c.ops.Len(), Parked: c.parked + c.conflicts,
 	}
 	for ino := range c.ops.Inodes() {
 		if c.unpublished[ino] == nil {
@@ -44,7 +44,7 @@ func (c *Cache) Status() Status {
 		}
 	}
 	if st.Ops > 0 {
-		st.Lag = now.Sub(c.ops.Ops()[0].Since)
+		st.Lag = now.Sub(c.ops.Oldest().Since)
 	}
 	for _, n := range c.unpublished {
 		st.Lag = max(st.Lag, n.file.DirtyFor(now))

@@ -6,6 +6,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 )
 
 // File returns an inode's write state, or nil if it has not been written here.
@@ -70,14 +71,14 @@ func (c *Cache) writersWaitLocked(ino fabric.Ino) bool {
 	return c.sess.rights.Recalled(ino) || n != nil && n.file.Parking() || c.hasUnjournaledOpLocked(ino)
 }
 
-// UnjournaledOp returns the deferred op on an inode that the journal lacks, or 0.
-func (c *Cache) UnjournaledOp(ino fabric.Ino) uint64 {
+// UnjournaledOp returns the deferred op on an inode that the journal lacks, or nil.
+func (c *Cache) UnjournaledOp(ino fabric.Ino) oplog.Point {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.hasUnjournaledOpLocked(ino) {
-		return 0
+		return nil
 	}
-	return c.ops.Unjournaled()
+	return oplog.Point{c.ops.Unjournaled()}
 }
 
 func (c *Cache) hasUnjournaledOpLocked(ino fabric.Ino) bool {

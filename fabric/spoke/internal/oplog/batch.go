@@ -9,6 +9,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 )
 
@@ -30,59 +31,74 @@ type Publish struct {
 var ErrOutdated = fmt.Errorf("the file has changed since its upload: %w", fabric.Unavailable)
 
 // Stage lets a publish go with the next batch that can take it.
-func (q *Queue) Stage(p *Publish) {
+func (l *Log) Stage(p *Publish) {
 	p.Done = make(chan struct{})
-	q.staged[p.Op.Ino] = p
-	q.Wake()
+	l.staged[p.Op.Ino] = p
+	l.Wake()
 }
 
 // Staged returns the number of staged publishes.
-func (q *Queue) Staged() int { return len(q.staged) }
+func (l *Log) Staged() int { return len(l.staged) }
 
 // Unstage fails a publish, unless it has been sent.
-func (q *Queue) Unstage(p *Publish, err error) {
-	if q.staged[p.Op.Ino] == p {
-		delete(q.staged, p.Op.Ino)
+func (l *Log) Unstage(p *Publish, err error) {
+	if l.staged[p.Op.Ino] == p {
+		delete(l.staged, p.Op.Ino)
 		p.Err = err
 		close(p.Done)
 	}
 }
 
-// UnstageAll fails all staged publishes.
-func (q *Queue) UnstageAll(err error) {
-	for _, p := range q.staged {
-		q.Unstage(p, err)
+// UnstageFile fails the staged publish of a file, if there is one.
+func (l *Log) UnstageFile(ino fabric.Ino, err error) {
+	if p := l.staged[ino]; p != nil {
+		l.Unstage(p, err)
 	}
 }
 
-// Batch is the oldest deferred ops, with the publishes and promises that they follow. The hub applies all of it or nothing.
+// UnstageAll fails all staged publishes.
+func (l *Log) UnstageAll(err error) {
+	for _, p := range l.staged {
+		l.Unstage(p, err)
+	}
+}
+
+// Batch is deferred ops, with the publishes and promises that they follow. The hub applies all of it or nothing.
 type Batch struct {
-	Steps     int
+	Steps     Point // ascending
 	Publishes []*Publish
 	Promises  []namespace.Promise
 	Bytes     int // of the steps and publishes
+
+	outdated []*Publish // staged ones that lack what an op follows
 }
 
 // The limits of a batch. Together with the ops about markers, it stays below namespace.MaxCommand and namespace.MaxOps.
 const (
 	batchBytes   = 640 << 10
 	maxPublishes = 768
-	MaxPromises  = (maxTied + 1) * MaxFollowed
+	MaxPromises  = 17 * MaxFollowed
 	// MaxFollowed limits the versions that one deferred op follows.
 	MaxFollowed = 128
-	// maxTied limits the deferred ops that must share a batch; see Queue.tie.
-	maxTied = 16
+	// maxTied limits the deferred ops that must share a batch.
+	maxTied = 512
+	// publishBytes is the size of a publish without its inline content.
+	publishBytes = 128
 )
 
 func (b *Batch) fits() bool {
-	return b.Steps <= namespace.MaxSteps && b.Bytes <= batchBytes && len(b.Publishes) <= maxPublishes && len(b.Promises) <= MaxPromises
+	return len(b.Steps) <= namespace.MaxSteps && b.Bytes <= batchBytes && len(b.Publishes) <= maxPublishes && len(b.Promises) <= MaxPromises
+}
+
+func (b *Batch) has(seq uint64) bool {
+	_, found := slices.BinarySearch(b.Steps, seq)
+	return found
 }
 
 func (b *Batch) addPublish(p *Publish) {
-	const fields = 128
 	if !slices.Contains(b.Publishes, p) {
 		b.Publishes = append(b.Publishes, p)
-		b.Bytes += fields + len(p.Op.Content.Inline)
+		b.Bytes += publishBytes + len(p.Op.Content.Inline)
 	}
 }
 
@@ -97,45 +113,109 @@ type Files interface {
 }
 
 // Lingering returns how much longer the oldest op waits for others to join it.
-func (q *Queue) Lingering(now fabric.Instant, linger time.Duration) time.Duration {
-	if len(q.ops) == 0 || q.awaited > q.done {
+func (l *Log) Lingering(now fabric.Instant, linger time.Duration) time.Duration {
+	if len(l.ops) == 0 || l.awaited > 0 {
 		return 0
 	}
-	return max(0, linger-now.Sub(q.ops[0].Since))
+	return max(0, linger-now.Sub(l.ops[0].Since))
 }
 
-// Longest returns the longest run of ops that a session may send now.
-func (q *Queue) Longest(session uint64, files Files) (longest Batch) {
-	var b Batch
-	var needed uint64 // the newest op of the files that b publishes or promises
-	for i := range q.ops {
-		op := &q.ops[i]
-		if op.journaling == appending {
-			break
-		}
-		for _, v := range op.Rule.Follows {
-			if op.Skip || !files.Awaited(v) {
-				continue
-			}
-			needed = max(needed, q.lastOf[v.Ino])
-			if b.follow(q.staged[v.Ino], session, op, v, files) {
-				continue
-			}
-			if p := q.staged[v.Ino]; p != nil && p.Seq < v.Seq && longest.Steps == 0 && q.lastOf[v.Ino] != 0 {
-				q.Unstage(p, ErrOutdated)
-			}
-			return longest
-		}
-		b.Steps++
-		b.Bytes += op.Bytes
-		if !b.fits() {
-			break
-		}
-		if needed <= op.seq {
-			longest = b
+// Longest returns the largest batch that a session may send now.
+func (l *Log) Longest(session uint64, files Files) Batch {
+	ends := queueEnds{}
+	var outdated []*Publish
+	for {
+		b, ties, more := l.gather(session, files, ends)
+		outdated = append(outdated, more...)
+		if !l.cutOpenTies(&b, ties, ends) {
+			b.outdated = outdated
+			return b
 		}
 	}
-	return longest
+}
+
+// queueEnds has the first op of some queues that stays out of a batch.
+type queueEnds map[uint64]uint64
+
+func (e queueEnds) excludes(p *Op) bool {
+	end, ok := e[p.Rule.Queue]
+	return ok && p.seq >= end
+}
+
+// tie says that an op may leave only together with another.
+type tie struct{ op, with *Op }
+
+// gather takes the ops whose predecessors and files are ready, as far as they fit. The batch may lack ops that are tied to them.
+func (l *Log) gather(session uint64, files Files, ends queueEnds) (b Batch, ties []tie, outdated []*Publish) {
+	for p := range l.From(0) {
+		if ends.excludes(p) {
+			continue
+		}
+		larger := b
+		larger.Steps = append(larger.Steps, p.seq)
+		larger.Bytes += p.Bytes
+		behind := slices.ContainsFunc(p.after, func(seq uint64) bool { return l.queued(seq) != nil && !b.has(seq) })
+		if behind || p.journaling == appending || !l.addFiles(&larger, p, session, files) {
+			ends[p.Rule.Queue] = p.seq
+			outdated = append(outdated, larger.outdated...)
+			continue
+		}
+		if !larger.fits() {
+			break
+		}
+		b = larger
+		for _, seq := range l.tiedTo(p, files) {
+			if with := l.queued(seq); with != nil {
+				ties = append(ties, tie{p, with})
+			}
+		}
+	}
+	return b, ties, outdated
+}
+
+// addFiles adds the publishes or promises of the files that an op follows, and reports whether all of them are ready.
+func (l *Log) addFiles(b *Batch, p *Op, session uint64, files Files) bool {
+	for _, v := range l.awaitedBy(p, files) {
+		staged := l.staged[v.Ino]
+		if b.follow(staged, session, p, v, files) {
+			continue
+		}
+		if staged != nil && staged.Seq < v.Seq && l.lastOf[v.Ino] != 0 { // it may never get a batch without this op
+			b.outdated = append(b.outdated, staged)
+		}
+		return false
+	}
+	return true
+}
+
+// awaitedBy returns the unpublished versions that an op must keep behind.
+func (l *Log) awaitedBy(p *Op, files Files) []order.Version {
+	if len(p.Rule.Follows) == 0 || !l.needsFiles(p) {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(p.Rule.Follows), func(v order.Version) bool { return !files.Awaited(v) })
+}
+
+// tiedTo returns the ops without which an op must not leave.
+func (l *Log) tiedTo(p *Op, files Files) (with Point) {
+	for _, v := range l.awaitedBy(p, files) {
+		with = with.With(l.lastOf[v.Ino])
+	}
+	if l.needsFiles(p) {
+		with = with.With(p.replacedBy)
+	}
+	return with
+}
+
+// cutOpenTies ends the queues before the ops whose ties the batch does not close, and reports whether there are any.
+func (l *Log) cutOpenTies(b *Batch, ties []tie, ends queueEnds) (cut bool) {
+	for _, t := range slices.Backward(ties) { // in this order, one pass follows a whole chain of ties
+		if !b.has(t.with.seq) || ends.excludes(t.with) {
+			ends[t.op.Rule.Queue] = t.op.seq
+			cut = true
+		}
+	}
+	return cut
 }
 
 // follow adds the publish or the promise of a version that an op follows, and reports whether there is one. staged may be nil.
@@ -155,15 +235,20 @@ func (b *Batch) follow(staged *Publish, session uint64, op *Op, v order.Version,
 }
 
 // HeldUp reports whether somebody waits for an op that is left out of a batch, probably because of an upload.
-func (q *Queue) HeldUp(b *Batch) bool {
-	return b.Steps < len(q.ops) && q.awaited >= q.ops[b.Steps].seq && len(q.waiting) > 0
+func (l *Log) HeldUp(b *Batch) bool {
+	for p := range l.From(0) {
+		if p.awaited && p.hindered && !b.has(p.seq) {
+			return true
+		}
+	}
+	return false
 }
 
-// Fill adds the other staged publishes whose files have no ops after the batch. All its publishes then count as sent.
-func (q *Queue) Fill(b *Batch, session uint64, files Files) {
-	last := q.done + uint64(b.Steps)
-	ready := slices.DeleteFunc(slices.Collect(maps.Values(q.staged)), func(p *Publish) bool {
-		return p.Session != session || q.lastOf[p.Op.Ino] > last || files.Promising(p.Op.Ino)
+// Fill adds the other staged publishes whose files have no ops outside the batch. All its publishes then count as sent.
+func (l *Log) Fill(b *Batch, session uint64, files Files) {
+	ready := slices.DeleteFunc(slices.Collect(maps.Values(l.staged)), func(p *Publish) bool {
+		last := l.lastOf[p.Op.Ino]
+		return p.Session != session || last != 0 && !b.has(last) || files.Promising(p.Op.Ino)
 	})
 	slices.SortFunc(ready, func(a, b *Publish) int { return cmp.Compare(a.Seq, b.Seq) })
 	for _, p := range ready {
@@ -174,17 +259,28 @@ func (q *Queue) Fill(b *Batch, session uint64, files Files) {
 		*b = larger
 	}
 	for _, p := range b.Publishes {
-		delete(q.staged, p.Op.Ino)
+		delete(l.staged, p.Op.Ino)
 		p.Sent = true
+	}
+	for _, p := range b.outdated {
+		l.Unstage(p, ErrOutdated)
 	}
 }
 
+// Ops returns the ops of a batch. The caller must not change or keep them.
+func (l *Log) Ops(b *Batch) (ops []*Op) {
+	for _, seq := range b.Steps {
+		ops = append(ops, l.queued(seq))
+	}
+	return ops
+}
+
 // Command returns the ops of a batch as the session with a tag sends them. If the hub is ordered, group must follow them.
-func (q *Queue) Command(b *Batch, session uint32, ordered bool) (ops []namespace.Op, group *namespace.Ordered) {
+func (l *Log) Command(b *Batch, session uint32, ordered bool) (ops []namespace.Op, group *namespace.Ordered) {
 	group = &namespace.Ordered{Promises: b.Promises}
-	if b.Steps > 0 {
+	if len(b.Steps) > 0 {
 		op := &namespace.Reintegrate{}
-		for _, p := range q.ops[:b.Steps] {
+		for _, p := range l.Ops(b) {
 			op.Steps = append(op.Steps, p.inSession(session, ordered))
 			group.Steps = append(group.Steps, namespace.StepOrder{Writer: p.Rule.UndoLog, Skip: p.Skip})
 		}
@@ -195,4 +291,23 @@ func (q *Queue) Command(b *Batch, session uint32, ordered bool) (ops []namespace
 		group.Published = append(group.Published, p.Seq)
 	}
 	return ops, group
+}
+
+// HasQueues reports whether any op is in a writer's own queue, which needs cluster version 14.
+func (l *Log) HasQueues() bool { return len(l.queues) > 1 || len(l.queues) == 1 && l.queues[0] == nil }
+
+// Queues returns the op that must follow the group of a batch from cluster version 14 on.
+func (l *Log) Queues(b *Batch) *namespace.Queues {
+	op := &namespace.Queues{Known: slices.Clone(l.known)}
+	if n := l.leavingInOrder(b.Steps); n > 0 {
+		op.Through = l.ops[n-1].Number
+	}
+	running := map[*jobs.Job]bool{}
+	for _, p := range l.Ops(b) {
+		if _, asked := running[p.Job]; !asked {
+			running[p.Job] = p.Job.Runs()
+		}
+		op.Steps = append(op.Steps, namespace.QueuedStep{Queue: p.Rule.Queue, Running: running[p.Job]})
+	}
+	return op
 }

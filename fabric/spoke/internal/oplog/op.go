@@ -6,6 +6,7 @@ import (
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 )
 
@@ -18,12 +19,29 @@ type Op struct {
 	Bytes    int    // of its record's data
 	Since    fabric.Instant
 	Tree     fabric.Ino // the quota tree whose reservation its new inode came from, or 0
-	Skip     bool       // see SkipFrom
+	Job      *jobs.Job  // nil if it is unknown
+	Skip     bool       // see Log.Skip
 	Record   Record     // zero unless the journal has the op
 
 	seq        uint64
+	after      Point  // the ops that must leave before it, or with it
+	replacedBy uint64 // the newest op that destroys a file which it follows
 	journaling journaling
+	protected  bool // see Log.Push
+	inherited  bool // an earlier session or process has left it
+	hindered   bool // an upload may hold it up
+	awaited    bool // a caller waits for it
+	left       bool // the hub has it
 }
+
+// Seq returns the op's number in its log.
+func (p *Op) Seq() uint64 { return p.seq }
+
+// Late reports whether the op has outlived its session.
+func (p *Op) Late() bool { return p.inherited }
+
+// Hindered reports whether an upload may hold up the op.
+func (p *Op) Hindered() bool { return p.hindered }
 
 // Record locates an op in the journal.
 type Record struct {

@@ -43,6 +43,7 @@ type owned struct {
 }
 
 type writer struct {
+	who        Writer
 	pending    map[fabric.Ino]Version // the newest closed version of each file
 	unfollowed map[fabric.Ino]Version // those that no change has followed yet
 	bytes      int64                  // of pending
@@ -51,9 +52,10 @@ type writer struct {
 
 	// round has the versions that were followed at one moment. They are uploaded even if they are removed, so that the hub gets a
 	// whole state of a writer that saves faster than its link.
-	round   map[fabric.Ino]Version
-	changes int  // since the round began
-	outrun  bool // a file of the round has been removed
+	round    map[fabric.Ino]Version
+	undoable bool
+	changes  int  // since the round began
+	outrun   bool // a file of the round has been removed
 }
 
 // maxWriters is where the writers without a pending version are forgotten. An NFS client can name any user.
@@ -70,7 +72,7 @@ func (t *Tracker) writer(who Writer) *writer {
 	if len(t.writers)-len(t.busy) >= maxWriters {
 		maps.DeleteFunc(t.writers, func(_ Writer, w *writer) bool { return !t.busy[w] })
 	}
-	w := &writer{pending: map[fabric.Ino]Version{}, unfollowed: map[fabric.Ino]Version{}, round: map[fabric.Ino]Version{}}
+	w := &writer{who: who, pending: map[fabric.Ino]Version{}, unfollowed: map[fabric.Ino]Version{}, round: map[fabric.Ino]Version{}}
 	t.writers[who] = w
 	for _, file := range t.recovered {
 		if file.uid == who.UID && who.Commit != fabric.CommitHub {
@@ -150,25 +152,41 @@ func (t *Tracker) Remove(ino fabric.Ino) {
 	}
 }
 
-// LoseFile counts a loss for the writers that have closed a file which will not be published.
-func (t *Tracker) LoseFile(ino fabric.Ino) {
+// LoseFile counts a loss for the writers that have closed a file which will not be published, and returns them.
+func (t *Tracker) LoseFile(ino fabric.Ino) (closers []Writer) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for w := range t.busy {
 		if _, ok := w.pending[ino]; ok {
 			w.losses++
+			closers = append(closers, w.who)
 		}
 		t.leaveRound(w, ino)
 	}
+	return closers
 }
 
-// LoseOps counts a loss for the writers that have deferred an op from number first on. With 0, that is all writers.
-func (t *Tracker) LoseOps(first uint64) {
+// IsClosed reports whether any writer's changes follow a file.
+func (t *Tracker) IsClosed(ino fabric.Ino) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for w := range t.busy {
+		if _, ok := w.pending[ino]; ok {
+			return true
+		}
+	}
+	return false
+}
+
+// LoseOps counts a loss for the writers that have deferred an op into a queue from number first on. The queue 0 has all writers.
+// Those ops may now leave without the files that they follow, so the next change follows all pending versions again.
+func (t *Tracker) LoseOps(queue, first uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, w := range t.writers {
-		if w.lastOp >= first {
+		if w.lastOp >= first && (queue == 0 || queue == w.who.ID()) {
 			w.losses++
+			maps.Copy(w.unfollowed, w.pending)
 		}
 	}
 }

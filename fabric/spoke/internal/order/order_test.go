@@ -82,7 +82,13 @@ func TestRuleFormat(t *testing.T) {
 	got, err := DecodeRule(p)
 	expect(t, err, nil)
 	expect(t, got, rule)
-	for _, bad := range [][]byte{p[:len(p)-1], p[:len(p)-2], {2, 0, 0}} {
+	rule.Queue = job.ID()
+	p = rule.Append(nil)
+	golden.Format(t, "testdata/rule-v2.golden", fmt.Appendf(nil, "%x\n", p))
+	got, err = DecodeRule(p)
+	expect(t, err, nil)
+	expect(t, got, rule)
+	for _, bad := range [][]byte{p[:len(p)-1], p[:len(p)-2], {2, 0, 0}, {3, 0, 0, 0}} {
 		_, err := DecodeRule(bad)
 		expect(t, err, errRule)
 	}

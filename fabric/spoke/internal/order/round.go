@@ -10,7 +10,7 @@ import (
 
 // This file serves the writers whose changes do not wait for uploads, because the hub can undo them.
 
-// ID returns the number of the writer's undo log at the hub. It is never 0, and is the same in every process.
+// ID returns the number of the writer's queue, and of its undo log at the hub. It is never 0, and is the same in every process.
 func (w Writer) ID() uint64 {
 	h := fnv.New32a()
 	h.Write(binary.BigEndian.AppendUint32(append([]byte(w.Portal), byte(w.Commit)), w.UID))
@@ -22,6 +22,7 @@ func (t *Tracker) Change(who Writer) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	w := t.writer(who)
+	w.undoable = true
 	w.changes++
 	if len(w.round) > 0 {
 		return
@@ -32,6 +33,18 @@ func (t *Tracker) Change(who Writer) {
 			w.round[ino] = v
 		}
 	}
+}
+
+// Undoable returns the writers that have made a change which the hub could undo.
+func (t *Tracker) Undoable() (writers []Writer) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for who, w := range t.writers {
+		if w.undoable {
+			writers = append(writers, who)
+		}
+	}
+	return writers
 }
 
 // Round returns what is left of a writer's round.

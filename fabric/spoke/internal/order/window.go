@@ -16,7 +16,7 @@ const LargeFile = 64 << 20
 const Lag = 2 * time.Second
 
 const (
-	leastWindow = 2 << 20
+	leastWindow = 1 << 20
 	mostWindow  = 256 << 20
 	// keptUploads limits the uploads that a Window remembers. Forgetting one can only make the window smaller.
 	keptUploads = 64

@@ -19,6 +19,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/changes"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/journaling"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/locks"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
@@ -102,12 +103,13 @@ func (n *Node) assemble(o session.Opened) {
 	n.Namespace = o.Info.Name
 	n.Page = cfg.Page
 	n.Closed = &order.Tracker{}
+	n.Jobs = jobs.New(n.Env)
 	n.Locks = locktable.NewCurrent()
 	n.Observers = &observers.Set{Log: n.Log}
 	n.Meta = meta.New(meta.Config{
 		Inodes: cfg.Inodes, Entries: cfg.Entries, Page: cfg.Page, Backlog: cfg.Backlog, UploadBatch: cfg.UploadBatch,
 		Linger: cfg.Linger, Quiet: cfg.Quiet, Idle: cfg.Idle,
-	}, n.Env, hasher, n.Closed, n.Locks)
+	}, n.Env, hasher, n.Closed, n.Jobs, n.Locks)
 	n.Journal = journaling.New(n.Env, records, n.Meta, nil)
 	reserved := quota.New(n.Env, n.Send, n.Meta.AwaitPublishes)
 	n.Files = writeback.New(writeback.Config{

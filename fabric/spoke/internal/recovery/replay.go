@@ -90,14 +90,14 @@ func (rv *Recoverer) readJournal() (ops []oplog.Op, todo []*recoveredFile, err e
 	lostOp := false
 	err = rv.Journal.Replay(func(r journal.Record, p journal.Place) error {
 		if r.Type == journal.Step {
-			op, err := rv.readOp(&r, p, notes)
+			op, err := rv.readOp(&r, p)
 			if errors.Is(err, storage.ErrCorrupt) {
 				rv.Log.Error("the journal's disk has damaged a change of names; parking or skipping the later ones")
 				rv.Journal.Free(p)
 				lostOp = true
 				return nil
 			}
-			op.Skip = op.Skip || lostOp
+			op.Skip = lostOp
 			ops = append(ops, op)
 			return err
 		}
@@ -118,17 +118,16 @@ func (rv *Recoverer) readJournal() (ops []oplog.Op, todo []*recoveredFile, err e
 		u.Places = append(u.Places, p)
 		return nil
 	})
+	oplog.ApplyNotes(ops, notes)
 	return ops, todo, err
 }
 
-func (rv *Recoverer) readOp(r *journal.Record, p journal.Place, notes map[uint64][]byte) (oplog.Op, error) {
+func (rv *Recoverer) readOp(r *journal.Record, p journal.Place) (oplog.Op, error) {
 	data := make([]byte, r.Len)
 	if err := rv.Journal.ReadAt(p, data, 0); err != nil {
 		return oplog.Op{}, err
 	}
-	op, err := oplog.Decode(r, p, data)
-	_, op.Skip = notes[r.Seq] // a damaged note counts too
-	return op, err
+	return oplog.Decode(r, p, data)
 }
 
 // replayOps sends the deferred ops of an earlier process, with the files that they wait for. It returns the other files.

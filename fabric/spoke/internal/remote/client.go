@@ -14,6 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/journaling"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
@@ -62,6 +63,7 @@ type Client struct {
 	Chunks    *cache.Store
 	Observers *observers.Set
 	Closed    *order.Tracker
+	Jobs      *jobs.Table
 	Locks     *locktable.Current
 
 	Namespace string

@@ -301,6 +301,11 @@ func (cl *Client) HasMarker(ctx context.Context, ino fabric.Ino) (bool, error) {
 	if !cl.Meta.MayHaveMarker(ino) {
 		return false, nil
 	}
-	res, err := cl.SendRepeatable(ctx, ino, &namespace.KeepMarks{First: ino, Last: ino, Keep: []fabric.Ino{ino}})
+	return call(ctx, cl.Resolver(), func(_ context.Context, ss *meta.Session) (bool, error) { return cl.HasMarkerIn(ss, ino) })
+}
+
+// HasMarkerIn is one attempt of HasMarker, which waits for no deferred op.
+func (cl *Client) HasMarkerIn(ss *meta.Session, ino fabric.Ino) (bool, error) {
+	res, err := cl.SendOnPublishSlot(ss, ino, &namespace.KeepMarks{First: ino, Last: ino, Keep: []fabric.Ino{ino}})
 	return res.Number > 0, err
 }

@@ -209,15 +209,19 @@ func call[T any](ctx context.Context, r Resolver, f func(ctx context.Context, ss
 // ask hides that the hub lacks some deferred ops. It calls question, which returns the attributes in its reply, once the hub has
 // the ops of some inodes. If the reply has other inodes that deferred ops change, it asks again after those.
 func (cl *Client) ask(ctx context.Context, ss *meta.Session, inos []fabric.Ino, question func(Hub) ([]*fabric.Attr, error)) error {
-	overtaken, err := cl.Meta.BeginRequest(ctx, inos)
+	overtakes, err := cl.Meta.BeginRequest(ctx, inos)
 	if err != nil {
 		return err
 	}
 	reply, err := question(LinkOf(ss).Hub)
-	if err != nil || overtaken == 0 || !cl.Meta.Behind(ss, reply) {
+	if err != nil || !overtakes {
 		return err
 	}
-	if err := cl.Meta.AwaitOps(ctx, overtaken); err != nil {
+	ops, behind := cl.Meta.Behind(ss, reply)
+	if !behind {
+		return nil
+	}
+	if err := cl.Meta.AwaitOps(ctx, ops); err != nil {
 		return err
 	}
 	_, err = question(LinkOf(ss).Hub)

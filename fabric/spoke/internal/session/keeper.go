@@ -137,6 +137,7 @@ const refusedPause = 5 * time.Second
 // data is published if nobody has changed the file, and parked otherwise.
 func (k *Keeper) reestablishSession() {
 	k.locks.Lose()
+	doubt := k.Meta.BeginDoubt()
 	cleared := k.Meta.ForgetSession()
 	k.Go(func() {
 		k.Observers.InvalidateAll(k.Ctx)
@@ -152,10 +153,13 @@ func (k *Keeper) reestablishSession() {
 		}
 		o, err = k.connect(k.Ctx, o.Ticket) // reopens a session that was opened but never used, if any
 	}
-	if was := k.History.Swap(o.Info.History); was != o.Info.History {
+	was := k.History.Swap(o.Info.History)
+	restored := was != o.Info.History
+	if restored {
 		k.Log.Warn("hub was restored; parking writes to content that it no longer has", "was", was, "is", o.Info.History)
 		k.Meta.NoteRestore(o.Info)
 	}
 	k.Listen(k.Start(o))
+	k.recovery.StopJobs(doubt, restored)
 	k.recovery.ResumeFiles(k.Ctx)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
 )
 
@@ -136,8 +137,8 @@ func (k *Keeper) flushForRecall(ss *meta.Session, r rights.Recall) bool {
 }
 
 // reportProgress tells the hub how much of a recalled file is left to flush, until ctx ends. A silent holder would lose
-// its session. Kept tells the hub whether the file is still being read here. f may be nil, and ops is the last deferred op to send.
-func (k *Keeper) reportProgress(ctx context.Context, ss *meta.Session, r rights.Recall, f *dirty.File, ops uint64) {
+// its session. Kept tells the hub whether the file is still being read here. f may be nil, and ops are the deferred ops to send.
+func (k *Keeper) reportProgress(ctx context.Context, ss *meta.Session, r rights.Recall, f *dirty.File, ops oplog.Point) {
 	t := time.NewTicker(rights.ReportEvery(ss.Lease))
 	defer t.Stop()
 	shared := r.Kind == rights.Shared

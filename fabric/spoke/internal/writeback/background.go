@@ -24,6 +24,7 @@ func (w *Writer) RunFlusher() {
 		}
 		w.quota.ReleaseIdle()
 		w.ReleaseKept()
+		w.Jobs.ForgetEnded()
 		due, all := w.Meta.DueFiles()
 		for _, f := range due {
 			if !f.Flush.Held() && !w.startFlush(f) {

@@ -56,7 +56,7 @@ func (w *Writer) lockFlush(ctx context.Context, f *dirty.File) error {
 func (w *Writer) flushVersion(ctx context.Context, f *dirty.File, mode flushMode) error {
 	for {
 		err := w.tryFlush(ctx, f, mode)
-		if fabric.CodeOf(err) == fabric.Quota {
+		if isRefusedFlush(err) && w.Closed.IsClosed(f.Ino) {
 			w.Meta.LoseFile(f.Ino) // otherwise the removals that would make room could never reach the hub
 		}
 		if !errors.Is(err, oplog.ErrOutdated) {
@@ -98,7 +98,7 @@ func (w *Writer) tryFlush(ctx context.Context, f *dirty.File, mode flushMode) (e
 	res, err := w.uploadAndPublish(uploading, ss, fl)
 	mode.freeSlot()
 	switch {
-	case err != nil && errors.Is(context.Cause(uploading), dirty.ErrDiscarded):
+	case errors.Is(context.Cause(uploading), dirty.ErrDiscarded):
 		return nil
 	case errors.Is(err, storage.ErrChanged): // the imported object has changed, which counts as another writer
 		return w.HandleRefusal(f, fabric.Fenced)

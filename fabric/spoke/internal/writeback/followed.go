@@ -13,8 +13,18 @@ import (
 
 // This file publishes the closed files that changes wait for.
 
+// RefusedError means that the hub does not take a file's publish.
+type RefusedError struct {
+	Ino fabric.Ino
+	Err error
+}
+
+func (e *RefusedError) Error() string { return e.Err.Error() }
+func (e *RefusedError) Unwrap() error { return e.Err }
+
 // AwaitPublished returns once some versions are published, parked or discarded. It waits through outages. If the hub refuses
-// a file, that fails one call, and later changes no longer follow the file: they may be what makes room for it.
+// a file, as over a quota, it returns a RefusedError. The file's jobs are stopped by then. Other changes no longer follow it,
+// because they may be what makes room for it.
 func (w *Writer) AwaitPublished(ctx context.Context, versions []order.Version) error {
 	if len(versions) == 0 {
 		return nil
@@ -27,7 +37,7 @@ func (w *Writer) AwaitPublished(ctx context.Context, versions []order.Version) e
 			err := w.Sync(ctx, v.Ino)
 			if isRefusedFlush(err) {
 				w.Closed.Remove(v.Ino)
-				return err
+				return &RefusedError{v.Ino, err}
 			}
 			if w.Ctx.Err() != nil {
 				return fabric.Unavailable

@@ -9,6 +9,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/internal/base/invariant"
 	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/internal/traffic/observe"
@@ -16,8 +17,8 @@ import (
 
 // Durability says what must be durable when Commit returns.
 type Durability struct {
-	Ino fabric.Ino // the file whose writes count, or 0
-	Ops uint64     // the newest deferred op that counts
+	Ino fabric.Ino  // the file whose writes count, or 0
+	Ops oplog.Point // the deferred ops that count
 	// AtSpoke means that the journal is enough, if the hub holds the file for this node for up to Hold.
 	AtSpoke bool
 	Hold    time.Duration
@@ -47,7 +48,7 @@ var errNoCopy = errors.New("the journal has no second copy")
 const recheckCopy = time.Second
 
 // commitWhileNoCopy is commitToHub, but returns false as soon as the journal has a copy again. An upload may take hours.
-func (w *Writer) commitWhileNoCopy(ctx context.Context, ino fabric.Ino, ops uint64) (ok bool, err error) {
+func (w *Writer) commitWhileNoCopy(ctx context.Context, ino fabric.Ino, ops oplog.Point) (ok bool, err error) {
 	waiting, stop := context.WithCancel(ctx)
 	defer stop()
 	go func() {
@@ -64,8 +65,8 @@ func (w *Writer) commitWhileNoCopy(ctx context.Context, ino fabric.Ino, ops uint
 	return err == nil, err
 }
 
-// commitToHub is Commit under durable=hub, for the deferred ops up to ops.
-func (w *Writer) commitToHub(ctx context.Context, ino fabric.Ino, ops uint64) error {
+// commitToHub is Commit under durable=hub, for a file and some deferred ops.
+func (w *Writer) commitToHub(ctx context.Context, ino fabric.Ino, ops oplog.Point) error {
 	w.Meta.HurryForSync(ino, ops)
 	if err := w.Sync(ctx, ino); err != nil {
 		return err

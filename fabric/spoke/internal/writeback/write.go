@@ -10,6 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/quota"
 	"github.com/spokefs/spokefs/internal/feature"
@@ -29,6 +30,8 @@ type Change struct {
 	Overflows bool
 	// Limited says that the access grant limits bytes, so that it needs a reservation even outside quota trees.
 	Limited bool
+	// Job makes the change. It is nil if it is unknown.
+	Job *jobs.Job
 	// Through is the open file that makes the change, or nil.
 	Through OpenFile
 }
@@ -69,6 +72,7 @@ func (w *Writer) Write(ctx context.Context, ino fabric.Ino, c *Change) (off int6
 		}
 		off, ch, ok, err := w.journalWrite(f, c, paid)
 		if ok {
+			w.Jobs.Witness(c.Job, &ch.After)
 			w.invalidate(ctx, ino, off, c)
 			return off, ch, nil
 		}
@@ -144,7 +148,10 @@ func (w *Writer) journalWrite(f *dirty.File, c *Change, paid int64) (off int64, 
 	if c.Through != nil && c.Through.WritesFenced() { // checked after W, which may already be the next session's
 		return 0, ch, false, fabric.Fenced
 	}
-	r := dirty.Write{Record: c.Record, Ctime: basis.Now, KillPriv: c.KillPriv, Quota: paid}
+	if err := c.Job.Err(); err != nil {
+		return 0, ch, false, err
+	}
+	r := dirty.Write{Record: c.Record, Ctime: basis.Now, KillPriv: c.KillPriv, Quota: paid, Job: c.Job}
 	if c.Append {
 		r.Off = max(basis.Attr.Size, c.MinOff)
 	}

@@ -93,7 +93,7 @@ func (w *Writer) FreeRemoved(records dirty.Discarded) {
 		return
 	}
 	op := w.Meta.UnjournaledOp(records.File.Ino)
-	if op == 0 {
+	if op == nil {
 		w.free(records)
 		return
 	}

@@ -1,0 +1,74 @@
+package recovery
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
+)
+
+// witnessesPerCall is well below what the hub answers at once.
+const witnessesPerCall = 256
+
+// StopJobs stops the jobs whose changes the hub has taken back while the node had no session: through an accepted loss, or
+// because it was restored. It ends the doubt.
+func (rv *Recoverer) StopJobs(d meta.Doubt, restored bool) {
+	defer rv.Meta.EndDoubt()
+	for who, file := range d.Promised {
+		var marked bool
+		answered := rv.askUntilAnswered(func(ss *meta.Session) (err error) {
+			marked, err = rv.HasMarkerIn(ss, file.Ino)
+			return err
+		})
+		if answered && !marked {
+			rv.Meta.LoseUndoLog(who, file)
+		}
+	}
+	if restored {
+		rv.stopJobsBeyondRestore(d)
+	}
+}
+
+func (rv *Recoverer) stopJobsBeyondRestore(d meta.Doubt) {
+	for witnesses := range slices.Chunk(slices.Collect(maps.Keys(d.Witnesses)), witnessesPerCall) {
+		var inos []fabric.Ino
+		for _, w := range witnesses {
+			inos = append(inos, w.Ino)
+		}
+		var atHub []namespace.Inode
+		rv.askUntilAnswered(func(ss *meta.Session) (err error) {
+			atHub, err = remote.LinkOf(ss).Hub.Peek(ss.Ctx, inos)
+			return err
+		})
+		for i, w := range witnesses {
+			if i < len(atHub) && w.IsIn(&atHub[i].Attr, d.LastHeard) {
+				continue
+			}
+			for _, j := range d.Witnesses[w] {
+				rv.Meta.LoseChange(j, w)
+			}
+		}
+	}
+}
+
+// askUntilAnswered repeats a question through outages and sessions, and reports false if the spoke closes first. Unlike other
+// questions, it does not wait for deferred ops, which wait for the answer.
+func (rv *Recoverer) askUntilAnswered(ask func(*meta.Session) error) bool {
+	for pause := time.Duration(0); ; {
+		ss, err := rv.Meta.AwaitSession(rv.Ctx)
+		if err != nil {
+			return false
+		}
+		if ask(ss) == nil {
+			return true
+		}
+		if !env.Backoff(rv.Ctx, &pause) {
+			return false
+		}
+	}
+}

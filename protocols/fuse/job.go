@@ -1,0 +1,53 @@
+package fuse
+
+import (
+	"bytes"
+	"math"
+	"os"
+	"strconv"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// processGroup implements caller.Job.
+type processGroup struct {
+	id     uint32
+	member uint32 // one of its threads
+}
+
+func (g processGroup) ID() uint32 { return g.id }
+
+func (g processGroup) Runs() bool {
+	_, err := syscall.Getpriority(syscall.PRIO_PGRP, int(g.id))
+	return err != syscall.ESRCH
+}
+
+// Age returns the age of the group's leader, or else of its member. The first command of a pipeline may have ended.
+func (g processGroup) Age() time.Duration {
+	for _, process := range []uint32{g.id, g.member} {
+		if age, ok := ageOf(process); ok {
+			return age
+		}
+	}
+	return math.MaxInt64
+}
+
+func ageOf(process uint32) (age time.Duration, ok bool) {
+	const (
+		startField = 19                    // of /proc/PID/stat, counted from the one after the program's name
+		tick       = 10 * time.Millisecond // USER_HZ is 100 on all our platforms
+	)
+	stat, _ := os.ReadFile("/proc/" + strconv.FormatUint(uint64(process), 10) + "/stat")
+	fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
+	if len(fields) <= startField {
+		return 0, false
+	}
+	started, err := strconv.ParseInt(string(fields[startField]), 10, 64)
+	var now unix.Timespec
+	if err != nil || unix.ClockGettime(unix.CLOCK_BOOTTIME, &now) != nil {
+		return 0, false
+	}
+	return time.Duration(now.Nano()) - time.Duration(started)*tick, true
+}
