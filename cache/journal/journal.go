@@ -89,7 +89,8 @@ type segment struct {
 
 	sums blockSums // of all its records; only appended to
 
-	staging int // writers that are writing to its data files
+	staging int         // writers that are writing to its data files
+	guarded atomic.Bool // see guardFromOlderReleases
 
 	changes, durable uint64 // counts the changes of the file; that count at the last fsync
 	named            bool   // the directory has been synced since the file was created
@@ -176,6 +177,9 @@ func (j *Journal) append(r Record, data []byte, mayOverflow bool) (Place, uint64
 	j.end().Unlock()
 	if f != nil {
 		disk.StartSync(f)
+	}
+	if err == nil && apart.segment != nil {
+		j.guardFromOlderReleases(apart.segment)
 	}
 	select {
 	case j.grown <- struct{}{}:
