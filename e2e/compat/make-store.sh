@@ -56,6 +56,6 @@ wait || true
 umount -l mnt
 rm "$packs"
 mv packs "$packs"
-find . \( -type s -o -name LOCK \) -delete
+find . \( -type s -o -name 'LOCK*' \) -delete
 tar --sort=name -c hub spoke bucket | zstd -19 -q -f -o "$out"
 chmod 644 "$out"

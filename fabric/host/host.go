@@ -72,6 +72,9 @@ type DataDir struct {
 	// copy has another. So a process that finds its own LockID in a file knows that the file's writer is gone.
 	LockID string
 	Unlock func() error
+	// Mark, if not nil, durably makes all releases that lack a cluster version refuse the directory. A node calls it
+	// before it stores anything under that version. It is cheap if there is nothing to do.
+	Mark func(clusterVersion uint32) error
 }
 
 // HubDialer returns how a spoke connects to its hub.

@@ -27,7 +27,8 @@ type env struct {
 	slog *slog.Logger
 	jobs *jobs.Runner
 
-	space diskspace.Watcher // of dir
+	space   diskspace.Watcher  // of dir
+	markDir func(uint32) error // as host.DataDir.Mark
 
 	// All namespaces use these together.
 	shares     budget.Shares

@@ -107,7 +107,7 @@ func Open(ctx context.Context, cfg config.Hub, deps Deps) (*Hub, error) {
 	if err != nil {
 		return nil, fmt.Errorf("hub: %w", err)
 	}
-	h := newHub(&env{cfg: cfg, deps: deps, dir: dir.Dir, slog: deps.Log}, dir.Unlock)
+	h := newHub(&env{cfg: cfg, deps: deps, dir: dir.Dir, markDir: dir.Mark, slog: deps.Log}, dir.Unlock)
 	if err := h.open(ctx); err != nil {
 		if h.Replaced() {
 			h.shipping.SaveLostChanges(ctx)

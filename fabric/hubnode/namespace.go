@@ -111,6 +111,7 @@ func (o *namespaceOpener) serveAll(ctx context.Context) error {
 	v, done := o.system.state.View()
 	all := slices.Collect(system.Namespaces(v))
 	done()
+	o.markFor(o.system.clusterVersion()) // it may have come with a snapshot, a restore or a promotion
 	var errs []error
 	for _, n := range all {
 		if err := o.serve(ctx, n); err != nil {

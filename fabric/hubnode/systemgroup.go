@@ -25,6 +25,7 @@ type systemGroup struct {
 // apply is the group's state machine.
 func (sg *systemGroup) apply(v kv.View, index uint64, cmd []byte) []byte {
 	result := system.Apply(v, index, cmd)
+	sg.markFor(system.Level(v)) // at once, because the next command may need the version
 	sg.proposals.applied(cmd, result)
 	return result
 }

@@ -22,6 +22,17 @@ func (sg *systemGroup) clusterVersion() uint32 {
 	return system.Level(v)
 }
 
+// markFor keeps the releases that lack a cluster version away from the data directory. A failure, as on a full disk, does
+// not stop the node: those releases still find the version in the system group, and open no namespace.
+func (e *env) markFor(version uint32) {
+	if e.markDir == nil {
+		return
+	}
+	if err := e.markDir(version); err != nil {
+		e.slog.Warn("cannot mark the data directory; will retry", "err", err)
+	}
+}
+
 // newestForm returns the newest form of a blob that the cluster version allows.
 func (sg *systemGroup) newestForm() storage.Form {
 	if !feature.Has(sg.clusterVersion(), feature.Planes) {
@@ -39,6 +50,17 @@ func (sg *systemGroup) checkVersion(ctx context.Context, node string, speaks fab
 	v, done := sg.state.View()
 	defer done()
 	return system.Fits(v, node, speaks).Err("version")
+}
+
+// Greet refuses an old node before it learns its namespaces. It would open their journals before it asks for a session,
+// and could misread what a newer release has left there.
+func (g rpcHandler) Greet(speaks fabric.Versions) error {
+	v, done := g.h.system.state.View()
+	defer done()
+	if speaks.Max >= system.Level(v) {
+		return nil
+	}
+	return system.Fits(v, "the node", speaks).Err("version")
 }
 
 // applyInitialVersion gives a new hub the cluster version that its config asks for. A hub is new until its first command,

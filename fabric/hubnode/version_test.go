@@ -3,6 +3,8 @@ package hubnode
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +13,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // Hub nodes and a spoke are upgraded one by one. They work together all along, and the level waits for the last.
@@ -82,6 +85,48 @@ func TestVersionsThatDoNotFit(t *testing.T) {
 	s.stop()
 	s.cfg.Spoke.Speaks = fabric.Versions{Min: 1, Max: 2}
 	s.refused(t, "upgrade the node")
+}
+
+func TestAnOldSpokeIsRefusedBeforeItOpensAJournal(t *testing.T) {
+	t.Parallel()
+	h := hubWithMain(t, t.TempDir())
+	s := h.west(t)
+	s.stop()
+	must(t, h.Raise(t.Context()))
+	namespace := filepath.Join(s.cfg.Spoke.Data, "namespaces", "main")
+	must(t, os.RemoveAll(namespace))
+	s.cfg.Spoke.Speaks = fabric.Versions{Min: feature.Oldest, Max: feature.Newest() - 1}
+	s.refused(t, "upgrade the node")
+	if _, err := os.Stat(filepath.Join(namespace, "journal")); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the journal's directory: %v", err)
+	}
+}
+
+func TestARaiseMarksTheDataDirectories(t *testing.T) {
+	t.Parallel()
+	h := hubWithMain(t, t.TempDir())
+	s := h.west(t)
+	next := fabric.Versions{Min: feature.Oldest, Max: feature.Newest() + 1}
+	s.stop()
+	h.stop()
+	h.cfg.Hub.Speaks, s.cfg.Spoke.Speaks = next, next
+	h.start(t)
+	markOf := func(dir string) string {
+		target, _ := os.Readlink(filepath.Join(dir, "LOCK"))
+		return target
+	}
+	eventually(t, "version 13", func() bool { return h.hub.RaiseVersion(t.Context(), feature.LastUnmarked) == nil })
+	s.start(t)
+	if mark := markOf(h.cfg.Hub.Data) + markOf(s.cfg.Spoke.Data); mark != "" {
+		t.Errorf("release 0.5.0 could not come back: %s", mark)
+	}
+	must(t, h.Raise(t.Context()))
+	s.stop()
+	s.start(t)
+	want := fmt.Sprint("LOCK.needs-cluster-version-", next.Max)
+	if hub, spoke := markOf(h.cfg.Hub.Data), markOf(s.cfg.Spoke.Data); hub != want || spoke != want {
+		t.Errorf("the marks are %q and %q", hub, spoke)
+	}
 }
 
 func TestDelegationsWaitForTheLastOldNode(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/base/retry"
+	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // Serve makes the node serve what the hub has assigned to it. It attaches new namespaces, and so may wait for the hub.
@@ -79,11 +80,20 @@ func (s *Node) announce(site *system.Site) {
 	s.Show(site.Portals)
 }
 
-// noteClusterVersion ignores the empty site of a node that the hub refuses.
+// noteClusterVersion ignores the empty site of a node that the hub refuses. The node uses a version only once its data
+// directory is marked for it. Until then it works as if it had not heard of the raise.
 func (s *Node) noteClusterVersion(site *system.Site) {
-	if site.Level != 0 {
-		s.clusterVersion.Store(site.Level)
+	version := site.Level
+	if version == 0 {
+		return
 	}
+	if s.dir.Mark != nil {
+		if err := s.dir.Mark(version); err != nil {
+			s.slog.Warn("cannot use the hub's new cluster version yet; will retry", "err", err)
+			version = max(s.clusterVersion.Load(), feature.LastUnmarked)
+		}
+	}
+	s.clusterVersion.Store(version)
 }
 
 // Announced returns what the hub last assigned to the node, which must not be changed. It is empty before the first Serve.

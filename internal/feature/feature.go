@@ -11,6 +11,10 @@ import (
 // Oldest is the cluster version of a hub that has never been raised. Every release supports it.
 const Oldest = 2
 
+// LastUnmarked is the last cluster version for which nodes do not mark their data directories. Release 0.5.0 supports it,
+// and would refuse any mark.
+const LastUnmarked = 13
+
 // Feature is one row of the table.
 type Feature struct {
 	version uint32

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/spokefs/spokefs/fabric/host"
+	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/protocols/fuse"
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -32,7 +33,7 @@ type owner struct {
 	Kept    []fuse.Place `json:"kept,omitempty"` // mounts that a keeper holds for the next process
 }
 
-// lockFile is the file that is locked.
+// lockFile is the file that is locked, or a link to it (mark.go).
 const lockFile = "LOCK"
 
 // takeOverTimeout is how long a killed process may take to exit once nothing blocks it. Freeing its memory takes time.
@@ -40,6 +41,11 @@ const takeOverTimeout = 30 * time.Second
 
 // claim checks a node's data directory and locks it, because two processes would corrupt each other's files.
 func claim(path string, log *slog.Logger) (host.DataDir, error) {
+	return claimUpTo(feature.Newest(), path, log)
+}
+
+// claimUpTo is claim for a program whose newest cluster version is given.
+func claimUpTo(newest uint32, path string, log *slog.Logger) (host.DataDir, error) {
 	dir, err := disk.OS(path)
 	if err == nil {
 		err = checkDataDir(path, log)
@@ -47,12 +53,15 @@ func claim(path string, log *slog.Logger) (host.DataDir, error) {
 	if err != nil {
 		return host.DataDir{}, err
 	}
-	lock, err := dir.Lock(lockFile)
+	lock, err := dir.Lock(lockName(dir))
 	if errors.Is(err, disk.ErrLocked) {
 		lock, err = takeOver(dir, log)
 	}
 	if err != nil {
 		return host.DataDir{}, err
+	}
+	if err := checkMark(dir, newest); err != nil {
+		return host.DataDir{}, errors.Join(err, lock.Close())
 	}
 	// The previous owner has exited, so its mounts are dead.
 	if err := abortMounts(readOwner(dir), log); err != nil {
@@ -62,7 +71,7 @@ func claim(path string, log *slog.Logger) (host.DataDir, error) {
 	if err = cmp.Or(err, RecordMounts(dir, nil, nil)); err != nil {
 		return host.DataDir{}, errors.Join(err, lock.Close())
 	}
-	return host.DataDir{Dir: dir, LockID: id, Unlock: lock.Close}, nil
+	return host.DataDir{Dir: dir, LockID: id, Unlock: lock.Close, Mark: (&marker{dir: dir}).mark}, nil
 }
 
 // takeOver obtains the lock from a process that was killed but cannot exit.
@@ -90,7 +99,7 @@ func takeOver(dir disk.Dir, log *slog.Logger) (io.Closer, error) {
 // awaitLock tries to lock a directory for takeOverTimeout.
 func awaitLock(dir disk.Dir) (io.Closer, error) {
 	for end := time.Now().Add(takeOverTimeout); ; time.Sleep(10 * time.Millisecond) {
-		if lock, err := dir.Lock(lockFile); !errors.Is(err, disk.ErrLocked) || time.Now().After(end) {
+		if lock, err := dir.Lock(lockName(dir)); !errors.Is(err, disk.ErrLocked) || time.Now().After(end) {
 			return lock, err
 		}
 	}
@@ -122,7 +131,7 @@ func abortMounts(o owner, log *slog.Logger) error {
 // readOwner returns the current or last owner of a directory, or the zero owner if that cannot be read.
 func readOwner(dir disk.Dir) owner {
 	var o owner
-	if p, err := disk.ReadFile(dir, lockFile); err != nil || json.Unmarshal(p, &o) != nil {
+	if p, err := disk.ReadFile(dir, lockName(dir)); err != nil || json.Unmarshal(p, &o) != nil {
 		return owner{}
 	}
 	return o
@@ -139,7 +148,7 @@ func RecordMounts(dir disk.Dir, mounts, kept []fuse.Place) error {
 	if err != nil {
 		return err
 	}
-	f, err := dir.Open(lockFile, disk.ReadWrite)
+	f, err := dir.Open(lockName(dir), disk.ReadWrite)
 	if err != nil {
 		return err
 	}
