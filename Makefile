@@ -42,7 +42,7 @@ WITH_TOOLS = tools=$$(e2e/tools.sh) && eval "$$tools" &&
 AT_ONCE ?= $(shell echo $$(($$(nproc) + 3)))
 RUN_TESTS = $(GO) run ./e2e/internal/testrun -at-once $(AT_ONCE)
 # These stop nodes and wait for leases to end, so they run while the machine has little else to do.
-FAULTS = ./e2e/cluster ./e2e/conform ./e2e/nfssite
+FAULTS = ./e2e/cluster ./e2e/conform ./e2e/nfssite ./e2e/upgrade
 # These take longest, so they start first.
 SLOW = ./e2e/console ./e2e/matrix ./fabric/hubnode ./e2e/packages ./e2e/bench ./e2e/nfslock ./e2e/train ./e2e/sim ./fabric/spoke
 test test-long main-paths faults e2e: export SPOKEFS_BUILT = $(CURDIR)/bin/spokefs
@@ -79,7 +79,7 @@ lint: lint-console ## run gofmt, vet, staticcheck, ruff, mypy, eslint, tsc and a
 		cd ../examples/fsdp && mypy --cache-dir=/dev/null
 
 tools: ### only install what the long tests need
-	@echo "The long tests need MinIO, two cloud emulators and some clients, which go into ~/.cache/spokefs-tools."
+	@echo "The long tests need MinIO, two cloud emulators, the earlier releases and some clients, which go into ~/.cache/spokefs-tools."
 	@echo "As root, this also installs Samba, PyTorch, Chromium, user-mode Linux and NFS tools with apt."
 	e2e/tools.sh >/dev/null
 

@@ -126,6 +126,8 @@ for_long_tests() {
 	# The test of 'go install' takes the libraries' go.mod files from the cache, and a build downloads only some of them.
 	go -C "$e2e" mod graph >/dev/null
 	"$e2e/clouds/tools.sh"
+	# Without git's history it says so and exits with 3. The tests of upgrades then skip, or fail under REQUIRE=1.
+	"$e2e/upgrade/build.sh" >/dev/null || [ $? = 3 ]
 	export_tool SPOKEFS_VERSITYGW gotool versitygw github.com/versity/versitygw/cmd/versitygw $versitygw
 }
 

@@ -36,6 +36,8 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
+          # The tests of upgrades build the earlier releases from their commits.
+          fetch-depth: ${{ env.ALL_TESTS == 'true' && '0' || '1' }}
       - uses: actions/setup-node@v4
         with:
           node-version: 20

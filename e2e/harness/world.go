@@ -47,6 +47,8 @@ type Spec struct {
 	Store     *MinIO        // packs of a hub are kept there; nil: in a folder
 	Net       *Net          // the node gets a host of its own there; nil: the loopback
 	Jumps     bool          // of the hub that is given to Open: SIGUSR1 and SIGUSR2 move the clocks of all nodes
+	// Program, of the hub that is given to Open, is the spokefs that all nodes run until SetProgram. "" means Binary.
+	Program string
 	// Memory, if not 0, is the container's limit that a node is shown, in bytes. Nothing enforces it. The node gets a mount
 	// namespace of its own, so nobody sees its mounts.
 	Memory int64
@@ -80,6 +82,9 @@ func Open(t TB, hub Spec) *World {
 	binary := Binary
 	if hub.Jumps {
 		binary = jumping
+	}
+	if hub.Program != "" {
+		binary = func() (string, error) { return hub.Program, nil }
 	}
 	bin, err := binary()
 	if err != nil {
@@ -297,6 +302,9 @@ func (n *Node) Reload(config string) error {
 
 // SetConfig replaces Spec.Config for the next start.
 func (n *Node) SetConfig(config string) { n.spec.Config = config }
+
+// SetProgram replaces spokefs for the next start. The node must not have Spec.Memory.
+func (n *Node) SetProgram(path string) { n.args[0] = path }
 
 // Endpoint is where a protocol is served: "hub", "nfs" as host:port, "s3" as a URL.
 func (n *Node) Endpoint(protocol string) string { return n.endpoints[protocol] }

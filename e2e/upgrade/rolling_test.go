@@ -1,0 +1,199 @@
+package upgrade
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/spokefs/spokefs/e2e/harness"
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/internal/base/testenv"
+	"github.com/spokefs/spokefs/internal/feature"
+)
+
+// TestUpgradeRollbackAndRaise follows the manual from the last release. Only a release that lacks the newest cluster
+// version can show that a feature is used too early, so the last of those is tested too.
+func TestUpgradeRollbackAndRaise(t *testing.T) {
+	testenv.Long(t)
+	all, behind := releases(t), lacking(t, feature.Newest())
+	for _, from := range slices.Compact([]release{behind[len(behind)-1], all[len(all)-1]}) {
+		t.Run(from.name, func(t *testing.T) { upgradeFrom(t, from) })
+	}
+}
+
+func upgradeFrom(t *testing.T, from release) {
+	old, current := program(t, from.name), currentProgram(t)
+	raises := from.newest < feature.Newest()
+	f := startFleet(t, old, from.newest)
+
+	t.Log("upgrade, the hub first")
+	f.replaceHub(current)
+	f.replaceSpokes(current)
+	f.check(from.newest)
+
+	t.Log("roll back, the hub first")
+	f.replaceHub(old)
+	f.replaceSpokes(old)
+	f.check(from.newest)
+
+	t.Log("upgrade, one spoke first and the other last")
+	f.replaceSpoke(f.east, current)
+	f.replaceHub(current)
+	if raises {
+		err := f.Hub.Admin.Raise(bounded(t))
+		if !errors.Is(err, fabric.Unsupported) {
+			t.Fatalf("a raise while west is old: %v", err)
+		}
+	}
+	f.replaceSpoke(f.west, current)
+
+	t.Log("raise")
+	harness.Eventually(t, "the raise succeeds", func() error { return f.Hub.Admin.Raise(bounded(t)) })
+	f.awaitVersion(feature.Newest())
+	f.awaitClients()
+	if raises {
+		t.Log("try to roll back too late")
+		f.replaceSpoke(f.east, current, old)
+		f.replaceHubNode(f.Hubs()[1], current, old)
+	}
+	f.check(feature.Newest())
+	f.fsck(current)
+}
+
+// fleet is a hub of three nodes and two spokes, whose clients keep writing.
+type fleet struct {
+	*harness.World
+	t          *testing.T
+	east, west *site
+	jobs       map[*site]*client
+	clients    []*client
+}
+
+func startFleet(t *testing.T, program string, version uint32) *fleet {
+	f := &fleet{World: openHub(t, program, version, true), t: t, jobs: map[*site]*client{}}
+	for _, name := range []string{"hub-2", "hub-3"} {
+		_, err := f.JoinHub(bounded(t), name)
+		must(t, err)
+	}
+	f.awaitHub(f.Hub)
+	f.east, f.west = joinSite(t, f.World, "east"), joinSite(t, f.World, "west")
+	for _, s := range []*site{f.east, f.west} {
+		f.jobs[s] = startJob(t, s)
+		f.clients = append(f.clients, f.jobs[s], startUploads(t, f.World, s))
+	}
+	f.awaitClients()
+	return f
+}
+
+func (f *fleet) awaitClients() {
+	f.t.Helper()
+	for _, c := range f.clients {
+		c.awaitRounds(f.t)
+	}
+}
+
+// awaitHub waits as the manual says: until the restarted node shows all nodes as up, and no problem.
+func (f *fleet) awaitHub(restarted *harness.Node) {
+	f.t.Helper()
+	harness.Eventually(f.t, "the hub is whole", func() error {
+		s, err := restarted.Admin.Status(bounded(f.t))
+		if err != nil {
+			return err
+		}
+		notUp := slices.ContainsFunc(s.Members, func(m admin.Member) bool { return m.State != admin.MemberUp })
+		if len(s.Members) < len(f.Hubs()) || notUp || len(s.Problems) > 0 {
+			return fmt.Errorf("%+v, %q", s.Members, s.Problems)
+		}
+		return nil
+	})
+}
+
+func (f *fleet) awaitVersion(version uint32) {
+	f.t.Helper()
+	for _, n := range append(f.Hubs(), f.east.Node, f.west.Node) {
+		harness.Eventually(f.t, fmt.Sprint("each node is at cluster version ", version), func() error {
+			s, err := n.Admin.Status(bounded(f.t))
+			if err == nil && s.Level != version {
+				err = fmt.Errorf("%s is at %d", s.Node, s.Level)
+			}
+			return err
+		})
+	}
+}
+
+func (f *fleet) replaceHub(program string) {
+	f.t.Helper()
+	for _, n := range f.Hubs() {
+		f.replaceHubNode(n, program)
+	}
+}
+
+// replaceHubNode restarts a node with a program. Before that, each of tooOld is started, and must give up.
+func (f *fleet) replaceHubNode(n *harness.Node, program string, tooOld ...string) {
+	f.t.Helper()
+	must(f.t, n.Stop())
+	for _, old := range tooOld {
+		expectRefusal(f.t, n, old, "upgrade the node", "LOCK", "start a newer release")
+	}
+	restart(f.t, n, program)
+	f.awaitHub(n)
+	f.awaitClients()
+}
+
+func (f *fleet) replaceSpokes(program string) {
+	f.t.Helper()
+	f.replaceSpoke(f.east, program)
+	f.replaceSpoke(f.west, program)
+}
+
+// replaceSpoke is replaceHubNode for a spoke, whose job pauses meanwhile. West stops cleanly. East is killed with a large
+// file in its journal, which the next program must replay.
+func (f *fleet) replaceSpoke(s *site, program string, tooOld ...string) {
+	f.t.Helper()
+	job := f.jobs[s]
+	job.mu.Lock()
+	if s == f.east {
+		must(f.t, job.save(fmt.Sprint("large-", job.rounds.Load()), 8<<20, false))
+		s.Kill()
+	}
+	must(f.t, s.Stop())
+	for _, old := range tooOld {
+		expectRefusal(f.t, s.Node, old, "upgrade the node", "LOCK", "start a newer release")
+	}
+	restart(f.t, s.Node, program)
+	job.mu.Unlock()
+	f.awaitClients()
+}
+
+// check pauses the clients, and looks for all that they have written at both sites.
+func (f *fleet) check(version uint32) {
+	f.t.Helper()
+	f.awaitVersion(version)
+	for _, c := range f.clients {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+	}
+	for _, c := range f.clients {
+		c.checkLocked(f.t, f.east)
+		c.checkLocked(f.t, f.west)
+	}
+	parked, err := os.ReadDir(filepath.Join(f.west.mount, ".spokefs-parked"))
+	if len(parked) > 0 || err != nil && !errors.Is(err, os.ErrNotExist) {
+		f.t.Fatalf("parked: %v, %v", parked, err)
+	}
+}
+
+// fsck checks the replica of each hub node.
+func (f *fleet) fsck(program string) {
+	f.t.Helper()
+	for _, n := range f.Hubs() {
+		out, err := run(f.t, program, "fsck", "--socket", n.Socket())
+		if err != nil {
+			f.t.Fatalf("fsck at %s: %v: %s", n.Data(), err, out)
+		}
+	}
+}
