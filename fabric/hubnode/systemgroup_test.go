@@ -54,7 +54,7 @@ func TestCommandsApplyOnceAcrossAChangeOfLeader(t *testing.T) {
 	}
 	for _, survives := range []bool{true, false} {
 		var state kv.Mem
-		var sg systemGroup
+		sg := systemGroup{env: &env{}}
 		sg.group = &group{log: &shakyLog{survives: survives, apply: func(cmd []byte) []byte { return sg.apply(&state, 0, cmd) }}}
 		for i, step := range steps {
 			encoded, commitErr := sg.commit(t.Context(), step.command.Encode())
