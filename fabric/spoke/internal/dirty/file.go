@@ -66,6 +66,7 @@ type File struct {
 	unflushed  int64                   // bytes written since the last flush took its snapshot
 	followed   order.Version           // the newest version that a change waits for, while a flush is running for it
 	publishing *namespace.Publish      // sent to the hub, and not yet seen to be applied
+	unanswered *Snapshot               // sent to the hub in a session that ended before the reply
 	endUpload  context.CancelCauseFunc // of the latest flush; may be nil
 
 	jobs []*jobs.Job // that have made the unpublished writes
@@ -278,6 +279,7 @@ func (f *File) Discard() Discarded {
 		f.endUpload(ErrDiscarded)
 	}
 	f.overlay = nil
+	f.unanswered = nil
 	f.dirty = false
 	f.lockLost = false
 	f.recovery = Publishable

@@ -9,6 +9,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
+	"github.com/spokefs/spokefs/storage/chunk"
 )
 
 // Standing is what the metadata cache knows of a file at one moment.
@@ -111,6 +112,24 @@ func (f *File) Grow(p *Snapshot, cut int64) (more bool) {
 	return !f.urgent
 }
 
+// NoteUnanswered records that the hub may or may not have applied the publish of a snapshot.
+func (f *File) NoteUnanswered(p *Snapshot) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.unanswered = p
+}
+
+// Applied returns the unanswered snapshot if the hub's inode shows that the hub has applied it, and nil otherwise.
+func (f *File) Applied(h *chunk.Hasher, there *namespace.Inode) *Snapshot {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	p := f.unanswered
+	if p == nil || f.recovery != Publishable || there.Mtime != p.Op.Mtime || !SameContent(h, &there.Content, &p.Op.Content) {
+		return nil
+	}
+	return p
+}
+
 // FinishPublish makes the published content the file's base. a is what the hub has replied. It returns the places of the
 // records that were published.
 func (f *File) FinishPublish(p *Snapshot, a *fabric.Attr, now fabric.Instant) Released {
@@ -125,10 +144,11 @@ func (f *File) FinishPublish(p *Snapshot, a *fabric.Attr, now fabric.Instant) Re
 	f.lockLost = f.lockLost && f.dirty
 	f.killPriv = f.killPriv && f.killPrivSeq > p.Seq
 	f.urgent = false
-	if f.publishing != nil {
-		f.publishing = nil
+	f.unanswered = nil
+	if f.publishing == &p.Op {
 		f.localChanges -= p.Op.Changes
 	}
+	f.publishing = nil
 	if f.dirty {
 		f.dirtySince = now
 	} else {

@@ -43,6 +43,17 @@ func (c *Cache) standingLocked(ss *Session, f *dirty.File) dirty.Standing {
 	return dirty.Standing{Session: ss.Tag(), HoldsW: right&rights.W != 0, BaseChanged: known && !f.HasBase(c.hasher, &n.state.Content)}
 }
 
+// AppliedFlush returns a snapshot whose publish the hub has applied although no reply came, or nil, and the hub's attributes.
+func (c *Cache) AppliedFlush(f *dirty.File) (*dirty.Snapshot, fabric.Attr) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	n := c.table.inodes[f.Ino]
+	if n == nil || n.file != f || !n.valid() || n.state.Partial {
+		return nil, fabric.Attr{}
+	}
+	return f.Applied(c.hasher, &n.state), n.state.Attr
+}
+
 // BeginFlush is dirty.File.BeginFlush with the file's present standing.
 func (c *Cache) BeginFlush(ss *Session, f *dirty.File, p *dirty.Snapshot, endUpload context.CancelCauseFunc) dirty.Verdict {
 	c.mu.Lock()

@@ -82,6 +82,18 @@ func (t *Tracker) Postpones(ino fabric.Ino) bool {
 	return postpones
 }
 
+// IsOutrun reports whether a writer removes files before their upload ends. Its round should then not wait for other files.
+func (t *Tracker) IsOutrun() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for w := range t.busy {
+		if w.outrun {
+			return true
+		}
+	}
+	return false
+}
+
 func (t *Tracker) leaveRound(w *writer, ino fabric.Ino) {
 	delete(w.round, ino)
 	w.outrun = w.outrun && len(w.round) > 0

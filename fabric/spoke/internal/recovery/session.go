@@ -36,6 +36,7 @@ func (rv *Recoverer) reacquireWrite(ctx context.Context, f *dirty.File) {
 	rv.Meta.SetParking(f, true)
 	defer rv.Meta.SetParking(f, false)
 	f.WaitForWrites()
+	rv.files.FinishAppliedFlush(f)
 	switch {
 	case f.Clean():
 	case fabric.CodeOf(err) == fabric.Stale:

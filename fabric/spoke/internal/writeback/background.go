@@ -25,6 +25,9 @@ func (w *Writer) RunFlusher() {
 		w.quota.ReleaseIdle()
 		w.ReleaseKept()
 		w.Jobs.ForgetEnded()
+		if w.Closed.IsOutrun() {
+			w.batcher.Flush()
+		}
 		due, all := w.Meta.DueFiles()
 		for _, f := range due {
 			if !f.Flush.Held() && !w.startFlush(f) {

@@ -70,6 +70,7 @@ func (w *Writer) tryFlush(ctx context.Context, f *dirty.File, mode flushMode) (e
 	if err != nil {
 		return err
 	}
+	w.FinishAppliedFlush(f)
 	uploading, endUpload := context.WithCancelCause(ctx)
 	defer endUpload(nil)
 	fl := &flush{flushMode: mode, f: f}
@@ -192,10 +193,20 @@ func (w *Writer) publish(ctx context.Context, ss *meta.Session, fl *flush) (name
 		}
 		p.Result, p.Err = w.SendOnPublishSlot(ss, p.Op.Ino, ops...)
 	}
-	if p.Err == nil && p.Result.Code == fabric.OK {
-		w.finishFlush(fl, p.Result.Attr)
+	if p.Err != nil {
+		fl.f.NoteUnanswered(&fl.Snapshot)
+	} else if p.Result.Code == fabric.OK {
+		w.finishFlush(fl.f, &fl.Snapshot, p.Result.Attr)
 	}
 	return p.Result, p.Err
+}
+
+// FinishAppliedFlush finishes a flush whose reply was lost with its session, if the hub has applied the publish. Otherwise the
+// node would take its own content for another node's. The caller holds f.Flush.
+func (w *Writer) FinishAppliedFlush(f *dirty.File) {
+	if applied, attr := w.Meta.AppliedFlush(f); applied != nil {
+		w.finishFlush(f, applied, attr)
+	}
 }
 
 func (w *Writer) awaitStaged(ctx context.Context, ss *meta.Session, p *oplog.Publish) {
@@ -210,16 +221,16 @@ func (w *Writer) awaitStaged(ctx context.Context, ss *meta.Session, p *oplog.Pub
 }
 
 // finishFlush makes the published content the file's base, and frees its journal records. a is the hub's reply.
-func (w *Writer) finishFlush(fl *flush, a fabric.Attr) {
+func (w *Writer) finishFlush(f *dirty.File, p *dirty.Snapshot, a fabric.Attr) {
 	// This tells a replay that the records are published. If it is lost, the replay compares the content.
-	published := journal.Record{Type: journal.Published, Ino: fl.f.Ino, Base: a.Iver, Seq: fl.Seq}
+	published := journal.Record{Type: journal.Published, Ino: f.Ino, Base: a.Iver, Seq: p.Seq}
 	_, _, err := w.Journal.Append(published, nil)
-	w.Journal.Free(w.Meta.FinishFlush(fl.f, &fl.Snapshot, a)...)
-	w.Journal.WriteNote(fl.f)
+	w.Journal.Free(w.Meta.FinishFlush(f, p, a)...)
+	w.Journal.WriteNote(f)
 	if err != nil {
 		w.Journal.Append(published, nil) // a full disk may have room now
 	}
-	w.quota.Settle(fl.f, a.Used-fl.Version.Base.Used)
+	w.quota.Settle(f, a.Used-p.Version.Base.Used)
 }
 
 // HandleRefusal handles a publish that the hub will never accept, because the inode is gone or another node
