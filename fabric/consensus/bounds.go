@@ -98,50 +98,6 @@ func (l *Log) truncateIfLarge(dir string, limit int64) error {
 	return errors.Join(l.Snapshot(), l.raft.ReloadConfig(usual))
 }
 
-// boundedTransport shortens replication messages to a number of bytes. raft reads what it has sent from
-// the request after the call, so it continues with the entries that were left out. It sends none while the
-// disk has stalled.
-type boundedTransport struct {
-	*raft.NetworkTransport
-	limit int
-	disk  *diskWatch
-}
-
-// AppendEntries implements raft.Transport.
-func (t boundedTransport) AppendEntries(
-	id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
-) error {
-	if t.disk.stalled.Load() {
-		return errStalled
-	}
-	req.Entries = entriesWithin(req.Entries, t.limit)
-	return t.NetworkTransport.AppendEntries(id, to, req, resp)
-}
-
-// AppendEntriesPipeline implements raft.Transport.
-func (t boundedTransport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddress) (raft.AppendPipeline, error) {
-	p, err := t.NetworkTransport.AppendEntriesPipeline(id, to)
-	if err != nil {
-		return nil, err
-	}
-	return boundedPipeline{p, t.limit, t.disk}, nil
-}
-
-type boundedPipeline struct {
-	raft.AppendPipeline
-	limit int
-	disk  *diskWatch
-}
-
-// AppendEntries implements raft.AppendPipeline.
-func (p boundedPipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
-	if p.disk.stalled.Load() {
-		return nil, errStalled
-	}
-	req.Entries = entriesWithin(req.Entries, p.limit)
-	return p.AppendPipeline.AppendEntries(req, resp)
-}
-
 // entriesWithin returns the longest prefix of entries that has at most limit bytes, and at least one entry.
 func entriesWithin(entries []*raft.Log, limit int) []*raft.Log {
 	for i, e := range entries {

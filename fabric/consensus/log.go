@@ -118,7 +118,7 @@ type Deps struct {
 	Disk disk.Dir
 	// Stream reaches the group's other nodes; Mux makes one from a shared listener.
 	Stream raft.StreamLayer
-	// Relay, , if not nil, is a second stream layer that carries followers' proposals to the leader.
+	// Relay, if not nil, is a second stream layer that carries followers' proposals to the leader.
 	Relay raft.StreamLayer
 	// LowOnSpace, if set, reports whether the disk is filling up. The log then keeps only a few segments.
 	LowOnSpace func() bool
@@ -136,6 +136,7 @@ type Log struct {
 	wal       *wal.WAL
 	disk      *diskWatch
 	transport *raft.NetworkTransport
+	inbox     *inbox
 	proposals chan *proposal
 	inFlight  chan struct{}
 	ctx       context.Context
@@ -181,18 +182,18 @@ func New(cfg Config, m Machine, deps Deps) (*Log, error) {
 		w.Close()
 		return nil, fmt.Errorf("consensus: group %s: %w", cfg.Group, err)
 	}
-	transport := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: deps.Stream, MaxPool: 4, MaxRPCsInFlight: 16, Timeout: 10 * time.Second, Logger: logger,
+	network := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+		Stream: deps.Stream, MaxPool: 4, MaxRPCsInFlight: 16, Timeout: messageTime, Logger: logger,
 	})
 	l := &Log{
-		cfg: cfg, wal: w, disk: newDiskWatch(), transport: transport, fsm: newFSM(m),
+		cfg: cfg, wal: w, disk: newDiskWatch(), transport: network, inbox: newInbox(), fsm: newFSM(m),
 		proposals: make(chan *proposal, cfg.MaxQueue),
 		inFlight:  make(chan struct{}, cfg.MaxInFlight),
 		standing:  make(chan struct{}),
 	}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
-	if err := l.start(durable{w, deps.Fatal, l.disk}, &snapshots{snaps, m}, logger); err != nil {
-		transport.Close()
+	if err := l.start(&durable{WAL: w, fatal: deps.Fatal, disk: l.disk}, &snapshots{snaps, m}, logger); err != nil {
+		network.Close()
 		w.Close()
 		return nil, fmt.Errorf("consensus: group %s: %w", cfg.Group, err)
 	}
@@ -205,8 +206,11 @@ func New(cfg Config, m Machine, deps Deps) (*Log, error) {
 }
 
 // start bootstraps a group that has no log yet and starts raft, the proposer and the watcher.
-func (l *Log) start(store durable, snaps *snapshots, logger hclogger) error {
+func (l *Log) start(store *durable, snaps *snapshots, logger hclogger) error {
 	if err := snaps.mend(); err != nil {
+		return err
+	}
+	if err := store.dropIfReplaced(snaps); err != nil {
 		return err
 	}
 	led := make(chan bool, 16)
@@ -247,52 +251,16 @@ func (l *Log) start(store durable, snaps *snapshots, logger hclogger) error {
 	if err != nil {
 		return err
 	}
-	r, err := raft.NewRaft(conf, l.fsm, recent, store, snaps, boundedTransport{l.transport, l.cfg.MaxMessage, l.disk})
+	r, err := raft.NewRaft(conf, l.fsm, recent, store, snaps, transport{l.transport, l.cfg, l.disk, l.inbox})
 	if err != nil {
 		return err
 	}
 	l.raft = r
+	l.transport.SetHeartbeatHandler(func(rpc raft.RPC) { l.inbox.answerHeartbeat(rpc, r.CurrentTerm()) })
+	l.done.Go(func() { l.inbox.forward(l.ctx, l.transport.Consumer()) })
 	l.done.Go(l.propose)
 	l.done.Go(func() { l.watch(led, logger) })
 	return nil
-}
-
-// durable makes a failed write to the log end the process, and times the writes.
-type durable struct {
-	*wal.WAL
-	fatal func(error)
-	disk  *diskWatch
-}
-
-// termKey is where raft stores its current term.
-var termKey = []byte("CurrentTerm")
-
-// raiseTerm makes the stored term at least so high. A node may always skip terms.
-func (d durable) raiseTerm(term uint64) error {
-	stored, err := d.GetUint64(termKey)
-	if err != nil || stored >= term {
-		return err
-	}
-	return d.SetUint64(termKey, term)
-}
-
-// SetUint64 implements raft.StableStore.
-func (d durable) SetUint64(key []byte, value uint64) error {
-	defer d.disk.beginWrite().End()
-	return d.WAL.SetUint64(key, value)
-}
-
-// StoreLog implements raft.LogStore.
-func (d durable) StoreLog(e *raft.Log) error { return d.StoreLogs([]*raft.Log{e}) }
-
-// StoreLogs implements raft.LogStore.
-func (d durable) StoreLogs(e []*raft.Log) error {
-	defer d.disk.beginWrite().End()
-	err := d.WAL.StoreLogs(e)
-	if err != nil && !errors.Is(err, wal.ErrClosed) {
-		d.fatal(fmt.Errorf("raft log: %w", err))
-	}
-	return err
 }
 
 // watch tracks whether this node leads, and whether its disk answers.
@@ -306,7 +274,7 @@ func (l *Log) watch(led <-chan bool, logger hclogger) {
 			if withdrawn := l.checkDisk(logger); !withdrawn || !ours {
 				continue
 			}
-			ours = false // raft has heard of a new leader, but says so only once its write returns
+			ours = false // there is a new leader, which raft learns only once its write returns
 		case <-l.ctx.Done():
 			return
 		}
@@ -322,7 +290,13 @@ func (l *Log) watch(led <-chan bool, logger hclogger) {
 func (l *Log) Leading() (t fabric.Term, ours bool, changed <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return fabric.Term(l.raft.CurrentTerm()), l.ours && l.raft.State() == raft.Leader, l.standing
+	return fabric.Term(l.raft.CurrentTerm()), l.ours && l.leads(), l.standing
+}
+
+// leads reports whether raft leads, and no later leader has been heard.
+func (l *Log) leads() bool {
+	_, deposed := l.inbox.leaderAfter(l.raft.CurrentTerm())
+	return !deposed && l.raft.State() == raft.Leader
 }
 
 // Propose implements hub.Log.

@@ -2,12 +2,14 @@ package consensus
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/retry"
 )
 
 // changeTime bounds the wait for a membership change to be accepted. The next call of Settle sees its outcome.
@@ -18,6 +20,9 @@ const near = 1000
 
 // Leader returns the leader as far as this node knows. Its ID is empty if none is known.
 func (l *Log) Leader() Voter {
+	if later, ok := l.inbox.leaderAfter(l.raft.CurrentTerm()); ok {
+		return later
+	}
 	addr, id := l.raft.LeaderWithID()
 	return Voter{ID: string(id), Addr: string(addr)}
 }
@@ -90,8 +95,7 @@ func (l *Log) Settle(ctx context.Context, want []Voter) (done bool, err error) {
 			continue
 		}
 		if s.ID == raft.ServerID(l.cfg.Node) {
-			l.yield() // the next leader removes us
-			return false, nil
+			return false, l.handToAny(ctx, want) // the next leader removes us
 		}
 		return false, l.raft.RemoveServer(s.ID, 0, changeTime).Error()
 	}
@@ -121,13 +125,51 @@ func (l *Log) filled(ctx context.Context, addr string) bool {
 
 // Hand transfers leadership to a member, if this node leads. It fails if that member is unreachable or lags.
 func (l *Log) Hand(ctx context.Context, to Voter) error {
-	if !l.filled(ctx, to.Addr) || l.raft.State() != raft.Leader { // after a shutdown, raft might never answer
+	if !l.keepsUp(ctx, to.Addr) || !l.leads() { // after a shutdown, raft might never answer
 		return &fabric.Error{Op: "hand over to " + to.ID, Code: fabric.Unavailable}
 	}
 	return l.raft.LeadershipTransferToServer(raft.ServerID(to.ID), raft.ServerAddress(to.Addr)).Error()
 }
 
-// yield transfers leadership to the most up-to-date member, if there is one.
+// keepsUp reports whether a member applies a new entry promptly. A leader refuses commands during a transfer, and
+// after two transfers to a member whose replication is stuck it may refuse them in all its later terms too
+// (https://github.com/hashicorp/raft/issues/696).
+func (l *Log) keepsUp(ctx context.Context, addr string) bool {
+	if l.relay == nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*l.cfg.Election)
+	defer cancel()
+	barrier := l.enqueue(ctx, nil)
+	if barrier.err != nil {
+		return false
+	}
+	for {
+		index, err := l.relay.reached(ctx, addr)
+		if err != nil || index >= barrier.index {
+			return err == nil
+		}
+		if !retry.Sleep(ctx, l.cfg.Election/20) {
+			return false
+		}
+	}
+}
+
+// handToAny transfers leadership to the first of the members that can take it.
+func (l *Log) handToAny(ctx context.Context, members []Voter) error {
+	var failures []error
+	for _, to := range members {
+		err := l.Hand(ctx, to)
+		if err == nil {
+			return nil
+		}
+		failures = append(failures, err)
+	}
+	return errors.Join(failures...)
+}
+
+// yield transfers leadership to the most up-to-date member, if there is one. Only a log that closes may call it;
+// see keepsUp.
 func (l *Log) yield() {
 	if l.raft.State() != raft.Leader {
 		return

@@ -100,7 +100,10 @@ func TestANewMemberTakesTheAddressOfAnOldOne(t *testing.T) {
 }
 
 // startGroup starts a group of n voters.
-func startGroup(t *testing.T, n int) []*member {
+func startGroup(t *testing.T, n int) []*member { return startGroupWith(t, n, Config{}) }
+
+// startGroupWith is startGroup with a configuration.
+func startGroupWith(t *testing.T, n int, cfg Config) []*member {
 	var voters []Voter
 	var ls []net.Listener
 	for i := range n {
@@ -109,7 +112,9 @@ func startGroup(t *testing.T, n int) []*member {
 	}
 	var ms []*member
 	for i, l := range ls {
-		ms = append(ms, startMember(t, t.TempDir(), voters[i].ID, voters, l, &tape{}))
+		cfg.Node = voters[i].ID
+		cfg.Voters = voters
+		ms = append(ms, startWith(t, cfg, t.TempDir(), l, &tape{}))
 	}
 	return ms
 }
@@ -159,5 +164,34 @@ func TestAnyNodeProposes(t *testing.T) {
 		if len(all) != 90 {
 			t.Errorf("after a barrier a node has %d commands of 90", len(all))
 		}
+	}
+}
+
+// The member answers questions and lags by only a few entries, but accepts no more.
+func TestNoTransferToAMemberWhoseReplicationIsStuck(t *testing.T) {
+	t.Parallel()
+	ms := startGroup(t, 3)
+	defer stopAll(ms)
+	leader := awaitLeader(t, ms...)
+	i := slices.IndexFunc(ms, func(m *member) bool { return m != leader })
+	if err := (Anywhere{leader.log}).Barrier(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if err := ms[i].log.fsm.await(t.Context(), 2); err != nil {
+		t.Fatal(err)
+	}
+	defer newPeer(t).blockMainLoop(ms[i])()
+	for range 40 { // more than the pipeline takes
+		if err := leader.log.Barrier(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for range 2 {
+		if err := leader.log.Hand(t.Context(), leader.log.cfg.Voters[i]); err == nil {
+			t.Fatal("the transfer succeeded")
+		}
+	}
+	if _, err := leader.log.Propose(t.Context(), []byte("x")); err != nil {
+		t.Errorf("after the failed transfers: %v", err)
 	}
 }

@@ -7,13 +7,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/internal/base/waits"
 )
 
-// hashicorp/raft sends and answers heartbeats without its disk, so a leader whose disk hangs would lead for ever and commit
+// Heartbeats are sent and answered without the disk, so a leader whose disk hangs would lead for ever and commit
 // nothing. Such a node therefore acts as if it were partitioned from the others, until the disk answers.
 
 // stallElections is how many times Config.Election a write may take. By default that leaves most of a lease for the failover.
@@ -76,7 +74,7 @@ func (l *Log) checkDisk(logger hclogger) (withdrawn bool) {
 	if was := l.disk.stalled.Swap(stalled); stalled && !was {
 		logger.Error("a write of the log hangs; leaving the work to the other nodes until it returns", "group", l.cfg.Group)
 	}
-	withdrawn = stalled && l.raft.State() != raft.Leader
+	withdrawn = stalled && !l.leads()
 	l.disk.setWithdrawn(withdrawn)
 	return withdrawn
 }
