@@ -25,8 +25,9 @@ func (fsckCmd) Help() string {
 	return `Checks link counts, parents, reachability from the root, sizes and quotas, and compares the index with that of each
 pack (one GET per pack; 'spokefs scrub' reads the content). Clients can keep working meanwhile.
 
-Nothing changes without --repair. A repair never removes a file: one without a name is moved to /lost+found. In a
-hub with several nodes, check each node first, and replace a node that alone has problems instead of repairing it.
+It also compares the hub's nodes with each other, and names one that must be replaced.
+
+Nothing changes without --repair. A repair never removes a file: one without a name is moved to /lost+found.
 The exit status is 1 if a problem remains.`
 }
 

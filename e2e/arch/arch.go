@@ -92,7 +92,7 @@ var table = map[string]rule{
 	"internal/base/textfile":   {},
 	"internal/access/password": {},
 	"fabric/identity":          {imports: []string{"fabric", "storage/disk"}},
-	"fabric/consensus":         {imports: []string{"fabric", "storage/disk"}},
+	"fabric/consensus":         {imports: []string{"fabric", "fabric/kv", "storage/disk"}},
 	"fabric/consensus/model":   {imports: []string{"fabric"}},
 	"fabric/memfs":             {imports: []string{"fabric"}},
 	"fabric/state":             {imports: []string{"fabric", "fabric/kv", "fabric/namespace", "fabric/system", "storage", "storage/disk"}},

@@ -221,6 +221,7 @@ type CheckRequest struct {
 type CheckResult struct {
 	Clean    bool            `json:"clean"` // no problem remains
 	Problems []admin.Problem `json:"problems"`
+	Warnings []string        `json:"warnings,omitempty"` // such as a hub node that was not compared with the others
 }
 
 // ScrubRequest asks to verify and repair a namespace's packs.

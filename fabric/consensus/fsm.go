@@ -1,10 +1,12 @@
 package consensus
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 
 	"github.com/hashicorp/raft"
@@ -16,17 +18,40 @@ type fsm struct {
 	indexes []uint64
 	cmds    [][]byte
 	counts  []int
+	stops   stops
 
 	mu   sync.Mutex    // guards the fields below
 	seen uint64        // index of the last entry received, with or without commands
 	more chan struct{} // closed and replaced when seen grows
 }
 
-func newFSM(m Machine) *fsm { return &fsm{machine: m, more: make(chan struct{})} }
+func newFSM(m Machine) *fsm {
+	return &fsm{machine: m, stops: stops{machine: m}, more: make(chan struct{})}
+}
 
-// ApplyBatch implements raft.BatchingFSM. The commands of all entries are one batch of the machine. An entry that does
-// not decode means that the log is damaged. Continuing would make the replicas diverge, so it stops the process.
+// ApplyBatch implements raft.BatchingFSM. It divides the entries at the stops among them.
 func (f *fsm) ApplyBatch(entries []*raft.Log) []any {
+	if len(entries) == 0 {
+		return nil
+	}
+	due := f.stops.begin(entries[len(entries)-1].Index)
+	if len(due) == 0 {
+		return f.applyTogether(entries)
+	}
+	slices.SortFunc(due, func(a, b *stop) int { return cmp.Compare(a.index, b.index) })
+	var out []any
+	for _, p := range due {
+		n := slices.IndexFunc(entries, func(e *raft.Log) bool { return e.Index >= p.index })
+		out = append(out, f.applyTogether(entries[:n])...)
+		entries = entries[n:]
+		f.stops.take(p)
+	}
+	return append(out, f.applyTogether(entries)...)
+}
+
+// applyTogether applies the commands of all entries as one batch of the machine. An entry that does not decode means
+// that the log is damaged. Continuing would make the replicas diverge, so it stops the process.
+func (f *fsm) applyTogether(entries []*raft.Log) []any {
 	f.indexes, f.cmds, f.counts = f.indexes[:0], f.cmds[:0], f.counts[:0]
 	for _, e := range entries {
 		before := len(f.cmds)
@@ -129,6 +154,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	if err != nil {
 		return err
 	}
+	f.stops.clear()
 	if err := f.machine.Restore(s.Checkpoint); err != nil {
 		return err
 	}

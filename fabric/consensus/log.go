@@ -451,6 +451,7 @@ func (l *Log) Close() error {
 	l.yield()
 	err := l.raft.Shutdown().Error()
 	l.cancel()
+	l.fsm.stops.close()
 	if l.relay != nil {
 		err = errors.Join(err, l.relay.close())
 	}

@@ -24,6 +24,8 @@ const (
 	askBarrier byte = 2 // propose an entry without a command
 	askReached byte = 3 // which entry has been applied there
 	askMember  byte = 4 // whether a node is a member
+	askStop    byte = 5 // take a view of the state before an entry
+	askDigest  byte = 6 // the digest of that view
 )
 
 // Limits of relays.
@@ -292,6 +294,8 @@ func (r *relay) do(kind byte, cmd []byte) answer {
 			a.err = fabric.NotExist
 		}
 		return a
+	case (kind == askStop || kind == askDigest) && len(cmd) == 8:
+		return r.log.answerAbout(ctx, kind, binary.LittleEndian.Uint64(cmd))
 	case kind == askCommand && len(cmd) > 0:
 		return r.log.enqueue(ctx, cmd)
 	}

@@ -81,7 +81,7 @@ func (h *Hub) admin() Admin {
 		importAdmin: imports.NewAdmin(find, h.sources, h.backups),
 		maintenanceAdmin: upkeep.NewAdmin(find, &upkeep.Node{
 			Stored: h.bucket.stored, Plain: h.bucket.plain, Rollback: h.rollback, Slog: h.slog,
-			Leader: h.leaderClient, CheckKeys: h.keys.readProblem, FsckKeys: h.keys.fsck,
+			Leader: h.leaderClient, CheckKeys: h.keys.readProblem, FsckKeys: h.keys.fsck, Compare: h.cluster.compareReplicas,
 		}),
 		settingsAdmin: settings.NewAdmin(find, &settings.Node{
 			Life: h.life.ctx, Bucket: h.bucket.stored, Rules: rules, Create: h.opener.create, ServeAll: h.opener.serveAll,

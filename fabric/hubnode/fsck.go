@@ -1,16 +1,20 @@
 package hubnode
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/consensus"
 	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/fsck"
+	"github.com/spokefs/spokefs/internal/base/retry"
 )
 
 // FsckOffline is Fsck for a stopped hub node. A check needs no other node and sees the state as it was last flushed. A
@@ -31,4 +35,36 @@ func FsckOffline(ctx context.Context, cfg config.Hub, f admin.Fsck, on host.Host
 	}
 	out, err := h.admin().Fsck(ctx, f)
 	return out, errors.Join(err, h.Close())
+}
+
+// compareReplicas compares the replicas of a namespace, or of the system group if ns is "".
+func (ms *membership) compareReplicas(ns string) fsck.Compare {
+	return func(ctx context.Context) (replicas []fsck.Replica, err error) {
+		g := ms.system.group
+		if ns != "" {
+			g = ms.groups()["ns-"+ns]
+		}
+		if g == nil {
+			return nil, &fabric.Error{Op: "namespace " + ns, Code: fabric.NotExist}
+		}
+		log, ok := g.log.(raftLog)
+		if !ok || ms.peers == nil {
+			return nil, nil
+		}
+		var synced error
+		leaderChanged := func(err error) bool {
+			return synced == nil && (errors.Is(err, fabric.Unavailable) || errors.Is(err, fabric.Unknown))
+		}
+		digests, err := retry.Race(leaderChanged, func() ([]consensus.Digest, error) {
+			synced = g.sync(ctx) // waits for a leader
+			if synced != nil {
+				return nil, synced
+			}
+			return log.Digests(ctx)
+		})
+		for _, d := range digests {
+			replicas = append(replicas, fsck.Replica{Node: cmp.Or(ms.nameOf(d.ID), d.Addr), Digest: d.Sum, Err: d.Err})
+		}
+		return replicas, err
+	}
 }

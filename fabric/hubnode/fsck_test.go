@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
@@ -15,6 +16,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/state"
+	"github.com/spokefs/spokefs/internal/base/notice"
 	"github.com/spokefs/spokefs/internal/base/testenv"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -107,4 +109,53 @@ func TestFsckSaysWhatItCannotRepair(t *testing.T) {
 	found, err = FsckOffline(t.Context(), cfg, admin.Fsck{}, thisMachine)
 	must(t, err)
 	mentions(t, found, "does not decode")
+}
+
+// One node's state gets a record that no command made, as after a stray entry.
+func TestFsckNamesTheNodeThatDiffers(t *testing.T) {
+	t.Parallel()
+	dir, ctx := t.TempDir(), t.Context()
+	nodes := []*testNode{startNode(t, dir, 1, "")}
+	must(t, nodes[0].CreateNamespace(ctx, "main"))
+	join := func(i int) *testNode {
+		token, err := nodes[0].HubToken(ctx, time.Minute)
+		must(t, err)
+		return startNode(t, dir, i, token)
+	}
+	nodes = append(nodes, join(2), join(3))
+	voteThree(t, nodes)
+	var warnings []string
+	check := func(f admin.Fsck) []admin.Problem {
+		warnings = nil
+		found, err := nodes[0].Fsck(notice.To(ctx, func(text string) { warnings = append(warnings, text) }), f)
+		must(t, err)
+		return found
+	}
+	if found := check(admin.Fsck{}); len(found)+len(warnings) > 0 {
+		t.Fatalf("equal nodes: %+v, %q", found, warnings)
+	}
+
+	nodes[2].stop()
+	if found := check(admin.Fsck{}); len(found) > 0 || len(warnings) != 1 || !strings.Contains(warnings[0], "hub-3 was not compared") {
+		t.Errorf("without a node: %+v, %q", found, warnings)
+	}
+	all, err := disk.OS(filepath.Join(nodes[2].cfg.Hub.Data, "namespaces"))
+	must(t, err)
+	stray := func(v kv.View, _ uint64, _ []byte) []byte { v.Set([]byte("~stray"), nil); return nil }
+	must(t, datadir.EditState(all, "main", state.Config{Apply: stray}, func(m *state.Machine) error {
+		m.Apply([]uint64{m.Applied() + 1}, [][]byte{nil})
+		return nil
+	}))
+	nodes[2].start(t)
+	voteThree(t, nodes)
+	mentions(t, check(admin.Fsck{}), "hub-3 has other metadata than", "spokefs hub remove hub-3")
+	mentions(t, check(admin.Fsck{Repair: true}), "nothing is repaired")
+
+	nodes[2].stop()
+	must(t, nodes[0].RemoveMember(ctx, "hub-3"))
+	nodes[2] = join(4)
+	voteThree(t, nodes)
+	if found := check(admin.Fsck{}); len(found) > 0 {
+		t.Errorf("after the replacement: %+v", found)
+	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/api"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/base/notice"
 	"github.com/spokefs/spokefs/internal/control/gateway"
 	"github.com/spokefs/spokefs/internal/control/rest"
 )
@@ -154,6 +155,7 @@ func check(r *request, c api.CheckRequest) (rest.Task, error) {
 	return rest.Task{Kind: "check", Namespace: c.Namespace, Role: role,
 		Run: func(ctx context.Context, report func(api.Progress)) (any, error) {
 			result := api.CheckResult{Problems: []admin.Problem{}}
+			ctx = notice.To(ctx, func(text string) { result.Warnings = append(result.Warnings, text) })
 			for i, n := range all {
 				report(api.Progress{Stage: "checking " + n.Name, Done: int64(i), Total: int64(len(all)), Unit: "namespaces"})
 				found, err := r.Node.Fsck(ctx, admin.Fsck{Namespace: n.Name, Repair: c.Repair})

@@ -20,6 +20,7 @@ type Namespace struct {
 	Sync      func(context.Context) error // waits until State has all that is committed
 	Engine    *hub.Namespace
 	Collector *maintenance.Collector
+	Compare   Compare
 	Slog      *slog.Logger
 }
 
@@ -28,12 +29,22 @@ type Note func(...maintenance.Finding)
 
 // Check checks the namespace after this node has caught up with its log.
 func (n Namespace) Check(ctx context.Context) []admin.Problem {
-	return Collect(n.Name, func(note Note) error { return n.examine(ctx, note) })
+	return Collect(n.Name, func(note Note) error {
+		_, err := n.Compare.Check(ctx, note)
+		return errors.Join(err, n.examine(ctx, note))
+	})
 }
 
 // Repair repairs the namespace and then checks it. This node must lead it.
 func (n Namespace) Repair(ctx context.Context) []admin.Problem {
 	return Collect(n.Name, func(note Note) error {
+		differ, err := n.Compare.Check(ctx, note)
+		if err != nil {
+			return err
+		}
+		if differ { // a repair is applied at every node, also at those that are right
+			return errors.New("nothing is repaired while the hub's nodes differ")
+		}
 		if err := n.repair(ctx, note); err != nil {
 			return err
 		}

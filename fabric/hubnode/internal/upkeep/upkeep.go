@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -41,6 +42,8 @@ type Node struct {
 	// CheckKeys reads the data keys, and describes those that the bucket has lost. FsckKeys can also write them back.
 	CheckKeys func(context.Context) (problem string, _ error)
 	FsckKeys  func(ctx context.Context, repair bool) []admin.Problem
+	// Compare compares the replicas of a namespace, or of the system group if ns is "".
+	Compare func(ns string) fsck.Compare
 }
 
 // NewAdmin returns the operations of a hub. The zero Admin has those of a spoke, which fail.
@@ -162,6 +165,10 @@ func (a Admin) Fsck(ctx context.Context, f admin.Fsck) (out []admin.Problem, err
 		return nil, err
 	}
 	out = a.node.FsckKeys(ctx, f.Repair)
+	out = append(out, fsck.Collect("", func(note fsck.Note) error {
+		_, err := a.node.Compare("").Check(ctx, note)
+		return err
+	})...)
 	for _, s := range a.find.All() {
 		if f.Namespace == "" || f.Namespace == s.Info.Name {
 			out = append(out, a.fsckNamespace(ctx, s, f)...)
@@ -192,7 +199,8 @@ func (a Admin) repairAtLeader(ctx context.Context, f admin.Fsck) ([]admin.Proble
 	if leader != nil {
 		// After a failure this node may lead. If it does not, the error below says where to run the command.
 		if found, err := leader.Fsck(ctx, f); err == nil {
-			return found, nil
+			ofWholeHub := func(p admin.Problem) bool { return p.Namespace == "" && p.Repaired == "" } // this node has reported those
+			return slices.DeleteFunc(found, ofWholeHub), nil
 		}
 	}
 	s, release, err := a.find.Leading(ctx, "repair", f.Namespace)
@@ -206,5 +214,6 @@ func (a Admin) repairAtLeader(ctx context.Context, f admin.Fsck) ([]admin.Proble
 func (a Admin) checked(s *serving.Namespace) fsck.Namespace {
 	return fsck.Namespace{
 		Name: s.Info.Name, State: s.State, Sync: s.Sync, Engine: s.Engine, Collector: s.Collector, Slog: a.node.Slog,
+		Compare: a.node.Compare(s.Info.Name),
 	}
 }

@@ -1,0 +1,110 @@
+package consensus
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/kv"
+)
+
+// View implements viewer.
+func (m *tape) View() (kv.View, func()) {
+	v := &kv.Mem{}
+	for i, cmd := range m.all() {
+		v.Set(fmt.Append(nil, i), []byte(cmd))
+	}
+	return v, func() {}
+}
+
+func digests(t *testing.T, m *member) (all []Digest) {
+	t.Helper()
+	until(t, "the voters are compared", func() bool {
+		var err error
+		all, err = m.log.Digests(t.Context())
+		return err == nil
+	})
+	return all
+}
+
+func TestVotersAreComparedAtOneIndexUnderLoad(t *testing.T) {
+	t.Parallel()
+	ms := startGroup(t, 3)
+	defer stopAll(ms)
+	leader := awaitLeader(t, ms...)
+	if _, err := leader.log.Propose(t.Context(), []byte("first")); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	var writers sync.WaitGroup
+	defer writers.Wait()
+	defer cancel()
+	for range 4 {
+		writers.Go(func() {
+			for ctx.Err() == nil {
+				leader.log.Propose(ctx, []byte("more"))
+			}
+		})
+	}
+	for _, m := range ms {
+		all := digests(t, m)
+		for _, d := range all {
+			if d.Err != nil || d.Sum == "" || d.Sum != all[0].Sum {
+				t.Fatalf("equal voters have %+q", all)
+			}
+		}
+	}
+
+	ms[1].machine.mu.Lock()
+	ms[1].machine.cmds[0] = "stray"
+	ms[1].machine.mu.Unlock()
+	if all := digests(t, ms[0]); all[0].Sum != all[2].Sum || all[1].Sum == all[0].Sum || all[1].Err != nil {
+		t.Errorf("after the second voter has changed: %+q", all)
+	}
+}
+
+// A node without a viewer answers as one of an earlier release does.
+func TestVotersThatCannotBeComparedAreNamed(t *testing.T) {
+	t.Parallel()
+	ms := startGroup(t, 4)
+	defer stopAll(ms[:3])
+	ms[3].stop()
+	ms[2].log.fsm.stops.mu.Lock()
+	ms[2].log.fsm.stops.machine = struct{ Machine }{ms[2].machine}
+	ms[2].log.fsm.stops.mu.Unlock()
+	all := digests(t, ms[0])
+	if all[0].Sum == "" || all[0].Sum != all[1].Sum || !errors.Is(all[2].Err, fabric.Unsupported) || all[3].Err == nil {
+		t.Errorf("%+q", all)
+	}
+}
+
+func TestAStopSplitsABatch(t *testing.T) {
+	entries := []*raft.Log{commandEntry(1, 1, "a"), commandEntry(3, 1, "b"), commandEntry(4, 1, "c")}
+	f := newFSM(&tape{})
+	defer f.stops.close()
+	want := map[uint64][]string{1: nil, 2: {"a"}, 3: {"a"}, 4: {"a", "b"}}
+	for index := range want {
+		if err := f.stops.add(index); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if results := f.ApplyBatch(entries); len(results) != 3 || string(slices.Concat(results[2].([][]byte)...)) != "3:c" {
+		t.Errorf("results %q", results)
+	}
+	for index, cmds := range want {
+		v, _ := (&tape{cmds: cmds}).View()
+		sum, _ := digestOf(t.Context(), v)
+		if got, err := f.stops.digest(t.Context(), index); err != nil || !slices.Equal(got, sum) {
+			t.Errorf("the stop at %d is not of %q: %v", index, cmds, err)
+		}
+	}
+	if err := f.stops.add(4); !errors.Is(err, fabric.Stale) {
+		t.Errorf("a stop in the past: %v", err)
+	}
+}
