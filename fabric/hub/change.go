@@ -131,6 +131,9 @@ func (s *Session) attempt(ctx context.Context, c *namespace.Command) ([]rights.G
 		}
 		return nil, namespace.Result{}, raced, err
 	}
+	if c.From.Seq >= lastSeq {
+		n.Retire(s.id, s.epoch)
+	}
 	n.noteParkedNames(leaderCtx, c.Ops, res.Ops) // while the intents keep other nodes from caching the inodes
 	n.finishUndo(leaderCtx, undo)
 	n.replacements.note(s.id, c.Ops, res.Ops)

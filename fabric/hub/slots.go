@@ -1,6 +1,7 @@
 package hub
 
 import (
+	"math"
 	"sync"
 
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -59,3 +60,7 @@ func (s *slots) before(slot uint16, t *slotCommand) *slotCommand {
 	}
 	return best
 }
+
+// lastSeq is the sequence number at which a session is retired, so that its node opens another before the numbers wrap.
+// Those that are left outlast any lease.
+const lastSeq = math.MaxUint32 - 1<<24

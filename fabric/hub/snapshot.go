@@ -49,7 +49,7 @@ func (n *Namespace) TakeSnapshot(ctx context.Context, op *namespace.TakeSnapshot
 				return err
 			}
 		}
-		return s.changeSnapshots(ctx, op)
+		return s.takeSnapshot(ctx, op)
 	})
 }
 
@@ -62,7 +62,7 @@ func (n *Namespace) takeScheduled(ctx context.Context, now time.Time) error {
 			return err
 		}
 		name := now.UTC().Format("2006-01-02_15-04-05")
-		return s.changeSnapshots(ctx, &namespace.TakeSnapshot{Name: name, Root: fabric.RootIno, Path: "/", Auto: true})
+		return s.takeSnapshot(ctx, &namespace.TakeSnapshot{Name: name, Root: fabric.RootIno, Path: "/", Auto: true})
 	})
 }
 
@@ -106,7 +106,7 @@ func (n *Namespace) sweepSnapshots(ctx context.Context) error {
 }
 
 // DropSnapshot removes a snapshot, which ends the use of the portals that show it. Files that were opened through a
-// SnapshotDir stay readable until their content is collected.
+// SnapshotDir stay readable for removedSnapshotGrace at most.
 func (n *Namespace) DropSnapshot(ctx context.Context, name string) error {
 	return n.withOwnSession(ctx, func(ctx context.Context, s *Session) error {
 		var headers []rights.Intent

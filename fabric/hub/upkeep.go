@@ -12,10 +12,11 @@ import (
 )
 
 // runUpkeep periodically releases overdue held inodes, takes and drops scheduled snapshots, deletes the records of
-// dropped ones, and continues counting quotas.
+// dropped ones and recalls their inodes, and continues counting quotas.
 func (n *Namespace) runUpkeep(ctx context.Context) {
 	tick := time.NewTicker(n.cfg.Upkeep)
 	defer tick.Stop()
+	removed := removedSnapshots{}
 	for {
 		select {
 		case <-tick.C:
@@ -28,7 +29,7 @@ func (n *Namespace) runUpkeep(ctx context.Context) {
 		if !leads {
 			continue
 		}
-		if err := errors.Join(n.expireHolds(ctx), n.applySchedule(ctx),
+		if err := errors.Join(n.expireHolds(ctx), n.applySchedule(ctx), n.recallRemovedSnapshots(ctx, removed),
 			n.sweepSnapshots(ctx), n.recountQuotas(ctx)); err != nil && ctx.Err() == nil {
 			n.deps.Slog.Warn("namespace maintenance failed; will retry", "err", err)
 		}

@@ -204,12 +204,29 @@ func (m *machine) takeSnapshot(o *TakeSnapshot) (res OpResult) {
 	s := Snapshot{Name: o.Name, Root: o.Root, Path: o.Path, Taken: m.c.wall, Auto: o.Auto, next: m.c.nextIno}
 	for s.Number == 0 || used[s.Number] {
 		sh.seq++
-		s.Number = uint16((sh.seq-1)%uint32(fabric.SnapshotNames-1)) + 1
+		s.Number = snapshotNumber(sh.seq)
 	}
 	s.seq = sh.seq
 	save(m.v, snapshotKey(s.Number), func(w *writer) { w.snapshot(&s) })
 	m.noteSnapshotChange(&sh)
 	return res
+}
+
+func snapshotNumber(seq uint32) uint16 { return uint16((seq-1)%uint32(fabric.SnapshotNames-1)) + 1 }
+
+// NextSnapshotNumbers returns the numbers that the next snapshot may get, depending on how far dropped ones are swept by then.
+func NextSnapshotNumbers(v kv.View) (numbers []uint16) {
+	index, _ := load(v, []byte{keySnapshot}, (*reader).snapshotIndex)
+	for seq := index.seq + 1; ; seq++ {
+		number := snapshotNumber(seq)
+		s, used := load(v, snapshotKey(number), (*reader).snapshot)
+		if !used {
+			return append(numbers, number)
+		}
+		if s.gone {
+			numbers = append(numbers, number)
+		}
+	}
 }
 
 // checkNew reports whether a snapshot may have that name.

@@ -304,6 +304,10 @@ func (h *Cache) observeTerm(t fabric.Term, out []CacheEffect) []CacheEffect {
 		h.clearedTerm = t
 		return out
 	}
+	// The last term's seqs may have run into this one's, and its late grants are known by their term.
+	firstSeq := uint64(t) << 32
+	clear(h.revoked)
+	h.floor = 0
 	for ino, x := range h.inodes { // order does not matter: no effect, one result
 		if x.right&W == 0 {
 			delete(h.inodes, ino)
@@ -311,6 +315,8 @@ func (h *Cache) observeTerm(t fabric.Term, out []CacheEffect) []CacheEffect {
 		}
 		x.right = W
 		x.next &= W
+		x.seq = min(x.seq, firstSeq-1)
+		x.recallSeq = min(x.recallSeq, firstSeq-1)
 		if x.stopped {
 			// The return of W may already be in the log. The new leader then knows of no right here, so nothing may
 			// stay in use.

@@ -200,6 +200,7 @@ func (t *Table) inode(ino fabric.Ino) *inode {
 	if i == nil {
 		i = &inode{ino: ino}
 		t.inodes[ino] = i
+		t.countInSnapshot(ino, 1)
 	}
 	return i
 }
@@ -298,5 +299,6 @@ func (t *Table) dropIfEmpty(i *inode) {
 	if len(i.holders.all) == 0 && len(i.changes) == 0 && len(i.queue) == 0 && !i.stalled && !i.hot &&
 		t.inodes[i.ino] == i {
 		delete(t.inodes, i.ino)
+		t.countInSnapshot(i.ino, -1)
 	}
 }

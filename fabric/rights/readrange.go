@@ -75,6 +75,7 @@ func (t *Table) coalesce(i *inode, s *session) {
 		ranges := t.ranges[sp.first]
 		ranges.add(sp)
 		t.ranges[sp.first] = ranges
+		t.countInSnapshot(sp.first, 1)
 		s.rights++
 		s.holdersIn[sp.first.Bucket()]++
 	}
@@ -115,6 +116,7 @@ func (t *Table) splitOthers(i *inode, s *session) {
 
 func (t *Table) dropRange(sp *readRange) {
 	sp.s.ranges.Remove(sp.place)
+	t.countInSnapshot(sp.first, -1)
 	sp.s.rights--
 	sp.s.holdersIn[sp.first.Bucket()]--
 	t.granted -= len(sp.members)

@@ -73,6 +73,7 @@ type Table struct {
 	unconfirmed int        // sessions that have not confirmed this term and may have older rights
 	inodes      map[fabric.Ino]*inode
 	ranges      map[fabric.Ino]roster[*readRange] // by their first inode
+	inSnapshot  map[uint16]int                    // inodes and ranges, by the number of their snapshot
 	wants       map[uint64]*want
 	changes     map[uint64]*change
 	recalls     []*holder // with an outstanding recall, oldest first; pruned at each tick
@@ -196,7 +197,7 @@ func NewTable(cfg Config) *Table {
 
 func (t *Table) reset() {
 	*t = Table{cfg: t.cfg, term: t.term,
-		sessions: map[fabric.SessionID]*session{}, inodes: map[fabric.Ino]*inode{},
+		sessions: map[fabric.SessionID]*session{}, inodes: map[fabric.Ino]*inode{}, inSnapshot: map[uint16]int{},
 		wants: map[uint64]*want{}, changes: map[uint64]*change{}, ranges: map[fabric.Ino]roster[*readRange]{}}
 }
 

@@ -8,6 +8,7 @@ import (
 	"hash/crc32"
 	"io"
 	"io/fs"
+	"math"
 	"strconv"
 	"strings"
 	"sync"
@@ -183,6 +184,9 @@ func (m *Machine) Export(name string) (io.ReadCloser, int64, error) {
 	files, err := dir.List()
 	if err != nil {
 		return nil, 0, fmt.Errorf("state: export: %w", err)
+	}
+	if len(files) > math.MaxUint16 {
+		return nil, 0, fmt.Errorf("state: export: the checkpoint has %d files, and the limit is %d", len(files), math.MaxUint16)
 	}
 	size := int64(exportHead)
 	for _, f := range files {
