@@ -49,6 +49,7 @@ var table = map[string]rule{
 	"internal/base/notice":     {},
 	"internal/base/stack":      {},
 	"internal/base/stall":      {},
+	"internal/base/crash":      {},
 	"internal/base/retry":      {},
 	"internal/base/recent":     {},
 	"proto/...":                {},
@@ -345,7 +346,8 @@ var table = map[string]rule{
 var hooks = []string{"internal/base/atomicfile", "internal/base/mountinfo", "internal/base/plaincopy", "internal/base/retry",
 	"internal/base/notice", "internal/base/stall", "internal/base/waits", "internal/base/longlock", "internal/base/recent",
 	"internal/base/bufpool", "internal/base/caller", "internal/traffic/observe", "internal/traffic/wanlimit", "internal/traffic/directread",
-	"internal/traffic/bottleneck", "internal/base/percore", "internal/traffic/slicing", "internal/base/stack", "internal/base/budget"}
+	"internal/traffic/bottleneck", "internal/base/percore", "internal/traffic/slicing", "internal/base/stack", "internal/base/budget",
+	"internal/base/crash", "internal/base/invariant"}
 
 // testOnly may be imported by any test, and by nothing else outside e2e.
 var testOnly = []string{

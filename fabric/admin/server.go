@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/crash"
 )
 
 // maxBody bounds a request that is not a file's content, in bytes.
@@ -176,7 +177,9 @@ func WhileStarting(ready <-chan struct{}, stage func() string, next func() http.
 
 // ServeHandler answers on l until ctx ends. It speaks HTTP/1, and HTTP/2 without TLS, which a spoke's tunnel carries.
 func ServeHandler(ctx context.Context, l net.Listener, h http.Handler) error {
-	s := &http.Server{Handler: h, ReadHeaderTimeout: 10 * time.Second, MaxHeaderBytes: 64 << 10, Protocols: new(http.Protocols)}
+	s := &http.Server{
+		Handler: crash.Handler(h), ReadHeaderTimeout: 10 * time.Second, MaxHeaderBytes: 64 << 10, Protocols: new(http.Protocols),
+	}
 	s.Protocols.SetHTTP1(true)
 	s.Protocols.SetUnencryptedHTTP2(true)
 	stop := context.AfterFunc(ctx, func() { s.Close() })

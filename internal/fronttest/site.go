@@ -14,6 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/memfs"
 	"github.com/spokefs/spokefs/internal/access/login"
 	"github.com/spokefs/spokefs/internal/base/caller"
+	"github.com/spokefs/spokefs/internal/base/testenv"
 )
 
 // The only user of a Site, who may write in its portal "main".
@@ -71,13 +72,26 @@ func (s *Site) Dial(addr string) net.Conn {
 // OnRemove makes all further removals call f instead.
 func (s *Site) OnRemove(f func(context.Context) error) { s.onRemove.Store(&f) }
 
-// CheckWaiting checks what a front end says about the client of a waiting change. remove must ask it to remove "main/f".
-// probes is whether the front end can ask a silent client for a sign of life.
-func (s *Site) CheckWaiting(remove func(), connection io.Closer, probes bool) {
+// CheckPanic checks that a panic below a front end stops the process. remove must ask it to remove "main/f", and wait for the reply.
+func (s *Site) CheckPanic(remove func()) {
+	testenv.Crashes(s.t, func() {
+		s.makeFile()
+		s.OnRemove(func(context.Context) error { return testenv.Panic() })
+		remove()
+	})
+}
+
+func (s *Site) makeFile() {
 	p, err := s.Store.Portal("main")
 	s.Must(err)
 	_, _, err = p.As(fabric.Cred{UID: UID}).Make(s.t.Context(), fabric.RootIno, "f", fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o644})
 	s.Must(err)
+}
+
+// CheckWaiting checks what a front end says about the client of a waiting change. remove must ask it to remove "main/f".
+// probes is whether the front end can ask a silent client for a sign of life.
+func (s *Site) CheckWaiting(remove func(), connection io.Closer, probes bool) {
+	s.makeFile()
 	arrived := make(chan caller.Waiting, 1)
 	s.OnRemove(func(ctx context.Context) error {
 		arrived <- caller.WaitingOf(ctx)

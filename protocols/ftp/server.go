@@ -90,7 +90,9 @@ func Serve(ctx context.Context, l net.Listener, cfg Config) error {
 	}
 	defer s.running.Wait()
 	defer cancel()
-	return ftpserver.NewFtpServer(s).ListenAndServe()
+	library := ftpserver.NewFtpServer(s)
+	library.Logger = panicWatch{library.Logger}
+	return library.ListenAndServe()
 }
 
 // ends identifies a connection. The library does not show us the connection of a client, only its addresses.

@@ -143,3 +143,11 @@ func TestAChangeKnowsWhetherItsClientWaits(t *testing.T) {
 	r.Must(c.Login(fronttest.User, fronttest.Password))
 	r.CheckWaiting(func() { c.Delete("/main/f") }, control, false)
 }
+
+func TestAPanicStopsTheProcess(t *testing.T) {
+	r := newRig(t)
+	r.CheckPanic(func() {
+		r.client.Delete("/main/f")
+		r.client.NoOp() // the library replies before it logs
+	})
+}

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/crash"
 	"github.com/spokefs/spokefs/internal/traffic/observe"
 	"github.com/spokefs/spokefs/protocols/fuse/internal/copies"
 )
@@ -226,6 +227,10 @@ func (m *Mount) newServer(cfg Config, target string, o fuse.MountOptions) (err e
 	o.DisableSplice = true
 	o.Debug = cfg.Debug
 	o.Logger = slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug)
+	o.PanicHandler = func(cause any) fuse.Status {
+		crash.Recovered(cause)
+		return fuse.EIO
+	}
 	o.ExtraCapabilities = fuse.CAP_DIRECT_IO_ALLOW_MMAP
 	o.EnableLocks = !fs.readOnly
 	if fs.frozen(fs.root) { // a job lists all of a data set and reads a part, so the kernel should not keep an inode for each name

@@ -9,6 +9,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/crash"
 	"github.com/spokefs/spokefs/protocols/internal/splice"
 )
 
@@ -44,6 +45,7 @@ func (b *body) sentTo(ctx context.Context) *body {
 
 // Read implements io.Reader.
 func (b *body) Read(p []byte) (int, error) {
+	defer crash.OnPanic() // fasthttp recovers while it sends a body
 	if b.off == b.end {
 		return 0, io.EOF
 	}
@@ -71,6 +73,7 @@ var bodyPieces = sync.Pool{New: func() any { return new([bodyPiece]byte) }}
 
 // WriteTo implements io.WriterTo.
 func (b *body) WriteTo(w io.Writer) (sent int64, err error) {
+	defer crash.OnPanic()
 	buf := bodyPieces.Get().(*[bodyPiece]byte)
 	defer bodyPieces.Put(buf)
 	for {
@@ -120,6 +123,7 @@ func (b *body) splice(w io.Writer) (int, error) {
 
 // Close implements io.Closer.
 func (b *body) Close() error {
+	defer crash.OnPanic()
 	b.cancel()
 	return b.f.Close(context.WithoutCancel(b.ctx))
 }

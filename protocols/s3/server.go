@@ -27,6 +27,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/internal/access/squash"
+	"github.com/spokefs/spokefs/internal/base/crash"
 	"github.com/spokefs/spokefs/internal/hints/plan"
 	"github.com/spokefs/spokefs/internal/traffic/observe"
 )
@@ -227,7 +228,7 @@ func (s *Server) newGateway() (*s3api.S3ApiServer, *fasthttp.Server, error) {
 	gateway, err := s3api.New(s.store, root, s.cfg.Region, s.iam, nil, nil, nil, nil,
 		s3api.WithConcurrencyLimiter(fasthttp.DefaultConcurrency, s.cfg.MaxRequests), s3api.WithMpMaxParts(maxParts),
 		s3api.WithAdminServer(), s3api.WithQuiet(), s3api.WithKeepAlive(), s3api.WithHealth("/spokefs-health"),
-		s3api.WithMiddleware("/", measure(s.cfg.Meter, auditRefusals(s.store.portals, finishChunked(f.handle)))))
+		s3api.WithMiddleware("/", crashOnPanic(measure(s.cfg.Meter, auditRefusals(s.store.portals, finishChunked(f.handle))))))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -247,6 +248,14 @@ func (s *Server) newGateway() (*s3api.S3ApiServer, *fasthttp.Server, error) {
 		server.Handler = withVirtualHosts(s.cfg.Domain, server.Handler)
 	}
 	return gateway, server, nil
+}
+
+// crashOnPanic returns the outermost middleware. The gateway recovers around it.
+func crashOnPanic(next fiber.Handler) fiber.Handler {
+	return func(c fiber.Ctx) error {
+		defer crash.OnPanic()
+		return next(c)
+	}
 }
 
 // iam answers versitygw's questions about accounts. Every key is an admin to the gateway, which

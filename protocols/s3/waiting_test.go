@@ -21,8 +21,8 @@ func (siteKeys) Key(access string) (Key, bool) {
 	return Key{Access: access, Secret: fronttest.Password, UID: fronttest.UID}, access == fronttest.User
 }
 
-func TestAChangeKnowsWhetherItsClientWaits(t *testing.T) {
-	s := fronttest.New(t)
+// prepareRemoval returns a connection to a server, and a signed request to remove "main/f".
+func prepareRemoval(t *testing.T, s *fronttest.Site) (net.Conn, *http.Request) {
 	c := s.Dial(s.Serve(func(ctx context.Context, l net.Listener) error {
 		New(Config{}, s, siteKeys{}, nil).serve(ctx, l) // as in Run, an error after the end of ctx does not count
 		return nil
@@ -33,5 +33,20 @@ func TestAChangeKnowsWhetherItsClientWaits(t *testing.T) {
 	r.Header.Set("X-Amz-Content-Sha256", noBody)
 	key := aws.Credentials{AccessKeyID: fronttest.User, SecretAccessKey: fronttest.Password}
 	s.Must(v4.NewSigner().SignHTTP(t.Context(), key, r, noBody, "s3", "us-east-1", time.Now()))
+	return c, r
+}
+
+func TestAChangeKnowsWhetherItsClientWaits(t *testing.T) {
+	s := fronttest.New(t)
+	c, r := prepareRemoval(t, s)
 	s.CheckWaiting(func() { r.Write(c) }, c, false)
+}
+
+func TestAPanicStopsTheProcess(t *testing.T) {
+	s := fronttest.New(t)
+	c, r := prepareRemoval(t, s)
+	s.CheckPanic(func() {
+		r.Write(c)
+		c.Read(make([]byte, 1))
+	})
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/internal/access/login"
 	"github.com/spokefs/spokefs/internal/base/caller"
+	"github.com/spokefs/spokefs/internal/base/crash"
 	"github.com/spokefs/spokefs/internal/traffic/observe"
 	"github.com/spokefs/spokefs/protocols/internal/conns"
 	"github.com/spokefs/spokefs/protocols/internal/userfs"
@@ -61,8 +62,9 @@ func Serve(ctx context.Context, l net.Listener, cfg Config) error {
 	defer clients.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	s := &server{Config: cfg, tree: userfs.NewTree(cfg.Portals, "http", cfg.Meter), operations: Operations()}
 	h := &http.Server{
-		Handler:           &server{Config: cfg, tree: userfs.NewTree(cfg.Portals, "http", cfg.Meter), operations: Operations()},
+		Handler:           crash.Handler(s),
 		BaseContext:       func(net.Listener) context.Context { return ctx },
 		ConnContext:       withSocket,
 		ReadHeaderTimeout: conns.SignInTime,

@@ -21,3 +21,14 @@ func TestAChangeKnowsWhetherItsClientWaits(t *testing.T) {
 		s.CheckWaiting(func() { r.Write(c) }, c, false)
 	}
 }
+
+func TestAPanicStopsTheProcess(t *testing.T) {
+	s := fronttest.New(t)
+	addr := s.Serve(func(ctx context.Context, l net.Listener) error {
+		return Serve(ctx, l, Config{Portals: s, Logins: s.Logins, Log: s.Log})
+	})
+	r, err := http.NewRequest(http.MethodDelete, "http://"+addr+"/dav/main/f", nil)
+	s.Must(err)
+	r.SetBasicAuth(fronttest.User, fronttest.Password)
+	s.CheckPanic(func() { http.DefaultClient.Do(r) })
+}

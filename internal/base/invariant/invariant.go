@@ -9,7 +9,13 @@ package invariant
 
 import "fmt"
 
+// Violation is the value of such a panic.
+type Violation string
+
+// Error implements error.
+func (v Violation) Error() string { return "invariant violated: " + string(v) }
+
 // Violated panics with a description of a broken invariant.
 func Violated(format string, args ...any) {
-	panic("invariant violated: " + fmt.Sprintf(format, args...))
+	panic(Violation(fmt.Sprintf(format, args...)))
 }

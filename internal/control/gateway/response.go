@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/crash"
 )
 
 const jsonType = "application/json"
@@ -106,7 +107,8 @@ func (t handlerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	w := &pipedResponse{PipeWriter: pipe, header: http.Header{}, status: make(chan int, 1)}
 	go func() {
 		defer func() {
-			if cause := recover(); cause != nil { // as the HTTP server does
+			if cause := recover(); cause != nil { // a handler may break off its response
+				crash.Recovered(cause)
 				w.WriteHeader(http.StatusBadGateway)
 				pipe.CloseWithError(fmt.Errorf("the answer broke off: %v", cause))
 			}

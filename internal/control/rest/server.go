@@ -22,6 +22,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/api"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/hubnode"
+	"github.com/spokefs/spokefs/internal/base/crash"
 	"github.com/spokefs/spokefs/internal/base/notice"
 	"github.com/spokefs/spokefs/internal/control/console"
 	"github.com/spokefs/spokefs/internal/control/gateway"
@@ -72,7 +73,7 @@ func New(ctx context.Context, cfg config.API, deps Deps) *Server {
 // Serve answers on l until ctx ends.
 func (s *Server) Serve(ctx context.Context, l net.Listener, conf *tls.Config) error {
 	server := &http.Server{
-		Handler: s, TLSConfig: conf, ReadHeaderTimeout: anonymousTime, IdleTimeout: idleTime, MaxHeaderBytes: 32 << 10,
+		Handler: crash.Handler(s), TLSConfig: conf, ReadHeaderTimeout: anonymousTime, IdleTimeout: idleTime, MaxHeaderBytes: 32 << 10,
 		ErrorLog: slog.NewLogLogger(s.log.Handler(), slog.LevelDebug), // anybody can cause failed handshakes
 	}
 	defer context.AfterFunc(ctx, func() { server.Close() })()

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"golang.org/x/net/netutil"
 
+	"github.com/spokefs/spokefs/internal/base/crash"
 	"github.com/spokefs/spokefs/internal/monitor/health"
 )
 
@@ -51,7 +52,8 @@ func Handler(node Node, log *slog.Logger) http.Handler {
 // Serve answers on l until ctx ends, and then returns nil.
 func Serve(ctx context.Context, l net.Listener, h http.Handler) error {
 	s := &http.Server{
-		Handler: h, ReadTimeout: requestTimeout, WriteTimeout: requestTimeout, IdleTimeout: 3 * time.Minute, MaxHeaderBytes: 16 << 10,
+		Handler:     crash.Handler(h),
+		ReadTimeout: requestTimeout, WriteTimeout: requestTimeout, IdleTimeout: 3 * time.Minute, MaxHeaderBytes: 16 << 10,
 	}
 	stop := context.AfterFunc(ctx, func() { s.Close() })
 	defer stop()

@@ -11,6 +11,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/hub"
 	"github.com/spokefs/spokefs/fabric/hub/maintenance"
+	"github.com/spokefs/spokefs/internal/base/crash"
+	"github.com/spokefs/spokefs/internal/base/invariant"
 )
 
 // Namespace is a namespace of a running node.
@@ -84,7 +86,11 @@ func Collect(name string, run func(note Note) error) (out []admin.Problem) {
 		}
 	}
 	defer func() {
-		if r := recover(); r != nil { // the state panics on a record that it cannot decode
+		r := recover()
+		if _, bug := r.(invariant.Violation); bug {
+			crash.Recovered(r)
+		}
+		if r != nil { // the state panics on a record that it cannot decode
 			note(maintenance.Finding{What: fmt.Sprintf("%v: replace this hub node, or restore a backup", r)})
 		}
 	}()
