@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/cmd/spokefs/node"
+	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/hubnode"
 )
@@ -156,9 +157,21 @@ func (c *hubNodes) Run(ctx context.Context) error {
 	}
 	rows := [][]string{{"NODE", "STATE", "ADDRESS", "CLUSTER ADDRESS", "LEADS"}}
 	for _, m := range all {
-		rows = append(rows, []string{m.Name, m.State, m.Addr, m.Cluster, strings.Join(m.Leads, ",")})
+		rows = append(rows, []string{m.Name, memberState(m), m.Addr, m.Cluster, strings.Join(m.Leads, ",")})
 	}
 	return c.show(all, func() { table(rows) })
+}
+
+// memberState adds a join's progress to a hub node's state.
+func memberState(m admin.Member) string {
+	switch j := m.Join; {
+	case j == nil || m.State != admin.MemberJoining:
+		return m.State
+	case j.Copied < j.Size:
+		return fmt.Sprintf("%s (copied %s of %s)", m.State, size(j.Copied), size(j.Size))
+	default:
+		return fmt.Sprintf("%s (%d log entries behind)", m.State, j.Behind)
+	}
 }
 
 type hubRemove struct {

@@ -102,7 +102,7 @@ func (s fullStatus) print() {
 		printf("  %-5s %s  %s\n", e.Protocol, e.Address, e.Note)
 	}
 	if len(s.Members) > 0 {
-		printLine("hub nodes:", strings.Join(each(s.Members, func(m admin.Member) string { return m.Name + " " + m.State }), ", "))
+		printLine("hub nodes:", strings.Join(each(s.Members, func(m admin.Member) string { return m.Name + " " + memberState(m) }), ", "))
 	}
 	if s.Role == "standby" {
 		printLine("copy of the hub:", describeCopy(s.Standby))

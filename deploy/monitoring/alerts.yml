@@ -206,6 +206,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot reach hub node {{ $labels.member }}."
           runbook: docs/operate/runbook.md#spokefshubnodedown
+      - alert: SpokefsJoinStuck
+        expr: spokefs_hub_join_stalled_seconds > 120
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Hub node {{ $labels.member }} makes no progress with joining."
+          runbook: docs/operate/runbook.md#spokefsjoinstuck
       - alert: SpokefsHubOfTwoNodes
         expr: spokefs_hub_nodes == 2
         for: 30m

@@ -488,6 +488,18 @@ tests:
               runbook: docs/operate/runbook.md#spokefsjournalorphaned
   - interval: 1m
     input_series:
+      - {series: 'spokefs_hub_join_stalled_seconds{instance="bad",member="hub-3"}', values: 0+60x60}
+      - {series: 'spokefs_hub_join_stalled_seconds{instance="good",member="hub-3"}', values: 2x60}
+    alert_rule_test:
+      - alertname: SpokefsJoinStuck
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad, member: hub-3}
+            exp_annotations:
+              summary: "Hub node hub-3 makes no progress with joining."
+              runbook: docs/operate/runbook.md#spokefsjoinstuck
+  - interval: 1m
+    input_series:
       - {series: 'spokefs_hub_nodes{instance="bad"}', values: 2x60}
       - {series: 'spokefs_hub_nodes{instance="good"}', values: 3x60}
     alert_rule_test:

@@ -150,6 +150,17 @@ type Member struct {
 	State    string    `json:"state"`              // as the node that answers sees it
 	LastSeen time.Time `json:"last_seen,omitzero"` // zero for the node that answers
 	Error    string    `json:"error,omitempty"`    // why it is down
+
+	Join *JoinProgress `json:"join,omitempty"` // until it votes in every group
+}
+
+// JoinProgress is how far a new hub node has come in the groups in which it does not vote yet.
+type JoinProgress struct {
+	Groups  int           `json:"groups"`
+	Copied  int64         `json:"copied"` // bytes of their state
+	Size    int64         `json:"size"`
+	Behind  uint64        `json:"behind"`     // entries of their logs
+	Stalled time.Duration `json:"stalled_ns"` // since it last got further
 }
 
 // The states of a Member.

@@ -86,12 +86,13 @@ func (l *Log) truncateIfLarge(dir string, limit int64) error {
 		return err
 	}
 	first, over := firstToKeep(files, limit)
-	if !over {
+	held := len(files) > 1 && l.catchUps.oldestNeeded() < files[1].first // so a snapshot would free no file
+	if !over || held {
 		return nil
 	}
 	usual := l.raft.ReloadableConfig()
 	short := usual
-	short.TrailingLogs = min(usual.TrailingLogs, max(l.raft.LastIndex()+1, first)-first)
+	short.TrailingLogs = min(usual.TrailingLogs, max(l.raft.LastIndex(), first)+1-first)
 	if err := l.raft.ReloadConfig(short); err != nil {
 		return err
 	}

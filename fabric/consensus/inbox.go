@@ -14,6 +14,7 @@ import (
 type inbox struct {
 	toRaft    chan raft.RPC
 	heartbeat chan raft.RPC // the one that waits for the main loop
+	copy      incomingCopy
 
 	mu     sync.Mutex // guards the fields below
 	term   uint64     // the highest of any heartbeat
@@ -34,8 +35,11 @@ func (in *inbox) forward(ctx context.Context, network <-chan raft.RPC) {
 		case <-ctx.Done():
 			return
 		}
-		if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok {
+		switch req := rpc.Command.(type) {
+		case *raft.AppendEntriesRequest:
 			limitCommit(req)
+		case *raft.InstallSnapshotRequest:
+			rpc.Reader = in.copy.begin(req.Size, rpc.Reader)
 		}
 		select {
 		case in.toRaft <- rpc:

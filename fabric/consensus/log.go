@@ -73,7 +73,7 @@ type Config struct {
 	// Segment is the size of the log's files in bytes, and the unit in which it is truncated. Default 16 MiB.
 	Segment int
 	// MaxLog is the size of the log in bytes at which it is cut to half of that, however few entries
-	// it has. Default 2 GiB.
+	// it has, unless a member that was sent a snapshot needs them. Default 2 GiB.
 	MaxLog int64
 	// MaxMessage bounds the bytes of entries in one replication message; a larger entry travels alone.
 	// Default 8 MiB.
@@ -137,6 +137,7 @@ type Log struct {
 	disk      *diskWatch
 	transport *raft.NetworkTransport
 	inbox     *inbox
+	catchUps  *catchUps
 	proposals chan *proposal
 	inFlight  chan struct{}
 	ctx       context.Context
@@ -183,16 +184,17 @@ func New(cfg Config, m Machine, deps Deps) (*Log, error) {
 		return nil, fmt.Errorf("consensus: group %s: %w", cfg.Group, err)
 	}
 	network := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: deps.Stream, MaxPool: 4, MaxRPCsInFlight: 16, Timeout: messageTime, Logger: logger,
+		Stream: deps.Stream, MaxPool: 4, MaxRPCsInFlight: maxPipelined, Timeout: messageTime, Logger: logger,
 	})
 	l := &Log{
 		cfg: cfg, wal: w, disk: newDiskWatch(), transport: network, inbox: newInbox(), fsm: newFSM(m),
+		catchUps:  &catchUps{lowOnSpace: deps.LowOnSpace},
 		proposals: make(chan *proposal, cfg.MaxQueue),
 		inFlight:  make(chan struct{}, cfg.MaxInFlight),
 		standing:  make(chan struct{}),
 	}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
-	if err := l.start(&durable{WAL: w, fatal: deps.Fatal, disk: l.disk}, &snapshots{snaps, m}, logger); err != nil {
+	if err := l.start(&durable{WAL: w, fatal: deps.Fatal, disk: l.disk, catchUps: l.catchUps}, &snapshots{snaps, m}, logger); err != nil {
 		network.Close()
 		w.Close()
 		return nil, fmt.Errorf("consensus: group %s: %w", cfg.Group, err)
@@ -219,7 +221,7 @@ func (l *Log) start(store *durable, snaps *snapshots, logger hclogger) error {
 	conf.HeartbeatTimeout, conf.ElectionTimeout = l.cfg.Election, l.cfg.Election
 	// A committed entry proves leadership, not this lease, so a busy leader need not step down early.
 	conf.LeaderLeaseTimeout = l.cfg.Election
-	conf.BatchApplyCh, conf.MaxAppendEntries = true, 64 // raft reads that many before MaxMessage applies
+	conf.BatchApplyCh, conf.MaxAppendEntries = true, maxEntriesInMessage
 	conf.SnapshotThreshold, conf.TrailingLogs = l.cfg.SnapshotEvery, l.cfg.Trailing
 	conf.SnapshotInterval = 30 * time.Second
 	conf.NoSnapshotRestoreOnStart = true // the machine's own store is at least as new
@@ -251,7 +253,7 @@ func (l *Log) start(store *durable, snaps *snapshots, logger hclogger) error {
 	if err != nil {
 		return err
 	}
-	r, err := raft.NewRaft(conf, l.fsm, recent, store, snaps, transport{l.transport, l.cfg, l.disk, l.inbox})
+	r, err := raft.NewRaft(conf, l.fsm, recent, store, snaps, transport{l.transport, l.cfg, l.disk, l.inbox, l.catchUps})
 	if err != nil {
 		return err
 	}

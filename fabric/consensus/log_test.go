@@ -24,8 +24,9 @@ type tape struct {
 	cmds    []string
 	saved   map[string][]string
 
-	restored int
-	answer   func(index uint64, cmd []byte) []byte // nil: its place and the command
+	restored  int
+	importing func()                                // if set, called before an import
+	answer    func(index uint64, cmd []byte) []byte // nil: its place and the command
 }
 
 func (m *tape) Apply(indexes []uint64, cmds [][]byte) [][]byte {
@@ -97,6 +98,9 @@ func (m *tape) Export(name string) (io.ReadCloser, int64, error) {
 }
 
 func (m *tape) Import(name string, r io.Reader) error {
+	if m.importing != nil {
+		m.importing()
+	}
 	p, err := io.ReadAll(r)
 	if err != nil {
 		return err

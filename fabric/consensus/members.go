@@ -69,6 +69,7 @@ func (l *Log) Settle(ctx context.Context, want []Voter) (done bool, err error) {
 		have[s.ID] = s
 	}
 	wanted := map[raft.ServerID]bool{}
+	filling := false
 	for _, w := range want {
 		id, addr := raft.ServerID(w.ID), raft.ServerAddress(w.Addr)
 		wanted[id] = true
@@ -84,11 +85,14 @@ func (l *Log) Settle(ctx context.Context, want []Voter) (done bool, err error) {
 		case s.Suffrage != raft.Voter && s.Address != addr:
 			return false, l.raft.AddNonvoter(id, addr, 0, changeTime).Error()
 		case s.Suffrage != raft.Voter:
-			if !l.filled(ctx, string(addr)) {
-				return false, nil
+			if l.filled(ctx, string(addr)) {
+				return false, l.raft.AddVoter(id, addr, 0, changeTime).Error()
 			}
-			return false, l.raft.AddVoter(id, addr, 0, changeTime).Error()
+			filling = true
 		}
+	}
+	if filling {
+		return false, nil
 	}
 	for _, s := range f.Configuration().Servers {
 		if wanted[s.ID] {

@@ -20,12 +20,13 @@ import (
 
 // The requests between nodes; see docs/protocols/hubs.md.
 const (
-	askCommand byte = 1 // propose this
-	askBarrier byte = 2 // propose an entry without a command
-	askReached byte = 3 // which entry has been applied there
-	askMember  byte = 4 // whether a node is a member
-	askStop    byte = 5 // take a view of the state before an entry
-	askDigest  byte = 6 // the digest of that view
+	askCommand  byte = 1 // propose this
+	askBarrier  byte = 2 // propose an entry without a command
+	askReached  byte = 3 // which entry has been applied there
+	askMember   byte = 4 // whether a node is a member
+	askStop     byte = 5 // take a view of the state before an entry
+	askDigest   byte = 6 // the digest of that view
+	askProgress byte = 7 // how far it has come with joining
 )
 
 // Limits of relays.
@@ -296,6 +297,8 @@ func (r *relay) do(kind byte, cmd []byte) answer {
 		return a
 	case (kind == askStop || kind == askDigest) && len(cmd) == 8:
 		return r.log.answerAbout(ctx, kind, binary.LittleEndian.Uint64(cmd))
+	case kind == askProgress:
+		return r.log.answerProgress()
 	case kind == askCommand && len(cmd) > 0:
 		return r.log.enqueue(ctx, cmd)
 	}

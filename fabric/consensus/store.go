@@ -13,8 +13,9 @@ import (
 // the writes.
 type durable struct {
 	*wal.WAL
-	fatal func(error)
-	disk  *diskWatch
+	fatal    func(error)
+	disk     *diskWatch
+	catchUps *catchUps
 
 	voteTerm uint64 // of the vote that raft's main loop is storing
 }
@@ -68,6 +69,21 @@ func (d *durable) StoreLogs(e []*raft.Log) error {
 		d.fatal(fmt.Errorf("raft log: %w", err))
 	}
 	return err
+}
+
+// DeleteRange implements raft.LogStore. Truncating the log's beginning spares what members need to catch up.
+func (d *durable) DeleteRange(first, last uint64) error {
+	end, err := d.LastIndex()
+	if err != nil {
+		return err
+	}
+	if last < end {
+		last = min(last, d.catchUps.oldestNeeded()-1)
+	}
+	if last < first {
+		return nil
+	}
+	return d.WAL.DeleteRange(first, last)
 }
 
 // dropIfReplaced empties a log that does not lead up to the newest snapshot. raft does that only after it has restored

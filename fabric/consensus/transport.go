@@ -2,22 +2,28 @@ package consensus
 
 import (
 	"errors"
+	"io"
 	"time"
 
 	"github.com/hashicorp/raft"
 )
 
-// messageTime bounds the wait for the reply to one message.
-const messageTime = 10 * time.Second
+// Limits of replication.
+const (
+	messageTime         = 10 * time.Second // for the reply to one message
+	maxPipelined        = 16               // messages to a member that await their reply
+	maxEntriesInMessage = 64               // raft reads that many before Config.MaxMessage applies
+)
 
 // transport is raft's network with our corrections. It shortens replication messages to a number of bytes: raft reads
 // what it has sent from the request after the call, so it continues with the entries that were left out. It sends none
 // while the disk has stalled.
 type transport struct {
 	*raft.NetworkTransport
-	cfg   Config
-	disk  *diskWatch
-	inbox *inbox
+	cfg      Config
+	disk     *diskWatch
+	inbox    *inbox
+	catchUps *catchUps
 }
 
 // Consumer implements raft.Transport.
@@ -34,7 +40,19 @@ func (t transport) AppendEntries(
 		return errStalled
 	}
 	req.Entries = entriesWithin(req.Entries, t.cfg.MaxMessage)
-	return t.NetworkTransport.AppendEntries(id, to, req, resp)
+	err := t.NetworkTransport.AppendEntries(id, to, req, resp)
+	if err == nil && resp.Success {
+		t.catchUps.sent(id, req, 0)
+	}
+	return err
+}
+
+// InstallSnapshot implements raft.Transport.
+func (t transport) InstallSnapshot(
+	id raft.ServerID, to raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
+) error {
+	data = watchedReader{data, func(int) { t.catchUps.sending(id, req.LastLogIndex) }}
+	return t.NetworkTransport.InstallSnapshot(id, to, req, resp, data)
 }
 
 // TimeoutNow implements raft.Transport. It gives up early, because the leader refuses all commands until it returns.
@@ -55,14 +73,16 @@ func (t transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddress
 	if err != nil {
 		return nil, err
 	}
-	return pipeline{p, t.cfg.MaxMessage, t.disk}, nil
+	return pipeline{p, id, t.cfg.MaxMessage, t.disk, t.catchUps}, nil
 }
 
 // pipeline is transport's counterpart for a stream of replication messages.
 type pipeline struct {
 	raft.AppendPipeline
-	limit int
-	disk  *diskWatch
+	to       raft.ServerID
+	limit    int
+	disk     *diskWatch
+	catchUps *catchUps
 }
 
 // AppendEntries implements raft.AppendPipeline. raft stops reading replies after a refusal, and a send that waits for
@@ -74,5 +94,9 @@ func (p pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.Appen
 	req.Entries = entriesWithin(req.Entries, p.limit)
 	stuck := time.AfterFunc(messageTime, func() { p.Close() })
 	defer stuck.Stop()
-	return p.AppendPipeline.AppendEntries(req, resp)
+	future, err := p.AppendPipeline.AppendEntries(req, resp)
+	if err == nil {
+		p.catchUps.sent(p.to, req, 2*maxPipelined*maxEntriesInMessage) // as many replies may wait as requests
+	}
+	return future, err
 }

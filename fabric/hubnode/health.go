@@ -13,7 +13,6 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/fabric/consensus"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/base/retry"
 )
@@ -75,6 +74,7 @@ func (ms *membership) watchPeers(ctx context.Context) error {
 			if m.ID != ms.self.ID {
 				probes.Go(func() { ms.probe(ctx, m) })
 			}
+			probes.Go(func() { ms.watchJoin(ctx, m) })
 		}
 		probes.Wait()
 		var err error
@@ -140,9 +140,12 @@ func (ms *membership) describeMembers() []admin.Member {
 			if groups[name].log.Leader().ID == m.ID {
 				d.Leads = append(d.Leads, name)
 			}
-			if voters, _ := groups[name].log.Voters(); !slices.ContainsFunc(voters, func(v consensus.Voter) bool { return v.ID == m.ID }) {
+			if !groups[name].hasVoter(m.ID) {
 				d.State = admin.MemberJoining
 			}
+		}
+		if d.State == admin.MemberJoining && ms.peers != nil {
+			d.Join = ms.peers.joins.describe(m.ID, time.Now())
 		}
 		if m.ID != ms.self.ID {
 			var c contact

@@ -20,6 +20,7 @@ type peers struct {
 	spokeAddr string // at which spokes dial this node
 	dial      host.Dialer
 	contacts  contacts
+	joins     joins
 }
 
 // advertisedListener reports the address that other nodes dial. Raft tells followers to reach their leader there.

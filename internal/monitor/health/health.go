@@ -86,6 +86,8 @@ var (
 		"Enlarge the disk of hub.data, or free space on it. The node recovers by itself."}
 	directReadsPaused = Kind{"SpokefsDirectReadsPaused", admin.Warning,
 		"Check that this node reaches the bucket, and the hub's clock. The node retries by itself."}
+	joinStuck = Kind{"SpokefsJoinStuck", admin.Warning,
+		"See that node's log, its disk and its link, and the free space of the other hub nodes."}
 	readsStopped = Kind{"SpokefsEgressBudgetSpent", admin.Critical, prefetchStopped.Action}
 )
 
@@ -96,6 +98,7 @@ var Kinds = []Kind{
 	cacheDiskFailed, cacheDiskFull, cacheDamaged, smbIncomplete, prefetchStopped, readsStopped,
 	locksStalled, journalOrphaned, copyMissing, attachedHubUnreachable, reloadFailed, hubOfTwo,
 	mountRefuses, grantWithdrawn, purgeStuck, hubDiskLow, directReadsPaused,
+	joinStuck,
 	standbyBehind, standbyDown, hubPaused, jobStuck, requestsStalled, journalFailing,
 }
 
@@ -104,6 +107,7 @@ const (
 	maxLag           = 10 * time.Minute
 	maxJournalShare  = 0.9
 	maxBackupPeriods = 3
+	maxJoinStall     = 2 * time.Minute
 	maxCorrupt       = 100 // a power cut may leave a few
 	authorityNotice  = 90 * 24 * time.Hour
 )
@@ -182,6 +186,10 @@ func (f *findings) checkHub(s *admin.Status) {
 			f.add(hubNodeDown, "", "hub node %s is down (%s): %s", m.Name, seen, m.Error)
 			f.all[len(f.all)-1].Node = m.Name
 		}
+		if JoinStalled(m) > maxJoinStall {
+			f.add(joinStuck, "", "hub node %s is joining, and has got no further for over %v", m.Name, maxJoinStall)
+			f.all[len(f.all)-1].Node = m.Name
+		}
 	}
 	if s.DiskProblem != "" {
 		f.add(hubDiskLow, "", "%s", s.DiskProblem)
@@ -210,6 +218,14 @@ func (f *findings) checkHub(s *admin.Status) {
 	if LeadsHub(s) && s.Expires.Sub(s.Time) < authorityNotice {
 		f.add(authorityExpiring, "", "the hub's certificate authority expires on %s", s.Expires.UTC().Format(time.DateOnly))
 	}
+}
+
+// JoinStalled returns how long a hub node that is joining, and can be reached, has got no further.
+func JoinStalled(m admin.Member) time.Duration {
+	if m.State != admin.MemberJoining || m.Join == nil {
+		return 0
+	}
+	return m.Join.Stalled
 }
 
 // LeadsHub reports whether a node leads the system group, and so makes the backups.

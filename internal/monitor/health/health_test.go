@@ -70,8 +70,11 @@ func TestEachProblemIsFound(t *testing.T) {
 		grantWithdrawn:         func(s *admin.Status) { s.Namespaces[0].GrantWithdrawn = true },
 		hubDiskLow:             func(s *admin.Status) { s.DiskProblem = "1 MiB left" },
 		directReadsPaused:      func(s *admin.Status) { s.Link.DirectPaused = true },
-		hubOfTwo:               func(s *admin.Status) { s.Members = s.Members[:2] },
-		readsStopped:           func(s *admin.Status) { s.Link.PrefetchStopped, s.Link.ReadsStopped = true, true },
+		joinStuck: func(s *admin.Status) {
+			s.Members[2].State, s.Members[2].Join = admin.MemberJoining, &admin.JoinProgress{Stalled: time.Hour}
+		},
+		hubOfTwo:     func(s *admin.Status) { s.Members = s.Members[:2] },
+		readsStopped: func(s *admin.Status) { s.Link.PrefetchStopped, s.Link.ReadsStopped = true, true },
 	}
 	for _, kind := range Kinds {
 		if kind == nodeUnreachable { // only Combine finds it

@@ -253,6 +253,12 @@ var raftMetrics = section{"Raft", "Each hub node reports its own view.", []metri
 	{"raft_applied_index", gauge, "group", "The last log entry that this node has applied.",
 		perGroup(func(g *admin.Group) float64 { return float64(g.Applied) })},
 	{"hub_nodes", gauge, "", "Nodes of the hub.", ofHub(func(s *Snapshot) float64 { return float64(max(len(s.Members), 1)) })},
+	{"hub_join_stalled_seconds", gauge, "member", "How long a joining hub node has got no further, or 0.",
+		func(s *Snapshot, out samples) {
+			for _, m := range s.Members {
+				out.add(health.JoinStalled(m).Seconds(), m.Name)
+			}
+		}},
 	{"hub_member_up", gauge, "member", "0 if this node has not reached that hub node for 5 seconds.",
 		func(s *Snapshot, out samples) {
 			for _, m := range s.Members {

@@ -391,6 +391,7 @@ export interface HubNode {
   state: string;
   last_seen?: string;
   error?: string;
+  join?: JoinProgress;
 }
 
 export interface IDRange {
@@ -457,6 +458,14 @@ export interface Job {
   finished?: string;
   error?: Error;
   result?: unknown;
+}
+
+export interface JoinProgress {
+  groups: number;
+  copied: number;
+  size: number;
+  behind: number;
+  stalled_ns: number;
 }
 
 export interface JoinRequest {

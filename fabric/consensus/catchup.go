@@ -1,0 +1,139 @@
+package consensus
+
+import (
+	"context"
+	"encoding/binary"
+	"io"
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/spokefs/spokefs/fabric"
+)
+
+// A member that gets a snapshot needs all entries after it. Copying a large state takes longer than the log usually
+// reaches back, so the leader keeps those entries until the member has them.
+
+// catchUpPatience is how long a member may take nothing before the log stops waiting for it.
+const catchUpPatience = 10 * time.Minute
+
+// catchUps tracks the members that this node has sent a snapshot, until they have caught up.
+type catchUps struct {
+	lowOnSpace func() bool // may be nil
+
+	mu      sync.Mutex // guards members
+	members map[raft.ServerID]catchUp
+}
+
+type catchUp struct {
+	index    uint64 // the member has, or is being sent, the state up to this entry
+	advanced time.Time
+}
+
+// sending notes that a member is taking the snapshot at an index.
+func (c *catchUps) sending(id raft.ServerID, index uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.members == nil {
+		c.members = map[raft.ServerID]catchUp{}
+	}
+	c.members[id] = catchUp{index, time.Now()}
+}
+
+// sent notes a replication message. Up to unconfirmed entries before it may have to be sent again.
+func (c *catchUps) sent(id raft.ServerID, req *raft.AppendEntriesRequest, unconfirmed uint64) {
+	if req.PrevLogEntry == 0 { // a heartbeat
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	member, ok := c.members[id]
+	switch {
+	case !ok:
+	case req.PrevLogEntry+uint64(len(req.Entries)) >= req.LeaderCommitIndex:
+		delete(c.members, id)
+	default:
+		confirmed := req.PrevLogEntry - min(unconfirmed, req.PrevLogEntry)
+		c.members[id] = catchUp{max(member.index, confirmed), time.Now()}
+	}
+}
+
+// oldestNeeded returns the first entry that the log must keep, or MaxUint64. A full disk would stop the whole group, so
+// it keeps none if space is low.
+func (c *catchUps) oldestNeeded() uint64 {
+	oldest := uint64(math.MaxUint64)
+	if c.lowOnSpace != nil && c.lowOnSpace() {
+		return oldest
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for id, member := range c.members {
+		if time.Since(member.advanced) > catchUpPatience {
+			delete(c.members, id)
+		} else {
+			oldest = min(oldest, member.index)
+		}
+	}
+	return oldest
+}
+
+// watchedReader reports how much each read has returned.
+type watchedReader struct {
+	io.Reader
+	report func(n int)
+}
+
+// Read implements io.Reader.
+func (r watchedReader) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
+	r.report(n)
+	return n, err
+}
+
+// incomingCopy is the last snapshot that this node has begun to receive.
+type incomingCopy struct{ size, received atomic.Int64 }
+
+func (c *incomingCopy) begin(size int64, data io.Reader) io.Reader {
+	c.received.Store(0)
+	c.size.Store(size)
+	return watchedReader{data, func(n int) { c.received.Add(int64(n)) }}
+}
+
+// Progress is how far a member has come since it started.
+type Progress struct {
+	Copied, Size int64  // bytes of the last snapshot that it was sent, if any
+	Applied      uint64 // its last entry
+	Behind       uint64 // entries that this node has applied, and it has not
+}
+
+// ProgressOf asks a member for its progress. It fails with Unsupported for a node of an earlier release.
+func (l *Log) ProgressOf(ctx context.Context, member Voter) (Progress, error) {
+	var a answer
+	switch {
+	case member.ID == l.cfg.Node:
+		a = l.answerProgress()
+	case l.relay == nil:
+		a.err = fabric.Unavailable
+	default:
+		a = l.relay.call(ctx, member.Addr, askProgress, nil)
+	}
+	if fabric.CodeOf(a.err) == fabric.Invalid || a.err == nil && len(a.result) != 16 {
+		return Progress{}, fabric.Unsupported
+	}
+	if a.err != nil {
+		return Progress{}, a.err
+	}
+	return Progress{
+		Copied: int64(binary.LittleEndian.Uint64(a.result)), Size: int64(binary.LittleEndian.Uint64(a.result[8:])),
+		Applied: a.index, Behind: max(l.appliedIndex(), a.index) - a.index,
+	}, nil
+}
+
+func (l *Log) answerProgress() answer {
+	result := binary.LittleEndian.AppendUint64(nil, uint64(l.inbox.copy.received.Load()))
+	result = binary.LittleEndian.AppendUint64(result, uint64(l.inbox.copy.size.Load()))
+	return answer{index: l.appliedIndex(), result: result}
+}
