@@ -213,6 +213,27 @@ groups:
         annotations:
           summary: "Hub node {{ $labels.member }} makes no progress with joining."
           runbook: docs/operate/runbook.md#spokefsjoinstuck
+      - alert: SpokefsClockWrong
+        expr: abs(spokefs_clock_offset_seconds) > 60 or spokefs_hub_time_ahead_seconds > 600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The clock of {{ $labels.instance }} disagrees with the time of {{ $labels.namespace }}."
+          runbook: docs/operate/runbook.md#spokefsclockwrong
+      - alert: SpokefsSnapshotsStopped
+        expr: spokefs_snapshot_delay_seconds > 600
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Scheduled snapshots of {{ $labels.namespace }} have stopped."
+          runbook: docs/operate/runbook.md#spokefssnapshotsstopped
+      - alert: SpokefsDuplicateNode
+        expr: spokefs_hub_duplicate_nodes > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Two machines use {{ $labels.namespace }} with one identity."
+          runbook: docs/operate/runbook.md#spokefsduplicatenode
       - alert: SpokefsHubOfTwoNodes
         expr: spokefs_hub_nodes == 2
         for: 30m

@@ -500,6 +500,42 @@ tests:
               runbook: docs/operate/runbook.md#spokefsjoinstuck
   - interval: 1m
     input_series:
+      - {series: 'spokefs_clock_offset_seconds{instance="bad",namespace="main"}', values: -90x60}
+      - {series: 'spokefs_clock_offset_seconds{instance="good",namespace="main"}', values: 2x60}
+    alert_rule_test:
+      - alertname: SpokefsClockWrong
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad, namespace: main}
+            exp_annotations:
+              summary: "The clock of bad disagrees with the time of main."
+              runbook: docs/operate/runbook.md#spokefsclockwrong
+  - interval: 1m
+    input_series:
+      - {series: 'spokefs_snapshot_delay_seconds{instance="bad",namespace="main"}', values: 0+60x60}
+      - {series: 'spokefs_snapshot_delay_seconds{instance="good",namespace="main"}', values: 2x60}
+    alert_rule_test:
+      - alertname: SpokefsSnapshotsStopped
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad, namespace: main}
+            exp_annotations:
+              summary: "Scheduled snapshots of main have stopped."
+              runbook: docs/operate/runbook.md#spokefssnapshotsstopped
+  - interval: 1m
+    input_series:
+      - {series: 'spokefs_hub_duplicate_nodes{instance="bad",namespace="main"}', values: 1x60}
+      - {series: 'spokefs_hub_duplicate_nodes{instance="good",namespace="main"}', values: 0x60}
+    alert_rule_test:
+      - alertname: SpokefsDuplicateNode
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad, namespace: main}
+            exp_annotations:
+              summary: "Two machines use main with one identity."
+              runbook: docs/operate/runbook.md#spokefsduplicatenode
+  - interval: 1m
+    input_series:
       - {series: 'spokefs_hub_nodes{instance="bad"}', values: 2x60}
       - {series: 'spokefs_hub_nodes{instance="good"}', values: 3x60}
     alert_rule_test:

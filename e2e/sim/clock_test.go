@@ -6,6 +6,9 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // clock is one machine's: its rate is within one in a thousand of true time, its wall time is anything.
@@ -50,4 +53,24 @@ func (c *clock) set(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.wall = d
+}
+
+// jumpWall makes a hub node's wall clock wrong from time to time, until the faults end.
+func (w *world) jumpWall(c *clock, r *rand.Rand) {
+	defer c.set(0)
+	for pause(w.ctx, between(r, time.Second, 15*time.Second)) && w.faulty() {
+		most := []time.Duration{0, time.Hour, 365 * 24 * time.Hour}[r.IntN(3)]
+		c.set(time.Duration((2*r.Float64() - 1) * float64(most)))
+	}
+}
+
+// checkTime checks that wrong clocks have not left the namespace's time in the future.
+func (w *world) checkTime() {
+	if !feature.Has(system.Level(&w.hubs.system.kv), feature.ClockCorrection) {
+		return
+	}
+	ahead := time.Until(time.Unix(0, int64(namespace.GetClock(&w.hubs.nodes[0].state.kv).Now)))
+	if ahead > namespace.ClockTolerance {
+		w.fail("the namespace's time is still %v ahead", ahead)
+	}
 }

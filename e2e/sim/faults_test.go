@@ -37,6 +37,9 @@ type faults struct {
 	// kernels: an invalidation reaches its kernel up to a second late, which answers from what it has until
 	// then. It is on in every tenth seed, and not drawn, so that the others keep their histories.
 	kernels bool
+	// hubClocks: the hub nodes' wall clocks jump by up to a year either way, and are right again when the faults end. It is on
+	// in every tenth seed too.
+	hubClocks bool
 }
 
 // drawFaults is a swarm: about half of the kinds in each seed, so that none hides another.

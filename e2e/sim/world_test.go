@@ -123,6 +123,7 @@ func run(t *testing.T, seed uint64) outcome {
 		w.healed = true // until the hub has started
 		w.faults = drawFaults(w.rng)
 		w.faults.kernels = seed%10 == 6
+		w.faults.hubClocks = seed%10 == 3 && !slices.Contains(kept, seed)
 		w.hubs = newHubs(w)
 		for _, h := range w.hubs.nodes {
 			h.begin()
@@ -190,6 +191,11 @@ func (w *world) live(now map[int]loss) {
 			trouble.Go(func() { n.clocks(source("clocks", i)) })
 		}
 	}
+	for _, h := range w.hubs.nodes {
+		if w.faults.hubClocks {
+			trouble.Go(func() { w.jumpWall(h.clock, source("hub clocks", h.i)) })
+		}
+	}
 	if w.faults.leaders {
 		trouble.Go(func() { w.hubs.trouble(source("leaders", 0)) })
 	}
@@ -243,6 +249,7 @@ func (w *world) end(now map[int]loss) {
 		}
 	}
 	w.hubs.group.Settle()
+	w.checkTime()
 	w.chance.happened("end", digest(dump(&w.hubs.nodes[0].state.kv)))
 }
 

@@ -45,6 +45,8 @@ type SpokeCounts struct {
 	LeaseLeft    time.Duration `json:"lease_left_ns"`
 	RoundTrip    time.Duration `json:"round_trip_ns"` // of the last lease renewal
 	Lag          time.Duration `json:"lag_ns"`        // the age of the oldest change that the hub does not have
+	// ClockOffset is the node's clock minus that of the namespace's leader, at the last lease renewal.
+	ClockOffset time.Duration `json:"clock_offset_ns,omitempty"`
 }
 
 // HubCounts is what a hub node has done for one namespace while it led it.
@@ -63,6 +65,14 @@ type HubCounts struct {
 	ExportProblem  string `json:"export_problem,omitempty"`
 	FailingImports int    `json:"failing_imports,omitempty"`
 	ImportProblem  string `json:"import_problem,omitempty"`
+	// DuplicateNodes run on two machines, of which one was refused in the last five minutes. DuplicateNode is one of them.
+	DuplicateNodes int    `json:"duplicate_nodes,omitempty"`
+	DuplicateNode  string `json:"duplicate_node,omitempty"`
+	// SnapshotDelay is how long a scheduled snapshot has been due, and SnapshotProblem says why.
+	SnapshotDelay   time.Duration `json:"snapshot_delay_ns,omitempty"`
+	SnapshotProblem string        `json:"snapshot_problem,omitempty"`
+	// LogAhead is how far the namespace's time is ahead of its leader's clock.
+	LogAhead time.Duration `json:"log_ahead_ns,omitempty"`
 	// Space is known only at the leader, from a minute after it has begun to lead.
 	Space *BucketSpace `json:"space,omitempty"`
 }

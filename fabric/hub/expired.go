@@ -31,6 +31,7 @@ func (n *Namespace) rememberEndedLocked(s *Session) {
 func (s *Session) MarkStandIn() {
 	s.n.mu.Lock()
 	defer s.n.mu.Unlock()
+	s.standIn = true
 	s.n.rememberEndedLocked(s)
 }
 

@@ -175,6 +175,7 @@ type Namespace struct {
 	creations    []*creation
 	highest      fabric.Ino
 	snapshotDirs snapshotDirs
+	lateSnapshot lateSnapshot
 	lockQueues   map[fabric.Ino][]*lockWait // lock waiters, in order of arrival
 	lockReturned chan struct{}              // closed when a cached lock comes back; may be nil
 	keptLocks    map[fabric.Ino][]keptLock
@@ -215,6 +216,7 @@ func (n *Namespace) resetLocked() {
 	n.pending = pendingEffects{expiring: map[fabric.SessionID]bool{}}
 	n.creations, n.highest = nil, 0
 	n.snapshotDirs.known = nil
+	n.lateSnapshot = lateSnapshot{}
 	n.lockQueues = map[fabric.Ino][]*lockWait{}
 	n.keptLocks = map[fabric.Ino][]keptLock{}
 }
@@ -344,6 +346,11 @@ type Status struct {
 	Creating int // commands in progress that may create files with W
 	// ExpiredNodes have let their lease run out within the last hour, and have not come back.
 	ExpiredNodes []string
+	// DuplicateNodes run on two machines, of which one was refused lately.
+	DuplicateNodes []string
+	// SnapshotDelay is how long a scheduled snapshot has been due, and SnapshotProblem says why.
+	SnapshotDelay   time.Duration
+	SnapshotProblem string
 }
 
 // SessionStatus is one session of a Status.
@@ -362,6 +369,11 @@ func (n *Namespace) Status() Status {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	st := Status{Rights: n.table.Stats(), Counts: n.counts, Creating: len(n.creations), ExpiredNodes: n.expiredNodesLocked()}
+	st.DuplicateNodes = n.duplicatesLocked()
+	if late := n.lateSnapshot; late.why != nil && n.term != 0 {
+		st.SnapshotDelay = n.deps.Boot().Sub(late.since)
+		st.SnapshotProblem = late.why.Error()
+	}
 	stalled := n.stalledLocksLocked()
 	for _, s := range n.sessions {
 		st.Sessions = append(st.Sessions, SessionStatus{ID: s.id, Node: s.node, Epoch: s.epoch,

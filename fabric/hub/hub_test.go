@@ -69,6 +69,9 @@ type world struct {
 	hub    *hub.Namespace
 	space  atomic.Int32 // a hub.Space
 
+	clockAhead atomic.Int64  // a time.Duration
+	version    atomic.Uint32 // of the cluster
+
 	bucket mem.Bucket
 	hasher *chunk.Hasher
 	start  time.Time
@@ -90,8 +93,8 @@ func run(t *testing.T, cfg model.Config, f func(w *world)) {
 			Rand: chance{rand.NewChaCha8([32]byte{1, byte(cfg.Seed)})}, NewestForm: func() storage.Form { return storage.Planes }})
 		w.hub = hub.New(hub.Config{}, hub.Deps{
 			Log: log, State: st, Packs: packs, Hasher: w.hasher, Rand: chance{rand.NewChaCha8([32]byte{byte(cfg.Seed)})},
-			Boot: func() fabric.Instant { return fabric.Instant(time.Since(start)) }, Wall: time.Now,
-			Slog: slog.New(slog.DiscardHandler), Space: func() hub.Space { return hub.Space(w.space.Load()) },
+			Boot: func() fabric.Instant { return fabric.Instant(time.Since(start)) }, Wall: w.wall,
+			Version: func() uint32 { return w.version.Load() }, Slog: slog.New(slog.DiscardHandler), Space: func() hub.Space { return hub.Space(w.space.Load()) },
 			Source: func(string) (storage.Source, error) { return &w.source, nil },
 		})
 		st.apply(0, namespace.AppendCommand(nil, &namespace.Command{Wall: 1, Ops: []namespace.Op{

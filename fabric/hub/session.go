@@ -27,6 +27,9 @@ type Session struct {
 	done        chan struct{}
 	code        fabric.Code
 	lastRenewal fabric.Instant
+	used        bool // its node has renewed it in this epoch
+	standIn     bool
+	rivalry     rivalry
 	messages    []rights.Message
 	newMessages chan struct{}   // signals new messages; capacity 1
 	stream      int             // number of the Events call that receives them
@@ -99,6 +102,7 @@ func (s *Session) Renew(ctx context.Context, dropped fabric.Term, open []fabric.
 	}
 	// Record it before the barrier, so that no expiry starts while the reply is in flight.
 	s.lastRenewal = n.deps.Boot()
+	s.used = s.used || dropped != 0
 	n.stepLocked(rights.Renewed{Session: s.id, Epoch: s.epoch, Dropped: dropped, Open: open})
 	e := n.lease
 	n.mu.Unlock()

@@ -76,16 +76,40 @@ func (n *Namespace) applySchedule(ctx context.Context) error {
 	var drop []string
 	now := n.deps.Wall()
 	n.view(func(v kv.View) {
-		take, drop = namespace.Due(namespace.SnapshotSchedule(v), slices.Collect(namespace.Snapshots(v)), fabric.Time(now.UnixNano()))
+		logTime := max(fabric.Time(now.UnixNano()), namespace.GetClock(v).Now)
+		take, drop = namespace.Due(namespace.SnapshotSchedule(v), slices.Collect(namespace.Snapshots(v)), logTime)
 	})
-	var errs []error
+	var failure error
 	if take {
-		errs = append(errs, n.takeScheduled(ctx, now))
+		n.noteSchedule(errUnfinished)
+		failure = n.takeScheduled(ctx, now)
 	}
+	n.noteSchedule(failure)
+	errs := []error{failure}
 	for _, name := range drop {
 		errs = append(errs, n.DropSnapshot(ctx, name))
 	}
 	return errors.Join(errs...)
+}
+
+// lateSnapshot is a scheduled snapshot that is due. Namespace.mu guards it.
+type lateSnapshot struct {
+	since fabric.Instant
+	why   error // nil if none is due
+}
+
+var errUnfinished = errors.New("it waits for spokes to answer")
+
+// noteSchedule records why a snapshot is still due, or with nil that none is. A new attempt does not hide the last failure.
+func (n *Namespace) noteSchedule(why error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	switch {
+	case n.lateSnapshot.why == nil:
+		n.lateSnapshot = lateSnapshot{n.deps.Boot(), why}
+	case why != errUnfinished:
+		n.lateSnapshot.why = why
+	}
 }
 
 // sweepStep is how many records one command deletes, so that it does not delay others.

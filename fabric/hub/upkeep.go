@@ -16,7 +16,7 @@ import (
 func (n *Namespace) runUpkeep(ctx context.Context) {
 	tick := time.NewTicker(n.cfg.Upkeep)
 	defer tick.Stop()
-	removed := removedSnapshots{}
+	removed, holds := removedSnapshots{}, holdWatch{}
 	for {
 		select {
 		case <-tick.C:
@@ -29,8 +29,9 @@ func (n *Namespace) runUpkeep(ctx context.Context) {
 		if !leads {
 			continue
 		}
-		if err := errors.Join(n.expireHolds(ctx), n.applySchedule(ctx), n.recallRemovedSnapshots(ctx, removed),
-			n.sweepSnapshots(ctx), n.recountQuotas(ctx)); err != nil && ctx.Err() == nil {
+		err := errors.Join(n.correctClock(ctx), n.expireHolds(ctx, &holds), n.applySchedule(ctx),
+			n.recallRemovedSnapshots(ctx, removed), n.sweepSnapshots(ctx), n.recountQuotas(ctx))
+		if err != nil && ctx.Err() == nil {
 			n.deps.Slog.Warn("namespace maintenance failed; will retry", "err", err)
 		}
 	}

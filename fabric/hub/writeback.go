@@ -124,14 +124,13 @@ func (n *Namespace) AcceptLoss(ctx context.Context, inos []fabric.Ino) error {
 
 // expireHolds releases inodes whose hold time is over. It also expires silent sessions with dirty markers even if
 // nobody waits for them, so that operators see what is held and the hold time starts.
-func (n *Namespace) expireHolds(ctx context.Context) error {
-	var overdue []fabric.Ino
+func (n *Namespace) expireHolds(ctx context.Context, holds *holdWatch) error {
+	var held []namespace.DirtyMark
 	writers := map[string]bool{}
-	now := fabric.Time(n.deps.Wall().UnixNano())
 	n.view(func(v kv.View) {
 		for d := range namespace.DirtyMarks(v) {
-			if d.Overdue(now) {
-				overdue = append(overdue, d.Ino)
+			if d.Held {
+				held = append(held, d)
 			}
 			writers[d.Node] = writers[d.Node] || !d.Held
 		}
@@ -143,5 +142,7 @@ func (n *Namespace) expireHolds(ctx context.Context) error {
 		}
 	}
 	n.mu.Unlock()
+	next, overdue := holds.after(held, fabric.Time(n.deps.Wall().UnixNano()), n.deps.Boot())
+	*holds = next
 	return n.AcceptLoss(ctx, overdue)
 }

@@ -86,9 +86,18 @@ func (s *served) findPaths(inodes map[fabric.Ino]bool) map[fabric.Ino]string {
 	return paths
 }
 
-// expire deletes a namespace's old batches.
-func (au *accessAudit) expire(ctx context.Context, s *served) error {
-	return au.storeOf(s.info).Expire(ctx, au.deps.Wall().Add(-cmp.Or(au.cfg.AccessAudit.Duration, defaultAccessAudit)))
+// expiry returns the round that deletes a namespace's old batches. A batch must be old in two rounds, so that a clock that is
+// ahead for a while deletes nothing.
+func (au *accessAudit) expiry(s *served) func(context.Context) error {
+	previous := au.deps.Wall()
+	return func(ctx context.Context) error {
+		earlier, now := previous, au.deps.Wall()
+		previous = now
+		if now.UnixNano() < earlier.UnixNano() {
+			earlier = now
+		}
+		return au.storeOf(s.info).Expire(ctx, earlier.Add(-cmp.Or(au.cfg.AccessAudit.Duration, defaultAccessAudit)))
+	}
 }
 
 // mark marks in the access audit a change of a portal that begins or ends a period without one. old is the portal

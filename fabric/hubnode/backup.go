@@ -23,8 +23,10 @@ func (h *Hub) backupNode() *backups.Node {
 			return backups.Bucket{Stored: b.stored, Plain: b.plain, Generation: b.owned.Generation, Rollbacks: b.rollbacks}
 		},
 		System: h.system.shipped, Promotions: h.system.promotions, Namespaces: h.namespaces.backedUp,
-		ServeAll:     func(ctx context.Context) error { return h.opener.serveAll(ctx) },
-		ProposeToAll: func(ctx context.Context, op namespace.Op) error { return h.namespaces.proposeToAll(ctx, h.now(), op) },
+		ServeAll: func(ctx context.Context) error { return h.opener.serveAll(ctx) },
+		ProposeToAll: func(ctx context.Context, op func(*backups.Namespace) namespace.Op) error {
+			return h.namespaces.proposeToEach(ctx, h.now(), func(s *served) namespace.Op { return op(s.backedUp) })
+		},
 	}
 }
 

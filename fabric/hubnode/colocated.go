@@ -62,9 +62,9 @@ func (o *colocated) setMembers(all []system.Member) {
 	o.client.SetClusterVersion(system.Level(v))
 }
 
-// certify signs a certificate for the spoke if it has none, or if half of its life has passed.
+// certify signs a certificate for the spoke if it has none, if half of its life has passed, or if the clock was set back.
 func (o *colocated) certify(now time.Time) error {
-	if id := o.id.Load(); id != nil && !id.Due(now) {
+	if id := o.id.Load(); id != nil && !id.Due(now) && !now.Before(id.Cert.NotBefore) {
 		return nil
 	}
 	key, csr, err := identity.NewKeyAndCSR()

@@ -197,6 +197,9 @@ func (h *Hub) open(ctx context.Context) error {
 	if h.system.group, err = h.cluster.openGroup(dir, "system", h.cluster.initialVoters(nil), h.system.apply); err != nil {
 		return err
 	}
+	if err := h.checkUnique(ctx); err != nil {
+		return err
+	}
 	if err := h.openShipping(ctx); err != nil {
 		return err
 	}

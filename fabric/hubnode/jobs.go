@@ -37,8 +37,7 @@ func (o *namespaceOpener) runJobs(s *served) {
 	if s.tenant != "" { // the namespace's creator may not lead it, or may have crashed
 		run(quickJob("limit the quota"), every(reconcileEvery, func(ctx context.Context) error { return o.allotter.enforce(ctx, s) }))
 	}
-	run(jobs.Job{Name: "expire the access audit"},
-		every(expireAccessEvery, func(ctx context.Context) error { return o.audit.expire(ctx, s) }))
+	run(jobs.Job{Name: "expire the access audit"}, every(expireAccessEvery, o.audit.expiry(s)))
 	catalogues := &cataloguer{env: o.env, system: o.system, n: s, turn: o.cataloguing}
 	run(scanJob("write catalogues"), every(catalogueEvery, catalogues.round))
 

@@ -137,6 +137,10 @@ func (g rpcHandler) Open(
 	if err == nil {
 		err = g.redirect(n.group, g.h.system.copyLimits(ctx, n, p.Spoke))
 	}
+	if err == nil {
+		old, err = n.engine.AwaitTurn(ctx, p.SessionName(), old)
+		err = g.redirect(n.group, err)
+	}
 	if err != nil {
 		return nil, namespace.Ticket{}, namespace.Info{}, rights.Lease{}, err
 	}

@@ -117,9 +117,14 @@ func (set *servedSet) all() []*served {
 
 // proposeToAll commits an idempotent op in each namespace.
 func (set *servedSet) proposeToAll(ctx context.Context, now fabric.Time, op namespace.Op) error {
-	c := namespace.Command{Wall: now, Ops: []namespace.Op{op}}
+	return set.proposeToEach(ctx, now, func(*served) namespace.Op { return op })
+}
+
+// proposeToEach is proposeToAll with an op for each namespace.
+func (set *servedSet) proposeToEach(ctx context.Context, now fabric.Time, op func(*served) namespace.Op) error {
 	for _, s := range set.all() {
 		if err := s.whileServed(ctx, func(ctx context.Context) error {
+			c := namespace.Command{Wall: now, Ops: []namespace.Op{op(s)}}
 			return s.group.proposeIdempotent(ctx, namespace.AppendCommand(nil, &c))
 		}); err != nil && !errors.Is(err, errRemoved) {
 			return err

@@ -2,6 +2,7 @@ package hubnode
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
@@ -81,6 +82,7 @@ func (h *Hub) describe(n *admin.Namespace, listHeld bool) {
 	n.Hub = &admin.HubCounts{
 		Commands: engine.Counts.Applied, Recalls: engine.Counts.Recalls, RecallsPending: engine.Rights.Recalls,
 		Expired: engine.Counts.Expired, HeldFiles: countHeld(v), HasParked: hasParked(v),
+		DuplicateNodes: len(engine.DuplicateNodes), SnapshotDelay: engine.SnapshotDelay, SnapshotProblem: engine.SnapshotProblem,
 	}
 	for _, s := range engine.Sessions {
 		if s.StalledLocks > 0 {
@@ -88,9 +90,13 @@ func (h *Hub) describe(n *admin.Namespace, listHeld bool) {
 			n.Hub.SilentNode = s.Node
 		}
 	}
+	if n.Hub.DuplicateNodes > 0 {
+		n.Hub.DuplicateNode = engine.DuplicateNodes[0]
+	}
 	countFailingTransfers(v, n.Hub)
 	countLostImports(served.engine, n.Hub)
 	if n.Leading {
+		n.Hub.LogAhead = max(0, time.Duration(namespace.GetClock(v).Now-h.now()))
 		n.Hub.Space = served.meter.latest.Load()
 	}
 	if listHeld {

@@ -36,6 +36,10 @@ const (
 	maxCSR = 8 << 10
 )
 
+// validFrom is when the certificates of the authority and of hub nodes begin. The time of their making would protect nothing, and
+// would lock out every node whose clock is behind the one that made them.
+var validFrom = time.Date(2000, time.January, 1, 0, 0, 0, 0, time.UTC)
+
 // CA is the hub's certificate authority. It is safe for concurrent use.
 type CA struct {
 	// Now is the wall clock; time.Now if nil. Set it before the first call.
@@ -77,7 +81,7 @@ func makeCA(dir disk.Dir, domain string) (*CA, error) {
 	}
 	now := time.Now()
 	t := &x509.Certificate{
-		Subject: pkix.Name{CommonName: "spokefs " + domain}, NotBefore: now.Add(-skew), NotAfter: now.Add(caLife),
+		Subject: pkix.Name{CommonName: "spokefs " + domain}, NotBefore: validFrom, NotAfter: now.Add(caLife),
 		URIs: []*url.URL{{Scheme: "spiffe", Host: domain}}, IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true,
 		KeyUsage: x509.KeyUsageCertSign,
 	}
@@ -151,6 +155,7 @@ func (ca *CA) Server(hosts ...string) (tls.Certificate, error) {
 		name = hosts[0]
 	}
 	t := ca.template(hubLife, "hub", name)
+	t.NotBefore = validFrom
 	t.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
 	t.DNSNames = []string{serverName(ca.domain)}
 	for _, h := range hosts {

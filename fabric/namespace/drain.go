@@ -49,6 +49,7 @@ const (
 // records.
 func Drainable(v kv.View, least int, before fabric.Time, limit int) (inos []fabric.Ino) {
 	due := map[fabric.Ino]bool{}
+	clock := GetClock(v)
 	for k, p := range v.Scan([]byte{keyInline}, []byte{keyInline + 1}) {
 		if len(due) == limit {
 			break
@@ -56,7 +57,8 @@ func Drainable(v kv.View, least int, before fabric.Time, limit int) (inos []fabr
 		if len(p) < least {
 			continue
 		}
-		if a, ok := GetAttr(v, fabric.Ino(number(k[1:]))); ok && a.Size == int64(len(p)) && a.Nlink > 0 && a.Ctime <= before {
+		a, ok := GetAttr(v, fabric.Ino(number(k[1:])))
+		if ok && a.Size == int64(len(p)) && a.Nlink > 0 && clock.past(a.Ctime) <= before {
 			due[a.Ino] = true
 		}
 	}

@@ -129,6 +129,7 @@ const (
 	opSetExcludes     Opcode = 95
 	opRecordDigests   Opcode = 96
 	opReadDirs        Opcode = 97
+	opCorrectClock    Opcode = 120
 )
 
 // Expect is the inode that a name referred to (0 if none) when the hub recorded the op's intents. If the name has

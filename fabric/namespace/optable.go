@@ -129,6 +129,7 @@ func init() {
 
 	// Backup, restore and repair
 	register("saved", byHub, (*machine).saved)
+	register("correctclock", byHub, (*machine).correctClock)
 	register("reborn", byHub, (*machine).beginHistory)
 	register("confirm", byHub, (*machine).confirm)
 	register("repair", byHub, (*machine).repair)

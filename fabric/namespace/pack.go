@@ -146,7 +146,9 @@ func FindPack(v kv.View, key string) (Pack, bool) {
 	if !ok {
 		return Pack{}, false
 	}
-	return GetPack(v, number)
+	p, ok := GetPack(v, number)
+	p.Since = GetClock(v).past(p.Since)
+	return p, ok
 }
 
 // Packs lists all packs by their numbers, which grow.
@@ -155,6 +157,7 @@ func Packs(v kv.View) iter.Seq[Pack] { return PacksFrom(v, 0) }
 // PacksFrom lists the packs from a number on.
 func PacksFrom(v kv.View, number uint64) iter.Seq[Pack] {
 	return func(yield func(Pack) bool) {
+		clock := GetClock(v)
 		for k, value := range v.Scan(numberKey(number), after([]byte{keyNumber})) {
 			r := reader{p: value[1:]}
 			p := r.pack()
@@ -162,6 +165,7 @@ func PacksFrom(v kv.View, number uint64) iter.Seq[Pack] {
 				damaged(k)
 			}
 			p.Number = binary.BigEndian.Uint64(k[1:])
+			p.Since = clock.past(p.Since)
 			if !yield(p) {
 				return
 			}

@@ -36,6 +36,7 @@ const (
 	keyPack          byte = 'k' // pack key -> number
 	keyInline        byte = 'l' // ino -> inline content
 	keyCounters      byte = 'm' // -> counters
+	keyCorrection    byte = '@' // -> index and time of the last CorrectClock
 	keyNumber        byte = 'n' // pack number -> pack
 	keyLocks         byte = 'o' // ino -> its locks
 	keyLocked        byte = 'O' // session, ino

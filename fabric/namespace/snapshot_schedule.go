@@ -60,20 +60,20 @@ func (m *machine) setSchedule(o *SetSchedule) OpResult {
 }
 
 // Due returns whether a schedule calls for a snapshot now, and the names of those that no tier keeps. It ignores manual
-// snapshots.
+// snapshots. now must not be before the log's time, which a new snapshot gets. Their times need not grow.
 func Due(tiers []Tier, all []Snapshot, now fabric.Time) (take bool, drop []string) {
 	if len(tiers) == 0 {
 		return false, nil
 	}
 	auto := slices.DeleteFunc(slices.Clone(all), func(s Snapshot) bool { return !s.Auto })
-	slices.SortFunc(auto, func(a, b Snapshot) int { return cmp.Compare(b.Taken, a.Taken) })
+	slices.SortFunc(auto, func(a, b Snapshot) int { return cmp.Or(cmp.Compare(b.seq, a.seq), cmp.Compare(b.Taken, a.Taken)) })
 	shortest := slices.MinFunc(tiers, func(a, b Tier) int { return cmp.Compare(a.Every, b.Every) })
-	take = len(auto) == 0 || period(auto[0].Taken, shortest.Every) < period(now, shortest.Every)
+	take = len(auto) == 0 || period(auto[0].Taken, shortest.Every) != period(now, shortest.Every)
 	keep := map[string]bool{}
 	for _, t := range tiers {
 		left := t.Keep
 		for i, s := range auto {
-			first := i == len(auto)-1 || period(auto[i+1].Taken, t.Every) < period(s.Taken, t.Every)
+			first := i == len(auto)-1 || period(auto[i+1].Taken, t.Every) != period(s.Taken, t.Every)
 			if first && left > 0 {
 				left--
 				keep[s.Name] = true

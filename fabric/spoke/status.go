@@ -43,6 +43,7 @@ type Counts struct {
 	RoundTrip     time.Duration // of the last lease renewal
 	LeaseLeft     time.Duration
 	Lag           time.Duration // the age of the oldest change that the hub does not have
+	ClockOffset   time.Duration // this node's clock minus the hub's
 }
 
 // Counts returns the current counts.
@@ -50,7 +51,7 @@ func (s *Spoke) Counts() Counts {
 	st := s.meta.Status()
 	c := Counts{
 		Read: s.bytesRead.Load(), Written: s.files.Written(), Waits: s.waits.Load(), Waited: time.Duration(s.waited.Load()),
-		RoundTrip: st.RoundTrip, LeaseLeft: max(0, st.LeaseLeft), Lag: st.Lag,
+		RoundTrip: st.RoundTrip, LeaseLeft: max(0, st.LeaseLeft), Lag: st.Lag, ClockOffset: st.ClockOffset,
 	}
 	c.Recalls, c.SessionsLost = s.sessions.Counts()
 	return c

@@ -31,9 +31,13 @@ type certificate struct {
 	lastErr error      // of the last attempt to renew
 }
 
-// renewLoop renews the certificate whenever it is due, until ctx ends.
-func (c *certificate) renewLoop(ctx context.Context, hub *wire.Client, log *slog.Logger) {
+// renewLoop renews the certificate whenever it is due, until ctx ends. It also tries while the hub is unavailable,
+// because the hub's clock may say that the certificate has expired or not begun.
+func (c *certificate) renewLoop(ctx context.Context, hub *wire.Client, unavailable func() bool, log *slog.Logger) {
 	for {
+		if unavailable() && !c.id.Load().Due(time.Now()) {
+			c.renew(ctx, hub) // the link's own problem is reported
+		}
 		if err := c.renewIfDue(ctx, hub); err != nil && ctx.Err() == nil {
 			log.Warn("cannot renew the certificate", "expires", c.id.Load().Cert.NotAfter, "err", err)
 		}

@@ -68,6 +68,13 @@ func (l *hubLink) ask(ctx context.Context, request func(context.Context) ([]byte
 	return answer, err
 }
 
+// unavailable reports whether the last request found no hub that would answer this node.
+func (l *hubLink) unavailable() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return fabric.CodeOf(l.err) == fabric.Unavailable
+}
+
 // problem describes why the node is out of touch with its hub, or returns "".
 func (l *hubLink) problem() string {
 	l.mu.Lock()

@@ -31,7 +31,7 @@ func countsOf(ctx context.Context, sp *spoke.Spoke) *admin.SpokeCounts {
 		Hits: cached.Hits, Misses: cached.Misses, Late: cached.Late,
 		PrefetchUsed: prefetched.Used, PrefetchLate: prefetched.Late, PrefetchWasted: prefetched.Wasted,
 		Rights: sp.Status().Rights, Recalls: c.Recalls, SessionsLost: c.SessionsLost,
-		LeaseLeft: c.LeaseLeft, RoundTrip: c.RoundTrip, Lag: c.Lag,
+		LeaseLeft: c.LeaseLeft, RoundTrip: c.RoundTrip, Lag: c.Lag, ClockOffset: c.ClockOffset,
 	}
 }
 

@@ -184,7 +184,7 @@ func OpenRemoteContext(ctx context.Context, cfg config.Spoke, deps Deps) (*Remot
 	if err := r.startReceiver(); err != nil {
 		return nil, errors.Join(err, r.Close(context.Background()))
 	}
-	r.done.Go(func() { r.cert.renewLoop(r.ctx, r.client, log) })
+	r.done.Go(func() { r.cert.renewLoop(r.ctx, r.client, r.link.unavailable, log) })
 	r.done.Go(func() { r.watchBudget(r.ctx) })
 	return r, nil
 }

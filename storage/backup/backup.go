@@ -41,6 +41,8 @@ type Manifest struct {
 	Cluster string    `json:"cluster"` // ID of the hub cluster
 	Taken   time.Time `json:"taken"`   // when the backup began; its content is no older
 	Files   []File    `json:"files"`
+
+	name string // under which it was read
 }
 
 // File is one file of a backup.
@@ -88,6 +90,7 @@ func Read(ctx context.Context, b storage.Bucket, name string) (m Manifest, err e
 	if m.Version != version {
 		return m, fmt.Errorf("version %d is not known: %w", m.Version, storage.ErrInvalid)
 	}
+	m.name = name
 	return m, nil
 }
 

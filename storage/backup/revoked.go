@@ -25,7 +25,7 @@ type Revocation struct {
 	Key   string `json:"key,omitempty"`
 }
 
-// TimeOf returns when the backup of that name began.
+// TimeOf returns the time in a name. It is when the backup began, or later if a clock was ahead before.
 func TimeOf(name string) (time.Time, error) {
 	return time.Parse(timeFormat, name[:min(len(name), len(timeFormat))])
 }

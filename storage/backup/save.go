@@ -52,13 +52,20 @@ func Save(ctx context.Context, b storage.Bucket, cluster string, now time.Time, 
 func (s *Saver) Save(
 	ctx context.Context, b storage.Bucket, cluster string, now time.Time, from []Source, databases map[string]any,
 ) (string, error) {
+	return s.SaveNamed(ctx, b, cluster, now, now, from, databases)
+}
+
+// SaveNamed is Save for a backup whose name has another time, from NextTime.
+func (s *Saver) SaveNamed(
+	ctx context.Context, b storage.Bucket, cluster string, now, named time.Time, from []Source, databases map[string]any,
+) (string, error) {
 	known, err := reusable(ctx, b)
 	if err != nil {
 		return "", err
 	}
 	var id [8]byte
 	rand.Read(id[:])
-	name := now.UTC().Format(timeFormat) + "-" + hex.EncodeToString(id[:])
+	name := named.UTC().Format(timeFormat) + "-" + hex.EncodeToString(id[:])
 	items, err := listItems(name, from, databases)
 	if err != nil {
 		return "", err

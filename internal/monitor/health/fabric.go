@@ -36,6 +36,7 @@ func Combine(hubs, spokes []Answer, admitted []string) admin.Fabric {
 			expired = append(expired, n.ExpiredNodes...)
 		}
 	}
+	v.compareClocks(hubs)
 	for i := range spokes {
 		v.addSpoke(&spokes[i])
 	}
@@ -92,8 +93,13 @@ func (v *view) addHub(a *Answer, members []admin.Member) {
 		v.out.LastBackup = s.Backup.Last
 	}
 	v.out.Standby = combineStandby(v.out.Standby, s.Standby)
+	v.addNew(Check(s))
+}
+
+// addNew adds the findings that no other hub node has reported.
+func (v *view) addNew(found []admin.Finding) {
 	earlier := v.out.Findings
-	for _, f := range Check(s) {
+	for _, f := range found {
 		if !slices.ContainsFunc(earlier, func(g admin.Finding) bool { return same(f, g) }) {
 			v.out.Findings = append(v.out.Findings, f)
 		}

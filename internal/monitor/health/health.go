@@ -88,6 +88,13 @@ var (
 		"Check that this node reaches the bucket, and the hub's clock. The node retries by itself."}
 	joinStuck = Kind{"SpokefsJoinStuck", admin.Warning,
 		"See that node's log, its disk and its link, and the free space of the other hub nodes."}
+	clockWrong = Kind{"SpokefsClockWrong", admin.Warning,
+		"Run a time service on every node, for example with 'timedatectl set-ntp true'. " +
+			"Below cluster version 14, also run 'spokefs hub raise'."}
+	snapshotsStopped = Kind{"SpokefsSnapshotsStopped", admin.Warning,
+		"Fix the cause. A namespace has 1,024 snapshots at most. The hub retries by itself."}
+	duplicateNode = Kind{"SpokefsDuplicateNode", admin.Warning,
+		"Stop one of the two machines, and join it with an empty data directory and a new token."}
 	readsStopped = Kind{"SpokefsEgressBudgetSpent", admin.Critical, prefetchStopped.Action}
 )
 
@@ -98,7 +105,7 @@ var Kinds = []Kind{
 	cacheDiskFailed, cacheDiskFull, cacheDamaged, smbIncomplete, prefetchStopped, readsStopped,
 	locksStalled, journalOrphaned, copyMissing, attachedHubUnreachable, reloadFailed, hubOfTwo,
 	mountRefuses, grantWithdrawn, purgeStuck, hubDiskLow, directReadsPaused,
-	joinStuck,
+	joinStuck, duplicateNode, snapshotsStopped, clockWrong,
 	standbyBehind, standbyDown, hubPaused, jobStuck, requestsStalled, journalFailing,
 }
 
@@ -132,6 +139,7 @@ func Check(s *admin.Status) []admin.Finding {
 	for i := range s.Namespaces {
 		f.checkNamespace(&s.Namespaces[i])
 	}
+	f.checkClock(s)
 	f.checkCaches(s)
 	f.checkWaiting(s)
 	if s.ReloadError != "" {
@@ -334,6 +342,11 @@ func (f *findings) checkNamespace(n *admin.Namespace) {
 	if n.Hub != nil && n.Hub.FailingImports > 0 {
 		f.add(importFailing, n.Name, "imports into %s are failing (%d in all): %s", n.Name, n.Hub.FailingImports, n.Hub.ImportProblem)
 	}
+	if n.Hub != nil && n.Hub.DuplicateNodes > 0 {
+		f.add(duplicateNode, n.Name, "two machines have the same identity, %s, and one is refused (%d such nodes in all)",
+			n.Hub.DuplicateNode, n.Hub.DuplicateNodes)
+	}
+	f.checkNamespaceTime(n)
 	if n.Lost > 0 {
 		f.add(dataLost, n.Name, "%d blobs of %s are missing from the bucket", n.Lost, n.Name)
 	}

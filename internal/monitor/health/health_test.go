@@ -73,8 +73,11 @@ func TestEachProblemIsFound(t *testing.T) {
 		joinStuck: func(s *admin.Status) {
 			s.Members[2].State, s.Members[2].Join = admin.MemberJoining, &admin.JoinProgress{Stalled: time.Hour}
 		},
-		hubOfTwo:     func(s *admin.Status) { s.Members = s.Members[:2] },
-		readsStopped: func(s *admin.Status) { s.Link.PrefetchStopped, s.Link.ReadsStopped = true, true },
+		clockWrong:       func(s *admin.Status) { s.Namespaces[0].Spoke.ClockOffset = -time.Hour },
+		snapshotsStopped: func(s *admin.Status) { s.Namespaces[0].Hub.SnapshotDelay = time.Hour },
+		duplicateNode:    func(s *admin.Status) { s.Namespaces[0].Hub.DuplicateNodes++ },
+		hubOfTwo:         func(s *admin.Status) { s.Members = s.Members[:2] },
+		readsStopped:     func(s *admin.Status) { s.Link.PrefetchStopped, s.Link.ReadsStopped = true, true },
 	}
 	for _, kind := range Kinds {
 		if kind == nodeUnreachable { // only Combine finds it
@@ -120,5 +123,15 @@ func TestCombine(t *testing.T) {
 	if n := f.Spokes[2]; n.Lease != "jeopardy" || n.Lag != maxLag ||
 		n.Unsynced != 90 || n.EgressToday != 79 || len(n.Machine) != maxMachine {
 		t.Errorf("the spoke's row is %+v", n)
+	}
+}
+
+func TestHubNodesCompareTheirClocks(t *testing.T) {
+	first, near, far := healthy("hub-1"), healthy("hub-2"), healthy("hub-3")
+	near.Time = first.Time.Add(-30 * time.Second)
+	far.Time = first.Time.Add(-time.Hour)
+	found := Combine([]Answer{{"hub-1", first, nil}, {"hub-2", near, nil}, {"hub-3", far, nil}}, nil, nil).Findings
+	if len(found) != 1 || found[0].Summary != "the clock of hub node hub-3 is 1h0m0s behind that of hub-1" {
+		t.Errorf("%+v", found)
 	}
 }

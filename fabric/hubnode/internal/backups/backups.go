@@ -38,7 +38,7 @@ type Node struct {
 	Namespaces func() []*Namespace
 	ServeAll   func(context.Context) error
 	// ProposeToAll commits an idempotent op in each namespace.
-	ProposeToAll func(context.Context, namespace.Op) error
+	ProposeToAll func(context.Context, func(*Namespace) namespace.Op) error
 }
 
 // Bucket is the hub's bucket.
@@ -75,4 +75,10 @@ func (n *Namespace) restored() bool {
 	v, done := n.Group.State.View()
 	defer done()
 	return namespace.Restored(v) != 0
+}
+
+func (n *Namespace) clock() namespace.Clock {
+	v, done := n.Group.State.View()
+	defer done()
+	return namespace.GetClock(v)
 }

@@ -15,9 +15,9 @@ func TestBackupSchedule(t *testing.T) {
 	now := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 	for ages, want := range map[[2]time.Duration]time.Duration{
 		{0, 0}: time.Minute, {4 * time.Minute, 0}: 4 * time.Minute, {9 * time.Hour, 50 * time.Minute}: 10 * time.Minute, {9 * time.Hour, 2 * time.Hour}: -time.Hour,
+		{9 * time.Hour, -8 * time.Hour}: 0, {-8 * time.Hour, 50 * time.Minute}: 10 * time.Minute, // a clock was ahead
 	} {
-		name := func(age time.Duration) string { return now.Add(-age).Format("20060102T150405.000Z") + "-00" }
-		if got := untilBackup([]string{name(ages[0]), name(ages[1])}, time.Hour, now); got != want {
+		if got := untilBackup(now.Add(-ages[0]), now.Add(-ages[1]), time.Hour, now); got != want {
 			t.Errorf("backups of ages %v: next in %v, want %v", ages, got, want)
 		}
 	}

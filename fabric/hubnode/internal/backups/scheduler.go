@@ -56,27 +56,36 @@ const checkpointName = "backup"
 // firstBackup is the minimum time from a hub's start to its first backup, and the pause after a failure.
 const firstBackup = time.Minute
 
-// untilBackup returns the time until the next backup is due, given the names of the existing ones. A new hub's interval
-// doubles until it reaches every.
-func untilBackup(names []string, every time.Duration, now time.Time) time.Duration {
-	if len(names) == 0 {
+// untilBackup returns the time until the next backup is due, given when the oldest and the newest began. A new hub's
+// interval doubles until it reaches every. A backup from the future may be of any age.
+func untilBackup(oldest, newest time.Time, every time.Duration, now time.Time) time.Duration {
+	if newest.Sub(now) > firstBackup {
 		return 0
 	}
-	oldest, _ := backup.TimeOf(names[0]) // a name without a time counts as very old
-	newest, _ := backup.TimeOf(names[len(names)-1])
-	return min(newest.Add(min(every, max(newest.Sub(oldest), firstBackup))).Sub(now), every)
+	interval := min(every, max(newest.Sub(oldest).Abs(), firstBackup))
+	return min(newest.Add(interval).Sub(now), every)
 }
 
 // saveIfDue takes the schedule from the backups in the bucket, so restarts and changes of leader do not delay it.
 func (s *Scheduler) saveIfDue(ctx context.Context) error {
-	names, err := backup.List(ctx, s.node.Bucket().Plain)
-	s.record.saw(names...)
-	s.nextLook = untilBackup(names, s.node.Config.Every.Duration, s.node.Now())
-	if err == nil && s.nextLook > 0 && !s.newlyPromoted(ctx) {
+	s.nextLook = 0
+	if names, err := backup.List(ctx, s.node.Bucket().Plain); err == nil && len(names) > 0 {
+		newest := names[len(names)-1]
+		oldest, last := s.takenAt(ctx, names[0]), s.takenAt(ctx, newest)
+		s.record.saw(newest, last)
+		s.nextLook = untilBackup(oldest, last, s.node.Config.Every.Duration, s.node.Now())
+	}
+	if s.nextLook > 0 && !s.newlyPromoted(ctx) {
 		return nil
 	}
 	s.nextLook = firstBackup
 	return s.SaveAndLog(ctx)
+}
+
+// takenAt returns when a backup began, or the zero time if its manifest cannot be read.
+func (s *Scheduler) takenAt(ctx context.Context, name string) time.Time {
+	m, _ := backup.Read(ctx, s.node.Bucket().Plain, name)
+	return m.Taken
 }
 
 // SaveAndLog is Save for a backup that nobody has asked for.
@@ -95,16 +104,20 @@ func (s *Scheduler) Save(ctx context.Context) (name string, err error) {
 	}
 	defer s.mu.Unlock()
 	var leftover error
+	began := s.node.Now()
 	defer func() {
 		if ctx.Err() == nil {
-			s.record.attempted(name, cmp.Or(err, leftover))
+			s.record.attempted(name, began, cmp.Or(err, leftover))
 		}
 	}()
 	id, err := s.node.ClusterID()
 	if err != nil {
 		return "", err
 	}
-	began := s.node.Now()
+	named, err := backup.NextTime(ctx, s.node.Bucket().Plain, began) // records from here on may be missing from the backup
+	if err != nil {
+		return "", err
+	}
 	from, err := datadir.OwnFiles(s.node.Dir)
 	if err != nil {
 		return "", err
@@ -145,7 +158,7 @@ func (s *Scheduler) Save(ctx context.Context) (name string, err error) {
 		}
 		defer n.Group.State.Forget(checkpointName)
 	}
-	if name, err = s.upload(ctx, id, began, from, databases); err != nil {
+	if name, err = s.upload(ctx, id, began, named, from, databases); err != nil {
 		return "", err
 	}
 	oldest, err := s.prune(ctx)
@@ -155,12 +168,32 @@ func (s *Scheduler) Save(ctx context.Context) (name string, err error) {
 	if err != nil {
 		leftover = fmt.Errorf("it is saved, but what it replaces was not all deleted: %w", err)
 	}
-	return name, s.node.ProposeToAll(ctx, &namespace.Saved{Oldest: fabric.Time(oldest.UnixNano())})
+	return name, s.announceOldest(ctx, oldest)
+}
+
+// announceOldest tells each namespace when the oldest backup began, so that it can delete the packs that it had condemned by
+// then. That time says nothing to a namespace whose own has been set back since.
+func (s *Scheduler) announceOldest(ctx context.Context, began time.Time) error {
+	positions := sync.OnceValue(func() logPositions { // without them, nothing is deleted
+		names, _ := backup.List(ctx, s.node.Bucket().Plain)
+		if len(names) == 0 {
+			return logPositions{}
+		}
+		p, _ := readPositions(ctx, s.node.Bucket().Plain, names[0])
+		return p
+	})
+	return s.node.ProposeToAll(ctx, func(n *Namespace) namespace.Op {
+		corrected := n.clock().CorrectedBy
+		if corrected != 0 && positions().Newest[n.Group.Stream].Index < corrected {
+			return &namespace.Saved{Oldest: namespace.KeepAll}
+		}
+		return &namespace.Saved{Oldest: fabric.Time(began.UnixNano())}
+	})
 }
 
 // upload saves checkpoints together with the positions of their logs.
 func (s *Scheduler) upload(
-	ctx context.Context, cluster string, began time.Time, from []backup.Source, databases map[string]any,
+	ctx context.Context, cluster string, began, named time.Time, from []backup.Source, databases map[string]any,
 ) (name string, _ error) {
 	positions, err := positionsOf(s.node.Bucket().Generation, s.rollback.groups()).source()
 	if err != nil {
@@ -169,7 +202,7 @@ func (s *Scheduler) upload(
 	if err := s.rollback.Look(ctx); err != nil { // while the newest backup may still be the lost hub's
 		return "", err
 	}
-	return s.saver.Save(ctx, s.node.Bucket().Plain, cluster, began, append(from, positions), databases)
+	return s.saver.SaveNamed(ctx, s.node.Bucket().Plain, cluster, began, named, append(from, positions), databases)
 }
 
 // prune deletes what a new backup replaces, and returns the time of the oldest one left. All backups stay while a restore
@@ -189,7 +222,8 @@ func (s *Scheduler) prune(ctx context.Context) (oldest time.Time, _ error) {
 	}
 	names, err := backup.List(ctx, s.node.Bucket().Plain)
 	if len(names) > 0 {
-		oldest, _ = backup.TimeOf(names[0])
+		m, unreadable := backup.Read(ctx, s.node.Bucket().Plain, names[0])
+		oldest, err = m.Taken, unreadable
 	}
 	return oldest, cmp.Or(err, leftover)
 }
@@ -231,25 +265,25 @@ func (s *Scheduler) newlyPromoted(ctx context.Context) bool {
 // record is what this node has learned about backups. It spares the status a request to the bucket.
 type record struct {
 	mu      sync.Mutex // guards the fields below
-	last    time.Time
+	newest  string
+	last    time.Time // when it began
 	failure string
 }
 
-// saw records that backups exist. A newer one than was known ends a failure: another node may have made it.
-func (r *record) saw(names ...string) {
+// saw records that a backup exists. A newer one than was known ends a failure: another node may have made it.
+func (r *record) saw(name string, began time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, name := range names {
-		if at, _ := backup.TimeOf(name); at.After(r.last) {
-			r.last = at
-			r.failure = ""
-		}
+	if name > r.newest && !began.IsZero() {
+		r.newest = name
+		r.last = began
+		r.failure = ""
 	}
 }
 
 // attempted records the outcome of a backup.
-func (r *record) attempted(name string, err error) {
-	r.saw(name)
+func (r *record) attempted(name string, began time.Time, err error) {
+	r.saw(name, began)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.failure = ""; err != nil {

@@ -27,12 +27,12 @@ func (s *Shipper) Tidy(ctx context.Context, sweepEvery time.Duration) error {
 	if err != nil {
 		return err
 	}
-	if !whole || s.Now().Sub(saved) >= baseEvery || s.sinceBase.Load() >= baseBytes {
+	if !whole || s.Now().Sub(saved).Abs() >= baseEvery || s.sinceBase.Load() >= baseBytes {
 		if err := s.SaveBase(ctx); err != nil {
 			return err
 		}
 	}
-	if s.Now().Sub(head.Swept) >= sweepEvery {
+	if s.Now().Sub(head.Swept).Abs() >= sweepEvery {
 		return s.Sweep(ctx)
 	}
 	return nil

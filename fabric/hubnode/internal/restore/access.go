@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"reflect"
@@ -40,7 +41,8 @@ type Log struct {
 
 // RecordRevocation writes a revocation that has taken effect to the bucket.
 func (l *Log) RecordRevocation(ctx context.Context, r backup.Revocation) error {
-	return notRecorded(backup.Revoke(ctx, l.Records(), l.Now(), r))
+	at, err := backup.NextTime(ctx, l.Records(), l.Now())
+	return notRecorded(errors.Join(err, backup.Revoke(ctx, l.Records(), at, r)))
 }
 
 // RecordAccessChange writes a command that has taken effect to the bucket. It must not hold a secret, other
@@ -50,7 +52,8 @@ func (l *Log) RecordAccessChange(ctx context.Context, c system.Command) error {
 		c.SetKey = new(*c.SetKey)
 		c.SetKey.Secret = ""
 	}
-	return notRecorded(backup.RecordAccessChange(ctx, l.Records(), l.Now(), c.Encode()))
+	at, err := backup.NextTime(ctx, l.Records(), l.Now())
+	return notRecorded(errors.Join(err, backup.RecordAccessChange(ctx, l.Records(), at, c.Encode())))
 }
 
 func notRecorded(err error) error {

@@ -124,7 +124,7 @@ func FindBackup(ctx context.Context, b storage.Bucket, name string) (m backup.Ma
 
 // Unpack turns a backup into the state of a new hub in dir.
 func Unpack(ctx context.Context, b storage.Bucket, m backup.Manifest, dir disk.Dir, h host.Host) error {
-	later, err := ChangesSince(ctx, b, m.Taken)
+	later, err := ChangesSince(ctx, b, m.RecordsFrom())
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"slices"
@@ -114,6 +115,11 @@ func (l *Log) recordSettingChanges(info namespace.Info, at fabric.Time, changes 
 	ctx, cancel := context.WithTimeout(l.Life, recordTime)
 	defer cancel()
 	bucket := l.RecordsOf(info.Name)
+	now := l.Now()
+	named, unordered := backup.NextTime(ctx, bucket, now)
+	if named.Sub(now) > time.Second { // a clock was ahead, and so are the times in the earlier records
+		at = fabric.Time(named.UnixNano())
+	}
 	var writers errgroup.Group
 	writers.SetLimit(recordWorkers)
 	for i, c := range changes {
@@ -122,9 +128,9 @@ func (l *Log) recordSettingChanges(info namespace.Info, at fabric.Time, changes 
 		}
 		c.At = at
 		c.Namespace = info.ID
-		writers.Go(func() error { return backup.RecordSettingChange(ctx, bucket, l.Now(), c.encode()) })
+		writers.Go(func() error { return backup.RecordSettingChange(ctx, bucket, named, c.encode()) })
 	}
-	if err := notRecorded(writers.Wait()); err != nil {
+	if err := notRecorded(errors.Join(unordered, writers.Wait())); err != nil {
 		l.Slog.Error("cannot record a change of an S3 policy or ACL, or a snapshot's removal", "namespace", info.Name, "err", err)
 	}
 }

@@ -255,9 +255,13 @@ type hubClock struct {
 	last fabric.Time
 }
 
-// next returns the hub's time, and never the same or an earlier time twice.
+// next returns the hub's time. It grows with each call, unless a clock that was far ahead has been corrected.
 func (c *hubClock) next() fabric.Time {
-	c.last = max(fabric.Time(c.wall().UnixNano())+c.skew, c.last+1)
+	now := fabric.Time(c.wall().UnixNano()) + c.skew
+	if time.Duration(c.last-now) > namespace.ClockTolerance {
+		c.last = 0
+	}
+	c.last = max(now, c.last+1)
 	return c.last
 }
 

@@ -9,12 +9,13 @@ import (
 
 // Status is a summary of the cache.
 type Status struct {
-	Lease     rights.State
-	LeaseLeft time.Duration // negative after the lapse
-	RoundTrip time.Duration
-	Epoch     uint64
-	Term      fabric.Term
-	Rights    int
+	Lease       rights.State
+	LeaseLeft   time.Duration // negative after the lapse
+	RoundTrip   time.Duration
+	ClockOffset time.Duration // this node's clock minus the hub's
+	Epoch       uint64
+	Term        fabric.Term
+	Rights      int
 
 	Dirty      int           // files and directories not yet published
 	Ops        int           // deferred ops that the hub does not have yet
@@ -32,6 +33,7 @@ func (c *Cache) Status() Status {
 	st := Status{
 		Lease: held.State(now), LeaseLeft: held.Until().Sub(now), RoundTrip: c.roundTrip, Epoch: held.Epoch(), Term: held.Term(),
 		Rights: held.Len(), Dirty: len(c.unpublished), Ops: c.ops.Len(), Parked: c.parked + c.conflicts,
+		ClockOffset: -time.Duration(c.clock.skew),
 	}
 	for ino := range c.ops.Inodes() {
 		if c.unpublished[ino] == nil {

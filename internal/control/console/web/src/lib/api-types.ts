@@ -376,6 +376,11 @@ export interface HubCounts {
   export_problem?: string;
   failing_imports?: number;
   import_problem?: string;
+  duplicate_nodes?: number;
+  duplicate_node?: string;
+  snapshot_delay_ns?: number;
+  snapshot_problem?: string;
+  log_ahead_ns?: number;
   space?: BucketSpace;
 }
 
@@ -960,6 +965,7 @@ export interface SpokeCounts {
   lease_left_ns: number;
   round_trip_ns: number;
   lag_ns: number;
+  clock_offset_ns?: number;
 }
 
 export interface SpokeHistory {
