@@ -1,12 +1,8 @@
 package meta
 
 import (
-	"cmp"
 	"container/list"
-	"slices"
-	"sort"
 	"strings"
-	"sync"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/rights"
@@ -28,11 +24,9 @@ type directory struct {
 	// startedEmpty is set if the directory had at most one entry when deferring began. Only such a directory gets a
 	// dirty marker, because a held directory keeps other sites from everything below it.
 	startedEmpty bool
-	// The entries in cookie and name order, copied on first use after a change.
-	byCookie    *entryList
-	byName      *entryList
-	withRemoved *entryList      // like byCookie, but kept through removals
-	partial     *partialListing // nil unless a listing from the start is in progress
+	// The entries in cookie and name order; nil until a listing needs them.
+	byCookie, byName *entryOrder
+	partial          *partialListing // nil unless a listing from the start is in progress
 
 	ino     fabric.Ino
 	counted int           // its share of table.entries
@@ -55,14 +49,14 @@ type namedEntry struct {
 // set caches an entry under a copy of name, unless a newer one is cached.
 func (d *directory) set(name string, e entry) {
 	d.nextCookie = max(d.nextCookie, e.cookie+1)
-	if old, ok := d.entries[name]; ok && old.dirIver > e.dirIver && e.dirIver != 0 {
+	old := d.entries[name]
+	if old.dirIver > e.dirIver && e.dirIver != 0 {
 		return
 	}
-	d.entries[strings.Clone(name)] = e
-	d.byCookie, d.byName = nil, nil
-	if e.ino != 0 {
-		d.withRemoved = nil
-	}
+	change := entryChange{strings.Clone(name), old, e}
+	d.entries[change.name] = e
+	d.byCookie = d.byCookie.after(change)
+	d.byName = d.byName.after(change)
 }
 
 // size returns the number of entries kept for a directory.
@@ -73,50 +67,29 @@ func (d *directory) size() int {
 	return len(d.entries)
 }
 
-// count returns the number of names in a complete directory.
+// count returns the number of names in a complete directory, or 2 if there are more.
 func (d *directory) count() (n int) {
 	for _, e := range d.entries {
 		if e.ino != 0 {
 			n++
 		}
+		if n == 2 {
+			break
+		}
 	}
 	return n
 }
 
-// copyOfEntries returns the entries of a complete directory, for listings in one order.
-func (d *directory) copyOfEntries(byName bool) *entryList {
-	copied := &d.byCookie
+// list returns the entries of a complete directory in one order.
+func (d *directory) list(byName bool) *entryList {
+	order := &d.byCookie
 	if byName {
-		copied = &d.byName
+		order = &d.byName
 	}
-	if *copied == nil {
-		all := make([]namedEntry, 0, len(d.entries))
-		for name, e := range d.entries {
-			if e.ino != 0 {
-				all = append(all, namedEntry{name, e})
-			}
-		}
-		*copied = &entryList{entries: all}
+	if *order == nil {
+		*order = newEntryOrder(d.entries, byName)
 	}
-	return *copied
-}
-
-// entryList is the entries that a directory had at one moment. All its users ask for the same order.
-type entryList struct {
-	sorting sync.Once
-	entries []namedEntry
-}
-
-// after returns the entries from a position on. It must be called without the lock, because sorting a million
-// names takes seconds.
-func (l *entryList) after(from fabric.Pos) []namedEntry {
-	all := l.entries
-	if from.ByName {
-		l.sorting.Do(func() { slices.SortFunc(all, func(a, b namedEntry) int { return strings.Compare(a.name, b.name) }) })
-		return all[sort.Search(len(all), func(i int) bool { return all[i].name >= from.At }):]
-	}
-	l.sorting.Do(func() { slices.SortFunc(all, func(a, b namedEntry) int { return cmp.Compare(a.cookie, b.cookie) }) })
-	return all[sort.Search(len(all), func(i int) bool { return all[i].cookie > from.After }):]
+	return (*order).list()
 }
 
 // dir returns a directory's cached entries, or nil if D is not valid.

@@ -71,8 +71,8 @@ func BenchmarkFirstListing(b *testing.B) {
 		b.Run(step, func(b *testing.B) {
 			for b.Loop() {
 				d.byName = nil
-				if list := d.copyOfEntries(true); step != "copy" {
-					list.after(fabric.Pos{ByName: true})
+				if list := d.list(true); step != "copy" {
+					list.from(fabric.Pos{ByName: true})
 				}
 			}
 		})

@@ -12,12 +12,11 @@ import (
 // from the hub, and complete the cache.
 type Listing struct {
 	Dir fabric.Ino
-	Pos fabric.Pos // of the next page from the hub
+	Pos fabric.Pos // of the next page
 	EOF bool       // no further page comes from the hub
 
-	whole     *entryList   // if not nil, cached is yet to be taken from it
-	cached    []namedEntry // the rest of a completely cached directory; read-only
-	cachedDir *directory   // the directory's cache before the first page, or nil
+	whole     *entryList // if not nil, the pages from Pos on come from it
+	cachedDir *directory // the directory's cache before the first page, or nil
 	partial   *partialListing
 }
 
@@ -63,7 +62,7 @@ func (c *Cache) Collect(l *Listing) {
 // useCachedLocked takes the rest of a listing from the cache if the directory is complete and no name in it is changing.
 func (c *Cache) useCachedLocked(l *Listing) {
 	if d := c.table.dir(l.Dir); d != nil && d.complete && c.inflight.dirs[l.Dir] == 0 && !c.sess.rights.Suspended(l.Dir) {
-		l.whole = d.copyOfEntries(l.Pos.ByName)
+		l.whole = d.list(l.Pos.ByName)
 		l.EOF = true
 	}
 }
@@ -76,17 +75,23 @@ func (c *Cache) CachedPage(l *Listing) []fabric.Entry {
 		c.useCachedLocked(l)
 		c.mu.Unlock()
 	}
-	if l.whole != nil {
-		l.cached = l.whole.after(l.Pos)
-		l.whole = nil
-	}
-	n := min(len(l.cached), c.cfg.Page) // only one page, because the caller may stop early
-	if n == 0 {
+	if l.whole == nil {
 		return nil
 	}
-	page := c.visibleEntries(l.Dir, l.cached[:n])
-	l.cached = l.cached[n:]
-	return page
+	var names []namedEntry
+	for e := range l.whole.from(l.Pos) {
+		if len(names) >= c.cfg.Page && e.cookie != names[len(names)-1].cookie { // only one page, because the caller may stop early
+			break
+		}
+		names = append(names, e)
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	last := names[len(names)-1]
+	l.Pos.After = last.cookie
+	l.Pos.At = last.name + "\x00"
+	return c.visibleEntries(l.Dir, names)
 }
 
 // visibleEntries converts cached names to entries, with attributes where R is valid.

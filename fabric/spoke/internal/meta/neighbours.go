@@ -67,7 +67,7 @@ type neighbourSearch struct {
 // after searches the entries that follow a cookie, if the directory is completely cached. Call it without the lock.
 func (q *neighbourSearch) after(dir fabric.Ino, cookie fabric.Cookie) {
 	c := q.c
-	for _, e := range c.entriesForGuesses(dir).after(fabric.Pos{After: cookie}) {
+	for e := range c.entriesForGuesses(dir).from(fabric.Pos{After: cookie}) {
 		if len(q.found) >= min(q.limit, maxNeighbours, c.cfg.Inodes/8) || q.visited >= maxVisited {
 			return
 		}
@@ -86,8 +86,7 @@ func (q *neighbourSearch) after(dir fabric.Ino, cookie fabric.Cookie) {
 	}
 }
 
-// entriesForGuesses returns a complete directory's entries, and maybe some that have been removed. To sort a large
-// directory again after each removal would take too long.
+// entriesForGuesses returns a complete directory's entries, whether or not they are valid.
 func (c *Cache) entriesForGuesses(dir fabric.Ino) *entryList {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -95,10 +94,7 @@ func (c *Cache) entriesForGuesses(dir fabric.Ino) *entryList {
 	if d == nil || !d.complete {
 		return &entryList{}
 	}
-	if d.withRemoved == nil {
-		d.withRemoved = d.copyOfEntries(false)
-	}
-	return d.withRemoved
+	return d.list(false)
 }
 
 // lastKnownAt returns the inode that is cached under a name, or 0. It checks no right.

@@ -75,5 +75,5 @@ func (c *Cache) ListingAtLapse(dir fabric.Ino, from fabric.Pos) *Listing {
 	if d == nil || !d.complete || !c.table.validAtLapse(dir, rights.D) {
 		return nil
 	}
-	return &Listing{Dir: dir, Pos: from, whole: d.copyOfEntries(from.ByName), EOF: true}
+	return &Listing{Dir: dir, Pos: from, whole: d.list(from.ByName), EOF: true}
 }
