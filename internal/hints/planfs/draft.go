@@ -186,7 +186,7 @@ func (s *Portals) writeLocked(d *draft, p []byte, off int64) error {
 // submission outlives ctx, so that a request that times out and is sent again makes progress.
 func (s *Portals) sync(ctx context.Context, d *draft, who fabric.Cred) error {
 	s.mu.Lock()
-	if d.attempt == nil && len(d.text) > 0 {
+	if d.attempt == nil && d.refused == nil {
 		d.attempt = &attempt{done: make(chan struct{})}
 		go s.run(d, d.attempt, d.text)
 	}

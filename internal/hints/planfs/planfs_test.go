@@ -140,6 +140,9 @@ func TestBadPlansAreNotSubmitted(t *testing.T) {
 			f.want(file.Sync(f.Context()), fabric.Invalid)
 			f.wantResult(name, name)
 		}
+		empty, _ := f.create(alice, "empty")
+		f.want(empty.Sync(f.Context()), fabric.Invalid)
+		f.wantResult("empty", "incomplete")
 		file, _ := f.create(alice, "big")
 		f.want(f.write(file, validPlan, 0), nil)
 		f.want(f.write(file, " ", plan.MaxBytes), fabric.TooBig)
