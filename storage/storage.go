@@ -26,6 +26,8 @@ var (
 	ErrNoSpace     = errors.New("no space")
 	ErrDenied      = errors.New("refused")
 	ErrInvalid     = errors.New("invalid")
+	// ErrNoCredentials accompanies ErrUnavailable if a client could not find or renew its credentials.
+	ErrNoCredentials = errors.New("no valid credentials")
 )
 
 // Ref names content: keyed BLAKE3-256 of the raw bytes, and their count. The zero Ref names

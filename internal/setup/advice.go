@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"strings"
 
 	awsconfig "github.com/aws/aws-sdk-go-v2/config"
 
@@ -45,11 +44,8 @@ func adviseOnBucket(err error) error {
 	if errors.Is(err, http.ErrSchemeMismatch) {
 		return advise("the store answers without TLS: check the port of --endpoint, or begin it with http://")
 	}
-	if e, ok := errors.AsType[*net.OpError](err); ok && isToTheStore(err) {
+	if e, ok := errors.AsType[*net.OpError](err); ok && !errors.Is(err, storage.ErrNoCredentials) {
 		return advise("cannot reach the store (%v): check --endpoint, --region and HTTPS_PROXY", e)
 	}
 	return err
 }
-
-// isToTheStore reports whether a network error is that of a request to the store, and not of the search for credentials.
-func isToTheStore(err error) bool { return !strings.Contains(err.Error(), "credentials") }

@@ -13,6 +13,7 @@ import (
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
 	"github.com/spokefs/spokefs/internal/base/textfile"
+	"github.com/spokefs/spokefs/storage"
 )
 
 // credentialsFile is the path of Config.CredentialsFile.
@@ -109,7 +110,7 @@ func unquote(s string) string {
 }
 
 // errNoCredentials means that the SDK's search for credentials failed.
-var errNoCredentials = errors.New("no credentials found")
+var errNoCredentials error = &explained{"no credentials found", []error{storage.ErrNoCredentials}}
 
 // sdkCredentials are those that the AWS SDK finds. The SDK reads ~/.aws/credentials only once, so the search is
 // repeated after the store has rejected them.

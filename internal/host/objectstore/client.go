@@ -54,7 +54,7 @@ func (r *Refusal) Error() string { return fmt.Sprintf("status %d: %.300q", r.Sta
 var ErrNoBucket = errors.New("the bucket does not exist")
 
 // ErrNoCredentials means that a client could not find or renew its credentials.
-var ErrNoCredentials = errors.New("no valid credentials")
+var ErrNoCredentials = storage.ErrNoCredentials
 
 // ErrNoneFound takes the place of a library's account of where it has looked for credentials.
 var ErrNoneFound = errors.New("no credentials found")
