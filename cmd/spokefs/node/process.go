@@ -140,9 +140,7 @@ func Start(ctx context.Context, cfg config.Config, version string, log *slog.Log
 	if p.hub != nil {
 		p.frontEnds.addEndpoint(admin.Endpoint{Protocol: "hub", Address: p.hubAddr, Note: "spokes join here"})
 	}
-	if p.hub == nil || p.hub.Replicated() { // pick up changes made at other nodes
-		p.frontEnds.run("refresh", p.refreshLoop)
-	}
+	p.frontEnds.run("refresh", p.refreshLoop) // also at a single hub, since a portal's path can come to lead to another directory
 	if cfg.Spoke != nil {
 		p.OnReload("spoke.fuse", func(c config.Config) error { return p.frontEnds.configured.set(c.Spoke.FUSE) })
 	}
