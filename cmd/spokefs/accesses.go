@@ -43,8 +43,8 @@ func (c *accessesCmd) Run(ctx context.Context) error {
 		Namespace: c.Namespace, Site: c.Site, User: c.User, Protocol: strings.ToLower(c.Protocol),
 		Action: strings.ToLower(c.Action), Path: c.Path, Refused: c.Refused,
 	}
-	if p, mounted := onLocalMount(c.Path, inPortal); mounted && c.Path != "" {
-		p, err := c.toNamespace(ctx, p)
+	if _, mounted := findMount(physicalPath(c.Path, follow)); mounted && c.Path != "" && !strings.Contains(c.Path, ":/") {
+		p, err := c.resolve(ctx, physicalPath(c.Path, follow), inNamespace)
 		if err != nil {
 			return err
 		}

@@ -3,9 +3,11 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spokefs/spokefs/cmd/spokefs/node"
+	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/hubnode"
 )
@@ -105,4 +107,11 @@ type hubConfirm struct {
 }
 
 // Run implements the command.
-func (c *hubConfirm) Run(ctx context.Context) error { return c.done(c.node().Confirm(ctx)) }
+func (c *hubConfirm) Run(ctx context.Context) error {
+	status, _ := c.node().Status(ctx) // only for the remark
+	if slices.ContainsFunc(status.Namespaces, func(n admin.Namespace) bool { return n.Unconfirmed }) {
+		notef("the hub will now delete the backups beyond hub.backup.keep, the content that only the lost hub knew, " +
+			"and the later changes in a standby's copy")
+	}
+	return c.done(c.node().Confirm(ctx))
+}

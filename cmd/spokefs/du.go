@@ -22,7 +22,7 @@ counts once for each. 'spokefs status' shows what the bucket holds, with snapsho
 
 // Run implements the command.
 func (c *duCmd) Run(ctx context.Context) error {
-	at, err := c.resolve(ctx, c.Path, inNamespace)
+	at, err := c.resolve(ctx, c.Path, inNamespace|follow)
 	if err != nil {
 		return err
 	}

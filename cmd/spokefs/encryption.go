@@ -45,7 +45,7 @@ func (c *hubKeys) Run(ctx context.Context) error {
 type hubRotate struct {
 	target
 	output
-	Namespace string `arg:"" optional:"" help:"The namespace that gets a new data key, or any path in it. Default: the only one."`
+	Namespace string `arg:"" optional:"" help:"The namespace that gets a new data key, or its root on a mount. Default: the only one."`
 	Rewrite   bool   `help:"Also re-encrypt all of its packs at the next garbage collection." xor:"what"`
 	Backups   bool   `help:"Give the backups a new data key." xor:"what"`
 	Master    bool   `help:"Rewrap all data keys with the first master key." xor:"what"`
@@ -71,7 +71,7 @@ func (c *hubRotate) Run(ctx context.Context) (err error) {
 		err = c.node().Rewrap(ctx)
 	default:
 		if !c.Backups {
-			c.Namespace, err = c.namespaceOf(ctx, cmp.Or(c.Namespace, "/"))
+			c.Namespace, err = c.wholeNamespace(ctx, cmp.Or(c.Namespace, "/"))
 		}
 		if err == nil {
 			err = c.node().Rotate(ctx, admin.Rotation{Namespace: c.Namespace, Rewrite: c.Rewrite})

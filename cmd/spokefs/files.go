@@ -30,7 +30,7 @@ type lsCmd struct {
 
 // Run implements the command.
 func (c *lsCmd) Run(ctx context.Context) error {
-	p, err := c.resolve(ctx, c.Path, inPortal)
+	p, err := c.resolve(ctx, c.Path, follow)
 	if err != nil {
 		return err
 	}
@@ -107,7 +107,7 @@ type catCmd struct {
 
 // Run implements the command.
 func (c *catCmd) Run(ctx context.Context) error {
-	p, err := c.resolve(ctx, c.Path, inPortal)
+	p, err := c.resolve(ctx, c.Path, follow)
 	if err != nil {
 		return err
 	}
@@ -137,23 +137,30 @@ type cpCmd struct {
 	copied, total atomic.Int64 // bytes; the total is 0 until it is known
 }
 
-// Run implements the command.
-func (c *cpCmd) Run(ctx context.Context) error {
-	from, out := parsePortalPath(c.From)
-	to, in := parsePortalPath(c.To)
+// ends resolves the one argument that is in a portal. in says whether that is the destination.
+func (c *cpCmd) ends(ctx context.Context) (from, to portalPath, in bool, err error) {
+	source, destination := c.From, c.To
+	_, out := parsePortalPath(source)
+	_, in = parsePortalPath(destination)
 	if !in && !out {
-		from, out = onLocalMount(c.From, inPortal)
-		to, in = onLocalMount(c.To, inPortal)
+		source, destination = physicalPath(source, follow), physicalPath(destination, inPortal)
+		_, out = findMount(source)
+		_, in = findMount(destination)
 	}
-	var err error
 	switch {
 	case in == out:
 		err = fmt.Errorf("exactly one of %q and %q must be PORTAL:/PATH, or else on a mount", c.From, c.To)
 	case in:
-		to, err = c.orOnlyNamespace(ctx, to)
+		to, err = c.resolve(ctx, destination, inPortal)
 	default:
-		from, err = c.orOnlyNamespace(ctx, from)
+		from, err = c.resolve(ctx, source, inPortal)
 	}
+	return from, to, in, err
+}
+
+// Run implements the command.
+func (c *cpCmd) Run(ctx context.Context) error {
+	from, to, in, err := c.ends(ctx)
 	if err != nil {
 		return err
 	}

@@ -65,11 +65,11 @@ func (c *fsckCmd) Run(ctx context.Context) error {
 
 func (c *fsckCmd) check(ctx context.Context, f admin.Fsck) ([]admin.Problem, error) {
 	if f.Namespace != "" {
-		p, err := c.resolve(ctx, f.Namespace, inNamespace|offline) // no name means all
+		name, err := c.namespaceAround(ctx, f.Namespace, offline) // no name means all
 		if err != nil {
 			return nil, err
 		}
-		f.Namespace = p.portal
+		f.Namespace = name
 	}
 	if c.Offline == "" {
 		return c.node().Fsck(ctx, f)

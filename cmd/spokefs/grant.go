@@ -46,7 +46,7 @@ func (c *spokeGrant) Run(ctx context.Context) (err error) {
 	if g.GIDs, err = parseIDs("--gids", c.GIDs); err != nil {
 		return err
 	}
-	if g.Namespace, err = c.grantedNamespace(ctx, c.Namespace); err != nil {
+	if g.Namespace, err = c.wholeNamespace(ctx, c.Namespace); err != nil {
 		return err
 	}
 	known, listErr := c.node().Spokes(ctx) // only for the remark
@@ -55,15 +55,6 @@ func (c *spokeGrant) Run(ctx context.Context) (err error) {
 		notef("no spoke was called %q, so the grant is for a new one; 'spokefs spoke list' shows all", c.Spoke)
 	}
 	return c.done(err)
-}
-
-// grantedNamespace is namespaceOf, but refuses a directory, which would suggest that the grant ends there.
-func (t target) grantedNamespace(ctx context.Context, text string) (string, error) {
-	p, err := t.resolve(ctx, text, inNamespace)
-	if err == nil && p.path != "/" {
-		err = fmt.Errorf("a grant is for a whole namespace, so write %s in place of %s", p.portal, text)
-	}
-	return p.portal, err
 }
 
 type spokeWithdraw struct {
@@ -75,7 +66,7 @@ type spokeWithdraw struct {
 
 // Run implements the command.
 func (c *spokeWithdraw) Run(ctx context.Context) error {
-	name, err := c.grantedNamespace(ctx, c.Namespace)
+	name, err := c.wholeNamespace(ctx, c.Namespace)
 	if err != nil {
 		return err
 	}

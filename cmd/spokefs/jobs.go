@@ -137,11 +137,13 @@ func (c *traceCmd) Run(ctx context.Context) (err error) {
 	if c.JSON && c.Output == "-" {
 		return errors.New("--json needs a file for --output, because the trace is CSV")
 	}
-	at, err := c.resolve(ctx, c.Portal, inPortal)
+	at, err := c.resolve(ctx, c.Portal, follow)
 	if name := strings.TrimSuffix(c.Portal, "/"); err != nil && name != "" && !strings.Contains(name, "/") {
 		at.portal = name
 	} else if err != nil {
 		return err
+	} else if at.path != "/" {
+		notef("this is about all of the namespace, not only %s", at.String())
 	}
 	out := &lineWriter{w: os.Stdout}
 	if c.Output != "-" {

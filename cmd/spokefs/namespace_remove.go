@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/internal/base/notice"
 )
 
 type namespaceRemove struct {
@@ -28,6 +30,7 @@ backup brings the namespace back. Nothing deletes them later: once they are not 
 
 // Run implements the command.
 func (c *namespaceRemove) Run(ctx context.Context) error {
+	c.noteSnapshots(ctx)
 	r, err := c.node().RemoveNamespace(ctx, admin.NamespaceRemoval{Name: c.Name, Force: c.Force, Purge: c.Purge})
 	if errors.Is(err, fabric.NotEmpty) {
 		return fmt.Errorf("%w with --force", err)
@@ -48,4 +51,12 @@ func (c *namespaceRemove) Run(ctx context.Context) error {
 			}
 		}
 	})
+}
+
+// noteSnapshots names the snapshots that go with the namespace. One that does not answer can still be removed.
+func (c *namespaceRemove) noteSnapshots(ctx context.Context) {
+	listing, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	all, _ := c.node().Snapshots(listing, c.Name)
+	notice.List(ctx, "removing the namespace removes these snapshots", each(all, func(s admin.Snapshot) string { return s.Name }))
 }

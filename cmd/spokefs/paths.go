@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/host/mounts"
 )
 
 // All commands take a path in the same forms: NAME:/PATH, NAME for its root, a path on a mount, or /PATH if there is
@@ -41,10 +39,12 @@ type pathRule uint8
 const (
 	inPortal    pathRule = 0
 	inNamespace pathRule = 1 << iota
-	// noFollow leaves the last name of a path on a mount alone: it may be a symbolic link, or a held file, which blocks.
-	noFollow
+	// follow resolves a last symbolic link on a mount, as ls and cat do. It is only for commands that change nothing at the hub.
+	follow
 	// offline leaves the only namespace unnamed, for a command that must work while no node runs.
 	offline
+	// atSpoke is for the commands that talk to spokeNode.
+	atSpoke
 )
 
 // resolve returns the place that a path argument names.
@@ -57,17 +57,17 @@ func (t target) resolve(ctx context.Context, text string, rule pathRule) (portal
 		complete = func(_ context.Context, p portalPath) (portalPath, error) { return p, nil }
 	}
 	if p, ok := parsePortalPath(text); ok {
+		if err := checkBelowRoot(text); err != nil {
+			return p, err
+		}
 		return complete(ctx, p)
 	}
-	p, mounted := onLocalMount(text, rule)
-	if isName := !strings.Contains(text, "/") && text != "." && text != ".."; isName {
-		if mounted = mounted && existsLocally(text); mounted && rule&inNamespace != 0 {
-			names, _ := t.listNamespaces(ctx) // toNamespace reports a hub that cannot be reached
-			mounted = !slices.Contains(names, text)
-		}
-		if !mounted {
-			return portalPath{portal: text, path: "/"}, nil
-		}
+	if t.isName(ctx, text, rule) {
+		return portalPath{portal: text, path: "/"}, nil
+	}
+	p, mounted, err := t.onLocalMount(ctx, text, rule)
+	if err != nil {
+		return p, err
 	}
 	if !mounted && text != "/" {
 		p, mounted = t.onNodesMount(ctx, text, rule)
@@ -77,19 +77,65 @@ func (t target) resolve(ctx context.Context, text string, rule pathRule) (portal
 		return t.toNamespace(ctx, p)
 	case mounted:
 		return p, nil
+	case rule&follow == 0 && isLocalLink(text):
+		return p, fmt.Errorf("%q is a symbolic link, which this command does not follow: name its target", text)
 	case text != "/" && (!path.IsAbs(text) || existsLocally(text)): // a local file must not be taken for another
 		return p, fmt.Errorf("%q is not on a mount of spokefs; for a path in a namespace, write NAMESPACE:/PATH", text)
 	}
 	return complete(ctx, portalPath{path: path.Clean(text)})
 }
 
-// namespaceOf returns the namespace that a path argument is in.
-func (t target) namespaceOf(ctx context.Context, text string) (string, error) {
-	p, err := t.resolve(ctx, text, inNamespace)
+// checkBelowRoot refuses a NAME:/PATH whose ".." would leave NAME. Cleaning the path would drop that "..".
+func checkBelowRoot(text string) error {
+	_, below, _ := strings.Cut(text, ":")
+	if !filepath.IsLocal("./" + below) {
+		return fmt.Errorf("%q leads above the root", text)
+	}
+	return nil
+}
+
+// isName reports whether an argument is the bare name of a portal or a namespace, and not a file in the working directory.
+func (t target) isName(ctx context.Context, text string, rule pathRule) bool {
+	if strings.Contains(text, "/") || text == "." || text == ".." {
+		return false
+	}
+	if _, mounted := findMount(physicalPath(text, rule)); !mounted || !existsLocally(text) {
+		return true
+	}
+	if rule&inNamespace == 0 {
+		return false
+	}
+	names, _ := t.listNamespaces(ctx) // toNamespace reports a hub that cannot be reached
+	return slices.Contains(names, text)
+}
+
+// namespaceAround returns the namespace that a path argument is in, for a command that changes no file and no setting.
+func (t target) namespaceAround(ctx context.Context, text string, rule pathRule) (string, error) {
+	p, err := t.resolve(ctx, text, rule|inNamespace|follow)
+	if err == nil && p.path != "/" {
+		notef("this is about all of the namespace, not only %s", p.String())
+	}
 	return p.portal, err
 }
 
-// namespaceArg is the argument of the commands that are about a whole namespace.
+// wholeNamespace returns the namespace that a path argument names, for a command that changes all of it.
+func (t target) wholeNamespace(ctx context.Context, text string) (string, error) {
+	p, err := t.resolve(ctx, text, inNamespace)
+	if err != nil {
+		return "", err
+	}
+	return p.portal, p.checkWhole()
+}
+
+// checkWhole refuses a path below the root of its namespace.
+func (p portalPath) checkWhole() error {
+	if p.path == "/" {
+		return nil
+	}
+	return fmt.Errorf("this changes a whole namespace, and cannot be limited to %s; if you mean all of it, write %s", p.path, p.portal)
+}
+
+// namespaceArg is the argument of the commands that show or check a whole namespace.
 type namespaceArg struct {
 	target
 	Namespace string `arg:"" optional:"" default:"/" help:"The namespace, or any path in it. It may be left out if there is only one."`
@@ -97,7 +143,19 @@ type namespaceArg struct {
 
 // resolveNamespace replaces the argument with the namespace's name.
 func (a *namespaceArg) resolveNamespace(ctx context.Context) (err error) {
-	a.Namespace, err = a.namespaceOf(ctx, a.Namespace)
+	a.Namespace, err = a.namespaceAround(ctx, a.Namespace, inNamespace)
+	return err
+}
+
+// wholeNamespaceArg is the argument of the commands that change a whole namespace.
+type wholeNamespaceArg struct {
+	target
+	Namespace string `arg:"" optional:"" default:"/" help:"The namespace, or its root on a mount. It may be left out if there is only one."`
+}
+
+// resolveNamespace replaces the argument with the namespace's name.
+func (a *wholeNamespaceArg) resolveNamespace(ctx context.Context) (err error) {
+	a.Namespace, err = a.wholeNamespace(ctx, a.Namespace)
 	return err
 }
 
@@ -117,52 +175,6 @@ func (t target) namespaceBefore(ctx context.Context, first string, second *strin
 	}
 	*second = first
 	return t.resolve(ctx, "/", inNamespace)
-}
-
-func existsLocally(name string) bool {
-	_, err := os.Lstat(name)
-	return err == nil
-}
-
-// physicalPath makes a path absolute, and resolves the symbolic links in the part of it that exists.
-func physicalPath(name string, rule pathRule) string {
-	if abs, err := filepath.Abs(name); err == nil {
-		name = abs
-	}
-	if rule&noFollow == 0 {
-		if resolved, err := filepath.EvalSymlinks(name); err == nil {
-			return resolved
-		}
-	}
-	if dir := filepath.Dir(name); dir != name {
-		return filepath.Join(physicalPath(dir, inPortal), filepath.Base(name))
-	}
-	return name
-}
-
-// onLocalMount looks a path up in the kernel's table of mounts.
-func onLocalMount(name string, rule pathRule) (portalPath, bool) {
-	table, _ := os.ReadFile("/proc/self/mountinfo") // a system without it has no mounts of ours
-	name = physicalPath(name, rule)
-	portal, below, ok := mounts.PortalAt(string(table), name)
-	if !ok {
-		portal, below, ok = mounts.NFSPortalAt(string(table), name)
-	}
-	return portalPath{portal, below, name}, ok
-}
-
-// onNodesMount looks a path up among the mounts of the node, which may be on another machine.
-func (t target) onNodesMount(ctx context.Context, name string, rule pathRule) (portalPath, bool) {
-	status, _ := t.spokeNode().Status(ctx)                // the command itself reports a node that cannot be reached
-	for _, e := range slices.Backward(status.Endpoints) { // a later mount may cover an earlier one
-		if e.Protocol != "fuse" {
-			continue
-		}
-		if rel, err := filepath.Rel(physicalPath(e.Address, inPortal), physicalPath(name, rule)); err == nil && filepath.IsLocal(rel) {
-			return portalPath{portal: strings.TrimPrefix(e.Note, "portal "), path: path.Join("/", rel)}, true
-		}
-	}
-	return portalPath{}, false
 }
 
 // toNamespace converts a path in a portal.

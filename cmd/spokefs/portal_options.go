@@ -47,10 +47,11 @@ func (o *portalOptions) apply(p *system.Portal, line *kong.Context) error {
 func (o *portalOptions) resolvePath(ctx context.Context, t target, namespace string) (err error) {
 	at, ok := parsePortalPath(o.Path)
 	if !ok || !strings.Contains(o.Path, ":/") {
-		if at, ok = onLocalMount(o.Path, inPortal); !ok || o.Path == "/" || !existsLocally(o.Path) {
+		name := physicalPath(o.Path, inPortal)
+		if _, mounted := findMount(name); !mounted || o.Path == "/" || !existsLocally(o.Path) {
 			return nil
 		}
-		if at, err = t.toNamespace(ctx, at); err != nil {
+		if at, err = t.resolve(ctx, name, inNamespace); err != nil {
 			return err
 		}
 		notef("%s is on a mount, so it stands for %s", o.Path, at.String())

@@ -23,7 +23,7 @@ type residencyCmd struct {
 }
 
 type residencySet struct {
-	namespaceArg
+	wholeNamespaceArg
 	output
 	Allow   []string `sep:"none" placeholder:"LABEL=VALUE,..." help:"The label must have one of these values. LABEL is region, country or provider. May be repeated."`
 	Deny    []string `sep:"none" placeholder:"LABEL=VALUE,..." help:"The label must have none of these values. May be repeated."`
@@ -103,7 +103,7 @@ func printEffect(e admin.ResidencyEffect) {
 }
 
 type residencyRemove struct {
-	namespaceArg
+	wholeNamespaceArg
 	output
 	DryRun bool `help:"Only show which spokes it would admit."`
 }
@@ -220,7 +220,7 @@ func joinNotes(notes []string) string {
 type residencyDiscard struct {
 	target
 	output
-	Namespace  string `arg:"" help:"The namespace, or any path in it. It may be left out if there is only one."`
+	Namespace  string `arg:"" help:"The namespace, or its root on a mount. It may be left out if there is only one."`
 	Spoke      string `arg:"" optional:"" help:"The barred spoke."`
 	AcceptLoss bool   `required:"" help:"Confirm that its unpublished writes are lost, including those that fsync has acknowledged under --durable=spoke."`
 }
@@ -228,6 +228,9 @@ type residencyDiscard struct {
 // Run implements the command.
 func (c *residencyDiscard) Run(ctx context.Context) error {
 	p, err := c.namespaceBefore(ctx, c.Namespace, &c.Spoke, "the spoke")
+	if err == nil {
+		err = p.checkWhole()
+	}
 	if err != nil {
 		return err
 	}
@@ -237,7 +240,7 @@ func (c *residencyDiscard) Run(ctx context.Context) error {
 type residencyWriteOff struct {
 	target
 	output
-	Namespace string `arg:"" help:"The namespace, or any path in it. It may be left out if there is only one."`
+	Namespace string `arg:"" help:"The namespace, or its root on a mount. It may be left out if there is only one."`
 	Name      string `arg:"" optional:"" help:"SPOKE/NODE, or SPOKE for all of its nodes that have not confirmed."`
 }
 
@@ -250,6 +253,9 @@ without them. If the node comes back, it still purges and confirms.`
 // Run implements the command.
 func (c *residencyWriteOff) Run(ctx context.Context) error {
 	p, err := c.namespaceBefore(ctx, c.Namespace, &c.Name, "the spoke or node")
+	if err == nil {
+		err = p.checkWhole()
+	}
 	if err != nil {
 		return err
 	}

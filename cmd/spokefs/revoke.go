@@ -28,7 +28,7 @@ in that portal. That brings the last whole checkpoint back. 'spokefs parked' lis
 
 // Run implements the command.
 func (c *revokeCmd) Run(ctx context.Context) error {
-	p, err := c.resolve(ctx, c.Path, inNamespace|noFollow)
+	p, err := c.resolve(ctx, c.Path, inNamespace)
 	if err != nil {
 		return err
 	}

@@ -31,7 +31,7 @@ symbolic link. Ctrl-C stops it, and the same command removes the rest.`
 
 // Run implements the command.
 func (c *rmCmd) Run(ctx context.Context) error {
-	p, err := c.resolve(ctx, c.Path, noFollow)
+	p, err := c.resolve(ctx, c.Path, inPortal)
 	if err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func (c *rmCmd) Run(ctx context.Context) error {
 		return err
 	case len(found) == 0 || found[0].Name != path.Base(p.path):
 		return &fabric.Error{Op: "remove " + c.Path, Code: fabric.NotExist}
-	case p.local != "" && !hasMtime(p.local, found[0].Attr.Mtime): // the mount may be of another hub
+	case p.local != "" && !hasMtime(p.local, found[0].Attr.Mtime): // the hub may be a restored copy of the mount's
 		return fmt.Errorf("%s differs from %s at the node that was asked; if you mean the latter, name it so", c.Path, p)
 	case found[0].Attr.Type == fabric.TypeDir && !c.Recursive:
 		return fmt.Errorf("%s is a directory: pass -r to remove it with all that is in it", c.Path)

@@ -4,13 +4,11 @@ import (
 	"context"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
-	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/fabric/namespace"
 )
 
 type snapshotCmd struct {
@@ -85,6 +83,17 @@ func (c *snapshotRemove) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	all, err := c.node().Snapshots(ctx, p.portal)
+	if err != nil {
+		return err
+	}
+	if i := slices.IndexFunc(all, func(s admin.Snapshot) bool { return s.Name == c.Name }); i >= 0 {
+		s := all[i]
+		if p.path != "/" && p.path != s.Path {
+			return fmt.Errorf("snapshot %s is of %s, not of %s; to remove all of it, write %s:%[2]s", s.Name, s.Path, p.path, p.portal)
+		}
+		notef("removing snapshot %s of %s:%s, taken %s", s.Name, p.portal, s.Path, time.Unix(0, int64(s.Taken)).Format(time.DateTime))
+	}
 	return c.done(c.node().DropSnapshot(ctx, admin.Snapshot{Namespace: p.portal, Name: c.Name}))
 }
 
@@ -102,72 +111,35 @@ func (c *snapshotRestore) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	to, err := c.destination(p)
+	to, err := c.destination(ctx, p)
 	if err != nil {
 		return err
 	}
-	err = withBar("restoring", func() error {
+	return c.done(withBar("restoring", func() error {
 		return c.node().Restore(ctx, admin.Restore{Portal: p.portal, Path: p.path, Snapshot: c.Snapshot, To: to})
-	})
-	if fabric.CodeOf(err) == fabric.NotExist && strings.Contains(err.Error(), fmt.Sprintf("snapshot %q of ", c.Snapshot)) {
-		return fmt.Errorf("%w; see 'spokefs snapshot list'. "+
-			"If it is of a directory that was removed since, read it through 'spokefs portal create --snapshot'", err)
-	}
-	return c.done(err)
+	}))
 }
 
-// destination returns the path of --to in the portal of from.
-func (c *snapshotRestore) destination(from portalPath) (string, error) {
+// destination returns the path of --to in the portal of from. A plain path is one in that portal, unless it is on a mount.
+func (c *snapshotRestore) destination(ctx context.Context, from portalPath) (_ string, err error) {
 	to, named := parsePortalPath(c.To)
-	if !named && c.To != "" && (path.IsAbs(c.To) || from.local != "") {
-		to, named = onLocalMount(c.To, noFollow)
+	switch {
+	case named:
+		err = checkBelowRoot(c.To)
+	case c.To != "" && (path.IsAbs(c.To) || from.local != ""):
+		to, named, err = c.onLocalMount(ctx, c.To, inPortal)
 	}
 	switch {
+	case err != nil:
+		return "", err
+	case !named && from.local != "" && c.To != "/" && existsLocally(c.To):
+		return "", fmt.Errorf("--to %s is not on the mount; for a path in its portal, write %s:/PATH", c.To, from.portal)
 	case !named:
 		return c.To, nil
 	case to.portal != "" && to.portal != from.portal:
 		return "", fmt.Errorf("--to is in the portal %s, but a restore stays within its own, which is %s", to.portal, from.portal)
 	}
 	return to.path, nil
-}
-
-type snapshotSchedule struct {
-	namespaceArg
-	output
-	Keep  map[string]uint32 `help:"PERIOD=COUNT keeps the first snapshot of each of the last COUNT periods that have one. May be repeated; a snapshot is taken once per shortest period." placeholder:"1h=24"`
-	Never bool              `help:"Disable scheduled snapshots. Existing snapshots are kept."`
-}
-
-// Run implements the command.
-func (c *snapshotSchedule) Run(ctx context.Context) error {
-	if err := c.resolveNamespace(ctx); err != nil {
-		return err
-	}
-	s := admin.Schedule{Namespace: c.Namespace}
-	for period, count := range c.Keep {
-		every, err := config.ParseDuration(period)
-		if err != nil {
-			return fmt.Errorf("--keep: %w", err)
-		}
-		s.Tiers = append(s.Tiers, namespace.Tier{Every: every, Keep: count})
-	}
-	if len(s.Tiers) == 0 && c.Never {
-		if old, err := c.node().Schedule(ctx, c.Namespace); err == nil && len(old.Tiers) == 0 {
-			notef("namespace %s has no schedule to end", c.Namespace)
-		}
-	}
-	if len(s.Tiers) > 0 || c.Never {
-		return c.done(c.node().SetSchedule(ctx, s))
-	}
-	s, err := c.node().Schedule(ctx, c.Namespace)
-	if err != nil {
-		return err
-	}
-	rows := [][]string{{"EVERY", "KEEP"}}
-	for _, t := range s.Tiers {
-		rows = append(rows, []string{t.Every.String(), fmt.Sprint(t.Keep)})
-	}
-	return c.show(each(s.Tiers, tierJSON), func() { table(rows) })
 }
 
 type historyCmd struct {

@@ -103,19 +103,20 @@ func homePath(text string) string {
 }
 
 // resolveHome gives a --home on a mount the form PORTAL:/DIR, unless it begins with the name of a portal.
-func (f *userFlags) resolveHome(ctx context.Context, n *admin.Client) error {
+func (f *userFlags) resolveHome(ctx context.Context, t target) error {
 	if f.Home == nil || !strings.Contains(*f.Home, "/") || strings.Contains(*f.Home, ":") {
 		return nil
 	}
-	at, mounted := onLocalMount(*f.Home, inPortal)
-	if !mounted {
+	if _, mounted := findMount(physicalPath(*f.Home, inPortal)); !mounted {
 		return nil
 	}
 	first, _, _ := strings.Cut(strings.TrimPrefix(*f.Home, "/"), "/")
-	portal, err := portalNamed(ctx, n, first)
-	if portal == nil {
-		*f.Home = at.String()
+	portal, err := portalNamed(ctx, t.node(), first)
+	if portal != nil || err != nil {
+		return err
 	}
+	at, err := t.resolve(ctx, *f.Home, inPortal)
+	*f.Home = at.String()
 	return err
 }
 
@@ -150,7 +151,7 @@ The first user raises the cluster version to 5, which all hub nodes and connecte
 func (c *userCreate) Run(ctx context.Context) error {
 	tenant, err := c.tenant()
 	n, u := c.node(), admin.User{Name: c.Name, Tenant: tenant}
-	if err := cmp.Or(err, c.resolveHome(ctx, n), c.apply(&u)); err != nil {
+	if err := cmp.Or(err, c.resolveHome(ctx, c.target), c.apply(&u)); err != nil {
 		return err
 	}
 	old, err := userNamed(ctx, n, c.Name)
@@ -203,7 +204,7 @@ func (c *userUpdate) Run(ctx context.Context) error {
 	if u == nil {
 		return cmp.Or(err, fmt.Errorf("no user is called %q", c.Name))
 	}
-	if err := cmp.Or(c.resolveHome(ctx, n), c.apply(u)); err != nil {
+	if err := cmp.Or(c.resolveHome(ctx, c.target), c.apply(u)); err != nil {
 		return err
 	}
 	noteUnknownPortals(ctx, n, u.Portals)

@@ -27,7 +27,7 @@ type subtreeArg struct {
 }
 
 func (a subtreeArg) subtree(ctx context.Context) (admin.Subtree, error) {
-	p, err := a.resolve(ctx, a.Path, inPortal)
+	p, err := a.resolve(ctx, a.Path, follow|atSpoke)
 	return admin.Subtree{Portal: p.portal, Path: p.path}, err
 }
 

@@ -25,7 +25,7 @@ func Restore(ctx context.Context, fs fabric.FS, snapshot, from, to string) error
 	}
 	i := slices.IndexFunc(all, func(c covering) bool { return c.Name == snapshot })
 	if i < 0 {
-		return &fabric.Error{Op: fmt.Sprintf("snapshot %q of %s", snapshot, from), Code: fabric.NotExist}
+		return &fabric.Error{Op: fmt.Sprintf("snapshot %q of %s", snapshot, from), Code: fabric.NotExist, Err: errNoSnapshot}
 	}
 	was, err := all[i].find(ctx, fs)
 	if fabric.CodeOf(err) == fabric.NotExist {
@@ -57,6 +57,8 @@ func Restore(ctx context.Context, fs fabric.FS, snapshot, from, to string) error
 	}
 	return cmp.Or(err, r.lostError())
 }
+
+var errNoSnapshot = errors.New("'spokefs snapshot list' shows the snapshots and their directories")
 
 var errNoDestination = errors.New("the destination's directory must exist, so create or restore it first")
 

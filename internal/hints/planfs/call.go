@@ -26,7 +26,10 @@ const (
 	callGrowth = 64 << 10
 )
 
-var greetingName = regexp.MustCompile(`^call-[0-9a-f]{32}$`)
+var (
+	greetingName = regexp.MustCompile(`^call-[0-9a-f]{32}$`)
+	originName   = regexp.MustCompile(`^origin-[0-9a-f]{32}$`)
+)
 
 // call is the part of a draft that makes it a call. The draft's first file is then the greeting, and its text the body.
 type call struct {
@@ -55,14 +58,32 @@ func (v *view) lookupCall(ctx context.Context, dir fabric.Ino, name, rest string
 		return fabric.Attr{}, v.set.addPart(d, step)
 	}
 	a, err := v.FS.Lookup(ctx, dir, name)
-	if fabric.CodeOf(err) != fabric.NotExist || !greetingName.MatchString(rest) {
+	switch {
+	case fabric.CodeOf(err) != fabric.NotExist:
 		return a, err
+	case greetingName.MatchString(rest):
+		key := rand.Text()
+		return v.greet(dir, rest, key, map[string]any{"version": 1, "node": v.set.node, "key": key})
+	case originName.MatchString(rest):
+		return v.describeOrigin(dir, rest)
 	}
-	return v.greet(dir, rest)
+	return a, err
+}
+
+// describeOrigin returns a file that says which namespace the portal belongs to, and which directory its path leads to now.
+// A mount keeps the root that it began with, so the two can differ.
+func (v *view) describeOrigin(dir fabric.Ino, name string) (fabric.Attr, error) {
+	current, err := v.set.Portals.Portal(v.portal)
+	if err != nil {
+		return fabric.Attr{}, fabric.Stale
+	}
+	return v.greet(dir, name, rand.Text(), map[string]any{
+		"version": 1, "namespace": fmt.Sprintf("%016x", current.ID()), "root": fmt.Sprintf("%016x", uint64(current.As(v.who).Root())),
+	})
 }
 
 // greet begins a call, unless the lookup is a repeated one, and returns its greeting.
-func (v *view) greet(dir fabric.Ino, name string) (fabric.Attr, error) {
+func (v *view) greet(dir fabric.Ino, name, key string, greeting map[string]any) (fabric.Attr, error) {
 	s := v.set
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -75,9 +96,8 @@ func (v *view) greet(dir fabric.Ino, name string) (fabric.Attr, error) {
 		return fabric.Attr{}, err
 	}
 	d.base = dir
-	d.call = &call{key: rand.Text()}
-	d.call.greeting = encodeResult(map[string]any{"version": 1, "node": s.node, "key": d.call.key}, nil)
-	s.calls[callKey(v.portal, v.who.UID, d.call.key)] = d
+	d.call = &call{key: key, greeting: encodeResult(greeting, nil)}
+	s.calls[callKey(v.portal, v.who.UID, key)] = d
 	return d.attr(d.ino), nil
 }
 

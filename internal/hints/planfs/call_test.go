@@ -106,6 +106,16 @@ func TestCallGolden(t *testing.T) {
 	})
 }
 
+func TestOriginGolden(t *testing.T) {
+	run(t, func(f *fixture) {
+		c := &caller{fixture: f, fs: f.portal.As(alice)}
+		text, err := c.read(fmt.Sprintf(".spokefs-origin-%032x", 1))
+		f.want(err, nil)
+		text = strings.Replace(text, fmt.Sprintf(`"namespace":"%016x"`, f.portal.ID()), `"namespace":"ID"`, 1)
+		golden.Format(t, "testdata/origin-v1.golden", []byte(text))
+	})
+}
+
 func TestACallSubmitsOnce(t *testing.T) {
 	run(t, func(f *fixture) {
 		var names []string

@@ -26,8 +26,8 @@ func TestNFSPortalAt(t *testing.T) {
 		{theirs, "nfs4 nas:/data", "a", ":"},
 	} {
 		table := fmt.Sprintf("40 22 0:57 / %s rw - %s rw\n22 1 8:1 / / rw - ext4 /dev/sda1 rw\n", c.dir, c.mount)
-		portal, below, ok := NFSPortalAt(table, filepath.Join(c.dir, c.rel))
-		if got := portal + ":" + below; got != c.want || ok != (portal != "") {
+		at, ok := NFSPortalAt(table, filepath.Join(c.dir, c.rel))
+		if got := at.Portal + ":" + at.Path; got != c.want || ok != (at.Portal != "") {
 			t.Errorf("%q on %s is %s, want %s", c.rel, c.mount, got, c.want)
 		}
 	}

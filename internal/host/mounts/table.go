@@ -1,5 +1,5 @@
 // Package mounts reads the kernel's table of mounts, unmounts portals, and parses the arguments that mount(8) gives to
-// a mount helper. It sends no request to a mount of spokefs, so a dead or hung one cannot block it.
+// a mount helper. Only NFSPortalAt and AskOrigin send requests to a mount, so a dead or hung one blocks nothing else.
 package mounts
 
 import (

@@ -11,9 +11,9 @@ var errNotOnSpokefs = errors.New("it is not on a FUSE mount of spokefs")
 
 // subtreeAt finds the portal that shows an absolute path without symbolic links.
 func subtreeAt(table, name string) (admin.Subtree, error) {
-	portal, below, ok := mounts.PortalAt(table, name)
+	at, ok := mounts.PortalAt(table, name)
 	if !ok {
 		return admin.Subtree{}, errNotOnSpokefs
 	}
-	return admin.Subtree{Portal: portal, Path: below}, nil
+	return admin.Subtree{Portal: at.Portal, Path: at.Path}, nil
 }

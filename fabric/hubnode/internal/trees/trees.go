@@ -101,14 +101,20 @@ func (a Admin) Schedule(ctx context.Context, ns string) (admin.Schedule, error) 
 	return admin.Schedule{Namespace: ns, Tiers: namespace.SnapshotSchedule(v)}, nil
 }
 
-// SetSchedule implements ops.Node.
+// SetSchedule implements ops.Node. It warns of the snapshots that the schedule removes.
 func (a Admin) SetSchedule(ctx context.Context, x admin.Schedule) error {
 	s, release, err := a.find.Leading(ctx, "schedule", x.Namespace)
 	if err != nil {
 		return err
 	}
 	defer release()
+	v, done := s.State.View()
+	before := slices.SortedFunc(namespace.Snapshots(v), func(a, b namespace.Snapshot) int { return cmp.Compare(a.Taken, b.Taken) })
+	done()
 	err = s.Engine.SetSchedule(ctx, x.Tiers)
+	if err == nil {
+		notice.List(ctx, "the new schedule removes these snapshots", namespace.Unkept(x.Tiers, before, a.hub.Now()))
+	}
 	if code := fabric.CodeOf(err); code == fabric.Invalid || code == fabric.TooBig {
 		return &fabric.Error{Op: "schedule", Code: code, Err: fmt.Errorf(
 			"it can have %d periods of at least a minute, which keep at least 1 snapshot each and at most %d together",
@@ -136,7 +142,7 @@ func (a Admin) AcceptLoss(ctx context.Context, l admin.Loss) (released []admin.H
 		}
 	}
 	if len(inos) == 0 {
-		why := errors.New("a lost node's files are held only once its lease has ended; 'spokefs held' lists them")
+		why := errors.New("a lost node's files are held only once its lease has ended; 'spokefs status' at the hub lists them")
 		return nil, &fabric.Error{Op: "held file at or below " + l.Path, Code: fabric.NotExist, Err: why}
 	}
 	return released, s.Engine.AcceptLoss(ctx, inos)
