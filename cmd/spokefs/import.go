@@ -30,7 +30,7 @@ type importCmd struct {
 
 	Exclude []string `help:"Pass over names or paths that match, such as '*.tmp'. Can be repeated. Later runs keep the list; '' clears it." sep:"none" placeholder:"PATTERN"`
 	Finish  bool     `help:"Migrate what is left, check that no file or snapshot needs the source, and end the import."`
-	Force   bool     `help:"With --finish: start no run, and give up what was not imported or is gone from the source."`
+	Force   bool     `help:"With --finish: start no run, give up what was not imported or is lost, and keep migrated files that the source has deleted."`
 }
 
 // Help is shown by --help.

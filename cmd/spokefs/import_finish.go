@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/internal/feature"
 )
 
@@ -21,7 +22,10 @@ func (c *importCmd) finish(ctx context.Context, node *admin.Client, r admin.Impo
 		return cmp.Or(err, fmt.Errorf("there is no import of %s to %s; see 'spokefs imports %s'", c.Source, c.Into, r.Namespace))
 	}
 	if !c.Force {
-		if err := c.catchUp(ctx, node, r); err != nil {
+		if job.Displaced { // a run would import everything again, also what users have removed
+			return fmt.Errorf("the directory %s was renamed or removed since the last run: give it its name back, or pass --force", c.Into)
+		}
+		if err := c.catchUp(ctx, node, r, job.Migrate); err != nil {
 			return err
 		}
 	}
@@ -36,13 +40,13 @@ func (c *importCmd) finish(ctx context.Context, node *admin.Client, r admin.Impo
 		if c.Force {
 			printf("the import has ended; %s may hold data that was not imported, or that other imports need\n", c.Source)
 		} else {
-			printf("the import has ended; all below %s/ may be deleted, apart from what was excluded\n", strings.TrimSuffix(c.Source, "/"))
+			printf("the import has ended; all below %s/ may be deleted, apart from what was excluded or passed over\n", strings.TrimSuffix(c.Source, "/"))
 		}
 	})
 }
 
 // catchUp runs and migrates the import until a run finds nothing to do.
-func (c *importCmd) catchUp(ctx context.Context, node *admin.Client, r admin.ImportRequest) error {
+func (c *importCmd) catchUp(ctx context.Context, node *admin.Client, r admin.ImportRequest, migrates bool) error {
 	status, err := node.Status(ctx)
 	if err == nil && !feature.Has(status.Level, feature.ImportMerge) { // the older rules could bring removed files back
 		err = fmt.Errorf("--finish needs cluster version %d: run 'spokefs hub raise' first", feature.ImportMerge.Version())
@@ -50,21 +54,35 @@ func (c *importCmd) catchUp(ctx context.Context, node *admin.Client, r admin.Imp
 	if err != nil {
 		return err
 	}
-	r.Spec.Migrate, c.Wait = true, true
-	for run := range finishRuns {
-		if err := node.Import(ctx, r); err != nil {
+	c.Wait = true
+	if !migrates { // only until it migrates does an import remove all that the source has deleted
+		r.Spec.Migrate = false
+		if _, err := c.runToEnd(ctx, node, r); err != nil {
 			return err
 		}
-		switch job, err := c.watch(ctx, node, &r); {
-		case err != nil:
+	}
+	r.Spec.Migrate = true
+	for run := range finishRuns {
+		job, err := c.runToEnd(ctx, node, r)
+		if err != nil || run > 0 && job.Added+job.Updated+job.Migrated == 0 { // the first may have resumed an old listing
 			return err
-		case job.Error != "":
-			return fmt.Errorf("%s; remove the cause, or add --force if the source is gone for good", job.Error)
-		case job.Paused:
-			return errors.New("the import was paused")
-		case run > 0 && job.Added+job.Updated+job.Migrated == 0: // the first may have resumed an old listing
-			return nil
 		}
 	}
 	return nil
+}
+
+func (c *importCmd) runToEnd(ctx context.Context, node *admin.Client, r admin.ImportRequest) (namespace.Import, error) {
+	if err := node.Import(ctx, r); err != nil {
+		return namespace.Import{}, err
+	}
+	job, err := c.watch(ctx, node, &r)
+	switch {
+	case err != nil:
+		return job, err
+	case job.Error != "":
+		return job, fmt.Errorf("%s; remove the cause, or add --force if the source is gone for good", job.Error)
+	case job.Paused:
+		return job, errors.New("the import was paused")
+	}
+	return job, nil
 }

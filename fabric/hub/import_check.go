@@ -145,7 +145,8 @@ func (n *Namespace) survey(ctx context.Context, v kv.View, always bool) []storag
 }
 
 // FinishImport ends an import whose source may be deleted, and otherwise fails with Precondition and the reason. force gives
-// up what was not imported or is lost already, but never a file that can be read. The cluster version must be at least
+// up what was not imported or is lost already, but never a file that can be read. It also keeps what the source has deleted.
+// The cluster version must be at least
 // fabric.VersionImportMerge.
 func (n *Namespace) FinishImport(ctx context.Context, id namespace.ImportID, force bool) error {
 	v, done := n.deps.State.View()
@@ -184,5 +185,37 @@ func (n *Namespace) FinishImport(ctx context.Context, id namespace.ImportID, for
 	if why != nil {
 		return &fabric.Error{Op: "the source is still needed", Code: fabric.Precondition, Err: errors.Join(why, outage)}
 	}
+	if !force {
+		if err := n.checkNoLeftovers(v, &job); err != nil {
+			return err
+		}
+	}
 	return n.administer(ctx, &namespace.EndImport{ID: id, Step: job.Step})
+}
+
+// namedLeftovers is how many leftovers an error names.
+const namedLeftovers = 20
+
+// checkNoLeftovers fails if the tree has migrated files that the source has deleted since. Only the operator knows whether
+// the source was emptied on purpose, so the hub removes none.
+func (n *Namespace) checkNoLeftovers(v kv.View, job *namespace.Import) error {
+	var paths []string
+	excludes := namespace.GetExcludes(v, job.ID())
+	for _, key := range namespace.ImportLeftovers(v, job) {
+		if excludedPart(excludes, key) == "" {
+			paths = append(paths, "/"+job.Path+key)
+		}
+	}
+	if len(paths) == 0 {
+		return nil
+	}
+	named := fmt.Sprintf("%q", paths[:min(len(paths), namedLeftovers)])
+	if len(paths) > namedLeftovers {
+		named += " and those in the hub's log"
+		for _, p := range paths {
+			n.deps.Slog.Info("the source has deleted a migrated path", "bucket", job.Bucket, "prefix", job.Prefix, "path", p)
+		}
+	}
+	return &fabric.Error{Op: "the tree differs from the source", Code: fabric.Precondition, Err: fmt.Errorf(
+		"the source has deleted or renamed %d paths since they were migrated: %s. Remove them, or keep them with --force", len(paths), named)}
 }

@@ -83,6 +83,8 @@ type Import struct {
 	Archived int64 `json:",omitempty"`
 	// Exclude has the patterns of SetExcludes. The hub adds them to its answers.
 	Exclude []string `json:",omitempty"`
+	// Displaced is the result of ImportDisplaced. The hub adds it to its answers.
+	Displaced bool `json:",omitempty"`
 }
 
 // Active reports whether the leader has work to do for the import.

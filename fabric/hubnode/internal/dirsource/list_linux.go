@@ -68,6 +68,25 @@ func showsSnapshots(name string) bool {
 	return name == fabric.SnapshotDir+"/" || name == ".snapshots/" || name == ".zfs/"
 }
 
+// maxPassedOver bounds the directories of snapshots that a source remembers.
+const maxPassedOver = 1000
+
+func (s *source) passOver(key string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	at, known := slices.BinarySearch(s.passedOver, key)
+	if !known && len(s.passedOver) < maxPassedOver {
+		s.passedOver = slices.Insert(s.passedOver, at, key)
+	}
+}
+
+// PassedOver returns the keys of the directories of snapshots that listings have left out, sorted.
+func (s *source) PassedOver() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.passedOver)
+}
+
 // enter goes into a key if it is a directory that can be imported.
 func (w *walk) enter(key string) {
 	if isFolder(key) && len(key) <= namespace.MaxSourceKey {
@@ -154,7 +173,9 @@ func (s *source) eachName(key string, progress func(), yield func(string) bool) 
 			if isDir {
 				name += "/"
 			}
-			if !showsSnapshots(name) && !yield(name) {
+			if showsSnapshots(name) {
+				s.passOver(key + name)
+			} else if !yield(name) {
 				return nil
 			}
 		}

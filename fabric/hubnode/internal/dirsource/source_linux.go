@@ -25,8 +25,9 @@ type source struct {
 	window  int          // see defaultWindow
 	overdue atomic.Int32 // of all calls but reads, one of which may be waiting for a tape
 
-	mu    sync.Mutex // guards walks
-	walks []*walk    // unfinished listings, oldest first
+	mu         sync.Mutex // guards the fields below
+	walks      []*walk    // unfinished listings, oldest first
+	passedOver []string
 }
 
 // Source returns the directory at a relative path. It does not touch the file system.

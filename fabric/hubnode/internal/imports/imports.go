@@ -19,6 +19,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/base/notice"
 	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -73,7 +74,10 @@ func (a Admin) Imports(ctx context.Context, ns string) ([]namespace.Import, erro
 		return nil, err
 	}
 	all := s.Engine.Imports()
+	v, done := s.State.View()
+	defer done()
 	for i := range all {
+		all[i].Displaced = namespace.ImportDisplaced(v, &all[i])
 		if src, ok := a.sources.opened(all[i].Bucket); ok {
 			all[i].Archived = src.archived(all[i].Prefix)
 		}
@@ -229,7 +233,11 @@ func (a Admin) finishImport(ctx context.Context, s *serving.Namespace, r *admin.
 	if err := feature.Require(ctx, a.hub.RaiseVersion, feature.ImportMerge); err != nil {
 		return err
 	}
-	return s.Engine.FinishImport(ctx, r.Spec.ID(), r.Force)
+	if err := s.Engine.FinishImport(ctx, r.Spec.ID(), r.Force); err != nil {
+		return err
+	}
+	notice.List(ctx, "these directories of the source's own snapshots were not imported", a.sources.passedOver(r.Spec.Bucket))
+	return nil
 }
 
 // checkOtherImports fails if a file of another import is still in the source of spec. own says that spec is of this namespace.

@@ -57,6 +57,15 @@ func (is *Sources) opened(bucket string) (*countingSource, bool) {
 	return counting, ok
 }
 
+// passedOver returns the directories that this node's listings of an imported directory have left out.
+func (is *Sources) passedOver(bucket string) []string {
+	src, _ := is.byBucket.Load(bucket)
+	if dir, ok := src.(interface{ PassedOver() []string }); ok {
+		return dir.PassedOver()
+	}
+	return nil
+}
+
 // countingSource counts the archived objects in the latest listing of each prefix.
 type countingSource struct {
 	storage.Source
