@@ -75,12 +75,30 @@ func (c *importCmd) request(ctx context.Context) (admin.ImportRequest, error) {
 		r.Exclude = new(slices.DeleteFunc(slices.Clone(c.Exclude), func(p string) bool { return p == "" }))
 	}
 	owner := r.Spec
-	job, err := findImport(ctx, c.node(), &r)
+	job, err := c.existing(ctx, &r)
 	if job != nil {
 		owner = job.ImportSpec
+		r.Spec.Path = job.Path
 	}
 	r.Spec.UID, r.Spec.GID = *cmp.Or(c.UID, &owner.UID), *cmp.Or(c.GID, &owner.GID)
 	return r, err
+}
+
+// existing returns the import of a request's source into its directory, or nil. With --finish, that may be one whose
+// directory was renamed.
+func (c *importCmd) existing(ctx context.Context, r *admin.ImportRequest) (*namespace.Import, error) {
+	all, err := c.node().Imports(ctx, r.Namespace)
+	all = slices.DeleteFunc(all, func(i namespace.Import) bool { return i.Bucket != r.Spec.Bucket || i.Prefix != r.Spec.Prefix })
+	if at := slices.IndexFunc(all, func(i namespace.Import) bool { return i.Dir() == r.Spec.Path }); at >= 0 {
+		return &all[at], nil
+	}
+	if at := slices.IndexFunc(all, func(i namespace.Import) bool { return i.Path == r.Spec.Path }); at >= 0 {
+		return nil, fmt.Errorf("this import has followed its directory to %s:/%s, so name that", r.Namespace, all[at].Dir())
+	}
+	if c.Finish && len(all) > 0 && r.Spec.Path != "" {
+		return followRename(ctx, c.node(), all, r)
+	}
+	return nil, err
 }
 
 // Run implements the command.
@@ -221,7 +239,7 @@ func (c *importsCmd) Run(ctx context.Context) error {
 	}
 	rows := [][]string{{"SOURCE", "PATH", "LAST RUN", "ERROR"}}
 	for _, i := range all {
-		rows = append(rows, []string{storage.SourceLocation(i.Bucket, i.Prefix).String(), "/" + i.Path, importProgress(&i), i.Error})
+		rows = append(rows, []string{storage.SourceLocation(i.Bucket, i.Prefix).String(), "/" + i.Dir(), importProgress(&i), i.Error})
 	}
 	return c.show(each(all, importJSON), func() { table(rows) })
 }

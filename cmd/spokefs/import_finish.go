@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/internal/feature"
@@ -23,7 +24,7 @@ func (c *importCmd) finish(ctx context.Context, node *admin.Client, r admin.Impo
 	}
 	if !c.Force {
 		if job.Displaced { // a run would import everything again, also what users have removed
-			return fmt.Errorf("the directory %s was renamed or removed since the last run: give it its name back, or pass --force", c.Into)
+			return fmt.Errorf("%s was renamed or removed since the last run: name its new path, or pass --force if it is gone", c.Into)
 		}
 		if err := c.catchUp(ctx, node, r, job.Migrate); err != nil {
 			return err
@@ -40,9 +41,33 @@ func (c *importCmd) finish(ctx context.Context, node *admin.Client, r admin.Impo
 		if c.Force {
 			printf("the import has ended; %s may hold data that was not imported, or that other imports need\n", c.Source)
 		} else {
-			printf("the import has ended; all below %s/ may be deleted, apart from what was excluded or passed over\n", strings.TrimSuffix(c.Source, "/"))
+			printf("the import has ended; all below %s/ may be deleted, apart from what was excluded or passed over\n",
+				strings.TrimSuffix(c.Source, "/"))
 		}
 	})
+}
+
+// followRename moves the import whose files are now in the directory of a request, and returns it, or nil if there is none.
+func followRename(ctx context.Context, node *admin.Client, all []namespace.Import, r *admin.ImportRequest) (*namespace.Import, error) {
+	status, err := node.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, job := range all {
+		if !feature.Has(status.Level, feature.MovedImports) {
+			return nil, fmt.Errorf("the source was imported to /%s; if that was renamed, rename it back, or run 'spokefs hub raise' "+
+				"for cluster version %d", job.Dir(), feature.MovedImports.Version())
+		}
+		err := node.Import(ctx, admin.ImportRequest{Namespace: r.Namespace, Spec: job.ImportSpec, RenamedTo: r.Spec.Path})
+		if err == nil {
+			notef("the import follows its directory from /%s to /%s", job.Dir(), r.Spec.Path)
+			return &job, nil
+		}
+		if !errors.Is(err, fabric.NotExist) {
+			return nil, err
+		}
+	}
+	return nil, nil
 }
 
 // catchUp runs and migrates the import until a run finds nothing to do.

@@ -76,3 +76,27 @@ func TestFinishDoesNotBringARemovedDirectoryBack(t *testing.T) {
 	sh.run("import " + nas + " data:/in --finish --force")
 	sh.says("ls data", "")
 }
+
+func TestFinishFollowsARenamedDirectory(t *testing.T) {
+	needsFUSE(t)
+	sh, nas := importShell(t, "weeded", "kept", "sub/deleted")
+	sh.run("mount data mnt --data hub")
+	sh.run("import " + nas + " data:/staging --migrate --wait")
+	must(t, os.Remove(sh.dir+"/mnt/staging/weeded"))
+	must(t, os.Rename(sh.dir+"/mnt/staging", sh.dir+"/mnt/final"))
+	sh.run("mkdir data:/other")
+	sh.putAtSource("late")
+	must(t, os.Remove(nas+"/sub/deleted"))
+
+	sh.fails("import "+nas+" data:/staging --finish", "name its new path")
+	sh.fails("import "+nas+" data:/other --finish", "there is no import")
+	sh.fails("import "+nas+" data:/final --finish", `["/final/sub/deleted"]`)
+	sh.says("imports", "/final/")
+	sh.fails("import "+nas+" data:/staging", "has followed its directory to data:/final/")
+	sh.run("rm data:/final/sub/deleted")
+	sh.says("import "+nas+" data:/final --finish", "the import has ended")
+	sh.says("cat data:/final/late", "late")
+	sh.fails("ls data:/final/weeded", "not exist")
+	sh.fails("ls data:/staging", "not exist")
+	sh.says("fsck", "clean")
+}

@@ -71,7 +71,7 @@ func spokeJSON(s system.Spoke) object {
 
 func importJSON(i namespace.Import) object {
 	return object{
-		"source": storage.SourceLocation(i.Bucket, i.Prefix).String(), "path": "/" + i.Path, "stage": i.Stage.String(), "paused": i.Paused,
+		"source": storage.SourceLocation(i.Bucket, i.Prefix).String(), "path": "/" + i.Dir(), "stage": i.Stage.String(), "paused": i.Paused,
 		"error": i.Error, "listed": i.Listed, "bytes": i.Bytes, "added": i.Added, "updated": i.Updated, "removed": i.Removed,
 		"skipped": i.Skipped, "notes": orEmpty(i.Notes), "archived": i.Archived, "migrate": i.Migrate, "migrated": i.Migrated,
 		"migrated_bytes": i.MigratedBytes, "unreadable": i.Unreadable, "every_ns": i.Every, "metadata": i.Metadata,

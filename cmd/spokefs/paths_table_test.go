@@ -100,12 +100,16 @@ func TestNoCommandDropsAPartOfItsPath(t *testing.T) {
 	sh.fails("snapshot restore data:/file all --to data:/../copy", "leads above the root")
 }
 
-// mountedShell is newShellAtHub with data on the mount "mnt". Its directory "target" has changed since the snapshot "old".
-func mountedShell(t *testing.T) shell {
+func needsFUSE(t *testing.T) {
 	testenv.Long(t)
 	if err := fuse.Available(); err != nil {
 		harness.Lacking(t, err)
 	}
+}
+
+// mountedShell is newShellAtHub with data on the mount "mnt". Its directory "target" has changed since the snapshot "old".
+func mountedShell(t *testing.T) shell {
+	needsFUSE(t)
 	sh := newShell(t)
 	sh.write("hub.toml", "[hub]\ndata = '~/hub'\nlisten = '%s'\nimport_dirs = ['%s/in']\n[[hub.export]]\nto = '%[2]s/exported'\n", sh.addr(), sh.dir)
 	must(t, os.Mkdir(sh.dir+"/in", 0o755))

@@ -28,6 +28,9 @@ type ImportRequest struct {
 	Exclude *[]string `json:"exclude,omitempty"`
 	// Finish starts no run. It ends the import if the last run has found nothing new, and nothing depends on the source.
 	Finish bool `json:"finish,omitempty"`
-	// Force lets Finish give up what was not imported, and what the source no longer has.
+	// Force lets Finish give up what was not imported or is lost, and keep migrated files that the source has deleted.
 	Force bool `json:"force,omitempty"`
+	// RenamedTo starts no run. It makes the import continue in the directory of that path, which has the form of Spec.Path.
+	// It fails with NotExist unless the import's files are there.
+	RenamedTo string `json:"renamed_to,omitempty"`
 }

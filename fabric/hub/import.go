@@ -52,6 +52,11 @@ func (n *Namespace) PauseImport(ctx context.Context, id namespace.ImportID) erro
 	return n.administer(ctx, &namespace.HaltImport{ID: id, Pause: true})
 }
 
+// MoveImport lets an import follow its renamed directory. The cluster must have feature.MovedImports.
+func (n *Namespace) MoveImport(ctx context.Context, id namespace.ImportID, to string) error {
+	return n.administer(ctx, &namespace.MoveImport{ID: id, Path: to})
+}
+
 // Imports lists those of the namespace, as far as this node has applied the log.
 func (n *Namespace) Imports() (all []namespace.Import) {
 	n.view(func(v kv.View) {

@@ -203,7 +203,7 @@ func (n *Namespace) checkNoLeftovers(v kv.View, job *namespace.Import) error {
 	excludes := namespace.GetExcludes(v, job.ID())
 	for _, key := range namespace.ImportLeftovers(v, job) {
 		if excludedPart(excludes, key) == "" {
-			paths = append(paths, "/"+job.Path+key)
+			paths = append(paths, "/"+job.Dir()+key)
 		}
 	}
 	if len(paths) == 0 {
@@ -217,5 +217,6 @@ func (n *Namespace) checkNoLeftovers(v kv.View, job *namespace.Import) error {
 		}
 	}
 	return &fabric.Error{Op: "the tree differs from the source", Code: fabric.Precondition, Err: fmt.Errorf(
-		"the source has deleted or renamed %d paths since they were migrated: %s. Remove them, or keep them with --force", len(paths), named)}
+		"the source has deleted or renamed %d paths since they were migrated: %s. Remove them, or keep them with --force",
+		len(paths), named)}
 }

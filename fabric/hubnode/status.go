@@ -119,7 +119,7 @@ func countFailingTransfers(v kv.View, counts *admin.HubCounts) {
 	for i := range namespace.Imports(v) {
 		if i.Error != "" && !i.Paused {
 			counts.FailingImports++
-			counts.ImportProblem = fmt.Sprintf("%s to /%s: %s", storage.SourceLocation(i.Bucket, i.Prefix), i.Path, i.Error)
+			counts.ImportProblem = fmt.Sprintf("%s to /%s: %s", storage.SourceLocation(i.Bucket, i.Prefix), i.Dir(), i.Error)
 		}
 	}
 }

@@ -63,6 +63,8 @@ type Import struct {
 	ImportSpec
 	ImportOptions
 	Began fabric.Time `json:",omitempty"` // the start of the last run, if there are options
+	// MovedTo takes the place of Path once the import has followed its renamed directory. Path still identifies the import.
+	MovedTo string `json:",omitempty"`
 
 	Stage  ImportStage
 	Step   uint64 // counts the import's ops
@@ -128,8 +130,11 @@ func (w *writer) importRecord(i *Import) {
 	for _, note := range i.Notes {
 		w.str(note)
 	}
-	if i.ImportOptions != (ImportOptions{}) {
+	if i.ImportOptions != (ImportOptions{}) || i.MovedTo != "" {
 		w.importOptions(i.ImportOptions, i.Began)
+	}
+	if i.MovedTo != "" {
+		w.str(i.MovedTo)
 	}
 }
 
@@ -144,6 +149,9 @@ func (r *reader) importRecord() Import {
 	}
 	if len(r.p) > 0 {
 		i.ImportOptions, i.Began = r.importOptions()
+	}
+	if len(r.p) > 0 {
+		i.MovedTo = r.str()
 	}
 	return i
 }
@@ -187,7 +195,7 @@ func (m *machine) startImport(o *StartImport) OpResult {
 	}
 	s.Migrate = s.Migrate || i.Migrate
 	if i.Stage != ImportListing {
-		i = Import{Stage: ImportListing, Step: i.Step, ImportOptions: i.ImportOptions, Began: i.Began}
+		i = Import{Stage: ImportListing, Step: i.Step, ImportOptions: i.ImportOptions, Began: i.Began, MovedTo: i.MovedTo}
 	}
 	i.ImportSpec, i.Paused, i.Error = s, false, ""
 	m.advance(&i)

@@ -1,6 +1,7 @@
 package namespace
 
 import (
+	"cmp"
 	"encoding/binary"
 	"iter"
 	"path"
@@ -41,7 +42,8 @@ func ImportedFolders(v kv.View, spec *ImportSpec, changes []ObjectChange) (folde
 			was, _ := getListed(v, id, key)
 			_, exists := GetAttr(v, was.ino)
 			if key == "" && was.ino == 0 { // the top is older than the import
-				_, _, missing := descend(v, spec.Path)
+				job, _ := GetImport(v, id)
+				_, _, missing := descend(v, cmp.Or(job.MovedTo, spec.Path))
 				exists = missing == ""
 			}
 			if o, ok := GetObject(v, was.object); ok && exists {
@@ -60,7 +62,7 @@ func (p *importing) entryChange(c *ObjectChange, e *SourceEntry) (code fabric.Co
 	if code := checkXattrs(e.Xattrs); code != fabric.OK {
 		return code
 	}
-	folder, name := path.Split(p.job.Path + c.Key)
+	folder, name := path.Split(p.job.Dir() + c.Key)
 	was, known := getListed(p.v, p.op.ID, c.Key)
 	switch {
 	case e.Skip != "":
@@ -144,7 +146,7 @@ func (p *importing) changeFolder(c *ObjectChange, folder string, was listed) fab
 // newFolderMode returns the mode of a directory that is about to be created. One of a source directory is private until
 // it has its own attributes. If a run has passed its key, the next one must take it for new.
 func (p *importing) newFolderMode(folder string) uint16 {
-	key, inside := strings.CutPrefix(folder, p.job.Path)
+	key, inside := strings.CutPrefix(folder, p.job.Dir())
 	if !inside || !p.job.OfDirectory() {
 		return 0o755
 	}
@@ -174,7 +176,7 @@ func (p *importing) removeIfGone(key string) bool {
 		return false
 	}
 	p.forgetKey(key, was)
-	above, name := path.Split(strings.TrimSuffix(p.job.Path+key, "/"))
+	above, name := path.Split(strings.TrimSuffix(p.job.Dir()+key, "/"))
 	in, _, missing := descend(p.v, above)
 	dir, _ := getNode(p.v, in)
 	n, cookie, ok := p.child(dir, name)
@@ -185,7 +187,7 @@ func (p *importing) removeIfGone(key string) bool {
 	dir.Nlink--
 	p.entriesChanged(dir)
 	p.unlink(n, nil, &OpResult{})
-	delete(p.dirs, p.job.Path+key)
+	delete(p.dirs, p.job.Dir()+key)
 	return true
 }
 

@@ -76,7 +76,7 @@ func (i *Import) pathOf(key string, kind fabric.Type) (folder, name string) {
 	if kind == fabric.TypeSymlink && !i.OfDirectory() {
 		key = strings.TrimSuffix(key, LinkSuffix)
 	}
-	return path.Split(i.Path + key)
+	return path.Split(i.Dir() + key)
 }
 
 // readKey reads the state of a nameable key.
@@ -95,7 +95,7 @@ func readKey(v kv.View, i *Import, id ImportID, key string) (k keyState) {
 	}
 	if !found {
 		if k.last.exists {
-			if top, _, missing := descend(v, i.Path); missing != "" || k.was.ino < top { // without its top, an import starts over
+			if top, _, missing := descend(v, i.Dir()); missing != "" || k.was.ino < top { // without its top, an import starts over
 				k.last = sourceState{}
 			}
 		}

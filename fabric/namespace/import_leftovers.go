@@ -13,7 +13,7 @@ import (
 // ImportLeftovers returns the keys that the source has deleted, but whose files the namespace still has as they were
 // imported. A migrating import keeps those. A directory that holds nothing else stands for all that is below it.
 func ImportLeftovers(v kv.View, i *Import) []string {
-	top, _, missing := descend(v, i.Path)
+	top, _, missing := descend(v, i.Dir())
 	if missing != "" {
 		return nil
 	}
@@ -87,7 +87,7 @@ func (s *leftoverSearch) untouchedSinceImport(n *node) bool {
 // atSomeSource reports whether this import or another one has last seen an object at the path of a key, or below it.
 func (s *leftoverSearch) atSomeSource(key string) bool {
 	return slices.ContainsFunc(s.imports, func(other Import) bool {
-		theirs, inside := strings.CutPrefix(s.job.Path+key, other.Path)
+		theirs, inside := strings.CutPrefix(s.job.Dir()+key, other.Dir())
 		if !inside {
 			return false
 		}
@@ -100,40 +100,4 @@ func (s *leftoverSearch) atSomeSource(key string) bool {
 		}
 		return false
 	})
-}
-
-// importedInode is what a key became at its last import.
-type importedInode struct {
-	key string
-	fabric.Attr
-}
-
-// maxSampledKeys bounds the records that sampleImported reads.
-const maxSampledKeys = 1024
-
-// sampleImported returns those inodes of an import's first keys that still have a name.
-func sampleImported(v kv.View, id ImportID) (sample []importedInode) {
-	base, read := importKey(keyListed, id), 0
-	for k, p := range v.Scan(base, after(base)) {
-		if a, _ := GetAttr(v, fabric.Ino(number(p[16:]))); a.Nlink > 0 {
-			sample = append(sample, importedInode{string(k[len(base):]), a})
-		}
-		read++
-		if read == maxSampledKeys {
-			break
-		}
-	}
-	return sample
-}
-
-// ImportDisplaced reports whether an import's directory was renamed or removed, so that the next run would start over.
-func ImportDisplaced(v kv.View, i *Import) bool {
-	top, _, missing := descend(v, i.Path)
-	base := importKey(keyListed, i.ID())
-	for _, p := range v.Scan(base, after(base)) {
-		if ino := fabric.Ino(number(p[16:])); ino != 0 {
-			return missing != "" || ino < top
-		}
-	}
-	return false
 }

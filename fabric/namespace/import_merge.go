@@ -279,12 +279,12 @@ func (k *keyMerge) mergeFolder() fabric.Code {
 // makeFolders returns the key's directory. Those on the way that a user has removed come back as the source last showed them.
 func (k *keyMerge) makeFolders() (dir fabric.Ino, code fabric.Code) {
 	for key := range foldersOf(k.c.Key) {
-		if dir = k.dirs[k.job.Path+key]; dir != 0 {
+		if dir = k.dirs[k.job.Dir()+key]; dir != 0 {
 			continue
 		}
-		_, _, missing := descend(k.v, k.job.Path+key)
+		_, _, missing := descend(k.v, k.job.Dir()+key)
 		_, last, _ := lastImport(k.v, &k.job, k.op.ID, key)
-		if dir, code = k.directory(k.job.Path + key); code != fabric.OK {
+		if dir, code = k.directory(k.job.Dir() + key); code != fabric.OK {
 			return 0, code
 		}
 		if missing != "" && key != k.c.Key && last.Attr.Set != 0 {

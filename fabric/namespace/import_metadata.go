@@ -52,7 +52,7 @@ func (m *machine) describedPage(o *DescribedPage) OpResult {
 
 // describedChange is change for an import with Metadata.
 func (p *importing) describedChange(c *ObjectChange, meta *ObjectMetadata) fabric.Code {
-	folder, name := path.Split(p.job.Path + c.Key)
+	folder, name := path.Split(p.job.Dir() + c.Key)
 	if !nameable(c.Key) || name == "" && c.Size > 0 {
 		return fabric.Invalid
 	}
@@ -80,7 +80,7 @@ func (p *importing) describedChange(c *ObjectChange, meta *ObjectMetadata) fabri
 
 // keepTime returns a function that gives a directory its present time back, if it has that from an object.
 func (p *importing) keepTime(dir fabric.Ino, folder string) (restore func()) {
-	key, inside := strings.CutPrefix(folder, p.job.Path)
+	key, inside := strings.CutPrefix(folder, p.job.Dir())
 	if marker, _ := getListed(p.v, p.op.ID, key); !inside || marker.ino != dir {
 		return func() {}
 	}

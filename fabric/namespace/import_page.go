@@ -136,7 +136,7 @@ func planPage(v kv.View, i *Import, objects []ObjectChange, last, merge bool) *I
 	id := i.ID()
 	op := &ImportPage{ID: id, Step: i.Step, After: i.After}
 	base := importKey(keyListed, id)
-	top, _, topMissing := descend(v, i.Path)
+	top, _, topMissing := descend(v, i.Dir())
 	from, limit := i.After+"\x00", maxObjectChanges
 	if i.Metadata && !i.OfDirectory() {
 		limit = maxDescribedChanges
@@ -206,11 +206,11 @@ func affected(v kv.View, i *Import, changes []ObjectChange) (inos []fabric.Ino) 
 				inos = append(inos, link.ino)
 			}
 		}
-		folder, _ := path.Split(i.Path + c.Key)
+		folder, _ := path.Split(i.Dir() + c.Key)
 		walk(folder)
 		if c.Gone && i.OfDirectory() { // the directories above may go with it
 			for above := range foldersOf(c.Key) {
-				walk(i.Path + above)
+				walk(i.Dir() + above)
 			}
 		}
 	}
@@ -334,7 +334,7 @@ func (p *importing) change(c *ObjectChange) fabric.Code {
 		p.gone(c.Key)
 		return fabric.OK
 	}
-	folder, name := path.Split(p.job.Path + c.Key)
+	folder, name := path.Split(p.job.Dir() + c.Key)
 	if !nameable(c.Key) || name == "" && c.Size > 0 {
 		return fabric.Invalid
 	}
@@ -386,7 +386,7 @@ func (p *importing) directory(folder string) (fabric.Ino, fabric.Code) {
 	dir, obstacle, rest := descend(p.v, folder)
 	if obstacle != 0 {
 		name, _, _ := strings.Cut(rest, "/")
-		key, ours := strings.CutPrefix(strings.TrimSuffix(folder, rest)+name, p.job.Path)
+		key, ours := strings.CutPrefix(strings.TrimSuffix(folder, rest)+name, p.job.Dir())
 		if !ours || !p.withdraw(key) {
 			return 0, fabric.NotDir
 		}
@@ -471,7 +471,7 @@ func (p *importing) gone(key string) {
 // withdraw removes the file of a key, unless it has been moved or written.
 func (p *importing) withdraw(key string) bool {
 	was, _ := getListed(p.v, p.op.ID, key)
-	folder, name := path.Split(p.job.Path + key)
+	folder, name := path.Split(p.job.Dir() + key)
 	in, _, rest := descend(p.v, folder)
 	dir, _ := getNode(p.v, in)
 	link := p.isLink(key)

@@ -98,7 +98,7 @@ func (m *machine) sourcePage(o *SourcePage) OpResult {
 // successor gives a file's name to a new, empty inode with the same attributes, which the caller stores. It returns the
 // file itself if that was renamed or linked, since an inode does not know its names.
 func (p *importing) successor(old *node, key string) *node {
-	folder, name := path.Split(p.job.Path + key)
+	folder, name := path.Split(p.job.Dir() + key)
 	in, _, missing := descend(p.v, folder)
 	ino, cookie, _ := GetDentry(p.v, in, name)
 	if missing != "" || ino != old.Ino || old.Nlink > 1 {

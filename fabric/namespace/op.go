@@ -129,6 +129,7 @@ const (
 	opSetExcludes     Opcode = 95
 	opRecordDigests   Opcode = 96
 	opReadDirs        Opcode = 97
+	opMoveImport      Opcode = 110
 	opCorrectClock    Opcode = 120
 )
 

@@ -123,6 +123,7 @@ func init() {
 	register("mergepage", byHub, (*machine).mergePage)
 	register("forgetobjects", byHub, (*machine).forgetObjects)
 	register("endimport", byHub, (*machine).endImport)
+	register("moveimport", byHub, (*machine).moveImport)
 	register("recorddigests", byHub, (*machine).recordDigests)
 	register("setexcludes", byHub, (*machine).setExcludes)
 	register("setexport", byHub, (*machine).setExport)

@@ -60,7 +60,7 @@ func (o *importedObjects) addPage(state hub.State, i *namespace.Import) (more bo
 			continue
 		}
 		object, _ := namespace.GetObject(v, f.From.Address().Object)
-		if i.Every == 0 || f.Kept == 0 && lookup(v, i.Path+"/"+object.Key) != f.Ino {
+		if i.Every == 0 || f.Kept == 0 && lookup(v, i.Dir()+"/"+object.Key) != f.Ino {
 			o.keys[i.Prefix+object.Key] = true
 		}
 	}

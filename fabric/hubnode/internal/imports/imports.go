@@ -57,6 +57,11 @@ func (a Admin) Import(ctx context.Context, r admin.ImportRequest) error {
 		release()
 		// A restore of an older backup would need the source.
 		return adminop.WithOp("the import has ended, but keep its source until 'spokefs hub backup' succeeds", a.backups.SaveAndLog(ctx))
+	case r.RenamedTo != "":
+		if err := feature.Require(ctx, a.hub.RaiseVersion, feature.MovedImports); err != nil {
+			return err
+		}
+		return adminop.WithOp(what, s.Engine.MoveImport(ctx, r.Spec.ID(), r.RenamedTo))
 	case r.Pause:
 		return adminop.WithOp(what, s.Engine.PauseImport(ctx, r.Spec.ID()))
 	case strings.Contains("/"+r.Spec.Path, "/"+fabric.SnapshotDir+"/"):
