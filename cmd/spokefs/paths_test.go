@@ -22,7 +22,7 @@ func TestTheOnlyNamespaceMayBeLeftOut(t *testing.T) {
 	sh.says("snapshot list", "v1")
 	sh.run("snapshot restore :/file v1 --to data:/copy")
 	sh.fails("snapshot restore :/file v1 --to other:/copy", "stays within its own")
-	sh.fails("snapshot restore :/file v2", "'spokefs snapshot list' shows")
+	sh.fails("snapshot restore :/file v2", "'spokefs history' shows")
 	sh.fails("snapshot restore :/flie v1", `/flie: not exist: snapshot "v1" has no such path`)
 	sh.fails("snapshot restore :/file v1 --to /gone/file", "/gone: not exist: the destination's directory must exist")
 	sh.says("cat :/copy", "content")

@@ -17,33 +17,38 @@ import (
 // Restore copies a file or tree from a snapshot to a path, sharing its content. Files at the destination are
 // replaced one by one, each atomically; files that the snapshot lacks stay. Hard links within the tree are kept.
 // It changes nothing if a name has a file of a type that it cannot replace. It passes over the files whose content is lost,
-// and then returns Corrupt.
+// and then returns Corrupt. A restore in place also brings back the missing directories above the path.
 func Restore(ctx context.Context, fs fabric.FS, snapshot, from, to string) error {
-	all, err := snapshotsAlong(ctx, fs, Split(from))
+	return Past{FS: fs}.Restore(ctx, snapshot, from, to)
+}
+
+// Restore is the function Restore with what p knows.
+func (p Past) Restore(ctx context.Context, snapshot, from, to string) error {
+	along, err := p.find(ctx, snapshot, from)
 	if err != nil {
 		return err
 	}
-	i := slices.IndexFunc(all, func(c covering) bool { return c.Name == snapshot })
-	if i < 0 {
-		return &fabric.Error{Op: fmt.Sprintf("snapshot %q of %s", snapshot, from), Code: fabric.NotExist, Err: errNoSnapshot}
-	}
-	was, err := all[i].find(ctx, fs)
-	if fabric.CodeOf(err) == fabric.NotExist {
-		return &fabric.Error{Op: from, Code: fabric.NotExist, Err: fmt.Errorf("snapshot %q has no such path", snapshot)}
-	}
-	if err != nil {
-		return withOp(fmt.Sprintf("%s in snapshot %q", from, snapshot), err)
-	}
-	r := &restorer{fs: fs, linked: map[fabric.Ino]fabric.Ino{}}
-	if len(Split(to)) == 0 {
-		if err := r.checkAll(ctx, was.Ino, fs.Root(), "/"); err != nil {
-			return err
-		}
-		return cmp.Or(incomplete(r.restoreAll(ctx, was.Ino, fs.Root(), "/")), r.lostError())
+	was := along[len(along)-1]
+	r := &restorer{fs: p.FS, linked: map[fabric.Ino]fabric.Ino{}}
+	inPlace := slices.Equal(Split(from), Split(to))
+	if inPlace {
+		r.recreated = p.Recreated
 	}
 	to = "/" + strings.Join(Split(to), "/")
-	dir, _, err := lookupParent(ctx, fs, to)
-	if fabric.CodeOf(err) == fabric.NotExist {
+	if to == "/" {
+		if was.Type != fabric.TypeDir {
+			return withOp("restore "+from+" to /", fabric.IsDir)
+		}
+		if err := r.checkAll(ctx, was.Ino, p.FS.Root(), "/"); err != nil {
+			return err
+		}
+		return cmp.Or(incomplete(r.finish(ctx, r.restoreAll(ctx, was.Ino, p.FS.Root(), "/"))), r.lostError())
+	}
+	dir, _, err := lookupParent(ctx, p.FS, to)
+	switch missing := fabric.CodeOf(err) == fabric.NotExist; {
+	case missing && inPlace:
+		dir, err = r.restoreParents(ctx, Split(path.Dir(to)), along[:len(along)-1])
+	case missing:
 		return &fabric.Error{Op: path.Dir(to), Code: fabric.NotExist, Err: errNoDestination}
 	}
 	if err != nil {
@@ -52,15 +57,47 @@ func Restore(ctx context.Context, fs fabric.FS, snapshot, from, to string) error
 	if err := r.check(ctx, was, dir.Ino, to); err != nil {
 		return err
 	}
-	if err = r.restore(ctx, was, dir.Ino, to); was.Type == fabric.TypeDir {
+	err = r.finish(ctx, r.restore(ctx, was, dir.Ino, to))
+	if was.Type == fabric.TypeDir {
 		err = incomplete(err)
 	}
 	return cmp.Or(err, r.lostError())
 }
 
-var errNoSnapshot = errors.New("'spokefs snapshot list' shows the snapshots and their directories")
-
 var errNoDestination = errors.New("the destination's directory must exist, so create or restore it first")
+
+// restoreParents makes the directories of a path that are missing, and returns the last. along has the last few of them as
+// the snapshot does. Those above the snapshot's own directory are unknown, and get the defaults of MkdirAll.
+func (r *restorer) restoreParents(ctx context.Context, names []string, along []fabric.Attr) (fabric.Attr, error) {
+	dir, to := fabric.Attr{Ino: r.fs.Root()}, "/"
+	for i, name := range names {
+		to = path.Join(to, name)
+		was := fabric.Attr{Mode: 0o755}
+		if at := len(along) - len(names) + i; at >= 0 {
+			was = along[at]
+		}
+		next, _, err := r.fs.Make(ctx, dir.Ino, name, fabric.NodeSpec{Type: fabric.TypeDir, Mode: was.Mode})
+		switch {
+		case fabric.CodeOf(err) == fabric.Exist:
+			next, err = r.fs.Lookup(ctx, dir.Ino, name)
+		case err == nil && was.Ino != 0:
+			err = cmp.Or(copyAttrs(ctx, r.fs, was, next.Ino), r.noteDir(ctx, was, next, to))
+		}
+		if err != nil {
+			return next, withOp("restore "+to, err)
+		}
+		dir = next
+	}
+	return dir, nil
+}
+
+// noteDir calls Past.Recreated if a directory is not the one that the snapshot has.
+func (r *restorer) noteDir(ctx context.Context, was, now fabric.Attr, to string) error {
+	if r.recreated == nil || was.Ino.Live() == now.Ino {
+		return nil
+	}
+	return r.recreated(ctx, was, now, to)
+}
 
 // incomplete marks an error that has stopped the restore of a tree.
 func incomplete(err error) error {
@@ -92,11 +129,13 @@ func (r *restorer) checkAll(ctx context.Context, was, dir fabric.Ino, to string)
 const maxLinked = 1 << 20
 
 type restorer struct {
-	fs     fabric.FS
-	linked map[fabric.Ino]fabric.Ino // the copies of files that have several names
+	fs        fabric.FS
+	linked    map[fabric.Ino]fabric.Ino                                          // the copies of files that have several names
+	recreated func(ctx context.Context, was, now fabric.Attr, path string) error // may be nil
 
 	mu        sync.Mutex // guards the fields below
-	lost      int        // files whose content is lost
+	postponed []postponedFile
+	lost      int // files whose content is lost
 	firstLost error
 }
 
@@ -126,19 +165,19 @@ func (r *restorer) restore(ctx context.Context, was fabric.Attr, dir fabric.Ino,
 	spec := fabric.NodeSpec{Type: was.Type, Mode: was.Mode, Rdev: was.Rdev}
 	switch was.Type {
 	case fabric.TypeFile:
-		return r.passOverIfLost(to, r.restoreFile(ctx, was, dir, name))
+		err := r.restoreFile(ctx, was, dir, name)
+		if fabric.CodeOf(err) == fabric.Quota && r.postpone(ctx, was, dir, to) {
+			return nil
+		}
+		return r.passOverIfLost(to, err)
 	case fabric.TypeSymlink:
 		if spec.Target, err = r.fs.ReadLink(ctx, was.Ino); err != nil {
 			return err
 		}
 	}
-	made, _, err := r.fs.Make(ctx, dir, name, spec)
-	if fabric.CodeOf(err) == fabric.Exist {
-		if made, err = r.fs.Lookup(ctx, dir, name); err == nil && made.Type != was.Type {
-			err = fmt.Errorf("a file of another type has that name: %w", fabric.Exist)
-		} else if err == nil && was.Type != fabric.TypeDir {
-			made, err = r.replaceNode(ctx, dir, name, spec)
-		}
+	made, err := r.makeOrReuse(ctx, was, dir, name, spec)
+	if err == nil && was.Type == fabric.TypeDir {
+		err = r.noteDir(ctx, was, made, to)
 	}
 	if err != nil {
 		return withOp("restore "+to, err)
@@ -149,6 +188,26 @@ func (r *restorer) restore(ctx context.Context, was fabric.Attr, dir fabric.Ino,
 		}
 	}
 	return withOp("restore "+to, copyAttrs(ctx, r.fs, was, made.Ino))
+}
+
+// makeOrReuse returns a directory, link or special file as spec describes it.
+func (r *restorer) makeOrReuse(
+	ctx context.Context, was fabric.Attr, dir fabric.Ino, name string, spec fabric.NodeSpec,
+) (fabric.Attr, error) {
+	made, _, err := r.fs.Make(ctx, dir, name, spec)
+	if code := fabric.CodeOf(err); code != fabric.Exist && code != fabric.Quota {
+		return made, err
+	}
+	now, missing := r.fs.Lookup(ctx, dir, name)
+	switch {
+	case missing != nil:
+		return made, err
+	case now.Type != was.Type:
+		return now, fmt.Errorf("a file of another type has that name: %w", fabric.Exist)
+	case was.Type == fabric.TypeDir, now.Ino == was.Ino.Live(): // a link keeps its target for life
+		return now, nil
+	}
+	return r.replaceNode(ctx, dir, name, spec)
 }
 
 // replaceNode replaces a symbolic link or a special file. Only regular files can be made without a name.

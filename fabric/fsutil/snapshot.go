@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -13,6 +14,69 @@ import (
 type Version struct {
 	Snapshots []string // that have this version, oldest first; empty if only the live tree has it
 	Attr      fabric.Attr
+}
+
+// Past reads the snapshots of a file system. By itself, a file system shows a snapshot only through directories that still exist.
+type Past struct {
+	FS fabric.FS
+	// Known lists the snapshots, oldest first. It may be nil.
+	Known []KnownSnapshot
+	// Recreated, if not nil, is called for each directory that a restore in place has put where the snapshot has another inode.
+	// The call comes before the directory is filled.
+	Recreated func(ctx context.Context, was, now fabric.Attr, path string) error
+}
+
+// KnownSnapshot leads to a snapshot whose directory may have been removed or renamed.
+type KnownSnapshot struct {
+	Name string
+	Path string     // of its directory when it was taken, from the root of Past.FS
+	Root fabric.Ino // that directory in the snapshot
+}
+
+// ErrNotInSnapshot is the cause of an error of Restore if it has found nothing to restore, and so has changed nothing.
+var ErrNotInSnapshot = errors.New("'spokefs history' shows the snapshots that have a path")
+
+// find returns what a snapshot has at a path, after the directories above it that the snapshot has.
+func (p Past) find(ctx context.Context, snapshot, path string) ([]fabric.Attr, error) {
+	all, err := p.covering(ctx, Split(path))
+	if err != nil {
+		return nil, err
+	}
+	why := &fabric.Error{Op: fmt.Sprintf("snapshot %q of %s", snapshot, path), Code: fabric.NotExist, Err: ErrNotInSnapshot}
+	for _, c := range all {
+		if c.Name != snapshot {
+			continue
+		}
+		along, err := c.walk(ctx, p.FS)
+		if fabric.CodeOf(err) != fabric.NotExist {
+			return along, withOp(fmt.Sprintf("%s in snapshot %q", path, snapshot), err)
+		}
+		why.Op, why.Err = path, fmt.Errorf("snapshot %q has no such path; %w", snapshot, ErrNotInSnapshot)
+	}
+	return nil, why
+}
+
+// covering lists the snapshots that may have a path: first those of its present directories, then the known ones that were
+// taken at or above it. A snapshot can be in both parts.
+func (p Past) covering(ctx context.Context, path []string) ([]covering, error) {
+	all, err := snapshotsAlong(ctx, p.FS, path)
+	if err != nil {
+		return nil, err
+	}
+	for _, k := range p.Known {
+		top := Split(k.Path)
+		if len(top) > len(path) || !slices.Equal(top, path[:len(top)]) {
+			continue
+		}
+		a, err := p.FS.Stat(ctx, k.Root)
+		if err != nil && !isMissing(err) {
+			return nil, err
+		}
+		if err == nil {
+			all = append(all, covering{fabric.Entry{Name: k.Name, Attr: a}, path[len(top):]})
+		}
+	}
+	return all, nil
 }
 
 // snapshotsOf lists the snapshots that are visible in a directory.
@@ -41,16 +105,12 @@ type covering struct {
 	rest []string // of the path, below that directory
 }
 
-// find returns what the snapshot has at the path.
-func (c covering) find(ctx context.Context, fs fabric.FS) (fabric.Attr, error) {
-	if len(c.rest) == 0 {
-		return c.Attr, nil
+// walk returns the snapshot's directory, and what it has at each name of the rest of the path.
+func (c covering) walk(ctx context.Context, fs fabric.FS) (along []fabric.Attr, err error) {
+	if len(c.rest) > 0 {
+		along, err = fs.Walk(ctx, c.Attr.Ino, c.rest)
 	}
-	attrs, err := fs.Walk(ctx, c.Attr.Ino, c.rest)
-	if err != nil {
-		return fabric.Attr{}, err
-	}
-	return attrs[len(attrs)-1], nil
+	return append([]fabric.Attr{c.Attr}, along...), err
 }
 
 // snapshotsAlong lists the snapshots of the root and of each directory of a path, as far as the path still exists.
@@ -81,16 +141,30 @@ func snapshotsAlong(ctx context.Context, fs fabric.FS, path []string) (all []cov
 // History lists the versions of a path, oldest first. It follows the path and not the inode, so versions may be
 // different files.
 func History(ctx context.Context, fs fabric.FS, path string) ([]Version, error) {
-	names := Split(path)
+	return Past{FS: fs}.History(ctx, path)
+}
+
+// History is the function History with what p knows.
+func (p Past) History(ctx context.Context, path string) ([]Version, error) {
+	fs, names := p.FS, Split(path)
 	if len(names) == 0 {
 		return nil, &fabric.Error{Op: "history of the root directory", Code: fabric.Invalid}
 	}
-	all, err := snapshotsAlong(ctx, fs, names)
+	all, err := p.covering(ctx, names)
 	if err != nil {
 		return nil, err
 	}
 	now, err := fs.Walk(ctx, fs.Root(), names)
-	slices.SortStableFunc(all, func(a, b covering) int { return cmp.Compare(a.Cookie, b.Cookie) })
+	age := map[string]int{} // one that is not known was taken since, and so comes last
+	for i, k := range p.Known {
+		age[k.Name] = i - len(p.Known)
+	}
+	slices.SortStableFunc(all, func(a, b covering) int {
+		if age[a.Name] == 0 && age[b.Name] == 0 {
+			return cmp.Compare(a.Cookie, b.Cookie)
+		}
+		return cmp.Compare(age[a.Name], age[b.Name])
+	})
 	var out []Version
 	add := func(a fabric.Attr, names ...string) {
 		if n := len(out) - 1; n >= 0 && out[n].Attr.Ino.Live() == a.Ino.Live() && out[n].Attr.Iver == a.Iver {
@@ -99,9 +173,14 @@ func History(ctx context.Context, fs fabric.FS, path string) ([]Version, error) 
 		}
 		out = append(out, Version{Snapshots: names, Attr: a})
 	}
+	found := map[string]bool{}
 	for _, s := range all {
-		if a, err := s.find(ctx, fs); err == nil {
-			add(a, s.Name)
+		if found[s.Name] {
+			continue
+		}
+		if along, err := s.walk(ctx, fs); err == nil {
+			add(along[len(along)-1], s.Name)
+			found[s.Name] = true
 		}
 	}
 	if err == nil {

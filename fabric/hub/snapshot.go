@@ -12,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/internal/base/retry"
+	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // maxSnapshotDirs limits the SnapshotDirs on which nodes may have rights, because all of them are recalled when a
@@ -51,6 +52,23 @@ func (n *Namespace) TakeSnapshot(ctx context.Context, op *namespace.TakeSnapshot
 		}
 		return s.takeSnapshot(ctx, op)
 	})
+}
+
+// takeSnapshot commits a snapshot, and then the quotas that a restore from it brings back.
+func (s *Session) takeSnapshot(ctx context.Context, op *namespace.TakeSnapshot) error {
+	if err := s.changeSnapshots(ctx, op); err != nil {
+		return err
+	}
+	n := s.n
+	due := false
+	n.view(func(v kv.View) { due = namespace.QuotasToSave(v) })
+	if !due || n.deps.Version == nil || !feature.Has(n.deps.Version(), feature.SavedQuotas) {
+		return nil
+	}
+	if err := n.administer(ctx, &namespace.SaveQuotas{Snapshot: op.Name}); err != nil { // the snapshot is good without them
+		n.deps.Slog.Warn("a snapshot lacks the quotas of its directories", "snapshot", op.Name, "err", err)
+	}
+	return nil
 }
 
 // takeScheduled takes a scheduled snapshot. A spoke that does not publish in time cannot delay it.

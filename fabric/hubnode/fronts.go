@@ -1,12 +1,15 @@
 package hubnode
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/identity"
+	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
@@ -51,18 +54,55 @@ func (g rpcHandler) SnapshotTimes(ctx context.Context, p identity.Peer, ns strin
 
 // SnapshotTimes returns when the snapshots of a namespace were taken, by name.
 func (h *Hub) SnapshotTimes(ctx context.Context, ns string) (map[string]fabric.Time, error) {
+	times := map[string]fabric.Time{}
+	err := h.viewSynced(ctx, ns, func(v kv.View) {
+		for s := range namespace.Snapshots(v) {
+			times[s.Name] = s.Taken
+		}
+	})
+	return times, err
+}
+
+// SnapshotRoots answers a spoke's call for Hub.SnapshotRoots.
+func (g rpcHandler) SnapshotRoots(ctx context.Context, p identity.Peer, ns string) ([]byte, error) {
+	if _, _, err := g.authorize(ctx, p, ns); err != nil {
+		return nil, err
+	}
+	roots, err := g.h.SnapshotRoots(ctx, ns)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(roots)
+}
+
+// SnapshotRoots returns the directories of a namespace's snapshots, oldest first.
+func (h *Hub) SnapshotRoots(ctx context.Context, ns string) (roots []fsutil.KnownSnapshot, err error) {
+	err = h.viewSynced(ctx, ns, func(v kv.View) {
+		byAge := func(a, b namespace.Snapshot) int { return cmp.Compare(a.Taken, b.Taken) }
+		for _, s := range slices.SortedFunc(namespace.Snapshots(v), byAge) {
+			roots = append(roots, fsutil.KnownSnapshot{Name: s.Name, Path: s.Path, Root: s.Root.In(s.Number)})
+		}
+	})
+	return roots, err
+}
+
+// SavedQuota returns the limits that a directory of a snapshot had. They are zero if the snapshot does not have them.
+func (h *Hub) SavedQuota(ctx context.Context, ns string, dir fabric.Ino) (q namespace.Quota, err error) {
+	err = h.viewSynced(ctx, ns, func(v kv.View) { q, _ = namespace.SavedQuota(v, dir) })
+	return q, err
+}
+
+// viewSynced shows read a namespace with all that was committed before the call.
+func (h *Hub) viewSynced(ctx context.Context, ns string, read func(kv.View)) error {
 	n, err := h.namespaces.get(ns)
 	if err == nil {
 		err = n.group.sync(ctx)
 	}
 	if err != nil {
-		return nil, err
+		return err
 	}
 	v, done := n.group.state.View()
 	defer done()
-	times := map[string]fabric.Time{}
-	for s := range namespace.Snapshots(v) {
-		times[s.Name] = s.Taken
-	}
-	return times, nil
+	read(v)
+	return nil
 }

@@ -130,6 +130,7 @@ const (
 	opRecordDigests   Opcode = 96
 	opReadDirs        Opcode = 97
 	opMoveImport      Opcode = 110
+	opSaveQuotas      Opcode = 111
 	opCorrectClock    Opcode = 120
 )
 

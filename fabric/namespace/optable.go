@@ -106,6 +106,7 @@ func init() {
 	register("setschedule", byHub, (*machine).setSchedule)
 
 	// Quotas
+	register("savequotas", byHub, (*machine).saveQuotas)
 	register("setquota", byHub, (*machine).setQuota)
 	register("dropquota", byHub, (*machine).dropQuota)
 	register("adopt", byHub, (*machine).adopt)

@@ -58,6 +58,7 @@ const (
 	keyReservations  byte = 'A' // -> inode reservations
 	keyReservedBytes byte = 'B' // session, tree -> bytes
 	keyQuota         byte = 'Q' // tree -> quota
+	keySavedQuotas   byte = '$' // snapshot -> limits of directories
 	keySnapshot      byte = 'S' // -> snapshot index; number -> snapshot
 	keyCatalogue     byte = 'T' // directory in a snapshot -> root and size of its catalogue
 	keyKept          byte = 'U' // record's key, snapshot -> its value then

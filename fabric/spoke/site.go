@@ -101,6 +101,21 @@ func (t *Site) Portal(name string) (fabric.Portal, error) {
 	return p, nil
 }
 
+// Widened returns a portal with the options of a live one that shows its whole namespace, and the directory of the live one,
+// which need not exist. It does not follow later changes of the portal, so it is only for an admin's call.
+func (t *Site) Widened(name string) (_ fabric.Portal, dir string, _ error) {
+	t.mu.RLock()
+	p := t.portals[name]
+	t.mu.RUnlock()
+	if p == nil || p.snapshot != nil {
+		return nil, "", fabric.NotExist
+	}
+	private := NewSite()
+	private.Set(name, p.s, "/", p.policy)
+	whole, err := private.Portal(name)
+	return whole, "/" + strings.Join(p.path, "/"), err
+}
+
 // Names implements fabric.Portals.
 func (t *Site) Names() []string {
 	t.mu.RLock()

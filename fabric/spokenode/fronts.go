@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/fsutil"
 )
 
 // RaiseVersion asks the hub to raise the cluster version to at least the given one.
@@ -19,6 +20,15 @@ func (r *Remote) SnapshotTimes(ctx context.Context, ns string) (times map[string
 		err = json.Unmarshal(reply, &times)
 	}
 	return times, err
+}
+
+// SnapshotRoots returns the directories of a namespace's snapshots, oldest first.
+func (r *Remote) SnapshotRoots(ctx context.Context, ns string) (roots []fsutil.KnownSnapshot, err error) {
+	reply, err := r.client.SnapshotRoots(ctx, ns)
+	if err == nil {
+		err = json.Unmarshal(reply, &roots)
+	}
+	return roots, err
 }
 
 // RecordKeyUses tells the hub when S3 keys were last used. The report is JSON (docs/protocols/wire.md).

@@ -13,6 +13,7 @@ import (
 const (
 	raiseMethod     = "/spokefs.v1.FrontEnds/Raise"
 	snapshotsMethod = "/spokefs.v1.FrontEnds/Snapshots"
+	rootsMethod     = "/spokefs.v1.FrontEnds/SnapshotRoots"
 	keysUsedMethod  = "/spokefs.v1.FrontEnds/KeysUsed"
 )
 
@@ -22,6 +23,11 @@ type FrontEndHelper interface {
 	RaiseVersion(ctx context.Context, p identity.Peer, to uint32) error
 	// SnapshotTimes returns when a namespace's snapshots were taken, as JSON (docs/protocols/wire.md).
 	SnapshotTimes(ctx context.Context, p identity.Peer, ns string) ([]byte, error)
+}
+
+// snapshotLocator is an optional interface of Deps for a hub that says where its snapshots were taken.
+type snapshotLocator interface {
+	SnapshotRoots(ctx context.Context, p identity.Peer, ns string) ([]byte, error)
 }
 
 // KeyUseRecorder is an optional interface of Deps for a hub that records when S3 keys were last used.
@@ -39,6 +45,9 @@ var frontEndsService = grpc.ServiceDesc{
 		}),
 		frontEndMethod("Snapshots", func(ctx context.Context, h FrontEndHelper, ns *wrapperspb.StringValue) ([]byte, error) {
 			return h.SnapshotTimes(ctx, callerOf(ctx).peer, ns.Value)
+		}),
+		frontEndMethod("SnapshotRoots", func(ctx context.Context, h snapshotLocator, ns *wrapperspb.StringValue) ([]byte, error) {
+			return h.SnapshotRoots(ctx, callerOf(ctx).peer, ns.Value)
 		}),
 		frontEndMethod("KeysUsed", func(ctx context.Context, h KeyUseRecorder, report *wrapperspb.BytesValue) ([]byte, error) {
 			return nil, h.RecordKeyUses(ctx, callerOf(ctx).peer, report.Value)
@@ -76,8 +85,17 @@ func (c *Client) RaiseVersion(ctx context.Context, to uint32) error {
 
 // SnapshotTimes returns when a namespace's snapshots were taken, as JSON.
 func (c *Client) SnapshotTimes(ctx context.Context, ns string) ([]byte, error) {
+	return c.listSnapshots(ctx, snapshotsMethod, ns)
+}
+
+// SnapshotRoots returns the directories of a namespace's snapshots, as JSON (docs/protocols/wire.md).
+func (c *Client) SnapshotRoots(ctx context.Context, ns string) ([]byte, error) {
+	return c.listSnapshots(ctx, rootsMethod, ns)
+}
+
+func (c *Client) listSnapshots(ctx context.Context, method, ns string) ([]byte, error) {
 	var reply wrapperspb.BytesValue
-	if err := (route{c, "", calls}).Invoke(ctx, snapshotsMethod, wrapperspb.String(ns), &reply); err != nil {
+	if err := (route{c, "", calls}).Invoke(ctx, method, wrapperspb.String(ns), &reply); err != nil {
 		return nil, fromStatus(ctx, "list snapshots", err)
 	}
 	return reply.Value, nil

@@ -62,6 +62,10 @@ var everyCall = map[string]func(ctx context.Context, c *Conn) error{
 		_, err := c.c.SnapshotTimes(ctx, testNamespace)
 		return unlessUnsupported(err)
 	},
+	rootsMethod: func(ctx context.Context, c *Conn) error {
+		_, err := c.c.SnapshotRoots(ctx, testNamespace)
+		return unlessUnsupported(err)
+	},
 	accessLogMethod: func(ctx context.Context, c *Conn) error {
 		return unlessUnsupported(c.c.StoreAccesses(ctx, testNamespace, nil))
 	},

@@ -23,7 +23,7 @@ func (c *connection) origin(uid uint32) *fabric.Origin {
 // auditsWithoutOpens reports whether a snapshot's mount has come under an audit after the kernel stopped sending opens.
 // The kernel then gets attributes that it may not keep, and so asks for them before each open.
 func (c *connection) auditsWithoutOpens() bool {
-	return c.noOpen.Load() && c.frozen(c.root) && c.portal.Policy().Audit
+	return c.noOpen.Load() && c.frozen(c.root()) && c.portal.Policy().Audit
 }
 
 // exposeNextRead drops the pages of a file that may be about to be opened, so that the audit sees who reads it.

@@ -113,11 +113,11 @@ func requeue(device *os.File) {
 	unix.Write(int(device.Fd()), p)
 }
 
-// connection joins one portal to one kernel. Its fields are set while the mount starts, and only noOpen changes later.
+// connection joins one portal to one kernel. Its fields are set while the mount starts, and only noOpen and top change later.
 type connection struct {
 	portal     fabric.Portal
 	relay      relayedPortal // nil if the callers are local programs
-	root       fabric.Ino
+	top        *mountRoot
 	readOnly   bool
 	stream     bool
 	noOpen     atomic.Bool
@@ -131,13 +131,13 @@ type connection struct {
 // ino returns the inode of a node ID. The kernel's ID of the root is always 1.
 func (c *connection) ino(node uint64) fabric.Ino {
 	if node == fuse.FUSE_ROOT_ID {
-		return c.root
+		return c.root()
 	}
 	return fabric.Ino(node)
 }
 
 func (c *connection) node(ino fabric.Ino) uint64 {
-	if ino == c.root {
+	if ino == c.root() {
 		return fuse.FUSE_ROOT_ID
 	}
 	return uint64(ino)

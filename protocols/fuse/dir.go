@@ -110,7 +110,7 @@ func (f *files) fillPage(ctx context.Context, d *openDir, dir fabric.Ino, at uin
 		if err != nil {
 			return err
 		}
-		if dir == f.root {
+		if dir == f.root() {
 			self.Parent = dir
 		}
 		for ; at < firstOffset; at++ {

@@ -30,8 +30,9 @@ type files struct {
 }
 
 func newFiles(cfg Config, p fabric.Portal, log *slog.Logger) *files {
+	top := newMountRoot(p, cfg.Portals)
 	c := &connection{
-		portal: mountedPortal{p}, root: p.As(fabric.Root()).Root(), readOnly: p.Policy().ReadOnly, stream: cfg.Stream, log: log,
+		portal: mountedPortal{p, top}, top: top, readOnly: p.Policy().ReadOnly, stream: cfg.Stream, log: log,
 	}
 	c.relay, _ = p.(relayedPortal)
 	c.noOpen.Store(cfg.NoOpen)

@@ -107,10 +107,10 @@ func (m *Mount) Kept() (k Kept, ok bool) {
 		return k, false
 	}
 	f := m.files
-	root := f.portal.Handle(f.root)
+	root := f.portal.Handle(f.root())
 	k.Description, _ = json.Marshal(description{
 		Version: descriptionVersion, ID: m.kept.id, Dir: m.dir, Place: m.place,
-		Portal: f.portal.Name(), Namespace: f.portal.ID(), Root: f.root,
+		Portal: f.portal.Name(), Namespace: f.portal.ID(), Root: f.root(),
 		RootHandle: root[:], Init: firstRequest(m.server), Takeovers: m.kept.takeovers, Stream: f.stream,
 	})
 	k.ID, k.Files = m.kept.id, []*os.File{m.kept.device, m.kept.table.File()}
@@ -142,7 +142,7 @@ func Resume(ctx context.Context, cfg Config, portals fabric.Portals, k Kept, log
 		return nil, nil, fmt.Errorf("fuse: take over %s: %w", d.Dir, err)
 	}
 	cfg = cfg.WithDefaults()
-	cfg.Stream = d.Stream
+	cfg.Stream, cfg.Portals = d.Stream, portals
 	m = &Mount{dir: d.Dir, place: d.Place, files: newFiles(cfg, portal, log)}
 	m.files.cache.ownPages = map[uint64]bool{}
 	table, entries, err := opentable.Load(k.Files[1])

@@ -55,6 +55,8 @@ type Config struct {
 	// OthersOnly promises that this process opens no file in the mount. New then skips the request that would make that
 	// safe for Go's poller. A process that is killed during that request cannot exit until somebody aborts the mount.
 	OthersOnly bool
+	// Portals, if set, lets a mount whose root was removed go on with the directory that takes its place.
+	Portals fabric.Portals
 	// Debug prints every request to standard error.
 	Debug bool
 }
@@ -233,7 +235,7 @@ func (m *Mount) newServer(cfg Config, target string, o fuse.MountOptions) (err e
 	}
 	o.ExtraCapabilities = fuse.CAP_DIRECT_IO_ALLOW_MMAP
 	o.EnableLocks = !fs.readOnly
-	if fs.frozen(fs.root) { // a job lists all of a data set and reads a part, so the kernel should not keep an inode for each name
+	if fs.frozen(fs.root()) { // a job lists all of a data set and reads a part, so the kernel should not keep an inode for each name
 		o.ExtraCapabilities |= fuse.CAP_READDIRPLUS_AUTO
 	}
 	if m.server, err = fuse.NewServer(measure(fs, cfg.Meter), target, &o); err != nil {
@@ -262,7 +264,7 @@ func (m *Mount) watch() {
 		unwatch()
 		m.files.stopPassthrough()
 	}
-	if f := m.files; f.noOpen.Load() || f.frozen(f.root) && f.passthrough == nil {
+	if f := m.files; f.noOpen.Load() || f.frozen(f.root()) && f.passthrough == nil {
 		go func() {
 			f.chooseNoOpen(ctx, m.place)
 			f.reportUnseenOpens(ctx)

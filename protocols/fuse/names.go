@@ -44,7 +44,11 @@ func (f *files) GetAttr(cancel <-chan struct{}, in *fuse.GetAttrIn, out *fuse.At
 	defer ctx.end()
 	f.cache.adopt(in.NodeId)
 	a, err := f.as(ctx, &in.InHeader).Stat(ctx, f.ino(in.NodeId))
-	ended := fabric.CodeOf(err) == fabric.Denied || fabric.CodeOf(err) == fabric.Stale && f.frozen(f.root)
+	if in.NodeId == fuse.FUSE_ROOT_ID && fabric.CodeOf(err) == fabric.Stale {
+		f.replaceRemovedRoot()
+		a, err = f.as(ctx, &in.InHeader).Stat(ctx, f.root())
+	}
+	ended := fabric.CodeOf(err) == fabric.Denied || fabric.CodeOf(err) == fabric.Stale && f.frozen(f.root())
 	if ended && in.NodeId == fuse.FUSE_ROOT_ID {
 		out.Attr = f.closedRoot()
 		return fuse.OK

@@ -31,5 +31,12 @@ func (f *files) removedDir(ctx context.Context, err error, dirs ...uint64) bool 
 		return fabric.CodeOf(err)
 	}
 	removed := func(node uint64) bool { return f.ino(node).Snapshot() == 0 && stat(f.ino(node)) == fabric.Stale }
-	return slices.ContainsFunc(dirs, removed) && stat(f.root) == fabric.OK
+	if !slices.ContainsFunc(dirs, removed) {
+		return false
+	}
+	code := stat(f.root())
+	if code == fabric.Stale {
+		f.replaceRemovedRoot()
+	}
+	return code == fabric.OK
 }

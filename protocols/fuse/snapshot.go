@@ -16,7 +16,7 @@ const frozenNameTime = 24 * time.Hour
 
 // frozen reports whether an inode belongs to the snapshot that the mount shows. The files for plans do not.
 func (c *connection) frozen(ino fabric.Ino) bool {
-	return c.root.Snapshot() != 0 && ino.Snapshot() != 0
+	return c.root().Snapshot() != 0 && ino.Snapshot() != 0
 }
 
 // dirFlags returns how the kernel is to cache the listing of a directory. The audit must see each listing.

@@ -15,14 +15,17 @@ import (
 // programs would write into the directory beneath it.
 
 // mountedPortal is a portal whose calls succeed only while it allows FUSE.
-type mountedPortal struct{ fabric.Portal }
+type mountedPortal struct {
+	fabric.Portal
+	top *mountRoot
+}
 
 func allowsFUSE(p *fabric.Policy) bool { return p.Allows("fuse") }
 
 // As implements fabric.Portal.
 func (p mountedPortal) As(who fabric.Cred) fabric.FS {
 	who.Permit = allowsFUSE
-	return p.Portal.As(who)
+	return p.top.shown.Load().portal.As(who)
 }
 
 // RecordAccess implements fabric.AccessRecorder.
@@ -38,7 +41,7 @@ func (c *connection) refuses() bool { return !c.portal.Policy().Allows("fuse") }
 // closedRoot describes the root of a mount that refuses, so that programs can still tell that it is a mount point.
 // It is readable, or the kernel would not pass on a user's question for fabric.PublishedXattr.
 func (c *connection) closedRoot() fuse.Attr {
-	return fuse.Attr{Ino: uint64(c.root), Mode: syscall.S_IFDIR | 0o444, Nlink: 2}
+	return fuse.Attr{Ino: uint64(c.root()), Mode: syscall.S_IFDIR | 0o444, Nlink: 2}
 }
 
 // gonePortal stands in for the portal of a kept mount that a new process does not have. It keeps the mount's

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -203,26 +202,4 @@ func (p *Process) RemoveTree(ctx context.Context, r admin.TreeRemoval) error {
 		warn()
 	}
 	return err
-}
-
-// History implements ops.Node.
-func (p *Process) History(ctx context.Context, portal, path string) (out []admin.Version, err error) {
-	fs, err := p.rootOf(ctx, portal)
-	if err != nil {
-		return nil, err
-	}
-	versions, err := fsutil.History(ctx, fs, path)
-	for _, v := range versions {
-		out = append(out, admin.Version(v))
-	}
-	return out, err
-}
-
-// Restore implements ops.Node.
-func (p *Process) Restore(ctx context.Context, r admin.Restore) error {
-	fs, err := p.rootOf(ctx, r.Portal)
-	if err != nil {
-		return err
-	}
-	return fsutil.Restore(ctx, fs, r.Snapshot, r.Path, cmp.Or(r.To, r.Path))
 }

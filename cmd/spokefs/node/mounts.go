@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/internal/host/machine"
 	"github.com/spokefs/spokefs/protocols/fuse"
 )
@@ -45,6 +47,7 @@ func (f *frontEnds) mount(c config.FUSEMount) error {
 	}
 	cfg := fuse.Config{
 		Meter: f.meter, ReadOnly: c.ReadOnly, NoOpen: c.NoOpen, Stream: c.Stream, Passthrough: c.Passthrough.Bytes, CopiesDir: f.copiesDir,
+		Portals: f.mountable,
 	}
 	cfg.Kept = f.keeper != nil && (!cfg.NoOpen || p.Policy().SnapshotRoot != 0) && cfg.Passthrough == 0
 	m, err := fuse.New(cfg, p, dir, f.log)
@@ -84,6 +87,37 @@ func (f *frontEnds) forgetWhenUnmounted(m *fuse.Mount) {
 	}
 }
 
+// recoverRoots lets the mounts whose roots were removed find their new ones, and tells the keeper of those.
+func (f *frontEnds) recoverRoots(ctx context.Context) error {
+	for retry.Sleep(ctx, refreshEvery) {
+		f.mu.Lock()
+		mounts := slices.Clone(f.mounts)
+		f.mu.Unlock()
+		for _, m := range mounts {
+			if m.RootRemoved() {
+				m.RecoverRoot(ctx)
+			}
+			select {
+			case <-m.RootReplaced():
+				f.keepAgain(m)
+			default:
+			}
+		}
+	}
+	return nil
+}
+
+func (f *frontEnds) keepAgain(m *fuse.Mount) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !slices.Contains(f.mounts, m) {
+		return
+	}
+	if err := f.keeper.put(m); err != nil {
+		f.log.Warn("a mount will not outlast a restart of this node", "dir", m.Dir(), "err", err)
+	}
+}
+
 // isMounted reports whether a portal is mounted on a directory. A mount that refuses counts only with orRefusing.
 func (f *frontEnds) isMounted(portal, dir string, orRefusing bool) bool {
 	dir, _ = filepath.Abs(dir)
@@ -110,6 +144,10 @@ func (f *frontEnds) refusingMounts() (problems []string) {
 		if !covered[m.Dir()] && m.Refuses() {
 			problems = append(problems, fmt.Sprintf("the mount on %q refuses all access, because this node no longer serves "+
 				"that directory as portal %s over FUSE: unmount it", m.Dir(), m.Portal()))
+		}
+		if !covered[m.Dir()] && !m.Refuses() && m.RootRemoved() {
+			problems = append(problems, fmt.Sprintf("the mount on %q answers ESTALE, because the directory of portal %s was removed: "+
+				"restore it", m.Dir(), m.Portal()))
 		}
 		covered[m.Dir()] = true
 	}

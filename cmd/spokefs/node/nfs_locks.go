@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/internal/base/retry"
@@ -30,6 +31,7 @@ type lockNode struct {
 type frontEndHub interface {
 	RaiseVersion(ctx context.Context, to uint32) error
 	SnapshotTimes(ctx context.Context, ns string) (map[string]fabric.Time, error)
+	SnapshotRoots(ctx context.Context, ns string) ([]fsutil.KnownSnapshot, error)
 	RecordKeyUses(ctx context.Context, report []byte) error
 }
 

@@ -141,6 +141,7 @@ func Start(ctx context.Context, cfg config.Config, version string, log *slog.Log
 		p.frontEnds.addEndpoint(admin.Endpoint{Protocol: "hub", Address: p.hubAddr, Note: "spokes join here"})
 	}
 	p.frontEnds.run("refresh", p.refreshLoop) // also at a single hub, since a portal's path can come to lead to another directory
+	p.frontEnds.run("roots of mounts", p.frontEnds.recoverRoots)
 	if cfg.Spoke != nil {
 		p.OnReload("spoke.fuse", func(c config.Config) error { return p.frontEnds.configured.set(c.Spoke.FUSE) })
 	}

@@ -215,3 +215,9 @@ func (c *call) targetClient() *admin.Client {
 func (g *Gateway) Client(caller Caller, node string) *admin.Client {
 	return admin.NewClient(handlerTransport(func(w http.ResponseWriter, r *http.Request) { g.serve(w, r, caller) })).At(node)
 }
+
+// OnBehalfOf returns a client for a further step of the call that ctx belongs to. The call's own rule must cover that step,
+// which is audited and forwarded, but not authorized again.
+func (g *Gateway) OnBehalfOf(ctx context.Context) *admin.Client {
+	return g.Client(Caller{Identity: admin.Identity{User: Origin(ctx).User}, From: "a step of another call", local: true}, "")
+}

@@ -1,0 +1,116 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/fsutil"
+	"github.com/spokefs/spokefs/internal/base/notice"
+	"github.com/spokefs/spokefs/internal/control/gateway"
+)
+
+// History implements ops.Node.
+func (p *Process) History(ctx context.Context, portal, name string) (out []admin.Version, err error) {
+	past, dir, err := p.pastOfNamespace(ctx, portal)
+	var versions []fsutil.Version
+	if err == nil {
+		versions, err = past.History(ctx, below(dir, name))
+	}
+	// The portal's directory may have had another path in some snapshots, or the portal may show a snapshot itself.
+	fs, unusable := p.rootOf(ctx, portal)
+	if unusable == nil && (dir != "/" || err != nil) {
+		own, failed := fsutil.History(ctx, fs, name)
+		if countSnapshots(own) >= countSnapshots(versions) && (failed == nil || err != nil) {
+			versions, err = own, failed
+		}
+	}
+	for _, v := range versions {
+		out = append(out, admin.Version(v))
+	}
+	return out, err
+}
+
+func countSnapshots(versions []fsutil.Version) (n int) {
+	for _, v := range versions {
+		n += len(v.Snapshots)
+	}
+	return n
+}
+
+// below returns the path in a namespace of one in the portal of a directory.
+func below(dir, name string) string { return path.Join(dir, path.Join("/", name)) }
+
+// Restore implements ops.Node. It looks for the snapshot through the portal's directories first, which follows their
+// renames. Then it goes by the paths that snapshots were taken of, which finds removed directories, and also the portal's own.
+func (p *Process) Restore(ctx context.Context, r admin.Restore) error {
+	to := cmp.Or(r.To, r.Path)
+	whole, dir, unavailable := p.pastOfNamespace(ctx, r.Portal)
+	fs, err := p.rootOf(ctx, r.Portal)
+	if err == nil {
+		past := fsutil.Past{FS: fs, Recreated: p.quotaRestorer(fs, r.Portal, dir)}
+		err = past.Restore(ctx, r.Snapshot, r.Path, to)
+	}
+	notFound := errors.Is(err, fsutil.ErrNotInSnapshot) || errors.Is(err, errNoDirectory) || fabric.CodeOf(err) == fabric.Stale
+	if !notFound || unavailable != nil {
+		return err
+	}
+	whole.Recreated = p.quotaRestorer(whole.FS, r.Portal, "/")
+	err = whole.Restore(ctx, r.Snapshot, below(dir, r.Path), below(dir, to))
+	if err == nil {
+		p.refresh(ctx) // so that this node's portals find their new directories at once; refreshLoop reports a failure
+	}
+	return err
+}
+
+// pastOfNamespace returns the snapshots of a live portal's whole namespace, and the portal's directory in it.
+func (p *Process) pastOfNamespace(ctx context.Context, portal string) (_ fsutil.Past, dir string, _ error) {
+	whole, dir, err := p.spoke.Site.Widened(portal)
+	if err != nil {
+		return fsutil.Past{}, "", &fabric.Error{Op: "portal " + portal, Code: fabric.CodeOf(err)}
+	}
+	hub := p.frontEndHub()
+	if further := p.spoke.HubOf(portal); further != nil {
+		hub = further
+	}
+	asking, cancel := context.WithTimeout(ctx, newPortalTime)
+	defer cancel()
+	known, _ := hub.SnapshotRoots(asking, p.spoke.Site.NamespaceOf(portal)) // a hub of an earlier release cannot tell
+	return fsutil.Past{FS: whole.As(fabric.Cred{Origin: gateway.Origin(ctx)}), Known: known}, dir, nil
+}
+
+// quotaRestorer returns a function for fsutil.Past.Recreated that gives directories their quotas back. top is the
+// directory of the namespace that fs shows.
+func (p *Process) quotaRestorer(fs fabric.FS, portal, top string) func(context.Context, fabric.Attr, fabric.Attr, string) error {
+	const mostWarnings = 20
+	namespace, warnings := p.spoke.Site.NamespaceOf(portal), 0
+	return func(ctx context.Context, was, now fabric.Attr, name string) error {
+		if was.Tree.Live() != was.Ino.Live() || now.Tree == now.Ino {
+			return nil
+		}
+		q := admin.Quota{Namespace: namespace, Path: below(top, name)}
+		if p.hub != nil && p.spoke.HubOf(portal) == nil {
+			saved, err := p.hub.SavedQuota(ctx, namespace, was.Ino)
+			if err != nil {
+				return err
+			}
+			q.Bytes, q.Inodes = saved.Bytes, saved.Inodes
+		}
+		if q.Bytes == 0 && q.Inodes == 0 {
+			warnings++
+			if warnings <= mostWarnings {
+				notice.Send(ctx, fmt.Sprintf("%+.200q had a quota, which only a restore at the hub from a snapshot of cluster version 14 "+
+					"or later brings back; see 'spokefs quota set'", q.Path))
+			}
+			return nil
+		}
+		if err := fs.Sync(ctx, now.Ino); err != nil { // the hub may not have the directory yet
+			return err
+		}
+		return p.gateway.OnBehalfOf(ctx).SetQuota(ctx, q)
+	}
+}

@@ -1,0 +1,111 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/spokefs/spokefs/e2e/harness"
+)
+
+func TestARemovedDirectoryComesBackFromItsOwnSnapshot(t *testing.T) {
+	sh := newShellAtHub(t)
+	sh.startSpoke("")
+	sh.run("mkdir data:/sets/imagenet/train")
+	sh.run("set-access data:/sets/imagenet --owner 7:8 --mode 750")
+	sh.run("cp file data:/sets/imagenet/train/1")
+	sh.run("snapshot create data:/sets/imagenet v3")
+	for _, at := range []string{" --socket hub", " --socket spoke"} {
+		sh.run("rm -r data:/sets")
+		sh.says("history data:/sets/imagenet/train/1"+at, "v3")
+		sh.run("snapshot restore data:/sets/imagenet/train/1 v3" + at)
+		sh.says("cat data:/sets/imagenet/train/1", "content")
+		sh.says("ls -l data:/sets", "drwxr-x---  3  7  8")
+
+		sh.run("rm -r data:/sets/imagenet/train") // the directory is now another one than the snapshot's
+		sh.run("snapshot restore data:/sets/imagenet v3" + at)
+		sh.says("cat data:/sets/imagenet/train/1", "content")
+	}
+	sh.fails("snapshot restore data:/file v3", "not exist")
+}
+
+func TestPortalsAndQuotasComeBackWithTheirDirectory(t *testing.T) {
+	sh := newShellAtHub(t)
+	for _, line := range []string{
+		"hub raise", "mkdir data:/all/team", "cp file data:/all/team/f", "portal create team --path data:/all/team",
+		"portal create view --path data:/all/team --read-only",
+		"quota set data:/all/team --bytes 3MiB --files 77", "quota set data:/all --bytes 5B", "snapshot create data good", "rm -r data:/all",
+	} {
+		sh.run(line)
+	}
+	sh.prints("ls team:/", "that it exports is missing")
+	sh.says("history team:/f", "good")
+	sh.fails("snapshot restore view:/ good", "read-only")
+	sh.says("snapshot restore team:/ good", "")
+	sh.says("cat team:/f", "content")
+	got := strings.Join(strings.Fields(sh.run("quota list")), " ")
+	if !strings.Contains(got, "/all 0 B 5 B 1 -") || !strings.Contains(got, "/all/team 7 B 3.0 MiB 2 77") {
+		t.Error(got)
+	}
+	sh.says("fsck", "clean")
+
+	sh.startSpoke("")
+	sh.run("rm -r data:/all/team")
+	sh.run("quota remove data:/all")
+	sh.says("snapshot restore data:/all/team good --socket spoke", `"/all/team" had a quota`)
+}
+
+func TestARestoreNeedsRoomOnlyForItsResult(t *testing.T) {
+	sh := newShellAtHub(t)
+	sh.write("large", "%040000d", 1)
+	for _, line := range []string{
+		"mkdir data:/d", "cp large data:/d/a", "cp file data:/d/b", "cp large data:/d/same", "snapshot create data old",
+		"cp file data:/d/a", "cp large data:/d/b", "quota set data:/d --bytes 80007B --files 4",
+		"snapshot restore data:/d old",
+	} {
+		sh.run(line)
+	}
+	sh.says("cat data:/d/a", "0001")
+	sh.says("cat data:/d/b", "content")
+
+	sh.run("rm data:/d/same")
+	sh.run("quota set data:/d --bytes 50000B")
+	sh.fails("snapshot restore data:/d old", "/d/same")
+	sh.says("cat data:/d/a", "0001")
+}
+
+func TestAMountComesBackWithItsDirectory(t *testing.T) {
+	needsFUSE(t)
+	sh := newShellAtHub(t)
+	sh.run("mkdir data:/team")
+	sh.run("cp file data:/team/f")
+	sh.run("portal create team --path data:/team")
+	sh.run("snapshot create data good")
+	sh.startSpoke("[[spoke.fuse]]\nportal = 'team'\ndir = '~/mnt'\n")
+	reads := func(want error) {
+		t.Helper()
+		harness.Eventually(t, fmt.Sprint("a read ends with ", want), func() error {
+			text, err := os.ReadFile(sh.dir + "/mnt/f")
+			if !errors.Is(err, want) || err == nil && string(text) != "content" {
+				return fmt.Errorf("%q, %v", text, err)
+			}
+			return nil
+		})
+	}
+	for range 2 {
+		reads(nil)
+		sh.run("rm -r data:/team")
+		reads(syscall.ESTALE)
+		sh.prints("status --socket spoke", "answers ESTALE")
+		sh.prints("status", "SpokefsMountRefuses")
+		sh.run("snapshot restore data:/team good")
+		sh.prints("status --socket spoke", "no problems")
+		reads(nil)
+		sh.write("mnt/new", "written")
+		sh.says("cat data:/team/new", "written")
+		sh.says("cat mnt/new", "written")
+	}
+}
