@@ -16,6 +16,7 @@ func TestWhereTheSpaceGoes(t *testing.T) {
 	sh.startHub()
 	atHub := func(line string) string { return strings.Join(strings.Fields(sh.run(line+" --socket hub")), " ") }
 	atHub("namespace create runs")
+	atHub("snapshot schedule runs --never")
 	atHub("mkdir runs:/team/a")
 	atHub("mkdir runs:/idle")
 	checkpoint := make([]byte, 1<<20)

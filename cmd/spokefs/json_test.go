@@ -52,6 +52,7 @@ func TestCommandsPrintJSON(t *testing.T) {
 	for _, step := range [][2]string{
 		{"portal list", `[]`},
 		{"namespace create data", ok},
+		{"snapshot schedule data --never", ok},
 		{"namespace list", `"name":"data"`},
 		{"portal create sub --namespace data --read-only --clients 10.0.0.0/8", ok},
 		{"portal list", `"clients":["10.0.0.0/8"]`},

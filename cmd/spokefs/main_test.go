@@ -160,6 +160,7 @@ func (s shell) startHub() *daemon {
 	hub := s.start("hub hub.toml")
 	hub.await("ready\n")
 	s.run("namespace create data --socket hub")
+	s.run("snapshot schedule data --never --socket hub") // or a test's result would depend on the time of day
 	return hub
 }
 

@@ -66,9 +66,18 @@ func (c *namespaceCreate) Run(ctx context.Context) (err error) {
 	if err := n.SetAccess(ctx, root); err != nil {
 		return fmt.Errorf("the namespace was created, but only root can write to it until you run chown or chmod on a mount: %w", err)
 	}
+	if err := n.SetSchedule(ctx, admin.DefaultSchedule(c.Name)); err != nil {
+		return fmt.Errorf("the namespace was created, but takes no snapshots; see 'spokefs snapshot schedule --help': %w", err)
+	}
 	notef("created namespace and portal %s; its root directory has owner %d:%d and mode %o", c.Name, root.UID, root.GID, root.Mode)
 	notef("NFS mounts are allowed from the spoke's own machine, with root squashed; see 'spokefs portal update --help'")
+	noteDefaultSchedule(c.Name)
 	return c.done(nil)
+}
+
+func noteDefaultSchedule(namespace string) {
+	notef("%s keeps hourly snapshots for a day, so whoever could read a removed file still can, in .snapshot; "+
+		"'spokefs snapshot schedule %[1]s --never' turns that off", namespace)
 }
 
 type namespaceList struct {

@@ -118,7 +118,8 @@ func mountedShell(t *testing.T) shell {
 	sh.start("hub hub.toml").await("ready\n")
 	sh.env = append(sh.env, "SPOKEFS_SOCKET=hub")
 	for _, line := range []string{
-		"namespace create data", "mount data mnt --data hub", "cp -r in data:/target", "cp -r in data:/other", "snapshot create data old",
+		"namespace create data", "snapshot schedule --never",
+		"mount data mnt --data hub", "cp -r in data:/target", "cp -r in data:/other", "snapshot create data old",
 		"snapshot create data:/target own", "quota set data:/target --files 50", "portal create spare", "user create ann --uid 7",
 	} {
 		sh.run(line)

@@ -9,7 +9,35 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/e2e/harness"
+	"github.com/spokefs/spokefs/internal/base/testenv"
 )
+
+func TestANewNamespaceHasAWayBack(t *testing.T) {
+	sh := newShellAtHub(t)
+	sh.says("status", "no snapshots are scheduled in data;")
+	sh.says("namespace create fresh", "'spokefs snapshot schedule fresh --never' turns that off")
+	if got := sh.json("snapshot schedule fresh"); got != `[{"every_ns":3600000000000,"keep":24}]` {
+		t.Error(got)
+	}
+	sh.says("status --check", "no snapshots are scheduled in data;")
+}
+
+func TestScheduledSnapshotsHinderNeitherResidencyNorRemoval(t *testing.T) {
+	testenv.Long(t)
+	sh := newShellAtHub(t)
+	sh.startSpoke("")
+	sh.run("snapshot schedule data --keep 1h=24")
+	sh.prints("snapshot list", "schedule")
+	taken := strings.Fields(strings.Split(sh.run("snapshot list"), "\n")[1])[0]
+	sh.run("rm data:/file")
+	sh.says("cat data:/.snapshot/"+taken+"/file --socket spoke", "content")
+	sh.run("residency set data --hub-only")
+	sh.prints("residency show data", "purged")
+	sh.fails("cat data:/.snapshot/"+taken+"/file --socket spoke", "portal data")
+	sh.run("snapshot restore data:/file " + taken)
+	sh.says("cat data:/file", "content")
+	sh.says("namespace remove data --force --purge", "were deleted from the bucket")
+}
 
 func TestARemovedDirectoryComesBackFromItsOwnSnapshot(t *testing.T) {
 	sh := newShellAtHub(t)

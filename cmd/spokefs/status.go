@@ -213,6 +213,11 @@ func printNamespaces(all []admin.Namespace) {
 			printf("%s: spoke %s has used %s of its grant\n", n.Name, spoke, size(n.Added[spoke]))
 		}
 	}
+	unprotected := slices.DeleteFunc(slices.Clone(all), func(n admin.Namespace) bool { return n.Hub == nil || !n.Hub.Unscheduled })
+	if len(unprotected) > 0 {
+		printf("no snapshots are scheduled in %s; to be able to undo a removal, run 'spokefs snapshot schedule NAMESPACE --keep 1h=24'\n",
+			strings.Join(each(unprotected, func(n admin.Namespace) string { return n.Name }), ", "))
+	}
 }
 
 func printFabric(f *admin.Fabric, now time.Time) {

@@ -120,6 +120,10 @@ func prepare(ctx context.Context, hub *node.Process, spokeData string) error {
 		}
 	}
 	if created {
+		if err := hub.SetSchedule(ctx, admin.DefaultSchedule("main")); err != nil {
+			return err
+		}
+		noteDefaultSchedule("main")
 		if err := hub.SetAccess(ctx, admin.Access{Portal: "main", Path: "/", Mode: openRoot}); err != nil {
 			return err
 		}

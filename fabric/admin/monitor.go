@@ -65,6 +65,8 @@ type HubCounts struct {
 	ExportProblem  string `json:"export_problem,omitempty"`
 	FailingImports int    `json:"failing_imports,omitempty"`
 	ImportProblem  string `json:"import_problem,omitempty"`
+	// Unscheduled means that the namespace takes no snapshots by itself.
+	Unscheduled bool `json:"unscheduled,omitempty"`
 	// DuplicateNodes run on two machines, of which one was refused in the last five minutes. DuplicateNode is one of them.
 	DuplicateNodes int    `json:"duplicate_nodes,omitempty"`
 	DuplicateNode  string `json:"duplicate_node,omitempty"`

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -22,6 +23,11 @@ type Snapshot struct {
 type Schedule struct {
 	Namespace string           `json:"namespace"`
 	Tiers     []namespace.Tier `json:"tiers"`
+}
+
+// DefaultSchedule returns the schedule that commands and the REST API give a new namespace: hourly snapshots for a day.
+func DefaultSchedule(ns string) Schedule {
+	return Schedule{Namespace: ns, Tiers: []namespace.Tier{{Every: time.Hour, Keep: 24}}}
 }
 
 // Version is one version of a file or directory. One without snapshots exists only in the live tree.

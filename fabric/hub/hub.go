@@ -48,8 +48,7 @@ type Config struct {
 	// Upkeep is the time between checks for scheduled snapshots, quotas that are still being counted, and failed
 	// imports. Default 10 s.
 	Upkeep time.Duration
-	// FlushWait is how long a scheduled snapshot waits for spokes to publish. The writes of a spoke that is slower are
-	// left out. Default 30 s.
+	// Deprecated: FlushWait has no effect, because a scheduled snapshot waits for no writer.
 	FlushWait time.Duration
 	// MaxLockWaits limits the locks that one node may wait for. Default 8192, twice a node's own limit.
 	MaxLockWaits int
@@ -84,9 +83,6 @@ func (c Config) WithDefaults() Config {
 	}
 	if c.Upkeep == 0 {
 		c.Upkeep = 10 * time.Second
-	}
-	if c.FlushWait == 0 {
-		c.FlushWait = 30 * time.Second
 	}
 	set(&c.MaxSessions, 4096)
 	set(&c.MaxCalls, 1024)

@@ -58,7 +58,10 @@ func (n *Namespace) CheckImports(ctx context.Context, limit int) (paths []string
 					return o.Import == id
 				})
 				source := storage.SourceLocation(job.Bucket, job.Prefix)
-				outages, err = errors.Join(outages, fmt.Errorf("list %s, which files such as %q depend on: %w", source, examples, err)), nil
+				if len(examples) > 0 { // otherwise only scheduled snapshots do
+					outages = errors.Join(outages, fmt.Errorf("list %s, which files such as %q depend on: %w", source, examples, err))
+				}
+				err = nil
 				break
 			}
 			for _, c := range objects {

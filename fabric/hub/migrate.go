@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
@@ -34,6 +35,10 @@ func (s *Session) migrate(ctx context.Context, job *namespace.Import) error {
 	for i, root := range roots {
 		op.Files[i].To = root
 	}
+	s.n.view(func(v kv.View) { // what a source has lost of scheduled snapshots needs no operator, so it is not counted
+		onlyScheduled := namespace.OnlyScheduled(v)
+		op.Files = slices.DeleteFunc(op.Files, func(f namespace.Migration) bool { return f.To.IsZero() && onlyScheduled(f) })
+	})
 	// Nodes must learn the new roots, and a node that is writing one of the files must publish first.
 	var intents []rights.Intent
 	for _, f := range op.Files {

@@ -71,14 +71,10 @@ func (s *Session) takeSnapshot(ctx context.Context, op *namespace.TakeSnapshot) 
 	return nil
 }
 
-// takeScheduled takes a scheduled snapshot. A spoke that does not publish in time cannot delay it.
+// takeScheduled takes a scheduled snapshot of what is published. It recalls no writer, because a job that is saving would
+// then wait for its upload.
 func (n *Namespace) takeScheduled(ctx context.Context, now time.Time) error {
 	return n.withOwnSession(ctx, func(ctx context.Context, s *Session) error {
-		patience, stop := context.WithTimeout(ctx, n.cfg.FlushWait)
-		defer stop()
-		if err := s.awaitPublished(patience); err != nil && patience.Err() == nil {
-			return err
-		}
 		name := now.UTC().Format("2006-01-02_15-04-05")
 		return s.takeSnapshot(ctx, &namespace.TakeSnapshot{Name: name, Root: fabric.RootIno, Path: "/", Auto: true})
 	})

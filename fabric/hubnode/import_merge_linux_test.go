@@ -87,6 +87,29 @@ func TestFsckNamesImportedFilesWhoseSourceHasChanged(t *testing.T) {
 	}
 }
 
+func TestAScheduledSnapshotDoesNotKeepAnImportFromEnding(t *testing.T) {
+	n, ctx := startMergingNAS(t, "changed", "deleted", "weeded"), t.Context()
+	n.run()
+	must(t, n.engine().TakeSnapshot(ctx, &namespace.TakeSnapshot{Name: "hourly", Root: fabric.RootIno, Auto: true}, false))
+	n.put("changed", "new")
+	must(t, errors.Join(os.Remove(n.dir+"deleted"), fsutil.RemoveAll(ctx, n.root(t), "/in/weeded"), n.root(t).Sync(ctx, fabric.RootIno)))
+	n.run()
+	if found, err := n.Fsck(ctx, admin.Fsck{}); len(found) > 0 || err != nil {
+		t.Errorf("fsck: %v, %v", found, err)
+	}
+	n.spec.Migrate = true
+	if job := n.run(); job.Unreadable != 0 {
+		t.Errorf("%+v", job)
+	}
+	n.run()
+	must(t, errors.Join(n.finish(false), os.RemoveAll(n.dir)))
+	must(t, fsutil.Restore(ctx, n.root(t), "hourly", "/in/weeded", "/in/weeded"))
+	n.reads(n.testNode, "weeded", "weeded")
+	if found, err := n.Fsck(ctx, admin.Fsck{}); len(found) > 0 || err != nil {
+		t.Errorf("fsck after the end: %v, %v", found, err)
+	}
+}
+
 func TestAnOlderImportKeepsUsersChangesAfterTheUpgrade(t *testing.T) {
 	n, ctx := startNAS(t, "f", "d/f"), t.Context()
 	must(t, errors.Join(os.Symlink("f", n.dir+"link"), os.Symlink("f", n.dir+"d/link")))

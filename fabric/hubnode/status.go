@@ -82,6 +82,7 @@ func (h *Hub) describe(n *admin.Namespace, listHeld bool) {
 	n.Hub = &admin.HubCounts{
 		Commands: engine.Counts.Applied, Recalls: engine.Counts.Recalls, RecallsPending: engine.Rights.Recalls,
 		Expired: engine.Counts.Expired, HeldFiles: countHeld(v), HasParked: hasParked(v),
+		Unscheduled: len(namespace.SnapshotSchedule(v)) == 0,
 		DuplicateNodes: len(engine.DuplicateNodes), SnapshotDelay: engine.SnapshotDelay, SnapshotProblem: engine.SnapshotProblem,
 	}
 	for _, s := range engine.Sessions {

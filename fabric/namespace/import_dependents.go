@@ -58,7 +58,7 @@ func ReferencedObjects(v kv.View) iter.Seq2[fabric.Ino, storage.ObjectID] {
 }
 
 // DependentPaths returns up to limit paths of files whose content is an object that match accepts. Live files come first,
-// and then those of snapshots.
+// and then those of snapshots. Scheduled snapshots are left out: nobody has asked for them, and they go by themselves.
 func DependentPaths(v kv.View, limit int, match func(storage.ObjectID) bool) (paths []string) {
 	inos, objects := map[fabric.Ino]bool{}, map[storage.ObjectID]bool{}
 	for ino, id := range ReferencedObjects(v) {
@@ -79,11 +79,22 @@ func DependentPaths(v kv.View, limit int, match func(storage.ObjectID) bool) (pa
 	}
 	search(v, fabric.RootIno, "/")
 	for _, s := range slices.Collect(Snapshots(v)) {
-		if len(paths) < limit {
+		if len(paths) < limit && !s.Auto {
 			search(&snapshotView{v, s}, s.Root, path.Join("/", s.Path, fabric.SnapshotDir, s.Name))
 		}
 	}
 	return paths
+}
+
+// OnlyScheduled returns a test of whether only scheduled snapshots have a file's version.
+func OnlyScheduled(v kv.View) func(Migration) bool {
+	manual := slices.DeleteFunc(slices.Collect(Snapshots(v)), func(s Snapshot) bool { return s.Auto })
+	return func(f Migration) bool {
+		return f.Kept != 0 && !slices.ContainsFunc(manual, func(s Snapshot) bool {
+			n, ok := getNode(&snapshotView{v, s}, f.Ino)
+			return ok && n.Content.Root == f.From
+		})
+	}
 }
 
 // pathsBelow returns up to limit paths that inodes have below a directory, sorted.

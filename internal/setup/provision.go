@@ -128,8 +128,11 @@ func (p *Provisioner) ensureNamespace(ctx context.Context, n PlannedNamespace) e
 	if err := p.Hub.SetAccess(ctx, admin.Access{Portal: n.Name, Path: "/", Mode: 0o1777}); err != nil {
 		return err
 	}
+	if err := p.Hub.SetSchedule(ctx, admin.DefaultSchedule(n.Name)); err != nil {
+		return err
+	}
 	delete(p.unfinished, n.Name)
-	p.Log.Info("created a namespace and its portal", "namespace", n.Name)
+	p.Log.Info("created a namespace and its portal, with hourly snapshots for a day", "namespace", n.Name)
 	return nil
 }
 

@@ -58,6 +58,7 @@ func TestAnyOfThreeNodesAnswers(t *testing.T) {
 		clients = append(clients, f.client(token, n))
 	}
 	got(clients[0].PutNamespace(ctx, "data")).must(t)
+	equal(t, "the default schedule", got(clients[1].Schedule(ctx, "data")).must(t).Tiers[0], api.Tier{Every: time.Hour, Keep: 24})
 	got(clients[1].PutPortal(ctx, api.Portal{Name: "data", Namespace: "data"})).must(t)
 	noError(t, clients[2].PutFile(ctx, "data", "/file", strings.NewReader("content")))
 	f.spoke("west", "data")
@@ -73,7 +74,8 @@ func TestAnyOfThreeNodesAnswers(t *testing.T) {
 		equal(t, "role of the spoke", got(c.SpokeStatus(ctx, api.SpokeNode{Spoke: "west"})).must(t).Role, "spoke")
 		equal(t, "hub node", got(c.HubNodeStatus(ctx, "hub-2")).must(t).Node, "hub-2")
 	}
-	equal(t, "snapshots", len(got(clients[0].Snapshots(ctx, "data")).must(t)), 6)
+	manual := slices.DeleteFunc(got(clients[0].Snapshots(ctx, "data")).must(t), func(s api.Snapshot) bool { return s.Auto })
+	equal(t, "snapshots", len(manual), 6)
 
 	once := api.WithIdempotencyKey(ctx, "key")
 	job := got(clients[2].Scrub(once, "data", api.ScrubRequest{})).must(t)
@@ -207,7 +209,7 @@ func TestClientReachesEveryResource(t *testing.T) {
 	_, gone := c.Entries(ctx, "data", "/doomed")
 	equal(t, "a removed tree", fabric.CodeOf(gone), fabric.NotExist)
 	equal(t, "removing the root", fabric.CodeOf(c.RemoveTree(ctx, "data", "")), fabric.Invalid)
-	equal(t, "history", got(c.History(ctx, "data", "/dir/a")).must(t)[0].Snapshots[0], "one")
+	equal(t, "history", slices.Contains(got(c.History(ctx, "data", "/dir/a")).must(t)[0].Snapshots, "one"), true)
 	wait(got(c.Restore(ctx, "data", api.RestoreRequest{Snapshot: "one", Path: "/dir/a", To: "/back"})), nil)
 	equal(t, "restored size", got(c.Entries(ctx, "data", "/back")).must(t)[0].Size, 6)
 	wantCode(t, "a job that fails", c.Wait(ctx, got(c.Restore(ctx, "data", api.RestoreRequest{Snapshot: "none", Path: "/a"})).must(t), nil, nil), fabric.NotExist)

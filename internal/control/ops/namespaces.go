@@ -12,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/api"
+	"github.com/spokefs/spokefs/internal/base/notice"
 	"github.com/spokefs/spokefs/internal/control/gateway"
 	"github.com/spokefs/spokefs/internal/control/rest"
 )
@@ -167,6 +168,10 @@ func putNamespace(r *request, _ none) (api.Namespace, error) {
 	if creating == nil {
 		r.Status = http.StatusCreated
 		renewRoles(r)
+		if err := r.Node.SetSchedule(r.Ctx, admin.DefaultSchedule(r.Namespace())); err != nil {
+			return api.Namespace{}, fmt.Errorf("the namespace was created, but takes no snapshots: %w", err)
+		}
+		notice.Send(r.Ctx, "the namespace keeps hourly snapshots for a day; an empty snapshot-schedule turns that off")
 	} else if !errors.Is(creating, fabric.Exist) {
 		return api.Namespace{}, creating
 	}

@@ -55,8 +55,9 @@ func (o *importedObjects) addPage(state hub.State, i *namespace.Import) (more bo
 	v, done := state.View()
 	defer done()
 	page := namespace.PlanMigration(v, i)
+	onlyScheduled := namespace.OnlyScheduled(v)
 	for _, f := range page.Files {
-		if namespace.ObjectOutdated(v, f.From.Address().Object) {
+		if namespace.ObjectOutdated(v, f.From.Address().Object) || onlyScheduled(f) {
 			continue
 		}
 		object, _ := namespace.GetObject(v, f.From.Address().Object)
