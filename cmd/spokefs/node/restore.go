@@ -45,9 +45,20 @@ func countSnapshots(versions []fsutil.Version) (n int) {
 // below returns the path in a namespace of one in the portal of a directory.
 func below(dir, name string) string { return path.Join(dir, path.Join("/", name)) }
 
-// Restore implements ops.Node. It looks for the snapshot through the portal's directories first, which follows their
-// renames. Then it goes by the paths that snapshots were taken of, which finds removed directories, and also the portal's own.
+// Restore implements ops.Node.
 func (p *Process) Restore(ctx context.Context, r admin.Restore) error {
+	if err := p.restore(ctx, r); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, newPortalTime)
+	defer cancel()
+	p.refresh(ctx) // so that this node's portals find their new directories at once; refreshLoop reports a failure
+	return nil
+}
+
+// restore looks for the snapshot through the portal's directories first, which follows their renames. Then it goes by the
+// paths that snapshots were taken of, which finds removed directories, and also the portal's own.
+func (p *Process) restore(ctx context.Context, r admin.Restore) error {
 	to := cmp.Or(r.To, r.Path)
 	whole, dir, unavailable := p.pastOfNamespace(ctx, r.Portal)
 	fs, err := p.rootOf(ctx, r.Portal)
@@ -60,11 +71,7 @@ func (p *Process) Restore(ctx context.Context, r admin.Restore) error {
 		return err
 	}
 	whole.Recreated = p.quotaRestorer(whole.FS, r.Portal, "/")
-	err = whole.Restore(ctx, r.Snapshot, below(dir, r.Path), below(dir, to))
-	if err == nil {
-		p.refresh(ctx) // so that this node's portals find their new directories at once; refreshLoop reports a failure
-	}
-	return err
+	return whole.Restore(ctx, r.Snapshot, below(dir, r.Path), below(dir, to))
 }
 
 // pastOfNamespace returns the snapshots of a live portal's whole namespace, and the portal's directory in it.
