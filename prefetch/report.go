@@ -52,6 +52,8 @@ type Job struct {
 	// Read is the bytes that clients read, and Waited the time that their reads waited, added up.
 	Read   int64         `json:"read_bytes"`
 	Waited time.Duration `json:"waited_ns"`
+	// Waiting is the share of about the last minute in which some read of the job waited, from 0 to 1.
+	Waiting float64 `json:"waiting,omitempty"`
 	// WaitedBytes is the part of Read whose reads waited.
 	WaitedBytes int64 `json:"waited_bytes,omitempty"`
 	// Fetched is about the bytes that were brought for the job, ahead or on demand. Read counts what the kernel read

@@ -70,6 +70,9 @@ func printJob(j *prefetch.Job) {
 	}
 	printf("  read %s in %d opens, hit ratio %.2f, waited %v in all; last read %v ago\n", size(j.Read), j.Opens,
 		float64(max(0, j.Hits))/float64(max(1, j.Opens)), j.Waited.Round(time.Millisecond), j.Idle.Round(time.Second))
+	if j.Waiting >= 0.5 {
+		printf("  it mostly waits for data: %.0f %% of the last minute\n", 100*j.Waiting)
+	}
 	if j.Fetched > 0 && j.Read > 0 {
 		read := float64(j.Read)
 		printf("  fetched %s, %.1f times what was read; %.0f %% of the bytes read needed no wait\n",

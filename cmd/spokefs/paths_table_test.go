@@ -244,6 +244,7 @@ func TestCommandsNameTheSnapshotsThatTheyRemove(t *testing.T) {
 	terminal.Await(t, "nothing was changed")
 	sh.says("snapshot schedule", "24000h")
 	sh.says(shorten, `the new schedule removes these snapshots: "2`)
+	sh.says("snapshot schedule --never", "until you remove them")
 	sh.says("namespace remove data --force", `removes these snapshots: "second" "2`)
 }
 

@@ -17,6 +17,7 @@ func TestSIGHUPReloadsTheConfig(t *testing.T) {
 	}
 	sh := newShell(t)
 	sh.startHub()
+	sh.run("hub raise --socket hub")
 	spoke := sh.startSpoke("fuse = [{portal = 'data', dir = '~/old'}]")
 	sh.write("old/file", "content")
 	reload := func(text, wantLogged string) {

@@ -19,6 +19,7 @@ func TestANewNamespaceHasAWayBack(t *testing.T) {
 	if got := sh.json("snapshot schedule fresh"); got != `[{"every_ns":3600000000000,"keep":24}]` {
 		t.Error(got)
 	}
+	sh.run("hub raise")
 	sh.says("status --check", "no snapshots are scheduled in data;")
 }
 
@@ -108,6 +109,7 @@ func TestARestoreNeedsRoomOnlyForItsResult(t *testing.T) {
 func TestAMountComesBackWithItsDirectory(t *testing.T) {
 	needsFUSE(t)
 	sh := newShellAtHub(t)
+	sh.run("hub raise")
 	sh.run("mkdir data:/team")
 	sh.run("cp file data:/team/f")
 	sh.run("portal create team --path data:/team")

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"golang.org/x/term"
@@ -62,6 +63,9 @@ func (c *snapshotSchedule) confirm(ctx context.Context, tiers []namespace.Tier) 
 	all, err := c.node().Snapshots(ctx, c.Namespace)
 	if err != nil {
 		return err
+	}
+	if len(tiers) == 0 && slices.ContainsFunc(all, func(s admin.Snapshot) bool { return s.Auto }) {
+		notef("the scheduled snapshots stay, and keep their space, until you remove them; see 'spokefs snapshot list %s'", c.Namespace)
 	}
 	stored := each(all, func(s admin.Snapshot) namespace.Snapshot {
 		return namespace.Snapshot{Name: s.Name, Taken: s.Taken, Auto: s.Auto}

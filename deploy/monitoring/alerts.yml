@@ -52,6 +52,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot purge a namespace that a residency rule bars."
           runbook: docs/operate/runbook.md#spokefspurgestuck
+      - alert: SpokefsContentRefused
+        expr: spokefs_wan_content_refused == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} reaches the hub, but not for content."
+          runbook: docs/operate/runbook.md#spokefscontentrefused
       - alert: SpokefsDirectReadsPaused
         expr: spokefs_wan_direct_paused == 1
         for: 15m
@@ -289,6 +296,20 @@ groups:
         annotations:
           summary: "An export of {{ $labels.namespace }} is failing."
           runbook: docs/operate/runbook.md#spokefsexportfailing
+      - alert: SpokefsQuotaFull
+        expr: max by (namespace) (spokefs_hub_quotas_full) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A quota in {{ $labels.namespace }} is full or nearly so."
+          runbook: docs/operate/runbook.md#spokefsquotafull
+      - alert: SpokefsClusterVersionLow
+        expr: max(spokefs_cluster_version_low) == 1
+        for: 45m
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster version is too low to keep checkpoints safe."
+          runbook: docs/operate/runbook.md#spokefsclusterversionlow
       - alert: SpokefsImportFailing
         expr: max by (namespace) (spokefs_hub_imports_failing) > 0
         for: 15m

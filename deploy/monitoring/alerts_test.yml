@@ -392,6 +392,42 @@ tests:
               runbook: docs/operate/runbook.md#spokefsdirectreadspaused
   - interval: 1m
     input_series:
+      - {series: 'spokefs_wan_content_refused{instance="bad"}', values: 1x60}
+      - {series: 'spokefs_wan_content_refused{instance="good"}', values: 0x60}
+    alert_rule_test:
+      - alertname: SpokefsContentRefused
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: bad}
+            exp_annotations:
+              summary: "bad reaches the hub, but not for content."
+              runbook: docs/operate/runbook.md#spokefscontentrefused
+  - interval: 1m
+    input_series:
+      - {series: 'spokefs_hub_quotas_full{instance="hub",namespace="bad"}', values: 1x60}
+      - {series: 'spokefs_hub_quotas_full{instance="hub",namespace="good"}', values: 0x60}
+    alert_rule_test:
+      - alertname: SpokefsQuotaFull
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: bad}
+            exp_annotations:
+              summary: "A quota in bad is full or nearly so."
+              runbook: docs/operate/runbook.md#spokefsquotafull
+  - interval: 1m
+    input_series:
+      - {series: 'spokefs_cluster_version_low{instance="leader"}', values: 1x60}
+      - {series: 'spokefs_cluster_version_low{instance="follower"}', values: 0x60}
+    alert_rule_test:
+      - alertname: SpokefsClusterVersionLow
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: warning}
+            exp_annotations:
+              summary: "The cluster version is too low to keep checkpoints safe."
+              runbook: docs/operate/runbook.md#spokefsclusterversionlow
+  - interval: 1m
+    input_series:
       - {series: 'spokefs_hub_disk_low{instance="bad"}', values: 1x60}
       - {series: 'spokefs_hub_disk_low{instance="good"}', values: 0x60}
     alert_rule_test:

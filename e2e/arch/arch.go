@@ -149,7 +149,7 @@ var table = map[string]rule{
 		"internal/export/plain",
 	}},
 	"fabric/spokenode": {imports: []string{"cache/...", "fabric", "fabric/admin", "fabric/config", "fabric/host", "fabric/identity",
-		"fabric/namespace", "fabric/rights", "fabric/spoke", "fabric/system", "fabric/wire", "internal/access/accesslog",
+		"fabric/fsutil", "fabric/namespace", "fabric/rights", "fabric/spoke", "fabric/system", "fabric/wire", "internal/access/accesslog",
 		"internal/site/diskcache", "fabric/spokenode/internal/mirror", "internal/site/sitecache", "internal/traffic/congestion",
 		"storage", "storage/chunk", "storage/crypt", "storage/disk"},
 		testImports: []string{"internal/host/machine"}},
@@ -270,7 +270,7 @@ var table = map[string]rule{
 	// Monitoring and WAN limits
 	"internal/traffic/observe":    {imports: []string{"fabric"}},
 	"internal/monitor/tracing":    {imports: []string{"internal/traffic/observe"}},
-	"internal/monitor/health":     {imports: []string{"fabric/admin"}},
+	"internal/monitor/health":     {imports: []string{"fabric/admin", "internal/feature"}},
 	"internal/monitor/metrics":    {imports: []string{"fabric/admin", "internal/monitor/health"}},
 	"internal/traffic/congestion": {},
 	"internal/traffic/bottleneck": {},
@@ -308,8 +308,8 @@ var table = map[string]rule{
 	// Parts of the command line
 	"cmd/spokefs/internal/completion": {},
 	"cmd/spokefs/internal/manpage":    {},
-	"cmd/spokefs/internal/doctor": {imports: []string{"fabric/admin", "fabric/config",
-		"fabric/host", "fabric/hubnode", "fabric/identity", "internal/host/machine", "internal/traffic/congestion",
+	"cmd/spokefs/internal/doctor": {imports: []string{"fabric/admin", "fabric/config", "internal/feature",
+		"fabric/host", "fabric/hubnode", "fabric/identity", "fabric/wire", "internal/host/machine", "internal/traffic/congestion",
 		"internal/host/mounts", "internal/site/diskcache", "protocols/fuse", "storage", "storage/disk", "storage/pack"},
 		testImports: []string{"storage/folder"}},
 	"cmd/spokefs/internal/support": {imports: []string{

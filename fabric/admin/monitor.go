@@ -65,6 +65,9 @@ type HubCounts struct {
 	ExportProblem  string `json:"export_problem,omitempty"`
 	FailingImports int    `json:"failing_imports,omitempty"`
 	ImportProblem  string `json:"import_problem,omitempty"`
+	// FullQuotas counts the quotas that are nearly or wholly used up, and QuotaProblem describes one of them.
+	FullQuotas   int    `json:"full_quotas,omitempty"`
+	QuotaProblem string `json:"quota_problem,omitempty"`
 	// Unscheduled means that the namespace takes no snapshots by itself.
 	Unscheduled bool `json:"unscheduled,omitempty"`
 	// DuplicateNodes run on two machines, of which one was refused in the last five minutes. DuplicateNode is one of them.
@@ -101,8 +104,11 @@ type Flow struct {
 // Link describes a spoke's link to its hub.
 type Link struct {
 	Error string `json:"error,omitempty"` // why the hub cannot be reached
-	Down  Flow   `json:"down"`
-	Up    Flow   `json:"up"`
+	// ContentError says why a hub node that answers calls takes no connections for content.
+	ContentError string `json:"content_error,omitempty"`
+
+	Down Flow `json:"down"`
+	Up   Flow `json:"up"`
 
 	EgressToday     int64 `json:"egress_today"` // bytes from the hub since 00:00 UTC
 	EgressLimit     int64 `json:"egress_limit,omitempty"`

@@ -2,6 +2,8 @@ package hubnode
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -82,7 +84,7 @@ func (h *Hub) describe(n *admin.Namespace, listHeld bool) {
 	n.Hub = &admin.HubCounts{
 		Commands: engine.Counts.Applied, Recalls: engine.Counts.Recalls, RecallsPending: engine.Rights.Recalls,
 		Expired: engine.Counts.Expired, HeldFiles: countHeld(v), HasParked: hasParked(v),
-		Unscheduled: len(namespace.SnapshotSchedule(v)) == 0,
+		Unscheduled:    len(namespace.SnapshotSchedule(v)) == 0,
 		DuplicateNodes: len(engine.DuplicateNodes), SnapshotDelay: engine.SnapshotDelay, SnapshotProblem: engine.SnapshotProblem,
 	}
 	for _, s := range engine.Sessions {
@@ -95,6 +97,8 @@ func (h *Hub) describe(n *admin.Namespace, listHeld bool) {
 		n.Hub.DuplicateNode = engine.DuplicateNodes[0]
 	}
 	countFailingTransfers(v, n.Hub)
+	countFullQuotas(v, n.Hub)
+	countFullGrants(v, n)
 	countLostImports(served.engine, n.Hub)
 	if n.Leading {
 		n.Hub.LogAhead = max(0, time.Duration(namespace.GetClock(v).Now-h.now()))
@@ -121,6 +125,40 @@ func countFailingTransfers(v kv.View, counts *admin.HubCounts) {
 		if i.Error != "" && !i.Paused {
 			counts.FailingImports++
 			counts.ImportProblem = fmt.Sprintf("%s to /%s: %s", storage.SourceLocation(i.Bucket, i.Prefix), i.Dir(), i.Error)
+		}
+	}
+}
+
+// fullShare is the part of a quota from which it counts as full. Writes fail before all of it is used, because a file must
+// fit as a whole, and other nodes have reserved some.
+const fullShare = 0.95
+
+func isFull(used, limit int64) bool { return limit > 0 && float64(used) >= fullShare*float64(limit) }
+
+// countFullQuotas adds the quotas to a status that refuse writes, or are about to.
+func countFullQuotas(v kv.View, counts *admin.HubCounts) {
+	for q := range namespace.Quotas(v) {
+		if q.Tree == fabric.RootIno { // it also counts the trees that have their own
+			q.Used, q.UsedInodes = namespace.Used(v)
+		}
+		switch {
+		case q.Gone:
+		case isFull(q.Used, q.Bytes):
+			counts.FullQuotas++
+			counts.QuotaProblem = fmt.Sprintf("%q has %d of %d bytes", q.Path, q.Used, q.Bytes)
+		case isFull(q.UsedInodes, q.Inodes):
+			counts.FullQuotas++
+			counts.QuotaProblem = fmt.Sprintf("%q has %d of %d files", q.Path, q.UsedInodes, q.Inodes)
+		}
+	}
+}
+
+// countFullGrants does the same for the spokes whose grants limit how much they may add.
+func countFullGrants(v kv.View, n *admin.Namespace) {
+	for _, spoke := range slices.Sorted(maps.Keys(n.Added)) {
+		if a := namespace.GetAllowance(v, spoke); isFull(a.Used, a.Bytes) {
+			n.Hub.FullQuotas++
+			n.Hub.QuotaProblem = fmt.Sprintf("spoke %s has added %d of the %d bytes of its 'spokefs spoke grant'", spoke, a.Used, a.Bytes)
 		}
 	}
 }

@@ -48,6 +48,7 @@ func (r *Remote) Link() *admin.Link {
 	direct := r.direct.Stats()
 	l.DirectBytes, l.DirectFailures, l.DirectError = direct.Bytes, direct.Failed, direct.Problem
 	l.DirectPaused = direct.Paused
+	l.ContentError = r.client.ContentProblem()
 	return l
 }
 

@@ -18,25 +18,27 @@ import (
 
 // bulkConn keeps a bulk connection to a hub node. It connects on demand, and again after a break. It implements contentConn.
 type bulkConn struct {
-	c    *Client
-	addr string
-	idle time.Duration // after which an unused connection is retired; 0: never
+	c            *Client
+	addr         string
+	idle         time.Duration // after which an unused connection is retired; 0: never
+	answersCalls func() bool   // reports whether the node can be reached otherwise
 
 	ctx  context.Context // ends with Close
 	stop context.CancelFunc
 
-	mu      sync.Mutex // guards the fields below
-	conn    *bulk.Conn // nil if there is none that takes streams
-	born    time.Time
-	used    time.Time
-	dialing chan struct{} // closed when the attempt in progress ends; nil if there is none
-	failure error         // of the last attempt
-	pause   time.Duration // after the last attempt
-	retryAt time.Time
+	mu       sync.Mutex // guards the fields below
+	conn     *bulk.Conn // nil if there is none that takes streams
+	born     time.Time
+	used     time.Time
+	dialing  chan struct{} // closed when the attempt in progress ends; nil if there is none
+	failure  error         // of the last attempt
+	pause    time.Duration // after the last attempt
+	retryAt  time.Time
+	refusals int // attempts in a row that have failed although the node answered calls
 }
 
-func (c *Client) newBulkConn(addr string, idle time.Duration) *bulkConn {
-	b := &bulkConn{c: c, addr: addr, idle: idle}
+func (c *Client) newBulkConn(n *hubNode, idle time.Duration) *bulkConn {
+	b := &bulkConn{c: c, addr: n.addr, idle: idle, answersCalls: n.answersCalls}
 	b.ctx, b.stop = context.WithCancel(context.Background())
 	return b
 }
@@ -145,8 +147,14 @@ func (b *bulkConn) open(ctx context.Context, request []byte) (*bulk.Stream, erro
 
 func (b *bulkConn) dial() {
 	conn, err := b.handshake()
+	refused := err != nil && b.answersCalls()
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if refused {
+		b.refusals++
+	} else {
+		b.refusals = 0
+	}
 	close(b.dialing)
 	b.conn, b.born, b.dialing, b.failure = conn, time.Now(), nil, err
 	if err != nil {
@@ -166,19 +174,29 @@ func (b *bulkConn) handshake() (*bulk.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	config := b.c.tls.Clone()
-	config.NextProtos = []string{bulk.Protocol}
 	below := &tlsbatch.Socket{Conn: raw}
-	secured := tls.Client(below, config)
-	if err = secured.HandshakeContext(ctx); err == nil && secured.ConnectionState().NegotiatedProtocol != bulk.Protocol {
-		err = fmt.Errorf("%s does not speak %s", b.addr, bulk.Protocol)
-	}
+	secured, err := secureBulk(ctx, below, b.c.tls, b.addr)
 	if err != nil {
-		raw.Close()
 		return nil, err
 	}
 	below.Start(secured, b.c.cfg.Buffer)
 	return bulk.Client(b.ctx, b.c.cfg.bulk(), secured, below), nil
+}
+
+// secureBulk makes the TLS handshake that chooses the bulk protocol. It closes the connection if that fails.
+func secureBulk(ctx context.Context, conn net.Conn, config *tls.Config, addr string) (*tls.Conn, error) {
+	config = config.Clone()
+	config.NextProtos = []string{bulk.Protocol}
+	secured := tls.Client(conn, config)
+	err := secured.HandshakeContext(ctx)
+	if err == nil && secured.ConnectionState().NegotiatedProtocol != bulk.Protocol {
+		err = fmt.Errorf("%s does not speak %s", addr, bulk.Protocol)
+	}
+	if err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return secured, nil
 }
 
 func (b *bulkConn) retireWhenIdle(conn *bulk.Conn) {

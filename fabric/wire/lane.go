@@ -84,7 +84,7 @@ func (c *Client) lanesOf(n *hubNode, want int) []*lane {
 		}
 		var conn contentConn
 		if transport == overBulk {
-			conn = c.newBulkConn(n.addr, idle)
+			conn = c.newBulkConn(n, idle)
 		} else {
 			cc, _ := c.newConn(n.addr, idle) // the same address has worked for n.conns
 			conn = grpcConn{cc}

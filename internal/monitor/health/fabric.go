@@ -109,7 +109,7 @@ func (v *view) addNew(found []admin.Finding) {
 // same reports whether two hub nodes have found the same problem.
 func same(f, g admin.Finding) bool {
 	replicated := f.Code == noLeader.Code || f.Code == filesHeld.Code || f.Code == restoreUnconfirmed.Code || f.Code == hubOfTwo.Code ||
-		f.Code == exportFailing.Code || f.Code == importFailing.Code
+		f.Code == exportFailing.Code || f.Code == importFailing.Code || f.Code == quotaFull.Code
 	return f.Code == g.Code && f.Namespace == g.Namespace && (replicated || f.Node == g.Node)
 }
 
@@ -128,6 +128,7 @@ func (v *view) addSpoke(a *Answer) {
 	s.Node, s.Members, s.Groups, s.Bucket, s.Namespaces = a.Name, nil, nil, admin.Requests{}, slices.Clone(s.Namespaces)
 	s.Standby = nil
 	s.BackgroundJobs = nil
+	s.Level = 0 // the hub knows that itself
 	node := admin.FabricNode{Name: a.Name, State: admin.MemberUp, Version: s.Version, Up: s.Up}
 	node.Machine = strings.ToValidUTF8(s.Machine[:min(len(s.Machine), maxMachine)], "")
 	for i := range s.Namespaces {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // Kind is one kind of problem.
@@ -86,6 +87,12 @@ var (
 		"Enlarge the disk of hub.data, or free space on it. The node recovers by itself."}
 	directReadsPaused = Kind{"SpokefsDirectReadsPaused", admin.Warning,
 		"Check that this node reaches the bucket, and the hub's clock. The node retries by itself."}
+	quotaFull = Kind{"SpokefsQuotaFull", admin.Warning,
+		"See 'spokefs quota list NAMESPACE'. Remove files, or raise the limit with 'spokefs quota set'."}
+	contentRefused = Kind{"SpokefsContentRefused", admin.Critical,
+		"Let every proxy, load balancer and firewall on the way to the hub pass TLS whatever its ALPN name. The node retries by itself."}
+	versionLow = Kind{"SpokefsClusterVersionLow", admin.Warning,
+		"Upgrade all nodes, and run 'spokefs hub raise' at the hub. Until then, use --sync-on-close without --durable spoke."}
 	joinStuck = Kind{"SpokefsJoinStuck", admin.Warning,
 		"See that node's log, its disk and its link, and the free space of the other hub nodes."}
 	clockWrong = Kind{"SpokefsClockWrong", admin.Warning,
@@ -105,6 +112,7 @@ var Kinds = []Kind{
 	cacheDiskFailed, cacheDiskFull, cacheDamaged, smbIncomplete, prefetchStopped, readsStopped,
 	locksStalled, journalOrphaned, copyMissing, attachedHubUnreachable, reloadFailed, hubOfTwo,
 	mountRefuses, grantWithdrawn, purgeStuck, hubDiskLow, directReadsPaused,
+	quotaFull, contentRefused, versionLow,
 	joinStuck, duplicateNode, snapshotsStopped, clockWrong,
 	standbyBehind, standbyDown, hubPaused, jobStuck, requestsStalled, journalFailing,
 }
@@ -142,6 +150,10 @@ func Check(s *admin.Status) []admin.Finding {
 	f.checkClock(s)
 	f.checkCaches(s)
 	f.checkWaiting(s)
+	if CheckpointsUnsafe(s) {
+		f.add(versionLow, "", "at cluster version %d, a job can lose its last checkpoint with its node; version %d prevents that",
+			s.Level, feature.WriteOrder.Version())
+	}
 	if s.ReloadError != "" {
 		f.add(reloadFailed, "", "the last reload of the config file failed: %s", s.ReloadError)
 	}
@@ -155,6 +167,11 @@ func Check(s *admin.Status) []admin.Finding {
 		f.add(purgeStuck, "", "%s", problem)
 	}
 	return sorted(f.all)
+}
+
+// CheckpointsUnsafe reports whether a spoke, or the node that leads the hub, works at a cluster version without ordered writes.
+func CheckpointsUnsafe(s *admin.Status) bool {
+	return (s.Role == "spoke" || LeadsHub(s)) && s.Level != 0 && !feature.Has(s.Level, feature.WriteOrder)
 }
 
 func sorted(all []admin.Finding) []admin.Finding {
@@ -257,6 +274,9 @@ func (f *findings) checkSpoke(s *admin.Status) {
 		if l.Error != "" {
 			f.add(hubUnreachable, "", "%s", l.Error)
 		}
+		if l.ContentError != "" {
+			f.add(contentRefused, "", "%s", l.ContentError)
+		}
 		if l.DirectPaused {
 			f.add(directReadsPaused, "", "direct reads are failing, so all reads go through the hub: %s", l.DirectError)
 		}
@@ -341,6 +361,9 @@ func (f *findings) checkNamespace(n *admin.Namespace) {
 	}
 	if n.Hub != nil && n.Hub.FailingImports > 0 {
 		f.add(importFailing, n.Name, "imports into %s are failing (%d in all): %s", n.Name, n.Hub.FailingImports, n.Hub.ImportProblem)
+	}
+	if n.Hub != nil && n.Hub.FullQuotas > 0 {
+		f.add(quotaFull, n.Name, "quotas in %s are full or nearly so (%d in all): %s", n.Name, n.Hub.FullQuotas, n.Hub.QuotaProblem)
 	}
 	if n.Hub != nil && n.Hub.DuplicateNodes > 0 {
 		f.add(duplicateNode, n.Name, "two machines have the same identity, %s, and one is refused (%d such nodes in all)",

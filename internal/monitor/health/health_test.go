@@ -70,6 +70,9 @@ func TestEachProblemIsFound(t *testing.T) {
 		grantWithdrawn:         func(s *admin.Status) { s.Namespaces[0].GrantWithdrawn = true },
 		hubDiskLow:             func(s *admin.Status) { s.DiskProblem = "1 MiB left" },
 		directReadsPaused:      func(s *admin.Status) { s.Link.DirectPaused = true },
+		quotaFull:              func(s *admin.Status) { s.Namespaces[0].Hub.FullQuotas++ },
+		contentRefused:         func(s *admin.Status) { s.Link.ContentError = "EOF" },
+		versionLow:             func(s *admin.Status) { s.Level = 12 },
 		joinStuck: func(s *admin.Status) {
 			s.Members[2].State, s.Members[2].Join = admin.MemberJoining, &admin.JoinProgress{Stalled: time.Hour}
 		},

@@ -84,6 +84,7 @@ type traffic struct {
 	waitedBytes int64 // of reads that waited
 	uncharged   int64 // bytes fetched that no model is charged with
 	waited      time.Duration
+	waiting     recentWaits
 }
 
 func (s *dataSet) isLoose() bool { return s.id == 0 }

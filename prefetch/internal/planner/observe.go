@@ -130,6 +130,7 @@ func (s *dataSet) count(a *prefetch.Access) {
 
 func (p *Planner) wait(s *dataSet, f *file, a *prefetch.Access) {
 	s.waited += a.Waited
+	s.waiting.add(p.now, a.Waited)
 	if a.Len == 0 { // of an open
 		s.uncharged += a.Missing
 	}

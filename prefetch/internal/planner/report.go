@@ -2,6 +2,7 @@ package planner
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -27,7 +28,7 @@ func (p *Planner) Report(now fabric.Instant) prefetch.Report {
 		job := prefetch.Job{
 			ID: s.id, Root: s.Root, Pattern: s.pattern(), Files: len(s.files), Bytes: s.bytes,
 			Opens: s.opens, Hits: max(0, s.hits), Read: s.read, Waited: s.waited, WaitedBytes: s.waitedBytes,
-			Held: s.heldBytes, Fetched: s.fetched(),
+			Held: s.heldBytes, Fetched: s.fetched(), Waiting: math.Round(100*s.waiting.at(now)) / 100,
 			Idle: s.idle(now), Models: s.account.Report(nameOf), Plans: s.Orders.Jobs(), Clients: s.clientNames(),
 		}
 		if s.records != nil {

@@ -80,6 +80,7 @@ func (p *Planner) observeRows(s *dataSet, touched []int32, a *prefetch.Access, r
 		touched = slices.DeleteFunc(touched, func(n int32) bool { return !s.beingRead(n, p.now) })
 		if !p.waitForRecord(s, touched, a) {
 			s.waited += a.Waited
+			s.waiting.add(p.now, a.Waited)
 		}
 		return
 	}

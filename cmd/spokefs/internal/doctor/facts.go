@@ -44,6 +44,7 @@ type Node struct {
 	Running     bool     // its admin socket accepts connections
 	StatusError string   // of a running node
 	Problems    []string // that a running node reports
+	Level       uint32   // the cluster version of a running node, or 0
 
 	Ports  []Port
 	Disks  []Disk
@@ -53,6 +54,7 @@ type Node struct {
 	JoinError           string
 	CertFrom, CertUntil time.Time
 	Hubs                []Port
+	Content             []Port // those of Hubs that accept connections, tried as for content
 }
 
 // Port is an address, and the result of using it: connecting to it if something should be listening, else listening on it.

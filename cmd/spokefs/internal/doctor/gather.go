@@ -20,6 +20,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/fabric/identity"
+	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/internal/host/machine"
 	"github.com/spokefs/spokefs/internal/host/mounts"
 	"github.com/spokefs/spokefs/internal/site/diskcache"
@@ -127,6 +128,7 @@ func (n *Node) askNode(ctx context.Context, socket string) {
 	defer cancel()
 	s, err := admin.Dial(socket).Status(ctx)
 	n.Running, n.StatusError, n.Problems = true, text(err), s.Problems
+	n.Level = s.Level
 }
 
 func gatherPorts(ctx context.Context, all []config.Listener, running bool, h host.Host) (ports []Port) {
@@ -166,8 +168,22 @@ func (n *Node) gatherHubLink(ctx context.Context, cfg config.Spoke, h host.Host)
 		hubs = strings.Split(readText(cfg.Data, "hub"), ",")
 	}
 	for _, address := range hubs {
-		n.Hubs = append(n.Hubs, Port{Address: address, Error: tryDial(ctx, address, h.HubDialer())})
+		hub := Port{Address: address, Error: tryDial(ctx, address, h.HubDialer())}
+		n.Hubs = append(n.Hubs, hub)
+		if hub.Error == "" {
+			n.Content = append(n.Content, Port{Address: address, Error: text(tryContent(ctx, address, id, h.HubDialer()))})
+		}
 	}
+}
+
+func tryContent(ctx context.Context, address string, id *identity.Identity, dial host.Dialer) error {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	conn, err := dial(ctx, address)
+	if err != nil {
+		return err
+	}
+	return wire.ProbeContent(ctx, conn, identity.ClientTLS(id))
 }
 
 func loadIdentity(data string, h host.Host) (*identity.Identity, error) {

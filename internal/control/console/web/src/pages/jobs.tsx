@@ -57,6 +57,12 @@ export function JobsPage() {
   );
 }
 
+function State({ job }: { job: TrainingJob }) {
+  const waiting = job.waiting ?? 0;
+  if (waiting >= 0.5) return <Badge tone="warn">Waiting {percent(waiting, 1)} of the time</Badge>;
+  return job.idle_ns < activeNs ? <Badge tone="good">Reading</Badge> : <Badge>Idle for {duration(job.idle_ns)}</Badge>;
+}
+
 function JobList({ rows, current }: { rows: Row[]; current?: Row }) {
   const empty = <Empty title="No job has read anything yet">A job appears here once it reads the files of a directory through a spoke.</Empty>;
   return (
@@ -64,7 +70,7 @@ function JobList({ rows, current }: { rows: Row[]; current?: Row }) {
       <Table rows={rows} rowKey={(r) => r.id} empty={empty} columns={[
         { title: "Data set", cell: (r) => <a href={href("jobs", { job: r.id })} aria-current={r === current}><Name>{r.title}</Name></a> },
         { title: "Site", cell: (r) => <Name>{r.site}</Name> },
-        { title: "State", cell: (r) => (r.job.idle_ns < activeNs ? <Badge tone="good">Reading</Badge> : <Badge>Idle for {duration(r.job.idle_ns)}</Badge>) },
+        { title: "State", cell: (r) => <State job={r.job} /> },
         { title: "Epoch", kind: "number", cell: (r) => r.job.epoch ?? "–", value: (r) => r.job.epoch },
         { title: "Hit ratio", cell: (r) => <Meter label="Hit ratio" part={hits(r.job)} whole={r.job.opens} />,
           value: (r) => hits(r.job) / (r.job.opens || 1) },
