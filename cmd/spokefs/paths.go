@@ -99,14 +99,26 @@ func (t target) isName(ctx context.Context, text string, rule pathRule) bool {
 	if strings.Contains(text, "/") || text == "." || text == ".." {
 		return false
 	}
-	if _, mounted := findMount(physicalPath(text, rule)); !mounted || !existsLocally(text) {
+	if _, mounted := findMount(physicalPath(text, rule)); !mounted {
 		return true
 	}
-	if rule&inNamespace == 0 {
+	if rule&inNamespace != 0 {
+		names, _ := t.listNamespaces(ctx) // toNamespace reports a hub that cannot be reached
+		return !existsLocally(text) || slices.Contains(names, text)
+	}
+	if existsLocally(text) {
 		return false
 	}
-	names, _ := t.listNamespaces(ctx) // toNamespace reports a hub that cannot be reached
-	return slices.Contains(names, text)
+	status, err := t.nodeFor(rule).Status(ctx) // the file may have been removed, and be about to be restored
+	return err != nil || slices.Contains(status.Portals, text)
+}
+
+// nodeFor returns the node that a command with that rule talks to.
+func (t target) nodeFor(rule pathRule) *admin.Client {
+	if rule&atSpoke != 0 {
+		return t.spokeNode()
+	}
+	return t.node()
 }
 
 // namespaceAround returns the namespace that a path argument is in, for a command that changes no file and no setting.

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/admin"
@@ -67,11 +68,7 @@ func (t target) onLocalMount(ctx context.Context, text string, rule pathRule) (_
 			return p, true, err
 		}
 	}
-	node := t.node()
-	if rule&atSpoke != 0 {
-		node = t.spokeNode()
-	}
-	status, err := node.Status(ctx)
+	status, err := t.nodeFor(rule).Status(ctx)
 	if err != nil {
 		return p, true, err
 	}
@@ -99,8 +96,9 @@ func checkMount(at mounts.Place, origin mounts.Origin, unanswered error, node *a
 	serves := slices.ContainsFunc(node.Endpoints, func(e admin.Endpoint) bool {
 		return e.Protocol == "fuse" && e.Address == at.Top && e.Note == "portal "+at.Portal
 	})
+	cannotAnswer := errors.Is(unanswered, mounts.ErrNoOrigin) || errors.Is(unanswered, syscall.ESTALE) // its root was removed
 	switch {
-	case errors.Is(unanswered, mounts.ErrNoOrigin) && serves && node.Machine == machine:
+	case cannotAnswer && serves && node.Machine == machine:
 		return nil
 	case unanswered != nil:
 		return fmt.Errorf("cannot tell whether node %s has the files of the mount (%w); %s", node.Node, unanswered, remedy)

@@ -193,8 +193,8 @@ func TestNoCommandActsOnAnotherHubThanThePathShows(t *testing.T) {
 	test.run("portal create team --path data:/target")
 	test.run("mount team team --data hub")
 	must(t, os.Rename(test.dir+"/mnt/target", test.dir+"/mnt/renamed"))
-	test.run("cp -r in data:/target")
 	test.prints("history team/f", "no longer exports")
+	test.run("cp -r in data:/target")
 	test.fails("snapshot restore team/ old", "no longer exports")
 }
 

@@ -125,17 +125,25 @@ func TestAMountComesBackWithItsDirectory(t *testing.T) {
 			return nil
 		})
 	}
-	for range 2 {
+	for _, restore := range []string{"snapshot restore data:/team good", "snapshot restore mnt/ good --socket spoke"} {
 		reads(nil)
 		sh.run("rm -r data:/team")
 		reads(syscall.ESTALE)
 		sh.prints("status --socket spoke", "answers ESTALE")
 		sh.prints("status", "SpokefsMountRefuses")
-		sh.run("snapshot restore data:/team good")
+		sh.run(restore)
 		sh.prints("status --socket spoke", "no problems")
 		reads(nil)
 		sh.write("mnt/new", "written")
 		sh.says("cat data:/team/new", "written")
-		sh.says("cat mnt/new", "written")
+		sh.says("cat mnt/new --socket spoke", "written")
 	}
+
+	must(t, os.Remove(sh.dir+"/mnt/f"))
+	inMount := sh.command("snapshot restore f good --socket " + sh.dir + "/spoke")
+	inMount.Dir = sh.dir + "/mnt"
+	if out, err := inMount.CombinedOutput(); err != nil {
+		t.Fatalf("a removed name in the working directory: %v: %s", err, out)
+	}
+	reads(nil)
 }

@@ -2,12 +2,14 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 )
 
@@ -123,10 +125,14 @@ func (c *snapshotRestore) Run(ctx context.Context) error {
 // destination returns the path of --to in the portal of from. A plain path is one in that portal, unless it is on a mount.
 func (c *snapshotRestore) destination(ctx context.Context, from portalPath) (_ string, err error) {
 	to, named := parsePortalPath(c.To)
+	at, mounted := findMount(physicalPath(c.To, inPortal))
 	switch {
 	case named:
 		err = checkBelowRoot(c.To)
-	case c.To != "" && (path.IsAbs(c.To) || from.local != ""):
+	case !mounted || c.To == "" || !path.IsAbs(c.To) && from.local == "":
+	case at.Portal != from.portal:
+		to.portal, named = at.Portal, true
+	default:
 		to, named, err = c.onLocalMount(ctx, c.To, inPortal)
 	}
 	switch {
@@ -155,6 +161,9 @@ func (c *historyCmd) Run(ctx context.Context) error {
 		return err
 	}
 	all, err := c.node().History(ctx, p.portal, p.path)
+	if errors.Is(err, fabric.NotExist) {
+		return fmt.Errorf("%w; if no snapshot has it, a backup may: see 'spokefs hub export --help'", err)
+	}
 	if err != nil {
 		return err
 	}

@@ -73,12 +73,12 @@ func (v *view) lookupCall(ctx context.Context, dir fabric.Ino, name, rest string
 // describeOrigin returns a file that says which namespace the portal belongs to, and which directory its path leads to now.
 // A mount keeps the root that it began with, so the two can differ.
 func (v *view) describeOrigin(dir fabric.Ino, name string) (fabric.Attr, error) {
-	current, err := v.set.Portals.Portal(v.portal)
-	if err != nil {
-		return fabric.Attr{}, fabric.Stale
+	var root fabric.Ino // stays 0 if the path leads nowhere
+	if current, err := v.set.Portals.Portal(v.portal); err == nil {
+		root = current.As(v.who).Root()
 	}
 	return v.greet(dir, name, rand.Text(), map[string]any{
-		"version": 1, "namespace": fmt.Sprintf("%016x", current.ID()), "root": fmt.Sprintf("%016x", uint64(current.As(v.who).Root())),
+		"version": 1, "namespace": fmt.Sprintf("%016x", v.namespace), "root": fmt.Sprintf("%016x", uint64(root)),
 	})
 }
 

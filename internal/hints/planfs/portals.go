@@ -111,5 +111,5 @@ func (p *portal) RecordAccess(who fabric.Origin, action, path, why string) {
 
 // As implements fabric.Portal.
 func (p *portal) As(who fabric.Cred) fabric.FS {
-	return &view{FS: p.Portal.As(who), set: p.set, portal: p.Name(), who: who}
+	return &view{FS: p.Portal.As(who), set: p.set, portal: p.Name(), namespace: p.ID(), who: who}
 }

@@ -13,9 +13,10 @@ import (
 // view is one caller's fabric.FS. It serves the virtual inodes and passes everything else on.
 type view struct {
 	fabric.FS
-	set    *Portals
-	portal string
-	who    fabric.Cred
+	set       *Portals
+	portal    string
+	namespace uint64 // its ID
+	who       fabric.Cred
 }
 
 // draftLocked returns the draft to which a plan's or result's inode belongs.

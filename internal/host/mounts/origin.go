@@ -67,5 +67,5 @@ func (p Place) readOrigin() (Origin, error) {
 	if err := errors.Join(badNamespace, badRoot, syscall.Stat(p.Top, &top)); err != nil {
 		return Origin{}, err
 	}
-	return Origin{Namespace: namespace, Displaced: p.Whole && top.Ino != root}, nil
+	return Origin{Namespace: namespace, Displaced: root == 0 || p.Whole && top.Ino != root}, nil
 }
