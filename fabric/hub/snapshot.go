@@ -56,6 +56,9 @@ func (n *Namespace) TakeSnapshot(ctx context.Context, op *namespace.TakeSnapshot
 
 // takeSnapshot commits a snapshot, and then the quotas that a restore from it brings back.
 func (s *Session) takeSnapshot(ctx context.Context, op *namespace.TakeSnapshot) error {
+	if err := s.freeNextNumbers(ctx); err != nil {
+		return err
+	}
 	if err := s.changeSnapshots(ctx, op); err != nil {
 		return err
 	}

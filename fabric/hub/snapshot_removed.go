@@ -58,15 +58,12 @@ func (n *Namespace) recallRemovedSnapshots(ctx context.Context, removed removedS
 	return n.withOwnSession(ctx, func(ctx context.Context, s *Session) error { return s.recallSnapshots(ctx, due) })
 }
 
-// takeSnapshot commits a snapshot once no node has rights from an earlier one of its number. The hub's own session keeps
-// other snapshots from being taken or dropped meanwhile.
-func (s *Session) takeSnapshot(ctx context.Context, op *namespace.TakeSnapshot) error {
+// freeNextNumbers returns once no node has rights from an earlier snapshot with a number that the next one may get. The
+// hub's own session keeps other snapshots from being taken or dropped meanwhile.
+func (s *Session) freeNextNumbers(ctx context.Context) error {
 	var numbers []uint16
 	s.n.view(func(v kv.View) { numbers = namespace.NextSnapshotNumbers(v) })
-	if err := s.recallSnapshots(ctx, numbers); err != nil {
-		return err
-	}
-	return s.changeSnapshots(ctx, op)
+	return s.recallSnapshots(ctx, numbers)
 }
 
 // recallBatch is how many inodes are recalled at once, so as not to flood a node.

@@ -62,6 +62,6 @@ var (
 		"one user's upload does not hold up another's changes", "a reader at another site takes nothing from a job during an outage")
 	ClockCorrection = add(14, "a namespace's time [follows a corrected clock](runbook.md#spokefsclockwrong)",
 		"a clock that was ahead once does not leave file times in the future")
-	SavedQuotas  = add(14, "A restore [brings quotas back](snapshots.md#getting-files-back)", "a restored directory gets its quota back")
+	SavedQuotas  = add(14, "a restore [brings quotas back](snapshots.md#getting-files-back)", "a restored directory gets its quota back")
 	MovedImports = add(14, "`import --finish` [follows a renamed directory](import.md#migrating-away-from-the-source)")
 )

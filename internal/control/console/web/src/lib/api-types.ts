@@ -376,6 +376,9 @@ export interface HubCounts {
   export_problem?: string;
   failing_imports?: number;
   import_problem?: string;
+  full_quotas?: number;
+  quota_problem?: string;
+  unscheduled?: boolean;
   duplicate_nodes?: number;
   duplicate_node?: string;
   snapshot_delay_ns?: number;
@@ -523,6 +526,7 @@ export interface LabelsSince {
 
 export interface Link {
   error?: string;
+  content_error?: string;
   down: Flow;
   up: Flow;
   egress_today: number;
@@ -725,6 +729,7 @@ export interface PrefetchJob {
   hits: number;
   read_bytes: number;
   waited_ns: number;
+  waiting?: number;
   waited_bytes?: number;
   fetched_bytes?: number;
   held_bytes: number;
