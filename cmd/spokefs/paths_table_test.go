@@ -38,7 +38,8 @@ var pathCommands = map[string]pathUse{
 	"snapshot create @ new": changesPath, "snapshot remove @ own": changesPath,
 	"snapshot restore @ old": changesPath, "snapshot restore data:/other old --to @": changesPath,
 	"quota set @ --files 99": changesPath, "quota remove @": changesPath, "revoke @ --accept-loss": changesPath,
-	"import ~/in @": changesPath, "export @ ~/exported": changesPath, "hub export hub.toml @ out": readsPath,
+	"parked @ --put-back": changesPath,
+	"import ~/in @":       changesPath, "export @ ~/exported": changesPath, "hub export hub.toml @ out": readsPath,
 	"portal create new --path @": changesPath, "portal create newer --namespace data --path @": changesPath,
 	"portal update spare --path @": changesPath, "user create new --uid 8 --home @": changesPath, "user update ann --home @": changesPath,
 

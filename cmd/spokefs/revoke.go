@@ -23,7 +23,7 @@ published. If the spoke comes back, its writes are applied to unchanged files, a
 otherwise.
 
 The hub also undoes the creates, renames and removals that the same user made after closing a lost file, anywhere
-in that portal. That brings the last whole checkpoint back. 'spokefs parked' lists the files that it takes away.`
+in that portal. That brings the last whole checkpoint back. 'spokefs parked' lists all that it takes back.`
 }
 
 // Run implements the command.

@@ -127,7 +127,7 @@ var table = map[string]rule{
 	}},
 
 	// Nodes: the control plane, without front ends
-	"fabric/fsutil": {imports: []string{"fabric"}, testImports: []string{"fabric/namespace", "fabric/spoke"}},
+	"fabric/fsutil": {imports: []string{"fabric", "fabric/internal/parkname"}, testImports: []string{"fabric/namespace", "fabric/spoke"}},
 	"fabric/host":   {imports: []string{"fabric", "fabric/config", "storage", "storage/crypt", "storage/disk", "internal/export/plain"}},
 	"internal/site/diskcache": {imports: []string{
 		"cache", "fabric/admin", "fabric/config", "fabric/host", "storage/disk",

@@ -328,6 +328,11 @@ func (c *Client) ParkedFiles(ctx context.Context, namespace string) ([]ParkedFil
 	return call[[]ParkedFile](ctx, c, "GET /v1/parked", url.Values{"namespace": {namespace}}, nil)
 }
 
+// PutBack moves parked files to their original paths. It moves none if one is incomplete, or its path is taken.
+func (c *Client) PutBack(ctx context.Context, t ParkedTree) ([]ParkedFile, error) {
+	return call[[]ParkedFile](ctx, c, "POST /v1/parked/put-back", nil, t)
+}
+
 // AcceptLoss lets all sites use held files as they were last published; NotExist if l names none.
 func (c *Client) AcceptLoss(ctx context.Context, l Loss) ([]Held, error) {
 	return call[[]Held](ctx, c, "POST /v1/held/revoke", nil, l)

@@ -14,7 +14,13 @@ type ParkedFile struct {
 	// ValidRanges lists, as in "0-99,4096-8191", and zeros elsewhere. A list of more than 32 ranges ends in "...".
 	Incomplete  bool   `json:"incomplete,omitempty"`
 	ValidRanges string `json:"valid_ranges,omitempty"`
-	// Skipped names a change of OriginalPath that was not applied: "removal", or "rename to" and a name. The file is then
-	// only an empty note, and counts as incomplete.
+	// Skipped names a change of OriginalPath that was not applied or was taken back: "removal", "link", or "rename to" or
+	// "exchange with" and a name. The file is then only an empty note, and counts as incomplete.
 	Skipped string `json:"skipped,omitempty"`
+}
+
+// ParkedTree selects the parked files whose original paths are at or below Path.
+type ParkedTree struct {
+	Namespace string `json:"namespace"`
+	Path      string `json:"path"`
 }

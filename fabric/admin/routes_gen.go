@@ -454,6 +454,13 @@ func addRoutes(mux *http.ServeMux, node Node) {
 		})
 	}
 	if n, ok := implementer[interface {
+		PutBack(ctx context.Context, t ParkedTree) ([]ParkedFile, error)
+	}](node); ok {
+		post(mux, "POST /v1/parked/put-back", func(ctx context.Context, arg ParkedTree) (any, error) {
+			return n.PutBack(ctx, arg)
+		})
+	}
+	if n, ok := implementer[interface {
 		AcceptLoss(ctx context.Context, l Loss) ([]Held, error)
 	}](node); ok {
 		post(mux, "POST /v1/held/revoke", func(ctx context.Context, arg Loss) (any, error) {

@@ -171,7 +171,8 @@ func (m *machine) reintegrate(o *Reintegrate) OpResult {
 	return m.reintegrateInOrder(o, make([]StepOrder, len(o.Steps)))
 }
 
-// reintegrateInOrder applies deferred ops without Queues. In a group, all ops after the first conflict are conflicts too, unless they are harmless.
+// reintegrateInOrder applies deferred ops without Queues. In a group, all ops after the first conflict are conflicts too, unless
+// they are harmless.
 func (m *machine) reintegrateInOrder(o *Reintegrate, order []StepOrder) (res OpResult) {
 	l := getReplayCursor(m.v, m.sess.Node)
 	for i := range o.Steps {

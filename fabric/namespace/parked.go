@@ -82,15 +82,23 @@ func ParkedNotes(v kv.View, op *Reintegrate) (notes []Op) {
 	return notes
 }
 
-// parkedNote returns the note for an inode that was meant to be at a place. A directory that no longer exists appears as "#" and
-// its inode number. dirs caches the paths of directories.
+// parkedNote returns the note for an inode that was meant to be at a place. dirs caches the paths of directories.
 func parkedNote(v kv.View, ino fabric.Ino, at place, dirs map[fabric.Ino]string) *NoteParked {
-	path := fmt.Sprintf("#%d/%s", at.dir, at.name)
-	if a, ok := GetAttr(v, at.dir); ok && a.Type == fabric.TypeDir && a.Nlink > 0 {
-		path = dirPath(v, at.dir, dirs) + "/" + at.name
-	}
+	path := pathOfPlace(v, at, dirs)
 	return &NoteParked{Ino: ino, Path: path[max(len(path)-maxParkedPath, 0):]}
 }
+
+// pathOfPlace returns the place's reference if its directory no longer exists, and dirs does not have it.
+func pathOfPlace(v kv.View, at place, dirs map[fabric.Ino]string) string {
+	_, known := dirs[at.dir]
+	if a, ok := GetAttr(v, at.dir); known || ok && a.Type == fabric.TypeDir && a.Nlink > 0 {
+		return dirPath(v, at.dir, dirs) + "/" + at.name
+	}
+	return at.reference()
+}
+
+// reference names a place by the inode number of its directory.
+func (at place) reference() string { return fmt.Sprintf("#%d/%s", at.dir, at.name) }
 
 // numberedName returns a name for the park directory.
 func numberedName(n uint64, meant string) string {

@@ -41,6 +41,7 @@ func Undoes(v kv.View, node string, op Op) (inos []fabric.Ino, notes []*NotePark
 	for _, l := range m.brokenLogs(m.markersClearedBy(op)) {
 		park, _ := ParkDir(v)
 		inos = append(inos, fabric.RootIno, park)
+		nameRemovedDirs(v, &l, dirs)
 		for e := range l.entries(v) {
 			inos = append(inos, e.ino, e.other, e.at.dir, e.from.dir)
 			if e.at.dir != 0 && (e.kind != removed || e.last) { // the last note counts, and a temporary name should not
@@ -50,6 +51,15 @@ func Undoes(v kv.View, node string, op Op) (inos []fabric.Ino, notes []*NotePark
 	}
 	slices.Sort(inos)
 	return slices.DeleteFunc(slices.Compact(inos), func(ino fabric.Ino) bool { return ino == 0 }), notes
+}
+
+// nameRemovedDirs adds the last paths of the directories that a log has removed to dirs.
+func nameRemovedDirs(v kv.View, l *undoLog, dirs map[fabric.Ino]string) {
+	for _, e := range slices.Backward(slices.Collect(l.entries(v))) { // a directory is removed after those in it
+		if a, _ := GetAttr(v, e.ino); e.kind == removed && a.Type == fabric.TypeDir {
+			dirs[e.ino] = pathOfPlace(v, e.at, dirs)
+		}
+	}
 }
 
 // undoForGood undoes a log and deletes it. The loss is then accepted for all that the log touches.
@@ -88,11 +98,12 @@ type undoer struct {
 	*machine
 	parks   bool                // otherwise it drops what has no place
 	revived map[fabric.Ino]bool // inodes that the writer had removed
+	report  undoReport
 }
 
 // undo takes a log back to its safe point.
 func (m *machine) undo(l undoLog, parks bool) {
-	u := undoer{m, parks, map[fabric.Ino]bool{}}
+	u := undoer{machine: m, parks: parks, revived: map[fabric.Ino]bool{}}
 	safe := m.safePoint(&l)
 	for number := l.next; number > safe; number-- {
 		e := l.entry(m.v, number-1)
@@ -103,18 +114,26 @@ func (m *machine) undo(l undoLog, parks bool) {
 		}
 		switch {
 		case e.kind == overwritten:
+			newest, _ := GetInode(m.v, n.Ino)
+			u.report.displace(newest, e.data)
 			u.restoreContent(n, e.data)
 		case e.kind == removed:
+			u.report.takeBack(n.Ino, e.at, "removal")
 			u.undoRemoval(n, e.at)
 		case e.kind == promised || u.inodeAt(e.at) != e.ino:
 		case e.kind == added && !logged.shared:
 			u.undoAddition(n, e.at)
 		case e.kind == renamed:
+			u.report.takeBack(n.Ino, e.from, "rename to "+e.at.name)
 			u.detach(n, e.at)
 			u.putBack(n, e.from)
 		case e.kind == exchanged && u.inodeAt(e.from) == e.other:
+			u.report.takeBack(n.Ino, e.from, "exchange with "+e.at.name)
 			u.rename(&Rename{From: e.at.dir, Old: e.at.name, To: e.from.dir, Name: e.from.name, Mode: fabric.RenameExchange})
 		}
+	}
+	if parks && getNodeOrder(m.v, l.node).queued {
+		m.parkReport(&u.report)
 	}
 }
 
@@ -150,11 +169,22 @@ func (u *undoer) undoAddition(n *node, at place) {
 		return
 	}
 	u.detach(n, at)
-	if n.Nlink > 1 || u.revived[n.Ino] && n.Size == 0 { // an empty directory, a second name, or a version that was skipped
+	switch {
+	case n.Type != fabric.TypeDir && n.Nlink > 1:
+		u.report.takeBack(n.Ino, at, "link")
 		u.unlink(n, nil, &OpResult{})
-		return
+	case n.Type == fabric.TypeDir && !u.parksDir(n), u.revived[n.Ino] && n.Size == 0: // the second is a version that was skipped
+		u.report.forget(n.Ino)
+		u.unlink(n, nil, &OpResult{})
+	default:
+		u.report.forget(n.Ino)
+		u.park(n, at.name)
 	}
-	u.park(n, at.name)
+}
+
+// parksDir reports whether a new directory is kept, so that it can be put back with its owner and mode.
+func (u *undoer) parksDir(n *node) bool {
+	return u.parks && !u.revived[n.Ino] && getNodeOrder(u.v, getLoggedInode(u.v, n.Ino).node).queued
 }
 
 // detach removes a name, and leaves the link count of its inode as it is.

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/internal/parkname"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/internal/base/golden"
 )
@@ -36,7 +37,7 @@ func (s *stepper) promise(name string) fabric.Ino {
 }
 
 func publishOf(ino fabric.Ino, text string) *Publish {
-	return &Publish{Ino: ino, Content: Content{Size: int64(len(text)), Inline: []byte(text)}}
+	return &Publish{Ino: ino, Content: Content{Size: int64(len(text)), Used: int64(len(text)), Inline: []byte(text)}}
 }
 
 // namesBelow describes a tree without its park directory.
@@ -70,7 +71,7 @@ func TestAnyChangesCanBeUndone(t *testing.T) {
 			for range 300 {
 				op := s.anyOp(r)
 				if link, ok := op.(*Link); !ok && !strings.Contains(fmt.Sprint(op), ParkName) || ok && link.Name == "a" {
-					s.group(op, &Ordered{Writer: testWriter})
+					s.group([]Op{op, &Ordered{Writer: testWriter}, &Queues{}}[:2+seed/2%2]...) // as at versions 13 and 14
 				}
 			}
 		}
@@ -115,5 +116,47 @@ func TestAGroupWithARefusedPublishChangesNothing(t *testing.T) {
 	}
 	if s.records(keyInode, keyDentry, keyInline, keyReplayCursor, keyCounters) != before {
 		t.Error("the records have changed")
+	}
+}
+
+func TestAnUndoKeepsWhatItDisplacesAndListsWhatItTakesBack(t *testing.T) {
+	s := newStepper()
+	change := func(op Op) fabric.Ino { return s.group(op, &Ordered{Writer: testWriter}, &Queues{})[0].Attr.Ino }
+	create := func(dir fabric.Ino, name string, kind fabric.Type) fabric.Ino {
+		return change(&Make{Dir: dir, Name: name, Spec: fabric.NodeSpec{Type: kind}, WantW: true})
+	}
+	work := create(fabric.RootIno, "work", fabric.TypeDir)
+	old := create(work, "old", fabric.TypeDir)
+	token, notes, task := create(old, "token", fabric.TypeFile), create(work, "notes", fabric.TypeFile), create(work, "todo", fabric.TypeFile)
+	lost := s.promise("checkpoint")
+	before := namesBelow(s, fabric.RootIno)
+
+	s.do(&KeepContent{Writer: testWriter, Ino: notes})
+	s.group(publishOf(notes, "an hour of work"), &Ordered{Published: []uint64{6}})
+	change(&Rename{From: work, Old: "todo", To: work, Name: "done", Src: Expect{Ino: task}})
+	change(&Remove{Dir: old, Name: "token", Expect: Expect{Ino: token}})
+	change(&Remove{Dir: work, Name: "old", Kind: fabric.RemoveDir, Expect: Expect{Ino: old}})
+	create(create(work, "new", fabric.TypeDir), "marker", fabric.TypeFile)
+	s.asHub(&ExpireSession{ID: s.from.Session, Epoch: 1})
+	loss := &AcceptLoss{Inos: []fabric.Ino{lost}}
+	_, paths := Undoes(s, "", loss)
+	s.asHub(loss)
+	for _, note := range paths {
+		if note.Wanted(s) {
+			s.asHub(note)
+		}
+	}
+
+	var got []string
+	for _, p := range ListParked(s, 100) {
+		what := p.Content.Inline
+		if last := p.Xattrs[len(p.Xattrs)-1]; last.Name == parkname.SkippedXattr {
+			what = last.Value
+		}
+		got = append(got, fmt.Sprintf("%s(%s)", p.Original, what))
+	}
+	want := "/work/new/marker() /work/new() /work/notes(an hour of work) /work/todo(rename to done) /work/old/token(removal) /work/old(removal)"
+	if strings.Join(got, " ") != want || namesBelow(s, fabric.RootIno) != before || len(Check(s)) > 0 {
+		t.Errorf("parked: %q; names: %s; problems: %v", got, namesBelow(s, fabric.RootIno), Check(s))
 	}
 }

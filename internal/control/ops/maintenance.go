@@ -116,6 +116,15 @@ func maintenanceOps() []Op {
 			},
 		},
 		{
+			Call: "PutBack(t ParkedTree) []ParkedFile",
+			Doc:  "moves parked files to their original paths. It moves none if one is incomplete, or its path is taken.",
+			Rule: gateway.Rule{
+				Route: "POST /v1/parked/put-back", Action: "parked.put-back", Audit: change,
+				Role: adminRole, PerNamespace: true, At: gateway.Leader,
+				Parse: gateway.InNamespace(func(t *admin.ParkedTree) string { return t.Namespace }),
+			},
+		},
+		{
 			Call: "AcceptLoss(l Loss) []Held",
 			Doc:  "lets all sites use held files as they were last published; NotExist if l names none.",
 			Rule: gateway.Rule{

@@ -146,6 +146,8 @@ type Node interface {
 	Heal(ctx context.Context, namespace string) (admin.Damage, error)
 	// ParkedFiles lists the oldest 10,000 entries of a namespace's park directory.
 	ParkedFiles(ctx context.Context, namespace string) ([]admin.ParkedFile, error)
+	// PutBack moves parked files to their original paths. It moves none if one is incomplete, or its path is taken.
+	PutBack(ctx context.Context, t admin.ParkedTree) ([]admin.ParkedFile, error)
 	// AcceptLoss lets all sites use held files as they were last published; NotExist if l names none.
 	AcceptLoss(ctx context.Context, l admin.Loss) ([]admin.Held, error)
 	// Status returns the node's state and problems.

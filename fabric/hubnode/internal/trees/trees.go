@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -16,7 +15,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/adminop"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
-	"github.com/spokefs/spokefs/fabric/internal/parkname"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
@@ -187,44 +185,6 @@ func HeldIn(v kv.View) (all []admin.Held) {
 	}
 	slices.SortFunc(all, func(a, b admin.Held) int { return strings.Compare(a.Path, b.Path) })
 	return all
-}
-
-// maxParkedListed bounds one answer. The operator sees the rest after moving or removing these.
-const maxParkedListed = 10_000
-
-// ParkedFiles implements ops.Node.
-func (a Admin) ParkedFiles(ctx context.Context, name string) ([]admin.ParkedFile, error) {
-	s, release, err := a.find.Leading(ctx, "list parked files", name)
-	if err != nil {
-		return nil, err
-	}
-	defer release()
-	v, done := s.State.View()
-	defer done()
-	all := []admin.ParkedFile{}
-	dir, dirName := namespace.ParkDir(v)
-	if dir == 0 {
-		return all, nil
-	}
-	entries, _ := namespace.ListByCookie(v, dir, 0, maxParkedListed)
-	for _, e := range entries {
-		inode, _ := namespace.GetInode(v, e.Inode.Ino)
-		file := admin.ParkedFile{Path: path.Join("/", dirName, e.Name), Size: inode.Size, Parked: adminop.TimeOf(inode.Ctime)}
-		for _, x := range inode.Xattrs {
-			switch x.Name {
-			case parkname.PathXattr:
-				file.OriginalPath = string(x.Value)
-			case parkname.SkippedXattr:
-				file.Skipped = string(x.Value)
-				file.Incomplete = true
-			case parkname.IncompleteXattr:
-				file.Incomplete = true
-				file.ValidRanges = string(x.Value)
-			}
-		}
-		all = append(all, file)
-	}
-	return all, nil
 }
 
 // StartExport implements ops.Node.

@@ -11,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/writeback"
+	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -205,9 +206,13 @@ func (d *Sender) sendPromises(ctx context.Context, rule *order.Rule, versions []
 	if err != nil || len(promises) == 0 {
 		return err == nil, err
 	}
+	ops := []namespace.Op{&namespace.Ordered{Promises: promises}}
+	if d.ClusterHas(feature.WriterQueues) {
+		ops = append(ops, &namespace.Queues{}) // so that an undo follows the rules of that version
+	}
 	answer := make(chan bool, 1)
 	d.Go(func() {
-		res, err := d.SendOnPublishSlot(ss, promises[0].Ino, &namespace.Ordered{Promises: promises})
+		res, err := d.SendOnPublishSlot(ss, promises[0].Ino, ops...)
 		accepted := err == nil && res.Code == fabric.OK
 		d.Meta.FinishPromises(ss, promises, accepted)
 		answer <- accepted
