@@ -52,6 +52,8 @@ var sims = map[string]struct{ pkg, test, seeds string }{
 	"fronts":    {"e2e/cluster", "^TestFrontEndsAreLinearizable$", "10"},
 
 	"checkpoints": {"e2e/sim", "^TestCheckpoints$", "1000"},
+	"writers":     {"e2e/sim", "^TestSimWriters$", "200"},
+	"closes":      {"e2e/sim", "^TestCloseWaits", ""},
 	"returns":     {"e2e/sim", "^TestAReturningSpokeDestroysNothing$", ""},
 }
 

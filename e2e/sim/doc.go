@@ -29,7 +29,8 @@
 //   - ctime never goes back for one client.
 //   - The replicas are equal, and namespace.Check finds nothing.
 //
-// checkpoint_test.go has seeds of its own, for programs with an invariant across files.
+// checkpoint_test.go has seeds of its own, for programs with an invariant across files. So has writers_test.go, for jobs that
+// share a node while one of them is in trouble.
 //
 // # Replay
 //

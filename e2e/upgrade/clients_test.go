@@ -119,6 +119,21 @@ func (c *client) save(name string, size int, durable bool) error {
 	return errors.Join(errs...)
 }
 
+// killWhileWriting kills the client's spoke while 8 MiB are only in its journal. A close would wait for their upload.
+func (c *client) killWhileWriting(t *testing.T, name string) {
+	t.Helper()
+	const size = 8 << 20
+	path := filepath.Join(c.at.mount, c.dir, name)
+	must(t, os.MkdirAll(filepath.Dir(path), 0o755))
+	f, err := os.Create(path)
+	must(t, err)
+	_, err = f.Write(contentOf(name, size))
+	must(t, err)
+	c.sizes[name] = size
+	c.at.Kill()
+	f.Close() // the mount is gone
+}
+
 // startUploads starts an S3 client. It goes on while its spoke restarts, so its calls may fail.
 func startUploads(t *testing.T, w *harness.World, at *site) *client {
 	c := newClient(t, at, "uploads")

@@ -94,8 +94,7 @@ func TestEarlierReleasesLeaveAJournalOfVersion13Alone(t *testing.T) {
 func killWithFullJournal(t *testing.T, s *site) *client {
 	t.Helper()
 	job := newClient(t, s, "job")
-	must(t, job.save("large", 8<<20, false))
-	s.Kill()
+	job.killWhileWriting(t, "large")
 	must(t, s.Stop())
 	return job
 }

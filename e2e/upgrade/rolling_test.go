@@ -157,8 +157,7 @@ func (f *fleet) replaceSpoke(s *site, program string, tooOld ...string) {
 	job := f.jobs[s]
 	job.mu.Lock()
 	if s == f.east {
-		must(f.t, job.save(fmt.Sprint("large-", job.rounds.Load()), 8<<20, false))
-		s.Kill()
+		job.killWhileWriting(f.t, fmt.Sprint("large-", job.rounds.Load()))
 	}
 	must(f.t, s.Stop())
 	for _, old := range tooOld {

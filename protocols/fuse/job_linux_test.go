@@ -1,0 +1,27 @@
+package fuse
+
+import (
+	"os/exec"
+	"syscall"
+	"testing"
+	"time"
+)
+
+func TestAProcessGroupRunsUntilItsLastProcessEnds(t *testing.T) {
+	began := time.Now()
+	job := exec.Command("sleep", "1000")
+	job.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	if err := job.Start(); err != nil {
+		t.Fatal(err)
+	}
+	group := processGroup{id: uint32(job.Process.Pid)}
+	const tick = 10 * time.Millisecond // to which the kernel rounds a start down
+	if age := group.Age(); !group.Runs() || age < 0 || age > time.Since(began)+2*tick {
+		t.Errorf("a new group: runs %v, age %v", group.Runs(), age)
+	}
+	job.Process.Kill()
+	job.Wait()
+	if group.Runs() {
+		t.Error("it runs after its end")
+	}
+}
