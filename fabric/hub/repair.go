@@ -19,10 +19,19 @@ const maxPasses = 32
 // RepairTree repairs what it can of maintenance.CheckTree's findings while clients keep working. It recalls the rights
 // on an inode before it repairs it. It returns the repairs that it made, even with an error.
 func (n *Namespace) RepairTree(ctx context.Context) (made []maintenance.Finding, err error) {
+	return n.RepairFound(ctx, func() ([]namespace.Problem, error) { return group.Problems(n.deps.State), nil })
+}
+
+// RepairFound is RepairTree with another check, such as maintenance.Collector.TreeProblems.
+func (n *Namespace) RepairFound(ctx context.Context, check func() ([]namespace.Problem, error)) (made []maintenance.Finding, err error) {
 	err = n.withOwnSession(ctx, func(ctx context.Context, s *Session) error {
 		for range maxPasses {
 			before := len(made)
-			for _, p := range namespace.Repairable(group.Problems(n.deps.State)) {
+			found, err := check()
+			if err != nil {
+				return err
+			}
+			for _, p := range namespace.Repairable(found) {
 				if err := s.repair(ctx, p.Repair); err == nil {
 					made = append(made, maintenance.Finding{Ino: p.Ino, What: p.What, Repaired: p.Repair.String()})
 				} else if !errors.Is(err, fabric.Precondition) {

@@ -15,14 +15,16 @@ type Problem struct {
 	Repair *Repair // nil if there is none, or if this follows from another problem
 }
 
-// checker collects what Check knows; memory grows with the number of inodes.
+// maxProblems limits what one check returns.
+const maxProblems = 100_000
+
+// checker collects what Check knows.
 type checker struct {
-	v     kv.View
-	out   []Problem
-	names map[fabric.Ino]uint32       // dentries of an inode
-	subs  map[fabric.Ino]uint32       // subdirectories of a directory
-	up    map[fabric.Ino]fabric.Ino   // where a directory's dentry is
-	trees map[fabric.Ino]fabric.Usage // what is in each tree with a quota
+	v       kv.View
+	out     []Problem
+	omitted int // problems beyond maxProblems
+	tallies tallies
+	trees   map[fabric.Ino]fabric.Usage // what is in each tree with a quota
 }
 
 // Check verifies all records of the namespace against each other:
@@ -32,9 +34,16 @@ type checker struct {
 //   - Content roots are stored and as long as their files, also in snapshots.
 //   - Catalogues are stored, and belong to a snapshot.
 //   - The counters and quotas are correct.
-func Check(v kv.View) []Problem {
-	c := &checker{v: v, names: map[fabric.Ino]uint32{}, subs: map[fabric.Ino]uint32{}, up: map[fabric.Ino]fabric.Ino{},
-		trees: map[fabric.Ino]fabric.Usage{}}
+//
+// Its memory grows with the number of inodes.
+func Check(v kv.View) []Problem { return CheckWith(v, nil) }
+
+// CheckWith is Check in bounded memory, with the rest in a scratch view. One check at a time may use that view.
+func CheckWith(v, scratch kv.View) []Problem { return check(v, scratch, maxTallies) }
+
+func check(v, scratch kv.View, inMemory int) []Problem {
+	c := &checker{v: v, trees: map[fabric.Ino]fabric.Usage{}}
+	c.tallies = tallies{recent: map[fabric.Ino]tally{}, limit: inMemory, scratch: scratch}
 	c.dentries()
 	c.cookies()
 	c.inodes()
@@ -44,15 +53,29 @@ func Check(v kv.View) []Problem {
 	c.quotas()
 	c.locks()
 	c.dirtyMarks()
+	if c.tallies.spilled {
+		c.tallies.clearScratch()
+	}
+	if c.omitted > 0 {
+		c.out = append(c.out, Problem{What: fmt.Sprintf("%d more problems are not listed", c.omitted)})
+	}
 	return c.out
 }
 
 func (c *checker) report(ino fabric.Ino, format string, args ...any) {
+	if len(c.out) == maxProblems {
+		c.omitted++
+		return
+	}
 	c.out = append(c.out, Problem{Ino: ino, What: fmt.Sprintf(format, args...)})
 }
 
 // suggest attaches a repair to the problem just reported.
-func (c *checker) suggest(r Repair) { c.out[len(c.out)-1].Repair = &r }
+func (c *checker) suggest(r Repair) {
+	if c.omitted == 0 {
+		c.out[len(c.out)-1].Repair = &r
+	}
+}
 
 // suggestInodeFix attaches a repair that sets a field of an inode.
 func (c *checker) suggestInodeFix(n *node, fix Fix, value uint64) {
@@ -100,7 +123,8 @@ func (c *checker) dentries() {
 // its parent stays.
 func (c *checker) named(dir *fabric.Attr, ino fabric.Ino) (wrong string) {
 	a, ok := GetAttr(c.v, ino)
-	other, twice := c.up[ino]
+	t := c.tallies.get(ino)
+	other, twice := t.up, t.up != 0
 	switch {
 	case !ok:
 		return "which is not there"
@@ -112,11 +136,16 @@ func (c *checker) named(dir *fabric.Attr, ino fabric.Ino) (wrong string) {
 		c.report(ino, "directory has another name, in %#x", uint64(other))
 		c.suggestUnlink(other, ino)
 	}
-	c.names[ino]++
-	if a.Type == fabric.TypeDir {
-		c.subs[dir.Ino]++
-		c.up[ino] = dir.Ino
+	t.names++
+	if a.Type != fabric.TypeDir {
+		c.tallies.set(ino, t)
+		return ""
 	}
+	t.up = dir.Ino
+	c.tallies.set(ino, t)
+	above := c.tallies.get(dir.Ino)
+	above.subs++
+	c.tallies.set(dir.Ino, above)
 	return ""
 }
 
@@ -158,9 +187,10 @@ func (c *checker) inodes() {
 }
 
 func (c *checker) links(n *node) {
-	want := c.names[n.Ino]
+	t := c.tallies.get(n.Ino)
+	want := t.names
 	if n.Type == fabric.TypeDir && (want > 0 || n.Ino == fabric.RootIno) {
-		want = 2 + c.subs[n.Ino]
+		want = 2 + t.subs
 	}
 	switch {
 	case want == 0 && (n.Nlink != 0 || !(&machine{v: c.v}).isPinnedOrphan(n.Ino)):
@@ -172,19 +202,19 @@ func (c *checker) links(n *node) {
 	}
 }
 
-// parent walks up to the root; c.up has every directory's dentry by now.
+// parent walks up to the root; the tallies have every directory's dentry by now.
 func (c *checker) parent(n *node) {
 	if n.Ino == fabric.RootIno || n.Nlink == 0 && getLoggedInode(c.v, n.Ino).entries > 0 {
 		return
 	}
-	if up, ok := c.up[n.Ino]; ok && up != n.Parent {
+	if up := c.tallies.get(n.Ino).up; up != 0 && up != n.Parent {
 		c.report(n.Ino, "parent is %#x, its entry is in %#x", uint64(n.Parent), uint64(up))
 		c.suggestInodeFix(n, FixParent, uint64(up))
 	}
 	ino, least := n.Ino, n.Ino
 	for range fabric.MaxDepth + 1 {
-		up, ok := c.up[ino]
-		if !ok {
+		up := c.tallies.get(ino).up
+		if up == 0 {
 			c.report(n.Ino, "does not reach the root")
 			return
 		}
@@ -193,7 +223,7 @@ func (c *checker) parent(n *node) {
 		}
 		if up == n.Ino && least == n.Ino { // break a cycle at only one place
 			c.report(n.Ino, "is its own ancestor")
-			c.suggestUnlink(c.up[n.Ino], n.Ino)
+			c.suggestUnlink(c.tallies.get(n.Ino).up, n.Ino)
 			return
 		}
 		ino, least = up, min(least, up)

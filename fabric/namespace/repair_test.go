@@ -1,11 +1,14 @@
 package namespace
 
 import (
+	"bytes"
 	"encoding/binary"
 	"math/rand/v2"
+	"reflect"
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/kv"
 )
 
 // TestSimRepair damages a random tree in random ways. Repairs, each proposed twice, make it clean, and
@@ -26,6 +29,7 @@ func TestSimRepair(t *testing.T) {
 		for n := rng.IntN(6); n > 0 || len(Check(&w.v)) == 0; n-- {
 			w.damage(rng, inos[rng.IntN(len(inos))])
 		}
+		sameWithScratch(t, &w.v)
 		left := map[fabric.Ino]bool{}
 		for _, ino := range inos {
 			if has(&w.v, inoKey(keyInode, ino)) {
@@ -45,6 +49,18 @@ func TestSimRepair(t *testing.T) {
 			t.Errorf("of %v only these have a name: %v", left, paths)
 		}
 	})
+}
+
+// sameWithScratch checks that a check with room for three inodes finds the same, and leaves nothing in its scratch view.
+func sameWithScratch(t *testing.T, v kv.View) {
+	scratch := &kv.Mem{}
+	scratch.Set(inoKey(keyTallied, fabric.RootIno+1), bytes.Repeat([]byte{7}, 16)) // of an interrupted check
+	if got, want := check(v, scratch, 3), Check(v); !reflect.DeepEqual(got, want) {
+		t.Errorf("with a scratch view:\n got %+v\nwant %+v", got, want)
+	}
+	for k := range scratch.Scan(nil, nil) {
+		t.Errorf("the scratch view still has %q", k)
+	}
 }
 
 // damage does one wrong thing to an inode, or to some entry.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"sync"
@@ -30,6 +31,37 @@ func CheckTree(s group.State) (found []Finding) {
 		found = append(found, Finding{Ino: p.Ino, What: p.What})
 	}
 	return found
+}
+
+// TreeProblems checks the records against each other in bounded memory.
+func (c *Collector) TreeProblems() ([]namespace.Problem, error) {
+	end, err := c.begin(&c.inspecting)
+	if err != nil {
+		return nil, err
+	}
+	defer end()
+	v, done := c.deps.State.View()
+	defer done()
+	return namespace.CheckWith(v, c.marks), nil
+}
+
+// packBatches yields all packs, a few at a time.
+func packBatches(v kv.View, size int) iter.Seq[[]namespace.Pack] {
+	return func(yield func([]namespace.Pack) bool) {
+		for next := uint64(0); ; {
+			var batch []namespace.Pack
+			for p := range namespace.PacksFrom(v, next) {
+				batch = append(batch, p)
+				if len(batch) == size {
+					break
+				}
+			}
+			if len(batch) == 0 || !yield(batch) {
+				return
+			}
+			next = batch[len(batch)-1].Number + 1
+		}
+	}
 }
 
 // packCheck is one comparison of the index with the packs.
@@ -59,7 +91,7 @@ func (c *Collector) CheckPacks(ctx context.Context, repair bool) (found []Findin
 	if found, err = k.mark(ctx); err != nil {
 		return found, err
 	}
-	for part := range slices.Chunk(slices.Collect(namespace.Packs(v)), checkers) {
+	for part := range packBatches(v, checkers) {
 		wrong, err := k.compare(ctx, part)
 		if err != nil {
 			return found, err

@@ -54,22 +54,46 @@ func (c *Collector) Report(ctx context.Context) (*Report, error) {
 	if err := c.markRoots(ctx, collect.ForReport, abortMarking); err != nil {
 		return nil, err
 	}
-	var objects []storage.Object // listed before the view is taken, so that every pack in it is registered
+	var uses map[uint64]collect.Use
+	c.view(func(v kv.View) { uses = c.uses(m, v) })
+	r := &Report{}
+	var listed []storage.Object
 	for o, err := range c.deps.Bucket.List(ctx, c.deps.Prefix+"/", "") {
 		if err != nil {
 			return nil, err
 		}
 		if !strings.HasPrefix(o.Key, c.deps.Prefix+AccessAuditDir) {
-			objects = append(objects, o)
+			listed = append(listed, o)
+		}
+		if len(listed) == reportBatch {
+			c.judgeListed(r, listed, uses)
+			listed = listed[:0]
 		}
 	}
-	r := &Report{}
+	c.judgeListed(r, listed, uses)
 	c.view(func(v kv.View) {
-		uses := c.uses(m, v)
+		for p := range namespace.Packs(v) {
+			if p.State >= namespace.PackWhole && p.State < namespace.PackCondemned && uses[p.Number].Live > 0 {
+				r.MissingPacks++
+				if len(r.Missing) < maxNamed {
+					r.Missing = append(r.Missing, p.Key)
+				}
+			}
+		}
+	})
+	return r, nil
+}
+
+// reportBatch is how many objects of the bucket's listing a report holds.
+const reportBatch = 1000
+
+// judgeListed adds objects to a report, and removes their packs from uses. Its view is newer than their listing, so every
+// pack among them is registered.
+func (c *Collector) judgeListed(r *Report, objects []storage.Object, uses map[uint64]collect.Use) {
+	c.view(func(v kv.View) {
 		rules := c.rules(v)
 		next := namespace.GetCollection(v)
 		next.Gen++ // packs are judged as the next collection would judge them
-		inBucket := map[uint64]bool{}
 		for _, o := range objects {
 			p, ok := namespace.FindPack(v, o.Key)
 			if !ok {
@@ -79,21 +103,11 @@ func (c *Collector) Report(ctx context.Context) (*Report, error) {
 				}
 				continue
 			}
-			inBucket[p.Number] = true
 			u := uses[p.Number]
+			delete(uses, p.Number)
 			r.Packs[collect.Judge(rules, next, c.now(), &p, u)].add(o.Size, u.LiveBytes)
 		}
-		for p := range namespace.Packs(v) {
-			needed := p.State >= namespace.PackWhole && p.State < namespace.PackCondemned && uses[p.Number].Live > 0
-			if needed && !inBucket[p.Number] {
-				r.MissingPacks++
-				if len(r.Missing) < maxNamed {
-					r.Missing = append(r.Missing, p.Key)
-				}
-			}
-		}
 	})
-	return r, nil
 }
 
 // Undelete returns condemned packs to use. Without keys it restores all of them, and the manifest nodes that were found

@@ -58,13 +58,13 @@ func (n Namespace) examine(ctx context.Context, note Note) error {
 	if err := n.Sync(ctx); err != nil {
 		return err
 	}
-	return errors.Join(examine(ctx, n.State, n.Collector, note), n.examineImports(ctx, note))
+	return errors.Join(examine(ctx, n.Collector, note), n.examineImports(ctx, note))
 }
 
 // repair reports and logs each repair. Packs come first, because file sizes are checked against their index.
 func (n Namespace) repair(ctx context.Context, note Note) error {
 	ofPacks, packsErr := n.Collector.CheckPacks(ctx, true)
-	ofTree, treeErr := n.Engine.RepairTree(ctx)
+	ofTree, treeErr := n.Engine.RepairFound(ctx, n.Collector.TreeProblems)
 	for _, f := range append(ofPacks, ofTree...) {
 		if f.Repaired != "" {
 			n.Slog.Warn("fsck made a repair", "namespace", n.Name, "ino", f.Ino, "problem", f.What, "repair", f.Repaired)
@@ -100,8 +100,14 @@ func Collect(name string, run func(note Note) error) (out []admin.Problem) {
 	return out
 }
 
-func examine(ctx context.Context, s hub.State, c *maintenance.Collector, note Note) error {
-	note(maintenance.CheckTree(s)...)
+func examine(ctx context.Context, c *maintenance.Collector, note Note) error {
+	problems, err := c.TreeProblems()
+	if err != nil {
+		return err
+	}
+	for _, p := range problems {
+		note(maintenance.Finding{Ino: p.Ino, What: p.What})
+	}
 	found, err := c.CheckPacks(ctx, false)
 	note(found...)
 	return err

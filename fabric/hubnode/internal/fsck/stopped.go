@@ -90,5 +90,5 @@ func examineDir(
 	store := pack.New(pack.Config{}, pack.Deps{Bucket: bucket, Index: hub.NewIndex(nil, m, on.Now), Hasher: hasher})
 	deps := maintenance.Deps{State: m, Packs: store, Bucket: bucket, Hasher: hasher, Marks: marks, Boot: on.Boot}
 	defer examineImportsOffline(m, note)
-	return examine(ctx, m, maintenance.New(maintenance.Config{}, deps), note)
+	return examine(ctx, maintenance.New(maintenance.Config{}, deps), note)
 }
