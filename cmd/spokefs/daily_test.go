@@ -169,6 +169,8 @@ func TestACommandThatFindsNothingSaysSo(t *testing.T) {
 	sh.says("token list --user bbo", "no token belongs")
 	sh.says("hub raise", "")
 	sh.says("hub raise", "already")
+	sh.says("spoke remove west", "")
+	sh.fails("spoke remove west", "not exist")
 	sh.says("user remove bob", "")
 }
 

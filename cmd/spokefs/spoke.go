@@ -26,6 +26,7 @@ type spokeCmd struct {
 	Label      spokeLabel      `cmd:"" help:"Set a spoke's region, country and provider, for residency rules (hub only)."`
 	Nodes      spokeNodes      `cmd:"" help:"List the nodes that have been given a disk key or were revoked (hub only)."`
 	Revoke     spokeRevoke     `cmd:"" help:"Revoke a spoke or one node: end its sessions, and refuse it certificates and disk keys (hub only)."`
+	Remove     spokeRemove     `cmd:"" help:"Forget a revoked spoke (hub only)."`
 }
 
 type spokeRun struct {
@@ -135,6 +136,17 @@ func (c *spokeRevoke) Run(ctx context.Context) error {
 		notef("spoke %s was revoked already", c.Spoke)
 	}
 	return c.done(c.node().Revoke(ctx, c.Spoke))
+}
+
+type spokeRemove struct {
+	target
+	output
+	Spoke string `arg:"" help:"The spoke's name."`
+}
+
+// Run implements the command.
+func (c *spokeRemove) Run(ctx context.Context) error {
+	return c.done(c.node().RemoveSpoke(ctx, c.Spoke))
 }
 
 // tokenFor asks a hub for a join token that grants namespaces to a spoke. The prefix "ro:" makes a grant

@@ -516,6 +516,11 @@ func (c *Client) Revoke(ctx context.Context, spoke string) error {
 	return c.do(ctx, "POST /v1/spokes/revoke", nil, spoke, nil)
 }
 
+// RemoveSpoke forgets a revoked spoke.
+func (c *Client) RemoveSpoke(ctx context.Context, spoke string) error {
+	return c.do(ctx, "POST /v1/spokes/remove", nil, spoke, nil)
+}
+
 // Drain prepares a spoke node's removal.
 func (c *Client) Drain(ctx context.Context) (Drained, error) {
 	return call[Drained](ctx, c, "POST /v1/drain", nil, struct{}{})

@@ -725,6 +725,13 @@ func addRoutes(mux *http.ServeMux, node Node) {
 		})
 	}
 	if n, ok := implementer[interface {
+		RemoveSpoke(ctx context.Context, spoke string) error
+	}](node); ok {
+		post(mux, "POST /v1/spokes/remove", func(ctx context.Context, arg string) (any, error) {
+			return nil, n.RemoveSpoke(ctx, arg)
+		})
+	}
+	if n, ok := implementer[interface {
 		Drain(ctx context.Context) (Drained, error)
 	}](node); ok {
 		post(mux, "POST /v1/drain", func(ctx context.Context, _ struct{}) (any, error) {

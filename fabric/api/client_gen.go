@@ -587,6 +587,11 @@ func (c *Client) RevokeSpoke(ctx context.Context, spoke string) error {
 	return c.do(ctx, http.MethodPut, at("/spokes/%s/revocation", spoke), nil)
 }
 
+// RemoveSpoke sends DELETE /spokes/{spoke}. Forget a revoked spoke whose sessions have ended.
+func (c *Client) RemoveSpoke(ctx context.Context, spoke string) error {
+	return c.do(ctx, http.MethodDelete, at("/spokes/%s", spoke), nil)
+}
+
 // Drain sends POST /spokes/{spoke}/drain. Hand a node's share of the site's cache to the other nodes, and publish its
 // writes.
 func (c *Client) Drain(ctx context.Context, node SpokeNode) (admin.Drained, error) {

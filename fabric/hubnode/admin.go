@@ -75,6 +75,7 @@ func (h *Hub) admin() Admin {
 		accountAdmin: accounts.NewAdmin(hub, &h.authenticator, &h.directory, h.restores),
 		admissionAdmin: admission.NewAdmin(hub, &admission.Node{
 			Address: h.spokeAddress, Pin: h.Pin, Replicated: h.Replicated(), Restores: h.restores,
+			HasSession: h.namespaces.hasSessionOf,
 		}),
 		auditAdmin:  accesses.NewAdmin(find, &accesses.Node{StoreOf: h.audit.storeOf, Wall: h.deps.Wall}),
 		backupAdmin: backups.NewAdmin(hub, h.backups, h.shipping),

@@ -1,6 +1,7 @@
 package hubnode
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -78,5 +79,24 @@ func TestWriterHasALeaseToPublish(t *testing.T) {
 		if n := len(w.sessionsToEnd(now.Add(after))); n != i/2 {
 			t.Errorf("after %v, %d sessions end", after, n)
 		}
+	}
+}
+
+func TestASpokeIsRemovedOnceItsSessionsHaveEnded(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	h, ctx := hubWithMain(t, t.TempDir()), t.Context()
+	west := h.west(t)
+	west.start(t)
+	if err := h.RemoveSpoke(ctx, "west"); !errors.Is(err, fabric.Precondition) {
+		t.Errorf("before the revocation: %v", err)
+	}
+	must(t, h.Revoke(ctx, "west"))
+	if err := h.RemoveSpoke(ctx, "west"); !errors.Is(err, fabric.Precondition) {
+		t.Errorf("within its lease: %v", err)
+	}
+	eventually(t, "the spoke is removed", func() bool { return h.RemoveSpoke(ctx, "west") == nil })
+	if all, err := h.Spokes(ctx); err != nil || len(all) > 0 || west.refresh(ctx) == nil {
+		t.Errorf("the spoke is still there: %+v, %v", all, err)
 	}
 }

@@ -141,3 +141,19 @@ func (h *Hub) Engine(name string) (*hub.Namespace, error) {
 	}
 	return s.engine, nil
 }
+
+// hasSessionOf reports whether a node of a spoke has a session in any namespace.
+func (set *servedSet) hasSessionOf(ctx context.Context, spoke string) (bool, error) {
+	for _, s := range set.all() {
+		if err := s.whileServed(ctx, s.group.sync); err != nil && !errors.Is(err, errRemoved) {
+			return false, err
+		}
+		v, done := s.group.state.View()
+		sessions := slices.Collect(namespace.Sessions(v))
+		done()
+		if slices.ContainsFunc(sessions, func(x namespace.Session) bool { return namespace.SpokeOf(x.Node) == spoke }) {
+			return true, nil
+		}
+	}
+	return false, nil
+}

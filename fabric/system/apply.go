@@ -133,6 +133,8 @@ func apply(v kv.View, c *Command) Result {
 		return removePortal(v, c.RemovePortal)
 	case c.SetSpoke != nil:
 		return setSpoke(v, c.SetSpoke, c.Was, c.Wall)
+	case c.RemoveSpoke != "":
+		return removeSpoke(v, c.RemoveSpoke)
 	case c.CreateToken != nil:
 		return createToken(v, c.CreateToken, c.Wall)
 	case c.RedeemToken != nil:

@@ -59,6 +59,8 @@ type Command struct {
 	RemoveTenant string     `json:",omitempty"`
 	SetAllotment *Allotment `json:",omitempty"`
 
+	RemoveSpoke string `json:",omitempty"` // one that is revoked
+
 	// For confines the command to what belongs to a tenant.
 	For string `json:",omitempty"`
 	// Was makes SetSpoke conditional. It fails with Stale unless the stored spoke equals Was.

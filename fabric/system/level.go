@@ -28,6 +28,9 @@ func (c Command) Needs() uint32 {
 
 // fieldsNeed is Needs without the options of a portal. It tests for the latest versions first.
 func (c *Command) fieldsNeed() uint32 {
+	if c.RemoveSpoke != "" {
+		return feature.SpokeRemoval.Version()
+	}
 	if c.UseKeys != nil || c.SetKey != nil && c.SetKey.LastUsed != 0 || c.SetUser != nil && c.SetUser.Home != "" {
 		return feature.Homes.Version()
 	}

@@ -115,3 +115,24 @@ func setSpoke(v kv.View, s, was *Spoke, wall fabric.Time) Result {
 	}
 	return Result{}
 }
+
+// removeSpoke forgets a revoked spoke, with its tokens and the records of its journals' copies. Its revoked nodes stay
+// revoked, in case the name is used again, and the history of residency stays too.
+func removeSpoke(v kv.View, name string) Result {
+	s, ok := GetSpoke(v, name)
+	if !ok {
+		return Result{} // the command may be repeated
+	}
+	if !s.Revoked {
+		return fail(fabric.Precondition, "spoke %s is not revoked; run 'spokefs spoke revoke %[1]s' first", name)
+	}
+	for _, t := range slices.Collect(list[Token](v, kindToken)) {
+		if t.Spoke == name {
+			v.Delete(key(kindToken, string(t.Hash[:])))
+		}
+	}
+	for _, c := range slices.Collect(below[JournalCopy](v, kindJournalCopy, name)) {
+		v.Delete(key(kindJournalCopy, c.name()))
+	}
+	return remove(v, kindSpoke, name)
+}

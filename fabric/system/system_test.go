@@ -2,6 +2,7 @@ package system
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 	"testing"
 
@@ -200,4 +201,26 @@ func dump(v kv.View) []byte {
 		out = append(out, '\n')
 	}
 	return out
+}
+
+func TestARemovedSpokeFreesItsPlace(t *testing.T) {
+	v := seeded(t)
+	remove := Command{Wall: 5, RemoveSpoke: "west"}
+	golden.Format(t, "testdata/spokes-v1.golden", append(remove.Encode(), '\n'))
+	want(t, do(t, v, Command{CreateToken: &Token{Hash: [32]byte{1}, Spoke: "west", Expires: 100, Uses: 1}}), fabric.OK)
+	want(t, do(t, v, Command{Wall: 1, Residency: &ResidencyChange{IssueKey: &KeyIssue{NodeName: NodeName{"west", "a"}}}}), fabric.OK)
+	for i := range MaxSpokes - 1 {
+		name := fmt.Sprint("spoke", i)
+		v.Set(key(kindSpoke, name), encode(Spoke{Name: name}))
+	}
+	want(t, do(t, v, Command{SetSpoke: &Spoke{Name: "east"}}), fabric.NoSpace)
+	want(t, do(t, v, remove), fabric.Precondition)
+	want(t, do(t, v, Command{Wall: 2, SetSpoke: &Spoke{Name: "west", Revoked: true}}), fabric.OK)
+	want(t, do(t, v, remove), fabric.OK)
+	want(t, do(t, v, remove), fabric.OK)
+
+	// Neither an old token nor an old disk key comes back with the name.
+	want(t, do(t, v, Command{SetSpoke: &Spoke{Name: "west"}}), fabric.OK)
+	want(t, do(t, v, Command{RedeemToken: &Redeem{Hash: [32]byte{1}, Spoke: "west"}}), fabric.Denied)
+	want(t, do(t, v, Command{Residency: &ResidencyChange{IssueKey: &KeyIssue{NodeName: NodeName{"west", "a"}}}}), fabric.Denied)
 }

@@ -119,6 +119,7 @@ var permissions = [][2]string{
 	{"admin", `POST /v1/tokens {"spoke":"west","grants":[{"Namespace":"aaa"}]}`},
 	{"admin", `POST /v1/spokes/grant {"spoke":"nobody","grant":{"Namespace":"aaa"},"withdraw":true}`},
 	{"admin", `POST /v1/spokes/revoke "nobody"`},
+	{"admin", `POST /v1/spokes/remove "nobody"`},
 	{"admin", `POST /v1/spokes/labels {"spoke":"nobody"}`},
 	{"viewer", `GET /v1/spokes/nodes`},
 	{"admin", `POST /v1/spokes/nodes/revoke "nobody/n1"`},

@@ -227,6 +227,8 @@ type Node interface {
 	Token(ctx context.Context, j admin.Join) (string, error)
 	// Revoke ends a spoke's sessions, and stops renewing its certificates.
 	Revoke(ctx context.Context, spoke string) error
+	// RemoveSpoke forgets a revoked spoke.
+	RemoveSpoke(ctx context.Context, spoke string) error
 	// Drain prepares a spoke node's removal.
 	Drain(ctx context.Context) (admin.Drained, error)
 	// NFSClients returns the NFS clients that the node serves.

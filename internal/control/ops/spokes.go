@@ -92,6 +92,20 @@ func spokeOps() []Op {
 			},
 		},
 		{
+			Call: "RemoveSpoke(spoke string)",
+			Doc:  "forgets a revoked spoke.",
+			Rule: gateway.Rule{
+				Route: "POST /v1/spokes/remove", Action: "spoke.remove", Audit: change,
+				Role:  adminRole,
+				Parse: gateway.Body[string](),
+			},
+			REST: []rest.Route{
+				rest.Handle("DELETE /spokes/{spoke}", "RemoveSpoke(spoke string)",
+					"Forget a revoked spoke whose sessions have ended.",
+					func(r *request, _ none) (none, error) { return none{}, r.Node.RemoveSpoke(r.Ctx, r.PathValue("spoke")) }),
+			},
+		},
+		{
 			Call: "Drain() Drained",
 			Doc:  "prepares a spoke node's removal.",
 			Rule: gateway.Rule{

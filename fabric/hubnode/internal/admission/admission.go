@@ -30,6 +30,8 @@ type Node struct {
 	Pin        func() [32]byte
 	Replicated bool // other nodes can join the hub
 	Restores   *restore.Log
+	// HasSession reports whether a node of a spoke has a session in any namespace.
+	HasSession func(ctx context.Context, spoke string) (bool, error)
 }
 
 // NewAdmin returns the operations of a hub. The zero Admin has those of a spoke, which fail.
@@ -66,6 +68,31 @@ func (a Admin) Revoke(ctx context.Context, name string) error {
 		return err
 	}
 	return cmp.Or(a.node.Restores.RecordRevocation(ctx, backup.Revocation{Spoke: name}), a.node.Restores.RecordRevokedKeys(ctx, name))
+}
+
+// RemoveSpoke forgets a revoked spoke. Its sessions must have ended, because only those of known spokes are ended.
+func (a Admin) RemoveSpoke(ctx context.Context, name string) error {
+	s, known, err := a.spokeNamed(ctx, name)
+	if err != nil {
+		return err
+	}
+	refuse := func(code fabric.Code, why error) error {
+		return &fabric.Error{Op: "remove spoke " + name, Code: code, Err: why}
+	}
+	if !known {
+		return refuse(fabric.NotExist, nil)
+	}
+	if !s.Revoked { // before the command raises the cluster version
+		return refuse(fabric.Precondition, errors.New("it is not revoked; run 'spokefs spoke revoke' first"))
+	}
+	inUse, err := a.node.HasSession(ctx, name)
+	if err != nil {
+		return err
+	}
+	if inUse {
+		return refuse(fabric.Precondition, errors.New("its sessions have not ended yet; try again when their lease has expired"))
+	}
+	return a.hub.Set(ctx, "remove spoke", system.Command{RemoveSpoke: name})
 }
 
 // Token returns a join token, after adding j.Grants to the spoke's. A new or revoked spoke must be given a grant.
