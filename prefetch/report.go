@@ -69,6 +69,9 @@ type Job struct {
 	Epochs []EpochReport `json:"epochs,omitempty"`
 }
 
+// MostlyWaits reports whether the job has waited for data for most of the last minute.
+func (j Job) MostlyWaits() bool { return j.Waiting >= 0.5 }
+
 // MaxEpochReports bounds Job.Epochs.
 const MaxEpochReports = 100
 

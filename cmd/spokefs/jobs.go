@@ -70,7 +70,7 @@ func printJob(j *prefetch.Job) {
 	}
 	printf("  read %s in %d opens, hit ratio %.2f, waited %v in all; last read %v ago\n", size(j.Read), j.Opens,
 		float64(max(0, j.Hits))/float64(max(1, j.Opens)), j.Waited.Round(time.Millisecond), j.Idle.Round(time.Second))
-	if j.Waiting >= 0.5 {
+	if j.MostlyWaits() {
 		printf("  it mostly waits for data: %.0f %% of the last minute\n", 100*j.Waiting)
 	}
 	if j.Fetched > 0 && j.Read > 0 {

@@ -121,6 +121,13 @@ groups:
         annotations:
           summary: "More than 1% of {{ $labels.protocol }} requests fail at {{ $labels.instance }}."
           runbook: docs/operate/runbook.md#spokefsrequestsfailing
+      - alert: SpokefsJobsWaiting
+        expr: spokefs_jobs_waiting > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Jobs at {{ $labels.instance }} mostly wait for data."
+          runbook: docs/operate/runbook.md#spokefsjobswaiting
       - alert: SpokefsRequestsSlow
         expr: rate(spokefs_slow_operations_total[5m]) > 0.1
         for: 15m

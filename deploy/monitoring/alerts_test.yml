@@ -428,6 +428,18 @@ tests:
               runbook: docs/operate/runbook.md#spokefsclusterversionlow
   - interval: 1m
     input_series:
+      - {series: 'spokefs_jobs_waiting{instance="bad"}', values: 1x60}
+      - {series: 'spokefs_jobs_waiting{instance="good"}', values: 0x45 1x15}
+    alert_rule_test:
+      - alertname: SpokefsJobsWaiting
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad}
+            exp_annotations:
+              summary: "Jobs at bad mostly wait for data."
+              runbook: docs/operate/runbook.md#spokefsjobswaiting
+  - interval: 1m
+    input_series:
       - {series: 'spokefs_hub_disk_low{instance="bad"}', values: 1x60}
       - {series: 'spokefs_hub_disk_low{instance="good"}', values: 0x60}
     alert_rule_test:

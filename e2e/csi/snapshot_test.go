@@ -2,6 +2,7 @@ package csi
 
 import (
 	"context"
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -9,6 +10,10 @@ import (
 
 	spec "github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
+
+	"github.com/spokefs/spokefs/e2e/harness"
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
 )
 
 func (c *cluster) deleteSnapshot(id string) error {
@@ -33,6 +38,26 @@ func (c *cluster) readAtHub(t *testing.T) int64 {
 	s, err := c.Hub.Admin.Status(t.Context())
 	check(t, err)
 	return s.Wan.Asked
+}
+
+func TestAScheduledSnapshotDoesNotKeepAVolume(t *testing.T) {
+	c, ctx := open(t), t.Context()
+	v := c.create(t, claim(mib))
+	check(t, c.Hub.Admin.SetSchedule(ctx, admin.DefaultSchedule(namespace)))
+	harness.Eventually(t, "the schedule takes a snapshot", func() error {
+		all, err := c.Hub.Admin.Snapshots(ctx, namespace)
+		if err == nil && len(all) == 0 {
+			return errors.New("there is none")
+		}
+		return err
+	})
+	check(t, c.delete(v.VolumeId))
+	if files, err := c.Hub.Admin.List(ctx, namespace, dirOf(v)); !errors.Is(err, fabric.NotExist) {
+		t.Errorf("the volume's directory has %v: %v", files, err)
+	}
+	if listed, err := c.controller.ListSnapshots(ctx, &spec.ListSnapshotsRequest{}); err != nil || len(listed.Entries) > 0 {
+		t.Errorf("Kubernetes sees %v: %v", listed, err)
+	}
 }
 
 func TestSnapshotsAndClones(t *testing.T) {

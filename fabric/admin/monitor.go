@@ -34,6 +34,8 @@ type SpokeCounts struct {
 	// Waits counts the opens and reads that waited for the hub, and Waited adds up for how long.
 	Waits  int64         `json:"waits"`
 	Waited time.Duration `json:"waited_ns"`
+	// WaitingJobs counts the jobs that have waited for data for most of the last minute.
+	WaitingJobs int `json:"waiting_jobs,omitempty"`
 
 	PrefetchUsed   int64 `json:"prefetch_used_bytes"`
 	PrefetchLate   int64 `json:"prefetch_late_bytes"`

@@ -2,12 +2,15 @@ package spoke_test
 
 import (
 	"bytes"
+	"fmt"
+	"io"
 	"math/rand/v2"
 	"testing"
 	"time"
 
 	"github.com/spokefs/spokefs/e2e/local"
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/fsutil"
 )
 
 // Each case makes the calls that a front end makes for a file that nobody at its site has read.
@@ -67,6 +70,31 @@ func TestAColdSmallFileCostsOneRoundTrip(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAJobThatOnlyWaitsIsCountedUntilItStops(t *testing.T) {
+	twoSites(t, fabric.Policy{}, func(t *testing.T, _ *local.Hub, a, b *farSite) {
+		a.mkdir("set")
+		b.DelayContent()
+		for began, i := time.Now(), 0; time.Since(began) < time.Minute; i++ { // in virtual time
+			if i%200 == 0 { // writing takes time too, so it is done in batches
+				var last fabric.Ino
+				for k := range 200 {
+					last = a.add(fmt.Sprint("set/", i+k), fmt.Sprint(i+k))
+				}
+				a.sync(last)
+			}
+			b.must(fsutil.ReadFile(t.Context(), b.fs(), fmt.Sprint("set/", i), io.Discard))
+		}
+		for _, want := range []int{1, 0} {
+			b.PrefetchTotal(t.Context())
+			if got := b.WaitingJobs(); got != want {
+				report, _ := b.PrefetchReport(t.Context())
+				t.Errorf("%d jobs wait, want %d: %+v", got, want, report.Jobs)
+			}
+			time.Sleep(time.Minute)
+		}
+	})
 }
 
 // reportsOneMiss checks the report of a spoke that has read one cold file, whichever call has waited for its bytes.

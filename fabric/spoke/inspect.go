@@ -87,11 +87,19 @@ func (pf *prefetcher) PrefetchTotal(ctx context.Context) prefetch.ModelReport {
 	r, _ := pf.prefetch.Report(ctx)
 	pf.totalMu.Lock()
 	defer pf.totalMu.Unlock()
+	pf.waitingJobs = len(slices.DeleteFunc(slices.Clone(r.Jobs), func(j prefetch.Job) bool { return !j.MostlyWaits() }))
 	t := &pf.total
 	t.Used = max(t.Used, r.Total.Used)
 	t.Late = max(t.Late, r.Total.Late)
 	t.Wasted = max(t.Wasted, r.Total.Wasted)
 	return *t
+}
+
+// WaitingJobs returns how many jobs mostly waited for data at the last call of PrefetchTotal.
+func (pf *prefetcher) WaitingJobs() int {
+	pf.totalMu.Lock()
+	defer pf.totalMu.Unlock()
+	return pf.waitingJobs
 }
 
 // HotFile is a file that clients have read.

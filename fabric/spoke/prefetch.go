@@ -26,8 +26,9 @@ type prefetcher struct {
 
 	waits, waited atomic.Int64 // opens and reads that waited for the hub, and for how long together
 
-	totalMu sync.Mutex // guards total
-	total   prefetch.ModelReport
+	totalMu     sync.Mutex // guards the fields below
+	total       prefetch.ModelReport
+	waitingJobs int
 }
 
 func (s *Spoke) startPrefetch() {

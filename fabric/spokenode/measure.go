@@ -27,7 +27,7 @@ func (s *Node) Measure(ctx context.Context, status *admin.Status) {
 func countsOf(ctx context.Context, sp *spoke.Spoke) *admin.SpokeCounts {
 	c, cached, prefetched := sp.Counts(), sp.Cache().Stats(), sp.PrefetchTotal(ctx)
 	return &admin.SpokeCounts{
-		Read: c.Read, Written: c.Written, Waits: c.Waits, Waited: c.Waited,
+		Read: c.Read, Written: c.Written, Waits: c.Waits, Waited: c.Waited, WaitingJobs: sp.WaitingJobs(),
 		Hits: cached.Hits, Misses: cached.Misses, Late: cached.Late,
 		PrefetchUsed: prefetched.Used, PrefetchLate: prefetched.Late, PrefetchWasted: prefetched.Wasted,
 		Rights: sp.Status().Rights, Recalls: c.Recalls, SessionsLost: c.SessionsLost,

@@ -107,6 +107,8 @@ var cacheMetrics = section{"Cache and prefetch", "", []metric{
 			}
 			return failed
 		})},
+	{"jobs_waiting", gauge, "namespace", "Jobs that have waited for data for most of the last minute.",
+		eachSpokeNamespace(func(n *admin.Namespace, out samples) { out.add(float64(n.Spoke.WaitingJobs), n.Name) })},
 	{"prefetch_bytes_total", counter, "namespace result",
 		"Prefetched bytes that were read (used), asked for before they had arrived (late), or given up unread (wasted).",
 		eachSpokeNamespace(func(n *admin.Namespace, out samples) {

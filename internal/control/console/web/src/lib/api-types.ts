@@ -961,6 +961,7 @@ export interface SpokeCounts {
   cache_late: number;
   waits: number;
   waited_ns: number;
+  waiting_jobs?: number;
   prefetch_used_bytes: number;
   prefetch_late_bytes: number;
   prefetch_wasted_bytes: number;
