@@ -3,14 +3,12 @@ package spoke_test
 import (
 	"bytes"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"testing"
 	"time"
 
 	"github.com/spokefs/spokefs/e2e/local"
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/fsutil"
 )
 
 // Each case makes the calls that a front end makes for a file that nobody at its site has read.
@@ -84,7 +82,11 @@ func TestAJobThatOnlyWaitsIsCountedUntilItStops(t *testing.T) {
 				}
 				a.sync(last)
 			}
-			b.must(fsutil.ReadFile(t.Context(), b.fs(), fmt.Sprint("set/", i), io.Discard))
+			f, err := b.fs().Open(t.Context(), b.ino(fmt.Sprint("set/", i)), fabric.OpenRead)
+			b.must(err)
+			_, err = f.ReadAt(t.Context(), make([]byte, 10), 0)
+			b.must(err)
+			b.must(f.Close(t.Context()))
 		}
 		for _, want := range []int{1, 0} {
 			b.PrefetchTotal(t.Context())
