@@ -1,7 +1,6 @@
 package hubnode
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
@@ -78,8 +77,7 @@ func (g rpcHandler) SnapshotRoots(ctx context.Context, p identity.Peer, ns strin
 // SnapshotRoots returns the directories of a namespace's snapshots, oldest first.
 func (h *Hub) SnapshotRoots(ctx context.Context, ns string) (roots []fsutil.KnownSnapshot, err error) {
 	err = h.viewSynced(ctx, ns, func(v kv.View) {
-		byAge := func(a, b namespace.Snapshot) int { return cmp.Compare(a.Taken, b.Taken) }
-		for _, s := range slices.SortedFunc(namespace.Snapshots(v), byAge) {
+		for _, s := range namespace.SnapshotsByAge(v) {
 			roots = append(roots, fsutil.KnownSnapshot{Name: s.Name, Path: s.Path, Root: s.Root.In(s.Number)})
 		}
 	})

@@ -14,6 +14,9 @@ func TestUnkept(t *testing.T) {
 		{Name: "a", Taken: at(time.Hour), Auto: true}, {Name: "manual", Taken: at(90 * time.Minute)},
 		{Name: "b", Taken: at(2 * time.Hour), Auto: true}, {Name: "c", Taken: at(3 * time.Hour), Auto: true},
 	}
+	for i := range all { // as the hub has them
+		all[i].seq = uint32(i + 7)
+	}
 	for _, c := range []struct {
 		tiers []Tier
 		want  []string

@@ -2,7 +2,6 @@
 package trees
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,10 +39,9 @@ func (a Admin) Snapshots(ctx context.Context, ns string) ([]admin.Snapshot, erro
 	v, done := s.State.View()
 	defer done()
 	out := []admin.Snapshot{}
-	for x := range namespace.Snapshots(v) {
+	for _, x := range namespace.SnapshotsByAge(v) {
 		out = append(out, admin.Snapshot{Namespace: ns, Name: x.Name, Path: x.Path, Taken: x.Taken, Auto: x.Auto})
 	}
-	slices.SortFunc(out, func(a, b admin.Snapshot) int { return cmp.Compare(a.Taken, b.Taken) })
 	return out, nil
 }
 
@@ -107,7 +105,7 @@ func (a Admin) SetSchedule(ctx context.Context, x admin.Schedule) error {
 	}
 	defer release()
 	v, done := s.State.View()
-	before := slices.SortedFunc(namespace.Snapshots(v), func(a, b namespace.Snapshot) int { return cmp.Compare(a.Taken, b.Taken) })
+	before := namespace.SnapshotsByAge(v)
 	done()
 	err = s.Engine.SetSchedule(ctx, x.Tiers)
 	if err == nil {
