@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -89,6 +90,9 @@ func TestCommandsTakePathsOnAMount(t *testing.T) {
 	sh.run("snapshot create mnt/a v1")
 	sh.says("snapshot list data", "/team/a")
 	sh.says("history "+sh.dir+"/mnt/a/f", "v1")
+	sh.run("portal create frozen --namespace data --path /team/a --snapshot v1")
+	sh.run("mount frozen frozen --data hub --read-only --no-open")
+	sh.says("cat frozen/f", "content")
 	sh.run("snapshot restore mnt/a/f v1 --to mnt/a/g")
 	sh.says("cat data:/team/a/g", "content")
 	sh.fails("residency set mnt/ --allow country=de", "cannot be limited to /team")
@@ -121,9 +125,13 @@ mount.nfs $SERVER:/data/team /tmp/v3 -o vers=3,nolock,retry=0,proto=tcp,port=%[2
 mount.nfs $SERVER:/data/team /tmp/v4 -o vers=4.2,retry=0,port=%[2]d
 mount.nfs $SERVER:/ /tmp/all -o vers=4.2,retry=0,port=%[2]d
 for dir in v3 v4 all/data/team; do /host/program snapshot restore other:/x s --to /tmp/$dir/a 2>&1 || true; done
-`, asProgram, nfs.Port())
+mkdir /tmp/whole
+mount.nfs $SERVER:/data /tmp/whole -o ro,vers=3,nolock,retry=0,proto=tcp,port=%[2]d,mountport=%[2]d,mountproto=tcp
+for dir in whole all/data; do echo "inode $(stat -c %%i /tmp/$dir) $(cat /tmp/$dir/.spokefs-origin-%032[3]d)"; done
+`, asProgram, nfs.Port(), 0)
 	out, err := harness.KernelNFS{NFS: int(nfs.Port()), Program: self}.Run(t.Context(), script)
-	if err != nil || strings.Count(out, "--to is in the portal data") != 3 {
+	origins := regexp.MustCompile(`inode 1 {"namespace":"\w{16}","root":"0+1"`).FindAllString(out, -1)
+	if err != nil || strings.Count(out, "--to is in the portal data") != 3 || len(origins) != 2 {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
