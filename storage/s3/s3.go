@@ -91,6 +91,10 @@ func New(ctx context.Context, cfg Config) (*Bucket, error) {
 		conns := percore.BucketConnections()
 		t.MaxIdleConns, t.MaxIdleConnsPerHost, t.MaxConnsPerHost = conns, conns, conns
 		t.ReadBufferSize, t.WriteBufferSize, t.DialContext = ioSize, ioSize, withLargeWrites(t.DialContext)
+		// HTTP/2 would put all transfers on one connection, and keep using it after it has stalled.
+		t.Protocols = &http.Protocols{}
+		t.Protocols.SetHTTP1(true)
+		t.ForceAttemptHTTP2, t.TLSClientConfig.NextProtos = false, nil
 	})
 	opts := []func(*config.LoadOptions) error{config.WithRegion(cfg.Region),
 		config.WithDefaultRegion("us-east-1"), config.WithHTTPClient(web), config.WithCredentialsCacheOptions(renewEarly)}

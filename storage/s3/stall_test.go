@@ -1,9 +1,13 @@
 package s3
 
 import (
+	"crypto/tls"
+	"encoding/pem"
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -57,5 +61,27 @@ func TestAnswerTime(t *testing.T) {
 		if got := answerTime(c.attempt, 4, c.size); got != c.want {
 			t.Errorf("attempt %d with %d bytes: %v, want %v", c.attempt, c.size, got, c.want)
 		}
+	}
+}
+
+// Over HTTP/2, giving up a stalled request would leave its connection in use.
+func TestOnlyHTTP1IsSpoken(t *testing.T) {
+	var protocol atomic.Value
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { protocol.Store(r.Proto) }))
+	server.EnableHTTP2 = true
+	server.TLS = &tls.Config{NextProtos: []string{"h2", "http/1.1"}}
+	server.StartTLS()
+	defer server.Close()
+	bundle := filepath.Join(t.TempDir(), "ca.pem")
+	if err := os.WriteFile(bundle, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("AWS_CA_BUNDLE", bundle)
+	b, err := New(t.Context(), Config{Endpoint: server.URL, Bucket: "b", Region: "us-east-1", AccessKey: "a", Secret: "s"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := b.Delete(t.Context(), "k"); err != nil || protocol.Load() != "HTTP/1.1" {
+		t.Errorf("the request used %v: %v", protocol.Load(), err)
 	}
 }
