@@ -22,6 +22,8 @@ type openFile struct {
 	direct bool // it bypasses the page cache
 	locks  fileLocks
 
+	appends appendOrder
+
 	windowKiB int         // 0 unless it was narrowed for this file
 	narrow    *narrowFile // nil unless the mount reads ahead of its scans
 
@@ -197,7 +199,7 @@ func (f *files) Write(cancel <-chan struct{}, in *fuse.WriteIn, data []byte) (ui
 	}
 	var err error
 	if in.Flags&syscall.O_APPEND != 0 && !mapped {
-		_, _, err = o.file.Append(ctx, data)
+		err = o.appends.append(ctx, o.file, int64(in.Offset), data)
 	} else {
 		_, _, err = o.file.WriteAt(ctx, data, int64(in.Offset))
 	}

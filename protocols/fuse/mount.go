@@ -233,7 +233,7 @@ func (m *Mount) newServer(cfg Config, target string, o fuse.MountOptions) (err e
 		crash.Recovered(cause)
 		return fuse.EIO
 	}
-	o.ExtraCapabilities = fuse.CAP_DIRECT_IO_ALLOW_MMAP
+	o.ExtraCapabilities = fuse.CAP_DIRECT_IO_ALLOW_MMAP | fuse.CAP_ASYNC_DIO
 	o.EnableLocks = !fs.readOnly
 	if fs.frozen(fs.root()) { // a job lists all of a data set and reads a part, so the kernel should not keep an inode for each name
 		o.ExtraCapabilities |= fuse.CAP_READDIRPLUS_AUTO

@@ -87,6 +87,39 @@ func TestAppendFollowsTheFlagsOfTheWrite(t *testing.T) {
 	}
 }
 
+func TestThePartsOfAnAsynchronousWriteMayArriveInAnyOrder(t *testing.T) {
+	for _, flags := range []uint32{0, syscall.O_APPEND} {
+		synctest.Test(t, func(t *testing.T) {
+			const want = "0123456789"
+			f := inMemory()
+			_, fh := create(t, f, "log")
+			began := time.Now()
+			for _, off := range []uint64{8, 2, 6, 0, 4} {
+				go f.Write(nil, &fuse.WriteIn{Fh: fh, Flags: flags, Offset: off}, []byte(want[off:off+2]))
+				synctest.Wait()
+			}
+			got := make([]byte, len(want))
+			if f.handles.open[fh].file.ReadAt(t.Context(), got, 0); string(got) != want || time.Since(began) > 0 {
+				t.Errorf("with the flags %#x the file has %q after %v", flags, got, time.Since(began))
+			}
+		})
+	}
+}
+
+func TestAnAppendToAFileThatWasShortenedElsewhereEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := inMemory()
+		_, fh := create(t, f, "log")
+		began := time.Now()
+		f.Write(nil, &fuse.WriteIn{Fh: fh, Flags: syscall.O_APPEND, Offset: 100}, []byte("one"))
+		f.Write(nil, &fuse.WriteIn{Fh: fh, Flags: syscall.O_APPEND, Offset: 103}, []byte("two"))
+		got := make([]byte, 6)
+		if f.handles.open[fh].file.ReadAt(t.Context(), got, 0); string(got) != "onetwo" || time.Since(began) > missingPartWait {
+			t.Errorf("the file has %q after %v", got, time.Since(began))
+		}
+	})
+}
+
 // lastCaller is a portal that remembers whom it has served last.
 type lastCaller struct {
 	fabric.Portal
