@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"os"
+	"path/filepath"
 	"slices"
 	"sync"
+	"syscall"
 
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -48,11 +50,22 @@ func (s *Store) Adopt(path string) *Adoption {
 	}
 	number := p.newNumberLocked()
 	p.mu.Unlock()
+	otherMounts := 0
 	for _, sh := range shelves {
 		c := &Copy{shelf: sh, number: number, adopted: true}
-		if sh.volume.writes.run(func() error { return c.link(path) }) == nil {
+		err := sh.volume.writes.run(func() error { return c.link(path) })
+		if err == nil {
 			return &Adoption{copy: c}
 		}
+		if errors.Is(err, syscall.EXDEV) {
+			otherMounts++
+		}
+	}
+	if otherMounts > 0 && otherMounts == len(shelves) {
+		p.otherMountNotice.Do(func() {
+			p.slog.Warn("cache: large files are written twice, because no cache directory is on the journal's mount",
+				"journal", filepath.Dir(path), "err", syscall.EXDEV)
+		})
 	}
 	return nil
 }

@@ -1,9 +1,13 @@
 package cache
 
 import (
+	"errors"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 
@@ -109,5 +113,23 @@ func TestSomeCachesAdoptNothing(t *testing.T) {
 		if links, _ := filepath.Glob(top + "/a/cache/*"); adoption != nil || len(links) > 0 {
 			t.Errorf("%s: the cache has %q", name, links)
 		}
+	}
+}
+
+func TestAJournalOnAnotherMountIsLoggedOnce(t *testing.T) {
+	const elsewhere = "/dev/null"
+	if err := os.Link(elsewhere, filepath.Join(t.TempDir(), "link")); !errors.Is(err, syscall.EXDEV) {
+		t.Fatalf("%s is not on another mount: %v", elsewhere, err)
+	}
+	r := newRig(t, adoptConfig)
+	var log strings.Builder
+	r.store.pool.slog = slog.New(slog.NewTextHandler(&log, nil))
+	for range 2 {
+		if r.store.Adopt(elsewhere) != nil {
+			t.Fatal("the file was adopted")
+		}
+	}
+	if strings.Count(log.String(), "written twice") != 1 {
+		t.Errorf("the log has %q", log.String())
 	}
 }

@@ -24,6 +24,8 @@ type Pool struct {
 
 	uncachedWrites chan struct{} // one slot for each write past the page cache
 
+	otherMountNotice sync.Once // see Adopt
+
 	mu         sync.Mutex // guards what follows, and the segments, volumes, spaces and flights
 	index      index
 	shares     []*share
