@@ -1,6 +1,9 @@
 package chart
 
 import (
+	"regexp"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric/config"
@@ -44,4 +47,42 @@ func TestCachesFollowTheirDisks(t *testing.T) {
 			t.Errorf("%q gives %+v, want %+v", values, got, want)
 		}
 	}
+}
+
+// The cache takes over the journal's files by hard links, which fail between two mounts.
+func TestTheJournalAndACacheBesideItAreOnOneMount(t *testing.T) {
+	needHelm(t)
+	objects, err := Render("-f", "testdata/minimal.yaml", "--set", "spoke.hostPath=/nvme/data,spoke.cacheDirs={/nvme/cache,/nvme2/cache}")
+	must(t, err)
+	spoke, err := config.Parse("spoke.toml", []byte(release(objects).configs("spoke")["spoke.toml"].String()))
+	must(t, err)
+	if got := spoke.Spoke; got.Data != "/cache/nvme/data/spoke" || !slices.Equal(got.CacheDirs, []string{"/cache/nvme/cache", "/cache/nvme2/cache"}) {
+		t.Errorf("the data is in %s, and the cache in %v", got.Data, got.CacheDirs)
+	}
+	out := renderFile(t, "spoke.yaml", "spoke.hostPath=/nvme/data,spoke.cacheDirs={/nvme/cache,/nvme2/cache}")
+	mounts := regexp.MustCompile(`mountPath: "(/cache[^"]*)"`).FindAllStringSubmatch(out, -1)
+	if len(mounts) != 2 || mounts[0][1] != "/cache/nvme" || mounts[1][1] != "/cache/nvme2/cache" {
+		t.Errorf("the mounts are %q", mounts)
+	}
+}
+
+func TestMemoryFollowsTheRequestOfAPodWithoutALimit(t *testing.T) {
+	needHelm(t)
+	for _, role := range []string{"hub", "spoke"} {
+		for values, want := range map[string]string{
+			"limits.cpu=4": "1073741824", "requests.memory=16Gi": "17179869184", "requests.memory=2147483648": "2147483648",
+			"limits.memory=4Gi": "", "requests=null": "",
+		} {
+			_, rest, _ := strings.Cut(renderFile(t, role+".yaml", role+".resources."+values), `SPOKEFS_MEMORY_REQUEST, value: "`)
+			if got, _, _ := strings.Cut(rest, `"`); got != want {
+				t.Errorf("with %s, the %s is told %q, want %q", values, role, got, want)
+			}
+		}
+	}
+}
+
+func renderFile(t *testing.T, template, values string) string {
+	out, err := Run("template", Dir, "-f", "testdata/minimal.yaml", "--set=registry=localhost", "--set", values, "--show-only", "templates/"+template)
+	must(t, err)
+	return string(out)
 }

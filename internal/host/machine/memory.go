@@ -16,7 +16,18 @@ func memory() int64 {
 	if unix.Sysinfo(&info) != nil {
 		return 0
 	}
-	return withinCgroup(os.DirFS("/"), int64(info.Totalram)*int64(info.Unit))
+	limit := withinCgroup(os.DirFS("/"), int64(info.Totalram)*int64(info.Unit))
+	return withinRequest(os.Getenv("SPOKEFS_MEMORY_REQUEST"), limit)
+}
+
+// withinRequest lowers bytes to a pod's request, which the chart passes if the pod has no limit. Kubernetes first evicts
+// the pods that use more than they have requested.
+func withinRequest(request string, bytes int64) int64 {
+	requested, err := strconv.ParseInt(request, 10, 64)
+	if err != nil || requested <= 0 {
+		return bytes
+	}
+	return min(bytes, requested)
 }
 
 // withinCgroup lowers bytes to the limits of this process's control group and of those above it.

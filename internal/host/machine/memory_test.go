@@ -25,3 +25,14 @@ func TestMemoryIsTheLowestLimit(t *testing.T) {
 		t.Error("this machine has no memory")
 	}
 }
+
+func TestMemoryFollowsAPodsRequest(t *testing.T) {
+	t.Setenv("SPOKEFS_MEMORY_REQUEST", "")
+	all := memory()
+	for request, want := range map[string]int64{"1048576": 1 << 20, "0": all, "-1": all, "much": all, "9000000000000000000": all} {
+		t.Setenv("SPOKEFS_MEMORY_REQUEST", request)
+		if got := memory(); got != want {
+			t.Errorf("with the request %q: %d, want %d", request, got, want)
+		}
+	}
+}

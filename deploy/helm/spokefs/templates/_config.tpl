@@ -153,6 +153,7 @@ change under the pods that an upgrade has not replaced yet.
   {{- $dirs := list }}
   {{- range $spoke.cacheDirs }}{{ $dirs = append $dirs (print "/cache" .) }}{{ end }}
   {{- $own = merge $own (dict "mount_keeper" "/var/lib/spokefs/keeper.sock" "cache_dirs" $dirs) }}
+  {{- if include "spokefs.sharedDir" $spoke }}{{ $_ := set $own "data" (print "/cache" (clean $spoke.hostPath) "/spoke") }}{{ end }}
   {{- $minFree := dig "spoke" "cache_min_free" "" $config }}
   {{- if and $spoke.cacheMinFreePercent (not $minFree) (not (include "spokefs.isOlder" (list . $spoke 3))) }}
     {{- $_ := set $own "cache_min_free_percent" $spoke.cacheMinFreePercent }}

@@ -176,3 +176,24 @@ ports:
   {{- end }}
   {{- end }}
 {{- end }}
+
+{{- /* The variable that makes a node's memory budget follow its request, given its resources. Empty if they have a limit. */}}
+{{- define "spokefs.memoryRequest" -}}
+{{- $limit := get (default dict (get (default dict .) "limits")) "memory" }}
+{{- $request := get (default dict (get (default dict .) "requests")) "memory" }}
+{{- if and $request (not $limit) -}}
+{{- $text := kindIs "string" $request | ternary $request (toString (int64 $request)) -}}
+- {name: SPOKEFS_MEMORY_REQUEST, value: {{ mul (include "spokefs.mebibytes" $text) 1048576 | quote }}}
+{{- end }}
+{{- end }}
+
+{{- /*
+The parent of a spoke's hostPath if a cache directory is below it too, given the values below spoke. The cache takes over the
+journal's files by hard links, which work only within one mount.
+*/}}
+{{- define "spokefs.sharedDir" -}}
+{{- $parent := dir (clean .hostPath) }}
+{{- $shared := "" }}
+{{- range .cacheDirs }}{{ if hasPrefix (print $parent "/") . }}{{ $shared = $parent }}{{ end }}{{ end }}
+{{- $shared }}
+{{- end }}

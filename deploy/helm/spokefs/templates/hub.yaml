@@ -149,6 +149,7 @@ env:
   - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
   - {name: SPOKEFS_MACHINE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
   - {name: SPOKEFS_SOCKET, value: /var/lib/spokefs/hub}
+  {{- include "spokefs.memoryRequest" .resources | nindent 2 }}
   {{- with .masterKeySecret }}
   - {name: SPOKEFS_MASTER_KEY, valueFrom: {secretKeyRef: {name: {{ quote . }}, key: key}}}
   {{- end }}

@@ -2,6 +2,7 @@
 {{- $spoke := .Values.spoke }}
 {{- $name := print .Release.Name "-spoke" }}
 {{- $daemon := include "spokefs.csi" . }}
+{{- $shared := include "spokefs.sharedDir" $spoke }}
 {{- $config := include "spokefs.spokeConfig" . }}
 {{- $ports := (include "spokefs.clientPorts" . | fromYaml).ports }}
 {{- /* 'helm upgrade --reuse-values' does not add the values that an older chart lacked. */}}
@@ -84,6 +85,7 @@ spec:
           env:
             - {name: SPOKEFS_SOCKET, value: /var/lib/spokefs/spoke}
             - {name: SPOKEFS_MACHINE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            {{- include "spokefs.memoryRequest" $spoke.resources | nindent 12 }}
             {{- range $spoke.env }}
             - {{ toJson . }}
             {{- end }}
@@ -110,8 +112,13 @@ spec:
             {{- if $daemon }}
             - {name: fuse, mountPath: /dev/fuse}
             - {name: kubelet, mountPath: {{ quote .Values.csi.kubeletDir }}, mountPropagation: Bidirectional}
+            {{- with $shared }}
+            - {name: shared, mountPath: {{ print "/cache" . | quote }}}
+            {{- end }}
             {{- range $i, $dir := $spoke.cacheDirs }}
+            {{- if not (and $shared (hasPrefix (print $shared "/") $dir)) }}
             - {name: cache-{{ $i }}, mountPath: {{ print "/cache" $dir | quote }}}
+            {{- end }}
             {{- end }}
             {{- end }}
       volumes:
@@ -130,8 +137,13 @@ spec:
         - {name: data, hostPath: {path: {{ quote $spoke.hostPath }}, type: DirectoryOrCreate}}
         - {name: fuse, hostPath: {path: /dev/fuse, type: CharDevice}}
         - {name: kubelet, hostPath: {path: {{ quote .Values.csi.kubeletDir }}, type: Directory}}
+        {{- with $shared }}
+        - {name: shared, hostPath: {path: {{ quote . }}, type: DirectoryOrCreate}}
+        {{- end }}
         {{- range $i, $dir := $spoke.cacheDirs }}
+        {{- if not (and $shared (hasPrefix (print $shared "/") $dir)) }}
         - {name: cache-{{ $i }}, hostPath: {path: {{ quote $dir }}, type: DirectoryOrCreate}}
+        {{- end }}
         {{- end }}
         {{- end }}
 {{- if not $daemon }}
