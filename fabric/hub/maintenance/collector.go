@@ -48,7 +48,7 @@ type Config struct {
 	DrainLeast int
 	// MaxListed limits the files to drain, and the blobs to heal, that are kept in memory. Default 2^20.
 	MaxListed int
-	// Markers is how many goroutines mark at once. Default: half of the cores, from 2 to 16.
+	// Markers is how many goroutines mark or compact at once. Default: half of the cores, from 2 to 16.
 	Markers int
 }
 

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/spokefs/spokefs/fabric/collect"
 	"github.com/spokefs/spokefs/fabric/hub/internal/group"
 	"github.com/spokefs/spokefs/fabric/kv"
@@ -43,6 +45,16 @@ func (c *copier) flush(ctx context.Context) error {
 // compact copies the live blobs of thin packs into shared new ones. The index then prefers the copies, so the next
 // collection finds the old packs empty.
 func (c *Collector) compact(ctx context.Context, m *collect.Marker, thin []namespace.Pack) error {
+	const leastShare = 16 // each worker leaves one pack that is not full
+	share := max((len(thin)+c.cfg.Markers-1)/c.cfg.Markers, leastShare)
+	workers, ctx := errgroup.WithContext(ctx)
+	for part := range slices.Chunk(thin, share) {
+		workers.Go(func() error { return c.compactInOrder(ctx, m, part) })
+	}
+	return workers.Wait()
+}
+
+func (c *Collector) compactInOrder(ctx context.Context, m *collect.Marker, thin []namespace.Pack) error {
 	out := copier{packs: c.deps.Packs}
 	for _, p := range thin {
 		if err := c.copyLive(ctx, m, p, &out); err != nil {

@@ -3,8 +3,12 @@ package maintenance
 import (
 	"context"
 	"fmt"
+	"math"
+	"sync"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/semaphore"
 
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -66,21 +70,28 @@ func (c *Collector) Scrub(ctx context.Context) error {
 		})
 	}
 	for budget := c.cfg.ScrubBytes; ; {
-		p, ok := c.nextPack(s.last, namespace.PackWhole)
+		most := math.MaxInt // the rest of an earlier round is due
+		if s.round >= round {
+			most = due + 1 - s.passed
+		}
+		packs, more := c.nextPacks(s.last, namespace.PackWhole, most, budget)
 		switch {
-		case !ok && s.round < round:
+		case !more && len(packs) == 0 && s.round < round:
 			s.round, s.last, s.passed = round, 0, 0
 			continue
-		case !ok || s.passed > due && s.round >= round:
+		case !more && len(packs) == 0 || most <= 0:
 			return nil
 		case budget <= 0:
 			c.deps.Slog.Warn("scrub is falling behind its schedule", "packs_read", s.passed, "packs_due", due+1)
 			return nil
 		}
-		if _, err := c.scrubPack(ctx, p); err != nil {
+		verdicts, err := c.scrubPacks(ctx, packs)
+		for _, p := range packs[:len(verdicts)] {
+			s.last, s.passed, budget = p.Number, s.passed+1, budget-p.Size
+		}
+		if err != nil {
 			return err
 		}
-		s.last, s.passed, budget = p.Number, s.passed+1, budget-p.Size
 	}
 }
 
@@ -112,13 +123,18 @@ func (c *Collector) eachPack(last uint64, first namespace.PackState, visit func(
 	})
 }
 
-// nextPack returns the first pack that eachPack would visit.
-func (c *Collector) nextPack(last uint64, first namespace.PackState) (next namespace.Pack, ok bool) {
+// nextPacks returns the first packs that eachPack would visit, until there are so many or their bytes reach a budget.
+// more reports whether others follow.
+func (c *Collector) nextPacks(last uint64, first namespace.PackState, most int, budget int64) (packs []namespace.Pack, more bool) {
+	const maxListed = 4096
 	c.eachPack(last, first, func(p namespace.Pack) bool {
-		next, ok = p, true
-		return false
+		more = len(packs) >= min(most, maxListed) || budget <= 0
+		if !more {
+			packs, budget = append(packs, p), budget-p.Size
+		}
+		return !more
 	})
-	return next, ok
+	return packs, more
 }
 
 // Verified is what one call of Verify did.
@@ -140,16 +156,20 @@ func (c *Collector) Verify(ctx context.Context, last uint64, onlyBad bool) (v Ve
 		first = namespace.PackBad
 	}
 	for v.Read < c.cfg.ScrubBytes {
-		p, ok := c.nextPack(last, first)
-		if !ok {
+		packs, _ := c.nextPacks(last, first, math.MaxInt, c.cfg.ScrubBytes-v.Read)
+		if len(packs) == 0 {
 			return v, nil
 		}
-		bad, err := c.scrubPack(ctx, p)
+		verdicts, err := c.scrubPacks(ctx, packs)
+		for i, bad := range verdicts {
+			p := packs[i]
+			last, v.Last, v.Read = p.Number, p.Number, v.Read+p.Size
+			if bad {
+				v.Bad = append(v.Bad, p.Key)
+			}
+		}
 		if err != nil {
 			return v, err
-		}
-		if last, v.Last, v.Read = p.Number, p.Number, v.Read+p.Size; bad {
-			v.Bad = append(v.Bad, p.Key)
 		}
 	}
 	c.eachPack(last, first, func(p namespace.Pack) bool {
@@ -157,6 +177,44 @@ func (c *Collector) Verify(ctx context.Context, last uint64, onlyBad bool) (v Ve
 		return true
 	})
 	return v, nil
+}
+
+// scrubWindow returns how many bytes scrub reads at once: its budget's rate times half a second, which is twice what S3 takes
+// for a pack.
+func (c *Collector) scrubWindow() int64 {
+	const least, most = 32 << 20, 1 << 30
+	return min(max(int64(float64(c.cfg.ScrubBytes)/c.cfg.Look.Seconds()/2), least), most)
+}
+
+// scrubPacks verifies packs, several at once. It reports for each whether it is bad, up to the first that could not be read.
+func (c *Collector) scrubPacks(ctx context.Context, packs []namespace.Pack) (bad []bool, err error) {
+	const maxReads = 64
+	window := c.scrubWindow()
+	memory := semaphore.NewWeighted(window)
+	bad, errs := make([]bool, len(packs)), make([]error, len(packs))
+	var reads sync.WaitGroup
+	var failed atomic.Bool
+	for i, p := range packs {
+		size := min(max(p.Size, window/maxReads), window)
+		errs[i] = memory.Acquire(ctx, size)
+		if errs[i] != nil || failed.Load() {
+			break
+		}
+		reads.Go(func() {
+			defer memory.Release(size)
+			bad[i], errs[i] = c.scrubPack(ctx, p)
+			if errs[i] != nil {
+				failed.Store(true)
+			}
+		})
+	}
+	reads.Wait()
+	for i, err := range errs {
+		if err != nil {
+			return bad[:i], err
+		}
+	}
+	return bad, nil
 }
 
 // scrubPack is verify for a caller that does not need the blobs.
