@@ -84,5 +84,6 @@ func (p *Process) rootOfNamespace(ctx context.Context, namespace string) (fabric
 			return whole.As(fabric.Cred{Origin: gateway.Origin(ctx)}), nil
 		}
 	}
-	return nil, &fabric.Error{Op: "namespace " + namespace, Code: fabric.Precondition, Err: errors.New("it needs a portal that is not read-only")}
+	why := errors.New("it needs a portal that is not read-only")
+	return nil, &fabric.Error{Op: "namespace " + namespace, Code: fabric.Precondition, Err: why}
 }

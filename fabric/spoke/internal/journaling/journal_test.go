@@ -9,9 +9,9 @@ import (
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/parttest"
 	"github.com/spokefs/spokefs/internal/base/waits"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 )
 
 // deferCreate queues and journals a create.
