@@ -112,7 +112,7 @@ var troubles = []trouble{
 		w.twin.mayLose = w.writeBack == durableAtSpoke // it shares the victim's undo log
 		w.restore(backup, w.rng.IntN(2) == 0)
 		pause(w.ctx, rights.DefaultLease) // until the node knows
-		idle() // otherwise the twin has lost nothing, and must go on
+		idle()                            // otherwise the twin has lost nothing, and must go on
 	}},
 	{"an accepted loss", func(w *writers) {
 		w.duringOutage(func(*job) {
