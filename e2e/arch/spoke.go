@@ -20,38 +20,32 @@ var spokeParts = map[string]rule{
 	part("ahead"):     {imports: []string{part("content"), "cache", "fabric", "fabric/namespace", "prefetch/engine", "storage"}},
 	part("observers"): {imports: []string{"fabric", "fabric/namespace"}},
 	part("dirty"): {imports: []string{
-		part("jobs"),
-		part("content"), part("env"), part("order"), "cache/journal", "fabric", "fabric/manifest", "fabric/namespace", "storage",
-		"storage/chunk",
+		part("content"), part("env"), part("jobs"), part("order"), "cache/journal", "fabric", "fabric/manifest", "fabric/namespace",
+		"storage", "storage/chunk",
 	}},
 	part("oplog"): {imports: []string{
-		part("jobs"),
-		part("env"), part("order"), "cache/journal", "fabric", "fabric/namespace", "internal/base/invariant",
+		part("env"), part("jobs"), part("order"), "cache/journal", "fabric", "fabric/namespace", "internal/base/invariant",
 	}},
 	part("meta"): {imports: []string{
-		part("jobs"),
-		part("content"), part("dirty"), part("env"), part("locktable"), part("oplog"), part("order"), part("contention"), "fabric",
-		"fabric/namespace", "fabric/rights", "internal/base/invariant", "prefetch", "storage/chunk",
+		part("content"), part("contention"), part("dirty"), part("env"), part("jobs"), part("locktable"), part("oplog"), part("order"),
+		"fabric", "fabric/namespace", "fabric/rights", "internal/base/invariant", "prefetch", "storage/chunk",
 	}},
 	part("journaling"): {imports: []string{
 		part("dirty"), part("env"), part("meta"), part("oplog"), "cache/journal", "fabric", "fabric/namespace",
 	}},
 	part("remote"): {imports: []string{
-		part("jobs"),
-		part("dirty"), part("env"), part("journaling"), part("locktable"), part("meta"), part("observers"), part("order"), "cache",
-		"fabric", "fabric/namespace", "fabric/rights", "storage",
+		part("dirty"), part("env"), part("jobs"), part("journaling"), part("locktable"), part("meta"), part("observers"),
+		part("order"), "cache", "fabric", "fabric/namespace", "fabric/rights", "storage",
 	}},
 	part("quota"): {imports: []string{part("dirty"), part("env"), "fabric", "fabric/namespace"}},
 	part("writeback"): {imports: []string{
-		part("jobs"),
-		part("content"), part("dirty"), part("env"), part("meta"), part("oplog"), part("order"), part("quota"), part("remote"),
-		"cache/journal", "fabric", "fabric/internal/parkname", "fabric/namespace", "fabric/rights", "internal/base/invariant",
-		"storage", "storage/chunk",
+		part("content"), part("dirty"), part("env"), part("jobs"), part("meta"), part("oplog"), part("order"), part("quota"),
+		part("remote"), "cache/journal", "fabric", "fabric/internal/parkname", "fabric/namespace", "fabric/rights",
+		"internal/base/invariant", "storage", "storage/chunk",
 	}},
 	part("changes"): {imports: []string{
-		part("jobs"),
-		part("env"), part("meta"), part("oplog"), part("order"), part("remote"), part("writeback"), "fabric", "fabric/namespace",
-		"fabric/rights", "storage",
+		part("env"), part("jobs"), part("meta"), part("oplog"), part("order"), part("remote"), part("writeback"), "fabric",
+		"fabric/namespace", "fabric/rights", "storage",
 	}},
 	part("locks"): {imports: []string{
 		part("dirty"), part("env"), part("locktable"), part("meta"), part("order"), part("contention"), part("remote"),
@@ -66,8 +60,7 @@ var spokeParts = map[string]rule{
 		"cache/journal", "fabric", "fabric/namespace", "fabric/rights", "storage", "storage/chunk",
 	}},
 	part("session"): {imports: []string{
-		part("oplog"),
-		part("dirty"), part("env"), part("locks"), part("meta"), part("quota"), part("recovery"), part("remote"),
+		part("dirty"), part("env"), part("locks"), part("meta"), part("oplog"), part("quota"), part("recovery"), part("remote"),
 		part("writeback"), "fabric", "fabric/namespace", "fabric/rights", "storage", "storage/chunk",
 	}},
 	part("parttest"): {imports: []string{ // only tests may import it
