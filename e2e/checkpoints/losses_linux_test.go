@@ -21,8 +21,8 @@ import (
 )
 
 var (
-	python = flag.String("python", "", "a Python with PyTorch and transformers")
-	losses = flag.Int("losses", 6, "lost nodes for each of the 18 combinations of client, portal and job")
+	python = flag.String("python", "", "a Python with PyTorch, transformers and Lightning")
+	losses = flag.Int("losses", 6, "lost nodes for each of the 25 combinations of client, portal and job")
 )
 
 func TestMain(m *testing.M) { os.Exit(harness.Main(testenv.LongPackage(m))) }
@@ -34,8 +34,35 @@ func must(t *testing.T, err error) {
 	}
 }
 
+func needsFrameworks(t *testing.T) {
+	harness.OnlyByTarget(t, "e2e-checkpoints", "it needs PyTorch, transformers and Lightning")
+}
+
+// The node of rank 1 has the slower link, and is the one that is lost. Rank 0 publishes all that it has done.
+func TestAJobOnTwoNodesNeedsNoSyncForLargeShards(t *testing.T) {
+	needsFrameworks(t)
+	c := openCluster(t, "fuse")
+	c.weights = map[int]string{}
+	for round := range *losses + 1 {
+		first, firstMount := c.join("60ms,800mbit")
+		second, secondMount := c.join("60ms,100mbit")
+		safe := c.saved - 1 // the newest marker may be lost
+		if resumed := c.start("ranks", firstMount+"/run,"+secondMount+"/run"); round > 0 && resumed < max(safe, 1) {
+			t.Fatalf("step %d was safe, but the job resumes at %d", safe, resumed)
+		}
+		c.await("saved")
+		time.Sleep(rand.N(8 * time.Second))
+		c.tell("check")
+		second.Kill()
+		c.tell("stop")
+		must(t, os.RemoveAll(second.Data()))
+		must(t, first.Stop())
+	}
+	c.atHub("fsck main")
+}
+
 func TestJobsResumeAfterLosses(t *testing.T) {
-	harness.OnlyByTarget(t, "e2e-checkpoints", "it needs PyTorch and transformers")
+	needsFrameworks(t)
 	for _, client := range []string{"fuse", "vers=3,proto=tcp,port=2049,mountport=2049,nolock", "vers=4.2"} {
 		name, _, _ := strings.Cut(client, ",")
 		t.Run(name, func(t *testing.T) {
@@ -43,7 +70,7 @@ func TestJobsResumeAfterLosses(t *testing.T) {
 			c := openCluster(t, client)
 			for _, durable := range []string{"hub", "spoke"} {
 				c.atHub("portal update main --durable " + durable)
-				for _, kind := range []string{"rename", "trainer", "distributed"} {
+				for _, kind := range []string{"rename", "trainer", "distributed", "lightning"} {
 					c.loseNodes(kind, durable)
 				}
 			}
@@ -154,15 +181,21 @@ func (c *cluster) acceptLoss() {
 	}
 }
 
-// resume starts a job at a new site, and checks the weights that it has loaded.
+// resume starts a job at a new site.
 func (c *cluster) resume(kind, durable string) (node *harness.Node, step int) {
+	node, mount := c.join("60ms,20mbit")
+	return node, c.start(kind, fmt.Sprintf("%s/%s-%s", mount, kind, durable))
+}
+
+// join adds a site, and mounts it.
+func (c *cluster) join(wan string) (node *harness.Node, mount string) {
 	t := c.t
 	c.sites++
 	name := fmt.Sprint("site-", c.sites)
-	spec := harness.Spec{Net: c.lan, Wan: "60ms,20mbit", Config: "[spoke.nfs]\nlisten = \":2049\"\nrpcbind = \"off\"\n"}
+	spec := harness.Spec{Net: c.lan, Wan: wan, Config: "[spoke.nfs]\nlisten = \":2049\"\nrpcbind = \"off\"\n"}
 	node, err := c.world.Join(t.Context(), name, spec)
 	must(t, err)
-	mount := filepath.Join(c.world.Dir, name+".mnt")
+	mount = filepath.Join(c.world.Dir, name+".mnt")
 	if c.machine == nil {
 		must(t, os.Mkdir(mount, 0o755))
 		must(t, node.Mount(t.Context(), mount))
@@ -170,14 +203,19 @@ func (c *cluster) resume(kind, durable string) (node *harness.Node, step int) {
 		mount = "/tmp/" + name
 		c.machine.Run(fmt.Sprintf("mkdir %s && mount -t nfs -o %s %s:/main %[1]s", mount, c.client, node.Host().Addr))
 	}
-	_, err = fmt.Fprintf(c.jobs, "%s %s/%[1]s-%[3]s\n", kind, mount, durable)
-	must(t, err)
+	return node, mount
+}
+
+// start starts a job, checks the weights that it has loaded, and returns their step.
+func (c *cluster) start(kind, dir string) (step int) {
+	_, err := fmt.Fprintln(c.jobs, kind, dir)
+	must(c.t, err)
 	step, weights := c.await("resumed")
 	if step > 0 && weights != c.weights[step] {
-		t.Fatalf("%s, durable=%s: step %d had the weights %s, and resumes with %s", kind, durable, step, c.weights[step], weights)
+		c.t.Fatalf("%s: step %d had the weights %s, and resumes with %s", dir, step, c.weights[step], weights)
 	}
 	c.saved = step
-	return node, step
+	return step
 }
 
 // tell sends a word to the jobs' machine, and waits for its echo.

@@ -51,7 +51,7 @@ e2e-regions: ## train with PyTorch FSDP across three regions and their faults (a
 		SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 -v -timeout 1h -run TestTraining ./e2e/nfssite
 
 LOSSES ?= 6
-e2e-checkpoints: ## destroy the nodes of PyTorch jobs while they save, 18 × LOSSES times, and resume at another site (as root)
+e2e-checkpoints: ## destroy the nodes of PyTorch jobs while they save, 25 × LOSSES times, and resume at another site (as root)
 	$(MAKE) $(LOADERS)/bin/python
 	tools=$$(e2e/tools.sh) && eval "$$tools" && SPOKEFS_REQUIRE_TOOLS=1 \
 		$(GO) test -count=1 -v -timeout 3h -parallel 3 -run . ./e2e/checkpoints -python $(LOADERS)/bin/python -losses $(LOSSES)

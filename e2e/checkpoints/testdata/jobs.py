@@ -1,6 +1,7 @@
 """Runs jobs that keep only their newest checkpoint, as a test tells it: jobs.py HOST PORT.
 
-Each line from the test is "KIND DIRECTORY", "check" or "stop". Each job is a fork, because the imports take long.
+Each line from the test is "KIND DIRECTORY", "check" or "stop". A job on two nodes has "DIRECTORY,DIRECTORY".
+Each job is a fork, because the imports take long.
 A job sends lines of the form "EVENT STEP WEIGHTS".
 """
 
@@ -15,14 +16,18 @@ import socket
 import sys
 import time
 import traceback
+import zipfile
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import lightning
 import torch
 import torch.distributed.checkpoint as dcp
 from transformers import Trainer, TrainerCallback, TrainingArguments
 
 WIDTH = 768
 STEP_SECONDS = 0.2
+SHARD_BYTES = 64 << 20
 
 
 class Model(torch.nn.Module):
@@ -57,11 +62,11 @@ def steps(model, resumed):
 
 def keep_newest(directory, finished):
     """Removes all but the newest finished checkpoint, and returns its step or 0."""
-    found = {int(path.name.removeprefix("checkpoint-")): path for path in directory.glob("checkpoint-*")}
+    found = {int(path.stem.removeprefix("checkpoint-")): path for path in directory.glob("checkpoint-*")}
     newest = max((step for step, path in found.items() if finished(path)), default=0)
     for step, path in found.items():
         if step != newest:
-            shutil.rmtree(path)
+            (shutil.rmtree if path.is_dir() else os.remove)(path)
     return newest
 
 
@@ -112,11 +117,70 @@ def trainer(directory, model):
     Trainer(model, arguments, train_dataset=data, callbacks=[Reporter()]).train(resume_from_checkpoint=resumed > 0)
 
 
-def run(kind, directory):
+def ranks(directory, model, *others):
+    """Each rank writes a large shard through its own node, and nobody syncs. Rank 0 writes the marker, and removes."""
+
+    def shard(step, rank):
+        seeded = torch.Generator().manual_seed(2 * step + rank)
+        return torch.randint(256, (SHARD_BYTES,), dtype=torch.uint8, generator=seeded)
+
+    def finished(path):
+        return "_SUCCESS" in os.listdir(path)
+
+    def save(step, rank):
+        torch.save((model.state_dict(), shard(step, rank)), mounts[rank] / f"checkpoint-{step}/{rank}.pt")
+
+    mounts = [directory, *others]
+    resumed = keep_newest(directory, finished)
+    for rank in range(len(mounts) if resumed else 0):
+        state, saved = torch.load(directory / f"checkpoint-{resumed}/{rank}.pt")
+        assert torch.equal(saved, shard(resumed, rank))
+        model.load_state_dict(state)
+    for step in steps(model, resumed):
+        (directory / f"checkpoint-{step}").mkdir()
+        with ThreadPoolExecutor(len(mounts)) as pool:
+            list(pool.map(save, itertools.repeat(step), range(len(mounts))))
+        (directory / f"checkpoint-{step}/_SUCCESS").touch()
+        keep_newest(directory, finished)
+
+
+def fit(directory, model):
+    class Module(lightning.LightningModule):
+        def __init__(self):
+            super().__init__()
+            self.model = model
+
+        def configure_optimizers(self):
+            return torch.optim.SGD(self.parameters(), lr=0.01)
+
+        def training_step(self, batch, _):
+            return self.model(batch)["loss"]
+
+        def on_train_start(self):
+            report("resumed", self.global_step, model)
+
+    class Checkpoints(lightning.pytorch.callbacks.ModelCheckpoint):
+        def on_train_batch_end(self, trainer, *args):
+            report("saving", trainer.global_step, model)
+            super().on_train_batch_end(trainer, *args)
+            report("saved", trainer.global_step, model)
+
+    resumed = keep_newest(directory, zipfile.is_zipfile)
+    checkpoints = Checkpoints(directory, "checkpoint-{step}", auto_insert_metric_name=False, every_n_train_steps=1)
+    job = lightning.Trainer(max_epochs=-1, callbacks=[checkpoints], logger=False, enable_progress_bar=False)
+    data = torch.utils.data.DataLoader([torch.randn(WIDTH) for _ in range(1024)])
+    job.fit(Module(), data, ckpt_path=directory / f"checkpoint-{resumed}.ckpt" if resumed else None)
+
+
+JOBS = {"rename": rename, "distributed": distributed, "trainer": trainer, "ranks": ranks, "lightning": fit}
+
+
+def run(kind, directories):
     try:
         torch.seed()
+        directory, *others = map(Path, directories.split(","))
         os.makedirs(directory, exist_ok=True)
-        {"rename": rename, "distributed": distributed, "trainer": trainer}[kind](Path(directory), Model())
+        JOBS[kind](directory, Model(), *others)
     finally:
         test.sendall(f"failed 0 {traceback.format_exc()!r}\n".encode())
         os._exit(1)
