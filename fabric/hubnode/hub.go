@@ -9,7 +9,7 @@
 //   - rollback.go finds out from spokes that the hub has gone back in time.
 //   - backup.go connects the packages backups and restore below internal; residency.go, shipping.go, standby.go and
 //     exports.go connect those of their names.
-//   - admin*.go have the operator's commands, in the groups that [Admin] embeds. Two groups are packages below internal.
+//   - admin.go collects the operator's commands. Each group that [Admin] embeds is a package below internal.
 //   - colocated.go connects the spoke that runs in the hub's own process.
 //
 // Clocks, disks, buckets and the network are passed in through [Deps].
