@@ -83,6 +83,7 @@ const (
 	opAcceptLoss     Opcode = 41
 	opNoteParked     Opcode = 42
 	opExpireClient   Opcode = 43
+	opEndPins        Opcode = 44
 	opPackBegin      Opcode = 48
 	opPackEnd        Opcode = 49
 	opPin            Opcode = 50

@@ -85,6 +85,7 @@ func init() {
 	register("packbegin", byHub, (*machine).packBegin)
 	register("packend", byHub, (*machine).packEnd)
 	register("pin", byHub, (*machine).pin)
+	register("endpins", bySession, (*machine).endPins)
 	register("unpin", byHub, (*machine).unpinRefs)
 	register("markbegin", byHub, (*machine).markBegin)
 	register("doom", byHub, (*machine).doom)

@@ -20,3 +20,15 @@ func Pins(v kv.View) iter.Seq2[fabric.SessionID, storage.Ref] {
 		}
 	}
 }
+
+// EndPins removes all pins of its session, whose node has no upload in progress. It needs cluster version 14.
+type EndPins struct{}
+
+func (*EndPins) opcode() Opcode { return opEndPins }
+func (*EndPins) put(*writer)    {}
+func (*EndPins) get(*reader)    {}
+
+func (m *machine) endPins(*EndPins) OpResult {
+	m.endRecords(m.sess.ID, keyPin)
+	return OpResult{}
+}

@@ -26,6 +26,8 @@ const cloneTries = 8
 // clone makes dst the concatenation of parts.
 func (s *Spoke) clone(ctx context.Context, dst fabric.Ino, parts []fabric.Part, v *view) (ch fabric.Change, err error) {
 	free := !slices.ContainsFunc(parts, func(p fabric.Part) bool { return p.Cond.Iver != 0 })
+	end := s.files.UsePins()
+	defer func() { end(err != nil) }()
 	retry := s.files.NewPinRetry()
 	for tries := 1; ; {
 		var op *namespace.Clone

@@ -60,6 +60,7 @@ var (
 	// WriterQueues lets one writer's deferred ops overtake another's, and the node decide what is lost with a conflict.
 	WriterQueues = add(14, "[Writers that neither wait for each other nor lose anything together](write-back.md#when-a-change-is-safe)",
 		"one user's upload does not hold up another's changes", "a reader at another site takes nothing from a job during an outage")
+	EndPins         = add(14, "a file that is removed during its upload [leaves garbage at once](bucket.md#garbage)")
 	SpokeRemoval    = add(14, "[removing a spoke](spokes.md#revoking-a-spoke)")
 	ClockCorrection = add(14, "a namespace's time [follows a corrected clock](runbook.md#spokefsclockwrong)",
 		"a clock that was ahead once does not leave file times in the future")

@@ -12,7 +12,7 @@ import (
 // pinLife is how long an upload may take until it is published.
 const pinLife = 7 * 24 * time.Hour
 
-// releaseStalePins ends the pins that no publish has used, such as those of a file that was removed during its upload. A
+// releaseStalePins ends the pins that no publish has used, and that their node has not ended. A
 // session may last for years. Ending a pin is always safe: the state machine then refuses the publish, and the spoke
 // uploads again.
 func (c *Collector) releaseStalePins(ctx context.Context) error {

@@ -25,6 +25,7 @@ func (w *Writer) RunFlusher() {
 		w.quota.ReleaseIdle()
 		w.ReleaseKept()
 		w.Jobs.ForgetEnded()
+		w.releaseSparePins()
 		if w.Closed.IsOutrun() {
 			w.batcher.Flush()
 		}

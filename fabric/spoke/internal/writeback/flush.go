@@ -163,6 +163,10 @@ func (w *Writer) followWriter(ss *meta.Session, fl *flush) (end func()) {
 
 // uploadAndPublish uploads a snapshot and publishes it, again if its root has lost its pin in between.
 func (w *Writer) uploadAndPublish(ctx context.Context, ss *meta.Session, fl *flush) (res namespace.OpResult, err error) {
+	if fl.Version.Size > fabric.MaxInline || fl.grows {
+		end := w.UsePins()
+		defer func() { end(err != nil || res.Code != fabric.OK) }()
+	}
 	retry := w.NewPinRetry()
 	for {
 		if fl.Op.Content, err = w.upload(ctx, &fl.Version, fl.store); err != nil {

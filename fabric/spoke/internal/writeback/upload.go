@@ -88,6 +88,7 @@ func (w *Writer) putBlobs(ctx context.Context, blobs []storage.Blob) error {
 // are safe in the journal meanwhile.
 func (w *Writer) PutWith(ctx context.Context, put func(storage.Blobs) error) error {
 	defer w.Waits.Begin("the hub to store an upload").End()
+	defer w.UsePins()(false) // a batch can outlast the flushes that have joined it
 	var pause time.Duration
 	for {
 		ss, err := w.Meta.AwaitSession(ctx)

@@ -43,6 +43,7 @@ type Writer struct {
 	following chan struct{} // like chunking, for files that changes wait for
 
 	published publishedRoots
+	pinUsers  pinUsers
 
 	written     atomic.Int64                   // bytes, by clients
 	stored      atomic.Int64                   // batches of blobs that the hub has accepted; a measure of progress
