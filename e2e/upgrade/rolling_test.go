@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/spokefs/spokefs/e2e/harness"
@@ -42,7 +43,12 @@ func upgradeFrom(t *testing.T, from release) {
 
 	t.Log("upgrade, one spoke first and the other last")
 	f.replaceSpoke(f.east, current)
-	f.replaceHub(current)
+	for i, n := range f.Hubs() {
+		f.replaceHubNode(n, current)
+		if i == 1 && from.newest <= feature.LastUnmarked { // such releases cannot compare their states
+			f.fsckBesideOldNode(current, n, "hub-3")
+		}
+	}
 	if raises {
 		err := f.Hub.Admin.Raise(bounded(t))
 		if !errors.Is(err, fabric.Unsupported) {
@@ -194,5 +200,15 @@ func (f *fleet) fsck(program string) {
 		if err != nil {
 			f.t.Fatalf("fsck at %s: %v: %s", n.Data(), err, out)
 		}
+	}
+}
+
+// fsckBesideOldNode checks at an upgraded node that fsck finds no difference, and names the one node that it cannot compare.
+func (f *fleet) fsckBesideOldNode(program string, at *harness.Node, old string) {
+	f.t.Helper()
+	out, err := run(f.t, program, "fsck", "--socket", at.Socket())
+	named := strings.Contains(string(out), old+" was not compared with the others, because it runs an earlier release")
+	if err != nil || !named || strings.Count(string(out), "not compared") != 1 {
+		f.t.Fatalf("fsck beside an old node: %v: %s", err, out)
 	}
 }
