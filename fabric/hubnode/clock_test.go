@@ -109,6 +109,22 @@ func TestNoPackIsDeletedUntilTheBackupsBeforeACorrectionAreGone(t *testing.T) {
 	}
 }
 
+func TestSnapshotsAreListedAsTheyWereTaken(t *testing.T) {
+	t.Parallel()
+	h, ctx := hubWithMain(t, t.TempDir()), t.Context()
+	for i, name := range []string{"first", "second"} {
+		wall := h.hub.now() - fabric.Time(i)*fabric.Time(time.Hour)
+		must(t, h.hub.namespaces.proposeToAll(ctx, wall, &namespace.CorrectClock{To: wall}))
+		must(t, h.hub.namespaces.proposeToAll(ctx, wall, &namespace.TakeSnapshot{Name: name, Root: fabric.RootIno}))
+	}
+	all, err := h.Snapshots(ctx, "main")
+	must(t, err)
+	all = slices.DeleteFunc(all, func(s admin.Snapshot) bool { return s.Auto })
+	if len(all) != 2 || all[0].Name != "first" {
+		t.Errorf("%+v", all)
+	}
+}
+
 func TestASpokeReportsAClockThatDisagrees(t *testing.T) {
 	t.Parallel()
 	h := hubWithMain(t, t.TempDir())

@@ -3,6 +3,7 @@ package namespace
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
@@ -36,4 +37,12 @@ func TestWaitsThatBeganInTheFutureStartAtTheCorrection(t *testing.T) {
 	}
 	record, _ := v.Get([]byte{keyCorrection})
 	golden.Format(t, "testdata/correction-v1.golden", record)
+}
+
+func TestANewScheduleDisplacesTheSnapshotThatWasTakenFirst(t *testing.T) {
+	const hour = fabric.Time(time.Hour)
+	all := []Snapshot{{Name: "clock ahead", Taken: 900 * hour, Auto: true, seq: 7}, {Name: "later", Taken: 2 * hour, Auto: true, seq: 8}}
+	if got := Unkept([]Tier{{Every: time.Hour, Keep: 2}}, all, 3*hour); !slices.Equal(got, []string{"clock ahead"}) {
+		t.Errorf("it removes %q", got)
+	}
 }

@@ -120,12 +120,17 @@ func (s *store) expireUploads(ctx context.Context, idleLimit time.Duration, log 
 	if idleLimit > 0 {
 		every = min(every, max(idleLimit/4, time.Second))
 	}
+	previous := time.Now()
 	for wait := min(every, 5*time.Minute); ; wait = every {
 		if !retry.Sleep(ctx, wait) {
 			return
 		}
+		// An upload must be old in two rounds, so that a clock that is ahead for a while aborts nothing.
+		now := time.Now()
+		earlier := time.Unix(0, min(previous.UnixNano(), now.UnixNano()))
+		previous = now
 		for _, bucket := range s.portals.Names() {
-			n, err := s.expireIn(ctx, bucket, time.Now(), idleLimit)
+			n, err := s.expireIn(ctx, bucket, earlier, idleLimit)
 			if n > 0 {
 				log.Info("aborted abandoned multipart uploads", "portal", bucket, "uploads", n)
 			}
