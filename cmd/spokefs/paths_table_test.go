@@ -215,7 +215,7 @@ const historyKeepers = `user.set user.remove user.password user.smb-password gro
 	file.write file.mkdir file.remove file.access snapshot.create snapshot.restore import.start export.start export.pause export.remove
 	hub.remove hub.token hub.raise backup.create encryption.rotate encryption.rewrap fsck gc.collect gc.undelete scrub.heal held.release
 	namespace.create quota.set quota.remove portal.set portal.remove residency.set residency.discard residency.write-off
-	spoke.attach spoke.detach spoke.label spoke.revoke-node spoke.grant spoke.token spoke.revoke spoke.drain`
+	spoke.attach spoke.detach spoke.label spoke.revoke-node spoke.grant spoke.token spoke.remove spoke.revoke spoke.drain`
 
 func TestEveryOperationSaysWhetherItDeletesHistory(t *testing.T) {
 	for _, op := range ops.All() {
