@@ -809,6 +809,32 @@ func (y *yard) publish(name string, letters ...byte) {
 	}
 }
 
+func TestScrubGoesOnAfterAClockWasAhead(t *testing.T) {
+	const years = 10 * 365 * 24 * time.Hour
+	y, c := newYard(t, 1, slog.DiscardHandler)
+	y.publish("a", 1)
+	y.publish("b", 2)
+	scrub := func() {
+		if err := c.Scrub(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	y.clock += years
+	for range 31 {
+		scrub()
+		y.clock += 24 * time.Hour
+	}
+	y.clock -= years
+	y.damage("pack1")
+	for range 61 {
+		scrub()
+		y.clock += 24 * time.Hour
+	}
+	if s := c.Scrubbed(); s.Bad == 0 {
+		t.Errorf("the damage was not found: %+v", s)
+	}
+}
+
 func TestScrubReadsEachPackOncePerPeriod(t *testing.T) {
 	for _, packs := range []int64{1, 2, 45} {
 		y, c := newYard(t, 1, slog.DiscardHandler)

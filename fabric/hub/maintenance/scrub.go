@@ -62,8 +62,8 @@ func (c *Collector) Scrub(ctx context.Context) error {
 	}
 	round := int64(now / c.cfg.ScrubEvery)
 	due := int(float64(now%c.cfg.ScrubEvery) / float64(c.cfg.ScrubEvery) * float64(s.packs-1))
-	if !s.begun {
-		s.begun, s.round = true, round
+	if !s.begun || s.round > round { // the clock may have been ahead
+		s.begun, s.round, s.passed = true, round, 0
 		c.eachPack(0, namespace.PackWhole, func(p namespace.Pack) bool {
 			s.last, s.passed = p.Number, s.passed+1
 			return s.passed <= due
