@@ -8,6 +8,24 @@ locals {
   hub_vpc = data.aws_subnet.hub[0].vpc_id
 }
 
+# The network is not this module's, so a missing endpoint gives a warning.
+check "s3_gateway_endpoint" {
+  data "aws_vpc_endpoint" "s3" {
+    vpc_id       = local.hub_vpc
+    service_name = "com.amazonaws.${var.region}.s3"
+
+    filter {
+      name   = "vpc-endpoint-type"
+      values = ["Gateway"]
+    }
+  }
+
+  assert {
+    condition     = length(data.aws_vpc_endpoint.s3.route_table_ids) > 0
+    error_message = "Add the S3 gateway endpoint to the route tables of the hub's subnets. Through NAT, each TB costs about $45."
+  }
+}
+
 resource "aws_security_group" "hub" {
   name_prefix = "${local.name}-hub-"
   description = "spokefs hub nodes"

@@ -11,6 +11,10 @@ mock_provider "aws" {
     defaults = { vpc_id = "vpc-0a", cidr_block = "10.0.1.0/24" }
   }
 
+  mock_data "aws_vpc_endpoint" {
+    defaults = { route_table_ids = ["rtb-0a"] }
+  }
+
   mock_resource "aws_lb" {
     defaults = { arn = "arn:aws:elasticloadbalancing:eu-west-1:111122223333:loadbalancer/net/nfs/1" }
   }
@@ -54,6 +58,17 @@ run "one_region" {
     condition     = length(aws_vpc_security_group_ingress_rule.hub_api) + length(aws_vpc_security_group_ingress_rule.spoke_nfs) == 0
     error_message = "A port is open that nobody asked for."
   }
+}
+
+run "an_endpoint_without_routes" {
+  command = plan
+
+  override_data {
+    target = data.aws_vpc_endpoint.s3
+    values = { route_table_ids = [] }
+  }
+
+  expect_failures = [check.s3_gateway_endpoint]
 }
 
 run "two_regions" {
