@@ -302,7 +302,7 @@ type SpokeLink struct {
 	MaxConnections int `toml:"max_connections"`
 	// InFlight limits the bytes that one namespace has on their way, for uploads and for read-ahead each; at least
 	// 16MiB. Uploads are held in memory. Below the limit both follow the link. Default for uploads: an eighth of
-	// `spoke.memory` or else of the machine's, up to 2GiB. For read-ahead: a quarter of that memory, from 256MiB to 1GiB.
+	// `spoke.memory` or else of the machine's, up to 2GiB. For read-ahead: a quarter of that memory, up to 2GiB.
 	InFlight Size `toml:"in_flight"`
 	// CongestionControl is the TCP algorithm with which this node sends to the hub, such as "cubic". Default: "bbr" if the
 	// kernel has it and the machine's own is "cubic" or "reno", and otherwise the machine's own.
@@ -314,8 +314,8 @@ type HubLink struct {
 	// Window is how many bytes a spoke may have in flight on one connection, from 1MiB to 1GiB. Default 16MiB.
 	Window Size `toml:"window"`
 	// Uploads is how many uploads of up to 16MiB one spoke node may have in progress per namespace, up to 1024. Half as
-	// many packs are written to the bucket at once. Default: one upload per 4GiB of the machine's memory, between 16 and 64,
-	// and one pack per 8GiB, between 8 (fewer below 2GiB) and 64.
+	// many packs are written to the bucket at once. Default: 6 packs per GiB of the machine's memory, up to 256 or
+	// three quarters of the connections to the bucket, and twice as many uploads, but at least 16.
 	Uploads int `toml:"uploads"`
 	// UploadMemory limits the uploads that this node holds in memory for all spokes together; at least 64MiB. Further
 	// ones wait at their spokes. If set, each 128MiB lets a namespace write a pack at once, if that is more than `uploads` does.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/internal/base/budget"
+	"github.com/spokefs/spokefs/internal/base/percore"
 )
 
 // These limits follow the machine's memory, which is given in bytes, or is 0 if it is unknown.
@@ -19,17 +20,21 @@ func hubShares(link config.HubLink, machine int64) budget.Shares {
 	return shares
 }
 
-// sessionUploads returns wire.Config.MaxPuts. By default, one session can keep all of a namespace's pack writers busy.
+// sessionUploads returns wire.Config.MaxPuts. By default only the memory for uploads limits a session, which can keep all of a
+// namespace's pack writers busy.
 func sessionUploads(link config.HubLink, machine int64) int {
-	return cmp.Or(link.Uploads, int(min(max(machine/(4<<30), 16), 64)))
+	return cmp.Or(link.Uploads, max(2*packWriters(link, machine), 16))
 }
 
-// packWriters returns how many packs a namespace writes at once. One connection to S3 carries about 90 MB/s. By default
-// a namespace leaves about half of the share to the others.
+// packWriters returns how many packs a namespace writes at once. One connection to S3 takes about 45 MB/s, so by default that
+// is what the memory allows. Some connections are left for reads.
 func packWriters(link config.HubLink, machine int64) int {
 	writers := (link.Uploads + 1) / 2
 	if writers == 0 {
-		writers = int(min(max(machine/(8<<30), 8), 64, budget.Divide(machine).Packs/2/fullPack))
+		writers = min(budget.Divide(machine).PackWriters(), percore.BucketConnections()*3/4)
 	}
 	return max(writers, int(link.UploadMemory.Bytes/(128<<20)))
 }
+
+// packReaders returns how many GETs one fetch has in progress, and how many packs a namespace preloads at once.
+func packReaders(machine int64) int { return int(min(max(machine/(8<<30), 8), 64)) }

@@ -31,7 +31,7 @@ func TestOneSessionCanUseAllPackWriters(t *testing.T) {
 			if writers := packWriters(link, machine); uploads < writers {
 				t.Errorf("%+v with %d GiB: %d uploads for %d writers", link, machine>>30, uploads, writers)
 			}
-			if memory := hubShares(link, machine).Uploads; int64(uploads)*16<<20 > memory/2 {
+			if memory := hubShares(link, machine).Uploads; int64(link.Uploads)*16<<20 > memory/2 {
 				t.Errorf("%+v with %d GiB: %d uploads take over half of %d bytes", link, machine>>30, uploads, memory)
 			}
 		}
@@ -46,11 +46,18 @@ func TestReadAheadFollowsTheMachine(t *testing.T) {
 	}
 }
 
+func TestAHubOfTheRecipesWritesThreeGigabytesASecond(t *testing.T) {
+	const perConnection = 40e6 // S3's rate, with its latency
+	if writers := packWriters(config.HubLink{}, 16<<30); float64(writers)*perConnection < 3e9 {
+		t.Errorf("%d writers", writers)
+	}
+}
+
 // The ceilings of package pack assume these.
 func TestALargeMachineHasRoomForAllItsWriters(t *testing.T) {
 	const machine = 512 << 30
 	shares := hubShares(config.HubLink{}, machine)
-	if writers := packWriters(config.HubLink{}, machine); writers != 64 || shares.Packs < 20*65*fullPack || shares.Uploads != 2<<30 {
+	if writers := packWriters(config.HubLink{}, machine); writers < 96 || shares.Packs < 20*65*fullPack || shares.Uploads != 2<<30 {
 		t.Errorf("%d writers, and %+v", writers, shares)
 	}
 }

@@ -164,7 +164,8 @@ func (o *namespaceOpener) serve(ctx context.Context, n system.Namespace) error {
 	anywhere := o.shipping.Fence.Guard(s.group.log.Anywhere(), s.group.state)
 	s.packs = pack.New(pack.Config{
 		Namespace: hubbucket.PackPrefix(info), Incarnation: hex.EncodeToString(o.deps.RandomBytes("incarnation", 8)),
-		Writers: packWriters(o.cfg.Link, o.deps.Memory), Preload: o.cfg.DiskCache().Size.Bytes / 2,
+		Writers: packWriters(o.cfg.Link, o.deps.Memory), Readers: packReaders(o.deps.Memory),
+		Preload: o.cfg.DiskCache().Size.Bytes / 2,
 	}, pack.Deps{
 		Bucket: o.bucket.plain, Index: hub.NewIndex(anywhere, s.group.state, o.deps.Now), Memory: o.packMemory,
 		Hasher: hasher, Wall: o.deps.Now, Rand: o.deps.Rand("packs"), Cache: o.cache.storeOf(info.Name), NewestForm: o.system.newestForm,

@@ -91,8 +91,8 @@ func (s *Store) fetch(ctx context.Context, who reader, refs []storage.Ref) iter.
 			yield(storage.Blob{}, err)
 			return
 		}
-		if len(refs) > storage.MaxBatch {
-			yield(storage.Blob{}, fmt.Errorf("%d refs: %w", len(refs), storage.ErrInvalid))
+		if len(refs) > storage.MaxBatch || who.class >= storage.Classes {
+			yield(storage.Blob{}, fmt.Errorf("%d refs of class %d: %w", len(refs), who.class, storage.ErrInvalid))
 			return
 		}
 		seen := make(map[storage.Ref]bool, len(refs))
@@ -171,8 +171,8 @@ type result struct {
 
 // get reads runs, a few at a time, and yields their blobs.
 func (s *Store) get(ctx context.Context, who reader, runs []run, yield func(storage.Blob, error) bool) {
-	runs, readers, held := s.admit(ctx, runs)
-	defer s.reading.Give(held)
+	runs, readers, held := s.admit(ctx, who.class, runs)
+	defer s.reading[who.class].Give(held)
 	spent, idle := bottleneck.FetchOf(ctx), time.Now()
 	deliver := func(r result) bool {
 		if !r.run.cached {
@@ -287,7 +287,7 @@ func (s *Store) reread(ctx context.Context, p place) result {
 	s.tails.dropPack(p.Key)
 	s.readMu.Unlock()
 	r := result{run: runOf(p), data: make([]byte, p.Len)}
-	r.err = s.ranged(ctx, p.Key, r.run.off, r.data)
+	r.err = s.ranged(ctx, storage.Demand, p.Key, r.run.off, r.data)
 	return r
 }
 

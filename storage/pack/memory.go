@@ -5,6 +5,8 @@ import (
 	"sync"
 
 	"github.com/spokefs/spokefs/internal/base/budget"
+	"github.com/spokefs/spokefs/internal/base/throttle"
+	"github.com/spokefs/spokefs/storage"
 )
 
 // Memory is what Stores hold of packs. The Stores of a process share one, so that its limits hold however many are busy.
@@ -13,7 +15,10 @@ type Memory struct{ shared }
 
 type shared struct {
 	writing *budget.Share // Config.Target for each unfinished pack
-	reading *budget.Share // GETs that are not into a span
+	// reading is for GETs that are not into a span. Each class may use only a part of what the more urgent ones may.
+	reading [storage.Classes]*budget.Share
+
+	getGate, putGate throttle.Gate // stores limit their reads and writes separately
 
 	readMu sync.Mutex // guards the spans, and each Store's streams
 	chunks spans      // packs just written, and what was read ahead
@@ -23,10 +28,19 @@ type shared struct {
 	misses misses
 }
 
+// demandReserve is the most memory that only reads that a client waits for may use, in bytes.
+const demandReserve = 64 << 20
+
 // NewMemory returns a Memory within the shares Packs, Reads, Recent and Ahead.
 func NewMemory(shares budget.Shares) *Memory {
 	m := newMemory(shares.Recent, shares.Ahead)
-	m.writing, m.reading = budget.NewShare(shares.Packs), budget.NewShare(shares.Reads)
+	m.writing = budget.NewShare(shares.Packs)
+	all := budget.NewShare(shares.Reads)
+	ahead := all.Part(shares.Reads - min(shares.Reads/4, demandReserve))
+	background := ahead.Part(shares.Reads / 2)
+	m.reading = [storage.Classes]*budget.Share{
+		storage.Demand: all, storage.ReadAhead: ahead, storage.Upload: ahead, storage.Prefetch: background, storage.Scrub: background,
+	}
 	return m
 }
 
@@ -80,18 +94,19 @@ const smallRun = maxCachedRun
 
 // admit takes memory for a fetch. It returns the runs to read, how many of them at once, and the bytes to give back. A slow
 // client holds its bytes for long, so a fetch that gets none soon is read in small runs instead.
-func (s *Store) admit(ctx context.Context, runs []run) (_ []run, readers int, held int64) {
+func (s *Store) admit(ctx context.Context, c storage.Class, runs []run) (_ []run, readers int, held int64) {
+	share := s.reading[c]
 	var size int64
 	for _, r := range runs {
 		size = max(size, r.end-r.off)
 	}
 	if size > smallRun {
-		held = s.reading.Fit(size * int64(min(len(runs), 2))) // one run is delivered while the next is read
-		if !s.reading.TakeSoon(ctx, held) {
+		held = share.Fit(size * int64(min(len(runs), 2))) // one run is delivered while the next is read
+		if !share.TakeSoon(ctx, held) {
 			return smallRuns(runs), 1, 0
 		}
 	}
-	for readers = 1; readers < min(s.cfg.Readers, len(runs)) && s.reading.TryTake(size); readers++ {
+	for readers = 1; readers < min(s.cfg.Readers, len(runs)) && share.TryTake(size); readers++ {
 		held += size
 	}
 	return runs, readers, held

@@ -105,8 +105,37 @@ func TestAFetchWithoutMemoryGoesOnInSmallRuns(t *testing.T) {
 			}
 			break
 		}
-		if !m.reading.TryTake(size) {
+		if !m.reading[storage.Demand].TryTake(size) {
 			t.Error("memory was not given back")
 		}
 	})
+}
+
+func TestSlowPrefetchLeavesMemoryForMoreUrgentReads(t *testing.T) {
+	for _, c := range [][2]storage.Class{
+		{storage.Prefetch, storage.Demand}, {storage.Prefetch, storage.ReadAhead}, {storage.ReadAhead, storage.Demand},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newSharing("ns", Config{}, NewMemory(budget.Shares{Packs: 32 << 20, Reads: 8 << 20}), new(atomic.Int64))
+			go s.Run(t.Context())
+			refs := storeFiles(t, s, 1, 16, 64<<10)[0].chunks
+			for range 20 {
+				go func() {
+					for range s.Fetch(t.Context(), c[0], refs) {
+						<-t.Context().Done()
+					}
+				}()
+			}
+			synctest.Wait()
+			got, began := 0, time.Now()
+			for _, err := range s.Fetch(t.Context(), c[1], refs) {
+				if err == nil {
+					got++
+				}
+			}
+			if got != len(refs) || time.Since(began) > 0 {
+				t.Errorf("%v behind %v: %d blobs of %d after %v", c[1], c[0], got, len(refs), time.Since(began))
+			}
+		})
+	}
 }

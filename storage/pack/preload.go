@@ -128,13 +128,14 @@ func (s *Store) preloadFor(ctx context.Context, c storage.Class, r run) bool {
 
 // preload caches the intact blobs of a pack. Whoever reads a damaged one meets the damage with a GET of their own.
 func (s *Store) preload(ctx context.Context, l Location) bool {
-	held := s.reading.Fit(l.Size)
-	if !s.reading.TryTake(held) {
+	share := s.reading[storage.ReadAhead]
+	held := share.Fit(l.Size)
+	if !share.TryTake(held) {
 		return false
 	}
-	defer s.reading.Give(held)
+	defer share.Give(held)
 	buf := bufpool.Get(int(l.Size))
-	if s.ranged(ctx, l.Key, 0, *buf) != nil {
+	if s.ranged(ctx, storage.Prefetch, l.Key, 0, *buf) != nil {
 		bufpool.Put(buf)
 		return false
 	}

@@ -49,12 +49,12 @@ func (s *Store) read(ctx context.Context, c storage.Class, r run) result {
 	st, scattered := s.noteRead(r)
 	for off := r.off; off < r.end && res.err == nil; {
 		p := s.plan(c, r, st, off)
-		switch body := s.await(ctx, p); {
+		switch body := s.await(ctx, c, p); {
 		case scattered && p.span == nil && off == r.off && s.preloadFor(ctx, c, r) && s.readCached(r, dst()):
 			res.verified = true
 			return res
 		case body == nil:
-			res.err = s.ranged(ctx, l.Key, off, dst()[off-r.off:p.end-r.off])
+			res.err = s.ranged(ctx, c, l.Key, off, dst()[off-r.off:p.end-r.off])
 		case off == r.off && p.end == r.end:
 			res.data, res.span = body[off-p.span.off:p.end-p.span.off], p.span
 			return res
@@ -155,20 +155,23 @@ func (s *Store) plan(c storage.Class, r run, st *stream, off int64) piece {
 
 // await returns the bytes of a piece's span, and reads them if that is up to the caller. It returns nil
 // if there is no span or its GET failed; the caller then reads only what it needs, and gets its own error.
-func (s *Store) await(ctx context.Context, p piece) []byte {
+func (s *Store) await(ctx context.Context, c storage.Class, p piece) []byte {
 	sp := p.span
 	if sp == nil {
 		return nil
 	}
 	if p.owner != nil {
 		buf := bufpool.Get(int(sp.end - sp.off))
-		err := s.ranged(ctx, sp.key, sp.off, *buf)
+		err := s.ranged(ctx, c, sp.key, sp.off, *buf)
 		s.readMu.Lock()
 		p.owner.pending -= sp.end - sp.off
 		if sp.buf = buf; err == nil {
 			sp.body = *buf
 		} else {
 			p.owner.drop(sp)
+		}
+		if !sp.awaited() {
+			p.owner.unhold(sp)
 		}
 		s.readMu.Unlock()
 		close(sp.ready)
@@ -183,8 +186,8 @@ func (s *Store) await(ctx context.Context, p piece) []byte {
 }
 
 // ranged is one GET.
-func (s *Store) ranged(ctx context.Context, key string, off int64, dst []byte) error {
-	err := s.deps.Bucket.Get(ctx, key, off, dst)
+func (s *Store) ranged(ctx context.Context, c storage.Class, key string, off int64, dst []byte) error {
+	err := s.getObject(ctx, c, key, off, dst)
 	if errors.Is(err, storage.ErrNotExist) {
 		err = fmt.Errorf("%w: %v", errGone, err)
 	}

@@ -103,7 +103,7 @@ func (c *spans) use(s *span, n int64) {
 	n = min(n, s.unused)
 	s.unused -= n
 	c.allowance.refund(n)
-	if !s.awaited() {
+	if !s.awaited() && s.body != nil { // its last few bytes may be asked for while it arrives
 		c.unhold(s)
 	} else if s.expiry != nil {
 		s.expiry.Reset(holdTime)

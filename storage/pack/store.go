@@ -7,6 +7,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/spokefs/spokefs/internal/traffic/observe"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
@@ -54,7 +56,7 @@ type Config struct {
 	MaxEntries int
 	// MaxChildren limits the children of all manifest nodes in a pack. Default 16,384, which is 576 KiB in the command.
 	MaxChildren int
-	// Writers is how many packs are written at once. Default 8, which hides a PUT latency of 100 ms at 1 GB/s.
+	// Writers is how many packs are written at once. Default 8.
 	Writers int
 	// Gap is the most unwanted bytes that a GET reads between two wanted blobs. Default 64 KiB.
 	Gap int
@@ -146,9 +148,10 @@ type Store struct {
 	randMu sync.Mutex // guards deps.Rand, which need not allow overlapping calls
 
 	*shared
-	room     packRoom
-	streams  streams
-	preloads preloads
+	room       packRoom
+	gets, puts hedger
+	streams    streams
+	preloads   preloads
 }
 
 var _ storage.Blobs = (*Store)(nil)
@@ -171,17 +174,16 @@ func New(cfg Config, deps Deps) *Store {
 // Run writes packs until ctx ends. Waiting and later Puts then return ErrUnavailable. Call it only once.
 func (s *Store) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
-	for range s.cfg.Writers {
-		wg.Go(func() {
-			for {
-				select {
-				case <-ctx.Done():
-					return
-				case b := <-s.queue:
-					s.finish(ctx, b)
-				}
-			}
-		})
+	writers := semaphore.NewWeighted(int64(s.cfg.Writers))
+	for writers.Acquire(ctx, 1) == nil {
+		select {
+		case <-ctx.Done():
+		case b := <-s.queue:
+			wg.Go(func() {
+				defer writers.Release(1)
+				s.finish(ctx, b)
+			})
+		}
 	}
 	wg.Wait()
 	close(s.ended)
@@ -233,7 +235,7 @@ func (s *Store) write(ctx context.Context, b *batch) error {
 	if err := s.try(ctx, func() error { return s.deps.Index.Begin(ctx, key) }); err != nil {
 		return fmt.Errorf("pack %s: register: %w", key, err)
 	}
-	if err := s.try(ctx, func() error { return s.deps.Bucket.Put(ctx, key, body) }); err != nil {
+	if err := s.try(ctx, func() error { return s.putObject(ctx, key, body) }); err != nil {
 		return fmt.Errorf("pack %s: %w", key, ofBucket(err))
 	}
 	if !storage.ReleasesBodies(s.deps.Bucket) {

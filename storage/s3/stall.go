@@ -12,6 +12,7 @@ import (
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 
 	"github.com/spokefs/spokefs/internal/base/stall"
+	"github.com/spokefs/spokefs/internal/base/throttle"
 )
 
 // A request that has stalled is usually answered at once on another connection, so it is cheaper to give it up early.
@@ -69,6 +70,9 @@ func (g stallGuard) Do(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		defer watchdog.Close()
 		return nil, stall.Explain(ctx, err)
+	}
+	if answer.StatusCode == http.StatusServiceUnavailable || answer.StatusCode == http.StatusTooManyRequests {
+		throttle.Refused(ctx) // the SDK's retries hide this from the caller
 	}
 	watchdog.Restart(0)
 	answer.Body = &guardedBody{answer.Body, ctx, watchdog, min(bodyStallTime, g.timeout)}

@@ -54,3 +54,7 @@ func Divide(memory int64) Shares {
 		Chunks:   min(m/64, 4<<30),
 	}
 }
+
+// PackWriters returns how many packs of 16 MiB one namespace writes at once by default. It leaves a quarter of the share to the
+// others. More than 256 would outrun a link of 100 Gbit/s.
+func (s Shares) PackWriters() int { return int(min(max(s.Packs*3/4>>24, 1), 256)) }
