@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/spokefs/spokefs/internal/base/stack"
+	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
 	"github.com/spokefs/spokefs/internal/traffic/observe"
 	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
 	"github.com/spokefs/spokefs/storage"
@@ -135,7 +136,8 @@ func (s *Store) sendLocked(cause context.Context, req *request, run func(*reques
 		s.failLocked(req, context.Canceled)
 		return
 	}
-	if req.ctx = observe.Inherit(s.ctx, cause); wanlimit.IsEssential(cause) {
+	req.ctx = bottleneck.InheritWatch(observe.Inherit(s.ctx, cause), cause)
+	if wanlimit.IsEssential(cause) {
 		req.ctx = wanlimit.Essential(req.ctx)
 	}
 	slots := s.slotsFor(req)

@@ -381,7 +381,10 @@ func (s *Store) Spent() (total, recent map[string]time.Duration) {
 func (s *Store) timeFetch(ctx context.Context) (_ context.Context, end func()) {
 	ctx, f := bottleneck.Begin(ctx)
 	began := time.Now()
-	return ctx, func() { s.spent.Add(time.Now(), f.Split(time.Since(began))) }
+	return ctx, func() {
+		s.spent.Add(time.Now(), f.Split(time.Since(began)))
+		f.End()
+	}
 }
 
 // Stats reads the counters.

@@ -24,7 +24,7 @@ func spokeShares(cfg config.Spoke, machine int64) budget.Shares {
 // The most that one namespace uses by default, in bytes. Below that, its windows follow the link.
 const (
 	maxUploadWindow = 2 << 30 // what the default number of connections can use
-	maxFetchWindow  = 1 << 30
+	maxFetchWindow  = 2 << 30
 )
 
 // spokeConfig returns the settings of one namespace, given the same as spokeShares.

@@ -188,19 +188,26 @@ func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) er
 	if len(list) == 0 {
 		return ctx.Err()
 	}
-	large := c == storage.Upload && storedSize(list) > smallPut
-	var err error
-	var leave func()
-	sent := func() {}
-	if gates := b.s.c.putGatesOf(b.s.ns); large {
-		sent, leave, err = gates.large.enter(ctx, storedSize(list))
-	} else {
-		leave, err = gates.small.enter(ctx, c)
+	gates := b.s.c.putGatesOf(b.s.ns)
+	if c != storage.Upload || storedSize(list) <= smallPut {
+		leave, err := gates.small.enter(ctx, c)
+		if err != nil {
+			return err
+		}
+		defer leave()
+		return b.putAdmitted(ctx, c, list, func() {})
 	}
+	sent, leave, err := gates.large.enter(ctx, storedSize(list))
 	if err != nil {
 		return err
 	}
-	defer leave()
+	err = b.putAdmitted(ctx, c, list, sent)
+	leave(err == nil)
+	return err
+}
+
+// putAdmitted makes the attempts of a Put that has its turn.
+func (b blobs) putAdmitted(ctx context.Context, c storage.Class, list []storage.Blob, sent func()) error {
 	// The leader must hear of any wait at another node, and it alone knows which lost blobs it has asked for.
 	spread := b.s.c.queuesUploads() && c != storage.Scrub
 	for tries := 1; ; tries++ {

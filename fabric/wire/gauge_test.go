@@ -82,12 +82,13 @@ func TestUploadGate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := &uploadGate{conns: func() int { return 1 }}
 		type turn struct {
-			n           int
-			sent, leave func()
+			n     int
+			sent  func()
+			leave func(bool)
 		}
 		turns := make(chan turn, 8)
 		second, cancel := context.WithCancel(t.Context())
-		for n := range 6 {
+		for n := range firstPlaces + 2 {
 			ctx := t.Context()
 			if n == 1 {
 				ctx = second
@@ -114,13 +115,13 @@ func TestUploadGate(t *testing.T) {
 		first := next(0)
 		synctest.Wait()
 		first.sent()
-		for _, n := range []int{2, 3, 4} {
+		for n := 2; n <= firstPlaces; n++ {
 			next(n).sent()
 		}
 		if synctest.Wait(); len(turns) > 0 {
-			t.Fatal("a fifth Put was admitted while four wait for the hub")
+			t.Fatal("a Put was admitted while all places wait for the hub")
 		}
-		first.leave()
-		next(5)
+		first.leave(true)
+		next(firstPlaces + 1)
 	})
 }

@@ -50,7 +50,7 @@ func TestWhenTheLinkIsTheLimit(t *testing.T) {
 					time.Sleep(c.send)
 					sent()
 					time.Sleep(c.store)
-					leave()
+					leave(true)
 				})
 			}
 			if puts.Wait(); g.use.isLimit(30*ms, 0, c.cpuFull) != c.want {

@@ -5,28 +5,34 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/spokefs/spokefs/internal/base/inflight"
 )
 
 // uploadGate admits large Puts. As many send at once as the link needs connections, so that on a slow link each one
-// ends soon. About as many again may wait for the hub to store them. Uploads take turns, so that a small file does not
-// wait for all the queued batches of a large one.
+// ends soon. As many may wait for the hub to store them as the rule of package inflight calls for. Uploads take turns, so
+// that a small file does not wait for all the queued batches of a large one.
 type uploadGate struct {
 	conns func() int
 
 	mu               sync.Mutex // guards the fields below
 	sending, pending int
+	path             inflight.Path
+	started          time.Time     // the path's times count from here
 	round            int           // of the last Put that was admitted
 	waiting          []*waitingPut // by round
 	use              uplinkUse
 	updated          time.Time
-	recheck          *time.Timer // runs while crowded, because the link's measured rate may call for more connections
+	recheck          *time.Timer // runs while a Put waits for a connection, because the link's measured rate may call for more
 	crowded          bool        // since then a Put has waited for a connection, and not for the hub
 }
 
 type waitingPut struct {
-	upload <-chan struct{} // Puts whose contexts end together belong to one upload
-	round  int
-	turn   chan struct{}
+	upload    <-chan struct{} // Puts whose contexts end together belong to one upload
+	size      int
+	round     int
+	turn      chan struct{}
+	heldByHub bool // it has waited for a place, so a later wait for a connection does not show a slow link
 }
 
 // enqueueLocked puts a Put into the first round that has none of its upload.
@@ -49,23 +55,32 @@ const smallPut = 1 << 20
 
 // enter waits for a turn to send size bytes. sent must be called when the last byte has been sent and leave when the Put
 // has ended; leave implies sent.
-func (g *uploadGate) enter(ctx context.Context, size int) (sent, leave func(), err error) {
-	p := &waitingPut{upload: ctx.Done(), turn: make(chan struct{})}
+func (g *uploadGate) enter(ctx context.Context, size int) (sent func(), leave func(stored bool), err error) {
+	p := &waitingPut{upload: ctx.Done(), size: size, turn: make(chan struct{})}
 	g.update(func() { g.enqueueLocked(p) })
-	var began time.Time
+	var began, sentAt time.Time
+	var transfer inflight.Transfer
 	sent = sync.OnceFunc(func() {
 		g.update(func() {
 			g.sending--
-			g.use.count(size, time.Since(began))
+			sentAt = time.Now()
+			g.use.count(size, sentAt.Sub(began))
 		})
 	})
-	leave = func() {
+	leave = func(stored bool) {
 		sent()
-		g.update(func() { g.pending-- })
+		g.update(func() {
+			g.pending--
+			if stored {
+				outcome := inflight.Outcome{Bytes: int64(size), StoreTime: time.Since(sentAt), Limited: len(g.waiting) > 0}
+				g.path.End(time.Since(g.started), transfer, outcome)
+			}
+		})
 	}
 	select {
 	case <-p.turn:
 		began = time.Now()
+		g.update(func() { transfer = g.path.Begin(began.Sub(g.started)) })
 		return sent, leave, nil
 	case <-ctx.Done():
 	}
@@ -86,19 +101,29 @@ func (g *uploadGate) update(change func()) {
 	defer g.mu.Unlock()
 	now := time.Now()
 	g.use.elapse(now.Sub(g.updated), g.sending > 0, g.crowded)
+	if g.started.IsZero() {
+		g.started = now
+	}
 	change()
-	for len(g.waiting) > 0 && g.sending < conns && g.pending < placesFor(conns) {
+	hasPlace := func() bool { return len(g.waiting) > 0 && g.pending < g.placesLocked(conns, g.waiting[0].size) }
+	for g.sending < conns && hasPlace() {
 		close(g.waiting[0].turn)
 		g.round = g.waiting[0].round
 		g.waiting, g.sending, g.pending = g.waiting[1:], g.sending+1, g.pending+1
 	}
-	g.updated, g.crowded = now, len(g.waiting) > 0 && g.pending < placesFor(conns)
+	needsConn := hasPlace()
+	if !needsConn {
+		for _, p := range g.waiting {
+			p.heldByHub = true
+		}
+	}
+	g.updated, g.crowded = now, needsConn && !g.waiting[0].heldByHub
 	switch {
-	case !g.crowded && g.recheck != nil:
+	case !needsConn && g.recheck != nil:
 		g.recheck.Stop()
-	case g.crowded && g.recheck != nil:
+	case needsConn && g.recheck != nil:
 		g.recheck.Reset(recheckEvery)
-	case g.crowded:
+	case needsConn:
 		g.recheck = time.AfterFunc(recheckEvery, func() { g.update(func() {}) })
 	}
 }
@@ -106,5 +131,27 @@ func (g *uploadGate) update(change func()) {
 // recheckEvery is a fraction of the shortest period over which a rate is measured.
 const recheckEvery = 20 * time.Millisecond
 
-// placesFor returns how many Puts may be sent or wait for the hub, given the connections.
-func placesFor(conns int) int { return 2*conns + 2 }
+const (
+	// uploadGain is by how much the Puts in flight can multiply each time that the hub has stored them.
+	uploadGain = 2.5
+	// firstPlaces is how many Puts may be in flight before the hub has stored any.
+	firstPlaces = 24
+)
+
+// placesLocked returns how many Puts of a size may be sent or wait for the hub, given the connections. The time from a
+// Put's last byte to its reply includes the link's round trip.
+func (g *uploadGate) placesLocked(conns, size int) int {
+	least := 2*conns + 2
+	if g.path.Delivered() < firstPlaces*int64(size) {
+		least = max(least, firstPlaces)
+	}
+	return max(least, conns+int(g.path.Window(uploadGain, 0))/max(size, smallPut))
+}
+
+// places is placesLocked for the present number of connections.
+func (g *uploadGate) places(size int) int {
+	conns := g.conns()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.placesLocked(conns, size)
+}

@@ -8,6 +8,8 @@ import (
 
 // Fetch gathers what the layers on a fetch's way know about its time. The methods of a nil Fetch do nothing.
 type Fetch struct {
+	bucketWait *BucketWait // may be nil
+
 	mu    sync.Mutex // guards the fields below
 	spent Times
 	rest  Part
@@ -18,7 +20,20 @@ type fetchKey struct{}
 // Begin returns a context that carries a new Fetch.
 func Begin(ctx context.Context) (context.Context, *Fetch) {
 	f := &Fetch{}
+	f.bucketWait, _ = ctx.Value(bucketWaitKey{}).(*BucketWait)
+	if f.bucketWait != nil {
+		f.bucketWait.begin()
+	}
 	return context.WithValue(ctx, fetchKey{}, f), f
+}
+
+// End reports the fetch to the BucketWait of its context, if that has one.
+func (f *Fetch) End() {
+	if f.bucketWait != nil {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.bucketWait.end(f.spent[Bucket])
+	}
 }
 
 // FetchOf returns the Fetch that ctx carries, or nil.

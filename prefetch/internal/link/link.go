@@ -1,11 +1,11 @@
-// Package link measures the bandwidth and delay of the link to the hub from completed fetches, and derives
-// how many bytes should be in flight.
+// Package link applies the rule of package inflight to fetches from the hub.
 package link
 
 import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/inflight"
 )
 
 const (
@@ -23,8 +23,6 @@ const (
 	// A busy link is drained this often. Otherwise the queue that the window builds would pass for delay, and
 	// the window would grow without end.
 	probeEvery = 30 * time.Second
-	// A delivery rate below the estimate lowers it by at most this factor.
-	decay = 0.97
 	// Fetches that start together share the link and end together. Their reader waits for all of them, and the link then
 	// idles for a round trip. So beyond a burst of maxBurst bytes they start at paceGain times the bandwidth.
 	maxBurst = 16 << 20
@@ -33,17 +31,16 @@ const (
 
 // Estimator tracks one link. The zero value is not usable; call New.
 type Estimator struct {
-	limit     int64
-	bandwidth float64       // bytes per second
-	rtt       time.Duration // the shortest transfer since measured
-	measured  fabric.Instant
-	setup     time.Duration // moving average of the time before a transfer begins
-	inFlight  int64
-	urgent    int64 // the part of inFlight that is urgent
-	delivered int64
-	draining  bool
-	burst     float64 // bytes by which the last fetch was ahead of the pace
-	lastSent  fabric.Instant
+	limit    int64
+	path     inflight.Path
+	rtt      time.Duration // the shortest transfer since measured, without its wait for the store
+	measured fabric.Instant
+	setup    time.Duration // moving average of the time before a transfer begins
+	inFlight int64
+	urgent   int64 // the part of inFlight that is urgent
+	draining bool
+	burst    float64 // bytes by which the last fetch was ahead of the pace
+	lastSent fabric.Instant
 }
 
 // New returns an Estimator whose windows never exceed limit bytes.
@@ -51,17 +48,17 @@ func New(limit int64) *Estimator { return &Estimator{limit: limit} }
 
 // Flight is a fetch between Sent and Done.
 type Flight struct {
-	at        fabric.Instant
-	bytes     int64
-	delivered int64
-	busy      bool // the window limited the sender, so a low rate is the link's doing
-	probe     bool
-	urgent    bool
+	at       fabric.Instant
+	bytes    int64
+	transfer inflight.Transfer
+	busy     bool // the window limited the sender, so a low rate is the link's doing
+	probe    bool
+	urgent   bool
 }
 
 // Sent records the start of a fetch.
 func (e *Estimator) Sent(now fabric.Instant, bytes int64, urgent bool) Flight {
-	f := Flight{at: now, urgent: urgent, bytes: bytes, delivered: e.delivered, probe: e.draining && e.inFlight == 0}
+	f := Flight{at: now, urgent: urgent, bytes: bytes, transfer: e.path.Begin(now.Sub(0)), probe: e.draining && e.inFlight == 0}
 	e.draining = e.draining && !f.probe
 	e.burst, e.lastSent = e.burstAt(now)+float64(bytes), now
 	e.inFlight += bytes
@@ -73,29 +70,25 @@ func (e *Estimator) Sent(now fabric.Instant, bytes int64, urgent bool) Flight {
 }
 
 // Done records the end of a fetch. bytes is what crossed the link for it, and setup is the time that it spent on
-// names and manifests before it asked for those bytes.
-func (e *Estimator) Done(now fabric.Instant, f Flight, bytes int64, setup time.Duration) {
+// names and manifests before it asked for those bytes. store is how long they then waited for the bucket.
+func (e *Estimator) Done(now fabric.Instant, f Flight, bytes int64, setup, store time.Duration) {
 	e.inFlight -= f.bytes
 	if f.urgent {
 		e.urgent -= f.bytes
 	}
-	e.delivered += bytes
+	e.path.End(now.Sub(0), f.transfer, inflight.Outcome{Bytes: bytes, StoreTime: store, Limited: f.busy})
 	total := now.Sub(f.at)
 	if bytes == 0 || total <= 0 {
 		return
 	}
-	if transfer := total - setup; transfer > 0 && (e.rtt == 0 || transfer <= e.rtt || f.probe) {
+	transfer := total - setup - store
+	if transfer > 0 && (e.rtt == 0 || transfer <= e.rtt || f.probe) {
 		e.rtt, e.measured = transfer, now
 	}
 	if now.Sub(e.measured) > probeEvery {
 		e.draining, e.measured = true, now
 	}
-	e.setup += (min(setup, 4*e.RTT()) - e.setup) / 4
-	rate := float64(e.delivered-f.delivered) / total.Seconds()
-	if f.busy {
-		e.bandwidth *= decay
-	}
-	e.bandwidth = max(e.bandwidth, rate)
+	e.setup += (min(setup, 4*(e.RTT()+e.path.StoreTime())) - e.setup) / 4
 }
 
 // Window returns the bytes that may be in flight.
@@ -104,9 +97,9 @@ func (e *Estimator) Window(urgent bool) int64 {
 	if urgent {
 		gain = urgentGain
 	}
-	w := e.bandwidth * (gain*e.RTT().Seconds() + gain/backgroundGain*e.setup.Seconds())
-	least := max(minWindow, e.bandwidth*minWindowTime.Seconds())
-	if e.bandwidth >= fastLink && e.RTT() < minWindowTime/2 {
+	w := e.path.Window(gain, e.RTT()+time.Duration(float64(e.setup)/backgroundGain))
+	least := max(minWindow, e.path.Rate()*minWindowTime.Seconds())
+	if e.path.Rate() >= fastLink && e.RTT() < minWindowTime/2 {
 		least = max(least, minFastWindow)
 	}
 	return min(int64(max(w, least*gain/backgroundGain)), e.limit)
@@ -128,7 +121,7 @@ func (e *Estimator) Paced(now fabric.Instant) bool { return e.burstAt(now) > max
 
 // burstAt returns by how many bytes the fetches in flight are ahead of the pace.
 func (e *Estimator) burstAt(now fabric.Instant) float64 {
-	paced := paceGain * e.bandwidth * now.Sub(e.lastSent).Seconds()
+	paced := paceGain * e.path.Rate() * now.Sub(e.lastSent).Seconds()
 	return min(max(e.burst-paced, 0), float64(e.inFlight))
 }
 
@@ -140,11 +133,13 @@ func (e *Estimator) RTT() time.Duration {
 	return e.rtt
 }
 
-// Latency returns the time that a small fetch is expected to take.
-func (e *Estimator) Latency() time.Duration { return e.RTT() + e.setup }
+// Latency returns the time that a fetch is expected to take.
+func (e *Estimator) Latency() time.Duration { return e.RTT() + e.setup + e.path.StoreTime() }
 
 // Measured returns the estimates in bytes per second and as a round-trip time; both are zero before the first fetch.
-func (e *Estimator) Measured() (bandwidth int64, rtt time.Duration) { return int64(e.bandwidth), e.rtt }
+func (e *Estimator) Measured() (bandwidth int64, rtt time.Duration) {
+	return int64(e.path.Rate()), e.rtt
+}
 
 // Settled reports whether enough has been fetched for the bandwidth to be the link's. A first burst shows only its window.
-func (e *Estimator) Settled() bool { return e.delivered >= 4*e.Window(false) }
+func (e *Estimator) Settled() bool { return e.path.Delivered() >= 4*e.Window(false) }

@@ -87,7 +87,7 @@ func TestALinkIsNotCalledSlowAfterOneBurst(t *testing.T) {
 	for range 10 {
 		flight := w.link.Sent(w.now, 3<<20, false)
 		w.now = w.now.Add(200 * time.Millisecond)
-		w.link.Done(w.now, flight, 3<<20, 0)
+		w.link.Done(w.now, flight, 3<<20, 0, 0)
 		blamed = append(blamed, strings.Contains(fmt.Sprint(w.advice(s, job)), "too slow"))
 	}
 	if blamed[0] || !blamed[9] {

@@ -104,6 +104,8 @@ type Result struct {
 	Bytes []int64
 	// Setup is the time spent on names and manifests before the bytes were asked for.
 	Setup time.Duration
+	// StoreTime is the longest that some of the bytes have waited for the bucket.
+	StoreTime time.Duration
 	// Unsliced means that the hub has not cut the slices, so they have not arrived.
 	Unsliced bool
 }
@@ -167,5 +169,5 @@ func (p *Planner) Done(now fabric.Instant, b *Batch, res Result) {
 	if p.emptyBatches++; total > 0 {
 		p.emptyBatches = 0
 	}
-	p.link.Done(p.now, b.flight, total, res.Setup)
+	p.link.Done(p.now, b.flight, total, res.Setup, res.StoreTime)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/internal/base/budget"
+	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
 	"github.com/spokefs/spokefs/internal/traffic/slicing"
 	"github.com/spokefs/spokefs/prefetch/engine"
 	"github.com/spokefs/spokefs/storage"
@@ -80,8 +81,33 @@ func New(m Metadata, content *content.Store, cache *cache.Store, memory *budget.
 
 var errNoMemory = errors.New("the memory for fetching ahead is used up")
 
-// Fetch implements engine.Source in up to three steps of one round trip each: inodes, manifests and chunks.
+// Fetch implements engine.Source. The ranges of several streams come interleaved. They are fetched file by file, so that each
+// request is for one piece of a pack.
 func (s *Source) Fetch(ctx context.Context, urgent bool, ranges []engine.Range) (engine.Result, error) {
+	order := orderByFile(ranges)
+	grouped := make([]engine.Range, len(ranges))
+	for i, from := range order {
+		grouped[i] = ranges[from]
+	}
+	res, err := s.fetch(ctx, urgent, grouped)
+	for i, bytes := range slices.Clone(res.Bytes) {
+		res.Bytes[order[i]] = bytes
+	}
+	return res, err
+}
+
+// orderByFile returns the indexes of ranges, with those of each file moved up to its first.
+func orderByFile(ranges []engine.Range) []int {
+	first, order := make(map[fabric.Ino]int, len(ranges)), make([]int, len(ranges))
+	for i, r := range slices.Backward(ranges) {
+		first[r.Ino], order[i] = i, i
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(first[ranges[a].Ino], first[ranges[b].Ino]) })
+	return order
+}
+
+// fetch takes up to three steps of one round trip each: inodes, manifests and chunks.
+func (s *Source) fetch(ctx context.Context, urgent bool, ranges []engine.Range) (engine.Result, error) {
 	class, began := storage.Prefetch, s.now()
 	if urgent {
 		class = storage.ReadAhead
@@ -162,7 +188,9 @@ func (s *Source) Fetch(ctx context.Context, urgent bool, ranges []engine.Range) 
 			return err
 		})
 	}
-	err = cmp.Or(s.fill(cache.ReadOnce(ctx, readOnce), class, refs, runs), cutting.Wait())
+	filling, bucketWait := bottleneck.WatchBucket(cache.ReadOnce(ctx, readOnce))
+	err = cmp.Or(s.fill(filling, class, refs, runs), cutting.Wait())
+	res.StoreTime = bucketWait.Longest(ctx)
 	return res, err
 }
 

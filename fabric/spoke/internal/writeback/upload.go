@@ -56,11 +56,13 @@ const leastUploadWindow = 256 << 20
 
 // uploadWindow implements content.Config.UploadWindow.
 func (w *Writer) uploadWindow() int64 {
-	window := int64(leastUploadWindow)
-	if link := w.uplink(); link != nil && w.Meta.RoundTrip() < farHub { // more would only take memory
-		window = link.UploadWindow(w.cfg.UploadBatch)
-	} else if link != nil {
-		window = max(window, link.UploadWindow(w.cfg.UploadBatch))
+	link := w.uplink()
+	if link == nil { // a hub's own spoke hands its batches straight to the pack writers
+		return w.cfg.UploadWindow
+	}
+	window := link.UploadWindow(w.cfg.UploadBatch)
+	if w.Meta.RoundTrip() >= farHub { // near the hub, more would only take memory
+		window = max(window, leastUploadWindow)
 	}
 	return min(window, w.cfg.UploadWindow)
 }
