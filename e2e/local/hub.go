@@ -23,6 +23,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/wire"
+	"github.com/spokefs/spokefs/internal/base/budget"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -67,11 +68,14 @@ type Bucket struct {
 	Slow atomic.Bool // they take a minute: for a testing/synctest bubble
 	// SlowPuts makes every upload take a minute.
 	SlowPuts atomic.Bool
-	// Latency is added to every request. Set it before the first.
-	Latency time.Duration
+	// Cloud says how long requests take. Change it only while there are none.
+	Cloud
+	// Stored, if set, is told the size of each object that is stored.
+	Stored func(bytes int)
 
-	onDisk storage.Bucket // see Hub.KeepPacksOnDisk
-	putErr atomic.Pointer[error]
+	gets, puts requestLog
+	onDisk     storage.Bucket // see Hub.KeepPacksOnDisk
+	putErr     atomic.Pointer[error]
 }
 
 // FailPuts makes every upload fail with err, until it is called with nil.
@@ -92,7 +96,12 @@ func (b *Bucket) Put(ctx context.Context, key string, data []byte) error {
 	if b.SlowPuts.Load() {
 		time.Sleep(time.Minute)
 	}
-	time.Sleep(b.Latency)
+	if err := b.puts.wait(ctx, b.Cloud, b.Cloud.Put, len(data)); err != nil {
+		return err
+	}
+	if b.Stored != nil {
+		b.Stored(len(data))
+	}
 	return b.objects().Put(ctx, key, data)
 }
 
@@ -104,7 +113,9 @@ func (b *Bucket) Get(ctx context.Context, key string, off int64, p []byte) error
 	if b.Slow.Load() {
 		time.Sleep(time.Minute)
 	}
-	time.Sleep(b.Latency)
+	if err := b.gets.wait(ctx, b.Cloud, b.Cloud.Get, len(p)); err != nil {
+		return err
+	}
 	return b.objects().Get(ctx, key, off, p)
 }
 
@@ -133,6 +144,22 @@ type Hub struct {
 // NewHub starts a hub, whose root directory all may change.
 func NewHub(t testing.TB) *Hub {
 	t.Helper()
+	return newHub(t, 0, nil)
+}
+
+// NewCloudHub starts a hub with the limits of a machine with so many bytes of memory, on a bucket like S3. Each connection of
+// its links holds 4 MiB, like a socket of an untuned Linux kernel.
+func NewCloudHub(t testing.TB, memory int64) *Hub {
+	t.Helper()
+	shares := budget.Divide(memory)
+	h := newHub(t, shares.PackWriters(), pack.NewMemory(shares))
+	h.Bucket.Cloud = S3
+	h.Wire = wire.Config{Window: 4 << 20, UploadMemory: shares.Uploads, MaxPuts: 2 * shares.PackWriters()}
+	return h
+}
+
+func newHub(t testing.TB, writers int, memory *pack.Memory) *Hub {
+	t.Helper()
 	h := &Hub{t: t, state: &state{}, started: time.Now()}
 	ctx, stop := context.WithCancel(context.Background())
 	h.ctx = ctx
@@ -145,8 +172,8 @@ func NewHub(t testing.TB) *Hub {
 	h.state.apply(0,
 		namespace.AppendCommand(nil, &namespace.Command{Wall: 1, Ops: []namespace.Op{&namespace.Init{Info: info, Mode: 0o777}}}))
 	hasher := chunk.New(info.DigestKey)
-	packs := pack.New(pack.Config{Namespace: "main", Incarnation: "t", Cache: 1}, pack.Deps{
-		Bucket: &h.Bucket, Index: hub.NewIndex(log, h.state, time.Now), Hasher: hasher, Wall: time.Now, Rand: rand.Reader,
+	packs := pack.New(pack.Config{Namespace: "main", Incarnation: "t", Cache: 1, Writers: writers, Readers: 8}, pack.Deps{
+		Memory: memory, Bucket: &h.Bucket, Index: hub.NewIndex(log, h.state, time.Now), Hasher: hasher, Wall: time.Now, Rand: rand.Reader,
 		NewestForm: func() storage.Form { return storage.Planes }})
 	h.engine = hub.New(hub.Config{}, hub.Deps{Log: log, State: h.state, Packs: packs, Rand: rand.Reader,
 		Source: func(string) (storage.Source, error) { return &h.Source, nil }, Hasher: hasher, Version: h.Version.Load,

@@ -1,7 +1,7 @@
 # The measurements behind the manual's figures. The Makefile includes this file.
 .PHONY: bench bench-copying bench-headline bench-cpu bench-bytes bench-nfs bench-congestion bench-encryption bench-tenants bench-standby bench-audit
 .PHONY: prefetch loaders loaders-tensorflow loaders-jax loaders-nfs
-.PHONY: link slope site index cachescale import busy epochs namespace scale
+.PHONY: link slope cloud site index cachescale import busy epochs namespace scale
 LINK ?= 150ms,1gbit
 MIB ?= 2048
 SLOPE ?= 100ms,100mbit 100ms,1gbit 100ms,4gbit
@@ -97,6 +97,9 @@ link: ## write and read one file over a simulated link, in simulated time (LINK=
 
 slope: ## show the share of faster and faster links that the default settings reach, in simulated time (SLOPE="100ms,1gbit" TRIPS=24)
 	SPOKEFS_LINKS="$(SLOPE)" SPOKEFS_TRIPS=$(TRIPS) $(GO) test -count=1 -v -timeout 1h -run TestSlopeOfLinks ./fabric/spoke
+
+cloud: ## save and read large files on a bucket with S3's latency and rates, in simulated time (needs 15 GB of disk)
+	$(GO) test -count=1 -v -timeout 1h -run TestSpeedOnACloudsBucket ./fabric/spoke
 
 site: ## measure the WAN bytes of a site whose nodes share a cache, as processes in network namespaces
 	SPOKEFS_SITE_MIB=128 SPOKEFS_SITE_NODES=16 $(GO) test -count=1 -v -run TestSiteFetchesOnce ./e2e/cluster

@@ -35,8 +35,8 @@ func TestOneFileFillsALongLink(t *testing.T) {
 	link := cmp.Or(os.Getenv("SPOKEFS_LINK"), "150ms,100mbit")
 	size := must[int64](t)(strconv.ParseInt(cmp.Or(os.Getenv("SPOKEFS_MIB"), "256"), 10, 64)) << 20
 	synctest.Test(t, func(t *testing.T) {
-		h := local.NewHub(t)
-		h.Bucket.Latency = 50 * time.Millisecond
+		h := local.NewCloudHub(t, recipeMemory)
+		h.Wire.Window = 0
 		for _, write := range []bool{true, false} {
 			x := transferFile(t, h, spoke.Config{}, link, size, write)
 			if x.share < 0.9 || x.slowestLookup > local.ParseShape(t, link).RTT+20*time.Millisecond {
@@ -119,14 +119,12 @@ func TestSlopeOfLinks(t *testing.T) {
 	for _, link := range links {
 		t.Run(link, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				h, shape := local.NewHub(t), local.ParseShape(t, link)
-				h.Bucket.Latency, h.Wire.Window = 50*time.Millisecond, 4<<20
-				h.Wire.UploadMemory = 2 << 30
+				h, shape := local.NewCloudHub(t, recipeMemory), local.ParseShape(t, link)
 				h.Journal.KeepFree = 1 << 30
 				h.KeepPacksOnDisk()
 				holds := int64(float64(shape.BitsPerSecond) / 8 * shape.RTT.Seconds())
 				for _, write := range []bool{true, false} {
-					transferFile(t, h, spoke.Config{ReadAhead: 1 << 30, Prefetch: 1 << 30, UploadWindow: 2 << 30}, link, max(trips*holds>>20, 512)<<20, write)
+					transferFile(t, h, recipeSpoke, link, max(trips*holds>>20, 512)<<20, write)
 				}
 			})
 		})
