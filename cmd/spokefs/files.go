@@ -3,20 +3,18 @@ package main
 import (
 	"bufio"
 	"context"
-	"crypto/rand"
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/spokefs/spokefs/cmd/spokefs/internal/progress"
+	"github.com/spokefs/spokefs/cmd/spokefs/internal/treecopy"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 )
@@ -128,12 +126,11 @@ func (c *catCmd) Run(ctx context.Context) error {
 type cpCmd struct {
 	target
 	output
-	Recursive bool   `short:"r" help:"Copy directories recursively."`
+	Recursive bool   `short:"r" help:"Copy directories recursively, with modification times and symbolic links."`
 	From      string `arg:"" help:"A local path, or PORTAL:/PATH."`
 	To        string `arg:"" help:"A local path, or PORTAL:/PATH. Exactly one of the two must be in a portal, or else on a mount."`
 
 	bar           *progress.Bar
-	files         int
 	copied, total atomic.Int64 // bytes; the total is 0 until it is known
 }
 
@@ -179,15 +176,19 @@ func (c *cpCmd) Run(ctx context.Context) error {
 	if !c.bar.Enabled() {
 		measure.Stop()
 	}
+	job := treecopy.Copy{
+		Node: n, Recursive: c.Recursive, Progress: c,
+		Note: func(format string, args ...any) { noteTo(c.bar, format, args...) },
+	}
 	if in {
-		err = c.push(ctx, n, c.From, to)
+		err = job.Push(ctx, c.From, to.portal, to.path)
 	} else {
-		err = c.pull(ctx, n, from, c.To)
+		err = job.Pull(ctx, from.portal, from.path, c.To)
 	}
 	if c.bar.Stop(); err != nil {
 		return err
 	}
-	return c.show(object{"files": c.files, "bytes": c.copied.Load()}, func() {})
+	return c.show(object{"files": job.Files(), "bytes": c.copied.Load()}, func() {})
 }
 
 // Write counts bytes as copied.
@@ -221,116 +222,4 @@ func portalSize(ctx context.Context, n *admin.Client, root portalPath) (total in
 		}
 	}
 	return total
-}
-
-// push copies a local file or tree into a portal. Links are not followed and not copied.
-func (c *cpCmd) push(ctx context.Context, n *admin.Client, from string, to portalPath) error {
-	return filepath.WalkDir(from, func(name string, d fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		rel, err := filepath.Rel(from, name)
-		if err != nil {
-			return err
-		}
-		dst := path.Join(to.path, filepath.ToSlash(rel))
-		switch {
-		case d.IsDir() && !c.Recursive:
-			return fmt.Errorf("%s is a directory: use -r", name)
-		case d.IsDir():
-			return n.MakeDir(ctx, to.portal, dst)
-		case !d.Type().IsRegular():
-			noteTo(c.bar, "%s is not a regular file; skipped", name)
-			return nil
-		}
-		f, err := os.Open(name)
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		c.files++
-		return n.Write(ctx, to.portal, dst, io.TeeReader(f, c))
-	})
-}
-
-// pull copies a file or tree of a portal to a local path.
-func (c *cpCmd) pull(ctx context.Context, n *admin.Client, from portalPath, to string) error {
-	if !c.Recursive {
-		if st, err := os.Stat(to); err == nil && st.IsDir() {
-			to = filepath.Join(to, path.Base(from.path))
-		}
-		return c.pullFile(ctx, n, from, to)
-	}
-	entries, err := n.List(ctx, from.portal, from.path)
-	if err != nil {
-		return err
-	}
-	if err := os.MkdirAll(to, 0o777); err != nil {
-		return err
-	}
-	for _, e := range entries {
-		if e.Name != filepath.Base(e.Name) || e.Name == ".." || e.Name == "." {
-			return fmt.Errorf("refusing the name %q", e.Name)
-		}
-		src, dst := portalPath{portal: from.portal, path: path.Join(from.path, e.Name)}, filepath.Join(to, e.Name)
-		switch e.Attr.Type {
-		case fabric.TypeDir:
-			err = c.pull(ctx, n, src, dst)
-		case fabric.TypeFile:
-			err = c.pullFile(ctx, n, src, dst)
-		default:
-			noteTo(c.bar, "%s is not a regular file; skipped", src.path)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// pullFile copies one file. A regular file is replaced only once all of the new content has arrived.
-func (c *cpCmd) pullFile(ctx context.Context, n *admin.Client, from portalPath, to string) error {
-	c.files++
-	return replaceFile(to, func(w io.Writer) error { return n.Read(ctx, from.portal, from.path, io.MultiWriter(w, c)) })
-}
-
-// replaceFile gives a path the content that fill writes, and leaves it as it was if that fails. It follows a
-// symbolic link and keeps the permissions. A device or pipe is written directly.
-func replaceFile(path string, fill func(io.Writer) error) error {
-	old, err := os.Stat(path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	mode := fs.FileMode(0o666)
-	if old != nil {
-		f, err := os.OpenFile(path, os.O_WRONLY, 0) // a file that may not be written is not replaced either
-		if err != nil {
-			return err
-		}
-		if !old.Mode().IsRegular() {
-			return errors.Join(fill(f), f.Close())
-		}
-		f.Close()
-		if path, err = filepath.EvalSymlinks(path); err != nil {
-			return err
-		}
-		mode = 0o600
-	}
-	tmp, err := os.OpenFile(filepath.Join(filepath.Dir(path), ".spokefs-cp-"+rand.Text()), os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
-	if err != nil {
-		return err
-	}
-	defer os.Remove(tmp.Name())
-	if err = fill(tmp); err == nil && old != nil {
-		mode = old.Mode().Perm()
-		owner := old.Sys().(*syscall.Stat_t)
-		if tmp.Chown(int(owner.Uid), int(owner.Gid)) != nil && tmp.Chown(-1, int(owner.Gid)) != nil {
-			mode &^= 0o070 &^ (mode << 3) // another group gets no more than others had
-		}
-		err = errors.Join(tmp.Chmod(mode), tmp.Sync())
-	}
-	if err = errors.Join(err, tmp.Close()); err != nil {
-		return err
-	}
-	return os.Rename(tmp.Name(), path)
 }

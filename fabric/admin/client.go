@@ -34,6 +34,7 @@ func Dial(socket string) *Client {
 		}
 		return c, nil
 	}}
+	t.MaxIdleConnsPerHost = 256 // for the transfers of a copy
 	return &Client{http: &http.Client{Transport: t}}
 }
 
@@ -104,7 +105,11 @@ func (c *Client) open(ctx context.Context, route string, query url.Values, body 
 	defer resp.Body.Close()
 	var r errorResponse
 	if err := json.NewDecoder(io.LimitReader(resp.Body, maxBody)).Decode(&r); err != nil {
-		return nil, fmt.Errorf("admin: unexpected response %s; is the node older than this program?", resp.Status)
+		err = fmt.Errorf("admin: unexpected response %s; is the node older than this program?", resp.Status)
+		if resp.StatusCode == http.StatusNotFound { // the node has no such route
+			err = &clientError{err.Error(), &fabric.Error{Op: "node", Code: fabric.Unsupported, Err: err}}
+		}
+		return nil, err
 	}
 	return nil, &clientError{r.Error, &fabric.Error{Op: "node", Code: r.Code, Err: errors.New(r.Error)}}
 }

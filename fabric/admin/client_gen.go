@@ -170,6 +170,17 @@ func (c *Client) Write(ctx context.Context, portal string, path string, r io.Rea
 	return c.do(ctx, "PUT /v1/file", url.Values{"portal": {portal}, "path": {path}}, r, nil)
 }
 
+// WriteEntry is Write for a "file", a "symlink" whose target is r, or a "directory". It also sets the modification
+// time, which is given as in RFC 3339.
+func (c *Client) WriteEntry(ctx context.Context, portal string, path string, kind string, modified string, r io.Reader) error {
+	return c.do(ctx, "PUT /v1/entry", url.Values{"portal": {portal}, "path": {path}, "kind": {kind}, "modified": {modified}}, r, nil)
+}
+
+// ReadLink copies the target of a symbolic link to w, as root.
+func (c *Client) ReadLink(ctx context.Context, portal string, path string, w io.Writer) error {
+	return c.do(ctx, "GET /v1/link", url.Values{"portal": {portal}, "path": {path}}, nil, w)
+}
+
 // MakeDir creates a directory and its parents, as root.
 func (c *Client) MakeDir(ctx context.Context, portal string, path string) error {
 	return c.do(ctx, "PUT /v1/dir", url.Values{"portal": {portal}, "path": {path}}, nil, nil)

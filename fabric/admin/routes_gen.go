@@ -237,6 +237,20 @@ func addRoutes(mux *http.ServeMux, node Node) {
 		})
 	}
 	if n, ok := implementer[interface {
+		WriteEntry(ctx context.Context, portal string, path string, kind string, modified string, r io.Reader) error
+	}](node); ok {
+		answer(mux, "PUT /v1/entry", func(r *http.Request) (any, error) {
+			return nil, n.WriteEntry(r.Context(), r.URL.Query().Get("portal"), r.URL.Query().Get("path"), r.URL.Query().Get("kind"), r.URL.Query().Get("modified"), r.Body)
+		})
+	}
+	if n, ok := implementer[interface {
+		ReadLink(ctx context.Context, portal string, path string, w io.Writer) error
+	}](node); ok {
+		stream(mux, "GET /v1/link", func(r *http.Request, w io.Writer) error {
+			return n.ReadLink(r.Context(), r.URL.Query().Get("portal"), r.URL.Query().Get("path"), w)
+		})
+	}
+	if n, ok := implementer[interface {
 		MakeDir(ctx context.Context, portal string, path string) error
 	}](node); ok {
 		answer(mux, "PUT /v1/dir", func(r *http.Request) (any, error) {

@@ -225,6 +225,17 @@ func (c *Client) PutFile(ctx context.Context, portal string, path string, conten
 	return c.do(ctx, http.MethodPut, at("/portals/%s/file", portal).with("path", path), content)
 }
 
+// PutEntry sends PUT /portals/{portal}/entry. Create or replace a file, a symbolic link or a directory with a
+// modification time, as root. A link's body is its target.
+func (c *Client) PutEntry(ctx context.Context, portal string, path string, kind string, modified string, content io.Reader) error {
+	return c.do(ctx, http.MethodPut, at("/portals/%s/entry", portal).with("path", path).with("kind", kind).with("modified", modified), content)
+}
+
+// ReadLink sends GET /portals/{portal}/link. Read the target of a symbolic link, as root.
+func (c *Client) ReadLink(ctx context.Context, portal string, path string, w io.Writer) error {
+	return c.download(ctx, http.MethodGet, at("/portals/%s/link", portal).with("path", path), w)
+}
+
 // PutDirectory sends PUT /portals/{portal}/directory. Create a directory and its parents, as root.
 func (c *Client) PutDirectory(ctx context.Context, portal string, path string) error {
 	return c.do(ctx, http.MethodPut, at("/portals/%s/directory", portal).with("path", path), nil)

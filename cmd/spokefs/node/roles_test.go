@@ -181,6 +181,8 @@ var permissions = [][2]string{
 	{"admin:aaa", `GET /v1/file?portal=aaa&path=/none`},
 	{"admin", `GET /v1/file?portal=none&path=/none`},
 	{"admin:aaa", `PUT /v1/file?portal=aaa&path=/file content`},
+	{"admin:aaa", `PUT /v1/entry?portal=aaa&path=/link&kind=symlink&modified=2020-01-01T00:00:00Z target`},
+	{"admin:aaa", `GET /v1/link?portal=aaa&path=/none`},
 	{"admin:aaa", `PUT /v1/dir?portal=aaa&path=/dir`},
 	{"admin:aaa", `POST /v1/tree/remove {"portal":"aaa","path":"/none"}`},
 	{"admin:aaa", `POST /v1/access {"portal":"aaa","path":"/none"}`},

@@ -76,6 +76,41 @@ func fileOps() []Op {
 			},
 		},
 		{
+			Call: "WriteEntry(portal, path, kind, modified string, r io.Reader)",
+			Doc: `is Write for a "file", a "symlink" whose target is r, or a "directory". ` +
+				"It also sets the modification time, which is given as in RFC 3339.",
+			Rule: gateway.Rule{
+				Route: "PUT /v1/entry", Action: "file.write", Audit: file,
+				Role: adminRole, PerNamespace: true, At: gateway.AnyNode,
+				Parse: gateway.PortalParameter,
+			},
+			REST: []rest.Route{
+				rest.Handle("PUT /portals/{portal}/entry", "PutEntry(portal, path, kind, modified string, content io.Reader)",
+					"Create or replace a file, a symbolic link or a directory with a modification time, as root. A link's body is its target.",
+					func(r *request, _ rest.Stream) (none, error) {
+						return none{}, r.Node.WriteEntry(r.Ctx, r.Portal(), r.Path(), r.Param("kind"), r.Param("modified"), r.Body)
+					}).With(pathParameter,
+					rest.Parameter{Name: "kind", Type: "string", Help: "`file`, `symlink` or `directory`."},
+					rest.Parameter{Name: "modified", Type: "string", Help: "The modification time, as in RFC 3339."}),
+			},
+		},
+		{
+			Call: "ReadLink(portal, path string, w io.Writer)",
+			Doc:  "copies the target of a symbolic link to w, as root.",
+			Rule: gateway.Rule{
+				Route: "GET /v1/link", Action: "file.read",
+				Role: adminRole, PerNamespace: true, At: gateway.AnyNode,
+				Parse: gateway.PortalParameter,
+			},
+			REST: []rest.Route{
+				rest.Handle("GET /portals/{portal}/link", "ReadLink(portal, path string, w io.Writer)",
+					"Read the target of a symbolic link, as root.",
+					func(r *request, _ none) (rest.Stream, error) {
+						return rest.Stream{}, r.Node.ReadLink(r.Ctx, r.Portal(), r.Path(), r)
+					}).With(pathParameter),
+			},
+		},
+		{
 			Call: "MakeDir(portal, path string)",
 			Doc:  "creates a directory and its parents, as root.",
 			Rule: gateway.Rule{

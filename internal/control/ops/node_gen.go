@@ -81,6 +81,11 @@ type Node interface {
 	Read(ctx context.Context, portal string, path string, w io.Writer) error
 	// Write creates or replaces a file of a portal, as root.
 	Write(ctx context.Context, portal string, path string, r io.Reader) error
+	// WriteEntry is Write for a "file", a "symlink" whose target is r, or a "directory". It also sets the modification
+	// time, which is given as in RFC 3339.
+	WriteEntry(ctx context.Context, portal string, path string, kind string, modified string, r io.Reader) error
+	// ReadLink copies the target of a symbolic link to w, as root.
+	ReadLink(ctx context.Context, portal string, path string, w io.Writer) error
 	// MakeDir creates a directory and its parents, as root.
 	MakeDir(ctx context.Context, portal string, path string) error
 	// RemoveTree removes a file or a tree as root, and follows no symbolic link. A missing path is no error.

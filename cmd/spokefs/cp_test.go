@@ -1,0 +1,55 @@
+package main
+
+import (
+	"os"
+	"testing"
+	"time"
+)
+
+func TestCopiesOfTreesKeepTimesAndLinks(t *testing.T) {
+	sh := newShell(t)
+	sh.startHub()
+	in, out, then := sh.dir+"/in", sh.dir+"/out", time.Date(2020, 2, 3, 4, 5, 6, 7, time.UTC)
+	must(t, os.MkdirAll(in+"/dir", 0o700))
+	sh.write("in/dir/file", "content")
+	must(t, os.Chtimes(in+"/dir/file", then, then))
+	must(t, os.Chtimes(in+"/dir", then, then))
+	for _, target := range []string{"dir/file", "../\xff"} {
+		must(t, os.RemoveAll(in+"/link"))
+		must(t, os.Symlink(target, in+"/link"))
+		sh.run("cp -r in data:/tree --socket hub")
+		sh.run("cp -r data:/tree out --socket hub")
+		if got, err := os.Readlink(out + "/link"); got != target {
+			t.Errorf("the link points to %q, want %q: %v", got, target, err)
+		}
+		for _, name := range []string{"/dir", "/dir/file", "/link"} {
+			want, err := os.Lstat(in + name)
+			must(t, err)
+			got, err := os.Lstat(out + name)
+			must(t, err)
+			if !got.ModTime().Equal(want.ModTime()) {
+				t.Errorf("%s was modified at %v, want %v", name, got.ModTime(), want.ModTime())
+			}
+		}
+	}
+}
+
+func TestACopyOfATreeWritesThroughNoLink(t *testing.T) {
+	sh := newShell(t)
+	sh.startHub()
+	for _, dir := range []string{"/in/dir", "/out", "/elsewhere"} {
+		must(t, os.MkdirAll(sh.dir+dir, 0o700))
+	}
+	sh.write("in/dir/file", "new")
+	sh.write("elsewhere/file", "old")
+	sh.run("cp -r in data:/tree --socket hub")
+	must(t, os.Symlink("../elsewhere", sh.dir+"/out/dir"))
+	sh.fails("cp -r data:/tree out --socket hub", "is a symbolic link")
+	must(t, os.Symlink("../elsewhere/file", sh.dir+"/out/file"))
+	sh.run("cp -r data:/tree/dir out --socket hub")
+	for name, want := range map[string]string{"/out/file": "new", "/elsewhere/file": "old"} {
+		if got, err := os.ReadFile(sh.dir + name); string(got) != want {
+			t.Errorf("%s has %q, want %q: %v", name, got, want, err)
+		}
+	}
+}

@@ -1,0 +1,158 @@
+package treecopy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"sync"
+
+	"golang.org/x/sync/semaphore"
+	"golang.org/x/sys/unix"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+)
+
+// maxListings is how many directories are walked at once, beside the first.
+const maxListings = 16
+
+// puller is a copy of a tree out of a portal. Below the destination it writes through no symbolic link, because whoever can
+// write to the portal may have chosen that link's target in an earlier copy.
+type puller struct {
+	*Copy
+	portal   string
+	work     *transfers
+	listings *semaphore.Weighted
+
+	mu       sync.Mutex // guards dirTimes
+	dirTimes map[string]fabric.Time
+}
+
+// Pull copies a file or tree of a portal to a local path. A regular file is replaced only once all of its content has arrived.
+func (c *Copy) Pull(ctx context.Context, portal, from, to string) error {
+	if !c.Recursive {
+		if st, err := os.Stat(to); err == nil && st.IsDir() {
+			to = filepath.Join(to, path.Base(from))
+		}
+		return replaceFile(to, c.reader(ctx, portal, from))
+	}
+	p := puller{
+		Copy: c, portal: portal, work: newTransfers(ctx), listings: semaphore.NewWeighted(maxListings), dirTimes: map[string]fabric.Time{},
+	}
+	if err := p.work.finish(p.pullDir(from, to)); err != nil {
+		return err
+	}
+	for dir, modified := range p.dirTimes {
+		if err := setTime(dir, modified); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// reader returns a function that writes a file's content.
+func (c *Copy) reader(ctx context.Context, portal, from string) func(io.Writer) error {
+	return func(w io.Writer) error {
+		c.files.Add(1)
+		return c.Node.Read(ctx, portal, from, io.MultiWriter(w, c.Progress))
+	}
+}
+
+func (p *puller) pullDir(from, to string) error {
+	entries, err := p.Node.List(p.work.ctx, p.portal, from)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(to, 0o777); err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if e.Name != filepath.Base(e.Name) || e.Name == ".." || e.Name == "." {
+			return fmt.Errorf("refusing the name %q", e.Name)
+		}
+		if err := p.visit(e, path.Join(from, e.Name), filepath.Join(to, e.Name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *puller) visit(e admin.File, from, to string) error {
+	switch e.Attr.Type {
+	case fabric.TypeDir:
+		return p.visitDir(from, to, e.Attr.Mtime)
+	case fabric.TypeFile:
+		return p.work.start(e.Attr.Size, func(ctx context.Context) error { return p.pullFile(ctx, from, to, e.Attr.Mtime) })
+	case fabric.TypeSymlink:
+		return p.work.start(0, func(ctx context.Context) error { return p.pullLink(ctx, from, to, e.Attr.Mtime) })
+	}
+	p.Note("%s is not a regular file; skipped", from)
+	return nil
+}
+
+func (p *puller) visitDir(from, to string, modified fabric.Time) error {
+	// The name is taken before anything is written below it. If the disk ignores case, a link could otherwise get it meanwhile.
+	if err := os.Mkdir(to, 0o777); err != nil && !errors.Is(err, os.ErrExist) {
+		return err
+	}
+	if isLink(to) {
+		return fmt.Errorf("%s is a symbolic link, and %s is a directory: remove the link", to, from)
+	}
+	p.mu.Lock()
+	p.dirTimes[to] = modified
+	p.mu.Unlock()
+	if !p.listings.TryAcquire(1) {
+		return p.pullDir(from, to)
+	}
+	p.work.spawn(func() error {
+		defer p.listings.Release(1)
+		return p.pullDir(from, to)
+	})
+	return nil
+}
+
+func (p *puller) pullFile(ctx context.Context, from, to string, modified fabric.Time) error {
+	fill := p.reader(ctx, p.portal, from)
+	old, err := os.Lstat(to)
+	switch {
+	case errors.Is(err, os.ErrNotExist) || err == nil && old.Mode()&os.ModeSymlink != 0:
+		err = renameOver(to, nil, fill)
+	case err == nil:
+		err = replaceFile(to, fill)
+	}
+	if err != nil {
+		return err
+	}
+	return setTime(to, modified)
+}
+
+func (p *puller) pullLink(ctx context.Context, from, to string, modified fabric.Time) error {
+	var target strings.Builder
+	err := p.Node.ReadLink(ctx, p.portal, from, &target)
+	if errors.Is(err, fabric.Unsupported) {
+		p.Note("%s is a symbolic link, and the node is older than this program; skipped", from)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if err := replaceWithLink(to, target.String()); err != nil {
+		return err
+	}
+	return setTime(to, modified)
+}
+
+// setTime sets both times, and follows no link. An entry of another owner keeps its times.
+func setTime(name string, modified fabric.Time) error {
+	t := unix.NsecToTimespec(int64(modified))
+	err := unix.UtimesNanoAt(unix.AT_FDCWD, name, []unix.Timespec{t, t}, unix.AT_SYMLINK_NOFOLLOW)
+	if err != nil && !errors.Is(err, unix.EPERM) {
+		return &os.PathError{Op: "set the time of", Path: name, Err: err}
+	}
+	return nil
+}

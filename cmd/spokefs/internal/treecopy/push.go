@@ -1,0 +1,142 @@
+package treecopy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+)
+
+// pusher is a copy into a portal.
+type pusher struct {
+	*Copy
+	portal string
+	plain  bool // only the content of files is kept
+	work   *transfers
+	dirs   map[string]*pushedDir // by local path
+}
+
+type pushedDir struct {
+	to       string
+	modified time.Time
+	made     chan struct{}
+}
+
+// Push copies a local file or tree to a path of a portal. It follows no symbolic link.
+func (c *Copy) Push(ctx context.Context, from, portal, to string) error {
+	p := pusher{Copy: c, portal: portal, plain: !c.Recursive, work: newTransfers(ctx), dirs: map[string]*pushedDir{}}
+	if c.Recursive && c.nodeIsOld(ctx, portal) {
+		c.Note("the node is older than this program, so modification times and symbolic links are not copied")
+		p.plain = true
+	}
+	err := p.work.finish(filepath.WalkDir(from, func(name string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		rel, err := filepath.Rel(from, name)
+		if err != nil {
+			return err
+		}
+		return p.visit(name, path.Join(to, filepath.ToSlash(rel)), d)
+	}))
+	if err != nil || p.plain {
+		return err
+	}
+	return p.setDirTimes(ctx)
+}
+
+// nodeIsOld reports whether the node lacks ReadLink and WriteEntry. Any other node answers that the root is no link.
+func (c *Copy) nodeIsOld(ctx context.Context, portal string) bool {
+	return errors.Is(c.Node.ReadLink(ctx, portal, "/", io.Discard), fabric.Unsupported)
+}
+
+// visit starts the copy of one entry, which waits until its directory exists.
+func (p *pusher) visit(name, to string, d fs.DirEntry) error {
+	info, err := d.Info()
+	if err != nil {
+		return err
+	}
+	parent := p.dirs[filepath.Dir(filepath.Clean(name))]
+	var task func(context.Context) error
+	switch {
+	case d.IsDir() && !p.Recursive:
+		return fmt.Errorf("%s is a directory: use -r", name)
+	case d.IsDir():
+		dir := &pushedDir{to, info.ModTime(), make(chan struct{})}
+		p.dirs[filepath.Clean(name)] = dir
+		task = func(ctx context.Context) error { return p.makeDir(ctx, dir) }
+	case d.Type().IsRegular():
+		task = func(ctx context.Context) error { return p.pushFile(ctx, name, to, info.ModTime()) }
+	case d.Type() == fs.ModeSymlink && !p.plain:
+		task = func(ctx context.Context) error { return p.pushLink(ctx, name, to, info.ModTime()) }
+	default:
+		p.Note("%s is not a regular file; skipped", name)
+		return nil
+	}
+	return p.work.start(info.Size(), func(ctx context.Context) error {
+		if parent != nil {
+			select {
+			case <-parent.made:
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		}
+		return task(ctx)
+	})
+}
+
+func (p *pusher) makeDir(ctx context.Context, dir *pushedDir) error {
+	err := p.Node.MakeDir(ctx, p.portal, dir.to)
+	if err == nil {
+		close(dir.made)
+	}
+	return err
+}
+
+func (p *pusher) pushFile(ctx context.Context, name, to string, modified time.Time) error {
+	f, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	p.files.Add(1)
+	content := io.TeeReader(f, p.Progress)
+	if p.plain {
+		return p.Node.Write(ctx, p.portal, to, content)
+	}
+	return p.writeEntry(ctx, to, "file", modified, content)
+}
+
+func (p *pusher) pushLink(ctx context.Context, name, to string, modified time.Time) error {
+	target, err := os.Readlink(name)
+	if err != nil {
+		return err
+	}
+	return p.writeEntry(ctx, to, "symlink", modified, strings.NewReader(target))
+}
+
+func (p *pusher) writeEntry(ctx context.Context, to, kind string, modified time.Time, content io.Reader) error {
+	return p.Node.WriteEntry(ctx, p.portal, to, kind, modified.UTC().Format(time.RFC3339Nano), content)
+}
+
+// setDirTimes comes last, because each new entry changes the time of its directory.
+func (p *pusher) setDirTimes(ctx context.Context) error {
+	work := newTransfers(ctx)
+	for _, dir := range p.dirs {
+		err := work.start(0, func(ctx context.Context) error {
+			return p.writeEntry(ctx, dir.to, "directory", dir.modified, strings.NewReader(""))
+		})
+		if err != nil {
+			break
+		}
+	}
+	return work.finish(nil)
+}

@@ -1,0 +1,93 @@
+// Package treecopy copies files and trees between this machine and a portal, with many transfers at once.
+package treecopy
+
+import (
+	"context"
+	"io"
+	"sync"
+	"sync/atomic"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/spokefs/spokefs/fabric/admin"
+)
+
+// Node is the part of admin.Client that a Copy uses.
+type Node interface {
+	List(ctx context.Context, portal, path string) ([]admin.File, error)
+	Read(ctx context.Context, portal, path string, w io.Writer) error
+	ReadLink(ctx context.Context, portal, path string, w io.Writer) error
+	Write(ctx context.Context, portal, path string, r io.Reader) error
+	WriteEntry(ctx context.Context, portal, path, kind, modified string, r io.Reader) error
+	MakeDir(ctx context.Context, portal, path string) error
+}
+
+// Copy is one run of Push or Pull. Progress and Note are called concurrently.
+type Copy struct {
+	Node Node
+	// Recursive copies directories and symbolic links too, and keeps modification times.
+	Recursive bool
+	// Progress gets the bytes of the files.
+	Progress io.Writer
+	// Note reports what is left out.
+	Note func(format string, args ...any)
+
+	files atomic.Int64
+}
+
+// Files returns how many regular files have been copied.
+func (c *Copy) Files() int64 { return c.files.Load() }
+
+const (
+	// maxTransfers is how many small files are copied at once. They share packs, and each waits for one or two requests to
+	// the bucket and a few commits.
+	maxTransfers = 192
+	// largeTransfers is how many large files are. Each of them has many requests of its own.
+	largeTransfers = 8
+)
+
+// transfers runs tasks side by side. The first failure ends the others.
+type transfers struct {
+	ctx     context.Context
+	fail    context.CancelCauseFunc
+	slots   *semaphore.Weighted
+	running sync.WaitGroup
+}
+
+func newTransfers(ctx context.Context) *transfers {
+	t := &transfers{slots: semaphore.NewWeighted(maxTransfers)}
+	t.ctx, t.fail = context.WithCancelCause(ctx)
+	return t
+}
+
+// start runs a task that moves size bytes, once there is room for it. It returns an error after any task has failed.
+func (t *transfers) start(size int64, task func(context.Context) error) error {
+	weight := min(1+size>>20, maxTransfers/largeTransfers)
+	if t.slots.Acquire(t.ctx, weight) != nil {
+		return context.Cause(t.ctx)
+	}
+	t.spawn(func() error {
+		defer t.slots.Release(weight)
+		return task(t.ctx)
+	})
+	return nil
+}
+
+// spawn runs a task at once.
+func (t *transfers) spawn(task func() error) {
+	t.running.Go(func() {
+		if err := task(); err != nil {
+			t.fail(err)
+		}
+	})
+}
+
+// finish waits for all tasks, and returns the first failure. err is that of the code that has started them.
+func (t *transfers) finish(err error) error {
+	if err != nil {
+		t.fail(err)
+	}
+	t.running.Wait()
+	defer t.fail(nil)
+	return context.Cause(t.ctx)
+}

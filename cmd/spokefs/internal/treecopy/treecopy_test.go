@@ -1,0 +1,123 @@
+package treecopy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"path/filepath"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+)
+
+const roundTrip = 100 * time.Millisecond
+
+// farNode takes a round trip for each call. Its files are empty.
+type farNode struct {
+	old     bool   // it lacks the calls for links and times
+	refuses string // a path
+
+	mu      sync.Mutex
+	entries map[string]fabric.Type
+}
+
+func (n *farNode) add(name string, kind fabric.Type) error {
+	n.mu.Lock()
+	hasParent := n.entries[path.Dir(name)] == fabric.TypeDir
+	n.mu.Unlock()
+	time.Sleep(roundTrip)
+	switch {
+	case !hasParent:
+		return fabric.NotExist
+	case name == n.refuses:
+		return fabric.Quota
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.entries[name] = kind
+	return nil
+}
+
+func (n *farNode) List(_ context.Context, _, dir string) (files []admin.File, _ error) {
+	time.Sleep(roundTrip)
+	for name, kind := range n.entries {
+		if name != dir && path.Dir(name) == dir {
+			files = append(files, admin.File{Name: path.Base(name), Attr: fabric.Attr{Type: kind}})
+		}
+	}
+	return files, nil
+}
+
+func (n *farNode) Read(context.Context, string, string, io.Writer) error {
+	time.Sleep(roundTrip)
+	return nil
+}
+
+func (n *farNode) ReadLink(context.Context, string, string, io.Writer) error {
+	if time.Sleep(roundTrip); n.old {
+		return fabric.Unsupported
+	}
+	return fabric.Invalid
+}
+
+func (n *farNode) Write(_ context.Context, _, name string, _ io.Reader) error {
+	return n.add(name, fabric.TypeFile)
+}
+
+func (n *farNode) MakeDir(_ context.Context, _, name string) error {
+	return n.add(name, fabric.TypeDir)
+}
+
+func (n *farNode) WriteEntry(_ context.Context, _, name, kind, _ string, _ io.Reader) error {
+	if n.old {
+		return fabric.Unsupported
+	}
+	return n.add(name, map[string]fabric.Type{"file": fabric.TypeFile, "directory": fabric.TypeDir}[kind])
+}
+
+// newCopy returns a copy with a node, and a local tree of 16 directories with 32 files each.
+func newCopy(t *testing.T, n *farNode) (_ *Copy, tree string) {
+	n.entries, tree = map[string]fabric.Type{"/": fabric.TypeDir}, t.TempDir()
+	for i := range 512 {
+		name := filepath.Join(tree, fmt.Sprint(i/32), fmt.Sprint(i))
+		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o777), os.WriteFile(name, nil, 0o666)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return &Copy{Node: n, Recursive: true, Progress: io.Discard, Note: t.Logf}, tree
+}
+
+func TestATreeTakesFewRoundTrips(t *testing.T) {
+	for _, old := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			n := &farNode{old: old}
+			c, tree := newCopy(t, n)
+			began := time.Now()
+			if err := c.Push(t.Context(), tree+"/", "p", "/t"); err != nil || len(n.entries) != 2+16+512 || time.Since(began) > 10*roundTrip {
+				t.Errorf("pushed %d entries in %d round trips: %v", len(n.entries), time.Since(began)/roundTrip, err)
+			}
+			began = time.Now()
+			if err := c.Pull(t.Context(), "p", "/t", t.TempDir()); err != nil || c.Files() != 2*512 || time.Since(began) > 6*roundTrip {
+				t.Errorf("%d files in all after %d round trips: %v", c.Files(), time.Since(began)/roundTrip, err)
+			}
+		})
+	}
+}
+
+func TestTheFirstFailureEndsACopy(t *testing.T) {
+	for _, refused := range []string{"/t", "/t/0", "/t/0/1"} {
+		synctest.Test(t, func(t *testing.T) {
+			c, tree := newCopy(t, &farNode{refuses: refused})
+			if err := c.Push(t.Context(), tree, "p", "/t"); !errors.Is(err, fabric.Quota) || c.Files() == 512 {
+				t.Errorf("%s: after %d files: %v", refused, c.Files(), err)
+			}
+		})
+	}
+}
