@@ -72,7 +72,7 @@ var table = map[string]rule{
 	"fabric/internal/catalogue": {imports: []string{"fabric", "fabric/namespace", "storage"}},
 	"prefetch/internal/format":  {imports: []string{"prefetch"}},
 	"prefetch/internal/...": {imports: []string{
-		"fabric", "prefetch", "prefetch/internal/...", "internal/base/randperm", "internal/base/streaming",
+		"fabric", "prefetch", "prefetch/internal/...", "internal/base/randperm", "internal/base/streaming", "internal/base/inflight",
 	}, pure: true},
 	"prefetch/stream":  {imports: []string{"fabric", "prefetch"}, pure: true},
 	"prefetch/listing": {imports: []string{"fabric", "prefetch"}, pure: true},
@@ -350,7 +350,7 @@ var hooks = []string{"internal/base/atomicfile", "internal/base/mountinfo", "int
 	"internal/base/notice", "internal/base/stall", "internal/base/waits", "internal/base/longlock", "internal/base/recent",
 	"internal/base/bufpool", "internal/base/caller", "internal/traffic/observe", "internal/traffic/wanlimit", "internal/traffic/directread",
 	"internal/traffic/bottleneck", "internal/base/percore", "internal/traffic/slicing", "internal/base/stack", "internal/base/budget",
-	"internal/base/crash", "internal/base/invariant"}
+	"internal/base/crash", "internal/base/invariant", "internal/base/inflight", "internal/base/throttle"}
 
 // testOnly may be imported by any test, and by nothing else outside e2e.
 var testOnly = []string{

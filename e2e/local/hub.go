@@ -68,8 +68,10 @@ type Bucket struct {
 	Slow atomic.Bool // they take a minute: for a testing/synctest bubble
 	// SlowPuts makes every upload take a minute.
 	SlowPuts atomic.Bool
-	// Cloud says how long requests take. Change it only while there are none.
-	Cloud
+	// Latency is added to every request. Set it before the first.
+	Latency time.Duration
+	// Cloud says how long requests take beyond that. Change it only while there are none.
+	Cloud Cloud
 	// Stored, if set, is told the size of each object that is stored.
 	Stored func(bytes int)
 
@@ -96,6 +98,7 @@ func (b *Bucket) Put(ctx context.Context, key string, data []byte) error {
 	if b.SlowPuts.Load() {
 		time.Sleep(time.Minute)
 	}
+	time.Sleep(b.Latency)
 	if err := b.puts.wait(ctx, b.Cloud, b.Cloud.Put, len(data)); err != nil {
 		return err
 	}
@@ -113,6 +116,7 @@ func (b *Bucket) Get(ctx context.Context, key string, off int64, p []byte) error
 	if b.Slow.Load() {
 		time.Sleep(time.Minute)
 	}
+	time.Sleep(b.Latency)
 	if err := b.gets.wait(ctx, b.Cloud, b.Cloud.Get, len(p)); err != nil {
 		return err
 	}

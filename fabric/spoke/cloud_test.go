@@ -42,7 +42,7 @@ func TestSpeedOnACloudsBucket(t *testing.T) {
 	for _, job := range []cloudJob{
 		{"save", near, 8, 4096, true, 3},
 		{"stream", near, 1, 4096, false, 1.5},
-		{"streams", near, 8, 6144, false, 2.5}, // the window is still growing, and the hub's memory for reads allows 4.6,
+		{"streams", near, 8, 6144, false, 2.5}, // the memory of one hub node limits it,
 		{"far-save", far, 1, 3072, true, 1.05},
 		{"far-stream", far, 1, 4096, false, 1.05},
 	} {

@@ -22,7 +22,8 @@ func (s *Store) getObject(ctx context.Context, c storage.Class, key string, off 
 		}
 		share, size := s.reading[storage.Demand], int64(len(dst))
 		var spare *[]byte
-		secondWon, err := s.gets.do(ctx, len(dst), func(ctx context.Context) error { return get(ctx, dst) }, func(ctx context.Context) bool {
+		first := func(ctx context.Context) error { return get(ctx, dst) }
+		secondWon, err := s.gets.do(ctx, len(dst), first, func(ctx context.Context) bool {
 			if !share.TryTake(size) {
 				return false
 			}
