@@ -131,12 +131,19 @@ func (p *pusher) writeEntry(ctx context.Context, to, kind string, modified time.
 func (p *pusher) setDirTimes(ctx context.Context) error {
 	work := newTransfers(ctx)
 	for _, dir := range p.dirs {
-		err := work.start(0, func(ctx context.Context) error {
-			return p.writeEntry(ctx, dir.to, "directory", dir.modified, strings.NewReader(""))
-		})
+		err := work.start(0, func(ctx context.Context) error { return p.setDirTime(ctx, dir) })
 		if err != nil {
 			break
 		}
 	}
 	return work.finish(nil)
+}
+
+// setDirTime lets a directory of another owner keep its time. A spoke's grant may not include root.
+func (p *pusher) setDirTime(ctx context.Context, dir *pushedDir) error {
+	err := p.writeEntry(ctx, dir.to, "directory", dir.modified, strings.NewReader(""))
+	if errors.Is(err, fabric.NotOwner) {
+		return nil
+	}
+	return err
 }
