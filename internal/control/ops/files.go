@@ -86,7 +86,7 @@ func fileOps() []Op {
 			},
 			REST: []rest.Route{
 				rest.Handle("PUT /portals/{portal}/entry", "PutEntry(portal, path, kind, modified string, content io.Reader)",
-					"Create or replace a file, a symbolic link or a directory with a modification time, as root. A link's body is its target.",
+					"Put a file, a symbolic link or a directory with its modification time, as root. A link's body is its target.",
 					func(r *request, _ rest.Stream) (none, error) {
 						return none{}, r.Node.WriteEntry(r.Ctx, r.Portal(), r.Path(), r.Param("kind"), r.Param("modified"), r.Body)
 					}).With(pathParameter,
