@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"context"
 	"crypto/tls"
 	"encoding/pem"
 	"io"
@@ -11,6 +12,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/spokefs/spokefs/internal/base/throttle"
 )
 
 // The first request of each case never ends, and the timeout of an attempt is out of reach.
@@ -83,5 +86,26 @@ func TestOnlyHTTP1IsSpoken(t *testing.T) {
 	}
 	if err := b.Delete(t.Context(), "k"); err != nil || protocol.Load() != "HTTP/1.1" {
 		t.Errorf("the request used %v: %v", protocol.Load(), err)
+	}
+}
+
+func TestSlowDownReachesTheGateThoughTheRetrySucceeds(t *testing.T) {
+	var requests atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if requests.Add(1) == 2 {
+			http.Error(w, "<Error><Code>SlowDown</Code></Error>", http.StatusServiceUnavailable)
+		}
+	}))
+	defer server.Close()
+	b, err := New(t.Context(), Config{Endpoint: server.URL, Bucket: "b", Region: "us-east-1", AccessKey: "a", Secret: "s"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var gate throttle.Gate
+	for _, want := range []bool{false, true} {
+		err := gate.Do(t.Context(), 0, func(ctx context.Context) error { return b.Delete(ctx, "k") })
+		if err != nil || gate.Limited() != want {
+			t.Errorf("after %d requests, the gate is limited: %t: %v", requests.Load(), gate.Limited(), err)
+		}
 	}
 }
