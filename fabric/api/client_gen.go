@@ -225,8 +225,8 @@ func (c *Client) PutFile(ctx context.Context, portal string, path string, conten
 	return c.do(ctx, http.MethodPut, at("/portals/%s/file", portal).with("path", path), content)
 }
 
-// PutEntry sends PUT /portals/{portal}/entry. Create or replace a file, a symbolic link or a directory with a
-// modification time, as root. A link's body is its target.
+// PutEntry sends PUT /portals/{portal}/entry. Put a file, a symbolic link or a directory with its modification time, as
+// root. A link's body is its target.
 func (c *Client) PutEntry(ctx context.Context, portal string, path string, kind string, modified string, content io.Reader) error {
 	return c.do(ctx, http.MethodPut, at("/portals/%s/entry", portal).with("path", path).with("kind", kind).with("modified", modified), content)
 }
