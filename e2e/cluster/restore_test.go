@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -78,7 +80,14 @@ func TestHubRestored(t *testing.T) {
 	if written == "" || !strings.HasPrefix(found, written) { // one more line may have been on its way
 		t.Errorf("%d bytes are parked of %d that were written and not published", len(found), len(written))
 	}
-	write("new", "life goes on")
+	if err := os.Remove(filepath.Join(p.away, "saved")); !errors.Is(err, syscall.EIO) {
+		t.Errorf("a removal by the job that has lost its changes: %v", err)
+	}
+	next := exec.CommandContext(t.Context(), "sh", "-c", "printf 'life goes on' >new && sync new")
+	next.Dir, next.SysProcAttr = p.away, &syscall.SysProcAttr{Setpgid: true}
+	if out, err := next.CombinedOutput(); err != nil {
+		t.Fatalf("a new job: %v: %s", err, out)
+	}
 	await(t, filepath.Join(p.home, "new"), "life goes on")
 	verb("hub", "confirm", "--socket", hub.Socket())
 	verb("fsck", "--socket", hub.Socket())

@@ -112,10 +112,10 @@ func TestAnUndoneFileIsWholeOnceItsNodeHasPublishedIt(t *testing.T) {
 		a.must(h.Engine().AcceptLoss(t.Context(), []fabric.Ino{next}))
 		time.Sleep(time.Minute)
 		returns["healed"](a)
-		// The upload of the removed version races with the end of its session. If it wins, that version is parked too.
+		// The undo has also parked the marker and some notes, and perhaps the removed version.
 		for _, e := range b.entries(namespace.ParkName) {
-			if name := namespace.ParkName + "/" + e.Name; e.Attr.Ino != next && e.Attr.Size == 3*fabric.MaxInline {
-				b.must(b.remove(name))
+			if e.Attr.Ino != next {
+				b.must(b.remove(namespace.ParkName + "/" + e.Name))
 			}
 		}
 		b.hasParked("/next", text)
