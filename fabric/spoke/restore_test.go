@@ -115,7 +115,8 @@ func TestAnUndoneFileIsWholeOnceItsNodeHasPublishedIt(t *testing.T) {
 		// The undo has also parked the marker and some notes, and perhaps the removed version.
 		for _, e := range b.entries(namespace.ParkName) {
 			if e.Attr.Ino != next {
-				b.must(b.remove(namespace.ParkName + "/" + e.Name))
+				_, err := b.fs().Remove(t.Context(), b.ino(namespace.ParkName), e.Name, fabric.RemoveAny, fabric.Cond{})
+				b.must(err)
 			}
 		}
 		b.hasParked("/next", text)

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/hub"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/jobs"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/state"
@@ -193,14 +192,16 @@ func (w *worker) tree(ctx context.Context, job *namespace.Export) (export.Tree, 
 	return tree, w.save(ctx, func(e *namespace.Export) { e.Taken = tree.Snapshot.Taken })
 }
 
-// takeSnapshot waits for spokes to publish for as long as a scheduled snapshot does.
+// publishWait is how long an export waits for spokes to publish. The writes of a slower spoke are left out.
+const publishWait = 30 * time.Second
+
 func (w *worker) takeSnapshot(ctx context.Context, path string) error {
 	dir, err := w.x.deps.Directory(path)
 	if err := cmp.Or(err, w.dropSnapshot(ctx)); err != nil {
 		return err
 	}
 	op := &namespace.TakeSnapshot{Name: w.name, Root: dir, Path: path}
-	patience, stop := context.WithTimeout(ctx, hub.Config{}.WithDefaults().FlushWait)
+	patience, stop := context.WithTimeout(ctx, publishWait)
 	defer stop()
 	if err = w.x.deps.Engine.TakeSnapshot(patience, op, true); err != nil && errors.Is(patience.Err(), context.DeadlineExceeded) {
 		w.slog.Warn("export leaves out writes that a spoke has not published in time")
