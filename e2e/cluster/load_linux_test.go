@@ -14,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -100,6 +101,7 @@ const unknown = math.MaxInt64
 // write files of their own, all with fsync. Any call may fail; what was answered must be true.
 type load struct {
 	t       *testing.T
+	job     *ownJob
 	dirs    []string // the directory at each site
 	began   time.Time
 	values  atomic.Int64
@@ -119,8 +121,8 @@ type load struct {
 const pace = 40 * time.Millisecond
 
 func startLoad(t *testing.T, mounts []string, dir string) *load {
-	l := &load{t: t, began: time.Now(), history: map[string][]porcupine.Operation{}, longest: map[string]time.Duration{},
-		done: make([][]*atomic.Int64, len(mounts))}
+	l := &load{t: t, job: startOwnJob(t), began: time.Now(), history: map[string][]porcupine.Operation{},
+		longest: map[string]time.Duration{}, done: make([][]*atomic.Int64, len(mounts))}
 	for _, m := range mounts {
 		l.dirs = append(l.dirs, filepath.Join(m, dir))
 	}
@@ -156,6 +158,9 @@ func (l *load) client(site int, what string, op func() error) {
 				l.errs = append(l.errs, err)
 			}
 			l.mu.Unlock()
+			if errors.Is(err, syscall.EIO) {
+				l.job.restart()
+			}
 			time.Sleep(rand.N(2 * pace))
 		}
 	})
