@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/spokefs/spokefs/internal/base/testenv"
 )
 
 // importShell is a hub that may import the directory "nas". Each of files has its name as content, unless it is called "empty".
@@ -78,6 +80,7 @@ func TestFinishDoesNotBringARemovedDirectoryBack(t *testing.T) {
 }
 
 func TestFinishFollowsARenamedDirectory(t *testing.T) {
+	testenv.Long(t)
 	needsFUSE(t)
 	sh, nas := importShell(t, "weeded", "kept", "sub/deleted")
 	sh.run("mount data mnt --data hub")

@@ -5,9 +5,12 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/spokefs/spokefs/internal/base/testenv"
 )
 
 func TestAParkedTreeGoesBackWholeOrNotAtAll(t *testing.T) {
+	testenv.Long(t)
 	sh := mountedShell(t)
 	park := func(name, original string) string {
 		path := sh.dir + "/mnt/.spokefs-parked/" + name

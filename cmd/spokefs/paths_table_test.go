@@ -102,7 +102,6 @@ func TestNoCommandDropsAPartOfItsPath(t *testing.T) {
 }
 
 func needsFUSE(t *testing.T) {
-	testenv.Long(t)
 	if err := fuse.Available(); err != nil {
 		harness.Lacking(t, err)
 	}
@@ -144,6 +143,7 @@ func (s shell) stateOf() (state []string) {
 }
 
 func TestNoChangeFollowsALastLink(t *testing.T) {
+	testenv.Long(t)
 	sh := mountedShell(t)
 	before := sh.stateOf()
 	must(t, os.Symlink("mnt/target", sh.dir+"/outside"))
@@ -163,6 +163,7 @@ func TestNoChangeFollowsALastLink(t *testing.T) {
 }
 
 func TestARestoreOfALinkRestoresTheLink(t *testing.T) {
+	testenv.Long(t)
 	sh := mountedShell(t)
 	link := sh.dir + "/mnt/latest"
 	must(t, os.Symlink("other", link))
@@ -182,6 +183,7 @@ func TestARestoreOfALinkRestoresTheLink(t *testing.T) {
 }
 
 func TestNoCommandActsOnAnotherHubThanThePathShows(t *testing.T) {
+	testenv.Long(t)
 	test := mountedShell(t)
 	prod := shell{t: t, dir: testenv.SocketDir(t), env: test.env}
 	prod.startHub()

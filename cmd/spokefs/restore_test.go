@@ -107,6 +107,7 @@ func TestARestoreNeedsRoomOnlyForItsResult(t *testing.T) {
 }
 
 func TestAMountComesBackWithItsDirectory(t *testing.T) {
+	testenv.Long(t)
 	needsFUSE(t)
 	sh := newShellAtHub(t)
 	sh.run("hub raise")

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"testing"
 	"time"
 
@@ -78,10 +79,13 @@ func duration(t *testing.T, variable string, short time.Duration) time.Duration 
 	return d
 }
 
+// cleanFsck is what fsck prints if it finds nothing. A hub node that a test has just struck may be down, or still catching up.
+var cleanFsck = regexp.MustCompile(`^(spokefs: warning: hub node \S+ was not compared .* down or lags\n)*clean\n$`)
+
 // fsck must find nothing at a node of the hub.
 func fsck(t *testing.T, w *harness.World, n *harness.Node) {
 	t.Helper()
-	if out, err := w.Spokefs("fsck", "--socket", n.Socket()); err != nil || string(out) != "clean\n" {
+	if out, err := w.Spokefs("fsck", "--socket", n.Socket()); err != nil || !cleanFsck.Match(out) {
 		t.Errorf("fsck: %v: %s", err, out)
 	}
 }

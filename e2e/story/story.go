@@ -5,6 +5,7 @@ package story
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -66,7 +67,7 @@ func Run(t *testing.T, p Plan) Report {
 	first := s.trainWhileHubNodeDies()
 	second := s.trainUntilRegionIsLost()
 	last := s.resumeElsewhere(second)
-	if out, err := s.world.Spokefs("fsck", "--socket", s.leader().Socket()); err != nil || string(out) != "clean\n" {
+	if out, err := s.world.Spokefs("fsck", "--socket", s.leader().Socket()); err != nil || !cleanBesideDeadNode.Match(out) {
 		t.Errorf("fsck: %v: %s", err, out)
 	}
 
@@ -184,3 +185,6 @@ func (s *story) resumeElsewhere(lost *Result) *Result {
 	}
 	return r
 }
+
+// cleanBesideDeadNode is what fsck prints if it finds nothing, while one hub node is down.
+var cleanBesideDeadNode = regexp.MustCompile(`^spokefs: warning: hub node \S+ was not compared .* down or lags\nclean\n$`)
