@@ -458,7 +458,8 @@ func (y *yard) ask(context.Context, []storage.Ref) {
 func (y *yard) collector() *maintenance.Collector {
 	y.marks.lose(0)
 	now := func() fabric.Instant { return fabric.Instant(y.clock) }
-	return maintenance.New(maintenance.Config{Batch: 1 + y.rng.IntN(5), Orphan: time.Hour, DrainAfter: 1, DrainLeast: 1}, maintenance.Deps{
+	cfg := maintenance.Config{Requests: 1, Batch: 1 + y.rng.IntN(5), Orphan: time.Hour, DrainAfter: 1, DrainLeast: 1}
+	return maintenance.New(cfg, maintenance.Deps{
 		Log: y, State: y, Packs: y, Bucket: deletes{&y.bucket, y}, Hasher: y.hasher, Marks: &y.marks,
 		Renewed: func() fabric.Instant { return now() + 1 }, Boot: now, Recover: y.ask,
 		Wall: func() time.Time { return time.Unix(0, int64(y.clock)) }, Slog: slog.New(y.log),

@@ -50,6 +50,8 @@ type Config struct {
 	MaxListed int
 	// Markers is how many goroutines mark or compact at once. Default: half of the cores, from 2 to 16.
 	Markers int
+	// Requests is how many packs are deleted, or scrubbed, at once. Default 64, with which S3 frees more than a hub node writes.
+	Requests int
 }
 
 // WithDefaults fills in the zero fields.
@@ -72,6 +74,7 @@ func (c Config) WithDefaults() Config {
 		c.ScrubBytes = 1 << 30
 	}
 	c.DrainAfter = cmp.Or(c.DrainAfter, time.Hour)
+	c.Requests = cmp.Or(c.Requests, 64)
 	c.DrainLeast = cmp.Or(c.DrainLeast, 256)
 	c.MaxListed = cmp.Or(c.MaxListed, 1<<20)
 	c.Markers = cmp.Or(c.Markers, min(max(runtime.GOMAXPROCS(0)/2, 2), 16))

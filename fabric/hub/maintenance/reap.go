@@ -125,14 +125,11 @@ func (c *Collector) remove(ctx context.Context, packs []namespace.Pack) (failed 
 	return failed
 }
 
-// deleters is how many packs are deleted at once. On S3 that frees about 15 GB a second, which is more than a hub node writes.
-const deleters = 64
-
 // deleteAll returns the outcome for each pack.
 func (c *Collector) deleteAll(ctx context.Context, packs []namespace.Pack) []error {
 	errs := make([]error, len(packs))
 	var deletes errgroup.Group
-	deletes.SetLimit(deleters)
+	deletes.SetLimit(c.cfg.Requests)
 	for i, p := range packs {
 		deletes.Go(func() error {
 			errs[i] = c.delete(ctx, p.Key)

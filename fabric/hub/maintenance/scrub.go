@@ -188,14 +188,13 @@ func (c *Collector) scrubWindow() int64 {
 
 // scrubPacks verifies packs, several at once. It reports for each whether it is bad, up to the first that could not be read.
 func (c *Collector) scrubPacks(ctx context.Context, packs []namespace.Pack) (bad []bool, err error) {
-	const maxReads = 64
 	window := c.scrubWindow()
 	memory := semaphore.NewWeighted(window)
 	bad, errs := make([]bool, len(packs)), make([]error, len(packs))
 	var reads sync.WaitGroup
 	var failed atomic.Bool
 	for i, p := range packs {
-		size := min(max(p.Size, window/maxReads), window)
+		size := min(max(p.Size, window/int64(c.cfg.Requests)), window)
 		errs[i] = memory.Acquire(ctx, size)
 		if errs[i] != nil || failed.Load() {
 			break
