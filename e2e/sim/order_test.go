@@ -298,7 +298,7 @@ func TestAnAcceptedLossSparesWhatOthersHaveWritten(t *testing.T) {
 		tr.hubs.bucket.set(false)
 		tr.acceptLoss()
 		tr.within(time.Second, other, func() { other.ok(fsutil.ReadFile(tr.ctx, other.fs, "run/last", io.Discard)) })
-		tr.parkedAre("/run/unfinished 0 none", "/run/notes 1 ", "/run/last 0 none")
+		tr.parkedAre("/run/unfinished 0 none", "/run/notes 1 ", "/run/last 0 none", "/run/last 0 removal")
 		tr.hubHas("last (102400 bytes), latest (3 bytes), shared (2 bytes)")
 	})
 }
