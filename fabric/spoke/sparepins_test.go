@@ -3,6 +3,7 @@ package spoke_test
 import (
 	"crypto/rand"
 	"maps"
+	"sync"
 	"testing"
 	"time"
 
@@ -14,17 +15,20 @@ import (
 func TestAFileThatIsRemovedDuringItsUploadLeavesNoPins(t *testing.T) {
 	twoSites(t, fabric.Policy{}, func(t *testing.T, h *local.Hub, a, b *farSite) {
 		data := make([]byte, 300<<10)
-		pinned := false
-		for wait := time.Duration(0); !pinned; wait += rtt / 4 { // until a removal comes between an upload and its publish
-			if wait > time.Minute {
-				t.Fatal("no removal has left a pin")
-			}
-			rand.Read(data)
-			a.add("tmp", string(data))
-			time.Sleep(wait)
-			a.must(a.remove("tmp"))
-			time.Sleep(time.Second)
-			pinned = len(maps.Collect(namespace.Pins(h.State()))) > 0
+		rand.Read(data)
+		stored, removed := make(chan struct{}), make(chan struct{})
+		holdFirstPack := sync.OnceFunc(func() {
+			close(stored)
+			<-removed
+		})
+		h.Bucket.Stored = func(int) { holdFirstPack() }
+		a.add("tmp", string(data))
+		<-stored
+		a.must(a.remove("tmp"))
+		close(removed)
+		time.Sleep(time.Second)
+		if len(maps.Collect(namespace.Pins(h.State()))) == 0 {
+			t.Fatal("the upload has left no pin")
 		}
 		time.Sleep(5 * time.Second)
 		if left := maps.Collect(namespace.Pins(h.State())); len(left) > 0 {

@@ -167,6 +167,7 @@ var permissions = [][2]string{
 	{"operator:aaa", `POST /v1/scrub/heal "aaa"`},
 	{"admin:aaa", `GET /v1/parked?namespace=aaa`},
 	{"admin:aaa", `POST /v1/held/revoke {"namespace":"aaa"}`},
+	{"admin:aaa", `POST /v1/parked/put-back {"namespace":"aaa"}`},
 	{"viewer:aaa", `POST /v1/outcome "aaa.00000000000000000000000000000001.1.1.1.make"`},
 	{"operator:aaa", `GET /v1/list?portal=aaa&path=/`},
 	{"admin", `GET /v1/access-audit`},
