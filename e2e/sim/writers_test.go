@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"path"
 	"runtime"
 	"slices"
 	"strings"
@@ -27,6 +28,10 @@ import (
 
 // The first seeds run each trouble on both kinds of portal.
 func TestFirstWriters(t *testing.T) { runWriterSeeds(t, 0, uint64(2*len(troubles))) }
+
+func TestAVersionThatItsJobHasRemovedIsNoLoss(t *testing.T) { runWriterSeeds(t, 397, 1) }
+
+func TestAVersionIsSkippedWithItsReplacement(t *testing.T) { runWriterSeeds(t, 400, 1) }
 
 // TestSimWriters takes the variables of TestSim.
 func TestSimWriters(t *testing.T) {
@@ -341,7 +346,13 @@ func (l *worker) work(end <-chan struct{}) {
 		name := fmt.Sprintf("part%03d", round)
 		l.create(name)
 		if l.destroys && round%2 == 1 {
-			l.change(func(j *job) { j.rename(l.dir+"/"+name, "state") }, func(files map[string]int64) {
+			replace := func(j *job) {
+				for _, either := range []string{name, "state"} { // a kernel looks both names up first
+					fsutil.Lookup(j.ctx, j.fs, path.Join("run", l.dir, either))
+				}
+				j.rename(l.dir+"/"+name, "state")
+			}
+			l.change(replace, func(files map[string]int64) {
 				files["state"] = files[name]
 				delete(files, name)
 			})

@@ -69,8 +69,9 @@ type File struct {
 	unanswered *Snapshot               // sent to the hub in a session that ended before the reply
 	endUpload  context.CancelCauseFunc // of the latest flush; may be nil
 
-	jobs []*jobs.Job // that have made the unpublished writes
-	lost bool        // see Lose
+	jobs    []*jobs.Job // that have made the unpublished writes
+	removed bool        // by this node
+	lost    bool        // see Lose
 
 	lockLost  bool   // written under a lock that was lost
 	lockedSeq uint64 // the newest record that was written under a lock
@@ -318,4 +319,18 @@ func (f *File) HasSyncedData() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return len(f.records) > 0 && f.records[0].Seq <= f.syncedSeq
+}
+
+// NoteRemoved records that this node has taken the file's last name.
+func (f *File) NoteRemoved() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.removed = true
+}
+
+// IsRemoved reports whether NoteRemoved was called.
+func (f *File) IsRemoved() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.removed
 }

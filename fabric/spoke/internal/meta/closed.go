@@ -2,6 +2,7 @@ package meta
 
 import (
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 )
 
@@ -106,4 +107,22 @@ func (c *Cache) dirtyFileAtLocked(dir fabric.Ino, name string) fabric.Ino {
 		}
 	}
 	return 0
+}
+
+// NoteRemoved records that this node has taken a file's last name. A round may still upload the file.
+func (c *Cache) NoteRemoved(ino fabric.Ino) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.closed.Remove(ino)
+	if n := c.unpublished[ino]; n != nil {
+		n.file.NoteRemoved()
+	}
+}
+
+// IsUnwanted reports whether this node has removed a file, and nobody has it open.
+func (c *Cache) IsUnwanted(f *dirty.File) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	n := c.table.inodes[f.Ino]
+	return f.IsRemoved() && (n == nil || n.opens == 0)
 }

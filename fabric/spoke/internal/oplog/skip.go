@@ -45,7 +45,11 @@ func (l *Log) Skip(loss Loss, jobs Jobs) {
 		}
 		for p := range l.From(0) { // a version that a skipped op was to replace has no content
 			replacement := l.queued(p.replacedBy)
-			if replacement != nil && replacement.Skip && s.noteLoss(p) {
+			if replacement == nil || !replacement.Skip {
+				continue
+			}
+			news := s.noteLoss(p)
+			if news || !p.Skip && s.reliesOnLoss(p) { // the skipped op has stopped a job that was not affected before
 				first = min(first, p.seq)
 				again = true
 			}

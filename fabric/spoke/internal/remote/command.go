@@ -41,7 +41,7 @@ func (cl *Client) FinishOp(ctx context.Context, op namespace.Op, r *namespace.Op
 		cl.Observers.InvalidateOp(ctx, op, r, skip)
 	}
 	if r.Lost.Ino != 0 && r.Lost.Nlink == 0 {
-		cl.Closed.Remove(r.Lost.Ino)
+		cl.Meta.NoteRemoved(r.Lost.Ino)
 	}
 	cl.ReleaseOrphan(r.Lost.Ino)
 	if r.Code != fabric.OK {

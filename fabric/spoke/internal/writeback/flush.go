@@ -240,7 +240,7 @@ func (w *Writer) finishFlush(f *dirty.File, p *dirty.Snapshot, a fabric.Attr) {
 // HandleRefusal handles a publish that the hub will never accept, because the inode is gone or another node
 // changed it after we lost W. The dirty data is parked, unless the file is gone and no Sync has acknowledged the data.
 func (w *Writer) HandleRefusal(f *dirty.File, code fabric.Code) error {
-	if code == fabric.Stale && w.isRemovedVersion(f) { // its writer has no more use for it
+	if code == fabric.Stale && w.Meta.IsUnwanted(f) {
 		w.DiscardFile(f)
 		return nil
 	}
@@ -256,10 +256,4 @@ func (w *Writer) HandleRefusal(f *dirty.File, code fabric.Code) error {
 		return fabric.Fenced
 	}
 	return &fabric.Error{Op: "publish", Ino: f.Ino, Code: code}
-}
-
-// isRemovedVersion reports whether this node has removed a file, and uploads it only to finish a round.
-func (w *Writer) isRemovedVersion(f *dirty.File) bool {
-	state, _ := w.Meta.HubState(f.Ino)
-	return state.Nlink == 0 && w.Closed.Keeps(f.Ino) && !w.Closed.IsClosed(f.Ino)
 }
