@@ -31,6 +31,8 @@ func TestFirstWriters(t *testing.T) { runWriterSeeds(t, 0, uint64(2*len(troubles
 
 func TestAVersionThatItsJobHasRemovedIsNoLoss(t *testing.T) { runWriterSeeds(t, 397, 1) }
 
+func TestAChangeDuringACleanStopIsKept(t *testing.T) { runWriterSeeds(t, 642, 1) }
+
 func TestAVersionIsSkippedWithItsReplacement(t *testing.T) { runWriterSeeds(t, 400, 1) }
 
 // TestSimWriters takes the variables of TestSim.
