@@ -69,8 +69,13 @@ func (w *world) checkTime() {
 	if !feature.Has(system.Level(&w.hubs.system.kv), feature.ClockCorrection) {
 		return
 	}
-	ahead := time.Until(time.Unix(0, int64(namespace.GetClock(&w.hubs.nodes[0].state.kv).Now)))
-	if ahead > namespace.ClockTolerance {
+	measure := func() time.Duration {
+		return time.Until(time.Unix(0, int64(namespace.GetClock(&w.hubs.nodes[0].state.kv).Now)))
+	}
+	if measure() > namespace.ClockTolerance {
+		pause(w.ctx, time.Minute) // a leader corrects the time at its next upkeep
+	}
+	if ahead := measure(); ahead > namespace.ClockTolerance {
 		w.fail("the namespace's time is still %v ahead", ahead)
 	}
 }
