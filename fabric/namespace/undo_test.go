@@ -125,7 +125,7 @@ func TestAnUndoKeepsWhatItDisplacesAndListsWhatItTakesBack(t *testing.T) {
 	create := func(dir fabric.Ino, name string, kind fabric.Type) fabric.Ino {
 		return change(&Make{Dir: dir, Name: name, Spec: fabric.NodeSpec{Type: kind}, WantW: true})
 	}
-	work := create(fabric.RootIno, "work", fabric.TypeDir)
+	work := create(fabric.RootIno, "src", fabric.TypeDir)
 	old := create(work, "old", fabric.TypeDir)
 	token, notes, task := create(old, "token", fabric.TypeFile), create(work, "notes", fabric.TypeFile), create(work, "todo", fabric.TypeFile)
 	lost := s.promise("checkpoint")
@@ -155,7 +155,7 @@ func TestAnUndoKeepsWhatItDisplacesAndListsWhatItTakesBack(t *testing.T) {
 		}
 		got = append(got, fmt.Sprintf("%s(%s)", p.Original, what))
 	}
-	want := "/work/new/marker() /work/new() /work/notes(an hour of work) /work/todo(rename to done) /work/old/token(removal) /work/old(removal)"
+	want := "/src/new/marker() /src/new() /src/notes(an hour of work) /src/todo(rename to done) /src/old/token(removal) /src/old(removal)"
 	if strings.Join(got, " ") != want || namesBelow(s, fabric.RootIno) != before || len(Check(s)) > 0 {
 		t.Errorf("parked: %q; names: %s; problems: %v", got, namesBelow(s, fabric.RootIno), Check(s))
 	}

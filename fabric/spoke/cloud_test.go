@@ -36,7 +36,7 @@ type cloudJob struct {
 func TestSpeedOnACloudsBucket(t *testing.T) {
 	testenv.Long(t)
 	if testing.Short() {
-		t.Skip("moves gigabytes")
+		t.Skip("it moves gigabytes, which -short leaves out; run 'make cloud'")
 	}
 	const near, far = "1ms,100gbit", "60ms,10gbit"
 	for _, job := range []cloudJob{
