@@ -40,6 +40,7 @@ var sims = map[string]struct{ pkg, test, seeds string }{
 	"removals":  {"fabric/spoke", "^TestARunOf(Removals|Replacements)SparesWhatIsOpenElsewhere$", ""},
 	"entries":   {"fabric/spoke", "^TestEntriesFollowOtherSitesAfterARecallOfW$", ""},
 	"steps":     {"fabric/spoke", "^Test(SnapshotHasTheStepsBeforeIt|TwoNodesTakeTurnsAtADirectory)$", ""},
+	"early":     {"fabric/spoke/internal/changes", "^TestAChangeThatOvertakes", ""},
 	"sizes":     {"fabric/spoke", "^TestSize", ""},
 	"replaced":  {"fabric/spoke", "^TestAFileThatIsReplacedAllTheTimeCanBeRead$", ""},
 	"recheck":   {"fabric/spoke", "^TestChangesUnderANewLeaderAreSeen$", ""},

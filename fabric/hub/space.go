@@ -48,7 +48,8 @@ func needsSpace(op namespace.Op) bool {
 
 // refusable reports whether a command is one change that adds a record, for which a client still waits.
 func refusable(ops []namespace.Op) bool {
-	if _, ok := ops[len(ops)-1].(*namespace.Ordered); ok {
+	switch ops[len(ops)-1].(type) {
+	case *namespace.Ordered, *namespace.Follows:
 		ops = ops[:len(ops)-1]
 	}
 	return len(ops) == 1 && adds(ops[0])

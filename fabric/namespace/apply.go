@@ -40,7 +40,10 @@ func Apply(v kv.View, index uint64, c Command) Result {
 		return Result{Verdict: Applied, Index: index, Ops: raced}
 	}
 	res := Result{Verdict: Applied, Index: index, Ops: make([]OpResult, len(c.Ops))}
-	grouped := copy(res.Ops, m.applyGroup(c.Ops))
+	grouped := copy(res.Ops, m.refuseIfEarly(c.Ops))
+	if grouped == 0 {
+		grouped = copy(res.Ops, m.applyGroup(c.Ops))
+	}
 	for i, o := range c.Ops {
 		if i >= grouped {
 			res.Ops[i] = m.applyOnce(o, fromSession)

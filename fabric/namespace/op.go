@@ -84,6 +84,7 @@ const (
 	opNoteParked     Opcode = 42
 	opExpireClient   Opcode = 43
 	opEndPins        Opcode = 44
+	opFollows        Opcode = 45
 	opPackBegin      Opcode = 48
 	opPackEnd        Opcode = 49
 	opPin            Opcode = 50

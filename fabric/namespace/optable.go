@@ -57,6 +57,7 @@ func init() {
 	register("acceptloss", byHub, func(m *machine, o *AcceptLoss) OpResult { return m.clearMarkers(o) })
 	register("noteparked", byHub, (*machine).noteParked)
 	register("ordered", bySession, func(*machine, *Ordered) OpResult { return OpResult{Code: fabric.Invalid} }) // see applyGroup
+	register("follows", bySession, func(*machine, *Follows) OpResult { return OpResult{} })                     // see refuseIfEarly
 	register("queues", bySession, func(*machine, *Queues) OpResult { return OpResult{Code: fabric.Invalid} })   // likewise
 	register("readdirs", byHub, (*machine).readDirs)
 	register("keepcontent", bySession, (*machine).keepContent)

@@ -130,8 +130,8 @@ func TestRoundTripsOfAScatteredCheckout(t *testing.T) {
 				b.add(p, "new")
 			}
 		})
-		if t.Logf("20 files: %d round trips", n); n > 60 { // each removal waits for the file before it
-			t.Error("want at most 60")
+		if t.Logf("20 files: %d round trips", n); n > 41 { // the last one is the removals' head starts
+			t.Error("want at most 41")
 		}
 	})
 }

@@ -3,7 +3,9 @@ package changes_test
 import (
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -47,6 +49,37 @@ func TestAChangeAtTheHubWaitsForTheClosedFileAndFailsIfThatIsLost(t *testing.T) 
 		err := <-done
 		if named := n.HubHas(fabric.RootIno, "marker"); named || !errors.Is(err, fabric.Fenced) {
 			t.Errorf("the create returned %v, and the hub has the marker: %v; want %v and no marker", err, named, fabric.Fenced)
+		}
+	})
+}
+
+func TestAChangeThatOvertakesATinyFileIsRefusedAndSentAgain(t *testing.T) {
+	parttest.Run(t, func(t *testing.T, n *parttest.Node) {
+		n.Renewal.Set(func() error {
+			time.Sleep(100 * time.Millisecond) // so the hub is far
+			return nil
+		})
+		time.Sleep(time.Minute)
+		n.Changes = changes.New(n.Files, false)
+		ino := n.DirtyFile("tiny")
+		n.Meta.FinishFile(parttest.Mount().Writer, ino)
+		var commands atomic.Int32
+		n.Command.Set(func() error {
+			commands.Add(1)
+			return nil
+		})
+
+		flush := &n.Meta.File(ino).Flush
+		flush.Lock()
+		done := n.Blocked("the publish", func() error { return create(n, fabric.RootIno) })
+		if named := n.HubHas(fabric.RootIno, "marker"); named || commands.Load() != 1 {
+			t.Errorf("after %d commands, the hub has the marker: %v; want one command and no marker", commands.Load(), named)
+		}
+		flush.Unlock()
+		n.Must(<-done)
+		n.WantAtHub(ino, "tiny")
+		if !n.HubHas(fabric.RootIno, "marker") {
+			t.Error("the hub lacks the marker after the publish")
 		}
 	})
 }

@@ -107,7 +107,12 @@ func (c *change) awaitTurn(ctx context.Context) error {
 		}
 		d.Closed.Follow(c.Writer, c.rule.Follows, 0)
 	}
-	if err := d.Admit(ctx, c.Caller); err != nil {
+	return c.checkAllowed(ctx)
+}
+
+// checkAllowed must be the last step before the change is sent.
+func (c *change) checkAllowed(ctx context.Context) error {
+	if err := c.d.Admit(ctx, c.Caller); err != nil {
 		return err
 	}
 	// A job that is not stopped has lost nothing itself. But like a queued op, it destroys nothing behind its writer's loss.
@@ -132,6 +137,9 @@ func (c *change) awaitClosedFiles(ctx context.Context) error {
 func (c *change) runAtHub(ctx context.Context, op namespace.Op) (namespace.OpResult, error) {
 	var err error
 	if c.inOrder {
+		if r, ok, err := c.runEarly(ctx, op); ok {
+			return r, err
+		}
 		err = c.awaitTurn(ctx)
 	} else {
 		err = c.d.Admit(ctx, c.Caller)

@@ -159,7 +159,7 @@ func (c *Cache) beforeCommandLocked(ops []namespace.Op, t *Flight) oplog.Point {
 			inos = append(inos, op.Inos...)
 		case *namespace.ReturnLock:
 			inos = append(inos, op.Ino)
-		case *namespace.Ordered, *namespace.Reserve:
+		case *namespace.Ordered, *namespace.Follows, *namespace.Reserve:
 		default:
 			if len(namespace.Subjects(op)) == 0 {
 				return c.ops.All()

@@ -94,6 +94,13 @@ func (c *Cache) HurryForChange(who order.Writer, victim fabric.Ino) oplog.Point 
 	return ops
 }
 
+// FollowsOps reports whether the hub lacks any op that HurryForChange would return.
+func (c *Cache) FollowsOps(who order.Writer, victim fabric.Ino) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return !c.ops.Reached(c.ops.Followers(victim).With(c.closed.State(who, victim).LastOp))
+}
+
 // TruncationFollows reports whether a writer's truncation of a file must follow other files or deferred ops.
 func (c *Cache) TruncationFollows(who order.Writer, ino fabric.Ino) bool {
 	c.mu.Lock()

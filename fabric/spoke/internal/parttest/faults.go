@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/cache/journal"
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
@@ -63,6 +64,14 @@ func (h faultyHub) Apply(ctx context.Context, c namespace.Command) ([]rights.Gra
 		return nil, namespace.Result{}, lost
 	}
 	return grants, res, err
+}
+
+// Renew implements remote.Hub.
+func (h faultyHub) Renew(ctx context.Context, dropped fabric.Term, open []fabric.Ino) (rights.Lease, error) {
+	if err := h.node.Renewal.Pass(); err != nil {
+		return rights.Lease{}, err
+	}
+	return h.Hub.Renew(ctx, dropped, open)
 }
 
 // EndSession ends the node's session at the hub. The node finds out at its next renewal.

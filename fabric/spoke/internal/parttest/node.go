@@ -47,6 +47,7 @@ type Node struct {
 
 	JournalWrite Fault // comes before each write to the journal
 	Command      Fault // comes before the hub gets a command
+	Renewal      Fault // comes before the hub gets a renewal
 	Reply        Fault // comes after the hub has applied a command
 
 	t    *testing.T
