@@ -11,15 +11,13 @@ import (
 func (s *Spoke) Close(ctx context.Context) error {
 	stop := context.AfterFunc(ctx, s.env.Stop) // a call that waits for the hub may hold a lock that a flush needs
 	defer stop()
+	s.meta.StopDeferring()
 	err := s.drain(ctx)
-	if err == nil && s.meta.Status().Ops > 0 { // a call that began before the stop has deferred an op meanwhile
-		err = s.drain(ctx)
-	}
 	s.locks.ReportKept(ctx)
 	s.env.Stop()
-	// The hub applies the journal's ops at the next start only if the node has not given up its rights.
-	needsSession := s.meta.Status().Ops > 0 || s.hub.Locks.Table().OutlivesProcess()
-	if ss := s.meta.Current(); err == nil && !needsSession {
+	needsSession := err != nil || s.hub.Locks.Table().OutlivesProcess()
+	if !needsSession {
+		ss := s.meta.Current()
 		ctx, cancel := context.WithTimeout(ctx, ss.Lease) // by then the session expires anyway
 		defer cancel()
 		if remote.LinkOf(ss).Hub.Close(ctx) == nil {

@@ -97,3 +97,14 @@ func TestAChangeThatTheJournalRefusesWaitsForTheHub(t *testing.T) {
 		}
 	})
 }
+
+func TestAStoppingNodeDefersNothing(t *testing.T) {
+	parttest.Run(t, func(t *testing.T, n *parttest.Node) {
+		dir := n.DeferringDir()
+		n.Meta.StopDeferring()
+		n.Must(create(n, dir))
+		if !n.HubHas(dir, "marker") {
+			t.Error("the hub lacks the name, want it there when the create returns")
+		}
+	})
+}

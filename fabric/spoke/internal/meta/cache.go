@@ -81,6 +81,7 @@ type Cache struct {
 
 	ops        *oplog.Log
 	opsErr     error                         // why the hub refused the last batch
+	stopping   bool                          // no further op is deferred
 	conflicts  int                           // ops so far that the hub parked or skipped
 	delegated  map[fabric.Ino]fabric.Instant // directories under W, and when W was last needed
 	inodeQuota inodeQuotas

@@ -66,6 +66,13 @@ func (c *Cache) BeginServing() {
 	c.began = c.env.Now()
 }
 
+// StopDeferring sends all further changes to the hub, so that the queues stay empty once they have drained.
+func (c *Cache) StopDeferring() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.stopping = true
+}
+
 // IsNewRequest records an op, and reports whether it is certainly no retransmission. Only such an op may be deferred.
 func (c *Cache) IsNewRequest(op namespace.Op) bool {
 	c.mu.Lock()
@@ -255,7 +262,7 @@ func (c *Cache) Defer(ss *Session, req *Request) (d Deferred, ok bool) {
 }
 
 func (c *Cache) mayDeferLocked(ss *Session, req *Request) bool {
-	if ss != c.sess || c.opsErr != nil || ss.inoRange.left == 0 || c.ops.Unjournaled() != 0 || req.Job.Err() != nil {
+	if ss != c.sess || c.stopping || c.opsErr != nil || ss.inoRange.left == 0 || c.ops.Unjournaled() != 0 || req.Job.Err() != nil {
 		return false
 	}
 	if req.Losses != nil && *req.Losses != c.closed.State(req.Writer, 0).Losses {
