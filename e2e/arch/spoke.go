@@ -26,9 +26,13 @@ var spokeParts = map[string]rule{
 	part("oplog"): {imports: []string{
 		part("env"), part("jobs"), part("order"), "cache/journal", "fabric", "fabric/namespace", "internal/base/invariant",
 	}},
+	part("markers"): {imports: []string{
+		"fabric", "fabric/namespace",
+	}},
 	part("meta"): {imports: []string{
-		part("content"), part("contention"), part("dirty"), part("env"), part("jobs"), part("locktable"), part("oplog"), part("order"),
-		"fabric", "fabric/namespace", "fabric/rights", "internal/base/invariant", "prefetch", "storage/chunk",
+		part("content"), part("contention"), part("dirty"), part("env"), part("jobs"), part("locktable"), part("markers"),
+		part("oplog"), part("order"), "fabric", "fabric/namespace", "fabric/rights", "internal/base/invariant", "prefetch",
+		"storage/chunk",
 	}},
 	part("journaling"): {imports: []string{
 		part("dirty"), part("env"), part("meta"), part("oplog"), "cache/journal", "fabric", "fabric/namespace",
@@ -56,7 +60,7 @@ var spokeParts = map[string]rule{
 		"storage",
 	}},
 	part("recovery"): {imports: []string{
-		part("content"), part("dirty"), part("env"), part("meta"), part("oplog"), part("remote"), part("writeback"),
+		part("content"), part("dirty"), part("env"), part("markers"), part("meta"), part("oplog"), part("remote"), part("writeback"),
 		"cache/journal", "fabric", "fabric/namespace", "fabric/rights", "storage", "storage/chunk",
 	}},
 	part("session"): {imports: []string{

@@ -59,7 +59,7 @@ func (c *Cache) BeginBatch(ss *Session) *Batch {
 			ops = append(ops, c.ops.Queues(&b.Batch))
 		}
 	}
-	b.Ops = slices.Concat(ops, c.markerRequestsLocked(ss), c.inodeQuota.requests(&c.cfg, c.env.Now()))
+	b.Ops = slices.Concat(ops, c.markers.Requests(&ss.markers), c.inodeQuota.requests(&c.cfg, c.env.Now()))
 	if ss.inoRange.wanted {
 		b.Ops = append(b.Ops, &namespace.Allot{})
 	}
@@ -67,7 +67,7 @@ func (c *Cache) BeginBatch(ss *Session) *Batch {
 }
 
 func (c *Cache) chooseStepsLocked(ss *Session, b *Batch) {
-	if c.ops.Len()+len(c.markers)+len(c.delegated)+len(c.inodeQuota) > 0 {
+	if c.ops.Len()+c.markers.Len()+len(c.delegated)+len(c.inodeQuota) > 0 {
 		b.Rest = idleCheckEvery
 	}
 	if ss != c.sess {
@@ -169,12 +169,8 @@ func (c *Cache) FinishBatch(ss *Session, b *Batch, results []namespace.OpResult,
 			} else if r.Code != fabric.Unavailable { // which means that another part of its group has failed
 				err = r.Code
 			}
-		case *namespace.MarkDirty:
-			c.applyMarkedLocked(ss, op.Inos, r.Code == fabric.OK)
-		case *namespace.MarkClean:
-			c.applyClearedLocked(ss, op.Inos)
-		case *namespace.KeepMarks:
-			c.applySweptLocked(ss, op)
+		case *namespace.MarkDirty, *namespace.MarkClean, *namespace.KeepMarks:
+			c.markers.ApplyResult(&ss.markers, op, r.Code)
 		case *namespace.ReserveInodes:
 			c.inodeQuota.applyReply(ss, op, r.Credit)
 		case *namespace.Allot:

@@ -19,6 +19,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/markers"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 	"github.com/spokefs/spokefs/internal/base/recent"
@@ -74,8 +75,7 @@ type Cache struct {
 
 	unpublished map[fabric.Ino]*inode      // files with unpublished writes
 	unloaded    map[fabric.Ino]*dirty.File // recovered files that replayed ops promise
-	markers     map[fabric.Ino]*dirtyMarker
-	sweep       markerSweep
+	markers     *markers.Table
 	verifier    uint64 // changes whenever unsynced writes may have been lost
 	parked      int    // files so far
 
@@ -98,7 +98,7 @@ func New(cfg Config, e *env.Env, hasher *chunk.Hasher, closed *order.Tracker, ru
 		inflight:    newInflight(),
 		unpublished: map[fabric.Ino]*inode{},
 		unloaded:    map[fabric.Ino]*dirty.File{},
-		markers:     map[fabric.Ino]*dirtyMarker{},
+		markers:     markers.New(cfg.Inodes / 2),
 		verifier:    uint64(e.Wall().UnixNano()),
 		ops:         oplog.New(),
 		delegated:   map[fabric.Ino]fabric.Instant{},

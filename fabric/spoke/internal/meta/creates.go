@@ -238,9 +238,7 @@ func (c *Cache) noteUseLocked(ino fabric.Ino, now fabric.Instant) {
 	if n := c.table.inodes[ino]; n != nil && n.state.Type == fabric.TypeDir {
 		c.delegated[ino] = now
 	}
-	if m := c.markers[ino]; m != nil {
-		m.lastUsed = now
-	}
+	c.markers.NoteUse(ino, now)
 }
 
 // idleCheckEvery is how often the node looks for idle directory rights, dirty markers and reservations.

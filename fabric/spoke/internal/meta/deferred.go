@@ -236,7 +236,7 @@ func (c *Cache) Defer(ss *Session, req *Request) (d Deferred, ok bool) {
 	if credit != nil && credit.left <= 0 || !c.table.sameQuotaTree(subjects) {
 		return d, false // only the hub knows whether the quota allows it
 	}
-	covered := req.Durable && c.mayAddMarkerLocked() &&
+	covered := req.Durable && c.markers.HasRoom() &&
 		!slices.ContainsFunc(subjects, func(ino fabric.Ino) bool { return !c.hasMarkerLocked(ino) })
 	step := namespace.DeferredOp{Number: ss.inoRange.next, At: c.clock.next(), Op: req.Op, Marked: covered}
 	if n := c.table.inodes[step.Target()]; n != nil {
@@ -354,7 +354,7 @@ func (c *Cache) inheritFromDirLocked(a *fabric.Attr, marked bool) {
 	c.stepLocked(c.sess, rights.Made{Ino: a.Ino})
 	c.table.inode(a.Ino).ownership = neverShared
 	if marked {
-		c.markers[a.Ino] = &dirtyMarker{session: c.sess, state: markerLogged}
+		c.markers.Inherit(&c.sess.markers, a.Ino)
 	}
 	if a.Type == fabric.TypeDir {
 		d := c.table.ensureDir(a.Ino)

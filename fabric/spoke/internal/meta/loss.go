@@ -83,7 +83,7 @@ func (c *Cache) loseFileLocked(ino fabric.Ino) {
 			spread.add(loss.Owner, dir)
 		}
 	}
-	if m := c.markers[ino]; news && m != nil && m.promised { // the hub will undo all that has followed the promise
+	if news && c.markers.IsPromised(ino) { // the hub will undo all that has followed the promise
 		for _, who := range closers {
 			c.jobs.LoseSince(who, loss.Since)
 		}
@@ -143,7 +143,7 @@ func (c *Cache) BeginDoubt() Doubt {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.doubts++
-	c.restored = c.restored && (len(c.markers) > 0 || c.sweep.history != 0)
+	c.restored = c.restored && (c.markers.Len() > 0 || c.markers.IsSweeping())
 	now := c.env.Now()
 	d := Doubt{Promised: map[order.Writer]PromisedFile{}, Witnesses: c.jobs.Witnesses()}
 	d.LastHeard = c.clock.next() - fabric.Time(max(0, now.Sub(c.sess.rights.Until())))
@@ -154,7 +154,7 @@ func (c *Cache) BeginDoubt() Doubt {
 	}
 	for _, who := range c.jobs.Writers() {
 		for _, v := range slices.Backward(c.closed.Pending(who, 0)) {
-			if m, n := c.markers[v.Ino], c.unpublished[v.Ino]; m != nil && m.promised && n != nil {
+			if n := c.unpublished[v.Ino]; n != nil && c.markers.IsPromised(v.Ino) {
 				d.Promised[who] = PromisedFile{v.Ino, now.Add(-n.file.DirtyFor(now))}
 			}
 		}

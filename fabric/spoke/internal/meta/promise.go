@@ -14,8 +14,7 @@ import (
 
 // mayPromiseLocked reports whether no publish of a file and no change of its marker is in flight.
 func (c *Cache) mayPromiseLocked(ino fabric.Ino) bool {
-	state := c.markers[ino].stateIn(c.sess)
-	return c.inflight.publishes[ino] == 0 && state != markerRequested && state != markerClearing
+	return c.inflight.publishes[ino] == 0 && !c.markers.IsChanging(&c.sess.markers, ino)
 }
 
 func (c *Cache) promiseLocked(rule *order.Rule, v order.Version) namespace.Promise {
@@ -26,21 +25,14 @@ func (c *Cache) promiseLocked(rule *order.Rule, v order.Version) namespace.Promi
 func (c *Cache) beginPromisesLocked(ss *Session, promises []namespace.Promise) {
 	for _, p := range promises {
 		addCount(c.inflight.promises, p.Ino, 1)
-		if c.markers[p.Ino].stateIn(ss) == markerUnknown {
-			c.markers[p.Ino] = &dirtyMarker{
-				session: ss, state: markerRequested, hold: p.Hold, lastUsed: c.env.Now(), replaying: c.unloaded[p.Ino] != nil,
-			}
-		}
+		c.markers.BeginPromise(&ss.markers, p.Ino, p.Hold, c.env.Now(), c.unloaded[p.Ino] != nil)
 	}
 }
 
 func (c *Cache) finishPromisesLocked(ss *Session, promises []namespace.Promise, accepted bool) {
 	for _, p := range promises {
 		addCount(c.inflight.promises, p.Ino, -1)
-		c.noteMarkedLocked(ss, p.Ino, accepted)
-		if m := c.markers[p.Ino]; m != nil && accepted {
-			m.promised = true
-		}
+		c.markers.FinishPromise(&ss.markers, p.Ino, accepted)
 	}
 	c.mu.Broadcast()
 	c.ops.Wake()

@@ -243,7 +243,7 @@ func (c *Cache) Report(ss *Session, r rights.Recall) (ack *rights.Ack, ok bool) 
 // knowsAttrLocked reports whether the cache has all changes of an inode under W, and they are to be published rather
 // than parked.
 func (c *Cache) knowsAttrLocked(n *inode) bool {
-	if m := c.markers[n.ino]; !n.valid() || m != nil && m.replaying {
+	if !n.valid() || c.markers.IsReplaying(n.ino) {
 		return false
 	}
 	f := n.file

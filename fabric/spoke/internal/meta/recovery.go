@@ -53,15 +53,13 @@ func (c *Cache) OpsRecovered() {
 func (c *Cache) RecoverMarkers(inos []fabric.Ino) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, ino := range inos {
-		c.markers[ino] = &dirtyMarker{replaying: true}
-	}
+	c.markers.Recover(inos)
 }
 
 // endReplayLocked allows a marker of an earlier process to be cleared once its file is clean.
 func (c *Cache) endReplayLocked(ino fabric.Ino) {
-	if m := c.markers[ino]; m != nil {
-		m.replaying = false
+	if c.markers.MayHave(ino) {
+		c.markers.EndReplay(ino)
 		c.ops.Wake()
 	}
 }
@@ -127,7 +125,7 @@ func (c *Cache) ConfirmBase(f *dirty.File) {
 func (c *Cache) MustPark(f *dirty.File) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.markers[f.Ino] == nil && f.InDoubt(c.standingLocked(c.sess, f))
+	return !c.markers.MayHave(f.Ino) && f.InDoubt(c.standingLocked(c.sess, f))
 }
 
 // NoteRestore records that the hub has begun a new history. The versions of cached inodes are dropped, since they would outrank
@@ -147,6 +145,6 @@ func (c *Cache) NoteRestore(restored namespace.Info) {
 		n.file.NoteRestore()
 	}
 	if !restored.ReadOnly {
-		c.sweep = markerSweep{history: restored.History}
+		c.markers.BeginSweep(restored.History)
 	}
 }

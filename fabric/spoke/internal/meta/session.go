@@ -10,6 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/markers"
 )
 
 // Session is a session with the hub, from Connect to its end.
@@ -32,9 +33,9 @@ type Session struct {
 	clearedTerm   fabric.Term
 	confirmedTerm fabric.Term
 
-	inoRange        inoRange
-	toMark, toClear []fabric.Ino
-	lastIdleCheck   fabric.Instant
+	inoRange      inoRange
+	markers       markers.Session
+	lastIdleCheck fabric.Instant
 }
 
 // Lost reports whether the hub has ended the session.
@@ -49,6 +50,7 @@ func (c *Cache) StartSession(ticket namespace.Ticket, history uint64, first righ
 		Ticket: ticket, History: history, Lease: first.Lease.Length, Link: link,
 		rights: rights.NewCache(first.Lease.Epoch, rights.CacheConfig{}), ivers: newRecentIvers(), leaseChanged: make(chan struct{}),
 	}
+	ss.markers.History = history
 	ss.Ctx, ss.End = context.WithCancel(c.env.Ctx)
 	c.mu.Lock()
 	defer c.mu.Unlock()

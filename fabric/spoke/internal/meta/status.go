@@ -40,7 +40,7 @@ func (c *Cache) Status() Status {
 			st.Dirty++
 		}
 	}
-	for ino := range c.markers {
+	for ino := range c.markers.Inodes() {
 		if c.unpublished[ino] != nil || c.ops.LastOf(ino) != 0 {
 			st.SingleCopy++
 		}

@@ -16,7 +16,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/markers"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/writeback"
@@ -168,9 +168,9 @@ func (rv *Recoverer) releaseOldClaims(ctx context.Context, todo []*recoveredFile
 	}
 	slices.Sort(written)
 	for first, more := fabric.Ino(0), true; more; {
-		op := meta.KeepOnly(written, first)
+		op := markers.KeepOnly(written, first)
 		first = op.Last + 1
-		more = op.Last != meta.LastIno
+		more = op.Last != markers.LastIno
 		res, err := rv.SendRepeatable(ctx, op.First, op)
 		if err != nil {
 			return err
