@@ -29,17 +29,19 @@ var spokeParts = map[string]rule{
 	part("markers"): {imports: []string{
 		"fabric", "fabric/namespace",
 	}},
+	part("names"): {imports: []string{
+		part("content"), part("dirty"), part("env"), "fabric", "fabric/namespace", "fabric/rights", "prefetch",
+	}},
 	part("meta"): {imports: []string{
 		part("content"), part("contention"), part("dirty"), part("env"), part("jobs"), part("locktable"), part("markers"),
-		part("oplog"), part("order"), "fabric", "fabric/namespace", "fabric/rights", "internal/base/invariant", "prefetch",
-		"storage/chunk",
+		part("names"), part("oplog"), part("order"), "fabric", "fabric/namespace", "fabric/rights", "prefetch", "storage/chunk",
 	}},
 	part("journaling"): {imports: []string{
 		part("dirty"), part("env"), part("meta"), part("oplog"), "cache/journal", "fabric", "fabric/namespace",
 	}},
 	part("remote"): {imports: []string{
-		part("dirty"), part("env"), part("jobs"), part("journaling"), part("locktable"), part("meta"), part("observers"),
-		part("order"), "cache", "fabric", "fabric/namespace", "fabric/rights", "storage",
+		part("dirty"), part("env"), part("jobs"), part("journaling"), part("locktable"), part("meta"), part("names"),
+		part("observers"), part("order"), "cache", "fabric", "fabric/namespace", "fabric/rights", "storage",
 	}},
 	part("quota"): {imports: []string{part("dirty"), part("env"), "fabric", "fabric/namespace"}},
 	part("writeback"): {imports: []string{

@@ -8,7 +8,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/quota"
 	"github.com/spokefs/spokefs/internal/base/caller"
 	"github.com/spokefs/spokefs/prefetch"
@@ -90,7 +90,7 @@ func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fab
 		h.parks = parks
 	}
 	if !cached && !v.p.snapshot.Catalogued() {
-		wait = &meta.OpenWait{Began: began, Ended: s.env.Now()}
+		wait = &names.OpenWait{Began: began, Ended: s.env.Now()}
 	}
 	if m&fabric.OpenWrite == 0 {
 		s.observeOpen(h.access, wait)

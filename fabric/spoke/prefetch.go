@@ -10,7 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/ahead"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
 	"github.com/spokefs/spokefs/internal/base/waits"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/engine"
@@ -99,7 +99,7 @@ func (pf *prefetcher) waitedFor(d time.Duration) {
 }
 
 // observeOpen reports an open. w is nil if it has not waited.
-func (pf *prefetcher) observeOpen(a prefetch.Access, w *meta.OpenWait) {
+func (pf *prefetcher) observeOpen(a prefetch.Access, w *names.OpenWait) {
 	pf.prefetch.Observe(&a)
 	if w != nil {
 		a.Op, a.Hit = prefetch.Wait, prefetch.Miss

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
 	"github.com/spokefs/spokefs/internal/base/caller"
 )
 
@@ -63,7 +63,7 @@ func (v *view) loadXattrs(ctx context.Context, ino fabric.Ino) ([]namespace.Xatt
 		return nil, err
 	}
 	if wasDirty || v.s.meta.DirtyFile(ino) != nil {
-		return meta.WithoutContentXattr(st.Xattrs), nil
+		return names.WithoutContentXattr(st.Xattrs), nil
 	}
 	return st.Xattrs, nil
 }

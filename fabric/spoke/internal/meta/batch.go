@@ -132,16 +132,16 @@ func (c *Cache) NoteConflicts(ss *Session, b *Batch, results []namespace.OpResul
 			c.failNextSyncLocked(p.Inodes())
 		}
 	}
-	c.table.forgetAll()
+	c.table.ForgetAll()
 	c.env.Go(func() { c.handler.InvalidateAll(ss) })
 	return count
 }
 
 func (c *Cache) failNextSyncLocked(inos []fabric.Ino) {
 	for _, ino := range inos {
-		if n := c.table.inodes[ino]; n != nil {
-			n.parks++
-			n.conflict = n.state.Type == fabric.TypeDir
+		if n := c.table.Known(ino); n != nil {
+			n.Parks++
+			n.Conflict = n.State().Type == fabric.TypeDir
 		}
 	}
 }
@@ -190,7 +190,7 @@ func (c *Cache) finishFollowedLocked(ss *Session, b *Batch, results []namespace.
 	for i, p := range b.Publishes {
 		if p.Err = err; err == nil {
 			p.Result = results[first+i]
-			c.applyResultLocked(ss, nil, []namespace.Op{p.Op}, namespace.Result{Ops: []namespace.OpResult{p.Result}})
+			c.table.ApplyPublish(ss.names, p.Op, p.Result)
 		}
 		close(p.Done)
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/markers"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 	"github.com/spokefs/spokefs/internal/base/recent"
@@ -69,12 +70,13 @@ type Cache struct {
 	clock         hubClock
 	roundTrip     time.Duration // of the last renewal
 
-	table    table
+	table    *names.Table
+	notes    map[fabric.Ino]*notes
 	inflight inflight
 	scans    scanTracker
 
-	unpublished map[fabric.Ino]*inode      // files with unpublished writes
-	unloaded    map[fabric.Ino]*dirty.File // recovered files that replayed ops promise
+	unpublished map[fabric.Ino]*names.Inode // files with unpublished writes
+	unloaded    map[fabric.Ino]*dirty.File  // recovered files that replayed ops promise
 	markers     *markers.Table
 	verifier    uint64 // changes whenever unsynced writes may have been lost
 	parked      int    // files so far
@@ -96,17 +98,19 @@ func New(cfg Config, e *env.Env, hasher *chunk.Hasher, closed *order.Tracker, ru
 		cfg: cfg, env: e, hasher: hasher, closed: closed, jobs: running, locks: locks,
 		clock:       hubClock{wall: e.Wall},
 		inflight:    newInflight(),
-		unpublished: map[fabric.Ino]*inode{},
+		unpublished: map[fabric.Ino]*names.Inode{},
 		unloaded:    map[fabric.Ino]*dirty.File{},
 		markers:     markers.New(cfg.Inodes / 2),
 		verifier:    uint64(e.Wall().UnixNano()),
+		notes:       map[fabric.Ino]*notes{},
 		ops:         oplog.New(),
 		delegated:   map[fabric.Ino]fabric.Instant{},
 		inodeQuota:  inodeQuotas{},
 		removals:    removalRun{ahead: map[fabric.Ino]fabric.Ino{}},
 		requests:    recent.Map[requestKey, bool]{Limit: 64 << 10},
 	}
-	c.table = newTable(&cfg, e.Now, c.evictInodesLocked)
+	c.table = names.New(names.Config{Inodes: cfg.Inodes, Entries: cfg.Entries, IdleDeltas: cfg.IdleDeltas, Page: cfg.Page}, e.Now,
+		c.evictInodesLocked)
 	return c
 }
 
@@ -122,7 +126,7 @@ func (c *Cache) Changed() <-chan struct{} {
 
 // stepLocked passes an event to a session's rights, and carries out the effects, except for Give.
 func (c *Cache) stepLocked(ss *Session, e rights.CacheEvent) []rights.CacheEffect {
-	out := ss.rights.Step(c.env.Now(), e, nil)
+	out := ss.names.Rights.Step(c.env.Now(), e, nil)
 	switch e.(type) {
 	case rights.Leased, rights.Recalled, rights.Answered:
 		c.mu.Broadcast()
@@ -130,17 +134,15 @@ func (c *Cache) stepLocked(ss *Session, e rights.CacheEvent) []rights.CacheEffec
 	for _, f := range out {
 		switch f := f.(type) {
 		case rights.NewTerm:
-			c.table.setAside(ss, &c.inflight)
-			c.table.forgetShared(ss)
+			c.table.EndTerm(ss.names)
 			c.mu.Broadcast()
 			c.env.Go(func() { c.handler.BeginTerm(ss, f.Term) })
 		case rights.Suspend:
 			c.handleInvalidationLocked(ss, f.Invalidation)
 		case rights.Resume:
-			c.table.applyPush(ss, &f.Push)
+			c.table.ApplyPush(ss.names, &f.Push)
 		case rights.Gap:
-			c.table.dropDir(f.Ino)
-			c.table.inode(f.Ino).invalidate()
+			c.table.Forget(f.Ino)
 		case rights.Changed:
 			c.env.Go(func() {
 				c.env.Log.Info("lease", "state", f.To.String())
@@ -168,10 +170,4 @@ func (c *Cache) acceptGrantLocked(ss *Session, g rights.Grant) bool {
 		}
 	}
 	return false
-}
-
-// exclusiveLocked reports whether W is usable and not being recalled. It also checks R, which is invalid while the Push
-// for another node's last change is missing.
-func (c *Cache) exclusiveLocked(ino fabric.Ino) bool {
-	return c.sess.Ctx.Err() == nil && c.table.valid(ino, rights.R|rights.W) && !c.sess.rights.Recalled(ino)
 }

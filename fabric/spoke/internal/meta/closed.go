@@ -3,6 +3,7 @@ package meta
 import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 )
 
@@ -24,10 +25,10 @@ func (c *Cache) finishFileLocked(who order.Writer, ino fabric.Ino) {
 // orderedVersionLocked returns the unpublished version of a file, unless no change needs to follow it.
 func (c *Cache) orderedVersionLocked(ino fabric.Ino) (v order.Version, ok bool) {
 	n := c.unpublished[ino]
-	if n == nil || n.state.Nlink == 0 || order.IsSQLiteJournal(n.name) || !c.env.Ordered() {
+	if n == nil || n.State().Nlink == 0 || order.IsSQLiteJournal(n.LastName().Name) || !c.env.Ordered() {
 		return v, false
 	}
-	return n.file.Newest()
+	return n.File.Newest()
 }
 
 // TryFinishFile is FinishFile if the writer's closed files then have at most window bytes left to upload. Otherwise it returns
@@ -53,7 +54,7 @@ func (c *Cache) IsLargeAndDirty(ino fabric.Ino) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := c.unpublished[ino]
-	return n != nil && n.state.Nlink > 0 && c.table.attrOf(n).Size >= order.LargeFile
+	return n != nil && n.State().Nlink > 0 && c.table.AttrOf(n).Size >= order.LargeFile
 }
 
 // FinishMoved makes a writer's later changes follow what a rename of a name moves: the file itself, or the files below a
@@ -62,30 +63,15 @@ func (c *Cache) FinishMoved(who order.Writer, dir fabric.Ino, name string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	moved := c.dirtyFileAtLocked(dir, name)
-	if n := c.table.inodes[moved]; n != nil && n.state.Type != fabric.TypeDir {
+	if n := c.table.Known(moved); n != nil && n.State().Type != fabric.TypeDir {
 		c.finishFileLocked(who, moved)
 		return
 	}
 	for _, v := range c.closed.PendingOfOthers(who) {
-		if c.table.wasFoundBelow(v.Ino, entryName{dir, name}, moved) {
+		if c.table.WasLastBelow(v.Ino, names.Name{Dir: dir, Name: name}, moved) {
 			c.closed.Close(who, v)
 		}
 	}
-}
-
-// wasFoundBelow reports whether an inode was last found below a directory. top is that directory, or 0 if only its name is known.
-func (m *table) wasFoundBelow(ino fabric.Ino, at entryName, top fabric.Ino) bool {
-	for range fabric.MaxDepth {
-		ino = m.parentOf(ino)
-		n := m.inodes[ino]
-		if n == nil || ino == fabric.RootIno {
-			break
-		}
-		if ino == top || top == 0 && (entryName{m.parentOf(ino), n.name}) == at {
-			return true
-		}
-	}
-	return false
 }
 
 // DirtyFileAt returns the inode of a name if that file may have unpublished writes, and otherwise possibly 0.
@@ -96,13 +82,11 @@ func (c *Cache) DirtyFileAt(dir fabric.Ino, name string) fabric.Ino {
 }
 
 func (c *Cache) dirtyFileAtLocked(dir fabric.Ino, name string) fabric.Ino {
-	if d := c.table.dir(dir); d != nil {
-		if e, ok := d.entries[name]; ok || d.complete {
-			return e.ino
-		}
+	if d := c.table.Dir(dir); d.Knows(name) {
+		return d.At(name).Ino
 	}
 	for ino, n := range c.unpublished { // no other node can have renamed them
-		if n.parent == dir && n.name == name && n.state.Nlink > 0 {
+		if n.LastName() == (names.Name{Dir: dir, Name: name}) && n.State().Nlink > 0 {
 			return ino
 		}
 	}
@@ -115,7 +99,7 @@ func (c *Cache) NoteRemoved(ino fabric.Ino) {
 	defer c.mu.Unlock()
 	c.closed.Remove(ino)
 	if n := c.unpublished[ino]; n != nil {
-		n.file.NoteRemoved()
+		n.File.NoteRemoved()
 	}
 }
 
@@ -123,6 +107,6 @@ func (c *Cache) NoteRemoved(ino fabric.Ino) {
 func (c *Cache) IsUnwanted(f *dirty.File) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.table.inodes[f.Ino]
-	return f.IsRemoved() && (n == nil || n.opens == 0)
+	n := c.table.Known(f.Ino)
+	return f.IsRemoved() && (n == nil || n.Opens == 0)
 }

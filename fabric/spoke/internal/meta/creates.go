@@ -10,6 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/contention"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
 )
 
 // The first create in a directory runs at the hub. A run of creates takes W on the directory, and from then on they are deferred.
@@ -82,14 +83,14 @@ type Acquisition struct {
 func (c *Cache) NoteCreate(ctx context.Context, op *namespace.Make) (*Acquisition, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.noteReplacementLocked(entryName{op.Dir, op.Name})
+	c.noteReplacementLocked(names.Name{Dir: op.Dir, Name: op.Name})
 	if c.ownsLocked(op.Dir) {
 		return nil, nil
 	}
-	d := &c.table.inode(op.Dir).creates
+	d := &c.notesOf(c.table.Ensure(op.Dir).Ino).creates
 	now := c.env.Now()
 	run := now < d.activeUntil && now >= d.contention.Until || c.ownsForRemovalLocked(op.Dir)
-	crowded := d.noteVersion(c.sess.ivers.newest(op.Dir)) && !c.exclusiveLocked(op.Dir)
+	crowded := d.noteVersion(c.sess.names.NewestVersion(op.Dir)) && !c.table.IsExclusive(op.Dir)
 	if d.activeUntil = now.Add(c.cfg.Idle); !run {
 		d.creates, d.pagesTried = 0, 0
 		return nil, nil
@@ -98,7 +99,7 @@ func (c *Cache) NoteCreate(ctx context.Context, op *namespace.Make) (*Acquisitio
 		return nil, nil
 	}
 	pages := d.pageBudget()
-	if known := c.table.dirs[op.Dir]; pages == 0 && (known == nil || !known.complete) {
+	if known := c.table.KnownDir(op.Dir); pages == 0 && (known == nil || !known.IsComplete()) {
 		return nil, nil
 	}
 	c.awaitInflightLocked(ctx, op) // a command that finishes during the listing would invalidate it
@@ -114,64 +115,44 @@ func (c *Cache) Listed(dir *fabric.Attr) (missingW bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.refillInoRangeLocked()
-	if d := c.table.dirs[dir.Ino]; d != nil && d.complete && dir.Ino != fabric.RootIno && dir.Nlink == 2 {
-		d.startedEmpty = d.startedEmpty || d.count() <= 1
-	}
-	return !c.exclusiveLocked(dir.Ino)
+	c.table.NoteDeferring(dir)
+	return !c.table.IsExclusive(dir.Ino)
 }
 
 // cookiesPerCommand keeps the result within namespace.MaxResult.
 const cookiesPerCommand = 32
 
-// CookieRequest asks the hub for the next cookies of some directories.
-type CookieRequest struct {
-	Ops     []namespace.Op
-	dirs    []*directory
-	foreign []uint64 // their foreignChanges
-}
-
 // MissingCookies returns the request for the next cookie of an acquired directory, and for those of others that a run of removals
 // has taken. It has no ops if the cookie is known, which can be checked only now: others could add names until W arrived. It fails
 // with Unavailable if W or the entries are gone again.
-func (c *Cache) MissingCookies(a *Acquisition) (req CookieRequest, err error) {
+func (c *Cache) MissingCookies(a *Acquisition) (req names.CookieRequest, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.noteUseLocked(a.Dir, c.env.Now())
 	c.ops.Wake() // so that W is released when it is idle
-	d := c.table.dirs[a.Dir]
-	if d == nil || !c.exclusiveLocked(a.Dir) {
+	d := c.table.KnownDir(a.Dir)
+	if d == nil || !c.table.IsExclusive(a.Dir) {
 		return req, fabric.Unavailable
 	}
-	if d.nextCookieValid {
+	if d.HasNextCookie() {
 		return req, nil
 	}
 	inos := []fabric.Ino{a.Dir}
 	for ino := range c.delegated {
-		if d := c.table.dirs[ino]; ino != a.Dir && d != nil && !d.nextCookieValid && c.exclusiveLocked(ino) {
+		if d := c.table.KnownDir(ino); ino != a.Dir && d != nil && !d.HasNextCookie() && c.table.IsExclusive(ino) {
 			inos = append(inos, ino)
 		}
 	}
 	slices.Sort(inos[1:])
-	for _, ino := range inos[:min(len(inos), cookiesPerCommand)] {
-		req.Ops = append(req.Ops, &namespace.NextCookie{Dir: ino})
-		req.dirs = append(req.dirs, c.table.dirs[ino])
-		req.foreign = append(req.foreign, c.table.dirs[ino].foreignChanges)
-	}
-	return req, nil
+	return c.table.RequestCookies(inos[:min(len(inos), cookiesPerCommand)]), nil
 }
 
 // StoreCookies takes the results of a request, if any, and starts the minimum hold time of the acquired directory.
-func (c *Cache) StoreCookies(a *Acquisition, req *CookieRequest, res []namespace.OpResult) {
+func (c *Cache) StoreCookies(a *Acquisition, req *names.CookieRequest, res []namespace.OpResult) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for i := range res {
-		d := req.dirs[i] // if D was lost meanwhile, d is no longer used
-		if res[i].Code == fabric.OK && d.foreignChanges == req.foreign[i] && c.exclusiveLocked(req.Ops[i].(*namespace.NextCookie).Dir) {
-			d.nextCookie = max(d.nextCookie, res[i].Cookie)
-			d.nextCookieValid = true
-		}
-	}
-	c.table.inode(a.Dir).minHold.begin(a.began, c.env.Now(), c.cfg.Quantum)
+	c.table.StoreCookies(req, res)
+	c.notesOf(c.table.Ensure(a.Dir).Ino).minHold.begin(a.began, c.env.Now(), c.cfg.Quantum)
 	c.noteUseLocked(a.Dir, c.env.Now())
 }
 
@@ -201,7 +182,7 @@ func (c *Cache) EndAcquisition(a *Acquisition, code fabric.Code) {
 func (c *Cache) MarkIfNew(ctx context.Context, dir fabric.Ino, hold time.Duration) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if d := c.table.dirs[dir]; d != nil && d.startedEmpty && c.ownsLocked(dir) {
+	if d := c.table.KnownDir(dir); d.StartedEmpty() && c.ownsLocked(dir) {
 		return c.awaitMarkerLocked(ctx, dir, hold)
 	}
 	return nil
@@ -212,9 +193,9 @@ func (c *Cache) MarkIfNew(ctx context.Context, dir fabric.Ino, hold time.Duratio
 func (c *Cache) NoteCreateAtHub(dir fabric.Ino) (list bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	run := &c.table.inode(dir).creates
+	run := &c.notesOf(c.table.Ensure(dir).Ino).creates
 	now := c.env.Now()
-	if d := c.table.dir(dir); d == nil || d.complete {
+	if d := c.table.Dir(dir); d == nil || d.IsComplete() {
 		return false
 	}
 	if now >= run.lastAtHub.Add(c.cfg.Idle) {
@@ -230,12 +211,12 @@ func (c *Cache) NoteCreateAtHub(dir fabric.Ino) (list bool) {
 func (c *Cache) TooLargeForCreates(dir fabric.Ino) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.table.inode(dir).creates.tooLarge = true
+	c.notesOf(c.table.Ensure(dir).Ino).creates.tooLarge = true
 }
 
 // noteUseLocked restarts the idle time of W on a directory, and of any inode's dirty marker.
 func (c *Cache) noteUseLocked(ino fabric.Ino, now fabric.Instant) {
-	if n := c.table.inodes[ino]; n != nil && n.state.Type == fabric.TypeDir {
+	if n := c.table.Known(ino); n != nil && n.State().Type == fabric.TypeDir {
 		c.delegated[ino] = now
 	}
 	c.markers.NoteUse(ino, now)
@@ -258,9 +239,9 @@ func (c *Cache) releaseIdleLocked(ss *Session) (back []rights.Grant) {
 			continue
 		}
 		delete(c.delegated, ino)
-		if right, seq := ss.rights.Right(ino); right&rights.W != 0 && !ss.rights.Recalled(ino) {
+		if right, seq := ss.names.Rights.Right(ino); right&rights.W != 0 && !ss.names.Rights.Recalled(ino) {
 			c.stepLocked(ss, rights.Downgraded{Ino: ino})
-			back = append(back, rights.Grant{Ino: ino, Right: rights.W, Seq: seq, Epoch: ss.rights.Epoch(), Term: ss.rights.Term()})
+			back = append(back, rights.Grant{Ino: ino, Right: rights.W, Seq: seq, Epoch: ss.names.Rights.Epoch(), Term: ss.names.Rights.Term()})
 		}
 	}
 	c.evictLocked(c.unusedAheadLocked())

@@ -10,6 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 )
@@ -54,8 +55,7 @@ func (c *Cache) mayBeRetransmissionLocked(op namespace.Op) bool {
 	c.requests.Put(r, true)
 	// We do not know the requests of an earlier process, but none of them can name an inode that this one created.
 	return c.env.Now().Sub(c.began) < namespace.RequestLife && !slices.ContainsFunc(namespace.Subjects(op), func(ino fabric.Ino) bool {
-		n := c.table.inodes[ino]
-		return n != nil && (n.origin != foundAtHub || n.private())
+		return c.table.Known(ino).IsMadeHere()
 	})
 }
 
@@ -127,7 +127,7 @@ func (c *Cache) wouldWaitForOthersLocked(queue uint64) bool {
 func (c *Cache) mustLeaveBeforeLocked(req *Request) oplog.Point {
 	p := &oplog.Op{DeferredOp: namespace.DeferredOp{Op: req.Op}, Rule: req.Rule, Since: c.env.Now()}
 	n := c.unpublished[p.Target()]
-	drops := p.Destroys() && n != nil && n.state.Nlink == 1
+	drops := p.Destroys() && n != nil && n.State().Nlink == 1
 	return c.ops.MustLeaveBefore(p, drops)
 }
 
@@ -137,13 +137,13 @@ const inflightWait = time.Second
 // awaitInflightLocked waits for the commands in flight that conflict with op, which usually takes a round trip. Without
 // this, concurrent callers in one directory would keep forcing each other to the hub.
 func (c *Cache) awaitInflightLocked(ctx context.Context, op namespace.Op) {
-	if !c.inflight.conflictsWith(op) {
+	if !c.conflictsLocked(op) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, inflightWait)
 	defer cancel()
 	begun := c.inflight.begun
-	_ = c.mu.Await(ctx, c.env, func() bool { return !c.inflight.conflictsWith(op) || c.inflight.ended >= begun }) // the caller checks again
+	_ = c.mu.Await(ctx, c.env, func() bool { return !c.conflictsLocked(op) || c.inflight.ended >= begun }) // the caller checks again
 }
 
 // deferrableLocked reports whether everything that op depends on is cached and under W. It fills in the op's Expect
@@ -154,11 +154,11 @@ func (c *Cache) deferrableLocked(op namespace.Op) bool {
 		owns = c.ownsForRemovalLocked
 	}
 	var found [2]namespace.Expect
-	for i, t := range entryNames(op) {
-		if !owns(t.dir) || c.table.dirs[t.dir] == nil || fabric.CheckName(t.name) != fabric.OK {
+	for i, t := range names.ChangedBy(op) {
+		if !owns(t.Dir) || c.table.KnownDir(t.Dir) == nil || fabric.CheckName(t.Name) != fabric.OK {
 			return false
 		}
-		found[i].Ino = c.table.dirs[t.dir].entries[t.name].ino
+		found[i].Ino = c.table.KnownDir(t.Dir).At(t.Name).Ino
 	}
 	switch o := op.(type) {
 	case *namespace.Make:
@@ -169,8 +169,8 @@ func (c *Cache) deferrableLocked(op namespace.Op) bool {
 		return c.ownsLocked(o.Ino)
 	case *namespace.Remove:
 		o.Expect = found[0]
-		d := c.table.dirs[o.Expect.Ino]
-		return owns(o.Expect.Ino) && (d == nil || d.count() == 0)
+		d := c.table.KnownDir(o.Expect.Ino)
+		return owns(o.Expect.Ino) && (d == nil || !d.HasMoreThan(0))
 	case *namespace.Rename:
 		o.Src = found[0]
 		o.Dst = found[1]
@@ -186,15 +186,15 @@ func (c *Cache) ownsLocked(ino fabric.Ino) bool {
 	if !c.ownsForRemovalLocked(ino) {
 		return false
 	}
-	if n := c.table.inodes[ino]; n.state.Type != fabric.TypeDir {
-		return n.private()
+	if n := c.table.Known(ino); n.State().Type != fabric.TypeDir {
+		return n.IsPrivate()
 	}
-	return c.table.dirs[ino].nextCookieValid
+	return c.table.KnownDir(ino).HasNextCookie()
 }
 
 // ownsFileLocked is ownsLocked for an inode that must not be a directory.
 func (c *Cache) ownsFileLocked(ino fabric.Ino) bool {
-	return c.ownsLocked(ino) && c.table.inodes[ino].state.Type != fabric.TypeDir
+	return c.ownsLocked(ino) && c.table.Known(ino).State().Type != fabric.TypeDir
 }
 
 // Request is an op that a caller wants deferred.
@@ -233,18 +233,17 @@ func (c *Cache) Defer(ss *Session, req *Request) (d Deferred, ok bool) {
 	}
 	subjects := namespace.Subjects(req.Op)
 	credit := c.inodeQuotaForLocked(req.Op)
-	if credit != nil && credit.left <= 0 || !c.table.sameQuotaTree(subjects) {
+	if credit != nil && credit.left <= 0 || !c.sameQuotaTree(subjects) {
 		return d, false // only the hub knows whether the quota allows it
 	}
 	covered := req.Durable && c.markers.HasRoom() &&
 		!slices.ContainsFunc(subjects, func(ino fabric.Ino) bool { return !c.hasMarkerLocked(ino) })
 	step := namespace.DeferredOp{Number: ss.inoRange.next, At: c.clock.next(), Op: req.Op, Marked: covered}
-	if n := c.table.inodes[step.Target()]; n != nil {
-		step.Base = n.state.Iver
-		step.Open = n.opens > 0 || c.closed.Keeps(n.ino)
+	if n := c.table.Known(step.Target()); n != nil {
+		step.Base = n.State().Iver
+		step.Open = n.Opens > 0 || c.closed.Keeps(n.Ino)
 	}
-	scene, dirs := c.table.localView(req.Op)
-	d = Deferred{Result: scene.Predict(&step), Conflicts: c.conflicts}
+	d = Deferred{Result: c.table.Predict(&step), Conflicts: c.conflicts}
 	if d.Result.Code != fabric.OK {
 		return d, !req.Retransmittable
 	}
@@ -257,7 +256,7 @@ func (c *Cache) Defer(ss *Session, req *Request) (d Deferred, ok bool) {
 		d.Op.Tree = d.Result.Attr.Tree
 	}
 	c.enqueueLocked(req.Writer, &d)
-	c.applyDeferredLocked(&d, dirs)
+	c.applyDeferredLocked(&d)
 	return d, true
 }
 
@@ -268,8 +267,8 @@ func (c *Cache) mayDeferLocked(ss *Session, req *Request) bool {
 	if req.Losses != nil && *req.Losses != c.closed.State(req.Writer, 0).Losses {
 		return false
 	}
-	parking := func(v order.Version) bool { return c.unpublished[v.Ino] != nil && c.unpublished[v.Ino].file.Parking() }
-	return c.deferrableLocked(req.Op) && !c.inflight.conflictsWith(req.Op) && !slices.ContainsFunc(req.Rule.Follows, parking) &&
+	parking := func(v order.Version) bool { return c.unpublished[v.Ino] != nil && c.unpublished[v.Ino].File.Parking() }
+	return c.deferrableLocked(req.Op) && !c.conflictsLocked(req.Op) && !slices.ContainsFunc(req.Rule.Follows, parking) &&
 		len(c.mustLeaveBeforeLocked(req)) == 0
 }
 
@@ -287,25 +286,27 @@ func (c *Cache) enqueueLocked(who order.Writer, d *Deferred) {
 	}
 }
 
-// applyDeferredLocked applies a queued op to the cache. dirs are the directories whose entries it changes.
-func (c *Cache) applyDeferredLocked(d *Deferred, dirs map[fabric.Ino]*directory) {
+// applyDeferredLocked applies a queued op to the cache.
+func (c *Cache) applyDeferredLocked(d *Deferred) {
 	p, r := d.Op, &d.Result
 	if m, ok := p.Op.(*namespace.Make); ok {
-		c.table.inodes[m.Dir].creates.deferred++
-		c.inheritFromDirLocked(&r.Attr, p.Marked)
+		c.notesOf(m.Dir).creates.deferred++
+		c.stepLocked(c.sess, rights.Made{Ino: r.Attr.Ino})
+		if p.Marked {
+			c.markers.Inherit(&c.sess.markers, r.Attr.Ino)
+		}
 	}
-	c.applyResultLocked(c.sess, dirs, []namespace.Op{p.Op}, namespace.Result{Ops: []namespace.OpResult{*r}})
+	c.table.ApplyDeferred(p.Op, *r)
+	c.noteResultsLocked([]namespace.Op{p.Op}, []namespace.OpResult{*r})
 	for _, ino := range p.Inodes() {
 		c.noteUseLocked(ino, p.Since)
 	}
 	c.removals.noteRemoved(r.Lost.Ino, p.Since, &c.cfg)
-	if r.Lost.Ino != 0 && r.Lost.Nlink == 0 && !r.Held { // it has lost its last name, and is not open
-		n := c.table.inodes[r.Lost.Ino]
-		n.invalidate()
-		c.table.dropDir(n.ino)
-		delete(c.unpublished, n.ino)
-		d.Removed = n.file.Discard()
-		c.ops.UnstageFile(n.ino, dirty.ErrDiscarded)
+	if names.IsGone(r) {
+		n := c.table.Known(r.Lost.Ino)
+		delete(c.unpublished, n.Ino)
+		d.Removed = n.File.Discard()
+		c.ops.UnstageFile(n.Ino, dirty.ErrDiscarded)
 	}
 }
 
@@ -325,40 +326,7 @@ func (c *Cache) Conflicts() int {
 }
 
 // sameQuotaTree reports whether cached inodes all count against the same quota, or all against none.
-func (m *table) sameQuotaTree(inos []fabric.Ino) bool {
-	return !slices.ContainsFunc(inos, func(ino fabric.Ino) bool { return m.inodes[ino].state.Tree != m.inodes[inos[0]].state.Tree })
-}
-
-// localView returns the state that a deferrable op touches, and the directories whose entries it changes.
-func (m *table) localView(op namespace.Op) (*namespace.LocalView, map[fabric.Ino]*directory) {
-	scene := &namespace.LocalView{}
-	dirs := map[fabric.Ino]*directory{}
-	for _, t := range entryNames(op) {
-		d := m.dirs[t.dir]
-		if dirs[t.dir] = d; d.entries[t.name].ino != 0 {
-			scene.Bind(t.dir, t.name, d.entries[t.name].ino)
-		}
-	}
-	for _, ino := range namespace.Subjects(op) {
-		var next fabric.Cookie
-		if d := dirs[ino]; d != nil {
-			next = d.nextCookie
-		}
-		scene.Add(&m.inodes[ino].state.Attr, next)
-	}
-	return scene, dirs
-}
-
-// inheritFromDirLocked gives an inode that a deferred op has created the W and the dirty marker of its directory.
-func (c *Cache) inheritFromDirLocked(a *fabric.Attr, marked bool) {
-	c.stepLocked(c.sess, rights.Made{Ino: a.Ino})
-	c.table.inode(a.Ino).ownership = neverShared
-	if marked {
-		c.markers.Inherit(&c.sess.markers, a.Ino)
-	}
-	if a.Type == fabric.TypeDir {
-		d := c.table.ensureDir(a.Ino)
-		d.setEmpty()
-		d.startedEmpty = true
-	}
+func (c *Cache) sameQuotaTree(inos []fabric.Ino) bool {
+	tree := c.table.Known(inos[0]).State().Tree
+	return !slices.ContainsFunc(inos, func(ino fabric.Ino) bool { return c.table.Known(ino).State().Tree != tree })
 }

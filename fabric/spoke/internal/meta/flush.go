@@ -18,8 +18,8 @@ func (c *Cache) DueFiles() (due []*dirty.File, all int) {
 	defer c.mu.Unlock()
 	now := c.env.Now()
 	for ino, n := range c.unpublished {
-		if n.file.Due(now, c.cfg.Linger, c.ops.LastOf(ino) == 0) && (n.file.Inline() || !c.closed.Postpones(ino)) {
-			due = append(due, n.file)
+		if n.File.Due(now, c.cfg.Linger, c.ops.LastOf(ino) == 0) && (n.File.Inline() || !c.closed.Postpones(ino)) {
+			due = append(due, n.File)
 		}
 	}
 	return due, len(c.unpublished)
@@ -31,27 +31,27 @@ func (c *Cache) HurryAll() {
 	defer c.mu.Unlock()
 	c.ops.Expedite(c.ops.All())
 	for _, n := range c.unpublished {
-		n.file.Hurry()
+		n.File.Hurry()
 	}
 }
 
 // standingLocked returns what the cache knows of a file in a session. Its base can have changed after a lost session.
 func (c *Cache) standingLocked(ss *Session, f *dirty.File) dirty.Standing {
-	right, _ := ss.rights.Right(f.Ino)
-	n := c.table.inodes[f.Ino]
-	known := n != nil && n.file == f && n.valid() && !n.state.Partial
-	return dirty.Standing{Session: ss.Tag(), HoldsW: right&rights.W != 0, BaseChanged: known && !f.HasBase(c.hasher, &n.state.Content)}
+	right, _ := ss.names.Rights.Right(f.Ino)
+	n := c.table.Known(f.Ino)
+	known := n != nil && n.File == f && n.IsValid() && !n.State().Partial
+	return dirty.Standing{Session: ss.Tag(), HoldsW: right&rights.W != 0, BaseChanged: known && !f.HasBase(c.hasher, &n.State().Content)}
 }
 
 // AppliedFlush returns a snapshot whose publish the hub has applied although no reply came, or nil, and the hub's attributes.
 func (c *Cache) AppliedFlush(f *dirty.File) (*dirty.Snapshot, fabric.Attr) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.table.inodes[f.Ino]
-	if n == nil || n.file != f || !n.valid() || n.state.Partial {
+	n := c.table.Known(f.Ino)
+	if n == nil || n.File != f || !n.IsValid() || n.State().Partial {
 		return nil, fabric.Attr{}
 	}
-	return f.Applied(c.hasher, &n.state), n.state.Attr
+	return f.Applied(c.hasher, n.State()), n.State().Attr
 }
 
 // BeginFlush is dirty.File.BeginFlush with the file's present standing.
@@ -78,8 +78,8 @@ func (c *Cache) mayStageLocked(ino fabric.Ino) bool {
 		return c.ops.LastOf(ino) != 0 || c.ops.FirstFollower(ino) != 0
 	}
 	n := c.unpublished[ino]
-	return n != nil && n.private() && c.ops.LastOf(ino) != 0 && c.ops.Staged() < maxUnorderedPublishes &&
-		n.file.Inline() && c.env.ClusterHas(feature.EarlyPublishes)
+	return n != nil && n.IsPrivate() && c.ops.LastOf(ino) != 0 && c.ops.Staged() < maxUnorderedPublishes &&
+		n.File.Inline() && c.env.ClusterHas(feature.EarlyPublishes)
 }
 
 // BeginPublish makes a publish go with or after the deferred ops of its file. If it is staged, a batch takes it and closes p.Done.
@@ -107,7 +107,7 @@ func (c *Cache) BeginPublish(ctx context.Context, ss *Session, p *oplog.Publish,
 
 // countPublishLocked prevents new deferred ops on a file until EndPublish.
 func (c *Cache) countPublishLocked(ino fabric.Ino) {
-	addCount(c.inflight.publishes, ino, 1)
+	c.inflight.publishes.Add(ino, 1)
 	c.inflight.begun++
 }
 
@@ -130,14 +130,8 @@ func (c *Cache) FinishFlush(f *dirty.File, p *dirty.Snapshot, a fabric.Attr) dir
 	} else {
 		c.prepareNoteLocked(f)
 	}
-	if n := c.table.inodes[f.Ino]; n != nil && n.file == f && n.valid() {
-		if newer := n.state.Attr; newer.Iver > a.Iver { // a rename or link was answered first
-			newer.Size, newer.Used, newer.Mtime = a.Size, a.Used, a.Mtime
-			a = newer
-		}
-		n.state.Attr, n.state.Content = a, p.Op.Content // Partial stays: xattrs may have changed meanwhile
-		n.state.Xattrs = WithoutContentXattr(n.state.Xattrs)
-		c.table.recount(n)
+	if n := c.table.Known(f.Ino); n != nil && n.File == f && n.IsValid() {
+		c.table.StorePublished(n, a, p.Op.Content)
 	}
 	return published
 }
@@ -149,7 +143,7 @@ func (c *Cache) EndPublish(p *oplog.Publish) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	addCount(c.inflight.publishes, p.Op.Ino, -1)
+	c.inflight.publishes.Add(p.Op.Ino, -1)
 	c.inflight.ended++
 	if c.ops.FirstFollower(p.Op.Ino) != 0 {
 		c.ops.Wake()
@@ -162,7 +156,7 @@ func (c *Cache) AwaitPublishes(ctx context.Context, tree fabric.Ino) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, ino := range slices.Sorted(maps.Keys(c.inflight.publishes)) {
-		if n := c.table.inodes[ino]; n == nil || n.state.Tree != tree {
+		if n := c.table.Known(ino); n == nil || n.State().Tree != tree {
 			continue
 		}
 		if err := c.mu.Await(ctx, c.env, func() bool { return c.inflight.publishes[ino] == 0 }); err != nil {
@@ -176,7 +170,7 @@ func (c *Cache) AwaitPublishes(ctx context.Context, tree fabric.Ino) error {
 func (c *Cache) Discard(f *dirty.File) dirty.Discarded {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n := c.unpublished[f.Ino]; n != nil && n.file == f {
+	if n := c.unpublished[f.Ino]; n != nil && n.File == f {
 		delete(c.unpublished, f.Ino)
 	}
 	return f.Discard()
@@ -194,7 +188,7 @@ func (c *Cache) SetParking(f *dirty.File, parking bool) {
 func (c *Cache) Identity(f *dirty.File) dirty.Identity {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return f.Identify(dirty.Identity{Path: c.table.lastPath(f.Ino)})
+	return f.Identify(dirty.Identity{Path: c.table.LastPath(f.Ino)})
 }
 
 // Parked records that the hub has a file's unpublished content in the inode parkedAs, whose W the publish has given back. The
@@ -206,12 +200,12 @@ func (c *Cache) Parked(ss *Session, ino, parkedAs fabric.Ino) {
 	c.parked++
 	c.verifier++
 	delete(c.unpublished, ino)
-	if n := c.table.inodes[ino]; n != nil {
-		n.invalidate()
-		n.file = nil
-		n.parks++
+	if n := c.table.Known(ino); n != nil {
+		n.Invalidate()
+		n.File = nil
+		n.Parks++
 	}
-	_, seq := ss.rights.Right(parkedAs)
+	_, seq := ss.names.Rights.Right(parkedAs)
 	c.stepLocked(ss, rights.Given{Ino: parkedAs})
 	c.stepLocked(ss, rights.Answered{Ack: rights.Ack{Ino: parkedAs, Seq: seq}})
 }

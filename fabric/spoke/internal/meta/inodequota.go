@@ -29,10 +29,10 @@ const treesPerBatch = 16
 // when half is used.
 func (c *Cache) inodeQuotaForLocked(op namespace.Op) *inodeReservation {
 	m, ok := op.(*namespace.Make)
-	if !ok || c.table.inodes[m.Dir] == nil || c.table.inodes[m.Dir].state.Tree == 0 {
+	if !ok || c.table.Known(m.Dir) == nil || c.table.Known(m.Dir).State().Tree == 0 {
 		return nil
 	}
-	tree := c.table.inodes[m.Dir].state.Tree
+	tree := c.table.Known(m.Dir).State().Tree
 	a := c.inodeQuota[tree]
 	if a == nil {
 		a = &inodeReservation{}

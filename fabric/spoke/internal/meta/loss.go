@@ -24,13 +24,13 @@ type lossSpread struct {
 func (c *Cache) newLossLocked() *lossSpread { return &lossSpread{c: c, queues: map[uint64]bool{}} }
 
 // around returns a directory and its parent, where a job with a directory for each rank keeps its marker.
-func (m *table) around(dir fabric.Ino) []fabric.Ino {
-	return slices.DeleteFunc([]fabric.Ino{dir, m.parentOf(dir)}, func(ino fabric.Ino) bool { return ino == 0 })
+func (c *Cache) around(dir fabric.Ino) []fabric.Ino {
+	return slices.DeleteFunc([]fabric.Ino{dir, c.table.LastDir(dir)}, func(ino fabric.Ino) bool { return ino == 0 })
 }
 
 // add records that a user has lost something in a directory.
 func (s *lossSpread) add(uid uint32, dir fabric.Ino) {
-	dirs := s.c.table.around(dir)
+	dirs := s.c.around(dir)
 	s.c.jobs.Lose(uid, dirs)
 	for _, dir := range dirs {
 		if !slices.Contains(s.dirs, dir) {
@@ -69,7 +69,7 @@ func (c *Cache) LoseFile(ino fabric.Ino) {
 func (c *Cache) loseFileLocked(ino fabric.Ino) {
 	closers := c.closed.LoseFile(ino)
 	spread := c.newLossLocked()
-	dir := c.table.parentOf(ino)
+	dir := c.table.LastDir(ino)
 	loss, news := c.followedFileLocked(ino).Lose()
 	if news { // a flush that is refused again and again must not stop the jobs that come to clean up
 		for _, j := range loss.Jobs {
@@ -104,7 +104,7 @@ func (c *Cache) skipConflictLocked(b *Batch, r *namespace.OpResult) {
 	}
 	// Another node has changed a file. It may be a shard of the checkpoint that its owner's late ops complete.
 	c.ops.Know(r.Attr.Ino)
-	dirs := c.table.around(c.table.parentOf(r.Attr.Ino))
+	dirs := c.around(c.table.LastDir(r.Attr.Ino))
 	c.skipLocked(oplog.Loss{Direct: func(p *oplog.Op) bool {
 		mayRely := p.Job == nil || p.Destroys() || len(dirs) == 0 || c.jobs.WorksIn(p.Job, dirs)
 		return p.Late() && namespace.FootprintOf(p.Op).Who.UID == r.Attr.UID && mayRely
@@ -146,7 +146,7 @@ func (c *Cache) BeginDoubt() Doubt {
 	c.restored = c.restored && (c.markers.Len() > 0 || c.markers.IsSweeping())
 	now := c.env.Now()
 	d := Doubt{Promised: map[order.Writer]PromisedFile{}, Witnesses: c.jobs.Witnesses()}
-	d.LastHeard = c.clock.next() - fabric.Time(max(0, now.Sub(c.sess.rights.Until())))
+	d.LastHeard = c.clock.next() - fabric.Time(max(0, now.Sub(c.sess.names.Rights.Until())))
 	for w := range d.Witnesses {
 		if c.unpublished[w.Ino] != nil { // recovery publishes or parks it
 			delete(d.Witnesses, w)
@@ -155,7 +155,7 @@ func (c *Cache) BeginDoubt() Doubt {
 	for _, who := range c.jobs.Writers() {
 		for _, v := range slices.Backward(c.closed.Pending(who, 0)) {
 			if n := c.unpublished[v.Ino]; n != nil && c.markers.IsPromised(v.Ino) {
-				d.Promised[who] = PromisedFile{v.Ino, now.Add(-n.file.DirtyFor(now))}
+				d.Promised[who] = PromisedFile{v.Ino, now.Add(-n.File.DirtyFor(now))}
 			}
 		}
 	}
@@ -167,7 +167,7 @@ func (c *Cache) LoseUndoLog(who order.Writer, file PromisedFile) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.jobs.LoseSince(who, file.Since)
-	c.newLossLocked().add(who.UID, c.table.parentOf(file.Ino))
+	c.newLossLocked().add(who.UID, c.table.LastDir(file.Ino))
 	c.skipLocked(oplog.Loss{Direct: func(p *oplog.Op) bool { return p.Rule.UndoLog == who.ID() }})
 }
 
@@ -177,7 +177,7 @@ func (c *Cache) LoseChange(j *jobs.Job, w jobs.Witness) {
 	defer c.mu.Unlock()
 	dir := w.Ino
 	if !w.IsDir {
-		dir = c.table.parentOf(w.Ino)
+		dir = c.table.LastDir(w.Ino)
 	}
 	c.jobs.Stop(j)
 	c.newLossLocked().add(j.Writer.UID, dir)
@@ -203,5 +203,5 @@ func (c *Cache) AwaitCertain(ctx context.Context) error {
 func (c *Cache) DirOf(ino fabric.Ino) fabric.Ino {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.table.parentOf(ino)
+	return c.table.LastDir(ino)
 }

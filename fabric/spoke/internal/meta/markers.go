@@ -27,11 +27,11 @@ func (c *Cache) hasPendingLocked(ino fabric.Ino) bool {
 
 // markableLocked reports whether an inode is under W and its dirty data will be published rather than parked.
 func (c *Cache) markableLocked(ino fabric.Ino) bool {
-	n := c.table.inodes[ino]
-	if n == nil || !n.valid() || n.state.Partial || !c.exclusiveLocked(ino) {
+	n := c.table.Known(ino)
+	if n == nil || !n.IsValid() || n.State().Partial || !c.table.IsExclusive(ino) {
 		return false
 	}
-	return n.file == nil || !n.file.PublishingWithoutW() && n.file.WillBePublished(c.standingLocked(c.sess, n.file))
+	return n.File == nil || !n.File.PublishingWithoutW() && n.File.WillBePublished(c.standingLocked(c.sess, n.File))
 }
 
 // awaitMarkerLocked tries to get a marker logged; hasMarkerLocked tells whether it succeeded.
@@ -65,7 +65,7 @@ func (c *Cache) Protect(ctx context.Context, ino fabric.Ino, ops oplog.Point, ho
 		}
 		c.noteUseLocked(ino, c.env.Now())
 	}
-	return ss.Ctx.Err() == nil && c.env.Now() < ss.rights.Until(), nil // without a lease the markers may be gone
+	return ss.Ctx.Err() == nil && c.env.Now() < ss.names.Rights.Until(), nil // without a lease the markers may be gone
 }
 
 // MayHaveMarker reports whether the hub may have this node's marker for an inode.

@@ -25,7 +25,7 @@ type minHold struct {
 func (c *Cache) WaitForWrite(ino fabric.Ino) (done func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	h := &c.table.inode(ino).minHold
+	h := &c.notesOf(c.table.Ensure(ino).Ino).minHold
 	if h.waiting++; h.waiting == 1 {
 		h.asked = c.env.Now()
 	}
@@ -39,13 +39,13 @@ func (c *Cache) WaitForWrite(ino fabric.Ino) (done func()) {
 
 // beginMinHoldLocked starts the hold if a grant brings W to waiting writers.
 func (c *Cache) beginMinHoldLocked(g rights.Grant) {
-	n := c.table.inodes[g.Ino]
-	if n == nil || n.minHold.waiting == 0 {
+	n := c.table.Known(g.Ino)
+	if n == nil || c.notesOf(n.Ino).minHold.waiting == 0 {
 		return
 	}
 	c.mu.Broadcast() // a recall may be waiting for this grant
 	if g.Right&rights.W != 0 {
-		n.minHold.begin(n.minHold.asked, c.env.Now(), c.cfg.Quantum)
+		c.notesOf(n.Ino).minHold.begin(c.notesOf(n.Ino).minHold.asked, c.env.Now(), c.cfg.Quantum)
 	}
 }
 
@@ -59,12 +59,12 @@ func (h *minHold) begin(asked, now fabric.Instant, most time.Duration) {
 func (c *Cache) Delays(ss *Session, r rights.Recall) (rights.Recall, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.table.inodes[r.Ino]
+	n := c.table.Known(r.Ino)
 	if n == nil {
 		return r, false
 	}
 	overtook := c.recallOvertookGrantLocked(ss, r)
-	if n.state.Type == fabric.TypeDir && r.Kind == rights.RecallPublish {
+	if n.State().Type == fabric.TypeDir && r.Kind == rights.RecallPublish {
 		r.Kind = rights.Shared // as in Recall, so it must wait for the hold
 	}
 	_, holds := c.inMinHoldLocked(ss, r.Ino)
@@ -96,8 +96,8 @@ func (c *Cache) AwaitMinHold(ss *Session, r rights.Recall) {
 // recallOvertookGrantLocked reports whether a recall has arrived before the grant that a writer waits for. That is normal
 // when another node waits too, and handling the recall now would discard the grant unused.
 func (c *Cache) recallOvertookGrantLocked(ss *Session, r rights.Recall) bool {
-	n := c.table.inodes[r.Ino]
-	return n != nil && n.minHold.waiting > 0 && ss.rights.Overtakes(r)
+	n := c.table.Known(r.Ino)
+	return n != nil && c.notesOf(n.Ino).minHold.waiting > 0 && ss.names.Rights.Overtakes(r)
 }
 
 // writeActivity changes whenever an inode is written or published.
@@ -109,18 +109,19 @@ type writeActivity struct {
 // inMinHoldLocked reports whether the hold still lasts. A lot of dirty data ends it early, because the next writer must wait
 // for the flush.
 func (c *Cache) inMinHoldLocked(ss *Session, ino fabric.Ino) (a writeActivity, ok bool) {
-	n := c.table.inodes[ino]
+	n := c.table.Known(ino)
 	if n == nil {
 		return a, false
 	}
 	now := c.env.Now()
-	preparing := n.creates.acquiring && n.minHold.idle > 0 // W on a directory is of no use before its next cookie is here
-	if now >= n.minHold.until && !preparing || !ss.rights.Valid(now, ino, rights.W) || ss.rights.Recalled(ino) {
+	// W on a directory is of no use before its next cookie is here.
+	preparing := c.notesOf(n.Ino).creates.acquiring && c.notesOf(n.Ino).minHold.idle > 0
+	if now >= c.notesOf(n.Ino).minHold.until && !preparing || !ss.names.Rights.Valid(now, ino, rights.W) || ss.names.Rights.Recalled(ino) {
 		return a, false
 	}
-	if n.file == nil {
-		return writeActivity{dirty.Activity{Iver: n.state.Iver, Flushing: preparing}, n.minHold.idle}, true
+	if n.File == nil {
+		return writeActivity{dirty.Activity{Iver: n.State().Iver, Flushing: preparing}, c.notesOf(n.Ino).minHold.idle}, true
 	}
-	activity, small := n.file.Activity()
-	return writeActivity{activity, n.minHold.idle}, small
+	activity, small := n.File.Activity()
+	return writeActivity{activity, c.notesOf(n.Ino).minHold.idle}, small
 }

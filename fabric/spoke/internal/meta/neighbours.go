@@ -6,6 +6,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
 )
 
 // Programs such as ls -l, git status and rm -r do the same to one file after another. Once the node has seen a few such
@@ -32,19 +33,21 @@ func (s *streak) add(now fabric.Instant, gap time.Duration, n int) int {
 	return s.length
 }
 
-// dirRuns is what programs have lately done in one directory.
-type dirRuns struct {
+// notes is what the node has seen of the use of one cached inode.
+type notes struct {
+	creates         createRun // only for a directory, except for the pause after a recall
+	minHold         minHold
 	removals        streak
 	scannedChildren streak // subdirectories that were listed for a scan
 	noScanUntil     fabric.Instant
 	tooLargeToScan  bool
 }
 
-func (n *inode) dirRuns() *dirRuns {
-	if n.runs == nil {
-		n.runs = &dirRuns{}
+func (c *Cache) notesOf(ino fabric.Ino) *notes {
+	if c.notes[ino] == nil {
+		c.notes[ino] = &notes{}
 	}
-	return n.runs
+	return c.notes[ino]
 }
 
 const (
@@ -58,7 +61,7 @@ type neighbourSearch struct {
 	limit int
 	deep  bool // it descends into subdirectories
 	// wanted is called with the lock held. n is nil if the inode is not cached.
-	wanted func(ino fabric.Ino, n *inode) bool
+	wanted func(ino fabric.Ino, n *names.Inode) bool
 
 	found   []fabric.Ino
 	visited int
@@ -67,50 +70,30 @@ type neighbourSearch struct {
 // after searches the entries that follow a cookie, if the directory is completely cached. Call it without the lock.
 func (q *neighbourSearch) after(dir fabric.Ino, cookie fabric.Cookie) {
 	c := q.c
-	for e := range c.entriesForGuesses(dir).from(fabric.Pos{After: cookie}) {
+	for name, e := range c.entriesForGuesses(dir).From(fabric.Pos{After: cookie}) {
 		if len(q.found) >= min(q.limit, maxNeighbours, c.cfg.Inodes/8) || q.visited >= maxVisited {
 			return
 		}
 		q.visited++
 		c.mu.Lock()
-		d := c.table.dirs[dir]
-		present := d != nil && d.entries[e.name].ino == e.ino
-		if present && q.wanted(e.ino, c.table.inodes[e.ino]) {
-			q.found = append(q.found, e.ino)
+		d := c.table.KnownDir(dir)
+		present := d.At(name).Ino == e.Ino
+		if present && q.wanted(e.Ino, c.table.Known(e.Ino)) {
+			q.found = append(q.found, e.Ino)
 		}
-		descend := present && q.deep && c.table.dirs[e.ino] != nil
+		descend := present && q.deep && c.table.KnownDir(e.Ino) != nil
 		c.mu.Unlock()
 		if descend {
-			q.after(e.ino, 0)
+			q.after(e.Ino, 0)
 		}
 	}
 }
 
 // entriesForGuesses returns a complete directory's entries, whether or not they are valid.
-func (c *Cache) entriesForGuesses(dir fabric.Ino) *entryList {
+func (c *Cache) entriesForGuesses(dir fabric.Ino) *names.EntryList {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	d := c.table.dirs[dir]
-	if d == nil || !d.complete {
-		return &entryList{}
-	}
-	return d.list(false)
-}
-
-// lastKnownAt returns the inode that is cached under a name, or 0. It checks no right.
-func (m *table) lastKnownAt(dir fabric.Ino, name string) fabric.Ino {
-	if d := m.dirs[dir]; d != nil {
-		return d.entries[name].ino
-	}
-	return 0
-}
-
-// placeOf returns the directory in which an inode was last found, and the cookie of its entry, as far as they are cached.
-func (m *table) placeOf(ino fabric.Ino) (dir fabric.Ino, cookie fabric.Cookie) {
-	if n := m.inodes[ino]; n != nil && m.dirs[n.parent] != nil {
-		return n.parent, m.dirs[n.parent].entries[n.name].cookie
-	}
-	return m.parentOf(ino), 0
+	return c.table.KnownEntries(dir)
 }
 
 func wantsOf(right rights.Right, inos []fabric.Ino) []rights.Want {

@@ -4,12 +4,11 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
 	"github.com/spokefs/spokefs/prefetch"
 )
 
@@ -19,9 +18,9 @@ import (
 func (c *Cache) CountOpen(ino fabric.Ino, d int) (cached bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.table.inode(ino)
-	n.opens += d
-	return c.table.readable(n)
+	n := c.table.Ensure(ino)
+	n.Opens += d
+	return c.table.IsReadable(n)
 }
 
 // NoteOpened records a successful open. It reports false for an unlinked file that only other nodes have pinned, since
@@ -29,9 +28,9 @@ func (c *Cache) CountOpen(ino fabric.Ino, d int) (cached bool) {
 func (c *Cache) NoteOpened(a *fabric.Attr) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.table.inode(a.Ino)
-	n.opened = n.opened || n.pinned() || a.Nlink > 0
-	return n.opened
+	n := c.table.Ensure(a.Ino)
+	n.Opened = n.Opened || n.Pin != names.NotPinned || a.Nlink > 0
+	return n.Opened
 }
 
 // AwaitOpensAllowed waits while a report that the inode is closed is in flight. Otherwise the hub could grant a new
@@ -44,44 +43,12 @@ func (c *Cache) AwaitOpensAllowed(ctx context.Context, ino fabric.Ino) error {
 
 // FinishOpen fills in where the file of an access lies. It returns how often writes to the file have been parked, and the wait of
 // the lookup that has led to the open, if any. began is when the open began.
-func (c *Cache) FinishOpen(a *prefetch.Access, began fabric.Instant) (parks uint64, wait *OpenWait) {
+func (c *Cache) FinishOpen(a *prefetch.Access, began fabric.Instant) (parks uint64, wait *names.OpenWait) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.table.inode(a.Ino)
-	c.table.describe(n, a)
-	return n.parks, n.takeLookupWait(began)
-}
-
-// lookupToOpen is the longest that an open is taken to belong to the lookup before it.
-const lookupToOpen = time.Second
-
-// OpenWait is a call to the hub that a program has waited for to open a file. A lookup can bring the file's content, so
-// that neither the open nor the reads after it wait.
-type OpenWait struct {
-	Began, Ended fabric.Instant
-	Bytes        int64 // of the content that came with the reply
-}
-
-// noteLookupWait leaves a lookup's wait for the open that may follow.
-func (m *table) noteLookupWait(found *namespace.Found, began, ended fabric.Instant) {
-	n := m.inodes[found.Inode.Ino]
-	if n == nil || found.Inode.Type != fabric.TypeFile {
-		return
-	}
-	n.lookupWait = &OpenWait{began, ended, int64(len(found.Inode.Content.Inline))}
-	for _, b := range found.Blobs {
-		n.lookupWait.Bytes += int64(b.Ref.Len)
-	}
-}
-
-// takeLookupWait returns the wait of the lookup that has led to an open, or nil.
-func (n *inode) takeLookupWait(opened fabric.Instant) *OpenWait {
-	w := n.lookupWait
-	n.lookupWait = nil
-	if w == nil || opened.Sub(w.Ended) > lookupToOpen {
-		return nil
-	}
-	return w
+	n := c.table.Ensure(a.Ino)
+	c.table.Describe(n, a)
+	return n.Parks, n.TakeLookupWait(began)
 }
 
 // Closing is what must follow a close.
@@ -97,22 +64,22 @@ type Closing struct {
 func (c *Cache) Close(ino fabric.Ino) (cl Closing) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.table.inode(ino)
-	n.opens--
-	cl.Flush = n.file != nil && n.file.Hurry() && c.ops.LastOf(ino) == 0 // otherwise the flush starts once the hub has the name
-	if cl.Last = n.opens == 0; !cl.Last {
+	n := c.table.Ensure(ino)
+	n.Opens--
+	cl.Flush = n.File != nil && n.File.Hurry() && c.ops.LastOf(ino) == 0 // otherwise the flush starts once the hub has the name
+	if cl.Last = n.Opens == 0; !cl.Last {
 		return cl
 	}
-	switch right, _ := c.sess.rights.Right(ino); {
-	case !n.openReported:
-	case right == 0 || !n.valid():
-		addCount(c.inflight.closes, ino, 1)
+	switch right, _ := c.sess.names.Rights.Right(ino); {
+	case !n.OpenReported:
+	case right == 0 || !n.IsValid():
+		c.inflight.closes.Add(ino, 1)
 		cl.ReportIn = c.sess
-	case n.state.Nlink == 0: // the next ack will report the close
-		n.pinOrphan()
+	case n.State().Nlink == 0: // the next ack will report the close
+		n.PinOrphan()
 	}
-	n.openReported = false
-	n.opened = false
+	n.OpenReported = false
+	n.Opened = false
 	return cl
 }
 
@@ -120,7 +87,7 @@ func (c *Cache) Close(ino fabric.Ino) (cl Closing) {
 func (c *Cache) CloseReported(ino fabric.Ino) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	addCount(c.inflight.closes, ino, -1)
+	c.inflight.closes.Add(ino, -1)
 	c.mu.Broadcast()
 }
 
@@ -128,15 +95,15 @@ func (c *Cache) CloseReported(ino fabric.Ino) {
 func (c *Cache) PinOrphan(ino fabric.Ino) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.table.inode(ino).pinOrphan()
+	c.table.Ensure(ino).PinOrphan()
 }
 
 // PinIfClosed is PinOrphan, unless the file has been opened again.
 func (c *Cache) PinIfClosed(ino fabric.Ino) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n := c.table.inode(ino); n.opens == 0 {
-		n.pinOrphan()
+	if n := c.table.Ensure(ino); n.Opens == 0 {
+		n.PinOrphan()
 	}
 }
 
@@ -144,11 +111,11 @@ func (c *Cache) PinIfClosed(ino fabric.Ino) {
 func (c *Cache) GiveUpTmpfile(ino fabric.Ino) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.table.inodes[ino]
-	if n == nil || n.pin != pinnedTmpfile {
+	n := c.table.Known(ino)
+	if n == nil || n.Pin != names.PinnedTmpfile {
 		return false
 	}
-	n.pin = pinnedOrphan
+	n.Pin = names.PinnedOrphan
 	return true
 }
 
@@ -157,26 +124,26 @@ func (c *Cache) GiveUpTmpfile(ino fabric.Ino) bool {
 func (c *Cache) ForgetOrphan(ino fabric.Ino) (records dirty.Discarded, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.table.inodes[ino]
-	if ino == 0 || n == nil || n.pin != pinnedOrphan || n.opens > 0 || c.closed.Keeps(ino) {
+	n := c.table.Known(ino)
+	if ino == 0 || n == nil || n.Pin != names.PinnedOrphan || n.Opens > 0 || c.closed.Keeps(ino) {
 		return records, false
 	}
-	n.pin = notPinned
-	n.invalidate() // later requests must ask the hub
+	n.Pin = names.NotPinned
+	n.Invalidate() // later requests must ask the hub
 	delete(c.unpublished, ino)
-	addCount(c.inflight.closes, ino, 1)
-	return n.file.Discard(), true
+	c.inflight.closes.Add(ino, 1)
+	return n.File.Discard(), true
 }
 
 // Unpinned ends what ForgetOrphan has begun.
 func (c *Cache) Unpinned(ino fabric.Ino) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	addCount(c.inflight.closes, ino, -1)
+	c.inflight.closes.Add(ino, -1)
 	c.mu.Broadcast()
-	if n := c.table.inodes[ino]; n != nil {
-		n.invalidate() // it may have been cached again while the command was in flight
-		c.table.dropIfDeleted(n)
+	if n := c.table.Known(ino); n != nil {
+		n.Invalidate() // it may have been cached again while the command was in flight
+		c.table.DropIfDeleted(ino)
 	}
 }
 
@@ -194,7 +161,7 @@ func (c *Cache) AwaitUnpinned(ctx context.Context) error {
 func (c *Cache) Lockable(ss *Session, ino fabric.Ino) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.table.inodes[ino]
-	exists := n != nil && n.state.Type == fabric.TypeFile && (n.opened || n.servable() && c.table.valid(ino, rights.R))
-	return exists && c.env.Now() < ss.rights.Until()
+	n := c.table.Known(ino)
+	exists := n != nil && n.State().Type == fabric.TypeFile && (n.Opened || n.IsServable() && c.table.Valid(ino, rights.R))
+	return exists && c.env.Now() < ss.names.Rights.Until()
 }

@@ -79,7 +79,7 @@ func (c *Cache) HurryOpsOf(ino fabric.Ino) {
 func (c *Cache) HurryForSync(ino fabric.Ino, ops oplog.Point) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n := c.unpublished[ino]; n == nil || !n.file.Inline() || !c.mayStageLocked(ino) {
+	if n := c.unpublished[ino]; n == nil || !n.File.Inline() || !c.mayStageLocked(ino) {
 		c.ops.Expedite(ops)
 	}
 }
@@ -107,13 +107,13 @@ func (c *Cache) TruncationFollows(who order.Writer, ino fabric.Ino) bool {
 	defer c.mu.Unlock()
 	st := c.closed.State(who, ino)
 	hasLaterOps := st.LastOp > c.ops.LastOf(ino) && !c.ops.Reached(oplog.Point{st.LastOp})
-	return !order.IsSQLiteJournal(c.table.inode(ino).name) && (st.Files > 0 || hasLaterOps)
+	return !order.IsSQLiteJournal(c.table.Ensure(ino).LastName().Name) && (st.Files > 0 || hasLaterOps)
 }
 
 // followedFileLocked returns the write state of a file that a change follows, or nil if it has no unpublished writes.
 func (c *Cache) followedFileLocked(ino fabric.Ino) *dirty.File {
 	if n := c.unpublished[ino]; n != nil {
-		return n.file
+		return n.File
 	}
 	return c.unloaded[ino]
 }
@@ -128,8 +128,8 @@ func (c *Cache) Follow(versions []order.Version) []*dirty.File {
 
 func (c *Cache) followLocked(versions []order.Version) (start []*dirty.File) {
 	for _, v := range versions {
-		if n := c.unpublished[v.Ino]; n != nil && n.file.Follow(v) {
-			start = append(start, n.file)
+		if n := c.unpublished[v.Ino]; n != nil && n.File.Follow(v) {
+			start = append(start, n.File)
 		}
 	}
 	return start
@@ -146,7 +146,7 @@ func (c *Cache) BytesBefore(ops oplog.Point) (left int64) {
 		left += int64(p.Bytes)
 		for _, v := range p.Rule.Follows {
 			if n := c.unpublished[v.Ino]; n != nil && p.Rule.Waits() {
-				left += n.file.BytesLeft()
+				left += n.File.BytesLeft()
 			}
 		}
 	}

@@ -24,14 +24,14 @@ func (c *Cache) promiseLocked(rule *order.Rule, v order.Version) namespace.Promi
 
 func (c *Cache) beginPromisesLocked(ss *Session, promises []namespace.Promise) {
 	for _, p := range promises {
-		addCount(c.inflight.promises, p.Ino, 1)
+		c.inflight.promises.Add(p.Ino, 1)
 		c.markers.BeginPromise(&ss.markers, p.Ino, p.Hold, c.env.Now(), c.unloaded[p.Ino] != nil)
 	}
 }
 
 func (c *Cache) finishPromisesLocked(ss *Session, promises []namespace.Promise, accepted bool) {
 	for _, p := range promises {
-		addCount(c.inflight.promises, p.Ino, -1)
+		c.inflight.promises.Add(p.Ino, -1)
 		c.markers.FinishPromise(&ss.markers, p.Ino, accepted)
 	}
 	c.mu.Broadcast()

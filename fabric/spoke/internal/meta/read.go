@@ -13,29 +13,29 @@ import (
 func (c *Cache) BeginRead(ino fabric.Ino, first bool) (v content.Version, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.table.inodes[ino]
-	if n != nil && first && c.sess.rights.Recalled(ino) {
-		n.readsDuringRecall++
+	n := c.table.Known(ino)
+	if n != nil && first && c.sess.names.Rights.Recalled(ino) {
+		n.ReadsDuringRecall++
 	}
-	if !c.table.readable(n) {
+	if !c.table.IsReadable(n) {
 		return v, false
 	}
-	return n.version(), true
+	return n.Version(), true
 }
 
 // Readable reports whether a file can be read without the hub.
 func (c *Cache) Readable(ino fabric.Ino) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.table.readable(c.table.inodes[ino])
+	return c.table.IsReadable(c.table.Known(ino))
 }
 
 // Published returns a file as the hub has it, if it is Readable.
 func (c *Cache) Published(ino fabric.Ino) (state namespace.Inode, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n := c.table.inodes[ino]; c.table.readable(n) {
-		return n.state, true
+	if n := c.table.Known(ino); c.table.IsReadable(n) {
+		return *n.State(), true
 	}
 	return state, false
 }
@@ -44,11 +44,11 @@ func (c *Cache) Published(ino fabric.Ino) (state namespace.Inode, ok bool) {
 func (c *Cache) SettledVersion(ino fabric.Ino) (v content.Version, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.table.inodes[ino]
-	if !c.table.readable(n) || c.sess.rights.Recalled(ino) {
+	n := c.table.Known(ino)
+	if !c.table.IsReadable(n) || c.sess.names.Rights.Recalled(ino) {
 		return v, false
 	}
-	return n.version(), true
+	return n.Version(), true
 }
 
 // Version returns the current content of a file that was loaded as st, including unpublished writes. The attributes are those of
@@ -57,12 +57,12 @@ func (c *Cache) Version(ino fabric.Ino, st *namespace.Inode) (*content.Version, 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	v, a := content.Version{Base: st.Content, Size: st.Content.Size}, st.Attr
-	switch n := c.table.inodes[ino]; { // a publish may have finished since st was read
+	switch n := c.table.Known(ino); { // a publish may have finished since st was read
 	case n == nil:
-	case n.state.Iver >= st.Iver && !n.state.Partial:
-		v, a = n.version(), c.table.attrOf(n)
-	case n.file != nil && n.file.Covers(st.Iver):
-		v, a = n.file.Content(), c.table.attrOf(n)
+	case n.State().Iver >= st.Iver && !n.State().Partial:
+		v, a = n.Version(), c.table.AttrOf(n)
+	case n.File != nil && n.File.Covers(st.Iver):
+		v, a = n.File.Content(), c.table.AttrOf(n)
 	}
 	a.Size = v.Size
 	return &v, a

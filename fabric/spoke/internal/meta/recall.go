@@ -3,6 +3,7 @@ package meta
 import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
 )
 
 // Recall starts to give a right back and never blocks. The slow part runs in one Handler.GiveBack per recall, and the hub
@@ -10,7 +11,7 @@ import (
 func (c *Cache) Recall(ss *Session, r rights.Recall) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n := c.table.inodes[r.Ino]; r.Kind == rights.RecallPublish && (n == nil || n.file == nil || n.opens == 0 && n.file.Clean()) {
+	if n := c.table.Known(r.Ino); r.Kind == rights.RecallPublish && (n == nil || n.File == nil || n.Opens == 0 && n.File.Clean()) {
 		r.Kind = rights.Shared // nobody is writing here, so the requester may as well cache the attributes
 	}
 	c.startGivesLocked(ss, c.stepLocked(ss, rights.Recalled{Recall: r}))
@@ -25,37 +26,19 @@ func (c *Cache) startGivesLocked(ss *Session, out []rights.CacheEffect) {
 		}
 		r := give.Recall
 		if r.Kind == rights.RecallPublish && give.Had&rights.W != 0 {
-			f := c.table.inodes[r.Ino].file
+			f := c.table.Known(r.Ino).File
 			c.env.Go(func() { c.handler.PublishForStat(ss, r, f) })
 			continue
 		}
-		if n := c.table.inodes[r.Ino]; n != nil {
-			n.ownership = mayBeShared
-			n.creates.activeUntil = 0
+		if n := c.table.Known(r.Ino); n != nil {
+			c.notesOf(n.Ino).creates.activeUntil = 0
 			if give.Had&rights.W != 0 {
-				n.creates.endTurn(c.env.Now(), c.cfg.Shared)
+				c.notesOf(n.Ino).creates.endTurn(c.env.Now(), c.cfg.Shared)
 			}
 		}
-		if give.Had&rights.W == 0 && !ss.grantedWriteSinceLocked(r) {
-			if n := c.table.inodes[r.Ino]; n != nil {
-				if n.valid() && give.Had&rights.R != 0 {
-					n.validity = stateRecalled
-				}
-				n.invalidate() // a recalled state stays so, because two recalls may overlap
-			}
-			if r.Kind == rights.Take || give.Had&rights.D == 0 {
-				c.table.dropDir(r.Ino)
-			}
-		}
+		c.table.BeginRecall(ss.names, give)
 		c.env.Go(func() { c.handler.GiveBack(ss, give) })
 	}
-}
-
-// grantedWriteSinceLocked reports whether W was granted after the grant that r revokes. The state that came with W must
-// stay cached, because readers could not fetch it again during a recall of that W.
-func (ss *Session) grantedWriteSinceLocked(r rights.Recall) bool {
-	right, seq := ss.rights.Right(r.Ino)
-	return right&rights.W != 0 && seq > r.Seq && !ss.rights.Recalled(r.Ino)
 }
 
 // Stage is what the node must do next to give a right back.
@@ -82,8 +65,8 @@ type Return struct {
 	InvalidateAgain bool
 
 	ss      *Session
-	n       *inode // while Invalidating
-	reads   uint64 // its readsDuringRecall when the last invalidation began
+	n       *names.Inode // while Invalidating
+	reads   uint64       // its readsDuringRecall when the last invalidation began
 	rounds  int
 	dropped bool                 // the kernels are known to have no pages of it
 	next    []rights.CacheEffect // of a recall that waits for this ack
@@ -109,9 +92,9 @@ func (c *Cache) BeginReturn(ss *Session, g rights.Give) *Return {
 			r.Keys = append(r.Keys, fabric.Key{Kind: fabric.KeyEntry, Ino: ino, Name: g.Recall.Name})
 		}
 	}
-	r.n = c.table.inode(ino)
-	r.reads = r.n.readsDuringRecall
-	addCount(c.inflight.invalidations, ino, 1)
+	r.n = c.table.Ensure(ino)
+	r.reads = r.n.ReadsDuringRecall
+	c.inflight.invalidations.Add(ino, 1)
 	c.mu.Broadcast() // wakes reads that are waiting for the hub
 	return r
 }
@@ -122,10 +105,10 @@ func (c *Cache) Invalidated(r *Return) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	r.rounds++
-	r.dropped = r.n.readsDuringRecall == r.reads
-	r.reads = r.n.readsDuringRecall
+	r.dropped = r.n.ReadsDuringRecall == r.reads
+	r.reads = r.n.ReadsDuringRecall
 	if r.dropped || r.rounds == invalidateRounds {
-		addCount(c.inflight.invalidations, r.Ack.Ino, -1)
+		c.inflight.invalidations.Add(r.Ack.Ino, -1)
 		c.stopUsingLocked(r)
 	}
 }
@@ -153,37 +136,20 @@ func (c *Cache) Flushed(r *Return) error {
 	if r.Recall.Kind == rights.Shared {
 		r.Ack.Kept = rights.R
 	}
-	r.Ack.Kept |= c.keepEntriesLocked(r.ss, r.Recall)
+	r.Ack.Kept |= c.table.KeepEntries(r.ss.names, r.Recall)
 	c.answerLocked(r)
 	return nil
-}
-
-// keepEntriesLocked returns D if a directory's entries outlast the recall of its W, and drops them otherwise. They do if the
-// other node only reads, so that the next run of creates need not list the directory again.
-func (c *Cache) keepEntriesLocked(ss *Session, r rights.Recall) rights.Right {
-	d := c.table.dirs[r.Ino]
-	right, seq := ss.rights.Right(r.Ino)
-	sameGrant := ss == c.sess && right&rights.W != 0 && seq <= r.Seq
-	if d == nil || !sameGrant || r.Kind != rights.Shared || ss.rights.Taken(r.Ino) {
-		c.table.dropDir(r.Ino)
-		return 0
-	}
-	d.startedEmpty = false // a dirty marker would hide what the other node has seen
-	return rights.D
 }
 
 // answerLocked completes the ack, and ends the rights that it does not keep.
 func (c *Cache) answerLocked(r *Return) {
 	ack := &r.Ack
-	if n := c.table.inodes[ack.Ino]; n != nil {
-		ack.Open = n.opens > 0
-		n.openReported = n.openReported || ack.Open
-		if ack.Kept == 0 && !r.ss.grantedWriteSinceLocked(r.Recall) {
-			n.invalidate()
-		}
-		n.endRecall()
+	if n := c.table.Known(ack.Ino); n != nil {
+		ack.Open = n.Opens > 0
+		n.OpenReported = n.OpenReported || ack.Open
+		n.EndRecall(r.ss.names, r.Recall, ack.Kept)
 		if c.unpublished[ack.Ino] == nil {
-			c.table.dropIfOutdated(n)
+			c.table.DropIfOutdated(n)
 		}
 	}
 	r.next = c.stepLocked(r.ss, rights.Answered{Ack: *ack})
@@ -197,9 +163,9 @@ func (c *Cache) countAckLocked(ack *rights.Ack, by int) {
 	switch {
 	case ack.Kept != 0:
 	case ack.Open:
-		addCount(c.inflight.acks, ack.Ino, by)
+		c.inflight.acks.Add(ack.Ino, by)
 	default:
-		addCount(c.inflight.closes, ack.Ino, by)
+		c.inflight.closes.Add(ack.Ino, by)
 	}
 }
 
@@ -218,7 +184,7 @@ func (c *Cache) EndReturn(r *Return, acknowledged bool) {
 func (c *Cache) Escalated(ss *Session, ino fabric.Ino) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return ss.rights.Taken(ino)
+	return ss.names.Rights.Taken(ino)
 }
 
 // Report answers a RecallReport without waiting for an upload or a deferred op. If ok is false, the caller must handle it as a
@@ -226,31 +192,31 @@ func (c *Cache) Escalated(ss *Session, ino fabric.Ino) bool {
 func (c *Cache) Report(ss *Session, r rights.Recall) (ack *rights.Ack, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.table.inodes[r.Ino]
-	if right, _ := ss.rights.Right(r.Ino); ss != c.sess || n == nil || right&rights.W == 0 {
+	n := c.table.Known(r.Ino)
+	if right, _ := ss.names.Rights.Right(r.Ino); ss != c.sess || n == nil || right&rights.W == 0 {
 		return nil, false
 	}
 	if !c.knowsAttrLocked(n) || !c.keepsWriteLocked(n) {
-		return nil, ss.rights.Recalled(r.Ino) // the end of W is an answer too
+		return nil, ss.names.Rights.Recalled(r.Ino) // the end of W is an answer too
 	}
 	ack = &rights.Ack{Ino: r.Ino, Seq: r.Seq, Kept: rights.W | rights.R}
-	if n.file != nil && !n.file.Clean() || c.ops.LastOf(r.Ino) != 0 {
-		ack.Report = &rights.Report{Attr: c.table.attrOf(n), Base: n.state.Iver}
+	if n.File != nil && !n.File.Clean() || c.ops.LastOf(r.Ino) != 0 {
+		ack.Report = &rights.Report{Attr: c.table.AttrOf(n), Base: n.State().Iver}
 	}
 	return ack, true
 }
 
 // knowsAttrLocked reports whether the cache has all changes of an inode under W, and they are to be published rather
 // than parked.
-func (c *Cache) knowsAttrLocked(n *inode) bool {
-	if !n.valid() || c.markers.IsReplaying(n.ino) {
+func (c *Cache) knowsAttrLocked(n *names.Inode) bool {
+	if !n.IsValid() || c.markers.IsReplaying(n.Ino) {
 		return false
 	}
-	f := n.file
+	f := n.File
 	return f == nil || f.Clean() || !f.Parking() && f.WillBePublished(c.standingLocked(c.sess, f))
 }
 
 // keepsWriteLocked reports whether W on an inode is in use, or could not be given back at once.
-func (c *Cache) keepsWriteLocked(n *inode) bool {
-	return n.file != nil && (n.opens > 0 || !n.file.Clean()) || c.ops.Len() > 0 || c.env.Now() < n.minHold.until
+func (c *Cache) keepsWriteLocked(n *names.Inode) bool {
+	return n.File != nil && (n.Opens > 0 || !n.File.Clean()) || c.ops.Len() > 0 || c.env.Now() < c.notesOf(n.Ino).minHold.until
 }

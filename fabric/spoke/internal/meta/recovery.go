@@ -32,8 +32,8 @@ func (c *Cache) RecoverOps(ops []oplog.Op, files map[fabric.Ino]*dirty.Recovered
 				c.unloaded[v.Ino] = f
 				continue
 			}
-			n := c.table.inode(v.Ino)
-			n.file = f
+			n := c.table.Ensure(v.Ino)
+			n.File = f
 			c.unpublished[v.Ino] = n
 			delete(c.unloaded, v.Ino)
 			loaded = append(loaded, order.Version{Ino: v.Ino, Seq: u.Records[len(u.Records)-1].Seq})
@@ -76,8 +76,8 @@ func (c *Cache) LoadRecovered(f *dirty.File, u *dirty.Recovered) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	f.BeginReplay(u, c.env.Now())
-	n := c.table.inode(f.Ino)
-	n.file = f
+	n := c.table.Ensure(f.Ino)
+	n.File = f
 	c.unpublished[f.Ino] = n
 	c.endReplayLocked(f.Ino)
 }
@@ -86,7 +86,7 @@ func (c *Cache) LoadRecovered(f *dirty.File, u *dirty.Recovered) {
 func (c *Cache) OwnedFile(ino fabric.Ino) *dirty.File {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n := c.table.inodes[ino]; n != nil && n.valid() && c.table.valid(ino, rights.W) {
+	if n := c.table.Known(ino); n != nil && n.IsValid() && c.table.Valid(ino, rights.W) {
 		return c.fileLocked(n)
 	}
 	return nil
@@ -96,10 +96,8 @@ func (c *Cache) OwnedFile(ino fabric.Ino) *dirty.File {
 func (c *Cache) FileToPark(ino fabric.Ino, state *namespace.Inode) *dirty.File {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.table.inode(ino)
-	n.state = *state
-	n.file = nil
-	c.table.recount(n)
+	n := c.table.StoreUnheld(ino, state)
+	n.File = nil
 	return c.fileLocked(n)
 }
 
@@ -107,8 +105,8 @@ func (c *Cache) FileToPark(ino fabric.Ino, state *namespace.Inode) *dirty.File {
 func (c *Cache) HubState(ino fabric.Ino) (state namespace.Inode, valid bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n := c.table.inodes[ino]; n != nil {
-		return n.state, n.valid()
+	if n := c.table.Known(ino); n != nil {
+		return *n.State(), n.IsValid()
 	}
 	return state, false
 }
@@ -135,14 +133,9 @@ func (c *Cache) NoteRestore(restored namespace.Info) {
 	defer c.mu.Unlock()
 	c.restored = true
 	c.closed.LoseOps(0, 0)
-	for _, n := range c.table.inodes {
-		n.state.Iver = 0
-		if n.file != nil {
-			n.file.ForgetVersion()
-		}
-	}
+	c.table.ForgetVersions()
 	for _, n := range c.unpublished {
-		n.file.NoteRestore()
+		n.File.NoteRestore()
 	}
 	if !restored.ReadOnly {
 		c.markers.BeginSweep(restored.History)

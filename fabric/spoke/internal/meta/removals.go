@@ -8,6 +8,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
 )
 
 // removalRun takes W on the files that a program is about to remove, so that the removals can be deferred. See "Runs of
@@ -18,7 +19,7 @@ type removalRun struct {
 	acquiring   bool
 	pausedUntil fabric.Instant // after a request that has not helped
 
-	last       entryName  // of the latest removal
+	last       names.Name // of the latest removal
 	replacedIn fabric.Ino // the directory in which a removed name was last created again
 }
 
@@ -30,15 +31,15 @@ const (
 
 // removedByLocked returns the entry whose file op removes. A rename counts if it puts a new file in the place of an older one, as
 // rsync does. A program that saves one file again and again makes no run, since it will not touch the neighbours.
-func (c *Cache) removedByLocked(op namespace.Op) (at entryName, ok bool) {
+func (c *Cache) removedByLocked(op namespace.Op) (at names.Name, ok bool) {
 	switch o := op.(type) {
 	case *namespace.Remove:
-		return entryName{o.Dir, o.Name}, true
+		return names.Name{Dir: o.Dir, Name: o.Name}, true
 	case *namespace.Rename:
-		at = entryName{o.To, o.Name}
-		old := c.table.inodes[c.table.lastKnownAt(o.To, o.Name)]
-		return at, o.Mode == fabric.RenameReplace && at != c.removals.last && c.worthTakingLocked(old) && !old.private() &&
-			c.ownsFileLocked(c.table.lastKnownAt(o.From, o.Old))
+		at = names.Name{Dir: o.To, Name: o.Name}
+		old := c.table.Known(c.table.KnownDir(o.To).At(o.Name).Ino)
+		return at, o.Mode == fabric.RenameReplace && at != c.removals.last && c.worthTakingLocked(old) && !old.IsPrivate() &&
+			c.ownsFileLocked(c.table.KnownDir(o.From).At(o.Old).Ino)
 	}
 	return at, false
 }
@@ -62,21 +63,21 @@ func (c *Cache) NoteRemoval(op namespace.Op, who *fabric.Cred) *Removal {
 	if !ok {
 		return nil
 	}
-	dir := c.table.inodes[at.dir]
-	if dir == nil || !dir.valid() || who.May(&dir.state.Attr, fabric.PermWrite) == 0 {
+	dir := c.table.Known(at.Dir)
+	if dir == nil || !dir.IsValid() || who.May(&dir.State().Attr, fabric.PermWrite) == 0 {
 		return nil
 	}
 	run.last = at
 	if _, ok := op.(*namespace.Rename); ok {
 		c.noteReplacementLocked(at)
 	}
-	length := c.countRemovalLocked(dir, at.name)
-	paused := c.env.Now() < max(run.pausedUntil, dir.creates.contention.Until)
+	length := c.countRemovalLocked(dir, at.Name)
+	paused := c.env.Now() < max(run.pausedUntil, c.notesOf(dir.Ino).creates.contention.Until)
 	if c.deferrableLocked(op) || length < removalsToRun || run.acquiring || paused {
 		return nil
 	}
 	run.acquiring = true
-	r := &Removal{Dir: at.dir, op: op, name: at.name}
+	r := &Removal{Dir: at.Dir, op: op, name: at.Name}
 	if length >= removalsToList && length&(length-1) == 0 { // ever more rarely, since the directory may be too large
 		r.Pages = length / 2
 	}
@@ -86,26 +87,26 @@ func (c *Cache) NoteRemoval(op namespace.Op, who *fabric.Cred) *Removal {
 // WantsAhead returns the rights to ask for on a removal's directory, its target and the target's neighbours.
 func (c *Cache) WantsAhead(r *Removal) []rights.Want {
 	c.mu.Lock()
-	d := c.table.dir(r.Dir)
-	if d == nil || !d.complete || !c.worthTakingLocked(c.table.inodes[d.entries[r.name].ino]) {
+	d := c.table.Dir(r.Dir)
+	if d == nil || !d.IsComplete() || !c.worthTakingLocked(c.table.Known(d.At(r.name).Ino)) {
 		c.mu.Unlock()
 		return nil
 	}
-	target := d.entries[r.name]
+	target := d.At(r.name)
 	served := c.removals.deferred.at(c.env.Now())
-	q := neighbourSearch{c: c, limit: firstAhead + 4*served, deep: served > 0 || c.table.dirs[target.ino] != nil}
-	q.wanted = func(ino fabric.Ino, n *inode) bool {
-		return n == nil || n.opens == 0 && c.worthTakingLocked(n) && !c.ownsForRemovalLocked(ino)
+	q := neighbourSearch{c: c, limit: firstAhead + 4*served, deep: served > 0 || c.table.KnownDir(target.Ino) != nil}
+	q.wanted = func(ino fabric.Ino, n *names.Inode) bool {
+		return n == nil || n.Opens == 0 && c.worthTakingLocked(n) && !c.ownsForRemovalLocked(ino)
 	}
 	c.refillInoRangeLocked()
-	parent, dirCookie := c.table.placeOf(r.Dir)
+	parent, dirCookie := c.table.LastPlace(r.Dir)
 	siblingsGo := parent != r.Dir && c.removalsInLocked(parent) >= removalsToRun
 	c.mu.Unlock()
-	q.after(r.Dir, target.cookie)
+	q.after(r.Dir, target.Cookie)
 	if siblingsGo {
 		q.after(parent, dirCookie)
 	}
-	r.taken = append(q.found, r.Dir, target.ino)
+	r.taken = append(q.found, r.Dir, target.Ino)
 	return wantsOf(rights.R|rights.Sole, r.taken)
 }
 
@@ -118,8 +119,8 @@ func (c *Cache) EndRemoval(r *Removal) {
 		return
 	}
 	for _, ino := range r.taken {
-		if n := c.table.inodes[ino]; n != nil && n.state.Type != fabric.TypeDir {
-			c.removals.ahead[ino] = cmp.Or(n.parent, r.Dir)
+		if n := c.table.Known(ino); n != nil && n.State().Type != fabric.TypeDir {
+			c.removals.ahead[ino] = cmp.Or(n.LastName().Dir, r.Dir)
 		}
 		c.noteUseLocked(ino, c.env.Now())
 	}
@@ -130,68 +131,68 @@ func (c *Cache) EndRemoval(r *Removal) {
 }
 
 // countRemovalLocked returns the length of the run of removals in a directory and its parent.
-func (c *Cache) countRemovalLocked(dir *inode, name string) int {
+func (c *Cache) countRemovalLocked(dir *names.Inode, name string) int {
 	now := c.env.Now()
 	weight := 1
-	if c.table.dirs[c.table.lastKnownAt(dir.ino, name)] != nil {
+	if c.table.KnownDir(c.table.KnownDir(dir.Ino).At(name).Ino) != nil {
 		weight = 2
 	}
-	length := dir.dirRuns().removals.add(now, c.cfg.Idle, weight)
-	if dir.state.Parent != dir.ino {
-		length += c.removalsInLocked(dir.state.Parent)
+	length := c.notesOf(dir.Ino).removals.add(now, c.cfg.Idle, weight)
+	if dir.State().Parent != dir.Ino {
+		length += c.removalsInLocked(dir.State().Parent)
 	}
 	return length
 }
 
 // noteReplacementLocked notices a program that replaces files, as git checkout and rsync do. Each directory in which it does so
 // counts as removed, so that the run spreads to that directory's siblings.
-func (c *Cache) noteReplacementLocked(at entryName) {
+func (c *Cache) noteReplacementLocked(at names.Name) {
 	run := &c.removals
-	if run.last != at || run.replacedIn == at.dir {
+	if run.last != at || run.replacedIn == at.Dir {
 		return
 	}
-	run.replacedIn = at.dir
-	if parent := c.table.inodes[c.table.parentOf(at.dir)]; parent != nil && parent.ino != at.dir {
-		parent.dirRuns().removals.add(c.env.Now(), c.cfg.Idle, 2)
+	run.replacedIn = at.Dir
+	if parent := c.table.Known(c.table.LastDir(at.Dir)); parent != nil && parent.Ino != at.Dir {
+		c.notesOf(parent.Ino).removals.add(c.env.Now(), c.cfg.Idle, 2)
 	}
 }
 
 func (c *Cache) removalsInLocked(dir fabric.Ino) int {
-	if n := c.table.inodes[dir]; n != nil && n.runs != nil {
-		return n.runs.removals.at(c.env.Now())
+	if n := c.table.Known(dir); n != nil {
+		return c.notesOf(n.Ino).removals.at(c.env.Now())
 	}
 	return 0
 }
 
 // worthTakingLocked reports whether W would let the node defer the removal of an inode, and nobody has recalled it lately.
-func (c *Cache) worthTakingLocked(n *inode) bool {
-	if n == nil || !n.valid() || c.env.Now() < n.creates.contention.Until {
+func (c *Cache) worthTakingLocked(n *names.Inode) bool {
+	if n == nil || !n.IsValid() || c.env.Now() < c.notesOf(n.Ino).creates.contention.Until {
 		return false
 	}
-	if n.state.Type == fabric.TypeDir {
-		d := c.table.dirs[n.ino]
-		return d != nil && d.complete
+	if n.State().Type == fabric.TypeDir {
+		d := c.table.KnownDir(n.Ino)
+		return d != nil && d.IsComplete()
 	}
-	return n.private() || c.removableLocked(n)
+	return n.IsPrivate() || c.removableLocked(n)
 }
 
 // removableLocked reports whether a file has one name and no unpublished changes. Through another name, a stat could miss a
 // deferred removal.
-func (c *Cache) removableLocked(n *inode) bool {
-	return n.state.Nlink == 1 && (n.file == nil || n.file.Clean()) && !c.hasPendingLocked(n.ino)
+func (c *Cache) removableLocked(n *names.Inode) bool {
+	return n.State().Nlink == 1 && (n.File == nil || n.File.Clean()) && !c.hasPendingLocked(n.Ino)
 }
 
 // ownsForRemovalLocked is ownsLocked for the directory or the target of a removal, which needs less.
 func (c *Cache) ownsForRemovalLocked(ino fabric.Ino) bool {
-	n := c.table.inodes[ino]
-	if n == nil || !n.valid() || n.state.Nlink == 0 || !c.exclusiveLocked(ino) {
+	n := c.table.Known(ino)
+	if n == nil || !n.IsValid() || n.State().Nlink == 0 || !c.table.IsExclusive(ino) {
 		return false
 	}
-	if n.state.Type != fabric.TypeDir {
-		return n.private() || n.ownership == notOpenElsewhere && c.removableLocked(n)
+	if n.State().Type != fabric.TypeDir {
+		return n.IsPrivate() || n.IsClosedElsewhere() && c.removableLocked(n)
 	}
-	d := c.table.dirs[ino]
-	return d != nil && d.complete
+	d := c.table.KnownDir(ino)
+	return d != nil && d.IsComplete()
 }
 
 // noteRemoved counts a deferred removal.
@@ -209,7 +210,7 @@ func (c *Cache) unusedAheadLocked() (unused []fabric.Ino) {
 			continue
 		}
 		delete(c.removals.ahead, ino)
-		if n := c.table.inodes[ino]; n != nil && c.exclusiveLocked(ino) && n.idle() && !c.hasPendingLocked(ino) {
+		if n := c.table.Known(ino); n != nil && c.table.IsExclusive(ino) && n.IsIdle() && !c.hasPendingLocked(ino) {
 			unused = append(unused, ino)
 		}
 	}

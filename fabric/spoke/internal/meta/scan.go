@@ -3,6 +3,7 @@ package meta
 import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
 )
 
 // scanTracker notices programs that examine many files: by name, as git status does, or for their xattrs, as ls -l does.
@@ -36,23 +37,23 @@ func (c *Cache) NoteNameFoundAtHub(dir fabric.Ino) (list []fabric.Ino, siblings 
 		}
 	}
 	now := c.env.Now()
-	parent := c.table.inodes[c.table.parentOf(dir)]
-	if parent != nil && parent.runs != nil {
-		evidence += parent.runs.scannedChildren.at(now)
+	parent := c.table.Known(c.table.LastDir(dir))
+	if parent != nil {
+		evidence += c.notesOf(parent.Ino).scannedChildren.at(now)
 	}
 	if evidence < missesToList || !c.beginScanLocked(dir) {
 		return nil, 0
 	}
 	list = []fabric.Ino{dir}
-	if parent == nil || parent.ino == dir {
+	if parent == nil || parent.Ino == dir {
 		return list, 0
 	}
-	scanned := parent.dirRuns().scannedChildren.add(now, c.cfg.Idle, 1)
+	scanned := c.notesOf(parent.Ino).scannedChildren.add(now, c.cfg.Idle, 1)
 	if scanned < 2 {
 		return list, 0
 	}
-	if c.beginScanLocked(parent.ino) {
-		list = append(list, parent.ino)
+	if c.beginScanLocked(parent.Ino) {
+		list = append(list, parent.Ino)
 	}
 	return list, 4 * scanned
 }
@@ -60,9 +61,9 @@ func (c *Cache) NoteNameFoundAtHub(dir fabric.Ino) (list []fabric.Ino, siblings 
 // SiblingsToScan returns the directories after dir that are to be listed too. EndScan must follow for each.
 func (c *Cache) SiblingsToScan(dir fabric.Ino, limit int) []fabric.Ino {
 	c.mu.Lock()
-	parent, cookie := c.table.placeOf(dir)
+	parent, cookie := c.table.LastPlace(dir)
 	c.mu.Unlock()
-	q := neighbourSearch{c: c, limit: limit, wanted: func(ino fabric.Ino, _ *inode) bool { return c.beginScanLocked(ino) }}
+	q := neighbourSearch{c: c, limit: limit, wanted: func(ino fabric.Ino, _ *names.Inode) bool { return c.beginScanLocked(ino) }}
 	q.after(parent, cookie)
 	q.after(parent, 0) // the program may go by name
 	return q.found
@@ -70,11 +71,11 @@ func (c *Cache) SiblingsToScan(dir fabric.Ino, limit int) []fabric.Ino {
 
 // beginScanLocked reports whether a directory is to be listed. It is not if that was tried recently.
 func (c *Cache) beginScanLocked(dir fabric.Ino) bool {
-	n := c.table.inodes[dir]
-	if d := c.table.dirs[dir]; n == nil || n.state.Type != fabric.TypeDir || d != nil && d.complete {
+	n := c.table.Known(dir)
+	if d := c.table.KnownDir(dir); n == nil || n.State().Type != fabric.TypeDir || d != nil && d.IsComplete() {
 		return false
 	}
-	runs := n.dirRuns()
+	runs := c.notesOf(n.Ino)
 	now := c.env.Now()
 	if now < runs.noScanUntil || runs.tooLargeToScan || c.scans.listings >= maxScanListings {
 		return false
@@ -89,29 +90,29 @@ func (c *Cache) EndScan(dir fabric.Ino, tooLarge bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.scans.listings--
-	if n := c.table.inodes[dir]; n != nil {
-		n.dirRuns().tooLargeToScan = tooLarge
+	if n := c.table.Known(dir); n != nil {
+		c.notesOf(n.Ino).tooLargeToScan = tooLarge
 	}
 }
 
 // WantsForXattrs returns the rights to ask for if a listing has brought an inode only in part: on it, and on the next such inodes.
 func (c *Cache) WantsForXattrs(ino fabric.Ino) []rights.Want {
 	room := int64(maxXattrBatchBytes)
-	q := neighbourSearch{c: c, wanted: func(ino fabric.Ino, n *inode) bool {
-		if n == nil || !n.valid() || !n.state.Partial || !c.table.valid(ino, rights.R) {
+	q := neighbourSearch{c: c, wanted: func(ino fabric.Ino, n *names.Inode) bool {
+		if n == nil || !n.IsValid() || !n.State().Partial || !c.table.Valid(ino, rights.R) {
 			return false
 		}
-		room -= min(n.state.Size, fabric.MaxInline)
+		room -= min(n.State().Size, fabric.MaxInline)
 		return room >= 0
 	}}
 	c.mu.Lock()
-	if !q.wanted(ino, c.table.inodes[ino]) {
+	if !q.wanted(ino, c.table.Known(ino)) {
 		c.mu.Unlock()
 		return nil
 	}
 	misses := c.scans.xattrMisses.add(c.env.Now(), c.cfg.Idle, 1)
-	dir, cookie := c.table.placeOf(ino)
-	parent, dirCookie := c.table.placeOf(dir)
+	dir, cookie := c.table.LastPlace(ino)
+	parent, dirCookie := c.table.LastPlace(dir)
 	c.mu.Unlock()
 	q.limit, q.deep = 32*misses*misses, misses > 1
 	q.after(dir, cookie)

@@ -11,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/markers"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
 )
 
 // Session is a session with the hub, from Connect to its end.
@@ -25,8 +26,7 @@ type Session struct {
 
 	number       uint64 // counts the sessions of this process
 	lost         atomic.Bool
-	rights       *rights.Cache
-	ivers        recentIvers
+	names        *names.Session
 	leaseChanged chan struct{} // closed and replaced when the lease changes state
 	// clearedTerm is the newest term before which nothing is cached here or in kernels. confirmedTerm is the term that
 	// a renewal has confirmed to the hub, together with the open files.
@@ -48,10 +48,11 @@ func (ss *Session) Tag() uint32 { return binary.LittleEndian.Uint32(ss.Ticket.Se
 func (c *Cache) StartSession(ticket namespace.Ticket, history uint64, first rights.Leased, link any) *Session {
 	ss := &Session{
 		Ticket: ticket, History: history, Lease: first.Lease.Length, Link: link,
-		rights: rights.NewCache(first.Lease.Epoch, rights.CacheConfig{}), ivers: newRecentIvers(), leaseChanged: make(chan struct{}),
+		leaseChanged: make(chan struct{}),
 	}
 	ss.markers.History = history
 	ss.Ctx, ss.End = context.WithCancel(c.env.Ctx)
+	ss.names = names.NewSession(ss.Ctx, first.Lease.Epoch)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.sess != nil {
@@ -59,7 +60,7 @@ func (c *Cache) StartSession(ticket namespace.Ticket, history uint64, first righ
 		c.noteLeaseLocked()
 	}
 	c.sess = ss
-	c.table.sess = ss
+	c.table.SetSession(ss.names)
 	c.inheritOpsLocked()
 	c.stepLocked(ss, first)
 	return ss
@@ -105,7 +106,7 @@ func (c *Cache) ReadySession(ctx context.Context, forRead bool) (*Session, error
 func (c *Cache) AwaitLease(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.mu.Await(ctx, c.env, func() bool { return c.env.Now() < c.sess.rights.Until() })
+	return c.mu.Await(ctx, c.env, func() bool { return c.env.Now() < c.sess.names.Rights.Until() })
 }
 
 // AwaitConnected returns the session once it is neither lost nor without a lease.
@@ -120,7 +121,7 @@ func (c *Cache) AwaitConnected(ctx context.Context) (*Session, error) {
 func (c *Cache) Lapsed() (age time.Duration, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	age = c.env.Now().Sub(c.sess.rights.Until())
+	age = c.env.Now().Sub(c.sess.names.Rights.Until())
 	return age, age >= 0
 }
 
@@ -132,7 +133,7 @@ func (c *Cache) noteLeaseLocked() {
 }
 
 func (c *Cache) cutOffLocked() bool {
-	return c.sess.Lost() || c.env.Now() >= c.sess.rights.Until()
+	return c.sess.Lost() || c.env.Now() >= c.sess.names.Rights.Until()
 }
 
 // SinceOutage returns how long ago the node last lacked a lease.
@@ -167,13 +168,13 @@ func (c *Cache) BeginRenewal(ss *Session) (r Renewal) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if ss.clearedTerm == 0 {
-		ss.clearedTerm = ss.rights.Term() // the first term of a session has no predecessors
+		ss.clearedTerm = ss.names.Rights.Term() // the first term of a session has no predecessors
 	}
 	r.Term = ss.clearedTerm
 	if ss.confirmedTerm != r.Term {
-		for ino, n := range c.table.inodes {
-			if n.opens > 0 {
-				r.Open = append(r.Open, ino)
+		for n := range c.table.AllKnown() {
+			if n.Opens > 0 {
+				r.Open = append(r.Open, n.Ino)
 			}
 		}
 	}
@@ -201,7 +202,7 @@ func (c *Cache) NextRenewal(ss *Session) (wait time.Duration, changed <-chan str
 	if ss.confirmedTerm != ss.clearedTerm {
 		return 0, ss.leaseChanged // other nodes wait for the confirmation
 	}
-	return max(0, ss.rights.NextRenewal().Sub(c.env.Now())), ss.leaseChanged
+	return max(0, ss.names.Rights.NextRenewal().Sub(c.env.Now())), ss.leaseChanged
 }
 
 // RoundTrip returns how long the last renewal took.
@@ -231,7 +232,7 @@ func (c *Cache) LoseSession(ss *Session) {
 func (c *Cache) ForgetSession() (cleared func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.table.forgetAll()
+	c.table.ForgetAll()
 	c.verifier++
 	c.staleSessions++
 	return func() {
@@ -246,7 +247,7 @@ func (c *Cache) ForgetSession() (cleared func()) {
 func (c *Cache) ForgetAll() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.table.forgetAll()
+	c.table.ForgetAll()
 	c.mu.Broadcast()
 }
 

@@ -29,7 +29,7 @@ func (c *Cache) Status() Status {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.env.Now()
-	held := c.sess.rights
+	held := c.sess.names.Rights
 	st := Status{
 		Lease: held.State(now), LeaseLeft: held.Until().Sub(now), RoundTrip: c.roundTrip, Epoch: held.Epoch(), Term: held.Term(),
 		Rights: held.Len(), Dirty: len(c.unpublished), Ops: c.ops.Len(), Parked: c.parked + c.conflicts,
@@ -49,7 +49,7 @@ func (c *Cache) Status() Status {
 		st.Lag = now.Sub(c.ops.Oldest().Since)
 	}
 	for _, n := range c.unpublished {
-		st.Lag = max(st.Lag, n.file.DirtyFor(now))
+		st.Lag = max(st.Lag, n.File.DirtyFor(now))
 	}
 	return st
 }
@@ -65,12 +65,5 @@ func (c *Cache) Verifier() uint64 {
 func (c *Cache) Payload() (total int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, n := range c.table.inodes {
-		size := payload(&n.state)
-		if n.file != nil {
-			size = max(size, len(n.file.Content().Base.Inline))
-		}
-		total += size
-	}
-	return total
+	return c.table.Payload()
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 )
 
@@ -13,8 +14,8 @@ import (
 func (c *Cache) File(ino fabric.Ino) *dirty.File {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n := c.table.inodes[ino]; n != nil {
-		return n.file
+	if n := c.table.Known(ino); n != nil {
+		return n.File
 	}
 	return nil
 }
@@ -40,35 +41,35 @@ func (c *Cache) DirtyFiles() []*dirty.File {
 	defer c.mu.Unlock()
 	all := make([]*dirty.File, 0, len(c.unpublished))
 	for _, n := range c.unpublished {
-		all = append(all, n.file)
+		all = append(all, n.File)
 	}
 	return all
 }
 
 // fileLocked returns an inode's write state, and creates it if there is none.
-func (c *Cache) fileLocked(n *inode) *dirty.File {
-	if n.file == nil {
-		n.file = dirty.New(n.ino, &n.state, int64(c.cfg.UploadBatch))
+func (c *Cache) fileLocked(n *names.Inode) *dirty.File {
+	if n.File == nil {
+		n.File = dirty.New(n.Ino, n.State(), int64(c.cfg.UploadBatch))
 	}
-	return n.file
+	return n.File
 }
 
 // Writable returns a file's write state and its attributes at the hub, if the node holds W and may use it now. Otherwise f is nil.
 func (c *Cache) Writable(ino fabric.Ino) (f *dirty.File, a fabric.Attr) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.table.inodes[ino]
-	if n == nil || !n.valid() || n.state.Partial || !c.table.valid(ino, rights.W) || c.writersWaitLocked(ino) {
+	n := c.table.Known(ino)
+	if n == nil || !n.IsValid() || n.State().Partial || !c.table.Valid(ino, rights.W) || c.writersWaitLocked(ino) {
 		return nil, a
 	}
-	c.table.touch(n)
-	return c.fileLocked(n), n.state.Attr
+	c.table.Touch(n)
+	return c.fileLocked(n), n.State().Attr
 }
 
 // writersWaitLocked reports whether an inode is being recalled or parked, or has a deferred op that the journal lacks.
 func (c *Cache) writersWaitLocked(ino fabric.Ino) bool {
-	n := c.table.inodes[ino]
-	return c.sess.rights.Recalled(ino) || n != nil && n.file.Parking() || c.hasUnjournaledOpLocked(ino)
+	n := c.table.Known(ino)
+	return c.sess.names.Rights.Recalled(ino) || n != nil && n.File.Parking() || c.hasUnjournaledOpLocked(ino)
 }
 
 // UnjournaledOp returns the deferred op on an inode that the journal lacks, or nil.
@@ -92,8 +93,8 @@ func (c *Cache) AwaitWritable(ctx context.Context, ino fabric.Ino) (waited bool,
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.writersWaitLocked(ino) {
-		n := c.table.inodes[ino] // the obstacle may have gone since the caller has looked
-		return n != nil && n.valid() && !n.state.Partial && c.table.valid(ino, rights.W), nil
+		n := c.table.Known(ino) // the obstacle may have gone since the caller has looked
+		return n != nil && n.IsValid() && !n.State().Partial && c.table.Valid(ino, rights.W), nil
 	}
 	refused := func() bool { return c.opsErr != nil && c.hasUnjournaledOpLocked(ino) }
 	err = c.mu.Await(ctx, c.env, func() bool { return !c.writersWaitLocked(ino) || refused() })
@@ -116,11 +117,11 @@ type WriteBasis struct {
 func (c *Cache) BeginWrite(f *dirty.File) (b WriteBasis, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.table.inodes[f.Ino]
-	if n == nil || n.file != f || !n.valid() || !c.table.valid(f.Ino, rights.W) || f.Parking() || c.hasUnjournaledOpLocked(f.Ino) {
+	n := c.table.Known(f.Ino)
+	if n == nil || n.File != f || !n.IsValid() || !c.table.Valid(f.Ino, rights.W) || f.Parking() || c.hasUnjournaledOpLocked(f.Ino) {
 		return b, false
 	}
-	b = WriteBasis{Attr: n.state.Attr, Iver: n.state.Iver, LockedIn: c.lockTagLocked()}
+	b = WriteBasis{Attr: n.State().Attr, Iver: n.State().Iver, LockedIn: c.lockTagLocked()}
 	f.OverlayAttr(&b.Attr)
 	b.Now = max(c.clock.next(), b.Attr.Ctime+1)
 	return b, true
@@ -139,22 +140,22 @@ func (c *Cache) lockTagLocked() uint32 {
 func (c *Cache) FinishWrite(f *dirty.File, w *dirty.Write) (after fabric.Attr, due bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.table.inodes[f.Ino] // f.Writing keeps it from being evicted
+	n := c.table.Known(f.Ino) // f.Writing keeps it from being evicted
 	first, due := f.Add(w, c.env.Now())
 	if first {
 		c.prepareNoteLocked(f)
 	}
 	c.unpublished[f.Ino] = n
-	after = n.state.Attr
+	after = n.State().Attr
 	f.OverlayAttr(&after)
 	return after, due
 }
 
 // identifyLocked brings a file's identity up to date, and returns it.
 func (c *Cache) identifyLocked(f *dirty.File) dirty.Identity {
-	id := dirty.Identity{Path: c.table.lastPath(f.Ino)}
-	if n := c.table.inodes[f.Ino]; n != nil && n.valid() {
-		id.Access = dirty.Access{UID: n.state.UID, GID: n.state.GID, Mode: n.state.Mode}
+	id := dirty.Identity{Path: c.table.LastPath(f.Ino)}
+	if n := c.table.Known(f.Ino); n != nil && n.IsValid() {
+		id.Access = dirty.Access{UID: n.State().UID, GID: n.State().GID, Mode: n.State().Mode}
 	}
 	return f.Identify(id)
 }
@@ -168,18 +169,15 @@ func (c *Cache) prepareNoteLocked(f *dirty.File) {
 func (c *Cache) Cloned(ino fabric.Ino) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n := c.table.inodes[ino]; n != nil {
-		n.invalidate()
-		n.state.Partial = true
-	}
+	c.table.ForgetContent(ino)
 }
 
 // NamedDirtyFile returns the write state of a file that has unpublished writes and a name, or nil.
 func (c *Cache) NamedDirtyFile(ino fabric.Ino) *dirty.File {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n := c.unpublished[ino]; n != nil && n.state.Nlink > 0 {
-		return n.file
+	if n := c.unpublished[ino]; n != nil && n.State().Nlink > 0 {
+		return n.File
 	}
 	return nil
 }
@@ -188,11 +186,11 @@ func (c *Cache) NamedDirtyFile(ino fabric.Ino) *dirty.File {
 func (c *Cache) TakeConflict(dir fabric.Ino) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.table.inodes[dir]
-	if n == nil || !n.conflict {
+	n := c.table.Known(dir)
+	if n == nil || !n.Conflict {
 		return false
 	}
-	n.conflict = false
+	n.Conflict = false
 	return true
 }
 
@@ -201,6 +199,6 @@ func (c *Cache) TakeParks(ino fabric.Ino, seen *uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	before := *seen
-	*seen = c.table.inode(ino).parks
+	*seen = c.table.Ensure(ino).Parks
 	return *seen != before
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
 )
 
 // Run sends one op and returns its result, with the result's code as the error. When it returns, the node's other
@@ -189,7 +190,7 @@ func (cl *Client) send(ss *meta.Session, by *Requester, slot uint16, ops []names
 	if err != nil {
 		return nil, err
 	}
-	var flight meta.Flight
+	var flight *names.Flight
 	if slot < changeSlots {
 		flight, err = cl.Meta.BeginChange(ss.Ctx, ops)
 	} else {

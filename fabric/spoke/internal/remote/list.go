@@ -7,11 +7,12 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
 )
 
 // listing is one pass over a directory.
 type listing struct {
-	*meta.Listing
+	*names.Listing
 	r       Resolver
 	fetched bool // a page has come from the hub
 }

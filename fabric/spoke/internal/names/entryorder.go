@@ -1,4 +1,4 @@
-package meta
+package names
 
 import (
 	"iter"
@@ -13,7 +13,7 @@ import (
 
 // entryOrder keeps the entries of a complete directory in one order, so that a page of a listing costs the same however
 // large and busy the directory is. Sorting a million names takes seconds, so the first listing does that without the
-// cache's lock, and changes wait in a list meanwhile. The cache's lock guards an entryOrder.
+// table's lock, and changes wait in a list meanwhile. The table's lock guards an entryOrder.
 type entryOrder struct {
 	first   *firstSort // nil once tree is set
 	waiting []entryChange
@@ -53,9 +53,12 @@ const maxWaitingChanges = 64 << 10
 
 // after returns the order after a change, or nil if it must be made again. o may be nil.
 func (o *entryOrder) after(c entryChange) *entryOrder {
+	if o == nil {
+		return nil
+	}
+	o.catchUp()
 	switch {
-	case o == nil:
-	case o.catchUp():
+	case o.tree != nil:
 		c.applyTo(o.tree)
 	case len(o.waiting) == maxWaitingChanges:
 		return nil
@@ -65,22 +68,22 @@ func (o *entryOrder) after(c entryChange) *entryOrder {
 	return o
 }
 
-// catchUp takes over the result of the first sort, and reports whether there is one.
-func (o *entryOrder) catchUp() bool {
+// catchUp takes over the result of the first sort, if there is one.
+func (o *entryOrder) catchUp() {
 	if o.first != nil && o.first.done.Load() {
 		o.tree = o.first.treeAfter(o.waiting)
 		o.first = nil
 		o.waiting = nil
 	}
-	return o.tree != nil
 }
 
 // list returns the entries as they are now. Later changes copy the parts of the tree that they touch.
-func (o *entryOrder) list() *entryList {
-	if o.catchUp() {
-		return &entryList{tree: o.tree.Clone()}
+func (o *entryOrder) list() *EntryList {
+	o.catchUp()
+	if o.tree != nil {
+		return &EntryList{tree: o.tree.Clone()}
 	}
-	return &entryList{first: o.first, changes: o.waiting}
+	return &EntryList{first: o.first, changes: o.waiting}
 }
 
 // firstSort turns a copy of a directory into a tree. It is safe for concurrent use.
@@ -127,25 +130,31 @@ func sortedTree(entries []namedEntry, byName bool) *entryTree {
 	return tree
 }
 
-// entryList is the entries that a directory had at one moment, for one caller. The zero value is empty.
-type entryList struct {
+// EntryList is the entries that a directory had at one moment, for one caller. The zero value is empty.
+type EntryList struct {
 	tree    *entryTree
 	first   *firstSort // if not nil, tree is yet to be made from it and the changes
 	changes []entryChange
 }
 
-// from yields the entries from a position on, which must be of the list's order. Call it without the cache's lock.
-func (l *entryList) from(pos fabric.Pos) iter.Seq[namedEntry] {
+// Sort does the slow part of From. It does not use the table, so the caller should not hold the table's lock.
+func (l *EntryList) Sort() {
 	if l.first != nil {
-		*l = entryList{tree: l.first.treeAfter(l.changes)}
+		*l = EntryList{tree: l.first.treeAfter(l.changes)}
 	}
-	return func(yield func(namedEntry) bool) {
+}
+
+// From yields the entries from a position on, which must be of the list's order. It calls Sort.
+func (l *EntryList) From(pos fabric.Pos) iter.Seq2[string, Binding] {
+	l.Sort()
+	return func(yield func(string, Binding) bool) {
+		visit := func(e namedEntry) bool { return yield(e.name, Binding{e.ino, e.cookie}) }
 		switch {
 		case l.tree == nil:
 		case pos.ByName:
-			l.tree.AscendGreaterOrEqual(namedEntry{name: pos.At}, yield)
+			l.tree.AscendGreaterOrEqual(namedEntry{name: pos.At}, visit)
 		case pos.After < math.MaxUint64:
-			l.tree.AscendGreaterOrEqual(namedEntry{entry: entry{cookie: pos.After + 1}}, yield)
+			l.tree.AscendGreaterOrEqual(namedEntry{entry: entry{cookie: pos.After + 1}}, visit)
 		}
 	}
 }

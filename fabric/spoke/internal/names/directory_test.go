@@ -1,4 +1,4 @@
-package meta
+package names
 
 import (
 	"fmt"
@@ -19,20 +19,20 @@ func (b *bench) fill(dir fabric.Ino, names int) {
 	}
 	l := Listing{Dir: dir}
 	b.Collect(&l)
-	b.StorePage(b.ss, &l, nil, page, true)
+	b.StorePage(b.sess, &l, nil, page, true)
 }
 
 func TestTrimmingTakesFewDirectoriesAtATime(t *testing.T) {
 	const limit, small = 4 * evictionScan, 2 * evictionScan
-	b := newBench(t, limit)
+	b := newBench(limit)
 	wantEntries := func(when string, want int) {
 		t.Helper()
 		cached := 0
-		for _, d := range b.table.dirs {
+		for _, d := range b.dirs {
 			cached += d.size()
 		}
-		if cached != want || b.table.entries != want {
-			t.Errorf("%d entries are cached and %d counted %s, want %d", cached, b.table.entries, when, want)
+		if cached != want || b.entries != want {
+			t.Errorf("%d entries are cached and %d counted %s, want %d", cached, b.entries, when, want)
 		}
 	}
 	for dir := range fabric.Ino(small) {
@@ -40,14 +40,14 @@ func TestTrimmingTakesFewDirectoriesAtATime(t *testing.T) {
 	}
 	b.fill(fabric.RootIno, limit)
 	wantEntries("after one step", limit+small-evictionScan)
-	b.table.trimEntries()
+	b.trimEntries()
 	wantEntries("after two steps", limit)
 	b.ForgetAll()
 	wantEntries("after all were forgotten", 0)
 }
 
 func TestTheEntriesOfTheLeastRecentlyUsedDirectoriesGoFirst(t *testing.T) {
-	b := newBench(t, 80)
+	b := newBench(80)
 	for _, dir := range []fabric.Ino{5, 2, 4, 3} {
 		b.fill(dir, 20)
 	}
@@ -63,7 +63,7 @@ func TestTheEntriesOfTheLeastRecentlyUsedDirectoriesGoFirst(t *testing.T) {
 
 // BenchmarkFirstListing lists a cached directory of a million names after a change. Only the copy holds the lock.
 func BenchmarkFirstListing(b *testing.B) {
-	d := &directory{entries: map[string]entry{}}
+	d := &Dir{entries: map[string]entry{}}
 	for i := range 1_000_000 {
 		d.set(fmt.Sprintf("%07d", i), entry{ino: 2, cookie: fabric.FirstCookie + fabric.Cookie(i)})
 	}
@@ -72,7 +72,7 @@ func BenchmarkFirstListing(b *testing.B) {
 			for b.Loop() {
 				d.byName = nil
 				if list := d.list(true); step != "copy" {
-					list.from(fabric.Pos{ByName: true})
+					list.Sort()
 				}
 			}
 		})

@@ -1,0 +1,137 @@
+package names
+
+import (
+	"slices"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
+)
+
+// changing counts the commands in flight by what they may change. The hub may have applied a command, and other sites may have
+// seen it, before its reply arrives. Until then the affected entries may be out of date, so we ask the hub instead.
+type changing struct {
+	names   env.Counts[Name]
+	dirs    env.Counts[fabric.Ino] // directories in which a name may change
+	attrs   env.Counts[fabric.Ino] // mode, owner, times, links, extended attributes
+	unlinks int                    // commands that remove a name; only the hub knows of which inode
+}
+
+func newChanging() changing {
+	return changing{names: env.Counts[Name]{}, dirs: env.Counts[fabric.Ino]{}, attrs: env.Counts[fabric.Ino]{}}
+}
+
+// add adds by to the counts of everything that a command may change.
+func (c *changing) add(f *Flight, by int) {
+	for _, at := range f.names {
+		c.names.Add(at, by)
+		c.dirs.Add(at.Dir, by)
+	}
+	for _, ino := range f.attrs {
+		c.attrs.Add(ino, by)
+	}
+	if f.unlinks {
+		c.unlinks += by
+	}
+}
+
+// Flight describes one command in flight.
+type Flight struct {
+	ops     []namespace.Op
+	names   []Name
+	attrs   []fabric.Ino
+	unlinks bool
+	before  map[fabric.Ino]*Dir // the directories cached when it was sent; its result applies only to these
+}
+
+// ChangedBy returns the entries that an op may change.
+func ChangedBy(op namespace.Op) (names []Name) {
+	for _, e := range namespace.FootprintOf(op).Entries {
+		names = append(names, Name{e.Dir, e.Name})
+	}
+	return names
+}
+
+// BeginFlight hides all that a command may change, until FinishFlight.
+func (t *Table) BeginFlight(ops []namespace.Op) *Flight {
+	f := &Flight{ops: ops, before: map[fabric.Ino]*Dir{}}
+	for _, op := range ops {
+		for _, at := range ChangedBy(op) {
+			f.names = append(f.names, at)
+			d := t.dirs[at.Dir]
+			if d == nil {
+				continue
+			}
+			f.before[at.Dir] = d
+			d.ownChanges++
+			if ino := d.At(at.Name).Ino; ino != 0 { // this inode may lose the name, or gain another
+				f.attrs = append(f.attrs, ino)
+			}
+		}
+		touched := namespace.FootprintOf(op)
+		if touched.Inode != 0 {
+			f.attrs = append(f.attrs, touched.Inode)
+		}
+		if touched.Holders != nil {
+			f.unlinks = true
+		}
+		if clone, ok := op.(*namespace.Clone); ok { // unlike a publish, it changes what the table shows
+			f.attrs = append(f.attrs, clone.Dst)
+		}
+	}
+	t.changing.add(f, 1)
+	return f
+}
+
+// FinishFlight applies the results of a command. results is nil if its outcome is unknown.
+func (t *Table) FinishFlight(ss *Session, f *Flight, results []namespace.OpResult) {
+	t.changing.add(f, -1)
+	if results == nil {
+		t.forgetTouched(f.ops)
+		return
+	}
+	t.applyResults(ss, f.before, f.ops, results)
+}
+
+// Touched returns the inodes whose names or attributes a command may change. ok is false if it may also remove one that is unknown.
+func (t *Table) Touched(f *Flight) (inos []fabric.Ino, ok bool) {
+	inos = slices.Clone(f.attrs)
+	for _, at := range f.names {
+		inos = append(inos, at.Dir)
+		d := t.Dir(at.Dir)
+		if f.unlinks && !d.Knows(at.Name) {
+			return nil, false
+		}
+	}
+	return inos, true
+}
+
+// MayBeChanging reports whether a command in flight may change any of some inodes.
+func (t *Table) MayBeChanging(inos []fabric.Ino) bool {
+	return t.changing.unlinks > 0 || slices.ContainsFunc(inos, func(ino fabric.Ino) bool {
+		return t.changing.dirs[ino] > 0 || t.changing.attrs[ino] > 0
+	})
+}
+
+// isDirChanging reports whether this node or another is changing any name in a directory.
+func (t *Table) isDirChanging(dir fabric.Ino) bool {
+	return t.changing.dirs[dir] > 0 || t.sess.Rights.Suspended(dir)
+}
+
+// isNameChanging reports whether this node or another is changing a name.
+func (t *Table) isNameChanging(dir fabric.Ino, name string) bool {
+	return t.changing.names[Name{dir, name}] > 0 || t.sess.Rights.NameSuspended(dir, name)
+}
+
+// forgetTouched drops the directories that ops with an unknown outcome may have changed.
+func (t *Table) forgetTouched(ops []namespace.Op) {
+	for _, op := range ops {
+		for _, at := range ChangedBy(op) {
+			t.dropDir(at.Dir)
+			if n := t.inodes[at.Dir]; n != nil {
+				n.Invalidate()
+				n.origin = min(n.origin, madeHere)
+			}
+		}
+	}
+}
