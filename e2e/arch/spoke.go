@@ -32,9 +32,14 @@ var spokeParts = map[string]rule{
 	part("names"): {imports: []string{
 		part("content"), part("dirty"), part("env"), "fabric", "fabric/namespace", "fabric/rights", "prefetch",
 	}},
+	part("pending"): {imports: []string{
+		part("dirty"), part("env"), part("jobs"), part("locktable"), part("markers"), part("names"), part("oplog"), part("order"),
+		"fabric", "fabric/namespace", "fabric/rights", "storage/chunk",
+	}},
 	part("meta"): {imports: []string{
 		part("content"), part("contention"), part("dirty"), part("env"), part("jobs"), part("locktable"), part("markers"),
-		part("names"), part("oplog"), part("order"), "fabric", "fabric/namespace", "fabric/rights", "prefetch", "storage/chunk",
+		part("names"), part("oplog"), part("order"), part("pending"), "fabric", "fabric/namespace", "fabric/rights", "prefetch",
+		"storage/chunk",
 	}},
 	part("journaling"): {imports: []string{
 		part("dirty"), part("env"), part("meta"), part("oplog"), "cache/journal", "fabric", "fabric/namespace",
@@ -45,13 +50,13 @@ var spokeParts = map[string]rule{
 	}},
 	part("quota"): {imports: []string{part("dirty"), part("env"), "fabric", "fabric/namespace"}},
 	part("writeback"): {imports: []string{
-		part("content"), part("dirty"), part("env"), part("jobs"), part("meta"), part("oplog"), part("order"), part("quota"),
-		part("remote"), "cache/journal", "fabric", "fabric/internal/parkname", "fabric/namespace", "fabric/rights",
+		part("content"), part("dirty"), part("env"), part("jobs"), part("meta"), part("oplog"), part("order"), part("pending"),
+		part("quota"), part("remote"), "cache/journal", "fabric", "fabric/internal/parkname", "fabric/namespace", "fabric/rights",
 		"internal/base/invariant", "storage", "storage/chunk",
 	}},
 	part("changes"): {imports: []string{
-		part("env"), part("jobs"), part("meta"), part("oplog"), part("order"), part("remote"), part("writeback"), "fabric",
-		"fabric/namespace", "fabric/rights", "storage",
+		part("env"), part("jobs"), part("meta"), part("oplog"), part("order"), part("pending"), part("remote"), part("writeback"),
+		"fabric", "fabric/namespace", "fabric/rights", "storage",
 	}},
 	part("locks"): {imports: []string{
 		part("dirty"), part("env"), part("locktable"), part("meta"), part("order"), part("contention"), part("remote"),
@@ -62,8 +67,8 @@ var spokeParts = map[string]rule{
 		"storage",
 	}},
 	part("recovery"): {imports: []string{
-		part("content"), part("dirty"), part("env"), part("markers"), part("meta"), part("oplog"), part("remote"), part("writeback"),
-		"cache/journal", "fabric", "fabric/namespace", "fabric/rights", "storage", "storage/chunk",
+		part("content"), part("dirty"), part("env"), part("markers"), part("meta"), part("oplog"), part("pending"), part("remote"),
+		part("writeback"), "cache/journal", "fabric", "fabric/namespace", "fabric/rights", "storage", "storage/chunk",
 	}},
 	part("session"): {imports: []string{
 		part("dirty"), part("env"), part("locks"), part("meta"), part("oplog"), part("quota"), part("recovery"), part("remote"),

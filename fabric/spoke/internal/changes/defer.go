@@ -10,6 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/pending"
 	"github.com/spokefs/spokefs/internal/feature"
 )
 
@@ -33,7 +34,7 @@ func (c *change) tryDefer(ctx context.Context, op namespace.Op) (def deferral, o
 	if c.Who.Commit == fabric.CommitSync {
 		c.prepareRemoval(ctx, op)
 	}
-	req := meta.Request{Op: op, Rule: c.rule, Writer: c.Writer, Job: c.Job, Durable: c.Durable, Retransmittable: c.Who.Op != [16]byte{}}
+	req := pending.Request{Op: op, Rule: c.rule, Writer: c.Writer, Job: c.Job, Durable: c.Durable, Retransmittable: c.Who.Op != [16]byte{}}
 	if d.ClusterHas(feature.WriterQueues) {
 		req.Rule.Queue = c.Writer.ID()
 	}

@@ -19,20 +19,28 @@ type Monitor struct {
 // during the wait. The wait fails when ctx or the spoke ends.
 func (m *Monitor) Await(ctx context.Context, e *Env, done func() bool) error {
 	for !done() {
-		if ctx.Err() != nil {
-			return ContextError(ctx)
-		}
-		if err := e.Ended(); err != nil {
+		if err := m.Wait(ctx, e); err != nil {
 			return err
 		}
-		changed := m.Changed()
-		m.Unlock()
-		select {
-		case <-changed:
-		case <-ctx.Done():
-		case <-e.Ctx.Done():
-		}
-		m.Lock()
+	}
+	return nil
+}
+
+// Wait is one turn of Await, for a caller that acts between its checks.
+func (m *Monitor) Wait(ctx context.Context, e *Env) error {
+	if ctx.Err() != nil {
+		return ContextError(ctx)
+	}
+	if err := e.Ended(); err != nil {
+		return err
+	}
+	changed := m.Changed()
+	m.Unlock()
+	defer m.Lock()
+	select {
+	case <-changed:
+	case <-ctx.Done():
+	case <-e.Ctx.Done():
 	}
 	return nil
 }

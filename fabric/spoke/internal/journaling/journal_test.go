@@ -8,16 +8,16 @@ import (
 
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/parttest"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/pending"
 	"github.com/spokefs/spokefs/internal/base/waits"
 )
 
 // deferCreate queues and journals a create.
 func deferCreate(n *parttest.Node, dir fabric.Ino, name string) error {
 	_, err := n.Journal.Defer(n.Ctx, func() *oplog.Op {
-		d, _ := n.Meta.Defer(n.Meta.Current(), &meta.Request{Op: parttest.Create(dir, name)})
+		d, _ := n.Meta.Defer(n.Meta.Current(), &pending.Request{Op: parttest.Create(dir, name)})
 		return d.Op
 	})
 	return err

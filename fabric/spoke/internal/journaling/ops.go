@@ -34,7 +34,7 @@ func (j *Journal) Defer(ctx context.Context, apply func() *oplog.Op) (journaled 
 func (j *Journal) Dequeue(b *meta.Batch, pop func()) {
 	j.ops.Lock()
 	defer j.ops.Unlock()
-	d := j.meta.Departure(&b.Batch)
+	d := j.meta.Departure(&b.Batch.Batch)
 	j.writeNotesLocked(d.Notes)
 	if n := len(d.Done); n > 0 { // if this record is lost, a replay sends the ops again and the hub recognizes them
 		j.Append(journal.Record{Type: journal.Published, Seq: d.Done[n-1].Seq}, nil)

@@ -40,7 +40,7 @@ func (c *Cache) StoreInodes(ss *Session, wants []rights.Want, grants []rights.Gr
 		right := grants[i]
 		right.Right &^= rights.Sole // which is news about the file, and no right
 		accepted := c.acceptGrantLocked(ss, right)
-		c.table.StoreAcquired(ss.names, &states[i], names.Acquired{Grant: grants[i], Accepted: accepted, ForStat: forStat})
+		c.table.StoreAcquired(ss.state.Session, &states[i], names.Acquired{Grant: grants[i], Accepted: accepted, ForStat: forStat})
 	}
 }
 

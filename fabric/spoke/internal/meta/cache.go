@@ -23,7 +23,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
-	"github.com/spokefs/spokefs/internal/base/recent"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/pending"
 	"github.com/spokefs/spokefs/storage/chunk"
 )
 
@@ -54,10 +54,7 @@ type Handler interface {
 type Cache struct {
 	cfg     Config
 	env     *env.Env
-	hasher  *chunk.Hasher
 	closed  *order.Tracker
-	jobs    *jobs.Table
-	locks   *locktable.Current
 	handler Handler
 
 	mu env.Monitor // guards the fields below, and the unexported ones of sessions
@@ -65,52 +62,37 @@ type Cache struct {
 	sess          *Session
 	reconnected   *fabric.Instant // when the last outage ended; nil if there was none
 	staleSessions int             // lost sessions from which observers may still cache something
-	restored      bool            // the hub has gone back in time, and may have undo logs from before that
 	doubts        int             // see BeginDoubt
-	clock         hubClock
-	roundTrip     time.Duration // of the last renewal
+	roundTrip     time.Duration   // of the last renewal
 
 	table    *names.Table
 	notes    map[fabric.Ino]*notes
 	inflight inflight
 	scans    scanTracker
 
-	unpublished map[fabric.Ino]*names.Inode // files with unpublished writes
-	unloaded    map[fabric.Ino]*dirty.File  // recovered files that replayed ops promise
-	markers     *markers.Table
-	verifier    uint64 // changes whenever unsynced writes may have been lost
-	parked      int    // files so far
+	markers *markers.Table
+	ops     *oplog.Log
+	pending *pending.Set
+	files   *pending.Files
+	losses  *pending.Losses
+	changes *pending.Changes
 
-	ops        *oplog.Log
-	opsErr     error                         // why the hub refused the last batch
-	stopping   bool                          // no further op is deferred
-	conflicts  int                           // ops so far that the hub parked or skipped
-	delegated  map[fabric.Ino]fabric.Instant // directories under W, and when W was last needed
-	inodeQuota inodeQuotas
-	removals   removalRun
-	requests   recent.Map[requestKey, bool] // NFS requests seen recently
-	began      fabric.Instant               // when serving began; the hub had all ops of earlier processes by then
+	delegated map[fabric.Ino]fabric.Instant // directories under W, and when W was last needed
+	removals  removalRun
 }
 
 // New returns an empty Cache. SetHandler and StartSession must come before any other call.
 func New(cfg Config, e *env.Env, hasher *chunk.Hasher, closed *order.Tracker, running *jobs.Table, locks *locktable.Current) *Cache {
 	c := &Cache{
-		cfg: cfg, env: e, hasher: hasher, closed: closed, jobs: running, locks: locks,
-		clock:       hubClock{wall: e.Wall},
-		inflight:    newInflight(),
-		unpublished: map[fabric.Ino]*names.Inode{},
-		unloaded:    map[fabric.Ino]*dirty.File{},
-		markers:     markers.New(cfg.Inodes / 2),
-		verifier:    uint64(e.Wall().UnixNano()),
-		notes:       map[fabric.Ino]*notes{},
-		ops:         oplog.New(),
-		delegated:   map[fabric.Ino]fabric.Instant{},
-		inodeQuota:  inodeQuotas{},
-		removals:    removalRun{ahead: map[fabric.Ino]fabric.Ino{}},
-		requests:    recent.Map[requestKey, bool]{Limit: 64 << 10},
+		cfg: cfg, env: e, closed: closed, inflight: newInflight(), markers: markers.New(cfg.Inodes / 2), ops: oplog.New(),
+		notes: map[fabric.Ino]*notes{}, delegated: map[fabric.Ino]fabric.Instant{}, removals: removalRun{ahead: map[fabric.Ino]fabric.Ino{}},
 	}
 	c.table = names.New(names.Config{Inodes: cfg.Inodes, Entries: cfg.Entries, IdleDeltas: cfg.IdleDeltas, Page: cfg.Page}, e.Now,
 		c.evictInodesLocked)
+	c.pending = pending.New(pending.Config{
+		Backlog: cfg.Backlog, InodeCredit: cfg.InodeCredit, UploadBatch: cfg.UploadBatch, Linger: cfg.Linger, Quiet: cfg.Quiet, Idle: cfg.Idle,
+	}, pending.Deps{Env: e, Hasher: hasher, Names: c.table, Markers: c.markers, Ops: c.ops, Closed: closed, Jobs: running, Locks: locks})
+	c.files, c.losses, c.changes = c.pending.Files, c.pending.Losses, c.pending.Changes
 	return c
 }
 
@@ -126,7 +108,7 @@ func (c *Cache) Changed() <-chan struct{} {
 
 // stepLocked passes an event to a session's rights, and carries out the effects, except for Give.
 func (c *Cache) stepLocked(ss *Session, e rights.CacheEvent) []rights.CacheEffect {
-	out := ss.names.Rights.Step(c.env.Now(), e, nil)
+	out := ss.state.Rights.Step(c.env.Now(), e, nil)
 	switch e.(type) {
 	case rights.Leased, rights.Recalled, rights.Answered:
 		c.mu.Broadcast()
@@ -134,13 +116,13 @@ func (c *Cache) stepLocked(ss *Session, e rights.CacheEvent) []rights.CacheEffec
 	for _, f := range out {
 		switch f := f.(type) {
 		case rights.NewTerm:
-			c.table.EndTerm(ss.names)
+			c.table.EndTerm(ss.state.Session)
 			c.mu.Broadcast()
 			c.env.Go(func() { c.handler.BeginTerm(ss, f.Term) })
 		case rights.Suspend:
 			c.handleInvalidationLocked(ss, f.Invalidation)
 		case rights.Resume:
-			c.table.ApplyPush(ss.names, &f.Push)
+			c.table.ApplyPush(ss.state.Session, &f.Push)
 		case rights.Gap:
 			c.table.Forget(f.Ino)
 		case rights.Changed:

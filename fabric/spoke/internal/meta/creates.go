@@ -84,13 +84,13 @@ func (c *Cache) NoteCreate(ctx context.Context, op *namespace.Make) (*Acquisitio
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.noteReplacementLocked(names.Name{Dir: op.Dir, Name: op.Name})
-	if c.ownsLocked(op.Dir) {
+	if c.changes.Owns(op.Dir) {
 		return nil, nil
 	}
 	d := &c.notesOf(c.table.Ensure(op.Dir).Ino).creates
 	now := c.env.Now()
-	run := now < d.activeUntil && now >= d.contention.Until || c.ownsForRemovalLocked(op.Dir)
-	crowded := d.noteVersion(c.sess.names.NewestVersion(op.Dir)) && !c.table.IsExclusive(op.Dir)
+	run := now < d.activeUntil && now >= d.contention.Until || c.changes.OwnsForRemoval(op.Dir)
+	crowded := d.noteVersion(c.sess.state.NewestVersion(op.Dir)) && !c.table.IsExclusive(op.Dir)
 	if d.activeUntil = now.Add(c.cfg.Idle); !run {
 		d.creates, d.pagesTried = 0, 0
 		return nil, nil
@@ -114,7 +114,7 @@ func (c *Cache) NoteCreate(ctx context.Context, op *namespace.Make) (*Acquisitio
 func (c *Cache) Listed(dir *fabric.Attr) (missingW bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.refillInoRangeLocked()
+	c.changes.RefillNumbers()
 	c.table.NoteDeferring(dir)
 	return !c.table.IsExclusive(dir.Ino)
 }
@@ -182,7 +182,7 @@ func (c *Cache) EndAcquisition(a *Acquisition, code fabric.Code) {
 func (c *Cache) MarkIfNew(ctx context.Context, dir fabric.Ino, hold time.Duration) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if d := c.table.KnownDir(dir); d.StartedEmpty() && c.ownsLocked(dir) {
+	if d := c.table.KnownDir(dir); d.StartedEmpty() && c.changes.Owns(dir) {
 		return c.awaitMarkerLocked(ctx, dir, hold)
 	}
 	return nil
@@ -233,15 +233,15 @@ func (c *Cache) releaseIdleLocked(ss *Session) (back []rights.Grant) {
 		return nil
 	}
 	ss.lastIdleCheck = now
-	c.clearIdleMarkersLocked(ss, c.cfg.Idle)
+	c.files.ClearIdleMarkers(ss.state, c.cfg.Idle)
 	for ino, used := range c.delegated {
-		if now.Sub(used) < c.cfg.Idle || c.hasPendingLocked(ino) {
+		if now.Sub(used) < c.cfg.Idle || c.changes.NeedsW(ino) {
 			continue
 		}
 		delete(c.delegated, ino)
-		if right, seq := ss.names.Rights.Right(ino); right&rights.W != 0 && !ss.names.Rights.Recalled(ino) {
+		if right, seq := ss.state.Rights.Right(ino); right&rights.W != 0 && !ss.state.Rights.Recalled(ino) {
 			c.stepLocked(ss, rights.Downgraded{Ino: ino})
-			back = append(back, rights.Grant{Ino: ino, Right: rights.W, Seq: seq, Epoch: ss.names.Rights.Epoch(), Term: ss.names.Rights.Term()})
+			back = append(back, rights.Grant{Ino: ino, Right: rights.W, Seq: seq, Epoch: ss.state.Rights.Epoch(), Term: ss.state.Rights.Term()})
 		}
 	}
 	c.evictLocked(c.unusedAheadLocked())

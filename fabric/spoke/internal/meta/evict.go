@@ -6,19 +6,19 @@ import (
 )
 
 // evictInodesLocked makes room in the table.
-func (c *Cache) evictInodesLocked() { c.evictLocked(c.table.Victims(c.hasPendingLocked)) }
+func (c *Cache) evictInodesLocked() { c.evictLocked(c.table.Victims(c.changes.NeedsW)) }
 
 // evictLocked drops inodes that nothing depends on, and releases their rights.
 func (c *Cache) evictLocked(inos []fabric.Ino) {
 	ss := c.sess
 	var back []rights.Grant
 	for _, ino := range inos {
-		right, seq := ss.names.Rights.Right(ino)
+		right, seq := ss.state.Rights.Right(ino)
 		c.table.Remove(ino)
 		delete(c.notes, ino)
 		if right != 0 {
 			c.stepLocked(ss, rights.Given{Ino: ino})
-			back = append(back, rights.Grant{Ino: ino, Right: right, Seq: seq, Epoch: ss.names.Rights.Epoch(), Term: ss.names.Rights.Term()})
+			back = append(back, rights.Grant{Ino: ino, Right: right, Seq: seq, Epoch: ss.state.Rights.Epoch(), Term: ss.state.Rights.Term()})
 		}
 	}
 	if len(back) > 0 {

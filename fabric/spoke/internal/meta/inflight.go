@@ -2,7 +2,6 @@ package meta
 
 import (
 	"context"
-	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -17,21 +16,12 @@ type inflight struct {
 	closes        env.Counts[fabric.Ino] // reports that the file is no longer open here
 	invalidations env.Counts[fabric.Ino] // observer invalidations that an ack waits for
 	acks          env.Counts[fabric.Ino] // acks that give up all rights to a file that is open here
-	promises      env.Counts[fabric.Ino]
-	publishes     env.Counts[fabric.Ino]
-	begun, ended  uint64 // commands and publishes so far
+	begun, ended  uint64                 // commands and publishes so far
 }
 
 func newInflight() inflight {
 	type counts = env.Counts[fabric.Ino]
-	return inflight{closes: counts{}, invalidations: counts{}, acks: counts{}, promises: counts{}, publishes: counts{}}
-}
-
-// conflictsLocked reports whether a command in flight may change what an op touches.
-func (c *Cache) conflictsLocked(op namespace.Op) bool {
-	subjects := namespace.Subjects(op)
-	isPublishing := func(ino fabric.Ino) bool { return c.inflight.publishes[ino] > 0 }
-	return c.table.MayBeChanging(subjects) || slices.ContainsFunc(subjects, isPublishing)
+	return inflight{closes: counts{}, invalidations: counts{}, acks: counts{}}
 }
 
 // BeginCommand records a command that is about to be sent. FinishCommand must follow.
@@ -103,7 +93,7 @@ func (c *Cache) FinishCommand(ss *Session, t *names.Flight, ops []namespace.Op, 
 	if res != nil {
 		results = res.Ops
 	}
-	c.table.FinishFlight(ss.names, t, results)
+	c.table.FinishFlight(ss.state.Session, t, results)
 	if ss == c.sess {
 		c.noteResultsLocked(ops, results)
 	}
@@ -129,7 +119,7 @@ func (c *Cache) Behind(ss *Session, reply []*fabric.Attr) (ops oplog.Point, behi
 		if last := c.ops.LastOf(a.Ino); last != 0 {
 			ops = append(ops, last)
 		}
-		behind = behind || len(ops) > 0 || a.Iver < ss.names.NewestVersion(a.Ino)
+		behind = behind || len(ops) > 0 || a.Iver < ss.state.NewestVersion(a.Ino)
 	}
 	return ops, behind
 }

@@ -47,7 +47,7 @@ func (c *Cache) StorePage(ss *Session, l *names.Listing, grants []rights.Grant, 
 	for _, g := range grants {
 		c.acceptGrantLocked(ss, g)
 	}
-	return c.table.StorePage(ss.names, l, grants, page, eof)
+	return c.table.StorePage(ss.state.Session, l, grants, page, eof)
 }
 
 // Complete reports whether all entries of a directory are cached under D.

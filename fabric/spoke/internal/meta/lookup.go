@@ -49,5 +49,5 @@ func (c *Cache) StoreLookup(ss *Session, l names.Lookup, grants []rights.Grant, 
 			accepted = append(accepted, g)
 		}
 	}
-	return c.table.StoreLookup(ss.names, l, grants, accepted, found)
+	return c.table.StoreLookup(ss.state.Session, l, grants, accepted, found)
 }

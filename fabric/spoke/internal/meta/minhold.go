@@ -97,7 +97,7 @@ func (c *Cache) AwaitMinHold(ss *Session, r rights.Recall) {
 // when another node waits too, and handling the recall now would discard the grant unused.
 func (c *Cache) recallOvertookGrantLocked(ss *Session, r rights.Recall) bool {
 	n := c.table.Known(r.Ino)
-	return n != nil && c.notesOf(n.Ino).minHold.waiting > 0 && ss.names.Rights.Overtakes(r)
+	return n != nil && c.notesOf(n.Ino).minHold.waiting > 0 && ss.state.Rights.Overtakes(r)
 }
 
 // writeActivity changes whenever an inode is written or published.
@@ -116,7 +116,7 @@ func (c *Cache) inMinHoldLocked(ss *Session, ino fabric.Ino) (a writeActivity, o
 	now := c.env.Now()
 	// W on a directory is of no use before its next cookie is here.
 	preparing := c.notesOf(n.Ino).creates.acquiring && c.notesOf(n.Ino).minHold.idle > 0
-	if now >= c.notesOf(n.Ino).minHold.until && !preparing || !ss.names.Rights.Valid(now, ino, rights.W) || ss.names.Rights.Recalled(ino) {
+	if now >= c.notesOf(n.Ino).minHold.until && !preparing || !ss.state.Rights.Valid(now, ino, rights.W) || ss.state.Rights.Recalled(ino) {
 		return a, false
 	}
 	if n.File == nil {

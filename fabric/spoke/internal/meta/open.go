@@ -70,7 +70,7 @@ func (c *Cache) Close(ino fabric.Ino) (cl Closing) {
 	if cl.Last = n.Opens == 0; !cl.Last {
 		return cl
 	}
-	switch right, _ := c.sess.names.Rights.Right(ino); {
+	switch right, _ := c.sess.state.Rights.Right(ino); {
 	case !n.OpenReported:
 	case right == 0 || !n.IsValid():
 		c.inflight.closes.Add(ino, 1)
@@ -130,9 +130,8 @@ func (c *Cache) ForgetOrphan(ino fabric.Ino) (records dirty.Discarded, ok bool) 
 	}
 	n.Pin = names.NotPinned
 	n.Invalidate() // later requests must ask the hub
-	delete(c.unpublished, ino)
 	c.inflight.closes.Add(ino, 1)
-	return n.File.Discard(), true
+	return c.files.DiscardGone(n), true
 }
 
 // Unpinned ends what ForgetOrphan has begun.
@@ -163,5 +162,5 @@ func (c *Cache) Lockable(ss *Session, ino fabric.Ino) bool {
 	defer c.mu.Unlock()
 	n := c.table.Known(ino)
 	exists := n != nil && n.State().Type == fabric.TypeFile && (n.Opened || n.IsServable() && c.table.Valid(ino, rights.R))
-	return exists && c.env.Now() < ss.names.Rights.Until()
+	return exists && c.env.Now() < ss.state.Rights.Until()
 }

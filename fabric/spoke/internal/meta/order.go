@@ -18,11 +18,11 @@ import (
 // awaitDeferredLocked waits until the hub has some deferred ops.
 func (c *Cache) awaitDeferredLocked(ctx context.Context, ops oplog.Point) error {
 	c.ops.Expedite(ops)
-	err := c.mu.Await(ctx, c.env, func() bool { return c.ops.Reached(ops) || c.opsErr != nil })
+	err := c.mu.Await(ctx, c.env, func() bool { return c.ops.Reached(ops) || c.changes.Refusal() != nil })
 	if err != nil || c.ops.Reached(ops) {
 		return err
 	}
-	return c.opsErr
+	return c.changes.Refusal()
 }
 
 // opsOfLocked returns the point after an inode's deferred ops.
@@ -54,10 +54,10 @@ func (c *Cache) AwaitJournaled(ctx context.Context, ops oplog.Point) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	safe := func() bool { return !slices.Contains(ops, c.ops.Unjournaled()) }
-	if err := c.mu.Await(ctx, c.env, func() bool { return safe() || c.opsErr != nil }); err != nil || safe() {
+	if err := c.mu.Await(ctx, c.env, func() bool { return safe() || c.changes.Refusal() != nil }); err != nil || safe() {
 		return err
 	}
-	return c.opsErr
+	return c.changes.Refusal()
 }
 
 // OpsBefore returns the deferred ops that must reach the hub before a request about an inode.
@@ -79,7 +79,7 @@ func (c *Cache) HurryOpsOf(ino fabric.Ino) {
 func (c *Cache) HurryForSync(ino fabric.Ino, ops oplog.Point) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n := c.unpublished[ino]; n == nil || !n.File.Inline() || !c.mayStageLocked(ino) {
+	if !c.files.IsReadyForBatch(ino) {
 		c.ops.Expedite(ops)
 	}
 }
@@ -110,47 +110,19 @@ func (c *Cache) TruncationFollows(who order.Writer, ino fabric.Ino) bool {
 	return !order.IsSQLiteJournal(c.table.Ensure(ino).LastName().Name) && (st.Files > 0 || hasLaterOps)
 }
 
-// followedFileLocked returns the write state of a file that a change follows, or nil if it has no unpublished writes.
-func (c *Cache) followedFileLocked(ino fabric.Ino) *dirty.File {
-	if n := c.unpublished[ino]; n != nil {
-		return n.File
-	}
-	return c.unloaded[ino]
-}
-
 // Follow records that a change waits for some versions. It returns the files that the caller must flush for as long as they are
 // StillFollowed.
 func (c *Cache) Follow(versions []order.Version) []*dirty.File {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.followLocked(versions)
-}
-
-func (c *Cache) followLocked(versions []order.Version) (start []*dirty.File) {
-	for _, v := range versions {
-		if n := c.unpublished[v.Ino]; n != nil && n.File.Follow(v) {
-			start = append(start, n.File)
-		}
-	}
-	return start
+	return c.files.Follow(versions)
 }
 
 // BytesBefore returns how much is left to send before the hub has some deferred ops.
 func (c *Cache) BytesBefore(ops oplog.Point) (left int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for p := range c.ops.From(0) {
-		if len(ops) == 0 || p.Seq() > slices.Max(ops) {
-			break
-		}
-		left += int64(p.Bytes)
-		for _, v := range p.Rule.Follows {
-			if n := c.unpublished[v.Ino]; n != nil && p.Rule.Waits() {
-				left += n.File.BytesLeft()
-			}
-		}
-	}
-	return left
+	return c.files.BytesBefore(ops)
 }
 
 // Departure is oplog.Log.Departure.

@@ -14,7 +14,7 @@ func (c *Cache) BeginRead(ino fabric.Ino, first bool) (v content.Version, ok boo
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := c.table.Known(ino)
-	if n != nil && first && c.sess.names.Rights.Recalled(ino) {
+	if n != nil && first && c.sess.state.Rights.Recalled(ino) {
 		n.ReadsDuringRecall++
 	}
 	if !c.table.IsReadable(n) {
@@ -45,7 +45,7 @@ func (c *Cache) SettledVersion(ino fabric.Ino) (v content.Version, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := c.table.Known(ino)
-	if !c.table.IsReadable(n) || c.sess.names.Rights.Recalled(ino) {
+	if !c.table.IsReadable(n) || c.sess.state.Rights.Recalled(ino) {
 		return v, false
 	}
 	return n.Version(), true

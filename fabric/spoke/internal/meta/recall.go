@@ -36,7 +36,7 @@ func (c *Cache) startGivesLocked(ss *Session, out []rights.CacheEffect) {
 				c.notesOf(n.Ino).creates.endTurn(c.env.Now(), c.cfg.Shared)
 			}
 		}
-		c.table.BeginRecall(ss.names, give)
+		c.table.BeginRecall(ss.state.Session, give)
 		c.env.Go(func() { c.handler.GiveBack(ss, give) })
 	}
 }
@@ -130,13 +130,13 @@ func (c *Cache) stopUsingLocked(r *Return) {
 func (c *Cache) Flushed(r *Return) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if err := c.mu.Await(r.ss.Ctx, c.env, func() bool { return !c.clearMarkerLocked(r.ss, r.Ack.Ino) }); err != nil {
+	if err := c.mu.Await(r.ss.Ctx, c.env, func() bool { return !c.files.ClearMarker(r.ss.state, r.Ack.Ino) }); err != nil {
 		return err
 	}
 	if r.Recall.Kind == rights.Shared {
 		r.Ack.Kept = rights.R
 	}
-	r.Ack.Kept |= c.table.KeepEntries(r.ss.names, r.Recall)
+	r.Ack.Kept |= c.table.KeepEntries(r.ss.state.Session, r.Recall)
 	c.answerLocked(r)
 	return nil
 }
@@ -147,8 +147,8 @@ func (c *Cache) answerLocked(r *Return) {
 	if n := c.table.Known(ack.Ino); n != nil {
 		ack.Open = n.Opens > 0
 		n.OpenReported = n.OpenReported || ack.Open
-		n.EndRecall(r.ss.names, r.Recall, ack.Kept)
-		if c.unpublished[ack.Ino] == nil {
+		n.EndRecall(r.ss.state.Session, r.Recall, ack.Kept)
+		if !c.files.Has(ack.Ino) {
 			c.table.DropIfOutdated(n)
 		}
 	}
@@ -184,7 +184,7 @@ func (c *Cache) EndReturn(r *Return, acknowledged bool) {
 func (c *Cache) Escalated(ss *Session, ino fabric.Ino) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return ss.names.Rights.Taken(ino)
+	return ss.state.Rights.Taken(ino)
 }
 
 // Report answers a RecallReport without waiting for an upload or a deferred op. If ok is false, the caller must handle it as a
@@ -193,11 +193,11 @@ func (c *Cache) Report(ss *Session, r rights.Recall) (ack *rights.Ack, ok bool) 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := c.table.Known(r.Ino)
-	if right, _ := ss.names.Rights.Right(r.Ino); ss != c.sess || n == nil || right&rights.W == 0 {
+	if right, _ := ss.state.Rights.Right(r.Ino); ss != c.sess || n == nil || right&rights.W == 0 {
 		return nil, false
 	}
 	if !c.knowsAttrLocked(n) || !c.keepsWriteLocked(n) {
-		return nil, ss.names.Rights.Recalled(r.Ino) // the end of W is an answer too
+		return nil, ss.state.Rights.Recalled(r.Ino) // the end of W is an answer too
 	}
 	ack = &rights.Ack{Ino: r.Ino, Seq: r.Seq, Kept: rights.W | rights.R}
 	if n.File != nil && !n.File.Clean() || c.ops.LastOf(r.Ino) != 0 {
@@ -213,7 +213,7 @@ func (c *Cache) knowsAttrLocked(n *names.Inode) bool {
 		return false
 	}
 	f := n.File
-	return f == nil || f.Clean() || !f.Parking() && f.WillBePublished(c.standingLocked(c.sess, f))
+	return f == nil || f.Clean() || !f.Parking() && c.files.WillBePublished(f)
 }
 
 // keepsWriteLocked reports whether W on an inode is in use, or could not be given back at once.

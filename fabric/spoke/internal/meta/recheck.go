@@ -7,7 +7,7 @@ import (
 )
 
 func (c *Cache) inTermLocked(ss *Session, term fabric.Term) bool {
-	return ss == c.sess && !ss.Lost() && ss.names.Rights.Term() == term
+	return ss == c.sess && !ss.Lost() && ss.state.Rights.Term() == term
 }
 
 // Unchecked returns the inodes that were cached before the present term, in the order in which to check them.

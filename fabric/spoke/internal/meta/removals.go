@@ -39,7 +39,7 @@ func (c *Cache) removedByLocked(op namespace.Op) (at names.Name, ok bool) {
 		at = names.Name{Dir: o.To, Name: o.Name}
 		old := c.table.Known(c.table.KnownDir(o.To).At(o.Name).Ino)
 		return at, o.Mode == fabric.RenameReplace && at != c.removals.last && c.worthTakingLocked(old) && !old.IsPrivate() &&
-			c.ownsFileLocked(c.table.KnownDir(o.From).At(o.Old).Ino)
+			c.changes.OwnsFile(c.table.KnownDir(o.From).At(o.Old).Ino)
 	}
 	return at, false
 }
@@ -73,7 +73,7 @@ func (c *Cache) NoteRemoval(op namespace.Op, who *fabric.Cred) *Removal {
 	}
 	length := c.countRemovalLocked(dir, at.Name)
 	paused := c.env.Now() < max(run.pausedUntil, c.notesOf(dir.Ino).creates.contention.Until)
-	if c.deferrableLocked(op) || length < removalsToRun || run.acquiring || paused {
+	if c.changes.IsDeferrable(op) || length < removalsToRun || run.acquiring || paused {
 		return nil
 	}
 	run.acquiring = true
@@ -96,9 +96,9 @@ func (c *Cache) WantsAhead(r *Removal) []rights.Want {
 	served := c.removals.deferred.at(c.env.Now())
 	q := neighbourSearch{c: c, limit: firstAhead + 4*served, deep: served > 0 || c.table.KnownDir(target.Ino) != nil}
 	q.wanted = func(ino fabric.Ino, n *names.Inode) bool {
-		return n == nil || n.Opens == 0 && c.worthTakingLocked(n) && !c.ownsForRemovalLocked(ino)
+		return n == nil || n.Opens == 0 && c.worthTakingLocked(n) && !c.changes.OwnsForRemoval(ino)
 	}
-	c.refillInoRangeLocked()
+	c.changes.RefillNumbers()
 	parent, dirCookie := c.table.LastPlace(r.Dir)
 	siblingsGo := parent != r.Dir && c.removalsInLocked(parent) >= removalsToRun
 	c.mu.Unlock()
@@ -125,7 +125,7 @@ func (c *Cache) EndRemoval(r *Removal) {
 		c.noteUseLocked(ino, c.env.Now())
 	}
 	c.ops.Wake() // so that W is released when it is idle
-	if !c.deferrableLocked(r.op) {
+	if !c.changes.IsDeferrable(r.op) {
 		c.removals.pausedUntil = c.env.Now().Add(c.cfg.Idle)
 	}
 }
@@ -173,26 +173,7 @@ func (c *Cache) worthTakingLocked(n *names.Inode) bool {
 		d := c.table.KnownDir(n.Ino)
 		return d != nil && d.IsComplete()
 	}
-	return n.IsPrivate() || c.removableLocked(n)
-}
-
-// removableLocked reports whether a file has one name and no unpublished changes. Through another name, a stat could miss a
-// deferred removal.
-func (c *Cache) removableLocked(n *names.Inode) bool {
-	return n.State().Nlink == 1 && (n.File == nil || n.File.Clean()) && !c.hasPendingLocked(n.Ino)
-}
-
-// ownsForRemovalLocked is ownsLocked for the directory or the target of a removal, which needs less.
-func (c *Cache) ownsForRemovalLocked(ino fabric.Ino) bool {
-	n := c.table.Known(ino)
-	if n == nil || !n.IsValid() || n.State().Nlink == 0 || !c.table.IsExclusive(ino) {
-		return false
-	}
-	if n.State().Type != fabric.TypeDir {
-		return n.IsPrivate() || n.IsClosedElsewhere() && c.removableLocked(n)
-	}
-	d := c.table.KnownDir(ino)
-	return d != nil && d.IsComplete()
+	return n.IsPrivate() || c.changes.IsRemovable(n)
 }
 
 // noteRemoved counts a deferred removal.
@@ -210,7 +191,7 @@ func (c *Cache) unusedAheadLocked() (unused []fabric.Ino) {
 			continue
 		}
 		delete(c.removals.ahead, ino)
-		if n := c.table.Known(ino); n != nil && c.table.IsExclusive(ino) && n.IsIdle() && !c.hasPendingLocked(ino) {
+		if n := c.table.Known(ino); n != nil && c.table.IsExclusive(ino) && n.IsIdle() && !c.changes.NeedsW(ino) {
 			unused = append(unused, ino)
 		}
 	}

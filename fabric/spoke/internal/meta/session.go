@@ -12,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/markers"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/pending"
 )
 
 // Session is a session with the hub, from Connect to its end.
@@ -24,17 +25,14 @@ type Session struct {
 	// Link is the way to the hub. This package only passes it on.
 	Link any
 
-	number       uint64 // counts the sessions of this process
 	lost         atomic.Bool
-	names        *names.Session
+	state        *pending.Session
 	leaseChanged chan struct{} // closed and replaced when the lease changes state
 	// clearedTerm is the newest term before which nothing is cached here or in kernels. confirmedTerm is the term that
 	// a renewal has confirmed to the hub, together with the open files.
 	clearedTerm   fabric.Term
 	confirmedTerm fabric.Term
 
-	inoRange      inoRange
-	markers       markers.Session
 	lastIdleCheck fabric.Instant
 }
 
@@ -50,18 +48,19 @@ func (c *Cache) StartSession(ticket namespace.Ticket, history uint64, first righ
 		Ticket: ticket, History: history, Lease: first.Lease.Length, Link: link,
 		leaseChanged: make(chan struct{}),
 	}
-	ss.markers.History = history
 	ss.Ctx, ss.End = context.WithCancel(c.env.Ctx)
-	ss.names = names.NewSession(ss.Ctx, first.Lease.Epoch)
+	ss.state = &pending.Session{
+		Session: names.NewSession(ss.Ctx, first.Lease.Epoch), Markers: markers.Session{History: history}, History: history, Tag: ss.Tag(),
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.sess != nil {
-		ss.number = c.sess.number + 1
+		ss.state.Number = c.sess.state.Number + 1
 		c.noteLeaseLocked()
 	}
 	c.sess = ss
-	c.table.SetSession(ss.names)
-	c.inheritOpsLocked()
+	c.table.SetSession(ss.state.Session)
+	c.pending.SetSession(ss.state)
 	c.stepLocked(ss, first)
 	return ss
 }
@@ -106,7 +105,7 @@ func (c *Cache) ReadySession(ctx context.Context, forRead bool) (*Session, error
 func (c *Cache) AwaitLease(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.mu.Await(ctx, c.env, func() bool { return c.env.Now() < c.sess.names.Rights.Until() })
+	return c.mu.Await(ctx, c.env, func() bool { return c.env.Now() < c.sess.state.Rights.Until() })
 }
 
 // AwaitConnected returns the session once it is neither lost nor without a lease.
@@ -121,7 +120,7 @@ func (c *Cache) AwaitConnected(ctx context.Context) (*Session, error) {
 func (c *Cache) Lapsed() (age time.Duration, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	age = c.env.Now().Sub(c.sess.names.Rights.Until())
+	age = c.env.Now().Sub(c.sess.state.Rights.Until())
 	return age, age >= 0
 }
 
@@ -133,7 +132,7 @@ func (c *Cache) noteLeaseLocked() {
 }
 
 func (c *Cache) cutOffLocked() bool {
-	return c.sess.Lost() || c.env.Now() >= c.sess.names.Rights.Until()
+	return c.sess.Lost() || c.env.Now() >= c.sess.state.Rights.Until()
 }
 
 // SinceOutage returns how long ago the node last lacked a lease.
@@ -168,7 +167,7 @@ func (c *Cache) BeginRenewal(ss *Session) (r Renewal) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if ss.clearedTerm == 0 {
-		ss.clearedTerm = ss.names.Rights.Term() // the first term of a session has no predecessors
+		ss.clearedTerm = ss.state.Rights.Term() // the first term of a session has no predecessors
 	}
 	r.Term = ss.clearedTerm
 	if ss.confirmedTerm != r.Term {
@@ -189,7 +188,7 @@ func (c *Cache) Renewed(ss *Session, r Renewal, lease rights.Lease) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.roundTrip = answered.Sub(r.sent)
-	c.clock.skew = rights.HubTime(lease, r.sent, answered, answered) - wall
+	c.pending.Clock.Skew = rights.HubTime(lease, r.sent, answered, answered) - wall
 	c.noteLeaseLocked()
 	c.stepLocked(ss, rights.Leased{Sent: r.sent, Lease: lease})
 	ss.confirmedTerm = r.Term
@@ -202,7 +201,7 @@ func (c *Cache) NextRenewal(ss *Session) (wait time.Duration, changed <-chan str
 	if ss.confirmedTerm != ss.clearedTerm {
 		return 0, ss.leaseChanged // other nodes wait for the confirmation
 	}
-	return max(0, ss.names.Rights.NextRenewal().Sub(c.env.Now())), ss.leaseChanged
+	return max(0, ss.state.Rights.NextRenewal().Sub(c.env.Now())), ss.leaseChanged
 }
 
 // RoundTrip returns how long the last renewal took.
@@ -233,7 +232,6 @@ func (c *Cache) ForgetSession() (cleared func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.table.ForgetAll()
-	c.verifier++
 	c.staleSessions++
 	return func() {
 		c.mu.Lock()
@@ -251,26 +249,9 @@ func (c *Cache) ForgetAll() {
 	c.mu.Broadcast()
 }
 
-// hubClock stamps local changes with an estimate of the hub's wall clock.
-type hubClock struct {
-	wall func() time.Time
-	skew fabric.Time // the hub's clock minus ours, measured at the last renewal
-	last fabric.Time
-}
-
-// next returns the hub's time. It grows with each call, unless a clock that was far ahead has been corrected.
-func (c *hubClock) next() fabric.Time {
-	now := fabric.Time(c.wall().UnixNano()) + c.skew
-	if time.Duration(c.last-now) > namespace.ClockTolerance {
-		c.last = 0
-	}
-	c.last = max(now, c.last+1)
-	return c.last
-}
-
 // Stamp returns a time stamp for a local change.
 func (c *Cache) Stamp() fabric.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.clock.next()
+	return c.pending.Clock.Next()
 }

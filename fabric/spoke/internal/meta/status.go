@@ -5,10 +5,12 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/pending"
 )
 
 // Status is a summary of the cache.
 type Status struct {
+	pending.Status
 	Lease       rights.State
 	LeaseLeft   time.Duration // negative after the lapse
 	RoundTrip   time.Duration
@@ -16,12 +18,6 @@ type Status struct {
 	Epoch       uint64
 	Term        fabric.Term
 	Rights      int
-
-	Dirty      int           // files and directories not yet published
-	Ops        int           // deferred ops that the hub does not have yet
-	SingleCopy int           // inodes with synced data that only this node's journal may have
-	Parked     int           // files and deferred ops so far
-	Lag        time.Duration // the age of the oldest change that the hub does not have
 }
 
 // Status returns the present state.
@@ -29,36 +25,18 @@ func (c *Cache) Status() Status {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.env.Now()
-	held := c.sess.names.Rights
-	st := Status{
+	held := c.sess.state.Rights
+	return Status{
 		Lease: held.State(now), LeaseLeft: held.Until().Sub(now), RoundTrip: c.roundTrip, Epoch: held.Epoch(), Term: held.Term(),
-		Rights: held.Len(), Dirty: len(c.unpublished), Ops: c.ops.Len(), Parked: c.parked + c.conflicts,
-		ClockOffset: -time.Duration(c.clock.skew),
+		Rights: held.Len(), ClockOffset: -time.Duration(c.pending.Clock.Skew), Status: c.pending.Status(),
 	}
-	for ino := range c.ops.Inodes() {
-		if c.unpublished[ino] == nil {
-			st.Dirty++
-		}
-	}
-	for ino := range c.markers.Inodes() {
-		if c.unpublished[ino] != nil || c.ops.LastOf(ino) != 0 {
-			st.SingleCopy++
-		}
-	}
-	if st.Ops > 0 {
-		st.Lag = now.Sub(c.ops.Oldest().Since)
-	}
-	for _, n := range c.unpublished {
-		st.Lag = max(st.Lag, n.File.DirtyFor(now))
-	}
-	return st
 }
 
 // Verifier returns a number that changes whenever unsynced writes may have been lost.
 func (c *Cache) Verifier() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.verifier
+	return c.losses.Verifier()
 }
 
 // Payload returns how many bytes of inline content, link targets and xattrs the cached inodes keep in memory.

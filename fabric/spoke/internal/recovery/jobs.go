@@ -9,6 +9,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/pending"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
 )
 
@@ -17,7 +18,7 @@ const witnessesPerCall = 256
 
 // StopJobs stops the jobs whose changes the hub has taken back while the node had no session: through an accepted loss, or
 // because it was restored. It ends the doubt.
-func (rv *Recoverer) StopJobs(d meta.Doubt, restored bool) {
+func (rv *Recoverer) StopJobs(d pending.Questions, restored bool) {
 	defer rv.Meta.EndDoubt()
 	for who, file := range d.Promised {
 		var marked bool
@@ -34,7 +35,7 @@ func (rv *Recoverer) StopJobs(d meta.Doubt, restored bool) {
 	}
 }
 
-func (rv *Recoverer) stopJobsBeyondRestore(d meta.Doubt) {
+func (rv *Recoverer) stopJobsBeyondRestore(d pending.Questions) {
 	for witnesses := range slices.Chunk(slices.Collect(maps.Keys(d.Witnesses)), witnessesPerCall) {
 		var inos []fabric.Ino
 		for _, w := range witnesses {

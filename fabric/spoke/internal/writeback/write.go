@@ -11,7 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/pending"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/quota"
 	"github.com/spokefs/spokefs/internal/feature"
 )
@@ -167,7 +167,7 @@ func (w *Writer) journalWrite(f *dirty.File, c *Change, paid int64) (off int64, 
 	return r.Off, w.finishWrite(f, &basis, &r), true, nil
 }
 
-func (w *Writer) finishWrite(f *dirty.File, basis *meta.WriteBasis, r *dirty.Write) fabric.Change {
+func (w *Writer) finishWrite(f *dirty.File, basis *pending.WriteBasis, r *dirty.Write) fabric.Change {
 	after, due := w.Meta.FinishWrite(f, r)
 	if due {
 		w.Wake()

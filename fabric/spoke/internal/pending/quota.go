@@ -1,4 +1,4 @@
-package meta
+package pending
 
 import (
 	"maps"
@@ -25,46 +25,52 @@ type inodeReservation struct {
 // treesPerBatch keeps the results of a batch within namespace.MaxResult.
 const treesPerBatch = 16
 
-// inodeQuotaForLocked returns the reservation that a deferrable op draws on, or nil if it needs none. It requests more
-// when half is used.
-func (c *Cache) inodeQuotaForLocked(op namespace.Op) *inodeReservation {
-	m, ok := op.(*namespace.Make)
-	if !ok || c.table.Known(m.Dir) == nil || c.table.Known(m.Dir).State().Tree == 0 {
+// reserveInode returns the reservation that a deferrable op draws on, or nil if it needs none. It requests more when half is used.
+func (cs *Changes) reserveInode(op namespace.Op) *inodeReservation {
+	create, ok := op.(*namespace.Make)
+	if !ok {
 		return nil
 	}
-	tree := c.table.Known(m.Dir).State().Tree
-	a := c.inodeQuota[tree]
-	if a == nil {
-		a = &inodeReservation{}
-		c.inodeQuota[tree] = a
+	dir := cs.names.Known(create.Dir)
+	if dir == nil || dir.State().Tree == 0 {
+		return nil
 	}
-	if a.session != c.sess {
-		a.left = 0
-	} else if a.granted == 0 {
-		return a // the tree is nearly full; ask again once this reservation has been idle
+	r := cs.quotas[dir.State().Tree]
+	if r == nil {
+		r = &inodeReservation{}
+		cs.quotas[dir.State().Tree] = r
 	}
-	a.lastUsed = c.env.Now()
-	if a.left <= a.granted/2 && !a.wanted {
-		a.wanted = true
-		c.ops.Expedite(c.ops.Before())
-		c.ops.Wake()
+	if r.session != cs.sess {
+		r.left = 0
+	} else if r.granted == 0 {
+		return r // the tree is nearly full; ask again once this reservation has been idle
 	}
-	return a
+	r.lastUsed = cs.env.Now()
+	if r.left <= r.granted/2 && !r.wanted {
+		r.wanted = true
+		cs.ops.Expedite(cs.ops.Before())
+		cs.ops.Wake()
+	}
+	return r
 }
 
-// refilling reports whether the reservation is used up and more has been requested. a may be nil.
-func (a *inodeReservation) refilling() bool { return a != nil && a.left <= 0 && a.wanted }
+// isUsedUp reports whether the reservation has no inode left. r may be nil.
+func (r *inodeReservation) isUsedUp() bool { return r != nil && r.left <= 0 }
+
+// isRefilling reports whether the reservation is used up and more has been requested. r may be nil.
+func (r *inodeReservation) isRefilling() bool { return r.isUsedUp() && r.wanted }
 
 // requests returns the ops that refill wanted reservations and release idle ones.
 func (q inodeQuotas) requests(cfg *Config, now fabric.Instant) (ops []namespace.Op) {
 	for _, tree := range slices.Sorted(maps.Keys(q)) {
-		switch a := q[tree]; {
+		r := q[tree]
+		switch {
 		case len(ops) == treesPerBatch:
 			return ops
-		case a.wanted:
+		case r.wanted:
 			ops = append(ops, &namespace.ReserveInodes{Tree: tree, Inodes: int64(cfg.InodeCredit)})
-		case a.unsent == 0 && now.Sub(a.lastUsed) >= cfg.Idle:
-			a.session = nil // the next create must ask again
+		case r.unsent == 0 && now.Sub(r.lastUsed) >= cfg.Idle:
+			r.session = nil // the next create must ask again
 			ops = append(ops, &namespace.ReserveInodes{Tree: tree})
 		}
 	}
@@ -73,13 +79,14 @@ func (q inodeQuotas) requests(cfg *Config, now fabric.Instant) (ops []namespace.
 
 // applyReply records the hub's reply. The deferred ops before it have already left the queue.
 func (q inodeQuotas) applyReply(ss *Session, op *namespace.ReserveInodes, credit int64) {
-	switch a := q[op.Tree]; {
+	r := q[op.Tree]
+	switch {
 	case op.Inodes != 0:
-		a.session = ss
-		a.granted = credit
-		a.left = credit - a.unsent
-		a.wanted = false
-	case !a.wanted:
+		r.session = ss
+		r.granted = credit
+		r.left = credit - r.unsent
+		r.wanted = false
+	case !r.wanted:
 		delete(q, op.Tree)
 	}
 }

@@ -1,0 +1,120 @@
+package pending
+
+import (
+	"math"
+	"slices"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
+)
+
+// This file decides which versions of files a writer's later changes follow.
+
+// NoWindow lets Close take a file of any size.
+const NoWindow = math.MaxInt64
+
+// Close makes a writer's later changes follow a file's present content, if the writer's closed files then have at most window
+// bytes left to upload. Otherwise it returns the versions that must be published first, which may end with the file's own.
+func (fs *Files) Close(who order.Writer, ino fabric.Ino, window int64) (first []order.Version) {
+	v, ok := fs.orderedVersion(ino)
+	switch {
+	case !ok:
+		return nil
+	case v.Bytes > window:
+		return []order.Version{v}
+	case fs.closed.State(who, ino).Bytes > window-v.Bytes:
+		return order.Excess(fs.closed.Pending(who, ino), window-v.Bytes)
+	}
+	fs.closed.Close(who, v)
+	return nil
+}
+
+// orderedVersion returns the unpublished version of a file, unless no change needs to follow it.
+func (fs *Files) orderedVersion(ino fabric.Ino) (v order.Version, ok bool) {
+	n := fs.unpublished[ino]
+	if n == nil || !fs.env.Ordered() {
+		return v, false
+	}
+	if n.State().Nlink == 0 || order.IsSQLiteJournal(n.LastName().Name) {
+		return v, false
+	}
+	return n.File.Newest()
+}
+
+// CloseMoved makes a writer's later changes follow what a rename of a name moves: the file itself, or the files below a
+// directory that anybody has closed.
+func (fs *Files) CloseMoved(who order.Writer, at names.Name) {
+	moved := fs.At(at)
+	if n := fs.names.Known(moved); n != nil && !n.IsDir() {
+		fs.Close(who, moved, NoWindow)
+		return
+	}
+	for _, v := range fs.closed.PendingOfOthers(who) {
+		if fs.names.WasLastBelow(v.Ino, at, moved) {
+			fs.closed.Close(who, v)
+		}
+	}
+}
+
+// At returns the inode of a name if that file may have unpublished writes, and otherwise possibly 0.
+func (fs *Files) At(at names.Name) fabric.Ino {
+	if d := fs.names.Dir(at.Dir); d.Knows(at.Name) {
+		return d.At(at.Name).Ino
+	}
+	for ino, n := range fs.unpublished { // no other node can have renamed them
+		if n.LastName() == at && n.State().Nlink > 0 {
+			return ino
+		}
+	}
+	return 0
+}
+
+// followed returns the write state of a file that a change follows, or nil if it has no unpublished writes.
+func (fs *Files) followed(ino fabric.Ino) *dirty.File {
+	if n := fs.unpublished[ino]; n != nil {
+		return n.File
+	}
+	return fs.unloaded[ino]
+}
+
+// hubLacks reports whether a version is still to be published.
+func (fs *Files) hubLacks(v order.Version) bool { return fs.followed(v.Ino).Lacks(v) }
+
+func (fs *Files) isParking(v order.Version) bool {
+	return fs.Has(v.Ino) && fs.unpublished[v.Ino].File.Parking()
+}
+
+// Follow records that a change waits for some versions. It returns the files that the caller must flush for as long as they are
+// StillFollowed.
+func (fs *Files) Follow(versions []order.Version) (flush []*dirty.File) {
+	for _, v := range versions {
+		n := fs.unpublished[v.Ino]
+		if n == nil {
+			continue
+		}
+		isFirst := n.File.Follow(v)
+		if isFirst {
+			flush = append(flush, n.File)
+		}
+	}
+	return flush
+}
+
+// BytesBefore returns how much is left to send before the hub has some deferred ops.
+func (fs *Files) BytesBefore(ops oplog.Point) (left int64) {
+	for p := range fs.ops.From(0) {
+		if len(ops) == 0 || p.Seq() > slices.Max(ops) {
+			break
+		}
+		left += int64(p.Bytes)
+		for _, v := range p.Rule.Follows {
+			if n := fs.unpublished[v.Ino]; n != nil && p.Rule.Waits() {
+				left += n.File.BytesLeft()
+			}
+		}
+	}
+	return left
+}

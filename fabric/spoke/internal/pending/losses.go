@@ -1,0 +1,201 @@
+package pending
+
+import (
+	"slices"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
+)
+
+// Losses sees to it that no loss is silent: whatever is parked, skipped or dropped stops the jobs that may rely on it, and takes
+// their queued ops with it. See "Returning nodes" and "Stopped jobs" in docs/design/write-order.md.
+type Losses struct {
+	*node
+	files *Files
+	jobs  *jobs.Table
+
+	verifier  uint64
+	parked    int  // files so far
+	conflicts int  // ops so far that the hub parked or skipped
+	restored  bool // the hub has gone back in time, and may have undo logs from before that
+}
+
+// Verifier returns a number that changes whenever unsynced writes may have been lost.
+func (ls *Losses) Verifier() uint64 { return ls.verifier }
+
+// Conflicts returns how many deferred ops the hub has parked or skipped so far.
+func (ls *Losses) Conflicts() int { return ls.conflicts }
+
+// spread implements oplog.Jobs for one loss.
+type spread struct {
+	losses *Losses
+	dirs   []fabric.Ino    // in which something is lost
+	queues map[uint64]bool // with a skipped op
+}
+
+func (ls *Losses) newSpread() *spread { return &spread{losses: ls, queues: map[uint64]bool{}} }
+
+// around returns a directory and its parent, where a job with a directory for each rank keeps its marker.
+func (ls *Losses) around(dir fabric.Ino) []fabric.Ino {
+	return slices.DeleteFunc([]fabric.Ino{dir, ls.names.LastDir(dir)}, func(ino fabric.Ino) bool { return ino == 0 })
+}
+
+// add records that a user has lost something in a directory.
+func (s *spread) add(uid uint32, dir fabric.Ino) {
+	dirs := s.losses.around(dir)
+	s.losses.jobs.Lose(uid, dirs)
+	for _, dir := range dirs {
+		if !slices.Contains(s.dirs, dir) {
+			s.dirs = append(s.dirs, dir)
+		}
+	}
+}
+
+func (s *spread) Affected(p *oplog.Op) bool {
+	return p.Job.Err() != nil || s.losses.jobs.WorksIn(p.Job, s.dirs)
+}
+
+func (s *spread) Skipped(p *oplog.Op) {
+	s.losses.jobs.Stop(p.Job)
+	touched := namespace.FootprintOf(p.Op)
+	for _, e := range touched.Entries {
+		s.add(touched.Who.UID, e.Dir)
+	}
+	if !s.queues[p.Rule.Queue] {
+		s.queues[p.Rule.Queue] = true
+		s.losses.closed.LoseOps(p.Rule.Queue, p.Seq())
+	}
+}
+
+// skipOps skips the ops for which isLost is true, and those that may rely on them.
+func (ls *Losses) skipOps(isLost func(*oplog.Op) bool) {
+	ls.ops.Skip(oplog.Loss{Direct: isLost}, ls.newSpread())
+}
+
+func (ls *Losses) inheritOps() {
+	ls.ops.Skip(ls.ops.Inherit(ls.sess.Tag, ls.sess.History), ls.newSpread())
+}
+
+// LoseFile stops the jobs and the changes that rely on a file, because its writes will not be published in their place.
+func (ls *Losses) LoseFile(ino fabric.Ino) {
+	closers := ls.closed.LoseFile(ino)
+	spread := ls.newSpread()
+	loss, isNews := ls.files.followed(ino).Lose()
+	if !isNews { // a flush that is refused again and again must not stop the jobs that come to clean up
+		ls.ops.Skip(oplog.Loss{File: ino}, spread)
+		return
+	}
+	dir := ls.names.LastDir(ino)
+	for _, j := range loss.Jobs {
+		ls.jobs.Stop(j)
+		spread.add(j.Writer.UID, dir)
+	}
+	for _, who := range closers {
+		spread.add(who.UID, dir)
+	}
+	if len(loss.Jobs)+len(closers) == 0 {
+		spread.add(loss.Owner, dir)
+	}
+	if ls.markers.IsPromised(ino) { // the hub will undo all that has followed the promise
+		for _, who := range closers {
+			ls.jobs.LoseSince(who, loss.Since)
+		}
+	}
+	madeAfterWrite := func(p *oplog.Op) bool { return p.Since >= loss.Since && slices.Contains(loss.Jobs, p.Job) }
+	ls.ops.Skip(oplog.Loss{File: ino, Direct: madeAfterWrite}, spread)
+}
+
+// NoteParked records that the hub has a file's unpublished content under another name.
+func (ls *Losses) NoteParked(ino fabric.Ino) {
+	ls.LoseFile(ino) // again, for the changes that have begun during the upload
+	ls.parked++
+	ls.verifier++
+	delete(ls.files.unpublished, ino)
+	if n := ls.names.Known(ino); n != nil {
+		n.Invalidate()
+		n.File = nil
+		n.Parks++
+	}
+}
+
+// NoteConflicts records the changes of this node that the hub has parked, skipped or undone during a batch, and returns their
+// number. If there are any, it drops all cached names.
+func (ls *Losses) NoteConflicts(b *Batch, results []namespace.OpResult) (count int) {
+	undone := 0
+	for i, op := range b.Ops {
+		switch op.(type) {
+		case *namespace.Reintegrate:
+			count += int(results[i].Number)
+		case *namespace.Queues:
+			ls.skipConflict(b, &results[i])
+		case *namespace.MarkClean, *namespace.KeepMarks:
+			undone += int(results[i].Credit)
+		}
+	}
+	if undone > 0 {
+		ls.noteUndo()
+	}
+	count += undone
+	if count == 0 {
+		return 0
+	}
+	ls.conflicts += count
+	ls.verifier++
+	if !b.queued { // the hub does not say which ops have conflicted
+		ls.skipOps(func(*oplog.Op) bool { return true })
+	}
+	for p := range ls.ops.From(0) {
+		if p.Skip {
+			ls.failNextSync(p.Inodes())
+		}
+	}
+	ls.names.ForgetAll()
+	return count
+}
+
+func (ls *Losses) failNextSync(inos []fabric.Ino) {
+	for _, ino := range inos {
+		if n := ls.names.Known(ino); n != nil {
+			n.Parks++
+			n.Conflict = n.IsDir()
+		}
+	}
+}
+
+// skipConflict handles a batch that the hub has refused because of one of its ops. r is the result of its Queues.
+func (ls *Losses) skipConflict(b *Batch, r *namespace.OpResult) {
+	if r.Number == 0 || r.Number > uint64(len(b.Steps)) {
+		return
+	}
+	if r.Attr.Ino == 0 {
+		seq := b.Steps[r.Number-1]
+		ls.ops.Skip(oplog.Loss{First: seq, Direct: func(p *oplog.Op) bool { return p.Seq() == seq }}, ls.newSpread())
+		return
+	}
+	// Another node has changed a file. It may be a shard of the checkpoint that its owner's late ops complete.
+	ls.ops.Know(r.Attr.Ino)
+	dirs := ls.around(ls.names.LastDir(r.Attr.Ino))
+	ls.skipOps(func(p *oplog.Op) bool {
+		isOwners := namespace.FootprintOf(p.Op).Who.UID == r.Attr.UID
+		placeUnknown := p.Job == nil || len(dirs) == 0
+		mayRely := placeUnknown || p.Destroys() || ls.jobs.WorksIn(p.Job, dirs)
+		return p.Late() && isOwners && mayRely
+	})
+}
+
+// noteUndo records that the hub has undone a log because this node has cleared a marker. Usually the log's jobs were stopped
+// when its file was lost. But a restore brings back logs of which the node no longer knows the writer or the start.
+func (ls *Losses) noteUndo() {
+	if ls.restored {
+		for _, who := range ls.closed.Undoable() {
+			ls.jobs.LoseSince(who, 0)
+		}
+	}
+	ls.closed.LoseOps(0, 0)
+	ls.skipOps(func(p *oplog.Op) bool {
+		mayBeStopped := p.Job == nil || p.Job.Err() != nil
+		return p.Rule.UndoLog != 0 && mayBeStopped
+	})
+}
