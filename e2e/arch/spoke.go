@@ -36,16 +36,18 @@ var spokeParts = map[string]rule{
 		part("dirty"), part("env"), part("jobs"), part("locktable"), part("markers"), part("names"), part("oplog"), part("order"),
 		"fabric", "fabric/namespace", "fabric/rights", "storage/chunk",
 	}},
+	part("guess"): {imports: []string{
+		part("contention"), part("dirty"), part("names"), "fabric", "fabric/namespace", "fabric/rights",
+	}},
 	part("meta"): {imports: []string{
-		part("content"), part("contention"), part("dirty"), part("env"), part("jobs"), part("locktable"), part("markers"),
-		part("names"), part("oplog"), part("order"), part("pending"), "fabric", "fabric/namespace", "fabric/rights", "prefetch",
-		"storage/chunk",
+		part("content"), part("dirty"), part("env"), part("guess"), part("jobs"), part("locktable"), part("markers"), part("names"),
+		part("oplog"), part("order"), part("pending"), "fabric", "fabric/namespace", "fabric/rights", "prefetch", "storage/chunk",
 	}},
 	part("journaling"): {imports: []string{
 		part("dirty"), part("env"), part("meta"), part("oplog"), "cache/journal", "fabric", "fabric/namespace",
 	}},
 	part("remote"): {imports: []string{
-		part("dirty"), part("env"), part("jobs"), part("journaling"), part("locktable"), part("meta"), part("names"),
+		part("dirty"), part("env"), part("guess"), part("jobs"), part("journaling"), part("locktable"), part("meta"), part("names"),
 		part("observers"), part("order"), "cache", "fabric", "fabric/namespace", "fabric/rights", "storage",
 	}},
 	part("quota"): {imports: []string{part("dirty"), part("env"), "fabric", "fabric/namespace"}},
@@ -55,8 +57,8 @@ var spokeParts = map[string]rule{
 		"internal/base/invariant", "storage", "storage/chunk",
 	}},
 	part("changes"): {imports: []string{
-		part("env"), part("jobs"), part("meta"), part("oplog"), part("order"), part("pending"), part("remote"), part("writeback"),
-		"fabric", "fabric/namespace", "fabric/rights", "storage",
+		part("env"), part("guess"), part("jobs"), part("meta"), part("oplog"), part("order"), part("pending"), part("remote"),
+		part("writeback"), "fabric", "fabric/namespace", "fabric/rights", "storage",
 	}},
 	part("locks"): {imports: []string{
 		part("dirty"), part("env"), part("locktable"), part("meta"), part("order"), part("contention"), part("remote"),

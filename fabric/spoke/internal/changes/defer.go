@@ -8,6 +8,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/guess"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/pending"
@@ -89,7 +90,7 @@ func (c *change) prepareDir(ctx context.Context, op *namespace.Make) error {
 }
 
 // acquireDir gets all entries of a directory, W, and its next cookie.
-func (c *change) acquireDir(ctx context.Context, a *meta.Acquisition) error {
+func (c *change) acquireDir(ctx context.Context, a *guess.Acquisition) error {
 	d := c.d
 	attr, err := d.Resolver().Attr(ctx, a.Dir, false)
 	switch {

@@ -20,7 +20,7 @@ func (c *Cache) BeginBatch(ss *Session) *Batch {
 		return &Batch{}
 	}
 	b := &Batch{Release: c.releaseIdleLocked(ss)}
-	if !c.changes.IsEmpty() || len(c.delegated) > 0 {
+	if !c.changes.IsEmpty() || c.guesses.KeepsDirs() {
 		b.Rest = idleCheckEvery
 	}
 	b.Batch = c.changes.BeginBatch(ss.state)

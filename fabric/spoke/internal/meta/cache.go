@@ -17,6 +17,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/guess"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/markers"
@@ -66,9 +67,7 @@ type Cache struct {
 	roundTrip     time.Duration   // of the last renewal
 
 	table    *names.Table
-	notes    map[fabric.Ino]*notes
 	inflight inflight
-	scans    scanTracker
 
 	markers *markers.Table
 	ops     *oplog.Log
@@ -77,15 +76,13 @@ type Cache struct {
 	losses  *pending.Losses
 	changes *pending.Changes
 
-	delegated map[fabric.Ino]fabric.Instant // directories under W, and when W was last needed
-	removals  removalRun
+	guesses *guess.Runs
 }
 
 // New returns an empty Cache. SetHandler and StartSession must come before any other call.
 func New(cfg Config, e *env.Env, hasher *chunk.Hasher, closed *order.Tracker, running *jobs.Table, locks *locktable.Current) *Cache {
 	c := &Cache{
 		cfg: cfg, env: e, closed: closed, inflight: newInflight(), markers: markers.New(cfg.Inodes / 2), ops: oplog.New(),
-		notes: map[fabric.Ino]*notes{}, delegated: map[fabric.Ino]fabric.Instant{}, removals: removalRun{ahead: map[fabric.Ino]fabric.Ino{}},
 	}
 	c.table = names.New(names.Config{Inodes: cfg.Inodes, Entries: cfg.Entries, IdleDeltas: cfg.IdleDeltas, Page: cfg.Page}, e.Now,
 		c.evictInodesLocked)
@@ -93,7 +90,18 @@ func New(cfg Config, e *env.Env, hasher *chunk.Hasher, closed *order.Tracker, ru
 		Backlog: cfg.Backlog, InodeCredit: cfg.InodeCredit, UploadBatch: cfg.UploadBatch, Linger: cfg.Linger, Quiet: cfg.Quiet, Idle: cfg.Idle,
 	}, pending.Deps{Env: e, Hasher: hasher, Names: c.table, Markers: c.markers, Ops: c.ops, Closed: closed, Jobs: running, Locks: locks})
 	c.files, c.losses, c.changes = c.pending.Files, c.pending.Losses, c.pending.Changes
+	c.guesses = guess.New(guess.Config{Inodes: cfg.Inodes, Quantum: cfg.Quantum, Idle: cfg.Idle, Shared: cfg.Shared},
+		guess.Deps{Now: e.Now, Names: c.table, Owned: c.changes, Sort: c.sortLocked})
 	return c
+}
+
+// sortLocked sorts a list of entries, and releases the lock meanwhile.
+func (c *Cache) sortLocked(l *names.EntryList) {
+	if !l.IsSorted() {
+		c.mu.Unlock()
+		defer c.mu.Lock()
+		l.Sort()
+	}
 }
 
 // SetHandler names the Handler, which needs the Cache itself.
@@ -147,7 +155,10 @@ func (c *Cache) acceptGrantLocked(ss *Session, g rights.Grant) bool {
 	}
 	for _, e := range c.stepLocked(ss, rights.Granted{Grant: g}) {
 		if _, ok := e.(rights.Accepted); ok {
-			c.beginMinHoldLocked(g)
+			c.guesses.NoteGrant(g)
+			if c.guesses.WritersWait(g.Ino) {
+				c.mu.Broadcast() // a recall may be waiting for this grant
+			}
 			return true
 		}
 	}

@@ -74,16 +74,14 @@ func (c *Cache) Defer(ss *Session, req *pending.Request) (d Deferred, ok bool) {
 	if d.Op == nil {
 		return d, ok
 	}
-	if m, ok := req.Op.(*namespace.Make); ok {
-		c.notesOf(m.Dir).creates.deferred++
+	if _, ok := req.Op.(*namespace.Make); ok {
 		c.stepLocked(ss, rights.Made{Ino: d.Result.Attr.Ino})
 	}
 	c.changes.Apply(&d.Deferred)
-	c.noteResultsLocked([]namespace.Op{req.Op}, []namespace.OpResult{d.Result})
 	for _, ino := range d.Op.Inodes() {
-		c.noteUseLocked(ino, d.Op.Since)
+		c.noteUseLocked(ino)
 	}
-	c.removals.noteRemoved(d.Result.Lost.Ino, d.Op.Since, &c.cfg)
+	c.guesses.NoteDeferred(req.Op, &d.Result)
 	return d, true
 }
 

@@ -15,7 +15,7 @@ func (c *Cache) evictLocked(inos []fabric.Ino) {
 	for _, ino := range inos {
 		right, seq := ss.state.Rights.Right(ino)
 		c.table.Remove(ino)
-		delete(c.notes, ino)
+		c.guesses.Forget(ino)
 		if right != 0 {
 			c.stepLocked(ss, rights.Given{Ino: ino})
 			back = append(back, rights.Grant{Ino: ino, Right: right, Seq: seq, Epoch: ss.state.Rights.Epoch(), Term: ss.state.Rights.Term()})

@@ -95,7 +95,9 @@ func (c *Cache) FinishCommand(ss *Session, t *names.Flight, ops []namespace.Op, 
 	}
 	c.table.FinishFlight(ss.state.Session, t, results)
 	if ss == c.sess {
-		c.noteResultsLocked(ops, results)
+		for i := range min(len(ops), len(results)) {
+			c.guesses.NoteResult(ops[i], &results[i])
+		}
 	}
 	c.inflight.ended++
 	c.mu.Broadcast()

@@ -42,7 +42,7 @@ func (c *Cache) Protect(ctx context.Context, ino fabric.Ino, ops oplog.Point, ho
 		if err := c.awaitMarkerLocked(ctx, ino, hold); err != nil || !c.hasMarkerLocked(ino) || !c.files.IsMarkable(ino) {
 			return false, err
 		}
-		c.noteUseLocked(ino, c.env.Now())
+		c.noteUseLocked(ino)
 	}
 	return ss.Ctx.Err() == nil && c.env.Now() < ss.state.Rights.Until(), nil // without a lease the markers may be gone
 }

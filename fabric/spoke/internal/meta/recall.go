@@ -30,12 +30,7 @@ func (c *Cache) startGivesLocked(ss *Session, out []rights.CacheEffect) {
 			c.env.Go(func() { c.handler.PublishForStat(ss, r, f) })
 			continue
 		}
-		if n := c.table.Known(r.Ino); n != nil {
-			c.notesOf(n.Ino).creates.activeUntil = 0
-			if give.Had&rights.W != 0 {
-				c.notesOf(n.Ino).creates.endTurn(c.env.Now(), c.cfg.Shared)
-			}
-		}
+		c.guesses.NoteRecall(r.Ino, give.Had)
 		c.table.BeginRecall(ss.state.Session, give)
 		c.env.Go(func() { c.handler.GiveBack(ss, give) })
 	}
@@ -218,5 +213,5 @@ func (c *Cache) knowsAttrLocked(n *names.Inode) bool {
 
 // keepsWriteLocked reports whether W on an inode is in use, or could not be given back at once.
 func (c *Cache) keepsWriteLocked(n *names.Inode) bool {
-	return n.File != nil && (n.Opens > 0 || !n.File.Clean()) || c.ops.Len() > 0 || c.env.Now() < c.notesOf(n.Ino).minHold.until
+	return n.File != nil && (n.Opens > 0 || !n.File.Clean()) || c.ops.Len() > 0 || c.guesses.IsWithinHold(n.Ino)
 }

@@ -15,13 +15,3 @@ func (c *Cache) ResultAttr(r *namespace.OpResult) fabric.Attr {
 	}
 	return r.Attr
 }
-
-// noteResultsLocked starts a run of creates in each new directory, which is usually filled next.
-func (c *Cache) noteResultsLocked(ops []namespace.Op, results []namespace.OpResult) {
-	for i, op := range ops[:min(len(ops), len(results))] {
-		r := &results[i]
-		if _, ok := op.(*namespace.Make); ok && r.Code == fabric.OK && !r.Again && r.Attr.Type == fabric.TypeDir {
-			c.notesOf(r.Attr.Ino).creates.activeUntil = c.env.Now().Add(c.cfg.Idle)
-		}
-	}
-}

@@ -137,9 +137,12 @@ type EntryList struct {
 	changes []entryChange
 }
 
+// IsSorted reports whether Sort has nothing to do.
+func (l *EntryList) IsSorted() bool { return l.first == nil }
+
 // Sort does the slow part of From. It does not use the table, so the caller should not hold the table's lock.
 func (l *EntryList) Sort() {
-	if l.first != nil {
+	if !l.IsSorted() {
 		*l = EntryList{tree: l.first.treeAfter(l.changes)}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/guess"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 )
 
@@ -112,7 +113,7 @@ func (cl *Client) scan(dirs []fabric.Ino) {
 		cl.Go(func() {
 			err := cl.MayPrefetch()
 			if err == nil {
-				err = cl.ListAll(cl.Ctx, dir, meta.ListPages)
+				err = cl.ListAll(cl.Ctx, dir, guess.ListPages)
 			}
 			cl.Meta.EndScan(dir, fabric.CodeOf(err) == fabric.TooBig)
 		})
