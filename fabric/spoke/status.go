@@ -58,4 +58,4 @@ func (s *Spoke) Counts() Counts {
 }
 
 // Waiting returns what the spoke's requests are waiting for now.
-func (s *Spoke) Waiting() []waits.Summary { return s.env.Waits.List() }
+func (s *Spoke) Waiting() []waits.Summary { return append(s.env.Waits.List(), s.observers.Stuck()...) }

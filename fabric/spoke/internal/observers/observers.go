@@ -4,6 +4,7 @@ package observers
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"slices"
 	"sync"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/base/waits"
 )
 
 // Set is a set of observers. It is safe for concurrent use.
@@ -26,6 +28,8 @@ type Set struct {
 type observer struct {
 	id fabric.Watcher
 	o  fabric.Observer
+	// firstTimeout and lastTimeout span its latest run of invalidations that have timed out. Set.mu guards them.
+	firstTimeout, lastTimeout time.Time
 }
 
 // Add registers an observer, and returns its ID and a function that removes it.
@@ -33,7 +37,7 @@ func (set *Set) Add(o fabric.Observer) (fabric.Watcher, func()) {
 	set.mu.Lock()
 	defer set.mu.Unlock()
 	set.lastID++
-	w := &observer{set.lastID, o}
+	w := &observer{id: set.lastID, o: o}
 	set.all = append(set.all, w)
 	return w.id, func() {
 		set.mu.Lock()
@@ -65,6 +69,7 @@ func (set *Set) Invalidate(ctx context.Context, keys []fabric.Key, skip fabric.W
 		if err := w.o.Invalidate(c, keys); err != nil && ctx.Err() == nil {
 			set.Log.Warn("kernel cache invalidation failed", "watcher", w.id, "err", err)
 		}
+		set.noteEnd(w, c.Err())
 		cancel()
 	}
 }
@@ -79,9 +84,46 @@ func (set *Set) InvalidateAll(ctx context.Context) {
 			if err := w.o.InvalidateAll(c); err != nil && ctx.Err() == nil {
 				set.Log.Warn("full kernel cache invalidation failed", "watcher", w.id, "err", err)
 			}
+			set.noteEnd(w, c.Err())
 		})
 	}
 	wg.Wait()
+}
+
+// stuckMemory is how long after its last timeout an observer counts as stuck. Only an invalidation could show more.
+const stuckMemory = time.Minute
+
+// noteEnd records how an observer's invalidation has ended, by the error of its context.
+func (set *Set) noteEnd(w *observer, ctxErr error) {
+	set.mu.Lock()
+	defer set.mu.Unlock()
+	switch {
+	case ctxErr == nil:
+		w.lastTimeout = time.Time{}
+	case errors.Is(ctxErr, context.DeadlineExceeded):
+		if time.Since(w.lastTimeout) > stuckMemory {
+			w.firstTimeout = time.Now()
+		}
+		w.lastTimeout = time.Now()
+	}
+}
+
+// Stuck describes the observers whose invalidations keep timing out, if there are any.
+func (set *Set) Stuck() []waits.Summary {
+	set.mu.Lock()
+	defer set.mu.Unlock()
+	stuck := waits.Summary{For: "the kernel of a mount to drop what it has cached"}
+	for _, w := range set.all {
+		if time.Since(w.lastTimeout) <= stuckMemory {
+			stuck.Count++
+			stuck.Longest = max(stuck.Longest, w.lastTimeout.Sub(w.firstTimeout)+observerTimeout)
+		}
+	}
+	if stuck.Count == 0 {
+		return nil
+	}
+	stuck.Stalled = stuck.Longest
+	return []waits.Summary{stuck}
 }
 
 // InvalidatePages makes the node's observers drop a range of a file, except the one that has changed it.

@@ -51,3 +51,22 @@ func TestStuckKernelsCostOneTimeoutTogether(t *testing.T) {
 		}
 	})
 }
+
+func TestAKernelIsStuckUntilAnInvalidationEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		set := Set{Log: slog.New(slog.DiscardHandler)}
+		k := &kernel{stuck: true}
+		set.Add(k)
+		for range 4 {
+			set.Invalidate(t.Context(), nil, 0)
+		}
+		if got := set.Stuck(); len(got) != 1 || got[0].Stalled != 4*observerTimeout {
+			t.Errorf("after four timeouts: %+v", got)
+		}
+		k.stuck = false
+		set.Invalidate(t.Context(), nil, 0)
+		if got := set.Stuck(); got != nil {
+			t.Errorf("after an answer: %+v", got)
+		}
+	})
+}
