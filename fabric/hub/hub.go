@@ -358,6 +358,9 @@ type SessionStatus struct {
 	Messages int // queued for its event stream
 	// StalledLocks is how many owners wait for its locks while it is silent.
 	StalledLocks int
+	// AwaitedRecalls is how many of its unanswered recalls hold up others, and LongestRecall is the age of the oldest.
+	AwaitedRecalls int
+	LongestRecall  time.Duration
 }
 
 // Status returns the current state.
@@ -371,9 +374,16 @@ func (n *Namespace) Status() Status {
 		st.SnapshotProblem = late.why.Error()
 	}
 	stalled := n.stalledLocksLocked()
+	recalls, longest := map[fabric.SessionID]int{}, map[fabric.SessionID]time.Duration{}
+	for id, sent := range n.table.AwaitedRecalls() {
+		recalls[id]++
+		longest[id] = max(longest[id], n.deps.Boot().Sub(sent))
+	}
 	for _, s := range n.sessions {
-		st.Sessions = append(st.Sessions, SessionStatus{ID: s.id, Node: s.node, Epoch: s.epoch,
-			ReadOnly: s.readOnly, Messages: len(s.messages), StalledLocks: stalled[s.id]})
+		st.Sessions = append(st.Sessions, SessionStatus{
+			ID: s.id, Node: s.node, Epoch: s.epoch, ReadOnly: s.readOnly, Messages: len(s.messages),
+			StalledLocks: stalled[s.id], AwaitedRecalls: recalls[s.id], LongestRecall: longest[s.id],
+		})
 	}
 	sortStatus(st.Sessions)
 	return st

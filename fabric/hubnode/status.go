@@ -45,18 +45,18 @@ func (h *Hub) describeNode(s *admin.Status, listHeld bool) {
 		s.CacheDisks = append(s.CacheDisks, disks...)
 	}
 	for i := range s.Namespaces {
-		h.describe(&s.Namespaces[i], listHeld)
+		s.Waiting = append(s.Waiting, h.describe(&s.Namespaces[i], listHeld)...)
 	}
 }
 
 // Problems describes the hub nodes that are down and the groups that have no leader.
 func (h *Hub) Problems() []string { return h.cluster.problems(h.cluster.describeMembers()) }
 
-// describe adds what the hub knows of a namespace.
-func (h *Hub) describe(n *admin.Namespace, listHeld bool) {
+// describe adds what the hub knows of a namespace, and returns what the namespace's requests wait for.
+func (h *Hub) describe(n *admin.Namespace, listHeld bool) []admin.Waiting {
 	served, err := h.namespaces.get(n.Name)
 	if err != nil {
-		return
+		return nil
 	}
 	n.Term, n.Leading, _ = served.group.log.Leading()
 	n.Leader = h.cluster.nameOf(served.group.log.Leader().ID)
@@ -107,6 +107,20 @@ func (h *Hub) describe(n *admin.Namespace, listHeld bool) {
 	if listHeld {
 		n.Held = trees.HeldIn(v)
 	}
+	return recallWaits(n.Name, engine.Sessions)
+}
+
+// recallWaits names the nodes that have kept others waiting for over a second. A waiting spoke cannot tell which node that is.
+func recallWaits(ns string, sessions []hub.SessionStatus) (all []admin.Waiting) {
+	for _, s := range sessions {
+		if s.LongestRecall > time.Second {
+			all = append(all, admin.Waiting{
+				Namespace: ns, For: "node " + s.Node + " to publish and give up a file",
+				Count: s.AwaitedRecalls, Longest: s.LongestRecall, Stalled: s.LongestRecall,
+			})
+		}
+	}
+	return all
 }
 
 // countFailingTransfers adds to a status the exports, and the imports with a schedule, that need an operator.

@@ -1,6 +1,7 @@
 package rights
 
 import (
+	"iter"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -12,6 +13,7 @@ import (
 
 // deadline tracks the progress of one recall.
 type deadline struct {
+	began  fabric.Instant
 	heard  fabric.Instant // time of the last report
 	due    fabric.Instant // progress must be reported before this
 	last   fabric.Instant // the flush must finish before this
@@ -20,7 +22,7 @@ type deadline struct {
 }
 
 func newDeadline(now fabric.Instant, l time.Duration) deadline {
-	return deadline{heard: now, due: now.Add(ProgressWithin(l)), last: now.Add(FlushDeadline)}
+	return deadline{began: now, heard: now, due: now.Add(ProgressWithin(l)), last: now.Add(FlushDeadline)}
 }
 
 // progressReported handles an ack that says that the node is still flushing.
@@ -33,6 +35,19 @@ func (t *Table) progressReported(now fabric.Instant, s *session, a Ack) {
 	d.heard, d.unused = now, a.Kept == 0
 	if d.left == 0 || a.Left < d.left {
 		d.left, d.due = a.Left, now.Add(ProgressWithin(t.cfg.Lease))
+	}
+}
+
+// AwaitedRecalls yields each unanswered recall that holds up a request or a change: its session, and when it was sent.
+func (t *Table) AwaitedRecalls() iter.Seq2[fabric.SessionID, fabric.Instant] {
+	return func(yield func(fabric.SessionID, fabric.Instant) bool) {
+		for _, h := range t.recalls {
+			unanswered := h.recalled && !h.dropping
+			awaited := len(h.i.queue) > 0 || len(h.i.changes) > 0
+			if unanswered && awaited && !yield(h.s.id, h.flush.began) {
+				return
+			}
+		}
 	}
 }
 
