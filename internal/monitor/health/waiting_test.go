@@ -17,8 +17,8 @@ func TestAClientsRequestThatWaitsTooLong(t *testing.T) {
 	}{
 		"briefly":                   {maxStall, nil, "live", 0},
 		"for no known reason":       {maxStall + 1, nil, "live", 1},
-		"during an upload":          {maxLag, upload, "live", 0},
-		"too long during an upload": {maxLag + 1, upload, "live", 1},
+		"during an upload":          {maxHang, upload, "live", 0},
+		"too long during an upload": {maxHang + 1, upload, "live", 1},
 		"without a lease":           {maxLag + 1, nil, "lapsed", 0},
 	} {
 		s := admin.Status{Namespaces: []admin.Namespace{{Name: "main", State: c.lease}}}
