@@ -128,7 +128,9 @@ func (w *world) furnished(fs fabric.FS, name string, t fabric.Type) (fabric.Ino,
 
 // at gives the file system of the client as its node is now; ctx ends with the process.
 func (c *client) at() (*process, fabric.FS) {
+	end := origin{client: c}.begin("mount", 0) // a client hangs while its node is down
 	p := c.node.running(c.w.ctx)
+	end(new(error))
 	if p == nil {
 		return nil, nil
 	}
@@ -139,7 +141,7 @@ func (c *client) at() (*process, fabric.FS) {
 		}
 		who.From = c.kernel.from
 	}
-	return p, p.portal.As(who)
+	return p, timedFS{p.portal.As(who), origin{c, p}}
 }
 
 // begin notes that an operation starts; the event goes into the history at once, for who looks for a
@@ -433,7 +435,7 @@ func (c *client) names(p *process, fs fabric.FS, d int) {
 		if c.kernel != nil {
 			who.From = c.kernel.from
 		}
-		_, _, err := p.portal.As(who).Make(p.ctx, dir, name(a), fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o666})
+		_, _, err := timedFS{p.portal.As(who), origin{c, p}}.Make(p.ctx, dir, name(a), fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o666})
 		c.done(p, e, output{}, err)
 	case x < 7:
 		e := c.begin(key, input{verb: lookup, name: a})

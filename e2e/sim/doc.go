@@ -27,6 +27,8 @@
 //     (locks_test.go, in every other seed).
 //   - No invalidation waits for a request that waits for it.
 //   - ctime never goes back for one client.
+//   - If a client's calls have failed or hung for a minute, some finding names the cause (findings_test.go). lasting_test.go
+//     has faults that last so long.
 //   - The replicas are equal, and namespace.Check finds nothing.
 //
 // checkpoint_test.go has seeds of its own, for programs with an invariant across files. So has writers_test.go, for jobs that

@@ -84,12 +84,18 @@ type fixedGroup struct {
 }
 
 func (g fixedGroup) Anywhere() hub.Log                                       { return g.Log }
-func (g fixedGroup) Leader() consensus.Voter                                 { return consensus.Voter{ID: hubName(g.leader())} }
 func (g fixedGroup) Voters() ([]consensus.Voter, error)                      { return nil, errors.ErrUnsupported }
 func (g fixedGroup) Settle(context.Context, []consensus.Voter) (bool, error) { return false, nil }
 func (g fixedGroup) Hand(context.Context, consensus.Voter) error             { return errors.ErrUnsupported }
 func (g fixedGroup) Removed(context.Context) bool                            { return false }
 func (g fixedGroup) Close() error                                            { return nil }
+
+func (g fixedGroup) Leader() consensus.Voter {
+	if i := g.leader(); i >= 0 {
+		return consensus.Voter{ID: hubName(i)}
+	}
+	return consensus.Voter{}
+}
 
 // scratch implements hubnode.Scratch.
 type scratch struct{ kv.Mem }

@@ -61,6 +61,8 @@ type hubs struct {
 	// The system group never fails: all nodes share one replica, and its log commits at once.
 	system    *replica
 	systemLog hub.Log
+
+	leaderless atomic.Bool // the nodes know that the last leader has stepped down
 }
 
 func hubName(i int) string { return fmt.Sprint("hub", i) }
@@ -119,8 +121,11 @@ func (h *hubs) admin() hubnode.Admin {
 	return node.Admin(func(context.Context) error { return nil })
 }
 
-// leader returns the node that was elected last.
+// leader returns the node that was elected last, or -1.
 func (h *hubs) leader() int {
+	if h.leaderless.Load() {
+		return -1
+	}
 	return slices.IndexFunc(h.nodes, func(n *hubNode) bool {
 		term, _, _ := h.group.Node(n.i).Leading()
 		return term == h.term()
@@ -248,6 +253,8 @@ func (h *hubs) trouble(r *rand.Rand) {
 type bucket struct {
 	w *world
 	mem.Bucket
+	lasting atomic.Pointer[bucketFault]
+
 	mu     sync.Mutex // guards what follows
 	down   bool
 	full   atomic.Bool
@@ -306,6 +313,9 @@ func (b *bucket) Put(ctx context.Context, key string, body []byte) error {
 	if before != nil {
 		return before
 	}
+	if err := b.lasting.Load().answer(ctx, true); err != nil {
+		return err
+	}
 	if b.full.Load() {
 		return storage.ErrNoSpace
 	}
@@ -317,6 +327,9 @@ func (b *bucket) Get(ctx context.Context, key string, off int64, p []byte) error
 	before, after := b.request(ctx, b.w.chance.of("bucket get", off, len(p)))
 	if before != nil {
 		return before
+	}
+	if err := b.lasting.Load().answer(ctx, false); err != nil {
+		return err
 	}
 	return errors.Join(b.Bucket.Get(ctx, key, off, p), after)
 }

@@ -91,7 +91,9 @@ func (k *kernel) drop(ctx context.Context, ino fabric.Ino) error {
 		select {
 		case <-c:
 		case <-ctx.Done():
-			if w := k.p.node.w; errors.Is(ctx.Err(), context.DeadlineExceeded) && !w.faulty() && !w.cutSince(began) && !w.hubs.bucket.downSince(began) {
+			w := k.p.node.w
+			excused := w.lasting || w.faulty() || w.cutSince(began) || w.hubs.bucket.downSince(began)
+			if errors.Is(ctx.Err(), context.DeadlineExceeded) && !excused {
 				w.fail("%s: an invalidation of inode %#x waits for a request that waits for it", k.p.node.name, uint64(ino))
 			}
 			return ctx.Err()

@@ -30,6 +30,8 @@ type node struct {
 	link  *wan
 	clock *clock
 
+	diskFull disk.Full
+
 	mu      sync.Mutex // guards what follows
 	disk    *disk.Mem
 	process *process
@@ -61,7 +63,7 @@ func (n *node) begin() error {
 	ctx, die := context.WithCancel(n.w.ctx)
 	p := &process{node: n, ctx: ctx, die: die}
 	n.mu.Lock()
-	machine := n.w.host(n.name, n.clock, n.disk, n.crashes)
+	machine := n.w.host(n.name, n.clock, disk.Faulty(n.disk, n.diskFull.Plan), n.crashes)
 	n.mu.Unlock()
 	tune := func(s *spoke.Config, j *journal.Config) {
 		*s, j.Segment = n.w.config, 256<<10
@@ -84,6 +86,16 @@ func (n *node) begin() error {
 	close(n.started)
 	n.w.chance.happened(n.name, "serves")
 	return nil
+}
+
+// refresh makes the running process ask the hub again what to serve.
+func (n *node) refresh(ctx context.Context) error {
+	text, err := call(ctx, n.link, "site", 0, func(ctx context.Context, e wire.Deps) ([]byte, error) { return e.Site(ctx, n.peer()) })
+	var site system.Site
+	if err := cmp.Or(err, json.Unmarshal(text, &site)); err != nil {
+		return err
+	}
+	return n.running(ctx).server.Serve(ctx, site)
 }
 
 func (n *node) peer() identity.Peer { return identity.Peer{Spoke: n.name, Node: "1"} }

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"iter"
 	"math/rand/v2"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -24,7 +26,8 @@ const keepalive = 8 * time.Second
 type wan struct {
 	w    *world
 	name string
-	rate int // of uploads, in bytes per second; 0 for no limit
+	// refused has the kinds of calls that fail although the link works.
+	refused atomic.Pointer[[]string]
 
 	mu        sync.Mutex // guards what follows
 	out, back bool       // cut towards the hubs, and from them
@@ -32,14 +35,19 @@ type wan struct {
 	mended    time.Time      // when the last cut ended
 	hub       int            // that answered last
 	calls     map[string]int // by kind
+	rate      int            // of uploads, in bytes per second; 0 for no limit
 	busyUntil time.Time      // when the link has carried what was handed to it
 }
 
 // upload waits while bytes cross the link, in pieces so that uploads share it.
 func (l *wan) upload(ctx context.Context, bytes int) {
 	const piece = 32 << 10
-	for ; l.rate > 0 && bytes > 0 && ctx.Err() == nil; bytes -= piece {
+	for ; bytes > 0 && ctx.Err() == nil; bytes -= piece {
 		l.mu.Lock()
+		if l.rate == 0 {
+			l.mu.Unlock()
+			return
+		}
 		wait := max(0, time.Until(l.busyUntil)) + time.Duration(min(bytes, piece))*time.Second/time.Duration(l.rate)
 		l.busyUntil = time.Now().Add(wait)
 		l.mu.Unlock()
@@ -141,6 +149,9 @@ func call[T any](ctx context.Context, l *wan, what string, args any, f func(ctx 
 		return none, fabric.Unavailable
 	}
 	if !l.travel(ctx, r, true) {
+		return failed()
+	}
+	if refused := l.refused.Load(); refused != nil && slices.Contains(*refused, what) {
 		return failed()
 	}
 	l.mu.Lock()

@@ -50,7 +50,9 @@ type world struct {
 
 	ledger *ledger // nil in a seed without locks
 
-	writeBack writeBack
+	writeBack  writeBack
+	complaints complaints
+	lasting    bool // the seed has one of lastingFaults
 
 	mu     sync.Mutex // guards what follows
 	wrong  []string
@@ -203,14 +205,8 @@ func (w *world) live(now map[int]loss) {
 		trouble.Go(func() { w.hubs.bucket.trouble(source("bucket", 0)) })
 	}
 	quiet := w.start.Add(faultyFor + healedFor - quietFor)
-	for i := range 2 * len(w.nodes) {
-		c := newClient(w, i)
-		clients.Go(func() {
-			for time.Now().Before(quiet) && pause(w.ctx, c.think()) {
-				c.act()
-			}
-		})
-	}
+	w.startClients(&clients, quiet)
+	w.bg.Go(func() { w.watchFindings(w.ctx, passingCauses) })
 	if w.ledger != nil {
 		for _, n := range w.nodes {
 			clients.Go(func() { w.keepLedger(n, quiet) })
@@ -229,6 +225,18 @@ func (w *world) live(now map[int]loss) {
 		return
 	}
 	w.end(now)
+}
+
+// startClients starts two clients at each node, which begin nothing new from quiet on.
+func (w *world) startClients(clients *sync.WaitGroup, quiet time.Time) {
+	for i := range 2 * len(w.nodes) {
+		c := newClient(w, i)
+		clients.Go(func() {
+			for time.Now().Before(quiet) && pause(w.ctx, c.think()) {
+				c.act()
+			}
+		})
+	}
 }
 
 // end reads everything at every node, stops the nodes, and looks at what the hubs have.
