@@ -21,7 +21,7 @@ const (
 	ForUsage      Space = 'u'
 )
 
-// The other keys of the view. Package maintenance uses 'i', and namespace.CheckWith 'f'.
+// The other keys of the view. Package maintenance uses 'i' and 'k', and namespace.CheckWith 'f'.
 const (
 	keyParts byte = 'p' // sum of a manifest node -> its level and children
 	keyOwner byte = 'o' // -> the collection that ForCollection belongs to

@@ -459,6 +459,9 @@ func (y *yard) collector() *maintenance.Collector {
 	y.marks.lose(0)
 	now := func() fabric.Instant { return fabric.Instant(y.clock) }
 	cfg := maintenance.Config{Requests: 1, Batch: 1 + y.rng.IntN(5), Orphan: time.Hour, DrainAfter: 1, DrainLeast: 1}
+	if cfg.Batch%2 == 0 {
+		cfg.MaxListed = 8 // so that two packs fit into memory
+	}
 	return maintenance.New(cfg, maintenance.Deps{
 		Log: y, State: y, Packs: y, Bucket: deletes{&y.bucket, y}, Hasher: y.hasher, Marks: &y.marks,
 		Renewed: func() fabric.Instant { return now() + 1 }, Boot: now, Recover: y.ask,

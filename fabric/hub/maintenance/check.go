@@ -5,9 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
-	"maps"
-	"slices"
 	"sync"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -45,31 +42,12 @@ func (c *Collector) TreeProblems() ([]namespace.Problem, error) {
 	return namespace.CheckWith(v, c.marks), nil
 }
 
-// packBatches yields all packs, a few at a time.
-func packBatches(v kv.View, size int) iter.Seq[[]namespace.Pack] {
-	return func(yield func([]namespace.Pack) bool) {
-		for next := uint64(0); ; {
-			var batch []namespace.Pack
-			for p := range namespace.PacksFrom(v, next) {
-				batch = append(batch, p)
-				if len(batch) == size {
-					break
-				}
-			}
-			if len(batch) == 0 || !yield(batch) {
-				return
-			}
-			next = batch[len(batch)-1].Number + 1
-		}
-	}
-}
-
 // packCheck is one comparison of the index with the packs.
 type packCheck struct {
 	c     *Collector
 	v     kv.View
 	marks *collect.Marker
-	uses  map[uint64]collect.Use
+	uses  *packUses
 }
 
 // checkers is how many packs' indexes are read at once.
@@ -88,10 +66,14 @@ func (c *Collector) CheckPacks(ctx context.Context, repair bool) (found []Findin
 	defer done()
 	k := packCheck{c: c, v: v, marks: collect.NewMarker(c.marks)}
 	defer collect.ForReport.Clear(c.marks)
-	if found, err = k.mark(ctx); err != nil {
+	found, err = k.mark(ctx)
+	if err != nil {
 		return found, err
 	}
-	for part := range packBatches(v, checkers) {
+	k.uses = c.countUses(usesOfReport, k.marks, v)
+	defer k.uses.clear()
+	found = append(found, k.checkIndex()...)
+	for part := range packBatches(v, checkers, func(*namespace.Pack) bool { return true }) {
 		wrong, err := k.compare(ctx, part)
 		if err != nil {
 			return found, err
@@ -112,7 +94,7 @@ func (c *Collector) CheckPacks(ctx context.Context, repair bool) (found []Findin
 	return found, nil
 }
 
-// mark finds the live blobs, and reports those that the index lacks.
+// mark finds the live blobs, and reports the manifest nodes that cannot be read.
 func (k *packCheck) mark(ctx context.Context) (found []Finding, err error) {
 	unread, first := 0, error(nil)
 	var mu sync.Mutex
@@ -128,11 +110,16 @@ func (k *packCheck) mark(ctx context.Context) (found []Finding, err error) {
 	if unread > 0 {
 		found = append(found, Finding{What: fmt.Sprintf("%d manifest nodes cannot be read; first error: %v", unread, first)})
 	}
-	k.uses = k.c.uses(k.marks, k.v)
+	return found, nil
+}
+
+// checkIndex reports the live blobs that the index lacks, or has in packs that are out of use.
+func (k *packCheck) checkIndex() (found []Finding) {
 	lacking := k.marks.Len()
-	for _, number := range slices.Sorted(maps.Keys(k.uses)) {
-		lacking -= k.uses[number].Live
-		if p, ok := namespace.GetPack(k.v, number); !ok || p.State >= namespace.PackCondemned && k.uses[number].Live > 0 {
+	for number := range k.uses.numbers() {
+		live := k.uses.get(number).Live
+		lacking -= live
+		if p, ok := namespace.GetPack(k.v, number); !ok || p.State >= namespace.PackCondemned && live > 0 {
 			found = append(found,
 				Finding{What: fmt.Sprintf("pack %d %s is in use, but condemned or unknown: see undelete-pack", number, p.Key)})
 		}
@@ -140,7 +127,7 @@ func (k *packCheck) mark(ctx context.Context) (found []Finding, err error) {
 	if lacking > 0 {
 		found = append(found, Finding{What: fmt.Sprintf("files name %d blobs that are not in the index", lacking)})
 	}
-	return found, nil
+	return found
 }
 
 // compare returns what is wrong with each pack, or "".
@@ -156,7 +143,7 @@ func (k *packCheck) compare(ctx context.Context, packs []namespace.Pack) ([]stri
 	}
 	wg.Wait()
 	for i, p := range packs {
-		switch live := k.uses[p.Number].Live; {
+		switch live := k.uses.get(p.Number).Live; {
 		case unlessDamaged(errs[i]) != nil:
 			return nil, errs[i]
 		case live > 0 && (errs[i] != nil || p.State == namespace.PackBad):
@@ -169,7 +156,7 @@ func (k *packCheck) compare(ctx context.Context, packs []namespace.Pack) ([]stri
 }
 
 func (k *packCheck) differs(p namespace.Pack, entries []pack.Entry) string {
-	misplaced, unindexed := k.uses[p.Number].Live, 0
+	misplaced, unindexed := k.uses.get(p.Number).Live, 0
 	for _, e := range entries {
 		if !k.marks.Alive(namespace.SumOf(e.Ref)) {
 			continue

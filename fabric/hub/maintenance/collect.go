@@ -3,7 +3,7 @@ package maintenance
 import (
 	"context"
 	"errors"
-	"slices"
+	"sync"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/collect"
@@ -165,40 +165,35 @@ func (c *Collector) unlogLive(ctx context.Context, m *collect.Marker, gen uint64
 	})
 }
 
-// uses counts the live blobs of each pack.
-func (c *Collector) uses(m *collect.Marker, v kv.View) map[uint64]collect.Use {
-	uses := map[uint64]collect.Use{}
-	for b, alive := range m.Index(v) {
-		u := uses[b.Pack]
-		u.Add(b, alive)
-		uses[b.Pack] = u
-	}
-	return uses
-}
-
 // condemn takes packs without live blobs out of use, and compacts the thin ones.
 func (c *Collector) condemn(ctx context.Context, m *collect.Marker, gen uint64) error {
-	var dead []uint64
-	var thin []namespace.Pack
-	c.view(func(v kv.View) {
-		uses, last, rules := c.uses(m, v), namespace.GetCollection(v), c.rules(v)
-		for p := range namespace.Packs(v) {
-			switch collect.Judge(rules, last, c.now(), &p, uses[p.Number]) {
-			case collect.Condemn:
-				dead = append(dead, p.Number)
-			case collect.Compact:
-				thin = append(thin, p)
-			}
-		}
-	})
-	for part := range slices.Chunk(dead, c.cfg.Batch) {
-		if _, err := c.propose(ctx, &namespace.Condemn{Gen: gen, Packs: part}); err != nil {
+	v, done := c.deps.State.View()
+	done = sync.OnceFunc(done)
+	defer done()
+	uses := c.countUses(usesOfCollection, m, v)
+	defer uses.clear()
+	last, rules, now := namespace.GetCollection(v), c.rules(v), c.now()
+	hasFate := func(fate collect.Fate) func(*namespace.Pack) bool {
+		return func(p *namespace.Pack) bool { return collect.Judge(rules, last, now, p, uses.get(p.Number)) == fate }
+	}
+	dead := 0
+	for part := range packBatches(v, c.cfg.Batch, hasFate(collect.Condemn)) {
+		if _, err := c.propose(ctx, &namespace.Condemn{Gen: gen, Packs: numbers(part)}); err != nil {
 			return err
 		}
+		dead += len(part)
 	}
 	c.condemnedAt.Store(int64(c.deps.Boot()))
-	c.deps.Slog.Info("garbage found", "collection", gen, "packs", len(dead), "thin", len(thin))
-	return c.compact(ctx, m, thin)
+	thin := firstPacks(v, 0, c.packsInMemory(), hasFate(collect.Compact))
+	done() // compacting may take days
+	c.deps.Slog.Info("garbage found", "collection", gen, "packs", dead, "thin", len(thin))
+	for {
+		if err := c.compact(ctx, m, thin); err != nil || len(thin) < c.packsInMemory() {
+			return err
+		}
+		next := thin[len(thin)-1].Number + 1
+		c.view(func(v kv.View) { thin = firstPacks(v, next, c.packsInMemory(), hasFate(collect.Compact)) }) // new packs are Young
+	}
 }
 
 func (c *Collector) rules(v kv.View) collect.Rules {

@@ -46,7 +46,8 @@ type Config struct {
 	// DrainLeast is the smallest inline data that is moved, in bytes. Default 256; below that, a root and two index
 	// records would save little.
 	DrainLeast int
-	// MaxListed limits the files to drain, and the blobs to heal, that are kept in memory. Default 2^20.
+	// MaxListed limits the files to drain, and the blobs to heal, that are kept in memory. A task keeps a quarter as many
+	// packs there. Default 2^20.
 	MaxListed int
 	// Markers is how many goroutines mark or compact at once. Default: half of the cores, from 2 to 16.
 	Markers int

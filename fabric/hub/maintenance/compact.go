@@ -94,7 +94,9 @@ func (c *Collector) Rewrite(ctx context.Context) error {
 		return err
 	}
 	defer end()
-	for part := range slices.Chunk(c.packs(namespace.PackWhole, namespace.PackWhole), c.cfg.Batch) {
+	v, done := c.deps.State.View()
+	defer done()
+	for part := range packBatches(v, c.cfg.Batch, inState(namespace.PackWhole)) {
 		if _, err := c.propose(ctx, &namespace.SetPacks{Packs: numbers(part), State: namespace.PackWorn}); err != nil {
 			return err
 		}

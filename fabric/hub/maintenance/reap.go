@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 
 	"golang.org/x/sync/errgroup"
@@ -27,40 +28,35 @@ func (c *Collector) Reap(ctx context.Context) error {
 	if int64(c.deps.Renewed()) <= c.condemnedAt.Load() {
 		return nil // a session may not know of the condemnation yet
 	}
-	var due, going []namespace.Pack
-	var doomed bool
-	c.view(func(v kv.View) {
-		if namespace.Restored(v) != 0 {
-			return // after a restore, recovered changes may reference packs that the backup did not
-		}
-		last, rules := namespace.GetCollection(v), c.rules(v)
-		if last.Stage == namespace.Sweeping && c.since(last.Since) >= c.cfg.Orphan {
-			for range namespace.Doomed(v) {
-				doomed = true
-				break
-			}
-		}
-		for p := range namespace.Packs(v) {
-			switch collect.Judge(rules, last, c.now(), &p, collect.Use{}) {
-			case collect.Delete:
-				due = append(due, p)
-			case collect.Finish:
-				going = append(going, p)
-			}
-		}
-	})
-	for part := range slices.Chunk(due, c.cfg.Batch) {
-		if _, err := c.propose(ctx, &namespace.DeletePacks{Packs: numbers(part)}); err != nil {
-			return err
-		}
-	}
-	if going = append(going, due...); len(going) == 0 && !doomed {
-		return nil
-	}
-	if err := c.dropFromIndex(ctx, doomed); err != nil {
+	if restored, err := c.logDeletions(ctx); restored || err != nil {
 		return err
 	}
-	return c.remove(ctx, going)
+	v, done := c.deps.State.View() // one view, so that no pack is dropped whose blobs are still in the index
+	defer done()
+	if err := c.dropFromIndex(ctx, v); err != nil {
+		return err
+	}
+	return c.remove(ctx, packBatches(v, c.cfg.Batch, inState(namespace.PackDeleting)))
+}
+
+// logDeletions logs the deletion of the packs whose grace period is over. It does nothing after a restore, because recovered
+// changes may reference packs that the backup did not.
+func (c *Collector) logDeletions(ctx context.Context) (restored bool, _ error) {
+	v, done := c.deps.State.View()
+	defer done()
+	if namespace.Restored(v) != 0 {
+		return true, nil
+	}
+	last, rules, now := namespace.GetCollection(v), c.rules(v), c.now()
+	isDue := func(p *namespace.Pack) bool {
+		return collect.Judge(rules, last, now, p, collect.Use{}) == collect.Delete
+	}
+	for part := range packBatches(v, c.cfg.Batch, isDue) {
+		if _, err := c.propose(ctx, &namespace.DeletePacks{Packs: numbers(part)}); err != nil {
+			return false, err
+		}
+	}
+	return false, nil
 }
 
 func numbers(packs []namespace.Pack) []uint64 {
@@ -71,27 +67,30 @@ func numbers(packs []namespace.Pack) []uint64 {
 	return out
 }
 
-// dropFromIndex removes from the index the blobs of packs that are being deleted and, if doomed is set, the manifest
-// nodes logged as garbage.
-func (c *Collector) dropFromIndex(ctx context.Context, doomed bool) error {
-	v, done := c.deps.State.View()
-	defer done()
-	going := map[uint64]bool{}
-	for p := range namespace.Packs(v) {
-		if p.State == namespace.PackDeleting {
-			going[p.Number] = true
+// dropFromIndex removes from the index the blobs of packs that are being deleted, and the manifest nodes logged as garbage
+// once their grace period is over.
+func (c *Collector) dropFromIndex(ctx context.Context, v kv.View) error {
+	listed := numbers(firstPacks(v, 0, c.packsInMemory(), inState(namespace.PackDeleting)))
+	isGoing := func(number uint64) bool {
+		at, found := slices.BinarySearch(listed, number)
+		if at < c.packsInMemory() {
+			return found
 		}
+		p, ok := namespace.GetPack(v, number) // the list ends before it
+		return ok && p.State == namespace.PackDeleting
 	}
+	last := namespace.GetCollection(v)
+	doomed := last.Stage == namespace.Sweeping && c.since(last.Since) >= c.cfg.Orphan
 	return c.batches(func(yield func(namespace.Sum) bool) {
-		if len(going) > 0 {
+		if len(listed) > 0 {
 			for b := range namespace.Index(v) {
-				if going[b.Pack] && !yield(b.Sum) {
+				if isGoing(b.Pack) && !yield(b.Sum) {
 					return
 				}
 			}
 		}
 		for s := range namespace.Doomed(v) {
-			if doomed && !yield(s) {
+			if !doomed || !yield(s) {
 				return
 			}
 		}
@@ -102,8 +101,8 @@ func (c *Collector) dropFromIndex(ctx context.Context, doomed bool) error {
 }
 
 // remove deletes objects and forgets the keys of those that are gone. One that the bucket refuses to delete holds up no other.
-func (c *Collector) remove(ctx context.Context, packs []namespace.Pack) (failed error) {
-	for part := range slices.Chunk(packs, c.cfg.Batch) {
+func (c *Collector) remove(ctx context.Context, batches iter.Seq[[]namespace.Pack]) (failed error) {
+	for part := range batches {
 		var gone []namespace.Pack
 		for i, err := range c.deleteAll(ctx, part) {
 			if err != nil {

@@ -54,8 +54,9 @@ func (c *Collector) Report(ctx context.Context) (*Report, error) {
 	if err := c.markRoots(ctx, collect.ForReport, abortMarking); err != nil {
 		return nil, err
 	}
-	var uses map[uint64]collect.Use
-	c.view(func(v kv.View) { uses = c.uses(m, v) })
+	var uses *packUses
+	c.view(func(v kv.View) { uses = c.countUses(usesOfReport, m, v) })
+	defer uses.clear()
 	r := &Report{}
 	var listed []storage.Object
 	for o, err := range c.deps.Bucket.List(ctx, c.deps.Prefix+"/", "") {
@@ -73,7 +74,7 @@ func (c *Collector) Report(ctx context.Context) (*Report, error) {
 	c.judgeListed(r, listed, uses)
 	c.view(func(v kv.View) {
 		for p := range namespace.Packs(v) {
-			if p.State >= namespace.PackWhole && p.State < namespace.PackCondemned && uses[p.Number].Live > 0 {
+			if p.State >= namespace.PackWhole && p.State < namespace.PackCondemned && uses.get(p.Number).Live > 0 {
 				r.MissingPacks++
 				if len(r.Missing) < maxNamed {
 					r.Missing = append(r.Missing, p.Key)
@@ -89,7 +90,7 @@ const reportBatch = 1000
 
 // judgeListed adds objects to a report, and removes their packs from uses. Its view is newer than their listing, so every
 // pack among them is registered.
-func (c *Collector) judgeListed(r *Report, objects []storage.Object, uses map[uint64]collect.Use) {
+func (c *Collector) judgeListed(r *Report, objects []storage.Object, uses *packUses) {
 	c.view(func(v kv.View) {
 		rules := c.rules(v)
 		next := namespace.GetCollection(v)
@@ -103,8 +104,8 @@ func (c *Collector) judgeListed(r *Report, objects []storage.Object, uses map[ui
 				}
 				continue
 			}
-			u := uses[p.Number]
-			delete(uses, p.Number)
+			u := uses.get(p.Number)
+			uses.forget(p.Number)
 			r.Packs[collect.Judge(rules, next, c.now(), &p, u)].add(o.Size, u.LiveBytes)
 		}
 	})

@@ -3,6 +3,7 @@ package maintenance
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -91,7 +92,7 @@ func withPacks(t *testing.T, count int, test func(t *testing.T, c *Collector, b 
 func TestGarbageIsDeletedWithManyRequestsAtOnce(t *testing.T) {
 	withPacks(t, 128, func(t *testing.T, c *Collector, b *farBucket, packs []namespace.Pack) {
 		began := time.Now()
-		if err := c.remove(t.Context(), packs); err != nil || time.Since(began) > 4*roundTrip {
+		if err := c.remove(t.Context(), slices.Chunk(packs, c.cfg.Batch)); err != nil || time.Since(began) > 4*roundTrip {
 			t.Errorf("%d round trips: %v", time.Since(began)/roundTrip, err)
 		}
 		for o := range b.List(t.Context(), "", "") {

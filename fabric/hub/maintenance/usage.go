@@ -22,18 +22,20 @@ func (c *Collector) Usage(ctx context.Context, retention time.Duration) (u colle
 	if err := c.mark(ctx, collect.ForUsage, namespace.LiveRoots(v), abortMarking); err != nil {
 		return u, err
 	}
-	live := c.uses(collect.ForUsage.Marker(c.marks), v)
+	live := c.countUses(usesOfLiveFiles, collect.ForUsage.Marker(c.marks), v)
+	defer live.clear()
 	if err := c.mark(ctx, collect.ForUsage, namespace.Roots(v), abortMarking); err != nil {
 		return u, err
 	}
-	all := c.uses(collect.ForUsage.Marker(c.marks), v)
+	all := c.countUses(usesOfAllFiles, collect.ForUsage.Marker(c.marks), v)
+	defer all.clear()
 
 	outlook := collect.Outlook{Rules: c.rules(v), Now: c.now(), Retention: retention}
 	if last := namespace.GetCollection(v); last.Stage == namespace.Sweeping {
 		outlook.NextCollection = last.Since + fabric.Time(max(c.cfg.Every, c.cfg.Orphan))
 	}
 	for p := range namespace.Packs(v) {
-		u.Add(&outlook, &p, live[p.Number], all[p.Number])
+		u.Add(&outlook, &p, live.get(p.Number), all.get(p.Number))
 	}
 	if namespace.Restored(v) != 0 { // nothing is deleted until an operator confirms
 		u.FreedBy = 0
