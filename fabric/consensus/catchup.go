@@ -12,10 +12,12 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/retry"
 )
 
 // A member that gets a snapshot needs all entries after it. Copying a large state takes longer than the log usually
-// reaches back, so the leader keeps those entries until the member has them.
+// reaches back, so the leader keeps those entries until the member has them. For a member that is joining, the other nodes keep
+// them too, because one of them may lead by then.
 
 // catchUpPatience is how long a member may take nothing before the log stops waiting for it.
 const catchUpPatience = 10 * time.Minute
@@ -24,13 +26,57 @@ const catchUpPatience = 10 * time.Minute
 type catchUps struct {
 	lowOnSpace func() bool // may be nil
 
-	mu      sync.Mutex // guards members
+	mu      sync.Mutex // guards the maps
 	members map[raft.ServerID]catchUp
+	joining map[raft.ServerID]catchUp // the members that do not vote yet, by their own accounts
 }
 
 type catchUp struct {
 	index    uint64 // the member has, or is being sent, the state up to this entry
 	advanced time.Time
+	copied   int64 // bytes, if it is joining
+}
+
+// setJoining replaces the members that are joining. The progress of one that has not answered is nil.
+func (c *catchUps) setJoining(answers map[raft.ServerID]*Progress) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	joining := map[raft.ServerID]catchUp{}
+	for id, p := range answers {
+		member := c.joining[id]
+		if p != nil {
+			index := max(p.Applied, p.copyIndex)
+			if index != member.index || p.Copied != member.copied {
+				member = catchUp{index: index, copied: p.Copied, advanced: time.Now()}
+			}
+		}
+		joining[id] = member
+	}
+	c.joining = joining
+}
+
+// watchJoins asks the members that do not vote for their progress, until the Log is closed.
+func (l *Log) watchJoins() {
+	for retry.Sleep(l.ctx, l.cfg.Election) {
+		answers := map[raft.ServerID]*Progress{}
+		for _, s := range l.servers() {
+			if s.Suffrage != raft.Voter && string(s.ID) != l.cfg.Node {
+				answers[s.ID] = l.askProgress(Voter{ID: string(s.ID), Addr: string(s.Address)})
+			}
+		}
+		l.catchUps.setJoining(answers)
+	}
+}
+
+// askProgress returns nil if the member does not answer soon.
+func (l *Log) askProgress(member Voter) *Progress {
+	ctx, cancel := context.WithTimeout(l.ctx, 4*l.cfg.Election)
+	defer cancel()
+	p, err := l.ProgressOf(ctx, member)
+	if err != nil {
+		return nil
+	}
+	return &p
 }
 
 // sending notes that a member is taking the snapshot at an index.
@@ -40,7 +86,7 @@ func (c *catchUps) sending(id raft.ServerID, index uint64) {
 	if c.members == nil {
 		c.members = map[raft.ServerID]catchUp{}
 	}
-	c.members[id] = catchUp{index, time.Now()}
+	c.members[id] = catchUp{index: index, advanced: time.Now()}
 }
 
 // sent notes a replication message. Up to unconfirmed entries before it may have to be sent again.
@@ -57,7 +103,7 @@ func (c *catchUps) sent(id raft.ServerID, req *raft.AppendEntriesRequest, unconf
 		delete(c.members, id)
 	default:
 		confirmed := req.PrevLogEntry - min(unconfirmed, req.PrevLogEntry)
-		c.members[id] = catchUp{max(member.index, confirmed), time.Now()}
+		c.members[id] = catchUp{index: max(member.index, confirmed), advanced: time.Now()}
 	}
 }
 
@@ -74,6 +120,11 @@ func (c *catchUps) oldestNeeded() uint64 {
 		if time.Since(member.advanced) > catchUpPatience {
 			delete(c.members, id)
 		} else {
+			oldest = min(oldest, member.index)
+		}
+	}
+	for _, member := range c.joining {
+		if member.index > 0 && time.Since(member.advanced) <= catchUpPatience {
 			oldest = min(oldest, member.index)
 		}
 	}
@@ -94,9 +145,13 @@ func (r watchedReader) Read(p []byte) (int, error) {
 }
 
 // incomingCopy is the last snapshot that this node has begun to receive.
-type incomingCopy struct{ size, received atomic.Int64 }
+type incomingCopy struct {
+	index          atomic.Uint64 // of its last entry
+	size, received atomic.Int64
+}
 
-func (c *incomingCopy) begin(size int64, data io.Reader) io.Reader {
+func (c *incomingCopy) begin(index uint64, size int64, data io.Reader) io.Reader {
+	c.index.Store(index)
 	c.received.Store(0)
 	c.size.Store(size)
 	return watchedReader{data, func(n int) { c.received.Add(int64(n)) }}
@@ -107,6 +162,8 @@ type Progress struct {
 	Copied, Size int64  // bytes of the last snapshot that it was sent, if any
 	Applied      uint64 // its last entry
 	Behind       uint64 // entries that this node has applied, and it has not
+
+	copyIndex uint64 // the last entry of that snapshot
 }
 
 // ProgressOf asks a member for its progress. It fails with Unsupported for a node of an earlier release.
@@ -120,7 +177,7 @@ func (l *Log) ProgressOf(ctx context.Context, member Voter) (Progress, error) {
 	default:
 		a = l.relay.call(ctx, member.Addr, askProgress, nil)
 	}
-	if fabric.CodeOf(a.err) == fabric.Invalid || a.err == nil && len(a.result) != 16 {
+	if fabric.CodeOf(a.err) == fabric.Invalid || a.err == nil && len(a.result) != 24 {
 		return Progress{}, fabric.Unsupported
 	}
 	if a.err != nil {
@@ -128,12 +185,13 @@ func (l *Log) ProgressOf(ctx context.Context, member Voter) (Progress, error) {
 	}
 	return Progress{
 		Copied: int64(binary.LittleEndian.Uint64(a.result)), Size: int64(binary.LittleEndian.Uint64(a.result[8:])),
-		Applied: a.index, Behind: max(l.appliedIndex(), a.index) - a.index,
+		Applied: a.index, Behind: max(l.appliedIndex(), a.index) - a.index, copyIndex: binary.LittleEndian.Uint64(a.result[16:]),
 	}, nil
 }
 
 func (l *Log) answerProgress() answer {
 	result := binary.LittleEndian.AppendUint64(nil, uint64(l.inbox.copy.received.Load()))
 	result = binary.LittleEndian.AppendUint64(result, uint64(l.inbox.copy.size.Load()))
+	result = binary.LittleEndian.AppendUint64(result, l.inbox.copy.index.Load())
 	return answer{index: l.appliedIndex(), result: result}
 }

@@ -67,6 +67,62 @@ func TestAMemberJoinsABusyGroupWithOneCopy(t *testing.T) {
 	}
 }
 
+// The leader that has sent the state no longer leads when the copy ends, and both voters have cut their logs meanwhile.
+func TestAJoinOutlastsAChangeOfLeader(t *testing.T) {
+	t.Parallel()
+	ms := startGroupWith(t, 2, Config{Trailing: 5, Segment: 4 << 10})
+	for _, m := range ms {
+		defer m.stop()
+	}
+	work := func() {
+		for range 40 {
+			until(t, "a command commits", func() bool {
+				_, err := awaitLeader(t, ms...).log.Propose(t.Context(), bytes.Repeat([]byte{'x'}, 1<<10))
+				return err == nil
+			})
+		}
+		until(t, "both have applied it", func() bool { return slices.Equal(ms[0].machine.all(), ms[1].machine.all()) })
+		for _, m := range ms {
+			if err := m.log.Snapshot(); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	work()
+
+	copying, proceed := make(chan struct{}, 10), make(chan struct{})
+	slow := &tape{importing: func() {
+		copying <- struct{}{}
+		<-proceed
+	}}
+	l := listen(t)
+	c := startWith(t, Config{Node: "c"}, t.TempDir(), l, slow)
+	defer c.stop()
+	voters := append(slices.Clone(ms[0].log.cfg.Voters), Voter{ID: "c", Addr: l.Addr().String()})
+	until(t, "the copy begins", func() bool {
+		_, _ = awaitLeader(t, ms...).log.Settle(t.Context(), voters) // repeated after a failure
+		return len(copying) > 0
+	})
+	for _, m := range ms {
+		until(t, "each voter holds its log", func() bool { return m.log.catchUps.oldestNeeded() != math.MaxUint64 })
+	}
+	work()
+	first := awaitLeader(t, ms...)
+	other := 1 - slices.Index(ms, first)
+	until(t, "the other leads", func() bool {
+		_ = first.log.Hand(t.Context(), voters[other]) // repeated after a failure
+		return ms[other].log.leads()
+	})
+	work()
+	close(proceed)
+	settleMembers(t, voters, ms[0], ms[1], c)
+	until(t, "it has caught up", func() bool { return slices.Equal(ms[0].machine.all(), slow.all()) })
+	if len(copying) != 1 {
+		t.Errorf("the state was copied %d times", len(copying))
+	}
+	until(t, "the new leader's log is no longer held", func() bool { return ms[other].log.catchUps.oldestNeeded() == math.MaxUint64 })
+}
+
 func TestTheLogWaitsOnlyForAMemberThatAdvances(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		low := false
@@ -92,6 +148,17 @@ func TestTheLogWaitsOnlyForAMemberThatAdvances(t *testing.T) {
 		c.sent("b", &raft.AppendEntriesRequest{}, 0)
 		time.Sleep(time.Second)
 		check("after nothing but heartbeats", math.MaxUint64)
+
+		for copied := range int64(3) {
+			c.setJoining(map[raft.ServerID]*Progress{"c": {Copied: copied, copyIndex: 700}})
+			time.Sleep(catchUpPatience)
+			check("while another leader's copy goes on", 700)
+		}
+		c.setJoining(map[raft.ServerID]*Progress{"c": nil})
+		check("after one question without an answer", 700)
+		time.Sleep(time.Second)
+		c.setJoining(map[raft.ServerID]*Progress{"c": {Copied: 2, copyIndex: 700}})
+		check("once that copy has stopped", math.MaxUint64)
 	})
 }
 

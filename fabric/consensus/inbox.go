@@ -39,7 +39,7 @@ func (in *inbox) forward(ctx context.Context, network <-chan raft.RPC) {
 		case *raft.AppendEntriesRequest:
 			limitCommit(req)
 		case *raft.InstallSnapshotRequest:
-			rpc.Reader = in.copy.begin(req.Size, rpc.Reader)
+			rpc.Reader = in.copy.begin(req.LastLogIndex, req.Size, rpc.Reader)
 		}
 		select {
 		case in.toRaft <- rpc:

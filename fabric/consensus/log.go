@@ -203,6 +203,7 @@ func New(cfg Config, m Machine, deps Deps) (*Log, error) {
 	if deps.Relay != nil {
 		l.relay = newRelay(l, deps.Relay)
 		l.done.Go(l.relay.serve)
+		l.done.Go(l.watchJoins)
 	}
 	return l, nil
 }

@@ -18,18 +18,23 @@ import (
 type groupJoin struct {
 	last     consensus.Progress
 	advanced time.Time // when it last got further than ever
-	// A copy that starts over, or a log that outruns the node, is no progress.
+	// A copy that starts over under the same leader, or a log that outruns the node, is no progress.
+	copyTerm    fabric.Term // in which the copy began
 	mostCopied  int64
 	leastBehind uint64 // 0 until it has applied an entry
 }
 
 // after returns the join after one more look at the node. p is nil if the node did not answer.
-func (j groupJoin) after(now time.Time, p *consensus.Progress) groupJoin {
+func (j groupJoin) after(now time.Time, term fabric.Term, p *consensus.Progress) groupJoin {
 	if j.advanced.IsZero() {
+		j.copyTerm = term
 		j.advanced = now
 	}
 	if p == nil {
 		return j
+	}
+	if startedOver := p.Copied < j.last.Copied; startedOver && term != j.copyTerm {
+		j.copyTerm, j.mostCopied, j.leastBehind = term, 0, 0
 	}
 	j.last = *p
 	if p.Copied > j.mostCopied {
@@ -93,6 +98,7 @@ func (ms *membership) watchJoin(ctx context.Context, m system.Member) {
 		if !ok || g.hasVoter(m.ID) {
 			continue
 		}
+		term, _, _ := log.Leading()
 		var p consensus.Progress
 		err := ctx.Err()
 		if err == nil {
@@ -100,9 +106,9 @@ func (ms *membership) watchJoin(ctx context.Context, m system.Member) {
 		}
 		switch {
 		case err == nil:
-			joining[name] = before[name].after(time.Now(), &p)
+			joining[name] = before[name].after(time.Now(), term, &p)
 		case !errors.Is(err, fabric.Unsupported):
-			joining[name] = before[name].after(time.Now(), nil)
+			joining[name] = before[name].after(time.Now(), term, nil)
 		}
 	}
 	ms.peers.joins.set(m.ID, joining)

@@ -27,10 +27,14 @@ func TestOnlyGettingFurtherIsProgress(t *testing.T) {
 		{&consensus.Progress{Copied: 100, Size: 100, Applied: 5000, Behind: 6000}, true},
 	} {
 		now = now.Add(time.Second)
-		j = j.after(now, step.seen)
+		j = j.after(now, 1, step.seen)
 		if j.advanced.Equal(now) != step.advances {
 			t.Errorf("step %d: %+v", i, j)
 		}
+	}
+	now = now.Add(time.Second)
+	if j = j.after(now, 2, &consensus.Progress{Copied: 10, Size: 100}); !j.advanced.Equal(now) {
+		t.Errorf("a new leader's copy is no progress: %+v", j)
 	}
 }
 
