@@ -30,7 +30,7 @@ func TestAFileThatIsRemovedDuringItsUploadLeavesNoPins(t *testing.T) {
 		if len(maps.Collect(namespace.Pins(h.State()))) == 0 {
 			t.Fatal("the upload has left no pin")
 		}
-		time.Sleep(5 * time.Second)
+		time.Sleep(7 * time.Second)
 		if left := maps.Collect(namespace.Pins(h.State())); len(left) > 0 {
 			t.Errorf("still pinned: %v", left)
 		}

@@ -10,58 +10,81 @@ import (
 )
 
 // An upload that is never published, as of a file that is removed meanwhile, leaves pins that keep its chunks alive. Other uploads
-// may share those pins, so the node ends all of its pins at the next pause between uploads. If an upload begins just then, the
-// hub refuses its publish, and PinRetry repeats it.
+// may share those pins, so the node does not name them. It sends EndPins a few times, each of which ends the pins that nothing has
+// set since the one before. If an upload loses a pin anyway, the hub refuses its publish, and PinRetry repeats it.
 
-// pinPause is long enough for the hub to have stored what a cancelled upload has sent.
-const pinPause = 3 * time.Second
+const (
+	// pinPause is the least time between rounds of EndPins. It lets the hub store what a cancelled upload has sent.
+	pinPause = 3 * time.Second
+	// pinRounds is how many rounds follow a failure. The second sees all of its pins, and the third ends them.
+	pinRounds = 3
+)
 
 // pinUsers counts the work that needs pins. It is safe for concurrent use.
 type pinUsers struct {
-	mu      sync.Mutex
-	active  int
-	lastEnd fabric.Instant
-	spare   bool // some work has ended without a publish
+	mu           sync.Mutex
+	rounds       uint64 // that have ended
+	older, newer int    // users that began before the last round ended, and after that
+	lastRound    fabric.Instant
+	inRound      bool
+	owed         int // rounds
 }
 
-func (u *pinUsers) begin() {
+// begin returns the argument for end.
+func (u *pinUsers) begin() (rounds uint64) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.active++
+	u.newer++
+	return u.rounds
 }
 
-func (u *pinUsers) end(now fabric.Instant, failed bool) {
+func (u *pinUsers) end(rounds uint64, failed bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.active--
-	u.lastEnd = now
-	u.spare = u.spare || failed
+	if rounds == u.rounds {
+		u.newer--
+	} else {
+		u.older--
+	}
+	if failed {
+		u.owed = pinRounds
+	}
 }
 
-// beginRelease is begin for the release of spare pins, if one is due.
-func (u *pinUsers) beginRelease(now fabric.Instant) bool {
+// beginRound reports whether a round is due. If so, endRound must follow.
+func (u *pinUsers) beginRound(now fabric.Instant) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if !u.spare || u.active > 0 || now.Sub(u.lastEnd) < pinPause {
+	tooSoon := u.rounds > 0 && now.Sub(u.lastRound) < pinPause
+	if u.owed == 0 || u.inRound || u.older > 0 || tooSoon {
 		return false
 	}
-	u.spare = false
-	u.active++
+	u.owed--
+	u.inRound = true
 	return true
 }
 
-// UsePins keeps the node's pins until end is called. failed says that the work may have left some.
+func (u *pinUsers) endRound(now fabric.Instant) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.rounds++
+	u.older, u.newer = u.newer, 0
+	u.lastRound = now
+	u.inRound = false
+}
+
+// UsePins keeps the pins that the caller's work sets until end is called. failed says that the work may have left some.
 func (w *Writer) UsePins() (end func(failed bool)) {
-	w.pinUsers.begin()
-	return func(failed bool) { w.pinUsers.end(w.Now(), failed) }
+	rounds := w.pinUsers.begin()
+	return func(failed bool) { w.pinUsers.end(rounds, failed) }
 }
 
 func (w *Writer) releaseSparePins() {
-	if !w.ClusterHas(feature.EndPins) || !w.pinUsers.beginRelease(w.Now()) {
+	if !w.ClusterHas(feature.EndPins) || !w.pinUsers.beginRound(w.Now()) {
 		return
 	}
 	w.Go(func() {
 		_, _ = w.SendRepeatable(w.Ctx, 0, &namespace.EndPins{}) // after a failure, the hub ends the pins in a week
-		w.pinUsers.end(w.Now(), false)
+		w.pinUsers.endRound(w.Now())
 	})
 }
