@@ -155,6 +155,14 @@ func TestAnUndoKeepsWhatItDisplacesAndListsWhatItTakesBack(t *testing.T) {
 		}
 		got = append(got, fmt.Sprintf("%s(%s)", p.Original, what))
 	}
+	for searched := range 30 { // a search that is cut short shows a number, and never a wrong path
+		for i, p := range listParked(s, 100, searched) {
+			isRight := strings.HasPrefix(got[i], p.Original+"(")
+			if !isRight && p.Original[0] != '#' || searched == 0 && i == 2 && isRight {
+				t.Errorf("after %d names: %q, want %s", searched, p.Original, got[i])
+			}
+		}
+	}
 	want := "/src/new/marker() /src/new() /src/notes(an hour of work) /src/todo(rename to done) /src/old/token(removal) /src/old(removal)"
 	if strings.Join(got, " ") != want || namesBelow(s, fabric.RootIno) != before || len(Check(s)) > 0 {
 		t.Errorf("parked: %q; names: %s; problems: %v", got, namesBelow(s, fabric.RootIno), Check(s))

@@ -54,6 +54,9 @@ func chooseParked(all []admin.ParkedFile, top string) (chosen []admin.ParkedFile
 		return nil, refuse(fabric.TooBig, "more than %d files are parked", maxParked)
 	}
 	for _, f := range all {
+		if notFound := strings.HasPrefix(f.OriginalPath, "#") && !strings.Contains(f.OriginalPath, "/"); notFound {
+			return nil, refuse(fabric.Precondition, "the path of %s was not found, and may be in this tree; move or remove it", f.Path)
+		}
 		inside := strings.HasPrefix(f.OriginalPath+"/", strings.TrimSuffix(top, "/")+"/") && f.OriginalPath != ""
 		if inside && f.Skipped == "" {
 			chosen = append(chosen, f)
