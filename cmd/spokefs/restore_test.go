@@ -10,6 +10,7 @@ import (
 
 	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/internal/base/testenv"
+	"github.com/spokefs/spokefs/internal/bench/nfsclient"
 )
 
 func TestANewNamespaceHasAWayBack(t *testing.T) {
@@ -147,4 +148,32 @@ func TestAMountComesBackWithItsDirectory(t *testing.T) {
 		t.Fatalf("a removed name in the working directory: %v: %s", err, out)
 	}
 	reads(nil)
+}
+
+func TestStaleNFSMountsAreReportedUntilTheyAreMountedAgain(t *testing.T) {
+	sh := newShellAtHub(t)
+	for _, line := range []string{"hub raise", "mkdir data:/team/sub", "portal create team --path data:/team", "snapshot create data good"} {
+		sh.run(line)
+	}
+	addr := sh.addr()
+	sh.startSpoke(fmt.Sprintf("nfs.listen = %q\n", addr))
+	for _, export := range []string{"/team", "/data/team/sub"} {
+		old, err := nfsclient.DialAs(addr, export, 0, 0)
+		must(t, err)
+		defer old.Close()
+		sh.prints("status --socket spoke", "no problems")
+		sh.run("rm -r data:/team")
+		for _, step := range []string{"status", "snapshot restore data:/team good --socket spoke"} {
+			sh.run(step)
+			if err := old.Write("f", strings.NewReader("text")); err == nil {
+				t.Fatalf("%s is not stale after %q", export, step)
+			}
+			sh.says("status --socket spoke", "fail at 127.0.0.1 (1 clients in all)")
+		}
+		sh.prints("status", "SpokefsMountRefuses")
+		again, err := nfsclient.DialAs(addr, export, 0, 0)
+		must(t, err)
+		again.Close()
+		sh.says("status --socket spoke", "no problems")
+	}
 }

@@ -44,6 +44,9 @@ func (s *Server) Clients() (all []Client) {
 	return all
 }
 
+// StaleMounts returns, by portal, the clients whose calls have lately failed because the directory that they mounted is gone.
+func (s *Server) StaleMounts() map[string][]netip.Addr { return s.exports.Stale.List() }
+
 // EndClients frees the opens and locks of the clients at an address, and returns them as they were. Unless name is empty,
 // it ends only the client of that name.
 func (s *Server) EndClients(addr netip.Addr, name string) []Client {

@@ -152,6 +152,9 @@ func (s *Server) export(ctx context.Context, r *vfs.Request, dir string) (h fabr
 		}
 		ino = last.Ino
 	}
+	r.Portal = p
+	s.exports.Stale.NoteRoot(p, ino)
+	s.exports.Stale.Forget(r)
 	return p.Handle(ino), nil
 }
 

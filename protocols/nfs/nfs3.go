@@ -39,6 +39,7 @@ var procedures = [...]func(s *Server, ctx context.Context, r *vfs.Request) uint3
 
 // nfs answers NFS version 3, and passes version 4 on.
 func (s *Server) nfs(ctx context.Context, r *vfs.Request) uint32 {
+	defer s.exports.Stale.NoteOutcome(r)
 	if r.Version == 4 {
 		return s.v4.Answer(ctx, r)
 	}

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
+	"slices"
 	"syscall"
 
 	"github.com/spokefs/spokefs/fabric/admin"
@@ -68,6 +70,19 @@ func (p *Process) startNFS(spoke config.Spoke) error {
 	f.run("portmap", func(ctx context.Context) error { return s.ServePortmap(ctx, tcp, udp, int(addr.Port())) })
 	f.addEndpoint(admin.Endpoint{Protocol: "portmap", Address: tcp.Addr().String()})
 	return nil
+}
+
+// staleMounts describes the portals whose NFS clients have lost the directory that they mounted.
+func (n *nfsFront) staleMounts() (problems []string) {
+	if n.server == nil {
+		return nil
+	}
+	stale := n.server.StaleMounts()
+	for _, portal := range slices.Sorted(maps.Keys(stale)) {
+		problems = append(problems, fmt.Sprintf("NFS mounts of portal %s fail at %v (%d clients in all), because their directory "+
+			"was removed: restore it, and mount it again there", portal, stale[portal][0], len(stale[portal])))
+	}
+	return problems
 }
 
 // usesRpcbind reports whether a server on an address registers with the system's rpcbind. By default only the one that

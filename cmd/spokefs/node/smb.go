@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -83,7 +84,7 @@ func (s *smbFront) endpoint() admin.Endpoint {
 
 // addProblems adds to a status what keeps the mounts and Samba from serving everything.
 func (f *frontEnds) addProblems(status *admin.Status) {
-	status.RefusingMounts = append(f.refusingMounts(), f.configured.problems()...)
+	status.RefusingMounts = slices.Concat(f.refusingMounts(), f.configured.problems(), status.RefusingMounts)
 	status.Problems = append(status.Problems, status.RefusingMounts...)
 	s := f.smb.Load()
 	if s == nil {

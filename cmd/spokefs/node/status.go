@@ -74,6 +74,7 @@ func (p *Process) status(ctx context.Context, describeHub func(*hubnode.Hub, *ad
 		what := fmt.Sprintf("this node to answer %q over %s", w.Name, w.Protocol)
 		s.Waiting = append(s.Waiting, admin.Waiting{Protocol: w.Protocol, For: what, Count: w.Count, Longest: w.Longest})
 	}
+	s.RefusingMounts = p.nfs.staleMounts()
 	p.frontEnds.addProblems(&s)
 	s.Findings = health.Check(&s)
 	return s

@@ -12,6 +12,7 @@ import (
 // Exports decides which portals a client may use, and as which user.
 type Exports struct {
 	Portals fabric.Portals
+	Stale   StaleMounts
 	groups  *groupCache // nil if the groups in calls are believed
 }
 
@@ -23,7 +24,11 @@ func NewExports(portals fabric.Portals, groups groupSource, log *slog.Logger) *E
 // Resolve finds what a handle names and checks that this client may use its portal.
 func (e *Exports) Resolve(r *Request, h []byte) (o Object, err error) {
 	o.Portal, o.Ino, err = e.Portals.Resolve(h)
-	if r.Portal, r.Ino = o.Portal, o.Ino; err != nil {
+	r.Portal, r.Ino = o.Portal, o.Ino
+	if code := fabric.CodeOf(err); o.Portal != nil && (code == fabric.NotExist || code == fabric.NotDir) { // the portal's directory
+		e.Stale.noteStale(r)
+	}
+	if err != nil {
 		return o, err
 	}
 	return e.Admit(r, o.Portal, o.Ino)
@@ -48,6 +53,10 @@ func (e *Exports) Admit(r *Request, p fabric.Portal, ino fabric.Ino) (o Object, 
 	}
 	o.FS = o.Portal.As(o.Who)
 	o.FSID = o.Portal.ID()
+	r.onRoot = ino == o.FS.Root()
+	if r.onRoot {
+		e.Stale.NoteRoot(p, ino)
+	}
 	return o, nil
 }
 

@@ -18,6 +18,7 @@ type Request struct {
 	Err           error         // why the call failed
 
 	groups []uint32 // of the objects that it names, for a caller with too many
+	onRoot bool     // Ino is the root of Portal
 }
 
 // Result describes the call for metrics.
