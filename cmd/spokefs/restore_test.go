@@ -85,7 +85,10 @@ func TestPortalsAndQuotasComeBackWithTheirDirectory(t *testing.T) {
 	sh.startSpoke("")
 	sh.run("rm -r data:/all/team")
 	sh.run("quota remove data:/all")
-	sh.says("snapshot restore data:/all/team good --socket spoke", `"/all/team" had a quota`)
+	sh.run("snapshot restore data:/all/team good --socket spoke")
+	if got := strings.Join(strings.Fields(sh.run("quota list")), " "); !strings.Contains(got, "/all/team 7 B 3.0 MiB 2 77") {
+		t.Error("after a restore at a spoke:", got)
+	}
 }
 
 func TestARestoreNeedsRoomOnlyForItsResult(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/kv"
@@ -88,6 +89,49 @@ func (h *Hub) SnapshotRoots(ctx context.Context, ns string) (roots []fsutil.Know
 func (h *Hub) SavedQuota(ctx context.Context, ns string, dir fabric.Ino) (q namespace.Quota, err error) {
 	err = h.viewSynced(ctx, ns, func(v kv.View) { q, _ = namespace.SavedQuota(v, dir) })
 	return q, err
+}
+
+// RestoreQuota answers a spoke that has restored a directory. Only a spoke that may write as root is heard. Such a spoke could
+// escape any directory's quota anyway, by removing that directory.
+func (g rpcHandler) RestoreQuota(ctx context.Context, p identity.Peer, request []byte) error {
+	var r struct {
+		Namespace string
+		Path      []byte
+		From      fabric.Ino
+	}
+	if err := json.Unmarshal(request, &r); err != nil {
+		return fabric.Invalid
+	}
+	n, readOnly, err := g.authorize(ctx, p, r.Namespace)
+	if err != nil {
+		return err
+	}
+	if readOnly || !g.h.system.grantsRoot(p.Spoke, r.Namespace) {
+		return fabric.Denied
+	}
+	return g.redirect(n.group, g.h.restoreQuota(ctx, n, string(r.Path), r.From))
+}
+
+// restoreQuota changes no quota that exists, and never that of the root.
+func (h *Hub) restoreQuota(ctx context.Context, n *served, path string, from fabric.Ino) error {
+	saved, err := h.SavedQuota(ctx, n.info.Name, from)
+	if err != nil {
+		return err
+	}
+	if saved.Bytes == 0 && saved.Inodes == 0 {
+		return fabric.NotExist
+	}
+	dir, err := n.forAdmin.Directory(path)
+	if err != nil {
+		return err
+	}
+	v, done := n.group.state.View()
+	a, _ := namespace.GetAttr(v, dir)
+	done()
+	if dir == fabric.RootIno || a.Tree == dir {
+		return fabric.Exist
+	}
+	return h.admin().SetQuota(ctx, admin.Quota{Namespace: n.info.Name, Path: path, Bytes: saved.Bytes, Inodes: saved.Inodes})
 }
 
 // viewSynced shows read a namespace with all that was committed before the call.

@@ -2,12 +2,14 @@ package hubnode
 
 import (
 	"bytes"
+	"errors"
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/system"
 )
 
 // A quota goes with its directory. That of a renamed one can be removed by the path under which it is still listed.
@@ -48,5 +50,41 @@ func TestUsageBeyondAQuotaIsListed(t *testing.T) {
 	must(t, err)
 	if quotas[0].Used < size || all[0].Bytes != quotas[0].Used {
 		t.Errorf("got %+v and %+v", quotas, all)
+	}
+}
+
+func TestASpokeGetsOnlyASavedQuotaBackAndOnlyAsRoot(t *testing.T) {
+	t.Parallel()
+	h, ctx := startSingle(t), t.Context()
+	must(t, h.hub.RaiseVersion(ctx, fabric.Spoken().Max))
+	fs, dirs := h.root(t), map[string]fabric.Ino{}
+	for _, name := range []string{"team", "plain", "restored"} {
+		a, _, err := fs.Make(ctx, fs.Root(), name, fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o755})
+		must(t, errors.Join(err, fs.Sync(ctx, fs.Root())))
+		dirs[name] = a.Ino.In(1)
+	}
+	must(t, h.SetQuota(ctx, admin.Quota{Namespace: "main", Path: "team", Bytes: 1 << 20}))
+	engine, err := h.hub.Engine("main")
+	must(t, err)
+	must(t, engine.TakeSnapshot(ctx, &namespace.TakeSnapshot{Name: "good", Root: fabric.RootIno}, false))
+	west := h.west(t)
+	west.start(t)
+	users := namespace.Limits{UIDs: namespace.IDs{{First: 1000, Last: 2000}}}
+	for _, c := range []struct {
+		grant      system.Grant
+		path, from string
+		want       fabric.Code
+	}{
+		{system.Grant{ReadOnly: true}, "/restored", "team", fabric.Denied},
+		{system.Grant{Limits: users}, "/restored", "team", fabric.Denied},
+		{system.Grant{}, "/restored", "plain", fabric.NotExist},
+		{system.Grant{}, "/", "team", fabric.Exist},
+		{system.Grant{}, "/restored", "team", fabric.OK},
+		{system.Grant{}, "/restored", "team", fabric.Exist},
+	} {
+		h.grant(t, c.grant)
+		if err := west.remote.RestoreQuota(ctx, "main", c.path, dirs[c.from]); fabric.CodeOf(err) != c.want {
+			t.Errorf("%+v: %v", c, err)
+		}
 	}
 }

@@ -103,6 +103,15 @@ func (sg *systemGroup) admitted(spoke string) bool {
 	return ok && !s.Revoked
 }
 
+// grantsRoot reports whether a spoke may act as root in a namespace.
+func (sg *systemGroup) grantsRoot(spoke, ns string) bool {
+	v, done := sg.state.View()
+	defer done()
+	s, _ := system.GetSpoke(v, spoke)
+	grant, ok := s.Granted(ns)
+	return ok && grant.UIDs.Has(0)
+}
+
 // promotions returns how many promotions of a standby have led to this hub.
 func (sg *systemGroup) promotions() uint64 {
 	v, done := sg.state.View()

@@ -31,6 +31,16 @@ func (r *Remote) SnapshotRoots(ctx context.Context, ns string) (roots []fsutil.K
 	return roots, err
 }
 
+// RestoreQuota gives the directory at a path the quota that a directory of a snapshot had. It returns NotExist if the snapshot
+// has not saved one, Denied if the spoke's grant excludes root, and Unsupported for a hub of an earlier release.
+func (r *Remote) RestoreQuota(ctx context.Context, ns, path string, from fabric.Ino) error {
+	request, err := json.Marshal(map[string]any{"Namespace": ns, "Path": []byte(path), "From": from})
+	if err != nil {
+		return err
+	}
+	return r.client.RestoreQuota(ctx, ns, request)
+}
+
 // RecordKeyUses tells the hub when S3 keys were last used. The report is JSON (docs/protocols/wire.md).
 func (r *Remote) RecordKeyUses(ctx context.Context, report []byte) error {
 	return r.client.RecordKeyUses(ctx, report)

@@ -14,6 +14,7 @@ const (
 	raiseMethod     = "/spokefs.v1.FrontEnds/Raise"
 	snapshotsMethod = "/spokefs.v1.FrontEnds/Snapshots"
 	rootsMethod     = "/spokefs.v1.FrontEnds/SnapshotRoots"
+	quotaMethod     = "/spokefs.v1.FrontEnds/RestoreQuota"
 	keysUsedMethod  = "/spokefs.v1.FrontEnds/KeysUsed"
 )
 
@@ -28,6 +29,11 @@ type FrontEndHelper interface {
 // snapshotLocator is an optional interface of Deps for a hub that says where its snapshots were taken.
 type snapshotLocator interface {
 	SnapshotRoots(ctx context.Context, p identity.Peer, ns string) ([]byte, error)
+}
+
+// quotaRestorer is an optional interface of Deps for a hub that gives restored directories their quotas back.
+type quotaRestorer interface {
+	RestoreQuota(ctx context.Context, p identity.Peer, request []byte) error
 }
 
 // KeyUseRecorder is an optional interface of Deps for a hub that records when S3 keys were last used.
@@ -48,6 +54,9 @@ var frontEndsService = grpc.ServiceDesc{
 		}),
 		frontEndMethod("SnapshotRoots", func(ctx context.Context, h snapshotLocator, ns *wrapperspb.StringValue) ([]byte, error) {
 			return h.SnapshotRoots(ctx, callerOf(ctx).peer, ns.Value)
+		}),
+		frontEndMethod("RestoreQuota", func(ctx context.Context, h quotaRestorer, request *wrapperspb.BytesValue) ([]byte, error) {
+			return nil, h.RestoreQuota(ctx, callerOf(ctx).peer, request.Value)
 		}),
 		frontEndMethod("KeysUsed", func(ctx context.Context, h KeyUseRecorder, report *wrapperspb.BytesValue) ([]byte, error) {
 			return nil, h.RecordKeyUses(ctx, callerOf(ctx).peer, report.Value)
@@ -99,6 +108,15 @@ func (c *Client) listSnapshots(ctx context.Context, method, ns string) ([]byte, 
 		return nil, fromStatus(ctx, "list snapshots", err)
 	}
 	return reply.Value, nil
+}
+
+// RestoreQuota asks a namespace's leader to give a directory the quota that a snapshot has saved. The request is JSON
+// (docs/protocols/wire.md).
+func (c *Client) RestoreQuota(ctx context.Context, ns string, request []byte) error {
+	if err := (route{c, ns, calls}).Invoke(ctx, quotaMethod, wrapperspb.Bytes(request), new(wrapperspb.BytesValue)); err != nil {
+		return fromStatus(ctx, "restore a quota", err)
+	}
+	return nil
 }
 
 // RecordKeyUses tells the hub when S3 keys were last used. The report is JSON.

@@ -62,6 +62,9 @@ var everyCall = map[string]func(ctx context.Context, c *Conn) error{
 		_, err := c.c.SnapshotTimes(ctx, testNamespace)
 		return unlessUnsupported(err)
 	},
+	quotaMethod: func(ctx context.Context, c *Conn) error {
+		return unlessUnsupported(c.c.RestoreQuota(ctx, testNamespace, nil))
+	},
 	rootsMethod: func(ctx context.Context, c *Conn) error {
 		_, err := c.c.SnapshotRoots(ctx, testNamespace)
 		return unlessUnsupported(err)

@@ -192,6 +192,7 @@ var methods = map[string]role{
 	raiseMethod:                         node,
 	accessLogMethod:                     node,
 	snapshotsMethod:                     node,
+	quotaMethod:                         node,
 	rootsMethod:                         node,
 	keysUsedMethod:                      node,
 	purgesMethod:                        node,

@@ -94,30 +94,44 @@ func (p *Process) pastOfNamespace(ctx context.Context, portal string) (_ fsutil.
 // directory of the namespace that fs shows.
 func (p *Process) quotaRestorer(fs fabric.FS, portal, top string) func(context.Context, fabric.Attr, fabric.Attr, string) error {
 	const mostWarnings = 20
-	namespace, warnings := p.spoke.Site.NamespaceOf(portal), 0
+	warnings := 0
 	return func(ctx context.Context, was, now fabric.Attr, name string) error {
 		if was.Tree.Live() != was.Ino.Live() || now.Tree == now.Ino {
-			return nil
-		}
-		q := admin.Quota{Namespace: namespace, Path: below(top, name)}
-		if p.hub != nil && p.spoke.HubOf(portal) == nil {
-			saved, err := p.hub.SavedQuota(ctx, namespace, was.Ino)
-			if err != nil {
-				return err
-			}
-			q.Bytes, q.Inodes = saved.Bytes, saved.Inodes
-		}
-		if q.Bytes == 0 && q.Inodes == 0 {
-			warnings++
-			if warnings <= mostWarnings {
-				notice.Send(ctx, fmt.Sprintf("%+.200q had a quota, which only a restore at the hub from a snapshot of cluster version 14 "+
-					"or later brings back; see 'spokefs quota set'", q.Path))
-			}
 			return nil
 		}
 		if err := fs.Sync(ctx, now.Ino); err != nil { // the hub may not have the directory yet
 			return err
 		}
-		return p.gateway.OnBehalfOf(ctx).SetQuota(ctx, q)
+		dir := below(top, name)
+		var why string
+		switch err := p.restoreQuota(ctx, portal, dir, was.Ino); fabric.CodeOf(err) {
+		case fabric.NotExist, fabric.Unsupported:
+			why = "which only a snapshot of cluster version 14 or later brings back"
+		case fabric.Denied:
+			why = "which a spoke whose grant excludes root cannot bring back"
+		default:
+			return err
+		}
+		warnings++
+		if warnings <= mostWarnings {
+			notice.Send(ctx, fmt.Sprintf("%+.200q had a quota, %s; see 'spokefs quota set'", dir, why))
+		}
+		return nil
 	}
+}
+
+// restoreQuota gives a directory the quota of one in a snapshot. Its errors are those of spokenode.Remote.RestoreQuota.
+func (p *Process) restoreQuota(ctx context.Context, portal, dir string, from fabric.Ino) error {
+	namespace := p.spoke.Site.NamespaceOf(portal)
+	if hub := cmp.Or(p.spoke.HubOf(portal), p.remote); hub != nil {
+		return hub.RestoreQuota(ctx, namespace, dir, from)
+	}
+	saved, err := p.hub.SavedQuota(ctx, namespace, from)
+	if err != nil {
+		return err
+	}
+	if saved.Bytes == 0 && saved.Inodes == 0 {
+		return fabric.NotExist
+	}
+	return p.gateway.OnBehalfOf(ctx).SetQuota(ctx, admin.Quota{Namespace: namespace, Path: dir, Bytes: saved.Bytes, Inodes: saved.Inodes})
 }
