@@ -12,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/base/testenv"
@@ -166,6 +167,35 @@ func TestACopyOfAHubNodeRefusesToStart(t *testing.T) {
 	original.stop() // then it is a move
 	clone.start(t)
 	clone.stop()
+}
+
+func TestACopyOfAHubOfOneNodeRefusesToStart(t *testing.T) {
+	original := startSingle(t)
+	original.stop()
+	cfg := *original.cfg.Hub
+	cfg.Data, cfg.Listen = testenv.SocketDir(t)+"/copy", freePort(t)
+	must(t, os.CopyFS(cfg.Data, os.DirFS(original.cfg.Hub.Data)))
+	must(t, os.Chmod(cfg.Data, 0o700))
+	clone := &testNode{cfg: config.Config{Hub: &cfg}}
+	usual := hubbucket.AnswerTime
+	defer func() { hubbucket.AnswerTime = usual }()
+
+	hubbucket.AnswerTime = time.Hour // an answer ends the wait, and a start after a clean stop asks nobody
+	original.start(t)
+	clone.refused(t, "is a copy of its data directory")
+	clone.refused(t, "is a copy of its data directory")
+	original.hub.releaseClaim = nil // as in a crash
+	original.stop()
+	original.start(t) // in the same directory and boot, it asks nobody either
+	original.hub.releaseClaim = nil
+	original.stop()
+
+	hubbucket.AnswerTime = usual
+	clone.start(t) // now it is a move
+	clone.stop()
+	if left, _ := filepath.Glob(cfg.Bucket.Path + "/claims/running-*"); len(left) > 0 {
+		t.Error(left)
+	}
 }
 
 func TestACopyOfASpokeIsRefused(t *testing.T) {

@@ -3,10 +3,13 @@ package hubnode
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"time"
+
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
 )
 
 // A copy of a hub node's data directory must not run beside the original: the two would vote as one, and take each
@@ -63,6 +66,33 @@ func (ms *membership) askProcess(ctx context.Context, addr string) []byte {
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	answer, _ := io.ReadAll(io.LimitReader(conn, 1<<10))
 	return answer
+}
+
+// releaseTimeout bounds the removal of a hub's claim at its stop.
+const releaseTimeout = 2 * time.Second
+
+// claimBucket fails if a hub without a cluster address is running elsewhere. A bucket that fails does not keep it from starting.
+func (h *Hub) claimBucket(ctx context.Context) error {
+	if h.cfg.Cluster != "" {
+		return nil
+	}
+	release, err := h.bucket.owned.ClaimRun(ctx, h.lockID)
+	if errors.Is(err, hubbucket.ErrRunsElsewhere) {
+		return fmt.Errorf("%w, and %s is a copy of its data directory; stop one of them, or give this machine an empty data "+
+			"directory and another bucket", err, h.cfg.Data)
+	}
+	if err != nil {
+		h.slog.Warn("cannot check that no copy of this hub is running", "err", err)
+		return nil
+	}
+	h.releaseClaim = func() {
+		ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
+		defer cancel()
+		if err := release(ctx); err != nil {
+			h.slog.Info("cannot remove this hub's claim, which may delay its next start", "err", err)
+		}
+	}
+	return nil
 }
 
 // checkUnique makes this process known to the other nodes, and fails if it runs a copy of a node that is running.

@@ -29,6 +29,7 @@ type env struct {
 
 	space   diskspace.Watcher  // of dir
 	markDir func(uint32) error // as host.DataDir.Mark
+	lockID  string             // as host.DataDir.LockID
 
 	// All namespaces use these together.
 	shares     budget.Shares

@@ -50,7 +50,8 @@ import (
 // and the callbacks of shipping.Node and backups.Node.
 type Hub struct {
 	*env
-	unlock func() error // releases the data directory
+	unlock       func() error // releases the data directory
+	releaseClaim func()       // nil unless claimBucket has left a claim
 
 	life       *lifetime
 	ca         *identity.CA
@@ -107,7 +108,7 @@ func Open(ctx context.Context, cfg config.Hub, deps Deps) (*Hub, error) {
 	if err != nil {
 		return nil, fmt.Errorf("hub: %w", err)
 	}
-	h := newHub(&env{cfg: cfg, deps: deps, dir: dir.Dir, markDir: dir.Mark, slog: deps.Log}, dir.Unlock)
+	h := newHub(&env{cfg: cfg, deps: deps, dir: dir.Dir, markDir: dir.Mark, lockID: dir.LockID, slog: deps.Log}, dir.Unlock)
 	if err := h.open(ctx); err != nil {
 		if h.Replaced() {
 			h.shipping.SaveLostChanges(ctx)
@@ -169,6 +170,9 @@ func (h *Hub) open(ctx context.Context) error {
 		return err
 	}
 	if err := h.bucket.open(ctx, h.cluster.self.Joined); err != nil {
+		return err
+	}
+	if err := h.claimBucket(ctx); err != nil { // before this process answers through the bucket itself
 		return err
 	}
 	caDir, err := h.dir.Dir("ca")
@@ -254,6 +258,9 @@ func (h *Hub) Close() error {
 	closing.Wait()
 	if h.colocated != nil {
 		errs = append(errs, h.colocated.close())
+	}
+	if h.releaseClaim != nil {
+		h.releaseClaim()
 	}
 	return errors.Join(append(errs, h.cache.disks.Close(), h.unlock())...)
 }
