@@ -9,6 +9,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/internal/base/retry"
 )
 
@@ -80,6 +81,38 @@ func (n *Namespace) checkTurn(node string, old namespace.Ticket) (_ namespace.Ti
 	}
 	holder.rivalry.refused = now
 	return old, false, &fabric.Error{Op: "open session", Code: fabric.Locked, Err: errDuplicate}
+}
+
+// Two copies of a running process, as after cloning a machine with its memory, have the same ticket. They show by taking the
+// session's event stream from each other about once a second. One process replaces a stream only after it has broken.
+const (
+	maxTakeovers  = 10
+	takeoverPause = 3 * time.Second // the longest within a run of them
+)
+
+// streamTakeovers is a run of event streams that have each replaced one whose caller was still waiting.
+type streamTakeovers struct {
+	current context.Context // of the newest stream, or nil
+	last    fabric.Instant
+	count   int
+}
+
+// noteStreamLocked retires a session that two processes use. Both then ask for a new one, and AwaitTurn refuses the second.
+func (s *Session) noteStreamLocked(ctx context.Context) {
+	t, now := &s.takeovers, s.n.deps.Boot()
+	takesOver := t.current != nil && t.current.Err() == nil
+	if !takesOver || now.Sub(t.last) > takeoverPause {
+		t.count = 0
+	}
+	t.current, t.last = ctx, now
+	if takesOver {
+		t.count++
+	}
+	if t.count == maxTakeovers {
+		s.n.deps.Slog.Error("two processes use one session, as after cloning a running machine; ending it", "node", s.node)
+		s.rivalry.refused = now
+		s.n.stepLocked(rights.Retired{Session: s.id, Epoch: s.epoch})
+	}
 }
 
 // duplicatesLocked returns the nodes for which a second machine was refused lately.

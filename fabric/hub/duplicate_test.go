@@ -72,3 +72,50 @@ func TestARestartIsNoClone(t *testing.T) {
 		}
 	})
 }
+
+// listen opens the event stream again and again for a minute, as a spoke does. Its link breaks each stream after so long.
+func listen(ctx context.Context, s *hub.Session, streamLasts time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	for ; ctx.Err() == nil; time.Sleep(time.Second) {
+		stream, breaks := context.WithTimeout(ctx, streamLasts)
+		for range s.Events(stream) {
+		}
+		breaks()
+	}
+}
+
+func TestASessionThatTwoProcessesUseEnds(t *testing.T) {
+	run(t, model.Config{}, func(w *world) {
+		s, ticket, _, _, err := w.hub.Open(w.ctx, "west/a", false, namespace.Ticket{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		stop := w.keepRenewing(s)
+		listen(w.ctx, s, time.Second) // one process on a bad link
+		stop()
+
+		began := time.Now()
+		for range 2 {
+			w.bg.Go(func() { listen(w.ctx, s, time.Hour) })
+		}
+		for err == nil && time.Since(began) < time.Minute {
+			time.Sleep(time.Second)
+			_, err = s.Renew(w.ctx, 1, nil)
+		}
+		if took := time.Since(began); took > 15*time.Second || !slices.Equal(w.hub.Status().DuplicateNodes, []string{"west/a"}) {
+			t.Fatalf("after %v: %v; the status has %q", took, err, w.hub.Status().DuplicateNodes)
+		}
+
+		time.Sleep(rights.ExpireAfter(rights.DefaultLease) + time.Second)
+		first, _, _, _, err := w.hub.Open(w.ctx, "west/a", false, ticket)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer w.keepRenewing(first)()
+		time.Sleep(time.Second)
+		if _, err := w.hub.AwaitTurn(w.ctx, "west/a", ticket); !errors.Is(err, fabric.Locked) {
+			t.Errorf("the second process gets %v", err)
+		}
+	})
+}

@@ -34,7 +34,9 @@ func (s *Session) sendLocked(m rights.Message) {
 // Events implements spoke.Hub. A new call ends the previous one.
 func (s *Session) Events(ctx context.Context) iter.Seq2[rights.Message, error] {
 	return func(yield func(rights.Message, error) bool) {
-		number, err := s.openStream()
+		ctx, ended := context.WithCancel(ctx)
+		defer ended()
+		number, err := s.openStream(ctx)
 		if err != nil {
 			yield(nil, err)
 			return
@@ -64,13 +66,14 @@ func (s *Session) Events(ctx context.Context) iter.Seq2[rights.Message, error] {
 }
 
 // openStream starts a new event stream with the unacknowledged recalls.
-func (s *Session) openStream() (int, error) {
+func (s *Session) openStream(ctx context.Context) (int, error) {
 	s.n.mu.Lock()
 	defer s.n.mu.Unlock()
 	if s.code != fabric.OK {
 		return 0, s.code
 	}
 	s.stream++
+	s.noteStreamLocked(ctx)
 	s.messages, s.overflow = nil, false
 	s.n.stepLocked(rights.Reconnected{Session: s.id, Epoch: s.epoch})
 	s.n.renotifyLocked(s.id)

@@ -30,6 +30,7 @@ type Session struct {
 	used        bool // its node has renewed it in this epoch
 	standIn     bool
 	rivalry     rivalry
+	takeovers   streamTakeovers
 	messages    []rights.Message
 	newMessages chan struct{}   // signals new messages; capacity 1
 	stream      int             // number of the Events call that receives them
