@@ -148,8 +148,9 @@ func ParseFingerprint(text string) (string, error) {
 func FingerprintOf(chain []*x509.Certificate) string {
 	pinned := chain[0]
 	if len(chain) == 2 && len(pinned.URIs) == 1 && pinned.URIs[0].Scheme == "spiffe" && strings.HasPrefix(pinned.URIs[0].Path, "/hub/") {
-		roots := x509.NewCertPool()
-		roots.AddCert(chain[1])
+		authority, roots := *chain[1], x509.NewCertPool()
+		authority.NotBefore = time.Time{} // it may have been made by a clock that was ahead
+		roots.AddCert(&authority)
 		if _, err := pinned.Verify(x509.VerifyOptions{Roots: roots}); err == nil {
 			pinned = chain[1]
 		}

@@ -40,6 +40,19 @@ const (
 // would lock out every node whose clock is behind the one that made them.
 var validFrom = time.Date(2000, time.January, 1, 0, 0, 0, 0, time.UTC)
 
+// earliestFounding keeps an authority that is made while the clock is far behind from expiring at once.
+var earliestFounding = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
+
+// rootPool returns a pool that trusts an authority from validFrom on. Up to release 0.5.0 an authority began when it was made,
+// even by a clock that was ahead, and its pin rules out replacing it.
+func rootPool(authority *x509.Certificate) *x509.CertPool {
+	root := *authority
+	root.NotBefore = validFrom
+	pool := x509.NewCertPool()
+	pool.AddCert(&root)
+	return pool
+}
+
 // CA is the hub's certificate authority. It is safe for concurrent use.
 type CA struct {
 	// Now is the wall clock; time.Now if nil. Set it before the first call.
@@ -80,6 +93,9 @@ func makeCA(dir disk.Dir, domain string) (*CA, error) {
 		return nil, failed("make ca", fabric.Internal, err)
 	}
 	now := time.Now()
+	if now.Before(earliestFounding) {
+		now = earliestFounding
+	}
 	t := &x509.Certificate{
 		Subject: pkix.Name{CommonName: "spokefs " + domain}, NotBefore: validFrom, NotAfter: now.Add(caLife),
 		URIs: []*url.URL{{Scheme: "spiffe", Host: domain}}, IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true,

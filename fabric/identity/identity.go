@@ -176,10 +176,8 @@ func ServerTLS(ca *CA, allowNoClientCert bool, hosts ...string) (*tls.Config, er
 	if allowNoClientCert {
 		auth = tls.VerifyClientCertIfGiven
 	}
-	pool := x509.NewCertPool()
-	pool.AddCert(ca.cert)
 	return &tls.Config{
-		MinVersion: tls.VersionTLS13, GetCertificate: own.get, ClientAuth: auth, ClientCAs: pool,
+		MinVersion: tls.VersionTLS13, GetCertificate: own.get, ClientAuth: auth, ClientCAs: rootPool(ca.cert),
 		Time: ca.Now, SessionTicketsDisabled: true, // a resumed connection would skip the check of times
 	}, nil
 }
@@ -225,10 +223,8 @@ func (h *hubCert) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 
 // ClientTLS returns a spoke node's TLS 1.3 configuration, which accepts only a hub of the same authority.
 func ClientTLS(id *Identity) *tls.Config {
-	pool := x509.NewCertPool()
-	pool.AddCert(id.CA)
 	return &tls.Config{
-		MinVersion: tls.VersionTLS13, RootCAs: pool, ServerName: serverName(id.Peer().Domain),
+		MinVersion: tls.VersionTLS13, RootCAs: rootPool(id.CA), ServerName: serverName(id.Peer().Domain),
 		Certificates:     []tls.Certificate{{Certificate: [][]byte{id.Cert.Raw}, PrivateKey: id.Key, Leaf: id.Cert}},
 		VerifyConnection: func(s tls.ConnectionState) error { return hubRole(s.PeerCertificates[0]) },
 	}
@@ -254,9 +250,7 @@ func verifyPinned(chain []*x509.Certificate, pin [32]byte) error {
 		if !bytes.Equal(sum[:], pin[:]) {
 			continue
 		}
-		pool := x509.NewCertPool()
-		pool.AddCert(c)
-		opts := x509.VerifyOptions{Roots: pool, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}
+		opts := x509.VerifyOptions{Roots: rootPool(c), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}
 		if _, err := chain[0].Verify(opts); err != nil {
 			return err
 		}

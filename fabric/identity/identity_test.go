@@ -10,12 +10,14 @@ import (
 	"crypto/x509/pkix"
 	"encoding/asn1"
 	"errors"
+	"io"
 	"net"
 	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -400,4 +402,44 @@ func TestHubsTrustHubs(t *testing.T) {
 	if _, err, _ := shake(a, stranger); err == nil || fabric.CodeOf(err) == fabric.Denied {
 		t.Errorf("another authority's hub: %v", err)
 	}
+}
+
+// Releases up to 0.5.0 let an authority begin at the time of its making.
+func TestAnAuthorityFromTheFutureIsTrusted(t *testing.T) {
+	ca := newCA(t)
+	early := *ca.cert
+	early.NotBefore = time.Now().AddDate(1, 0, 0)
+	der, err := sign(&early, &early, ca.key.Public(), ca.key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if ca.cert, err = x509.ParseCertificate(der); err != nil {
+		t.Fatal(err)
+	}
+	id := newIdentity(t, ca, "west", "a")
+	hub, err := HubTLS(ca)
+	if err != nil {
+		t.Fatal(err)
+	}
+	server, err := ServerTLS(ca, true)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for who, client := range map[string]*tls.Config{"a spoke": ClientTLS(id), "a new node": JoinTLS(ca.Pin()), "a hub node": hub} {
+		peer, serverErr, clientErr := shake(server, client)
+		if refused := clientErr != nil && !errors.Is(clientErr, io.EOF); refused || who == "a spoke" && peer != id.Peer() {
+			t.Errorf("%s: %v, %v", who, serverErr, clientErr)
+		}
+	}
+	if err := id.verifySibling([]*x509.Certificate{newIdentity(t, ca, "west", "b").Cert}); err != nil {
+		t.Errorf("another node of the spoke: %v", err)
+	}
+}
+
+func TestAnAuthorityFromThePastHasNotExpired(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // whose clock begins in 2000
+		if expires := newCA(t).Expires(); expires.Year() < 2045 {
+			t.Error(expires)
+		}
+	})
 }

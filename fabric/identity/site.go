@@ -29,8 +29,7 @@ func (id *Identity) verifySibling(chain []*x509.Certificate) error {
 	if len(chain) == 0 {
 		return errors.New("the node shows no certificate")
 	}
-	roots := x509.NewCertPool()
-	roots.AddCert(id.CA)
+	roots := rootPool(id.CA)
 	if _, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}); err != nil {
 		return err
 	}
