@@ -227,3 +227,18 @@ func TestAnExportThatIsDisturbedMidway(t *testing.T) {
 		t.Errorf("the target has %v: %v", left, err)
 	}
 }
+
+// The spoke would publish the open file by itself only after its writer has paused for a second.
+func TestAnExportWaitsForUnpublishedWrites(t *testing.T) {
+	x, ctx := startExporting(t, fabric.Spoken()), t.Context()
+	fs := x.root(t)
+	f, err := fs.Open(ctx, synced(t, fs, "open", []byte("old")), fabric.OpenWrite)
+	must(t, err)
+	defer f.Close(ctx)
+	_, _, err = f.WriteAt(ctx, []byte("not published"), 0)
+	must(t, err)
+	x.run()
+	if got, err := os.ReadFile(filepath.Join(x.request.Target, "open")); string(got) != "not published" {
+		t.Errorf("exported %q, %v", got, err)
+	}
+}
