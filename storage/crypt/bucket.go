@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/internal/base/bufpool"
+	"github.com/spokefs/spokefs/internal/base/partial"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -130,31 +131,19 @@ func (b *Bucket) read(ctx context.Context, key string, off int64, p []byte) (siz
 	first, last := off/payloadLen, (off+int64(len(p))-1)/payloadLen
 	buf := bufpool.Get(int(last-first+1) * segmentLen)
 	defer bufpool.Put(buf)
-	stored := *buf
-	if err := b.next.Get(ctx, key, first*segmentLen, stored); err != nil {
+	d := decrypter{bucket: b, key: key, off: off, dst: p, progress: partial.Of(ctx, p), stored: *buf, plain: make([]byte, 0, payloadLen)}
+	getting := ctx
+	if d.progress != nil {
+		getting = partial.Watch(ctx, d.stored, func(filled int) { d.decryptUpTo(ctx, filled) })
+	}
+	if err := b.next.Get(getting, key, first*segmentLen, d.stored); err != nil {
 		return 0, err
 	}
-	var gcm cipher.AEAD // the same for all segments of an object
-	plain := make([]byte, 0, payloadLen)
-	for n := first; n <= last; n++ {
-		s := segment(stored[(n-first)*segmentLen:][:segmentLen])
-		if gcm == nil && s.known() {
-			var err error
-			if gcm, err = b.cipherOf(ctx, key, s.keyID()); errors.Is(err, storage.ErrCorrupt) {
-				damage = fmt.Errorf("decrypt %s: %w", key, err)
-			} else if err != nil {
-				return 0, fmt.Errorf("decrypt %s: %w", key, err)
-			}
-		}
-		if gcm != nil && s.open(gcm, n, plain) {
-			at := n*payloadLen - off
-			copy(p[max(at, 0):], plain[max(-at, 0):payloadLen])
-			size = s.size()
-		} else if damage == nil {
-			damage = fmt.Errorf("decrypt %s: segment %d is not authentic: %w", key, n, storage.ErrCorrupt)
-		}
+	d.decryptUpTo(ctx, len(d.stored))
+	if d.keyErr != nil {
+		return 0, d.keyErr
 	}
-	return size, damage
+	return d.size, d.damage
 }
 
 // Size implements storage.Bucket: the length of the plain text. It reads the first segment.

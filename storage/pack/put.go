@@ -152,7 +152,7 @@ func (s *Store) takeSlot(ctx context.Context) error {
 	case s.slots <- struct{}{}:
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-s.ended:
+	case <-s.running.Done():
 		return errEnded
 	}
 	err := s.room.take(ctx)
@@ -228,7 +228,7 @@ func (s *Store) wait(ctx context.Context, batches []*batch, blobs []storage.Blob
 			}
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-s.ended:
+		case <-s.running.Done():
 			return errEnded
 		}
 	}

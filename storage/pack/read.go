@@ -15,8 +15,7 @@ var errGone = fmt.Errorf("its pack is gone: %w", storage.ErrCorrupt)
 // remember keeps a pack that was just written, because it is likely to be read next. It takes over buf, which is the
 // pooled buffer of body or nil.
 func (s *Store) remember(key string, body []byte, buf *[]byte) {
-	sp := &span{key: key, end: int64(len(body)), ready: make(chan struct{}), body: body, buf: buf}
-	close(sp.ready)
+	sp := &span{key: key, end: int64(len(body)), body: body, buf: buf}
 	s.readMu.Lock()
 	defer s.readMu.Unlock()
 	s.chunks.dropPack(key)
@@ -120,7 +119,7 @@ func (s *Store) plan(c storage.Class, r run, st *stream, off int64) piece {
 		return piece{end: to}
 	}
 
-	sp := &span{key: l.Key, off: off, end: r.end, ready: make(chan struct{}), users: 1}
+	sp := &span{key: l.Key, off: off, end: r.end, changed: make(chan struct{}), users: 1}
 	memory := cache.room()
 	room := min(to-r.end, memory-(r.end-off))
 	switch {
@@ -144,6 +143,7 @@ func (s *Store) plan(c storage.Class, r run, st *stream, off int64) piece {
 	if sp.off == off && sp.end == r.end {
 		return piece{end: r.end}
 	}
+	sp.users++ // for its GET
 	cache.pending += sp.end - sp.off
 	cache.addAhead(sp, func() {
 		s.readMu.Lock()
@@ -151,38 +151,6 @@ func (s *Store) plan(c storage.Class, r run, st *stream, off int64) piece {
 		cache.unhold(sp)
 	})
 	return piece{end: r.end, span: sp, owner: cache}
-}
-
-// await returns the bytes of a piece's span, and reads them if that is up to the caller. It returns nil
-// if there is no span or its GET failed; the caller then reads only what it needs, and gets its own error.
-func (s *Store) await(ctx context.Context, c storage.Class, p piece) []byte {
-	sp := p.span
-	if sp == nil {
-		return nil
-	}
-	if p.owner != nil {
-		buf := bufpool.Get(int(sp.end - sp.off))
-		err := s.ranged(ctx, c, sp.key, sp.off, *buf)
-		s.readMu.Lock()
-		p.owner.pending -= sp.end - sp.off
-		if sp.buf = buf; err == nil {
-			sp.body = *buf
-		} else {
-			p.owner.drop(sp)
-		}
-		if !sp.awaited() {
-			p.owner.unhold(sp)
-		}
-		s.readMu.Unlock()
-		close(sp.ready)
-		return sp.body
-	}
-	select {
-	case <-sp.ready:
-		return sp.body
-	case <-ctx.Done():
-		return nil
-	}
 }
 
 // ranged is one GET.

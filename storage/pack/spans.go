@@ -11,8 +11,8 @@ import (
 type span struct {
 	key      string
 	off, end int64
-	ready    chan struct{} // closed when body is set
-	body     []byte        // nil if the GET failed
+	body     []byte        // the bytes that have arrived
+	changed  chan struct{} // closed when more have arrived or the GET has ended; nil after that end
 	unused   int64         // bytes that were read ahead and that nobody has asked for since
 	dropped  bool
 	expiry   *time.Timer // not nil while the span is held for its reader
@@ -20,6 +20,9 @@ type span struct {
 	buf   *[]byte // if not nil, body is in this pooled buffer, which is returned once the span is dropped and has no users
 	users int     // reads that fill it, wait for it or point into it
 }
+
+// arriving reports whether the span's GET has yet to end.
+func (s *span) arriving() bool { return s.changed != nil }
 
 // release ends one use.
 func (s *span) release() {
@@ -103,7 +106,7 @@ func (c *spans) use(s *span, n int64) {
 	n = min(n, s.unused)
 	s.unused -= n
 	c.allowance.refund(n)
-	if !s.awaited() && s.body != nil { // its last few bytes may be asked for while it arrives
+	if !s.awaited() && !s.arriving() { // its last few bytes may be asked for while it arrives
 		c.unhold(s)
 	} else if s.expiry != nil {
 		s.expiry.Reset(holdTime)

@@ -140,7 +140,9 @@ type Store struct {
 	queue chan *batch   // opened packs, for the writers
 	slots chan struct{} // one per pack not finished
 	lone  chan struct{} // held while a partial pack is being written
-	ended chan struct{} // closed when Run ends
+
+	running context.Context // ends with Run
+	end     context.CancelFunc
 
 	mu   sync.Mutex // guards open and what is in it
 	open *batch     // accepts blobs; if nil, the next Put opens one
@@ -163,10 +165,11 @@ func New(cfg Config, deps Deps) *Store {
 	if memory == nil {
 		memory = newMemory(int64(cfg.Cache), int64(cfg.Ahead))
 	}
+	running, end := context.WithCancel(context.Background())
 	return &Store{
 		cfg: cfg, deps: deps, shared: &memory.shared, room: packRoom{share: memory.writing, each: memory.writing.Fit(int64(cfg.Target))},
 		queue: make(chan *batch, cfg.Writers+1), slots: make(chan struct{}, cfg.Writers+1),
-		lone: make(chan struct{}, 1), ended: make(chan struct{}),
+		lone: make(chan struct{}, 1), running: running, end: end,
 		preloads: preloads{maxLoading: cfg.Readers, packs: map[string]*scatteredPack{}},
 	}
 }
@@ -186,7 +189,7 @@ func (s *Store) Run(ctx context.Context) error {
 		}
 	}
 	wg.Wait()
-	close(s.ended)
+	s.end()
 	s.room.close()
 	return nil
 }

@@ -12,7 +12,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"iter"
 	"net/http"
 	"strings"
@@ -28,6 +27,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"github.com/spokefs/spokefs/internal/base/partial"
 	"github.com/spokefs/spokefs/internal/base/percore"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -212,7 +212,7 @@ func (b *Bucket) get(ctx context.Context, k *string, off int64, p []byte) (broke
 	if n := aws.ToInt64(got.ContentLength); n < int64(len(p)) {
 		return false, fmt.Errorf("%w: %d bytes at %d, want %d", errShort, n, off, len(p))
 	}
-	_, err = io.ReadFull(got.Body, p)
+	err = partial.ReadFull(ctx, got.Body, p)
 	return err != nil, err
 }
 

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/spokefs/spokefs/internal/base/partial"
 	"github.com/spokefs/spokefs/internal/base/percore"
 	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/internal/base/stall"
@@ -152,8 +153,7 @@ func read(ctx context.Context, c Client, key, version string, off int64, p []byt
 		case first != off, last < off+int64(len(p))-1 && (part.ContentRange != "" || part.Length >= 0):
 			return fmt.Errorf("%w: %d bytes at %d", errWrongRange, len(p), off)
 		}
-		_, err = io.ReadFull(part.Body, p)
-		return err
+		return partial.ReadFull(ctx, part.Body, p)
 	})
 }
 
