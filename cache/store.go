@@ -25,7 +25,7 @@ type Config struct {
 	// of Capacity, between 1 and 64 MiB, and up to 256 MiB for caches above 256 GiB.
 	Segment int64
 	// Flights bounds a store's concurrent fetches for waiting readers, and separately its other
-	// fetches. Default 256; to peers at most 64.
+	// fetches. Default 512, which is a namespace's largest window in requests of 4 MiB; to peers at most 64.
 	Flights int
 	// WarmQueue bounds the blobs waiting to be warmed; more are not taken. Default 16384.
 	WarmQueue int
@@ -55,7 +55,7 @@ func (c Config) WithDefaults() Config {
 		c.Segment = max(min(64<<20, c.Capacity/16), 1<<20, min(c.Capacity/4096, maxSegment))
 	}
 	if c.Flights == 0 {
-		c.Flights = 256
+		c.Flights = 512
 	}
 	if c.WarmQueue == 0 {
 		c.WarmQueue = 16384

@@ -16,7 +16,7 @@ import (
 
 // slots limits a client's concurrent transfers of each class; 0 means no limit. Of uploads it counts only the small
 // ones; uploadGate admits the others.
-var slots = [storage.Classes]int{storage.ReadAhead: 256, storage.Upload: 8, storage.Prefetch: 16, storage.Scrub: 2}
+var slots = [storage.Classes]int{storage.ReadAhead: 512, storage.Upload: 8, storage.Prefetch: 16, storage.Scrub: 2}
 
 // maxWaiting bounds the transfers of a class that wait.
 const maxWaiting = 4096

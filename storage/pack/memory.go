@@ -96,18 +96,22 @@ const smallRun = maxCachedRun
 // client holds its bytes for long, so a fetch that gets none soon is read in small runs instead.
 func (s *Store) admit(ctx context.Context, c storage.Class, runs []run) (_ []run, readers int, held int64) {
 	share := s.reading[c]
-	var size int64
+	var size, total int64
 	for _, r := range runs {
-		size = max(size, r.end-r.off)
+		size, total = max(size, r.end-r.off), total+r.end-r.off
 	}
 	if size > smallRun {
-		held = share.Fit(size * int64(min(len(runs), 2))) // one run is delivered while the next is read
+		held = share.Fit(min(2*size, total)) // one run is delivered while the next is read
 		if !share.TakeSoon(ctx, held) {
 			return smallRuns(runs), 1, 0
 		}
 	}
-	for readers = 1; readers < min(s.cfg.Readers, len(runs)) && share.TryTake(size); readers++ {
-		held += size
+	for readers = 1; readers < min(s.cfg.Readers, len(runs)); readers++ {
+		more := min(size, total-held)
+		if !share.TryTake(more) {
+			break
+		}
+		held += more
 	}
 	return runs, readers, held
 }

@@ -43,7 +43,7 @@ func Divide(memory int64) Shares {
 		Uploads:  min(m/8, 2<<30),
 		Packs:    m / 8,
 		Reads:    m / 16,
-		Ahead:    min(m/16, 4<<30),
+		Ahead:    min(max(m/16, m/8-256<<20), 4<<30), // it grows faster once Idle and Copies have reached their limits
 		Recent:   min(m/32, max(m/512, 64<<20)),
 		Copies:   min(m/16, 256<<20),
 		State:    min(m/8, 16<<30),

@@ -39,7 +39,7 @@ func (s *Share) Fit(n int64) int64 {
 
 // TryTake takes n bytes if they are free and nobody waits.
 func (s *Share) TryTake(n int64) bool {
-	if s == nil {
+	if s == nil || n == 0 {
 		return true
 	}
 	if !s.free.TryAcquire(n) {

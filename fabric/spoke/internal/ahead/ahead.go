@@ -44,7 +44,7 @@ func manifestLead(last content.Range, n int) int64 {
 }
 
 // A connection holds 4 MiB unless the kernel is tuned. The engine has about eight fetches under way, and a client runs
-// 256 requests of read-ahead at once.
+// 512 requests of read-ahead at once.
 const (
 	requestBytes = 4 << 20
 	maxRequests  = 32 // per fetch
