@@ -36,6 +36,7 @@ var table = map[string]rule{
 	"internal/base/inflight":   {pure: true},
 	"internal/base/throttle":   {},
 	"internal/base/partial":    {},
+	"internal/base/hedge":      {imports: []string{"internal/base/partial", "internal/base/retry"}},
 	"internal/base/percore":    {},
 	"internal/base/budget":     {},
 	"internal/base/streaming":  {},
@@ -351,7 +352,8 @@ var hooks = []string{"internal/base/atomicfile", "internal/base/mountinfo", "int
 	"internal/base/notice", "internal/base/stall", "internal/base/waits", "internal/base/longlock", "internal/base/recent",
 	"internal/base/bufpool", "internal/base/caller", "internal/traffic/observe", "internal/traffic/wanlimit", "internal/traffic/directread",
 	"internal/traffic/bottleneck", "internal/base/percore", "internal/traffic/slicing", "internal/base/stack", "internal/base/budget",
-	"internal/base/crash", "internal/base/invariant", "internal/base/inflight", "internal/base/throttle", "internal/base/partial"}
+	"internal/base/crash", "internal/base/invariant", "internal/base/inflight", "internal/base/throttle", "internal/base/partial",
+	"internal/base/hedge"}
 
 // testOnly may be imported by any test, and by nothing else outside e2e.
 var testOnly = []string{

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/spokefs/spokefs/internal/base/hedge"
 	"github.com/spokefs/spokefs/internal/base/partial"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -85,8 +86,12 @@ func TestReadersGoOnIfAPackBreaksOff(t *testing.T) {
 func TestAHedgeAsksOnlyForTheRest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, b, chunks := trickling(t)
-		s.gets.note(9<<20, 20*stepTime)
-		s.gets.credit = hedgeCost
+		for range hedge.Cost { // teaches the usual time, and earns a hedge
+			s.gets.Do(t.Context(), 9<<20, nil, func(context.Context) error {
+				time.Sleep(20 * stepTime)
+				return nil
+			}, nil)
+		}
 		b.midway.Store(new(func(ctx context.Context) error {
 			<-ctx.Done()
 			return ctx.Err()
@@ -96,28 +101,6 @@ func TestAHedgeAsksOnlyForTheRest(t *testing.T) {
 		}
 		if b.gets.Load() != 2 || b.bytes.Load() > 8<<20+64<<10 {
 			t.Errorf("%d GETs moved %d bytes", b.gets.Load(), b.bytes.Load())
-		}
-	})
-}
-
-func TestAGetThatHasHardlyBegunIsHedgedEarly(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const size, usual = 16 << 20, time.Second
-		var h hedger
-		h.note(size, usual)
-		h.seesProgress.Store(true)
-		for filled, want := range map[int]time.Duration{size / 16: usual / 2, size / 4: 2 * usual} {
-			h.usual[sizeClass(size)], h.credit = usual, hedgeCost
-			buf, began := make([]byte, size), time.Now()
-			progress := partial.Of(partial.Watch(t.Context(), buf, func(int) {}), buf)
-			stall := func(ctx context.Context) error {
-				progress.Advance(filled)
-				<-ctx.Done()
-				return ctx.Err()
-			}
-			if won, _ := h.do(t.Context(), size, progress, stall, func(context.Context) bool { return true }); !won || time.Since(began) != want {
-				t.Errorf("with %d bytes, the hedge came after %v, want %v", filled, time.Since(began), want)
-			}
 		}
 	})
 }

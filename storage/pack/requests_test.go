@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/spokefs/spokefs/internal/base/hedge"
 	"github.com/spokefs/spokefs/internal/base/throttle"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/mem"
@@ -81,7 +82,7 @@ func TestASlowRequestIsHedged(t *testing.T) {
 				return nil
 			}
 			for _, request := range []func(string) error{put, get} {
-				for i := range hedgeCost {
+				for i := range hedge.Cost {
 					if err := request(fmt.Sprint(i)); err != nil {
 						t.Fatal(err)
 					}
@@ -94,18 +95,5 @@ func TestASlowRequestIsHedged(t *testing.T) {
 				}
 			}
 		})
-	}
-}
-
-func TestAStoreThatIsSlowForAllGetsFewHedges(t *testing.T) {
-	var h hedger
-	hedges := 0
-	for range 1000 {
-		if h.delay(1); h.spend() {
-			hedges++
-		}
-	}
-	if hedges != 1000/hedgeCost {
-		t.Errorf("%d hedges for 1000 requests", hedges)
 	}
 }

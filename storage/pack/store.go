@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/spokefs/spokefs/internal/base/hedge"
 	"github.com/spokefs/spokefs/internal/traffic/observe"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
@@ -151,7 +152,7 @@ type Store struct {
 
 	*shared
 	room       packRoom
-	gets, puts hedger
+	gets, puts hedge.Hedger
 	streams    streams
 	preloads   preloads
 }

@@ -1,0 +1,45 @@
+package hedge
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/spokefs/spokefs/internal/base/partial"
+)
+
+func TestAStoreThatIsSlowForAllGetsFewHedges(t *testing.T) {
+	var h Hedger
+	hedges := 0
+	for range 1000 {
+		if h.delay(1); h.spend() {
+			hedges++
+		}
+	}
+	if hedges != 1000/Cost {
+		t.Errorf("%d hedges for 1000 requests", hedges)
+	}
+}
+
+func TestAGetThatHasHardlyBegunIsHedgedEarly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size, usual = 16 << 20, time.Second
+		var h Hedger
+		h.note(size, usual)
+		h.seesProgress.Store(true)
+		for filled, want := range map[int]time.Duration{size / 16: usual / 2, size / 4: 2 * usual} {
+			h.usual[sizeClass(size)], h.credit = usual, Cost
+			buf, began := make([]byte, size), time.Now()
+			progress := partial.Of(partial.Watch(t.Context(), buf, func(int) {}), buf)
+			stall := func(ctx context.Context) error {
+				progress.Advance(filled)
+				<-ctx.Done()
+				return ctx.Err()
+			}
+			if won, _ := h.Do(t.Context(), size, progress, stall, func(context.Context) bool { return true }); !won || time.Since(began) != want {
+				t.Errorf("with %d bytes, the hedge came after %v, want %v", filled, time.Since(began), want)
+			}
+		}
+	})
+}
