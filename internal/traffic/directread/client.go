@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/spokefs/spokefs/internal/base/hedge"
 	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
 )
 
@@ -30,6 +31,7 @@ type client struct {
 	transport      *http.Transport
 	limiter        *wanlimit.Limiter // may be nil
 	sent, received atomic.Int64
+	answers        hedge.Hedger
 }
 
 func newClient(deps Deps) *client {
@@ -50,8 +52,31 @@ func newClient(deps Deps) *client {
 	return c
 }
 
-// get returns n bytes at off of an object. Its errors do not quote the reply, in which a store may repeat the request.
+// get returns n bytes at off of an object. It hedges only the wait for the answer. A slow body may be the link's doing, and a
+// second copy would then make it worse.
 func (c *client) get(ctx context.Context, url URL, off, n int64) (io.ReadCloser, error) {
+	var first, second io.ReadCloser
+	askFirst := func(racing context.Context) (err error) {
+		first, err = c.ask(ctx, racing, url, off, n)
+		return err
+	}
+	askSecond := func(racing context.Context) bool {
+		second, _ = c.ask(ctx, racing, url, off, n)
+		return second != nil
+	}
+	secondWon, err := c.answers.Do(ctx, 0, nil, askFirst, askSecond)
+	if !secondWon {
+		return first, err
+	}
+	if first != nil {
+		first.Close()
+	}
+	return second, nil
+}
+
+// ask makes one request. racing ends it only until it is answered. Its errors do not quote the reply, in which a store may
+// repeat the request.
+func (c *client) ask(ctx, racing context.Context, url URL, off, n int64) (io.ReadCloser, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, string(url), nil)
 	if err != nil {
@@ -60,8 +85,13 @@ func (c *client) get(ctx context.Context, url URL, off, n int64) (io.ReadCloser,
 	}
 	request.Header.Set("Range", RangeHeader(off, n))
 	b := &body{ctx: ctx, cancel: cancel, stall: time.AfterFunc(stallLimit, func() { cancel(errStalled) })}
+	leaveRace := context.AfterFunc(racing, func() { cancel(context.Cause(racing)) })
 	reply, err := c.transport.RoundTrip(request)
 	b.stall.Stop()
+	if lost := !leaveRace(); lost && err == nil {
+		reply.Body.Close()
+		err = context.Cause(racing)
+	}
 	if err != nil {
 		err = b.explain(err)
 		cancel(nil)

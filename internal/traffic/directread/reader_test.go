@@ -21,6 +21,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/internal/base/golden"
+	"github.com/spokefs/spokefs/internal/base/hedge"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -224,4 +225,25 @@ func TestOnlyRepeatedFailuresPauseDirectReads(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestALateAnswerIsAskedForAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var requests atomic.Int64
+		b := newTestBucket(t, func(w io.Writer, r *http.Request) {
+			if requests.Add(1) != hedge.Cost+1 {
+				time.Sleep(30 * time.Millisecond)
+				sendPart(2*blobLen)(w, r)
+			}
+		})
+		for i := range hedge.Cost + 2 {
+			began := time.Now()
+			if n := b.delivers(t.Context(), twoBlobs); n != 2 || time.Since(began) > 150*time.Millisecond {
+				t.Errorf("fetch %d brought %d blobs after %v", i, n, time.Since(began))
+			}
+		}
+		if requests.Load() != hedge.Cost+3 || b.Stats().Failed != 0 {
+			t.Errorf("%d requests, %+v", requests.Load(), b.Stats())
+		}
+	})
 }
