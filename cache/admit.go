@@ -4,17 +4,18 @@ import (
 	"context"
 	"time"
 
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
 // This file decides which fetched chunks go to memory instead of a disk.
 
-type readOnceKey struct{}
-
 // ReadOnce tells a fill which of the chunks that it fetches will be released after one read. Those wait in memory while that
 // has room.
 func ReadOnce(ctx context.Context, chunks map[storage.Ref]bool) context.Context {
-	return context.WithValue(ctx, readOnceKey{}, chunks)
+	r := transfer.Of(ctx)
+	r.ReadOnce = chunks
+	return transfer.With(ctx, r)
 }
 
 // admitToMemory ends a flight with its chunk in memory, and reports whether it did.

@@ -8,9 +8,8 @@ import (
 
 	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
-	"github.com/spokefs/spokefs/internal/traffic/directread"
 	"github.com/spokefs/spokefs/internal/traffic/observe"
-	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -110,17 +109,20 @@ func (s *Store) addReaderLocked(f *flight, own bool) {
 // too, so the last one has the class that the hub always verifies.
 func (s *Store) fetch(req *request) {
 	s.inherit(req)
-	watched, direct := directread.WithWatch(req.ctx)
-	refs, ctx := req.Dequeued(), storage.WithQueueWatcher(watched, req)
+	how := transfer.Of(req.ctx)
+	how.Direct = &transfer.DirectRead{}
+	refs, ctx := req.Dequeued(), storage.WithQueueWatcher(req.ctx, req)
 	failure := errFetchEnded
 	for _, class := range [...]storage.Class{req.class, req.class, storage.Scrub} {
 		if len(refs) == 0 {
 			break
 		}
-		if refs, failure = s.fetchOnce(ctx, req, class, refs); len(refs) > 0 {
-			direct.Mismatch()
+		refs, failure = s.fetchOnce(ctx, req, how, class, refs)
+		if len(refs) > 0 {
+			how.Direct.Mismatch()
 		}
-		ctx = wanlimit.Essential(watched) // the budget has allowed these blobs already
+		// A repetition cannot be overtaken, and the budget has allowed its blobs already.
+		ctx, how.Essential = req.ctx, true
 	}
 	s.fail(req, failure)
 }
@@ -128,22 +130,22 @@ func (s *Store) fetch(req *request) {
 // fetchOnce lands what a source sends. It returns the blobs from the hub that did not match, and the error for all flights
 // that are left.
 func (s *Store) fetchOnce(
-	ctx context.Context, req *request, class storage.Class, refs []storage.Ref,
+	ctx context.Context, req *request, how transfer.Request, class storage.Class, refs []storage.Ref,
 ) (mismatched []storage.Ref, failure error) {
 	open := make(map[storage.Ref]*flight, len(req.flights))
 	for _, f := range req.flights {
 		open[f.ref] = f
 	}
-	ctx, end := s.timeFetch(ctx)
+	spent, end := s.timeFetch(how.BucketWait)
 	defer end()
-	ctx, handover := bufpool.WithHandover(ctx)
-	landed := landing{req: req, spent: bottleneck.FetchOf(ctx), handover: handover}
+	how.Spent, how.Handover = spent, &bufpool.Handover{}
+	landed := landing{req: req, spent: spent, handover: how.Handover}
 	if req.peer != nil {
 		landed.spent.SetRest(bottleneck.Peers)
 	}
 	failure = errFetchEnded
 	defer landed.flush()
-	for b, err := range req.ask(ctx, class, refs, open) {
+	for b, err := range req.ask(transfer.With(ctx, how), class, refs, open) {
 		f := open[b.Ref]
 		if f == nil && err != nil {
 			return nil, err
@@ -211,8 +213,7 @@ func (s *Store) FillRuns(
 func (s *Store) fill(
 	ctx context.Context, class storage.Class, refs []storage.Ref, runs []Run, claimed func(storage.Ref),
 ) (fetched int64, err error) {
-	once, _ := ctx.Value(readOnceKey{}).(map[storage.Ref]bool)
-	return s.fillBatch(ctx, batch{class: class, once: once}, refs, runs, claimed)
+	return s.fillBatch(ctx, batch{class: class, once: transfer.Of(ctx).ReadOnce}, refs, runs, claimed)
 }
 
 func (s *Store) fillBatch(
@@ -288,8 +289,11 @@ func (s *Store) fetchRange(req *request, off, n int64) {
 	if len(req.Dequeued()) == 0 {
 		return
 	}
-	ctx, end := s.timeFetch(req.ctx)
+	how := transfer.Of(req.ctx)
+	spent, end := s.timeFetch(how.BucketWait)
 	defer end()
+	how.Spent = spent
+	ctx := transfer.With(req.ctx, how)
 	root := req.flights[0]
 	var top storage.Blob
 	failure := errFetchEnded

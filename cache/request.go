@@ -5,9 +5,8 @@ import (
 	"slices"
 
 	"github.com/spokefs/spokefs/internal/base/stack"
-	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
 	"github.com/spokefs/spokefs/internal/traffic/observe"
-	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -136,10 +135,8 @@ func (s *Store) sendLocked(cause context.Context, req *request, run func(*reques
 		s.failLocked(req, context.Canceled)
 		return
 	}
-	req.ctx = bottleneck.InheritWatch(observe.Inherit(s.ctx, cause), cause)
-	if wanlimit.IsEssential(cause) {
-		req.ctx = wanlimit.Essential(req.ctx)
-	}
+	asked := transfer.Of(cause)
+	req.ctx = transfer.With(observe.Inherit(s.ctx, cause), transfer.Request{Essential: asked.Essential, BucketWait: asked.BucketWait})
 	slots := s.slotsFor(req)
 	s.done.Go(func() {
 		select {

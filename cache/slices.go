@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/spokefs/spokefs/internal/traffic/slicing"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -15,9 +16,12 @@ func (s *Store) FetchSlices(ctx context.Context, class storage.Class, wanted sli
 	s.pool.mu.Lock()
 	hub := s.blobs
 	s.pool.mu.Unlock()
+	how := transfer.Of(ctx)
+	how.Slices = wanted
+	ctx = transfer.With(ctx, how)
 	return func(yield func(storage.Blob, error) bool) {
 		for refs := range slices.Chunk(slices.Collect(maps.Keys(wanted)), storage.MaxBatch) {
-			for b, err := range hub.Fetch(slicing.With(ctx, wanted), class, refs) {
+			for b, err := range hub.Fetch(ctx, class, refs) {
 				if err == nil {
 					s.fetchedRaw.Add(slicing.RawSize(b))
 					s.fetched.Add(int64(len(b.Data)))

@@ -377,13 +377,12 @@ func (s *Store) Spent() (total, recent map[string]time.Duration) {
 	return all.Map(), last.Map()
 }
 
-// timeFetch returns the context for a fetch, and a function to call at its end.
-func (s *Store) timeFetch(ctx context.Context) (_ context.Context, end func()) {
-	ctx, f := bottleneck.Begin(ctx)
-	began := time.Now()
-	return ctx, func() {
-		s.spent.Add(time.Now(), f.Split(time.Since(began)))
-		f.End()
+// timeFetch begins to gather where a fetch's time goes. end must be called when the fetch has ended.
+func (s *Store) timeFetch(bucketWait *bottleneck.BucketWait) (spent *bottleneck.Fetch, end func()) {
+	spent, began := bottleneck.Begin(bucketWait), time.Now()
+	return spent, func() {
+		s.spent.Add(time.Now(), spent.Split(time.Since(began)))
+		spent.End()
 	}
 }
 

@@ -278,6 +278,7 @@ var table = map[string]rule{
 	"internal/monitor/metrics":    {imports: []string{"fabric/admin", "internal/monitor/health"}},
 	"internal/traffic/congestion": {},
 	"internal/traffic/bottleneck": {},
+	"internal/traffic/transfer":   {imports: []string{"storage"}},
 	"internal/traffic/wanlimit":   {imports: []string{"fabric", "storage"}},
 
 	// Exports
@@ -353,7 +354,7 @@ var hooks = []string{"internal/base/atomicfile", "internal/base/mountinfo", "int
 	"internal/base/bufpool", "internal/base/caller", "internal/traffic/observe", "internal/traffic/wanlimit", "internal/traffic/directread",
 	"internal/traffic/bottleneck", "internal/base/percore", "internal/traffic/slicing", "internal/base/stack", "internal/base/budget",
 	"internal/base/crash", "internal/base/invariant", "internal/base/inflight", "internal/base/throttle", "internal/base/partial",
-	"internal/base/hedge"}
+	"internal/base/hedge", "internal/traffic/transfer"}
 
 // testOnly may be imported by any test, and by nothing else outside e2e.
 var testOnly = []string{

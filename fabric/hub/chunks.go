@@ -11,7 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/hub/internal/group"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/internal/traffic/slicing"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/pack"
 )
@@ -142,7 +142,7 @@ func (b blobs) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) i
 		return failed(storage.ErrInvalid)
 	}
 	whole := b.n.inFormsFor(b.id, b.recovering(ctx, b.n.fetch(b.n.readingFor(ctx, b.id), c, refs)))
-	return b.n.inSlices(slicing.Of(ctx), whole)
+	return b.n.inSlices(transfer.Of(ctx).Slices, whole)
 }
 
 func (b blobs) FetchRange(ctx context.Context, c storage.Class, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error] {

@@ -17,6 +17,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
 	"github.com/spokefs/spokefs/internal/traffic/slicing"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -46,7 +47,7 @@ func (n *Namespace) fetchExternal(ctx context.Context, c storage.Class, refs []s
 		}
 		began := time.Now() // an export without a hub has no other clock
 		wg.Wait()
-		bottleneck.FetchOf(ctx).Add(bottleneck.Bucket, time.Since(began))
+		transfer.Of(ctx).Spent.Add(bottleneck.Bucket, time.Since(began))
 		for i := range some {
 			if !yield(blobs[i], errs[i]) {
 				return
@@ -112,7 +113,7 @@ func (n *Namespace) externalBlob(ctx context.Context, c storage.Class, ref stora
 // piece returns the slice of a piece that the fetch asks for.
 func (o *object) piece(ctx context.Context, c storage.Class, ref storage.Ref) (storage.Blob, error) {
 	off, ok := slicing.PieceOffset(ref, o.Size)
-	wanted := slicing.Of(ctx)[ref]
+	wanted := transfer.Of(ctx).Slices[ref]
 	if !ok || wanted == 0 {
 		return storage.Blob{Ref: ref}, storage.ErrInvalid
 	}

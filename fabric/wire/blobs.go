@@ -10,9 +10,8 @@ import (
 
 	"google.golang.org/grpc"
 
-	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
-	"github.com/spokefs/spokefs/internal/traffic/slicing"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -42,7 +41,7 @@ func (b blobs) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) i
 					}
 				}
 			}
-			request := &pb.FetchRequest{Class: uint32(c), Refs: putRefs(rest), Slices: putSlices(slicing.Of(ctx), rest)}
+			request := &pb.FetchRequest{Class: uint32(c), Refs: putRefs(rest), Slices: putSlices(transfer.Of(ctx).Slices, rest)}
 			return chunks.Fetch(ctx, request, grpc.CallContentSubtype(chunkCodec))
 		})
 }
@@ -65,7 +64,7 @@ func failedFetch(err error) iter.Seq2[storage.Blob, error] {
 // fetch waits for a transfer slot and yields each blob once. It reopens a stream that breaks.
 func (b blobs) fetch(ctx context.Context, c storage.Class, refs []storage.Ref, open opener) iter.Seq2[storage.Blob, error] {
 	return func(yield func(storage.Blob, error) bool) {
-		bottleneck.FetchOf(ctx).SetRest(bottleneck.Link)
+		transfer.Of(ctx).Spent.SetRest(bottleneck.Link)
 		var watcher storage.QueueWatcher
 		leave, err := b.s.c.gates.enterWatched(ctx, c, func() {
 			if watcher = storage.QueueWatcherOf(ctx); watcher != nil {
@@ -85,7 +84,7 @@ func (b blobs) fetch(ctx context.Context, c storage.Class, refs []storage.Ref, o
 		}
 		got := map[storage.Ref]bool{} // refs only, bounded by the size of one request
 		if !b.fetchDirect(ctx, c, refs, got, yield) {
-			bottleneck.FetchOf(ctx).SetRest(bottleneck.Bucket)
+			transfer.Of(ctx).Spent.SetRest(bottleneck.Bucket)
 			return
 		}
 		for tries, spread := 0, true; ; spread = false {
@@ -133,7 +132,7 @@ func (b blobs) readStream(
 	if err != nil {
 		return err, false
 	}
-	handover := bufpool.HandoverOf(ctx)
+	handover := transfer.Of(ctx).Handover
 	var f inFrame
 	defer f.free()
 	for {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spokefs/spokefs/internal/base/stack"
 	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -31,10 +32,11 @@ func (c chunksServer) Fetch(r *pb.FetchRequest, stream pb.Chunks_FetchServer) er
 	if err != nil {
 		return err
 	}
-	ctx, _ := bottleneck.Begin(stream.Context())
-	if ctx, err = withSlices(ctx, refs, r.Slices); err != nil {
+	wanted, err := getSlices(refs, r.Slices)
+	if err != nil {
 		return err
 	}
+	ctx := transfer.With(stream.Context(), transfer.Request{Slices: wanted, Spent: bottleneck.Begin(nil)})
 	return c.reply(ctx, stream, class, callerOf(ctx).blobs.Fetch(ctx, class, refs))
 }
 
@@ -48,7 +50,7 @@ func (c chunksServer) FetchRange(r *pb.FetchRangeRequest, stream pb.Chunks_Fetch
 	if !ok || len(r.Root) != storage.RefLen {
 		return storage.ErrInvalid
 	}
-	ctx, _ := bottleneck.Begin(stream.Context())
+	ctx := transfer.With(stream.Context(), transfer.Request{Spent: bottleneck.Begin(nil)})
 	return c.reply(ctx, stream, class, callerOf(ctx).blobs.FetchRange(ctx, class, root, r.Off, r.N))
 }
 
@@ -56,7 +58,7 @@ type frameSender = grpc.ServerStreamingServer[pb.Frame]
 
 // reply sends blobs that are fetched with ctx, and then says where the time went.
 func (c chunksServer) reply(ctx context.Context, stream frameSender, class storage.Class, blobs iter.Seq2[storage.Blob, error]) error {
-	spent, began := bottleneck.FetchOf(ctx), time.Now()
+	spent, began := transfer.Of(ctx).Spent, time.Now()
 	err := send(stream, callerOf(ctx).out, class, blobs, spent)
 	stream.SetTrailer(spentTrailer(spent.Split(time.Since(began)), c.s.cfg.CPUFull != nil && c.s.cfg.CPUFull()))
 	return err

@@ -10,7 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/internal/traffic/directread"
-	"github.com/spokefs/spokefs/internal/traffic/slicing"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -81,7 +81,7 @@ func (b blobs) fetchDirect(
 	ctx context.Context, c storage.Class, refs []storage.Ref, got map[storage.Ref]bool, yield func(storage.Blob, error) bool,
 ) (more bool) {
 	direct, n := b.s.c.cfg.Direct, &b.s.c.count
-	if direct == nil || len(refs) == 0 || slicing.Of(ctx) != nil { // only the hub can cut slices
+	if direct == nil || len(refs) == 0 || transfer.Of(ctx).Slices != nil { // only the hub can cut slices
 		return true
 	}
 	for blob := range direct.Fetch(ctx, b.s.ns, c, refs, b.s.locate) {

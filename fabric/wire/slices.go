@@ -1,8 +1,6 @@
 package wire
 
 import (
-	"context"
-
 	"github.com/spokefs/spokefs/internal/traffic/slicing"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -18,10 +16,10 @@ func putSlices(wanted slicing.Wanted, refs []storage.Ref) []uint64 {
 	return masks
 }
 
-// withSlices decodes what putSlices has returned into the context of a fetch.
-func withSlices(ctx context.Context, refs []storage.Ref, masks []uint64) (context.Context, error) {
+// getSlices decodes what putSlices has returned.
+func getSlices(refs []storage.Ref, masks []uint64) (slicing.Wanted, error) {
 	if len(masks) == 0 {
-		return ctx, nil
+		return nil, nil
 	}
 	if len(masks) != len(refs) {
 		return nil, storage.ErrInvalid
@@ -30,5 +28,5 @@ func withSlices(ctx context.Context, refs []storage.Ref, masks []uint64) (contex
 	for i, ref := range refs {
 		wanted[ref] = slicing.Mask(masks[i])
 	}
-	return slicing.With(ctx, wanted), nil
+	return wanted, nil
 }

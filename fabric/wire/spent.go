@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 )
 
 // A fetch's trailer says how many microseconds its blobs have waited for the bucket and for the hub itself, and whether the
@@ -30,7 +31,7 @@ func (c *Client) noteSpent(ctx context.Context, trailer metadata.MD) {
 		fmt.Sscanf(v[0], spentFormat, &bucket, &hub, &cpuFull) // what is malformed counts as the link's
 	}
 	rtt, _, _ := c.link()
-	f := bottleneck.FetchOf(ctx)
+	f := transfer.Of(ctx).Spent
 	f.Add(bottleneck.Distance, rtt)
 	f.Add(bottleneck.Bucket, time.Duration(bucket)*time.Microsecond)
 	f.Add(bottleneck.Hub, time.Duration(hub)*time.Microsecond)

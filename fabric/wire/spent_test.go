@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -14,7 +15,7 @@ import (
 type bucketBound struct{ storage.Blobs }
 
 func (b bucketBound) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
-	bottleneck.FetchOf(ctx).Add(bottleneck.Bucket, time.Hour)
+	transfer.Of(ctx).Spent.Add(bottleneck.Bucket, time.Hour)
 	return b.Blobs.Fetch(ctx, c, refs)
 }
 
@@ -24,7 +25,8 @@ func TestAFetchLearnsWhatTheHubWaitedFor(t *testing.T) {
 		c := w.connect(t)
 		refs := noise(t, w, c, 4, 100_000)
 		w.hub.session.blobs = bucketBound{w.hub.session.blobs}
-		ctx, f := bottleneck.Begin(t.Context())
+		f := bottleneck.Begin(nil)
+		ctx := transfer.With(t.Context(), transfer.Request{Spent: f})
 		if err := drain(c.Blobs().Fetch(ctx, storage.Demand, refs)); err != nil {
 			t.Fatal(err)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spokefs/spokefs/internal/base/percore"
 	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -53,7 +54,8 @@ func TestCeilingOfColdSmallFiles(t *testing.T) {
 		files := storeFiles(t, s, fetches*batch, 1, 110_000/shrunk)
 		rand.New(rand.NewPCG(1, 2)).Shuffle(len(files), func(i, j int) { files[i], files[j] = files[j], files[i] })
 		began := time.Now()
-		ctx, spent := bottleneck.Begin(t.Context())
+		spent := bottleneck.Begin(nil)
+		ctx := transfer.With(t.Context(), transfer.Request{Spent: spent})
 		var wg sync.WaitGroup
 		for some := range slices.Chunk(files, batch) {
 			var roots, chunks []storage.Ref

@@ -15,6 +15,7 @@ import (
 	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/internal/base/stack"
 	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -66,12 +67,12 @@ func runOf(p place) run {
 	return run{places: []place{p}, off: int64(p.Off), end: int64(p.Off) + int64(p.Len), wanted: int64(p.Len)}
 }
 
-type readerVerifiesKey struct{}
-
 // ReaderVerifies returns a context for a Fetch whose reader verifies what it gets, and asks again for what does not match.
 // The Store then verifies a chunk only from its second read on, or in the class Scrub.
 func ReaderVerifies(ctx context.Context) context.Context {
-	return context.WithValue(ctx, readerVerifiesKey{}, true)
+	r := transfer.Of(ctx)
+	r.ReaderVerifies = true
+	return transfer.With(ctx, r)
 }
 
 // reader describes who fetches.
@@ -82,7 +83,7 @@ type reader struct {
 
 // Fetch implements storage.Blobs.
 func (s *Store) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
-	return s.fetch(ctx, reader{class: c, verifies: ctx.Value(readerVerifiesKey{}) != nil}, refs)
+	return s.fetch(ctx, reader{class: c, verifies: transfer.Of(ctx).ReaderVerifies}, refs)
 }
 
 func (s *Store) fetch(ctx context.Context, who reader, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
@@ -173,7 +174,7 @@ type result struct {
 func (s *Store) get(ctx context.Context, who reader, runs []run, yield func(storage.Blob, error) bool) {
 	runs, readers, held := s.admit(ctx, who.class, runs)
 	defer s.reading[who.class].Give(held)
-	spent, idle := bottleneck.FetchOf(ctx), time.Now()
+	spent, idle := transfer.Of(ctx).Spent, time.Now()
 	deliver := func(r result) bool {
 		if !r.run.cached {
 			spent.Add(bottleneck.Bucket, time.Since(idle))

@@ -1,27 +1,10 @@
 package bufpool
 
-import (
-	"context"
-	"sync/atomic"
-)
+import "sync/atomic"
 
-// Handover lets the consumer of an iterator keep the buffer that the producer would otherwise reuse, which saves a copy. It
-// travels in a context, because the iterators of storage.Blobs are a released interface. A nil Handover hands over nothing.
+// Handover lets the consumer of an iterator keep the buffer that the producer would otherwise reuse, which saves a copy.
+// A nil Handover hands over nothing.
 type Handover struct{ offered atomic.Pointer[[]byte] }
-
-type handoverKey struct{}
-
-// WithHandover is for the consumer.
-func WithHandover(ctx context.Context) (context.Context, *Handover) {
-	h := &Handover{}
-	return context.WithValue(ctx, handoverKey{}, h), h
-}
-
-// HandoverOf is for the producer.
-func HandoverOf(ctx context.Context) *Handover {
-	h, _ := ctx.Value(handoverKey{}).(*Handover)
-	return h
-}
 
 // Offer calls yield, which passes on the last bytes of buf. It then returns buf to the pool, unless the consumer has taken it.
 func (h *Handover) Offer(buf *[]byte, yield func() bool) bool {

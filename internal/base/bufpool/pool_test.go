@@ -66,10 +66,10 @@ func TestLargeBuffersStayWhileTheyAreNeededAndWithinTheLimit(t *testing.T) {
 }
 
 func TestOnlyTheOfferedBytesAreHandedOver(t *testing.T) {
-	ctx, consumer := WithHandover(t.Context())
+	consumer := &Handover{}
 	buf := Get(100)
 	copy((*buf)[10:], "kept")
-	HandoverOf(ctx).Offer(buf, func() bool {
+	consumer.Offer(buf, func() bool {
 		if consumer.Take(make([]byte, 90)) != nil || consumer.Take((*buf)[10:50]) != nil {
 			t.Error("the buffer was handed over for other bytes")
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/internal/base/retry"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -119,7 +120,7 @@ func (p *peer) exchange(ctx context.Context, request []byte, refs []storage.Ref,
 		stop := context.AfterFunc(ctx, c.abort)
 		frames := 0
 		if err = c.send(request); err == nil {
-			frames, err = readReply(c, refs, bufpool.HandoverOf(ctx), yield)
+			frames, err = readReply(c, refs, transfer.Of(ctx).Handover, yield)
 		}
 		if !stop() {
 			return ctx.Err()

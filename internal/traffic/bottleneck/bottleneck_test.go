@@ -19,8 +19,8 @@ func TestLimit(t *testing.T) {
 }
 
 func TestSplitKeepsTheWhole(t *testing.T) {
-	ctx, f := Begin(t.Context())
-	FetchOf(ctx).Add(Bucket, 60)
+	f := Begin(nil)
+	f.Add(Bucket, 60)
 	f.Add(Disk, 20)
 	f.SetRest(Link)
 	for whole, want := range map[time.Duration]Times{100: {Bucket: 60, Disk: 20, Link: 20}, 40: {Bucket: 30, Disk: 10}} {

@@ -6,28 +6,12 @@ import (
 	"time"
 )
 
-// BucketWait finds the longest that any of several fetches has waited for the bucket.
+// BucketWait finds the longest that any of several fetches has waited for the bucket. The zero value is ready.
 type BucketWait struct {
 	mu      sync.Mutex // guards the fields below
 	longest time.Duration
 	running int
 	idle    chan struct{} // closed while no fetch is running; nil before the first
-}
-
-type bucketWaitKey struct{}
-
-// WatchBucket returns a context whose fetches report to a new BucketWait. Each of them must call Fetch.End.
-func WatchBucket(ctx context.Context) (context.Context, *BucketWait) {
-	w := &BucketWait{}
-	return context.WithValue(ctx, bucketWaitKey{}, w), w
-}
-
-// InheritWatch returns ctx with the BucketWait of cause, if that has one.
-func InheritWatch(ctx, cause context.Context) context.Context {
-	if w := cause.Value(bucketWaitKey{}); w != nil {
-		return context.WithValue(ctx, bucketWaitKey{}, w)
-	}
-	return ctx
 }
 
 func (w *BucketWait) begin() {

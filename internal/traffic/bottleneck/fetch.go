@@ -1,7 +1,6 @@
 package bottleneck
 
 import (
-	"context"
 	"sync"
 	"time"
 )
@@ -15,31 +14,21 @@ type Fetch struct {
 	rest  Part
 }
 
-type fetchKey struct{}
-
-// Begin returns a context that carries a new Fetch.
-func Begin(ctx context.Context) (context.Context, *Fetch) {
-	f := &Fetch{}
-	f.bucketWait, _ = ctx.Value(bucketWaitKey{}).(*BucketWait)
-	if f.bucketWait != nil {
-		f.bucketWait.begin()
+// Begin returns a new Fetch. If bucketWait is not nil, the Fetch reports to it, and End must follow.
+func Begin(bucketWait *BucketWait) *Fetch {
+	if bucketWait != nil {
+		bucketWait.begin()
 	}
-	return context.WithValue(ctx, fetchKey{}, f), f
+	return &Fetch{bucketWait: bucketWait}
 }
 
-// End reports the fetch to the BucketWait of its context, if that has one.
+// End reports the fetch to its BucketWait, if it has one.
 func (f *Fetch) End() {
 	if f.bucketWait != nil {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		f.bucketWait.end(f.spent[Bucket])
 	}
-}
-
-// FetchOf returns the Fetch that ctx carries, or nil.
-func FetchOf(ctx context.Context) *Fetch {
-	f, _ := ctx.Value(fetchKey{}).(*Fetch)
-	return f
 }
 
 // Add records a wait for a part.

@@ -17,6 +17,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/internal/base/bufpool"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -98,9 +99,11 @@ func (r *Reader) Fetch(ctx context.Context, namespace string, c storage.Class, r
 			return
 		}
 		refs, began := bulkRefs(c, refs), time.Now()
-		if len(refs) == 0 || !r.admit(ctx, began) {
+		request := transfer.Of(ctx)
+		if len(refs) == 0 || !request.Direct.Allowed() || !r.allows(began) {
 			return
 		}
+		request.Direct.Begin(func() { r.fail(began, errMismatch) })
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		f := &fetch{Reader: r, slots: r.ahead, out: make(chan delivery)}
@@ -112,12 +115,12 @@ func (r *Reader) Fetch(ctx context.Context, namespace string, c storage.Class, r
 			defer close(f.out)
 			err = f.run(ctx, refs, locate)
 		}()
-		delivered, handover := false, bufpool.HandoverOf(ctx)
+		delivered := false
 		for d := range f.out {
 			if ctx.Err() == nil {
 				delivered = true
 				r.bytes.Add(int64(len(d.blob.Data)))
-				if !handover.Offer(d.buf, func() bool { return yield(d.blob) }) {
+				if !request.Handover.Offer(d.buf, func() bool { return yield(d.blob) }) {
 					cancel()
 				}
 			} else {
@@ -164,6 +167,8 @@ func (r *Reader) succeed(began time.Time) {
 		r.deps.Log.Info("direct reads from the bucket work again")
 	}
 }
+
+var errMismatch = errors.New("a chunk from the bucket does not match its digest")
 
 // errHubBusy means that the hub node that was asked could not answer, which says nothing about the bucket.
 var errHubBusy = errors.New("the hub is unavailable")

@@ -22,6 +22,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/internal/base/golden"
 	"github.com/spokefs/spokefs/internal/base/hedge"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -151,7 +152,8 @@ func TestWhatIsLeftToTheHub(t *testing.T) {
 			t.Errorf("%d blobs over %d connections, %+v", n, b.dials.Load(), b.Stats())
 		}
 
-		watched, watch := WithWatch(ctx)
+		watch := &transfer.DirectRead{}
+		watched := transfer.With(ctx, transfer.Request{Direct: watch})
 		first := b.delivers(watched, twoBlobs)
 		watch.Mismatch()
 		time.Sleep(firstPause)

@@ -3,7 +3,6 @@
 package slicing
 
 import (
-	"context"
 	"math/bits"
 
 	"lukechampine.com/blake3/guts"
@@ -39,16 +38,3 @@ func (m Mask) Blocks() int { return bits.OnesCount64(uint64(m)) }
 
 // Wanted has the blocks that a fetch needs of each chunk.
 type Wanted map[storage.Ref]Mask
-
-type wantedKey struct{}
-
-// With returns the context for a storage.Blobs.Fetch of slices. A source that knows no slices yields whole chunks.
-func With(ctx context.Context, w Wanted) context.Context {
-	return context.WithValue(ctx, wantedKey{}, w)
-}
-
-// Of returns nil for a fetch of whole blobs.
-func Of(ctx context.Context) Wanted {
-	w, _ := ctx.Value(wantedKey{}).(Wanted)
-	return w
-}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -132,12 +133,12 @@ func (b *budget) release(n int64) {
 	b.reserved -= n
 }
 
-type essentialKey struct{}
-
 // Essential marks fetches that the budget must not refuse, because written data cannot be published without them.
 func Essential(ctx context.Context) context.Context {
-	return context.WithValue(ctx, essentialKey{}, true)
+	r := transfer.Of(ctx)
+	r.Essential = true
+	return transfer.With(ctx, r)
 }
 
 // IsEssential reports whether ctx comes from Essential.
-func IsEssential(ctx context.Context) bool { return ctx.Value(essentialKey{}) != nil }
+func IsEssential(ctx context.Context) bool { return transfer.Of(ctx).Essential }

@@ -3,6 +3,8 @@ package wanlimit
 import (
 	"context"
 	"reflect"
+
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 )
 
 // Tenant is a group of namespaces with a guaranteed part of each rate: its weight over the sum of all weights. What it
@@ -58,11 +60,11 @@ func (l *Limiter) SetTenants(all []Tenant) {
 // Divided reports whether the link is divided among tenants.
 func (l *Limiter) Divided() bool { return l.tenants.Load() != nil }
 
-type namespaceKey struct{}
-
 // For returns a context whose transfers count as those of a namespace.
 func For(ctx context.Context, namespace string) context.Context {
-	return context.WithValue(ctx, namespaceKey{}, namespace)
+	r := transfer.Of(ctx)
+	r.Namespace = namespace
+	return transfer.With(ctx, r)
 }
 
 func (l *Limiter) sharesOf(namespace string) tenantShares {
@@ -76,8 +78,7 @@ func (l *Limiter) shares(ctx context.Context) tenantShares {
 	if !l.Divided() {
 		return tenantShares{}
 	}
-	namespace, _ := ctx.Value(namespaceKey{}).(string)
-	return l.sharesOf(namespace)
+	return l.sharesOf(transfer.Of(ctx).Namespace)
 }
 
 // TenantOf returns the tenant of a namespace, or "" if the link is not divided.

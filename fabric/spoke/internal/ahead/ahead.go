@@ -18,6 +18,7 @@ import (
 	"github.com/spokefs/spokefs/internal/base/budget"
 	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
 	"github.com/spokefs/spokefs/internal/traffic/slicing"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/prefetch/engine"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -188,7 +189,8 @@ func (s *Source) fetch(ctx context.Context, urgent bool, ranges []engine.Range) 
 			return err
 		})
 	}
-	filling, bucketWait := bottleneck.WatchBucket(cache.ReadOnce(ctx, readOnce))
+	bucketWait := &bottleneck.BucketWait{}
+	filling := transfer.With(ctx, transfer.Request{ReadOnce: readOnce, BucketWait: bucketWait})
 	err = cmp.Or(s.fill(filling, class, refs, runs), cutting.Wait())
 	res.StoreTime = bucketWait.Longest(ctx)
 	return res, err
