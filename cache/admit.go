@@ -18,10 +18,10 @@ func ReadOnce(ctx context.Context, chunks map[storage.Ref]bool) context.Context 
 	return transfer.With(ctx, r)
 }
 
-// admitToMemory ends a flight with its chunk in memory, and reports whether it did.
+// admitToMemory ends a flight with its chunk in memory, and reports whether it did. That is worth it for a chunk that will be read
+// only once, and for any chunk while the disks are too slow to wait for.
 func (l *landing) admitToMemory(a *arrival, b storage.Blob) bool {
-	s, f := l.req.store, a.flight
-	p, key := s.pool, s.space.key(&f.ref)
+	s, f, p := l.req.store, a.flight, l.req.store.pool
 	if b.Kind != storage.Chunk {
 		return false
 	}
@@ -30,58 +30,86 @@ func (l *landing) admitToMemory(a *arrival, b storage.Blob) bool {
 	if f.delivered || !s.mayWaitInMemoryLocked(f) {
 		return false
 	}
-	once := f.once || s.readOnceLocked(key, l.req.peer != nil)
-	if !once && !p.lag.slow() {
+	skipsDisk := f.once
+	if !skipsDisk && s.HasPeers() {
+		seen := s.noteArrivalLocked(s.space.key(&f.ref), l.req.peer != nil)
+		skipsDisk = seen.diskCopyIsWasted()
+	}
+	if !skipsDisk && !p.lag.slow() {
 		return false
 	}
-	m := &memoryBlob{flight: f, store: s, kind: b.Kind, cost: int64(cap(*a.buf)) + memoryOverhead, ahead: isAhead(l.req.class)}
-	m.fresh = !f.released
+
+	m := &memoryBlob{
+		flight: f, store: s, kind: b.Kind, cost: int64(cap(*a.buf)) + memoryOverhead, ahead: isAhead(l.req.class), fresh: !f.released,
+	}
 	if !p.memory.add(m) {
 		return false
 	}
 	s.countFetched(b, l.req.class, l.fromPeer())
 	l.deliverLocked(a)
 	s.finishLocked(f, a.raw, nil)
-	if !once {
+	if !skipsDisk {
 		s.spillLocked(m)
 	}
 	return true
 }
 
 func (s *Store) mayWaitInMemoryLocked(f *flight) bool {
-	return cacheable(f.ref) && !f.handedOver && s.space.pins[s.space.key(&f.ref)] == 0 && s.inMemory[f.ref] == nil
+	// A pin and a peer's request to keep the blob both promise a copy on the disk.
+	needsDisk := f.handedOver || s.space.pins[s.space.key(&f.ref)] > 0
+	return cacheable(f.ref) && !needsDisk && s.inMemory[f.ref] == nil
 }
 
-// readOnceLocked takes a chunk that has arrived, and reports whether a copy on the disk would probably be in vain.
-func (s *Store) readOnceLocked(key uint64, borrowed bool) bool {
+// siteArrival is what a node of a site knows about a chunk that has just arrived.
+type siteArrival struct {
+	firstLoan bool // it comes from a peer, and has not done so lately
+	cacheFull bool
+	inCycle   bool // jobs read this node's share in a cycle that is larger than the cache
+}
+
+// diskCopyIsWasted reports whether the chunk would probably be evicted before its next read. The owner of a borrowed chunk
+// keeps it, and in a cycle a new chunk would displace one that is needed sooner.
+func (a siteArrival) diskCopyIsWasted() bool { return a.firstLoan || a.cacheFull && a.inCycle }
+
+// noteArrivalLocked records a chunk that came from a peer or, as part of this node's share, from the hub.
+func (s *Store) noteArrivalLocked(key uint64, fromPeer bool) siteArrival {
 	p := s.pool
-	if !s.HasPeers() {
-		return false
+	a := siteArrival{cacheFull: p.bytes > p.limit-p.limit/64}
+	if fromPeer {
+		a.firstLoan = !p.borrowed.has(key)
+		p.borrowed.add(key, p.limit)
+	} else {
+		limit, _ := p.limitsLocked(s.space.share)
+		unpinned := max(limit-s.space.share.policy.Totals().Pinned, 0)
+		s.cycle.miss(key, unpinned, p.index.has)
 	}
-	limit, _ := p.limitsLocked(s.space.share)
-	full := p.bytes > p.limit-p.limit/64
-	if borrowed {
-		return !p.borrowed.add(key, p.limit) || full && s.cycle.found()
-	}
-	s.cycle.miss(key, max(limit-s.space.share.policy.Totals().Pinned, 0), func(key uint64) bool {
-		_, ok := p.index.Find(key)
-		return ok
-	})
-	return full && s.cycle.found()
+	a.inCycle = s.cycle.found()
+	return a
 }
 
 // recentKeys remembers about as many chunks as fit on the disks, in at most 8 MiB. A newer key may overwrite an older one.
 type recentKeys struct{ tags []uint16 }
 
-// add reports whether it knew the key already.
-func (r *recentKeys) add(key uint64, capacity int64) bool {
+func (r *recentKeys) has(key uint64) bool {
+	if r.tags == nil {
+		return false
+	}
+	at, tag := r.placeOf(key)
+	return r.tags[at] == tag
+}
+
+// add remembers a key. The first call fixes the size, for disks of capacity bytes.
+func (r *recentKeys) add(key uint64, capacity int64) {
 	if r.tags == nil {
 		r.tags = make([]uint16, min(max(capacity>>16, 64), 1<<22))
 	}
-	at, tag := &r.tags[key>>lenBits%uint64(len(r.tags))], uint16(key>>48)|1
-	known := *at == tag
-	*at = tag
-	return known
+	at, tag := r.placeOf(key)
+	r.tags[at] = tag
+}
+
+// placeOf returns a tag that is never 0, which marks a free place.
+func (r *recentKeys) placeOf(key uint64) (at uint64, tag uint16) {
+	return key >> lenBits % uint64(len(r.tags)), uint16(key>>48) | 1
 }
 
 // diskLag is by how much the recent writes of fetched blobs took longer than a usable disk needs.
@@ -101,7 +129,8 @@ func (l diskLag) slow() bool { return l > slowLag }
 // noteWriteTime takes the time that storing some bytes took. While the CPU is full, that cannot be blamed on the disks.
 func (s *Store) noteWriteTime(took time.Duration, bytes int) {
 	excess := diskLag(took - writeSetup - time.Duration(bytes)*writePerByte)
-	if excess > 0 && s.deps.CPUFull != nil && s.deps.CPUFull() {
+	cpuIsToBlame := excess > 0 && s.deps.CPUFull != nil && s.deps.CPUFull()
+	if cpuIsToBlame {
 		excess = -excess
 	}
 	s.pool.mu.Lock()

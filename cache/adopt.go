@@ -45,7 +45,8 @@ func (s *Store) Adopt(path string) *Adoption {
 	shelves := slices.DeleteFunc(slices.Clone(s.space.shelves), func(sh *shelf) bool {
 		return !sh.volume.takesRecords() || sh.volume.budget < 16*p.segmentSize || sh.dir.Path() == ""
 	})
-	if p.segmentSize < minAdoptingSegment || p.pinnedLocked() > p.limit/2 || s.closed {
+	tooSmall, mostlyPinned := p.segmentSize < minAdoptingSegment, p.pinnedLocked() > p.limit/2
+	if tooSmall || mostlyPinned || s.closed {
 		shelves = nil
 	}
 	number := p.newNumberLocked()
@@ -117,7 +118,8 @@ func (s *Store) Commit(a *Adoption) {
 	var file disk.Info
 	header := headsHeader(seg)
 	err := seg.shelf.volume.writes.run(func() (err error) {
-		if file, err = seg.shelf.dir.Stat(copyName(a.copy.number)); err != nil {
+		file, err = seg.shelf.dir.Stat(copyName(a.copy.number))
+		if err != nil {
 			return err
 		}
 		return writeHeads(seg, append(header, heads...), table)
@@ -129,7 +131,11 @@ func (s *Store) Commit(a *Adoption) {
 	var after cleanup
 	inSite := s.HasPeers()
 	p.mu.Lock()
-	if err != nil || p.closed || !seg.shelf.volume.writable() || !p.index.setPages(seg, len(seg.slots)) {
+	usable := err == nil && !p.closed && seg.shelf.volume.writable()
+	if usable {
+		usable = p.index.setPages(seg, len(seg.slots))
+	}
+	if !usable {
 		p.index.setPages(seg, 0)
 		after.removed = append(after.removed, seg)
 		s.unwritten.Add(int64(len(seg.slots)))

@@ -14,7 +14,11 @@ func (p *Pool) startCompactionLocked() {
 			p.mu.Lock()
 			seg := p.nextToCompactLocked()
 			p.mu.Unlock()
-			if seg == nil || !p.compact(seg) {
+			if seg == nil {
+				return
+			}
+			removed := p.compact(seg)
+			if !removed {
 				return
 			}
 		}
@@ -40,26 +44,50 @@ func (p *Pool) nextToCompactLocked() *segment {
 	if i := slices.IndexFunc(p.index.segments, (*segment).inClosedCopy); i >= 0 {
 		return p.index.segments[i]
 	}
+	if seg := p.oldestOnCrowdedDiskLocked(); seg != nil {
+		return seg
+	}
+	return p.sparsestOfTooManyLocked()
+}
+
+// oldestOnCrowdedDiskLocked returns a segment that can leave a disk that is retired or over its budget, or nil.
+func (p *Pool) oldestOnCrowdedDiskLocked() *segment {
 	for _, v := range p.volumes {
-		if v.bytes == 0 || v.writable() && v.bytes <= v.budget {
+		withinBudget := v.writable() && v.bytes <= v.budget
+		if v.bytes == 0 || withinBudget {
 			continue
 		}
 		for _, seg := range p.index.segments {
-			if seg.shelf.volume == v && !seg.inOpenCopy() && slices.ContainsFunc(seg.shelf.space.shelves, func(sh *shelf) bool {
-				return sh.volume.takesRecords() && sh.volume.budget-sh.volume.bytes > seg.bytes()
-			}) {
+			if seg.shelf.volume == v && !seg.inOpenCopy() && seg.fitsElsewhere() {
 				return seg
 			}
 		}
 	}
+	return nil
+}
+
+// fitsElsewhere reports whether a disk of the segment's namespace has room for its blobs.
+func (seg *segment) fitsElsewhere() bool {
+	return slices.ContainsFunc(seg.shelf.space.shelves, func(sh *shelf) bool {
+		return sh.volume.takesRecords() && sh.volume.budget-sh.volume.bytes > seg.bytes()
+	})
+}
+
+// sparsestOfTooManyLocked returns nil unless there are more segments than maxSpread allows.
+func (p *Pool) sparsestOfTooManyLocked() *segment {
 	mergeable := slices.DeleteFunc(slices.Clone(p.index.segments), (*segment).isWorthKeeping)
-	if int64(len(mergeable)) <= maxSpread*p.bytes/p.segmentSize+int64(4+2*len(p.spaces)*len(p.volumes)) {
+	allowed := maxSpread*p.bytes/p.segmentSize + int64(4+2*len(p.spaces)*len(p.volumes))
+	if int64(len(mergeable)) <= allowed {
 		return nil
 	}
 	var sparsest *segment
 	for _, seg := range mergeable {
-		if !seg.isHead() && !seg.inOpenCopy() && len(seg.slots) < maxRecords/maxSpread && seg.used < p.segmentSize/maxSpread &&
-			(sparsest == nil || seg.used < sparsest.used) {
+		inUse := seg.isHead() || seg.inOpenCopy()
+		sparse := len(seg.slots) < maxRecords/maxSpread && seg.used < p.segmentSize/maxSpread
+		if inUse || !sparse {
+			continue
+		}
+		if sparsest == nil || seg.used < sparsest.used {
 			sparsest = seg
 		}
 	}
@@ -100,7 +128,8 @@ func (p *Pool) move(seg *segment, s slot, raw []byte) bool {
 	var before, after cleanup
 	var r reservation
 	p.mu.Lock()
-	if err = errNoRoom; !p.closed {
+	err = errNoRoom
+	if !p.closed {
 		r, err = p.reserveLocked(seg.shelf.space, 0, s.key, recordLen(s.size()), &before)
 	}
 	p.mu.Unlock()
@@ -117,6 +146,7 @@ func (p *Pool) move(seg *segment, s slot, raw []byte) bool {
 	to, written := p.settleLocked(r, err, &after)
 	from, ok := slotFrom(seg.slots, s.off())
 	cached := ok && seg.slots[from].live()
+	getsNoHoles := seg.garbage > 0 || seg.copy != nil
 	switch {
 	case written && cached:
 		p.index.insert(r.seg, to, seg.slots[from].state())
@@ -124,7 +154,7 @@ func (p *Pool) move(seg *segment, s slot, raw []byte) bool {
 		seg.shelf.space.rewritten += int64(len(raw))
 	case written:
 		p.freeLocked(r.seg, to, &after)
-	case cached && (seg.garbage > 0 || seg.copy != nil) && !seg.slots[from].state().Pinned():
+	case cached && getsNoHoles && !seg.slots[from].state().Pinned():
 		// The disk is full and the segment gets no holes, so only the loss of this blob frees the segment.
 		seg.shelf.space.evicted++
 		p.dropLocked(seg.id(from), &after)

@@ -39,7 +39,8 @@ func (s *Store) NewCopy(size int64) *Copy {
 	most := size
 	for _, sh := range s.space.shelves {
 		v := sh.volume
-		if room := v.budget - v.copies; room >= most && v.takesRecords() && !v.noPunch && sh.dir.Path() != "" {
+		holdsCopies := v.takesRecords() && !v.noPunch && sh.dir.Path() != ""
+		if room := v.budget - v.copies; holdsCopies && room >= most {
 			c.shelf = sh
 			most = room
 		}
@@ -51,7 +52,8 @@ func (s *Store) NewCopy(size int64) *Copy {
 	c.shelf.volume.copies += size
 	c.number = p.newNumberLocked()
 	p.mu.Unlock()
-	if c.shelf.volume.writes.run(func() error { return writeNewFile(c.shelf.dir, copyName(c.number), nil) }) != nil {
+	err := c.shelf.volume.writes.run(func() error { return writeNewFile(c.shelf.dir, copyName(c.number), nil) })
+	if err != nil {
 		c.Close()
 		return nil
 	}
@@ -99,8 +101,8 @@ func (c *Copy) Unshare(keep bool) {
 	segments := slices.DeleteFunc(slices.Clone(p.index.segments), func(seg *segment) bool { return seg.copy != c })
 	p.mu.Unlock()
 	for _, seg := range segments {
-		if keep && p.compact(seg) {
-			continue
+		if keep {
+			p.compact(seg) // if that fails, the rest is lost below
 		}
 		var after cleanup
 		p.mu.Lock()
@@ -168,13 +170,21 @@ func (m *copyMove) run(chunks iter.Seq2[storage.Ref, int64]) {
 			return
 		}
 		m.add(f, ref, off)
-		if m.seg != nil && (m.seg.size >= m.segmentSize || len(m.seg.slots) >= maxRecords) && !m.commit() {
+		if !m.segmentIsFull() {
+			continue
+		}
+		mayGoOn := m.commit()
+		if !mayGoOn {
 			return
 		}
 	}
 	if m.seg != nil {
 		m.commit()
 	}
+}
+
+func (m *copyMove) segmentIsFull() bool {
+	return m.seg != nil && (m.seg.size >= m.segmentSize || len(m.seg.slots) >= maxRecords)
 }
 
 // add takes a chunk into the segment if it is cached, and the copy has the same bytes at off.
@@ -216,7 +226,12 @@ func (m *copyMove) commit() bool {
 	defer p.clean(&after)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if err != nil || m.version != m.copy.version || !seg.shelf.volume.writable() || !p.index.setPages(seg, len(seg.slots)) {
+	stillShared := m.version == m.copy.version
+	usable := err == nil && stillShared && seg.shelf.volume.writable()
+	if usable {
+		usable = p.index.setPages(seg, len(seg.slots))
+	}
+	if !usable {
 		p.index.setPages(seg, 0)
 		after.removed = append(after.removed, seg)
 		return false

@@ -60,12 +60,14 @@ func (d *cycleDetector) begin(key uint64) visit {
 
 // miss records that a blob was fetched. cached reports whether a key is on the disks.
 func (d *cycleDetector) miss(key uint64, capacity int64, cached func(key uint64) bool) {
-	if d.capacity = capacity; d.weight(key) == 0 {
+	d.capacity = capacity
+	if d.weight(key) == 0 {
 		return
 	}
 	last, known := d.samples[key]
 	// A blob that several nodes read in each epoch must stay until the last of them has it.
-	if known && d.ended(last) && 2*last.bytes < 3*int64(sizeOfKey(key)) {
+	wasReadOnce := 2*last.bytes < 3*int64(sizeOfKey(key))
+	if known && d.ended(last) && wasReadOnce {
 		d.returns++
 		d.absence += d.clock - last.began
 	}
@@ -73,7 +75,8 @@ func (d *cycleDetector) miss(key uint64, capacity int64, cached func(key uint64)
 		d.makeRoom()
 		d.samples[key] = d.begin(key)
 	}
-	if d.misses++; d.misses == cycleWindow {
+	d.misses++
+	if d.misses == cycleWindow {
 		d.endWindow(cached)
 	}
 }
@@ -107,7 +110,8 @@ func (d *cycleDetector) overflows(period int64, cached func(key uint64) bool) bo
 		if d.clock-v.began > 2*period {
 			continue
 		}
-		if all += d.weight(key); cached(key) {
+		all += d.weight(key)
+		if cached(key) {
 			kept += d.weight(key)
 		}
 	}

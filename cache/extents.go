@@ -84,7 +84,8 @@ func (p *Pool) extent(h *hit, use func(fd uintptr, off, n int64) bool) error {
 // all of it. The cache is never synced, so after a power loss a record may have a valid head and wrong data.
 func (seg *segment) trusts(at int64, n uint32) bool {
 	word, bit := checkedBit(at)
-	return !seg.inherited || n >= diskBlock && word < len(seg.checked) && seg.checked[word]&bit != 0
+	marked := word < len(seg.checked) && seg.checked[word]&bit != 0
+	return !seg.inherited || n >= diskBlock && marked
 }
 
 // trust records that a whole record was checked. Small records can share a bit, so they are checked every time.

@@ -89,7 +89,8 @@ func (f *file) leaveRing() {
 
 func (o *openFiles) release(f *file) {
 	o.mu.Lock()
-	if f.users--; f.users == 0 {
+	f.users--
+	if f.users == 0 {
 		if f.retired || o.closed {
 			o.closeAndUnlock(f)
 			return

@@ -44,7 +44,8 @@ type flight struct {
 
 // leaveLocked ends one reader's use of raw. If a reader never calls it, the buffer is garbage collected.
 func (f *flight) leaveLocked() {
-	if f.readers--; f.readers == 0 {
+	f.readers--
+	if f.readers == 0 {
 		bufpool.Put(f.buf)
 		f.buf = nil
 	}
@@ -153,7 +154,8 @@ func (s *Store) fetchOnce(
 			continue
 		}
 		delete(open, b.Ref)
-		if mismatch := landed.add(f, b, err, len(open) > 0); mismatch != nil {
+		mismatch := landed.add(f, b, err, len(open) > 0)
+		if mismatch != nil {
 			mismatched, failure = append(mismatched, b.Ref), mismatch
 		}
 	}
@@ -223,7 +225,8 @@ func (s *Store) fillBatch(
 	var created []bool
 	s.pool.mu.Lock()
 	for i, ref := range refs {
-		if f, isNew := s.claimLocked(&b, ref, runAt(runs, i), false); f != nil {
+		f, isNew := s.claimLocked(&b, ref, runAt(runs, i), false)
+		if f != nil {
 			flights, created = append(flights, f), append(created, isNew)
 		}
 		claimed(ref)
@@ -239,7 +242,8 @@ func (s *Store) fillBatch(
 	for i, f := range flights {
 		flights[i] = nil // lets the blob's bytes be collected
 		if err := f.wait(ctx, f.done); err != nil {
-			if errs = append(errs, err); ctx.Err() != nil {
+			errs = append(errs, err)
+			if ctx.Err() != nil {
 				break
 			}
 		} else if created[i] {
@@ -310,10 +314,13 @@ func (s *Store) fetchRange(req *request, off, n int64) {
 			}
 		}
 	}
-	landed := landing{req: req}
 	if top.Data == nil {
 		s.fail(req, failure)
-	} else if mismatch := landed.add(root, top, nil, false); mismatch != nil {
+		return
+	}
+	landed := landing{req: req}
+	mismatch := landed.add(root, top, nil, false)
+	if mismatch != nil {
 		s.fail(req, mismatch)
 	}
 }

@@ -46,7 +46,9 @@ func readHeadsHeader(seg *segment, copies map[uint64]*Copy) error {
 	}
 	fields, sum := p[:len(p)-4], binary.LittleEndian.Uint32(p[len(p)-4:])
 	magic, c := string(p[:len(headsMagic)]), copies[binary.LittleEndian.Uint64(p[8:])]
-	if (magic == headsMagic || magic == adoptedMagic) && crc32.Checksum(fields, castagnoli) == sum && c != nil {
+	knownKind := magic == headsMagic || magic == adoptedMagic
+	intact := crc32.Checksum(fields, castagnoli) == sum
+	if knownKind && intact && c != nil {
 		c.adopted = magic == adoptedMagic
 		seg.copy = c
 		seg.size = int64(binary.LittleEndian.Uint64(p[16:]))
@@ -97,7 +99,8 @@ func openJoined(seg *segment) (disk.File, error) {
 		off += recordLen(r.ref.Len)
 		heads = heads[8+len(head):]
 	}
-	if f.File, err = seg.shelf.dir.Open(copyName(seg.copy.number), disk.ReadOnly); err != nil {
+	f.File, err = seg.shelf.dir.Open(copyName(seg.copy.number), disk.ReadOnly)
+	if err != nil {
 		return nil, err
 	}
 	return f, nil

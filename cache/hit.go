@@ -99,7 +99,9 @@ func adjacent(hits []hit) int {
 	for ; n < min(len(hits), fewHits); n++ {
 		a, b := &hits[n-1], &hits[n]
 		heads += headLen(b.Ref.Len)
-		if a.seg != b.seg || a.at+recordLen(a.Ref.Len) != b.at || a.Off+a.Len != int64(a.Ref.Len) || b.Off != 0 || heads > maxHeads {
+		recordsTouch := a.seg == b.seg && a.at+recordLen(a.Ref.Len) == b.at
+		spansTouch := a.Off+a.Len == int64(a.Ref.Len) && b.Off == 0
+		if !recordsTouch || !spansTouch || heads > maxHeads {
 			break
 		}
 	}
@@ -122,13 +124,18 @@ func (p *Pool) readAdjacent(hits []hit, parts []Part, bypass bool) error {
 	vector, heads := room[:0], buf.head[:]
 	for i := range hits {
 		n := headLen(hits[i].Ref.Len)
-		if vector, heads = append(vector, heads[:n]), heads[n:]; i == 0 {
+		vector, heads = append(vector, heads[:n]), heads[n:]
+		if i == 0 {
 			vector = append(vector, lead)
 		}
 		vector = append(vector, parts[i].Dst)
 	}
 	vector = append(vector, tail)
-	if gap := first.Off - int64(len(lead)); !bypass || !readUncached(f, first.at, gap, vector) {
+	gap, done := first.Off-int64(len(lead)), false
+	if bypass {
+		done = readUncached(f, first.at, gap, vector)
+	}
+	if !done {
 		if err := readAround(f, first.at, gap, vector); err != nil {
 			return err
 		}

@@ -121,6 +121,11 @@ func (seg *segment) id(i int) evict.ID {
 	return evict.ID(seg.pages[i>>pageBits]<<pageBits) | evict.ID(i&(1<<pageBits-1))
 }
 
+func (x *index) has(key uint64) bool {
+	_, ok := x.Find(key)
+	return ok
+}
+
 // setPages gives a segment IDs for exactly n slots, and reports whether there were enough.
 func (x *index) setPages(seg *segment, n int) bool {
 	want := (n + 1<<pageBits - 1) >> pageBits
@@ -132,11 +137,13 @@ func (x *index) setPages(seg *segment, n int) bool {
 	}
 	for len(seg.pages) < want {
 		var p uint32
-		if free := len(x.freePages); free > 0 {
+		switch free := len(x.freePages); {
+		case free > 0:
 			p, x.freePages = x.freePages[free-1], x.freePages[:free-1]
-		} else if p = uint32(len(x.pages)); p < writing>>pageBits {
+		case len(x.pages) < writing>>pageBits:
+			p = uint32(len(x.pages))
 			x.pages = append(x.pages, page{})
-		} else {
+		default:
 			return false
 		}
 		x.pages[p] = page{seg, len(seg.pages) << pageBits}

@@ -64,7 +64,8 @@ func (r *request) byFormerOwner(heir Heir) map[Peer][]*flight {
 		if run := f.run.of(f.ref); run != last {
 			last, from = run, heir.FormerOwner(run)
 		}
-		if from != nil && f.req == r && f.failures == 0 && f.late == nil {
+		lostTime := f.failures > 0 || f.late != nil
+		if from != nil && f.req == r && !lostTime {
 			groups[from] = append(groups[from], f)
 		}
 	}
@@ -81,7 +82,12 @@ func (r *request) inheritFrom(from Peer, flights []*flight) {
 	landed := landing{req: r, inherited: true}
 	defer landed.flush()
 	for b, err := range from.Fetch(ctx, r.class, refs) {
-		if f := open[b.Ref]; f != nil && err == nil && landed.add(f, b, nil, true) != nil {
+		f := open[b.Ref]
+		if f == nil || err != nil {
+			continue
+		}
+		mismatch := landed.add(f, b, nil, true)
+		if mismatch != nil {
 			from.Avoid(storage.ErrCorrupt)
 		}
 	}

@@ -66,19 +66,27 @@ func (l *landing) add(f *flight, b storage.Blob, err error, more bool) (mismatch
 		return l.refuse(&a, err == nil)
 	}
 	a.own(l.handover)
-	if l.admitToMemory(&a, b) {
+	inMemory := l.admitToMemory(&a, b)
+	if inMemory {
 		if !more {
 			l.flush()
 		}
 		return nil
 	}
 	l.bytes += len(a.raw)
-	hold := more && (b.Kind == storage.Chunk || isAhead(l.req.class)) && l.bytes < maxHeld && l.lend(&a)
-	if a.unstored = !s.putIfSpare(f, b.Kind, a.raw); a.unstored {
+	// A manifest node that a reader waits for is stored at once.
+	mayWait := b.Kind == storage.Chunk || isAhead(l.req.class)
+	if more && mayWait && l.bytes < maxHeld {
+		l.lend(&a)
+	}
+	if s.isSpare(f) {
+		s.putSpare(f.ref, b.Kind, a.raw)
+	} else {
+		a.unstored = true
 		s.countFetched(b, l.req.class, l.fromPeer())
 	}
 	l.held = append(l.held, a)
-	if !hold {
+	if !a.lent { // its readers wait until it is stored
 		l.flush()
 	}
 	return nil
@@ -98,19 +106,18 @@ func (l *landing) refuse(a *arrival, arrived bool) (mismatch error) {
 	return nil
 }
 
-// lend hands a blob to its readers before it is stored, and reports whether storing it can wait.
-func (l *landing) lend(a *arrival) bool {
+// lend hands a blob to its readers before it is stored, if it may, and then sets a.lent.
+func (l *landing) lend(a *arrival) {
 	p := l.req.store.pool
 	f := a.flight
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if f.req != l.req || f.delivered || f.direct { // peers are served only what is stored
-		return false
+		return
 	}
 	a.lent = true
 	f.readers++
 	l.deliverLocked(a)
-	return true
 }
 
 // deliverLocked gives an arrival and its buffer to the flight, unless another source was faster.
@@ -157,7 +164,8 @@ func (l *landing) write() {
 		return
 	}
 	began := time.Now()
-	if !l.req.store.put(putOptions{ahead: isAhead(l.req.class), stable: true}, blobs...) {
+	released := l.req.store.put(putOptions{ahead: isAhead(l.req.class), stable: true}, blobs...)
+	if !released {
 		l.abandonBuffers()
 	}
 	l.req.store.noteWriteTime(time.Since(began), bytes)
@@ -173,7 +181,8 @@ func (l *landing) abandonBuffers() {
 	defer p.mu.Unlock()
 	for i := range l.held {
 		a := &l.held[i]
-		if a.buf = nil; a.lent {
+		a.buf = nil
+		if a.lent {
 			a.flight.buf = nil
 		}
 	}
@@ -192,7 +201,8 @@ func (l *landing) finish(a *arrival) {
 	case f.readers == 0 || a.err != nil:
 		a.raw = nil
 	}
-	if f.req == l.req || f.req != nil && a.err == nil {
+	overtook := f.req != nil && a.err == nil // the request that has taken it over
+	if f.req == l.req || overtook {
 		l.deliverLocked(a)
 		s.finishLocked(f, a.raw, a.err)
 	}

@@ -184,13 +184,18 @@ func (l *loader) loadSegment(seg *segment) error {
 	if outOfResources(err) {
 		return err
 	}
-	if seg.hasHeader = err == nil; !seg.hasHeader {
+	seg.hasHeader = err == nil
+	if !seg.hasHeader {
 		if err := l.scan(seg); err != nil {
 			return err
 		}
-		seg.hasHeader = len(l.table) > entryLen && writeTable(seg, l.table) == nil
+		if len(l.table) > entryLen {
+			err := writeTable(seg, l.table)
+			seg.hasHeader = err == nil
+		}
 	}
-	if seg.tableLen = 0; seg.hasHeader {
+	seg.tableLen = 0
+	if seg.hasHeader {
 		seg.tableLen = int64(len(l.table))
 	}
 	l.slots = parseTable(l.slots[:0], l.table[entryLen:], seg.shelf.space.salt, seg.size)
@@ -229,13 +234,15 @@ func parseTable(slots []slot, table []byte, salt uint64, size int64) []slot {
 		hash := binary.LittleEndian.Uint64(table)
 		off := int64(binary.LittleEndian.Uint32(table[8:]))
 		n := binary.LittleEndian.Uint32(table[12:])
+		validLen := n > 0 && n <= storage.MaxRaw
+		validPlace := off >= end && off < maxSegment && off+recordLen(n) <= size
 		switch {
 		case n == 0 && hash == evictionMark:
 			if i, ok := slotFrom(slots, off); ok {
 				slots[i].setNext(0)
 				evictions = true
 			}
-		case n > 0 && n <= storage.MaxRaw && off >= end && off < maxSegment && off+recordLen(n) <= size:
+		case validLen && validPlace:
 			slots = append(slots, newSlot(makeKey(hash^salt, n), off))
 			end = off + recordLen(n)
 		}
@@ -289,7 +296,8 @@ func writeTable(seg *segment, table []byte) error {
 	if err != nil {
 		return err
 	}
-	if _, err = f.WriteAt(table[entryLen:], entryLen); err == nil {
+	_, err = f.WriteAt(table[entryLen:], entryLen)
+	if err == nil {
 		_, err = f.WriteAt(table[:entryLen], 0)
 	}
 	return errors.Join(err, f.Close())

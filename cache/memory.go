@@ -60,8 +60,9 @@ type memoryBlob struct {
 func (m *memoryBlob) unread() bool { return m.ahead && m.read == 0 }
 
 func (m *memoryBlob) dueStage() stage {
+	wanted := m.fresh || m.required || m.score > 0
 	switch {
-	case !m.written && (m.fresh || m.required || m.score > 0):
+	case wanted && !m.written:
 		return awaited
 	case m.read < int(m.ref.Len) || m.spill != nil:
 		return idle

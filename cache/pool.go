@@ -154,7 +154,8 @@ func eachShelf(top disk.Dir, visit func(namespace string, dir disk.Dir) error) e
 		if info, err := dir.Stat(shelfName); err != nil || !info.IsDir {
 			continue
 		}
-		if dir, err = dir.Dir(shelfName); err != nil {
+		dir, err = dir.Dir(shelfName)
+		if err != nil {
 			return err
 		}
 		if err := visit(e.Name, dir); err != nil {
@@ -227,7 +228,8 @@ func (p *Pool) makeShelves(sp *space) {
 		}
 		var dir disk.Dir
 		err := v.writes.run(func() (err error) {
-			if dir, err = v.Dir.Dir(sp.name); err == nil {
+			dir, err = v.Dir.Dir(sp.name)
+			if err == nil {
 				dir, err = dir.Dir(shelfName)
 			}
 			return err

@@ -98,7 +98,8 @@ func (p *Pool) readFailed(seg *segment, at int64, err error) (moved bool) {
 	var c cleanup
 	p.mu.Lock()
 	i, ok := slotFrom(seg.slots, at)
-	if moved = !ok || !seg.slots[i].live(); moved || isTransient(err) || errors.Is(err, fs.ErrClosed) {
+	moved = !ok || !seg.slots[i].live()
+	if moved || isTransient(err) || errors.Is(err, fs.ErrClosed) {
 		p.mu.Unlock()
 		return moved
 	}

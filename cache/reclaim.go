@@ -43,11 +43,16 @@ func (p *Pool) evictLocked(to *share, target int64, mayCompact bool, c *cleanup)
 	extra := min(p.limit/256, 4<<20)
 	for p.garbage <= p.limit/maxGarbageShare {
 		needed := p.bytes > target || p.index.live >= maxBlobs
-		if !needed && p.bytes <= target-extra || !p.evictOneLocked(to, needed, c) {
+		if !needed && p.bytes <= target-extra {
+			break
+		}
+		evicted := p.evictOneLocked(to, needed, c)
+		if !evicted {
 			break
 		}
 	}
-	if p.bytes <= target || p.garbage == 0 || !mayCompact || p.compacting {
+	garbageIsInTheWay := p.bytes > target && p.garbage != 0
+	if !garbageIsInTheWay || !mayCompact || p.compacting {
 		return nil
 	}
 	p.compacting = true
@@ -215,8 +220,10 @@ func (p *Pool) punch(seg *segment, holes []hole) {
 	for _, h := range holes {
 		entries = appendEntry(entries, evictionMark, h.off, 0)
 	}
-	if first > 0 && p.writeEntries(seg, entries, first) != nil {
-		defer p.writeEntries(seg, entries, first) // a full disk has room after the punch
+	if first > 0 {
+		if err := p.writeEntries(seg, entries, first); err != nil {
+			defer p.writeEntries(seg, entries, first) // a full disk has room after the punch
+		}
 	}
 	slices.SortFunc(holes, func(a, b hole) int { return cmp.Compare(a.from, b.from) })
 	holes = slices.DeleteFunc(holes, func(h hole) bool { return h.from == h.to })

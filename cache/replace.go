@@ -69,7 +69,8 @@ func probe(dir disk.Dir) error {
 		return err
 	}
 	want, got := bytes.Repeat([]byte{0xa5}, diskBlock), make([]byte, diskBlock)
-	if _, err = f.WriteAt(want, 0); err == nil {
+	_, err = f.WriteAt(want, 0)
+	if err == nil {
 		err = f.Sync()
 	}
 	if err == nil {

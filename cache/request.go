@@ -68,18 +68,25 @@ func (s *Store) claimLocked(b *batch, ref storage.Ref, run Run, force bool) (f *
 		return nil, false
 	}
 	f = s.flights[ref]
-	if created = f == nil; created {
+	created = f == nil
+	if created {
 		f = &flight{ref: ref, run: run, spare: true, once: b.once[ref], arrived: make(chan struct{}), done: make(chan struct{})}
 		s.flights[ref] = f
 	}
 	// A flight that another node waits for must not wait for a node itself: the two may disagree about the owner.
 	f.direct, f.spare = f.direct || b.direct, f.spare && b.spare
 	f.handedOver = f.handedOver || b.from != nil
-	overtakes := !created && b.class == storage.Demand && f.req.class != storage.Demand && !f.req.sent
-	if created || overtakes || f.direct && f.req.peer != nil {
+	if created || f.needsAnotherRequest(b.class) {
 		s.assignLocked(b, f)
 	}
 	return f, created
+}
+
+// needsAnotherRequest reports whether a caller of some class should take a flight from the request that it has.
+func (f *flight) needsAnotherRequest(class storage.Class) bool {
+	overtakes := class == storage.Demand && f.req.class != storage.Demand && !f.req.sent
+	wrongSource := f.direct && f.req.peer != nil
+	return overtakes || wrongSource
 }
 
 // assignLocked makes a request of the batch responsible for a flight.

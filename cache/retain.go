@@ -105,7 +105,8 @@ func (s *Store) Evict(refs []storage.Ref) (bytes int64) {
 	s.each(refs, func(ref storage.Ref, c *cleanup) {
 		s.retainUnwrittenLocked(ref, 0, true)
 		if m := s.inMemory[ref]; m != nil && s.space.pins[s.space.key(&ref)] == 0 {
-			if s.pool.memory.drop(m); !m.written {
+			s.pool.memory.drop(m)
+			if !m.written {
 				bytes += int64(ref.Len)
 			}
 		}

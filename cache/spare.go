@@ -10,38 +10,60 @@ import (
 // FillSpare fetches blobs that a peer has written and that may be read later. They take only room that is free, or that
 // holds blobs that were released, written at the site or never read. What does not fit or is not delivered is left out.
 func (s *Store) FillSpare(ctx context.Context, from Peer, refs []storage.Ref) (fetchedBytes int64, err error) {
-	if len(refs) == 0 || !s.pool.hasSpare(refs[0]) {
+	if len(refs) == 0 {
+		return 0, nil
+	}
+	fits := s.pool.makeSpareRoom(refs[0])
+	if !fits {
 		return 0, nil
 	}
 	return s.fillBatch(ctx, batch{class: storage.Prefetch, from: from, spare: true}, refs, nil, func(storage.Ref) {})
 }
 
-// putIfSpare stores a blob that only FillSpare wants, and reports whether it is one.
-func (s *Store) putIfSpare(f *flight, kind storage.Kind, raw []byte) bool {
+// isSpare reports whether only FillSpare wants a blob.
+func (s *Store) isSpare(f *flight) bool {
 	s.pool.mu.Lock()
-	spare := f.spare
-	s.pool.mu.Unlock()
-	if !spare {
-		return false
-	}
-	if s.fromPeers.Add(int64(len(raw))); s.pool.hasSpare(f.ref) {
-		s.AddAll([]storage.Blob{rawBlob(f.ref, kind, raw)})
-	}
-	return true
+	defer s.pool.mu.Unlock()
+	return f.spare
 }
 
-// hasSpare reports whether a blob fits without evicting one that a reader may want again.
-func (p *Pool) hasSpare(ref storage.Ref) bool {
+// putSpare stores such a blob if it fits.
+func (s *Store) putSpare(ref storage.Ref, kind storage.Kind, raw []byte) {
+	s.fromPeers.Add(int64(len(raw)))
+	fits := s.pool.makeSpareRoom(ref)
+	if fits {
+		s.AddAll([]storage.Blob{rawBlob(ref, kind, raw)})
+	}
+}
+
+// makeSpareRoom releases written blobs if nothing else can give way to a new one. It reports whether that blob then fits without
+// evicting one that a reader may want again.
+func (p *Pool) makeSpareRoom(ref storage.Ref) (fits bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.bytes+roomFor(recordLen(ref.Len)) <= p.limit && p.index.live < maxBlobs {
+	hasFreeRoom := p.bytes+roomFor(recordLen(ref.Len)) <= p.limit && p.index.live < maxBlobs
+	if hasFreeRoom {
 		return true
 	}
-	fullest, ok := 0, len(p.shares) == 1
-	if !ok {
-		fullest, ok = evict.Fullest(p.claimsLocked())
+	sh := p.fullestShareLocked()
+	switch {
+	case sh == nil:
+		return false
+	case sh.policy.HasSpare(sh):
+		return true
 	}
-	return ok && (p.shares[fullest].policy.HasSpare(p.shares[fullest]) || p.releaseWrittenLocked(p.shares[fullest]))
+	return p.releaseWrittenLocked(sh)
+}
+
+// fullestShareLocked returns the share that the next eviction would take from, or nil.
+func (p *Pool) fullestShareLocked() *share {
+	if len(p.shares) == 1 {
+		return p.shares[0]
+	}
+	if i, ok := evict.Fullest(p.claimsLocked()); ok {
+		return p.shares[i]
+	}
+	return nil
 }
 
 func (p *Pool) markWrittenLocked(id evict.ID) {
@@ -60,7 +82,9 @@ func (p *Pool) releaseWrittenLocked(sh *share) (released bool) {
 		seg.written = false
 		for i := range seg.slots {
 			state := seg.slots[i].state()
-			if state.Queue() == evict.Probation && (state.Written() || seg.inherited && !state.Wanted()) {
+			// After a restart, only the blobs that readers wanted are known not to be checkpoints.
+			mayBeWritten := state.Written() || seg.inherited && !state.Wanted()
+			if state.Queue() == evict.Probation && mayBeWritten {
 				p.index.Set(seg.id(i), sh.policy.Release(p.index.Blob(seg.id(i))))
 				released = true
 			}

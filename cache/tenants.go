@@ -54,7 +54,8 @@ func (p *Pool) assignSharesLocked() {
 	for _, sp := range p.spaces {
 		to := p.shares[0]
 		if i := slices.IndexFunc(all, func(t Tenant) bool { return slices.Contains(t.Namespaces, sp.name) }); i >= 0 {
-			if to = p.shareLocked(all[i].Name); sp.store != nil {
+			to = p.shareLocked(all[i].Name)
+			if sp.store != nil {
 				to.weight = all[i].Weight
 			}
 		}
@@ -114,7 +115,10 @@ func (p *Pool) victimLocked(to *share, protected bool) (evict.ID, bool) {
 		if !ok {
 			return 0, false
 		}
-		if sh := p.shares[i]; first || to == nil || sh == to || claims[i].Bytes > evict.Guarantee(claims, i, p.limit) {
+		sh := p.shares[i]
+		forAnotherTenant := to != nil && sh != to
+		guaranteed := forAnotherTenant && claims[i].Bytes <= evict.Guarantee(claims, i, p.limit)
+		if first || !guaranteed {
 			if id, ok := sh.policy.Victim(sh, p.limit, protected); ok || !protected {
 				return id, ok
 			}

@@ -53,7 +53,8 @@ const maxUncachedWrites = 8
 // if a slow disk has let memory fill up, or if peers or splice will read them from the disk.
 func (l *landing) writeInBackground() {
 	s, p := l.req.store, l.req.store.pool
-	if l.req.class != storage.ReadAhead || l.bytes < largePiece || s.cfg.Splice || s.HasPeers() {
+	isStream := l.req.class == storage.ReadAhead && l.bytes >= largePiece
+	if !isStream || s.cfg.Splice || s.HasPeers() {
 		return
 	}
 	p.mu.Lock()
@@ -63,7 +64,8 @@ func (l *landing) writeInBackground() {
 	}
 	var chunks []*memoryBlob
 	for i := range l.held {
-		if m := l.moveToMemoryLocked(&l.held[i]); m != nil {
+		m := l.moveToMemoryLocked(&l.held[i])
+		if m != nil {
 			m.readers++
 			chunks = append(chunks, m)
 		}
@@ -81,7 +83,9 @@ func (l *landing) writeInBackground() {
 // moveToMemoryLocked returns nil if the landing must store the blob itself.
 func (l *landing) moveToMemoryLocked(a *arrival) *memoryBlob {
 	s, f := l.req.store, a.flight
-	if !a.unstored || a.kind != storage.Chunk || a.lent != f.delivered || f.req != l.req || !s.mayWaitInMemoryLocked(f) {
+	unstoredChunk := a.unstored && a.kind == storage.Chunk
+	overtaken := f.req != l.req || a.lent != f.delivered // another request has the flight, or has delivered it
+	if !unstoredChunk || overtaken || !s.mayWaitInMemoryLocked(f) {
 		return nil
 	}
 	buf := a.buf

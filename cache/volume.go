@@ -107,10 +107,12 @@ func (p *Pool) setLimitLocked() {
 	p.segmentSize = min(Config{Capacity: max(p.limit, 1), Segment: p.cfg.Segment}.WithDefaults().Segment, maxSegment)
 }
 
+func (v *volume) hasRoomFor(n int64) bool { return v.takesRecords() && v.bytes+n <= v.budget }
+
 // shelfLocked returns the shelf for a space's next n bytes, or nil. It fills the disks in proportion
 // to their budgets.
 func (p *Pool) shelfLocked(sp *space, n int64) *shelf {
-	if sh := sp.current; sh != nil && sp.run < stripe && sh.volume.takesRecords() && sh.volume.bytes+n <= sh.volume.budget {
+	if sh := sp.current; sh != nil && sp.run < stripe && sh.volume.hasRoomFor(n) {
 		sp.run += n
 		return sh
 	}
@@ -153,7 +155,8 @@ func (p *Pool) noteLocked(v *volume, d direction, err error, c *cleanup) {
 	if err == nil {
 		v.faults[d] = 0
 	} else if isDiskFault(err) {
-		if v.faults[d]++; v.faults[d] >= maxFaults {
+		v.faults[d]++
+		if v.faults[d] >= maxFaults {
 			p.takeOutLocked(v, err, c)
 		}
 	}

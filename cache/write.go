@@ -58,7 +58,10 @@ func (p *Pool) put(sp *space, blobs []storage.Blob, opt putOptions, admitted fun
 	var room [maxAdjacent]newRecord
 	reserved := 0
 	commit := func() {
-		if reserved > 0 && p.commit(sp, room[:reserved], opt.ahead, admitted) != nil {
+		if reserved == 0 {
+			return
+		}
+		if err := p.commit(sp, room[:reserved], opt.ahead, admitted); err != nil {
 			failed += reserved
 		}
 		reserved = 0
@@ -200,11 +203,14 @@ func (p *Pool) reserveLocked(sp *space, lane int, key uint64, n int64, c *cleanu
 	if sh == nil {
 		return reservation{}, errNoRoom
 	}
-	// Blobs count as being as old as their segment, so a namespace that writes little must not keep
-	// appending to an old one.
-	if seg := sh.heads[lane]; seg != nil && (seg.size+n > p.segmentSize || len(seg.slots) >= maxRecords ||
-		p.index.clock-seg.born > max(p.limit/8, p.segmentSize)) {
-		p.sealLocked(seg, c)
+	if head := sh.heads[lane]; head != nil {
+		full := head.size+n > p.segmentSize || len(head.slots) >= maxRecords
+		// Blobs count as being as old as their segment, so a namespace that writes little must not keep
+		// appending to an old one.
+		old := p.index.clock-head.born > max(p.limit/8, p.segmentSize)
+		if full || old {
+			p.sealLocked(head, c)
+		}
 	}
 	seg := sh.heads[lane]
 	if seg == nil {
@@ -256,7 +262,8 @@ func (p *Pool) sealLocked(seg *segment, c *cleanup) {
 func (p *Pool) writeRecords(records []newRecord) error {
 	at, uncached, size := records[0].reservation, records[0].uncached, 0
 	for _, r := range records {
-		if size += int(headLen(r.blob.Ref.Len)); !r.stable {
+		size += int(headLen(r.blob.Ref.Len))
+		if !r.stable {
 			size += len(r.blob.Data)
 		}
 	}
@@ -264,7 +271,8 @@ func (p *Pool) writeRecords(records []newRecord) error {
 	piece, entries := (*buf)[:0], (*buf)[size:size]
 	pieces := make([][]byte, 0, 2*len(records))
 	for _, r := range records {
-		if piece = appendHead(piece, r.blob.Ref, r.blob.Kind, r.blob.Data); r.stable {
+		piece = appendHead(piece, r.blob.Ref, r.blob.Kind, r.blob.Data)
+		if r.stable {
 			pieces, piece = append(pieces, piece, r.blob.Data), piece[len(piece):]
 		} else {
 			piece = append(piece, r.blob.Data...)

@@ -35,7 +35,8 @@ func (t *passes) add(key uint64, size, n int64) pass {
 	e.read += n
 	p.complete = e.read >= size
 	// The margin allows for a reader that looks at a header before it reads the whole file.
-	if p.repeated = e.read > size+size/2; p.repeated {
+	p.repeated = e.read > size+size/2
+	if p.repeated {
 		e.read -= size
 	}
 	return p
