@@ -38,16 +38,42 @@ type Hedger struct {
 // sizeClass groups the sizes up to each power of two.
 func sizeClass(size int) int { return min(bits.Len(uint(max(size-1, 0)/smallRequest)), 15) }
 
-// delay returns after what time a request should be hedged, or 0 if that is not known.
-func (h *Hedger) delay(size int) time.Duration {
+// earn counts a request towards the next hedge.
+func (h *Hedger) earn() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.credit = min(h.credit+1, maxCredit)
+}
+
+// patience returns after what time a request should be hedged, given its progress so far. known is false until a request of
+// about that size has ended.
+func (h *Hedger) patience(size int, progress *partial.Progress) (limit time.Duration, known bool) {
+	h.mu.Lock()
 	usual := h.usual[sizeClass(size)]
-	if usual == 0 {
-		return 0
+	h.mu.Unlock()
+	watchable := progress != nil && size >= lagShare*partial.Step && h.seesProgress.Load()
+	if watchable && progress.Filled() < size/lagShare {
+		return usual / 2, usual > 0
 	}
-	return max(2*usual, leastDelay)
+	return 2 * usual, usual > 0
+}
+
+// awaitLate waits until a request is late, and reports false if ctx ends first. It looks again and again, because the requests
+// of a first burst learn what is usual only from each other.
+func (h *Hedger) awaitLate(ctx context.Context, began time.Time, size int, progress *partial.Progress) bool {
+	for {
+		age := time.Since(began)
+		pause := max(leastDelay, age/4)
+		if limit, known := h.patience(size, progress); known {
+			pause = min(pause, limit-age)
+		}
+		if pause <= 0 {
+			return true
+		}
+		if !retry.Sleep(ctx, pause) {
+			return false
+		}
+	}
 }
 
 func (h *Hedger) note(size int, took time.Duration) {
@@ -76,23 +102,11 @@ func (h *Hedger) spend() bool {
 func (h *Hedger) Do(
 	ctx context.Context, size int, progress *partial.Progress, first func(context.Context) error, second func(context.Context) bool,
 ) (secondWon bool, err error) {
-	began, late := time.Now(), h.delay(size)
-	// After half of the usual time, a request that has hardly begun will be late.
-	early := late
-	if progress != nil && size >= lagShare*partial.Step && h.seesProgress.Load() {
-		early = max(late/4, leastDelay)
-	}
-	hedge := func(ctx context.Context) bool {
-		if onCourse := progress.Filled() >= size/lagShare; onCourse && !retry.Sleep(ctx, late-early) {
-			return false
-		}
-		return h.spend() && second(ctx)
-	}
-	if late == 0 {
-		err = first(ctx)
-	} else {
-		secondWon, err = race(ctx, early, first, hedge)
-	}
+	began := time.Now()
+	h.earn()
+	secondWon, err = race(ctx, leastDelay, first, func(ctx context.Context) bool {
+		return h.awaitLate(ctx, began, size, progress) && h.spend() && second(ctx)
+	})
 	if err == nil {
 		h.note(size, time.Since(began))
 	}

@@ -2,18 +2,21 @@ package hedge
 
 import (
 	"context"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/spokefs/spokefs/internal/base/partial"
+	"github.com/spokefs/spokefs/internal/base/retry"
 )
 
 func TestAStoreThatIsSlowForAllGetsFewHedges(t *testing.T) {
 	var h Hedger
 	hedges := 0
 	for range 1000 {
-		if h.delay(1); h.spend() {
+		h.earn()
+		if h.spend() {
 			hedges++
 		}
 	}
@@ -40,6 +43,29 @@ func TestAGetThatHasHardlyBegunIsHedgedEarly(t *testing.T) {
 			if won, _ := h.Do(t.Context(), size, progress, stall, func(context.Context) bool { return true }); !won || time.Since(began) != want {
 				t.Errorf("with %d bytes, the hedge came after %v, want %v", filled, time.Since(began), want)
 			}
+		}
+	})
+}
+
+func TestASlowRequestOfTheFirstBurstIsHedged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var h Hedger
+		var all sync.WaitGroup
+		began := time.Now()
+		for i := range Cost {
+			took := time.Second
+			if i == 0 {
+				took = time.Hour
+			}
+			first := func(ctx context.Context) error {
+				retry.Sleep(ctx, took)
+				return ctx.Err()
+			}
+			all.Go(func() { h.Do(t.Context(), 1, nil, first, func(ctx context.Context) bool { return retry.Sleep(ctx, time.Second) }) })
+		}
+		all.Wait()
+		if took := time.Since(began); took != 3*time.Second {
+			t.Errorf("the burst took %v", took)
 		}
 	})
 }
