@@ -59,7 +59,7 @@ type Config struct {
 	// Default 1 min.
 	KeepLocks time.Duration
 	// SourceReads limits the concurrent GETs of one fetch of imported content, or of a migration. Each has a buffer of
-	// 1 MiB, or 8 MiB in a migration. Default 16.
+	// 1 MiB, or 8 MiB in a migration, which makes half as many again to read ahead in large objects. Default 16.
 	SourceReads int
 	// RecoverWait is how long a read waits for spokes to upload a blob that the bucket has lost. Default 5 s.
 	RecoverWait time.Duration

@@ -3,9 +3,11 @@ package hub
 import (
 	"context"
 	"errors"
+	"iter"
 	"slices"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/manifest"
@@ -15,11 +17,8 @@ import (
 	"github.com/spokefs/spokefs/storage/chunk"
 )
 
-// Sizes of a migration's transfers, in bytes.
-const (
-	migrateRead   = 8 << 20  // one GET of the source
-	migrateUpload = 16 << 20 // one Put, so that small files share a pack
-)
+// migrateRead is the size of one GET of the source, in bytes.
+const migrateRead = 8 << 20
 
 // migrate moves the next files of an import into packs.
 func (s *Session) migrate(ctx context.Context, job *namespace.Import) error {
@@ -59,11 +58,12 @@ func (s *Session) copyObjects(ctx context.Context, count int, objectAt func(int)
 		defer close(cut)
 		readers, ctx := errgroup.WithContext(ctx)
 		readers.SetLimit(s.n.cfg.SourceReads)
+		ahead := semaphore.NewWeighted(int64(s.n.cfg.SourceReads / 2))
 		for i := range roots {
 			readers.Go(func() error {
 				o, err := objectAt(i)
 				if err == nil {
-					roots[i], err = s.n.chunkObject(ctx, o, cut)
+					roots[i], err = s.n.chunkObject(ctx, o, ahead, cut)
 				}
 				if unreadable(err) {
 					return nil // it is counted, and the others continue
@@ -84,18 +84,22 @@ func unreadable(err error) bool {
 
 // chunkObject chunks an imported object as a spoke would chunk the same bytes, sends its blobs to out, children first,
 // and returns the root.
-func (n *Namespace) chunkObject(ctx context.Context, o *object, out chan<- []storage.Blob) (root storage.Ref, err error) {
+func (n *Namespace) chunkObject(
+	ctx context.Context, o *object, ahead *semaphore.Weighted, out chan<- []storage.Blob,
+) (root storage.Ref, err error) {
 	info, _ := n.info()
 	hasher := n.deps.Hasher
 	cutter, tree := hasher.Cutter(chunk.Params(info.Chunking)), manifest.NewBuilder(hasher)
 	var rest []byte // read but not yet chunked
-	for off := int64(0); off < o.Size; {
-		more := min(migrateRead, o.Size-off)
-		rest = append(slices.Clip(rest), make([]byte, more)...) // new memory, because blobs refer to the old
-		if err := o.read(ctx, storage.Upload, rest[int64(len(rest))-more:], off); err != nil {
+	var off int64
+	for part, err := range o.parts(ctx, ahead) {
+		if err != nil {
 			return storage.Ref{}, err
 		}
-		off += more
+		if len(rest) > 0 {
+			part = slices.Concat(rest, part) // new memory, because blobs refer to the old
+		}
+		rest, off = part, off+int64(len(part)-len(rest))
 		var blobs []storage.Blob
 		for len(rest) > 0 && (off == o.Size || len(rest) >= int(info.Chunking.Max)) {
 			size, _ := cutter.Next(rest)
@@ -105,7 +109,8 @@ func (n *Namespace) chunkObject(ctx context.Context, o *object, out chan<- []sto
 			}
 			blobs, rest = append(blobs, b), rest[size:]
 		}
-		if blobs = append(blobs, tree.Take()...); off == o.Size {
+		blobs = append(blobs, tree.Take()...)
+		if off == o.Size {
 			t := tree.Done()
 			blobs, root = append(blobs, t.Nodes...), t.Root
 		}
@@ -118,20 +123,56 @@ func (n *Namespace) chunkObject(ctx context.Context, o *object, out chan<- []sto
 	return root, nil
 }
 
-// upload stores and pins the incoming blobs in order.
-func (s *Session) upload(ctx context.Context, in <-chan []storage.Blob) error {
-	var batch []storage.Blob
-	bytes := 0
-	for blobs := range in {
-		for _, b := range blobs {
-			if bytes += int(b.Ref.Len); bytes > migrateUpload || len(batch) == storage.MaxBatch {
-				if err := storage.PutMissing(ctx, s.Blobs(), batch); err != nil {
-					return err
-				}
-				batch, bytes = nil, int(b.Ref.Len)
+// partRead is one GET of an object that is being copied.
+type partRead struct {
+	data    []byte
+	err     error
+	done    chan struct{} // closed when data and err are set
+	isAhead bool          // it holds one place of the semaphore
+}
+
+// parts yields an object's bytes in order. Beside the next part, it reads one more for each place of ahead that is free. A file
+// in a directory is read in order, which suits its disk and its digests.
+func (o *object) parts(ctx context.Context, ahead *semaphore.Weighted) iter.Seq2[[]byte, error] {
+	return func(yield func([]byte, error) bool) {
+		ctx, cancel := context.WithCancel(ctx)
+		var queue []*partRead
+		takeFirst := func() *partRead {
+			r := queue[0]
+			queue[0], queue = nil, queue[1:]
+			<-r.done
+			if r.isAhead {
+				ahead.Release(1)
 			}
-			batch = append(batch, b)
+			return r
+		}
+		defer func() {
+			cancel()
+			for len(queue) > 0 {
+				takeFirst()
+			}
+		}()
+		for off := int64(0); off < o.Size || len(queue) > 0; {
+			for ; off < o.Size; off += migrateRead {
+				isAhead := len(queue) > 0
+				if isAhead && (o.from.OfDirectory() || !ahead.TryAcquire(1)) {
+					break
+				}
+				queue = append(queue, o.startRead(ctx, off, isAhead))
+			}
+			r := takeFirst()
+			if !yield(r.data, r.err) {
+				return
+			}
 		}
 	}
-	return storage.PutMissing(ctx, s.Blobs(), batch)
+}
+
+func (o *object) startRead(ctx context.Context, off int64, isAhead bool) *partRead {
+	r := &partRead{data: make([]byte, min(migrateRead, o.Size-off)), done: make(chan struct{}), isAhead: isAhead}
+	go func() {
+		defer close(r.done)
+		r.err = o.read(ctx, storage.Upload, r.data, off)
+	}()
+	return r
 }
