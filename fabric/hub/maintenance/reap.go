@@ -181,15 +181,31 @@ func (c *Collector) Confirm(ctx context.Context, anywhere group.Log) error {
 
 // Adopt registers the bucket's unknown packs as unfinished uploads, so that they are collected like those.
 func (c *Collector) Adopt(ctx context.Context, anywhere group.Log) error {
-	for o, err := range c.deps.Bucket.List(ctx, c.deps.Prefix+"/", "") {
-		known := false
-		c.view(func(v kv.View) { _, known = namespace.FindPack(v, o.Key) })
-		if err == nil && !known && pack.IsKey(o.Key) {
-			_, err = group.Propose(ctx, anywhere, c.deps.Wall(), &namespace.PackBegin{Key: o.Key})
+	var unknown []namespace.Op
+	register := func() (err error) {
+		if len(unknown) > 0 {
+			_, err = group.Propose(ctx, anywhere, c.deps.Wall(), unknown...)
 		}
+		unknown = nil
+		return err
+	}
+	for o, err := range c.deps.Bucket.List(ctx, c.deps.Prefix+"/", "") {
 		if err != nil {
 			return err
 		}
+		known := false
+		c.view(func(v kv.View) { _, known = namespace.FindPack(v, o.Key) })
+		if !known && pack.IsKey(o.Key) {
+			unknown = append(unknown, &namespace.PackBegin{Key: o.Key})
+		}
+		if len(unknown) == adoptBatch {
+			if err := register(); err != nil {
+				return err
+			}
+		}
 	}
-	return nil
+	return register()
 }
+
+// adoptBatch is how many packs one command registers.
+const adoptBatch = min(256, namespace.MaxOps)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/collect"
+	"github.com/spokefs/spokefs/fabric/hub/internal/group"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
@@ -137,6 +138,42 @@ func TestCompactionReadsSeveralPacksAtOnce(t *testing.T) {
 		worn := c.packs(namespace.PackWorn, namespace.PackWorn)
 		if err != nil || len(worn) != len(packs) || time.Since(began) > 16*roundTrip {
 			t.Errorf("%d packs after %d round trips: %v", len(worn), time.Since(began)/roundTrip, err)
+		}
+	})
+}
+
+func TestFsckReadsSeveralIndexesAtOnce(t *testing.T) {
+	withPacks(t, 128, func(t *testing.T, c *Collector, _ *farBucket, _ []namespace.Pack) {
+		began := time.Now()
+		found, err := c.CheckPacks(t.Context(), false)
+		if took := time.Since(began); err != nil || len(found) > 0 || took == 0 || took > 8*roundTrip {
+			t.Errorf("%v after %d round trips: %v", found, took/roundTrip, err)
+		}
+	})
+}
+
+// farLog takes a round trip for each command.
+type farLog struct{ group.Log }
+
+func (l farLog) Propose(ctx context.Context, cmd []byte) ([]byte, error) {
+	time.Sleep(roundTrip)
+	return l.Log.Propose(ctx, cmd)
+}
+
+func TestUnknownPacksAreAdoptedInFewCommands(t *testing.T) {
+	withPacks(t, 0, func(t *testing.T, c *Collector, b *farBucket, _ []namespace.Pack) {
+		const count = 1000
+		c.deps.Prefix = "n"
+		for i := range count {
+			if err := b.Put(t.Context(), fmt.Sprintf("n/00/%026d-lost", i), []byte("x")); err != nil {
+				t.Fatal(err)
+			}
+		}
+		began := time.Now()
+		err := c.Adopt(t.Context(), farLog{c.deps.Log})
+		adopted := c.packs(0, namespace.PackWhole)
+		if err != nil || len(adopted) != count || time.Since(began) > 4*roundTrip {
+			t.Errorf("%d packs after %d round trips: %v", len(adopted), time.Since(began)/roundTrip, err)
 		}
 	})
 }
