@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/hub/maintenance"
@@ -20,6 +21,8 @@ const scrubSlots = 720
 const (
 	// maxBadPacks bounds the packs of a namespace that wait for the hub to copy them again.
 	maxBadPacks = 32
+	// maxScrubRequests bounds the packs that are read at once.
+	maxScrubRequests = 64
 	// scrubTimeout bounds how long a bucket that hangs can delay a promotion.
 	scrubTimeout = 20 * time.Second
 )
@@ -51,7 +54,7 @@ func (s *Standby) scrub(ctx context.Context) {
 		budget := float64(cfg.ScrubBytes) * replica.FollowEvery.Minutes()
 		for err == nil && budget > 0 && len(g.scrub.queue) > 0 && s.deps.Now().Sub(began) < replica.FollowEvery {
 			var size int64
-			size, err = g.scrubNext(bounded, c.replica.Plain)
+			size, err = g.scrubNext(bounded, c.replica.Plain, min(scrubWindow(cfg.ScrubBytes), int64(budget)+1))
 			budget -= float64(size)
 		}
 	}
@@ -84,25 +87,57 @@ func (g *copiedGroup) queuePacks(now time.Time, period time.Duration) {
 	}
 }
 
-// scrubNext verifies the first pack of the queue, and returns how much it has read. After an error the pack goes to the end.
-func (g *copiedGroup) scrubNext(ctx context.Context, b storage.Bucket) (size int64, err error) {
-	s := &g.scrub
-	key := s.queue[0]
-	s.queue = s.queue[1:]
+// scrubWindow returns how many bytes are read at once, given the budget for a minute. S3 takes a quarter of a second for a pack,
+// and the standby scrubs for half of the time, so a second's worth keeps up.
+func scrubWindow(budget int64) int64 { return min(max(budget/60, 32<<20), 1<<30) }
+
+// scrubNext verifies the first packs of the queue, until they have window bytes, and returns how much it has read.
+func (g *copiedGroup) scrubNext(ctx context.Context, b storage.Bucket, window int64) (size int64, err error) {
 	v, done := g.State().View()
-	p, _ := namespace.FindPack(v, key)
+	packs, size := g.scrub.takePacks(window, func(key string) namespace.Pack {
+		p, _ := namespace.FindPack(v, key)
+		return p
+	})
 	done()
-	intact := true
-	if hubbucket.InUse(p) && p.State != namespace.PackBad { // the hub reports a bad one, and has no better copy
-		size = p.Size
-		if intact, err = hubbucket.IsIntact(ctx, b, g.namespace.Info, p); err != nil {
-			s.queue = append(s.queue, key)
-			return size, err
+	return size, g.scrub.verify(packs, func(p namespace.Pack) (bool, error) { return hubbucket.IsIntact(ctx, b, g.namespace.Info, p) })
+}
+
+// takePacks takes packs from the queue until they have window bytes. It leaves out those that need no check.
+func (s *scrubber) takePacks(window int64, find func(key string) namespace.Pack) (packs []namespace.Pack, size int64) {
+	for len(s.queue) > 0 && size < window && len(packs) < maxScrubRequests {
+		key := s.queue[0]
+		s.queue = s.queue[1:]
+		p := find(key)
+		if hubbucket.InUse(p) && p.State != namespace.PackBad { // the hub reports a bad one, and has no better copy
+			packs, size = append(packs, p), size+p.Size
+		} else {
+			s.noteVerdict(key, true)
 		}
 	}
+	return packs, size
+}
+
+// verify checks packs, all at once. One that cannot be read goes to the end of the queue.
+func (s *scrubber) verify(packs []namespace.Pack, isIntact func(namespace.Pack) (bool, error)) error {
+	intact, errs := make([]bool, len(packs)), make([]error, len(packs))
+	var reads sync.WaitGroup
+	for i, p := range packs {
+		reads.Go(func() { intact[i], errs[i] = isIntact(p) })
+	}
+	reads.Wait()
+	for i, p := range packs {
+		if errs[i] != nil {
+			s.queue = append(s.queue, p.Key)
+		} else {
+			s.noteVerdict(p.Key, intact[i])
+		}
+	}
+	return cmp.Or(errs...)
+}
+
+func (s *scrubber) noteVerdict(key string, intact bool) {
 	s.bad = slices.DeleteFunc(s.bad, func(other string) bool { return other == key })
 	if !intact && len(s.bad) < maxBadPacks {
 		s.bad = append(s.bad, key)
 	}
-	return size, nil
 }
