@@ -9,6 +9,7 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -17,6 +18,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -175,9 +178,9 @@ func Prune(ctx context.Context, b storage.Bucket, keep int) (oldest time.Time, e
 		}
 	}
 	// Manifests go first. One that cannot be deleted still loses its files, because its packs are not kept either.
-	var unused []string
+	var oldManifests, unused []string
 	for _, name := range gone {
-		unused = append(unused, manifests+name)
+		oldManifests = append(oldManifests, manifests+name)
 	}
 	for o, err := range b.List(ctx, files, "") {
 		if err != nil {
@@ -190,10 +193,20 @@ func Prune(ctx context.Context, b storage.Bucket, keep int) (oldest time.Time, e
 			unused = append(unused, o.Key)
 		}
 	}
-	for _, key := range unused {
-		if refusal := b.Delete(ctx, key); refusal != nil && err == nil {
-			err = fmt.Errorf("backup: remove %s: %w", key, refusal)
-		}
+	return oldest, cmp.Or(removeAll(ctx, b, oldManifests), removeAll(ctx, b, unused))
+}
+
+// removeAll tries every key, several at once, and returns one of the refusals.
+func removeAll(ctx context.Context, b storage.Bucket, keys []string) error {
+	var requests errgroup.Group
+	requests.SetLimit(maxTransfers)
+	for _, key := range keys {
+		requests.Go(func() error {
+			if err := b.Delete(ctx, key); err != nil {
+				return fmt.Errorf("backup: remove %s: %w", key, err)
+			}
+			return nil
+		})
 	}
-	return oldest, err
+	return requests.Wait()
 }

@@ -77,6 +77,11 @@ func (d *distant) Get(ctx context.Context, key string, off int64, p []byte) erro
 	return d.Bucket.Get(ctx, key, off, p)
 }
 
+func (d *distant) Delete(ctx context.Context, key string) error {
+	time.Sleep(time.Second)
+	return d.Bucket.Delete(ctx, key)
+}
+
 func TestFilesAreTransferredSideBySide(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const rounds = 3
@@ -94,6 +99,15 @@ func TestFilesAreTransferredSideBySide(t *testing.T) {
 		}
 		if took := time.Since(began); err != nil || took != 2*(rounds+1)*time.Second {
 			t.Errorf("a backup and a restore took %v of simulated time: %v", took, err)
+		}
+
+		if _, err := Save(t.Context(), b, "c", time.Now(), []Source{{Path: "db", Dir: open(t)}}); err != nil {
+			t.Fatal(err)
+		}
+		began = time.Now()
+		_, err = Prune(t.Context(), b, 1)
+		if took := time.Since(began); err != nil || took != (rounds+2)*time.Second { // one manifest is read, and one deleted
+			t.Errorf("removing the backup took %v of simulated time: %v", took, err)
 		}
 	})
 }
