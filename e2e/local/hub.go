@@ -117,10 +117,7 @@ func (b *Bucket) Get(ctx context.Context, key string, off int64, p []byte) error
 		time.Sleep(time.Minute)
 	}
 	time.Sleep(b.Latency)
-	if err := b.gets.wait(ctx, b.Cloud, b.Cloud.Get, len(p)); err != nil {
-		return err
-	}
-	return b.objects().Get(ctx, key, off, p)
+	return b.gets.get(ctx, b.Cloud, p, func(from int, part []byte) error { return b.objects().Get(ctx, key, off+int64(from), part) })
 }
 
 // Hub is a hub with one namespace. It ends with the test, after the spokes, and is then checked.
@@ -137,6 +134,7 @@ type Hub struct {
 	log    *model.Log
 	engine *hub.Namespace
 	state  *state
+	source storage.Source
 	ca     *identity.CA
 	addr   string          // where it serves the wire, once it does
 	ctx    context.Context // ends with the hub
@@ -166,7 +164,7 @@ func newHub(t testing.TB, writers int, memory *pack.Memory) *Hub {
 	t.Helper()
 	h := &Hub{t: t, state: &state{}, started: time.Now()}
 	ctx, stop := context.WithCancel(context.Background())
-	h.ctx = ctx
+	h.ctx, h.source = ctx, &h.Source
 	h.Version.Store(fabric.Spoken().Max)
 	log := model.New(model.Config{}, h.state.apply)
 	h.log = log
@@ -180,7 +178,7 @@ func newHub(t testing.TB, writers int, memory *pack.Memory) *Hub {
 		Memory: memory, Bucket: &h.Bucket, Index: hub.NewIndex(log, h.state, time.Now), Hasher: hasher, Wall: time.Now, Rand: rand.Reader,
 		NewestForm: func() storage.Form { return storage.Planes }})
 	h.engine = hub.New(hub.Config{}, hub.Deps{Log: log, State: h.state, Packs: packs, Rand: rand.Reader,
-		Source: func(string) (storage.Source, error) { return &h.Source, nil }, Hasher: hasher, Version: h.Version.Load,
+		Source: func(string) (storage.Source, error) { return h.source, nil }, Hasher: hasher, Version: h.Version.Load,
 		Boot: h.boot, Wall: time.Now, Slog: slog.New(slog.DiscardHandler)})
 	h.done.Go(func() { _ = packs.Run(ctx) })
 	h.done.Go(func() { _ = h.engine.Run(ctx) })

@@ -3,6 +3,7 @@ package local
 import (
 	"context"
 	"io"
+	"log/slog"
 	"net"
 	"sync"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/wire"
+	"github.com/spokefs/spokefs/internal/traffic/directread"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
@@ -41,14 +43,29 @@ func ParseShape(t testing.TB, s string) wire.Shape {
 // If Hub.Wire sets a Window, that is also what each connection holds.
 func (h *Hub) Shaped(name string, cfg spoke.Config, shape wire.Shape, cacheBytes int64) *Spoke {
 	h.t.Helper()
-	l := &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}
+	return h.shaped(name, cfg, shape, cacheBytes, nil)
+}
+
+// shaped is Shaped for a spoke that reads the bucket directly, unless bucket is nil.
+func (h *Hub) shaped(name string, cfg spoke.Config, shape wire.Shape, cacheBytes int64, bucket *pipeListener) *Spoke {
+	h.t.Helper()
+	l := newPipeListener()
 	h.serveOn(l)
 	token, err := identity.NewToken("hub:1", name, h.ca.Pin())
 	h.must(err)
 	id, err := wire.Join(h.ctx, wire.Config{Dialer: l.dial}, token, "n1")
 	h.must(err)
 	link := h.Wire
-	link.Dialer = dialWithWindow(shape, int(link.Window), l.dial)
+	link.Dialer = dialWithWindow(shape, int(link.Window), func(ctx context.Context, addr string) (net.Conn, error) {
+		if addr == bucketAddr {
+			return bucket.dial(ctx, addr)
+		}
+		return l.dial(ctx, addr)
+	})
+	if bucket != nil {
+		link.Direct = directread.NewReader(directread.Deps{Dial: link.Dialer, Log: slog.New(slog.DiscardHandler)})
+		link.Direct.Allow([]string{"main"})
+	}
 	r := &wired{dialer: func() (*wire.Client, error) { return wire.Dial(link, identity.ClientTLS(id), token.Hub) }}
 	h.must(r.dial())
 	h.t.Cleanup(func() {
@@ -68,6 +85,10 @@ type pipeListener struct {
 	conns  chan net.Conn
 	closed chan struct{}
 	once   sync.Once
+}
+
+func newPipeListener() *pipeListener {
+	return &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}
 }
 
 func (l *pipeListener) dial(ctx context.Context, _ string) (net.Conn, error) {
