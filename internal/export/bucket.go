@@ -275,13 +275,16 @@ func withPart(ctx context.Context, f *file, off, n int64, use func([]byte) error
 	}
 }
 
+// hashedAtOnce is how much md5Of reads in one fetch, which makes several GETs at once.
+const hashedAtOnce = 4 * pieceSize
+
 func md5Of(ctx context.Context, f *file) ([]byte, error) {
 	if f.md5 != nil {
 		return f.md5, nil
 	}
 	h := md5.New()
-	for off := int64(0); off < f.Size; off += pieceSize {
-		err := withPart(ctx, f, off, pieceSize, func(p []byte) error {
+	for off := int64(0); off < f.Size; off += hashedAtOnce {
+		err := withPart(ctx, f, off, hashedAtOnce, func(p []byte) error {
 			f.progress(int64(len(p)) / 2)
 			_, err := h.Write(p)
 			return err
