@@ -31,7 +31,7 @@ func (b *bench) withRelease(ctx context.Context, binary string, use func(*releas
 	if r.store, err = b.startMinIO(ctx, os.Getenv("SPOKEFS_MINIO"), dir); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, r.store.server.kill()) }()
+	defer func() { err = errors.Join(err, r.store.stop()) }()
 	cfg := testbed.HubConfig{Binary: binary, Dir: dir, Bucket: r.store.hubBucket, Released: r.isBaseline}
 	if r.bed, err = testbed.StartHub(ctx, cfg); err != nil {
 		return err

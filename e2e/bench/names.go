@@ -24,6 +24,8 @@ const (
 	journalOverflow  = "journal-overflow"
 	longLink         = "long-link"
 	smallFileLoad    = "small-file-load"
+	cloudBucket      = "cloud-bucket"
+	treeCopy         = "tree-copy"
 	spokeMemory      = "spoke-memory"
 )
 
@@ -31,7 +33,7 @@ const (
 var reportOrder = []string{
 	cachedRead, warmFUSERead, warmNFSRead, warmSmallFiles, hotSmallFiles, warmS3Read, readLatency,
 	firstCopy, editedCopy, coldFirstByte,
-	checkpointWrite, weightsWrite, journalOverflow, longLink, smallFileLoad,
+	checkpointWrite, cloudBucket, weightsWrite, journalOverflow, longLink, smallFileLoad, treeCopy,
 	createRate, remoteUnpack, nfsUnpack, leaderFailover, lostFsyncs,
 	bucketRequests, remoteSmallFiles, spokeMemory,
 }

@@ -81,6 +81,7 @@ func (b *bench) withMount(ctx context.Context, name, dir, marker string, f func(
 	if err = n.appears(ctx, filepath.Join(dir, marker)); err == nil {
 		err = f()
 	}
-	unix.Unmount(dir, unix.MNT_DETACH)
+	// MNT_FORCE fails the open requests. JuiceFS makes some of its own mount, and could not be killed while it waits for one.
+	unix.Unmount(dir, unix.MNT_FORCE|unix.MNT_DETACH)
 	return errors.Join(err, n.kill())
 }

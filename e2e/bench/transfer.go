@@ -41,12 +41,16 @@ func (b *bench) withTransfers(
 		bench: &bench{cfg: b.cfg, dir: dir, data: b.data, report: b.report},
 		table: &table{title: title, heads: []string{"what", "MB/s", "spoke, CPU s/GB", "hub, CPU s/GB"}},
 	}
-	defer func() { b.peaks, err = append(b.peaks, t.peaks...), errors.Join(err, t.close()) }()
+	defer func() {
+		b.peaks, err = append(b.peaks, t.peaks...), errors.Join(err, t.close())
+		if t.store != nil {
+			err = errors.Join(err, t.store.stop())
+		}
+	}()
 	b.report.tables = append(b.report.tables, t.table)
 	if t.store, err = t.startMinIO(ctx, minio, dir); err != nil {
 		return err
 	}
-	t.all = append(t.all, t.store.server)
 	config := testbed.NewHub + fmt.Sprintf("data = %q\nlisten = \"127.0.0.1:0\"\n[hub.bucket]\n%s\n",
 		filepath.Join(dir, "hub"), t.store.hubBucket)
 	if t.hub, err = run(ctx, t.cfg.Binary, dir, "hub", nil, config, "hub"); err != nil {

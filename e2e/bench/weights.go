@@ -100,7 +100,7 @@ func (b *bench) runRclone(ctx context.Context, objects string, args ...string) e
 
 // runTool runs a program to its end.
 func (b *bench) runTool(ctx context.Context, program string, args ...string) error {
-	tool, err := b.start(program, nil, []string{"AWS_CA_BUNDLE=", "AWS_EC2_METADATA_DISABLED=true"}, program, args...)
+	tool, err := b.start(filepath.Base(program), nil, []string{"AWS_CA_BUNDLE=", "AWS_EC2_METADATA_DISABLED=true"}, program, args...)
 	if err != nil {
 		return err
 	}

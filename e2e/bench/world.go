@@ -26,11 +26,13 @@ type Config struct {
 	Spokes int           // cold ones whose first bytes are timed, at most 5
 	Keep   bool          // leave the folder
 	Log    io.Writer     // what is under way
-	// Steps are of "in", "juicefs", "voters", "near", "far", "write", "weights", "overflow", "tar", "link", "memory", "unpack",
-	// "cost", "everyday". Empty means all of these.
+	// Steps are of "in", "juicefs", "voters", "near", "far", "write", "cloud", "weights", "overflow", "tar", "link", "memory",
+	// "unpack", "cost", "everyday". Empty means all of these.
 	// "bytes", "headline", "copying" and "cpu" run only if they are named.
 	Steps []string
 	Peers bool // compare with other servers where they are installed
+	// PlainStore leaves out the relay that makes MinIO as slow as S3. The step "cpu" never has it, and "cloud" always.
+	PlainStore bool
 	// GoNFS is a program "gonfs ADDR DIR", a go-nfs server to compare with; empty: none.
 	GoNFS string
 	// Baseline is the spokefs of an earlier release; empty: none.
@@ -74,6 +76,7 @@ type bench struct {
 	key       system.Key
 	all       []*process // to stop, the last first
 	spokes    int
+	unlimited bool        // new spokes have the default memory, and not spokeMiB
 	allocs    float64     // of cached-read, below the front ends
 	peaks     []condition // of spoke-memory
 
@@ -82,7 +85,9 @@ type bench struct {
 }
 
 // ownHub lists the steps that start their own hub.
-var ownHub = []string{"cost", "voters", "write", "weights", "overflow", "link", "everyday", "bytes", "headline", "copying", "cpu"}
+var ownHub = []string{
+	"cost", "voters", "write", "cloud", "weights", "overflow", "link", "everyday", "bytes", "headline", "copying", "cpu",
+}
 
 // Run measures everything and leaves nothing behind.
 func Run(ctx context.Context, cfg Config) (r *Report, err error) {
@@ -107,7 +112,7 @@ func Run(ctx context.Context, cfg Config) (r *Report, err error) {
 		run  func(context.Context) error
 	}{
 		{"in", b.inProcess}, {"juicefs", b.juiceFS}, {"voters", b.voters}, {"near", b.nearby},
-		{"far", b.distant}, {"write", b.writes}, {"weights", b.weights}, {"overflow", b.overflow},
+		{"far", b.distant}, {"write", b.writes}, {"cloud", b.cloud}, {"weights", b.weights}, {"overflow", b.overflow},
 		{"tar", b.tarCalls}, {"link", b.longLink}, {"everyday", b.everyday},
 		{"memory", b.memory}, {"unpack", b.unpack}, {"cost", b.cost},
 	} {
@@ -134,6 +139,7 @@ func Run(ctx context.Context, cfg Config) (r *Report, err error) {
 		}
 	}
 	if slices.Contains(cfg.Steps, "cpu") {
+		b.cfg.PlainStore = true
 		return b.report, b.byteCosts(ctx)
 	}
 	return b.report, nil
@@ -267,9 +273,12 @@ func (b *bench) spoke(ctx context.Context, at *site, settings ...string) (*proce
 	if err := join.Wait(); err != nil {
 		return nil, join.Explain(fmt.Errorf("join: %w", err))
 	}
+	if !b.unlimited {
+		settings = append([]string{fmt.Sprintf("memory = \"%dMiB\"", spokeMiB)}, settings...)
+	}
 	n, err := run(ctx, b.cfg.Binary, b.dir, name, at,
-		fmt.Sprintf("[spoke]\ndata = %q\nmemory = \"%dMiB\"\n%s\n[spoke.nfs]\nlisten = \"127.0.0.1:0\"\n"+
-			"[spoke.s3]\nlisten = \"127.0.0.1:0\"\n", data, spokeMiB, strings.Join(settings, "\n")), "spoke", "run")
+		fmt.Sprintf("[spoke]\ndata = %q\n%s\n[spoke.nfs]\nlisten = \"127.0.0.1:0\"\n"+
+			"[spoke.s3]\nlisten = \"127.0.0.1:0\"\n", data, strings.Join(settings, "\n")), "spoke", "run")
 	if err != nil {
 		return nil, err
 	}
