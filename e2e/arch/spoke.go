@@ -52,8 +52,8 @@ var spokeParts = map[string]rule{
 	}},
 	part("quota"): {imports: []string{part("dirty"), part("env"), "fabric", "fabric/namespace"}},
 	part("writeback"): {imports: []string{
-		part("content"), part("dirty"), part("env"), part("jobs"), part("meta"), part("oplog"), part("order"), part("pending"),
-		part("quota"), part("remote"), "cache/journal", "fabric", "fabric/internal/parkname", "fabric/namespace", "fabric/rights",
+		part("content"), part("dirty"), part("env"), part("jobs"), part("oplog"), part("order"), part("pending"), part("quota"),
+		part("remote"), "cache/journal", "fabric", "fabric/internal/parkname", "fabric/namespace", "fabric/rights",
 		"internal/base/invariant", "storage", "storage/chunk",
 	}},
 	part("changes"): {imports: []string{
@@ -61,20 +61,20 @@ var spokeParts = map[string]rule{
 		part("writeback"), "fabric", "fabric/namespace", "fabric/rights", "storage",
 	}},
 	part("locks"): {imports: []string{
-		part("dirty"), part("env"), part("locktable"), part("meta"), part("order"), part("contention"), part("remote"),
-		part("writeback"), "fabric", "fabric/namespace",
+		part("contention"), part("dirty"), part("env"), part("locktable"), part("order"), part("remote"), part("writeback"), "fabric",
+		"fabric/namespace",
 	}},
 	part("snapshot"): {imports: []string{
 		part("content"), part("env"), part("meta"), part("remote"), "fabric", "fabric/internal/catalogue", "fabric/namespace",
 		"storage",
 	}},
 	part("recovery"): {imports: []string{
-		part("content"), part("dirty"), part("env"), part("markers"), part("meta"), part("oplog"), part("pending"), part("remote"),
-		part("writeback"), "cache/journal", "fabric", "fabric/namespace", "fabric/rights", "storage", "storage/chunk",
+		part("content"), part("dirty"), part("env"), part("markers"), part("meta"), part("oplog"), part("remote"), part("writeback"),
+		"cache/journal", "fabric", "fabric/namespace", "fabric/rights", "storage", "storage/chunk",
 	}},
 	part("session"): {imports: []string{
-		part("dirty"), part("env"), part("locks"), part("meta"), part("oplog"), part("quota"), part("recovery"), part("remote"),
-		part("writeback"), "fabric", "fabric/namespace", "fabric/rights", "storage", "storage/chunk",
+		part("dirty"), part("env"), part("locks"), part("meta"), part("quota"), part("recovery"), part("remote"), part("writeback"),
+		"fabric", "fabric/namespace", "fabric/rights", "storage", "storage/chunk",
 	}},
 	part("parttest"): {imports: []string{ // only tests may import it
 		part("..."), "cache", "cache/journal", "e2e/local", "fabric", "fabric/namespace", "fabric/rights", "fabric/spoke",

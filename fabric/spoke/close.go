@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
 )
 
 // Close flushes dirty data for as long as ctx lasts, ends the session and stops serving.
@@ -17,10 +16,10 @@ func (s *Spoke) Close(ctx context.Context) error {
 	s.env.Stop()
 	needsSession := err != nil || s.hub.Locks.Table().OutlivesProcess()
 	if !needsSession {
-		ss := s.meta.Current()
+		ss := s.hub.Current()
 		ctx, cancel := context.WithTimeout(ctx, ss.Lease) // by then the session expires anyway
 		defer cancel()
-		if remote.LinkOf(ss).Hub.Close(ctx) == nil {
+		if ss.Hub.Close(ctx) == nil {
 			err = s.deps.Tickets.Save(namespace.Ticket{})
 		}
 	}

@@ -16,7 +16,10 @@ import (
 // site is not a failure.
 
 // Lapsed implements fabric.Portal.
-func (p *portal) Lapsed() (age time.Duration, ok bool) { return p.s.meta.Lapsed() }
+func (p *portal) Lapsed() (age time.Duration, ok bool) {
+	age = -p.s.meta.Contact().LeaseLeft
+	return age, age >= 0
+}
 
 // Stale implements fabric.Portal.
 func (p *portal) Stale() (age time.Duration, ok bool) {

@@ -76,7 +76,7 @@ func New(ctx context.Context, cfg Config, deps Deps) (*Spoke, error) {
 	s.info = opened.Info
 	s.Limit(namespace.Limits{}, s.info.ReadOnly)
 	hasher := chunk.New(s.info.DigestKey)
-	if s.cache, err = deps.OpenCache(hasher, opened.Link.Blobs); err != nil {
+	if s.cache, err = deps.OpenCache(hasher, opened.Blobs); err != nil {
 		return nil, err
 	}
 	s.assemble(hasher)
@@ -98,7 +98,7 @@ func (s *Spoke) connect(ctx context.Context, old namespace.Ticket) (session.Open
 		link, err := s.deps.Connector.Connect(ctx, old)
 		if err == nil {
 			return session.Opened{
-				Link: remote.NewLink(link.Hub, link.Blobs), Info: link.Info, Ticket: link.Ticket,
+				Hub: link.Hub, Blobs: link.Blobs, Info: link.Info, Ticket: link.Ticket,
 				Lease: rights.Leased{Sent: sent, Lease: link.Lease},
 			}, s.deps.Tickets.Save(link.Ticket)
 		}
@@ -109,7 +109,7 @@ func (s *Spoke) connect(ctx context.Context, old namespace.Ticket) (session.Open
 	}
 }
 
-// assemble connects the parts, without any I/O. Each part refers only to earlier ones, except in the last two lines.
+// assemble connects the parts, without any I/O. Each part refers only to earlier ones, except in the last line.
 func (s *Spoke) assemble(hasher *chunk.Hasher) {
 	cfg, deps := &s.cfg, &s.deps
 	s.env = env.New(deps.Boot, deps.Wall, deps.Slog)
@@ -148,7 +148,6 @@ func (s *Spoke) assemble(hasher *chunk.Hasher) {
 	s.recovery = recovery.New(recovery.Config{Inodes: cfg.Inodes, History: deps.History, ReadOnly: s.info.ReadOnly}, s.files, hasher)
 	s.sessions = session.New(s.connect, hasher, s.files, s.quota, s.locks, s.recovery)
 	s.hub.FreeRemoved = s.files.FreeRemoved
-	s.meta.SetHandler(s.sessions)
 }
 
 // start begins the first session and the background work, and replays the journal. sameSession says that an earlier process has

@@ -39,7 +39,7 @@ func (c *change) runEarly(ctx context.Context, op namespace.Op) (r namespace.OpR
 // anything else.
 func (c *change) publishTinyFiles(ctx context.Context) *namespace.Follows {
 	d := c.d
-	isFar := d.Meta.RoundTrip() >= leastRoundTrip
+	isFar := d.Meta.Contact().RoundTrip >= leastRoundTrip
 	files := c.state().Files
 	if c.rule.UndoLog != 0 || files == 0 || files > maxFilesInFlight || !isFar || !d.ClusterHas(feature.WriterQueues) {
 		return nil

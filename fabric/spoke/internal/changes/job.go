@@ -23,7 +23,7 @@ func (d *Sender) Admit(ctx context.Context, by Caller) error {
 	if err := d.Meta.AwaitLease(ctx); err != nil {
 		return err
 	}
-	if _, err := d.Meta.AwaitSession(ctx); err != nil {
+	if _, err := d.AwaitSession(ctx); err != nil {
 		return err
 	}
 	return d.CheckJob(ctx, by)

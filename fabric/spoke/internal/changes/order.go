@@ -210,9 +210,14 @@ func (d *Sender) promiseOrPublish(ctx context.Context, rule *order.Rule) error {
 
 // sendPromises promises those of the versions that are not published yet.
 func (d *Sender) sendPromises(ctx context.Context, rule *order.Rule, versions []order.Version) (accepted bool, err error) {
-	ss, promises, err := d.Meta.BeginPromises(ctx, rule, versions)
+	in, promises, err := d.Meta.BeginPromises(ctx, rule, versions)
 	if err != nil || len(promises) == 0 {
 		return err == nil, err
+	}
+	ss := d.SessionOf(in)
+	if ss == nil {
+		d.Meta.FinishPromises(in, promises, false)
+		return false, nil
 	}
 	ops := []namespace.Op{&namespace.Ordered{Promises: promises}}
 	if d.ClusterHas(feature.WriterQueues) {
@@ -222,7 +227,7 @@ func (d *Sender) sendPromises(ctx context.Context, rule *order.Rule, versions []
 	d.Go(func() {
 		res, err := d.SendOnPublishSlot(ss, promises[0].Ino, ops...)
 		accepted := err == nil && res.Code == fabric.OK
-		d.Meta.FinishPromises(ss, promises, accepted)
+		d.Meta.FinishPromises(ss.Session, promises, accepted)
 		answer <- accepted
 	})
 	select {

@@ -17,7 +17,7 @@ import (
 // deferCreate queues and journals a create.
 func deferCreate(n *parttest.Node, dir fabric.Ino, name string) error {
 	_, err := n.Journal.Defer(n.Ctx, func() *oplog.Op {
-		d, _ := n.Meta.Defer(n.Meta.Current(), &pending.Request{Op: parttest.Create(dir, name)})
+		d, _ := n.Meta.Defer(n.Current().Session, &pending.Request{Op: parttest.Create(dir, name)})
 		return d.Op
 	})
 	return err

@@ -10,7 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/contention"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
 	"github.com/spokefs/spokefs/internal/base/recent"
 	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/internal/feature"
@@ -27,17 +27,17 @@ type lockCache struct {
 	files     map[lockedFileKey]*lockedFile
 	count     int // of cached locks, with those that are being requested
 	contended recent.Map[fabric.Ino, contention.Pause]
-	stoppedIn *meta.Session // which gets no more cached locks
+	stoppedIn *remote.Session // which gets no more cached locks
 }
 
 // hub is what a lockCache needs of remote.Client and meta.Cache.
 type hub interface {
-	Current() *meta.Session
-	AwaitSession(context.Context) (*meta.Session, error)
-	Lockable(*meta.Session, fabric.Ino) bool
+	Current() *remote.Session
+	AwaitSession(context.Context) (*remote.Session, error)
+	MayGrantLocks(*remote.Session, fabric.Ino) bool
 	Send(context.Context, ...namespace.Op) ([]namespace.OpResult, error)
-	SendIn(context.Context, *meta.Session, ...namespace.Op) ([]namespace.OpResult, error)
-	SendOnPublishSlot(*meta.Session, fabric.Ino, ...namespace.Op) (namespace.OpResult, error)
+	SendIn(context.Context, *remote.Session, ...namespace.Op) ([]namespace.OpResult, error)
+	SendOnPublishSlot(*remote.Session, fabric.Ino, ...namespace.Op) (namespace.OpResult, error)
 }
 
 func newLockCache(e *env.Env, h hub, shared time.Duration) *lockCache {
@@ -50,7 +50,7 @@ func newLockCache(e *env.Env, h hub, shared time.Duration) *lockCache {
 const maxCachedLocks = 4096
 
 type lockedFileKey struct {
-	ss   *meta.Session
+	ss   *remote.Session
 	ino  fabric.Ino
 	kind fabric.LockKind
 }
@@ -117,7 +117,7 @@ func (lc *lockCache) test(ctx context.Context, op *namespace.TestLock) ([]namesp
 // runHereLocked reports false if only the hub can answer. f may be nil.
 func (lc *lockCache) runHereLocked(f *lockedFile, ops []namespace.Op) ([]namespace.OpResult, bool) {
 	now := lc.Now()
-	if f == nil || f.cached == nil || !f.cached.usable() || !lc.hub.Lockable(f.ss, f.ino) {
+	if f == nil || f.cached == nil || !f.cached.usable() || !lc.hub.MayGrantLocks(f.ss, f.ino) {
 		return nil, false
 	}
 	held, res, ok := locktable.UnderCachedLock(f.held, f.cached.exclusive, f.ss.Ticket.Session, ops)
@@ -168,7 +168,7 @@ func (lc *lockCache) worthCachingLocked(f *lockedFile, ops []namespace.Op) bool 
 	_, unlocks := ops[0].(*namespace.Unlock)
 	return unlocks && len(ops) == 1 && f.atHub == 0 && len(f.held) < namespace.MaxCovered &&
 		lc.count < maxCachedLocks && lc.stoppedIn != f.ss && lc.Now() >= lc.contended.Get(f.ino).Until &&
-		lc.hub.Lockable(f.ss, f.ino) && lc.ClusterHas(feature.CachedLocks)
+		lc.hub.MayGrantLocks(f.ss, f.ino) && lc.ClusterHas(feature.CachedLocks)
 }
 
 // keep returns a cached lock once it has been given up, or has not been used for spoke.Config.Shared.

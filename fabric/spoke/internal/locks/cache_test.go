@@ -13,20 +13,21 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
 )
 
 // grantingHub is a hub at which nobody else has a lock. It records the ops that it gets.
 type grantingHub struct {
-	ss     *meta.Session
+	ss     *remote.Session
 	lapsed bool
 
 	mu  sync.Mutex
 	ops []namespace.Op
 }
 
-func (h *grantingHub) Current() *meta.Session                              { return h.ss }
-func (h *grantingHub) AwaitSession(context.Context) (*meta.Session, error) { return h.ss, nil }
-func (h *grantingHub) Lockable(*meta.Session, fabric.Ino) bool             { return !h.lapsed }
+func (h *grantingHub) Current() *remote.Session                              { return h.ss }
+func (h *grantingHub) AwaitSession(context.Context) (*remote.Session, error) { return h.ss, nil }
+func (h *grantingHub) MayGrantLocks(*remote.Session, fabric.Ino) bool        { return !h.lapsed }
 
 func (h *grantingHub) Send(_ context.Context, ops ...namespace.Op) ([]namespace.OpResult, error) {
 	h.mu.Lock()
@@ -35,11 +36,11 @@ func (h *grantingHub) Send(_ context.Context, ops ...namespace.Op) ([]namespace.
 	return make([]namespace.OpResult, len(ops)), nil
 }
 
-func (h *grantingHub) SendIn(ctx context.Context, _ *meta.Session, ops ...namespace.Op) ([]namespace.OpResult, error) {
+func (h *grantingHub) SendIn(ctx context.Context, _ *remote.Session, ops ...namespace.Op) ([]namespace.OpResult, error) {
 	return h.Send(ctx, ops...)
 }
 
-func (h *grantingHub) SendOnPublishSlot(ss *meta.Session, _ fabric.Ino, ops ...namespace.Op) (namespace.OpResult, error) {
+func (h *grantingHub) SendOnPublishSlot(ss *remote.Session, _ fabric.Ino, ops ...namespace.Op) (namespace.OpResult, error) {
 	res, err := h.Send(ss.Ctx, ops...)
 	return res[0], err
 }
@@ -66,7 +67,7 @@ func withCachedLock(t *testing.T, test func(*testing.T, *lockCache, *grantingHub
 		e.ClusterVersion = func() uint32 { return fabric.VersionCachedLocks }
 		defer e.Wait()
 		defer e.Stop()
-		h := &grantingHub{ss: &meta.Session{Ctx: e.Ctx}}
+		h := &grantingHub{ss: &remote.Session{Session: &meta.Session{Ctx: e.Ctx}}}
 		lc := newLockCache(e, h, time.Minute)
 		run(t, lc, &namespace.Lock{Ino: file, Lock: shared})
 		run(t, lc, &namespace.Unlock{Ino: file, Lock: shared})

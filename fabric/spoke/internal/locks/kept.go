@@ -8,7 +8,6 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
 )
 
 // The locks of a mount that outlives its process pass to the next one. The hub's leader reserves them in between, and says
@@ -43,7 +42,7 @@ const keptReports = 64
 
 // ReportKept asks the hub to reserve the kept locks for the next process, by waiting for locks that the session has.
 func (lm *Manager) ReportKept(ctx context.Context) {
-	ss := lm.Meta.Current() // before the table, which is replaced before the session is
+	ss := lm.Current() // before the table, which is replaced before the session is
 	kept := lm.Locks.Table().Kept()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fabric.Stuck) // also if publishing has used up ctx
 	defer cancel()
@@ -55,7 +54,7 @@ func (lm *Manager) ReportKept(ctx context.Context) {
 	var all errgroup.Group
 	all.SetLimit(keptReports)
 	for ino, locks := range kept {
-		all.Go(func() error { return remote.LinkOf(ss).Hub.Await(ctx, ino, locks) })
+		all.Go(func() error { return ss.Hub.Await(ctx, ino, locks) })
 	}
 	if err := all.Wait(); err != nil {
 		lm.Log.Warn("cannot pass locks on to the next process; their files will fail", "err", err)

@@ -13,7 +13,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/writeback"
 )
@@ -31,13 +30,14 @@ type Manager struct {
 // New returns a Manager without locks. shared is spoke.Config.Shared.
 func New(files *writeback.Writer, shared time.Duration) *Manager {
 	cl := files.Client
-	return &Manager{Client: cl, files: files, cached: newLockCache(cl.Env, sessionHub{cl, cl.Meta}, shared)}
+	return &Manager{Client: cl, files: files, cached: newLockCache(cl.Env, sessionHub{cl}, shared)}
 }
 
 // sessionHub implements hub.
-type sessionHub struct {
-	*remote.Client
-	*meta.Cache
+type sessionHub struct{ *remote.Client }
+
+func (sessionHub) MayGrantLocks(ss *remote.Session, ino fabric.Ino) bool {
+	return ss.MayGrantLocks(ino)
 }
 
 // Request is a call about one owner's locks on a file.
@@ -151,7 +151,7 @@ func (lm *Manager) Test(ctx context.Context, ino fabric.Ino, l fabric.Lock) (fab
 
 // owns reports whether a lock belongs to this node.
 func (lm *Manager) owns(h *namespace.GrantedLock) bool {
-	return h.Session == lm.Meta.Current().Ticket.Session
+	return h.Session == lm.Current().Ticket.Session
 }
 
 // lockOp changes an owner's locks, and returns the ops that undo that.

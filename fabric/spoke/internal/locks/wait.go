@@ -8,7 +8,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
 )
 
 // Wait calls try until that no longer returns Locked, each time the hub says that the lock is available. The hub never takes a
@@ -68,13 +67,13 @@ func (lm *Manager) reportWaiters(t *locktable.Table, ino fabric.Ino) {
 		return
 	}
 	lm.Go(func() {
-		ss, err := lm.Meta.AwaitSession(lm.Ctx)
+		ss, err := lm.AwaitSession(lm.Ctx)
 		for pause := env.RetryPause; err == nil && !t.IsLost(); { // once t is lost, ss belongs to the next table
 			list, more := t.NextReport(ino)
 			if !more {
 				return
 			}
-			if remote.LinkOf(ss).Hub.Await(ss.Ctx, ino, list) != nil {
+			if ss.Hub.Await(ss.Ctx, ino, list) != nil {
 				t.NeedReport(ino)
 				if !env.Backoff(ss.Ctx, &pause) {
 					return // the session has ended, and all its waits with it

@@ -13,18 +13,18 @@ func (c *Cache) Attr(ino fabric.Ino, exact bool) (a fabric.Attr, missing rights.
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.staleSessions == 0 {
-		if a, ok := c.table.Attr(ino, exact); ok {
+		if a, ok := c.names.Attr(ino, exact); ok {
 			return a, 0
 		}
 	}
-	return a, c.table.RightsForStat(ino)
+	return a, c.names.RightsForStat(ino)
 }
 
 // Inode returns a complete inode as clients see it, if that needs no call to the hub.
 func (c *Cache) Inode(ino fabric.Ino) (state namespace.Inode, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.table.Whole(ino)
+	return c.names.Whole(ino)
 }
 
 // StoreInodes caches the reply to an Acquire, and changes the attributes in states to those that clients see. With forStat, those
@@ -34,13 +34,13 @@ func (c *Cache) StoreInodes(ss *Session, wants []rights.Want, grants []rights.Gr
 	defer c.mu.Unlock()
 	for i := range states {
 		if states[i].Ino == 0 {
-			c.table.Known(wants[i].Ino).Invalidate() // it was removed while its cached state was in flight
+			c.names.Known(wants[i].Ino).Invalidate() // it was removed while its cached state was in flight
 			continue
 		}
 		right := grants[i]
 		right.Right &^= rights.Sole // which is news about the file, and no right
-		accepted := c.acceptGrantLocked(ss, right)
-		c.table.StoreAcquired(ss.state.Session, &states[i], names.Acquired{Grant: grants[i], Accepted: accepted, ForStat: forStat})
+		accepted := len(ss.acceptLocked(right)) > 0
+		c.names.StoreAcquired(ss.state.Session, &states[i], names.Acquired{Grant: grants[i], Accepted: accepted, ForStat: forStat})
 	}
 }
 
@@ -49,5 +49,5 @@ func (c *Cache) StoreInodes(ss *Session, wants []rights.Want, grants []rights.Gr
 func (c *Cache) ForgetXattrs(ino fabric.Ino) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.table.ForgetXattrs(ino)
+	c.names.ForgetXattrs(ino)
 }

@@ -19,7 +19,7 @@ func (c *Cache) BeginBatch(ss *Session) *Batch {
 	if c.doubts > 0 {
 		return &Batch{}
 	}
-	b := &Batch{Release: c.releaseIdleLocked(ss)}
+	b := &Batch{Release: ss.releaseIdleLocked()}
 	if !c.changes.IsEmpty() || c.guesses.KeepsDirs() {
 		b.Rest = idleCheckEvery
 	}
@@ -41,7 +41,7 @@ func (c *Cache) NoteConflicts(ss *Session, b *Batch, results []namespace.OpResul
 	defer c.mu.Unlock()
 	count = c.losses.NoteConflicts(&b.Batch, results)
 	if count > 0 {
-		c.env.Go(func() { c.handler.InvalidateAll(ss) })
+		c.env.Go(ss.handler.InvalidateAll)
 	}
 	return count
 }

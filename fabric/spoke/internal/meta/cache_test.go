@@ -21,24 +21,25 @@ type bench struct {
 	*Cache
 	ss       *Session
 	seq      uint64
-	gives    chan rights.Give
+	returns  chan *Return
 	released atomic.Int64
 }
 
-func (b *bench) InvalidateAll(*Session)                              {}
-func (b *bench) BeginTerm(*Session, fabric.Term)                     {}
-func (b *bench) Invalidate(*Session, []fabric.Key, rights.Ack)       {}
-func (b *bench) PublishForStat(*Session, rights.Recall, *dirty.File) {}
-func (b *bench) GiveBack(_ *Session, g rights.Give)                  { b.gives <- g }
-func (b *bench) Release(_ *Session, back []rights.Grant)             { b.released.Add(int64(len(back))) }
+func (b *bench) InvalidateAll()                            {}
+func (b *bench) BeginTerm(*Term)                           {}
+func (b *bench) Acknowledge([]fabric.Key, rights.Ack)      {}
+func (b *bench) PublishForStat(rights.Recall, *dirty.File) {}
+func (b *bench) GiveBack(r *Return)                        { b.returns <- r }
+func (b *bench) Release(r *Release)                        { b.released.Add(int64(len(r.Grants))) }
 
 func newBench(t *testing.T, inodes int) *bench {
-	b := &bench{gives: make(chan rights.Give, 1)}
+	b := &bench{returns: make(chan *Return, 1)}
 	e := env.New(func() fabric.Instant { return 0 }, time.Now, slog.New(slog.DiscardHandler))
 	t.Cleanup(e.Stop)
 	b.Cache = New(Config{Inodes: inodes, Entries: inodes, Page: 8}, e, nil, &order.Tracker{}, jobs.New(e), locktable.NewCurrent())
-	b.SetHandler(b)
-	b.ss = b.StartSession(namespace.Ticket{}, 1, rights.Leased{Lease: rights.Lease{Epoch: 1, Term: 1, Length: time.Minute}}, nil)
+	lease := rights.Lease{Epoch: 1, Term: 1, Length: time.Minute}
+	b.ss = b.NewSession(namespace.Ticket{}, 1, lease)
+	b.ss.Start(rights.Leased{Lease: lease}, b)
 	return b
 }
 
@@ -55,8 +56,8 @@ func (b *bench) serves(ino fabric.Ino) bool {
 }
 
 func (b *bench) recall(ino fabric.Ino) *Return {
-	b.Recall(b.ss, rights.Recall{Ino: ino, Kind: rights.Take, Seq: b.seq, Term: 1})
-	return b.BeginReturn(b.ss, <-b.gives)
+	b.ss.Recall(rights.Recall{Ino: ino, Kind: rights.Take, Seq: b.seq, Term: 1})
+	return <-b.returns
 }
 
 func TestReadsGoOnUntilTheAckAndRepeatTheInvalidation(t *testing.T) {
@@ -67,10 +68,10 @@ func TestReadsGoOnUntilTheAckAndRepeatTheInvalidation(t *testing.T) {
 	if _, ok := b.BeginRead(2, true); !ok || b.serves(2) {
 		t.Fatalf("during the recall, readable: %v; attributes served: %v", ok, b.serves(2))
 	}
-	if b.Invalidated(r); r.Stage != Invalidating {
+	if r.Invalidated(); r.Stage != Invalidating {
 		t.Fatalf("stage %d after a new read, want another invalidation", r.Stage)
 	}
-	if b.Invalidated(r); r.Stage != Acknowledging || !r.Ack.Open || r.Ack.Kept != 0 || b.Readable(2) {
+	if r.Invalidated(); r.Stage != Acknowledging || !r.Ack.Open || r.Ack.Kept != 0 || b.Readable(2) {
 		t.Errorf("stage %d with the ack %+v, and readable: %v", r.Stage, r.Ack, b.Readable(2))
 	}
 }
@@ -83,7 +84,7 @@ func TestWStaysUsableWhileKernelsWriteBack(t *testing.T) {
 	if _, ok := b.BeginWrite(f); !ok {
 		t.Error("a write that had begun is refused during the invalidation")
 	}
-	b.Invalidated(r)
+	r.Invalidated()
 	if _, ok := b.BeginWrite(f); ok || r.Stage != Flushing {
 		t.Errorf("stage %d, and a write is allowed: %v", r.Stage, ok)
 	}

@@ -27,8 +27,8 @@ func (c *Cache) TryFinishFile(who order.Writer, ino fabric.Ino, window int64) (f
 func (c *Cache) IsLargeAndDirty(ino fabric.Ino) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.table.Known(ino)
-	return c.files.Has(ino) && n.State().Nlink > 0 && c.table.AttrOf(n).Size >= order.LargeFile
+	n := c.names.Known(ino)
+	return c.files.Has(ino) && n.State().Nlink > 0 && c.names.AttrOf(n).Size >= order.LargeFile
 }
 
 // FinishMoved makes a writer's later changes follow what a rename of a name moves: the file itself, or the files below a
@@ -57,6 +57,6 @@ func (c *Cache) NoteRemoved(ino fabric.Ino) {
 func (c *Cache) IsUnwanted(f *dirty.File) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.table.Known(f.Ino)
+	n := c.names.Known(f.Ino)
 	return f.IsRemoved() && (n == nil || n.Opens == 0)
 }

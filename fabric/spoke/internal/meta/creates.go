@@ -6,7 +6,6 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/guess"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
 )
@@ -20,7 +19,7 @@ func (c *Cache) NoteCreate(ctx context.Context, op *namespace.Make) (*guess.Acqu
 	if c.changes.Owns(op.Dir) {
 		return nil, nil
 	}
-	c.table.Ensure(op.Dir)
+	c.names.Ensure(op.Dir)
 	pages, acquire := c.guesses.NoteCreate(op.Dir, c.sess.state.NewestVersion(op.Dir))
 	if !acquire {
 		return nil, nil
@@ -37,8 +36,8 @@ func (c *Cache) Listed(dir *fabric.Attr) (missingW bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.changes.RefillNumbers()
-	c.table.NoteDeferring(dir)
-	return !c.table.IsExclusive(dir.Ino)
+	c.names.NoteDeferring(dir)
+	return !c.names.IsExclusive(dir.Ino)
 }
 
 // MissingCookies returns the request for the next cookie of an acquired directory, and for those of others that a run of removals
@@ -49,21 +48,21 @@ func (c *Cache) MissingCookies(a *guess.Acquisition) (req names.CookieRequest, e
 	defer c.mu.Unlock()
 	c.noteUseLocked(a.Dir)
 	c.ops.Wake() // so that W is released when it is idle
-	d := c.table.KnownDir(a.Dir)
-	if d == nil || !c.table.IsExclusive(a.Dir) {
+	d := c.names.KnownDir(a.Dir)
+	if d == nil || !c.names.IsExclusive(a.Dir) {
 		return req, fabric.Unavailable
 	}
 	if d.HasNextCookie() {
 		return req, nil
 	}
-	return c.table.RequestCookies(c.guesses.WantCookies(a.Dir)), nil
+	return c.names.RequestCookies(c.guesses.WantCookies(a.Dir)), nil
 }
 
 // StoreCookies takes the results of a request, if any, and starts the minimum hold time of the acquired directory.
 func (c *Cache) StoreCookies(a *guess.Acquisition, req *names.CookieRequest, res []namespace.OpResult) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.table.StoreCookies(req, res)
+	c.names.StoreCookies(req, res)
 	c.guesses.NoteAcquired(a)
 	c.noteUseLocked(a.Dir)
 }
@@ -80,7 +79,7 @@ func (c *Cache) EndAcquisition(a *guess.Acquisition, code fabric.Code) {
 func (c *Cache) MarkIfNew(ctx context.Context, dir fabric.Ino, hold time.Duration) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if d := c.table.KnownDir(dir); d.StartedEmpty() && c.changes.Owns(dir) {
+	if d := c.names.KnownDir(dir); d.StartedEmpty() && c.changes.Owns(dir) {
 		return c.awaitMarkerLocked(ctx, dir, hold)
 	}
 	return nil
@@ -91,7 +90,7 @@ func (c *Cache) MarkIfNew(ctx context.Context, dir fabric.Ino, hold time.Duratio
 func (c *Cache) NoteCreateAtHub(dir fabric.Ino) (list bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.table.Ensure(dir)
+	c.names.Ensure(dir)
 	return c.guesses.NoteCreateAtHub(dir)
 }
 
@@ -101,31 +100,3 @@ func (c *Cache) TooLargeForCreates(dir fabric.Ino) {
 	defer c.mu.Unlock()
 	c.guesses.NoteTooLarge(dir)
 }
-
-// noteUseLocked restarts the idle time of W on a directory, and of any inode's dirty marker.
-func (c *Cache) noteUseLocked(ino fabric.Ino) {
-	c.guesses.NoteUse(ino)
-	c.markers.NoteUse(ino, c.env.Now())
-}
-
-// releaseIdleLocked clears dirty markers and gives up W on directories where everything is published and nothing has
-// happened for Config.Idle. The entries stay cached under D. It returns the grants to release at the hub.
-func (c *Cache) releaseIdleLocked(ss *Session) (back []rights.Grant) {
-	now := c.env.Now()
-	if now.Sub(ss.lastIdleCheck) < idleCheckEvery/2 {
-		return nil
-	}
-	ss.lastIdleCheck = now
-	c.files.ClearIdleMarkers(ss.state, c.cfg.Idle)
-	for _, ino := range c.guesses.TakeIdleDirs() {
-		if right, seq := ss.state.Rights.Right(ino); right&rights.W != 0 && !ss.state.Rights.Recalled(ino) {
-			c.stepLocked(ss, rights.Downgraded{Ino: ino})
-			back = append(back, rights.Grant{Ino: ino, Right: rights.W, Seq: seq, Epoch: ss.state.Rights.Epoch(), Term: ss.state.Rights.Term()})
-		}
-	}
-	c.evictLocked(c.guesses.TakeUnusedFiles())
-	return back
-}
-
-// idleCheckEvery is how often the node looks for idle directory rights, dirty markers and reservations.
-const idleCheckEvery = 250 * time.Millisecond

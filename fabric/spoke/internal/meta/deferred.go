@@ -75,7 +75,7 @@ func (c *Cache) Defer(ss *Session, req *pending.Request) (d Deferred, ok bool) {
 		return d, ok
 	}
 	if _, ok := req.Op.(*namespace.Make); ok {
-		c.stepLocked(ss, rights.Made{Ino: d.Result.Attr.Ino})
+		ss.stepLocked(rights.Made{Ino: d.Result.Attr.Ino})
 	}
 	c.changes.Apply(&d.Deferred)
 	for _, ino := range d.Op.Inodes() {

@@ -103,7 +103,7 @@ func (c *Cache) AwaitPublishes(ctx context.Context, tree fabric.Ino) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, ino := range c.files.Publishing() {
-		if n := c.table.Known(ino); n == nil || n.State().Tree != tree {
+		if n := c.names.Known(ino); n == nil || n.State().Tree != tree {
 			continue
 		}
 		if err := c.mu.Await(ctx, c.env, func() bool { return !c.files.IsPublishing(ino) }); err != nil {
@@ -132,7 +132,7 @@ func (c *Cache) SetParking(f *dirty.File, parking bool) {
 func (c *Cache) Identity(f *dirty.File) dirty.Identity {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return f.Identify(dirty.Identity{Path: c.table.LastPath(f.Ino)})
+	return f.Identify(dirty.Identity{Path: c.names.LastPath(f.Ino)})
 }
 
 // Parked records that the hub has a file's unpublished content in the inode parkedAs, whose W the publish has given back. The
@@ -141,7 +141,7 @@ func (c *Cache) Parked(ss *Session, ino, parkedAs fabric.Ino) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.losses.NoteParked(ino)
-	_, seq := ss.state.Rights.Right(parkedAs)
-	c.stepLocked(ss, rights.Given{Ino: parkedAs})
-	c.stepLocked(ss, rights.Answered{Ack: rights.Ack{Ino: parkedAs, Seq: seq}})
+	_, seq := ss.rights.Right(parkedAs)
+	ss.stepLocked(rights.Given{Ino: parkedAs})
+	ss.stepLocked(rights.Answered{Ack: rights.Ack{Ino: parkedAs, Seq: seq}})
 }

@@ -11,14 +11,14 @@ import (
 func (c *Cache) NoteName(ino, dir fabric.Ino, name string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.table.NoteName(ino, dir, name)
+	c.names.NoteName(ino, dir, name)
 }
 
 // LastName returns the name by which an inode was last found, or "".
 func (c *Cache) LastName(ino fabric.Ino) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n := c.table.Known(ino); n != nil {
+	if n := c.names.Known(ino); n != nil {
 		return n.LastName().Name
 	}
 	return ""
@@ -28,14 +28,14 @@ func (c *Cache) LastName(ino fabric.Ino) string {
 func (c *Cache) LastKnownSize(ino fabric.Ino) int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.table.Ensure(ino).State().Size
+	return c.names.Ensure(ino).State().Size
 }
 
 // LastKnownContent returns a file's content as a hint for the prefetch cache.
 func (c *Cache) LastKnownContent(ino fabric.Ino) (namespace.Content, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n := c.table.Known(ino); n != nil && n.State().Ino != 0 {
+	if n := c.names.Known(ino); n != nil && n.State().Ino != 0 {
 		return n.State().Content, true
 	}
 	return namespace.Content{}, false
@@ -45,7 +45,7 @@ func (c *Cache) LastKnownContent(ino fabric.Ino) (namespace.Content, bool) {
 func (c *Cache) CommonDir(files []prefetch.PlanFile) fabric.Ino {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.table.CommonDir(files)
+	return c.names.CommonDir(files)
 }
 
 // NoteCatalogued leaves the hints about an inode of a snapshot's catalogue, whose tree begins at root. byName says that a caller
@@ -53,5 +53,5 @@ func (c *Cache) CommonDir(files []prefetch.PlanFile) fabric.Ino {
 func (c *Cache) NoteCatalogued(state *namespace.Inode, root, dir fabric.Ino, name string, byName bool) (unknown fabric.Ino) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.table.NoteCatalogued(state, root, names.Name{Dir: dir, Name: name}, byName)
+	return c.names.NoteCatalogued(state, root, names.Name{Dir: dir, Name: name}, byName)
 }

@@ -29,7 +29,7 @@ func (c *Cache) BeginCommand(ops []namespace.Op) *names.Flight {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.inflight.begun++
-	return c.table.BeginFlight(ops)
+	return c.names.BeginFlight(ops)
 }
 
 // BeginChange is BeginCommand for a command that must not overtake related deferred ops, and waits for those. FinishCommand must
@@ -38,13 +38,13 @@ func (c *Cache) BeginChange(ctx context.Context, ops []namespace.Op) (*names.Fli
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.inflight.begun++
-	t := c.table.BeginFlight(ops)
+	t := c.names.BeginFlight(ops)
 	return t, c.awaitDeferredLocked(ctx, c.beforeCommandLocked(ops, t))
 }
 
 // beforeCommandLocked is Log.Before for a command. If it is unknown what the command touches, it follows all ops.
 func (c *Cache) beforeCommandLocked(ops []namespace.Op, t *names.Flight) oplog.Point {
-	inos, ok := c.table.Touched(t)
+	inos, ok := c.names.Touched(t)
 	if !ok {
 		return c.ops.All()
 	}
@@ -80,9 +80,7 @@ func (c *Cache) beforeCommandLocked(ops []namespace.Op, t *names.Flight) oplog.P
 func (c *Cache) AcceptGrants(ss *Session, grants []rights.Grant) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, g := range grants {
-		c.acceptGrantLocked(ss, g)
-	}
+	ss.acceptLocked(grants...)
 }
 
 // FinishCommand applies the result of a command to the cache. res is nil if the command has no known result.
@@ -93,7 +91,7 @@ func (c *Cache) FinishCommand(ss *Session, t *names.Flight, ops []namespace.Op, 
 	if res != nil {
 		results = res.Ops
 	}
-	c.table.FinishFlight(ss.state.Session, t, results)
+	c.names.FinishFlight(ss.state.Session, t, results)
 	if ss == c.sess {
 		for i := range min(len(ops), len(results)) {
 			c.guesses.NoteResult(ops[i], &results[i])

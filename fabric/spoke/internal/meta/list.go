@@ -12,15 +12,15 @@ func (c *Cache) BeginListing(dir fabric.Ino, from fabric.Pos) (l *names.Listing,
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	l = &names.Listing{Dir: dir, Pos: from}
-	c.table.UseCached(l)
-	return l, !c.table.Valid(dir, rights.D)
+	c.names.UseCached(l)
+	return l, !c.names.Valid(dir, rights.D)
 }
 
 // Collect lets a listing begin or continue the directory's partial listing, if its position allows that.
 func (c *Cache) Collect(l *names.Listing) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.table.Collect(l)
+	c.names.Collect(l)
 }
 
 // CachedPage returns the next page of a listing, with attributes where R is valid. If there is none and the listing is not at
@@ -28,14 +28,14 @@ func (c *Cache) Collect(l *names.Listing) {
 func (c *Cache) CachedPage(l *names.Listing) []fabric.Entry {
 	if !l.EOF { // the change that forced the listing to the hub may be over by now
 		c.mu.Lock()
-		c.table.UseCached(l)
+		c.names.UseCached(l)
 		c.mu.Unlock()
 	}
 	page := l.NextCached(c.cfg.Page)
 	if len(page) > 0 {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.table.FillAttrs(l.Dir, page)
+		c.names.FillAttrs(l.Dir, page)
 	}
 	return page
 }
@@ -44,15 +44,13 @@ func (c *Cache) CachedPage(l *names.Listing) []fabric.Entry {
 func (c *Cache) StorePage(ss *Session, l *names.Listing, grants []rights.Grant, page []namespace.Dirent, eof bool) []fabric.Entry {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, g := range grants {
-		c.acceptGrantLocked(ss, g)
-	}
-	return c.table.StorePage(ss.state.Session, l, grants, page, eof)
+	ss.acceptLocked(grants...)
+	return c.names.StorePage(ss.state.Session, l, grants, page, eof)
 }
 
 // Complete reports whether all entries of a directory are cached under D.
 func (c *Cache) Complete(dir fabric.Ino) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.table.Dir(dir).IsComplete()
+	return c.names.Dir(dir).IsComplete()
 }

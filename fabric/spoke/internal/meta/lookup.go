@@ -11,14 +11,14 @@ import (
 func (c *Cache) NameCached(dir fabric.Ino, name string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.table.Resolves(dir, name)
+	return c.names.Resolves(dir, name)
 }
 
 // Name returns what a name means, if that is cached.
 func (c *Cache) Name(dir fabric.Ino, name string) (b names.Binding, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.table.Name(dir, name)
+	return c.names.Name(dir, name)
 }
 
 // StillNamed reports whether a name still refers to the same entry. If not, attributes fetched in the meantime may be
@@ -26,8 +26,8 @@ func (c *Cache) Name(dir fabric.Ino, name string) (b names.Binding, ok bool) {
 func (c *Cache) StillNamed(dir fabric.Ino, name string, b names.Binding) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.table.NoteName(b.Ino, dir, name)
-	now, ok := c.table.Name(dir, name)
+	c.names.NoteName(b.Ino, dir, name)
+	now, ok := c.names.Name(dir, name)
 	return ok && now == b
 }
 
@@ -35,7 +35,7 @@ func (c *Cache) StillNamed(dir fabric.Ino, name string, b names.Binding) bool {
 func (c *Cache) BeginLookup(began fabric.Instant) names.Lookup {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.table.BeginLookup(began)
+	return c.names.BeginLookup(began)
 }
 
 // StoreLookup caches the reply to a lookup, and changes the attributes in found to those that clients see. It reports false if
@@ -43,11 +43,6 @@ func (c *Cache) BeginLookup(began fabric.Instant) names.Lookup {
 func (c *Cache) StoreLookup(ss *Session, l names.Lookup, grants []rights.Grant, found []namespace.Found) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	var accepted []rights.Grant
-	for _, g := range grants {
-		if c.acceptGrantLocked(ss, g) {
-			accepted = append(accepted, g)
-		}
-	}
-	return c.table.StoreLookup(ss.state.Session, l, grants, accepted, found)
+	accepted := ss.acceptLocked(grants...)
+	return c.names.StoreLookup(ss.state.Session, l, grants, accepted, found)
 }

@@ -44,7 +44,7 @@ func (c *Cache) Protect(ctx context.Context, ino fabric.Ino, ops oplog.Point, ho
 		}
 		c.noteUseLocked(ino)
 	}
-	return ss.Ctx.Err() == nil && c.env.Now() < ss.state.Rights.Until(), nil // without a lease the markers may be gone
+	return ss.Ctx.Err() == nil && c.env.Now() < ss.rights.Until(), nil // without a lease the markers may be gone
 }
 
 // MayHaveMarker reports whether the hub may have this node's marker for an inode.

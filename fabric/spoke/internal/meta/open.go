@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
 	"github.com/spokefs/spokefs/prefetch"
@@ -18,9 +17,9 @@ import (
 func (c *Cache) CountOpen(ino fabric.Ino, d int) (cached bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.table.Ensure(ino)
+	n := c.names.Ensure(ino)
 	n.Opens += d
-	return c.table.IsReadable(n)
+	return c.names.IsReadable(n)
 }
 
 // NoteOpened records a successful open. It reports false for an unlinked file that only other nodes have pinned, since
@@ -28,7 +27,7 @@ func (c *Cache) CountOpen(ino fabric.Ino, d int) (cached bool) {
 func (c *Cache) NoteOpened(a *fabric.Attr) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.table.Ensure(a.Ino)
+	n := c.names.Ensure(a.Ino)
 	n.Opened = n.Opened || n.Pin != names.NotPinned || a.Nlink > 0
 	return n.Opened
 }
@@ -46,8 +45,8 @@ func (c *Cache) AwaitOpensAllowed(ctx context.Context, ino fabric.Ino) error {
 func (c *Cache) FinishOpen(a *prefetch.Access, began fabric.Instant) (parks uint64, wait *names.OpenWait) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.table.Ensure(a.Ino)
-	c.table.Describe(n, a)
+	n := c.names.Ensure(a.Ino)
+	c.names.Describe(n, a)
 	return n.Parks, n.TakeLookupWait(began)
 }
 
@@ -64,13 +63,13 @@ type Closing struct {
 func (c *Cache) Close(ino fabric.Ino) (cl Closing) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.table.Ensure(ino)
+	n := c.names.Ensure(ino)
 	n.Opens--
 	cl.Flush = n.File != nil && n.File.Hurry() && c.ops.LastOf(ino) == 0 // otherwise the flush starts once the hub has the name
 	if cl.Last = n.Opens == 0; !cl.Last {
 		return cl
 	}
-	switch right, _ := c.sess.state.Rights.Right(ino); {
+	switch right, _ := c.sess.rights.Right(ino); {
 	case !n.OpenReported:
 	case right == 0 || !n.IsValid():
 		c.inflight.closes.Add(ino, 1)
@@ -95,14 +94,14 @@ func (c *Cache) CloseReported(ino fabric.Ino) {
 func (c *Cache) PinOrphan(ino fabric.Ino) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.table.Ensure(ino).PinOrphan()
+	c.names.Ensure(ino).PinOrphan()
 }
 
 // PinIfClosed is PinOrphan, unless the file has been opened again.
 func (c *Cache) PinIfClosed(ino fabric.Ino) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n := c.table.Ensure(ino); n.Opens == 0 {
+	if n := c.names.Ensure(ino); n.Opens == 0 {
 		n.PinOrphan()
 	}
 }
@@ -111,7 +110,7 @@ func (c *Cache) PinIfClosed(ino fabric.Ino) {
 func (c *Cache) GiveUpTmpfile(ino fabric.Ino) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.table.Known(ino)
+	n := c.names.Known(ino)
 	if n == nil || n.Pin != names.PinnedTmpfile {
 		return false
 	}
@@ -124,7 +123,7 @@ func (c *Cache) GiveUpTmpfile(ino fabric.Ino) bool {
 func (c *Cache) ForgetOrphan(ino fabric.Ino) (records dirty.Discarded, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.table.Known(ino)
+	n := c.names.Known(ino)
 	if ino == 0 || n == nil || n.Pin != names.PinnedOrphan || n.Opens > 0 || c.closed.Keeps(ino) {
 		return records, false
 	}
@@ -140,9 +139,9 @@ func (c *Cache) Unpinned(ino fabric.Ino) {
 	defer c.mu.Unlock()
 	c.inflight.closes.Add(ino, -1)
 	c.mu.Broadcast()
-	if n := c.table.Known(ino); n != nil {
+	if n := c.names.Known(ino); n != nil {
 		n.Invalidate() // it may have been cached again while the command was in flight
-		c.table.DropIfDeleted(ino)
+		c.names.DropIfDeleted(ino)
 	}
 }
 
@@ -154,13 +153,4 @@ func (c *Cache) AwaitUnpinned(ctx context.Context) error {
 	return c.mu.Await(ctx, c.env, func() bool {
 		return !slices.ContainsFunc(inFlight, func(ino fabric.Ino) bool { return c.inflight.closes[ino] > 0 })
 	})
-}
-
-// Lockable reports whether a session's lease is valid, and the hub certainly has a regular file. Its locks would have ended with it.
-func (c *Cache) Lockable(ss *Session, ino fabric.Ino) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	n := c.table.Known(ino)
-	exists := n != nil && n.State().Type == fabric.TypeFile && (n.Opened || n.IsServable() && c.table.Valid(ino, rights.R))
-	return exists && c.env.Now() < ss.state.Rights.Until()
 }

@@ -107,7 +107,7 @@ func (c *Cache) TruncationFollows(who order.Writer, ino fabric.Ino) bool {
 	defer c.mu.Unlock()
 	st := c.closed.State(who, ino)
 	hasLaterOps := st.LastOp > c.ops.LastOf(ino) && !c.ops.Reached(oplog.Point{st.LastOp})
-	return !order.IsSQLiteJournal(c.table.Ensure(ino).LastName().Name) && (st.Files > 0 || hasLaterOps)
+	return !order.IsSQLiteJournal(c.names.Ensure(ino).LastName().Name) && (st.Files > 0 || hasLaterOps)
 }
 
 // Follow records that a change waits for some versions. It returns the files that the caller must flush for as long as they are

@@ -10,7 +10,7 @@ import (
 func (c *Cache) CheckedPath(ino fabric.Ino, name string, root fabric.Ino, rootPath string) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.table.CheckedPath(ino, name, root, rootPath)
+	return c.names.CheckedPath(ino, name, root, rootPath)
 }
 
 // Paths returns the paths of a few inodes. Unlike PathFinder, it keeps no names but theirs. It reads each
@@ -18,7 +18,7 @@ func (c *Cache) CheckedPath(ino fabric.Ino, name string, root fabric.Ino, rootPa
 func (c *Cache) Paths(inos []fabric.Ino, maxEntries int) []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.table.LastPaths(inos, maxEntries)
+	return c.names.LastPaths(inos, maxEntries)
 }
 
 // PathFinder finds the paths of many inodes, and remembers the names of the directories that it has read.
@@ -31,5 +31,5 @@ type PathFinder struct {
 func (f *PathFinder) Find(ino fabric.Ino) string {
 	f.Cache.mu.Lock()
 	defer f.Cache.mu.Unlock()
-	return f.Cache.table.FindLastPath(ino, &f.memo)
+	return f.Cache.names.FindLastPath(ino, &f.memo)
 }

@@ -13,11 +13,11 @@ import (
 func (c *Cache) BeginRead(ino fabric.Ino, first bool) (v content.Version, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.table.Known(ino)
-	if n != nil && first && c.sess.state.Rights.Recalled(ino) {
+	n := c.names.Known(ino)
+	if n != nil && first && c.sess.rights.Recalled(ino) {
 		n.ReadsDuringRecall++
 	}
-	if !c.table.IsReadable(n) {
+	if !c.names.IsReadable(n) {
 		return v, false
 	}
 	return n.Version(), true
@@ -27,14 +27,14 @@ func (c *Cache) BeginRead(ino fabric.Ino, first bool) (v content.Version, ok boo
 func (c *Cache) Readable(ino fabric.Ino) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.table.IsReadable(c.table.Known(ino))
+	return c.names.IsReadable(c.names.Known(ino))
 }
 
 // Published returns a file as the hub has it, if it is Readable.
 func (c *Cache) Published(ino fabric.Ino) (state namespace.Inode, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n := c.table.Known(ino); c.table.IsReadable(n) {
+	if n := c.names.Known(ino); c.names.IsReadable(n) {
 		return *n.State(), true
 	}
 	return state, false
@@ -44,8 +44,8 @@ func (c *Cache) Published(ino fabric.Ino) (state namespace.Inode, ok bool) {
 func (c *Cache) SettledVersion(ino fabric.Ino) (v content.Version, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.table.Known(ino)
-	if !c.table.IsReadable(n) || c.sess.state.Rights.Recalled(ino) {
+	n := c.names.Known(ino)
+	if !c.names.IsReadable(n) || c.sess.rights.Recalled(ino) {
 		return v, false
 	}
 	return n.Version(), true
@@ -57,12 +57,12 @@ func (c *Cache) Version(ino fabric.Ino, st *namespace.Inode) (*content.Version, 
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	v, a := content.Version{Base: st.Content, Size: st.Content.Size}, st.Attr
-	switch n := c.table.Known(ino); { // a publish may have finished since st was read
+	switch n := c.names.Known(ino); { // a publish may have finished since st was read
 	case n == nil:
 	case n.State().Iver >= st.Iver && !n.State().Partial:
-		v, a = n.Version(), c.table.AttrOf(n)
+		v, a = n.Version(), c.names.AttrOf(n)
 	case n.File != nil && n.File.Covers(st.Iver):
-		v, a = n.File.Content(), c.table.AttrOf(n)
+		v, a = n.File.Content(), c.names.AttrOf(n)
 	}
 	a.Size = v.Size
 	return &v, a

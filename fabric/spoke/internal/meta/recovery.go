@@ -53,7 +53,7 @@ func (c *Cache) LoadRecovered(f *dirty.File, u *dirty.Recovered) {
 func (c *Cache) OwnedFile(ino fabric.Ino) *dirty.File {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n := c.table.Known(ino); n != nil && n.IsValid() && c.table.Valid(ino, rights.W) {
+	if n := c.names.Known(ino); n != nil && n.IsValid() && c.names.Valid(ino, rights.W) {
 		return c.files.Ensure(n)
 	}
 	return nil
@@ -63,7 +63,7 @@ func (c *Cache) OwnedFile(ino fabric.Ino) *dirty.File {
 func (c *Cache) FileToPark(ino fabric.Ino, state *namespace.Inode) *dirty.File {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.table.StoreUnheld(ino, state)
+	n := c.names.StoreUnheld(ino, state)
 	n.File = nil
 	return c.files.Ensure(n)
 }
@@ -72,7 +72,7 @@ func (c *Cache) FileToPark(ino fabric.Ino, state *namespace.Inode) *dirty.File {
 func (c *Cache) HubState(ino fabric.Ino) (state namespace.Inode, valid bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n := c.table.Known(ino); n != nil {
+	if n := c.names.Known(ino); n != nil {
 		return *n.State(), n.IsValid()
 	}
 	return state, false
@@ -91,12 +91,4 @@ func (c *Cache) MustPark(f *dirty.File) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.files.MustPark(f)
-}
-
-// NoteRestore records that the hub has begun a new history. The versions of cached inodes are dropped, since they would outrank
-// the hub's and so bring back content that it has lost. Dirty files are not flushed until they are reconciled.
-func (c *Cache) NoteRestore(restored namespace.Info) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.losses.NoteRestore(restored)
 }

@@ -10,8 +10,8 @@ import (
 func (c *Cache) ResultAttr(r *namespace.OpResult) fabric.Attr {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n := c.table.Known(r.Attr.Ino); !r.Again && n != nil && n.IsValid() && c.table.Valid(n.Ino, rights.R) {
-		return c.table.AttrOf(n)
+	if n := c.names.Known(r.Attr.Ino); !r.Again && n != nil && n.IsValid() && c.names.Valid(n.Ino, rights.R) {
+		return c.names.AttrOf(n)
 	}
 	return r.Attr
 }

@@ -3,13 +3,14 @@ package meta
 import (
 	"context"
 	"encoding/binary"
-	"math"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/markers"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/pending"
@@ -18,22 +19,74 @@ import (
 // Session is a session with the hub, from Connect to its end.
 type Session struct {
 	Ctx     context.Context // ends with the session
-	End     context.CancelFunc
 	Ticket  namespace.Ticket
 	History uint64
 	Lease   time.Duration
-	// Link is the way to the hub. This package only passes it on.
-	Link any
 
-	lost         atomic.Bool
-	state        *pending.Session
+	c       *Cache
+	handler Handler
+	end     context.CancelFunc
+	lost    atomic.Bool
+	state   *pending.Session
+	rights  *rights.Cache // that of state
+
 	leaseChanged chan struct{} // closed and replaced when the lease changes state
 	// clearedTerm is the newest term before which nothing is cached here or in kernels. confirmedTerm is the term that
 	// a renewal has confirmed to the hub, together with the open files.
 	clearedTerm   fabric.Term
 	confirmedTerm fabric.Term
-
 	lastIdleCheck fabric.Instant
+}
+
+// Handler carries out those effects of a session that no caller waits for. Each call has a goroutine of its own.
+type Handler interface {
+	// InvalidateAll makes kernels drop all that they have cached.
+	InvalidateAll()
+	// BeginTerm does the same for a new leader, and then checks what was cached.
+	BeginTerm(*Term)
+	// Acknowledge makes kernels drop keys, if there are any, and then sends the ack.
+	Acknowledge([]fabric.Key, rights.Ack)
+	// GiveBack carries out a recall.
+	GiveBack(*Return)
+	// PublishForStat publishes a file for another node that wants its attributes, and keeps W.
+	PublishForStat(rights.Recall, *dirty.File)
+	// Release gives rights back without a recall.
+	Release(*Release)
+}
+
+// NewSession returns a session that the hub has opened with a lease. It is of no use before Start.
+func (c *Cache) NewSession(ticket namespace.Ticket, history uint64, lease rights.Lease) *Session {
+	ss := &Session{Ticket: ticket, History: history, Lease: lease.Length, c: c, leaseChanged: make(chan struct{})}
+	ss.Ctx, ss.end = context.WithCancel(c.env.Ctx)
+	ss.state = &pending.Session{
+		Session: names.NewSession(ss.Ctx, lease.Epoch), Markers: markers.Session{History: history}, History: history, Tag: ss.Tag(),
+	}
+	ss.rights = ss.state.Rights
+	return ss
+}
+
+// Start makes the session the current one, with its first lease.
+func (ss *Session) Start(first rights.Leased, h Handler) {
+	c := ss.c
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.sess != nil {
+		ss.state.Number = c.sess.state.Number + 1
+		c.noteLeaseLocked()
+	}
+	ss.handler = h
+	c.sess = ss
+	c.names.SetSession(ss.state.Session)
+	c.pending.SetSession(ss.state)
+	ss.stepLocked(first)
+}
+
+// Lose ends a session that the hub has ended. Callers then wait for the next one.
+func (ss *Session) Lose() {
+	ss.c.mu.Lock()
+	ss.lost.Store(true)
+	ss.c.mu.Unlock()
+	ss.end()
 }
 
 // Lost reports whether the hub has ended the session.
@@ -42,34 +95,56 @@ func (ss *Session) Lost() bool { return ss.lost.Load() }
 // Tag identifies the session in the journal. It is never 0, and stays the same when the session is reopened.
 func (ss *Session) Tag() uint32 { return binary.LittleEndian.Uint32(ss.Ticket.Session[:]) | 1 }
 
-// StartSession makes a new session the current one, with its first lease. link becomes its Link.
-func (c *Cache) StartSession(ticket namespace.Ticket, history uint64, first rights.Leased, link any) *Session {
-	ss := &Session{
-		Ticket: ticket, History: history, Lease: first.Lease.Length, Link: link,
-		leaseChanged: make(chan struct{}),
+// stepLocked passes an event to the session's rights, and carries out the effects, except for Give.
+func (ss *Session) stepLocked(event rights.CacheEvent) []rights.CacheEffect {
+	c := ss.c
+	effects := ss.rights.Step(c.env.Now(), event, nil)
+	switch event.(type) {
+	case rights.Leased, rights.Recalled, rights.Answered:
+		c.mu.Broadcast()
 	}
-	ss.Ctx, ss.End = context.WithCancel(c.env.Ctx)
-	ss.state = &pending.Session{
-		Session: names.NewSession(ss.Ctx, first.Lease.Epoch), Markers: markers.Session{History: history}, History: history, Tag: ss.Tag(),
+	for _, effect := range effects {
+		switch e := effect.(type) {
+		case rights.NewTerm:
+			c.names.EndTerm(ss.state.Session)
+			c.mu.Broadcast()
+			c.env.Go(func() { ss.handler.BeginTerm(&Term{Number: e.Term, ss: ss}) })
+		case rights.Suspend:
+			ss.acknowledgeInvalidationLocked(e.Invalidation)
+		case rights.Resume:
+			c.names.ApplyPush(ss.state.Session, &e.Push)
+		case rights.Gap:
+			c.names.Forget(e.Ino)
+		case rights.Changed:
+			ss.noteLeaseStateLocked(e.To)
+		}
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.sess != nil {
-		ss.state.Number = c.sess.state.Number + 1
-		c.noteLeaseLocked()
-	}
-	c.sess = ss
-	c.table.SetSession(ss.state.Session)
-	c.pending.SetSession(ss.state)
-	c.stepLocked(ss, first)
-	return ss
+	return effects
 }
 
-// Current returns the latest session, which may be lost.
-func (c *Cache) Current() *Session {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.sess
+// acceptLocked records grants, and returns those whose state may be cached.
+func (ss *Session) acceptLocked(grants ...rights.Grant) (accepted []rights.Grant) {
+	c := ss.c
+	for _, g := range grants {
+		if g.Right == 0 || ss != c.sess {
+			continue
+		}
+		effects := ss.stepLocked(rights.Granted{Grant: g})
+		if !slices.ContainsFunc(effects, isAccepted) {
+			continue
+		}
+		accepted = append(accepted, g)
+		c.guesses.NoteGrant(g)
+		if c.guesses.WritersWait(g.Ino) {
+			c.mu.Broadcast() // a recall may be waiting for this grant
+		}
+	}
+	return accepted
+}
+
+func isAccepted(e rights.CacheEffect) bool {
+	_, ok := e.(rights.Accepted)
+	return ok
 }
 
 // AwaitSession returns the current session. If that is lost, it waits for the next one.
@@ -105,153 +180,13 @@ func (c *Cache) ReadySession(ctx context.Context, forRead bool) (*Session, error
 func (c *Cache) AwaitLease(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.mu.Await(ctx, c.env, func() bool { return c.env.Now() < c.sess.state.Rights.Until() })
+	return c.mu.Await(ctx, c.env, func() bool { return c.sess.hasLeaseLocked() })
 }
 
 // AwaitConnected returns the session once it is neither lost nor without a lease.
 func (c *Cache) AwaitConnected(ctx context.Context) (*Session, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	err := c.mu.Await(ctx, c.env, func() bool { return !c.cutOffLocked() })
+	err := c.mu.Await(ctx, c.env, func() bool { return !c.isCutOffLocked() })
 	return c.sess, err
-}
-
-// Lapsed returns how long ago the lease ended. ok is false while it lasts.
-func (c *Cache) Lapsed() (age time.Duration, ok bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	age = c.env.Now().Sub(c.sess.state.Rights.Until())
-	return age, age >= 0
-}
-
-// noteLeaseLocked is called just before the node gets or renews a lease, and records the end of an outage.
-func (c *Cache) noteLeaseLocked() {
-	if c.cutOffLocked() {
-		c.reconnected = new(c.env.Now())
-	}
-}
-
-func (c *Cache) cutOffLocked() bool {
-	return c.sess.Lost() || c.env.Now() >= c.sess.state.Rights.Until()
-}
-
-// SinceOutage returns how long ago the node last lacked a lease.
-func (c *Cache) SinceOutage() time.Duration {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	switch {
-	case c.cutOffLocked():
-		return 0
-	case c.reconnected == nil:
-		return math.MaxInt64
-	}
-	return c.env.Now().Sub(*c.reconnected)
-}
-
-// Tick tells a session's rights that time has passed.
-func (c *Cache) Tick(ss *Session) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.startGivesLocked(ss, c.stepLocked(ss, rights.Passed{}))
-}
-
-// Renewal is one request to extend the lease.
-type Renewal struct {
-	Term fabric.Term  // nothing of earlier terms is cached any more
-	Open []fabric.Ino // the open files, if the leader of Term does not know them yet
-	sent fabric.Instant
-}
-
-// BeginRenewal must come just before the renewal is sent.
-func (c *Cache) BeginRenewal(ss *Session) (r Renewal) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if ss.clearedTerm == 0 {
-		ss.clearedTerm = ss.state.Rights.Term() // the first term of a session has no predecessors
-	}
-	r.Term = ss.clearedTerm
-	if ss.confirmedTerm != r.Term {
-		for n := range c.table.AllKnown() {
-			if n.Opens > 0 {
-				r.Open = append(r.Open, n.Ino)
-			}
-		}
-	}
-	r.sent = c.env.Now()
-	return r
-}
-
-// Renewed records the hub's answer to a renewal.
-func (c *Cache) Renewed(ss *Session, r Renewal, lease rights.Lease) {
-	answered := c.env.Now()
-	wall := fabric.Time(c.env.Wall().UnixNano())
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.roundTrip = answered.Sub(r.sent)
-	c.pending.Clock.Skew = rights.HubTime(lease, r.sent, answered, answered) - wall
-	c.noteLeaseLocked()
-	c.stepLocked(ss, rights.Leased{Sent: r.sent, Lease: lease})
-	ss.confirmedTerm = r.Term
-}
-
-// NextRenewal returns how long the next renewal may wait, unless the lease changes state earlier.
-func (c *Cache) NextRenewal(ss *Session) (wait time.Duration, changed <-chan struct{}) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if ss.confirmedTerm != ss.clearedTerm {
-		return 0, ss.leaseChanged // other nodes wait for the confirmation
-	}
-	return max(0, ss.state.Rights.NextRenewal().Sub(c.env.Now())), ss.leaseChanged
-}
-
-// RoundTrip returns how long the last renewal took.
-func (c *Cache) RoundTrip() time.Duration {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.roundTrip
-}
-
-// TermCleared records that kernels cache nothing from before a term.
-func (c *Cache) TermCleared(ss *Session, term fabric.Term) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.stepLocked(ss, rights.Cleared{Term: term})
-	ss.clearedTerm = max(ss.clearedTerm, term)
-}
-
-// LoseSession ends a session that the hub has ended. Callers then wait for the next one.
-func (c *Cache) LoseSession(ss *Session) {
-	c.mu.Lock()
-	ss.lost.Store(true)
-	c.mu.Unlock()
-	ss.End()
-}
-
-// ForgetSession drops what was cached under a lost session. Call cleared once kernels have dropped it too.
-func (c *Cache) ForgetSession() (cleared func()) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.table.ForgetAll()
-	c.staleSessions++
-	return func() {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.staleSessions--
-		c.mu.Broadcast()
-	}
-}
-
-// ForgetAll drops all cached names and attributes.
-func (c *Cache) ForgetAll() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.table.ForgetAll()
-	c.mu.Broadcast()
-}
-
-// Stamp returns a time stamp for a local change.
-func (c *Cache) Stamp() fabric.Time {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.pending.Clock.Next()
 }

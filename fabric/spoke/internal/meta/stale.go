@@ -11,14 +11,14 @@ import (
 func (c *Cache) InodesAtLapse(wants []rights.Want) (all []namespace.Inode) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.table.InodesAtLapse(wants)
+	return c.names.InodesAtLapse(wants)
 }
 
 // PathAtLapse answers in place of Hub.Lookup, or returns nil if that is not possible.
 func (c *Cache) PathAtLapse(dir fabric.Ino, path []string) []namespace.Found {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.table.PathAtLapse(dir, path)
+	return c.names.PathAtLapse(dir, path)
 }
 
 // ListingAtLapse answers in place of Hub.List, or returns nil if that is not possible.
@@ -26,7 +26,7 @@ func (c *Cache) ListingAtLapse(dir fabric.Ino, from fabric.Pos) *names.Listing {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	l := &names.Listing{Dir: dir, Pos: from}
-	c.table.UseAtLapse(l)
+	c.names.UseAtLapse(l)
 	if !l.EOF {
 		return nil
 	}

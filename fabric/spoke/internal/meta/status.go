@@ -25,7 +25,7 @@ func (c *Cache) Status() Status {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.env.Now()
-	held := c.sess.state.Rights
+	held := c.sess.rights
 	return Status{
 		Lease: held.State(now), LeaseLeft: held.Until().Sub(now), RoundTrip: c.roundTrip, Epoch: held.Epoch(), Term: held.Term(),
 		Rights: held.Len(), ClockOffset: -time.Duration(c.pending.Clock.Skew), Status: c.pending.Status(),
@@ -43,5 +43,5 @@ func (c *Cache) Verifier() uint64 {
 func (c *Cache) Payload() (total int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.table.Payload()
+	return c.names.Payload()
 }

@@ -14,7 +14,7 @@ import (
 func (c *Cache) File(ino fabric.Ino) *dirty.File {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n := c.table.Known(ino); n != nil {
+	if n := c.names.Known(ino); n != nil {
 		return n.File
 	}
 	return nil
@@ -46,11 +46,11 @@ func (c *Cache) DirtyFiles() []*dirty.File {
 func (c *Cache) Writable(ino fabric.Ino) (f *dirty.File, a fabric.Attr) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.table.Known(ino)
-	if n == nil || !n.IsValid() || n.State().Partial || !c.table.Valid(ino, rights.W) || c.files.WritersWait(ino) {
+	n := c.names.Known(ino)
+	if n == nil || !n.IsValid() || n.State().Partial || !c.names.Valid(ino, rights.W) || c.files.WritersWait(ino) {
 		return nil, a
 	}
-	c.table.Touch(n)
+	c.names.Touch(n)
 	return c.files.Ensure(n), n.State().Attr
 }
 
@@ -67,8 +67,8 @@ func (c *Cache) AwaitWritable(ctx context.Context, ino fabric.Ino) (waited bool,
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.files.WritersWait(ino) {
-		n := c.table.Known(ino) // the obstacle may have gone since the caller has looked
-		return n != nil && n.IsValid() && !n.State().Partial && c.table.Valid(ino, rights.W), nil
+		n := c.names.Known(ino) // the obstacle may have gone since the caller has looked
+		return n != nil && n.IsValid() && !n.State().Partial && c.names.Valid(ino, rights.W), nil
 	}
 	refused := func() bool { return c.changes.Refusal() != nil && c.files.UnjournaledOp(ino) != nil }
 	err = c.mu.Await(ctx, c.env, func() bool { return !c.files.WritersWait(ino) || refused() })
@@ -98,14 +98,14 @@ func (c *Cache) FinishWrite(f *dirty.File, w *dirty.Write) (after fabric.Attr, d
 func (c *Cache) Cloned(ino fabric.Ino) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.table.ForgetContent(ino)
+	c.names.ForgetContent(ino)
 }
 
 // NamedDirtyFile returns the write state of a file that has unpublished writes and a name, or nil.
 func (c *Cache) NamedDirtyFile(ino fabric.Ino) *dirty.File {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n := c.table.Known(ino); c.files.Has(ino) && n.State().Nlink > 0 {
+	if n := c.names.Known(ino); c.files.Has(ino) && n.State().Nlink > 0 {
 		return n.File
 	}
 	return nil
@@ -115,7 +115,7 @@ func (c *Cache) NamedDirtyFile(ino fabric.Ino) *dirty.File {
 func (c *Cache) TakeConflict(dir fabric.Ino) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.table.Known(dir)
+	n := c.names.Known(dir)
 	if n == nil || !n.Conflict {
 		return false
 	}
@@ -128,6 +128,6 @@ func (c *Cache) TakeParks(ino fabric.Ino, seen *uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	before := *seen
-	*seen = c.table.Ensure(ino).Parks
+	*seen = c.names.Ensure(ino).Parks
 	return *seen != before
 }

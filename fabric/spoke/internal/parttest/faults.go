@@ -77,7 +77,7 @@ func (h faultyHub) Renew(ctx context.Context, dropped fabric.Term, open []fabric
 // EndSession ends the node's session at the hub. The node finds out at its next renewal.
 func (n *Node) EndSession() {
 	n.t.Helper()
-	n.Must(remote.LinkOf(n.Meta.Current()).Hub.Close(n.t.Context()))
+	n.Must(n.Current().Hub.Close(n.t.Context()))
 }
 
 // Restart kills the node, and returns its next process, which has not replayed the journal yet.
@@ -85,7 +85,7 @@ func (n *Node) Restart() *Node {
 	left := n.copyDisk()
 	n.Stop()
 	n.Wait()
-	return start(n.t, n.Hub, left, n.Meta.Current().Ticket)
+	return start(n.t, n.Hub, left, n.Current().Ticket)
 }
 
 func (n *Node) copyDisk() *disk.Mem { return n.disk.Crash(rand.New(rand.NewPCG(1, 1)), 100) }

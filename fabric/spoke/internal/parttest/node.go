@@ -88,8 +88,8 @@ func (n *Node) connect(ctx context.Context, old namespace.Ticket) (session.Opene
 	if err != nil {
 		return session.Opened{}, err
 	}
-	link := remote.NewLink(faultyHub{s, n}, s.Blobs())
-	return session.Opened{Link: link, Info: info, Ticket: ticket, Lease: rights.Leased{Sent: sent, Lease: lease}}, nil
+	first := rights.Leased{Sent: sent, Lease: lease}
+	return session.Opened{Hub: faultyHub{s, n}, Blobs: s.Blobs(), Info: info, Ticket: ticket, Lease: first}, nil
 }
 
 func (n *Node) assemble(o session.Opened) {
@@ -98,7 +98,7 @@ func (n *Node) assemble(o session.Opened) {
 	records, err := journal.Open(journal.Config{}, disk.Faulty(n.disk, n.diskFault), o.Info.Name)
 	n.Must(err)
 	n.Chunks, err = cache.Open(cache.Config{Capacity: 64 << 20},
-		cache.Deps{Disk: disk.NewMem(), Blobs: o.Link.Blobs, Verify: hasher.Verify, Slog: n.Log})
+		cache.Deps{Disk: disk.NewMem(), Blobs: o.Blobs, Verify: hasher.Verify, Slog: n.Log})
 	n.Must(err)
 	n.History.Store(o.Info.History)
 	n.Namespace = o.Info.Name
@@ -121,5 +121,4 @@ func (n *Node) assemble(o session.Opened) {
 	n.Changes = changes.New(n.Files, true)
 	n.Recovery = recovery.New(recovery.Config{Inodes: cfg.Inodes}, n.Files, hasher)
 	n.Sessions = session.New(n.connect, hasher, n.Files, reserved, locks.New(n.Files, cfg.Shared), n.Recovery)
-	n.Meta.SetHandler(n.Sessions)
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/changes"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/writeback"
 )
 
@@ -117,7 +116,7 @@ func (n *Node) WantAtHub(ino fabric.Ino, text string, parked ...string) {
 	}
 	var got []string
 	if dir, _, _ := namespace.GetDentry(n.Hub.State(), fabric.RootIno, namespace.ParkName); dir != 0 {
-		_, page, _, err := remote.LinkOf(n.Meta.Current()).Hub.List(n.Ctx, dir, fabric.Pos{}, n.Page)
+		_, page, _, err := n.Current().Hub.List(n.Ctx, dir, fabric.Pos{}, n.Page)
 		n.Must(err)
 		for i := range page {
 			got = append(got, n.textAtHub(page[i].Inode.Ino))

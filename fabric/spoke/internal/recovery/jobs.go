@@ -9,7 +9,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/pending"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
 )
 
@@ -18,16 +17,16 @@ const witnessesPerCall = 256
 
 // StopJobs stops the jobs whose changes the hub has taken back while the node had no session: through an accepted loss, or
 // because it was restored. It ends the doubt.
-func (rv *Recoverer) StopJobs(d pending.Questions, restored bool) {
-	defer rv.Meta.EndDoubt()
+func (rv *Recoverer) StopJobs(d *meta.Doubt, restored bool) {
+	defer d.End()
 	for who, file := range d.Promised {
 		var marked bool
-		answered := rv.askUntilAnswered(func(ss *meta.Session) (err error) {
+		answered := rv.askUntilAnswered(func(ss *remote.Session) (err error) {
 			marked, err = rv.HasMarkerIn(ss, file.Ino)
 			return err
 		})
 		if answered && !marked {
-			rv.Meta.LoseUndoLog(who, file)
+			d.LoseUndoLog(who)
 		}
 	}
 	if restored {
@@ -35,23 +34,21 @@ func (rv *Recoverer) StopJobs(d pending.Questions, restored bool) {
 	}
 }
 
-func (rv *Recoverer) stopJobsBeyondRestore(d pending.Questions) {
+func (rv *Recoverer) stopJobsBeyondRestore(d *meta.Doubt) {
 	for witnesses := range slices.Chunk(slices.Collect(maps.Keys(d.Witnesses)), witnessesPerCall) {
 		var inos []fabric.Ino
 		for _, w := range witnesses {
 			inos = append(inos, w.Ino)
 		}
 		var atHub []namespace.Inode
-		rv.askUntilAnswered(func(ss *meta.Session) (err error) {
-			atHub, err = remote.LinkOf(ss).Hub.Peek(ss.Ctx, inos)
+		rv.askUntilAnswered(func(ss *remote.Session) (err error) {
+			atHub, err = ss.Hub.Peek(ss.Ctx, inos)
 			return err
 		})
 		for i, w := range witnesses {
-			if i < len(atHub) && w.IsIn(&atHub[i].Attr, d.LastHeard) {
-				continue
-			}
-			for _, j := range d.Witnesses[w] {
-				rv.Meta.LoseChange(j, w)
+			survived := i < len(atHub) && w.IsIn(&atHub[i].Attr, d.LastHeard)
+			if !survived {
+				d.LoseWitness(w)
 			}
 		}
 	}
@@ -59,9 +56,9 @@ func (rv *Recoverer) stopJobsBeyondRestore(d pending.Questions) {
 
 // askUntilAnswered repeats a question through outages and sessions, and reports false if the spoke closes first. Unlike other
 // questions, it does not wait for deferred ops, which wait for the answer.
-func (rv *Recoverer) askUntilAnswered(ask func(*meta.Session) error) bool {
+func (rv *Recoverer) askUntilAnswered(ask func(*remote.Session) error) bool {
 	for pause := time.Duration(0); ; {
-		ss, err := rv.Meta.AwaitSession(rv.Ctx)
+		ss, err := rv.AwaitSession(rv.Ctx)
 		if err != nil {
 			return false
 		}

@@ -254,7 +254,7 @@ func (rv *Recoverer) publishOrPark(ctx context.Context, u *recoveredFile) error 
 	if restored && dirty.CreatedAfter(&state.Attr, u.LastWritten()) {
 		return rv.parkOverOwnBase(ctx, u, &state)
 	}
-	ours, err := rv.mayPublish(ctx, &u.Recovered, &state, f.OutlivedLock(rv.Meta.Current().Tag()))
+	ours, err := rv.mayPublish(ctx, &u.Recovered, &state, f.OutlivedLock(rv.Current().Tag()))
 	if err != nil {
 		return err
 	}

@@ -24,8 +24,8 @@ type clientClaims struct {
 }
 
 // ClientMoved ends the claim of a client that has gone on to another node.
-func (l *Link) ClientMoved(number uint32) {
-	if c, ok := l.claims.byNumber.Load(number); ok {
+func (ss *Session) ClientMoved(number uint32) {
+	if c, ok := ss.claims.byNumber.Load(number); ok {
 		c.(*clientClaim).lose()
 	}
 }
@@ -33,7 +33,7 @@ func (l *Link) ClientMoved(number uint32) {
 // clientClaim implements fabric.ClientClaim.
 type clientClaim struct {
 	client *Client
-	ss     *meta.Session
+	ss     *Session
 	op     namespace.ClaimClient
 	first  namespace.OpResult
 	valid  context.Context
@@ -42,14 +42,14 @@ type clientClaim struct {
 
 // ClaimClient is spoke.Spoke.ClaimClient.
 func (cl *Client) ClaimClient(ctx context.Context, client fabric.SiteClient) (fabric.ClientClaim, error) {
-	ss, err := cl.Meta.AwaitConnected(ctx)
+	ss, err := cl.await(func() (*meta.Session, error) { return cl.Meta.AwaitConnected(ctx) })
 	if err != nil {
 		return nil, err
 	}
 	c := &clientClaim{client: cl, ss: ss}
 	c.op = namespace.ClaimClient{Name: client.Name, Mount: client.Mount, MountUnknown: client.MountUnknown, Grace: client.Grace}
 	c.op.Arrived = cl.Meta.Stamp() - fabric.Time(time.Since(client.Arrived))
-	claims := &LinkOf(ss).claims
+	claims := &ss.claims
 	claims.mu.Lock()
 	if client.Arrived.After(claims.refused) {
 		c.op.Arrived = max(c.op.Arrived, claims.outbid+1)
@@ -117,7 +117,7 @@ func (c *clientClaim) DropKeptFiles(ctx context.Context) error {
 // Release implements fabric.ClientClaim.
 func (c *clientClaim) Release(ctx context.Context, keep bool) error {
 	c.lose()
-	LinkOf(c.ss).claims.byNumber.Delete(c.Number())
+	c.ss.claims.byNumber.Delete(c.Number())
 	if keep {
 		return c.release(ctx, namespace.ClaimOnly)
 	}

@@ -7,6 +7,7 @@ package remote
 import (
 	"context"
 	"iter"
+	"sync"
 
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/fabric"
@@ -20,7 +21,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/observers"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
-	"github.com/spokefs/spokefs/storage"
 )
 
 // Hub repeats spoke.Hub, which describes the calls. That type is released, and this package cannot import its package.
@@ -39,23 +39,7 @@ type Hub interface {
 	Close(ctx context.Context) error
 }
 
-// Link is one session's way to the hub.
-type Link struct {
-	Hub    Hub
-	Blobs  storage.Blobs
-	slots  *slots
-	claims clientClaims
-}
-
-// NewLink returns the link of a new session.
-func NewLink(hub Hub, blobs storage.Blobs) *Link {
-	return &Link{Hub: hub, Blobs: blobs, slots: newSlots()}
-}
-
-// LinkOf returns the link with which a session was started.
-func LinkOf(ss *meta.Session) *Link { return ss.Link.(*Link) }
-
-// Client talks to the hub in the current session. It has no state of its own, and its fields do not change.
+// Client talks to the hub in the current session. Its exported fields do not change.
 type Client struct {
 	*env.Env
 	Meta      *meta.Cache
@@ -72,4 +56,7 @@ type Client struct {
 	MayPrefetch func() error
 	// FreeRemoved frees the records of a file that nobody can read any more.
 	FreeRemoved func(dirty.Discarded)
+
+	mu      sync.Mutex // guards current; taken before the metadata cache's lock
+	current *Session
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
 )
 
@@ -95,7 +94,7 @@ func (cl *Client) Send(ctx context.Context, ops ...namespace.Op) ([]namespace.Op
 func (cl *Client) Submit(
 	ctx context.Context, by *Requester, ops []namespace.Op, late func([]namespace.OpResult),
 ) (res []namespace.OpResult, pending bool, err error) {
-	ss, err := cl.Meta.AwaitSession(ctx)
+	ss, err := cl.AwaitSession(ctx)
 	if err == nil {
 		err = cl.Locks.CheckNotLostHolder(ctx)
 	}
@@ -107,14 +106,14 @@ func (cl *Client) Submit(
 
 // submitIn is Submit for a given session.
 func (cl *Client) submitIn(
-	ctx context.Context, ss *meta.Session, by *Requester, ops []namespace.Op, late func([]namespace.OpResult),
+	ctx context.Context, ss *Session, by *Requester, ops []namespace.Op, late func([]namespace.OpResult),
 ) (res []namespace.OpResult, pending bool, err error) {
 	if ctx.Err() != nil {
 		return nil, false, env.ContextError(ctx)
 	}
 	var slot uint16
 	select {
-	case slot = <-LinkOf(ss).slots.free:
+	case slot = <-ss.slots.free:
 	case <-ctx.Done():
 		return nil, false, env.ContextError(ctx)
 	}
@@ -126,7 +125,7 @@ func (cl *Client) submitIn(
 	abandoned := make(chan struct{})
 	cl.Go(func() {
 		res, err := cl.send(ss, by, slot, ops)
-		LinkOf(ss).slots.free <- slot
+		ss.slots.free <- slot
 		select {
 		case done <- outcome{res, err}:
 		case <-abandoned:
@@ -146,10 +145,10 @@ func (cl *Client) submitIn(
 }
 
 // SendOnPublishSlot sends ops on the publish slot of ino, which keeps the publishes of one file in order. It returns the first result.
-func (cl *Client) SendOnPublishSlot(ss *meta.Session, ino fabric.Ino, ops ...namespace.Op) (namespace.OpResult, error) {
+func (cl *Client) SendOnPublishSlot(ss *Session, ino fabric.Ino, ops ...namespace.Op) (namespace.OpResult, error) {
 	i := uint64(ino) * 0x9e3779b97f4a7c15 >> 32 % PublishSlots // hashed, because inode numbers may have any stride
-	LinkOf(ss).slots.publish[i].Lock()
-	defer LinkOf(ss).slots.publish[i].Unlock()
+	ss.slots.publish[i].Lock()
+	defer ss.slots.publish[i].Unlock()
 	res, err := cl.send(ss, nil, uint16(changeSlots+i), ops)
 	if err != nil {
 		return namespace.OpResult{}, err
@@ -158,22 +157,22 @@ func (cl *Client) SendOnPublishSlot(ss *meta.Session, ino fabric.Ino, ops ...nam
 }
 
 // command assigns the slot's next sequence number to ops.
-func command(ss *meta.Session, slot uint16, ops []namespace.Op) namespace.Command {
-	LinkOf(ss).slots.seq[slot]++
+func command(ss *Session, slot uint16, ops []namespace.Op) namespace.Command {
+	ss.slots.seq[slot]++
 	return namespace.Command{
-		From: namespace.Origin{Session: ss.Ticket.Session, Epoch: ss.Ticket.Epoch, Slot: slot, Seq: LinkOf(ss).slots.seq[slot]},
+		From: namespace.Origin{Session: ss.Ticket.Session, Epoch: ss.Ticket.Epoch, Slot: slot, Seq: ss.slots.seq[slot]},
 		Ops:  ops,
 	}
 }
 
 // SendIn is Send in a given session, and never in a later one.
-func (cl *Client) SendIn(ctx context.Context, ss *meta.Session, ops ...namespace.Op) ([]namespace.OpResult, error) {
+func (cl *Client) SendIn(ctx context.Context, ss *Session, ops ...namespace.Op) ([]namespace.OpResult, error) {
 	res, _, err := cl.submitIn(ctx, ss, nil, ops, func([]namespace.OpResult) {})
 	return res, err
 }
 
 // SendBatch sends the command of a meta.Batch. There is one at a time.
-func (cl *Client) SendBatch(ss *meta.Session, ops []namespace.Op) ([]namespace.OpResult, error) {
+func (cl *Client) SendBatch(ss *Session, ops []namespace.Op) ([]namespace.OpResult, error) {
 	if err := cl.Journal.SyncBefore(ops); err != nil {
 		return nil, err
 	}
@@ -185,7 +184,7 @@ func (cl *Client) SendBatch(ss *meta.Session, ops []namespace.Op) ([]namespace.O
 }
 
 // send sends a command and applies its result to the cache. On a change slot it first waits for earlier deferred ops.
-func (cl *Client) send(ss *meta.Session, by *Requester, slot uint16, ops []namespace.Op) ([]namespace.OpResult, error) {
+func (cl *Client) send(ss *Session, by *Requester, slot uint16, ops []namespace.Op) ([]namespace.OpResult, error) {
 	err := cl.Journal.SyncBefore(ops)
 	if err != nil {
 		return nil, err
@@ -206,16 +205,16 @@ func (cl *Client) send(ss *meta.Session, by *Requester, slot uint16, ops []names
 		err = fabric.Fenced
 	}
 	if err != nil {
-		cl.Meta.FinishCommand(ss, flight, ops, nil)
+		cl.Meta.FinishCommand(ss.Session, flight, ops, nil)
 		return nil, err
 	}
-	cl.Meta.FinishCommand(ss, flight, ops, &res)
+	cl.Meta.FinishCommand(ss.Session, flight, ops, &res)
 	return res.Ops, nil
 }
 
 // apply is applyWithRetry, and adds the command's ID to errors that leave its outcome open. Fenced is such an error,
 // because it may be the reply to a retry.
-func (cl *Client) apply(ss *meta.Session, by *Requester, c namespace.Command) (namespace.Result, error) {
+func (cl *Client) apply(ss *Session, by *Requester, c namespace.Command) (namespace.Result, error) {
 	defer cl.Waits.Begin("the hub to commit a change").End()
 	res, err := cl.applyWithRetry(ss, by, c)
 	if code := fabric.CodeOf(err); code == fabric.Unknown || code == fabric.Fenced {
@@ -230,7 +229,7 @@ func (cl *Client) apply(ss *meta.Session, by *Requester, c namespace.Command) (n
 
 // applyWithRetry sends a command until its verdict is known. Denied is not a verdict: the access grant may have been
 // withdrawn between two attempts.
-func (cl *Client) applyWithRetry(ss *meta.Session, by *Requester, c namespace.Command) (namespace.Result, error) {
+func (cl *Client) applyWithRetry(ss *Session, by *Requester, c namespace.Command) (namespace.Result, error) {
 	pause := env.RetryPause
 	withdrawn := false
 	for again := false; ; again = true {
@@ -251,7 +250,7 @@ func (cl *Client) applyWithRetry(ss *meta.Session, by *Requester, c namespace.Co
 			return res, &fabric.Error{Op: "change", Code: fabric.Unknown, Err: err}
 		default:
 			// The hub refused the command before logging it, so its sequence number is free again.
-			LinkOf(ss).slots.seq[c.From.Slot]--
+			ss.slots.seq[c.From.Slot]--
 			return res, err
 		}
 		switch res.Verdict {
@@ -259,7 +258,7 @@ func (cl *Client) applyWithRetry(ss *meta.Session, by *Requester, c namespace.Co
 			if withdrawn && res.Ops[0].Code != fabric.OK { // whichever op has failed, nothing has changed
 				return res, errAbandoned
 			}
-			cl.Meta.AcceptGrants(ss, grants)
+			cl.Meta.AcceptGrants(ss.Session, grants)
 			return res, nil
 		case namespace.NotYet:
 			if !env.Backoff(ss.Ctx, &pause) {
@@ -276,13 +275,13 @@ func (cl *Client) applyWithRetry(ss *meta.Session, by *Requester, c namespace.Co
 }
 
 // applyOnce makes one attempt to send a command. The attempt ends with Unknown if the requester goes meanwhile.
-func applyOnce(ss *meta.Session, by *Requester, c namespace.Command) ([]rights.Grant, namespace.Result, error) {
-	call := &LinkOf(ss).slots.calls[c.From.Slot]
+func applyOnce(ss *Session, by *Requester, c namespace.Command) ([]rights.Grant, namespace.Result, error) {
+	call := &ss.slots.calls[c.From.Slot]
 	if call.ctx == nil || call.ctx.Err() != nil {
 		call.ctx, call.interrupt = context.WithCancel(ss.Ctx)
 	}
 	defer by.watch(call.interrupt)()
-	grants, res, err := LinkOf(ss).Hub.Apply(call.ctx, c)
+	grants, res, err := ss.Hub.Apply(call.ctx, c)
 	if err != nil && call.ctx.Err() != nil {
 		err = fabric.Unknown
 	}
@@ -291,7 +290,7 @@ func applyOnce(ss *meta.Session, by *Requester, c namespace.Command) ([]rights.G
 
 // SendRepeatable sends an op that is harmless to repeat, in whichever session lasts long enough.
 func (cl *Client) SendRepeatable(ctx context.Context, ino fabric.Ino, op namespace.Op) (namespace.OpResult, error) {
-	return call(ctx, cl.Resolver(), func(_ context.Context, ss *meta.Session) (namespace.OpResult, error) {
+	return call(ctx, cl.Resolver(), func(_ context.Context, ss *Session) (namespace.OpResult, error) {
 		return cl.SendOnPublishSlot(ss, ino, op)
 	})
 }
@@ -302,11 +301,11 @@ func (cl *Client) HasMarker(ctx context.Context, ino fabric.Ino) (bool, error) {
 	if !cl.Meta.MayHaveMarker(ino) {
 		return false, nil
 	}
-	return call(ctx, cl.Resolver(), func(_ context.Context, ss *meta.Session) (bool, error) { return cl.HasMarkerIn(ss, ino) })
+	return call(ctx, cl.Resolver(), func(_ context.Context, ss *Session) (bool, error) { return cl.HasMarkerIn(ss, ino) })
 }
 
 // HasMarkerIn is one attempt of HasMarker, which waits for no deferred op.
-func (cl *Client) HasMarkerIn(ss *meta.Session, ino fabric.Ino) (bool, error) {
+func (cl *Client) HasMarkerIn(ss *Session, ino fabric.Ino) (bool, error) {
 	res, err := cl.SendOnPublishSlot(ss, ino, &namespace.KeepMarks{First: ino, Last: ino, Keep: []fabric.Ino{ino}})
 	return res.Number > 0, err
 }

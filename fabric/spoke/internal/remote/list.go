@@ -6,7 +6,6 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
 )
 
@@ -115,7 +114,7 @@ func (l *listing) fetch(ctx context.Context) ([]fabric.Entry, error) {
 		n *= laterPages
 	}
 	l.fetched = true
-	return call(ctx, l.r, func(ctx context.Context, ss *meta.Session) ([]fabric.Entry, error) {
+	return call(ctx, l.r, func(ctx context.Context, ss *Session) ([]fabric.Entry, error) {
 		var grants []rights.Grant
 		var page []namespace.Dirent
 		var eof bool
@@ -129,7 +128,7 @@ func (l *listing) fetch(ctx context.Context) ([]fabric.Entry, error) {
 		if err != nil {
 			return nil, err
 		}
-		return cl.Meta.StorePage(ss, l.Listing, grants, page, eof), nil
+		return cl.Meta.StorePage(ss.Session, l.Listing, grants, page, eof), nil
 	})
 }
 

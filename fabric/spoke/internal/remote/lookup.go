@@ -7,7 +7,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/guess"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 )
 
 // Lookup resolves a name from the cache or at the hub. The hub's reply includes the content of a file of up to want bytes.
@@ -53,7 +52,7 @@ func (r Resolver) LookupAtHub(ctx context.Context, dir fabric.Ino, path []string
 		want = 0
 	}
 	began := cl.Now()
-	return call(ctx, r, func(ctx context.Context, ss *meta.Session) (found []namespace.Found, err error) {
+	return call(ctx, r, func(ctx context.Context, ss *Session) (found []namespace.Found, err error) {
 		lookup := cl.Meta.BeginLookup(began)
 		var grants []rights.Grant
 		err = cl.ask(ctx, ss, []fabric.Ino{dir}, func(hub Hub) (reply []*fabric.Attr, err error) {
@@ -68,7 +67,7 @@ func (r Resolver) LookupAtHub(ctx context.Context, dir fabric.Ino, path []string
 			return nil, err
 		case len(found) == 0:
 			return nil, fabric.Internal
-		case !cl.Meta.StoreLookup(ss, lookup, grants, found):
+		case !cl.Meta.StoreLookup(ss.Session, lookup, grants, found):
 			return nil, fabric.Unavailable
 		}
 		cl.cacheBlobs(found)

@@ -45,9 +45,14 @@ func (cl *Client) unpinOrphan(ctx context.Context, ino fabric.Ino) error {
 
 // ReportClosed tells the hub in the background that a file is closed, after an ack reported it open. If another node has unlinked
 // it since, the hub has pinned it for us and we unpin it. If the call is lost, the pin lasts until the session ends.
-func (cl *Client) ReportClosed(ss *meta.Session, ino fabric.Ino) {
+func (cl *Client) ReportClosed(in *meta.Session, ino fabric.Ino) {
 	cl.Go(func() {
-		hub := LinkOf(ss).Hub
+		ss := cl.SessionOf(in)
+		if ss == nil {
+			cl.Meta.CloseReported(ino)
+			return
+		}
+		hub := ss.Hub
 		hub.Release(ss.Ctx, []rights.Grant{{Ino: ino, Epoch: ss.Ticket.Epoch}})
 		cl.Meta.CloseReported(ino)
 		if now, _ := hub.Peek(ss.Ctx, []fabric.Ino{ino}); len(now) > 0 && now[0].Ino != 0 && now[0].Nlink == 0 {

@@ -21,7 +21,7 @@ var errAbandoned error = &fabric.Error{Op: "change", Code: fabric.Unavailable, E
 
 // clientGone reports whether a client has left or may have. waiting may be nil.
 func (cl *Client) clientGone(waiting caller.Waiting) bool {
-	return waiting != nil && !waiting(cl.Meta.SinceOutage())
+	return waiting != nil && !waiting(cl.Meta.Contact().SinceOutage)
 }
 
 // CheckWanted refuses a local change whose caller has gone. Call it after the change's last wait.

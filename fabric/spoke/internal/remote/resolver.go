@@ -158,7 +158,7 @@ func (r Resolver) acquireSome(ctx context.Context, wants []rights.Want) ([]names
 	for i, w := range wants {
 		inos[i] = w.Ino
 	}
-	return call(ctx, r, func(ctx context.Context, ss *meta.Session) (states []namespace.Inode, err error) {
+	return call(ctx, r, func(ctx context.Context, ss *Session) (states []namespace.Inode, err error) {
 		var grants []rights.Grant
 		err = r.client.ask(ctx, ss, inos, func(hub Hub) (_ []*fabric.Attr, err error) {
 			grants, states, err = hub.Acquire(ctx, wants)
@@ -170,25 +170,25 @@ func (r Resolver) acquireSome(ctx context.Context, wants []rights.Want) ([]names
 		if err != nil {
 			return nil, err
 		}
-		r.client.Meta.StoreInodes(ss, wants, grants, states, r.forStat)
+		r.client.Meta.StoreInodes(ss.Session, wants, grants, states, r.forStat)
 		return states, nil
 	})
 }
 
 // Usage asks the hub how much the namespace holds, within the quotas that apply to a directory.
 func (cl *Client) Usage(ctx context.Context, dir fabric.Ino) (fabric.Usage, error) {
-	return call(ctx, cl.Resolver(), func(ctx context.Context, ss *meta.Session) (fabric.Usage, error) {
-		return LinkOf(ss).Hub.StatFS(ctx, dir)
+	return call(ctx, cl.Resolver(), func(ctx context.Context, ss *Session) (fabric.Usage, error) {
+		return ss.Hub.StatFS(ctx, dir)
 	})
 }
 
 // call makes a hub call that changes nothing, and retries while the hub is unavailable.
-func call[T any](ctx context.Context, r Resolver, f func(ctx context.Context, ss *meta.Session) (T, error)) (T, error) {
+func call[T any](ctx context.Context, r Resolver, f func(ctx context.Context, ss *Session) (T, error)) (T, error) {
 	defer r.client.Waits.Begin("the hub to answer, or another site to give up a file").End()
 	var zero T
 	var pause time.Duration
 	for {
-		ss, err := r.client.Meta.ReadySession(ctx, r.ForRead)
+		ss, err := r.client.await(func() (*meta.Session, error) { return r.client.Meta.ReadySession(ctx, r.ForRead) })
 		if err != nil {
 			return zero, err
 		}
@@ -208,22 +208,22 @@ func call[T any](ctx context.Context, r Resolver, f func(ctx context.Context, ss
 
 // ask hides that the hub lacks some deferred ops. It calls question, which returns the attributes in its reply, once the hub has
 // the ops of some inodes. If the reply has other inodes that deferred ops change, it asks again after those.
-func (cl *Client) ask(ctx context.Context, ss *meta.Session, inos []fabric.Ino, question func(Hub) ([]*fabric.Attr, error)) error {
+func (cl *Client) ask(ctx context.Context, ss *Session, inos []fabric.Ino, question func(Hub) ([]*fabric.Attr, error)) error {
 	overtakes, err := cl.Meta.BeginRequest(ctx, inos)
 	if err != nil {
 		return err
 	}
-	reply, err := question(LinkOf(ss).Hub)
+	reply, err := question(ss.Hub)
 	if err != nil || !overtakes {
 		return err
 	}
-	ops, behind := cl.Meta.Behind(ss, reply)
+	ops, behind := cl.Meta.Behind(ss.Session, reply)
 	if !behind {
 		return nil
 	}
 	if err := cl.Meta.AwaitOps(ctx, ops); err != nil {
 		return err
 	}
-	_, err = question(LinkOf(ss).Hub)
+	_, err = question(ss.Hub)
 	return err
 }

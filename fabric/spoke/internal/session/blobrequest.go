@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric/rights"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -22,7 +21,7 @@ type blobUploader struct {
 
 // handle starts to upload our cached copies of blobs that the bucket has lost. It never blocks: if sem is
 // full, the request is ignored.
-func (u *blobUploader) handle(ss *meta.Session, w *rights.BlobRequest) {
+func (u *blobUploader) handle(ss *remote.Session, w *rights.BlobRequest) {
 	select {
 	case u.sem <- struct{}{}:
 	default:
@@ -36,7 +35,7 @@ func (u *blobUploader) handle(ss *meta.Session, w *rights.BlobRequest) {
 	})
 }
 
-func (u *blobUploader) upload(ss *meta.Session, w *rights.BlobRequest) error {
+func (u *blobUploader) upload(ss *remote.Session, w *rights.BlobRequest) error {
 	var blobs []storage.Blob
 	size := 0
 	for p := range slices.Chunk(w.Refs, storage.RefLen) {
@@ -48,12 +47,12 @@ func (u *blobUploader) upload(ss *meta.Session, w *rights.BlobRequest) error {
 		blobs = append(blobs, u.hasher.Seal(kind, raw, nil))
 		size += len(raw)
 		if size >= blobUploadBytes {
-			if err := remote.LinkOf(ss).Blobs.Put(ss.Ctx, storage.Scrub, blobs); err != nil {
+			if err := ss.Blobs.Put(ss.Ctx, storage.Scrub, blobs); err != nil {
 				return err
 			}
 			blobs = nil
 			size = 0
 		}
 	}
-	return remote.LinkOf(ss).Blobs.Put(ss.Ctx, storage.Scrub, blobs)
+	return ss.Blobs.Put(ss.Ctx, storage.Scrub, blobs)
 }

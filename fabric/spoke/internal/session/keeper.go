@@ -14,18 +14,19 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/locks"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/quota"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/recovery"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/writeback"
 	"github.com/spokefs/spokefs/internal/base/retry"
+	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 )
 
 // Opened is an open session and what the hub sent with it.
 type Opened struct {
-	Link   *remote.Link
+	Hub    remote.Hub
+	Blobs  storage.Blobs
 	Info   namespace.Info
 	Ticket namespace.Ticket
 	Lease  rights.Leased
@@ -35,7 +36,7 @@ type Opened struct {
 // with a ticket, that session has been opened but cannot be used.
 type Connect func(ctx context.Context, old namespace.Ticket) (Opened, error)
 
-// Keeper keeps the session of one namespace. It implements meta.Handler.
+// Keeper keeps the session of one namespace.
 type Keeper struct {
 	*remote.Client
 	connect  Connect
@@ -57,10 +58,11 @@ func New(c Connect, h *chunk.Hasher, files *writeback.Writer, q *quota.Bytes, l 
 func (k *Keeper) Counts() (recalls, lost int64) { return k.recalls.Load(), k.lost.Load() }
 
 // Start makes a session the current one. It does not listen for recalls yet.
-func (k *Keeper) Start(o Opened) *meta.Session {
-	k.Chunks.SetBlobs(o.Link.Blobs)
+func (k *Keeper) Start(o Opened) *remote.Session {
+	k.Chunks.SetBlobs(o.Blobs)
 	k.quota.Reset()
-	ss := k.Meta.StartSession(o.Ticket, o.Info.History, o.Lease, o.Link)
+	ss := remote.NewSession(k.Meta.NewSession(o.Ticket, o.Info.History, o.Lease.Lease), o.Hub, o.Blobs)
+	k.Client.Start(ss, o.Lease, handler{k, ss})
 	k.Go(func() { k.runRenewals(ss) })
 	k.Go(func() { k.runLeaseClock(ss) })
 	return ss
@@ -71,13 +73,13 @@ func (k *Keeper) Start(o Opened) *meta.Session {
 const LeaseCheckEvery = 250 * time.Millisecond
 
 // runLeaseClock tells the rights cache that time passes, even while a renewal is blocked.
-func (k *Keeper) runLeaseClock(ss *meta.Session) {
+func (k *Keeper) runLeaseClock(ss *remote.Session) {
 	t := time.NewTicker(LeaseCheckEvery)
 	defer t.Stop()
 	for {
 		select {
 		case <-t.C:
-			k.Meta.Tick(ss)
+			ss.Tick()
 		case <-ss.Ctx.Done():
 			return
 		}
@@ -85,7 +87,7 @@ func (k *Keeper) runLeaseClock(ss *meta.Session) {
 }
 
 // runRenewals renews the lease, and starts a new session when this one is lost.
-func (k *Keeper) runRenewals(ss *meta.Session) {
+func (k *Keeper) runRenewals(ss *remote.Session) {
 	pause := time.Duration(0)
 	for ss.Ctx.Err() == nil {
 		err := k.renew(ss)
@@ -93,8 +95,8 @@ func (k *Keeper) runRenewals(ss *meta.Session) {
 		case env.SessionLost(err):
 			k.Log.Warn("session lost", "epoch", ss.Ticket.Epoch)
 			k.lost.Add(1)
-			k.Meta.LoseSession(ss)
-			k.Go(k.reestablishSession)
+			ss.Lose()
+			k.Go(func() { k.replace(ss) })
 			return
 		case err != nil:
 			if pause == 0 && ss.Ctx.Err() == nil {
@@ -106,7 +108,7 @@ func (k *Keeper) runRenewals(ss *meta.Session) {
 			continue
 		}
 		pause = 0
-		wait, change := k.Meta.NextRenewal(ss)
+		wait, change := ss.NextRenewal()
 		t := time.NewTimer(wait)
 		select {
 		case <-change: // timers stop while the machine is suspended, but the lease does not
@@ -118,13 +120,13 @@ func (k *Keeper) runRenewals(ss *meta.Session) {
 }
 
 // renew sends one renewal, which also confirms the term.
-func (k *Keeper) renew(ss *meta.Session) error {
+func (k *Keeper) renew(ss *remote.Session) error {
 	ctx, cancel := context.WithTimeout(ss.Ctx, 5*time.Second)
 	defer cancel()
-	r := k.Meta.BeginRenewal(ss)
-	lease, err := remote.LinkOf(ss).Hub.Renew(ctx, r.Term, r.Open)
+	r := ss.BeginRenewal()
+	lease, err := ss.Hub.Renew(ctx, r.Term, r.Open)
 	if err == nil {
-		k.Meta.Renewed(ss, r, lease)
+		r.Finish(lease)
 	}
 	return err
 }
@@ -133,15 +135,14 @@ func (k *Keeper) renew(ss *meta.Session) error {
 // or its disk has no room for the ticket.
 const refusedPause = 5 * time.Second
 
-// reestablishSession opens a new session after the old one was lost. Chunks stay cached and metadata is dropped. Dirty
+// replace opens a new session after the old one was lost. Chunks stay cached and metadata is dropped. Dirty
 // data is published if nobody has changed the file, and parked otherwise.
-func (k *Keeper) reestablishSession() {
+func (k *Keeper) replace(lost *remote.Session) {
 	k.locks.Lose()
-	doubt := k.Meta.BeginDoubt()
-	cleared := k.Meta.ForgetSession()
+	doubt := lost.Forget()
 	k.Go(func() {
 		k.Observers.InvalidateAll(k.Ctx)
-		cleared()
+		doubt.Invalidated()
 	})
 	o, err := k.connect(k.Ctx, namespace.Ticket{}) // the old ticket is fenced
 	for err != nil {
@@ -157,7 +158,7 @@ func (k *Keeper) reestablishSession() {
 	restored := was != o.Info.History
 	if restored {
 		k.Log.Warn("hub was restored; parking writes to content that it no longer has", "was", was, "is", o.Info.History)
-		k.Meta.NoteRestore(o.Info)
+		doubt.NoteRestore(o.Info)
 	}
 	k.Listen(k.Start(o))
 	k.recovery.StopJobs(doubt, restored)

@@ -23,7 +23,7 @@ func (k *kernel) Invalidate(_ context.Context, keys []fabric.Key) error {
 
 func TestARecallWaitsForTheKernel(t *testing.T) {
 	parttest.Run(t, func(t *testing.T, n *parttest.Node) {
-		n.Sessions.Listen(n.Meta.Current())
+		n.Sessions.Listen(n.Current())
 		other := n.OtherSite()
 		ino := n.DirtyFile("ours")
 		var k kernel
@@ -38,7 +38,7 @@ func TestARecallWaitsForTheKernel(t *testing.T) {
 
 func TestARecallOfWWaitsForAPublishThatKeepsFailing(t *testing.T) {
 	parttest.Run(t, func(t *testing.T, n *parttest.Node) {
-		n.Sessions.Listen(n.Meta.Current())
+		n.Sessions.Listen(n.Current())
 		other := n.OtherSite()
 		ino := n.DirtyFile("ours")
 		n.Command.Fail(fabric.Invalid)
@@ -51,14 +51,14 @@ func TestARecallOfWWaitsForAPublishThatKeepsFailing(t *testing.T) {
 
 func TestANewSessionKeepsNoLocksAndAsksOnlyAfterKernelsHaveForgotten(t *testing.T) {
 	parttest.Run(t, func(t *testing.T, n *parttest.Node) {
-		old := n.Meta.Current()
+		old := n.Current()
 		oldLocks := n.Locks.Table()
 		var k kernel
 		n.Observers.Add(&k)
 		thaw := k.Freeze(t)
 		n.EndSession()
 		<-old.Ctx.Done()
-		_, err := n.Meta.AwaitSession(n.Ctx)
+		_, err := n.AwaitSession(n.Ctx)
 		n.Must(err)
 		if n.Locks.Table() == oldLocks {
 			t.Error("the new session has the old one's table of locks, want a new table")

@@ -11,8 +11,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -66,7 +66,7 @@ func (w *Writer) flushVersion(ctx context.Context, f *dirty.File, mode flushMode
 }
 
 func (w *Writer) tryFlush(ctx context.Context, f *dirty.File, mode flushMode) (err error) {
-	ss, err := w.Meta.AwaitSession(ctx)
+	ss, err := w.AwaitSession(ctx)
 	if err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func (w *Writer) tryFlush(ctx context.Context, f *dirty.File, mode flushMode) (e
 	uploading, endUpload := context.WithCancelCause(ctx)
 	defer endUpload(nil)
 	fl := &flush{flushMode: mode, f: f}
-	verdict := w.Meta.BeginFlush(ss, f, &fl.Snapshot, endUpload)
+	verdict := w.Meta.BeginFlush(ss.Session, f, &fl.Snapshot, endUpload)
 	switch verdict {
 	case dirty.NothingToFlush:
 		return nil
@@ -139,14 +139,14 @@ const maxFollow = 30
 
 // followWriter lets a flush take in what is appended to the file meanwhile. Otherwise the link would be idle for several round
 // trips between one flush and the next. Call end after the flush.
-func (w *Writer) followWriter(ss *meta.Session, fl *flush) (end func()) {
+func (w *Writer) followWriter(ss *remote.Session, fl *flush) (end func()) {
 	deadline, awaited := w.Now().Add(maxFollow*w.cfg.Linger), false
 	fl.Version.Grow = func(cut int64) bool {
 		if awaited || w.Now() > deadline {
 			return false
 		}
 		awaited = fl.f.Waiters.Load() > 0 // this last step includes what they wait for
-		return w.Meta.GrowFlush(ss, fl.f, &fl.Snapshot, cut) && !awaited
+		return w.Meta.GrowFlush(ss.Session, fl.f, &fl.Snapshot, cut) && !awaited
 	}
 	var stored atomic.Int64
 	put := fl.store
@@ -162,7 +162,7 @@ func (w *Writer) followWriter(ss *meta.Session, fl *flush) (end func()) {
 }
 
 // uploadAndPublish uploads a snapshot and publishes it, again if its root has lost its pin in between.
-func (w *Writer) uploadAndPublish(ctx context.Context, ss *meta.Session, fl *flush) (res namespace.OpResult, err error) {
+func (w *Writer) uploadAndPublish(ctx context.Context, ss *remote.Session, fl *flush) (res namespace.OpResult, err error) {
 	if fl.Version.Size > fabric.MaxInline || fl.grows {
 		end := w.UsePins()
 		defer func() { end(err != nil || res.Code != fabric.OK) }()
@@ -184,10 +184,10 @@ func (w *Writer) uploadAndPublish(ctx context.Context, ss *meta.Session, fl *flu
 
 // publish sends a flush's op with or after the deferred ops of its file. Once the op is sent, the call waits for its outcome
 // whatever happens to ctx. If the hub accepts the op, the file has its new base before any further deferred op touches it.
-func (w *Writer) publish(ctx context.Context, ss *meta.Session, fl *flush) (namespace.OpResult, error) {
+func (w *Writer) publish(ctx context.Context, ss *remote.Session, fl *flush) (namespace.OpResult, error) {
 	p := &oplog.Publish{Op: &fl.Op, Seq: fl.Seq}
 	defer w.Meta.EndPublish(p)
-	if w.Meta.BeginPublish(ctx, ss, p, fl.awaited || !fl.f.Followed()) {
+	if w.Meta.BeginPublish(ctx, ss.Session, p, fl.awaited || !fl.f.Followed()) {
 		fl.freeSlot()
 		w.awaitStaged(ctx, ss, p)
 	} else if p.Err == nil {
@@ -213,7 +213,7 @@ func (w *Writer) FinishAppliedFlush(f *dirty.File) {
 	}
 }
 
-func (w *Writer) awaitStaged(ctx context.Context, ss *meta.Session, p *oplog.Publish) {
+func (w *Writer) awaitStaged(ctx context.Context, ss *remote.Session, p *oplog.Publish) {
 	select {
 	case <-p.Done:
 	case <-ctx.Done():

@@ -14,7 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -52,7 +52,7 @@ func (w *Writer) Park(ctx context.Context, f *dirty.File) (err error) {
 		return fmt.Errorf("spoke: park %#x: %w", uint64(f.Ino), err)
 	}
 	w.restoreAccess(ss, res.Attr.Ino, was.Access)
-	w.Meta.Parked(ss, f.Ino, res.Attr.Ino)
+	w.Meta.Parked(ss.Session, f.Ino, res.Attr.Ino)
 	w.DiscardFile(f)
 	w.Log.Warn("parked unpublished writes: the file has changed at the hub, its lock was lost, or the journal is damaged",
 		"path", was.Path, "ino", f.Ino, "as", dirName+"/"+name, "whole", whole)
@@ -61,10 +61,10 @@ func (w *Writer) Park(ctx context.Context, f *dirty.File) (err error) {
 
 // publishCopy publishes the uploaded version v as a parked file, and returns the session in which it did so. It
 // uploads v again if the root has lost its pin.
-func (w *Writer) publishCopy(ctx context.Context, v *content.Version, op namespace.Publish) (*meta.Session, error) {
+func (w *Writer) publishCopy(ctx context.Context, v *content.Version, op namespace.Publish) (*remote.Session, error) {
 	retry := w.NewPinRetry()
 	for {
-		ss, err := w.Meta.AwaitSession(ctx)
+		ss, err := w.AwaitSession(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -80,7 +80,7 @@ func (w *Writer) publishCopy(ctx context.Context, v *content.Version, op namespa
 
 // restoreAccess gives a parked file the owner and permissions of its original, so that it can be moved back. It stays
 // root's if those are unknown, or if the node's grant does not allow the change.
-func (w *Writer) restoreAccess(ss *meta.Session, ino fabric.Ino, a dirty.Access) {
+func (w *Writer) restoreAccess(ss *remote.Session, ino fabric.Ino, a dirty.Access) {
 	if a == (dirty.Access{}) {
 		return
 	}

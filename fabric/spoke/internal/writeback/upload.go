@@ -10,7 +10,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
 	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
 	"github.com/spokefs/spokefs/storage"
@@ -37,7 +36,7 @@ type uplink interface {
 
 // uplink returns the link of the current session, or nil.
 func (w *Writer) uplink() uplink {
-	link, _ := remote.LinkOf(w.Meta.Current()).Blobs.(uplink)
+	link, _ := w.Current().Blobs.(uplink)
 	return link
 }
 
@@ -61,7 +60,7 @@ func (w *Writer) uploadWindow() int64 {
 		return w.cfg.UploadWindow
 	}
 	window := link.UploadWindow(w.cfg.UploadBatch)
-	if w.Meta.RoundTrip() >= farHub { // near the hub, more would only take memory
+	if w.Meta.Contact().RoundTrip >= farHub { // near the hub, more would only take memory
 		window = max(window, leastUploadWindow)
 	}
 	return min(window, w.cfg.UploadWindow)
@@ -69,7 +68,7 @@ func (w *Writer) uploadWindow() int64 {
 
 // PutNow is the Putter for a file that somebody waits for.
 func (w *Writer) PutNow(ctx context.Context, blobs []storage.Blob, about content.About) error {
-	if about.New && about.Bytes <= maxUnasked && w.Meta.RoundTrip() >= farHub {
+	if about.New && about.Bytes <= maxUnasked && w.Meta.Contact().RoundTrip >= farHub {
 		return w.PutWith(ctx, func(to storage.Blobs) error { return to.Put(ctx, storage.Upload, blobs) })
 	}
 	return w.putBlobs(ctx, blobs)
@@ -93,9 +92,9 @@ func (w *Writer) PutWith(ctx context.Context, put func(storage.Blobs) error) err
 	defer w.UsePins()(false) // a batch can outlast the flushes that have joined it
 	var pause time.Duration
 	for {
-		ss, err := w.Meta.AwaitSession(ctx)
+		ss, err := w.AwaitSession(ctx)
 		if err == nil {
-			err = put(timedBlobs{remote.LinkOf(ss).Blobs, w})
+			err = put(timedBlobs{ss.Blobs, w})
 		}
 		if err == nil {
 			w.stored.Add(1)
