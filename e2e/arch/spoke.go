@@ -47,8 +47,8 @@ var spokeParts = map[string]rule{
 		part("dirty"), part("env"), part("meta"), part("oplog"), "cache/journal", "fabric", "fabric/namespace",
 	}},
 	part("remote"): {imports: []string{
-		part("dirty"), part("env"), part("guess"), part("jobs"), part("journaling"), part("locktable"), part("meta"), part("names"),
-		part("observers"), part("order"), "cache", "fabric", "fabric/namespace", "fabric/rights", "storage",
+		part("dirty"), part("env"), part("jobs"), part("journaling"), part("locktable"), part("meta"), part("observers"),
+		part("order"), "cache", "fabric", "fabric/namespace", "fabric/rights", "storage",
 	}},
 	part("quota"): {imports: []string{part("dirty"), part("env"), "fabric", "fabric/namespace"}},
 	part("writeback"): {imports: []string{

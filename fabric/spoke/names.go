@@ -40,7 +40,7 @@ func (v *view) Make(ctx context.Context, dir fabric.Ino, name string, spec fabri
 		return fabric.Attr{}, r.Dir, err
 	}
 	if v.who.Commit == fabric.CommitReply && !v.s.changes.MayDefer(&by) && name != "" {
-		v.s.changes.ListForCreates(dir)
+		v.s.hub.ListForCreates(dir)
 	}
 	return v.s.meta.ResultAttr(&r), r.Dir, nil
 }

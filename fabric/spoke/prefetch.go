@@ -147,7 +147,7 @@ func (r *observedRead) end() {
 
 // observeEntry reports a subdirectory in a client's listing, unless it can be listed without the hub.
 func (pf *prefetcher) observeEntry(dir fabric.Ino, e *fabric.Entry, mode prefetch.Mode) {
-	if e.Attr.Type == fabric.TypeDir && !pf.s.meta.Complete(e.Attr.Ino) {
+	if e.Attr.Type == fabric.TypeDir && !pf.s.meta.IsComplete(e.Attr.Ino) {
 		pf.prefetch.Observe(&prefetch.Access{Op: prefetch.List, Ino: e.Attr.Ino, Parent: dir, Mode: mode})
 	}
 }
@@ -156,7 +156,8 @@ func (pf *prefetcher) observeEntry(dir fabric.Ino, e *fabric.Entry, mode prefetc
 type metadata struct{ s *Spoke }
 
 func (m metadata) Known(ino fabric.Ino) (namespace.Content, bool) {
-	return m.s.meta.LastKnownContent(ino)
+	hint := m.s.meta.Hint(ino)
+	return hint.Content, hint.HasContent
 }
 
 func (m metadata) Acquire(ctx context.Context, inos []fabric.Ino) ([]namespace.Content, []bool, error) {

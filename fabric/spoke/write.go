@@ -75,7 +75,7 @@ func (h *handle) write(ctx context.Context, c writeback.Change) (int64, fabric.C
 		c.KillPriv = h.v.dropsPrivileges(&a)
 	}
 	if h.job != nil && !h.written.Swap(true) {
-		_ = h.s.hub.Jobs.Enter(h.job, h.s.meta.DirOf(h.ino)) // the write checks the job
+		_ = h.s.hub.Jobs.Enter(h.job, h.s.meta.Hint(h.ino).Dir) // the write checks the job
 	}
 	c.Job = h.job
 	c.Through = h
@@ -90,7 +90,7 @@ func (h *handle) write(ctx context.Context, c writeback.Change) (int64, fabric.C
 // truncate sets a file's size under W.
 func (v *view) truncate(ctx context.Context, a *fabric.Attr, size int64) (fabric.Change, error) {
 	by := v.caller(ctx)
-	if err := v.s.hub.Jobs.Enter(by.Job, v.s.meta.DirOf(a.Ino)); err != nil {
+	if err := v.s.hub.Jobs.Enter(by.Job, v.s.meta.Hint(a.Ino).Dir); err != nil {
 		return fabric.Change{}, err
 	}
 	if size < a.Size {

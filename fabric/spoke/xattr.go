@@ -123,9 +123,6 @@ func (v *view) SetXattr(ctx context.Context, ino fabric.Ino, name string, value 
 	}
 	_, err := v.s.hub.Run(ctx,
 		&namespace.SetXattr{Ino: ino, Name: strings.Clone(name), Value: slices.Clone(value), Mode: m, Who: v.who}, v.who.From)
-	if err == nil {
-		v.s.meta.ForgetXattrs(ino)
-	}
 	return err
 }
 
@@ -140,8 +137,5 @@ func (v *view) RemoveXattr(ctx context.Context, ino fabric.Ino, name string) err
 		return err
 	}
 	_, err := v.s.hub.Run(ctx, &namespace.RemoveXattr{Ino: ino, Name: strings.Clone(name), Who: v.who}, v.who.From)
-	if err == nil {
-		v.s.meta.ForgetXattrs(ino)
-	}
 	return err
 }

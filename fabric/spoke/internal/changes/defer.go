@@ -136,15 +136,3 @@ func (c *change) prepareRemoval(ctx context.Context, op namespace.Op) {
 	}
 	_, _ = d.Resolver().AcquireAll(ctx, d.Meta.WantsAhead(r))
 }
-
-// ListForCreates lists a small directory in the background while an NFS client fills it. The client looks each name up
-// before it creates it, which takes a round trip unless all entries are cached.
-func (d *Sender) ListForCreates(dir fabric.Ino) {
-	if d.Meta.NoteCreateAtHub(dir) {
-		d.Go(func() {
-			if fabric.CodeOf(d.ListAll(d.Ctx, dir, 1)) == fabric.TooBig {
-				d.Meta.TooLargeForCreates(dir)
-			}
-		})
-	}
-}

@@ -28,7 +28,7 @@ func (lm *Manager) joinsWALIndex(ino fabric.Ino, l fabric.Lock) bool {
 	if l.Exclusive || l.Start != walInUseByte || l.End != walInUseByte {
 		return false
 	}
-	name := lm.Meta.LastName(ino)
+	name := lm.Meta.Hint(ino).Name
 	return name == "" || strings.HasSuffix(name, order.WALIndexSuffix)
 }
 

@@ -46,7 +46,8 @@ func newBench(t *testing.T, inodes int) *bench {
 // grant delivers the reply to an Acquire of a file.
 func (b *bench) grant(ino fabric.Ino, right rights.Right) {
 	b.seq++
-	b.StoreInodes(b.ss, []rights.Want{{Ino: ino}}, []rights.Grant{{Ino: ino, Right: right, Seq: b.seq, Epoch: 1, Term: 1}},
+	q, _ := b.ss.BeginQuestion(b.ss.Ctx, nil, 0)
+	q.StoreInodes([]rights.Want{{Ino: ino}}, []rights.Grant{{Ino: ino, Right: right, Seq: b.seq, Epoch: 1, Term: 1}},
 		[]namespace.Inode{{Attr: fabric.Attr{Ino: ino, Type: fabric.TypeFile, Nlink: 1, Iver: 1}}}, false)
 }
 

@@ -84,19 +84,3 @@ func (c *Cache) MarkIfNew(ctx context.Context, dir fabric.Ino, hold time.Duratio
 	}
 	return nil
 }
-
-// NoteCreateAtHub counts a create that could not be deferred. If it returns true, the caller should list the directory's first
-// page, and call TooLargeForCreates if there are more.
-func (c *Cache) NoteCreateAtHub(dir fabric.Ino) (list bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.names.Ensure(dir)
-	return c.guesses.NoteCreateAtHub(dir)
-}
-
-// TooLargeForCreates stops the listings of NoteCreateAtHub.
-func (c *Cache) TooLargeForCreates(dir fabric.Ino) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.guesses.NoteTooLarge(dir)
-}

@@ -40,7 +40,7 @@ func (c *Cache) AwaitRoom(ctx context.Context, req *pending.Request) (*Session, 
 		return nil, nil
 	}
 	c.changes.ExpectEntries(req.Op)
-	if err := c.awaitDeferredLocked(ctx, c.changes.MustLeaveBefore(req)); err != nil {
+	if err := c.awaitOpsLocked(ctx, c.changes.MustLeaveBefore(req)); err != nil {
 		return nil, err
 	}
 	ss := c.sess

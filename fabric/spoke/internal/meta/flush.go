@@ -67,7 +67,7 @@ func (c *Cache) BeginPublish(ctx context.Context, ss *Session, p *oplog.Publish,
 	}
 	c.files.BeginPublish(p)
 	c.inflight.begun++
-	p.Err = c.awaitDeferredLocked(ctx, c.opsOfLocked(ino))
+	p.Err = c.awaitOpsLocked(ctx, c.opsOfLocked(ino))
 	return false
 }
 

@@ -2,33 +2,47 @@ package meta
 
 import (
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
 )
 
-// BeginListing starts a listing. Unless it is at EOF, the caller must get D if that is missing, and then call Collect.
-func (c *Cache) BeginListing(dir fabric.Ino, from fabric.Pos) (l *names.Listing, missingD bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	l = &names.Listing{Dir: dir, Pos: from}
-	c.names.UseCached(l)
-	return l, !c.names.Valid(dir, rights.D)
+// Listing is one pass over a directory. Unless it begins at EOF, the caller must get D if that is missing, and then call Collect.
+type Listing struct {
+	names.Listing
+	MissingD bool
+
+	c *Cache
 }
 
-// Collect lets a listing begin or continue the directory's partial listing, if its position allows that.
-func (c *Cache) Collect(l *names.Listing) {
+// BeginListing starts a listing. With mayBeStale, it may come from what was cached at the end of the lease.
+func (c *Cache) BeginListing(dir fabric.Ino, from fabric.Pos, mayBeStale bool) *Listing {
+	l := &Listing{Listing: names.Listing{Dir: dir, Pos: from}, c: c}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.names.Collect(l)
+	if mayBeStale {
+		c.names.UseAtLapse(&l.Listing)
+	}
+	if !l.EOF {
+		c.names.UseCached(&l.Listing)
+		l.MissingD = !c.names.Valid(dir, rights.D)
+	}
+	return l
 }
 
-// CachedPage returns the next page of a listing, with attributes where R is valid. If there is none and the listing is not at
-// EOF, the page must come from the hub.
-func (c *Cache) CachedPage(l *names.Listing) []fabric.Entry {
+// Collect lets the pages from the hub complete the cache, if the listing's position allows that.
+func (l *Listing) Collect() {
+	l.c.mu.Lock()
+	defer l.c.mu.Unlock()
+	l.c.names.Collect(&l.Listing)
+}
+
+// CachedPage returns the next page, with attributes where R is valid. If there is none and the listing is not at EOF, the page must
+// come from the hub.
+func (l *Listing) CachedPage() []fabric.Entry {
+	c := l.c
 	if !l.EOF { // the change that forced the listing to the hub may be over by now
 		c.mu.Lock()
-		c.names.UseCached(l)
+		c.names.UseCached(&l.Listing)
 		c.mu.Unlock()
 	}
 	page := l.NextCached(c.cfg.Page)
@@ -40,16 +54,8 @@ func (c *Cache) CachedPage(l *names.Listing) []fabric.Entry {
 	return page
 }
 
-// StorePage caches a page from the hub, advances the listing, and returns the entries as clients see them.
-func (c *Cache) StorePage(ss *Session, l *names.Listing, grants []rights.Grant, page []namespace.Dirent, eof bool) []fabric.Entry {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	ss.acceptLocked(grants...)
-	return c.names.StorePage(ss.state.Session, l, grants, page, eof)
-}
-
-// Complete reports whether all entries of a directory are cached under D.
-func (c *Cache) Complete(dir fabric.Ino) bool {
+// IsComplete reports whether all entries of a directory are cached under D.
+func (c *Cache) IsComplete(dir fabric.Ino) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.names.Dir(dir).IsComplete()

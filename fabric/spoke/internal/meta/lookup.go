@@ -7,6 +7,26 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
 )
 
+// Attr returns an inode's cached attributes. If they may not be used, it returns the rights to ask the hub for instead. If exact
+// is false, a directory's times, link count and size may predate a change of its names that is in flight.
+func (c *Cache) Attr(ino fabric.Ino, exact bool) (a fabric.Attr, missing rights.Right) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.staleSessions == 0 {
+		if a, ok := c.names.Attr(ino, exact); ok {
+			return a, 0
+		}
+	}
+	return a, c.names.RightsForStat(ino)
+}
+
+// Inode returns a complete inode as clients see it, if that needs no call to the hub.
+func (c *Cache) Inode(ino fabric.Ino) (state namespace.Inode, ok bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.names.Whole(ino)
+}
+
 // NameCached reports whether a name can be resolved without the hub. An empty name asks about the directory itself.
 func (c *Cache) NameCached(dir fabric.Ino, name string) bool {
 	c.mu.Lock()
@@ -21,9 +41,9 @@ func (c *Cache) Name(dir fabric.Ino, name string) (b names.Binding, ok bool) {
 	return c.names.Name(dir, name)
 }
 
-// StillNamed reports whether a name still refers to the same entry. If not, attributes fetched in the meantime may be
-// from after the name was removed.
-func (c *Cache) StillNamed(dir fabric.Ino, name string, b names.Binding) bool {
+// ConfirmName notes that a caller has found an inode by a name. It returns false if the name no longer means the same entry, in
+// which case attributes that were fetched in the meantime may be from after its removal.
+func (c *Cache) ConfirmName(dir fabric.Ino, name string, b names.Binding) (same bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.names.NoteName(b.Ino, dir, name)
@@ -31,18 +51,16 @@ func (c *Cache) StillNamed(dir fabric.Ino, name string, b names.Binding) bool {
 	return ok && now == b
 }
 
-// BeginLookup must come before a lookup is sent. began is when its caller started to wait.
-func (c *Cache) BeginLookup(began fabric.Instant) names.Lookup {
+// InodesAtLapse answers in place of Hub.Acquire under stale-ok, or returns nil if that is not possible.
+func (c *Cache) InodesAtLapse(wants []rights.Want) []namespace.Inode {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.names.BeginLookup(began)
+	return c.names.InodesAtLapse(wants)
 }
 
-// StoreLookup caches the reply to a lookup, and changes the attributes in found to those that clients see. It reports false if
-// the last name predates one of the node's own changes while its attributes follow that change. The caller must then ask again.
-func (c *Cache) StoreLookup(ss *Session, l names.Lookup, grants []rights.Grant, found []namespace.Found) bool {
+// PathAtLapse does the same for Hub.Lookup.
+func (c *Cache) PathAtLapse(dir fabric.Ino, path []string) []namespace.Found {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	accepted := ss.acceptLocked(grants...)
-	return c.names.StoreLookup(ss.state.Session, l, grants, accepted, found)
+	return c.names.PathAtLapse(dir, path)
 }

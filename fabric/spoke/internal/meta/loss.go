@@ -10,10 +10,3 @@ func (c *Cache) LoseFile(ino fabric.Ino) {
 	defer c.mu.Unlock()
 	c.losses.LoseFile(ino)
 }
-
-// DirOf returns the directory in which an inode was last found, or 0.
-func (c *Cache) DirOf(ino fabric.Ino) fabric.Ino {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.names.LastDir(ino)
-}

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/markers"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 )
@@ -20,7 +19,7 @@ func (c *Cache) awaitMarkerLocked(ctx context.Context, ino fabric.Ino, hold time
 	if c.hasMarkerLocked(ino) {
 		return nil
 	}
-	if err := c.awaitDeferredLocked(ctx, c.opsOfLocked(ino)); err != nil { // the hub may not have the inode yet
+	if err := c.awaitOpsLocked(ctx, c.opsOfLocked(ino)); err != nil { // the hub may not have the inode yet
 		return err
 	}
 	c.files.RequestMarker(ino, hold)
@@ -35,7 +34,7 @@ func (c *Cache) Protect(ctx context.Context, ino fabric.Ino, ops oplog.Point, ho
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	ss := c.sess
-	if err := c.awaitDeferredLocked(ctx, c.ops.Unprotected(ops)); err != nil {
+	if err := c.awaitOpsLocked(ctx, c.ops.Unprotected(ops)); err != nil {
 		return false, err
 	}
 	if c.files.Has(ino) {
@@ -68,12 +67,4 @@ func (c *Cache) ClearMarkers(ctx context.Context) error {
 		}
 	}
 	return c.changes.Refusal()
-}
-
-// NeedsJournalSync reports whether ops set or clear a marker, or change a marked file. A replay applies a marked file's journal
-// over whatever the hub has, so the hub must never be ahead of the journal or its copy.
-func (c *Cache) NeedsJournalSync(ops []namespace.Op) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.markers.NeedJournalSync(ops)
 }

@@ -90,13 +90,6 @@ func (c *Cache) CloseReported(ino fabric.Ino) {
 	c.mu.Broadcast()
 }
 
-// PinOrphan records that the hub keeps an unlinked inode alive for this session.
-func (c *Cache) PinOrphan(ino fabric.Ino) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.names.Ensure(ino).PinOrphan()
-}
-
 // PinIfClosed is PinOrphan, unless the file has been opened again.
 func (c *Cache) PinIfClosed(ino fabric.Ino) {
 	c.mu.Lock()

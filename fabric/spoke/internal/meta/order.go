@@ -15,8 +15,8 @@ import (
 //   - W is given back only after them, with the same exception.
 //   - No op is deferred if it touches something that a command in flight may change.
 
-// awaitDeferredLocked waits until the hub has some deferred ops.
-func (c *Cache) awaitDeferredLocked(ctx context.Context, ops oplog.Point) error {
+// awaitOpsLocked waits until the hub has some deferred ops.
+func (c *Cache) awaitOpsLocked(ctx context.Context, ops oplog.Point) error {
 	c.ops.Expedite(ops)
 	err := c.mu.Await(ctx, c.env, func() bool { return c.ops.Reached(ops) || c.changes.Refusal() != nil })
 	if err != nil || c.ops.Reached(ops) {
@@ -32,21 +32,21 @@ func (c *Cache) opsOfLocked(ino fabric.Ino) oplog.Point { return oplog.Point{}.W
 func (c *Cache) AwaitAllOps(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.awaitDeferredLocked(ctx, c.ops.All())
+	return c.awaitOpsLocked(ctx, c.ops.All())
 }
 
 // AwaitOpsUnderLocks is AwaitAllOps for the ops that were made under a lock.
 func (c *Cache) AwaitOpsUnderLocks(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.awaitDeferredLocked(ctx, c.ops.UnderLocks())
+	return c.awaitOpsLocked(ctx, c.ops.UnderLocks())
 }
 
 // AwaitOps waits until the hub has some deferred ops.
 func (c *Cache) AwaitOps(ctx context.Context, ops oplog.Point) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.awaitDeferredLocked(ctx, ops)
+	return c.awaitOpsLocked(ctx, ops)
 }
 
 // AwaitJournaled waits until each op up to a point is in the journal or at the hub.

@@ -172,7 +172,7 @@ func (c *Cache) ReadySession(ctx context.Context, forRead bool) (*Session, error
 	if err := c.mu.Await(ctx, c.env, func() bool { return c.staleSessions == 0 || forRead }); err != nil {
 		return nil, err
 	}
-	return ss, c.awaitDeferredLocked(ctx, c.ops.Before())
+	return ss, c.awaitOpsLocked(ctx, c.ops.Before())
 }
 
 // AwaitLease waits while the lease has lapsed. A change that is held back here has not been sent, so its caller can

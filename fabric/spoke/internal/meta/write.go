@@ -94,13 +94,6 @@ func (c *Cache) FinishWrite(f *dirty.File, w *dirty.Write) (after fabric.Attr, d
 	return c.files.FinishWrite(f, w)
 }
 
-// Cloned records that the hub has replaced a file's content.
-func (c *Cache) Cloned(ino fabric.Ino) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.names.ForgetContent(ino)
-}
-
 // NamedDirtyFile returns the write state of a file that has unpublished writes and a name, or nil.
 func (c *Cache) NamedDirtyFile(ino fabric.Ino) *dirty.File {
 	c.mu.Lock()

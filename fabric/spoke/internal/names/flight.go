@@ -91,6 +91,11 @@ func (t *Table) FinishFlight(ss *Session, f *Flight, results []namespace.OpResul
 		return
 	}
 	t.applyResults(ss, f.before, f.ops, results)
+	for i := range min(len(f.ops), len(results)) {
+		if results[i].Code == fabric.OK {
+			t.forgetReplaced(f.ops[i])
+		}
+	}
 }
 
 // Touched returns the inodes whose names or attributes a command may change. ok is false if it may also remove one that is unknown.

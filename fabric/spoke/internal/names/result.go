@@ -51,11 +51,27 @@ func (t *Table) applyToInodes(op namespace.Op, r *namespace.OpResult) {
 	case *namespace.Replace:
 		t.updateAttr(&r.Attr)
 		t.Ensure(r.Attr.Ino).Pin = NotPinned
-	case *namespace.SetXattr:
+	case *namespace.ReclaimOrphan:
 		t.updateAttr(&r.Attr)
-		t.ForgetXattrs(r.Attr.Ino) // now, because a Replace in this command shows the file to readers
+		t.Ensure(op.Ino).PinOrphan()
 	default:
 		t.updateAttr(&r.Attr)
+	}
+}
+
+// forgetReplaced drops what an op that has succeeded has replaced, and its result does not show. The replies to two concurrent
+// changes of xattrs may arrive in either order, so we could not apply them anyway.
+func (t *Table) forgetReplaced(op namespace.Op) {
+	switch op := op.(type) {
+	case *namespace.SetXattr, *namespace.RemoveXattr:
+		if n := t.inodes[namespace.FootprintOf(op).Inode]; n.IsValid() {
+			n.state.Partial = true
+		}
+	case *namespace.Clone:
+		if n := t.inodes[op.Dst]; n != nil {
+			n.Invalidate()
+			n.state.Partial = true
+		}
 	}
 }
 

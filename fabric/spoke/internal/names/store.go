@@ -107,19 +107,3 @@ func (t *Table) StoreUnheld(ino fabric.Ino, state *namespace.Inode) *Inode {
 	t.recount(n)
 	return n
 }
-
-// ForgetContent records that the hub has replaced a file's content.
-func (t *Table) ForgetContent(ino fabric.Ino) {
-	if n := t.inodes[ino]; n != nil {
-		n.Invalidate()
-		n.state.Partial = true
-	}
-}
-
-// ForgetXattrs makes the next read of an inode's xattrs ask the hub. The replies to two concurrent changes may arrive
-// in either order, so we cannot apply them to the table.
-func (t *Table) ForgetXattrs(ino fabric.Ino) {
-	if n := t.inodes[ino]; n.IsValid() {
-		n.state.Partial = true
-	}
-}

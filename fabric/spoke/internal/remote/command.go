@@ -8,7 +8,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
 )
 
 // Run sends one op and returns its result, with the result's code as the error. When it returns, the node's other
@@ -176,47 +175,48 @@ func (cl *Client) SendBatch(ss *Session, ops []namespace.Op) ([]namespace.OpResu
 	if err := cl.Journal.SyncBefore(ops); err != nil {
 		return nil, err
 	}
-	res, err := cl.apply(ss, nil, command(ss, deferredSlot, ops))
+	reply, err := cl.apply(ss, nil, command(ss, deferredSlot, ops))
 	if err != nil {
 		return nil, err
 	}
-	return res.Ops, nil
+	cl.Meta.AcceptGrants(ss.Session, reply.Grants)
+	return reply.Results, nil
+}
+
+// Reply is the hub's answer to a command that it has applied.
+type Reply struct {
+	Grants  []rights.Grant
+	Results []namespace.OpResult
 }
 
 // send sends a command and applies its result to the cache. On a change slot it first waits for earlier deferred ops.
 func (cl *Client) send(ss *Session, by *Requester, slot uint16, ops []namespace.Op) ([]namespace.OpResult, error) {
-	err := cl.Journal.SyncBefore(ops)
-	if err != nil {
+	if err := cl.Journal.SyncBefore(ops); err != nil {
 		return nil, err
 	}
-	var flight *names.Flight
+	cmd := ss.BeginCommand(ops)
+	var err error
 	if slot < changeSlots {
-		flight, err = cl.Meta.BeginChange(ss.Ctx, ops)
-	} else {
-		flight = cl.Meta.BeginCommand(ops)
+		err = cmd.AwaitTurn()
 	}
 	if err == nil && by.gone() {
 		err = errAbandoned
 	}
-	var res namespace.Result
+	var reply Reply
 	if err == nil {
-		res, err = cl.apply(ss, by, command(ss, slot, ops))
+		reply, err = cl.apply(ss, by, command(ss, slot, ops))
 	} else if ss.Ctx.Err() != nil {
 		err = fabric.Fenced
 	}
-	if err != nil {
-		cl.Meta.FinishCommand(ss.Session, flight, ops, nil)
-		return nil, err
-	}
-	cl.Meta.FinishCommand(ss.Session, flight, ops, &res)
-	return res.Ops, nil
+	cmd.Finish(reply.Grants, reply.Results)
+	return reply.Results, err
 }
 
 // apply is applyWithRetry, and adds the command's ID to errors that leave its outcome open. Fenced is such an error,
 // because it may be the reply to a retry.
-func (cl *Client) apply(ss *Session, by *Requester, c namespace.Command) (namespace.Result, error) {
+func (cl *Client) apply(ss *Session, by *Requester, c namespace.Command) (Reply, error) {
 	defer cl.Waits.Begin("the hub to commit a change").End()
-	res, err := cl.applyWithRetry(ss, by, c)
+	reply, err := applyWithRetry(ss, by, c)
 	if code := fabric.CodeOf(err); code == fabric.Unknown || code == fabric.Fenced {
 		id := namespace.NameOf(cl.Namespace, &c)
 		cl.Log.Warn("outcome of a change is unknown; look it up with 'spokefs outcome' at the hub",
@@ -224,12 +224,12 @@ func (cl *Client) apply(ss *Session, by *Requester, c namespace.Command) (namesp
 			"names", fmt.Sprint(namespace.FootprintOf(c.Ops[0]).Entries), "err", err)
 		err = &fabric.Error{Op: "change", Code: code, Err: id}
 	}
-	return res, err
+	return reply, err
 }
 
 // applyWithRetry sends a command until its verdict is known. Denied is not a verdict: the access grant may have been
 // withdrawn between two attempts.
-func (cl *Client) applyWithRetry(ss *Session, by *Requester, c namespace.Command) (namespace.Result, error) {
+func applyWithRetry(ss *Session, by *Requester, c namespace.Command) (Reply, error) {
 	pause := env.RetryPause
 	withdrawn := false
 	for again := false; ; again = true {
@@ -243,33 +243,32 @@ func (cl *Client) applyWithRetry(ss *Session, by *Requester, c namespace.Command
 		case err == nil:
 		case code == fabric.Unavailable, code == fabric.Unknown, code == fabric.Denied:
 			if !env.Backoff(ss.Ctx, &pause) {
-				return res, &fabric.Error{Op: "change", Code: fabric.Unknown, Err: err}
+				return Reply{}, &fabric.Error{Op: "change", Code: fabric.Unknown, Err: err}
 			}
 			continue
 		case ss.Ctx.Err() != nil:
-			return res, &fabric.Error{Op: "change", Code: fabric.Unknown, Err: err}
+			return Reply{}, &fabric.Error{Op: "change", Code: fabric.Unknown, Err: err}
 		default:
 			// The hub refused the command before logging it, so its sequence number is free again.
 			ss.slots.seq[c.From.Slot]--
-			return res, err
+			return Reply{}, err
 		}
 		switch res.Verdict {
 		case namespace.Applied:
 			if withdrawn && res.Ops[0].Code != fabric.OK { // whichever op has failed, nothing has changed
-				return res, errAbandoned
+				return Reply{}, errAbandoned
 			}
-			cl.Meta.AcceptGrants(ss.Session, grants)
-			return res, nil
+			return Reply{grants, res.Ops}, nil
 		case namespace.NotYet:
 			if !env.Backoff(ss.Ctx, &pause) {
-				return res, fabric.Unknown
+				return Reply{}, fabric.Unknown
 			}
 		case namespace.Dropped:
-			return res, fabric.Fenced
+			return Reply{}, fabric.Fenced
 		case namespace.ReadAgain:
-			return res, fabric.Unknown
+			return Reply{}, fabric.Unknown
 		default:
-			return res, fabric.Invalid
+			return Reply{}, fabric.Invalid
 		}
 	}
 }

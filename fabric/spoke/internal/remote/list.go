@@ -6,12 +6,12 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 )
 
 // listing is one pass over a directory.
 type listing struct {
-	*names.Listing
+	*meta.Listing
 	r       Resolver
 	fetched bool // a page has come from the hub
 }
@@ -35,26 +35,22 @@ func (r Resolver) EachEntry(ctx context.Context, dir fabric.Ino, from fabric.Pos
 
 // list starts a listing. The caller has checked permissions.
 func (r Resolver) list(ctx context.Context, dir fabric.Ino, from fabric.Pos) (*listing, error) {
-	if r.mayBeStale() {
-		if l := r.client.Meta.ListingAtLapse(dir, from); l != nil {
-			return &listing{Listing: l, r: r}, nil
+	l := &listing{Listing: r.client.Meta.BeginListing(dir, from, r.mayBeStale()), r: r}
+	if l.EOF {
+		return l, nil
+	}
+	if l.MissingD {
+		if _, err := r.Acquire(ctx, rights.Want{Ino: dir, Right: rights.R | rights.D}); err != nil {
+			return nil, err
 		}
 	}
-	l, missingD := r.client.Meta.BeginListing(dir, from)
-	if !l.EOF {
-		if missingD {
-			if _, err := r.Acquire(ctx, rights.Want{Ino: dir, Right: rights.R | rights.D}); err != nil {
-				return nil, err
-			}
-		}
-		r.client.Meta.Collect(l)
-	}
-	return &listing{Listing: l, r: r}, nil
+	l.Collect()
+	return l, nil
 }
 
 // next returns the next page, which is empty at the end.
 func (l *listing) next(ctx context.Context) (page []fabric.Entry, err error) {
-	if page = l.r.client.Meta.CachedPage(l.Listing); len(page) == 0 && !l.EOF {
+	if page = l.CachedPage(); len(page) == 0 && !l.EOF {
 		page, err = l.fetch(ctx)
 	}
 	if err != nil {
@@ -118,8 +114,8 @@ func (l *listing) fetch(ctx context.Context) ([]fabric.Entry, error) {
 		var grants []rights.Grant
 		var page []namespace.Dirent
 		var eof bool
-		err := cl.ask(ctx, ss, []fabric.Ino{l.Dir}, func(hub Hub) (reply []*fabric.Attr, err error) {
-			grants, page, eof, err = hub.List(ctx, l.Dir, l.Pos, n)
+		q, err := ask(ctx, ss, []fabric.Ino{l.Dir}, 0, func() (reply []*fabric.Attr, err error) {
+			grants, page, eof, err = ss.Hub.List(ctx, l.Dir, l.Pos, n)
 			for i := range page {
 				reply = append(reply, &page[i].Inode.Attr)
 			}
@@ -128,7 +124,7 @@ func (l *listing) fetch(ctx context.Context) ([]fabric.Entry, error) {
 		if err != nil {
 			return nil, err
 		}
-		return cl.Meta.StorePage(ss.Session, l.Listing, grants, page, eof), nil
+		return q.StorePage(l.Listing, grants, page, eof), nil
 	})
 }
 
@@ -142,7 +138,7 @@ func (cl *Client) ListAll(ctx context.Context, dir fabric.Ino, pages int) error 
 		}
 		_, err = l.fetch(ctx)
 	}
-	if err == nil && !cl.Meta.Complete(dir) {
+	if err == nil && !cl.Meta.IsComplete(dir) {
 		return fabric.Unavailable
 	}
 	return err

@@ -6,7 +6,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/guess"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 )
 
 // Lookup resolves a name from the cache or at the hub. The hub's reply includes the content of a file of up to want bytes.
@@ -19,7 +19,12 @@ func (r Resolver) Lookup(ctx context.Context, dir fabric.Ino, name string, want 
 			return fabric.Attr{}, fabric.NotExist
 		}
 		a, err := r.Stat(ctx, b.Ino)
-		if err != nil && fabric.CodeOf(err) != fabric.Stale || err == nil && r.client.Meta.StillNamed(dir, name, b) {
+		if err == nil {
+			same := r.client.Meta.ConfirmName(dir, name, b)
+			if same {
+				return a, nil
+			}
+		} else if fabric.CodeOf(err) != fabric.Stale {
 			return a, err
 		}
 	}
@@ -35,7 +40,7 @@ func (r Resolver) Lookup(ctx context.Context, dir fabric.Ino, name string, want 
 		return fabric.Attr{}, fabric.NotExist
 	}
 	if want > 0 && found[1].Inode.Type != fabric.TypeDir { // the portal's prefetch mode allows guesses
-		r.client.noteNameFoundAtHub(dir)
+		r.client.scan(r.client.Meta.NoteNameFoundAtHub(dir))
 	}
 	return unlessHeld(found[1].Inode.Attr)
 }
@@ -53,10 +58,9 @@ func (r Resolver) LookupAtHub(ctx context.Context, dir fabric.Ino, path []string
 	}
 	began := cl.Now()
 	return call(ctx, r, func(ctx context.Context, ss *Session) (found []namespace.Found, err error) {
-		lookup := cl.Meta.BeginLookup(began)
 		var grants []rights.Grant
-		err = cl.ask(ctx, ss, []fabric.Ino{dir}, func(hub Hub) (reply []*fabric.Attr, err error) {
-			grants, found, err = hub.Lookup(ctx, dir, path, want)
+		q, err := ask(ctx, ss, []fabric.Ino{dir}, began, func() (reply []*fabric.Attr, err error) {
+			grants, found, err = ss.Hub.Lookup(ctx, dir, path, want)
 			for i := range found {
 				reply = append(reply, &found[i].Inode.Attr)
 			}
@@ -67,7 +71,9 @@ func (r Resolver) LookupAtHub(ctx context.Context, dir fabric.Ino, path []string
 			return nil, err
 		case len(found) == 0:
 			return nil, fabric.Internal
-		case !cl.Meta.StoreLookup(ss.Session, lookup, grants, found):
+		}
+		isCurrent := q.StoreLookup(grants, found)
+		if !isCurrent {
 			return nil, fabric.Unavailable
 		}
 		cl.cacheBlobs(found)
@@ -98,23 +104,31 @@ func (r Resolver) snapshotDir(ctx context.Context, dir fabric.Ino) (fabric.Attr,
 	return a, err
 }
 
-// noteNameFoundAtHub lists directories in the background if a program seems to look at many names.
-func (cl *Client) noteNameFoundAtHub(dir fabric.Ino) {
-	list, siblings := cl.Meta.NoteNameFoundAtHub(dir)
-	cl.scan(list)
-	if siblings > 0 {
-		cl.Go(func() { cl.scan(cl.Meta.SiblingsToScan(dir, siblings)) })
-	}
-}
-
-func (cl *Client) scan(dirs []fabric.Ino) {
-	for _, dir := range dirs {
+// scan lists directories in the background, because a program seems to look at many names.
+func (cl *Client) scan(scans []*meta.Scan) {
+	for _, s := range scans {
 		cl.Go(func() {
 			err := cl.MayPrefetch()
 			if err == nil {
-				err = cl.ListAll(cl.Ctx, dir, guess.ListPages)
+				err = cl.ListAll(cl.Ctx, s.Dir, s.Pages)
 			}
-			cl.Meta.EndScan(dir, fabric.CodeOf(err) == fabric.TooBig)
+			s.End(fabric.CodeOf(err) == fabric.TooBig)
 		})
+		if s.HasSiblings() {
+			cl.Go(func() { cl.scan(s.Siblings()) })
+		}
 	}
+}
+
+// ListForCreates lists a small directory in the background while an NFS client fills it. The client looks each name up
+// before it creates it, which takes a round trip unless all entries are cached.
+func (cl *Client) ListForCreates(dir fabric.Ino) {
+	s := cl.Meta.NoteCreateAtHub(dir)
+	if s == nil {
+		return
+	}
+	cl.Go(func() {
+		err := cl.ListAll(cl.Ctx, s.Dir, s.Pages)
+		s.End(fabric.CodeOf(err) == fabric.TooBig)
+	})
 }

@@ -64,16 +64,10 @@ func (cl *Client) ReportClosed(in *meta.Session, ino fabric.Ino) {
 
 // ReclaimOrphan pins an unlinked file that a client had open at another node. The caller has counted its open.
 func (cl *Client) ReclaimOrphan(ctx context.Context, ino fabric.Ino) error {
-	pinned := func(res []namespace.OpResult) {
-		if res[0].Code != fabric.OK {
-			return
-		}
-		cl.Meta.PinOrphan(ino)
-		cl.ReleaseOrphan(ino) // if the caller has given up
-	}
-	res, _, err := cl.Submit(ctx, nil, []namespace.Op{&namespace.ReclaimOrphan{Ino: ino}}, pinned)
+	release := func([]namespace.OpResult) { cl.ReleaseOrphan(ino) } // if the caller has given up
+	res, _, err := cl.Submit(ctx, nil, []namespace.Op{&namespace.ReclaimOrphan{Ino: ino}}, release)
 	if err == nil {
-		pinned(res)
+		release(res)
 	}
 	return err
 }

@@ -160,17 +160,18 @@ func (r Resolver) acquireSome(ctx context.Context, wants []rights.Want) ([]names
 	}
 	return call(ctx, r, func(ctx context.Context, ss *Session) (states []namespace.Inode, err error) {
 		var grants []rights.Grant
-		err = r.client.ask(ctx, ss, inos, func(hub Hub) (_ []*fabric.Attr, err error) {
-			grants, states, err = hub.Acquire(ctx, wants)
+		q, err := ask(ctx, ss, inos, 0, func() (_ []*fabric.Attr, err error) {
+			grants, states, err = ss.Hub.Acquire(ctx, wants)
 			return nil, err
 		})
-		if err == nil && (len(states) == 0 || len(states) > len(wants) || len(grants) != len(states)) {
-			err = &fabric.Error{Op: "acquire", Code: fabric.Internal}
-		}
 		if err != nil {
 			return nil, err
 		}
-		r.client.Meta.StoreInodes(ss.Session, wants, grants, states, r.forStat)
+		isWellFormed := len(states) > 0 && len(states) <= len(wants) && len(grants) == len(states)
+		if !isWellFormed {
+			return nil, &fabric.Error{Op: "acquire", Code: fabric.Internal}
+		}
+		q.StoreInodes(wants, grants, states, r.forStat)
 		return states, nil
 	})
 }
@@ -206,24 +207,22 @@ func call[T any](ctx context.Context, r Resolver, f func(ctx context.Context, ss
 	}
 }
 
-// ask hides that the hub lacks some deferred ops. It calls question, which returns the attributes in its reply, once the hub has
-// the ops of some inodes. If the reply has other inodes that deferred ops change, it asks again after those.
-func (cl *Client) ask(ctx context.Context, ss *Session, inos []fabric.Ino, question func(Hub) ([]*fabric.Attr, error)) error {
-	overtakes, err := cl.Meta.BeginRequest(ctx, inos)
+// ask puts a question about some inodes to the hub, and hides that the hub lacks some deferred ops. send returns the attributes of
+// other inodes in its reply, and may be called twice.
+func ask(
+	ctx context.Context, ss *Session, inos []fabric.Ino, began fabric.Instant, send func() ([]*fabric.Attr, error),
+) (*meta.Question, error) {
+	q, err := ss.BeginQuestion(ctx, inos, began)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	reply, err := question(ss.Hub)
-	if err != nil || !overtakes {
-		return err
+	reply, err := send()
+	if err != nil {
+		return nil, err
 	}
-	ops, behind := cl.Meta.Behind(ss.Session, reply)
-	if !behind {
-		return nil
+	askAgain, err := q.CatchUp(ctx, reply)
+	if askAgain && err == nil {
+		_, err = send()
 	}
-	if err := cl.Meta.AwaitOps(ctx, ops); err != nil {
-		return err
-	}
-	_, err = question(ss.Hub)
-	return err
+	return q, err
 }

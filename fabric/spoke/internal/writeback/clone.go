@@ -47,9 +47,6 @@ func (w *Writer) TryClone(
 			o.r = res[0]
 			o.err = w.FinishOp(w.Ctx, op, &res[0], skip)
 		}
-		if o.err == nil {
-			w.Meta.Cloned(f.Ino)
-		}
 		unlock()
 		select {
 		case done <- o:

@@ -1,0 +1,107 @@
+package meta
+
+import (
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
+)
+
+// Command is a command in flight. Until Finish, the cache serves nothing that it may change.
+type Command struct {
+	ss     *Session
+	ops    []namespace.Op
+	flight *names.Flight
+}
+
+// BeginCommand records a command that is about to be sent.
+func (ss *Session) BeginCommand(ops []namespace.Op) *Command {
+	c := ss.c
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.inflight.begun++
+	return &Command{ss: ss, ops: ops, flight: c.names.BeginFlight(ops)}
+}
+
+// AwaitTurn returns once the hub has the deferred ops that the command must not overtake.
+func (cmd *Command) AwaitTurn() error {
+	c := cmd.ss.c
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	inos, known := c.names.Touched(cmd.flight)
+	for _, op := range cmd.ops {
+		more, ok := dependencies(op)
+		inos = append(inos, more...)
+		known = known && ok
+	}
+	if !known {
+		return c.awaitOpsLocked(cmd.ss.Ctx, c.ops.All())
+	}
+	return c.awaitOpsLocked(cmd.ss.Ctx, c.ops.Before(inos...))
+}
+
+// dependencies returns the inodes that an op relies on besides those that it changes. ok is false if they are unknown.
+func dependencies(op namespace.Op) (inos []fabric.Ino, ok bool) {
+	switch op := op.(type) {
+	case *namespace.Make:
+		return []fabric.Ino{op.Dir}, true
+	case *namespace.NextCookie:
+		return []fabric.Ino{op.Dir}, true
+	case *namespace.Lock:
+		return []fabric.Ino{op.Ino}, true
+	case *namespace.Unlock:
+		return []fabric.Ino{op.Ino}, true
+	case *namespace.TestLock:
+		return []fabric.Ino{op.Ino}, true
+	case *namespace.CacheLock:
+		return []fabric.Ino{op.Ino}, true
+	case *namespace.ReturnLock:
+		return []fabric.Ino{op.Ino}, true
+	case *namespace.DropHold:
+		return op.Inos, true
+	case *namespace.Ordered, *namespace.Follows, *namespace.Reserve:
+		return nil, true
+	}
+	return nil, len(namespace.Subjects(op)) > 0
+}
+
+// Finish applies the command's results, and the rights that came with them. results is nil if its outcome is unknown.
+func (cmd *Command) Finish(grants []rights.Grant, results []namespace.OpResult) {
+	ss, c := cmd.ss, cmd.ss.c
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	ss.acceptLocked(grants...)
+	c.names.FinishFlight(ss.state.Session, cmd.flight, results)
+	if ss == c.sess {
+		for i := range min(len(cmd.ops), len(results)) {
+			c.guesses.NoteResult(cmd.ops[i], &results[i])
+		}
+	}
+	c.inflight.ended++
+	c.mu.Broadcast()
+}
+
+// AcceptGrants records the rights that came with the results of a batch.
+func (c *Cache) AcceptGrants(ss *Session, grants []rights.Grant) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	ss.acceptLocked(grants...)
+}
+
+// NeedsJournalSync reports whether the journal and its copy must be synced before the hub gets some ops.
+func (c *Cache) NeedsJournalSync(ops []namespace.Op) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.markers.NeedJournalSync(ops)
+}
+
+// ResultAttr returns the attributes to reply with: the current ones, or the original ones for a retransmission.
+func (c *Cache) ResultAttr(r *namespace.OpResult) fabric.Attr {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	n := c.names.Known(r.Attr.Ino)
+	if r.Again || !n.IsValid() || !c.names.Valid(n.Ino, rights.R) {
+		return r.Attr
+	}
+	return c.names.AttrOf(n)
+}
