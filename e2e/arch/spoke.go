@@ -47,13 +47,13 @@ var spokeParts = map[string]rule{
 		part("dirty"), part("env"), part("meta"), part("oplog"), "cache/journal", "fabric", "fabric/namespace",
 	}},
 	part("remote"): {imports: []string{
-		part("dirty"), part("env"), part("jobs"), part("journaling"), part("locktable"), part("meta"), part("observers"),
-		part("order"), "cache", "fabric", "fabric/namespace", "fabric/rights", "storage",
+		part("env"), part("jobs"), part("journaling"), part("locktable"), part("meta"), part("observers"), part("order"), "cache",
+		"fabric", "fabric/namespace", "fabric/rights", "storage",
 	}},
 	part("quota"): {imports: []string{part("dirty"), part("env"), "fabric", "fabric/namespace"}},
 	part("writeback"): {imports: []string{
-		part("content"), part("dirty"), part("env"), part("jobs"), part("oplog"), part("order"), part("pending"), part("quota"),
-		part("remote"), "cache/journal", "fabric", "fabric/internal/parkname", "fabric/namespace", "fabric/rights",
+		part("content"), part("dirty"), part("env"), part("jobs"), part("meta"), part("oplog"), part("order"), part("pending"),
+		part("quota"), part("remote"), "cache/journal", "fabric", "fabric/internal/parkname", "fabric/namespace", "fabric/rights",
 		"internal/base/invariant", "storage", "storage/chunk",
 	}},
 	part("changes"): {imports: []string{

@@ -8,6 +8,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/quota"
 	"github.com/spokefs/spokefs/internal/base/caller"
@@ -22,6 +23,7 @@ type handle struct {
 	s       *Spoke
 	ino     fabric.Ino
 	mode    fabric.OpenMode
+	open    meta.Open
 	fixed   *content.Version // the version that OpenFixed reads
 	// inSnapshot is the content of a file of a snapshot's portal, once it is known.
 	inSnapshot atomic.Pointer[content.Version]
@@ -30,7 +32,6 @@ type handle struct {
 	job        *jobs.Job    // that has opened it for writing, or nil; the kernel does not say who makes each write
 	written    atomic.Bool
 	attr       fabric.Attr // of fixed
-	parks      uint64      // see meta.Cache.TakeParks
 
 	access      prefetch.Access // describes the file to the prefetch cache
 	closed      atomic.Bool
@@ -63,16 +64,18 @@ func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fab
 	}
 	s := v.s
 	began := s.env.Now()
-	cached := s.meta.CountOpen(ino, 1) // before requesting the right, because an unlink elsewhere asks who has the file open
+	h := &handle{v: v, s: s, ino: ino, mode: m, open: s.meta.BeginOpen(ino)}
+	cached := h.open.Cached
 	var st namespace.Inode
-	if m == fabric.OpenRead|fabric.OpenLazy && v.who.UID == 0 && !v.p.snapshot.Catalogued() {
-		st.Size = s.meta.LastKnownSize(ino)
+	isLazy := m == fabric.OpenRead|fabric.OpenLazy && v.who.UID == 0 && !v.p.snapshot.Catalogued()
+	if isLazy {
+		st.Size = h.open.Size
 		cached = true
-	} else if err := v.loadForOpen(ctx, r, ino, m, &st); err != nil {
-		s.meta.CountOpen(ino, -1)
+	} else if err := h.load(ctx, r, &st); err != nil {
+		h.open.Abort()
 		return nil, err
 	}
-	h := &handle{history: s.env.History.Load(), v: v, s: s, ino: ino, mode: m}
+	h.history = s.env.History.Load()
 	if m&fabric.OpenWrite != 0 && v.who.Commit == fabric.CommitSync {
 		h.fence = v.writerFence()
 		h.job = v.job(ctx)
@@ -85,10 +88,7 @@ func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fab
 	if m&fabric.OpenFixed != 0 {
 		h.fixed, h.attr = s.meta.Version(ino, &st)
 	}
-	parks, wait := s.meta.FinishOpen(&h.access, began)
-	if m&fabric.OpenResumed == 0 {
-		h.parks = parks
-	}
+	wait := h.open.Finish(&h.access, began, m&fabric.OpenResumed != 0)
 	if !cached && !v.p.snapshot.Catalogued() {
 		wait = &names.OpenWait{Began: began, Ended: s.env.Now()}
 	}
@@ -102,9 +102,10 @@ func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fab
 	return h, nil
 }
 
-// loadForOpen fetches the inode into st, and checks that the caller may open it.
-func (v *view) loadForOpen(ctx context.Context, r resolver, ino fabric.Ino, m fabric.OpenMode, st *namespace.Inode) (err error) {
-	if err := v.s.meta.AwaitOpensAllowed(ctx, ino); err != nil {
+// load fetches the inode into st, and checks that the caller may open it.
+func (h *handle) load(ctx context.Context, r resolver, st *namespace.Inode) (err error) {
+	v, ino, m := h.v, h.ino, h.mode
+	if err := h.open.AwaitAllowed(ctx); err != nil {
 		return err
 	}
 	if *st, err = r.LoadInode(ctx, ino, true); err != nil {
@@ -118,10 +119,7 @@ func (v *view) loadForOpen(ctx context.Context, r resolver, ino fabric.Ino, m fa
 			return err
 		}
 	}
-	if !v.s.meta.NoteOpened(&st.Attr) {
-		return fabric.Stale
-	}
-	return nil
+	return h.open.Confirm(&st.Attr)
 }
 
 func (v *view) mayOpen(a *fabric.Attr, m fabric.OpenMode) error {
@@ -205,15 +203,13 @@ func (h *handle) Close(context.Context) error {
 	}
 	h.prealloc.Release(fabric.MaxFileSize)
 	s.prefetch.Observe(&prefetch.Access{Op: prefetch.Close, Stream: h.access.Stream, Ino: h.ino})
-	closing := s.meta.Close(h.ino)
-	if closing.ReportIn != nil {
-		s.hub.ReportClosed(closing.ReportIn, h.ino)
+	closing := h.open.Close()
+	if closing.Report != nil {
+		s.hub.ReportClosed(closing.Report)
 	}
 	if closing.Flush {
 		s.files.Wake()
 	}
-	if closing.Last {
-		s.hub.ReleaseOrphan(h.ino)
-	}
+	s.hub.Release(closing.Orphan)
 	return nil
 }

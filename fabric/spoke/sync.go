@@ -18,7 +18,8 @@ func (v *view) Sync(ctx context.Context, ino fabric.Ino) error {
 	if err := v.s.changes.Commit(ctx, by, ino); err != nil {
 		return err
 	}
-	if v.s.meta.TakeConflict(ino) {
+	conflicted := v.s.meta.TakeConflict(ino)
+	if conflicted {
 		return fabric.Fenced
 	}
 	return by.Job.Err()
@@ -32,7 +33,8 @@ func (h *handle) Sync(ctx context.Context) error {
 	if err := h.v.Sync(ctx, h.ino); err != nil {
 		return err
 	}
-	if h.s.meta.TakeParks(h.ino, &h.parks) {
+	parked := h.open.TakeParks()
+	if parked {
 		return fabric.Fenced
 	}
 	return nil

@@ -87,9 +87,8 @@ func (d *Sender) deferOrSend(ctx context.Context, by Caller, op namespace.Op) (n
 	if err == nil && d.Meta.Conflicts() != deferred.Conflicts {
 		err = fabric.Unknown // this op may be one of the conflicts
 	}
-	if err == nil && deferred.unjournaled { // FinishOp has left these records out, because the journal lacked the op
-		d.Journal.NoteVersion(&r.Attr)
-		d.Journal.NoteVersion(&r.Lost)
+	if err == nil && deferred.unjournaled { // FinishOp has left out the new versions, because the journal lacked the op
+		d.Conclude(&r)
 	}
 	return r, env.InDoubt(err)
 }

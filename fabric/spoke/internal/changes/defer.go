@@ -61,7 +61,11 @@ func (c *change) tryDefer(ctx context.Context, op namespace.Op) (def deferral, o
 	}
 	def.unjournaled = !journaled
 	d.files.FlushFollowed(def.Flush)
-	d.files.FreeRemoved(def.Removed)
+	removed := meta.Removed{Discarded: def.Removed}
+	if def.unjournaled {
+		removed.After = oplog.Point{def.Seq}
+	}
+	d.files.FreeRemoved(removed)
 	return def, ok, nil
 }
 

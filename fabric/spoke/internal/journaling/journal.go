@@ -83,11 +83,9 @@ func (j *Journal) WriteNote(f *dirty.File) {
 	f.WriteNote(func(seq uint64, note []byte) { _ = j.Annotate(seq, note) })
 }
 
-// NoteVersion records that one of our own changes gave a dirty file a new version, so that a replay does not take it for another
-// site's change. If this record is lost, a replay compares the content or parks it. It does nothing while the journal lacks the
-// change itself.
-func (j *Journal) NoteVersion(a *fabric.Attr) {
-	if a.Ino != 0 && j.meta.IsUnpublished(a.Ino) && j.meta.UnjournaledOp(a.Ino) == nil {
+// NoteVersions journals meta.Aftermath.Versions. If such a record is lost, a replay compares the content or parks it.
+func (j *Journal) NoteVersions(versions []*fabric.Attr) {
+	for _, a := range versions {
 		j.Append(journal.Record{Type: journal.Published, Ino: a.Ino, Base: a.Iver}, nil)
 	}
 }

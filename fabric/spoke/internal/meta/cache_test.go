@@ -64,7 +64,7 @@ func (b *bench) recall(ino fabric.Ino) *Return {
 func TestReadsGoOnUntilTheAckAndRepeatTheInvalidation(t *testing.T) {
 	b := newBench(t, 100)
 	b.grant(2, rights.R)
-	b.CountOpen(2, 1)
+	b.BeginOpen(2)
 	r := b.recall(2)
 	if _, ok := b.BeginRead(2, true); !ok || b.serves(2) {
 		t.Fatalf("during the recall, readable: %v; attributes served: %v", ok, b.serves(2))
@@ -94,7 +94,7 @@ func TestWStaysUsableWhileKernelsWriteBack(t *testing.T) {
 func TestEvictionReleasesRightsAndSparesOpenFiles(t *testing.T) {
 	const limit = 100
 	b := newBench(t, limit)
-	b.CountOpen(1, 1)
+	b.BeginOpen(1)
 	for ino := fabric.Ino(1); ino <= 3*limit; ino++ {
 		b.grant(ino, rights.R)
 	}

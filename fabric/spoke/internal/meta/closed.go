@@ -46,13 +46,6 @@ func (c *Cache) DirtyFileAt(dir fabric.Ino, name string) fabric.Ino {
 	return c.files.At(names.Name{Dir: dir, Name: name})
 }
 
-// NoteRemoved records that this node has taken a file's last name. A round may still upload the file.
-func (c *Cache) NoteRemoved(ino fabric.Ino) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.files.NoteRemoved(ino)
-}
-
 // IsUnwanted reports whether this node has removed a file, and nobody has it open.
 func (c *Cache) IsUnwanted(f *dirty.File) bool {
 	c.mu.Lock()

@@ -105,3 +105,27 @@ func (c *Cache) ResultAttr(r *namespace.OpResult) fabric.Attr {
 	}
 	return c.names.AttrOf(n)
 }
+
+// Aftermath is what must follow the result of a change.
+type Aftermath struct {
+	// Versions are the new attributes of dirty files. The journal needs them, so that a replay does not take them for another
+	// site's change. A version is left out while the journal lacks the change itself.
+	Versions []*fabric.Attr
+	Orphan   *Orphan // nil unless the change has removed a file that the node no longer needs
+}
+
+// Conclude ends a change whose result is in the cache. It may be called again.
+func (c *Cache) Conclude(r *namespace.OpResult) (a Aftermath) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, attr := range []*fabric.Attr{&r.Attr, &r.Lost} {
+		if c.files.Has(attr.Ino) && c.files.UnjournaledOp(attr.Ino) == nil {
+			a.Versions = append(a.Versions, attr)
+		}
+	}
+	if r.Lost.Ino != 0 && r.Lost.Nlink == 0 {
+		c.files.NoteRemoved(r.Lost.Ino)
+	}
+	a.Orphan = c.forgetOrphanLocked(r.Lost.Ino)
+	return a
+}

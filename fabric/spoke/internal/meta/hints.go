@@ -75,10 +75,3 @@ func (f *PathFinder) Find(ino fabric.Ino) string {
 	defer f.Cache.mu.Unlock()
 	return f.Cache.names.FindLastPath(ino, &f.memo)
 }
-
-// LastKnownSize returns a file's size as a hint for the prefetch cache.
-func (c *Cache) LastKnownSize(ino fabric.Ino) int64 {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.names.Ensure(ino).State().Size
-}

@@ -2,148 +2,143 @@ package meta
 
 import (
 	"context"
-	"maps"
-	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
 	"github.com/spokefs/spokefs/prefetch"
 )
 
-// The hub keeps an unlinked inode alive while a session has it open. See "Unlinked open files" in docs/design/coherence.md.
+// Open is one open of a file, from the first attempt to its close. The hub keeps an unlinked inode alive while a session has it
+// open. See "Unlinked open files" in docs/design/coherence.md.
+type Open struct {
+	Cached bool  // the file could be read without the hub when the open began
+	Size   int64 // as it was last known then
 
-// CountOpen adds d to an inode's open count, and reports whether it can be read without the hub.
-func (c *Cache) CountOpen(ino fabric.Ino, d int) (cached bool) {
+	c     *Cache
+	ino   fabric.Ino
+	parks uint64 // names.Inode.Parks when TakeParks last looked
+}
+
+// BeginOpen counts an open. It must come before the request for a right, because an unlink elsewhere asks who has the file open.
+// Abort or Finish must follow.
+func (c *Cache) BeginOpen(ino fabric.Ino) Open {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	n := c.names.Ensure(ino)
-	n.Opens += d
-	return c.names.IsReadable(n)
+	n.Opens++
+	return Open{Cached: c.names.IsReadable(n), Size: n.State().Size, c: c, ino: ino}
 }
 
-// NoteOpened records a successful open. It reports false for an unlinked file that only other nodes have pinned, since
-// that may vanish with their last close.
-func (c *Cache) NoteOpened(a *fabric.Attr) bool {
+// AwaitAllowed waits while a report that the inode is closed is in flight. Otherwise the hub could grant the new open and then
+// process the older report.
+func (o *Open) AwaitAllowed(ctx context.Context) error {
+	c := o.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.names.Ensure(a.Ino)
+	return c.mu.Await(ctx, c.env, func() bool { return c.inflight.closes[o.ino] == 0 })
+}
+
+// Confirm records that the file has some attributes. It fails for an unlinked file that only other nodes have pinned, since that
+// may vanish with their last close.
+func (o *Open) Confirm(a *fabric.Attr) error {
+	o.c.mu.Lock()
+	defer o.c.mu.Unlock()
+	n := o.c.names.Ensure(o.ino)
 	n.Opened = n.Opened || n.Pin != names.NotPinned || a.Nlink > 0
-	return n.Opened
+	if !n.Opened {
+		return fabric.Stale
+	}
+	return nil
 }
 
-// AwaitOpensAllowed waits while a report that the inode is closed is in flight. Otherwise the hub could grant a new
-// open and then process the older report.
-func (c *Cache) AwaitOpensAllowed(ctx context.Context, ino fabric.Ino) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.mu.Await(ctx, c.env, func() bool { return c.inflight.closes[ino] == 0 })
+// Abort takes back an open that has failed.
+func (o *Open) Abort() {
+	o.c.mu.Lock()
+	defer o.c.mu.Unlock()
+	o.c.names.Ensure(o.ino).Opens--
 }
 
-// FinishOpen fills in where the file of an access lies. It returns how often writes to the file have been parked, and the wait of
-// the lookup that has led to the open, if any. began is when the open began.
-func (c *Cache) FinishOpen(a *prefetch.Access, began fabric.Instant) (parks uint64, wait *names.OpenWait) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	n := c.names.Ensure(a.Ino)
-	c.names.Describe(n, a)
-	return n.Parks, n.TakeLookupWait(began)
+// Finish fills in where the file of an access lies, and returns the wait of the lookup that has led to the open, if any. began is
+// when the open began. If it resumes one of an earlier process, TakeParks also reports what was parked before.
+func (o *Open) Finish(a *prefetch.Access, began fabric.Instant, resumed bool) *names.OpenWait {
+	o.c.mu.Lock()
+	defer o.c.mu.Unlock()
+	n := o.c.names.Ensure(o.ino)
+	o.c.names.Describe(n, a)
+	if !resumed {
+		o.parks = n.Parks
+	}
+	return n.TakeLookupWait(began)
+}
+
+// TakeParks reports whether the file's writes have been parked since the last call.
+func (o *Open) TakeParks() (parked bool) {
+	o.c.mu.Lock()
+	defer o.c.mu.Unlock()
+	before := o.parks
+	o.parks = o.c.names.Ensure(o.ino).Parks
+	return o.parks != before
 }
 
 // Closing is what must follow a close.
 type Closing struct {
-	Last  bool // the file is no longer open here
-	Flush bool // it has unpublished writes that may leave now
-	// ReportIn, if not nil, is the session in which an ack has reported the file as open. The hub must be told of the close, and
-	// CloseReported must follow.
-	ReportIn *Session
+	Flush  bool         // the file has unpublished writes that may leave now
+	Report *CloseReport // nil unless the hub must be told
+	Orphan *Orphan      // nil unless the node no longer needs the file
 }
 
-// Close counts the close of a file.
-func (c *Cache) Close(ino fabric.Ino) (cl Closing) {
+// Close counts the close of the file.
+func (o *Open) Close() (cl Closing) {
+	c := o.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.names.Ensure(ino)
+	n := c.names.Ensure(o.ino)
 	n.Opens--
-	cl.Flush = n.File != nil && n.File.Hurry() && c.ops.LastOf(ino) == 0 // otherwise the flush starts once the hub has the name
-	if cl.Last = n.Opens == 0; !cl.Last {
+	if n.File != nil {
+		isDirty := n.File.Hurry()
+		cl.Flush = isDirty && c.ops.LastOf(o.ino) == 0 // otherwise the flush starts once the hub has the name
+	}
+	if n.Opens > 0 {
 		return cl
 	}
-	switch right, _ := c.sess.rights.Right(ino); {
+	right, _ := c.sess.rights.Right(o.ino)
+	switch {
 	case !n.OpenReported:
 	case right == 0 || !n.IsValid():
-		c.inflight.closes.Add(ino, 1)
-		cl.ReportIn = c.sess
+		c.inflight.closes.Add(o.ino, 1)
+		cl.Report = &CloseReport{Ino: o.ino, In: c.sess}
 	case n.State().Nlink == 0: // the next ack will report the close
 		n.PinOrphan()
 	}
 	n.OpenReported = false
 	n.Opened = false
+	cl.Orphan = c.forgetOrphanLocked(o.ino)
 	return cl
 }
 
-// CloseReported lets opens of a file go on.
-func (c *Cache) CloseReported(ino fabric.Ino) {
+// CloseReport is the close of a file that an ack has reported as open. Opens of the file wait until Sent.
+type CloseReport struct {
+	Ino fabric.Ino
+	In  *Session
+}
+
+// Sent records that the hub has the report, or never will.
+func (r *CloseReport) Sent() {
+	c := r.In.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.inflight.closes.Add(ino, -1)
+	c.inflight.closes.Add(r.Ino, -1)
 	c.mu.Broadcast()
 }
 
-// PinIfClosed is PinOrphan, unless the file has been opened again.
-func (c *Cache) PinIfClosed(ino fabric.Ino) {
+// FoundUnlinked records that another node has unlinked the file meanwhile, so that the hub has pinned it for this node. It returns
+// nil if the file is in use again.
+func (r *CloseReport) FoundUnlinked() *Orphan {
+	c := r.In.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n := c.names.Ensure(ino); n.Opens == 0 {
+	if n := c.names.Ensure(r.Ino); n.Opens == 0 {
 		n.PinOrphan()
 	}
-}
-
-// GiveUpTmpfile makes a file that was created without a name an ordinary orphan. It reports false for any other inode.
-func (c *Cache) GiveUpTmpfile(ino fabric.Ino) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	n := c.names.Known(ino)
-	if n == nil || n.Pin != names.PinnedTmpfile {
-		return false
-	}
-	n.Pin = names.PinnedOrphan
-	return true
-}
-
-// ForgetOrphan drops the state of a pinned orphan, unless it is open, or waits for Replace or for its upload. If ok is true, the
-// caller must free the records, unpin the inode at the hub, and call Unpinned.
-func (c *Cache) ForgetOrphan(ino fabric.Ino) (records dirty.Discarded, ok bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	n := c.names.Known(ino)
-	if ino == 0 || n == nil || n.Pin != names.PinnedOrphan || n.Opens > 0 || c.closed.Keeps(ino) {
-		return records, false
-	}
-	n.Pin = names.NotPinned
-	n.Invalidate() // later requests must ask the hub
-	c.inflight.closes.Add(ino, 1)
-	return c.files.DiscardGone(n), true
-}
-
-// Unpinned ends what ForgetOrphan has begun.
-func (c *Cache) Unpinned(ino fabric.Ino) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.inflight.closes.Add(ino, -1)
-	c.mu.Broadcast()
-	if n := c.names.Known(ino); n != nil {
-		n.Invalidate() // it may have been cached again while the command was in flight
-		c.names.DropIfDeleted(ino)
-	}
-}
-
-// AwaitUnpinned returns once the hub has the unpins and closes that are in flight now.
-func (c *Cache) AwaitUnpinned(ctx context.Context) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	inFlight := slices.Collect(maps.Keys(c.inflight.closes))
-	return c.mu.Await(ctx, c.env, func() bool {
-		return !slices.ContainsFunc(inFlight, func(ino fabric.Ino) bool { return c.inflight.closes[ino] > 0 })
-	})
+	return c.forgetOrphanLocked(r.Ino)
 }

@@ -6,7 +6,6 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/pending"
 )
 
@@ -28,13 +27,6 @@ func (c *Cache) DirtyFile(ino fabric.Ino) *dirty.File {
 	return nil
 }
 
-// IsUnpublished reports whether a file has unpublished writes that the hub is still to get.
-func (c *Cache) IsUnpublished(ino fabric.Ino) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.files.Has(ino)
-}
-
 // DirtyFiles returns the files with unpublished writes, in any order.
 func (c *Cache) DirtyFiles() []*dirty.File {
 	c.mu.Lock()
@@ -52,13 +44,6 @@ func (c *Cache) Writable(ino fabric.Ino) (f *dirty.File, a fabric.Attr) {
 	}
 	c.names.Touch(n)
 	return c.files.Ensure(n), n.State().Attr
-}
-
-// UnjournaledOp returns the deferred op on an inode that the journal lacks, or nil.
-func (c *Cache) UnjournaledOp(ino fabric.Ino) oplog.Point {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.files.UnjournaledOp(ino)
 }
 
 // AwaitWritable waits while something other than the lack of W keeps a file from being Writable. If it returns false, the caller
@@ -114,13 +99,4 @@ func (c *Cache) TakeConflict(dir fabric.Ino) bool {
 	}
 	n.Conflict = false
 	return true
-}
-
-// TakeParks reports whether a file's writes have been parked more often than *seen says, and updates that.
-func (c *Cache) TakeParks(ino fabric.Ino, seen *uint64) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	before := *seen
-	*seen = c.names.Ensure(ino).Parks
-	return *seen != before
 }

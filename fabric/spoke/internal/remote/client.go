@@ -13,7 +13,6 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/journaling"
@@ -55,7 +54,7 @@ type Client struct {
 	// MayPrefetch returns an error while nothing may be fetched before a client asks for it.
 	MayPrefetch func() error
 	// FreeRemoved frees the records of a file that nobody can read any more.
-	FreeRemoved func(dirty.Discarded)
+	FreeRemoved func(meta.Removed)
 
 	mu      sync.Mutex // guards current; taken before the metadata cache's lock
 	current *Session

@@ -34,19 +34,19 @@ func (cl *Client) Run(
 // FinishOp updates the journal and the observers once an op's result is in the cache. It returns the result's code as
 // the error.
 func (cl *Client) FinishOp(ctx context.Context, op namespace.Op, r *namespace.OpResult, skip fabric.Watcher) error {
-	cl.Journal.NoteVersion(&r.Attr)
-	cl.Journal.NoteVersion(&r.Lost)
-	if r.Code == fabric.OK {
-		cl.Observers.InvalidateOp(ctx, op, r, skip)
-	}
-	if r.Lost.Ino != 0 && r.Lost.Nlink == 0 {
-		cl.Meta.NoteRemoved(r.Lost.Ino)
-	}
-	cl.ReleaseOrphan(r.Lost.Ino)
+	cl.Conclude(r)
 	if r.Code != fabric.OK {
 		return r.Code
 	}
+	cl.Observers.InvalidateOp(ctx, op, r, skip)
 	return nil
+}
+
+// Conclude is the part of FinishOp that may be repeated.
+func (cl *Client) Conclude(r *namespace.OpResult) {
+	after := cl.Meta.Conclude(r)
+	cl.Journal.NoteVersions(after.Versions)
+	cl.Release(after.Orphan)
 }
 
 // A session's slots are divided between namespace changes, deferred ops and publishes, so that a publish never waits

@@ -12,59 +12,52 @@ import (
 // The hub keeps an unlinked inode alive while a session has it open. This file tells the hub when this node no longer
 // needs one. See "Unlinked open files" in docs/design/coherence.md.
 
-// ReleaseOrphan unpins an unlinked inode in the background if nobody here has it open.
-func (cl *Client) ReleaseOrphan(ino fabric.Ino) {
-	if cl.forgetOrphan(ino) {
-		cl.Go(func() { cl.unpinOrphan(cl.Ctx, ino) }) // if this fails, the end of the session frees it
+// Release frees an orphan, and unpins it in the background. o may be nil.
+func (cl *Client) Release(o *meta.Orphan) {
+	if o == nil {
+		return
 	}
+	cl.FreeRemoved(o.Removed)
+	cl.Go(func() { cl.unpin(cl.Ctx, o) }) // if this fails, the end of the session frees it
 }
 
 // DiscardTmpfile frees a file that was created without a name, now or at its last close.
 func (cl *Client) DiscardTmpfile(ctx context.Context, ino fabric.Ino) error {
-	if !cl.Meta.GiveUpTmpfile(ino) {
-		return fabric.Invalid
+	o, err := cl.Meta.GiveUpTmpfile(ino)
+	if o == nil {
+		return err
 	}
-	if !cl.forgetOrphan(ino) {
-		return nil
-	}
-	return cl.unpinOrphan(ctx, ino)
+	cl.FreeRemoved(o.Removed)
+	return cl.unpin(ctx, o)
 }
 
-// forgetOrphan reports whether the node no longer needs a pinned orphan. If so, the caller must call unpinOrphan.
-func (cl *Client) forgetOrphan(ino fabric.Ino) bool {
-	records, ok := cl.Meta.ForgetOrphan(ino)
-	cl.FreeRemoved(records)
-	return ok
-}
-
-func (cl *Client) unpinOrphan(ctx context.Context, ino fabric.Ino) error {
-	defer cl.Meta.Unpinned(ino)
-	_, err := cl.Send(ctx, &namespace.DropHold{Inos: []fabric.Ino{ino}})
+func (cl *Client) unpin(ctx context.Context, o *meta.Orphan) error {
+	defer o.Unpinned()
+	_, err := cl.Send(ctx, &namespace.DropHold{Inos: []fabric.Ino{o.Ino}})
 	return err
 }
 
-// ReportClosed tells the hub in the background that a file is closed, after an ack reported it open. If another node has unlinked
-// it since, the hub has pinned it for us and we unpin it. If the call is lost, the pin lasts until the session ends.
-func (cl *Client) ReportClosed(in *meta.Session, ino fabric.Ino) {
+// ReportClosed tells the hub in the background that a file is closed. If another node has unlinked it since, the hub has pinned it
+// for us and we unpin it. If the call is lost, the pin lasts until the session ends.
+func (cl *Client) ReportClosed(report *meta.CloseReport) {
+	ss := cl.SessionOf(report.In)
+	if ss == nil {
+		report.Sent()
+		return
+	}
 	cl.Go(func() {
-		ss := cl.SessionOf(in)
-		if ss == nil {
-			cl.Meta.CloseReported(ino)
-			return
-		}
-		hub := ss.Hub
-		hub.Release(ss.Ctx, []rights.Grant{{Ino: ino, Epoch: ss.Ticket.Epoch}})
-		cl.Meta.CloseReported(ino)
-		if now, _ := hub.Peek(ss.Ctx, []fabric.Ino{ino}); len(now) > 0 && now[0].Ino != 0 && now[0].Nlink == 0 {
-			cl.Meta.PinIfClosed(ino)
-			cl.ReleaseOrphan(ino)
+		ss.Hub.Release(ss.Ctx, []rights.Grant{{Ino: report.Ino, Epoch: ss.Ticket.Epoch}})
+		report.Sent()
+		now, _ := ss.Hub.Peek(ss.Ctx, []fabric.Ino{report.Ino})
+		if len(now) > 0 && now[0].Ino != 0 && now[0].Nlink == 0 {
+			cl.Release(report.FoundUnlinked())
 		}
 	})
 }
 
 // ReclaimOrphan pins an unlinked file that a client had open at another node. The caller has counted its open.
 func (cl *Client) ReclaimOrphan(ctx context.Context, ino fabric.Ino) error {
-	release := func([]namespace.OpResult) { cl.ReleaseOrphan(ino) } // if the caller has given up
+	release := func([]namespace.OpResult) { cl.Release(cl.Meta.ForgetOrphan(ino)) } // if the caller has given up
 	res, _, err := cl.Submit(ctx, nil, []namespace.Op{&namespace.ReclaimOrphan{Ino: ino}}, release)
 	if err == nil {
 		release(res)

@@ -100,6 +100,6 @@ func (w *Writer) flushInBackground(f *dirty.File, sem chan struct{}) {
 // ReleaseKept frees the removed files that no round needs any more.
 func (w *Writer) ReleaseKept() {
 	for _, ino := range w.Closed.TakeReleased() {
-		w.ReleaseOrphan(ino)
+		w.Release(w.Meta.ForgetOrphan(ino))
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/quota"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
@@ -89,22 +90,21 @@ func (w *Writer) DiscardFile(f *dirty.File) { w.free(w.Meta.Discard(f)) }
 
 // FreeRemoved frees the records of a file that has lost its last name. Until the journal or the hub has the removal, a crash
 // would bring the name back, so the records stay for that long.
-func (w *Writer) FreeRemoved(records dirty.Discarded) {
+func (w *Writer) FreeRemoved(records meta.Removed) {
 	if records.File == nil {
 		return
 	}
-	op := w.Meta.UnjournaledOp(records.File.Ino)
-	if op == nil {
-		w.free(records)
+	if records.After == nil {
+		w.free(records.Discarded)
 		return
 	}
 	w.Go(func() {
-		for pause := time.Duration(0); w.Meta.AwaitJournaled(w.Ctx, op) != nil; {
+		for pause := time.Duration(0); w.Meta.AwaitJournaled(w.Ctx, records.After) != nil; {
 			if !env.Backoff(w.Ctx, &pause) {
 				return
 			}
 		}
-		w.free(records)
+		w.free(records.Discarded)
 	})
 }
 
