@@ -52,8 +52,8 @@ var spokeParts = map[string]rule{
 	}},
 	part("quota"): {imports: []string{part("dirty"), part("env"), "fabric", "fabric/namespace"}},
 	part("writeback"): {imports: []string{
-		part("content"), part("dirty"), part("env"), part("jobs"), part("meta"), part("oplog"), part("order"), part("pending"),
-		part("quota"), part("remote"), "cache/journal", "fabric", "fabric/internal/parkname", "fabric/namespace", "fabric/rights",
+		part("content"), part("dirty"), part("env"), part("jobs"), part("meta"), part("oplog"), part("order"), part("quota"),
+		part("remote"), "cache/journal", "fabric", "fabric/internal/parkname", "fabric/namespace", "fabric/rights",
 		"internal/base/invariant", "storage", "storage/chunk",
 	}},
 	part("changes"): {imports: []string{

@@ -20,7 +20,7 @@ func (v *view) ContentID(ctx context.Context, ino fabric.Ino, wait time.Duration
 	}
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
-	if f := v.s.meta.DirtyFile(ino); f != nil {
+	if f := v.s.meta.FileState(ino).Dirty; f != nil {
 		if wait <= 0 || f.BytesLeft() > maxAwaitedUpload {
 			return id, false, nil
 		}

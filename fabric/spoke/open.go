@@ -10,6 +10,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/pending"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/quota"
 	"github.com/spokefs/spokefs/internal/base/caller"
 	"github.com/spokefs/spokefs/prefetch"
@@ -173,7 +175,7 @@ func (h *handle) WritesFenced() bool { return h.fenced() || h.fence != nil && h.
 // Finish implements fabric.Finisher.
 func (h *handle) Finish() {
 	if h.mode&fabric.OpenWrite != 0 && h.v.who.Commit == fabric.CommitSync { // other front ends finish a file with Sync
-		h.s.meta.FinishFile(h.v.writer(), h.ino)
+		h.s.meta.CloseVersion(h.v.writer(), h.ino, pending.NoWindow)
 	}
 }
 
@@ -182,7 +184,9 @@ func (h *handle) Finish() {
 func (h *handle) AwaitClose(ctx context.Context) (err error) {
 	ctx, cancel := h.v.withFailAfter(ctx)
 	defer cancel()
-	if !h.v.durableAtSpoke() && h.s.meta.IsLargeAndDirty(h.ino) {
+	state := h.s.meta.FileState(h.ino)
+	isLarge := state.IsNamedAndDirty() && state.Size >= order.LargeFile
+	if isLarge && !h.v.durableAtSpoke() {
 		err = h.Sync(ctx)
 	}
 	if err == nil {

@@ -164,7 +164,6 @@ func (s *Spoke) start(ctx context.Context, opened session.Opened, sameSession bo
 	if stopped := !stop(); stopped || err != nil {
 		return cmp.Or(err, ctx.Err())
 	}
-	s.meta.BeginServing()
 	return nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/pending"
 )
 
 // Sync returns once an inode's writes and its and the caller's deferred ops are durable: at the hub, or under durable=spoke in
@@ -12,7 +13,7 @@ func (v *view) Sync(ctx context.Context, ino fabric.Ino) error {
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
 	if v.durableAtSpoke() {
-		v.s.meta.FinishFile(v.writer(), ino)
+		v.s.meta.CloseVersion(v.writer(), ino, pending.NoWindow)
 	}
 	by := v.caller(ctx)
 	if err := v.s.changes.Commit(ctx, by, ino); err != nil {

@@ -57,12 +57,12 @@ func (v *view) loadXattrs(ctx context.Context, ino fabric.Ino) ([]namespace.Xatt
 		_, _ = v.s.hub.Resolver().AcquireAll(ctx, v.s.meta.WantsForXattrs(ino)) // an error comes again below
 	}
 	// Checked first too, because a publish may end right after the old xattrs have been loaded.
-	wasDirty := v.s.meta.DirtyFile(ino) != nil
+	wasDirty := v.s.meta.FileState(ino).Dirty != nil
 	st, err := v.resolver().LoadInode(ctx, ino, false)
 	if err != nil {
 		return nil, err
 	}
-	if wasDirty || v.s.meta.DirtyFile(ino) != nil {
+	if wasDirty || v.s.meta.FileState(ino).Dirty != nil {
 		return names.WithoutContentXattr(st.Xattrs), nil
 	}
 	return st.Xattrs, nil

@@ -11,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/changes"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/parttest"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/pending"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
@@ -23,7 +24,7 @@ func create(n *parttest.Node, dir fabric.Ino) error {
 func closeSlowFile(n *parttest.Node) fabric.Ino {
 	n.Hub.Bucket.SlowPuts.Store(true)
 	ino := n.DirtyFile(strings.Repeat("x", 2*fabric.MaxInline))
-	n.Meta.FinishFile(parttest.Mount().Writer, ino)
+	n.Meta.CloseVersion(parttest.Mount().Writer, ino, pending.NoWindow)
 	return ino
 }
 
@@ -62,7 +63,7 @@ func TestAChangeThatOvertakesATinyFileIsRefusedAndSentAgain(t *testing.T) {
 		time.Sleep(time.Minute)
 		n.Changes = changes.New(n.Files, false)
 		ino := n.DirtyFile("tiny")
-		n.Meta.FinishFile(parttest.Mount().Writer, ino)
+		n.Meta.CloseVersion(parttest.Mount().Writer, ino, pending.NoWindow)
 		var commands atomic.Int32
 		n.Command.Set(func() error {
 			commands.Add(1)

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/pending"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/writeback"
 )
 
@@ -14,11 +15,11 @@ import (
 // Close returns once a file may count as closed, and makes the caller's later changes follow it. After an error they do not.
 func (d *Sender) Close(ctx context.Context, by Caller, ino fabric.Ino) error {
 	if by.Durable {
-		d.Meta.FinishFile(by.Writer, ino)
+		d.Meta.CloseVersion(by.Writer, ino, pending.NoWindow)
 		return by.Job.Err()
 	}
 	for {
-		first := d.Meta.TryFinishFile(by.Writer, ino, d.files.Window.Bytes())
+		first := d.Meta.CloseVersion(by.Writer, ino, d.files.Window.Bytes())
 		if len(first) == 0 {
 			return by.Job.Err()
 		}

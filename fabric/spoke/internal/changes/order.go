@@ -10,6 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/pending"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/writeback"
 	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/storage"
@@ -50,7 +51,7 @@ func (d *Sender) beginChange(ctx context.Context, by Caller, op namespace.Op) (*
 	var victim fabric.Ino
 	switch op := op.(type) {
 	case *namespace.Link:
-		d.Meta.FinishFile(by.Writer, op.Ino)
+		d.Meta.CloseVersion(by.Writer, op.Ino, pending.NoWindow)
 	case *namespace.Remove:
 		victim = d.Meta.DirtyFileAt(op.Dir, op.Name)
 	case *namespace.Rename:

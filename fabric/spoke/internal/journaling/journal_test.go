@@ -67,7 +67,7 @@ func TestTheSkipNoteComesBeforeTheRecordOfTheLoss(t *testing.T) {
 		dir := n.DeferringDir()
 		ino := n.DirtyFile("lost")
 		n.Command.Freeze(t)
-		n.Meta.FinishFile(parttest.Mount().Writer, ino)
+		n.Meta.CloseVersion(parttest.Mount().Writer, ino, pending.NoWindow)
 		n.Change(parttest.Create(dir, "marker"))
 		synctest.Wait()
 

@@ -10,13 +10,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/pending"
 )
 
-// BeginServing records that the hub has all ops of earlier processes.
-func (c *Cache) BeginServing() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.changes.BeginServing()
-}
-
 // StopDeferring sends all further changes to the hub, so that the queues stay empty once they have drained.
 func (c *Cache) StopDeferring() {
 	c.mu.Lock()

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 )
@@ -24,76 +23,102 @@ func (c *Cache) HurryAll() {
 	c.files.HurryAll()
 }
 
-// AppliedFlush returns a snapshot whose publish the hub has applied although no reply came, or nil, and the hub's attributes.
-func (c *Cache) AppliedFlush(f *dirty.File) (*dirty.Snapshot, fabric.Attr) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.files.Applied(f)
+// Flush is one attempt to upload and publish a version of a file. Its caller holds the file's Flush lock.
+type Flush struct {
+	*dirty.Snapshot
+	File *dirty.File
+
+	c  *Cache
+	ss *Session
 }
 
 // BeginFlush is dirty.File.BeginFlush with the file's present standing.
-func (c *Cache) BeginFlush(ss *Session, f *dirty.File, p *dirty.Snapshot, endUpload context.CancelCauseFunc) dirty.Verdict {
+func (ss *Session) BeginFlush(f *dirty.File, endUpload context.CancelCauseFunc) (*Flush, dirty.Verdict) {
+	c := ss.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return f.BeginFlush(p, c.files.Standing(ss.state, f), endUpload)
+	fl := &Flush{Snapshot: &dirty.Snapshot{}, File: f, c: c, ss: ss}
+	return fl, f.BeginFlush(fl.Snapshot, c.files.Standing(ss.state, f), endUpload)
 }
 
-// GrowFlush is dirty.File.Grow, provided that the node has held W since the flush began.
-func (c *Cache) GrowFlush(ss *Session, f *dirty.File, p *dirty.Snapshot, cut int64) (more bool) {
+// AppliedFlush returns a flush whose publish the hub has applied although no reply came, or nil, and the hub's attributes. Only
+// its Finish may be called.
+func (c *Cache) AppliedFlush(f *dirty.File) (*Flush, fabric.Attr) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.files.MayGrow(ss.state, f, p) {
-		return false
+	applied, attr := c.files.Applied(f)
+	if applied == nil {
+		return nil, attr
 	}
-	return f.Grow(p, cut)
+	return &Flush{Snapshot: applied, File: f, c: c}, attr
 }
 
-// BeginPublish makes a publish go with or after the deferred ops of its file. If it is staged, a batch takes it and closes p.Done.
-// Otherwise the caller sends it, unless p.Err is set. hurry ends the lingering of the file's ops. EndPublish must follow.
-func (c *Cache) BeginPublish(ctx context.Context, ss *Session, p *oplog.Publish, hurry bool) (staged bool) {
-	ino := p.Op.Ino
-	p.Session = ss.state.Number
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if p.Err = c.mu.Await(ctx, c.env, func() bool { return !c.files.IsPromising(ino) }); p.Err != nil {
+// Grow is dirty.File.Grow, provided that the node has held W since the flush began.
+func (fl *Flush) Grow(cut int64) (more bool) {
+	fl.c.mu.Lock()
+	defer fl.c.mu.Unlock()
+	if !fl.c.files.MayGrow(fl.ss.state, fl.File, fl.Snapshot) {
 		return false
 	}
-	if c.files.TravelsWithOps(ino) {
-		c.ops.Stage(p)
+	return fl.File.Grow(fl.Snapshot, cut)
+}
+
+// Finish makes the version the file's base, once the hub has accepted it with the reply a. The caller must release the returned
+// records, and write the file's note.
+func (fl *Flush) Finish(a fabric.Attr) dirty.Released {
+	fl.c.mu.Lock()
+	defer fl.c.mu.Unlock()
+	return fl.c.files.FinishFlush(fl.File, fl.Snapshot, a)
+}
+
+// Publish is one attempt to publish an uploaded version. If it is Staged, a batch takes it and closes Done. Otherwise the caller
+// sends it, unless Err is set. End must follow.
+type Publish struct {
+	oplog.Publish
+	Staged bool
+
+	c *Cache
+}
+
+// BeginPublish makes a publish go with or after the deferred ops of its file. hurry ends their lingering.
+func (fl *Flush) BeginPublish(ctx context.Context, hurry bool) *Publish {
+	c, ino := fl.c, fl.Op.Ino
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p := &Publish{Publish: oplog.Publish{Session: fl.ss.state.Number, Op: &fl.Op, Seq: fl.Seq}, c: c}
+	p.Err = c.mu.Await(ctx, c.env, func() bool { return !c.files.IsPromising(ino) })
+	switch {
+	case p.Err != nil:
+	case c.files.TravelsWithOps(ino):
+		p.Staged = true
+		c.ops.Stage(&p.Publish)
 		if hurry {
 			c.ops.Expedite(c.opsOfLocked(ino))
 		}
-		return true
+	default:
+		c.files.BeginPublish(&p.Publish)
+		c.inflight.begun++
+		p.Err = c.awaitOpsLocked(ctx, c.opsOfLocked(ino))
 	}
-	c.files.BeginPublish(p)
-	c.inflight.begun++
-	p.Err = c.awaitOpsLocked(ctx, c.opsOfLocked(ino))
-	return false
+	return p
 }
 
 // Unstage fails a staged publish, unless it has been sent.
-func (c *Cache) Unstage(p *oplog.Publish, err error) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.ops.Unstage(p, err)
+func (p *Publish) Unstage(err error) {
+	p.c.mu.Lock()
+	defer p.c.mu.Unlock()
+	p.c.ops.Unstage(&p.Publish, err)
 }
 
-// FinishFlush makes a snapshot that the hub has accepted the file's base. a is the hub's reply. The caller must release the
-// returned records, and write the file's note.
-func (c *Cache) FinishFlush(f *dirty.File, p *dirty.Snapshot, a fabric.Attr) dirty.Released {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.files.FinishFlush(f, p, a)
-}
-
-// EndPublish ends a publish's time in flight.
-func (c *Cache) EndPublish(p *oplog.Publish) {
+// End ends the publish's time in flight.
+func (p *Publish) End() {
 	if !p.Sent {
 		return
 	}
+	c := p.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.files.EndPublish(p)
+	c.files.EndPublish(&p.Publish)
 	c.inflight.ended++
 	c.mu.Broadcast()
 }
@@ -111,37 +136,4 @@ func (c *Cache) AwaitPublishes(ctx context.Context, tree fabric.Ino) error {
 		}
 	}
 	return nil
-}
-
-// Discard drops a file's unpublished changes. The caller must free their records.
-func (c *Cache) Discard(f *dirty.File) dirty.Discarded {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.files.Discard(f)
-}
-
-// SetParking makes a file's writers wait, or lets them go on.
-func (c *Cache) SetParking(f *dirty.File, parking bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	f.SetParking(parking)
-	c.mu.Broadcast()
-}
-
-// Identity returns the path, owner and mode by which the node last knew a file.
-func (c *Cache) Identity(f *dirty.File) dirty.Identity {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return f.Identify(dirty.Identity{Path: c.names.LastPath(f.Ino)})
-}
-
-// Parked records that the hub has a file's unpublished content in the inode parkedAs, whose W the publish has given back. The
-// caller must discard the file.
-func (c *Cache) Parked(ss *Session, ino, parkedAs fabric.Ino) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.losses.NoteParked(ino)
-	_, seq := ss.rights.Right(parkedAs)
-	ss.stepLocked(rights.Given{Ino: parkedAs})
-	ss.stepLocked(rights.Answered{Ack: rights.Ack{Ino: parkedAs, Seq: seq}})
 }

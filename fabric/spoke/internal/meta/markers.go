@@ -46,13 +46,6 @@ func (c *Cache) Protect(ctx context.Context, ino fabric.Ino, ops oplog.Point, ho
 	return ss.Ctx.Err() == nil && c.env.Now() < ss.rights.Until(), nil // without a lease the markers may be gone
 }
 
-// MayHaveMarker reports whether the hub may have this node's marker for an inode.
-func (c *Cache) MayHaveMarker(ino fabric.Ino) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.markers.MayHave(ino)
-}
-
 // ClearMarkers clears the markers of everything that is published, before the session is closed.
 func (c *Cache) ClearMarkers(ctx context.Context) error {
 	c.mu.Lock()

@@ -4,8 +4,9 @@ import (
 	"context"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/pending"
 )
 
@@ -19,13 +20,39 @@ func (c *Cache) File(ino fabric.Ino) *dirty.File {
 	return nil
 }
 
-// DirtyFile is File, and also returns nil if the file has no unpublished writes.
-func (c *Cache) DirtyFile(ino fabric.Ino) *dirty.File {
-	if f := c.File(ino); f != nil && !f.Clean() {
-		return f
-	}
-	return nil
+// FileState is what the node knows of a file at one moment, with or without a right.
+type FileState struct {
+	Dirty *dirty.File     // nil unless it has unpublished writes
+	Size  int64           // with those writes
+	AtHub namespace.Inode // as the hub last reported it
+	// IsCurrent means that a right has covered AtHub since.
+	IsCurrent     bool
+	IsOpen        bool
+	MayHaveMarker bool
 }
+
+// FileState returns what the node knows of a file now.
+func (c *Cache) FileState(ino fabric.Ino) FileState {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s := FileState{MayHaveMarker: c.markers.MayHave(ino)}
+	n := c.names.Known(ino)
+	if n == nil {
+		return s
+	}
+	s.AtHub = *n.State()
+	s.Size = s.AtHub.Size
+	s.IsCurrent = n.IsValid()
+	s.IsOpen = n.Opens > 0
+	if n.IsDirty() {
+		s.Dirty = n.File
+		s.Size = c.names.AttrOf(n).Size
+	}
+	return s
+}
+
+// IsNamedAndDirty reports whether a file has a name and unpublished writes.
+func (s *FileState) IsNamedAndDirty() bool { return s.Dirty != nil && s.AtHub.Nlink > 0 }
 
 // DirtyFiles returns the files with unpublished writes, in any order.
 func (c *Cache) DirtyFiles() []*dirty.File {
@@ -38,55 +65,59 @@ func (c *Cache) DirtyFiles() []*dirty.File {
 func (c *Cache) Writable(ino fabric.Ino) (f *dirty.File, a fabric.Attr) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	n := c.names.Known(ino)
-	if n == nil || !n.IsValid() || n.State().Partial || !c.names.Valid(ino, rights.W) || c.files.WritersWait(ino) {
+	if !c.files.HoldsW(ino) || c.files.WritersWait(ino) {
 		return nil, a
 	}
-	c.names.Touch(n)
+	n := c.names.Ensure(ino)
 	return c.files.Ensure(n), n.State().Attr
 }
 
 // AwaitWritable waits while something other than the lack of W keeps a file from being Writable. If it returns false, the caller
 // must ask the hub for W.
-func (c *Cache) AwaitWritable(ctx context.Context, ino fabric.Ino) (waited bool, err error) {
+func (c *Cache) AwaitWritable(ctx context.Context, ino fabric.Ino) (tryAgain bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.files.WritersWait(ino) {
-		n := c.names.Known(ino) // the obstacle may have gone since the caller has looked
-		return n != nil && n.IsValid() && !n.State().Partial && c.names.Valid(ino, rights.W), nil
+		return c.files.HoldsW(ino), nil // the obstacle may have gone since the caller has looked
 	}
-	refused := func() bool { return c.changes.Refusal() != nil && c.files.UnjournaledOp(ino) != nil }
-	err = c.mu.Await(ctx, c.env, func() bool { return !c.files.WritersWait(ino) || refused() })
-	if err == nil && refused() {
+	isHopeless := func() bool { return c.changes.Refusal() != nil && c.files.UnjournaledOp(ino) != nil }
+	err = c.mu.Await(ctx, c.env, func() bool { return !c.files.WritersWait(ino) || isHopeless() })
+	if err == nil && isHopeless() {
 		err = c.changes.Refusal()
 	}
 	return true, err
 }
 
+// Write is a change of a file's content that the node may make.
+type Write struct {
+	pending.WriteBasis
+	File *dirty.File
+
+	c *Cache
+}
+
 // BeginWrite reports whether a file that was Writable may still be changed. The caller holds f.Writing, and W stays until it
 // releases that: a recall stops W and then waits for f.Writing, so it cannot miss a write.
-func (c *Cache) BeginWrite(f *dirty.File) (b pending.WriteBasis, ok bool) {
+func (c *Cache) BeginWrite(f *dirty.File) (w Write, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.files.BeginWrite(f)
+	basis, ok := c.files.BeginWrite(f)
+	return Write{basis, f, c}, ok
 }
 
-// FinishWrite applies a change that BeginWrite has allowed, and returns the new attributes. due means that the file should be
-// flushed now. The caller must write the file's note.
-func (c *Cache) FinishWrite(f *dirty.File, w *dirty.Write) (after fabric.Attr, due bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.files.FinishWrite(f, w)
+// Finish applies the change once the journal has it, and returns the new attributes. due means that the file should be flushed now.
+// The caller must write the file's note.
+func (w *Write) Finish(change *dirty.Write) (after fabric.Attr, due bool) {
+	w.c.mu.Lock()
+	defer w.c.mu.Unlock()
+	return w.c.files.FinishWrite(w.File, change)
 }
 
-// NamedDirtyFile returns the write state of a file that has unpublished writes and a name, or nil.
-func (c *Cache) NamedDirtyFile(ino fabric.Ino) *dirty.File {
+// CloseVersion is pending.Files.Close.
+func (c *Cache) CloseVersion(who order.Writer, ino fabric.Ino, window int64) (first []order.Version) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n := c.names.Known(ino); c.files.Has(ino) && n.State().Nlink > 0 {
-		return n.File
-	}
-	return nil
+	return c.files.Close(who, ino, window)
 }
 
 // TakeConflict reports whether a deferred op in a directory may have been parked or skipped since the last call.

@@ -17,6 +17,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/markers"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/writeback"
@@ -56,15 +57,31 @@ type recoveredFile struct {
 // same, it still has its W rights. We reclaim them before we listen for recalls, so other nodes get them only after the
 // publish. See "Restarts" in docs/design/coherence.md.
 func (rv *Recoverer) Replay(ctx context.Context, sameSession bool, listen func()) error {
-	ops, todo, err := rv.readJournal()
-	if err == nil {
-		todo, err = rv.replayOps(ctx, ops, todo)
-	}
-	if err == nil && !rv.cfg.ReadOnly {
-		err = rv.releaseOldClaims(ctx, todo)
-	}
-	if err != nil {
+	if err := (&replay{Recoverer: rv}).run(ctx, sameSession, listen); err != nil {
 		return fmt.Errorf("spoke: replay: %w", err)
+	}
+	return nil
+}
+
+// replay is one call of Replay.
+type replay struct {
+	*Recoverer
+	steps *meta.Replay // set by replayOps
+}
+
+func (rv *replay) run(ctx context.Context, sameSession bool, listen func()) error {
+	ops, todo, err := rv.readJournal()
+	if err != nil {
+		return err
+	}
+	todo, err = rv.replayOps(ctx, ops, todo)
+	if err != nil {
+		return err
+	}
+	if !rv.cfg.ReadOnly {
+		if err := rv.releaseOldClaims(ctx, todo); err != nil {
+			return err
+		}
 	}
 	if len(todo) > 0 {
 		rv.Log.Info("recovering unpublished writes from the journal", "files", len(todo), "session", sameSession)
@@ -77,10 +94,8 @@ func (rv *Recoverer) Replay(ctx context.Context, sameSession bool, listen func()
 	for _, u := range todo { // continue after an error, because loaded files must be unlocked
 		errs = append(errs, rv.resolve(ctx, u))
 	}
-	if err := errors.Join(errs...); err != nil {
-		return fmt.Errorf("spoke: replay: %w", err)
-	}
-	return nil
+	rv.steps.End()
+	return errors.Join(errs...)
 }
 
 // readJournal returns the journal's deferred ops, and its unpublished writes by file.
@@ -131,24 +146,28 @@ func (rv *Recoverer) readOp(r *journal.Record, p journal.Place) (oplog.Op, error
 }
 
 // replayOps sends the deferred ops of an earlier process, with the files that they wait for. It returns the other files.
-func (rv *Recoverer) replayOps(ctx context.Context, ops []oplog.Op, files []*recoveredFile) ([]*recoveredFile, error) {
+func (rv *replay) replayOps(ctx context.Context, ops []oplog.Op, files []*recoveredFile) ([]*recoveredFile, error) {
 	byIno := map[fabric.Ino]*dirty.Recovered{}
 	for _, u := range files {
 		byIno[u.Ino] = &u.Recovered
 	}
 	for i := range ops {
 		for _, v := range ops[i].Rule.Follows {
-			if u := byIno[v.Ino]; u != nil && u.Records[0].Seq <= v.Seq && (u.Note == nil || rv.restoredSince(u)) {
-				ops[i].Skip = true // its base is unknown, or may be gone
+			u := byIno[v.Ino]
+			if u == nil || u.Records[0].Seq > v.Seq {
+				continue
+			}
+			if u.Note == nil || rv.restoredSince(u) { // its base is unknown, or may be gone
+				ops[i].Skip = true
 			}
 		}
 	}
-	loaded, flush := rv.Meta.RecoverOps(ops, byIno)
-	rv.files.FlushFollowed(flush)
-	if err := rv.Meta.AwaitAllOps(ctx); err != nil {
+	rv.steps = rv.Meta.BeginReplay(ops, byIno)
+	loaded := rv.steps.Loaded
+	rv.files.FlushFollowed(rv.steps.Flush)
+	if err := rv.steps.AwaitOps(ctx); err != nil {
 		return nil, err
 	}
-	rv.Meta.OpsRecovered()
 	if err := rv.files.AwaitPublished(ctx, loaded); err != nil {
 		// The ops are gone by now, so the next start recovers these files like any other.
 		return nil, &fabric.Error{Op: "publish", Code: fabric.Unavailable, Err: err}
@@ -161,7 +180,7 @@ func (rv *Recoverer) replayOps(ctx context.Context, ops []oplog.Op, files []*rec
 
 // releaseOldClaims releases the inode reservations of earlier processes, and their dirty markers except for files that have writes
 // in the journal. Call it once the hub has their deferred ops.
-func (rv *Recoverer) releaseOldClaims(ctx context.Context, todo []*recoveredFile) error {
+func (rv *replay) releaseOldClaims(ctx context.Context, todo []*recoveredFile) error {
 	var written []fabric.Ino
 	for _, u := range todo {
 		written = append(written, u.Ino)
@@ -176,7 +195,7 @@ func (rv *Recoverer) releaseOldClaims(ctx context.Context, todo []*recoveredFile
 			return err
 		}
 		if res.Number > 0 {
-			rv.Meta.RecoverMarkers(op.Keep)
+			rv.steps.KeepMarkers(op.Keep)
 		}
 	}
 	_, err := rv.SendRepeatable(ctx, 0, &namespace.ReserveInodes{})
@@ -189,7 +208,7 @@ const reclaimTimeout = 5 * time.Second
 
 // reclaimWriteRights requests W on the recovered files. Those that it does not get are requested again later, behind
 // other nodes.
-func (rv *Recoverer) reclaimWriteRights(ctx context.Context, todo []*recoveredFile) {
+func (rv *replay) reclaimWriteRights(ctx context.Context, todo []*recoveredFile) {
 	ctx, cancel := context.WithTimeout(ctx, reclaimTimeout)
 	defer cancel()
 	batch := min(1024, max(1, rv.cfg.Inodes/2)) // inodes that are not dirty yet could be evicted
@@ -203,7 +222,7 @@ func (rv *Recoverer) reclaimWriteRights(ctx context.Context, todo []*recoveredFi
 			continue
 		}
 		for _, u := range part {
-			if f := rv.Meta.OwnedFile(u.Ino); f != nil {
+			if f := rv.steps.OwnedFile(u.Ino); f != nil {
 				rv.load(u, f)
 			}
 		}
@@ -211,14 +230,14 @@ func (rv *Recoverer) reclaimWriteRights(ctx context.Context, todo []*recoveredFi
 }
 
 // load applies recovered writes to a file, and locks its flush until resolve has decided.
-func (rv *Recoverer) load(u *recoveredFile, f *dirty.File) {
+func (rv *replay) load(u *recoveredFile, f *dirty.File) {
 	f.Flush.Lock()
 	u.file = f
-	rv.Meta.LoadRecovered(f, &u.Recovered)
+	rv.steps.Load(f, &u.Recovered)
 }
 
 // resolve decides about a file's recovered writes, and unlocks its flush.
-func (rv *Recoverer) resolve(ctx context.Context, u *recoveredFile) error {
+func (rv *replay) resolve(ctx context.Context, u *recoveredFile) error {
 	err := rv.publishOrPark(ctx, u)
 	if u.file == nil {
 		return err
@@ -232,7 +251,7 @@ func (rv *Recoverer) resolve(ctx context.Context, u *recoveredFile) error {
 
 // publishOrPark lets a file's recovered writes be flushed if the base is unchanged and they have not outlived a lock. It drops
 // them if the hub already has them, which means that the last process died right after publishing. Otherwise it parks them.
-func (rv *Recoverer) publishOrPark(ctx context.Context, u *recoveredFile) error {
+func (rv *replay) publishOrPark(ctx context.Context, u *recoveredFile) error {
 	restored := rv.restoredSince(&u.Recovered) // the restored hub may have lost the file
 	if u.file == nil {
 		f, _, err := rv.files.OpenForWrite(ctx, u.Ino)
@@ -240,7 +259,7 @@ func (rv *Recoverer) publishOrPark(ctx context.Context, u *recoveredFile) error 
 		switch code := fabric.CodeOf(err); {
 		case code == fabric.Stale && mayBeDropped: // removed meanwhile, and nobody had it open
 			rv.Journal.Free(u.Places...)
-			rv.Meta.DropRecovered(u.Ino)
+			rv.steps.Drop(u.Ino)
 			return nil
 		case code == fabric.Held, code == fabric.Stale, code == fabric.Denied:
 			return rv.parkWithoutW(ctx, u)
@@ -250,7 +269,7 @@ func (rv *Recoverer) publishOrPark(ctx context.Context, u *recoveredFile) error 
 		rv.load(u, f)
 	}
 	f := u.file
-	state, _ := rv.Meta.HubState(u.Ino)
+	state := rv.Meta.FileState(u.Ino).AtHub
 	if restored && dirty.CreatedAfter(&state.Attr, u.LastWritten()) {
 		return rv.parkOverOwnBase(ctx, u, &state)
 	}
@@ -280,12 +299,12 @@ func (rv *Recoverer) publishOrPark(ctx context.Context, u *recoveredFile) error 
 
 // parkWithoutW parks the recovered writes to a file that is held for another site, was removed, or is no longer covered by the
 // access grant.
-func (rv *Recoverer) parkWithoutW(ctx context.Context, u *recoveredFile) error {
+func (rv *replay) parkWithoutW(ctx context.Context, u *recoveredFile) error {
 	state, err := rv.Resolver().LoadInode(ctx, u.Ino, false)
 	if err != nil && fabric.CodeOf(err) != fabric.Stale {
 		return err
 	}
-	rv.load(u, rv.Meta.FileToPark(u.Ino, &state))
+	rv.load(u, rv.steps.FileToPark(u.Ino, &state))
 	return rv.parkOverOwnBase(ctx, u, &state)
 }
 

@@ -33,8 +33,8 @@ func (rv *Recoverer) reacquireWrite(ctx context.Context, f *dirty.File) {
 	_, err := rv.Resolver().Acquire(ctx, rights.Want{Ino: f.Ino, Right: rights.W, Wait: true})
 	f.Flush.Lock()
 	defer f.Flush.Unlock()
-	rv.Meta.SetParking(f, true)
-	defer rv.Meta.SetParking(f, false)
+	parking := rv.Meta.BeginParking(f)
+	defer parking.End()
 	f.WaitForWrites()
 	rv.files.FinishAppliedFlush(f)
 	switch {
@@ -43,7 +43,7 @@ func (rv *Recoverer) reacquireWrite(ctx context.Context, f *dirty.File) {
 		rv.files.HandleRefusal(f, fabric.Stale)
 	case err != nil && fabric.CodeOf(err) != fabric.Held: // after Held, the publish is refused and parks the data
 		rv.Log.Error("cannot publish dirty data of a lost session yet", "ino", f.Ino, "err", err)
-	case rv.Meta.MustPark(f):
+	case parking.IsNeeded():
 		if err := rv.files.Park(ctx, f); err != nil {
 			rv.Log.Error("cannot park dirty data of a lost session", "ino", f.Ino, "err", err)
 		}
@@ -76,7 +76,12 @@ func (rv *Recoverer) reconcileFile(ctx context.Context, f *dirty.File) error {
 	if f.Clean() || f.Recovery() != dirty.Restored { // the recovery of another session has decided
 		return nil
 	}
-	if there, valid := rv.Meta.HubState(f.Ino); !valid || err != nil || !f.Reconcile(rv.hasher, &there) {
+	now := rv.Meta.FileState(f.Ino)
+	if err != nil || !now.IsCurrent {
+		return rv.files.Park(ctx, f)
+	}
+	hasBase := f.Reconcile(rv.hasher, &now.AtHub)
+	if !hasBase {
 		return rv.files.Park(ctx, f)
 	}
 	rv.confirmBase(f)

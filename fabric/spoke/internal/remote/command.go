@@ -297,7 +297,7 @@ func (cl *Client) SendRepeatable(ctx context.Context, ino fabric.Ino, op namespa
 // HasMarker asks the hub whether a file has this node's dirty marker. If so, no other node has changed the file, and any
 // difference comes from one of our own publishes whose reply was lost.
 func (cl *Client) HasMarker(ctx context.Context, ino fabric.Ino) (bool, error) {
-	if !cl.Meta.MayHaveMarker(ino) {
+	if !cl.Meta.FileState(ino).MayHaveMarker {
 		return false, nil
 	}
 	return call(ctx, cl.Resolver(), func(_ context.Context, ss *Session) (bool, error) { return cl.HasMarkerIn(ss, ino) })

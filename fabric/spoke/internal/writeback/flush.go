@@ -11,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
 	"github.com/spokefs/spokefs/storage"
@@ -73,8 +74,8 @@ func (w *Writer) tryFlush(ctx context.Context, f *dirty.File, mode flushMode) (e
 	w.FinishAppliedFlush(f)
 	uploading, endUpload := context.WithCancelCause(ctx)
 	defer endUpload(nil)
-	fl := &flush{flushMode: mode, f: f}
-	verdict := w.Meta.BeginFlush(ss.Session, f, &fl.Snapshot, endUpload)
+	begun, verdict := ss.BeginFlush(f, endUpload)
+	fl := &flush{mode, begun}
 	switch verdict {
 	case dirty.NothingToFlush:
 		return nil
@@ -83,7 +84,7 @@ func (w *Writer) tryFlush(ctx context.Context, f *dirty.File, mode flushMode) (e
 	}
 	defer func() { w.noteOutcome(err) }()
 	if mode.grows {
-		defer w.followWriter(ss, fl)()
+		defer w.followWriter(fl)()
 	}
 	if verdict == dirty.PublishIfMarked {
 		mode.freeSlot()
@@ -104,7 +105,7 @@ func (w *Writer) tryFlush(ctx context.Context, f *dirty.File, mode flushMode) (e
 	case errors.Is(err, storage.ErrChanged): // the imported object has changed, which counts as another writer
 		return w.HandleRefusal(f, fabric.Fenced)
 	case w.isDamaged(&fl.Version, err):
-		w.Log.Error("the journal's disk has damaged unpublished writes", "path", w.Meta.Identity(f).Path, "ino", f.Ino)
+		w.Log.Error("the journal's disk has damaged unpublished writes", "path", w.Meta.CheckedPath(f.Ino, "", 0, ""), "ino", f.Ino)
 		return w.HandleRefusal(f, fabric.Fenced)
 	case err == nil && res.Code != fabric.OK:
 		return w.HandleRefusal(f, res.Code)
@@ -129,8 +130,7 @@ type flushMode struct {
 // flush is one attempt to upload and publish a file.
 type flush struct {
 	flushMode
-	dirty.Snapshot
-	f *dirty.File
+	*meta.Flush
 }
 
 // maxFollow is how long a flush follows a writer, as a multiple of Config.Linger. It bounds how late the earliest writes
@@ -139,14 +139,15 @@ const maxFollow = 30
 
 // followWriter lets a flush take in what is appended to the file meanwhile. Otherwise the link would be idle for several round
 // trips between one flush and the next. Call end after the flush.
-func (w *Writer) followWriter(ss *remote.Session, fl *flush) (end func()) {
+func (w *Writer) followWriter(fl *flush) (end func()) {
 	deadline, awaited := w.Now().Add(maxFollow*w.cfg.Linger), false
 	fl.Version.Grow = func(cut int64) bool {
 		if awaited || w.Now() > deadline {
 			return false
 		}
-		awaited = fl.f.Waiters.Load() > 0 // this last step includes what they wait for
-		return w.Meta.GrowFlush(ss.Session, fl.f, &fl.Snapshot, cut) && !awaited
+		awaited = fl.File.Waiters.Load() > 0 // this last step includes what they wait for
+		more := fl.Grow(cut)
+		return more && !awaited
 	}
 	var stored atomic.Int64
 	put := fl.store
@@ -170,7 +171,7 @@ func (w *Writer) uploadAndPublish(ctx context.Context, ss *remote.Session, fl *f
 	retry := w.NewPinRetry()
 	for {
 		if fl.Op.Content, err = w.upload(ctx, &fl.Version, fl.store); err != nil {
-			return res, &fabric.Error{Op: "flush", Ino: fl.f.Ino, Code: content.Code(err), Err: err}
+			return res, &fabric.Error{Op: "flush", Ino: fl.File.Ino, Code: content.Code(err), Err: err}
 		}
 		res, err = w.publish(ctx, ss, fl)
 		for err == nil && res.Code == fabric.Unavailable { // another part of its batch has failed
@@ -185,9 +186,9 @@ func (w *Writer) uploadAndPublish(ctx context.Context, ss *remote.Session, fl *f
 // publish sends a flush's op with or after the deferred ops of its file. Once the op is sent, the call waits for its outcome
 // whatever happens to ctx. If the hub accepts the op, the file has its new base before any further deferred op touches it.
 func (w *Writer) publish(ctx context.Context, ss *remote.Session, fl *flush) (namespace.OpResult, error) {
-	p := &oplog.Publish{Op: &fl.Op, Seq: fl.Seq}
-	defer w.Meta.EndPublish(p)
-	if w.Meta.BeginPublish(ctx, ss.Session, p, fl.awaited || !fl.f.Followed()) {
+	p := fl.BeginPublish(ctx, fl.awaited || !fl.File.Followed())
+	defer p.End()
+	if p.Staged {
 		fl.freeSlot()
 		w.awaitStaged(ctx, ss, p)
 	} else if p.Err == nil {
@@ -198,9 +199,9 @@ func (w *Writer) publish(ctx context.Context, ss *remote.Session, fl *flush) (na
 		p.Result, p.Err = w.SendOnPublishSlot(ss, p.Op.Ino, ops...)
 	}
 	if p.Err != nil {
-		fl.f.NoteUnanswered(&fl.Snapshot)
+		fl.File.NoteUnanswered(fl.Snapshot)
 	} else if p.Result.Code == fabric.OK {
-		w.finishFlush(fl.f, &fl.Snapshot, p.Result.Attr)
+		w.finishFlush(fl.Flush, p.Result.Attr)
 	}
 	return p.Result, p.Err
 }
@@ -209,38 +210,40 @@ func (w *Writer) publish(ctx context.Context, ss *remote.Session, fl *flush) (na
 // node would take its own content for another node's. The caller holds f.Flush.
 func (w *Writer) FinishAppliedFlush(f *dirty.File) {
 	if applied, attr := w.Meta.AppliedFlush(f); applied != nil {
-		w.finishFlush(f, applied, attr)
+		w.finishFlush(applied, attr)
 	}
 }
 
-func (w *Writer) awaitStaged(ctx context.Context, ss *remote.Session, p *oplog.Publish) {
+func (w *Writer) awaitStaged(ctx context.Context, ss *remote.Session, p *meta.Publish) {
 	select {
 	case <-p.Done:
 	case <-ctx.Done():
-		w.Meta.Unstage(p, env.ContextError(ctx))
+		p.Unstage(env.ContextError(ctx))
 	case <-ss.Ctx.Done(): // its root is pinned only for that session
-		w.Meta.Unstage(p, fabric.Unavailable)
+		p.Unstage(fabric.Unavailable)
 	}
 	<-p.Done
 }
 
 // finishFlush makes the published content the file's base, and frees its journal records. a is the hub's reply.
-func (w *Writer) finishFlush(f *dirty.File, p *dirty.Snapshot, a fabric.Attr) {
+func (w *Writer) finishFlush(fl *meta.Flush, a fabric.Attr) {
+	f := fl.File
 	// This tells a replay that the records are published. If it is lost, the replay compares the content.
-	published := journal.Record{Type: journal.Published, Ino: f.Ino, Base: a.Iver, Seq: p.Seq}
+	published := journal.Record{Type: journal.Published, Ino: f.Ino, Base: a.Iver, Seq: fl.Seq}
 	_, _, err := w.Journal.Append(published, nil)
-	w.Journal.Free(w.Meta.FinishFlush(f, p, a)...)
+	w.Journal.Free(fl.Finish(a)...)
 	w.Journal.WriteNote(f)
 	if err != nil {
 		w.Journal.Append(published, nil) // a full disk may have room now
 	}
-	w.quota.Settle(f, a.Used-p.Version.Base.Used)
+	w.quota.Settle(f, a.Used-fl.Version.Base.Used)
 }
 
 // HandleRefusal handles a publish that the hub will never accept, because the inode is gone or another node
 // changed it after we lost W. The dirty data is parked, unless the file is gone and no Sync has acknowledged the data.
 func (w *Writer) HandleRefusal(f *dirty.File, code fabric.Code) error {
-	if code == fabric.Stale && w.Meta.IsUnwanted(f) {
+	isUnwanted := f.IsRemoved() && !w.Meta.FileState(f.Ino).IsOpen // this node has removed it
+	if code == fabric.Stale && isUnwanted {
 		w.DiscardFile(f)
 		return nil
 	}

@@ -33,7 +33,7 @@ func (w *Writer) AwaitPublished(ctx context.Context, versions []order.Version) e
 	w.FlushFollowed(w.Meta.Follow(versions[1:]))
 	for _, v := range versions {
 		var pause time.Duration
-		for w.Meta.DirtyFile(v.Ino).Lacks(v) {
+		for w.Meta.FileState(v.Ino).Dirty.Lacks(v) {
 			err := w.Sync(ctx, v.Ino)
 			if isRefusedFlush(err) {
 				w.Closed.Remove(v.Ino)

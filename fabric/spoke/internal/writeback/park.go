@@ -24,8 +24,8 @@ import (
 func (w *Writer) Park(ctx context.Context, f *dirty.File) (err error) {
 	end := w.UsePins()
 	defer func() { end(err != nil) }()
-	w.Meta.SetParking(f, true)
-	defer w.Meta.SetParking(f, false)
+	parking := w.Meta.BeginParking(f)
+	defer parking.End()
 	w.Meta.LoseFile(f.Ino)
 	f.WaitForWrites()
 	dir, dirName, err := w.parkDir(ctx)
@@ -37,7 +37,7 @@ func (w *Writer) Park(ctx context.Context, f *dirty.File) (err error) {
 	if err != nil {
 		return err
 	}
-	was, remains := w.Meta.Identity(f), f.Remains()
+	was, remains := parking.Identify(), f.Remains()
 	name := parkedName(fmt.Sprintf("%x-%x-%d", uint64(f.Ino), remains.Iver, w.Wall().UnixNano()), was.Path)
 	res, err := w.Run(ctx, &namespace.Make{
 		Dir: dir, Name: name, Spec: fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o600}, Who: fabric.Root(), WantW: true,
@@ -52,7 +52,7 @@ func (w *Writer) Park(ctx context.Context, f *dirty.File) (err error) {
 		return fmt.Errorf("spoke: park %#x: %w", uint64(f.Ino), err)
 	}
 	w.restoreAccess(ss, res.Attr.Ino, was.Access)
-	w.Meta.Parked(ss.Session, f.Ino, res.Attr.Ino)
+	parking.Parked(ss.Session, res.Attr.Ino)
 	w.DiscardFile(f)
 	w.Log.Warn("parked unpublished writes: the file has changed at the hub, its lock was lost, or the journal is damaged",
 		"path", was.Path, "ino", f.Ino, "as", dirName+"/"+name, "whole", whole)

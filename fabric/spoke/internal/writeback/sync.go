@@ -126,10 +126,11 @@ func (w *Writer) commitToJournal(ctx context.Context, d Durability) (ok bool, er
 // journalSyncPoint records that a file's current data is about to be acknowledged. From then on it is parked rather
 // than dropped, even if the file is removed.
 func (w *Writer) journalSyncPoint(ino fabric.Ino) error {
-	f := w.Meta.NamedDirtyFile(ino)
-	if f == nil {
+	state := w.Meta.FileState(ino)
+	if !state.IsNamedAndDirty() {
 		return nil
 	}
+	f := state.Dirty
 	seq, unsynced := f.Unsynced()
 	w.Journal.WriteNote(f)
 	if !unsynced {

@@ -11,7 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/pending"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/quota"
 	"github.com/spokefs/spokefs/internal/feature"
 )
@@ -100,7 +100,8 @@ func (w *Writer) invalidate(ctx context.Context, ino fabric.Ino, off int64, c *C
 // requestWrite asks the hub for W, or waits for whatever else keeps the file from being written. Either way the caller must check
 // again.
 func (w *Writer) requestWrite(ctx context.Context, ino fabric.Ino) error {
-	if waited, err := w.Meta.AwaitWritable(ctx, ino); waited {
+	tryAgain, err := w.Meta.AwaitWritable(ctx, ino)
+	if tryAgain {
 		return err
 	}
 	st, err := w.AcquireWrite(ctx, ino, rights.W)
@@ -158,21 +159,23 @@ func (w *Writer) journalWrite(f *dirty.File, c *Change, paid int64) (off int64, 
 	if r.Off > fabric.MaxFileSize-r.Len {
 		return 0, ch, false, &fabric.Error{Op: "write", Ino: f.Ino, Code: fabric.TooBig}
 	}
-	r.Ino, r.Base, r.At = f.Ino, basis.Iver, basis.Now
+	r.Ino = f.Ino
+	r.Base = basis.Iver
+	r.At = basis.Now
 	r.LockedIn = basis.LockedIn
 	r.History = w.History.Load()
 	if r.Place, r.Seq, err = w.appendRecord(r.Record, c); err != nil {
 		return 0, ch, false, err
 	}
-	return r.Off, w.finishWrite(f, &basis, &r), true, nil
+	return r.Off, w.finishWrite(&basis, &r), true, nil
 }
 
-func (w *Writer) finishWrite(f *dirty.File, basis *pending.WriteBasis, r *dirty.Write) fabric.Change {
-	after, due := w.Meta.FinishWrite(f, r)
+func (w *Writer) finishWrite(basis *meta.Write, r *dirty.Write) fabric.Change {
+	after, due := basis.Finish(r)
 	if due {
 		w.Wake()
 	}
-	w.Journal.WriteNote(f)
+	w.Journal.WriteNote(basis.File)
 	return fabric.Change{Before: basis.Attr.Version(), After: after}
 }
 
@@ -231,5 +234,5 @@ func (w *Writer) SetTimes(ino fabric.Ino, set fabric.SetAttr) (ch fabric.Change,
 	if err != nil {
 		return ch, false, err
 	}
-	return w.finishWrite(f, &basis, &r), true, nil
+	return w.finishWrite(&basis, &r), true, nil
 }
