@@ -11,9 +11,11 @@ func init() { maps.Copy(table, spokeParts) }
 var spokeParts = map[string]rule{
 	part("env"):        {imports: []string{"fabric"}},
 	part("contention"): {imports: []string{"fabric"}},
-	part("order"):      {imports: []string{"fabric"}},
-	part("jobs"):       {imports: []string{part("env"), part("order"), "fabric"}},
-	part("locktable"):  {imports: []string{"fabric", "fabric/namespace"}},
+	part("order"): {imports: []string{
+		"fabric", "fabric/namespace",
+	}},
+	part("jobs"):      {imports: []string{part("env"), part("order"), "fabric"}},
+	part("locktable"): {imports: []string{"fabric", "fabric/namespace"}},
 	part("content"): {imports: []string{
 		"cache", "cache/journal", "fabric", "fabric/manifest", "fabric/namespace", "storage", "storage/chunk", "internal/base/bytesample",
 	}},
@@ -57,8 +59,8 @@ var spokeParts = map[string]rule{
 		"internal/base/invariant", "storage", "storage/chunk",
 	}},
 	part("changes"): {imports: []string{
-		part("env"), part("guess"), part("jobs"), part("meta"), part("oplog"), part("order"), part("pending"), part("remote"),
-		part("writeback"), "fabric", "fabric/namespace", "fabric/rights", "storage",
+		part("env"), part("meta"), part("oplog"), part("order"), part("pending"), part("remote"), part("writeback"), "fabric",
+		"fabric/namespace", "fabric/rights", "storage",
 	}},
 	part("locks"): {imports: []string{
 		part("contention"), part("dirty"), part("env"), part("locktable"), part("order"), part("remote"), part("writeback"), "fabric",

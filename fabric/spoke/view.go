@@ -4,8 +4,8 @@ import (
 	"context"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/changes"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 	"github.com/spokefs/spokefs/internal/base/caller"
 )
@@ -94,10 +94,10 @@ func (v *view) job(ctx context.Context) *jobs.Job {
 	return v.s.hub.Jobs.Of(caller.JobOf(ctx), v.writer())
 }
 
-func (v *view) caller(ctx context.Context) changes.Caller { return v.callerIn(v.job(ctx)) }
+func (v *view) caller(ctx context.Context) meta.Caller { return v.callerIn(v.job(ctx)) }
 
-func (v *view) callerIn(job *jobs.Job) changes.Caller {
-	return changes.Caller{Who: &v.who, Writer: v.writer(), Job: job, Durable: v.durableAtSpoke(), Hold: v.p.policy.HoldMax}
+func (v *view) callerIn(job *jobs.Job) meta.Caller {
+	return meta.Caller{Who: &v.who, Writer: v.writer(), Job: job, Durable: v.durableAtSpoke(), Hold: v.p.policy.HoldMax}
 }
 
 // NeedsOpens reports whether something would be lost if a kernel opened this portal's files without asking. It may read

@@ -101,7 +101,7 @@ func (v *view) truncate(ctx context.Context, a *fabric.Attr, size int64) (fabric
 			return fabric.Change{}, err
 		}
 	}
-	if err := v.s.changes.CheckJob(ctx, by); err != nil {
+	if err := v.s.meta.CheckJob(ctx, by.Job); err != nil {
 		return fabric.Change{}, err
 	}
 	c := writeback.Change{Record: journal.Record{Type: journal.Truncate, Off: size}, KillPriv: v.dropsPrivileges(a), Job: by.Job}

@@ -109,7 +109,7 @@ func (v *view) SetXattr(ctx context.Context, ino fabric.Ino, name string, value 
 	}
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
-	if err := v.s.changes.CheckJob(ctx, v.caller(ctx)); err != nil {
+	if err := v.s.meta.CheckJob(ctx, v.job(ctx)); err != nil {
 		return err
 	}
 	if name == fabric.ContentXattr { // it describes the current content, so publish that first
@@ -133,7 +133,7 @@ func (v *view) RemoveXattr(ctx context.Context, ino fabric.Ino, name string) err
 	}
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
-	if err := v.s.changes.CheckJob(ctx, v.caller(ctx)); err != nil {
+	if err := v.s.meta.CheckJob(ctx, v.job(ctx)); err != nil {
 		return err
 	}
 	_, err := v.s.hub.Run(ctx, &namespace.RemoveXattr{Ino: ino, Name: strings.Clone(name), Who: v.who}, v.who.From)

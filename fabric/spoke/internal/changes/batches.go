@@ -1,6 +1,7 @@
 package changes
 
 import (
+	"context"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -20,7 +21,7 @@ func (d *Sender) RunBatches() {
 		if err != nil {
 			return
 		}
-		b := d.Meta.BeginBatch(ss.Session)
+		b := ss.BeginBatch()
 		if len(b.Release) > 0 {
 			d.Go(func() { ss.Hub.Release(ss.Ctx, b.Release) }) // if this is lost, the hub recalls W when it needs it
 		}
@@ -28,8 +29,11 @@ func (d *Sender) RunBatches() {
 			d.files.HurryUploads()
 		}
 		if len(b.Ops) == 0 {
-			d.waitForWork(ss, b.Rest)
-		} else if err := d.sendBatch(ss, b); err == nil {
+			awaitWork(ss.Ctx, b)
+			continue
+		}
+		err = d.sendBatch(ss, b)
+		if err == nil {
 			pause = 0
 		} else if env.Backoff(ss.Ctx, &pause) {
 			d.Log.Warn("sending deferred operations failed; will retry", "err", err)
@@ -37,16 +41,16 @@ func (d *Sender) RunBatches() {
 	}
 }
 
-// waitForWork waits for a wake-up, or for rest unless that is 0.
-func (d *Sender) waitForWork(ss *remote.Session, rest time.Duration) {
+// awaitWork waits until the batch after an empty one may have something.
+func awaitWork(ctx context.Context, empty *meta.Batch) {
 	var due <-chan time.Time
-	if rest > 0 {
-		due = time.After(rest)
+	if empty.Rest > 0 {
+		due = time.After(empty.Rest)
 	}
 	select {
 	case <-due:
-	case <-d.Meta.Work():
-	case <-ss.Ctx.Done():
+	case <-empty.Work:
+	case <-ctx.Done():
 	}
 }
 
@@ -55,20 +59,23 @@ func (d *Sender) sendBatch(ss *remote.Session, b *meta.Batch) error {
 		d.Journal.NoteSkips()
 	}
 	began := d.Now()
-	results, err := d.SendBatch(ss, b.Ops)
+	reply, err := d.SendBatch(ss, b.Ops)
 	if err != nil {
-		return d.Meta.FinishBatch(ss.Session, b, nil, err)
+		b.Fail(err)
+		return err
 	}
 	d.files.Window.Add(order.Upload{Began: began, Ended: d.Now(), Bytes: int64(b.Bytes)}) // small files travel in batches
-	if count := d.Meta.NoteConflicts(ss.Session, b, results); count > 0 {
+	conflicts := b.NoteReply(reply.Grants, reply.Results)
+	if conflicts > 0 {
 		d.Log.Warn("deferred operations conflict, or follow lost changes; parked new names and skipped the rest",
-			"changes", count, "in", namespace.ParkName)
+			"changes", conflicts, "in", namespace.ParkName)
 	}
-	if len(b.Steps) == 0 || results[0].Code != fabric.OK {
+	opsHaveLeft := len(b.Steps) > 0 && reply.Results[0].Code == fabric.OK
+	if !opsHaveLeft {
 		d.Journal.NoteSkips()
-		return d.Meta.FinishBatch(ss.Session, b, results, nil)
+		return b.Finish(reply.Results)
 	}
-	d.Journal.Dequeue(b, func() { err = d.Meta.FinishBatch(ss.Session, b, results, nil) })
+	err = d.Journal.Dequeue(b, reply.Results)
 	d.files.Wake() // files may have been waiting for their names to reach the hub
 	return err
 }

@@ -6,27 +6,13 @@ package changes
 
 import (
 	"context"
-	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/writeback"
 )
-
-// Caller is who makes a change.
-type Caller struct {
-	Who    *fabric.Cred
-	Writer order.Writer
-	Job    *jobs.Job // nil if it is unknown
-	// Durable means that the journal is durable enough for the caller. The hub then holds its files for up to Hold.
-	Durable bool
-	Hold    time.Duration
-}
 
 // Sender makes the changes of one namespace. It is safe for concurrent use.
 type Sender struct {
@@ -41,12 +27,12 @@ func New(files *writeback.Writer, deferring bool) *Sender {
 }
 
 // MayDefer reports whether a caller's changes may be deferred.
-func (d *Sender) MayDefer(by *Caller) bool {
+func (d *Sender) MayDefer(by *meta.Caller) bool {
 	return d.deferring && (by.Who.Commit == fabric.CommitSync || by.Durable)
 }
 
 // Do makes a change, and returns its result with the result's code as the error.
-func (d *Sender) Do(ctx context.Context, by Caller, op namespace.Op) (namespace.OpResult, error) {
+func (d *Sender) Do(ctx context.Context, by meta.Caller, op namespace.Op) (namespace.OpResult, error) {
 	if err := d.EnterDirs(by, op); err != nil {
 		return namespace.OpResult{}, err
 	}
@@ -57,52 +43,48 @@ func (d *Sender) Do(ctx context.Context, by Caller, op namespace.Op) (namespace.
 	return r, err
 }
 
-func (d *Sender) deferOrSend(ctx context.Context, by Caller, op namespace.Op) (namespace.OpResult, error) {
-	c, err := d.beginChange(ctx, by, op)
-	if err != nil {
-		return namespace.OpResult{}, err
+func (d *Sender) deferOrSend(ctx context.Context, by meta.Caller, op namespace.Op) (namespace.OpResult, error) {
+	window := int64(meta.NeverDefer)
+	if d.MayDefer(&by) {
+		window = d.files.Window.Bytes()
 	}
-	if !d.MayDefer(&by) || !c.isWithinLag() {
-		return c.runAtHub(ctx, op)
+	change := d.Meta.NewChange(by, op, window)
+	for {
+		step, err := change.Next(ctx)
+		if err != nil {
+			return namespace.OpResult{}, err
+		}
+		switch step {
+		case meta.Defer:
+			return d.deferOp(ctx, change)
+		case meta.SendToHub:
+			return d.sendOp(ctx, change)
+		case meta.AwaitRound:
+			err = d.files.AwaitPublished(ctx, change.Round)
+		case meta.AcquireDir:
+			err = d.prepareDir(ctx, by.Who, change.Acquisition)
+		case meta.TakeAhead:
+			d.prepareRemoval(ctx, change.Removal)
+		}
+		if err != nil {
+			return namespace.OpResult{}, err
+		}
 	}
-	deferred, ok, err := c.tryDefer(ctx, op)
-	switch {
-	case err != nil:
-		return namespace.OpResult{}, err
-	case !ok:
-		return c.runAtHub(ctx, op)
-	}
-	r := deferred.Result
-	if err = d.FinishOp(ctx, op, &r, by.Who.From); err != nil {
-		return r, err
-	}
-	switch {
-	case deferred.unjournaled:
-		err = d.Meta.AwaitOps(ctx, oplog.Point{deferred.Seq})
-	case by.Who.Commit == fabric.CommitReply:
-		err = d.Commit(ctx, by, 0)
-	default:
-		return r, nil
-	}
-	if err == nil && d.Meta.Conflicts() != deferred.Conflicts {
-		err = fabric.Unknown // this op may be one of the conflicts
-	}
-	if err == nil && deferred.unjournaled { // FinishOp has left out the new versions, because the journal lacked the op
-		d.Conclude(&r)
-	}
-	return r, env.InDoubt(err)
 }
 
 // Commit makes a caller's deferred ops, and the writes to ino unless it is 0, as durable as the caller requires.
-func (d *Sender) Commit(ctx context.Context, by Caller, ino fabric.Ino) error {
+func (d *Sender) Commit(ctx context.Context, by meta.Caller, ino fabric.Ino) error {
 	ops := d.Meta.OpsBefore(ino).With(d.Closed.State(by.Writer, 0).LastOp)
 	return d.files.Commit(ctx, writeback.Durability{Ino: ino, Ops: ops, AtSpoke: by.Durable, Hold: by.Hold})
 }
 
 // FreeUndoLog waits until the hub no longer keeps the files that the caller has removed, if err says that a quota is full. It
 // reports whether the call is worth another try.
-func (d *Sender) FreeUndoLog(ctx context.Context, by Caller, err error) bool {
-	if fabric.CodeOf(err) != fabric.Quota || !by.Durable || d.files.AwaitPublished(ctx, d.Closed.Pending(by.Writer, 0)) != nil {
+func (d *Sender) FreeUndoLog(ctx context.Context, by meta.Caller, err error) bool {
+	if fabric.CodeOf(err) != fabric.Quota || !by.Durable {
+		return false
+	}
+	if err := d.files.AwaitPublished(ctx, d.Closed.Pending(by.Writer, 0)); err != nil {
 		return false
 	}
 	d.files.ReleaseKept()

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/pending"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/writeback"
 )
@@ -13,7 +14,7 @@ import (
 // process that has written.
 
 // Close returns once a file may count as closed, and makes the caller's later changes follow it. After an error they do not.
-func (d *Sender) Close(ctx context.Context, by Caller, ino fabric.Ino) error {
+func (d *Sender) Close(ctx context.Context, by meta.Caller, ino fabric.Ino) error {
 	if by.Durable {
 		d.Meta.CloseVersion(by.Writer, ino, pending.NoWindow)
 		return by.Job.Err()
@@ -30,10 +31,4 @@ func (d *Sender) Close(ctx context.Context, by Caller, ino fabric.Ino) error {
 			return err
 		}
 	}
-}
-
-// isWithinLag reports whether the change would wait in the queue for no longer than order.Lag, where other sites wait with it.
-// Close sees to that, except for files that are renamed while they are open, or that an earlier process has left.
-func (c *change) isWithinLag() bool {
-	return !c.inOrder || c.rule.UndoLog != 0 || c.state().Bytes <= c.d.files.Window.Bytes()
 }

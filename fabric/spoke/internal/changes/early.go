@@ -7,6 +7,8 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/storage"
@@ -22,32 +24,36 @@ const (
 	leastRoundTrip = 10 * headStart
 )
 
-// runEarly tries to send the change's op behind the publishes that it follows. If ok is false, nothing has changed.
-func (c *change) runEarly(ctx context.Context, op namespace.Op) (r namespace.OpResult, ok bool, err error) {
-	follows := c.publishTinyFiles(ctx)
-	if follows == nil || !retry.Sleep(ctx, headStart) {
+// sendEarly tries to send a change's op behind the publishes that it follows. Unless it is done, nothing has changed.
+func (d *Sender) sendEarly(ctx context.Context, change *meta.Change) (r namespace.OpResult, done bool, err error) {
+	follows := d.publishTinyFiles(ctx, &change.Turn)
+	if follows == nil {
 		return r, false, nil
 	}
-	if err := c.checkAllowed(ctx); err != nil {
+	if !retry.Sleep(ctx, headStart) {
+		return r, true, env.ContextError(ctx)
+	}
+	if err := d.admit(ctx, &change.Turn); err != nil {
 		return r, true, err
 	}
-	r, err = c.d.Run(ctx, op, c.Who.From, follows)
+	r, err = d.Run(ctx, change.Op, change.Who.From, follows)
 	return r, r.Code != fabric.Unavailable, err
 }
 
-// publishTinyFiles starts the publishes that the change follows, and describes them. It returns nil if the change follows none, or
+// publishTinyFiles starts the publishes that a call follows, and describes them. It returns nil if the call follows none, or
 // anything else.
-func (c *change) publishTinyFiles(ctx context.Context) *namespace.Follows {
-	d := c.d
-	isFar := d.Meta.Contact().RoundTrip >= leastRoundTrip
-	files := c.state().Files
-	if c.rule.UndoLog != 0 || files == 0 || files > maxFilesInFlight || !isFar || !d.ClusterHas(feature.WriterQueues) {
+func (d *Sender) publishTinyFiles(ctx context.Context, t *meta.Turn) *namespace.Follows {
+	if !t.InOrder || t.Rule.UndoLog != 0 || !d.ClusterHas(feature.WriterQueues) {
 		return nil
 	}
-	if d.Meta.FollowsOps(c.Writer, c.victim) {
+	versions := t.Files()
+	if len(versions) == 0 || len(versions) > maxFilesInFlight || d.Meta.Contact().RoundTrip < leastRoundTrip {
 		return nil
 	}
-	versions := d.Closed.Pending(c.Writer, c.victim)
+	ops := t.HurryOps()
+	if ops != nil {
+		return nil
+	}
 	follows := &namespace.Follows{}
 	for _, v := range versions {
 		f := d.Meta.File(v.Ino)
@@ -59,7 +65,7 @@ func (c *change) publishTinyFiles(ctx context.Context) *namespace.Follows {
 			return nil
 		}
 		data := make([]byte, version.Size)
-		if d.files.Content().Read(ctx, &version, data, 0, storage.Demand, nil) != nil {
+		if err := d.files.Content().Read(ctx, &version, data, 0, storage.Demand, nil); err != nil {
 			return nil
 		}
 		follows.Files = append(follows.Files, namespace.InlineSum{Ino: v.Ino, Sum: sha256.Sum256(data)})

@@ -1,36 +1,13 @@
 package changes
 
 import (
-	"context"
-
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 )
 
-// CheckJob refuses a change of a job that has lost an earlier one. Call it after the change's last wait for a session.
-func (d *Sender) CheckJob(ctx context.Context, by Caller) error {
-	if by.Job == nil {
-		return nil
-	}
-	if err := d.Meta.AwaitCertain(ctx); err != nil {
-		return err
-	}
-	return by.Job.Err()
-}
-
-// Admit returns once a change may be sent to the hub: the node has a lease, and the caller's job is not stopped.
-func (d *Sender) Admit(ctx context.Context, by Caller) error {
-	if err := d.Meta.AwaitLease(ctx); err != nil {
-		return err
-	}
-	if _, err := d.AwaitSession(ctx); err != nil {
-		return err
-	}
-	return d.CheckJob(ctx, by)
-}
-
 // EnterDirs records in which directories the caller's job is about to make a change, and refuses it if the job is stopped.
-func (d *Sender) EnterDirs(by Caller, op namespace.Op) error {
+func (d *Sender) EnterDirs(by meta.Caller, op namespace.Op) error {
 	if isMkdir(op) { // see NoteResult
 		return by.Job.Err()
 	}
@@ -44,7 +21,7 @@ func (d *Sender) EnterDirs(by Caller, op namespace.Op) error {
 
 // NoteResult records a change that the caller's job has made. Unrelated jobs often make their directories side by side, so a
 // job works in a directory that it makes, and not in its parent.
-func (d *Sender) NoteResult(by Caller, op namespace.Op, r *namespace.OpResult) {
+func (d *Sender) NoteResult(by meta.Caller, op namespace.Op, r *namespace.OpResult) {
 	if isMkdir(op) {
 		_ = d.Jobs.Enter(by.Job, r.Attr.Ino) // nothing can be lost there yet
 	}

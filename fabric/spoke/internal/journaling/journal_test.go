@@ -2,13 +2,14 @@ package journaling_test
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 	"testing/synctest"
 
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/parttest"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/pending"
 	"github.com/spokefs/spokefs/internal/base/waits"
@@ -16,10 +17,12 @@ import (
 
 // deferCreate queues and journals a create.
 func deferCreate(n *parttest.Node, dir fabric.Ino, name string) error {
-	_, err := n.Journal.Defer(n.Ctx, func() *oplog.Op {
-		d, _ := n.Meta.Defer(n.Current().Session, &pending.Request{Op: parttest.Create(dir, name)})
-		return d.Op
-	})
+	change := n.Meta.NewChange(parttest.Mount(), parttest.Create(dir, name), pending.NoWindow)
+	step, err := change.Next(n.Ctx)
+	if step != meta.Defer || err != nil {
+		return fmt.Errorf("got the step %d and the error %v, want to defer", step, err)
+	}
+	_, _, err = n.Journal.Defer(n.Ctx, change, func() error { return nil })
 	return err
 }
 

@@ -5,36 +5,40 @@ import (
 	"slices"
 
 	"github.com/spokefs/spokefs/cache/journal"
+	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 )
 
-// Defer calls apply, which may queue a deferred op, and journals that op before anybody can queue the next. It reports false if
-// the journal has refused the op, which then lasts only once the hub has it.
-func (j *Journal) Defer(ctx context.Context, apply func() *oplog.Op) (journaled bool, err error) {
+// Defer defers a change, and journals its op before anybody can queue the next. It returns nil if the op must go to the hub. check
+// comes after the last wait, and may refuse the change. If the journal refuses the op, the op lasts only once the hub has it.
+func (j *Journal) Defer(ctx context.Context, change *meta.Change, check func() error) (d *meta.Deferred, refused bool, err error) {
 	if err := j.ops.Acquire(ctx); err != nil {
-		return false, err
+		return nil, false, err
 	}
 	defer j.ops.Unlock()
-	op := apply()
-	if op == nil {
-		return true, nil
+	if err := check(); err != nil {
+		return nil, false, err
 	}
-	head, data := op.Encode()
+	d = change.Defer()
+	if d == nil || d.Op == nil {
+		return d, false, nil
+	}
+	head, data := d.Op.Encode()
 	place, seq, err := j.Append(head, data)
 	if err != nil {
-		j.meta.Journaled(nil, len(data))
-		return false, nil
+		d.Journaled(nil, len(data))
+		return d, true, nil
 	}
-	j.meta.Journaled(&oplog.Record{Seq: seq, Place: place}, len(data))
-	return true, nil
+	d.Journaled(&oplog.Record{Seq: seq, Place: place}, len(data))
+	return d, false, nil
 }
 
-// Dequeue records that the hub has applied a batch, and then calls pop, which removes its ops from their queues.
-func (j *Journal) Dequeue(b *meta.Batch, pop func()) {
+// Dequeue records that the hub has applied the ops of a batch, and then finishes the batch.
+func (j *Journal) Dequeue(b *meta.Batch, results []namespace.OpResult) error {
 	j.ops.Lock()
 	defer j.ops.Unlock()
-	d := j.meta.Departure(&b.Batch.Batch)
+	d := b.Departure()
 	j.writeNotesLocked(d.Notes)
 	if n := len(d.Done); n > 0 { // if this record is lost, a replay sends the ops again and the hub recognizes them
 		j.Append(journal.Record{Type: journal.Published, Seq: d.Done[n-1].Seq}, nil)
@@ -42,14 +46,14 @@ func (j *Journal) Dequeue(b *meta.Batch, pop func()) {
 	for _, r := range d.Done {
 		j.Free(r.Place)
 	}
-	pop()
+	return b.Finish(results)
 }
 
 // NoteSkips returns once the journal says which queued ops are skipped.
 func (j *Journal) NoteSkips() {
 	j.ops.Lock()
 	defer j.ops.Unlock()
-	j.writeNotesLocked(j.meta.Departure(&oplog.Batch{}).Notes)
+	j.writeNotesLocked(j.meta.SkipNotes())
 }
 
 // writeNotesLocked writes the notes that the last call has not written.

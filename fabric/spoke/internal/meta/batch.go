@@ -6,20 +6,35 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/pending"
 )
 
-// Work is raised when BeginBatch may have something new.
-func (c *Cache) Work() env.Signal { return c.ops.Work() }
+// Batch is the next command of deferred ops, with the idle rights to give back. If it has Ops, the caller sends them. It then calls
+// NoteReply and Finish, or Fail, before the next batch begins.
+type Batch struct {
+	pending.Batch
+	Release []rights.Grant
+	// If there is nothing to send, the next batch may have something once Work is raised, or after Rest unless that is 0.
+	Work env.Signal
+	Rest time.Duration
 
-// BeginBatch returns what a session is to send now. If that has ops, FinishBatch must follow before the next call.
-func (c *Cache) BeginBatch(ss *Session) *Batch {
+	ss *Session
+}
+
+// hurryEvery is how often a bundle of uploads leaves while somebody waits for the deferred ops that follow them.
+const hurryEvery = 20 * time.Millisecond
+
+// BeginBatch returns what the session is to send now.
+func (ss *Session) BeginBatch() *Batch {
+	c := ss.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	b := &Batch{Work: c.ops.Work(), ss: ss}
 	if c.doubts > 0 {
-		return &Batch{}
+		return b
 	}
-	b := &Batch{Release: ss.releaseIdleLocked()}
+	b.Release = ss.releaseIdleLocked()
 	if !c.changes.IsEmpty() || c.guesses.KeepsDirs() {
 		b.Rest = idleCheckEvery
 	}
@@ -34,38 +49,49 @@ func (c *Cache) BeginBatch(ss *Session) *Batch {
 	return b
 }
 
-// NoteConflicts must come first once a batch has its results. It records the changes of this node that the hub has parked,
-// skipped or undone, and returns their number.
-func (c *Cache) NoteConflicts(ss *Session, b *Batch, results []namespace.OpResult) (count int) {
+// NoteReply records the rights that came with the results, and the changes of this node that the hub has parked, skipped or
+// undone. It returns the number of those.
+func (b *Batch) NoteReply(grants []rights.Grant, results []namespace.OpResult) (conflicts int) {
+	c := b.ss.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	count = c.losses.NoteConflicts(&b.Batch, results)
-	if count > 0 {
-		c.env.Go(ss.handler.InvalidateAll)
+	b.ss.acceptLocked(grants...)
+	conflicts = c.losses.NoteConflicts(&b.Batch, results)
+	if conflicts > 0 {
+		c.env.Go(b.ss.handler.InvalidateAll)
 	}
-	return count
+	return conflicts
 }
 
-// FinishBatch takes the outcome of a batch. results is nil if err is not. It returns an error if the batch must be sent again
-// after a pause.
-func (c *Cache) FinishBatch(ss *Session, b *Batch, results []namespace.OpResult, err error) error {
+// Departure returns what the journal must record before Finish takes the batch's ops from their queues.
+func (b *Batch) Departure() oplog.Departure {
+	c := b.ss.c
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.ops.Departure(&b.Batch.Batch)
+}
+
+// Finish applies the results. It returns an error if the deferred ops must be sent again after a pause.
+func (b *Batch) Finish(results []namespace.OpResult) error {
+	c := b.ss.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	defer c.mu.Broadcast()
-	if err != nil {
-		c.changes.FailBatch(&b.Batch, err)
-		return err
-	}
 	return c.changes.FinishBatch(&b.Batch, results)
 }
 
-// Batch is the next command of deferred ops, with the idle rights to give back.
-type Batch struct {
-	pending.Batch
-	Release []rights.Grant
-	// Rest is when to look again if there is nothing to send. With 0, only Work tells.
-	Rest time.Duration
+// Fail records that the batch has no results.
+func (b *Batch) Fail(err error) {
+	c := b.ss.c
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.changes.FailBatch(&b.Batch, err)
+	c.mu.Broadcast()
 }
 
-// hurryEvery is how often a bundle of uploads leaves while somebody waits for the deferred ops that follow them.
-const hurryEvery = 20 * time.Millisecond
+// SkipNotes returns the notes that tell a replay which queued ops are skipped.
+func (c *Cache) SkipNotes() []oplog.Note {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.ops.Departure(&oplog.Batch{}).Notes
+}

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"log/slog"
+	"reflect"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -107,5 +108,12 @@ func TestEvictionReleasesRightsAndSparesOpenFiles(t *testing.T) {
 	}
 	if released := int(b.released.Load()); !b.serves(1) || served > limit || served+released != 3*limit {
 		t.Errorf("%d inodes are served and %d released; the open one is served: %v", served, released, b.serves(1))
+	}
+}
+
+// A step that only one caller takes, after another, belongs to the value that the first step returns.
+func TestTheCacheOffersAboutEightyTransitions(t *testing.T) {
+	if got := reflect.TypeFor[*Cache]().NumMethod(); got > 80 {
+		t.Errorf("Cache has %d exported methods, want at most 80", got)
 	}
 }

@@ -81,13 +81,6 @@ func (cmd *Command) Finish(grants []rights.Grant, results []namespace.OpResult) 
 	c.mu.Broadcast()
 }
 
-// AcceptGrants records the rights that came with the results of a batch.
-func (c *Cache) AcceptGrants(ss *Session, grants []rights.Grant) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	ss.acceptLocked(grants...)
-}
-
 // NeedsJournalSync reports whether the journal and its copy must be synced before the hub gets some ops.
 func (c *Cache) NeedsJournalSync(ops []namespace.Op) bool {
 	c.mu.Lock()

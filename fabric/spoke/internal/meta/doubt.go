@@ -10,7 +10,7 @@ import (
 )
 
 // Doubt lasts from a lost session until the node knows which jobs have lost something with it. Meanwhile no batch is sent, and
-// AwaitCertain waits.
+// CheckJob waits.
 type Doubt struct {
 	pending.Questions
 	c *Cache
@@ -68,9 +68,20 @@ func (d *Doubt) End() {
 	d.c.mu.Broadcast()
 }
 
-// AwaitCertain returns once the node knows which jobs a lost session has stopped.
-func (c *Cache) AwaitCertain(ctx context.Context) error {
+// CheckJob refuses a change of a job that has lost an earlier one. Call it after the change's last wait for a session. job may be nil.
+func (c *Cache) CheckJob(ctx context.Context, job *jobs.Job) error {
+	if job == nil {
+		return nil
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.mu.Await(ctx, c.env, func() bool { return c.doubts == 0 })
+	return c.checkJobLocked(ctx, job)
+}
+
+func (c *Cache) checkJobLocked(ctx context.Context, job *jobs.Job) error {
+	isCertain := func() bool { return job == nil || c.doubts == 0 }
+	if err := c.mu.Await(ctx, c.env, isCertain); err != nil {
+		return err
+	}
+	return job.Err()
 }

@@ -23,9 +23,8 @@ func (c *Cache) awaitMarkerLocked(ctx context.Context, ino fabric.Ino, hold time
 		return err
 	}
 	c.files.RequestMarker(ino, hold)
-	return c.mu.Await(ctx, c.env, func() bool {
-		return c.markers.State(&c.sess.state.Markers, ino) != markers.Requested || c.changes.Refusal() != nil
-	})
+	isAnswered := func() bool { return c.markers.State(&c.sess.state.Markers, ino) != markers.Requested }
+	return c.mu.Await(ctx, c.env, func() bool { return isAnswered() || c.changes.Refusal() != nil })
 }
 
 // Protect makes sure that no other node can change what some deferred ops and a file's writes rely on. It waits for the
@@ -38,12 +37,15 @@ func (c *Cache) Protect(ctx context.Context, ino fabric.Ino, ops oplog.Point, ho
 		return false, err
 	}
 	if c.files.Has(ino) {
-		if err := c.awaitMarkerLocked(ctx, ino, hold); err != nil || !c.hasMarkerLocked(ino) || !c.files.IsMarkable(ino) {
+		if err := c.awaitMarkerLocked(ctx, ino, hold); err != nil {
 			return false, err
+		}
+		if !c.hasMarkerLocked(ino) || !c.files.IsMarkable(ino) {
+			return false, nil
 		}
 		c.noteUseLocked(ino)
 	}
-	return ss.Ctx.Err() == nil && c.env.Now() < ss.rights.Until(), nil // without a lease the markers may be gone
+	return ss.Ctx.Err() == nil && ss.hasLeaseLocked(), nil // without a lease the markers may be gone
 }
 
 // ClearMarkers clears the markers of everything that is published, before the session is closed.

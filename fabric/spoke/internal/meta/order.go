@@ -54,7 +54,8 @@ func (c *Cache) AwaitJournaled(ctx context.Context, ops oplog.Point) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	safe := func() bool { return !slices.Contains(ops, c.ops.Unjournaled()) }
-	if err := c.mu.Await(ctx, c.env, func() bool { return safe() || c.changes.Refusal() != nil }); err != nil || safe() {
+	err := c.mu.Await(ctx, c.env, func() bool { return safe() || c.changes.Refusal() != nil })
+	if err != nil || safe() {
 		return err
 	}
 	return c.changes.Refusal()
@@ -84,50 +85,10 @@ func (c *Cache) HurryForSync(ino fabric.Ino, ops oplog.Point) {
 	}
 }
 
-// HurryForChange ends the lingering of the ops that a writer's change must follow at the hub, and returns them. The change
-// destroys the content of victim, which may be 0.
-func (c *Cache) HurryForChange(who order.Writer, victim fabric.Ino) oplog.Point {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	ops := c.ops.Followers(victim).With(c.closed.State(who, victim).LastOp)
-	c.ops.Expedite(ops)
-	return ops
-}
-
-// FollowsOps reports whether the hub lacks any op that HurryForChange would return.
-func (c *Cache) FollowsOps(who order.Writer, victim fabric.Ino) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return !c.ops.Reached(c.ops.Followers(victim).With(c.closed.State(who, victim).LastOp))
-}
-
-// TruncationFollows reports whether a writer's truncation of a file must follow other files or deferred ops.
-func (c *Cache) TruncationFollows(who order.Writer, ino fabric.Ino) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	st := c.closed.State(who, ino)
-	hasLaterOps := st.LastOp > c.ops.LastOf(ino) && !c.ops.Reached(oplog.Point{st.LastOp})
-	return !order.IsSQLiteJournal(c.names.Ensure(ino).LastName().Name) && (st.Files > 0 || hasLaterOps)
-}
-
 // Follow records that a change waits for some versions. It returns the files that the caller must flush for as long as they are
 // StillFollowed.
 func (c *Cache) Follow(versions []order.Version) []*dirty.File {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.files.Follow(versions)
-}
-
-// BytesBefore returns how much is left to send before the hub has some deferred ops.
-func (c *Cache) BytesBefore(ops oplog.Point) (left int64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.files.BytesBefore(ops)
-}
-
-// Departure is oplog.Log.Departure.
-func (c *Cache) Departure(b *oplog.Batch) oplog.Departure {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.ops.Departure(b)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/changes"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/writeback"
 )
@@ -38,10 +38,10 @@ func (n *Node) Blocked(waitsFor string, call func() error) <-chan error {
 }
 
 // Mount returns a caller whose changes may be deferred.
-func Mount() changes.Caller {
+func Mount() meta.Caller {
 	who := fabric.Root()
 	who.Commit = fabric.CommitSync
-	return changes.Caller{Who: &who, Writer: order.Writer{Commit: who.Commit}}
+	return meta.Caller{Who: &who, Writer: order.Writer{Commit: who.Commit}}
 }
 
 // Create returns the op that creates a file.

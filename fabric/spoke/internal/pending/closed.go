@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
@@ -44,10 +45,30 @@ func (fs *Files) orderedVersion(ino fabric.Ino) (v order.Version, ok bool) {
 	return n.File.Newest()
 }
 
-// CloseMoved makes a writer's later changes follow what a rename of a name moves: the file itself, or the files below a
+// CloseFor makes a writer's op follow the files that it moves or links. It returns the dirty file that the op destroys, or 0.
+func (fs *Files) CloseFor(who order.Writer, op namespace.Op) (victim fabric.Ino) {
+	switch op := op.(type) {
+	case *namespace.Link:
+		fs.Close(who, op.Ino, NoWindow)
+	case *namespace.Remove:
+		return fs.fileAt(names.Name{Dir: op.Dir, Name: op.Name})
+	case *namespace.Rename:
+		fs.closeMoved(who, names.Name{Dir: op.From, Name: op.Old})
+		target := names.Name{Dir: op.To, Name: op.Name}
+		switch op.Mode {
+		case fabric.RenameReplace:
+			return fs.fileAt(target)
+		case fabric.RenameExchange:
+			fs.closeMoved(who, target)
+		}
+	}
+	return 0
+}
+
+// closeMoved makes a writer's later changes follow what a rename of a name moves: the file itself, or the files below a
 // directory that anybody has closed.
-func (fs *Files) CloseMoved(who order.Writer, at names.Name) {
-	moved := fs.At(at)
+func (fs *Files) closeMoved(who order.Writer, at names.Name) {
+	moved := fs.fileAt(at)
 	if n := fs.names.Known(moved); n != nil && !n.IsDir() {
 		fs.Close(who, moved, NoWindow)
 		return
@@ -59,8 +80,8 @@ func (fs *Files) CloseMoved(who order.Writer, at names.Name) {
 	}
 }
 
-// At returns the inode of a name if that file may have unpublished writes, and otherwise possibly 0.
-func (fs *Files) At(at names.Name) fabric.Ino {
+// fileAt returns the inode of a name if that file may have unpublished writes, and otherwise possibly 0.
+func (fs *Files) fileAt(at names.Name) fabric.Ino {
 	if d := fs.names.Dir(at.Dir); d.Knows(at.Name) {
 		return d.At(at.Name).Ino
 	}

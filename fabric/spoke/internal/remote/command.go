@@ -171,16 +171,11 @@ func (cl *Client) SendIn(ctx context.Context, ss *Session, ops ...namespace.Op) 
 }
 
 // SendBatch sends the command of a meta.Batch. There is one at a time.
-func (cl *Client) SendBatch(ss *Session, ops []namespace.Op) ([]namespace.OpResult, error) {
+func (cl *Client) SendBatch(ss *Session, ops []namespace.Op) (Reply, error) {
 	if err := cl.Journal.SyncBefore(ops); err != nil {
-		return nil, err
+		return Reply{}, err
 	}
-	reply, err := cl.apply(ss, nil, command(ss, deferredSlot, ops))
-	if err != nil {
-		return nil, err
-	}
-	cl.Meta.AcceptGrants(ss.Session, reply.Grants)
-	return reply.Results, nil
+	return cl.apply(ss, nil, command(ss, deferredSlot, ops))
 }
 
 // Reply is the hub's answer to a command that it has applied.
