@@ -37,7 +37,7 @@ var spokeParts = map[string]rule{
 	part("pending"): {imports: []string{
 		part("dirty"), part("env"), part("jobs"), part("locktable"), part("markers"), part("names"), part("oplog"), part("order"),
 		"fabric", "fabric/namespace", "fabric/rights", "storage/chunk",
-	}},
+	}, testImports: []string{"cache/journal"}},
 	part("guess"): {imports: []string{
 		part("contention"), part("dirty"), part("names"), "fabric", "fabric/namespace", "fabric/rights",
 	}},
@@ -49,34 +49,48 @@ var spokeParts = map[string]rule{
 		part("dirty"), part("env"), part("meta"), part("oplog"), "cache/journal", "fabric", "fabric/namespace",
 	}},
 	part("remote"): {imports: []string{
-		part("env"), part("jobs"), part("journaling"), part("locktable"), part("meta"), part("observers"), part("order"), "cache",
-		"fabric", "fabric/namespace", "fabric/rights", "storage",
-	}},
-	part("quota"): {imports: []string{part("dirty"), part("env"), "fabric", "fabric/namespace"}},
-	part("writeback"): {imports: []string{
-		part("content"), part("dirty"), part("env"), part("jobs"), part("meta"), part("oplog"), part("order"), part("quota"),
-		part("remote"), "cache/journal", "fabric", "fabric/internal/parkname", "fabric/namespace", "fabric/rights",
-		"internal/base/invariant", "storage", "storage/chunk",
-	}},
-	part("changes"): {imports: []string{
-		part("env"), part("meta"), part("oplog"), part("order"), part("pending"), part("remote"), part("writeback"), "fabric",
-		"fabric/namespace", "fabric/rights", "storage",
-	}},
-	part("locks"): {imports: []string{
-		part("contention"), part("dirty"), part("env"), part("locktable"), part("order"), part("remote"), part("writeback"), "fabric",
-		"fabric/namespace",
-	}},
-	part("snapshot"): {imports: []string{
-		part("content"), part("env"), part("meta"), part("remote"), "fabric", "fabric/internal/catalogue", "fabric/namespace",
+		part("env"), part("journaling"), part("locktable"), part("meta"), "cache", "fabric", "fabric/namespace", "fabric/rights",
 		"storage",
 	}},
+	part("quota"): {imports: []string{part("dirty"), part("env"), "fabric", "fabric/namespace"}},
+	part("orphans"): {imports: []string{
+		part("dirty"), part("env"), part("journaling"), part("meta"), part("order"), part("quota"), part("remote"), "fabric",
+		"fabric/namespace", "fabric/rights",
+	}},
+	part("commands"): {imports: []string{
+		part("env"), part("journaling"), part("meta"), part("observers"), part("orphans"), part("remote"), "fabric",
+		"fabric/namespace",
+	}},
+	part("writeback"): {imports: []string{
+		part("commands"), part("content"), part("dirty"), part("env"), part("jobs"), part("journaling"), part("locktable"),
+		part("meta"), part("observers"), part("oplog"), part("order"), part("orphans"), part("quota"), part("remote"), "cache",
+		"cache/journal", "fabric", "fabric/internal/parkname", "fabric/namespace", "fabric/rights", "internal/base/invariant",
+		"storage", "storage/chunk",
+	}},
+	part("changes"): {imports: []string{
+		part("commands"), part("env"), part("jobs"), part("journaling"), part("locktable"), part("meta"), part("oplog"),
+		part("order"), part("orphans"), part("pending"), part("remote"), part("writeback"), "fabric", "fabric/namespace",
+		"fabric/rights", "storage",
+	}},
+	part("locks"): {imports: []string{
+		part("contention"), part("dirty"), part("env"), part("locktable"), part("meta"), part("order"), part("remote"),
+		part("writeback"), "fabric", "fabric/namespace",
+	}},
+	part("snapshot"): {imports: []string{
+		part("content"), part("env"), part("meta"), "cache", "fabric", "fabric/internal/catalogue", "fabric/namespace", "storage",
+	}},
 	part("recovery"): {imports: []string{
-		part("content"), part("dirty"), part("env"), part("markers"), part("meta"), part("oplog"), part("remote"), part("writeback"),
-		"cache/journal", "fabric", "fabric/namespace", "fabric/rights", "storage", "storage/chunk",
+		part("content"), part("dirty"), part("env"), part("journaling"), part("markers"), part("meta"), part("oplog"), part("order"),
+		part("remote"), part("writeback"), "cache/journal", "fabric", "fabric/namespace", "fabric/rights", "storage", "storage/chunk",
 	}},
 	part("session"): {imports: []string{
-		part("dirty"), part("env"), part("locks"), part("meta"), part("quota"), part("recovery"), part("remote"), part("writeback"),
-		"fabric", "fabric/namespace", "fabric/rights", "storage", "storage/chunk",
+		part("dirty"), part("env"), part("locks"), part("meta"), part("observers"), part("quota"), part("recovery"), part("remote"),
+		part("writeback"), "cache", "fabric", "fabric/namespace", "fabric/rights", "storage", "storage/chunk",
+	}},
+	part("parts"): {imports: []string{
+		part("changes"), part("commands"), part("content"), part("env"), part("jobs"), part("journaling"), part("locks"),
+		part("locktable"), part("meta"), part("observers"), part("order"), part("orphans"), part("quota"), part("recovery"),
+		part("remote"), part("session"), part("writeback"), "cache", "cache/journal", "storage/chunk",
 	}},
 	part("parttest"): {imports: []string{ // only tests may import it
 		part("..."), "cache", "cache/journal", "e2e/local", "fabric", "fabric/namespace", "fabric/rights", "fabric/spoke",

@@ -127,7 +127,7 @@ func findFiles(v *limitedView, missing map[fabric.Ino][]*Parked, dirs map[fabric
 		}
 		delete(missing, ino)
 	}
-	for ino := range missing {
+	for ino := range missing { // order does not matter: each is decided alone
 		if a, ok := GetAttr(v, ino); !ok || a.Nlink == 0 {
 			found(ino, "")
 		}

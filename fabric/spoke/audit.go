@@ -53,9 +53,9 @@ func (v auditedView) recordInode(action string, ino fabric.Ino, err error) {
 // for a file that is still waiting for its first name.
 func (v auditedView) pathOf(ino fabric.Ino, name string) string {
 	if t := v.p.snapshot; t != nil {
-		return v.s.meta.CheckedPath(ino, name, t.Root, "/"+path.Join(v.p.path...))
+		return v.s.parts.Meta.CheckedPath(ino, name, t.Root, "/"+path.Join(v.p.path...))
 	}
-	return v.s.meta.CheckedPath(ino, name, 0, "")
+	return v.s.parts.Meta.CheckedPath(ino, name, 0, "")
 }
 
 // Open implements fabric.FS.

@@ -26,12 +26,12 @@ const cloneTries = 8
 // clone makes dst the concatenation of parts.
 func (s *Spoke) clone(ctx context.Context, dst fabric.Ino, parts []fabric.Part, v *view) (ch fabric.Change, err error) {
 	free := !slices.ContainsFunc(parts, func(p fabric.Part) bool { return p.Cond.Iver != 0 })
-	end := s.files.UsePins()
+	end := s.parts.Files.UsePins()
 	defer func() { end(err != nil) }()
-	retry := s.files.NewPinRetry()
+	retry := s.parts.Files.NewPinRetry()
 	for tries := 1; ; {
 		var op *namespace.Clone
-		err = s.hub.Refetch(ctx, v.fetchLimit(), func() error {
+		err = s.parts.Hub.Refetch(ctx, v.fetchLimit(), func() error {
 			op = &namespace.Clone{Dst: dst}
 			return s.compose(ctx, op, parts, v)
 		})
@@ -50,7 +50,7 @@ func (s *Spoke) clone(ctx context.Context, dst fabric.Ino, parts []fabric.Part, 
 
 // compose builds the content of a clone and records the versions of its sources.
 func (s *Spoke) compose(ctx context.Context, op *namespace.Clone, parts []fabric.Part, v *view) error {
-	c := s.content.Compose(ctx, s.files.PutNow)
+	c := s.content.Compose(ctx, s.parts.Files.PutNow)
 	defer c.Close()
 	total := int64(0)
 	for i, p := range parts {
@@ -80,10 +80,10 @@ func (s *Spoke) compose(ctx context.Context, op *namespace.Clone, parts []fabric
 
 // prepareCloneSource publishes a source, checks that the caller may read the part, and fills in its length.
 func (v *view) prepareCloneSource(ctx context.Context, p *fabric.Part) (st namespace.Inode, err error) {
-	if err := v.s.files.Sync(ctx, p.Ino); err != nil {
+	if err := v.s.parts.Files.Sync(ctx, p.Ino); err != nil {
 		return st, err
 	}
-	if st, err = v.s.hub.Resolver().LoadInode(ctx, p.Ino, true); err != nil {
+	if st, err = v.s.parts.Hub.Resolver().LoadInode(ctx, p.Ino, true); err != nil {
 		return st, err
 	}
 	if p.Len == -1 {
@@ -106,7 +106,7 @@ func (v *view) prepareCloneSource(ctx context.Context, p *fabric.Part) (st names
 // clone may be refused and because its version and times continue from theirs.
 func (s *Spoke) publishClone(ctx context.Context, op *namespace.Clone, v *view) (ch fabric.Change, err error) {
 	for {
-		f, attr, err := s.files.OpenForWrite(ctx, op.Dst)
+		f, attr, err := s.parts.Files.OpenForWrite(ctx, op.Dst)
 		if err != nil {
 			return ch, err
 		}
@@ -115,14 +115,14 @@ func (s *Spoke) publishClone(ctx context.Context, op *namespace.Clone, v *view) 
 		}
 		if v.dropsPrivileges(&attr) { // before the new content can be executed
 			op := &namespace.SetAttr{Ino: op.Dst, Set: fabric.SetAttr{Set: fabric.SetKillPriv}, Who: v.who}
-			if _, err := s.hub.Run(ctx, op, v.who.From); err != nil {
+			if _, err := s.parts.Commands.Run(ctx, op, v.who.From); err != nil {
 				return ch, err
 			}
 		}
-		if err := s.files.Sync(ctx, op.Dst); err != nil {
+		if err := s.parts.Files.Sync(ctx, op.Dst); err != nil {
 			return ch, err
 		}
-		if ch, ok, err := s.files.TryClone(ctx, f, op, v.who.From); ok || err != nil {
+		if ch, ok, err := s.parts.Files.TryClone(ctx, f, op, v.who.From); ok || err != nil {
 			return ch, err
 		}
 	}

@@ -10,13 +10,13 @@ import (
 func (s *Spoke) Close(ctx context.Context) error {
 	stop := context.AfterFunc(ctx, s.env.Stop) // a call that waits for the hub may hold a lock that a flush needs
 	defer stop()
-	s.meta.StopDeferring()
+	s.parts.Meta.StopDeferring()
 	err := s.drain(ctx)
-	s.locks.ReportKept(ctx)
+	s.parts.Locks.ReportKept(ctx)
 	s.env.Stop()
-	needsSession := err != nil || s.hub.Locks.Table().OutlivesProcess()
+	needsSession := err != nil || s.parts.Held.Table().OutlivesProcess()
 	if !needsSession {
-		ss := s.hub.Current()
+		ss := s.parts.Hub.Current()
 		ctx, cancel := context.WithTimeout(ctx, ss.Lease) // by then the session expires anyway
 		defer cancel()
 		if ss.Hub.Close(ctx) == nil {
@@ -50,13 +50,13 @@ func (s *Spoke) Abandon() {
 // is cached in memory or in a kernel either.
 func (s *Spoke) Expel() {
 	s.Abandon()
-	s.meta.ForgetAll()
-	s.observers.InvalidateAll(context.Background())
+	s.parts.Meta.ForgetAll()
+	s.parts.Observers.InvalidateAll(context.Background())
 }
 
 func (s *Spoke) drain(ctx context.Context) error {
 	if err := s.FlushAll(ctx); err != nil {
 		return err
 	}
-	return s.meta.ClearMarkers(ctx)
+	return s.parts.Meta.ClearMarkers(ctx)
 }

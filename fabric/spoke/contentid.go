@@ -20,13 +20,13 @@ func (v *view) ContentID(ctx context.Context, ino fabric.Ino, wait time.Duration
 	}
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
-	if f := v.s.meta.FileState(ino).Dirty; f != nil {
+	if f := v.s.parts.Meta.FileState(ino).Dirty; f != nil {
 		if wait <= 0 || f.BytesLeft() > maxAwaitedUpload {
 			return id, false, nil
 		}
 		publishing, cancel := context.WithTimeout(ctx, wait)
 		defer cancel()
-		if v.s.files.Sync(publishing, ino) != nil {
+		if v.s.parts.Files.Sync(publishing, ino) != nil {
 			return id, false, nil
 		}
 	}
@@ -34,7 +34,7 @@ func (v *view) ContentID(ctx context.Context, ino fabric.Ino, wait time.Duration
 	if !ok {
 		return id, false, err
 	}
-	version, attr := v.s.meta.Version(ino, &st)
+	version, attr := v.s.parts.Meta.Version(ino, &st)
 	if len(version.Over) > 0 || version.Size != version.Base.Size {
 		return id, false, nil
 	}

@@ -41,7 +41,7 @@ func (h *handle) settledVersion() (v content.Version, ok bool) {
 	if h.fixed != nil {
 		return *h.fixed, true
 	}
-	return h.s.meta.SettledVersion(h.ino)
+	return h.s.parts.Meta.SettledVersion(h.ino)
 }
 
 // NewCopy gives a mount with passthrough a file on the cache's disk. It implements plaincopy.Source.

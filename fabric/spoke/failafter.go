@@ -17,7 +17,7 @@ import (
 
 // Lapsed implements fabric.Portal.
 func (p *portal) Lapsed() (age time.Duration, ok bool) {
-	age = -p.s.meta.Contact().LeaseLeft
+	age = -p.s.parts.Meta.Contact().LeaseLeft
 	return age, age >= 0
 }
 

@@ -50,11 +50,11 @@ func (s *Spoke) publishedContents(ctx context.Context, inos []fabric.Ino) (conte
 	asked = make([]bool, len(inos))
 	var wants []rights.Want
 	place := map[fabric.Ino]int{}
-	catalogued := s.snapshots.Contents(ctx, s.hub.Resolver(), inos)
+	catalogued := s.snapshots.Contents(ctx, s.parts.Hub.Resolver(), inos)
 	for i, ino := range inos {
 		if c, ok := catalogued[i]; ok {
 			contents[i] = c
-		} else if state, ok := s.meta.Published(ino); ok {
+		} else if state, ok := s.parts.Meta.Published(ino); ok {
 			contents[i] = state.Content
 		} else {
 			asked[i] = true
@@ -64,7 +64,7 @@ func (s *Spoke) publishedContents(ctx context.Context, inos []fabric.Ino) (conte
 			wants = append(wants, rights.Want{Ino: ino, Right: rights.R})
 		}
 	}
-	states, err := s.hub.Resolver().AcquireAll(ctx, wants)
+	states, err := s.parts.Hub.Resolver().AcquireAll(ctx, wants)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -93,7 +93,7 @@ func (s *Spoke) WalkQuietly(ctx context.Context, dir fabric.Ino, names []string)
 // is pinned. It fetches nothing, and so takes no right away from a writer. The content's Root is zero if it is inline.
 func (s *Spoke) Probe(ino fabric.Ino, c namespace.Content, off int64) (cached, pinned bool) {
 	if c.Root.IsZero() {
-		return s.meta.Readable(ino), false
+		return s.parts.Meta.Readable(ino), false
 	}
 	refs, ok := s.content.LocalRefs(&c, off, 1, nil)
 	if !ok || len(refs) == 0 { // the manifest is not cached, or the byte is in a hole

@@ -29,7 +29,7 @@ func (h *handle) outdatedAtSource(ctx context.Context, opened *namespace.Inode) 
 	if !live || h.mode&fabric.OpenResumed != 0 || !h.s.env.ClusterHas(feature.DirectoryImports) {
 		return false
 	}
-	v, _ := h.s.meta.Version(h.ino, opened)
+	v, _ := h.s.parts.Meta.Version(h.ino, opened)
 	if !v.Base.Root.External() || v.Over.ChangedBefore(fabric.MaxFileSize, 0) { // a file that is being written here keeps its inode
 		return false
 	}
@@ -68,7 +68,7 @@ func (s *Spoke) checkAtSource(ctx context.Context, file *namespace.Inode) error 
 		return nil
 	}
 	var failed error
-	err := s.files.PutWith(ctx, func(hub storage.Blobs) error {
+	err := s.parts.Files.PutWith(ctx, func(hub storage.Blobs) error {
 		for _, err := range hub.Fetch(ctx, storage.Upload, []storage.Ref{file.Content.Root}) {
 			failed = cmp.Or(failed, err)
 		}

@@ -24,7 +24,7 @@ func (pf *prefetcher) PrefetchReport(ctx context.Context) (prefetch.Report, erro
 	if limit, ok := bottleneck.TimesOf(r.SpentLately).Limit(); ok {
 		r.Limit = limit.String()
 	}
-	paths := meta.PathFinder{Cache: pf.s.meta}
+	paths := meta.PathFinder{Cache: pf.s.parts.Meta}
 	for i := range r.Jobs {
 		if j := &r.Jobs[i]; j.Root != 0 {
 			j.Path = paths.Find(j.Root)
@@ -35,7 +35,7 @@ func (pf *prefetcher) PrefetchReport(ctx context.Context) (prefetch.Report, erro
 
 // Explain says how much of a file is cached, and why. It fetches the file's manifest, but none of its data.
 func (s *Spoke) Explain(ctx context.Context, ino fabric.Ino) (prefetch.Explanation, error) {
-	known := s.meta.Readable(ino)
+	known := s.parts.Meta.Readable(ino)
 	st, err := s.resolverAt(ctx, ino).LoadInode(ctx, ino, true)
 	if err != nil {
 		return prefetch.Explanation{}, err
@@ -72,7 +72,7 @@ func (s *Spoke) Explain(ctx context.Context, ino fabric.Ino) (prefetch.Explanati
 // Trace calls begin once it is recording, and then yield for each access with the path of its file, until ctx ends
 // or yield returns false. It returns the number of accesses that were left out because yield was too slow.
 func (pf *prefetcher) Trace(ctx context.Context, begin func(), yield func(a *prefetch.Access, path string) bool) (lost int64, err error) {
-	paths := meta.PathFinder{Cache: pf.s.meta}
+	paths := meta.PathFinder{Cache: pf.s.parts.Meta}
 	return pf.prefetch.Trace(ctx, begin, func(a *prefetch.Access) bool {
 		if a.Op != prefetch.Read {
 			return yield(a, "")
@@ -132,7 +132,7 @@ func (pf *prefetcher) HotFiles(ctx context.Context, n int) ([]HotFile, error) {
 		return cmp.Or(cmp.Compare(seen[b].Bytes, seen[a].Bytes), cmp.Compare(a, b))
 	})
 	var hot []HotFile
-	for i, p := range pf.s.meta.Paths(inos[:min(n, len(inos))], math.MaxInt) {
+	for i, p := range pf.s.parts.Meta.Paths(inos[:min(n, len(inos))], math.MaxInt) {
 		f := seen[inos[i]]
 		f.Path = p
 		hot = append(hot, f)
@@ -146,5 +146,5 @@ const maxNameSearch = 1 << 14
 // PathOf returns a path of an inode in the namespace, from cached names alone. A part that is not cached, or is in a
 // very large directory, is written as "#" and its inode number.
 func (s *Spoke) PathOf(ino fabric.Ino) string {
-	return s.meta.Paths([]fabric.Ino{ino}, maxNameSearch)[0]
+	return s.parts.Meta.Paths([]fabric.Ino{ino}, maxNameSearch)[0]
 }

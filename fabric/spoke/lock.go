@@ -23,7 +23,7 @@ func (v *view) TryLock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error
 	r.Reclaims = caller.Reclaims(ctx)
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
-	return v.s.locks.TryLock(ctx, r)
+	return v.s.parts.Locks.TryLock(ctx, r)
 }
 
 // lockRequest describes a call for a lock. through may be nil, and group, the caller's process group, may be 0.
@@ -40,20 +40,20 @@ func (v *view) lockRequest(ino fabric.Ino, l fabric.Lock, through *handle, group
 }
 
 // writerFence returns the flag that is set when the caller loses an exclusive lock.
-func (v *view) writerFence() *atomic.Bool { return v.s.locks.Fence(v.p.name, v.who.UID) }
+func (v *view) writerFence() *atomic.Bool { return v.s.parts.Locks.Fence(v.p.name, v.who.UID) }
 
 // Lock implements fabric.FS.
 func (v *view) Lock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error {
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
-	return v.s.locks.Wait(ctx, ino, l, func() error { return v.TryLock(ctx, ino, l) })
+	return v.s.parts.Locks.Wait(ctx, ino, l, func() error { return v.TryLock(ctx, ino, l) })
 }
 
 // Unlock implements fabric.FS.
 func (v *view) Unlock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error {
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
-	return v.s.locks.Unlock(ctx, ino, l)
+	return v.s.parts.Locks.Unlock(ctx, ino, l)
 }
 
 // TestLock implements fabric.FS.
@@ -63,14 +63,14 @@ func (v *view) TestLock(ctx context.Context, ino fabric.Ino, l fabric.Lock) (fab
 	}
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
-	return v.s.locks.Test(ctx, ino, l)
+	return v.s.parts.Locks.Test(ctx, ino, l)
 }
 
 // KeepInheritedLocks tells the spoke that its session may have locks that an earlier process took for NFS clients.
 // Close then leaves the session open, until ReleaseInheritedLocks has succeeded. It returns false if that
 // process's session has ended, and its locks with it.
 func (s *Spoke) KeepInheritedLocks() (kept bool) {
-	t := s.hub.Locks.Table()
+	t := s.parts.Held.Table()
 	t.SetInherited(t.Continued())
 	return t.Continued()
 }
@@ -79,30 +79,30 @@ func (s *Spoke) KeepInheritedLocks() (kept bool) {
 // It needs fabric.VersionProtocols.
 func (s *Spoke) ReleaseInheritedLocks(ctx context.Context) error {
 	if s.access.Load().readOnly { // the hub would refuse; such a session cannot have taken any
-		s.hub.Locks.Table().SetInherited(false)
+		s.parts.Held.Table().SetInherited(false)
 		return nil
 	}
-	res, err := s.hub.Send(ctx, &namespace.Unlock{Lock: fabric.Lock{Kind: fabric.LockNFS}})
+	res, err := s.parts.Hub.Send(ctx, &namespace.Unlock{Lock: fabric.Lock{Kind: fabric.LockNFS}})
 	if err != nil {
 		return err
 	}
-	s.hub.Locks.Table().SetInherited(false)
+	s.parts.Held.Table().SetInherited(false)
 	return env.CodeError(res[0].Code)
 }
 
 // Locks returns the locks of the owners that have locked through this file. fenced means that the file has lost a lock, or
 // takes no more writes because its user has.
 func (h *handle) Locks() (locks []fabric.Lock, fenced bool) {
-	locks = h.s.hub.Locks.Table().Through(&h.lockLost)
+	locks = h.s.parts.Held.Table().Through(&h.lockLost)
 	return locks, h.WritesFenced()
 }
 
 // KeepLocks makes Spoke.Close leave those locks to the next process.
-func (h *handle) KeepLocks() { h.s.hub.Locks.Table().Keep(&h.lockLost) }
+func (h *handle) KeepLocks() { h.s.parts.Held.Table().Keep(&h.lockLost) }
 
 // ReclaimLock takes over a lock that the previous process has kept. It fails if anybody else can have had the lock in between.
 func (h *handle) ReclaimLock(ctx context.Context, l fabric.Lock) error {
 	ctx, cancel := h.v.withFailAfter(ctx)
 	defer cancel()
-	return h.s.locks.Reclaim(ctx, h.v.lockRequest(h.ino, l, h, 0))
+	return h.s.parts.Locks.Reclaim(ctx, h.v.lockRequest(h.ino, l, h, 0))
 }

@@ -17,7 +17,7 @@ func (v *view) Lookup(ctx context.Context, dir fabric.Ino, name string) (fabric.
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
 	r := v.resolver()
-	if r.snapshot == nil && !v.s.meta.NameCached(dir, "") && fabric.CheckName(name) == fabric.OK {
+	if r.snapshot == nil && !v.s.parts.Meta.NameCached(dir, "") && fabric.CheckName(name) == fabric.OK {
 		// The directory is not cached either, so fetch it and the name in one call.
 		if _, err := r.LookupAtHub(ctx, dir, []string{name}, firstBytes(v.p.mode)); err != nil {
 			return fabric.Attr{}, err
@@ -58,7 +58,7 @@ func (v *view) Walk(ctx context.Context, dir fabric.Ino, path []string) ([]fabri
 		if _, err := v.searchDir(ctx, r, dir); err != nil {
 			return out, err
 		}
-		if !asked && i < len(path)-1 && !v.s.meta.NameCached(dir, name) {
+		if !asked && i < len(path)-1 && !v.s.parts.Meta.NameCached(dir, name) {
 			asked = true
 			if _, err := r.LookupAtHub(ctx, dir, path[i:], firstBytes(v.p.mode)); err != nil {
 				return out, err

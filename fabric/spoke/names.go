@@ -32,17 +32,17 @@ func (v *view) Make(ctx context.Context, dir fabric.Ino, name string, spec fabri
 		op.Content.Inline = []byte{}
 	}
 	by := v.caller(ctx)
-	r, err := v.s.changes.Do(ctx, by, op)
-	if v.s.changes.FreeUndoLog(ctx, by, err) {
-		r, err = v.s.changes.Do(ctx, by, op)
+	r, err := v.s.parts.Changes.Do(ctx, by, op)
+	if v.s.parts.Changes.FreeUndoLog(ctx, by, err) {
+		r, err = v.s.parts.Changes.Do(ctx, by, op)
 	}
 	if err != nil {
 		return fabric.Attr{}, r.Dir, err
 	}
-	if v.who.Commit == fabric.CommitReply && !v.s.changes.MayDefer(&by) && name != "" {
-		v.s.hub.ListForCreates(dir)
+	if v.who.Commit == fabric.CommitReply && !v.s.parts.Changes.MayDefer(&by) && name != "" {
+		v.s.parts.Hub.ListForCreates(dir)
 	}
-	return v.s.meta.ResultAttr(&r), r.Dir, nil
+	return v.s.parts.Meta.ResultAttr(&r), r.Dir, nil
 }
 
 // Link implements fabric.FS.
@@ -52,8 +52,8 @@ func (v *view) Link(ctx context.Context, ino, dir fabric.Ino, name string) (fabr
 	}
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
-	r, err := v.s.changes.Do(ctx, v.caller(ctx), &namespace.Link{Ino: ino, Dir: dir, Name: strings.Clone(name), Who: v.who})
-	return v.s.meta.ResultAttr(&r), r.Dir, err
+	r, err := v.s.parts.Changes.Do(ctx, v.caller(ctx), &namespace.Link{Ino: ino, Dir: dir, Name: strings.Clone(name), Who: v.who})
+	return v.s.parts.Meta.ResultAttr(&r), r.Dir, err
 }
 
 // Replace publishes a file's writes and then gives it a name, so no site sees the name without the content. It is never
@@ -66,23 +66,23 @@ func (v *view) Replace(ctx context.Context, ino, dir fabric.Ino, name string, co
 	defer cancel()
 	by := v.caller(ctx)
 	ops := []namespace.Op{&namespace.Replace{Ino: ino, Dir: dir, Name: strings.Clone(name), Cond: cond, Who: v.who}}
-	if err := v.s.changes.EnterDirs(by, ops[0]); err != nil {
+	if err := v.s.parts.Changes.EnterDirs(by, ops[0]); err != nil {
 		return fabric.Attr{}, fabric.Change{}, err
 	}
-	if err := v.s.files.Sync(ctx, ino); err != nil {
+	if err := v.s.parts.Files.Sync(ctx, ino); err != nil {
 		return fabric.Attr{}, fabric.Change{}, err
 	}
 	if v.who.Commit == fabric.CommitSync { // a mount links a temporary file in this way, and has waited for one upload already
-		if err := v.s.changes.AwaitTurn(ctx, by); err != nil {
+		if err := v.s.parts.Changes.AwaitTurn(ctx, by); err != nil {
 			return fabric.Attr{}, fabric.Change{}, err
 		}
 	}
 	if d := caller.DescriptionOf(ctx); d != nil && d.Value != nil {
 		ops = append(ops, &namespace.SetXattr{Ino: ino, Name: fabric.ContentXattr, Value: d.Value, Who: v.who})
 	}
-	r, err := v.s.hub.Run(ctx, ops[0], v.who.From, ops[1:]...)
-	v.s.changes.NoteResult(by, ops[0], &r)
-	return v.s.meta.ResultAttr(&r), r.Dir, err
+	r, err := v.s.parts.Commands.Run(ctx, ops[0], v.who.From, ops[1:]...)
+	v.s.parts.Changes.NoteResult(by, ops[0], &r)
+	return v.s.parts.Meta.ResultAttr(&r), r.Dir, err
 }
 
 // Rename implements fabric.FS.
@@ -99,7 +99,7 @@ func (v *view) Rename(
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
 	op := &namespace.Rename{From: from, Old: strings.Clone(old), To: to, Name: strings.Clone(name), Mode: m, Who: v.who}
-	r, err := v.s.changes.Do(ctx, v.caller(ctx), op)
+	r, err := v.s.parts.Changes.Do(ctx, v.caller(ctx), op)
 	return r.Dir, r.Dir2, err
 }
 
@@ -111,7 +111,7 @@ func (v *view) Remove(ctx context.Context, dir fabric.Ino, name string, k fabric
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
 	op := &namespace.Remove{Dir: dir, Name: strings.Clone(name), Kind: k, Cond: cond, Who: v.who}
-	r, err := v.s.changes.Do(ctx, v.caller(ctx), op)
+	r, err := v.s.parts.Changes.Do(ctx, v.caller(ctx), op)
 	return r.Dir, err
 }
 
@@ -119,5 +119,5 @@ func (v *view) Remove(ctx context.Context, dir fabric.Ino, name string, k fabric
 func (v *view) Discard(ctx context.Context, ino fabric.Ino) error {
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
-	return v.s.hub.DiscardTmpfile(ctx, ino)
+	return v.s.parts.Orphans.DiscardTmpfile(ctx, ino)
 }

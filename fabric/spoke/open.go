@@ -66,7 +66,7 @@ func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fab
 	}
 	s := v.s
 	began := s.env.Now()
-	h := &handle{v: v, s: s, ino: ino, mode: m, open: s.meta.BeginOpen(ino)}
+	h := &handle{v: v, s: s, ino: ino, mode: m, open: s.parts.Meta.BeginOpen(ino)}
 	cached := h.open.Cached
 	var st namespace.Inode
 	isLazy := m == fabric.OpenRead|fabric.OpenLazy && v.who.UID == 0 && !v.p.snapshot.Catalogued()
@@ -88,7 +88,7 @@ func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fab
 		h.inSnapshot.Store(&content.Version{Base: st.Content, Size: st.Size})
 	}
 	if m&fabric.OpenFixed != 0 {
-		h.fixed, h.attr = s.meta.Version(ino, &st)
+		h.fixed, h.attr = s.parts.Meta.Version(ino, &st)
 	}
 	wait := h.open.Finish(&h.access, began, m&fabric.OpenResumed != 0)
 	if !cached && !v.p.snapshot.Catalogued() {
@@ -117,7 +117,7 @@ func (h *handle) load(ctx context.Context, r resolver, st *namespace.Inode) (err
 		return err
 	}
 	if st.Nlink == 0 && m&fabric.OpenReclaimed != 0 && v.s.ClaimsClients() {
-		if err := v.s.hub.ReclaimOrphan(ctx, ino); err != nil {
+		if err := v.s.parts.Orphans.ReclaimOrphan(ctx, ino); err != nil {
 			return err
 		}
 	}
@@ -175,7 +175,7 @@ func (h *handle) WritesFenced() bool { return h.fenced() || h.fence != nil && h.
 // Finish implements fabric.Finisher.
 func (h *handle) Finish() {
 	if h.mode&fabric.OpenWrite != 0 && h.v.who.Commit == fabric.CommitSync { // other front ends finish a file with Sync
-		h.s.meta.CloseVersion(h.v.writer(), h.ino, pending.NoWindow)
+		h.s.parts.Meta.CloseVersion(h.v.writer(), h.ino, pending.NoWindow)
 	}
 }
 
@@ -184,13 +184,13 @@ func (h *handle) Finish() {
 func (h *handle) AwaitClose(ctx context.Context) (err error) {
 	ctx, cancel := h.v.withFailAfter(ctx)
 	defer cancel()
-	state := h.s.meta.FileState(h.ino)
+	state := h.s.parts.Meta.FileState(h.ino)
 	isLarge := state.IsNamedAndDirty() && state.Size >= order.LargeFile
 	if isLarge && !h.v.durableAtSpoke() {
 		err = h.Sync(ctx)
 	}
 	if err == nil {
-		err = h.s.changes.Close(ctx, h.v.callerIn(h.job), h.ino)
+		err = h.s.parts.Changes.Close(ctx, h.v.callerIn(h.job), h.ino)
 	}
 	h.closeFailed.Store(err != nil)
 	return err
@@ -209,11 +209,11 @@ func (h *handle) Close(context.Context) error {
 	s.prefetch.Observe(&prefetch.Access{Op: prefetch.Close, Stream: h.access.Stream, Ino: h.ino})
 	closing := h.open.Close()
 	if closing.Report != nil {
-		s.hub.ReportClosed(closing.Report)
+		s.parts.Orphans.ReportClosed(closing.Report)
 	}
 	if closing.Flush {
-		s.files.Wake()
+		s.parts.Files.Wake()
 	}
-	s.hub.Release(closing.Orphan)
+	s.parts.Orphans.Release(closing.Orphan)
 	return nil
 }

@@ -107,7 +107,7 @@ func (p *portal) As(who fabric.Cred) fabric.FS {
 
 // Verifier implements fabric.Portal.
 func (p *portal) Verifier() uint64 {
-	return p.s.meta.Verifier()
+	return p.s.parts.Meta.Verifier()
 }
 
 // ID implements fabric.Portal. It is the namespace's ID, so that a file has the same st_dev everywhere.
@@ -172,7 +172,7 @@ func (p *portal) checkSurvivor(ino fabric.Ino, history uint64) error {
 	}
 	ctx, cancel := context.WithTimeout(p.s.env.Ctx, survivorTimeout)
 	defer cancel()
-	attr, err := p.s.hub.Resolver().Stat(ctx, ino)
+	attr, err := p.s.parts.Hub.Resolver().Stat(ctx, ino)
 	switch {
 	case ctx.Err() != nil:
 		return fabric.Unavailable

@@ -49,7 +49,7 @@ func (pf *prefetcher) SubmitPlan(plan prefetch.Plan) error {
 		return nil
 	}
 	if plan.Root == 0 {
-		plan.Root = pf.s.meta.CommonDir(plan.Files)
+		plan.Root = pf.s.parts.Meta.CommonDir(plan.Files)
 	}
 	return pf.prefetch.Submit(pf.s.env.Ctx, plan)
 }
@@ -147,7 +147,7 @@ func (r *observedRead) end() {
 
 // observeEntry reports a subdirectory in a client's listing, unless it can be listed without the hub.
 func (pf *prefetcher) observeEntry(dir fabric.Ino, e *fabric.Entry, mode prefetch.Mode) {
-	if e.Attr.Type == fabric.TypeDir && !pf.s.meta.IsComplete(e.Attr.Ino) {
+	if e.Attr.Type == fabric.TypeDir && !pf.s.parts.Meta.IsComplete(e.Attr.Ino) {
 		pf.prefetch.Observe(&prefetch.Access{Op: prefetch.List, Ino: e.Attr.Ino, Parent: dir, Mode: mode})
 	}
 }
@@ -156,7 +156,7 @@ func (pf *prefetcher) observeEntry(dir fabric.Ino, e *fabric.Entry, mode prefetc
 type metadata struct{ s *Spoke }
 
 func (m metadata) Known(ino fabric.Ino) (namespace.Content, bool) {
-	hint := m.s.meta.Hint(ino)
+	hint := m.s.parts.Meta.Hint(ino)
 	return hint.Content, hint.HasContent
 }
 

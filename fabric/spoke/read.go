@@ -38,7 +38,7 @@ func (h *handle) ReadAt(ctx context.Context, p []byte, off int64) (int, error) {
 		switch {
 		case errors.Is(err, journal.ErrDone) && h.fixed == nil: // the writes were published meanwhile
 		case err != nil:
-			if err := retry.Again(ctx, h.s.hub, err); err != nil {
+			if err := retry.Again(ctx, h.s.parts.Hub, err); err != nil {
 				return 0, &fabric.Error{Op: "read", Ino: h.ino, Code: content.Code(err), Err: err}
 			}
 			continue
@@ -67,7 +67,7 @@ func (h *handle) tryRead(ctx context.Context, p []byte, off int64, begun *bool) 
 		n, err := h.readFixed(ctx, p, off)
 		return n, true, err
 	}
-	v, held := s.meta.BeginRead(h.ino, !*begun)
+	v, held := s.parts.Meta.BeginRead(h.ino, !*begun)
 	*begun = true
 	if !held {
 		// A reply without a grant is correct for this call, and is used once.
@@ -75,14 +75,14 @@ func (h *handle) tryRead(ctx context.Context, p []byte, off int64, begun *bool) 
 		if !ok {
 			return 0, false, err
 		}
-		loaded, _ := s.meta.Version(h.ino, &st)
+		loaded, _ := s.parts.Meta.Version(h.ino, &st)
 		n, err := h.readVersion(ctx, loaded, p, off)
 		return n, true, err
 	}
 	if n, err = h.readVersion(ctx, &v, p, off); err != nil {
 		return 0, false, err
 	}
-	return n, s.meta.Readable(h.ino), nil
+	return n, s.parts.Meta.Readable(h.ino), nil
 }
 
 // readVersion reads from one version and reports the read to the prefetch engine.
@@ -113,7 +113,7 @@ func (h *handle) readFixed(ctx context.Context, p []byte, off int64) (int, error
 	n, err := h.readVersion(ctx, h.fixed, p, off)
 	if errors.Is(err, journal.ErrDone) {
 		if st, e := h.v.resolver().LoadInode(ctx, h.ino, true); e == nil {
-			if version, attr := h.s.meta.Version(h.ino, &st); attr.Iver == h.attr.Iver {
+			if version, attr := h.s.parts.Meta.Version(h.ino, &st); attr.Iver == h.attr.Iver {
 				return h.readVersion(ctx, version, p, off)
 			}
 		}
@@ -153,7 +153,7 @@ func (h *handle) NextData(ctx context.Context, off int64) (start, end int64, err
 		if err != nil {
 			return 0, 0, err
 		}
-		v, _ = h.s.meta.Version(h.ino, &st)
+		v, _ = h.s.parts.Meta.Version(h.ino, &st)
 	}
 	if off < 0 {
 		return 0, 0, fabric.Invalid

@@ -18,7 +18,7 @@ type resolver struct {
 
 // resolver returns the resolver for a call that changes nothing, which may get stale answers if the portal allows that.
 func (p *portal) resolver() resolver {
-	r := resolver{p.s.hub.Resolver(), p.snapshot}
+	r := resolver{p.s.parts.Hub.Resolver(), p.snapshot}
 	r.StaleOK = p
 	return r
 }
@@ -27,7 +27,7 @@ func (v *view) resolver() resolver { return v.p.resolver() }
 
 // resolverAt returns the resolver for work on an inode that comes without a portal, such as prefetching.
 func (s *Spoke) resolverAt(ctx context.Context, ino fabric.Ino) resolver {
-	return resolver{s.hub.Resolver(), s.snapshots.Containing(ctx, ino)}
+	return resolver{s.parts.Hub.Resolver(), s.snapshots.Containing(ctx, ino)}
 }
 
 func (r resolver) Stat(ctx context.Context, ino fabric.Ino) (fabric.Attr, error) {

@@ -21,14 +21,14 @@ func (v *view) SetAttr(ctx context.Context, ino fabric.Ino, set fabric.SetAttr) 
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
 	if ch, err = v.setAttr(ctx, ino, set); err == nil && v.who.Commit != fabric.CommitSync && set.Set&(fabric.SetSize|dirty.TimeBits) != 0 {
-		err = env.InDoubt(v.s.changes.Commit(ctx, v.caller(ctx), ino)) // sizes and times may have been set in the journal only
+		err = env.InDoubt(v.s.parts.Changes.Commit(ctx, v.caller(ctx), ino)) // sizes and times may have been set in the journal only
 	}
 	return ch, err
 }
 
 // setAttr sets a size locally under W, like any change of content, and the other attributes with an op.
 func (v *view) setAttr(ctx context.Context, ino fabric.Ino, set fabric.SetAttr) (ch fabric.Change, failure error) {
-	a, err := v.s.hub.Resolver().Stat(ctx, ino)
+	a, err := v.s.parts.Hub.Resolver().Stat(ctx, ino)
 	if err != nil {
 		return ch, err
 	}
@@ -59,12 +59,12 @@ func (v *view) setAttr(ctx context.Context, ino fabric.Ino, set fabric.SetAttr) 
 			return c, err
 		}
 	}
-	if v.s.meta.File(ino).PublishWouldUndo(set.Set) {
-		if err := v.s.files.Sync(ctx, ino); err != nil {
+	if v.s.parts.Meta.File(ino).PublishWouldUndo(set.Set) {
+		if err := v.s.parts.Files.Sync(ctx, ino); err != nil {
 			return ch, err
 		}
 	}
-	r, err := v.s.changes.Do(ctx, v.caller(ctx), &namespace.SetAttr{Ino: ino, Set: set, Who: v.who})
+	r, err := v.s.parts.Changes.Do(ctx, v.caller(ctx), &namespace.SetAttr{Ino: ino, Set: set, Who: v.who})
 	if err != nil {
 		return ch, err
 	}
@@ -77,8 +77,8 @@ func (v *view) setTimesLocally(ctx context.Context, a *fabric.Attr, set fabric.S
 	if set.Set&^dirty.TimeBits != 0 || !v.who.Owns(a) {
 		return ch, false, nil
 	}
-	if ch, ok, err = v.s.files.SetTimes(a.Ino, set); ok {
-		v.s.observers.Invalidate(ctx, []fabric.Key{{Kind: fabric.KeyAttr, Ino: a.Ino}}, v.who.From)
+	if ch, ok, err = v.s.parts.Files.SetTimes(a.Ino, set); ok {
+		v.s.parts.Observers.Invalidate(ctx, []fabric.Key{{Kind: fabric.KeyAttr, Ino: a.Ino}}, v.who.From)
 	}
 	return ch, ok, err
 }
@@ -86,7 +86,7 @@ func (v *view) setTimesLocally(ctx context.Context, a *fabric.Attr, set fabric.S
 // applyExplicitTimes lets explicit times win over those of writes that are not published yet.
 func (s *Spoke) applyExplicitTimes(ino fabric.Ino, set fabric.SetAttr, a *fabric.Attr) fabric.Attr {
 	out := *a
-	if f := s.meta.File(ino); f != nil {
+	if f := s.parts.Meta.File(ino); f != nil {
 		if set.Set&(fabric.SetMtime|fabric.SetMtimeNow) != 0 {
 			f.SetMtime(a.Mtime)
 		}
@@ -126,6 +126,6 @@ func (v *view) dropsPrivileges(a *fabric.Attr) bool {
 // only the hub knows whether there was one.
 func (v *view) setAttrRetransmitted(ctx context.Context, ino fabric.Ino, set fabric.SetAttr) (ch fabric.Change, err error) {
 	set.Set &^= fabric.SetSize // the hub never sets a size
-	r, err := v.s.hub.Run(ctx, &namespace.SetAttr{Ino: ino, Set: set, Who: v.who}, v.who.From)
+	r, err := v.s.parts.Commands.Run(ctx, &namespace.SetAttr{Ino: ino, Set: set, Who: v.who}, v.who.From)
 	return fabric.Change{Before: r.Before, After: r.Attr}, err
 }

@@ -12,19 +12,11 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/changes"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/journaling"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/locks"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/observers"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/quota"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/parts"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/recovery"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/session"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/snapshot"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/writeback"
@@ -44,17 +36,9 @@ type Spoke struct {
 	cache *cache.Store
 
 	env       *env.Env
-	meta      *meta.Cache       // names, attributes and rights
-	observers *observers.Set    // kernels that cache them
-	hub       *remote.Client    // questions and commands
-	content   *content.Store    // reads
-	files     *writeback.Writer // writes, flushes and parking
-	quota     *quota.Bytes
-	changes   *changes.Sender // changes of names, in their order
-	locks     *locks.Manager
+	parts     *parts.Parts
+	content   *content.Store // reads
 	snapshots *snapshot.Trees
-	recovery  *recovery.Recoverer
-	sessions  *session.Keeper // the lease and recalls
 
 	access    atomic.Pointer[accessGrant]
 	bytesRead atomic.Int64
@@ -109,59 +93,55 @@ func (s *Spoke) connect(ctx context.Context, old namespace.Ticket) (session.Open
 	}
 }
 
-// assemble connects the parts, without any I/O. Each part refers only to earlier ones, except in the last line.
+// assemble connects the parts, without any I/O.
 func (s *Spoke) assemble(hasher *chunk.Hasher) {
 	cfg, deps := &s.cfg, &s.deps
 	s.env = env.New(deps.Boot, deps.Wall, deps.Slog)
 	s.env.ClusterVersion = deps.ClusterVersion
 	s.env.History.Store(s.info.History)
-	closed, running, held := &order.Tracker{}, jobs.New(s.env), locktable.NewCurrent()
-	s.meta = meta.New(meta.Config{
-		Inodes: cfg.Inodes, Entries: cfg.Entries, IdleDeltas: cfg.IdleDeltas, Page: cfg.Page,
-		Backlog: cfg.Backlog, InodeCredit: cfg.InodeCredit, UploadBatch: cfg.UploadBatch,
-		Linger: cfg.Linger, Quantum: cfg.Quantum, Quiet: cfg.Quiet, Idle: cfg.Idle, Shared: cfg.Shared,
-	}, s.env, hasher, closed, running, held)
-	s.observers = &observers.Set{Log: deps.Slog}
-	var syncCopy func(context.Context) (bool, error)
+	outside := parts.Deps{
+		Env: s.env, Hasher: hasher, Chunks: s.cache, Journal: deps.Journal, Connect: s.connect, MayPrefetch: s.mayPrefetch,
+	}
 	if deps.Mirror != nil {
-		syncCopy = deps.Mirror.Sync
+		outside.SyncCopy = deps.Mirror.Sync
 	}
-	s.hub = &remote.Client{
-		Env: s.env, Meta: s.meta, Journal: journaling.New(s.env, deps.Journal, s.meta, syncCopy), Chunks: s.cache,
-		Observers: s.observers, Closed: closed, Jobs: running, Locks: held,
-		Namespace: s.info.Name, Page: cfg.Page, MayPrefetch: s.mayPrefetch,
+	s.parts = parts.Assemble(parts.Config{
+		Namespace: s.info.Name,
+		Meta: meta.Config{
+			Inodes: cfg.Inodes, Entries: cfg.Entries, IdleDeltas: cfg.IdleDeltas, Page: cfg.Page,
+			Backlog: cfg.Backlog, InodeCredit: cfg.InodeCredit, UploadBatch: cfg.UploadBatch,
+			Linger: cfg.Linger, Quantum: cfg.Quantum, Quiet: cfg.Quiet, Idle: cfg.Idle, Shared: cfg.Shared,
+		},
+		Writes: writeback.Config{
+			Flushes: cfg.Flushes, UploadBatch: cfg.UploadBatch, UploadWindow: cfg.UploadWindow, Bundle: cfg.Bundle, Bundles: cfg.Bundles,
+			Linger: cfg.Linger, Quiet: cfg.Quiet, FullWait: cfg.FullWait,
+		},
+		Content:  content.Config{Chunking: chunk.Params(s.info.Chunking), Nodes: cfg.Nodes, Offer: deps.Offer, Sending: deps.Sending},
+		Recovery: recovery.Config{Inodes: cfg.Inodes, History: deps.History, ReadOnly: s.info.ReadOnly},
+	}, outside)
+	s.content = s.parts.Files.Content()
+	catalogues := snapshot.Fetcher{
+		Env: s.env, Hub: s.parts.Hub, Chunks: s.cache, Content: s.content,
+		PrefetchOff: cfg.PrefetchMode == prefetch.Off, MayPrefetch: s.mayPrefetch,
 	}
-	s.quota = quota.New(s.env, s.hub.Send, s.meta.AwaitPublishes)
-	s.files = writeback.New(writeback.Config{
-		Flushes: cfg.Flushes, UploadBatch: cfg.UploadBatch, UploadWindow: cfg.UploadWindow, Bundle: cfg.Bundle, Bundles: cfg.Bundles,
-		Linger: cfg.Linger, Quiet: cfg.Quiet, FullWait: cfg.FullWait,
-	}, s.hub, s.quota, hasher, content.Config{
-		Chunking: chunk.Params(s.info.Chunking), Nodes: cfg.Nodes, Offer: deps.Offer, Sending: deps.Sending,
-	})
-	s.content = s.files.Content()
-	s.changes = changes.New(s.files, cfg.Backlog > 0)
-	s.locks = locks.New(s.files, cfg.Shared)
-	catalogues := snapshot.Fetcher{Client: s.hub, Content: s.content, PrefetchOff: cfg.PrefetchMode == prefetch.Off}
 	s.snapshots = snapshot.NewTrees(snapshot.Deps{
-		Env: s.env, Meta: s.meta, Page: cfg.Page, Read: catalogues.Read, Prefetch: catalogues.Prefetch,
+		Env: s.env, Meta: s.parts.Meta, Page: cfg.Page, Read: catalogues.Read, Prefetch: catalogues.Prefetch,
 	})
-	s.recovery = recovery.New(recovery.Config{Inodes: cfg.Inodes, History: deps.History, ReadOnly: s.info.ReadOnly}, s.files, hasher)
-	s.sessions = session.New(s.connect, hasher, s.files, s.quota, s.locks, s.recovery)
-	s.hub.FreeRemoved = s.files.FreeRemoved
 }
 
 // start begins the first session and the background work, and replays the journal. sameSession says that an earlier process has
 // had that session.
 func (s *Spoke) start(ctx context.Context, opened session.Opened, sameSession bool) error {
 	s.startPrefetch()
-	ss := s.sessions.Start(opened)
-	s.hub.Locks.Table().SetContinued(sameSession)
-	s.env.Go(s.files.RunFlusher)
-	s.env.Go(s.hub.Journal.RunTrimmer)
-	s.env.Go(s.changes.RunBatches)
+	ss := s.parts.Sessions.Start(opened)
+	s.parts.Held.Table().SetContinued(sameSession)
+	s.env.Go(s.parts.Files.RunFlusher)
+	s.env.Go(s.parts.Journal.RunTrimmer)
+	s.env.Go(s.parts.Changes.RunBatches)
 	stop := context.AfterFunc(ctx, s.env.Stop) // a command that was sent waits for the hub as long as the spoke lives
-	err := s.recovery.Replay(ctx, sameSession, func() { s.sessions.Listen(ss) })
-	if stopped := !stop(); stopped || err != nil {
+	err := s.parts.Recovery.Replay(ctx, sameSession, func() { s.parts.Sessions.Listen(ss) })
+	stopped := !stop()
+	if stopped || err != nil {
 		return cmp.Or(err, ctx.Err())
 	}
 	return nil
@@ -181,11 +161,11 @@ func (s *Spoke) Cache() *cache.Store { return s.cache }
 func (s *Spoke) Asked() int64 { return s.bytesRead.Load() }
 
 // FlushAll publishes everything that is dirty now.
-func (s *Spoke) FlushAll(ctx context.Context) error { return s.files.FlushAll(ctx) }
+func (s *Spoke) FlushAll(ctx context.Context) error { return s.parts.Files.FlushAll(ctx) }
 
 // Usage asks the hub how much the namespace holds.
 func (s *Spoke) Usage(ctx context.Context) (fabric.Usage, error) {
-	return s.hub.Usage(ctx, fabric.RootIno)
+	return s.parts.Hub.Usage(ctx, fabric.RootIno)
 }
 
 // ClaimsClients reports whether the hub supports ClaimClient.
@@ -194,5 +174,5 @@ func (s *Spoke) ClaimsClients() bool { return s.env.ClusterHas(feature.SiteClien
 // ClaimClient makes this node the one that serves an NFS client. It fails with Precondition if the client has gone on to
 // another node. ctx ends only the wait for a lease, since nobody would release a claim whose outcome is unknown.
 func (s *Spoke) ClaimClient(ctx context.Context, client fabric.SiteClient) (fabric.ClientClaim, error) {
-	return s.hub.ClaimClient(ctx, client)
+	return s.parts.Hub.ClaimClient(ctx, client)
 }

@@ -25,11 +25,12 @@ type Status struct {
 
 // Status returns the spoke's current state.
 func (s *Spoke) Status() Status {
-	st := s.meta.Status()
+	st := s.parts.Meta.Status()
 	live, _ := s.deps.Journal.Live()
 	return Status{
 		State: st.Lease.String(), Epoch: st.Epoch, Term: st.Term, Rights: st.Rights, Lapsed: max(0, -st.LeaseLeft),
-		Dirty: st.Dirty, Parked: st.Parked, Steps: st.Ops, SingleCopy: st.SingleCopy, Journal: live, JournalError: s.files.JournalError(),
+		Dirty: st.Dirty, Parked: st.Parked, Steps: st.Ops, SingleCopy: st.SingleCopy,
+		Journal: live, JournalError: s.parts.Files.JournalError(),
 	}
 }
 
@@ -48,14 +49,16 @@ type Counts struct {
 
 // Counts returns the current counts.
 func (s *Spoke) Counts() Counts {
-	st := s.meta.Status()
+	st := s.parts.Meta.Status()
 	c := Counts{
-		Read: s.bytesRead.Load(), Written: s.files.Written(), Waits: s.waits.Load(), Waited: time.Duration(s.waited.Load()),
+		Read: s.bytesRead.Load(), Written: s.parts.Files.Written(), Waits: s.waits.Load(), Waited: time.Duration(s.waited.Load()),
 		RoundTrip: st.RoundTrip, LeaseLeft: max(0, st.LeaseLeft), Lag: st.Lag, ClockOffset: st.ClockOffset,
 	}
-	c.Recalls, c.SessionsLost = s.sessions.Counts()
+	c.Recalls, c.SessionsLost = s.parts.Sessions.Counts()
 	return c
 }
 
 // Waiting returns what the spoke's requests are waiting for now.
-func (s *Spoke) Waiting() []waits.Summary { return append(s.env.Waits.List(), s.observers.Stuck()...) }
+func (s *Spoke) Waiting() []waits.Summary {
+	return append(s.env.Waits.List(), s.parts.Observers.Stuck()...)
+}

@@ -13,13 +13,13 @@ func (v *view) Sync(ctx context.Context, ino fabric.Ino) error {
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
 	if v.durableAtSpoke() {
-		v.s.meta.CloseVersion(v.writer(), ino, pending.NoWindow)
+		v.s.parts.Meta.CloseVersion(v.writer(), ino, pending.NoWindow)
 	}
 	by := v.caller(ctx)
-	if err := v.s.changes.Commit(ctx, by, ino); err != nil {
+	if err := v.s.parts.Changes.Commit(ctx, by, ino); err != nil {
 		return err
 	}
-	conflicted := v.s.meta.TakeConflict(ino)
+	conflicted := v.s.parts.Meta.TakeConflict(ino)
 	if conflicted {
 		return fabric.Fenced
 	}

@@ -35,7 +35,7 @@ func (v *view) StatFSAt(ctx context.Context, ino fabric.Ino) (fabric.Usage, erro
 	}
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
-	return v.s.hub.Usage(ctx, ino.Live())
+	return v.s.parts.Hub.Usage(ctx, ino.Live())
 }
 
 // Stat implements fabric.FS.
@@ -91,7 +91,7 @@ func (v *view) writer() order.Writer {
 
 // job returns the job that makes a call, or nil if that is unknown.
 func (v *view) job(ctx context.Context) *jobs.Job {
-	return v.s.hub.Jobs.Of(caller.JobOf(ctx), v.writer())
+	return v.s.parts.Jobs.Of(caller.JobOf(ctx), v.writer())
 }
 
 func (v *view) caller(ctx context.Context) meta.Caller { return v.callerIn(v.job(ctx)) }

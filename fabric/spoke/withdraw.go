@@ -67,7 +67,7 @@ func (p *portal) Watch(o fabric.Observer) (fabric.Watcher, func()) {
 	if p.snapshot != nil {
 		return p.watchSnapshot(o)
 	}
-	from, leaveNamespace := p.s.observers.Add(o)
+	from, leaveNamespace := p.s.parts.Observers.Add(o)
 	_, leaveSlot := p.slot.observers.Add(o)
 	return from, func() {
 		leaveSlot()

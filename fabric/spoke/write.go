@@ -68,20 +68,20 @@ func (h *handle) write(ctx context.Context, c writeback.Change) (int64, fabric.C
 	ctx, cancel := h.v.withFailAfter(ctx)
 	defer cancel()
 	if h.v.who.UID != 0 {
-		a, err := h.s.hub.Resolver().Stat(ctx, h.ino)
+		a, err := h.s.parts.Hub.Resolver().Stat(ctx, h.ino)
 		if err != nil {
 			return 0, fabric.Change{}, err
 		}
 		c.KillPriv = h.v.dropsPrivileges(&a)
 	}
 	if h.job != nil && !h.written.Swap(true) {
-		_ = h.s.hub.Jobs.Enter(h.job, h.s.meta.Hint(h.ino).Dir) // the write checks the job
+		_ = h.s.parts.Jobs.Enter(h.job, h.s.parts.Meta.Hint(h.ino).Dir) // the write checks the job
 	}
 	c.Job = h.job
 	c.Through = h
 	c.Overflows = h.v.durableAtSpoke()
 	off, ch, err := h.v.write(ctx, h.ino, &c)
-	if h.s.changes.FreeUndoLog(ctx, h.v.callerIn(h.job), err) {
+	if h.s.parts.Changes.FreeUndoLog(ctx, h.v.callerIn(h.job), err) {
 		return h.v.write(ctx, h.ino, &c)
 	}
 	return off, ch, err
@@ -90,18 +90,18 @@ func (h *handle) write(ctx context.Context, c writeback.Change) (int64, fabric.C
 // truncate sets a file's size under W.
 func (v *view) truncate(ctx context.Context, a *fabric.Attr, size int64) (fabric.Change, error) {
 	by := v.caller(ctx)
-	if err := v.s.hub.Jobs.Enter(by.Job, v.s.meta.Hint(a.Ino).Dir); err != nil {
+	if err := v.s.parts.Jobs.Enter(by.Job, v.s.parts.Meta.Hint(a.Ino).Dir); err != nil {
 		return fabric.Change{}, err
 	}
 	if size < a.Size {
-		if err := v.s.changes.OrderTruncation(ctx, by, a); err != nil {
+		if err := v.s.parts.Changes.OrderTruncation(ctx, by, a); err != nil {
 			return fabric.Change{}, err
 		}
 		if err := v.checkWritable(a.Ino); err != nil { // the node may have begun to stop meanwhile, and would refuse the new content
 			return fabric.Change{}, err
 		}
 	}
-	if err := v.s.meta.CheckJob(ctx, by.Job); err != nil {
+	if err := v.s.parts.Meta.CheckJob(ctx, by.Job); err != nil {
 		return fabric.Change{}, err
 	}
 	c := writeback.Change{Record: journal.Record{Type: journal.Truncate, Off: size}, KillPriv: v.dropsPrivileges(a), Job: by.Job}
@@ -114,7 +114,7 @@ func (v *view) write(ctx context.Context, ino fabric.Ino, c *writeback.Change) (
 	c.Skip = v.who.From
 	c.WaitLimit = v.fetchLimit()
 	c.Limited = v.s.access.Load().Bytes != 0
-	return v.s.files.Write(ctx, ino, c)
+	return v.s.parts.Files.Write(ctx, ino, c)
 }
 
 // Preallocation implements writeback.OpenFile.
@@ -135,9 +135,9 @@ func (h *handle) Reserve(ctx context.Context, off, n int64) error {
 	}
 	ctx, cancel := h.v.withFailAfter(ctx)
 	defer cancel()
-	attr, err := h.s.hub.Resolver().Stat(ctx, h.ino)
+	attr, err := h.s.parts.Hub.Resolver().Stat(ctx, h.ino)
 	if err != nil || attr.Tree == 0 && h.s.access.Load().Bytes == 0 {
 		return err
 	}
-	return h.s.quota.Preallocate(ctx, &h.prealloc, &attr, off, n)
+	return h.s.parts.Quota.Preallocate(ctx, &h.prealloc, &attr, off, n)
 }

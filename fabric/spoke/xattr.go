@@ -54,15 +54,15 @@ func copyValue(p, value []byte) (int, error) {
 // loadXattrs returns an inode's xattrs, without the one that describes the content if there are unpublished writes.
 func (v *view) loadXattrs(ctx context.Context, ino fabric.Ino) ([]namespace.Xattr, error) {
 	if v.p.snapshot == nil && speculates(v.p.mode) {
-		_, _ = v.s.hub.Resolver().AcquireAll(ctx, v.s.meta.WantsForXattrs(ino)) // an error comes again below
+		_, _ = v.s.parts.Hub.Resolver().AcquireAll(ctx, v.s.parts.Meta.WantsForXattrs(ino)) // an error comes again below
 	}
 	// Checked first too, because a publish may end right after the old xattrs have been loaded.
-	wasDirty := v.s.meta.FileState(ino).Dirty != nil
+	wasDirty := v.s.parts.Meta.FileState(ino).Dirty != nil
 	st, err := v.resolver().LoadInode(ctx, ino, false)
 	if err != nil {
 		return nil, err
 	}
-	if wasDirty || v.s.meta.FileState(ino).Dirty != nil {
+	if wasDirty || v.s.parts.Meta.FileState(ino).Dirty != nil {
 		return names.WithoutContentXattr(st.Xattrs), nil
 	}
 	return st.Xattrs, nil
@@ -109,11 +109,11 @@ func (v *view) SetXattr(ctx context.Context, ino fabric.Ino, name string, value 
 	}
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
-	if err := v.s.meta.CheckJob(ctx, v.job(ctx)); err != nil {
+	if err := v.s.parts.Meta.CheckJob(ctx, v.job(ctx)); err != nil {
 		return err
 	}
 	if name == fabric.ContentXattr { // it describes the current content, so publish that first
-		if err := v.s.files.Sync(ctx, ino); err != nil {
+		if err := v.s.parts.Files.Sync(ctx, ino); err != nil {
 			return err
 		}
 		if d := caller.DescriptionOf(ctx); d != nil {
@@ -121,7 +121,7 @@ func (v *view) SetXattr(ctx context.Context, ino fabric.Ino, name string, value 
 			return nil
 		}
 	}
-	_, err := v.s.hub.Run(ctx,
+	_, err := v.s.parts.Commands.Run(ctx,
 		&namespace.SetXattr{Ino: ino, Name: strings.Clone(name), Value: slices.Clone(value), Mode: m, Who: v.who}, v.who.From)
 	return err
 }
@@ -133,9 +133,9 @@ func (v *view) RemoveXattr(ctx context.Context, ino fabric.Ino, name string) err
 	}
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
-	if err := v.s.meta.CheckJob(ctx, v.job(ctx)); err != nil {
+	if err := v.s.parts.Meta.CheckJob(ctx, v.job(ctx)); err != nil {
 		return err
 	}
-	_, err := v.s.hub.Run(ctx, &namespace.RemoveXattr{Ino: ino, Name: strings.Clone(name), Who: v.who}, v.who.From)
+	_, err := v.s.parts.Commands.Run(ctx, &namespace.RemoveXattr{Ino: ino, Name: strings.Clone(name), Who: v.who}, v.who.From)
 	return err
 }

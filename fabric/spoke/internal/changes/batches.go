@@ -17,7 +17,7 @@ import (
 func (d *Sender) RunBatches() {
 	var pause time.Duration
 	for d.Ctx.Err() == nil {
-		ss, err := d.AwaitSession(d.Ctx)
+		ss, err := d.Hub.AwaitSession(d.Ctx)
 		if err != nil {
 			return
 		}
@@ -26,7 +26,7 @@ func (d *Sender) RunBatches() {
 			d.Go(func() { ss.Hub.Release(ss.Ctx, b.Release) }) // if this is lost, the hub recalls W when it needs it
 		}
 		if b.HeldUp {
-			d.files.HurryUploads()
+			d.Files.HurryUploads()
 		}
 		if len(b.Ops) == 0 {
 			awaitWork(ss.Ctx, b)
@@ -59,12 +59,12 @@ func (d *Sender) sendBatch(ss *remote.Session, b *meta.Batch) error {
 		d.Journal.NoteSkips()
 	}
 	began := d.Now()
-	reply, err := d.SendBatch(ss, b.Ops)
+	reply, err := d.Hub.SendBatch(ss, b.Ops)
 	if err != nil {
 		b.Fail(err)
 		return err
 	}
-	d.files.Window.Add(order.Upload{Began: began, Ended: d.Now(), Bytes: int64(b.Bytes)}) // small files travel in batches
+	d.Files.Window.Add(order.Upload{Began: began, Ended: d.Now(), Bytes: int64(b.Bytes)}) // small files travel in batches
 	conflicts := b.NoteReply(reply.Grants, reply.Results)
 	if conflicts > 0 {
 		d.Log.Warn("deferred operations conflict, or follow lost changes; parked new names and skipped the rest",
@@ -76,6 +76,6 @@ func (d *Sender) sendBatch(ss *remote.Session, b *meta.Batch) error {
 		return b.Finish(reply.Results)
 	}
 	err = d.Journal.Dequeue(b, reply.Results)
-	d.files.Wake() // files may have been waiting for their names to reach the hub
+	d.Files.Wake() // files may have been waiting for their names to reach the hub
 	return err
 }

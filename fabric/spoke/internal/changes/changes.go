@@ -9,21 +9,55 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/commands"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/journaling"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/orphans"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/writeback"
 )
 
+// Hub is what this package needs of remote.Client.
+type Hub interface {
+	AwaitSession(context.Context) (*remote.Session, error)
+	SessionOf(*meta.Session) *remote.Session
+	Send(context.Context, ...namespace.Op) ([]namespace.OpResult, error)
+	SendOnPublishSlot(*remote.Session, fabric.Ino, ...namespace.Op) (namespace.OpResult, error)
+	SendBatch(*remote.Session, []namespace.Op) (remote.Reply, error)
+	CheckWanted(context.Context) error
+	Resolver() remote.Resolver
+	AcquireWrite(context.Context, fabric.Ino, rights.Right) (namespace.Inode, error)
+	ListAll(ctx context.Context, dir fabric.Ino, pages int) error
+}
+
+// Deps are the parts that a Sender uses.
+type Deps struct {
+	*env.Env
+	Meta     *meta.Cache
+	Journal  *journaling.Journal
+	Closed   *order.Tracker
+	Jobs     *jobs.Table
+	Locks    *locktable.Current
+	Hub      Hub
+	Orphans  *orphans.Releaser
+	Commands *commands.Runner
+	Files    *writeback.Writer
+}
+
 // Sender makes the changes of one namespace. It is safe for concurrent use.
 type Sender struct {
-	*remote.Client
-	files     *writeback.Writer
+	Deps
 	deferring bool // ops may be deferred at all
 }
 
 // New returns a Sender, whose deferred ops leave while RunBatches runs.
-func New(files *writeback.Writer, deferring bool) *Sender {
-	return &Sender{Client: files.Client, files: files, deferring: deferring}
+func New(d Deps, deferring bool) *Sender {
+	return &Sender{Deps: d, deferring: deferring}
 }
 
 // MayDefer reports whether a caller's changes may be deferred.
@@ -46,7 +80,7 @@ func (d *Sender) Do(ctx context.Context, by meta.Caller, op namespace.Op) (names
 func (d *Sender) deferOrSend(ctx context.Context, by meta.Caller, op namespace.Op) (namespace.OpResult, error) {
 	window := int64(meta.NeverDefer)
 	if d.MayDefer(&by) {
-		window = d.files.Window.Bytes()
+		window = d.Files.Window.Bytes()
 	}
 	change := d.Meta.NewChange(by, op, window)
 	for {
@@ -60,7 +94,7 @@ func (d *Sender) deferOrSend(ctx context.Context, by meta.Caller, op namespace.O
 		case meta.SendToHub:
 			return d.sendOp(ctx, change)
 		case meta.AwaitRound:
-			err = d.files.AwaitPublished(ctx, change.Round)
+			err = d.Files.AwaitPublished(ctx, change.Round)
 		case meta.AcquireDir:
 			err = d.prepareDir(ctx, by.Who, change.Acquisition)
 		case meta.TakeAhead:
@@ -75,7 +109,7 @@ func (d *Sender) deferOrSend(ctx context.Context, by meta.Caller, op namespace.O
 // Commit makes a caller's deferred ops, and the writes to ino unless it is 0, as durable as the caller requires.
 func (d *Sender) Commit(ctx context.Context, by meta.Caller, ino fabric.Ino) error {
 	ops := d.Meta.OpsBefore(ino).With(d.Closed.State(by.Writer, 0).LastOp)
-	return d.files.Commit(ctx, writeback.Durability{Ino: ino, Ops: ops, AtSpoke: by.Durable, Hold: by.Hold})
+	return d.Files.Commit(ctx, writeback.Durability{Ino: ino, Ops: ops, AtSpoke: by.Durable, Hold: by.Hold})
 }
 
 // FreeUndoLog waits until the hub no longer keeps the files that the caller has removed, if err says that a quota is full. It
@@ -84,9 +118,9 @@ func (d *Sender) FreeUndoLog(ctx context.Context, by meta.Caller, err error) boo
 	if fabric.CodeOf(err) != fabric.Quota || !by.Durable {
 		return false
 	}
-	if err := d.files.AwaitPublished(ctx, d.Closed.Pending(by.Writer, 0)); err != nil {
+	if err := d.Files.AwaitPublished(ctx, d.Closed.Pending(by.Writer, 0)); err != nil {
 		return false
 	}
-	d.files.ReleaseKept()
+	d.Files.ReleaseKept()
 	return d.Meta.AwaitUnpinned(ctx) == nil
 }

@@ -22,7 +22,7 @@ func create(n *parttest.Node, dir fabric.Ino) error {
 
 // closeSlowFile closes a file whose upload takes a minute.
 func closeSlowFile(n *parttest.Node) fabric.Ino {
-	n.Hub.Bucket.SlowPuts.Store(true)
+	n.Server.Bucket.SlowPuts.Store(true)
 	ino := n.DirtyFile(strings.Repeat("x", 2*fabric.MaxInline))
 	n.Meta.CloseVersion(parttest.Mount().Writer, ino, pending.NoWindow)
 	return ino
@@ -34,7 +34,7 @@ func TestADeferredChangeReachesTheHubAfterTheClosedFile(t *testing.T) {
 		ino := closeSlowFile(n)
 		n.Must(create(n, dir))
 		n.Must(<-n.Blocked("the upload", func() error { return n.Meta.AwaitAllOps(n.Ctx) }))
-		state, _ := namespace.GetInode(n.Hub.State(), ino)
+		state, _ := namespace.GetInode(n.Server.State(), ino)
 		if named := n.HubHas(dir, "marker"); !named || state.Size == 0 {
 			t.Errorf("the hub has the marker: %v, and %d bytes of the file; want both", named, state.Size)
 		}
@@ -43,7 +43,7 @@ func TestADeferredChangeReachesTheHubAfterTheClosedFile(t *testing.T) {
 
 func TestAChangeAtTheHubWaitsForTheClosedFileAndFailsIfThatIsLost(t *testing.T) {
 	parttest.Run(t, func(t *testing.T, n *parttest.Node) {
-		n.Changes = changes.New(n.Files, false)
+		n.Changes = changes.New(n.Changes.Deps, false)
 		ino := closeSlowFile(n)
 		done := n.Blocked("the upload", func() error { return create(n, fabric.RootIno) })
 		n.Must(n.Files.HandleRefusal(n.Meta.File(ino), fabric.Stale))
@@ -61,7 +61,7 @@ func TestAChangeThatOvertakesATinyFileIsRefusedAndSentAgain(t *testing.T) {
 			return nil
 		})
 		time.Sleep(time.Minute)
-		n.Changes = changes.New(n.Files, false)
+		n.Changes = changes.New(n.Changes.Deps, false)
 		ino := n.DirtyFile("tiny")
 		n.Meta.CloseVersion(parttest.Mount().Writer, ino, pending.NoWindow)
 		var commands atomic.Int32

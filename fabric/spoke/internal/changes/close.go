@@ -20,11 +20,11 @@ func (d *Sender) Close(ctx context.Context, by meta.Caller, ino fabric.Ino) erro
 		return by.Job.Err()
 	}
 	for {
-		first := d.Meta.CloseVersion(by.Writer, ino, d.files.Window.Bytes())
+		first := d.Meta.CloseVersion(by.Writer, ino, d.Files.Window.Bytes())
 		if len(first) == 0 {
 			return by.Job.Err()
 		}
-		err := d.files.AwaitPublished(ctx, first)
+		err := d.Files.AwaitPublished(ctx, first)
 		refusal, refused := errors.AsType[*writeback.RefusedError](err)
 		concernsOthers := refused && refusal.Ino != ino && by.Job != nil
 		if err != nil && !concernsOthers {

@@ -14,7 +14,7 @@ import (
 
 // deferOp defers a change that has reached the step meta.Defer, and returns once it is as durable as its caller requires.
 func (d *Sender) deferOp(ctx context.Context, change *meta.Change) (namespace.OpResult, error) {
-	stillAllowed := func() error { return cmp.Or(d.CheckWanted(ctx), d.Locks.CheckNotLostHolder(ctx)) }
+	stillAllowed := func() error { return cmp.Or(d.Hub.CheckWanted(ctx), d.Locks.CheckNotLostHolder(ctx)) }
 	deferred, journalRefused, err := d.Journal.Defer(ctx, change, stillAllowed)
 	if err != nil {
 		return namespace.OpResult{}, err
@@ -26,10 +26,10 @@ func (d *Sender) deferOp(ctx context.Context, change *meta.Change) (namespace.Op
 	if journalRefused {
 		onlyAtHub = oplog.Point{deferred.Seq}
 	}
-	d.files.FlushFollowed(deferred.Flush)
-	d.files.FreeRemoved(meta.Removed{Discarded: deferred.Removed, After: onlyAtHub})
+	d.Files.FlushFollowed(deferred.Flush)
+	d.Orphans.FreeRemoved(meta.Removed{Discarded: deferred.Removed, After: onlyAtHub})
 	r := deferred.Result
-	if err := d.FinishOp(ctx, change.Op, &r, change.Who.From); err != nil {
+	if err := d.Commands.FinishOp(ctx, change.Op, &r, change.Who.From); err != nil {
 		return r, err
 	}
 	switch {
@@ -44,7 +44,7 @@ func (d *Sender) deferOp(ctx context.Context, change *meta.Change) (namespace.Op
 		err = fabric.Unknown
 	}
 	if err == nil && journalRefused { // FinishOp has left out the new versions, because the journal lacked the op
-		d.Conclude(&r)
+		d.Commands.Conclude(&r)
 	}
 	return r, env.InDoubt(err)
 }
@@ -66,7 +66,7 @@ func (d *Sender) prepareDir(ctx context.Context, who *fabric.Cred, a *meta.Acqui
 
 // acquireDir gets all entries of a directory, W, and its next cookie.
 func (d *Sender) acquireDir(ctx context.Context, who *fabric.Cred, a *meta.Acquisition) error {
-	attr, err := d.Resolver().Attr(ctx, a.Dir, false)
+	attr, err := d.Hub.Resolver().Attr(ctx, a.Dir, false)
 	switch {
 	case err != nil:
 		return err
@@ -77,12 +77,12 @@ func (d *Sender) acquireDir(ctx context.Context, who *fabric.Cred, a *meta.Acqui
 	case who.May(&attr, fabric.PermWrite) == 0:
 		return nil
 	}
-	if err := d.ListAll(ctx, a.Dir, a.Pages); err != nil {
+	if err := d.Hub.ListAll(ctx, a.Dir, a.Pages); err != nil {
 		return err
 	}
 	missingW := a.Listed(&attr)
 	if missingW {
-		if _, err := d.AcquireWrite(ctx, a.Dir, rights.R|rights.D|rights.W); err != nil {
+		if _, err := d.Hub.AcquireWrite(ctx, a.Dir, rights.R|rights.D|rights.W); err != nil {
 			return err
 		}
 	}
@@ -92,7 +92,7 @@ func (d *Sender) acquireDir(ctx context.Context, who *fabric.Cred, a *meta.Acqui
 	}
 	var results []namespace.OpResult
 	if len(req.Ops) > 0 {
-		results, err = d.Send(ctx, req.Ops...)
+		results, err = d.Hub.Send(ctx, req.Ops...)
 	}
 	a.StoreCookies(&req, results)
 	return err
@@ -102,7 +102,7 @@ func (d *Sender) acquireDir(ctx context.Context, who *fabric.Cred, a *meta.Acqui
 func (d *Sender) prepareRemoval(ctx context.Context, r *meta.Removal) {
 	defer r.End()
 	if r.Pages > 0 {
-		_ = d.ListAll(ctx, r.Dir, r.Pages)
+		_ = d.Hub.ListAll(ctx, r.Dir, r.Pages)
 	}
-	_, _ = d.Resolver().AcquireAll(ctx, r.Wants())
+	_, _ = d.Hub.Resolver().AcquireAll(ctx, r.Wants())
 }

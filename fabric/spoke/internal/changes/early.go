@@ -36,7 +36,7 @@ func (d *Sender) sendEarly(ctx context.Context, change *meta.Change) (r namespac
 	if err := d.admit(ctx, &change.Turn); err != nil {
 		return r, true, err
 	}
-	r, err = d.Run(ctx, change.Op, change.Who.From, follows)
+	r, err = d.Commands.Run(ctx, change.Op, change.Who.From, follows)
 	return r, r.Code != fabric.Unavailable, err
 }
 
@@ -65,11 +65,11 @@ func (d *Sender) publishTinyFiles(ctx context.Context, t *meta.Turn) *namespace.
 			return nil
 		}
 		data := make([]byte, version.Size)
-		if err := d.files.Content().Read(ctx, &version, data, 0, storage.Demand, nil); err != nil {
+		if err := d.Files.Content().Read(ctx, &version, data, 0, storage.Demand, nil); err != nil {
 			return nil
 		}
 		follows.Files = append(follows.Files, namespace.InlineSum{Ino: v.Ino, Sum: sha256.Sum256(data)})
 	}
-	d.files.FlushFollowed(d.Meta.Follow(versions))
+	d.Files.FlushFollowed(d.Meta.Follow(versions))
 	return follows
 }

@@ -26,9 +26,9 @@ func (d *Sender) sendOp(ctx context.Context, change *meta.Change) (namespace.OpR
 		return namespace.OpResult{}, err
 	}
 	if log := change.Rule.UndoLog; log != 0 {
-		return d.Run(ctx, change.Op, change.Who.From, &namespace.Ordered{Writer: log})
+		return d.Commands.Run(ctx, change.Op, change.Who.From, &namespace.Ordered{Writer: log})
 	}
-	return d.Run(ctx, change.Op, change.Who.From)
+	return d.Commands.Run(ctx, change.Op, change.Who.From)
 }
 
 // awaitTurn returns once the hub has what a call follows: the writer's deferred ops, and its closed files or promises of
@@ -71,7 +71,7 @@ func (d *Sender) admit(ctx context.Context, t *meta.Turn) error {
 // awaitClosedFiles waits for the publishes that a call follows. A refused one concerns a known job only if it stops the job.
 func (d *Sender) awaitClosedFiles(ctx context.Context, t *meta.Turn) error {
 	for {
-		err := d.files.AwaitPublished(ctx, t.Files())
+		err := d.Files.AwaitPublished(ctx, t.Files())
 		_, refused := errors.AsType[*writeback.RefusedError](err)
 		jobGoesOn := t.Job != nil && t.Job.Err() == nil
 		if !refused || !jobGoesOn {
@@ -104,7 +104,7 @@ func (d *Sender) OrderTruncation(ctx context.Context, by meta.Caller, a *fabric.
 
 // keepContent adds the content of a call's victim to the undo log.
 func (d *Sender) keepContent(ctx context.Context, t *meta.Turn) error {
-	state, err := d.Resolver().LoadInode(ctx, t.Victim, true)
+	state, err := d.Hub.Resolver().LoadInode(ctx, t.Victim, true)
 	if err != nil {
 		return err
 	}
@@ -113,10 +113,10 @@ func (d *Sender) keepContent(ctx context.Context, t *meta.Turn) error {
 		return nil
 	}
 	op := &namespace.KeepContent{Writer: t.Rule.UndoLog, Ino: t.Victim, Data: make([]byte, version.Size)}
-	if err := d.files.Content().Read(ctx, version, op.Data, 0, storage.Demand, nil); err != nil {
-		return d.files.AwaitPublished(ctx, t.Files()) // then nothing will have to be undone
+	if err := d.Files.Content().Read(ctx, version, op.Data, 0, storage.Demand, nil); err != nil {
+		return d.Files.AwaitPublished(ctx, t.Files()) // then nothing will have to be undone
 	}
-	_, err = d.Send(ctx, op) // if the hub refuses the op, it refuses the truncation too
+	_, err = d.Hub.Send(ctx, op) // if the hub refuses the op, it refuses the truncation too
 	return err
 }
 
@@ -125,7 +125,7 @@ func (d *Sender) promiseOrPublish(ctx context.Context, t *meta.Turn) error {
 	for some := range slices.Chunk(t.Rule.Follows, oplog.MaxPromises) {
 		accepted, err := d.promise(ctx, t, some)
 		if err == nil && !accepted {
-			err = d.files.AwaitPublished(ctx, some)
+			err = d.Files.AwaitPublished(ctx, some)
 		}
 		if err != nil {
 			return err
@@ -156,7 +156,7 @@ func (d *Sender) promise(ctx context.Context, t *meta.Turn, versions []order.Ver
 }
 
 func (d *Sender) sendPromises(promises *meta.Promises) (accepted bool) {
-	ss := d.SessionOf(promises.In)
+	ss := d.Hub.SessionOf(promises.In)
 	if ss == nil {
 		return false
 	}
@@ -164,6 +164,6 @@ func (d *Sender) sendPromises(promises *meta.Promises) (accepted bool) {
 	if d.ClusterHas(feature.WriterQueues) {
 		ops = append(ops, &namespace.Queues{}) // so that an undo follows the rules of that version
 	}
-	res, err := d.SendOnPublishSlot(ss, promises.List[0].Ino, ops...)
+	res, err := d.Hub.SendOnPublishSlot(ss, promises.List[0].Ino, ops...)
 	return err == nil && res.Code == fabric.OK
 }

@@ -3,6 +3,7 @@ package journaling_test
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -11,13 +12,12 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/parttest"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/pending"
 	"github.com/spokefs/spokefs/internal/base/waits"
 )
 
 // deferCreate queues and journals a create.
 func deferCreate(n *parttest.Node, dir fabric.Ino, name string) error {
-	change := n.Meta.NewChange(parttest.Mount(), parttest.Create(dir, name), pending.NoWindow)
+	change := n.Meta.NewChange(parttest.Mount(), parttest.Create(dir, name), math.MaxInt64)
 	step, err := change.Next(n.Ctx)
 	if step != meta.Defer || err != nil {
 		return fmt.Errorf("got the step %d and the error %v, want to defer", step, err)
@@ -70,7 +70,7 @@ func TestTheSkipNoteComesBeforeTheRecordOfTheLoss(t *testing.T) {
 		dir := n.DeferringDir()
 		ino := n.DirtyFile("lost")
 		n.Command.Freeze(t)
-		n.Meta.CloseVersion(parttest.Mount().Writer, ino, pending.NoWindow)
+		n.Meta.CloseVersion(parttest.Mount().Writer, ino, math.MaxInt64)
 		n.Change(parttest.Create(dir, "marker"))
 		synctest.Wait()
 

@@ -30,14 +30,10 @@ type lockCache struct {
 	stoppedIn *remote.Session // which gets no more cached locks
 }
 
-// hub is what a lockCache needs of remote.Client and meta.Cache.
+// hub is what a lockCache needs of the hub and its sessions.
 type hub interface {
-	Current() *remote.Session
-	AwaitSession(context.Context) (*remote.Session, error)
+	Hub
 	MayGrantLocks(*remote.Session, fabric.Ino) bool
-	Send(context.Context, ...namespace.Op) ([]namespace.OpResult, error)
-	SendIn(context.Context, *remote.Session, ...namespace.Op) ([]namespace.OpResult, error)
-	SendOnPublishSlot(*remote.Session, fabric.Ino, ...namespace.Op) (namespace.OpResult, error)
 }
 
 func newLockCache(e *env.Env, h hub, shared time.Duration) *lockCache {

@@ -42,7 +42,7 @@ const keptReports = 64
 
 // ReportKept asks the hub to reserve the kept locks for the next process, by waiting for locks that the session has.
 func (lm *Manager) ReportKept(ctx context.Context) {
-	ss := lm.Current() // before the table, which is replaced before the session is
+	ss := lm.Hub.Current() // before the table, which is replaced before the session is
 	kept := lm.Locks.Table().Kept()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fabric.Stuck) // also if publishing has used up ctx
 	defer cancel()

@@ -13,14 +13,32 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/writeback"
 )
 
+// Hub is what this package needs of remote.Client.
+type Hub interface {
+	AwaitSession(context.Context) (*remote.Session, error)
+	Current() *remote.Session
+	Send(context.Context, ...namespace.Op) ([]namespace.OpResult, error)
+	SendIn(context.Context, *remote.Session, ...namespace.Op) ([]namespace.OpResult, error)
+	SendOnPublishSlot(*remote.Session, fabric.Ino, ...namespace.Op) (namespace.OpResult, error)
+}
+
+// Deps are the parts that a Manager uses.
+type Deps struct {
+	*env.Env
+	Meta  *meta.Cache
+	Locks *locktable.Current
+	Hub   Hub
+	Files *writeback.Writer
+}
+
 // Manager has the locks of one namespace at one node. It is safe for concurrent use.
 type Manager struct {
-	*remote.Client
-	files  *writeback.Writer
+	Deps
 	cached *lockCache
 
 	checked atomic.Pointer[locktable.Table] // the last one for which parkLostWrites has succeeded
@@ -28,13 +46,12 @@ type Manager struct {
 }
 
 // New returns a Manager without locks. shared is spoke.Config.Shared.
-func New(files *writeback.Writer, shared time.Duration) *Manager {
-	cl := files.Client
-	return &Manager{Client: cl, files: files, cached: newLockCache(cl.Env, sessionHub{cl}, shared)}
+func New(d Deps, shared time.Duration) *Manager {
+	return &Manager{Deps: d, cached: newLockCache(d.Env, sessionHub{d.Hub}, shared)}
 }
 
 // sessionHub implements hub.
-type sessionHub struct{ *remote.Client }
+type sessionHub struct{ Hub }
 
 func (sessionHub) MayGrantLocks(ss *remote.Session, ino fabric.Ino) bool {
 	return ss.MayGrantLocks(ino)
@@ -151,7 +168,7 @@ func (lm *Manager) Test(ctx context.Context, ino fabric.Ino, l fabric.Lock) (fab
 
 // owns reports whether a lock belongs to this node.
 func (lm *Manager) owns(h *namespace.GrantedLock) bool {
-	return h.Session == lm.Current().Ticket.Session
+	return h.Session == lm.Hub.Current().Ticket.Session
 }
 
 // lockOp changes an owner's locks, and returns the ops that undo that.

@@ -67,7 +67,7 @@ func (lm *Manager) reportWaiters(t *locktable.Table, ino fabric.Ino) {
 		return
 	}
 	lm.Go(func() {
-		ss, err := lm.AwaitSession(lm.Ctx)
+		ss, err := lm.Hub.AwaitSession(lm.Ctx)
 		for pause := env.RetryPause; err == nil && !t.IsLost(); { // once t is lost, ss belongs to the next table
 			list, more := t.NextReport(ino)
 			if !more {

@@ -63,7 +63,7 @@ func (lm *Manager) flushForLock(t *locktable.Table, wanted func(*dirty.File) boo
 		f.Hurry()
 	}
 	if len(files) > 1 {
-		lm.files.Wake() // the background works on several at once
+		lm.Files.Wake() // the background works on several at once
 	}
 	for _, f := range files {
 		var pause time.Duration
@@ -86,7 +86,7 @@ func (lm *Manager) flushForLock(t *locktable.Table, wanted func(*dirty.File) boo
 // settleForLock flushes a file. final is false if that is worth another try. Data that the hub refuses is left to be
 // parked, or its lock could never be freed.
 func (lm *Manager) settleForLock(f *dirty.File) (code fabric.Code, final bool) {
-	switch code = fabric.CodeOf(lm.files.Flush(lm.Ctx, f)); code {
+	switch code = fabric.CodeOf(lm.Files.Flush(lm.Ctx, f)); code {
 	case fabric.OK, fabric.Fenced:
 	case fabric.Unavailable, fabric.Unknown, fabric.Canceled:
 		return code, false

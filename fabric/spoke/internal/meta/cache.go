@@ -63,7 +63,8 @@ func New(cfg Config, e *env.Env, hasher *chunk.Hasher, closed *order.Tracker, ru
 	limits := names.Config{Inodes: cfg.Inodes, Entries: cfg.Entries, IdleDeltas: cfg.IdleDeltas, Page: cfg.Page}
 	c.names = names.New(limits, e.Now, c.makeRoomLocked)
 	c.pending = pending.New(pending.Config{
-		Backlog: cfg.Backlog, InodeCredit: cfg.InodeCredit, UploadBatch: cfg.UploadBatch, Linger: cfg.Linger, Quiet: cfg.Quiet, Idle: cfg.Idle,
+		Backlog: cfg.Backlog, InodeCredit: cfg.InodeCredit, UploadBatch: cfg.UploadBatch,
+		Linger: cfg.Linger, Quiet: cfg.Quiet, Idle: cfg.Idle,
 	}, pending.Deps{Env: e, Hasher: hasher, Names: c.names, Markers: c.markers, Ops: c.ops, Closed: closed, Jobs: running, Locks: locks})
 	c.files = c.pending.Files
 	c.losses = c.pending.Losses

@@ -77,7 +77,7 @@ func (h faultyHub) Renew(ctx context.Context, dropped fabric.Term, open []fabric
 // EndSession ends the node's session at the hub. The node finds out at its next renewal.
 func (n *Node) EndSession() {
 	n.t.Helper()
-	n.Must(n.Current().Hub.Close(n.t.Context()))
+	n.Must(n.Hub.Current().Hub.Close(n.t.Context()))
 }
 
 // Restart kills the node, and returns its next process, which has not replayed the journal yet.
@@ -85,7 +85,7 @@ func (n *Node) Restart() *Node {
 	left := n.copyDisk()
 	n.Stop()
 	n.Wait()
-	return start(n.t, n.Hub, left, n.Current().Ticket)
+	return start(n.t, n.Server, left, n.Hub.Current().Ticket)
 }
 
 func (n *Node) copyDisk() *disk.Mem { return n.disk.Crash(rand.New(rand.NewPCG(1, 1)), 100) }
@@ -93,7 +93,7 @@ func (n *Node) copyDisk() *disk.Mem { return n.disk.Crash(rand.New(rand.NewPCG(1
 // Replayable returns the note of each record of a type that a replay would find if the node were killed now.
 func (n *Node) Replayable(typ journal.Type) (notes []string) {
 	n.t.Helper()
-	j, err := journal.Open(journal.Config{}, n.copyDisk(), n.Namespace)
+	j, err := journal.Open(journal.Config{}, n.copyDisk(), n.Hub.Namespace)
 	n.Must(err)
 	defer j.Close()
 	all := j.TakeNotes()

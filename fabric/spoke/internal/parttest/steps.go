@@ -81,7 +81,7 @@ func (n *Node) Write(ino fabric.Ino, text string) error {
 // DirtyFile creates an empty file at the hub, and writes text to it without publishing that.
 func (n *Node) DirtyFile(text string) fabric.Ino {
 	n.t.Helper()
-	res, err := n.Run(n.Ctx, Create(fabric.RootIno, "file"), 0)
+	res, err := n.Commands.Run(n.Ctx, Create(fabric.RootIno, "file"), 0)
 	n.Must(err)
 	n.Must(n.Write(res.Attr.Ino, text))
 	return res.Attr.Ino
@@ -89,7 +89,7 @@ func (n *Node) DirtyFile(text string) fabric.Ino {
 
 // OtherSite starts a whole spoke at another site.
 func (n *Node) OtherSite() fabric.FS {
-	return n.Hub.Volatile("west", spoke.Config{}).Portal("main").As(fabric.Root())
+	return n.Server.Volatile("west", spoke.Config{}).Portal("main").As(fabric.Root())
 }
 
 // Append appends text to a file at another site, and publishes it.
@@ -104,7 +104,7 @@ func Append(ctx context.Context, site fabric.FS, ino fabric.Ino, text string) er
 
 // HubHas reports whether the hub has committed a name.
 func (n *Node) HubHas(dir fabric.Ino, name string) bool {
-	ino, _, _ := namespace.GetDentry(n.Hub.State(), dir, name)
+	ino, _, _ := namespace.GetDentry(n.Server.State(), dir, name)
 	return ino != 0
 }
 
@@ -115,8 +115,8 @@ func (n *Node) WantAtHub(ino fabric.Ino, text string, parked ...string) {
 		n.t.Errorf("the hub has the content %q, want %q", got, text)
 	}
 	var got []string
-	if dir, _, _ := namespace.GetDentry(n.Hub.State(), fabric.RootIno, namespace.ParkName); dir != 0 {
-		_, page, _, err := n.Current().Hub.List(n.Ctx, dir, fabric.Pos{}, n.Page)
+	if dir, _, _ := namespace.GetDentry(n.Server.State(), fabric.RootIno, namespace.ParkName); dir != 0 {
+		_, page, _, err := n.Hub.Current().Hub.List(n.Ctx, dir, fabric.Pos{}, n.Hub.Page)
 		n.Must(err)
 		for i := range page {
 			got = append(got, n.textAtHub(page[i].Inode.Ino))
@@ -128,6 +128,6 @@ func (n *Node) WantAtHub(ino fabric.Ino, text string, parked ...string) {
 }
 
 func (n *Node) textAtHub(ino fabric.Ino) string {
-	state, _ := namespace.GetInode(n.Hub.State(), ino)
+	state, _ := namespace.GetInode(n.Server.State(), ino)
 	return string(state.Content.Inline)
 }

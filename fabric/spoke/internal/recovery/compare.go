@@ -23,7 +23,7 @@ func (rv *Recoverer) restoredSince(u *dirty.Recovered) bool {
 // hasBase reports whether an inode at the hub has the content that the recovered writes were made over.
 func (rv *Recoverer) hasBase(u *dirty.Recovered, state *namespace.Inode) bool {
 	if u.Note != nil {
-		return dirty.SameContent(rv.hasher, &state.Content, &u.Note.Content)
+		return dirty.SameContent(rv.Hasher, &state.Content, &u.Note.Content)
 	}
 	return state.Iver == u.Base && !rv.reusedVersion(u, state)
 }
@@ -44,7 +44,7 @@ func (rv *Recoverer) mayPublish(ctx context.Context, u *dirty.Recovered, state *
 	if rv.restoredSince(u) && !hasBase { // a marker keeps other nodes away, but does not keep the hub from going back
 		return false, nil
 	}
-	return rv.HasMarker(ctx, u.Ino)
+	return rv.Hub.HasMarker(ctx, u.Ino)
 }
 
 // alreadyPublished reports whether the hub's content already contains the dirty writes.
@@ -59,10 +59,10 @@ func (rv *Recoverer) alreadyPublished(ctx context.Context, f *dirty.File, state 
 		p := v.Over[i].Cut(v.Over[i].Off, v.Size)
 		for off := p.Off; off < p.End(); {
 			n := min(int64(len(mine)), p.End()-off)
-			if err := rv.files.Content().Read(ctx, &v, mine[:n], off, storage.Demand, nil); err != nil {
+			if err := rv.Files.Content().Read(ctx, &v, mine[:n], off, storage.Demand, nil); err != nil {
 				return false, err
 			}
-			if err := rv.files.Content().Read(ctx, &atHub, theirs[:n], off, storage.Demand, nil); err != nil {
+			if err := rv.Files.Content().Read(ctx, &atHub, theirs[:n], off, storage.Demand, nil); err != nil {
 				return false, err
 			}
 			if !bytes.Equal(mine[:n], theirs[:n]) {

@@ -22,7 +22,7 @@ func (rv *Recoverer) StopJobs(d *meta.Doubt, restored bool) {
 	for who, file := range d.Promised {
 		var marked bool
 		answered := rv.askUntilAnswered(func(ss *remote.Session) (err error) {
-			marked, err = rv.HasMarkerIn(ss, file.Ino)
+			marked, err = rv.Hub.HasMarkerIn(ss, file.Ino)
 			return err
 		})
 		if answered && !marked {
@@ -58,7 +58,7 @@ func (rv *Recoverer) stopJobsBeyondRestore(d *meta.Doubt) {
 // questions, it does not wait for deferred ops, which wait for the answer.
 func (rv *Recoverer) askUntilAnswered(ask func(*remote.Session) error) bool {
 	for pause := time.Duration(0); ; {
-		ss, err := rv.AwaitSession(rv.Ctx)
+		ss, err := rv.Hub.AwaitSession(rv.Ctx)
 		if err != nil {
 			return false
 		}

@@ -13,8 +13,8 @@ import (
 // replay restarts a node, and recovers its journal.
 func replay(old *parttest.Node) *parttest.Node {
 	n := old.Restart()
-	ss := n.Current()
-	sameSession := ss.Ticket.Session == old.Current().Ticket.Session
+	ss := n.Hub.Current()
+	sameSession := ss.Ticket.Session == old.Hub.Current().Ticket.Session
 	n.Must(n.Recovery.Replay(n.Ctx, sameSession, func() { n.Sessions.Listen(ss) }))
 	return n
 }

@@ -16,21 +16,43 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/journaling"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/markers"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/writeback"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 )
 
+// Hub is what this package needs of remote.Client.
+type Hub interface {
+	AwaitSession(context.Context) (*remote.Session, error)
+	Current() *remote.Session
+	SendRepeatable(context.Context, fabric.Ino, namespace.Op) (namespace.OpResult, error)
+	Resolver() remote.Resolver
+	HasMarker(context.Context, fabric.Ino) (bool, error)
+	HasMarkerIn(*remote.Session, fabric.Ino) (bool, error)
+}
+
+// Deps are the parts that a Recoverer uses.
+type Deps struct {
+	*env.Env
+	Meta    *meta.Cache
+	Journal *journaling.Journal
+	Closed  *order.Tracker
+	Hasher  *chunk.Hasher
+	Hub     Hub
+	Files   *writeback.Writer
+}
+
 // Recoverer recovers the writes to one namespace. It has no state of its own.
 type Recoverer struct {
-	*remote.Client
-	files  *writeback.Writer
-	hasher *chunk.Hasher
-	cfg    Config
+	Deps
+	cfg Config
 }
 
 // Config says what a replay may rely on.
@@ -41,8 +63,8 @@ type Config struct {
 }
 
 // New returns a Recoverer.
-func New(cfg Config, files *writeback.Writer, hasher *chunk.Hasher) *Recoverer {
-	return &Recoverer{Client: files.Client, files: files, hasher: hasher, cfg: cfg}
+func New(cfg Config, d Deps) *Recoverer {
+	return &Recoverer{Deps: d, cfg: cfg}
 }
 
 // recoveredFile is the writes to one file that an earlier process did not publish.
@@ -164,11 +186,11 @@ func (rv *replay) replayOps(ctx context.Context, ops []oplog.Op, files []*recove
 	}
 	rv.steps = rv.Meta.BeginReplay(ops, byIno)
 	loaded := rv.steps.Loaded
-	rv.files.FlushFollowed(rv.steps.Flush)
+	rv.Files.FlushFollowed(rv.steps.Flush)
 	if err := rv.steps.AwaitOps(ctx); err != nil {
 		return nil, err
 	}
-	if err := rv.files.AwaitPublished(ctx, loaded); err != nil {
+	if err := rv.Files.AwaitPublished(ctx, loaded); err != nil {
 		// The ops are gone by now, so the next start recovers these files like any other.
 		return nil, &fabric.Error{Op: "publish", Code: fabric.Unavailable, Err: err}
 	}
@@ -190,7 +212,7 @@ func (rv *replay) releaseOldClaims(ctx context.Context, todo []*recoveredFile) e
 		op := markers.KeepOnly(written, first)
 		first = op.Last + 1
 		more = op.Last != markers.LastIno
-		res, err := rv.SendRepeatable(ctx, op.First, op)
+		res, err := rv.Hub.SendRepeatable(ctx, op.First, op)
 		if err != nil {
 			return err
 		}
@@ -198,7 +220,7 @@ func (rv *replay) releaseOldClaims(ctx context.Context, todo []*recoveredFile) e
 			rv.steps.KeepMarkers(op.Keep)
 		}
 	}
-	_, err := rv.SendRepeatable(ctx, 0, &namespace.ReserveInodes{})
+	_, err := rv.Hub.SendRepeatable(ctx, 0, &namespace.ReserveInodes{})
 	return err
 }
 
@@ -217,7 +239,7 @@ func (rv *replay) reclaimWriteRights(ctx context.Context, todo []*recoveredFile)
 		for i, u := range part {
 			wants[i] = rights.Want{Ino: u.Ino, Right: rights.W}
 		}
-		if _, err := rv.Resolver().AcquireAll(ctx, wants); err != nil {
+		if _, err := rv.Hub.Resolver().AcquireAll(ctx, wants); err != nil {
 			rv.Log.Warn("cannot reclaim write rights for recovered files; will retry", "files", len(part), "err", err)
 			continue
 		}
@@ -254,7 +276,7 @@ func (rv *replay) resolve(ctx context.Context, u *recoveredFile) error {
 func (rv *replay) publishOrPark(ctx context.Context, u *recoveredFile) error {
 	restored := rv.restoredSince(&u.Recovered) // the restored hub may have lost the file
 	if u.file == nil {
-		f, _, err := rv.files.OpenForWrite(ctx, u.Ino)
+		f, _, err := rv.Files.OpenForWrite(ctx, u.Ino)
 		mayBeDropped := u.SyncedSeq == 0 && !restored && !u.afterLostOp
 		switch code := fabric.CodeOf(err); {
 		case code == fabric.Stale && mayBeDropped: // removed meanwhile, and nobody had it open
@@ -273,7 +295,7 @@ func (rv *replay) publishOrPark(ctx context.Context, u *recoveredFile) error {
 	if restored && dirty.CreatedAfter(&state.Attr, u.LastWritten()) {
 		return rv.parkOverOwnBase(ctx, u, &state)
 	}
-	ours, err := rv.mayPublish(ctx, &u.Recovered, &state, f.OutlivedLock(rv.Current().Tag()))
+	ours, err := rv.mayPublish(ctx, &u.Recovered, &state, f.OutlivedLock(rv.Hub.Current().Tag()))
 	if err != nil {
 		return err
 	}
@@ -283,7 +305,7 @@ func (rv *replay) publishOrPark(ctx context.Context, u *recoveredFile) error {
 			rv.Closed.Recover(state.UID, v)
 		}
 		f.EndReplay()
-		rv.files.Wake()
+		rv.Files.Wake()
 		return nil
 	}
 	same, err := rv.alreadyPublished(ctx, f, &state)
@@ -293,14 +315,14 @@ func (rv *replay) publishOrPark(ctx context.Context, u *recoveredFile) error {
 	if !same {
 		return rv.parkOverOwnBase(ctx, u, &state)
 	}
-	rv.files.DiscardFile(f)
+	rv.Files.DiscardFile(f)
 	return nil
 }
 
 // parkWithoutW parks the recovered writes to a file that is held for another site, was removed, or is no longer covered by the
 // access grant.
 func (rv *replay) parkWithoutW(ctx context.Context, u *recoveredFile) error {
-	state, err := rv.Resolver().LoadInode(ctx, u.Ino, false)
+	state, err := rv.Hub.Resolver().LoadInode(ctx, u.Ino, false)
 	if err != nil && fabric.CodeOf(err) != fabric.Stale {
 		return err
 	}
@@ -314,7 +336,7 @@ func (rv *Recoverer) parkOverOwnBase(ctx context.Context, u *recoveredFile, stat
 	if !rv.hasBase(&u.Recovered, state) {
 		u.file.UseNotedBase(&u.Recovered, rv.restoredSince(&u.Recovered), rv.Now())
 	}
-	return rv.files.Park(ctx, u.file)
+	return rv.Files.Park(ctx, u.file)
 }
 
 func (rv *Recoverer) confirmBase(f *dirty.File) {

@@ -30,26 +30,26 @@ func (rv *Recoverer) ResumeFiles(ctx context.Context) {
 // without comparing base versions, and a new write could be parked with the old data. They must not be blocked any
 // earlier: a writer may already hold W, and a recall of it waits for that writer and its flush.
 func (rv *Recoverer) reacquireWrite(ctx context.Context, f *dirty.File) {
-	_, err := rv.Resolver().Acquire(ctx, rights.Want{Ino: f.Ino, Right: rights.W, Wait: true})
+	_, err := rv.Hub.Resolver().Acquire(ctx, rights.Want{Ino: f.Ino, Right: rights.W, Wait: true})
 	f.Flush.Lock()
 	defer f.Flush.Unlock()
 	parking := rv.Meta.BeginParking(f)
 	defer parking.End()
 	f.WaitForWrites()
-	rv.files.FinishAppliedFlush(f)
+	rv.Files.FinishAppliedFlush(f)
 	switch {
 	case f.Clean():
 	case fabric.CodeOf(err) == fabric.Stale:
-		rv.files.HandleRefusal(f, fabric.Stale)
+		rv.Files.HandleRefusal(f, fabric.Stale)
 	case err != nil && fabric.CodeOf(err) != fabric.Held: // after Held, the publish is refused and parks the data
 		rv.Log.Error("cannot publish dirty data of a lost session yet", "ino", f.Ino, "err", err)
 	case parking.IsNeeded():
-		if err := rv.files.Park(ctx, f); err != nil {
+		if err := rv.Files.Park(ctx, f); err != nil {
 			rv.Log.Error("cannot park dirty data of a lost session", "ino", f.Ino, "err", err)
 		}
 	default:
 		f.Hurry()
-		rv.files.Wake()
+		rv.Files.Wake()
 	}
 }
 
@@ -67,7 +67,7 @@ func (rv *Recoverer) reconcileAfterRestore(ctx context.Context, f *dirty.File) {
 }
 
 func (rv *Recoverer) reconcileFile(ctx context.Context, f *dirty.File) error {
-	_, err := rv.Resolver().Acquire(ctx, rights.Want{Ino: f.Ino, Right: rights.W, Wait: true})
+	_, err := rv.Hub.Resolver().Acquire(ctx, rights.Want{Ino: f.Ino, Right: rights.W, Wait: true})
 	if code := fabric.CodeOf(err); err != nil && code != fabric.Stale && code != fabric.Held {
 		return err
 	}
@@ -78,13 +78,13 @@ func (rv *Recoverer) reconcileFile(ctx context.Context, f *dirty.File) error {
 	}
 	now := rv.Meta.FileState(f.Ino)
 	if err != nil || !now.IsCurrent {
-		return rv.files.Park(ctx, f)
+		return rv.Files.Park(ctx, f)
 	}
-	hasBase := f.Reconcile(rv.hasher, &now.AtHub)
+	hasBase := f.Reconcile(rv.Hasher, &now.AtHub)
 	if !hasBase {
-		return rv.files.Park(ctx, f)
+		return rv.Files.Park(ctx, f)
 	}
 	rv.confirmBase(f)
-	rv.files.Wake()
+	rv.Files.Wake()
 	return nil
 }

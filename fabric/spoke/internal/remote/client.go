@@ -14,12 +14,9 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/journaling"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/observers"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 )
 
 // Hub repeats spoke.Hub, which describes the calls. That type is released, and this package cannot import its package.
@@ -41,20 +38,15 @@ type Hub interface {
 // Client talks to the hub in the current session. Its exported fields do not change.
 type Client struct {
 	*env.Env
-	Meta      *meta.Cache
-	Journal   *journaling.Journal
-	Chunks    *cache.Store
-	Observers *observers.Set
-	Closed    *order.Tracker
-	Jobs      *jobs.Table
-	Locks     *locktable.Current
+	Meta    *meta.Cache
+	Journal *journaling.Journal
+	Chunks  *cache.Store
+	Locks   *locktable.Current
 
 	Namespace string
 	Page      int // as in spoke.Config
 	// MayPrefetch returns an error while nothing may be fetched before a client asks for it.
 	MayPrefetch func() error
-	// FreeRemoved frees the records of a file that nobody can read any more.
-	FreeRemoved func(meta.Removed)
 
 	mu      sync.Mutex // guards current; taken before the metadata cache's lock
 	current *Session

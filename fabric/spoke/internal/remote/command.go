@@ -10,45 +10,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 )
 
-// Run sends one op and returns its result, with the result's code as the error. When it returns, the node's other
-// observers have dropped what the op changed. Unknown means that the op may still take effect. group is its Ordered, if any,
-// or further ops on the same inode, whose results are dropped.
-func (cl *Client) Run(
-	ctx context.Context, op namespace.Op, skip fabric.Watcher, group ...namespace.Op,
-) (namespace.OpResult, error) {
-	if err := cl.Meta.AwaitLease(ctx); err != nil {
-		return namespace.OpResult{}, err
-	}
-	res, pending, err := cl.Submit(ctx, cl.RequesterOf(ctx), append([]namespace.Op{op}, group...), func(res []namespace.OpResult) {
-		cl.FinishOp(cl.Ctx, op, &res[0], 0) // the caller's own front end has not seen the result either
-	})
-	if pending {
-		err = env.InDoubt(err)
-	}
-	if err != nil {
-		return namespace.OpResult{}, err
-	}
-	return res[0], cl.FinishOp(ctx, op, &res[0], skip)
-}
-
-// FinishOp updates the journal and the observers once an op's result is in the cache. It returns the result's code as
-// the error.
-func (cl *Client) FinishOp(ctx context.Context, op namespace.Op, r *namespace.OpResult, skip fabric.Watcher) error {
-	cl.Conclude(r)
-	if r.Code != fabric.OK {
-		return r.Code
-	}
-	cl.Observers.InvalidateOp(ctx, op, r, skip)
-	return nil
-}
-
-// Conclude is the part of FinishOp that may be repeated.
-func (cl *Client) Conclude(r *namespace.OpResult) {
-	after := cl.Meta.Conclude(r)
-	cl.Journal.NoteVersions(after.Versions)
-	cl.Release(after.Orphan)
-}
-
 // A session's slots are divided between namespace changes, deferred ops and publishes, so that a publish never waits
 // for a change. A slot carries one command at a time, so its sequence numbers have no gaps.
 const (

@@ -13,7 +13,7 @@ func TestACommandWhoseRepliesAreLostTakesEffectOnce(t *testing.T) {
 		for _, loss := range []fabric.Code{fabric.Unavailable, fabric.Unknown, fabric.Denied} {
 			n.Reply.Fail(loss)
 			done := n.Blocked("a reply", func() error {
-				_, err := n.Run(n.Ctx, parttest.Create(fabric.RootIno, loss.Error()), 0)
+				_, err := n.Commands.Run(n.Ctx, parttest.Create(fabric.RootIno, loss.Error()), 0)
 				return err
 			})
 			n.Reply.Fail(nil)
@@ -28,7 +28,7 @@ func TestACommandIsNotRepeatedInTheNextSession(t *testing.T) {
 	parttest.Run(t, func(t *testing.T, n *parttest.Node) {
 		n.Reply.Fail(fabric.Unavailable)
 		done := n.Blocked("a reply", func() error {
-			_, err := n.Run(n.Ctx, parttest.Create(fabric.RootIno, "new"), 0)
+			_, err := n.Commands.Run(n.Ctx, parttest.Create(fabric.RootIno, "new"), 0)
 			return err
 		})
 		n.EndSession()
@@ -44,13 +44,13 @@ func TestRequestsDoNotOvertakeARelatedDeferredOp(t *testing.T) {
 	parttest.Run(t, func(t *testing.T, n *parttest.Node) {
 		dir := n.DeferringDir()
 		ino := n.Change(parttest.Create(dir, "asked"))
-		found, err := n.Resolver().LookupAtHub(n.Ctx, dir, []string{"asked"}, 0)
+		found, err := n.Hub.Resolver().LookupAtHub(n.Ctx, dir, []string{"asked"}, 0)
 		n.Must(err)
 		if got := found[1].Inode.Ino; got != ino {
 			t.Errorf("the hub found the inode %#x, want %#x from the deferred create", got, ino)
 		}
 		n.Change(parttest.Create(dir, "taken"))
-		if _, err := n.Run(n.Ctx, parttest.Create(dir, "taken"), 0); !errors.Is(err, fabric.Exist) {
+		if _, err := n.Commands.Run(n.Ctx, parttest.Create(dir, "taken"), 0); !errors.Is(err, fabric.Exist) {
 			t.Errorf("a second create at the hub returned %v, want %v", err, fabric.Exist)
 		}
 	})

@@ -44,7 +44,7 @@ func (u *blobUploader) upload(ss *remote.Session, w *rights.BlobRequest) error {
 		if raw == nil {
 			continue
 		}
-		blobs = append(blobs, u.hasher.Seal(kind, raw, nil))
+		blobs = append(blobs, u.Hasher.Seal(kind, raw, nil))
 		size += len(raw)
 		if size >= blobUploadBytes {
 			if err := ss.Blobs.Put(ss.Ctx, storage.Scrub, blobs); err != nil {

@@ -17,7 +17,7 @@ func (k *Keeper) runEvents(ss *remote.Session) {
 	var pause time.Duration
 	lostBlobs := &blobUploader{Keeper: k, sem: make(chan struct{}, maxBlobUploads)}
 	for ss.Ctx.Err() == nil {
-		k.locks.ReportAllWaiters() // the hub may have a new leader
+		k.LockManager.ReportAllWaiters() // the hub may have a new leader
 		for m, err := range ss.Hub.Events(ss.Ctx) {
 			if err != nil {
 				break
@@ -36,7 +36,7 @@ func (k *Keeper) runEvents(ss *remote.Session) {
 			case *rights.ClientMoved:
 				ss.ClientMoved(m.Number)
 			case *rights.LockAvailable:
-				k.locks.HandleAvailable(m.Ino, m.Kind, m.Owner)
+				k.LockManager.HandleAvailable(m.Ino, m.Kind, m.Owner)
 			}
 		}
 		if !env.Backoff(ss.Ctx, &pause) {

@@ -10,10 +10,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/locks"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/observers"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/quota"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/recovery"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
@@ -36,23 +39,36 @@ type Opened struct {
 // with a ticket, that session has been opened but cannot be used.
 type Connect func(ctx context.Context, old namespace.Ticket) (Opened, error)
 
+// Hub is what this package needs of remote.Client.
+type Hub interface {
+	Start(*remote.Session, rights.Leased, meta.Handler)
+	Resolver() remote.Resolver
+}
+
+// Deps are the parts that a Keeper uses.
+type Deps struct {
+	*env.Env
+	Meta        *meta.Cache
+	Chunks      *cache.Store
+	Observers   *observers.Set
+	Hasher      *chunk.Hasher
+	Hub         Hub
+	Quota       *quota.Bytes
+	Files       *writeback.Writer
+	LockManager *locks.Manager
+	Recovery    *recovery.Recoverer
+}
+
 // Keeper keeps the session of one namespace.
 type Keeper struct {
-	*remote.Client
-	connect  Connect
-	hasher   *chunk.Hasher
-	files    *writeback.Writer
-	quota    *quota.Bytes
-	locks    *locks.Manager
-	recovery *recovery.Recoverer
+	Deps
+	connect Connect
 
 	recalls, lost atomic.Int64
 }
 
 // New returns a Keeper without a session.
-func New(c Connect, h *chunk.Hasher, files *writeback.Writer, q *quota.Bytes, l *locks.Manager, r *recovery.Recoverer) *Keeper {
-	return &Keeper{Client: files.Client, connect: c, hasher: h, files: files, quota: q, locks: l, recovery: r}
-}
+func New(d Deps, c Connect) *Keeper { return &Keeper{Deps: d, connect: c} }
 
 // Counts returns how many recalls have come, and how many sessions were lost.
 func (k *Keeper) Counts() (recalls, lost int64) { return k.recalls.Load(), k.lost.Load() }
@@ -60,9 +76,9 @@ func (k *Keeper) Counts() (recalls, lost int64) { return k.recalls.Load(), k.los
 // Start makes a session the current one. It does not listen for recalls yet.
 func (k *Keeper) Start(o Opened) *remote.Session {
 	k.Chunks.SetBlobs(o.Blobs)
-	k.quota.Reset()
+	k.Quota.Reset()
 	ss := remote.NewSession(k.Meta.NewSession(o.Ticket, o.Info.History, o.Lease.Lease), o.Hub, o.Blobs)
-	k.Client.Start(ss, o.Lease, handler{k, ss})
+	k.Hub.Start(ss, o.Lease, handler{k, ss})
 	k.Go(func() { k.runRenewals(ss) })
 	k.Go(func() { k.runLeaseClock(ss) })
 	return ss
@@ -138,7 +154,7 @@ const refusedPause = 5 * time.Second
 // replace opens a new session after the old one was lost. Chunks stay cached and metadata is dropped. Dirty
 // data is published if nobody has changed the file, and parked otherwise.
 func (k *Keeper) replace(lost *remote.Session) {
-	k.locks.Lose()
+	k.LockManager.Lose()
 	doubt := lost.Forget()
 	k.Go(func() {
 		k.Observers.InvalidateAll(k.Ctx)
@@ -161,6 +177,6 @@ func (k *Keeper) replace(lost *remote.Session) {
 		doubt.NoteRestore(o.Info)
 	}
 	k.Listen(k.Start(o))
-	k.recovery.StopJobs(doubt, restored)
-	k.recovery.ResumeFiles(k.Ctx)
+	k.Recovery.StopJobs(doubt, restored)
+	k.Recovery.ResumeFiles(k.Ctx)
 }

@@ -23,7 +23,7 @@ func (k *kernel) Invalidate(_ context.Context, keys []fabric.Key) error {
 
 func TestARecallWaitsForTheKernel(t *testing.T) {
 	parttest.Run(t, func(t *testing.T, n *parttest.Node) {
-		n.Sessions.Listen(n.Current())
+		n.Sessions.Listen(n.Hub.Current())
 		other := n.OtherSite()
 		ino := n.DirtyFile("ours")
 		var k kernel
@@ -38,7 +38,7 @@ func TestARecallWaitsForTheKernel(t *testing.T) {
 
 func TestARecallOfWWaitsForAPublishThatKeepsFailing(t *testing.T) {
 	parttest.Run(t, func(t *testing.T, n *parttest.Node) {
-		n.Sessions.Listen(n.Current())
+		n.Sessions.Listen(n.Hub.Current())
 		other := n.OtherSite()
 		ino := n.DirtyFile("ours")
 		n.Command.Fail(fabric.Invalid)
@@ -51,20 +51,20 @@ func TestARecallOfWWaitsForAPublishThatKeepsFailing(t *testing.T) {
 
 func TestANewSessionKeepsNoLocksAndAsksOnlyAfterKernelsHaveForgotten(t *testing.T) {
 	parttest.Run(t, func(t *testing.T, n *parttest.Node) {
-		old := n.Current()
-		oldLocks := n.Locks.Table()
+		old := n.Hub.Current()
+		oldLocks := n.Held.Table()
 		var k kernel
 		n.Observers.Add(&k)
 		thaw := k.Freeze(t)
 		n.EndSession()
 		<-old.Ctx.Done()
-		_, err := n.AwaitSession(n.Ctx)
+		_, err := n.Hub.AwaitSession(n.Ctx)
 		n.Must(err)
-		if n.Locks.Table() == oldLocks {
+		if n.Held.Table() == oldLocks {
 			t.Error("the new session has the old one's table of locks, want a new table")
 		}
 		done := n.Blocked("the kernel", func() error {
-			_, err := n.Resolver().Stat(n.Ctx, fabric.RootIno)
+			_, err := n.Hub.Resolver().Stat(n.Ctx, fabric.RootIno)
 			return err
 		})
 		thaw()

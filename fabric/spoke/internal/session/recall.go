@@ -65,7 +65,7 @@ func (h handler) flush(r *meta.Return) error {
 func (h handler) publishOrPark(f *dirty.File) error {
 	var pause time.Duration
 	for {
-		err := h.k.files.Flush(h.ss.Ctx, f)
+		err := h.k.Files.Flush(h.ss.Ctx, f)
 		isParked := fabric.CodeOf(err) == fabric.Fenced
 		if err == nil || isParked {
 			return nil
@@ -123,7 +123,7 @@ func (h handler) PublishForStat(r rights.Recall, f *dirty.File) {
 	}
 	var pause time.Duration
 	for {
-		err := k.files.Flush(ctx, f)
+		err := k.Files.Flush(ctx, f)
 		if err == nil {
 			break
 		}

@@ -41,7 +41,7 @@ func (k *Keeper) recheck(ss *remote.Session, term *meta.Term) {
 		if !ok {
 			return
 		}
-		states, err := k.Resolver().AcquireAll(ss.Ctx, wants)
+		states, err := k.Hub.Resolver().AcquireAll(ss.Ctx, wants)
 		if err == nil && len(wants) > 0 { // after an error, such as a held file, clients ask for what they need
 			term.Check(wants, states)
 			uses = term.Uses()

@@ -2,20 +2,30 @@ package snapshot
 
 import (
 	"context"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/storage"
 )
 
+// Hub is what a Fetcher needs of remote.Client.
+type Hub interface {
+	Refetch(ctx context.Context, limit time.Duration, call func() error) error
+}
+
 // Fetcher reads catalogues through the chunk cache. Its methods are the functions of Deps.
 type Fetcher struct {
-	*remote.Client
+	*env.Env
+	Hub         Hub
+	Chunks      *cache.Store
 	Content     *content.Store
 	PrefetchOff bool
+	MayPrefetch func() error // as in spoke.Deps
 }
 
 // Read is Deps.Read.
@@ -30,7 +40,7 @@ func (f Fetcher) Prefetch(path string, c *namespace.Content, end int64, parts fu
 		return
 	}
 	f.Go(func() {
-		err := f.Refetch(f.Ctx, damagePause, func() error {
+		err := f.Hub.Refetch(f.Ctx, damagePause, func() error {
 			if err := f.Content.FetchManifests(f.Ctx, storage.Prefetch, []content.Range{{Content: c, Len: end}}); err != nil {
 				return err
 			}

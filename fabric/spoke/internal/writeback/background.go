@@ -22,7 +22,7 @@ func (w *Writer) RunFlusher() {
 		case <-w.Ctx.Done():
 			return
 		}
-		w.quota.ReleaseIdle()
+		w.Quota.ReleaseIdle()
 		w.ReleaseKept()
 		w.Jobs.ForgetEnded()
 		w.releaseSparePins()
@@ -100,6 +100,6 @@ func (w *Writer) flushInBackground(f *dirty.File, sem chan struct{}) {
 // ReleaseKept frees the removed files that no round needs any more.
 func (w *Writer) ReleaseKept() {
 	for _, ino := range w.Closed.TakeReleased() {
-		w.Release(w.Meta.ForgetOrphan(ino))
+		w.Orphans.Release(w.Meta.ForgetOrphan(ino))
 	}
 }

@@ -38,14 +38,14 @@ func (w *Writer) TryClone(
 		err error
 	}
 	done := make(chan outcome)
-	by := w.RequesterOf(ctx)
+	by := w.Hub.RequesterOf(ctx)
 	abandoned := make(chan struct{})
 	w.Go(func() {
 		var o outcome
 		var res []namespace.OpResult
-		if res, _, o.err = w.Submit(w.Ctx, by, []namespace.Op{op}, func([]namespace.OpResult) {}); o.err == nil {
+		if res, _, o.err = w.Hub.Submit(w.Ctx, by, []namespace.Op{op}, func([]namespace.OpResult) {}); o.err == nil {
 			o.r = res[0]
-			o.err = w.FinishOp(w.Ctx, op, &res[0], skip)
+			o.err = w.Commands.FinishOp(w.Ctx, op, &res[0], skip)
 		}
 		unlock()
 		select {

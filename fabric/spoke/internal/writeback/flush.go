@@ -67,7 +67,7 @@ func (w *Writer) flushVersion(ctx context.Context, f *dirty.File, mode flushMode
 }
 
 func (w *Writer) tryFlush(ctx context.Context, f *dirty.File, mode flushMode) (err error) {
-	ss, err := w.AwaitSession(ctx)
+	ss, err := w.Hub.AwaitSession(ctx)
 	if err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (w *Writer) tryFlush(ctx context.Context, f *dirty.File, mode flushMode) (e
 	}
 	if verdict == dirty.PublishIfMarked {
 		mode.freeSlot()
-		ours, err := w.HasMarker(ctx, f.Ino)
+		ours, err := w.Hub.HasMarker(ctx, f.Ino)
 		if err != nil {
 			return err
 		}
@@ -196,7 +196,7 @@ func (w *Writer) publish(ctx context.Context, ss *remote.Session, fl *flush) (na
 		if w.Ordered() {
 			ops = append(ops, &namespace.Ordered{Published: []uint64{p.Seq}})
 		}
-		p.Result, p.Err = w.SendOnPublishSlot(ss, p.Op.Ino, ops...)
+		p.Result, p.Err = w.Hub.SendOnPublishSlot(ss, p.Op.Ino, ops...)
 	}
 	if p.Err != nil {
 		fl.File.NoteUnanswered(fl.Snapshot)
@@ -236,7 +236,7 @@ func (w *Writer) finishFlush(fl *meta.Flush, a fabric.Attr) {
 	if err != nil {
 		w.Journal.Append(published, nil) // a full disk may have room now
 	}
-	w.quota.Settle(f, a.Used-fl.Version.Base.Used)
+	w.Quota.Settle(f, a.Used-fl.Version.Base.Used)
 }
 
 // HandleRefusal handles a publish that the hub will never accept, because the inode is gone or another node

@@ -39,7 +39,7 @@ func (w *Writer) Park(ctx context.Context, f *dirty.File) (err error) {
 	}
 	was, remains := parking.Identify(), f.Remains()
 	name := parkedName(fmt.Sprintf("%x-%x-%d", uint64(f.Ino), remains.Iver, w.Wall().UnixNano()), was.Path)
-	res, err := w.Run(ctx, &namespace.Make{
+	res, err := w.Commands.Run(ctx, &namespace.Make{
 		Dir: dir, Name: name, Spec: fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o600}, Who: fabric.Root(), WantW: true,
 		Xattrs: parkedXattrs(was.Path, whole, v.Over),
 	}, 0)
@@ -64,11 +64,11 @@ func (w *Writer) Park(ctx context.Context, f *dirty.File) (err error) {
 func (w *Writer) publishCopy(ctx context.Context, v *content.Version, op namespace.Publish) (*remote.Session, error) {
 	retry := w.NewPinRetry()
 	for {
-		ss, err := w.AwaitSession(ctx)
+		ss, err := w.Hub.AwaitSession(ctx)
 		if err != nil {
 			return nil, err
 		}
-		res, err := w.SendOnPublishSlot(ss, op.Ino, &op)
+		res, err := w.Hub.SendOnPublishSlot(ss, op.Ino, &op)
 		if err != nil || !retry.Again(op.Content.Root, res.Code) {
 			return ss, cmp.Or(err, env.CodeError(res.Code))
 		}
@@ -85,7 +85,7 @@ func (w *Writer) restoreAccess(ss *remote.Session, ino fabric.Ino, a dirty.Acces
 		return
 	}
 	set := fabric.SetAttr{Set: fabric.SetUID | fabric.SetGID | fabric.SetMode, UID: a.UID, GID: a.GID, Mode: a.Mode & 0o777}
-	_, _ = w.SendOnPublishSlot(ss, ino, &namespace.SetAttr{Ino: ino, Set: set, Who: fabric.Root()})
+	_, _ = w.Hub.SendOnPublishSlot(ss, ino, &namespace.SetAttr{Ino: ino, Set: set, Who: fabric.Root()})
 }
 
 // uploadWhatIsLeft uploads the version v of a dirty file. If the content under its writes is gone, as after a restore or a
@@ -167,14 +167,14 @@ func (w *Writer) parkDir(ctx context.Context) (_ fabric.Ino, name string, _ erro
 
 // ensureInRoot returns what has a name in the namespace's root, and makes it root's own directory if there is nothing.
 func (w *Writer) ensureInRoot(ctx context.Context, name string) (fabric.Attr, error) {
-	if a, err := w.Resolver().Lookup(ctx, fabric.RootIno, name, 0); err == nil {
+	if a, err := w.Hub.Resolver().Lookup(ctx, fabric.RootIno, name, 0); err == nil {
 		return a, nil
 	}
-	res, err := w.Run(ctx, &namespace.Make{
+	res, err := w.Commands.Run(ctx, &namespace.Make{
 		Dir: fabric.RootIno, Name: name, Spec: fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o700}, Who: fabric.Root(),
 	}, 0)
 	if errors.Is(err, fabric.Exist) {
-		return w.Resolver().Lookup(ctx, fabric.RootIno, name, 0)
+		return w.Hub.Resolver().Lookup(ctx, fabric.RootIno, name, 0)
 	}
 	return res.Attr, err
 }

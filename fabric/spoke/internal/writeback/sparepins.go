@@ -84,7 +84,7 @@ func (w *Writer) releaseSparePins() {
 		return
 	}
 	w.Go(func() {
-		_, _ = w.SendRepeatable(w.Ctx, 0, &namespace.EndPins{}) // after a failure, the hub ends the pins in a week
+		_, _ = w.Hub.SendRepeatable(w.Ctx, 0, &namespace.EndPins{}) // after a failure, the hub ends the pins in a week
 		w.pinUsers.endRound(w.Now())
 	})
 }

@@ -19,7 +19,7 @@ import (
 // for the hub to take the new blobs.
 func (w *Writer) upload(ctx context.Context, v *content.Version, put content.Putter) (c namespace.Content, err error) {
 	ctx = wanlimit.Essential(ctx)
-	err = w.Refetch(ctx, 0, func() (err error) {
+	err = w.Hub.Refetch(ctx, 0, func() (err error) {
 		c, err = w.content.Upload(ctx, v, put)
 		return err
 	})
@@ -36,7 +36,7 @@ type uplink interface {
 
 // uplink returns the link of the current session, or nil.
 func (w *Writer) uplink() uplink {
-	link, _ := w.Current().Blobs.(uplink)
+	link, _ := w.Hub.Current().Blobs.(uplink)
 	return link
 }
 
@@ -92,7 +92,7 @@ func (w *Writer) PutWith(ctx context.Context, put func(storage.Blobs) error) err
 	defer w.UsePins()(false) // a batch can outlast the flushes that have joined it
 	var pause time.Duration
 	for {
-		ss, err := w.AwaitSession(ctx)
+		ss, err := w.Hub.AwaitSession(ctx)
 		if err == nil {
 			err = put(timedBlobs{ss.Blobs, w})
 		}

@@ -66,8 +66,8 @@ func (w *Writer) Write(ctx context.Context, ino fabric.Ino, c *Change) (off int6
 		if err != nil {
 			return 0, ch, &fabric.Error{Op: "write", Ino: ino, Code: fabric.CodeOf(err), Err: err}
 		}
-		if err := w.CheckWanted(ctx); err != nil {
-			w.quota.Refund(f, paid)
+		if err := w.Hub.CheckWanted(ctx); err != nil {
+			w.Quota.Refund(f, paid)
 			return 0, ch, err
 		}
 		off, ch, ok, err := w.journalWrite(f, c, paid)
@@ -76,7 +76,7 @@ func (w *Writer) Write(ctx context.Context, ino fabric.Ino, c *Change) (off int6
 			w.invalidate(ctx, ino, off, c)
 			return off, ch, nil
 		}
-		w.quota.Refund(f, paid)
+		w.Quota.Refund(f, paid)
 		switch {
 		case err == nil: // the file is no longer writable
 		case errors.Is(err, journal.ErrFull):
@@ -104,7 +104,7 @@ func (w *Writer) requestWrite(ctx context.Context, ino fabric.Ino) error {
 	if tryAgain {
 		return err
 	}
-	st, err := w.AcquireWrite(ctx, ino, rights.W)
+	st, err := w.Hub.AcquireWrite(ctx, ino, rights.W)
 	if err == nil && st.Type != fabric.TypeFile {
 		return fabric.Invalid
 	}
@@ -135,7 +135,7 @@ func (w *Writer) reserveQuota(ctx context.Context, f *dirty.File, tree fabric.In
 	if c.Through != nil {
 		c.Through.Preallocation().Release(adds)
 	}
-	return adds, w.quota.Charge(ctx, f, tree, adds)
+	return adds, w.Quota.Charge(ctx, f, tree, adds)
 }
 
 // journalWrite appends the change to the journal and applies it to the file. ok is false if the file is no longer writable.

@@ -6,15 +6,25 @@
 package writeback
 
 import (
+	"context"
 	"sync/atomic"
 	"time"
 
+	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/commands"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/journaling"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/observers"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/orphans"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/quota"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
 	"github.com/spokefs/spokefs/storage/chunk"
@@ -27,14 +37,45 @@ type Config struct {
 	Linger, Quiet, FullWait               time.Duration
 }
 
+// Hub is what this package needs of remote.Client.
+type Hub interface {
+	AwaitSession(context.Context) (*remote.Session, error)
+	Current() *remote.Session
+	Submit(context.Context, *remote.Requester, []namespace.Op, func([]namespace.OpResult)) ([]namespace.OpResult, bool, error)
+	SendOnPublishSlot(*remote.Session, fabric.Ino, ...namespace.Op) (namespace.OpResult, error)
+	SendRepeatable(context.Context, fabric.Ino, namespace.Op) (namespace.OpResult, error)
+	RequesterOf(context.Context) *remote.Requester
+	CheckWanted(context.Context) error
+	Resolver() remote.Resolver
+	AcquireWrite(context.Context, fabric.Ino, rights.Right) (namespace.Inode, error)
+	HasMarker(context.Context, fabric.Ino) (bool, error)
+	Refetch(ctx context.Context, limit time.Duration, call func() error) error
+}
+
+// Deps are the parts that a Writer uses.
+type Deps struct {
+	*env.Env
+	Meta      *meta.Cache
+	Journal   *journaling.Journal
+	Chunks    *cache.Store
+	Observers *observers.Set
+	Closed    *order.Tracker
+	Jobs      *jobs.Table
+	Locks     *locktable.Current
+	Hasher    *chunk.Hasher
+	Hub       Hub
+	Quota     *quota.Bytes
+	Orphans   *orphans.Releaser
+	Commands  *commands.Runner
+}
+
 // Writer writes and flushes the files of one namespace. It is safe for concurrent use.
 type Writer struct {
-	*remote.Client
+	Deps
 	// Window follows the uploads.
 	Window order.Window
 
 	cfg     Config
-	quota   *quota.Bytes
 	content *content.Store
 	batcher *content.Batcher
 
@@ -54,9 +95,9 @@ type Writer struct {
 }
 
 // New returns a Writer, whose background flushes begin with RunFlusher. It completes store, and makes the content.Store with it.
-func New(cfg Config, cl *remote.Client, q *quota.Bytes, hasher *chunk.Hasher, store content.Config) *Writer {
+func New(cfg Config, d Deps, store content.Config) *Writer {
 	w := &Writer{
-		Client: cl, cfg: cfg, quota: q, work: env.NewSignal(),
+		Deps: d, cfg: cfg, work: env.NewSignal(),
 		chunking:  make(chan struct{}, cfg.Flushes),
 		following: make(chan struct{}, cfg.Flushes),
 		inlining:  make(chan struct{}, 4*remote.PublishSlots),
@@ -65,7 +106,7 @@ func New(cfg Config, cl *remote.Client, q *quota.Bytes, hasher *chunk.Hasher, st
 	store.UploadWindow = w.uploadWindow
 	store.DenseForm = w.denseForm
 	store.Crowded = func() { w.batcher.Flush() }
-	w.content = content.New(store, hasher, cl.Chunks, cl.Journal.Journal)
+	w.content = content.New(store, w.Hasher, w.Chunks, w.Journal.Journal)
 	w.batcher = content.NewBatcher(w.Ctx, content.BatchConfig{
 		Bytes: cfg.Bundle, Batches: cfg.Bundles, Quiet: cfg.Quiet, Store: w.putBlobs, Go: w.Go,
 		Busy: func() bool { return len(w.chunking)+len(w.following) > 0 },
@@ -86,31 +127,4 @@ func (w *Writer) Wake() { w.work.Raise() }
 func (w *Writer) HurryUploads() { w.batcher.Flush() }
 
 // DiscardFile drops a file's unpublished changes, because the hub has them or no longer has the file.
-func (w *Writer) DiscardFile(f *dirty.File) { w.free(w.Meta.Discard(f)) }
-
-// FreeRemoved frees the records of a file that has lost its last name. Until the journal or the hub has the removal, a crash
-// would bring the name back, so the records stay for that long.
-func (w *Writer) FreeRemoved(records meta.Removed) {
-	if records.File == nil {
-		return
-	}
-	if records.After == nil {
-		w.free(records.Discarded)
-		return
-	}
-	w.Go(func() {
-		for pause := time.Duration(0); w.Meta.AwaitJournaled(w.Ctx, records.After) != nil; {
-			if !env.Backoff(w.Ctx, &pause) {
-				return
-			}
-		}
-		w.free(records.Discarded)
-	})
-}
-
-func (w *Writer) free(records dirty.Discarded) {
-	f := records.File
-	w.Closed.Settle(f.Ino, records.Seq)
-	w.Journal.Discard(f.Ino, records.Seq, records.Places)
-	w.quota.Settle(f, 0)
-}
+func (w *Writer) DiscardFile(f *dirty.File) { w.Orphans.Free(w.Meta.Discard(f)) }

@@ -76,7 +76,7 @@ func TestAWriteStaysInTheJournalUntilItsParkedCopyIsPublished(t *testing.T) {
 func TestParkingUploadsAgainInANewSession(t *testing.T) {
 	parttest.Run(t, func(t *testing.T, n *parttest.Node) {
 		f := n.Meta.File(n.DirtyFile(strings.Repeat("x", 2*fabric.MaxInline)))
-		first, replies := n.Current(), 0
+		first, replies := n.Hub.Current(), 0
 		n.Reply.Set(func() error {
 			replies++
 			if replies == 2 { // the copy has been uploaded and created
@@ -88,7 +88,7 @@ func TestParkingUploadsAgainInANewSession(t *testing.T) {
 		f.Flush.Lock()
 		defer f.Flush.Unlock()
 		n.Must(n.Files.Park(n.Ctx, f))
-		if n.Current() == first {
+		if n.Hub.Current() == first {
 			t.Error("the node still has its first session")
 		}
 		wantWrites(t, n, "after parking", 0)
