@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 )
 
 // Close flushes dirty data for as long as ctx lasts, ends the session and stops serving.
@@ -55,6 +56,9 @@ func (s *Spoke) Expel() {
 }
 
 func (s *Spoke) drain(ctx context.Context) error {
+	if ctx.Err() != nil && s.Status().Dirty > 0 { // a flush would hurry what it cannot wait for
+		return env.ContextError(ctx)
+	}
 	if err := s.FlushAll(ctx); err != nil {
 		return err
 	}
