@@ -99,11 +99,11 @@ func (e effects) List(dir fabric.Ino) {
 
 func (e effects) Survey(c detect.Candidate) {
 	e.start(surveyTimeout, func(ctx context.Context) func() {
-		catalog, err := survey(ctx, e.deps.Source, c)
+		inventory, err := survey(ctx, e.deps.Source, c)
 		if err != nil {
 			e.deps.Slog.Debug("listing a data set failed", "dir", c.Root, "err", err)
 		}
-		return func() { e.planner.Surveyed(e.deps.Now(), c, catalog) }
+		return func() { e.planner.Surveyed(e.deps.Now(), c, inventory) }
 	})
 }
 

@@ -28,7 +28,7 @@ func fileLimit() int {
 }
 
 // survey lists the files of a suspected data set, one level of directories at a time.
-func survey(ctx context.Context, source Source, c detect.Candidate) (*planner.Catalog, error) {
+func survey(ctx context.Context, source Source, c detect.Candidate) (*planner.Inventory, error) {
 	limit := int64(planner.MaxFiles) // each file of a live tree costs the hub a right
 	if c.Root.Snapshot() != 0 {
 		limit = int64(fileLimit())
@@ -63,5 +63,5 @@ func survey(ctx context.Context, source Source, c detect.Candidate) (*planner.Ca
 		}
 		level = next
 	}
-	return planner.NewCatalog(root), nil
+	return planner.NewInventory(root), nil
 }

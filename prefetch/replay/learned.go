@@ -188,7 +188,7 @@ func (d *learnedDriver) Survey(c detect.Candidate) {
 	}
 	root := &planner.Folder{Ino: c.Root}
 	list(root)
-	d.later(time.Duration(files)*2*time.Microsecond, func() { d.planner.Surveyed(d.instant(), c, planner.NewCatalog(root)) })
+	d.later(time.Duration(files)*2*time.Microsecond, func() { d.planner.Surveyed(d.instant(), c, planner.NewInventory(root)) })
 }
 
 // Search charges what a scan costs on one core: see BenchmarkSearch in package order. A drawn seed, a split and a

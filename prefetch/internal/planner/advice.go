@@ -49,7 +49,7 @@ func (p *Planner) takeNotice(n notice) error {
 	if remedies[n.reason] == "" {
 		return fmt.Errorf("unplanned must be one of %q, got %.40q", slices.Sorted(maps.Keys(remedies)), n.reason)
 	}
-	for _, s := range p.sets {
+	for _, s := range p.catalog.sets {
 		if n.reason != latePlans {
 			s.Orders.Withdraw(n.job)
 		}
@@ -146,7 +146,7 @@ func (p *Planner) mainAdvice(s *dataSet, job *prefetch.Job) string {
 // besidePlan reports whether a data set is only what a plan leaves out of its files, such as a table's small columns.
 func (p *Planner) besidePlan(s *dataSet) bool {
 	planned := func(ino fabric.Ino) bool {
-		return slices.ContainsFunc(p.sets, func(other *dataSet) bool { return other.hasRecordsOf(ino) && !other.learned() })
+		return slices.ContainsFunc(p.catalog.sets, func(other *dataSet) bool { return other.hasRecordsOf(ino) && !other.learned() })
 	}
 	return s.learned() && planned(s.records.where[0].Ino) || s.scatter != nil && slices.ContainsFunc(s.scatter.Files(), planned)
 }

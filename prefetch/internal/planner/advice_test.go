@@ -22,7 +22,7 @@ func TestShardsAreNotAdvisedToWrapASampler(t *testing.T) {
 		prefetch.Tar: "next files are not known", tfRecord: "next files are not known", prefetch.Image: "spokefs run",
 	} {
 		w := newWorld(0, 1<<30)
-		s := w.newSet(detect.Candidate{Root: setDir, Kind: kind}, 1)
+		s := w.catalog.newSet(detect.Candidate{Root: setDir, Kind: kind}, 1)
 		s.addFile(firstIno, 7<<20, kind)
 		if got := fmt.Sprint(w.advice(s, &prefetch.Job{Read: 100, WaitedBytes: 50, Waited: time.Minute})); !strings.Contains(got, want) {
 			t.Errorf("kind %d: the advice %s lacks %q", kind, got, want)
@@ -33,7 +33,7 @@ func TestShardsAreNotAdvisedToWrapASampler(t *testing.T) {
 // Orbax asks for all arrays at once. Those of one size also look like stripes.
 func TestAFewLongJumpsAreAdvisedToWarm(t *testing.T) {
 	w := newWorld(0, 1<<30)
-	s := w.newSet(detect.Candidate{Root: setDir}, 1)
+	s := w.catalog.newSet(detect.Candidate{Root: setDir}, 1)
 	s.addFile(firstIno, 200<<20, prefetch.NoSuffix)
 	s.scatter, s.stridedFor = &scatter{Tracker: jumps.New()}, 1
 	for i := range int64(jumps.JudgeEvery) {
@@ -51,7 +51,7 @@ func TestAFewLongJumpsAreAdvisedToWarm(t *testing.T) {
 func TestShardsThatKeepUpGetNoAdvice(t *testing.T) {
 	for pause, advised := range map[time.Duration]bool{200 * time.Millisecond: false, 10 * time.Millisecond: true} {
 		w := newWorld(0, 1<<30)
-		s := w.newSet(detect.Candidate{Root: setDir, Kind: prefetch.Tar}, 1)
+		s := w.catalog.newSet(detect.Candidate{Root: setDir, Kind: prefetch.Tar}, 1)
 		s.addFile(firstIno, 7<<20, prefetch.Tar)
 		s.thinking.add(pause, 1<<20, 7<<20)
 		if got := w.advice(s, &prefetch.Job{Read: 200 << 20, WaitedBytes: 70 << 20, Waited: 16 * time.Second}); len(got) > 0 != advised {
@@ -70,7 +70,7 @@ func TestWhatAPlanLeavesOutGetsNoAdvice(t *testing.T) {
 		if !planned {
 			column.Ino++
 		}
-		s := a.newRecordSet(setDir, 1)
+		s := a.catalog.newRecordSet(setDir, 1)
 		s.addRecord(column)
 		s.records.learned = true
 		if got := a.advice(s, &prefetch.Job{Read: 100, WaitedBytes: 50, Waited: time.Minute}); len(got) == 0 != planned {
@@ -81,7 +81,7 @@ func TestWhatAPlanLeavesOutGetsNoAdvice(t *testing.T) {
 
 func TestALinkIsNotCalledSlowAfterOneBurst(t *testing.T) {
 	w := newWorld(0, 1<<30)
-	s := w.newSet(detect.Candidate{Root: setDir}, 1)
+	s := w.catalog.newSet(detect.Candidate{Root: setDir}, 1)
 	job := &prefetch.Job{Read: 100, WaitedBytes: 50, Waited: time.Minute, Bytes: 1 << 40, CacheNeeded: 1 << 39}
 	var blamed []bool
 	for range 10 {
@@ -238,7 +238,7 @@ func TestOnlyLargeCachedFilesOnAMountAreAdvisedToStream(t *testing.T) {
 		"strided":          {size: 64 << 20, strided: true},
 	} {
 		w := newWorld(0, 1<<30)
-		s := w.newSet(detect.Candidate{Root: setDir, Kind: prefetch.Tar}, 1)
+		s := w.catalog.newSet(detect.Candidate{Root: setDir, Kind: prefetch.Tar}, 1)
 		s.addFile(firstIno, c.size, prefetch.Tar)
 		s.clients = []netip.Addr{c.client}
 		if c.strided {

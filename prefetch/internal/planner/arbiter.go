@@ -19,26 +19,11 @@ type instance struct {
 	spec *model.Spec
 }
 
-// newModels returns the models of a new data set. It takes the shared ones from the loose files.
-func (p *Planner) newModels() (found *model.Findings, models []instance) {
-	found = &model.Findings{}
-	for i := range model.Specs {
-		switch spec := &model.Specs[i]; {
-		case spec.New == nil || p.cfg.StreamsOnly && !spec.Basic:
-		case spec.Shared && p.loose != nil:
-			models = append(models, p.loose.models[len(models)])
-		default:
-			models = append(models, instance{spec.New(found), spec})
-		}
-	}
-	return found, models
-}
-
 // announce shows the models an event that concerns no file.
 func (p *Planner) announce(e model.Event) {
 	p.event = e
-	for _, m := range p.loose.models {
-		m.Observe(view{p.loose}, &p.event)
+	for _, m := range p.catalog.loose.models {
+		m.Observe(view{p.catalog.loose}, &p.event)
 	}
 }
 

@@ -30,7 +30,7 @@ func (m *wastrel) Propose(v model.View, _ bool) model.Verdict {
 func TestNoWantPassesByTheBudgetOrTheGuard(t *testing.T) {
 	for _, pieces := range []bool{false, true} {
 		w, spec := newWorld(0, 1<<30), model.SpecOf(model.Sample)
-		w.loose.models = []instance{{&wastrel{Model: spec.New(w.loose.Findings), pieces: pieces}, spec}}
+		w.catalog.loose.models = []instance{{&wastrel{Model: spec.New(w.catalog.loose.Findings), pieces: pieces}, spec}}
 		fetchedIn10s := func() int64 {
 			before := w.Report(w.now).Total.Fetched
 			for range 100 {
@@ -42,7 +42,7 @@ func TestNoWantPassesByTheBudgetOrTheGuard(t *testing.T) {
 		if got := fetchedIn10s(); got == 0 || got > looseCredit+pieceCredit {
 			t.Errorf("pieces %v: %d bytes were fetched before any read", pieces, got)
 		}
-		w.loose.account.Read(1 << 40)
+		w.catalog.loose.account.Read(1 << 40)
 		fetchedIn10s()
 		if got := fetchedIn10s(); got > 0 {
 			t.Errorf("pieces %v: %d more bytes were fetched after all others were wasted", pieces, got)

@@ -1,154 +1,242 @@
 package planner
 
 import (
-	"cmp"
+	"math"
 	"slices"
-	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/randperm"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/detect"
+	"github.com/spokefs/spokefs/prefetch/internal/epoch"
+	"github.com/spokefs/spokefs/prefetch/internal/gate"
 	"github.com/spokefs/spokefs/prefetch/internal/model"
-	"github.com/spokefs/spokefs/prefetch/internal/order"
 )
 
-// Catalog is the files of a data set, without their names.
-type Catalog struct {
-	inos  []fabric.Ino
-	sizes []int64
-	// indexes are the distinct ways in which a loader may number the files.
-	indexes [][]int32
+// catalog is the data sets and their files. A file is in at most one data set, and is otherwise one of the loose files.
+// The catalog makes, merges and forgets data sets. It decides nothing about the cache or the link.
+type catalog struct {
+	*env
+	holder    holder
+	fetcher   fetcher
+	fileLimit int
+
+	loose   *dataSet   // files that are in no data set
+	sets    []*dataSet // the most recently used first
+	lastID  int
+	dropped prefetch.ModelReport      // the total of the data sets that were forgotten
+	surveys map[detect.Candidate]bool // in progress
 }
 
-// NewCatalog numbers the files of a survey in the order of a depth-first listing, and uses the folders up. The caller
-// should not hold up the planner meanwhile.
-func NewCatalog(root *Folder) *Catalog {
-	folders, files := root.appendTree(nil), 0
-	for _, f := range folders {
-		f.first = int32(files)
-		files += len(f.inos)
-	}
-	c := &Catalog{inos: make([]fabric.Ino, 0, files), sizes: make([]int64, 0, files)}
-	for _, f := range folders {
-		c.inos = append(c.inos, f.inos...)
-		c.sizes = append(c.sizes, f.sizes...)
-		f.inos, f.sizes = nil, nil
-	}
-	byClass := root.appendByClass(make([]int32, 0, files))
-	byPath := root.appendByPath(make([]int32, 0, files))
-	for _, index := range [][]int32{byClass, byPath, randperm.Identity(files)} {
-		if !slices.ContainsFunc(c.indexes, func(other []int32) bool { return slices.Equal(other, index) }) {
-			c.indexes = append(c.indexes, index)
+// holder gives up units that the catalog is about to forget.
+type holder interface {
+	letGo(s *dataSet, unit int32, how Retention)
+	unholdAll(s *dataSet)
+}
+
+// fetcher takes the wants of each data set's models.
+type fetcher interface {
+	// attach is called once for each new data set.
+	attach(s *dataSet)
+	// movePieces charges another data set with the pieces that have not been read.
+	movePieces(from, to *dataSet)
+}
+
+// start makes the data set of the loose files.
+func (ct *catalog) start(h holder, f fetcher) {
+	ct.holder, ct.fetcher = h, f
+	loose := &dataSet{env: ct.env, account: gate.Account{Credit: looseCredit}}
+	loose.Findings, loose.models = ct.newModels()
+	ct.fetcher.attach(loose)
+	ct.loose = loose
+}
+
+// find returns the data set that has a file, and the file's number there; nil if no data set has it.
+func (ct *catalog) find(ino fabric.Ino) (*dataSet, int32) {
+	for _, s := range ct.sets {
+		if n := s.find(ino); n >= 0 {
+			return s, n
 		}
 	}
-	return c
+	return nil, -1
 }
 
-// detect takes a visit to a file whose data set has not been surveyed.
-func (p *Planner) detect(a *prefetch.Access) {
-	if c, ok := p.detector.Visit(a); ok {
-		p.survey(c)
+func (ct *catalog) inSet(ino fabric.Ino) bool {
+	s, _ := ct.find(ino)
+	return s != nil
+}
+
+// locate is find, but adds an unknown file to the loose ones.
+func (ct *catalog) locate(ino fabric.Ino, size int64, kind prefetch.Kind) (*dataSet, int32) {
+	if s, n := ct.find(ino); s != nil {
+		return s, n
 	}
+	n := ct.loose.find(ino)
+	if n < 0 {
+		if len(ct.loose.files) >= maxLooseFiles || len(ct.loose.units) >= maxLooseUnits {
+			ct.resetLoose()
+		}
+		n = ct.loose.addFile(ino, size, kind)
+	}
+	return ct.loose, n
+}
+
+func (ct *catalog) resetLoose() {
+	old := ct.loose
+	ct.drop(old)
+	ct.loose = &dataSet{env: ct.env, models: old.models, Findings: old.Findings, mode: old.mode, account: old.account,
+		pace: old.pace, last: old.last, traffic: old.traffic}
+	ct.fetcher.attach(ct.loose)
+	ct.fetcher.movePieces(old, ct.loose)
+}
+
+// resizeFile follows a file that has been written. It waits for another access if a fetch is in the way.
+func (ct *catalog) resizeFile(s *dataSet, n int32, size int64) {
+	f := &s.files[n]
+	units := s.units[f.first:][:f.units()]
+	if len(s.units) > 2*maxUnits || slices.ContainsFunc(units, func(u unit) bool { return u.flags&inFlight != 0 }) {
+		return
+	}
+	for i := range units {
+		ct.holder.letGo(s, f.first+int32(i), Unhold)
+	}
+	s.resize(n, size, minShift+s.coarser)
+}
+
+// newSet makes room for a data set of the given number of files and returns it empty.
+func (ct *catalog) newSet(c detect.Candidate, files int) *dataSet {
+	for {
+		total, oldest := files, (*dataSet)(nil)
+		for _, s := range ct.sets {
+			total += len(s.files)
+			if oldest == nil || s.pace.weight < oldest.pace.weight {
+				oldest = s
+			}
+		}
+		if oldest == nil || len(ct.sets) < maxSets && total <= ct.fileLimit {
+			break
+		}
+		ct.drop(oldest)
+	}
+	ct.lastID++
+	s := &dataSet{id: ct.lastID, Candidate: c, mode: ct.loose.mode, last: ct.now, epochs: epoch.New(0), planDirs: map[fabric.Ino]bool{}}
+	s.env = ct.env
+	ct.fetcher.attach(s)
+	s.Findings, s.models = ct.newModels()
+	s.files = make([]file, 0, files)
+	s.sweep = ct.rand(math.MaxInt32)
+	ct.sets = append(ct.sets, s)
+	return s
+}
+
+// drop forgets a data set. Its fetches in flight are given back when they end.
+func (ct *catalog) drop(s *dataSet) {
+	ct.holder.unholdAll(s)
+	if s.dropped = true; s != ct.loose { // the next loose set takes the account over
+		s.account.AddTo(&ct.dropped)
+	}
+	ct.sets = slices.DeleteFunc(ct.sets, func(other *dataSet) bool { return other == s })
+}
+
+// claim adds a file to a data set, with what was known of it as a loose file.
+func (ct *catalog) claim(s *dataSet, ino fabric.Ino, size int64) int32 {
+	n := s.addFile(ino, size, s.Kind)
+	loose := ct.loose.find(ino)
+	if loose < 0 {
+		return n
+	}
+	old, f := &ct.loose.files[loose], &s.files[n]
+	f.visits, f.lastAt, f.lastSeq = old.visits, old.lastAt, s.seq
+	f.shift |= old.shift & waitedBit
+	for u := old.first; u < old.first+old.units(); u++ {
+		was, r := &ct.loose.units[u], ct.loose.rangeOf(u)
+		if was.visit != 0 {
+			s.units[f.unitAt(r.Off)].visit = was.visit
+			s.account.Read(r.Len)
+			s.account.Missed(r.Len)
+		}
+		if was.cost > 0 { // its reads now go to the data set, which cannot tell; assume the best
+			ct.loose.account.Used(was.model, int64(was.cost), false)
+			was.cost = 0
+		}
+		if was.flags&inFlight == 0 {
+			ct.holder.letGo(ct.loose, u, Unhold)
+		}
+	}
+	return n
+}
+
+// newModels returns the models of a new data set. It takes the shared ones from the loose files.
+func (ct *catalog) newModels() (found *model.Findings, models []instance) {
+	found = &model.Findings{}
+	for i := range model.Specs {
+		switch spec := &model.Specs[i]; {
+		case spec.New == nil || ct.cfg.StreamsOnly && !spec.Basic:
+		case spec.Shared && ct.loose != nil:
+			models = append(models, ct.loose.models[len(models)])
+		default:
+			models = append(models, instance{spec.New(found), spec})
+		}
+	}
+	return found, models
 }
 
 // survey asks for the files of a suspected data set, unless a survey that covers it is in progress.
-func (p *Planner) survey(c detect.Candidate) {
+func (ct *catalog) survey(c detect.Candidate) {
 	const maxSurveys = 4
-	if !p.surveys[c] && len(p.surveys) < maxSurveys {
-		p.surveys[c] = true
-		p.effects.Survey(c)
+	if !ct.surveys[c] && len(ct.surveys) < maxSurveys {
+		ct.surveys[c] = true
+		ct.effects.Survey(c)
 	}
 }
 
-// Surveyed takes the result of Effects.Survey. cat is nil if the survey failed or found too many files.
-func (p *Planner) Surveyed(now fabric.Instant, c detect.Candidate, cat *Catalog) {
-	p.now = max(p.now, now)
-	delete(p.surveys, c)
-	if cat == nil || len(cat.inos) < 2 {
-		return
-	}
-	var bytes int64
-	for _, size := range cat.sizes {
-		bytes += size
-	}
-	if len(cat.inos) < order.MinFiles && bytes < 2*detect.Large {
-		return
-	}
-	s := p.setFor(c, cat)
-	if s == nil {
-		return
-	}
-	fresh := len(s.files) == 0
-	for bytes>>(minShift+s.coarser) > maxUnits {
-		s.coarser++
-	}
-	s.units = slices.Grow(s.units, max(0, len(cat.inos)-len(s.files)))
-	numbers := make([]int32, len(cat.inos))
-	var visited []int32
-	for i, ino := range cat.inos {
-		if numbers[i] = s.find(ino); numbers[i] < 0 {
-			numbers[i] = p.claim(s, ino, cat.sizes[i])
-			if f := &s.files[numbers[i]]; f.visits > 0 && f.idle(p.now) < time.Minute {
-				visited = append(visited, numbers[i])
-			}
-		}
-	}
-	for _, index := range cat.indexes {
-		for i := range index {
-			index[i] = numbers[index[i]]
-		}
-	}
-	if !s.Orders.SetIndexes(cat.indexes) {
-		return
-	}
-	s.sweep = p.rand(1 << 30)
-	slices.SortFunc(visited, func(a, b int32) int {
-		return cmp.Compare(p.loose.files[p.loose.find(s.files[a].ino)].lastSeq, p.loose.files[p.loose.find(s.files[b].ino)].lastSeq)
-	})
-	if fresh {
-		p.restore(s, visited)
-	}
-	for _, n := range visited {
-		f := &s.files[n]
-		s.seq++
-		s.Orders.DelayReaderSearch(s.seq) // where a thread was then does not tell where it is
-		s.pace.weight += faded(f.idle(p.now))
-		p.show(s, model.EarlierVisit, n, &prefetch.Access{})
-		p.follow(s, n, p.loose.openedBy[p.loose.find(f.ino)])
-		f.lastSeq = s.seq
-	}
-	p.divideSpace()
-	p.inherit(s, visited)
-}
-
-// setFor returns the data set that a catalog extends, or a new one. Other data sets that overlap the catalog are
-// dropped, or merged into it if they have plans. It returns nil if a larger data set covers the catalog already.
-func (p *Planner) setFor(c detect.Candidate, cat *Catalog) *dataSet {
-	overlap := make([]int, len(p.sets))
-	for _, ino := range cat.inos {
-		if s, _ := p.find(ino); s != nil {
-			overlap[slices.Index(p.sets, s)]++
+// setFor returns the data set that an inventory extends, or a new one. Other data sets that overlap the inventory are
+// dropped, or merged into it if they have plans. It returns nil if a larger data set covers the inventory already.
+func (ct *catalog) setFor(c detect.Candidate, inv *Inventory) *dataSet {
+	overlap := make([]int, len(ct.sets))
+	for _, ino := range inv.inos {
+		if s, _ := ct.find(ino); s != nil {
+			overlap[slices.Index(ct.sets, s)]++
 		}
 	}
 	if len(overlap) == 0 || slices.Max(overlap) == 0 {
-		return p.newSet(c, len(cat.inos))
+		return ct.newSet(c, len(inv.inos))
 	}
-	sets := slices.Clone(p.sets)
+	sets := slices.Clone(ct.sets)
 	best := sets[slices.Index(overlap, slices.Max(overlap))]
-	if best.Recursive && best.Root != c.Root && len(best.files) > len(cat.inos) {
-		p.survey(best.Candidate) // one of its folders has new files
+	if best.Recursive && best.Root != c.Root && len(best.files) > len(inv.inos) {
+		ct.survey(best.Candidate) // one of its folders has new files
 		return nil
 	}
 	for i, s := range sets {
 		switch {
 		case overlap[i] == 0 || s == best:
 		case len(s.Orders.Jobs()) > 0:
-			p.absorb(best, s)
+			ct.absorb(best, s)
 		default:
-			p.drop(s)
+			ct.drop(s)
 		}
 	}
 	best.Candidate = c
 	return best
+}
+
+// absorb moves the files, plans and counters of another data set into s. What the other held stays in the cache, and
+// its plans hold it again.
+func (ct *catalog) absorb(s, other *dataSet) {
+	ct.drop(other)
+	numbers := make([]int32, len(other.files))
+	for i, f := range other.files {
+		if s.records != nil {
+			numbers[i] = s.addRecord(other.records.where[i])
+		} else {
+			numbers[i] = s.addFile(f.ino, f.size, f.kind)
+		}
+		if other.epochs.Read(int32(i)) && !s.epochs.Read(numbers[i]) {
+			s.epochs.Visit(numbers[i])
+		}
+	}
+	s.Orders.TakePlans(s.forOrders(), &other.Orders, numbers)
+	s.takeCounters(other)
+	s.pace.weight += other.pace.weight
+	s.account.Credit += other.account.Credit
 }

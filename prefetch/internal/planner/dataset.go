@@ -3,7 +3,6 @@ package planner
 import (
 	"math"
 	"net/netip"
-	"slices"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -26,6 +25,7 @@ const (
 // dataSet is files that one job reads alike, and what the models have learned about that job.
 type dataSet struct {
 	id              int // 0 for the loose files
+	env             *env
 	planner         *Planner
 	models          []instance
 	*model.Findings // of those models
@@ -146,124 +146,4 @@ func (p *pace) tick(elapsed time.Duration) {
 		p.peak = max(p.peak, float64(p.bytes)/p.period.Seconds())
 		p.bytes, p.period = 0, 0
 	}
-}
-
-// find returns the data set that has a file, and the file's number there; nil if no data set has it.
-func (p *Planner) find(ino fabric.Ino) (*dataSet, int32) {
-	for _, s := range p.sets {
-		if n := s.find(ino); n >= 0 {
-			return s, n
-		}
-	}
-	return nil, -1
-}
-
-func (p *Planner) inSet(ino fabric.Ino) bool {
-	s, _ := p.find(ino)
-	return s != nil
-}
-
-// locate is find, but adds an unknown file to the loose ones.
-func (p *Planner) locate(ino fabric.Ino, size int64, kind prefetch.Kind) (*dataSet, int32) {
-	if s, n := p.find(ino); s != nil {
-		return s, n
-	}
-	n := p.loose.find(ino)
-	if n < 0 {
-		if len(p.loose.files) >= maxLooseFiles || len(p.loose.units) >= maxLooseUnits {
-			p.resetLoose()
-		}
-		n = p.loose.addFile(ino, size, kind)
-	}
-	return p.loose, n
-}
-
-func (p *Planner) resetLoose() {
-	old := p.loose
-	p.drop(old)
-	p.loose = &dataSet{planner: p, models: old.models, Findings: old.Findings, mode: old.mode, account: old.account,
-		pace: old.pace, last: old.last, traffic: old.traffic}
-	for _, pc := range p.pieces {
-		if pc.set == old {
-			pc.set = p.loose
-		}
-	}
-}
-
-// resizeFile follows a file that has been written. It waits for another access if a fetch is in the way.
-func (p *Planner) resizeFile(s *dataSet, n int32, size int64) {
-	f := &s.files[n]
-	units := s.units[f.first:][:f.units()]
-	if len(s.units) > 2*maxUnits || slices.ContainsFunc(units, func(u unit) bool { return u.flags&inFlight != 0 }) {
-		return
-	}
-	for i := range units {
-		p.letGo(s, f.first+int32(i), Unhold)
-	}
-	s.resize(n, size, minShift+s.coarser)
-}
-
-// SetFileLimit sets the most files of all data sets together. Beyond it the least read set is forgotten.
-func (p *Planner) SetFileLimit(files int) { p.fileLimit = files }
-
-// newSet makes room for a data set of the given number of files and returns it empty.
-func (p *Planner) newSet(c detect.Candidate, files int) *dataSet {
-	for {
-		total, oldest := files, (*dataSet)(nil)
-		for _, s := range p.sets {
-			total += len(s.files)
-			if oldest == nil || s.pace.weight < oldest.pace.weight {
-				oldest = s
-			}
-		}
-		if oldest == nil || len(p.sets) < maxSets && total <= p.fileLimit {
-			break
-		}
-		p.drop(oldest)
-	}
-	p.lastID++
-	s := &dataSet{id: p.lastID, Candidate: c, mode: p.loose.mode, last: p.now, epochs: epoch.New(0), planDirs: map[fabric.Ino]bool{}}
-	s.planner = p
-	s.Findings, s.models = p.newModels()
-	s.files = make([]file, 0, files)
-	s.sweep = p.rand(math.MaxInt32)
-	p.sets = append(p.sets, s)
-	return s
-}
-
-// drop forgets a data set. Its fetches in flight are given back when they end.
-func (p *Planner) drop(s *dataSet) {
-	p.unholdAll(s)
-	if s.dropped = true; s != p.loose { // the next loose set takes the account over
-		s.account.AddTo(&p.dropped)
-	}
-	p.sets = slices.DeleteFunc(p.sets, func(other *dataSet) bool { return other == s })
-}
-
-// claim adds a file to a data set, with what was known of it as a loose file.
-func (p *Planner) claim(s *dataSet, ino fabric.Ino, size int64) int32 {
-	n := s.addFile(ino, size, s.Kind)
-	loose := p.loose.find(ino)
-	if loose < 0 {
-		return n
-	}
-	old, f := &p.loose.files[loose], &s.files[n]
-	f.visits, f.lastAt, f.lastSeq = old.visits, old.lastAt, s.seq
-	f.shift |= old.shift & waitedBit
-	for u := old.first; u < old.first+old.units(); u++ {
-		was, r := &p.loose.units[u], p.loose.rangeOf(u)
-		if was.visit != 0 {
-			s.units[f.unitAt(r.Off)].visit = was.visit
-			s.account.Read(r.Len)
-			s.account.Missed(r.Len)
-		}
-		if was.cost > 0 { // its reads now go to the data set, which cannot tell; assume the best
-			p.loose.account.Used(was.model, int64(was.cost), false)
-			was.cost = 0
-		}
-		if was.flags&inFlight == 0 {
-			p.letGo(p.loose, u, Unhold)
-		}
-	}
-	return n
 }

@@ -60,7 +60,7 @@ func (p *Planner) dispatch(urgent bool) {
 	b := &p.batch
 	b.Urgent = urgent
 	var few [maxSets + 1]*dataSet
-	active := append(append(few[:0], p.sets...), p.loose)
+	active := append(append(few[:0], p.catalog.sets...), p.catalog.loose)
 	p.turn++
 	for i := p.turn; len(active) > 0 && room > 0; i++ {
 		i %= len(active)
@@ -156,7 +156,7 @@ func (p *Planner) Done(now fabric.Instant, b *Batch, res Result) {
 		un.flags &^= inFlight | late | unaccounted
 		f := &s.files[un.file]
 		switch read := un.cost == 0 && un.visit == f.visits && f.visits != 0 && model.SpecOf(un.model).Lifetime > 0; {
-		case res.Bytes == nil || s.dropped || read && !s.retains() || s.isLoose() && p.inSet(f.ino):
+		case res.Bytes == nil || s.dropped || read && !s.retains() || s.isLoose() && p.catalog.inSet(f.ino):
 			p.letGo(s, bu.unit, Unhold)
 		case b.Ranges[i].Sliced && !s.sliced():
 			s.refund(bu.unit)

@@ -23,7 +23,7 @@ type Folder struct {
 	inos   []fabric.Ino
 	sizes  []int64
 	byName []int32 // positions in inos
-	first  int32   // the position of inos[0] in the catalog
+	first  int32   // the position of inos[0] in the inventory
 }
 
 // Fill takes the entries that belong to the data set, in the order of their listing.
@@ -57,7 +57,7 @@ func (f *Folder) appendTree(all []*Folder) []*Folder {
 	return all
 }
 
-// appendFiles appends the catalog's positions of some of the folder's files.
+// appendFiles appends the inventory's positions of some of the folder's files.
 func (f *Folder) appendFiles(index, files []int32) []int32 {
 	for _, i := range files {
 		index = append(index, f.first+i)

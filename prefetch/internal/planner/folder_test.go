@@ -13,15 +13,15 @@ import (
 	"github.com/spokefs/spokefs/prefetch/internal/walk"
 )
 
-// flatCatalog returns the catalog of one directory.
-func flatCatalog(files []walk.Entry) *Catalog {
+// flatInventory returns the inventory of one directory.
+func flatInventory(files []walk.Entry) *Inventory {
 	var root Folder
 	root.Fill(files)
-	return NewCatalog(&root)
+	return NewInventory(&root)
 }
 
 // A hyphen and a dot sort before a slash, and a digit after it.
-func TestACatalogHasTheOrdersOfLoaders(t *testing.T) {
+func TestAnInventoryHasTheOrdersOfLoaders(t *testing.T) {
 	tree := map[string]string{"": "z a0 a/ a.x a-b/", "a/": "y m/ b m-n/", "a-b/": "2 1", "a/m/": "k", "a/m-n/": "k"}
 	var paths []string // by inode
 	var fill func(f *Folder, dir string)
@@ -39,12 +39,12 @@ func TestACatalogHasTheOrdersOfLoaders(t *testing.T) {
 	}
 	var root Folder
 	fill(&root, "")
-	catalog := NewCatalog(&root)
+	inventory := NewInventory(&root)
 	var got []string
-	for _, index := range catalog.indexes {
+	for _, index := range inventory.indexes {
 		var order []string
 		for _, i := range index {
-			order = append(order, paths[catalog.inos[i]])
+			order = append(order, paths[inventory.inos[i]])
 		}
 		got = append(got, strings.Join(order, " "))
 	}

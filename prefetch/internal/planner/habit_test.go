@@ -14,7 +14,7 @@ func TestOnlyShardsShowAnEpochAfterFourFiles(t *testing.T) {
 		files int
 		want  bool
 	}{{prefetch.Parquet, 8, true}, {prefetch.Tar, 32, true}, {prefetch.Tar, 100, false}, {prefetch.Safetensors, 8, false}} {
-		s := newWorld(0, 1<<30).newSet(detect.Candidate{Root: setDir, Kind: c.kind}, c.files)
+		s := newWorld(0, 1<<30).catalog.newSet(detect.Candidate{Root: setDir, Kind: c.kind}, c.files)
 		for ino := firstIno; len(s.files) < c.files; ino++ {
 			s.addFile(fabric.Ino(ino), 30<<20, c.kind)
 		}

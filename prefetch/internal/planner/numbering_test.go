@@ -99,7 +99,7 @@ func TestRandomSplitsAreRecognised(t *testing.T) {
 				}
 				ratio := w.run(c.epoch(epoch))
 				if epoch >= c.from && ratio < 0.9 {
-					t.Errorf("epoch %d: hit ratio %.3f with %q", epoch+1, ratio, w.sets[0].pattern())
+					t.Errorf("epoch %d: hit ratio %.3f with %q", epoch+1, ratio, w.catalog.sets[0].pattern())
 				}
 				if job := w.Report(w.now).Jobs[0]; c.from == 0 && job.Epoch != int(epoch)+1 {
 					t.Errorf("epoch %d is reported as %d: %+v", epoch+1, job.Epoch, job.Epochs)
@@ -133,6 +133,6 @@ func TestASplitOfImageNetsSizeIsRecognised(t *testing.T) {
 	w.scan = true
 	job := splitJob{training: randperm.Perm(42, n)[:n*9/10], nodes: 8}
 	if ratio := w.run(job.epoch(0)[:2000]); ratio < 0.95 {
-		t.Errorf("hit ratio %.3f with %q", ratio, w.sets[0].pattern())
+		t.Errorf("hit ratio %.3f with %q", ratio, w.catalog.sets[0].pattern())
 	}
 }

@@ -46,16 +46,16 @@ func (p *Planner) Observe(a *prefetch.Access) {
 		r = cmp.Or(r, &noRun)
 	}
 	inRun := a.Op == prefetch.Read && r != &noRun
-	if set := p.recordsOf(a.Ino); set != nil && a.Op != prefetch.Open && a.Len > 0 && p.observeRecords(set, a, r, begun) {
+	if set := p.catalog.recordsOf(a.Ino); set != nil && a.Op != prefetch.Open && a.Len > 0 && p.observeRecords(set, a, r, begun) {
 		if inRun && (set.learned() || !set.Orders.Trusted()) {
-			s, _ := p.locate(a.Ino, a.Size, a.Kind)
+			s, _ := p.catalog.locate(a.Ino, a.Size, a.Kind)
 			p.followJumps(s, set, a, r, begun)
 		}
 		return
 	}
-	s, n := p.locate(a.Ino, a.Size, a.Kind)
+	s, n := p.catalog.locate(a.Ino, a.Size, a.Kind)
 	if s.files[n].size != a.Size {
-		p.resizeFile(s, n, a.Size)
+		p.catalog.resizeFile(s, n, a.Size)
 	}
 	p.event.Claim, p.event.Run = model.Claim{}, r.Len
 	if inRun && a.Mode != prefetch.Off {

@@ -24,9 +24,9 @@ func (p *Planner) Searched(job *Search) {
 // forOrders describes the data set to its Orders.
 func (s *dataSet) forOrders() *follow.Set {
 	return &follow.Set{
-		Effects: orderEffects{s}, Now: s.planner.now, Epochs: s.epochs,
+		Effects: orderEffects{s}, Now: s.env.now, Epochs: s.epochs,
 		Files: len(s.files), MeanSize: s.meanSize(), Share: s.share,
-		Visits: s.seq, Waited: s.waited, Active: s.planner.now.Sub(s.last) < staleAfter,
+		Visits: s.seq, Waited: s.waited, Active: s.env.now.Sub(s.last) < staleAfter,
 		Records: s.records != nil, Rows: s.records != nil && s.records.rows,
 	}
 }
@@ -35,7 +35,7 @@ func (s *dataSet) forOrders() *follow.Set {
 type orderEffects struct{ *dataSet }
 
 func (e orderEffects) Search(job *follow.Search) { e.planner.effects.Search(&Search{job, e.dataSet}) }
-func (e orderEffects) Survey()                   { e.planner.survey(e.Candidate) }
+func (e orderEffects) Survey()                   { e.planner.catalog.survey(e.Candidate) }
 func (e orderEffects) PlanMoved()                { e.account.ResetWaste(model.Plan) }
 
 func (e orderEffects) Reached(plan *order.Schedule, position int) {

@@ -15,9 +15,9 @@ const (
 )
 
 // boundJumps keeps the jumps of all data sets within maxJumps.
-func (p *Planner) boundJumps(s *dataSet, sc *scatter) {
+func (ct *catalog) boundJumps(s *dataSet, sc *scatter) {
 	all := 0
-	for _, other := range p.sets {
+	for _, other := range ct.sets {
 		if other.scatter != nil {
 			all += other.scatter.Len()
 		}
@@ -28,7 +28,7 @@ func (p *Planner) boundJumps(s *dataSet, sc *scatter) {
 // endPass learns from a pass if that is worthwhile, and begins the next.
 func (p *Planner) endPass(s *dataSet, a *prefetch.Access) {
 	sc := s.scatter
-	if known := p.recordsOf(a.Ino); !s.fills() && (known == nil || !known.exact()) && sc.Teaches(s.superseded()) {
+	if known := p.catalog.recordsOf(a.Ino); !s.fills() && (known == nil || !known.exact()) && sc.Teaches(s.superseded()) {
 		p.learnRecords(s, a)
 	}
 	sc.NextPass()
@@ -51,13 +51,13 @@ func (p *Planner) learnRecords(s *dataSet, a *prefetch.Access) {
 	before := s
 	if s.superseded() {
 		before = sc.records
-		p.drop(before)
+		p.catalog.drop(before)
 	}
-	if planned := p.recordsOf(a.Ino); planned != nil { // by a job that is gone
+	if planned := p.catalog.recordsOf(a.Ino); planned != nil { // by a job that is gone
 		before.takeCounters(planned)
-		p.drop(planned)
+		p.catalog.drop(planned)
 	}
-	set := p.newRecordSet(s.Root, len(ended))
+	set := p.catalog.newRecordSet(s.Root, len(ended))
 	set.records.learned = true
 	set.continueJob(before)
 	var begun []int32
@@ -120,7 +120,7 @@ func (s *dataSet) superseded() bool {
 
 // plannedFor returns the data set with the plans for the file that s has read last, or nil unless all files that it has read
 // have plans. Its reads are then what the plans leave out, such as an index.
-func (p *Planner) plannedFor(s *dataSet) (planned *dataSet) {
+func (ct *catalog) plannedFor(s *dataSet) (planned *dataSet) {
 	if s.records != nil || !s.largeFiles() {
 		return nil
 	}
@@ -130,11 +130,11 @@ func (p *Planner) plannedFor(s *dataSet) (planned *dataSet) {
 		if f.visits == 0 {
 			continue
 		}
-		set := p.recordsOf(f.ino)
+		set := ct.recordsOf(f.ino)
 		if set == nil || set.learned() {
 			return nil
 		}
-		if last == nil || f.idle(p.now) < last.idle(p.now) {
+		if last == nil || f.idle(ct.now) < last.idle(ct.now) {
 			last, planned = f, set
 		}
 	}
@@ -142,13 +142,13 @@ func (p *Planner) plannedFor(s *dataSet) (planned *dataSet) {
 }
 
 // gatherCounters keeps the reads inside and outside records together, in the data set that is reported.
-func (p *Planner) gatherCounters() {
-	for _, s := range p.sets {
+func (ct *catalog) gatherCounters() {
+	for _, s := range ct.sets {
 		if sc := s.scatter; sc != nil && sc.records != nil && sc.records.dropped {
 			s.takeCounters(sc.records)
 			sc.records = nil
 		}
-		if planned := p.plannedFor(s); planned != nil {
+		if planned := ct.plannedFor(s); planned != nil {
 			planned.takeCounters(s)
 		} else if s.superseded() {
 			s.scatter.records.takeCounters(s)

@@ -115,3 +115,11 @@ func (p *Planner) settlePiece(pc *piece) {
 	}
 	p.gate.Learn(pc.features, pc.read)
 }
+
+func (p *Planner) movePieces(from, to *dataSet) {
+	for _, pc := range p.pieces {
+		if pc.set == from {
+			pc.set = to
+		}
+	}
+}

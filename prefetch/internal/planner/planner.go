@@ -97,19 +97,11 @@ const (
 
 // Planner is the data sets of one namespace, and the arbiter of their models.
 type Planner struct {
-	cfg       Config
-	fileLimit int
-	page      int64 // the size of the kernel's pages
-	effects   Effects
-	now       fabric.Instant
+	*env
+	catalog *catalog
 
-	loose   *dataSet   // files that are in no data set
-	sets    []*dataSet // the most recently used first
-	lastID  int
-	dropped prefetch.ModelReport      // the total of the data sets that were forgotten
-	surveys map[detect.Candidate]bool // in progress
-	notices []notice                  // the oldest first
-	saved   []savedSet                // from an earlier run, and not seen again yet
+	notices []notice   // the oldest first
+	saved   []savedSet // from an earlier run, and not seen again yet
 
 	detector detect.Detector
 	runs     jumps.Runs
@@ -131,17 +123,15 @@ type Planner struct {
 	expiries    [2]fifo[expiry]
 	ticked      fabric.Instant
 	faded       fabric.Instant
-	random      uint64
 	turn        int // which data set is served first
 }
 
 // New returns a planner that knows nothing yet.
 func New(cfg Config, effects Effects) *Planner {
-	p := &Planner{cfg: cfg, fileLimit: MaxFiles, page: extent.MinPage, effects: effects, link: link.New(cfg.InFlight), random: 1,
-		surveys: map[detect.Candidate]bool{}, scatters: map[fabric.Ino]*scatter{}}
-	loose := &dataSet{planner: p, account: gate.Account{Credit: looseCredit}}
-	loose.Findings, loose.models = p.newModels()
-	p.loose = loose
+	e := &env{cfg: cfg, page: extent.MinPage, effects: effects, random: 1}
+	p := &Planner{env: e, link: link.New(cfg.InFlight), scatters: map[fabric.Ino]*scatter{}}
+	p.catalog = &catalog{env: e, fileLimit: MaxFiles, surveys: map[detect.Candidate]bool{}}
+	p.catalog.start(p, p)
 	return p
 }
 
@@ -171,13 +161,13 @@ func (p *Planner) tick() {
 	p.emptyBatches = 0
 	if p.now.Sub(p.faded) > fadeEvery {
 		p.faded = p.now
-		p.loose.account.Fade()
+		p.catalog.loose.account.Fade()
 	}
 	p.expire()
 	p.announce(model.Event{What: model.Tick})
-	p.gatherCounters()
-	p.loose.pace.tick(elapsed)
-	for _, s := range p.sets {
+	p.catalog.gatherCounters()
+	p.catalog.loose.pace.tick(elapsed)
+	for _, s := range p.catalog.sets {
 		s.pace.tick(elapsed)
 		s.Orders.DropAbandoned(p.now, setIdle)
 		if s.idle(p.now) > setIdle {
@@ -189,13 +179,13 @@ func (p *Planner) tick() {
 		}
 	}
 	// Learned records help only a job that reads them in epochs.
-	if i := slices.IndexFunc(p.sets, func(s *dataSet) bool { return s.learned() && !s.epochs.Regular() && !s.Orders.Trusted() }); i >= 0 {
-		p.drop(p.sets[i])
+	if i := slices.IndexFunc(p.catalog.sets, func(s *dataSet) bool { return s.learned() && !s.epochs.Regular() && !s.Orders.Trusted() }); i >= 0 {
+		p.catalog.drop(p.catalog.sets[i])
 	}
 	p.space = p.effects.Space(p.held)
 	p.divideSpace()
 	p.planTransit()
-	for _, s := range p.sets {
+	for _, s := range p.catalog.sets {
 		p.sizeHeads(s)
 	}
 	for p.held > p.limit(nil, true) && p.takeFromOthers(nil) {
@@ -212,8 +202,5 @@ func (p *Planner) Parsed(ino fabric.Ino, kind prefetch.Kind, members []format.Me
 	p.announce(model.Event{What: model.Parsed, Access: prefetch.Access{Ino: ino, Kind: kind}, Members: members})
 }
 
-// rand returns a number below n from a fixed sequence, so that a replay makes the same choices.
-func (p *Planner) rand(n int) int {
-	p.random = p.random*6364136223846793005 + 1442695040888963407
-	return int(p.random >> 33 % uint64(n))
-}
+// SetFileLimit sets the most files of all data sets together. Beyond it the least read set is forgotten.
+func (p *Planner) SetFileLimit(files int) { p.catalog.fileLimit = files }

@@ -79,7 +79,7 @@ func (w *world) Survey(c detect.Candidate) {
 	for i := range files {
 		files[i] = walk.Entry{Name: fmt.Sprintf("%08d.jpg", i), Ino: firstIno + fabric.Ino(i), Size: fileSize}
 	}
-	w.pending = append(w.pending, func() { w.Surveyed(w.now, c, flatCatalog(files)) })
+	w.pending = append(w.pending, func() { w.Surveyed(w.now, c, flatInventory(files)) })
 }
 
 func (w *world) Search(s *Search) {
@@ -221,7 +221,7 @@ func TestWeightsWithoutASuffixAreFetchedWhole(t *testing.T) {
 	const size, ino = 64 << 20, 7
 	for kind, whole := range map[prefetch.Kind]bool{prefetch.Safetensors: true, prefetch.NoSuffix: false} {
 		w := newWorld(0, 1<<30)
-		w.loose.account.Credit = size
+		w.catalog.loose.account.Credit = size
 		read := prefetch.Access{At: w.now, Op: prefetch.Read, Ino: ino, Len: 4096, Size: size, Hit: prefetch.Miss}
 		w.Observe(&read)
 		w.Parsed(ino, kind, nil)
@@ -241,7 +241,7 @@ func TestWeightsAreRecognisedWhicheverRequestComesFirst(t *testing.T) {
 		"the header is cached":                         {size / 4, size/4 + request},
 	} {
 		w := newWorld(0, 1<<30)
-		w.loose.account.Credit = size
+		w.catalog.loose.account.Credit = size
 		read := prefetch.Access{At: w.now, Op: prefetch.Read, Ino: ino, Len: request, Size: size, Hit: prefetch.Miss}
 		for _, read.Off = range offsets {
 			w.Observe(&read)
@@ -312,8 +312,8 @@ func TestLargeDataSetCostsLittle(t *testing.T) {
 	}
 	before := heap()
 	w, order := largeWorld()
-	if used := heap() - before - 4*uint64(len(order)); used > 128<<20 || w.sets[0].Orders.Len() != 2 {
-		t.Errorf("%d MiB of state for %d schedules, want at most 128 MiB for two", used>>20, w.sets[0].Orders.Len())
+	if used := heap() - before - 4*uint64(len(order)); used > 128<<20 || w.catalog.sets[0].Orders.Len() != 2 {
+		t.Errorf("%d MiB of state for %d schedules, want at most 128 MiB for two", used>>20, w.catalog.sets[0].Orders.Len())
 	}
 	allocs := testing.AllocsPerRun(100_000, func() {
 		a := access(w.now.Add(time.Millisecond), order[0])

@@ -35,7 +35,7 @@ func (p *Planner) Submit(now fabric.Instant, plan prefetch.Plan) error {
 	if slices.ContainsFunc(plan.Files, func(f prefetch.PlanFile) bool { return f.Off < 0 || f.Len < 0 || f.Len > 0 != ranges }) {
 		return errors.New("a plan must have either whole files or ranges within files")
 	}
-	s, err := p.setForPlan(plan, ranges)
+	s, err := p.catalog.setForPlan(plan, ranges)
 	if err != nil {
 		return err
 	}
@@ -44,11 +44,11 @@ func (p *Planner) Submit(now fabric.Instant, plan prefetch.Plan) error {
 		p.queuePlan(s, plan.Job, s.addRanges(plan))
 		p.chooseSlicing(s, plan)
 		if first {
-			p.gatherCounters()
+			p.catalog.gatherCounters()
 			s.opensBeforePlan = s.opens
 		}
 	} else {
-		p.queuePlan(s, plan.Job, p.addFiles(s, plan))
+		p.queuePlan(s, plan.Job, p.catalog.addFiles(s, plan))
 	}
 	return nil
 }
@@ -64,12 +64,12 @@ func (s *dataSet) addRanges(plan prefetch.Plan) []int32 {
 }
 
 // addFiles returns the numbers of a plan's files, without those that are empty.
-func (p *Planner) addFiles(s *dataSet, plan prefetch.Plan) []int32 {
+func (ct *catalog) addFiles(s *dataSet, plan prefetch.Plan) []int32 {
 	files := make([]int32, 0, len(plan.Files))
 	for _, f := range plan.Files {
 		n := s.find(f.Ino)
 		if n < 0 && f.Size > 0 {
-			n = p.claim(s, f.Ino, f.Size)
+			n = ct.claim(s, f.Ino, f.Size)
 		}
 		if n >= 0 {
 			files = append(files, n)
@@ -82,8 +82,8 @@ func (p *Planner) addFiles(s *dataSet, plan prefetch.Plan) []int32 {
 }
 
 // setForPlan returns the one data set that is to have all files of a plan. The data sets that have some of them merge.
-func (p *Planner) setForPlan(plan prefetch.Plan, ranges bool) (*dataSet, error) {
-	sets := p.setsOf(plan, ranges)
+func (ct *catalog) setForPlan(plan prefetch.Plan, ranges bool) (*dataSet, error) {
+	sets := ct.setsOf(plan, ranges)
 	files, plans := len(plan.Files), 0
 	for _, s := range sets {
 		files += len(s.files)
@@ -97,21 +97,21 @@ func (p *Planner) setForPlan(plan prefetch.Plan, ranges bool) (*dataSet, error) 
 	}
 	for _, s := range sets {
 		if files > 2*MaxFiles || s.learned() { // the plan's ranges are exact
-			p.drop(s)
+			ct.drop(s)
 		}
 	}
 	sets = slices.DeleteFunc(sets, func(s *dataSet) bool { return s.dropped })
 	root := cmp.Or(plan.Root, plan.Files[0].Parent)
 	if len(sets) == 0 && ranges {
-		return p.newRecordSet(root, len(plan.Files)), nil
+		return ct.newRecordSet(root, len(plan.Files)), nil
 	}
 	if len(sets) == 0 {
-		return p.newSet(detect.Candidate{Root: root}, len(plan.Files)), nil
+		return ct.newSet(detect.Candidate{Root: root}, len(plan.Files)), nil
 	}
 	largest := slices.MaxFunc(sets, func(a, b *dataSet) int { return len(a.files) - len(b.files) })
 	for _, s := range sets {
 		if s != largest {
-			p.absorb(largest, s)
+			ct.absorb(largest, s)
 		}
 	}
 	largest.Orders.TrimBelow(MaxPlans)
@@ -119,8 +119,8 @@ func (p *Planner) setForPlan(plan prefetch.Plan, ranges bool) (*dataSet, error) 
 }
 
 // setsOf returns the data sets that a plan belongs to.
-func (p *Planner) setsOf(plan prefetch.Plan, ranges bool) (sets []*dataSet) {
-	alike := slices.DeleteFunc(slices.Clone(p.sets), func(s *dataSet) bool { return (s.records != nil) != ranges })
+func (ct *catalog) setsOf(plan prefetch.Plan, ranges bool) (sets []*dataSet) {
+	alike := slices.DeleteFunc(slices.Clone(ct.sets), func(s *dataSet) bool { return (s.records != nil) != ranges })
 	for _, s := range alike {
 		if slices.ContainsFunc(plan.Files, func(f prefetch.PlanFile) bool { return s.hasRecordsOf(f.Ino) || s.find(f.Ino) >= 0 }) {
 			sets = append(sets, s)
@@ -140,27 +140,6 @@ func (p *Planner) setsOf(plan prefetch.Plan, ranges bool) (sets []*dataSet) {
 func (s *dataSet) expects(plan prefetch.Plan) bool {
 	return s.Orders.PlanCount(plan.Job) > 0 ||
 		slices.ContainsFunc(plan.Files, func(f prefetch.PlanFile) bool { return s.planDirs[f.Parent] })
-}
-
-// absorb moves the files, plans and counters of another data set into s. What the other held stays in the cache, and
-// its plans hold it again.
-func (p *Planner) absorb(s, other *dataSet) {
-	p.drop(other)
-	numbers := make([]int32, len(other.files))
-	for i, f := range other.files {
-		if s.records != nil {
-			numbers[i] = s.addRecord(other.records.where[i])
-		} else {
-			numbers[i] = s.addFile(f.ino, f.size, f.kind)
-		}
-		if other.epochs.Read(int32(i)) && !s.epochs.Read(numbers[i]) {
-			s.epochs.Visit(numbers[i])
-		}
-	}
-	s.Orders.TakePlans(s.forOrders(), &other.Orders, numbers)
-	s.takeCounters(other)
-	s.pace.weight += other.pace.weight
-	s.account.Credit += other.account.Credit
 }
 
 // queuePlan puts an order behind the job's earlier plans.

@@ -42,8 +42,8 @@ func TestPlansOfSeveralRanksWithValidation(t *testing.T) {
 			}
 		}
 		r := w.Report(w.now)
-		if len(w.sets) != 1 || len(r.Jobs[0].Plans) != c.ranks || r.Total.Wasted > n*fileSize/5 {
-			t.Errorf("%+v: %d data sets, plans of %q, %d bytes wasted", c, len(w.sets), r.Jobs[0].Plans, r.Total.Wasted)
+		if len(w.catalog.sets) != 1 || len(r.Jobs[0].Plans) != c.ranks || r.Total.Wasted > n*fileSize/5 {
+			t.Errorf("%+v: %d data sets, plans of %q, %d bytes wasted", c, len(w.catalog.sets), r.Jobs[0].Plans, r.Total.Wasted)
 		}
 	}
 }
@@ -132,7 +132,7 @@ func TestAJobIsToldThatItDoesNotFollowItsPlan(t *testing.T) {
 	w.submitShuffle(t, "job", 1)
 	w.readAll(randperm.Perm(1<<30, 1000)[:300])
 	job := &prefetch.Job{Read: 100, WaitedBytes: 50, Waited: time.Minute, Plans: w.Report(w.now).Jobs[0].Plans}
-	if got := fmt.Sprint(w.advice(w.sets[0], job)); !strings.Contains(got, "do not follow") {
+	if got := fmt.Sprint(w.advice(w.catalog.sets[0], job)); !strings.Contains(got, "do not follow") {
 		t.Errorf("the advice is %s", got)
 	}
 }

@@ -62,7 +62,7 @@ func (u *unruly) Survey(c detect.Candidate) {
 			files = append(files, walk.Entry{Ino: firstIno + fabric.Ino(i), Size: size})
 		}
 	}
-	u.later(func() { u.Surveyed(u.now, c, flatCatalog(files)) })
+	u.later(func() { u.Surveyed(u.now, c, flatInventory(files)) })
 }
 
 func (u *unruly) Search(s *Search) {

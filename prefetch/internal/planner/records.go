@@ -65,8 +65,8 @@ func (r *records) extent() (bytes int64) {
 	return bytes
 }
 
-func (p *Planner) newRecordSet(root fabric.Ino, n int) *dataSet {
-	s := p.newSet(detect.Candidate{Root: root}, n)
+func (ct *catalog) newRecordSet(root fabric.Ino, n int) *dataSet {
+	s := ct.newSet(detect.Candidate{Root: root}, n)
 	s.records = &records{inFile: map[fabric.Ino]*fileRecords{}, index: map[int32]bool{}}
 	return s
 }
@@ -103,9 +103,9 @@ func (s *dataSet) hasRecordsOf(ino fabric.Ino) bool {
 }
 
 // recordsOf returns the data set that has ranges of a file, or nil.
-func (p *Planner) recordsOf(ino fabric.Ino) *dataSet {
-	if i := slices.IndexFunc(p.sets, func(s *dataSet) bool { return s.hasRecordsOf(ino) }); i >= 0 {
-		return p.sets[i]
+func (ct *catalog) recordsOf(ino fabric.Ino) *dataSet {
+	if i := slices.IndexFunc(ct.sets, func(s *dataSet) bool { return s.hasRecordsOf(ino) }); i >= 0 {
+		return ct.sets[i]
 	}
 	return nil
 }
@@ -117,7 +117,7 @@ func (s *dataSet) realRange(u int32) Range {
 		return r
 	}
 	rec := s.records.where[s.units[u].file]
-	page := s.planner.page
+	page := s.env.page
 	from, to := (rec.Off+r.Off)&^(page-1), min(rec.Off+r.Off+r.Len, rec.End())
 	return Range{Ino: rec.Ino, Off: from, Len: (to+page-1)&^(page-1) - from, Shared: true, Planned: !s.learned(), Sliced: s.sliced()}
 }

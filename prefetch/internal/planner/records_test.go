@@ -71,7 +71,7 @@ func (a *archive) Survey(c detect.Candidate) {
 	for i := range a.shards {
 		files = append(files, walk.Entry{Name: fmt.Sprint(i), Ino: firstIno + fabric.Ino(i), Size: a.size()})
 	}
-	a.pending = append(a.pending, func() { a.Surveyed(a.now, c, flatCatalog(files)) })
+	a.pending = append(a.pending, func() { a.Surveyed(a.now, c, flatInventory(files)) })
 }
 
 func (a *archive) plan(job string, samples []int32) prefetch.Plan {

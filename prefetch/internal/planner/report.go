@@ -13,10 +13,10 @@ import (
 
 // Report returns the figures of each job.
 func (p *Planner) Report(now fabric.Instant) prefetch.Report {
-	r := prefetch.Report{Total: p.dropped, Pending: p.fetches + len(p.surveys)}
+	r := prefetch.Report{Total: p.catalog.dropped, Pending: p.fetches + len(p.catalog.surveys)}
 	r.Bandwidth, r.RTT = p.link.Measured()
-	p.gatherCounters()
-	for _, s := range append(slices.Clone(p.sets), p.loose) {
+	p.catalog.gatherCounters()
+	for _, s := range append(slices.Clone(p.catalog.sets), p.catalog.loose) {
 		if s.Orders.Searching() {
 			r.Pending++
 		}
@@ -90,15 +90,15 @@ func (s *dataSet) pattern() string {
 // Explain returns the job that reads a file, and in sentences what the planner has decided about it.
 func (p *Planner) Explain(ino fabric.Ino) (job int, reasons []string) {
 	say := func(format string, args ...any) { reasons = append(reasons, fmt.Sprintf(format, args...)) }
-	if s := p.recordsOf(ino); s != nil {
+	if s := p.catalog.recordsOf(ino); s != nil {
 		say("It has %d records of job %d (%s), which are fetched and kept one by one.",
 			len(s.records.inFile[ino].entries), s.id, s.pattern())
 		return s.id, reasons
 	}
-	s, n := p.find(ino)
+	s, n := p.catalog.find(ino)
 	if s == nil {
 		say("It is in no data set that a job is reading.")
-		if s, n = p.loose, p.loose.find(ino); n < 0 {
+		if s, n = p.catalog.loose, p.catalog.loose.find(ino); n < 0 {
 			say("No client has read it lately, and no model has predicted it.")
 			return 0, reasons
 		}

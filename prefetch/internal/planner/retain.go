@@ -277,7 +277,7 @@ func (p *Planner) Evicted(files []fabric.Ino) {
 	for _, ino := range files {
 		gone[ino] = true
 	}
-	for _, s := range append(slices.Clone(p.sets), p.loose) {
+	for _, s := range append(slices.Clone(p.catalog.sets), p.catalog.loose) {
 		for _, u := range slices.Backward(s.held) {
 			if un := &s.units[u]; un.flags&inFlight == 0 && gone[s.realRange(u).Ino] {
 				s.refund(u)
@@ -292,7 +292,7 @@ func (p *Planner) Evicted(files []fabric.Ino) {
 // takeFromOthers releases a unit of the data set that is furthest over its share. s may be nil.
 func (p *Planner) takeFromOthers(s *dataSet) bool {
 	var most *dataSet
-	for _, other := range p.sets {
+	for _, other := range p.catalog.sets {
 		if other != s && other.heldBytes > other.share && (most == nil || other.heldBytes-other.share > most.heldBytes-most.share) {
 			most = other
 		}
@@ -303,7 +303,7 @@ func (p *Planner) takeFromOthers(s *dataSet) bool {
 // looseRoom returns the bytes that may be held of files outside data sets. Bulk wants may take half of the space, and
 // must not take that of read-ahead.
 func (p *Planner) looseRoom() int64 {
-	if p.loose.bulkBytes > 0 {
+	if p.catalog.loose.bulkBytes > 0 {
 		return p.space * 3 / 4
 	}
 	return p.space / 4
@@ -331,7 +331,7 @@ func (p *Planner) makeRoom(s *dataSet, w model.Want, n int64) bool {
 
 // displace releases a unit for an urgent want, whatever the shares are. A file that is open comes before any other.
 func (p *Planner) displace(s *dataSet, w model.Want) bool {
-	return slices.ContainsFunc(p.sets, func(o *dataSet) bool { return o != s && p.evict(o, p.soon(o)) }) ||
+	return slices.ContainsFunc(p.catalog.sets, func(o *dataSet) bool { return o != s && p.evict(o, p.soon(o)) }) ||
 		model.SpecOf(w.Model).Lifetime == staleAfter && !s.isLoose() && p.evict(s, 0)
 }
 
@@ -360,8 +360,8 @@ func (p *Planner) inherit(s *dataSet, files []int32) {
 // divideSpace gives each data set a share of the space in proportion to its worth, but no more than its size.
 func (p *Planner) divideSpace() {
 	var few [maxSets]*dataSet
-	open := append(few[:0], p.sets...)
-	left := max(0, p.space-p.loose.heldBytes)
+	open := append(few[:0], p.catalog.sets...)
+	left := max(0, p.space-p.catalog.loose.heldBytes)
 	for len(open) > 0 {
 		total := 0.0
 		for _, s := range open {

@@ -10,10 +10,10 @@ import (
 func TestAKnownOrderLeavesMoreOfTheCacheToOthers(t *testing.T) {
 	const n = 1000
 	w := newWorld(n, n*fileSize/2)
-	known, unknown := w.newSet(detect.Candidate{}, n), w.newSet(detect.Candidate{}, n)
+	known, unknown := w.catalog.newSet(detect.Candidate{}, n), w.catalog.newSet(detect.Candidate{}, n)
 	for ino := firstIno; ino < firstIno+n; ino++ {
-		w.claim(known, ino, fileSize)
-		w.claim(unknown, ino+n, fileSize)
+		w.catalog.claim(known, ino, fileSize)
+		w.catalog.claim(unknown, ino+n, fileSize)
 	}
 	known.Orders.AddPlan(known.forOrders(), "job", randperm.Identity(n))
 	w.divideSpace()

@@ -26,7 +26,7 @@ func (s *dataSet) findRows(pass []record) (all []record) {
 	}
 	byName := func(a, b fabric.Ino) int { return cmp.Or(cmp.Compare(place[a], place[b]), cmp.Compare(a, b)) }
 	for _, ino := range slices.SortedFunc(maps.Keys(byFile), byName) {
-		rows := jumps.Rows(byFile[ino], s.planner.page)
+		rows := jumps.Rows(byFile[ino], s.env.page)
 		if rows == nil {
 			return nil
 		}

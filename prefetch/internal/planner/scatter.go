@@ -108,15 +108,15 @@ func (s *dataSet) countJump(begun, missed bool, now fabric.Instant) {
 func (p *Planner) judge(s *dataSet, sc *scatter, a *prefetch.Access) {
 	wasRandom, wasBlended := sc.Random(), s.blended()
 	sc.Judge(p.page, len(s.Orders.Jobs()) > 0)
-	p.boundJumps(s, sc)
+	p.catalog.boundJumps(s, sc)
 	if wasBlended && !s.blended() {
 		p.unholdAll(s)
 	}
 	if sc.Random() && !wasRandom {
 		if s.isLoose() {
 			delete(p.scatters, a.Ino)
-			s = p.newSet(detect.Candidate{Root: a.Parent, Kind: a.Kind}, 1)
-			p.claim(s, a.Ino, a.Size)
+			s = p.catalog.newSet(detect.Candidate{Root: a.Parent, Kind: a.Kind}, 1)
+			p.catalog.claim(s, a.Ino, a.Size)
 			s.scatter = sc
 		}
 		p.unholdAll(s)

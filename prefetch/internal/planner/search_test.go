@@ -52,7 +52,7 @@ func TestShuffleWithoutASeed(t *testing.T) {
 	w.drawn = 32 * follow.DrawnSlice
 	openings := loader{1, 8, 256}.openings(randperm.Perm(seed, n)[:16384], 500)
 	w.run(openings[:4000])
-	if ratio, pattern := w.run(openings[4000:]), w.sets[0].pattern(); ratio < 0.99 || !strings.Contains(pattern, "drawn seed 3237998097") {
+	if ratio, pattern := w.run(openings[4000:]), w.catalog.sets[0].pattern(); ratio < 0.99 || !strings.Contains(pattern, "drawn seed 3237998097") {
 		t.Errorf("hit ratio %.3f with %q", ratio, pattern)
 	}
 }
@@ -61,7 +61,7 @@ func TestSearchTakesNoMoreTimeThanTheJobHasWaited(t *testing.T) {
 	const n = 1000
 	w := newWorld(n, n*fileSize*3/10)
 	w.run(loader{1, 4, 16}.openings(randperm.Perm(0xc0ffee11, n), 100))
-	s := w.sets[0]
+	s := w.catalog.sets[0]
 	if spent := time.Duration(w.lastDrawn.Drawn.Allowed) * order.SeedTime; spent == 0 || spent > s.waited {
 		t.Errorf("the search was allowed %v, and the job waited %v", spent, s.waited)
 	}
@@ -90,7 +90,7 @@ func TestOwnNumberingIsLearnedFromTheFirstEpoch(t *testing.T) {
 				openings = append(openings, c.openings(shuffled[c.trained:], 150+100*epoch)...)
 			}
 			if ratio := w.run(openings); epoch > 0 && ratio < 0.95 {
-				t.Errorf("%s, epoch %d: hit ratio %.3f with %q", name, epoch+1, ratio, w.sets[0].pattern())
+				t.Errorf("%s, epoch %d: hit ratio %.3f with %q", name, epoch+1, ratio, w.catalog.sets[0].pattern())
 			}
 		}
 	}

@@ -75,8 +75,8 @@ func (s *dataSet) fingerprint() uint64 {
 }
 
 // savedReads returns the log of the model that keeps one.
-func (p *Planner) savedReads() *history.Log {
-	for _, m := range p.loose.models {
+func (ct *catalog) savedReads() *history.Log {
+	for _, m := range ct.loose.models {
 		if saver, ok := m.Model.(model.Saver); ok {
 			return saver.Reads()
 		}
@@ -87,13 +87,13 @@ func (p *Planner) savedReads() *history.Log {
 // State returns a copy of what should survive a restart.
 func (p *Planner) State() State {
 	st := State{Weights: slices.Clone(p.gate.Weights[:])}
-	for _, e := range p.savedReads().Recent(savedReads) {
+	for _, e := range p.catalog.savedReads().Recent(savedReads) {
 		for _, v := range []uint64{uint64(e.Ino), uint64(e.Off), uint64(e.Size)} {
 			st.Reads = binary.LittleEndian.AppendUint64(st.Reads, v)
 		}
 		st.Reads = append(st.Reads, e.Group)
 	}
-	for _, s := range p.sets {
+	for _, s := range p.catalog.sets {
 		if s.Orders.FirstIndex() == nil || s.records != nil {
 			continue // made by a plan, which the job will submit again, or by an epoch of reads
 		}
@@ -124,7 +124,7 @@ func (p *Planner) Restore(st State) {
 			reads = append(reads, e)
 		}
 	}
-	p.savedReads().Restore(reads)
+	p.catalog.savedReads().Restore(reads)
 	p.saved = st.Sets
 }
 

@@ -37,7 +37,7 @@ func (p *Planner) planTransit() {
 	if peers {
 		p.siteTransit = memory
 	}
-	for _, s := range p.sets {
+	for _, s := range p.catalog.sets {
 		s.transit.reach = 0
 		if peers || !s.outrunsCache() {
 			continue

@@ -79,7 +79,7 @@ func TestEpochsBeyondTheCacheLeaveItsDiskAlone(t *testing.T) {
 		w.epoch(randperm.Perm(3, n), c.interval, c.bytes)
 		w.epoch(randperm.Perm(4, n), c.interval, c.bytes)
 		misses := w.epoch(randperm.Perm(5, n), c.interval, c.bytes)
-		held := len(w.sets[0].held)
+		held := len(w.catalog.sets[0].held)
 		if misses > n/100 || w.fetched > n*3/4 || (w.written < n/8) != c.spared || held > n*3/10+450 {
 			t.Errorf("%s: %d misses; %d files fetched, %d written and %d held", c.name, misses, w.fetched, w.written, held)
 		}

@@ -10,6 +10,8 @@ import (
 // view implements model.View.
 type view struct{ *dataSet }
 
+func (p *Planner) attach(s *dataSet) { s.planner = p }
+
 func (v view) Now() fabric.Instant { return v.planner.now }
 
 func (v view) Limits() model.Limits {
@@ -45,7 +47,7 @@ func (v view) Unit(u int32) model.Unit {
 }
 
 func (v view) Locate(ino fabric.Ino, size int64, kind prefetch.Kind) (model.View, model.File) {
-	s, n := v.planner.locate(ino, size, kind)
+	s, n := v.planner.catalog.locate(ino, size, kind)
 	return view{s}, view{s}.File(n)
 }
 

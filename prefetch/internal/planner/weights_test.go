@@ -95,7 +95,7 @@ func TestProbesThatBeginInTheMiddleAreFetchedTogether(t *testing.T) {
 func TestTheShardsOfAModelFollowEachOther(t *testing.T) {
 	const shards, tensors, request = 4, 16, 1 << 20
 	w := newWorld(0, shards*tensors*tensorSize*3/10)
-	s := w.newSet(detect.Candidate{Root: setDir, Kind: prefetch.Safetensors}, shards)
+	s := w.catalog.newSet(detect.Candidate{Root: setDir, Kind: prefetch.Safetensors}, shards)
 	var members []format.Member
 	for i := range tensors {
 		members = append(members, format.Member{Off: int64(i) * tensorSize, Len: tensorSize, Tensor: 1 + i*5%tensors})
@@ -113,7 +113,7 @@ func TestTheShardsOfAModelFollowEachOther(t *testing.T) {
 		w.settleDown()
 	}
 	for ino := firstIno; ino < firstIno+shards; ino++ {
-		w.claim(s, ino, tensors*tensorSize)
+		w.catalog.claim(s, ino, tensors*tensorSize)
 		read(ino, 0, page)
 		w.Parsed(ino, prefetch.Safetensors, members)
 		for _, m := range members[1:] {

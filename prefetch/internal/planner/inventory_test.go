@@ -15,7 +15,7 @@ func TestVisitsBeforeASurveyKeepTheirAge(t *testing.T) {
 		w.Observe(&a)
 	}
 	w.settleDown()
-	s := w.sets[0]
+	s := w.catalog.sets[0]
 	if s.pace.weight > n/3 {
 		t.Errorf("the visits of the last 50 s weigh %.0f, want about 280", s.pace.weight)
 	}

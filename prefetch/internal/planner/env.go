@@ -1,0 +1,18 @@
+package planner
+
+import "github.com/spokefs/spokefs/fabric"
+
+// env is what all parts of the planner share.
+type env struct {
+	cfg     Config
+	page    int64 // the size of the kernel's pages
+	effects Effects
+	now     fabric.Instant
+	random  uint64
+}
+
+// rand returns a number below n from a fixed sequence, so that a replay makes the same choices.
+func (e *env) rand(n int) int {
+	e.random = e.random*6364136223846793005 + 1442695040888963407
+	return int(e.random >> 33 % uint64(n))
+}
