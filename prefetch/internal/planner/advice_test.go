@@ -41,7 +41,7 @@ func TestAFewLongJumpsAreAdvisedToWarm(t *testing.T) {
 		s.scatter.Note(r, true, &prefetch.Access{Size: 200 << 20, Hit: prefetch.Miss})
 	}
 	s.scatter.Judge(w.page, false)
-	w.divideSpace()
+	w.retainer.divideSpace()
 	job := &prefetch.Job{Read: 100, WaitedBytes: 97, Waited: time.Minute}
 	if got := fmt.Sprint(w.advice(s, job)); !strings.Contains(got, "spokefs warm") {
 		t.Errorf("the advice is %s", got)

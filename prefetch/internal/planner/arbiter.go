@@ -72,7 +72,7 @@ func (p *Planner) admit(s *dataSet, f gate.Features, bytes int64) model.Verdict 
 	}
 	s.account.Credit = max(s.account.Credit, spec.Credit*s.read)
 	switch {
-	case s.account.Silenced(f.Model, p.space) || spec.Speculative && s.fallsBack():
+	case s.account.Silenced(f.Model, p.retainer.space) || spec.Speculative && s.fallsBack():
 		return no
 	case !s.account.Allows(s.mode, bytes):
 		return model.Blocked
@@ -98,7 +98,7 @@ func (p *Planner) offer(s *dataSet, w model.Want) model.Verdict {
 		return model.Refused
 	}
 	readOnce := s.isReadOnce(w)
-	if !s.sliced() && !readOnce && !p.makeRoom(s, w, length) {
+	if !s.sliced() && !readOnce && !p.retainer.makeRoom(s, w, length) {
 		return model.Blocked
 	}
 	un.flags = un.flags&spare | inFlight
@@ -113,11 +113,11 @@ func (p *Planner) offer(s *dataSet, w model.Want) model.Verdict {
 		s.account.Fetched(w.Model, length)
 	}
 	if s.sliced() {
-		p.addSlice(s, w.Unit)
+		p.retainer.addSlice(s, w.Unit)
 	} else if readOnce {
-		p.addReadOnce(s, w.Unit)
+		p.retainer.addReadOnce(s, w.Unit)
 	}
-	p.hold(s, w.Unit)
+	p.retainer.hold(s, w.Unit)
 	p.watch(expiry{set: s, unit: w.Unit}, w.Model)
 	r := s.realRange(w.Unit)
 	r.ReadOnce = readOnce
@@ -128,12 +128,12 @@ func (p *Planner) offer(s *dataSet, w model.Want) model.Verdict {
 // BulkRoom allows half of the space. A data set also holds what has been read, which does not count.
 func (v view) BulkRoom(m gate.Model) int64 {
 	switch {
-	case v.account.Silenced(m, v.planner.space):
+	case v.account.Silenced(m, v.planner.retainer.space):
 		return 0
 	case v.isLoose():
-		return v.planner.space/2 - v.heldBytes
+		return v.planner.retainer.space/2 - v.heldBytes
 	}
-	return v.planner.space/2 - v.account.Unread(m)
+	return v.planner.retainer.space/2 - v.account.Unread(m)
 }
 
 // expiry is the time at which a fetched unit or piece is given up if nobody has read it.
@@ -173,15 +173,15 @@ func (p *Planner) expireUnit(e expiry) {
 	s, un := e.set, &e.set.units[e.unit]
 	f := &s.files[un.file]
 	open, arriving := f.visits != 0 && f.idle(p.now) < staleAfter, un.flags&inFlight != 0
-	crowded := s.isLoose() && s.heldBytes >= p.looseRoom()/2
+	crowded := s.isLoose() && s.heldBytes >= p.retainer.looseRoom()/2
 	switch {
 	case un.slot == 0 || model.SpecOf(un.model).Lifetime == 0 || un.cost == 0 && s.retains():
 	case open && !arriving && crowded && s.outlook(e.unit) == model.Overtaken:
 		s.account.IgnoreWaste(un.model, int64(un.cost)) // every stream overshoots; the gate learns which are worth it
-		p.letGo(s, e.unit, Unhold)
+		p.retainer.letGo(s, e.unit, Unhold)
 	case open || arriving || un.cost > 0 && s.outlook(e.unit) == model.Awaited:
 		p.watch(e, un.model)
 	default:
-		p.letGo(s, e.unit, Unhold)
+		p.retainer.letGo(s, e.unit, Unhold)
 	}
 }

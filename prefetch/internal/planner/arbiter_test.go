@@ -70,8 +70,8 @@ func TestEvictedFilesAreFetchedForTheNextJob(t *testing.T) {
 			}
 			w.Evicted(all)
 			w.now = w.now.Add(5 * time.Second)
-			if w.settleDown(); w.held > 0 {
-				t.Errorf("planned %v: %d bytes are held after the eviction", planned, w.held)
+			if w.settleDown(); w.retainer.held > 0 {
+				t.Errorf("planned %v: %d bytes are held after the eviction", planned, w.retainer.held)
 			}
 		}
 	}

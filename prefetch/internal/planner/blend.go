@@ -9,15 +9,15 @@ func (s *dataSet) blended() bool {
 }
 
 // keepOfBlend holds a unit that a client has read, if there is room or a file that is read less can make some.
-func (p *Planner) keepOfBlend(s *dataSet, u int32) {
+func (rt *retainer) keepOfBlend(s *dataSet, u int32) {
 	r := s.rangeOf(u)
-	for p.held+r.Len > p.limit(s, true) {
-		if s.heldBytes+r.Len <= s.share && p.takeFromOthers(s) {
+	for rt.held+r.Len > rt.limit(s, true) {
+		if s.heldBytes+r.Len <= s.share && rt.takeFromOthers(s) {
 			continue
 		}
 		victim, least := int32(-1), s.scatter.Density(r.Ino)/densityLead
 		for range min(victimSample, 2*len(s.held)) {
-			held := s.held[p.rand(len(s.held))]
+			held := s.held[rt.rand(len(s.held))]
 			if d := s.scatter.Density(s.rangeOf(held).Ino); d < least && s.units[held].flags&inFlight == 0 {
 				victim, least = held, d
 			}
@@ -25,8 +25,8 @@ func (p *Planner) keepOfBlend(s *dataSet, u int32) {
 		if victim < 0 {
 			return
 		}
-		p.letGo(s, victim, Release)
+		rt.letGo(s, victim, Release)
 	}
-	p.hold(s, u)
-	p.effects.Retain(r, Hold)
+	rt.hold(s, u)
+	rt.effects.Retain(r, Hold)
 }

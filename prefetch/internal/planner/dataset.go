@@ -62,19 +62,10 @@ type dataSet struct {
 	epochs    *epoch.Tracker // nil for the loose files
 	returns   returns
 	score     score
-	densities densities
 	sweep     int // see model.Set
 	thinking  thinking
-	bestLink  int64 // the highest bandwidth measured while it was read
-	heads     int64 // how much of the start of each file is kept, in headSteps; 0 if files are kept whole
 
-	held      []int32 // units
-	heldBytes int64
-	bulkBytes int64 // the part of them with the flag bulk
-	share     int64
-	spares    fifo[int32]
-	passed    fifo[int32] // read lately, and not held
-	transit   transit
+	holdings
 }
 
 // traffic counts what a job has read.

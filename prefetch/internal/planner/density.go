@@ -93,7 +93,7 @@ func (s *dataSet) pressure() float64 {
 }
 
 // learnDensities takes a visit, before the file's age starts again.
-func (p *Planner) learnDensities(s *dataSet, n int32) {
+func (rt *retainer) learnDensities(s *dataSet, n int32) {
 	m := &s.densities
 	left := float64(m.heat[n])
 	if left == 0 {
@@ -106,7 +106,7 @@ func (p *Planner) learnDensities(s *dataSet, n int32) {
 		left *= math.Exp(-float64(s.seq-s.files[n].lastSeq) / float64(heatPasses*len(s.files)))
 	}
 	if m.pending++; m.pending >= min(max(len(s.files)/32, 4), 512) {
-		p.sampleClasses(s)
+		rt.sampleClasses(s)
 		m.update(float64(s.ageStep()) / float64(len(s.files)))
 		m.fade(math.Exp(-float64(m.pending) / float64(max(len(s.files), 64))))
 		m.pending = 0
@@ -115,11 +115,11 @@ func (p *Planner) learnDensities(s *dataSet, n int32) {
 }
 
 // sampleClasses spreads the pending visits over the classes as chance would have.
-func (p *Planner) sampleClasses(s *dataSet) {
+func (rt *retainer) sampleClasses(s *dataSet) {
 	m, draws := &s.densities, min(densitySample, len(s.files))
 	share := float64(m.pending) / float64(draws)
 	for i := range draws {
-		n := int32((i*len(s.files) + p.rand(len(s.files))) / draws) // one from each of equal parts
+		n := int32((i*len(s.files) + rt.rand(len(s.files))) / draws) // one from each of equal parts
 		if m.heat[n] == 0 {
 			m.unread.expected += share
 			continue

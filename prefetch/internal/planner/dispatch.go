@@ -95,9 +95,6 @@ func (p *Planner) send(b *Batch) {
 	}
 }
 
-// horizon is how soon a read must be expected for its fetch to be urgent.
-func (p *Planner) horizon() time.Duration { return 6 * p.link.Latency() }
-
 // Result is what became of a batch.
 type Result struct {
 	// Bytes has, for each range, the bytes that had to be fetched. It is nil if the batch failed.
@@ -131,7 +128,7 @@ func (p *Planner) Done(now fabric.Instant, b *Batch, res Result) {
 		}
 		s, un := bu.set, &bu.set.units[bu.unit]
 		if res.Unsliced && s.sliced() {
-			p.endSlicing(s)
+			p.retainer.endSlicing(s)
 		}
 		length := b.Ranges[i].Len
 		if s.records != nil { // a record is charged with the chunks around it
@@ -157,13 +154,13 @@ func (p *Planner) Done(now fabric.Instant, b *Batch, res Result) {
 		f := &s.files[un.file]
 		switch read := un.cost == 0 && un.visit == f.visits && f.visits != 0 && model.SpecOf(un.model).Lifetime > 0; {
 		case res.Bytes == nil || s.dropped || read && !s.retains() || s.isLoose() && p.catalog.inSet(f.ino):
-			p.letGo(s, bu.unit, Unhold)
+			p.retainer.letGo(s, bu.unit, Unhold)
 		case b.Ranges[i].Sliced && !s.sliced():
 			s.refund(bu.unit)
-			p.release(s, bu.unit)
+			p.retainer.release(s, bu.unit)
 		case un.flags&finished != 0:
 			un.flags &^= finished
-			p.finish(s, bu.unit)
+			p.retainer.finish(s, bu.unit)
 		}
 	}
 	if p.emptyBatches++; total > 0 {

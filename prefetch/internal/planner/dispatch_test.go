@@ -12,7 +12,7 @@ func TestASilencedOrderResumesWhileTheJobFollowsIt(t *testing.T) {
 	w := newWorld(n, 100*fileSize)
 	epoch := loader{1, 4, 16}.openings(randperm.Perm(42, n), 100)
 	w.run(epoch[:400])
-	for account := &w.catalog.sets[0].account; !account.Silenced(model.Order, 4*w.space); {
+	for account := &w.catalog.sets[0].account; !account.Silenced(model.Order, 4*w.retainer.space); {
 		account.Wasted(model.Order, fileSize) // as when another data set takes the space
 	}
 	w.run(epoch[400:1000])

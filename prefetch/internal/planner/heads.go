@@ -29,31 +29,31 @@ func (t *thinking) over(n float64) time.Duration {
 }
 
 // sizeHeads decides how much of the start of each file a data set keeps.
-func (p *Planner) sizeHeads(s *dataSet) {
-	bandwidth, _ := p.link.Measured()
+func (rt *retainer) sizeHeads(s *dataSet) {
+	bandwidth, _ := rt.link.Measured()
 	s.bestLink = max(s.bestLink, bandwidth)
-	steps := p.headsFor(s)
+	steps := rt.headsFor(s)
 	if steps == s.heads+1 && s.heads > 0 { // the share wavers, and each change costs fetches
 		return
 	}
 	if steps > s.heads || steps == 0 && s.heads > 0 {
-		s.sweep = p.rand(1 << 30)
+		s.sweep = rt.rand(1 << 30)
 	}
 	s.heads = steps
 }
 
 // headsFor returns the length of the heads in steps, or 0 if whole files serve the job better.
-func (p *Planner) headsFor(s *dataSet) int64 {
+func (rt *retainer) headsFor(s *dataSet) int64 {
 	wanted := float64(s.bytes) * s.Parts.Coverage()
 	if !s.retains() || s.returns.habit == returnsSoon || s.Orders.Trusted() || len(s.units) < 4*len(s.files) || float64(s.share) >= wanted {
 		return 0
 	}
-	forReadAhead := min(max(s.share/8, 2*p.link.Window(true)), s.share/3)
+	forReadAhead := min(max(s.share/8, 2*rt.link.Window(true)), s.share/3)
 	budget := float64(s.share - forReadAhead)
 	head := budget / float64(len(s.files))
 	// A head must last longer than a fetch takes, and for more than the first read. That is tested only once, since
 	// a job that has fallen behind reads without a pause.
-	if s.heads == 0 && (s.thinking.over(head) < p.link.Latency()*3/2 || head*float64(s.thinking.reads) < 2*float64(s.thinking.bytes)) {
+	if s.heads == 0 && (s.thinking.over(head) < rt.link.Latency()*3/2 || head*float64(s.thinking.reads) < 2*float64(s.thinking.bytes)) {
 		return 0
 	}
 	// Where the link is the limit, whole files are better: they need no room for read-ahead, and keep the link busy.

@@ -109,6 +109,6 @@ func (p *Planner) Surveyed(now fabric.Instant, c detect.Candidate, inv *Inventor
 		p.follow(s, n, p.catalog.loose.openedBy[p.catalog.loose.find(f.ino)])
 		f.lastSeq = s.seq
 	}
-	p.divideSpace()
-	p.inherit(s, visited)
+	p.retainer.divideSpace()
+	p.retainer.inherit(s, visited)
 }

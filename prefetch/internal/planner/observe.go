@@ -136,7 +136,7 @@ func (p *Planner) wait(s *dataSet, f *file, a *prefetch.Access) {
 	}
 	if a.Len > 0 && a.Mode != prefetch.Off {
 		for u := f.unitAt(a.Off); u <= f.unitAt(a.Off+a.Len-1); u++ {
-			p.settle(s, u, a)
+			p.retainer.settle(s, u, a)
 		}
 	}
 }
@@ -149,7 +149,7 @@ func (p *Planner) readUnits(s *dataSet, a *prefetch.Access, first, last int32) {
 	s.account.Read(a.Len)
 	for u := first; u <= last; u++ {
 		if p.use(s, u, a); a.Hit == prefetch.Resident {
-			p.settle(s, u, a)
+			p.retainer.settle(s, u, a)
 		}
 	}
 }
@@ -205,7 +205,7 @@ func (p *Planner) visit(s *dataSet, n int32, a *prefetch.Access) {
 	if s.isLoose() {
 		s.openedBy[n] = a.Process
 		// A walk that comes round again after the cache has turned over is a job with epochs.
-		again := f.visits > 1 && int64(s.seq-f.lastSeq)*a.Size > p.space/2
+		again := f.visits > 1 && int64(s.seq-f.lastSeq)*a.Size > p.retainer.space/2
 		sample := f.visits > 1 && a.Size >= minSample
 		if !p.event.Claim.Walked || again || sample || a.Size >= detect.Large {
 			p.detect(a)
@@ -224,12 +224,12 @@ func (p *Planner) visit(s *dataSet, n int32, a *prefetch.Access) {
 func (p *Planner) follow(s *dataSet, n int32, process uint32) follow.Match {
 	v := order.Visit{Process: process, File: n}
 	s.Orders.Note(s.forOrders(), v)
-	p.learnDensities(s, n)
+	p.retainer.learnDensities(s, n)
 	s.noteReturn(n, s.seq-s.files[n].lastSeq)
 	onePass, visited := s.Orders.OnePass(s.epochs), s.epochs.Visited
 	begun := s.epochs.Visit(n)
 	if onePass && !s.Orders.OnePass(s.epochs) {
-		p.inherit(s, s.Orders.FirstIndex())
+		p.retainer.inherit(s, s.Orders.FirstIndex())
 	}
 	if begun != nil {
 		s.restarted = s.resumedAt != 0 && int(s.seq-s.resumedAt) <= 2*len(begun)

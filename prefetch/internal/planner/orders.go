@@ -1,8 +1,6 @@
 package planner
 
 import (
-	"time"
-
 	"github.com/spokefs/spokefs/prefetch/internal/follow"
 	"github.com/spokefs/spokefs/prefetch/internal/model"
 	"github.com/spokefs/spokefs/prefetch/internal/order"
@@ -39,23 +37,11 @@ func (e orderEffects) Survey()                   { e.planner.catalog.survey(e.Ca
 func (e orderEffects) PlanMoved()                { e.account.ResetWaste(model.Plan) }
 
 func (e orderEffects) Reached(plan *order.Schedule, position int) {
-	e.planner.passUnseen(e.dataSet, plan, position)
+	e.planner.retainer.passUnseen(e.dataSet, plan, position)
 }
 
 func (e orderEffects) Foretold(file int32, planned bool) {
 	m, f := model.OrderOrPlan(planned), &e.files[file]
-	e.account.Foretold(m, f.size, e.planner.space)
+	e.account.Foretold(m, f.size, e.planner.retainer.space)
 	e.planner.gate.Foretold(e.features(f.first, m, 0))
-}
-
-// reach returns within how many visits a file must be read to be worth keeping.
-func (p *Planner) reach(s *dataSet) int {
-	return s.Orders.Reach(follow.Budget{Soon: p.soon(s), Share: s.share, MeanSize: s.meanSize()})
-}
-
-// soon returns how many of the next visits of each schedule are urgent.
-func (p *Planner) soon(s *dataSet) int {
-	byTime := p.horizon() / max(s.pace.interval, 10*time.Microsecond)
-	mean := s.meanSize()
-	return max(2, int(min(int64(byTime), 4*p.link.Window(true)/mean, p.space/4/mean))/s.Orders.Lanes())
 }

@@ -72,7 +72,7 @@ func (p *Planner) learnRecords(s *dataSet, a *prefetch.Access) {
 	set.account.Read(set.bytes)
 	set.epochs.Turn()
 	s.pace.weight, sc.records = 0, set
-	p.divideSpace()
+	p.retainer.divideSpace()
 	for _, n := range begun {
 		set.epochs.Visit(n)
 		set.Orders.AddToSample(order.Visit{Process: a.Process, File: n})

@@ -98,7 +98,8 @@ const (
 // Planner is the data sets of one namespace, and the arbiter of their models.
 type Planner struct {
 	*env
-	catalog *catalog
+	catalog  *catalog
+	retainer *retainer
 
 	notices []notice   // the oldest first
 	saved   []savedSet // from an earlier run, and not seen again yet
@@ -118,12 +119,10 @@ type Planner struct {
 	emptyBatches int // in a row, that have fetched nothing
 	shortBatches int
 
-	space, held int64
-	siteTransit int64 // the result of TransitRoom, or 0 without peers
-	expiries    [2]fifo[expiry]
-	ticked      fabric.Instant
-	faded       fabric.Instant
-	turn        int // which data set is served first
+	expiries [2]fifo[expiry]
+	ticked   fabric.Instant
+	faded    fabric.Instant
+	turn     int // which data set is served first
 }
 
 // New returns a planner that knows nothing yet.
@@ -131,7 +130,8 @@ func New(cfg Config, effects Effects) *Planner {
 	e := &env{cfg: cfg, page: extent.MinPage, effects: effects, random: 1}
 	p := &Planner{env: e, link: link.New(cfg.InFlight), scatters: map[fabric.Ino]*scatter{}}
 	p.catalog = &catalog{env: e, fileLimit: MaxFiles, surveys: map[detect.Candidate]bool{}}
-	p.catalog.start(p, p)
+	p.retainer = &retainer{env: e, catalog: p.catalog, link: p.link, gate: &p.gate}
+	p.catalog.start(p.retainer, p)
 	return p
 }
 
@@ -151,7 +151,9 @@ func (p *Planner) Step(now fabric.Instant) {
 }
 
 // Busy reports whether the planner has anything to do as time passes.
-func (p *Planner) Busy() bool { return p.held > 0 || p.expiries[0].len()+p.expiries[1].len() > 0 }
+func (p *Planner) Busy() bool {
+	return p.retainer.held > 0 || p.expiries[0].len()+p.expiries[1].len() > 0
+}
 
 func (p *Planner) tick() {
 	elapsed := p.now.Sub(p.ticked)
@@ -171,7 +173,7 @@ func (p *Planner) tick() {
 		s.pace.tick(elapsed)
 		s.Orders.DropAbandoned(p.now, setIdle)
 		if s.idle(p.now) > setIdle {
-			p.unholdAll(s)
+			p.retainer.unholdAll(s)
 			s.Orders.Clear()
 			s.sweep = -1
 			s.scatter, s.clients, s.activeSince = nil, nil, 0
@@ -182,14 +184,7 @@ func (p *Planner) tick() {
 	if i := slices.IndexFunc(p.catalog.sets, func(s *dataSet) bool { return s.learned() && !s.epochs.Regular() && !s.Orders.Trusted() }); i >= 0 {
 		p.catalog.drop(p.catalog.sets[i])
 	}
-	p.space = p.effects.Space(p.held)
-	p.divideSpace()
-	p.planTransit()
-	for _, s := range p.catalog.sets {
-		p.sizeHeads(s)
-	}
-	for p.held > p.limit(nil, true) && p.takeFromOthers(nil) {
-	}
+	p.retainer.tick()
 }
 
 // Listed takes the result of Effects.List.
@@ -204,3 +199,6 @@ func (p *Planner) Parsed(ino fabric.Ino, kind prefetch.Kind, members []format.Me
 
 // SetFileLimit sets the most files of all data sets together. Beyond it the least read set is forgotten.
 func (p *Planner) SetFileLimit(files int) { p.catalog.fileLimit = files }
+
+// Evicted takes files that somebody else has removed from the cache. Their data sets fetch nothing until they are used again.
+func (p *Planner) Evicted(files []fabric.Ino) { p.retainer.evicted(files) }

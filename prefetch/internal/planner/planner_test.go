@@ -189,8 +189,8 @@ func TestRestartInMidEpochKeepsTheHitRatio(t *testing.T) {
 func TestIdleJobGivesBackTheCache(t *testing.T) {
 	w := newWorld(500, 200*fileSize)
 	w.readAll(randperm.Perm(1, 500)[:300])
-	if w.held < 190*fileSize {
-		t.Fatalf("%d bytes are held", w.held)
+	if w.retainer.held < 190*fileSize {
+		t.Fatalf("%d bytes are held", w.retainer.held)
 	}
 	w.Step(w.now.Add(setIdle + time.Minute))
 	for r, held := range w.holding {
@@ -228,8 +228,8 @@ func TestWeightsWithoutASuffixAreFetchedWhole(t *testing.T) {
 		read.Off = size / 2
 		w.Observe(&read)
 		w.settleDown()
-		if got := w.held > size*9/10; got != whole {
-			t.Errorf("kind %d: %d of %d bytes were fetched", kind, w.held, size)
+		if got := w.retainer.held > size*9/10; got != whole {
+			t.Errorf("kind %d: %d of %d bytes were fetched", kind, w.retainer.held, size)
 		}
 	}
 }
@@ -250,8 +250,8 @@ func TestWeightsAreRecognisedWhicheverRequestComesFirst(t *testing.T) {
 		read.Off = size / 2
 		w.Observe(&read)
 		w.settleDown()
-		if w.held < size*9/10 {
-			t.Errorf("%s: %d of %d bytes were fetched", name, w.held, size)
+		if w.retainer.held < size*9/10 {
+			t.Errorf("%s: %d of %d bytes were fetched", name, w.retainer.held, size)
 		}
 	}
 }

@@ -42,7 +42,7 @@ func (p *Planner) Submit(now fabric.Instant, plan prefetch.Plan) error {
 	if ranges {
 		first := len(s.files) == 0
 		p.queuePlan(s, plan.Job, s.addRanges(plan))
-		p.chooseSlicing(s, plan)
+		p.retainer.chooseSlicing(s, plan)
 		if first {
 			p.catalog.gatherCounters()
 			s.opensBeforePlan = s.opens
@@ -150,5 +150,5 @@ func (p *Planner) queuePlan(s *dataSet, job string, files []int32) {
 	// The job has said what it will read, so it need not earn its first bytes.
 	credit := max(planCredit, 4*p.link.Window(true), min(32*s.meanSize(), p.cfg.InFlight*8))
 	s.account.Credit = max(s.account.Credit, credit*int64(len(s.Orders.Jobs())))
-	p.divideSpace()
+	p.retainer.divideSpace()
 }

@@ -49,7 +49,7 @@ func (p *Planner) pullQueued(s *dataSet) bool {
 		if passed || stale || next.Guess && slices.ContainsFunc(s.models, func(m instance) bool { return m.Covers(v, f) }) {
 			continue
 		}
-		if p.batch.Urgent && next.due.Sub(p.now) > p.horizon() {
+		if p.batch.Urgent && next.due.Sub(p.now) > p.retainer.horizon() {
 			return false
 		}
 		next.Rest, next.Displaces = read, true

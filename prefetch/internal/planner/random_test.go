@@ -143,8 +143,8 @@ func TestHoldsBalanceUnderRandomEvents(t *testing.T) {
 				t.Fatalf("seed %d: %v is held %d times", seed, held, n)
 			}
 		}
-		if u.held != 0 {
-			t.Fatalf("seed %d: %d bytes are held", seed, u.held)
+		if u.retainer.held != 0 {
+			t.Fatalf("seed %d: %d bytes are held", seed, u.retainer.held)
 		}
 	}
 }

@@ -209,7 +209,7 @@ func (p *Planner) readRecords(s *dataSet, touched []int32, a *prefetch.Access, s
 
 // passUnseen takes a visit at a position of a plan. Some planned records are never seen to be read, because the kernel has their
 // pages from a neighbour. They count as read once the job is half a cache beyond them, or they would fill it.
-func (p *Planner) passUnseen(s *dataSet, plan *order.Schedule, pos int) {
+func (rt *retainer) passUnseen(s *dataSet, plan *order.Schedule, pos int) {
 	if s.records == nil || s.sliced() {
 		return
 	}
@@ -217,7 +217,7 @@ func (p *Planner) passUnseen(s *dataSet, plan *order.Schedule, pos int) {
 	for n, ok := plan.Pass(pos, lag); ok; n, ok = plan.Pass(pos, lag) {
 		if u := s.files[n].first; s.units[u].cost > 0 && !s.arriving(n) && s.Orders.Distance(n) > 2*lag {
 			s.refund(u)
-			p.finish(s, u)
+			rt.finish(s, u)
 		}
 	}
 }
@@ -250,7 +250,7 @@ func (s *dataSet) inRecord(n int32, a *prefetch.Access) prefetch.Access {
 func (p *Planner) readRecord(s *dataSet, n int32, a *prefetch.Access, begins bool) {
 	f, in := &s.files[n], s.inRecord(n, a)
 	if begins && s.sliced() && f.units() == 1 {
-		p.checkSlice(s, f.first, a)
+		p.retainer.checkSlice(s, f.first, a)
 	}
 	if begins {
 		p.visit(s, n, &in)

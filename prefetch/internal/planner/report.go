@@ -160,7 +160,7 @@ func (p *Planner) outlook(s *dataSet, n int32, held bool) string {
 		return when + "."
 	case !s.account.Allows(s.mode, size):
 		return fmt.Sprintf("%s, but %v mode allows no more unread bytes now.", when, s.mode)
-	case p.held+size > p.space:
+	case p.retainer.held+size > p.retainer.space:
 		return when + ", but the cache is full of files that are needed as soon or sooner."
 	}
 	return when + ", and it is waiting for its turn on the link."

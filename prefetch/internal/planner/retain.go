@@ -3,9 +3,12 @@ package planner
 import (
 	"math"
 	"slices"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/prefetch"
+	"github.com/spokefs/spokefs/prefetch/internal/follow"
+	"github.com/spokefs/spokefs/prefetch/internal/gate"
 	"github.com/spokefs/spokefs/prefetch/internal/model"
 )
 
@@ -15,6 +18,57 @@ const residual, never = model.ThisEpoch, model.Never
 // victimSample is the number of held units compared when one must go.
 const victimSample = 24
 
+// retainer shares the cache among the data sets, and decides which of their units stay in it. It fetches nothing.
+// Its count of held bytes is the sum of those of all data sets, including forgotten ones that still have fetches in flight.
+type retainer struct {
+	*env
+	catalog *catalog
+	link    linkEstimates
+	gate    outcomes
+
+	space, held int64
+	siteTransit int64 // the result of TransitRoom, or 0 without peers
+}
+
+// linkEstimates is what has been measured of the link.
+type linkEstimates interface {
+	Window(urgent bool) int64
+	Latency() time.Duration
+	Measured() (bandwidth int64, rtt time.Duration)
+	Settled() bool
+}
+
+// outcomes learns whether fetched bytes were read.
+type outcomes interface {
+	Learn(f gate.Features, used bool)
+}
+
+// holdings is the retainer's state of one data set.
+type holdings struct {
+	held      []int32 // units
+	heldBytes int64
+	bulkBytes int64 // the part of them with the flag bulk
+	share     int64
+	spares    fifo[int32]
+	passed    fifo[int32] // read lately, and not held
+	transit   transit
+	densities densities
+	bestLink  int64 // the highest bandwidth measured while it was read
+	heads     int64 // how much of the start of each file is kept, in headSteps; 0 if files are kept whole
+}
+
+// tick divides the space again, and gives back what no longer fits.
+func (rt *retainer) tick() {
+	rt.space = rt.effects.Space(rt.held)
+	rt.divideSpace()
+	rt.planTransit()
+	for _, s := range rt.catalog.sets {
+		rt.sizeHeads(s)
+	}
+	for rt.held > rt.limit(nil, true) && rt.takeFromOthers(nil) {
+	}
+}
+
 // retains reports whether the planner knows better than the cache's own policy what to keep of a data set.
 func (s *dataSet) retains() bool {
 	return !s.isLoose() && !s.scattered() && !s.Orders.OnePass(s.epochs)
@@ -22,35 +76,35 @@ func (s *dataSet) retains() bool {
 
 // limit returns the bytes that may be held after a fetch for a data set. Urgent fetches may reach into the margin
 // that Space leaves for misses. For large files the others leave them more, or each miss would displace something.
-func (p *Planner) limit(s *dataSet, urgent bool) int64 {
+func (rt *retainer) limit(s *dataSet, urgent bool) int64 {
 	switch {
 	case urgent:
-		return p.space + p.space/32
+		return rt.space + rt.space/32
 	case s.largeFiles():
-		return p.space - min(p.link.Window(true), p.space/16)
+		return rt.space - min(rt.link.Window(true), rt.space/16)
 	}
-	return p.space
+	return rt.space
 }
 
-func (p *Planner) hold(s *dataSet, u int32) {
+func (rt *retainer) hold(s *dataSet, u int32) {
 	s.held = append(s.held, u)
 	s.units[u].slot = int32(len(s.held))
-	p.countHeld(s, u, s.rangeOf(u).Len)
+	rt.countHeld(s, u, s.rangeOf(u).Len)
 }
 
-func (p *Planner) countHeld(s *dataSet, u int32, n int64) {
+func (rt *retainer) countHeld(s *dataSet, u int32, n int64) {
 	if s.units[u].flags&inMemory != 0 {
 		return
 	}
 	s.heldBytes += n
-	p.held += n
+	rt.held += n
 	if s.units[u].flags&bulk != 0 {
 		s.bulkBytes += n
 	}
 }
 
 // letGo stops holding a unit. If it was fetched and never read, its model has wasted it.
-func (p *Planner) letGo(s *dataSet, u int32, how Retention) {
+func (rt *retainer) letGo(s *dataSet, u int32, how Retention) {
 	un := &s.units[u]
 	if un.slot == 0 {
 		return
@@ -58,27 +112,27 @@ func (p *Planner) letGo(s *dataSet, u int32, how Retention) {
 	if un.cost > 0 {
 		s.account.Wasted(un.model, int64(un.cost))
 		s.score.moved += float64(un.cost)
-		p.gate.Learn(s.features(u, un.model, un.context), false)
+		rt.gate.Learn(s.features(u, un.model, un.context), false)
 		un.cost = 0
 	}
 	last := s.held[len(s.held)-1]
 	s.held[un.slot-1], s.units[last].slot = last, un.slot
 	s.held, un.slot = s.held[:len(s.held)-1], 0
-	p.countHeld(s, u, -s.rangeOf(u).Len)
+	rt.countHeld(s, u, -s.rangeOf(u).Len)
 	un.flags &^= inMemory
-	p.effects.Retain(s.realRange(u), how)
+	rt.effects.Retain(s.realRange(u), how)
 }
 
-func (p *Planner) unholdAll(s *dataSet) {
+func (rt *retainer) unholdAll(s *dataSet) {
 	for i := len(s.held) - 1; i >= 0; i-- {
 		if u := s.held[i]; s.units[u].flags&inFlight == 0 {
-			p.letGo(s, u, Unhold)
+			rt.letGo(s, u, Unhold)
 		}
 	}
 }
 
 // settle decides what becomes of a unit whose bytes a client has just received.
-func (p *Planner) settle(s *dataSet, u int32, a *prefetch.Access) {
+func (rt *retainer) settle(s *dataSet, u int32, a *prefetch.Access) {
 	un, r := &s.units[u], s.rangeOf(u)
 	ended := a.Off+a.Len >= r.Off+r.Len
 	switch {
@@ -89,49 +143,49 @@ func (p *Planner) settle(s *dataSet, u int32, a *prefetch.Access) {
 		return
 	case un.slot != 0:
 		if a.Op == prefetch.Wait { // something evicted it all the same
-			p.effects.Retain(s.realRange(u), Rehold)
+			rt.effects.Retain(s.realRange(u), Rehold)
 		}
 	case s.blended():
-		p.keepOfBlend(s, u)
+		rt.keepOfBlend(s, u)
 		return
-	case s.retains() && (ended || r.Off+r.Len-a.Off > 2*a.Len) && p.adoptable(s, u):
-		p.hold(s, u)
-		p.effects.Retain(s.realRange(u), Hold)
+	case s.retains() && (ended || r.Off+r.Len-a.Off > 2*a.Len) && rt.adoptable(s, u):
+		rt.hold(s, u)
+		rt.effects.Retain(s.realRange(u), Hold)
 	case s.retains() && ended:
-		p.pass(s, u)
+		rt.pass(s, u)
 		return
 	default:
 		return
 	}
 	if ended || !s.retains() {
-		p.finish(s, u)
+		rt.finish(s, u)
 	}
 }
 
 // pass takes a unit that has been read and is not held. Left to the cache's own policy, it would count as reused data in the
 // next epoch and crowd out the held units. A small file is released a little later, in case its visit goes on.
-func (p *Planner) pass(s *dataSet, u int32) {
+func (rt *retainer) pass(s *dataSet, u int32) {
 	s.passed.push(u)
 	if s.passed.len() <= revisitGap && !s.largeFiles() {
 		return
 	}
 	if u := s.passed.pop(); s.units[u].slot == 0 && s.current(u) {
-		p.effects.Retain(s.realRange(u), Hold)
-		p.effects.Retain(s.realRange(u), Release)
+		rt.effects.Retain(s.realRange(u), Hold)
+		rt.effects.Retain(s.realRange(u), Release)
 	}
 }
 
 // finish takes a held unit that has been read. It stays held until its space is wanted: what is read last in an
 // epoch is then there at the start of the next.
-func (p *Planner) finish(s *dataSet, u int32) {
+func (rt *retainer) finish(s *dataSet, u int32) {
 	un := &s.units[u]
 	if un.flags |= consumed; s.blended() {
 		return
 	}
 	if !s.retains() {
-		p.letGo(s, u, Unhold)
-	} else if p.siteTransit > 0 || s.sliced() || un.flags&inMemory != 0 {
-		p.release(s, u)
+		rt.letGo(s, u, Unhold)
+	} else if rt.siteTransit > 0 || s.sliced() || un.flags&inMemory != 0 {
+		rt.release(s, u)
 	} else if un.flags&spare == 0 {
 		un.flags |= spare
 		s.spares.push(u)
@@ -140,17 +194,17 @@ func (p *Planner) finish(s *dataSet, u int32) {
 
 // adoptable makes room for a unit that a client fetched itself. Only a head, or a file of a higher hit density, may take it
 // from its own data set.
-func (p *Planner) adoptable(s *dataSet, u int32) bool {
+func (rt *retainer) adoptable(s *dataSet, u int32) bool {
 	n := s.rangeOf(u).Len
 	if s.heads > 0 && s.inHead(u) {
-		return p.makeRoom(s, model.Want{Distance: residual}, n)
+		return rt.makeRoom(s, model.Want{Distance: residual}, n)
 	}
 	// The room for urgent fetches would lie idle where no epoch and no order is followed.
-	for limit := p.limit(s, !s.keepsToOrder() && s.Orders.Remaining() == 0); p.held+n > limit; {
-		if s.heldBytes+n <= s.share && p.takeFromOthers(s) {
+	for limit := rt.limit(s, !s.keepsToOrder() && s.Orders.Remaining() == 0); rt.held+n > limit; {
+		if s.heldBytes+n <= s.share && rt.takeFromOthers(s) {
 			continue
 		}
-		if !p.evictLesser(s, s.hitDensity(u)/densityLead) {
+		if !rt.evictLesser(s, s.hitDensity(u)/densityLead) {
 			return false
 		}
 	}
@@ -158,25 +212,25 @@ func (p *Planner) adoptable(s *dataSet, u int32) bool {
 }
 
 // need returns the visits until a held unit is read.
-func (p *Planner) need(s *dataSet, u int32) int {
+func (rt *retainer) need(s *dataSet, u int32) int {
 	un := &s.units[u]
 	f := &s.files[un.file]
 	read := un.visit == f.visits && un.flags&consumed != 0
 	switch {
 	case un.flags&inFlight != 0 || s.isLoose():
 		return 0
-	case read && s.justBegun(un.file, p.now):
+	case read && s.justBegun(un.file, rt.now):
 		return 0
 	case s.scattered():
 		return residual
-	case !read && f.visits != 0 && f.idle(p.now) < staleAfter: // its file is open
+	case !read && f.visits != 0 && f.idle(rt.now) < staleAfter: // its file is open
 		return 0
 	case un.cost > 0 && (model.SpecOf(un.model).Imminent || s.outlook(u) == model.Awaited):
 		return 0
 	}
 	d := s.Orders.Distance(un.file)
 	switch {
-	case d != never && (s.keepsToOrder() || d <= 4*p.soon(s)):
+	case d != never && (s.keepsToOrder() || d <= 4*rt.soon(s)):
 		return max(d, 1)
 	case s.heads > 0 && s.inHead(u):
 		return residual
@@ -190,76 +244,76 @@ func (p *Planner) need(s *dataSet, u int32) int {
 }
 
 // evict releases one unit of a data set that is needed after more than beyond visits.
-func (p *Planner) evict(s *dataSet, beyond int) bool {
-	if beyond != never && p.evictLesser(s, math.Inf(1)) {
+func (rt *retainer) evict(s *dataSet, beyond int) bool {
+	if beyond != never && rt.evictLesser(s, math.Inf(1)) {
 		return true
 	}
 	// The queue of spares is enough for most calls. One that is needed again within reach is not spare any more.
-	for reach := max(min(beyond, residual), p.reach(s)); s.spares.len() > 0; {
+	for reach := max(min(beyond, residual), rt.reach(s)); s.spares.len() > 0; {
 		u := s.spares.peek()
-		if s.justBegun(s.units[u].file, p.now) {
+		if s.justBegun(s.units[u].file, rt.now) {
 			break
 		}
 		need := 0
 		if s.units[u].slot != 0 {
-			need = p.need(s, u)
+			need = rt.need(s, u)
 		}
 		if need == never && beyond == never {
 			return false
 		}
 		s.units[s.spares.pop()].flags &^= spare
 		if need > reach && need != residual {
-			p.release(s, u)
+			rt.release(s, u)
 			return true
 		}
 	}
 	best, farthest := int32(-1), beyond
 	for range min(victimSample, 2*len(s.held)) {
-		u := s.held[p.rand(len(s.held))]
-		if need := p.need(s, u); need > farthest {
+		u := s.held[rt.rand(len(s.held))]
+		if need := rt.need(s, u); need > farthest {
 			best, farthest = u, need
 		}
 	}
 	if best < 0 {
 		return false
 	}
-	p.releaseAround(s, best, farthest)
+	rt.releaseAround(s, best, farthest)
 	return true
 }
 
 // releaseAround releases a unit, and those of its neighbours that are needed no sooner than after so many visits. A file
 // with a gap costs its reader the same round trip as one that is missing.
-func (p *Planner) releaseAround(s *dataSet, unit int32, visits int) {
+func (rt *retainer) releaseAround(s *dataSet, unit int32, visits int) {
 	f := &s.files[s.units[unit].file]
 	for u := max(f.first, unit-15); u < min(f.first+f.units(), unit+16); u++ {
-		if u != unit && s.units[u].slot != 0 && p.need(s, u) >= visits {
-			p.release(s, u)
+		if u != unit && s.units[u].slot != 0 && rt.need(s, u) >= visits {
+			rt.release(s, u)
 		}
 	}
-	p.release(s, unit)
+	rt.release(s, unit)
 }
 
 // evictLesser releases the unit of the lowest hit density in a sample, if that is below the given one.
-func (p *Planner) evictLesser(s *dataSet, density float64) bool {
+func (rt *retainer) evictLesser(s *dataSet, density float64) bool {
 	if s.keepsToOrder() {
 		return false
 	}
 	best := int32(-1)
 	for range min(victimSample, 2*len(s.held)) {
-		u := s.held[p.rand(len(s.held))]
-		if m := s.hitDensity(u); m < density && p.need(s, u) == never {
+		u := s.held[rt.rand(len(s.held))]
+		if m := s.hitDensity(u); m < density && rt.need(s, u) == never {
 			best, density = u, m
 		}
 	}
 	s.noteLoss(density)
 	if best >= 0 {
-		p.releaseAround(s, best, never)
+		rt.releaseAround(s, best, never)
 	}
 	return best >= 0
 }
 
-func (p *Planner) release(s *dataSet, u int32) {
-	p.letGo(s, u, Release)
+func (rt *retainer) release(s *dataSet, u int32) {
+	rt.letGo(s, u, Release)
 	s.Orders.Refetch(s.units[u].file)
 }
 
@@ -271,58 +325,58 @@ func (s *dataSet) refund(u int32) {
 	un.cost = 0
 }
 
-// Evicted takes files that somebody else has removed from the cache. Their data sets fetch nothing until they are used again.
-func (p *Planner) Evicted(files []fabric.Ino) {
+// evicted lets go of files that are no longer cached.
+func (rt *retainer) evicted(files []fabric.Ino) {
 	gone := make(map[fabric.Ino]bool, len(files))
 	for _, ino := range files {
 		gone[ino] = true
 	}
-	for _, s := range append(slices.Clone(p.catalog.sets), p.catalog.loose) {
+	for _, s := range append(slices.Clone(rt.catalog.sets), rt.catalog.loose) {
 		for _, u := range slices.Backward(s.held) {
 			if un := &s.units[u]; un.flags&inFlight == 0 && gone[s.realRange(u).Ino] {
 				s.refund(u)
-				p.release(s, u)
+				rt.release(s, u)
 				s.evicted, s.score = true, score{}
-				s.sweep = p.rand(1 << 30)
+				s.sweep = rt.rand(1 << 30)
 			}
 		}
 	}
 }
 
 // takeFromOthers releases a unit of the data set that is furthest over its share. s may be nil.
-func (p *Planner) takeFromOthers(s *dataSet) bool {
+func (rt *retainer) takeFromOthers(s *dataSet) bool {
 	var most *dataSet
-	for _, other := range p.catalog.sets {
+	for _, other := range rt.catalog.sets {
 		if other != s && other.heldBytes > other.share && (most == nil || other.heldBytes-other.share > most.heldBytes-most.share) {
 			most = other
 		}
 	}
-	return most != nil && p.evict(most, 0)
+	return most != nil && rt.evict(most, 0)
 }
 
 // looseRoom returns the bytes that may be held of files outside data sets. Bulk wants may take half of the space, and
 // must not take that of read-ahead.
-func (p *Planner) looseRoom() int64 {
-	if p.catalog.loose.bulkBytes > 0 {
-		return p.space * 3 / 4
+func (rt *retainer) looseRoom() int64 {
+	if rt.catalog.loose.bulkBytes > 0 {
+		return rt.space * 3 / 4
 	}
-	return p.space / 4
+	return rt.space / 4
 }
 
 // makeRoom frees n bytes for a want. What is needed soon may displace what is needed later, never the reverse.
-func (p *Planner) makeRoom(s *dataSet, w model.Want, n int64) bool {
-	if s.isLoose() && !w.Bulk && s.heldBytes+n > p.looseRoom() {
+func (rt *retainer) makeRoom(s *dataSet, w model.Want, n int64) bool {
+	if s.isLoose() && !w.Bulk && s.heldBytes+n > rt.looseRoom() {
 		return false
 	}
-	beyond := max(w.Distance, p.reach(s))
+	beyond := max(w.Distance, rt.reach(s))
 	if w.Displaces {
-		beyond = w.Distance + p.soon(s)
+		beyond = w.Distance + rt.soon(s)
 	}
-	for p.held+n > p.limit(s, w.Displaces) {
-		if s.heldBytes+n <= s.share && p.takeFromOthers(s) || p.evict(s, beyond) {
+	for rt.held+n > rt.limit(s, w.Displaces) {
+		if s.heldBytes+n <= s.share && rt.takeFromOthers(s) || rt.evict(s, beyond) {
 			continue
 		}
-		if !w.Displaces || !p.takeFromOthers(s) && !p.displace(s, w) {
+		if !w.Displaces || !rt.takeFromOthers(s) && !rt.displace(s, w) {
 			return false
 		}
 	}
@@ -330,45 +384,45 @@ func (p *Planner) makeRoom(s *dataSet, w model.Want, n int64) bool {
 }
 
 // displace releases a unit for an urgent want, whatever the shares are. A file that is open comes before any other.
-func (p *Planner) displace(s *dataSet, w model.Want) bool {
-	return slices.ContainsFunc(p.catalog.sets, func(o *dataSet) bool { return o != s && p.evict(o, p.soon(o)) }) ||
-		model.SpecOf(w.Model).Lifetime == staleAfter && !s.isLoose() && p.evict(s, 0)
+func (rt *retainer) displace(s *dataSet, w model.Want) bool {
+	return slices.ContainsFunc(rt.catalog.sets, func(o *dataSet) bool { return o != s && rt.evict(o, rt.soon(o)) }) ||
+		model.SpecOf(w.Model).Lifetime == staleAfter && !s.isLoose() && rt.evict(s, 0)
 }
 
 // maxInherited bounds the units that inherit looks for in the cache.
 const maxInherited = 1 << 16
 
 // inherit holds what is still cached of files that were read before the planner kept any, beginning with the last.
-func (p *Planner) inherit(s *dataSet, files []int32) {
+func (rt *retainer) inherit(s *dataSet, files []int32) {
 	asked := 0
 	for _, n := range slices.Backward(files) {
 		f := &s.files[n]
 		for u := f.first; u < f.first+f.units(); u++ {
 			r := s.realRange(u)
-			if asked++; asked > maxInherited || p.held+r.Len > p.limit(s, false) || !s.retains() {
+			if asked++; asked > maxInherited || rt.held+r.Len > rt.limit(s, false) || !s.retains() {
 				return
 			}
-			if s.units[u].slot == 0 && s.units[u].visit != 0 && p.effects.Cached(r) {
-				p.hold(s, u)
-				p.effects.Retain(r, Hold)
-				p.finish(s, u)
+			if s.units[u].slot == 0 && s.units[u].visit != 0 && rt.effects.Cached(r) {
+				rt.hold(s, u)
+				rt.effects.Retain(r, Hold)
+				rt.finish(s, u)
 			}
 		}
 	}
 }
 
 // divideSpace gives each data set a share of the space in proportion to its worth, but no more than its size.
-func (p *Planner) divideSpace() {
+func (rt *retainer) divideSpace() {
 	var few [maxSets]*dataSet
-	open := append(few[:0], p.catalog.sets...)
-	left := max(0, p.space-p.catalog.loose.heldBytes)
+	open := append(few[:0], rt.catalog.sets...)
+	left := max(0, rt.space-rt.catalog.loose.heldBytes)
 	for len(open) > 0 {
 		total := 0.0
 		for _, s := range open {
-			total += p.worth(s)
+			total += rt.worth(s)
 		}
 		for _, s := range open {
-			s.share = int64(float64(left) * p.worth(s) / total)
+			s.share = int64(float64(left) * rt.worth(s) / total)
 		}
 		i := slices.IndexFunc(open, func(s *dataSet) bool { return s.bytes <= s.share })
 		if i < 0 {
@@ -382,10 +436,25 @@ func (p *Planner) divideSpace() {
 
 // worth returns what it would cost a data set's job if its recent visits had all missed, in round trips. Under load, a third of
 // the link's window takes about as long as one. A known order hides most of the delay, but its bytes still need the link.
-func (p *Planner) worth(s *dataSet) float64 {
+func (rt *retainer) worth(s *dataSet) float64 {
 	delay := 1.0
 	if s.Orders.Trusted() {
 		delay = 0.2
 	}
-	return (s.pace.weight + 1) * s.pressure() * (delay + 3*float64(s.meanSize())/float64(p.link.Window(false)))
+	return (s.pace.weight + 1) * s.pressure() * (delay + 3*float64(s.meanSize())/float64(rt.link.Window(false)))
+}
+
+// horizon is how soon a read must be expected for its fetch to be urgent.
+func (rt *retainer) horizon() time.Duration { return 6 * rt.link.Latency() }
+
+// soon returns how many of the next visits of each schedule are urgent.
+func (rt *retainer) soon(s *dataSet) int {
+	byTime := rt.horizon() / max(s.pace.interval, 10*time.Microsecond)
+	mean := s.meanSize()
+	return max(2, int(min(int64(byTime), 4*rt.link.Window(true)/mean, rt.space/4/mean))/s.Orders.Lanes())
+}
+
+// reach returns within how many visits a file must be read to be worth keeping.
+func (rt *retainer) reach(s *dataSet) int {
+	return s.Orders.Reach(follow.Budget{Soon: rt.soon(s), Share: s.share, MeanSize: s.meanSize()})
 }

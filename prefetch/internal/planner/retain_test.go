@@ -16,7 +16,7 @@ func TestAKnownOrderLeavesMoreOfTheCacheToOthers(t *testing.T) {
 		w.catalog.claim(unknown, ino+n, fileSize)
 	}
 	known.Orders.AddPlan(known.forOrders(), "job", randperm.Identity(n))
-	w.divideSpace()
+	w.retainer.divideSpace()
 	if known.share == 0 || 2*known.share > unknown.share {
 		t.Errorf("%d bytes for the known order and %d for the other, want a share of less than a third", known.share, unknown.share)
 	}

@@ -110,7 +110,7 @@ func (p *Planner) judge(s *dataSet, sc *scatter, a *prefetch.Access) {
 	sc.Judge(p.page, len(s.Orders.Jobs()) > 0)
 	p.catalog.boundJumps(s, sc)
 	if wasBlended && !s.blended() {
-		p.unholdAll(s)
+		p.retainer.unholdAll(s)
 	}
 	if sc.Random() && !wasRandom {
 		if s.isLoose() {
@@ -119,7 +119,7 @@ func (p *Planner) judge(s *dataSet, sc *scatter, a *prefetch.Access) {
 			p.catalog.claim(s, a.Ino, a.Size)
 			s.scatter = sc
 		}
-		p.unholdAll(s)
+		p.retainer.unholdAll(s)
 		s.Orders.Clear()
 		s.sweep++
 	}

@@ -37,8 +37,8 @@ type slicing struct {
 func (s *dataSet) sliced() bool { return s.records != nil && s.records.slicing.reach > 0 }
 
 // chooseSlicing takes each plan of ranges.
-func (p *Planner) chooseSlicing(s *dataSet, plan prefetch.Plan) {
-	slicer, ok := p.effects.(Slicer)
+func (rt *retainer) chooseSlicing(s *dataSet, plan prefetch.Plan) {
+	slicer, ok := rt.effects.(Slicer)
 	sl := &s.records.slicing
 	if !ok || sl.ended {
 		return
@@ -55,42 +55,42 @@ func (p *Planner) chooseSlicing(s *dataSet, plan prefetch.Plan) {
 	sl.reach = 0
 	mean := planned / int64(len(plan.Files))
 	if site, memory := slicer.SliceLimits(); sl.corpus > site && mean <= maxSliced {
-		sl.reach = int(memory / 4 / (mean + 2*p.page))
+		sl.reach = int(memory / 4 / (mean + 2*rt.page))
 	}
 }
 
 // addSlice takes a unit that is about to be held, and gives up the oldest. Some records are never seen to be read, because the
 // kernel has their pages from a neighbour.
-func (p *Planner) addSlice(s *dataSet, u int32) {
+func (rt *retainer) addSlice(s *dataSet, u int32) {
 	sl := &s.records.slicing
 	s.units[u].flags |= inMemory
 	for sl.latest.push(u); sl.latest.len() > 2*sl.reach; {
 		if old := sl.latest.pop(); s.units[old].flags&(inMemory|inFlight) == inMemory {
 			s.refund(old)
-			p.letGo(s, old, Unhold)
+			rt.letGo(s, old, Unhold)
 		}
 	}
 }
 
 // checkSlice takes the first read of a record. A kernel that reads around page faults needs whole chunks.
-func (p *Planner) checkSlice(s *dataSet, u int32, a *prefetch.Access) {
+func (rt *retainer) checkSlice(s *dataSet, u int32, a *prefetch.Access) {
 	sl, r := &s.records.slicing, s.realRange(u)
 	sl.overread = max(sl.overread-1, 0)
 	if a.Hit != prefetch.Resident && (a.Off < r.Off || a.Off+a.Len > r.Off+r.Len) {
 		sl.overread += overreadCost
 	}
 	if sl.overread >= maxOverread {
-		p.endSlicing(s)
+		rt.endSlicing(s)
 	}
 }
 
 // endSlicing has the records that wait as slices fetched again.
-func (p *Planner) endSlicing(s *dataSet) {
+func (rt *retainer) endSlicing(s *dataSet) {
 	s.records.slicing = slicing{ended: true}
 	for _, u := range slices.Backward(s.held) {
 		if s.units[u].flags&inFlight == 0 {
 			s.refund(u)
-			p.release(s, u)
+			rt.release(s, u)
 		}
 	}
 }

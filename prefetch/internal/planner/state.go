@@ -142,12 +142,12 @@ func (p *Planner) restore(s *dataSet, visited []int32) {
 		return
 	}
 	for u := range int32(len(s.units)) {
-		if r := s.rangeOf(u); old.Held.has(u) && p.held+r.Len <= p.space {
-			p.hold(s, u)
+		if r := s.rangeOf(u); old.Held.has(u) && p.retainer.held+r.Len <= p.retainer.space {
+			p.retainer.hold(s, u)
 			p.effects.Retain(r, Hold)
 			s.account.Read(r.Len) // the job earned these bytes before the restart
 			if old.Read.has(s.units[u].file) {
-				p.finish(s, u)
+				p.retainer.finish(s, u)
 			}
 		}
 	}

@@ -27,24 +27,24 @@ type transit struct {
 }
 
 // planTransit follows each division of the space.
-func (p *Planner) planTransit() {
-	effects, ok := p.effects.(Transit)
+func (rt *retainer) planTransit() {
+	effects, ok := rt.effects.(Transit)
 	if !ok {
 		return
 	}
 	memory, peers := effects.TransitRoom()
-	p.siteTransit = 0
+	rt.siteTransit = 0
 	if peers {
-		p.siteTransit = memory
+		rt.siteTransit = memory
 	}
-	for _, s := range p.catalog.sets {
+	for _, s := range rt.catalog.sets {
 		s.transit.reach = 0
 		if peers || !s.outrunsCache() {
 			continue
 		}
-		room := s.filesThatFit() * min(float64(memory)/float64(p.space), 0.25)
+		room := s.filesThatFit() * min(float64(memory)/float64(rt.space), 0.25)
 		missing := 1 - float64(s.share)/float64(s.bytes)
-		if reach := int(min(room/missing, float64(len(s.files)))) / s.Orders.Lanes(); reach >= p.soon(s) {
+		if reach := int(min(room/missing, float64(len(s.files)))) / s.Orders.Lanes(); reach >= rt.soon(s) {
 			s.transit.room, s.transit.reach = int(room), reach
 		}
 	}
@@ -71,7 +71,7 @@ func (s *dataSet) isReadOnce(w model.Want) bool {
 }
 
 // addReadOnce takes a unit that is about to be held in memory, and gives up an old one that its job has skipped.
-func (p *Planner) addReadOnce(s *dataSet, u int32) {
+func (rt *retainer) addReadOnce(s *dataSet, u int32) {
 	t := &s.transit
 	s.units[u].flags |= inMemory
 	t.latest.push(u)
@@ -81,20 +81,20 @@ func (p *Planner) addReadOnce(s *dataSet, u int32) {
 		case s.units[old].flags&inFlight != 0 || s.Orders.Distance(s.units[old].file) <= t.reach:
 			t.latest.push(old)
 		default:
-			p.release(s, old)
+			rt.release(s, old)
 		}
 	}
 }
 
 // transitReach returns how many visits ahead an order is worth fetching.
-func (p *Planner) transitReach(s *dataSet) int {
+func (rt *retainer) transitReach(s *dataSet) int {
 	switch {
 	case s.sliced():
 		return s.records.slicing.reach / s.Orders.Lanes()
 	case s.bypassesDisk():
 		return s.transit.reach
-	case p.siteTransit > 0:
-		return max(2*p.soon(s), int(p.siteTransit/s.meanSize())/s.Orders.Lanes())
+	case rt.siteTransit > 0:
+		return max(2*rt.soon(s), int(rt.siteTransit/s.meanSize())/s.Orders.Lanes())
 	}
 	return never
 }

@@ -18,7 +18,7 @@ func TestANodeOfASiteHoldsOnlyWhatItReadsNext(t *testing.T) {
 	w.effects, w.scan = siteWorld{w}, true
 	w.readAll(randperm.Perm(3, n))
 	hits := w.readAll(randperm.Perm(4, n)[:n/2])
-	if held := w.held / fileSize; hits < 0.99 || held > 200 {
+	if held := w.retainer.held / fileSize; hits < 0.99 || held > 200 {
 		t.Errorf("%.3f hits, with %d files held", hits, held)
 	}
 }

@@ -17,7 +17,7 @@ func (v view) Now() fabric.Instant { return v.planner.now }
 func (v view) Limits() model.Limits {
 	p := v.planner
 	return model.Limits{Latency: p.link.Latency(), Window: p.link.Window(true), Background: p.link.Window(false),
-		ReadAhead: p.cfg.ReadAhead, Space: p.space, Free: p.space - p.held, Page: p.page}
+		ReadAhead: p.cfg.ReadAhead, Space: p.retainer.space, Free: p.retainer.space - p.retainer.held, Page: p.page}
 }
 
 func (v view) Set() model.Set {
@@ -51,20 +51,24 @@ func (v view) Locate(ino fabric.Ino, size int64, kind prefetch.Kind) (model.View
 	return view{s}, view{s}.File(n)
 }
 
-func (v view) Reach() (int, bool) { return v.planner.transitReach(v.dataSet), v.bypassesDisk() }
-func (v view) Soon() int          { return v.planner.soon(v.dataSet) }
-func (v view) Ordered() bool      { return v.Orders.Trusted() }
-func (v view) ExpectsRest() bool  { return v.confident() && v.mayGuess() }
+func (v view) Reach() (int, bool) {
+	return v.planner.retainer.transitReach(v.dataSet), v.bypassesDisk()
+}
+func (v view) Soon() int         { return v.planner.retainer.soon(v.dataSet) }
+func (v view) Ordered() bool     { return v.Orders.Trusted() }
+func (v view) ExpectsRest() bool { return v.confident() && v.mayGuess() }
 func (v view) Wanted(u int32) bool {
 	r := v.rangeOf(u)
 	return v.Parts.Wanted(r.Off, r.Len, v.files[v.units[u].file].size)
 }
 func (v view) Kept(u int32) bool { return (v.heads == 0 || v.inHead(u)) && v.Wanted(u) }
 
-func (v view) Offer(w model.Want) model.Verdict   { return v.planner.offer(v.dataSet, w) }
-func (v view) Foretold(m gate.Model, bytes int64) { v.account.Foretold(m, bytes, v.planner.space) }
-func (v view) List(dir fabric.Ino)                { v.planner.effects.List(dir) }
-func (v view) Parse(f model.File)                 { v.planner.effects.Parse(f.Ino, f.Kind, f.Size) }
+func (v view) Offer(w model.Want) model.Verdict { return v.planner.offer(v.dataSet, w) }
+func (v view) Foretold(m gate.Model, bytes int64) {
+	v.account.Foretold(m, bytes, v.planner.retainer.space)
+}
+func (v view) List(dir fabric.Ino) { v.planner.effects.List(dir) }
+func (v view) Parse(f model.File)  { v.planner.effects.Parse(f.Ino, f.Kind, f.Size) }
 
 func (v view) Prepare(parts []record) {
 	var ranges []Range
