@@ -98,7 +98,7 @@ func (p *Planner) advice(s *dataSet, job *prefetch.Job) (lines []string) {
 	if inside && !s.fills() && !s.sliced() && job.Fetched > 3*job.Read {
 		lines = append(lines, "Each sample brings the whole chunks that it lies in: read larger pieces, or shuffle blocks of samples.")
 	}
-	if job.CacheNeeded > s.share && p.link.Settled() {
+	if job.CacheNeeded > s.share && p.dispatcher.link.Settled() {
 		lines = append(lines, fmt.Sprintf("The link is too slow for the job: it needs a cache of %s, or a link of %.0f Mbit/s.",
 			mebibytes(job.CacheNeeded), s.pace.peak*(1-float64(s.share)/float64(job.Bytes))*8/1e6))
 	}

@@ -85,9 +85,9 @@ func TestALinkIsNotCalledSlowAfterOneBurst(t *testing.T) {
 	job := &prefetch.Job{Read: 100, WaitedBytes: 50, Waited: time.Minute, Bytes: 1 << 40, CacheNeeded: 1 << 39}
 	var blamed []bool
 	for range 10 {
-		flight := w.link.Sent(w.now, 3<<20, false)
+		flight := w.dispatcher.link.Sent(w.now, 3<<20, false)
 		w.now = w.now.Add(200 * time.Millisecond)
-		w.link.Done(w.now, flight, 3<<20, 0, 0)
+		w.dispatcher.link.Done(w.now, flight, 3<<20, 0, 0)
 		blamed = append(blamed, strings.Contains(fmt.Sprint(w.advice(s, job)), "too slow"))
 	}
 	if blamed[0] || !blamed[9] {

@@ -23,15 +23,15 @@ type instance struct {
 func (p *Planner) announce(e model.Event) {
 	p.event = e
 	for _, m := range p.catalog.loose.models {
-		m.Observe(view{p.catalog.loose}, &p.event)
+		m.Observe(p.catalog.loose.view, &p.event)
 	}
 }
 
 // show shows the models one of the events of an access to a file. p.event has the other fields, and collects the claims.
 func (p *Planner) show(s *dataSet, what model.Kind, n int32, a *prefetch.Access) {
-	p.event.What, p.event.Access, p.event.File = what, *a, view{s}.File(n)
+	p.event.What, p.event.Access, p.event.File = what, *a, s.view.File(n)
 	for _, m := range s.models {
-		m.Observe(view{s}, &p.event)
+		m.Observe(s.view, &p.event)
 	}
 }
 
@@ -39,7 +39,7 @@ func (p *Planner) show(s *dataSet, what model.Kind, n int32, a *prefetch.Access)
 func (s *dataSet) outlook(u int32) model.Outlook {
 	for _, m := range s.models {
 		if m.spec.ID == s.units[u].model {
-			return m.Outlook(view{s}, u)
+			return m.Outlook(s.view, u)
 		}
 	}
 	return model.Unknown
@@ -48,15 +48,15 @@ func (s *dataSet) outlook(u int32) model.Outlook {
 // described returns the first pattern that a model sees, or "".
 func (s *dataSet) described() (pattern string) {
 	for _, m := range s.models {
-		pattern = cmp.Or(pattern, m.Describe(view{s}))
+		pattern = cmp.Or(pattern, m.Describe(s.view))
 	}
 	return pattern
 }
 
 // pull adds a data set's most pressing want to the batch, and reports whether there was one. Open files come first.
-func (p *Planner) pull(s *dataSet) bool {
-	proposes := func(m instance) bool { return m.Propose(view{s}, p.batch.Urgent) == model.Issued }
-	return !s.dropped && !s.evicted && (p.pullPiece(s) || p.pullQueued(s) || slices.ContainsFunc(s.models, proposes))
+func (dp *dispatcher) pull(s *dataSet) bool {
+	proposes := func(m instance) bool { return m.Propose(s.view, dp.batch.Urgent) == model.Issued }
+	return !s.dropped && !s.evicted && (dp.pullPiece(s) || dp.pullQueued(s) || slices.ContainsFunc(s.models, proposes))
 }
 
 func (s *dataSet) features(u int32, m gate.Model, context uint8) gate.Features {
@@ -65,40 +65,40 @@ func (s *dataSet) features(u int32, m gate.Model, context uint8) gate.Features {
 }
 
 // admit passes a fetch through the waste guard, the mode's budget and the gate. Nothing is fetched in any other way.
-func (p *Planner) admit(s *dataSet, f gate.Features, bytes int64) model.Verdict {
+func (dp *dispatcher) admit(s *dataSet, f gate.Features, bytes int64) model.Verdict {
 	spec, no := model.SpecOf(f.Model), model.Refused
 	if spec.Lifetime == 0 {
 		no = model.Blocked
 	}
 	s.account.Credit = max(s.account.Credit, spec.Credit*s.read)
 	switch {
-	case s.account.Silenced(f.Model, p.retainer.space) || spec.Speculative && s.fallsBack():
+	case s.account.Silenced(f.Model, dp.retainer.space) || spec.Speculative && s.fallsBack():
 		return no
 	case !s.account.Allows(s.mode, bytes):
 		return model.Blocked
-	case !p.gate.Admit(f, s.mode):
+	case !dp.gate.Admit(f, s.mode):
 		return no
 	}
 	return model.Issued
 }
 
 // offer adds a unit to the batch, if it is admitted and the cache has room.
-func (p *Planner) offer(s *dataSet, w model.Want) model.Verdict {
+func (dp *dispatcher) offer(s *dataSet, w model.Want) model.Verdict {
 	un, length := &s.units[w.Unit], s.rangeOf(w.Unit).Len
 	if un.slot != 0 || length <= 0 {
 		return model.Refused
 	}
-	if w.Paced && p.Paced() || w.Bulk && (view{s}).BulkRoom(w.Model) < length {
+	if w.Paced && dp.link.Paced(dp.now) || w.Bulk && s.view.BulkRoom(w.Model) < length {
 		return model.Blocked
 	}
-	if verdict := p.admit(s, s.features(w.Unit, w.Model, w.Context), length); verdict != model.Issued {
+	if verdict := dp.admit(s, s.features(w.Unit, w.Model, w.Context), length); verdict != model.Issued {
 		return verdict
 	}
 	if s.sliced() && w.Distance >= residual { // no slice waits that long
 		return model.Refused
 	}
 	readOnce := s.isReadOnce(w)
-	if !s.sliced() && !readOnce && !p.retainer.makeRoom(s, w, length) {
+	if !s.sliced() && !readOnce && !dp.retainer.makeRoom(s, w, length) {
 		return model.Blocked
 	}
 	un.flags = un.flags&spare | inFlight
@@ -113,27 +113,27 @@ func (p *Planner) offer(s *dataSet, w model.Want) model.Verdict {
 		s.account.Fetched(w.Model, length)
 	}
 	if s.sliced() {
-		p.retainer.addSlice(s, w.Unit)
+		dp.retainer.addSlice(s, w.Unit)
 	} else if readOnce {
-		p.retainer.addReadOnce(s, w.Unit)
+		dp.retainer.addReadOnce(s, w.Unit)
 	}
-	p.retainer.hold(s, w.Unit)
-	p.watch(expiry{set: s, unit: w.Unit}, w.Model)
+	dp.retainer.hold(s, w.Unit)
+	dp.watch(expiry{set: s, unit: w.Unit}, w.Model)
 	r := s.realRange(w.Unit)
 	r.ReadOnce = readOnce
-	p.batch.add(r, batchUnit{set: s, unit: w.Unit}, length)
+	dp.batch.add(r, batchUnit{set: s, unit: w.Unit}, length)
 	return model.Issued
 }
 
 // BulkRoom allows half of the space. A data set also holds what has been read, which does not count.
-func (v view) BulkRoom(m gate.Model) int64 {
+func (v *view) BulkRoom(m gate.Model) int64 {
 	switch {
-	case v.account.Silenced(m, v.planner.retainer.space):
+	case v.account.Silenced(m, v.dispatcher.retainer.space):
 		return 0
 	case v.isLoose():
-		return v.planner.retainer.space/2 - v.heldBytes
+		return v.dispatcher.retainer.space/2 - v.heldBytes
 	}
-	return v.planner.retainer.space/2 - v.account.Unread(m)
+	return v.dispatcher.retainer.space/2 - v.account.Unread(m)
 }
 
 // expiry is the time at which a fetched unit or piece is given up if nobody has read it.
@@ -145,23 +145,23 @@ type expiry struct {
 }
 
 // watch sets the expiry of what a model has fetched. Each lifetime has a queue, which is thereby sorted.
-func (p *Planner) watch(e expiry, m gate.Model) {
+func (dp *dispatcher) watch(e expiry, m gate.Model) {
 	lifetime := model.SpecOf(m).Lifetime
-	e.at = p.now.Add(lifetime)
+	e.at = dp.now.Add(lifetime)
 	if lifetime > staleAfter {
-		p.expiries[1].push(e)
+		dp.expiries[1].push(e)
 	} else if lifetime > 0 {
-		p.expiries[0].push(e)
+		dp.expiries[0].push(e)
 	}
 }
 
-func (p *Planner) expire() {
-	for i := range p.expiries {
-		for q := &p.expiries[i]; q.len() > 0 && q.peek().at <= p.now; {
+func (dp *dispatcher) expire() {
+	for i := range dp.expiries {
+		for q := &dp.expiries[i]; q.len() > 0 && q.peek().at <= dp.now; {
 			if e := q.pop(); e.piece != nil {
-				p.expirePiece(e)
+				dp.expirePiece(e)
 			} else {
-				p.expireUnit(e)
+				dp.expireUnit(e)
 			}
 		}
 	}
@@ -169,19 +169,19 @@ func (p *Planner) expire() {
 
 // expireUnit keeps a unit while any part of its file is read. Outside data sets, those of ended streams would then stop all
 // read-ahead, so they go once half of the room is taken.
-func (p *Planner) expireUnit(e expiry) {
+func (dp *dispatcher) expireUnit(e expiry) {
 	s, un := e.set, &e.set.units[e.unit]
 	f := &s.files[un.file]
-	open, arriving := f.visits != 0 && f.idle(p.now) < staleAfter, un.flags&inFlight != 0
-	crowded := s.isLoose() && s.heldBytes >= p.retainer.looseRoom()/2
+	open, arriving := f.visits != 0 && f.idle(dp.now) < staleAfter, un.flags&inFlight != 0
+	crowded := s.isLoose() && s.heldBytes >= dp.retainer.looseRoom()/2
 	switch {
 	case un.slot == 0 || model.SpecOf(un.model).Lifetime == 0 || un.cost == 0 && s.retains():
 	case open && !arriving && crowded && s.outlook(e.unit) == model.Overtaken:
 		s.account.IgnoreWaste(un.model, int64(un.cost)) // every stream overshoots; the gate learns which are worth it
-		p.retainer.letGo(s, e.unit, Unhold)
+		dp.retainer.letGo(s, e.unit, Unhold)
 	case open || arriving || un.cost > 0 && s.outlook(e.unit) == model.Awaited:
-		p.watch(e, un.model)
+		dp.watch(e, un.model)
 	default:
-		p.retainer.letGo(s, e.unit, Unhold)
+		dp.retainer.letGo(s, e.unit, Unhold)
 	}
 }

@@ -26,7 +26,7 @@ const (
 type dataSet struct {
 	id              int // 0 for the loose files
 	env             *env
-	planner         *Planner
+	view            model.View // how its models see it
 	models          []instance
 	*model.Findings // of those models
 	detect.Candidate
@@ -55,17 +55,15 @@ type dataSet struct {
 	traffic
 	byEpoch epochLog
 
-	openedBy  []uint32 // by file, the process of its last visit; only for the loose files
-	queue     dueQueue
-	pieces    fifo[*piece]
-	pieceRead fabric.Instant // when a piece was last used
-	epochs    *epoch.Tracker // nil for the loose files
-	returns   returns
-	score     score
-	sweep     int // see model.Set
-	thinking  thinking
+	openedBy []uint32       // by file, the process of its last visit; only for the loose files
+	epochs   *epoch.Tracker // nil for the loose files
+	returns  returns
+	score    score
+	sweep    int // see model.Set
+	thinking thinking
 
 	holdings
+	wants
 }
 
 // traffic counts what a job has read.

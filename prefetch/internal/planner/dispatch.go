@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/prefetch/internal/gate"
 	"github.com/spokefs/spokefs/prefetch/internal/link"
 	"github.com/spokefs/spokefs/prefetch/internal/model"
 )
@@ -19,6 +20,42 @@ const (
 	// room for one file, and a request for each would cost CPU time and use up the link's slots.
 	maxShortBatches = 8
 )
+
+// dispatcher shares the link among the data sets. It takes the wants of their models, decides which are fetched, and follows
+// each fetch until its bytes are read or given up. It asks the retainer for room in the cache.
+type dispatcher struct {
+	*env
+	catalog  *catalog
+	retainer *retainer
+	gate     *gate.Gate
+	link     *link.Estimator
+
+	batch        Batch // being filled
+	fetches      int   // in flight
+	saturated    bool  // the link has been full since the last tick
+	emptyBatches int   // in a row, that have fetched nothing
+	shortBatches int
+	turn         int // which data set is served first
+
+	pieces   []*piece // that have not been read, by file and offset
+	expiries [2]fifo[expiry]
+}
+
+// wants is the dispatcher's state of one data set.
+type wants struct {
+	queue     dueQueue
+	pieces    fifo[*piece]
+	pieceRead fabric.Instant // when a piece was last used
+}
+
+func (dp *dispatcher) tick() {
+	dp.gate.Reprice(dp.saturated)
+	dp.saturated = false
+	dp.emptyBatches = 0
+}
+
+// watching reports whether any fetched unit or piece has yet to expire.
+func (dp *dispatcher) watching() bool { return dp.expiries[0].len()+dp.expiries[1].len() > 0 }
 
 // Batch is ranges that are fetched together.
 type Batch struct {
@@ -47,51 +84,48 @@ func (b *Batch) add(r Range, u batchUnit, bytes int64) {
 }
 
 // dispatch fills the link's window, taking one unit from each data set in turn.
-func (p *Planner) dispatch(urgent bool) {
-	if p.emptyBatches >= maxEmptyBatches || !urgent && p.shortBatches >= maxShortBatches {
+func (dp *dispatcher) dispatch(urgent bool) {
+	if dp.emptyBatches >= maxEmptyBatches || !urgent && dp.shortBatches >= maxShortBatches {
 		return
 	}
-	window, room := p.link.Window(urgent), p.link.Room(urgent)
+	window, room := dp.link.Window(urgent), dp.link.Room(urgent)
 	// Waiting for a fair part of the window keeps batches from shrinking to one file each.
 	if room <= 0 || room < window/8 {
-		p.saturated = true
+		dp.saturated = true
 		return
 	}
-	b := &p.batch
+	b := &dp.batch
 	b.Urgent = urgent
 	var few [maxSets + 1]*dataSet
-	active := append(append(few[:0], p.catalog.sets...), p.catalog.loose)
-	p.turn++
-	for i := p.turn; len(active) > 0 && room > 0; i++ {
+	active := append(append(few[:0], dp.catalog.sets...), dp.catalog.loose)
+	dp.turn++
+	for i := dp.turn; len(active) > 0 && room > 0; i++ {
 		i %= len(active)
 		before := b.bytes
-		if !p.pull(active[i]) {
+		if !dp.pull(active[i]) {
 			active = append(active[:i], active[i+1:]...)
 			i--
 			continue
 		}
 		room -= b.bytes - before
 		if b.bytes >= window/8 || len(b.Ranges) == maxBatch {
-			p.send(b)
+			dp.send(b)
 		}
 	}
 	if !urgent && len(b.Ranges) > 0 {
 		b.short = true
-		p.shortBatches++
+		dp.shortBatches++
 	}
-	p.send(b)
+	dp.send(b)
 }
 
-// Paced reports whether long streams are held back for a moment, so that the next Step should come soon.
-func (p *Planner) Paced() bool { return p.link.Paced(p.now) }
-
-func (p *Planner) send(b *Batch) {
+func (dp *dispatcher) send(b *Batch) {
 	if len(b.Ranges) > 0 {
-		b.flight = p.link.Sent(p.now, b.bytes, b.Urgent)
+		b.flight = dp.link.Sent(dp.now, b.bytes, b.Urgent)
 		sent := *b // b itself is reused, so that a step with nothing to fetch allocates nothing
 		*b = Batch{Urgent: b.Urgent}
-		p.fetches++
-		p.effects.Fetch(&sent)
+		dp.fetches++
+		dp.effects.Fetch(&sent)
 	}
 }
 
@@ -107,12 +141,11 @@ type Result struct {
 	Unsliced bool
 }
 
-// Done takes the result of Effects.Fetch.
-func (p *Planner) Done(now fabric.Instant, b *Batch, res Result) {
-	p.now = max(p.now, now)
-	p.fetches--
+// done settles the accounts of a batch that has ended, and lets go of the units that nobody needs any more.
+func (dp *dispatcher) done(b *Batch, res Result) {
+	dp.fetches--
 	if b.short {
-		p.shortBatches--
+		dp.shortBatches--
 	}
 	var total int64
 	for i, bu := range b.units {
@@ -121,14 +154,14 @@ func (p *Planner) Done(now fabric.Instant, b *Batch, res Result) {
 			fetched = res.Bytes[i]
 		}
 		if bu.piece != nil {
-			p.pieceDone(bu.piece, fetched)
+			dp.pieceDone(bu.piece, fetched)
 			total += fetched
-			p.effects.Retain(b.Ranges[i], Unhold)
+			dp.effects.Retain(b.Ranges[i], Unhold)
 			continue
 		}
 		s, un := bu.set, &bu.set.units[bu.unit]
 		if res.Unsliced && s.sliced() {
-			p.retainer.endSlicing(s)
+			dp.retainer.endSlicing(s)
 		}
 		length := b.Ranges[i].Len
 		if s.records != nil { // a record is charged with the chunks around it
@@ -153,18 +186,18 @@ func (p *Planner) Done(now fabric.Instant, b *Batch, res Result) {
 		un.flags &^= inFlight | late | unaccounted
 		f := &s.files[un.file]
 		switch read := un.cost == 0 && un.visit == f.visits && f.visits != 0 && model.SpecOf(un.model).Lifetime > 0; {
-		case res.Bytes == nil || s.dropped || read && !s.retains() || s.isLoose() && p.catalog.inSet(f.ino):
-			p.retainer.letGo(s, bu.unit, Unhold)
+		case res.Bytes == nil || s.dropped || read && !s.retains() || s.isLoose() && dp.catalog.inSet(f.ino):
+			dp.retainer.letGo(s, bu.unit, Unhold)
 		case b.Ranges[i].Sliced && !s.sliced():
 			s.refund(bu.unit)
-			p.retainer.release(s, bu.unit)
+			dp.retainer.release(s, bu.unit)
 		case un.flags&finished != 0:
 			un.flags &^= finished
-			p.retainer.finish(s, bu.unit)
+			dp.retainer.finish(s, bu.unit)
 		}
 	}
-	if p.emptyBatches++; total > 0 {
-		p.emptyBatches = 0
+	if dp.emptyBatches++; total > 0 {
+		dp.emptyBatches = 0
 	}
-	p.link.Done(p.now, b.flight, total, res.Setup, res.StoreTime)
+	dp.link.Done(dp.now, b.flight, total, res.Setup, res.StoreTime)
 }

@@ -38,7 +38,7 @@ func (p *Planner) Observe(a *prefetch.Access) {
 	}
 	p.event.Claim = model.Claim{}
 	if a.Op == prefetch.Read {
-		p.readPieces(a)
+		p.dispatcher.readPieces(a)
 	}
 	r, begun := &noRun, false
 	if a.Op != prefetch.Open && a.Len > 0 && a.Size > 1<<wholeShift && !p.cfg.StreamsOnly {
@@ -185,7 +185,7 @@ func (p *Planner) visit(s *dataSet, n int32, a *prefetch.Access) {
 			s.units[f.first+int32(u)].visit = 0 // left from before the count wrapped around
 		}
 	}
-	p.emptyBatches = 0
+	p.dispatcher.emptyBatches = 0
 	s.seq++
 	s.opens++
 	s.hits++
@@ -240,7 +240,7 @@ func (p *Planner) follow(s *dataSet, n int32, process uint32) follow.Match {
 	if s.restarted && s.epochs.FalseStart() && s.records == nil && s.Orders.Len() == 0 {
 		p.forgetFalseStart(s)
 	}
-	matched := s.Orders.Visit(s.forOrders(), v, begun)
+	matched := s.Orders.Visit(p.withEffects(s), v, begun)
 	if s.records == nil { // forked workers share the open of their parent
 		p.event.Expected = matched.Expected()
 		p.show(s, model.Matched, n, &prefetch.Access{Process: process})
@@ -283,7 +283,7 @@ func (p *Planner) use(s *dataSet, u int32, a *prefetch.Access) {
 			un.flags |= late
 		}
 		s.account.Used(un.model, int64(un.cost), missed)
-		p.gate.Learn(s.features(u, un.model, un.context), true)
+		p.dispatcher.gate.Learn(s.features(u, un.model, un.context), true)
 		un.cost = 0
 	} else if missed && un.flags&inFlight == 0 {
 		s.account.Missed(min(a.Len, 1<<f.unitShift()))

@@ -15,22 +15,32 @@ type Search struct {
 // Searched takes a search that has ended.
 func (p *Planner) Searched(job *Search) {
 	if s := job.set; !s.dropped {
-		s.Orders.Searched(s.forOrders(), job.Search)
+		s.Orders.Searched(p.withEffects(s), job.Search)
 	}
 }
 
-// forOrders describes the data set to its Orders.
+// forOrders describes the data set to its Orders, for a call that has no effects.
 func (s *dataSet) forOrders() *follow.Set {
 	return &follow.Set{
-		Effects: orderEffects{s}, Now: s.env.now, Epochs: s.epochs,
+		Now: s.env.now, Epochs: s.epochs,
 		Files: len(s.files), MeanSize: s.meanSize(), Share: s.share,
 		Visits: s.seq, Waited: s.waited, Active: s.env.now.Sub(s.last) < staleAfter,
 		Records: s.records != nil, Rows: s.records != nil && s.records.rows,
 	}
 }
 
+// withEffects is forOrders for a call that may have effects.
+func (p *Planner) withEffects(s *dataSet) *follow.Set {
+	set := s.forOrders()
+	set.Effects = orderEffects{s, p}
+	return set
+}
+
 // orderEffects implements follow.Effects.
-type orderEffects struct{ *dataSet }
+type orderEffects struct {
+	*dataSet
+	planner *Planner
+}
 
 func (e orderEffects) Search(job *follow.Search) { e.planner.effects.Search(&Search{job, e.dataSet}) }
 func (e orderEffects) Survey()                   { e.planner.catalog.survey(e.Candidate) }
@@ -43,5 +53,5 @@ func (e orderEffects) Reached(plan *order.Schedule, position int) {
 func (e orderEffects) Foretold(file int32, planned bool) {
 	m, f := model.OrderOrPlan(planned), &e.files[file]
 	e.account.Foretold(m, f.size, e.planner.retainer.space)
-	e.planner.gate.Foretold(e.features(f.first, m, 0))
+	e.planner.dispatcher.gate.Foretold(e.features(f.first, m, 0))
 }

@@ -32,35 +32,35 @@ type piece struct {
 }
 
 // findPiece returns the place of the first unread piece that begins at or after an offset.
-func (p *Planner) findPiece(ino fabric.Ino, off int64) int {
-	return sort.Search(len(p.pieces), func(i int) bool { return p.pieces[i].Ino > ino || p.pieces[i].Ino == ino && p.pieces[i].Off >= off })
+func (dp *dispatcher) findPiece(ino fabric.Ino, off int64) int {
+	return sort.Search(len(dp.pieces), func(i int) bool { return dp.pieces[i].Ino > ino || dp.pieces[i].Ino == ino && dp.pieces[i].Off >= off })
 }
 
-func (v view) ExpectPiece(m gate.Model, context uint8, r record) {
-	p, speculates := v.planner, v.mode == prefetch.Balanced || v.mode == prefetch.Eager
-	if !speculates || r.Len <= 0 || v.pieces.len() >= model.MaxPieces || len(p.pieces) >= maxUnreadPieces {
+func (v *view) ExpectPiece(m gate.Model, context uint8, r record) {
+	dp, speculates := v.dispatcher, v.mode == prefetch.Balanced || v.mode == prefetch.Eager
+	if !speculates || r.Len <= 0 || v.pieces.len() >= model.MaxPieces || len(dp.pieces) >= maxUnreadPieces {
 		return
 	}
 	pc := &piece{record: r, set: v.dataSet, features: gate.Features{Model: m, Context: context, Set: uint64(v.Root)}, queued: true}
 	v.pieces.push(pc)
-	p.pieces = slices.Insert(p.pieces, p.findPiece(r.Ino, r.Off), pc)
-	p.watch(expiry{piece: pc}, m)
+	dp.pieces = slices.Insert(dp.pieces, dp.findPiece(r.Ino, r.Off), pc)
+	dp.watch(expiry{piece: pc}, m)
 }
 
 // pullPiece adds the oldest piece that is admitted to the batch, and reports whether there was one.
-func (p *Planner) pullPiece(s *dataSet) bool {
-	for ; s.pieces.len() > 0 && p.batch.Urgent; s.pieces.pop() {
+func (dp *dispatcher) pullPiece(s *dataSet) bool {
+	for ; s.pieces.len() > 0 && dp.batch.Urgent; s.pieces.pop() {
 		pc := s.pieces.peek()
 		if !pc.queued {
 			continue
 		}
-		switch p.admit(s, pc.features, pc.Len-pieceCredit) {
+		switch dp.admit(s, pc.features, pc.Len-pieceCredit) {
 		case model.Blocked:
 			return false
 		case model.Issued:
 			pc.queued, pc.inFlight, pc.cost = false, true, pc.Len
 			s.account.Fetched(pc.features.Model, pc.cost)
-			p.batch.add(Range{Ino: pc.Ino, Off: pc.Off, Len: pc.Len, Shared: true}, batchUnit{piece: pc}, sizeOf(pc.record))
+			dp.batch.add(Range{Ino: pc.Ino, Off: pc.Off, Len: pc.Len, Shared: true}, batchUnit{piece: pc}, sizeOf(pc.record))
 			return true
 		}
 	}
@@ -68,43 +68,43 @@ func (p *Planner) pullPiece(s *dataSet) bool {
 }
 
 // pieceDone takes the bytes that had to be fetched for a piece. Its model is not charged with the rest of their chunks.
-func (p *Planner) pieceDone(pc *piece, fetched int64) {
+func (dp *dispatcher) pieceDone(pc *piece, fetched int64) {
 	pc.inFlight, pc.cost = false, min(fetched, pc.Len)
 	pc.set.account.Fetched(pc.features.Model, pc.cost-pc.Len)
 	pc.set.uncharged += fetched - pc.cost
 	if pc.read {
-		p.settlePiece(pc)
+		dp.settlePiece(pc)
 	}
 }
 
 // readPieces marks the pieces that a read touches as used.
-func (p *Planner) readPieces(a *prefetch.Access) {
-	for i := p.findPiece(a.Ino, a.Off+a.Len) - 1; i >= 0 && p.pieces[i].Ino == a.Ino && p.pieces[i].End() > a.Off; i-- {
-		pc := p.pieces[i]
-		p.pieces = slices.Delete(p.pieces, i, i+1)
-		pc.set.pieceRead = p.now
+func (dp *dispatcher) readPieces(a *prefetch.Access) {
+	for i := dp.findPiece(a.Ino, a.Off+a.Len) - 1; i >= 0 && dp.pieces[i].Ino == a.Ino && dp.pieces[i].End() > a.Off; i-- {
+		pc := dp.pieces[i]
+		dp.pieces = slices.Delete(dp.pieces, i, i+1)
+		pc.set.pieceRead = dp.now
 		pc.read, pc.late = true, a.Hit != prefetch.Resident
-		p.settlePiece(pc)
+		dp.settlePiece(pc)
 	}
 }
 
-func (p *Planner) expirePiece(e expiry) {
+func (dp *dispatcher) expirePiece(e expiry) {
 	pc := e.piece
 	if pc.queued = false; pc.read {
 		return
 	}
 	pc.renewals++
-	if pc.inFlight || pc.renewals <= maxRenewals && p.now.Sub(pc.set.pieceRead) < model.SpecOf(pc.features.Model).Lifetime {
-		p.watch(e, pc.features.Model)
+	if pc.inFlight || pc.renewals <= maxRenewals && dp.now.Sub(pc.set.pieceRead) < model.SpecOf(pc.features.Model).Lifetime {
+		dp.watch(e, pc.features.Model)
 		return
 	}
-	i := slices.Index(p.pieces, pc)
-	p.pieces = slices.Delete(p.pieces, i, i+1)
-	p.settlePiece(pc)
+	i := slices.Index(dp.pieces, pc)
+	dp.pieces = slices.Delete(dp.pieces, i, i+1)
+	dp.settlePiece(pc)
 }
 
 // settlePiece counts a piece that has arrived as used or as wasted.
-func (p *Planner) settlePiece(pc *piece) {
+func (dp *dispatcher) settlePiece(pc *piece) {
 	if pc.inFlight || pc.cost == 0 {
 		return
 	}
@@ -113,11 +113,11 @@ func (p *Planner) settlePiece(pc *piece) {
 	} else {
 		pc.set.account.Wasted(pc.features.Model, pc.cost)
 	}
-	p.gate.Learn(pc.features, pc.read)
+	dp.gate.Learn(pc.features, pc.read)
 }
 
-func (p *Planner) movePieces(from, to *dataSet) {
-	for _, pc := range p.pieces {
+func (dp *dispatcher) movePieces(from, to *dataSet) {
+	for _, pc := range dp.pieces {
 		if pc.set == from {
 			pc.set = to
 		}

@@ -98,8 +98,9 @@ const (
 // Planner is the data sets of one namespace, and the arbiter of their models.
 type Planner struct {
 	*env
-	catalog  *catalog
-	retainer *retainer
+	catalog    *catalog
+	retainer   *retainer
+	dispatcher *dispatcher
 
 	notices []notice   // the oldest first
 	saved   []savedSet // from an earlier run, and not seen again yet
@@ -108,30 +109,20 @@ type Planner struct {
 	runs     jumps.Runs
 	scatters map[fabric.Ino]*scatter // of loose files
 	event    model.Event             // that the models are being shown
-	pieces   []*piece                // that have not been read, by file and offset
 
-	gate      gate.Gate
-	link      *link.Estimator
-	batch     Batch // being filled
-	fetches   int   // in flight
-	saturated bool  // the link has been full since the last tick
-
-	emptyBatches int // in a row, that have fetched nothing
-	shortBatches int
-
-	expiries [2]fifo[expiry]
-	ticked   fabric.Instant
-	faded    fabric.Instant
-	turn     int // which data set is served first
+	ticked fabric.Instant
+	faded  fabric.Instant
 }
 
 // New returns a planner that knows nothing yet.
 func New(cfg Config, effects Effects) *Planner {
 	e := &env{cfg: cfg, page: extent.MinPage, effects: effects, random: 1}
-	p := &Planner{env: e, link: link.New(cfg.InFlight), scatters: map[fabric.Ino]*scatter{}}
+	p := &Planner{env: e, scatters: map[fabric.Ino]*scatter{}}
 	p.catalog = &catalog{env: e, fileLimit: MaxFiles, surveys: map[detect.Candidate]bool{}}
-	p.retainer = &retainer{env: e, catalog: p.catalog, link: p.link, gate: &p.gate}
-	p.catalog.start(p.retainer, p)
+	estimator, g := link.New(cfg.InFlight), &gate.Gate{}
+	p.retainer = &retainer{env: e, catalog: p.catalog, link: estimator, gate: g}
+	p.dispatcher = &dispatcher{env: e, catalog: p.catalog, retainer: p.retainer, link: estimator, gate: g}
+	p.catalog.start(p.retainer, p.dispatcher)
 	return p
 }
 
@@ -145,27 +136,25 @@ func (p *Planner) Step(now fabric.Instant) {
 		p.tick()
 	}
 	p.announce(model.Event{What: model.Step})
-	p.dispatch(true)
+	p.dispatcher.dispatch(true)
 	p.announce(model.Event{What: model.Dispatched})
-	p.dispatch(false)
+	p.dispatcher.dispatch(false)
 }
 
 // Busy reports whether the planner has anything to do as time passes.
 func (p *Planner) Busy() bool {
-	return p.retainer.held > 0 || p.expiries[0].len()+p.expiries[1].len() > 0
+	return p.retainer.held > 0 || p.dispatcher.watching()
 }
 
 func (p *Planner) tick() {
 	elapsed := p.now.Sub(p.ticked)
 	p.ticked = p.now
-	p.gate.Reprice(p.saturated)
-	p.saturated = false
-	p.emptyBatches = 0
+	p.dispatcher.tick()
 	if p.now.Sub(p.faded) > fadeEvery {
 		p.faded = p.now
 		p.catalog.loose.account.Fade()
 	}
-	p.expire()
+	p.dispatcher.expire()
 	p.announce(model.Event{What: model.Tick})
 	p.catalog.gatherCounters()
 	p.catalog.loose.pace.tick(elapsed)
@@ -202,3 +191,12 @@ func (p *Planner) SetFileLimit(files int) { p.catalog.fileLimit = files }
 
 // Evicted takes files that somebody else has removed from the cache. Their data sets fetch nothing until they are used again.
 func (p *Planner) Evicted(files []fabric.Ino) { p.retainer.evicted(files) }
+
+// Paced reports whether long streams are held back for a moment, so that the next Step should come soon.
+func (p *Planner) Paced() bool { return p.dispatcher.link.Paced(p.now) }
+
+// Done takes the result of Effects.Fetch.
+func (p *Planner) Done(now fabric.Instant, b *Batch, res Result) {
+	p.now = max(p.now, now)
+	p.dispatcher.done(b, res)
+}

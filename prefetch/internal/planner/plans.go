@@ -148,7 +148,7 @@ func (p *Planner) queuePlan(s *dataSet, job string, files []int32) {
 	s.last, s.scatter, s.evicted = p.now, nil, false
 	s.pace.weight += 64 // a share of the cache before the first read
 	// The job has said what it will read, so it need not earn its first bytes.
-	credit := max(planCredit, 4*p.link.Window(true), min(32*s.meanSize(), p.cfg.InFlight*8))
+	credit := max(planCredit, 4*p.dispatcher.link.Window(true), min(32*s.meanSize(), p.cfg.InFlight*8))
 	s.account.Credit = max(s.account.Credit, credit*int64(len(s.Orders.Jobs())))
 	p.retainer.divideSpace()
 }

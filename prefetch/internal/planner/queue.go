@@ -31,7 +31,7 @@ func (q *dueQueue) Pop() any {
 	return nil
 }
 
-func (v view) Expect(w model.Want, due fabric.Instant) {
+func (v *view) Expect(w model.Want, due fabric.Instant) {
 	un := &v.units[w.Unit]
 	if visit := v.files[un.file].visits; len(v.queue) < maxQueued && (w.Rest || un.slot == 0 && un.visit != visit) {
 		v.queue = append(v.queue, prediction{w, due, visit})
@@ -40,23 +40,23 @@ func (v view) Expect(w model.Want, due fabric.Instant) {
 }
 
 // pullQueued adds the earliest prediction within an open file to the batch, and reports whether there was one.
-func (p *Planner) pullQueued(s *dataSet) bool {
+func (dp *dispatcher) pullQueued(s *dataSet) bool {
 	for ; len(s.queue) > 0; heap.Pop(&s.queue) {
-		next, v := s.queue[0], view{s}
+		next, v := s.queue[0], s.view
 		f, read := v.File(s.units[next.Unit].file), v.Unit(next.Unit).Read
-		passed := read && (!next.Rest || p.now.Sub(next.due) > p.link.Latency())
+		passed := read && (!next.Rest || dp.now.Sub(next.due) > dp.link.Latency())
 		stale := !s.current(next.Unit) || next.visit != f.Visit || f.Idle > staleAfter
 		if passed || stale || next.Guess && slices.ContainsFunc(s.models, func(m instance) bool { return m.Covers(v, f) }) {
 			continue
 		}
-		if p.batch.Urgent && next.due.Sub(p.now) > p.retainer.horizon() {
+		if dp.batch.Urgent && next.due.Sub(dp.now) > dp.retainer.horizon() {
 			return false
 		}
 		next.Rest, next.Displaces = read, true
 		if s.heads > 0 { // there is room for read-ahead beside the heads
 			next.Displaces, next.Distance = false, residual
 		}
-		switch p.offer(s, next.Want) {
+		switch dp.offer(s, next.Want) {
 		case model.Issued:
 			heap.Pop(&s.queue)
 			return true

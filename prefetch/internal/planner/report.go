@@ -13,8 +13,8 @@ import (
 
 // Report returns the figures of each job.
 func (p *Planner) Report(now fabric.Instant) prefetch.Report {
-	r := prefetch.Report{Total: p.catalog.dropped, Pending: p.fetches + len(p.catalog.surveys)}
-	r.Bandwidth, r.RTT = p.link.Measured()
+	r := prefetch.Report{Total: p.catalog.dropped, Pending: p.dispatcher.fetches + len(p.catalog.surveys)}
+	r.Bandwidth, r.RTT = p.dispatcher.link.Measured()
 	p.catalog.gatherCounters()
 	for _, s := range append(slices.Clone(p.catalog.sets), p.catalog.loose) {
 		if s.Orders.Searching() {
@@ -122,7 +122,7 @@ func (p *Planner) Explain(ino fabric.Ino) (job int, reasons []string) {
 	for m, bytes := range unread {
 		if id, u := gate.Model(m), example[m]; bytes > 0 {
 			say("The %v model fetched %d bytes of it that are not yet read; the gate gives that a probability of %.2f.",
-				nameOf(id), bytes, p.gate.Probability(s.features(u, id, s.units[u].context)))
+				nameOf(id), bytes, p.dispatcher.gate.Probability(s.features(u, id, s.units[u].context)))
 		}
 	}
 	if held > 0 {

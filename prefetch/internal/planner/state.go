@@ -86,7 +86,7 @@ func (ct *catalog) savedReads() *history.Log {
 
 // State returns a copy of what should survive a restart.
 func (p *Planner) State() State {
-	st := State{Weights: slices.Clone(p.gate.Weights[:])}
+	st := State{Weights: slices.Clone(p.dispatcher.gate.Weights[:])}
 	for _, e := range p.catalog.savedReads().Recent(savedReads) {
 		for _, v := range []uint64{uint64(e.Ino), uint64(e.Off), uint64(e.Size)} {
 			st.Reads = binary.LittleEndian.AppendUint64(st.Reads, v)
@@ -115,7 +115,7 @@ func (p *Planner) State() State {
 // fade. A data set's state is used when a job reads it again.
 func (p *Planner) Restore(st State) {
 	for i, w := range st.Weights {
-		p.gate.Weights[i] = w / 2
+		p.dispatcher.gate.Weights[i] = w / 2
 	}
 	var reads []history.Entry
 	for r, le := st.Reads, binary.LittleEndian; len(r) >= readLen; r = r[readLen:] {

@@ -8,19 +8,22 @@ import (
 )
 
 // view implements model.View.
-type view struct{ *dataSet }
-
-func (p *Planner) attach(s *dataSet) { s.planner = p }
-
-func (v view) Now() fabric.Instant { return v.planner.now }
-
-func (v view) Limits() model.Limits {
-	p := v.planner
-	return model.Limits{Latency: p.link.Latency(), Window: p.link.Window(true), Background: p.link.Window(false),
-		ReadAhead: p.cfg.ReadAhead, Space: p.retainer.space, Free: p.retainer.space - p.retainer.held, Page: p.page}
+type view struct {
+	*dataSet
+	dispatcher *dispatcher
 }
 
-func (v view) Set() model.Set {
+func (dp *dispatcher) attach(s *dataSet) { s.view = &view{s, dp} }
+
+func (v *view) Now() fabric.Instant { return v.env.now }
+
+func (v *view) Limits() model.Limits {
+	dp := v.dispatcher
+	return model.Limits{Latency: dp.link.Latency(), Window: dp.link.Window(true), Background: dp.link.Window(false),
+		ReadAhead: dp.cfg.ReadAhead, Space: dp.retainer.space, Free: dp.retainer.space - dp.retainer.held, Page: dp.page}
+}
+
+func (v *view) Set() model.Set {
 	set := model.Set{ID: v.id, Mode: v.mode, Files: len(v.files), MeanSize: v.meanSize(), Visits: v.seq, Spare: v.account.Spare(),
 		Sweep: v.sweep, Records: v.records != nil, Sparse: v.scattered() || v.strided(), InEpochs: v.returns.habit == inEpochs}
 	set.Epochs = v.epochs
@@ -34,48 +37,48 @@ func (v view) Set() model.Set {
 	return set
 }
 
-func (v view) File(n int32) model.File {
+func (v *view) File(n int32) model.File {
 	f := &v.files[n]
 	return model.File{N: n, Ino: f.ino, Size: f.size, Kind: f.kind, First: f.first, Units: f.units(), UnitSize: 1 << f.unitShift(),
 		Visit: f.visits, Idle: f.idle(v.Now()), Waited: f.shift&waitedBit != 0}
 }
 
-func (v view) Unit(u int32) model.Unit {
+func (v *view) Unit(u int32) model.Unit {
 	un, r := &v.units[u], v.rangeOf(u)
 	return model.Unit{Range: record{Ino: r.Ino, Off: r.Off, Len: r.Len},
 		Held: un.slot != 0, Read: un.visit == v.files[un.file].visits, Bulk: un.flags&bulk != 0}
 }
 
-func (v view) Locate(ino fabric.Ino, size int64, kind prefetch.Kind) (model.View, model.File) {
-	s, n := v.planner.catalog.locate(ino, size, kind)
-	return view{s}, view{s}.File(n)
+func (v *view) Locate(ino fabric.Ino, size int64, kind prefetch.Kind) (model.View, model.File) {
+	s, n := v.dispatcher.catalog.locate(ino, size, kind)
+	return s.view, s.view.File(n)
 }
 
-func (v view) Reach() (int, bool) {
-	return v.planner.retainer.transitReach(v.dataSet), v.bypassesDisk()
+func (v *view) Reach() (int, bool) {
+	return v.dispatcher.retainer.transitReach(v.dataSet), v.bypassesDisk()
 }
-func (v view) Soon() int         { return v.planner.retainer.soon(v.dataSet) }
-func (v view) Ordered() bool     { return v.Orders.Trusted() }
-func (v view) ExpectsRest() bool { return v.confident() && v.mayGuess() }
-func (v view) Wanted(u int32) bool {
+func (v *view) Soon() int         { return v.dispatcher.retainer.soon(v.dataSet) }
+func (v *view) Ordered() bool     { return v.Orders.Trusted() }
+func (v *view) ExpectsRest() bool { return v.confident() && v.mayGuess() }
+func (v *view) Wanted(u int32) bool {
 	r := v.rangeOf(u)
 	return v.Parts.Wanted(r.Off, r.Len, v.files[v.units[u].file].size)
 }
-func (v view) Kept(u int32) bool { return (v.heads == 0 || v.inHead(u)) && v.Wanted(u) }
+func (v *view) Kept(u int32) bool { return (v.heads == 0 || v.inHead(u)) && v.Wanted(u) }
 
-func (v view) Offer(w model.Want) model.Verdict { return v.planner.offer(v.dataSet, w) }
-func (v view) Foretold(m gate.Model, bytes int64) {
-	v.account.Foretold(m, bytes, v.planner.retainer.space)
+func (v *view) Offer(w model.Want) model.Verdict { return v.dispatcher.offer(v.dataSet, w) }
+func (v *view) Foretold(m gate.Model, bytes int64) {
+	v.account.Foretold(m, bytes, v.dispatcher.retainer.space)
 }
-func (v view) List(dir fabric.Ino) { v.planner.effects.List(dir) }
-func (v view) Parse(f model.File)  { v.planner.effects.Parse(f.Ino, f.Kind, f.Size) }
+func (v *view) List(dir fabric.Ino) { v.env.effects.List(dir) }
+func (v *view) Parse(f model.File)  { v.env.effects.Parse(f.Ino, f.Kind, f.Size) }
 
-func (v view) Prepare(parts []record) {
+func (v *view) Prepare(parts []record) {
 	var ranges []Range
 	for _, r := range parts {
 		ranges = append(ranges, Range{Ino: r.Ino, Off: r.Off, Len: r.Len})
 	}
 	if len(ranges) > 0 {
-		v.planner.effects.Prepare(ranges)
+		v.env.effects.Prepare(ranges)
 	}
 }
