@@ -44,24 +44,31 @@ var remedies = map[string]string{
 	latePlans:  "its samples are located more slowly than they are read. " + locateSamples,
 }
 
+// advisor says what would make a job faster. It knows why jobs have no plans.
+type advisor struct {
+	catalog *catalog
+	link    linkEstimates
+	notices []notice // the oldest first
+}
+
 // takeNotice withdraws a job's plans, and remembers why it has none.
-func (p *Planner) takeNotice(n notice) error {
+func (ad *advisor) takeNotice(n notice) error {
 	if remedies[n.reason] == "" {
 		return fmt.Errorf("unplanned must be one of %q, got %.40q", slices.Sorted(maps.Keys(remedies)), n.reason)
 	}
-	for _, s := range p.catalog.sets {
+	for _, s := range ad.catalog.sets {
 		if n.reason != latePlans {
 			s.Orders.Withdraw(n.job)
 		}
 	}
-	p.notices = slices.DeleteFunc(p.notices, func(old notice) bool { return old.job == n.job && old.dir == n.dir })
-	p.notices = recent.Append(p.notices, n, maxNotices)
+	ad.notices = slices.DeleteFunc(ad.notices, func(old notice) bool { return old.job == n.job && old.dir == n.dir })
+	ad.notices = recent.Append(ad.notices, n, maxNotices)
 	return nil
 }
 
 // noticeFor returns the latest notice about a data set's directories, unless it is from long before the present job.
-func (p *Planner) noticeFor(s *dataSet) (notice, bool) {
-	for _, n := range slices.Backward(p.notices) {
+func (ad *advisor) noticeFor(s *dataSet) (notice, bool) {
+	for _, n := range slices.Backward(ad.notices) {
 		if n.reason != latePlans && (n.dir == s.Root || slices.Contains(s.above[:], n.dir)) && s.activeSince.Sub(n.at) < setIdle {
 			return n, true
 		}
@@ -78,7 +85,7 @@ func (s *dataSet) streamsCachedFiles(job *prefetch.Job) bool {
 
 // advice says what would help a job that streams cached files, or waits for more than a tenth of its bytes or samples. job
 // is its report so far.
-func (p *Planner) advice(s *dataSet, job *prefetch.Job) (lines []string) {
+func (ad *advisor) advice(s *dataSet, job *prefetch.Job) (lines []string) {
 	if s.streamsCachedFiles(job) {
 		return []string{streaming.Advice}
 	}
@@ -86,10 +93,10 @@ func (p *Planner) advice(s *dataSet, job *prefetch.Job) (lines []string) {
 	waits := job.WaitedBytes*10 > job.Read || inside && job.Hits*10 < job.Opens*9
 	// Workers that stream shards have time to spare if they pause for longer than they wait: their queues hide the waits.
 	keepsUp := !inside && s.largeFiles() && s.thinking.over(float64(job.Read)) > job.Waited
-	if s.isLoose() || job.Waited < time.Second || !waits || keepsUp || p.besidePlan(s) {
+	if s.isLoose() || job.Waited < time.Second || !waits || keepsUp || ad.besidePlan(s) {
 		return nil
 	}
-	if line := p.mainAdvice(s, job); line != "" {
+	if line := ad.mainAdvice(s, job); line != "" {
 		lines = append(lines, line)
 	}
 	if s.scattered() && !s.fills() && s.scatter.Bytes() > s.share {
@@ -98,7 +105,7 @@ func (p *Planner) advice(s *dataSet, job *prefetch.Job) (lines []string) {
 	if inside && !s.fills() && !s.sliced() && job.Fetched > 3*job.Read {
 		lines = append(lines, "Each sample brings the whole chunks that it lies in: read larger pieces, or shuffle blocks of samples.")
 	}
-	if job.CacheNeeded > s.share && p.dispatcher.link.Settled() {
+	if job.CacheNeeded > s.share && ad.link.Settled() {
 		lines = append(lines, fmt.Sprintf("The link is too slow for the job: it needs a cache of %s, or a link of %.0f Mbit/s.",
 			mebibytes(job.CacheNeeded), s.pace.peak*(1-float64(s.share)/float64(job.Bytes))*8/1e6))
 	}
@@ -106,7 +113,7 @@ func (p *Planner) advice(s *dataSet, job *prefetch.Job) (lines []string) {
 }
 
 // mainAdvice says how the job's reads could be fetched sooner, or returns "" if their order is known.
-func (p *Planner) mainAdvice(s *dataSet, job *prefetch.Job) string {
+func (ad *advisor) mainAdvice(s *dataSet, job *prefetch.Job) string {
 	const warm = "'spokefs warm' fetches them before a job starts."
 	// Reads of a file outside its planned ranges count as opens, but are no visits.
 	readsPlan := int64(s.seq) >= (job.Opens-s.opensBeforePlan)/4
@@ -114,12 +121,12 @@ func (p *Planner) mainAdvice(s *dataSet, job *prefetch.Job) string {
 		return n.reason == latePlans && slices.Contains(job.Plans, n.job) && s.lastRead.Sub(n.at) < setIdle
 	}
 	streamed := s.records == nil && !s.scattered() && (s.meanSize() > extent.LargeFile || s.shards() || s.Kind == tfRecord)
-	switch n, noticed := p.noticeFor(s); {
+	switch n, noticed := ad.noticeFor(s); {
 	case s.mode == prefetch.Frugal:
 		return "Frugal mode limits what is fetched ahead: use balanced mode."
 	case s.described() == model.Loading:
 		return "The files of a model load no faster than the link carries them. " + warm
-	case slices.ContainsFunc(p.notices, cameLate):
+	case slices.ContainsFunc(ad.notices, cameLate):
 		return "The job's plans come late, because " + remedies[latePlans]
 	case len(job.Plans) > 0 && s.records == nil && s.Orders.Unexplained():
 		return "Many reads are of files that no plan names. Each loader needs a plan of its own." + seedDraws
@@ -144,9 +151,9 @@ func (p *Planner) mainAdvice(s *dataSet, job *prefetch.Job) string {
 }
 
 // besidePlan reports whether a data set is only what a plan leaves out of its files, such as a table's small columns.
-func (p *Planner) besidePlan(s *dataSet) bool {
+func (ad *advisor) besidePlan(s *dataSet) bool {
 	planned := func(ino fabric.Ino) bool {
-		return slices.ContainsFunc(p.catalog.sets, func(other *dataSet) bool { return other.hasRecordsOf(ino) && !other.learned() })
+		return slices.ContainsFunc(ad.catalog.sets, func(other *dataSet) bool { return other.hasRecordsOf(ino) && !other.learned() })
 	}
 	return s.learned() && planned(s.records.where[0].Ino) || s.scatter != nil && slices.ContainsFunc(s.scatter.Files(), planned)
 }

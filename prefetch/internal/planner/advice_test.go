@@ -24,7 +24,7 @@ func TestShardsAreNotAdvisedToWrapASampler(t *testing.T) {
 		w := newWorld(0, 1<<30)
 		s := w.catalog.newSet(detect.Candidate{Root: setDir, Kind: kind}, 1)
 		s.addFile(firstIno, 7<<20, kind)
-		if got := fmt.Sprint(w.advice(s, &prefetch.Job{Read: 100, WaitedBytes: 50, Waited: time.Minute})); !strings.Contains(got, want) {
+		if got := fmt.Sprint(w.advisor.advice(s, &prefetch.Job{Read: 100, WaitedBytes: 50, Waited: time.Minute})); !strings.Contains(got, want) {
 			t.Errorf("kind %d: the advice %s lacks %q", kind, got, want)
 		}
 	}
@@ -43,7 +43,7 @@ func TestAFewLongJumpsAreAdvisedToWarm(t *testing.T) {
 	s.scatter.Judge(w.page, false)
 	w.retainer.divideSpace()
 	job := &prefetch.Job{Read: 100, WaitedBytes: 97, Waited: time.Minute}
-	if got := fmt.Sprint(w.advice(s, job)); !strings.Contains(got, "spokefs warm") {
+	if got := fmt.Sprint(w.advisor.advice(s, job)); !strings.Contains(got, "spokefs warm") {
 		t.Errorf("the advice is %s", got)
 	}
 }
@@ -54,7 +54,7 @@ func TestShardsThatKeepUpGetNoAdvice(t *testing.T) {
 		s := w.catalog.newSet(detect.Candidate{Root: setDir, Kind: prefetch.Tar}, 1)
 		s.addFile(firstIno, 7<<20, prefetch.Tar)
 		s.thinking.add(pause, 1<<20, 7<<20)
-		if got := w.advice(s, &prefetch.Job{Read: 200 << 20, WaitedBytes: 70 << 20, Waited: 16 * time.Second}); len(got) > 0 != advised {
+		if got := w.advisor.advice(s, &prefetch.Job{Read: 200 << 20, WaitedBytes: 70 << 20, Waited: 16 * time.Second}); len(got) > 0 != advised {
 			t.Errorf("with a pause of %v for each MiB, the advice is %q", pause, got)
 		}
 	}
@@ -73,7 +73,7 @@ func TestWhatAPlanLeavesOutGetsNoAdvice(t *testing.T) {
 		s := a.catalog.newRecordSet(setDir, 1)
 		s.addRecord(column)
 		s.records.learned = true
-		if got := a.advice(s, &prefetch.Job{Read: 100, WaitedBytes: 50, Waited: time.Minute}); len(got) == 0 != planned {
+		if got := a.advisor.advice(s, &prefetch.Job{Read: 100, WaitedBytes: 50, Waited: time.Minute}); len(got) == 0 != planned {
 			t.Errorf("the file has a plan: %v; the advice is %q", planned, got)
 		}
 	}
@@ -88,7 +88,7 @@ func TestALinkIsNotCalledSlowAfterOneBurst(t *testing.T) {
 		flight := w.dispatcher.link.Sent(w.now, 3<<20, false)
 		w.now = w.now.Add(200 * time.Millisecond)
 		w.dispatcher.link.Done(w.now, flight, 3<<20, 0, 0)
-		blamed = append(blamed, strings.Contains(fmt.Sprint(w.advice(s, job)), "too slow"))
+		blamed = append(blamed, strings.Contains(fmt.Sprint(w.advisor.advice(s, job)), "too slow"))
 	}
 	if blamed[0] || !blamed[9] {
 		t.Errorf("the link is blamed after each burst: %v", blamed)
@@ -244,7 +244,7 @@ func TestOnlyLargeCachedFilesOnAMountAreAdvisedToStream(t *testing.T) {
 		if c.strided {
 			s.stridedFor = 1
 		}
-		if got := w.advice(s, &prefetch.Job{Read: 2 << 30, WaitedBytes: c.waited}); slices.Contains(got, streaming.Advice) != c.want {
+		if got := w.advisor.advice(s, &prefetch.Job{Read: 2 << 30, WaitedBytes: c.waited}); slices.Contains(got, streaming.Advice) != c.want {
 			t.Errorf("%s: the advice is %q", name, got)
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/gate"
 	"github.com/spokefs/spokefs/prefetch/internal/model"
 )
@@ -17,22 +16,6 @@ import (
 type instance struct {
 	model.Model
 	spec *model.Spec
-}
-
-// announce shows the models an event that concerns no file.
-func (p *Planner) announce(e model.Event) {
-	p.event = e
-	for _, m := range p.catalog.loose.models {
-		m.Observe(p.catalog.loose.view, &p.event)
-	}
-}
-
-// show shows the models one of the events of an access to a file. p.event has the other fields, and collects the claims.
-func (p *Planner) show(s *dataSet, what model.Kind, n int32, a *prefetch.Access) {
-	p.event.What, p.event.Access, p.event.File = what, *a, s.view.File(n)
-	for _, m := range s.models {
-		m.Observe(s.view, &p.event)
-	}
 }
 
 // outlook asks the model that fetched a unit.

@@ -45,13 +45,6 @@ func NewInventory(root *Folder) *Inventory {
 	return c
 }
 
-// detect takes a visit to a file whose data set has not been surveyed.
-func (p *Planner) detect(a *prefetch.Access) {
-	if c, ok := p.detector.Visit(a); ok {
-		p.catalog.survey(c)
-	}
-}
-
 // Surveyed takes the result of Effects.Survey. inv is nil if the survey failed or found too many files.
 func (p *Planner) Surveyed(now fabric.Instant, c detect.Candidate, inv *Inventory) {
 	p.now = max(p.now, now)
@@ -100,15 +93,20 @@ func (p *Planner) Surveyed(now fabric.Instant, c detect.Candidate, inv *Inventor
 	if fresh {
 		p.restore(s, visited)
 	}
+	p.observer.replayVisits(s, visited)
+	p.retainer.divideSpace()
+	p.retainer.inherit(s, visited)
+}
+
+// replayVisits shows a data set the last visits that its files had while they were loose.
+func (ob *observer) replayVisits(s *dataSet, visited []int32) {
 	for _, n := range visited {
 		f := &s.files[n]
 		s.seq++
 		s.Orders.DelayReaderSearch(s.seq) // where a thread was then does not tell where it is
-		s.pace.weight += faded(f.idle(p.now))
-		p.show(s, model.EarlierVisit, n, &prefetch.Access{})
-		p.follow(s, n, p.catalog.loose.openedBy[p.catalog.loose.find(f.ino)])
+		s.pace.weight += faded(f.idle(ob.now))
+		ob.show(s, model.EarlierVisit, n, &prefetch.Access{})
+		ob.follow(s, n, ob.catalog.loose.openedBy[ob.catalog.loose.find(f.ino)])
 		f.lastSeq = s.seq
 	}
-	p.retainer.divideSpace()
-	p.retainer.inherit(s, visited)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/detect"
 	"github.com/spokefs/spokefs/prefetch/internal/follow"
+	"github.com/spokefs/spokefs/prefetch/internal/jumps"
 	"github.com/spokefs/spokefs/prefetch/internal/model"
 	"github.com/spokefs/spokefs/prefetch/internal/order"
 )
@@ -24,67 +25,79 @@ const minSample = 64 << 10
 // fetchedAtOnce is the size up to which a spoke fetches a whole file with its lookup or its first read.
 const fetchedAtOnce = 256 << 10
 
-// Observe takes one access. The planner acts on it at the next Step.
-func (p *Planner) Observe(a *prefetch.Access) {
-	p.now = max(p.now, a.At)
+// observer turns accesses into visits to files or records, and shows those to the models. It tells the retainer and the
+// dispatcher which units have been read.
+type observer struct {
+	*env
+	catalog    *catalog
+	retainer   *retainer
+	dispatcher *dispatcher
+
+	detector detect.Detector
+	runs     jumps.Runs
+	scatters map[fabric.Ino]*scatter // of loose files
+	event    model.Event             // that the models are being shown
+}
+
+func (ob *observer) observe(a *prefetch.Access) {
 	if a.Op == prefetch.List {
 		if a.Mode != prefetch.Off {
-			p.announce(model.Event{What: model.Listing, Access: *a})
+			ob.announce(model.Event{What: model.Listing, Access: *a})
 		}
 		return
 	}
 	if a.Size <= 0 || a.Op != prefetch.Open && a.Op != prefetch.Read && a.Op != prefetch.Wait {
 		return
 	}
-	p.event.Claim = model.Claim{}
+	ob.event.Claim = model.Claim{}
 	if a.Op == prefetch.Read {
-		p.dispatcher.readPieces(a)
+		ob.dispatcher.readPieces(a)
 	}
 	r, begun := &noRun, false
-	if a.Op != prefetch.Open && a.Len > 0 && a.Size > 1<<wholeShift && !p.cfg.StreamsOnly {
-		r, begun = p.runs.Extend(a, p.now, p.page)
+	if a.Op != prefetch.Open && a.Len > 0 && a.Size > 1<<wholeShift && !ob.cfg.StreamsOnly {
+		r, begun = ob.runs.Extend(a, ob.now, ob.page)
 		r = cmp.Or(r, &noRun)
 	}
 	inRun := a.Op == prefetch.Read && r != &noRun
-	if set := p.catalog.recordsOf(a.Ino); set != nil && a.Op != prefetch.Open && a.Len > 0 && p.observeRecords(set, a, r, begun) {
+	if set := ob.catalog.recordsOf(a.Ino); set != nil && a.Op != prefetch.Open && a.Len > 0 && ob.observeRecords(set, a, r, begun) {
 		if inRun && (set.learned() || !set.Orders.Trusted()) {
-			s, _ := p.catalog.locate(a.Ino, a.Size, a.Kind)
-			p.followJumps(s, set, a, r, begun)
+			s, _ := ob.catalog.locate(a.Ino, a.Size, a.Kind)
+			ob.followJumps(s, set, a, r, begun)
 		}
 		return
 	}
-	s, n := p.catalog.locate(a.Ino, a.Size, a.Kind)
+	s, n := ob.catalog.locate(a.Ino, a.Size, a.Kind)
 	if s.files[n].size != a.Size {
-		p.catalog.resizeFile(s, n, a.Size)
+		ob.catalog.resizeFile(s, n, a.Size)
 	}
-	p.event.Claim, p.event.Run = model.Claim{}, r.Len
+	ob.event.Claim, ob.event.Run = model.Claim{}, r.Len
 	if inRun && a.Mode != prefetch.Off {
-		p.show(s, model.Arriving, n, a)
+		ob.show(s, model.Arriving, n, a)
 	}
-	if p.event.Claim.Striped {
-		p.noteStripe(s, a.Ino)
+	if ob.event.Claim.Striped {
+		ob.noteStripe(s, a.Ino)
 	}
-	p.observeFile(s, n, a, r.Len)
-	if inRun && !p.event.Claim.Sparse {
-		p.followJumps(s, nil, a, r, begun)
+	ob.observeFile(s, n, a, r.Len)
+	if inRun && !ob.event.Claim.Sparse {
+		ob.followJumps(s, nil, a, r, begun)
 	}
 }
 
 // observeFile takes an access to a file. run is how many bytes its reader has read in a row.
-func (p *Planner) observeFile(s *dataSet, n int32, a *prefetch.Access, run int64) {
-	f, claim := &s.files[n], &p.event.Claim
+func (ob *observer) observeFile(s *dataSet, n int32, a *prefetch.Access, run int64) {
+	f, claim := &s.files[n], &ob.event.Claim
 	starts := a.Op == prefetch.Open || a.Op == prefetch.Read && a.Off == 0
 	others := uint32(min(256, max(8, len(s.files)/4)))
 	again := s.missedAgain(f, a) && !claim.Bounded // neighbouring tensors share a unit
-	if f.visits == 0 || starts && (f.idle(p.now) > model.RevisitAfter || s.seq-f.lastSeq > others || s.readThrough(f)) || again {
-		p.visit(s, n, a)
-	} else if a.Op == prefetch.Read && f.units() > 1 && f.idle(p.now) < staleAfter {
-		s.thinking.add(f.idle(p.now), a.Len, f.size)
+	if f.visits == 0 || starts && (f.idle(ob.now) > model.RevisitAfter || s.seq-f.lastSeq > others || s.readThrough(f)) || again {
+		ob.visit(s, n, a)
+	} else if a.Op == prefetch.Read && f.units() > 1 && f.idle(ob.now) < staleAfter {
+		s.thinking.add(f.idle(ob.now), a.Len, f.size)
 	}
-	s.touch(f, a, p.now)
+	s.touch(f, a, ob.now)
 	switch {
 	case a.Op == prefetch.Wait:
-		p.wait(s, f, a)
+		ob.wait(s, f, a)
 	case a.Op == prefetch.Read && a.Len > 0:
 		s.count(a)
 		if a.Hit == prefetch.Resident && f.size <= fetchedAtOnce && f.shift&waitedBit != 0 { // the bytes came with that wait
@@ -95,11 +108,11 @@ func (p *Planner) observeFile(s *dataSet, n int32, a *prefetch.Access, run int64
 		first, end := f.unitAt(a.Off), a.Off+a.Len
 		switch {
 		case claim.Sparse || s.scattered() && !s.scatter.Streams(a.Ino, run): // no unit is worth fetching for it
-			p.readUnits(s, a, first, f.unitAt(end-1))
+			ob.readUnits(s, a, first, f.unitAt(end-1))
 		case claim.Probe: // it counts only for the units that it covers
-			p.readUnits(s, a, max(first, f.unitAt(end-run+1<<f.unitShift()-1)), f.unitAt(end)-1)
+			ob.readUnits(s, a, max(first, f.unitAt(end-run+1<<f.unitShift()-1)), f.unitAt(end)-1)
 		default:
-			p.read(s, n, a)
+			ob.read(s, n, a)
 		}
 	}
 }
@@ -128,28 +141,28 @@ func (s *dataSet) count(a *prefetch.Access) {
 	}
 }
 
-func (p *Planner) wait(s *dataSet, f *file, a *prefetch.Access) {
+func (ob *observer) wait(s *dataSet, f *file, a *prefetch.Access) {
 	s.waited += a.Waited
-	s.waiting.add(p.now, a.Waited)
+	s.waiting.add(ob.now, a.Waited)
 	if a.Len == 0 { // of an open
 		s.uncharged += a.Missing
 	}
 	if a.Len > 0 && a.Mode != prefetch.Off {
 		for u := f.unitAt(a.Off); u <= f.unitAt(a.Off+a.Len-1); u++ {
-			p.retainer.settle(s, u, a)
+			ob.retainer.settle(s, u, a)
 		}
 	}
 }
 
 // readUnits counts a read for the units from first to last.
-func (p *Planner) readUnits(s *dataSet, a *prefetch.Access, first, last int32) {
+func (ob *observer) readUnits(s *dataSet, a *prefetch.Access, first, last int32) {
 	if a.Mode == prefetch.Off {
 		return
 	}
 	s.account.Read(a.Len)
 	for u := first; u <= last; u++ {
-		if p.use(s, u, a); a.Hit == prefetch.Resident {
-			p.retainer.settle(s, u, a)
+		if ob.use(s, u, a); a.Hit == prefetch.Resident {
+			ob.retainer.settle(s, u, a)
 		}
 	}
 }
@@ -176,7 +189,7 @@ func (s *dataSet) missedAgain(f *file, a *prefetch.Access) bool {
 }
 
 // visit takes the start of a client's pass over a file.
-func (p *Planner) visit(s *dataSet, n int32, a *prefetch.Access) {
+func (ob *observer) visit(s *dataSet, n int32, a *prefetch.Access) {
 	f := &s.files[n]
 	f.visits = f.visits%255 + 1
 	f.shift &^= waitedBit
@@ -185,90 +198,90 @@ func (p *Planner) visit(s *dataSet, n int32, a *prefetch.Access) {
 			s.units[f.first+int32(u)].visit = 0 // left from before the count wrapped around
 		}
 	}
-	p.dispatcher.emptyBatches = 0
+	ob.dispatcher.emptyBatches = 0
 	s.seq++
 	s.opens++
 	s.hits++
-	if s.idle(p.now) >= restartPause {
+	if s.idle(ob.now) >= restartPause {
 		s.resumedAt = s.seq
 	}
-	s.pace.visit(p.now.Sub(s.last))
-	s.last = p.now
+	s.pace.visit(ob.now.Sub(s.last))
+	s.last = ob.now
 	if a.Mode == prefetch.Off {
 		return
 	}
 	s.mode = a.Mode
-	if p.cfg.StreamsOnly || s.scattered() {
+	if ob.cfg.StreamsOnly || s.scattered() {
 		return
 	}
-	p.show(s, model.Visit, n, a)
+	ob.show(s, model.Visit, n, a)
 	if s.isLoose() {
 		s.openedBy[n] = a.Process
 		// A walk that comes round again after the cache has turned over is a job with epochs.
-		again := f.visits > 1 && int64(s.seq-f.lastSeq)*a.Size > p.retainer.space/2
+		again := f.visits > 1 && int64(s.seq-f.lastSeq)*a.Size > ob.retainer.space/2
 		sample := f.visits > 1 && a.Size >= minSample
-		if !p.event.Claim.Walked || again || sample || a.Size >= detect.Large {
-			p.detect(a)
+		if !ob.event.Claim.Walked || again || sample || a.Size >= detect.Large {
+			ob.detect(a)
 		}
 	} else {
 		before := s.counters()
-		s.logVisit(before, n, p.follow(s, n, s.processOf(a)))
-		p.show(s, model.Counted, n, a)
+		s.logVisit(before, n, ob.follow(s, n, s.processOf(a)))
+		ob.show(s, model.Counted, n, a)
 		if s.records == nil && s.Orders.FirstIndex() == nil && s.Orders.Lost() { // only plans have shown its files
-			p.detect(a)
+			ob.detect(a)
 		}
 	}
 }
 
 // follow shows a visit to the models of a data set's order.
-func (p *Planner) follow(s *dataSet, n int32, process uint32) follow.Match {
+func (ob *observer) follow(s *dataSet, n int32, process uint32) follow.Match {
 	v := order.Visit{Process: process, File: n}
 	s.Orders.Note(s.forOrders(), v)
-	p.retainer.learnDensities(s, n)
+	ob.retainer.learnDensities(s, n)
 	s.noteReturn(n, s.seq-s.files[n].lastSeq)
 	onePass, visited := s.Orders.OnePass(s.epochs), s.epochs.Visited
 	begun := s.epochs.Visit(n)
 	if onePass && !s.Orders.OnePass(s.epochs) {
-		p.retainer.inherit(s, s.Orders.FirstIndex())
+		ob.retainer.inherit(s, s.Orders.FirstIndex())
 	}
 	if begun != nil {
 		s.restarted = s.resumedAt != 0 && int(s.seq-s.resumedAt) <= 2*len(begun)
 		s.Orders.Turn(begun)
 		s.returns.endEpoch(visited)
-		s.sweep = p.rand(1 << 30)
+		s.sweep = ob.rand(1 << 30)
 	}
 	if s.restarted && s.epochs.FalseStart() && s.records == nil && s.Orders.Len() == 0 {
-		p.forgetFalseStart(s)
+		ob.forgetFalseStart(s)
 	}
-	matched := s.Orders.Visit(p.withEffects(s), v, begun)
+	matched := s.Orders.Visit(ob.withEffects(s), v, begun)
 	if s.records == nil { // forked workers share the open of their parent
-		p.event.Expected = matched.Expected()
-		p.show(s, model.Matched, n, &prefetch.Access{Process: process})
+		ob.event.Expected = matched.Expected()
+		ob.show(s, model.Matched, n, &prefetch.Access{Process: process})
 	}
 	s.returns.habit = s.judgeHabit()
 	return matched
 }
 
 // forgetFalseStart makes the present epoch the job's first.
-func (p *Planner) forgetFalseStart(s *dataSet) {
+func (ob *observer) forgetFalseStart(s *dataSet) {
 	s.epochs.Rewind()
 	s.byEpoch = epochLog{start: s.byEpoch.start}
 	s.account.ResetWaste(model.FirstEpoch)
 	s.returns = returns{distinct: s.epochs.Visited}
 	s.Orders.RetrySearches()
-	s.sweep = p.rand(1 << 30)
+	s.sweep = ob.rand(1 << 30)
 }
 
-func (p *Planner) read(s *dataSet, n int32, a *prefetch.Access) {
+func (ob *observer) read(s *dataSet, n int32, a *prefetch.Access) {
 	if a.Len <= 0 || a.Mode == prefetch.Off {
 		return
 	}
-	p.show(s, model.Read, n, a)
-	p.readUnits(s, a, s.files[n].unitAt(a.Off), s.files[n].unitAt(a.Off+a.Len-1))
+	ob.show(s, model.Read, n, a)
+	ob.readUnits(s, a, s.files[n].unitAt(a.Off), s.files[n].unitAt(a.Off+a.Len-1))
 }
 
 // use takes a read of a unit.
-func (p *Planner) use(s *dataSet, u int32, a *prefetch.Access) {
+func (ob *observer) use(s *dataSet, u int32, a *prefetch.Access) {
 	un := &s.units[u]
 	f := &s.files[un.file]
 	missed := a.Hit != prefetch.Resident
@@ -283,7 +296,7 @@ func (p *Planner) use(s *dataSet, u int32, a *prefetch.Access) {
 			un.flags |= late
 		}
 		s.account.Used(un.model, int64(un.cost), missed)
-		p.dispatcher.gate.Learn(s.features(u, un.model, un.context), true)
+		ob.dispatcher.gate.Learn(s.features(u, un.model, un.context), true)
 		un.cost = 0
 	} else if missed && un.flags&inFlight == 0 {
 		s.account.Missed(min(a.Len, 1<<f.unitShift()))
@@ -293,6 +306,29 @@ func (p *Planner) use(s *dataSet, u int32, a *prefetch.Access) {
 	}
 	un.visit = f.visits
 	un.flags &^= consumed
-	p.event.Unit = u
-	p.show(s, model.UnitRead, un.file, a)
+	ob.event.Unit = u
+	ob.show(s, model.UnitRead, un.file, a)
+}
+
+// announce shows the models an event that concerns no file.
+func (ob *observer) announce(e model.Event) {
+	ob.event = e
+	for _, m := range ob.catalog.loose.models {
+		m.Observe(ob.catalog.loose.view, &ob.event)
+	}
+}
+
+// show shows the models one of the events of an access to a file. ob.event has the other fields, and collects the claims.
+func (ob *observer) show(s *dataSet, what model.Kind, n int32, a *prefetch.Access) {
+	ob.event.What, ob.event.Access, ob.event.File = what, *a, s.view.File(n)
+	for _, m := range s.models {
+		m.Observe(s.view, &ob.event)
+	}
+}
+
+// detect takes a visit to a file whose data set has not been surveyed.
+func (ob *observer) detect(a *prefetch.Access) {
+	if c, ok := ob.detector.Visit(a); ok {
+		ob.catalog.survey(c)
+	}
 }

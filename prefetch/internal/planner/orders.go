@@ -15,7 +15,7 @@ type Search struct {
 // Searched takes a search that has ended.
 func (p *Planner) Searched(job *Search) {
 	if s := job.set; !s.dropped {
-		s.Orders.Searched(p.withEffects(s), job.Search)
+		s.Orders.Searched(p.observer.withEffects(s), job.Search)
 	}
 }
 
@@ -30,28 +30,28 @@ func (s *dataSet) forOrders() *follow.Set {
 }
 
 // withEffects is forOrders for a call that may have effects.
-func (p *Planner) withEffects(s *dataSet) *follow.Set {
+func (ob *observer) withEffects(s *dataSet) *follow.Set {
 	set := s.forOrders()
-	set.Effects = orderEffects{s, p}
+	set.Effects = orderEffects{s, ob}
 	return set
 }
 
 // orderEffects implements follow.Effects.
 type orderEffects struct {
 	*dataSet
-	planner *Planner
+	observer *observer
 }
 
-func (e orderEffects) Search(job *follow.Search) { e.planner.effects.Search(&Search{job, e.dataSet}) }
-func (e orderEffects) Survey()                   { e.planner.catalog.survey(e.Candidate) }
+func (e orderEffects) Search(job *follow.Search) { e.observer.effects.Search(&Search{job, e.dataSet}) }
+func (e orderEffects) Survey()                   { e.observer.catalog.survey(e.Candidate) }
 func (e orderEffects) PlanMoved()                { e.account.ResetWaste(model.Plan) }
 
 func (e orderEffects) Reached(plan *order.Schedule, position int) {
-	e.planner.retainer.passUnseen(e.dataSet, plan, position)
+	e.observer.retainer.passUnseen(e.dataSet, plan, position)
 }
 
 func (e orderEffects) Foretold(file int32, planned bool) {
 	m, f := model.OrderOrPlan(planned), &e.files[file]
-	e.account.Foretold(m, f.size, e.planner.retainer.space)
-	e.planner.dispatcher.gate.Foretold(e.features(f.first, m, 0))
+	e.account.Foretold(m, f.size, e.observer.retainer.space)
+	e.observer.dispatcher.gate.Foretold(e.features(f.first, m, 0))
 }

@@ -26,10 +26,10 @@ func (ct *catalog) boundJumps(s *dataSet, sc *scatter) {
 }
 
 // endPass learns from a pass if that is worthwhile, and begins the next.
-func (p *Planner) endPass(s *dataSet, a *prefetch.Access) {
+func (ob *observer) endPass(s *dataSet, a *prefetch.Access) {
 	sc := s.scatter
-	if known := p.catalog.recordsOf(a.Ino); !s.fills() && (known == nil || !known.exact()) && sc.Teaches(s.superseded()) {
-		p.learnRecords(s, a)
+	if known := ob.catalog.recordsOf(a.Ino); !s.fills() && (known == nil || !known.exact()) && sc.Teaches(s.superseded()) {
+		ob.learnRecords(s, a)
 	}
 	sc.NextPass()
 }
@@ -41,7 +41,7 @@ func (s *dataSet) exact() bool {
 
 // learnRecords makes a data set of the ranges of a pass, now that the next has begun. Its first index is the order of that
 // pass, so a search finds out whether the job repeats it.
-func (p *Planner) learnRecords(s *dataSet, a *prefetch.Access) {
+func (ob *observer) learnRecords(s *dataSet, a *prefetch.Access) {
 	sc := s.scatter
 	pass, next := sc.Pass()
 	ended := sc.Shuffled(pass[:next])
@@ -51,13 +51,13 @@ func (p *Planner) learnRecords(s *dataSet, a *prefetch.Access) {
 	before := s
 	if s.superseded() {
 		before = sc.records
-		p.catalog.drop(before)
+		ob.catalog.drop(before)
 	}
-	if planned := p.catalog.recordsOf(a.Ino); planned != nil { // by a job that is gone
+	if planned := ob.catalog.recordsOf(a.Ino); planned != nil { // by a job that is gone
 		before.takeCounters(planned)
-		p.catalog.drop(planned)
+		ob.catalog.drop(planned)
 	}
-	set := p.catalog.newRecordSet(s.Root, len(ended))
+	set := ob.catalog.newRecordSet(s.Root, len(ended))
 	set.records.learned = true
 	set.continueJob(before)
 	var begun []int32
@@ -72,7 +72,7 @@ func (p *Planner) learnRecords(s *dataSet, a *prefetch.Access) {
 	set.account.Read(set.bytes)
 	set.epochs.Turn()
 	s.pace.weight, sc.records = 0, set
-	p.retainer.divideSpace()
+	ob.retainer.divideSpace()
 	for _, n := range begun {
 		set.epochs.Visit(n)
 		set.Orders.AddToSample(order.Visit{Process: a.Process, File: n})

@@ -18,7 +18,6 @@ import (
 	"github.com/spokefs/spokefs/prefetch/internal/extent"
 	"github.com/spokefs/spokefs/prefetch/internal/format"
 	"github.com/spokefs/spokefs/prefetch/internal/gate"
-	"github.com/spokefs/spokefs/prefetch/internal/jumps"
 	"github.com/spokefs/spokefs/prefetch/internal/link"
 	"github.com/spokefs/spokefs/prefetch/internal/model"
 	"github.com/spokefs/spokefs/prefetch/internal/walk"
@@ -95,21 +94,17 @@ const (
 	fadeEvery   = 5 * time.Minute
 )
 
-// Planner is the data sets of one namespace, and the arbiter of their models.
+// Planner plans for one namespace. It passes each call on to the part whose job it is. Each part calls only those above it
+// in this list, and the catalog calls back through two small interfaces.
 type Planner struct {
 	*env
-	catalog    *catalog
-	retainer   *retainer
-	dispatcher *dispatcher
+	catalog    *catalog    // the data sets and their files
+	retainer   *retainer   // the cache
+	dispatcher *dispatcher // the link
+	observer   *observer   // what clients do
+	advisor    *advisor    // what users could do
 
-	notices []notice   // the oldest first
-	saved   []savedSet // from an earlier run, and not seen again yet
-
-	detector detect.Detector
-	runs     jumps.Runs
-	scatters map[fabric.Ino]*scatter // of loose files
-	event    model.Event             // that the models are being shown
-
+	saved  []savedSet // from an earlier run, and not seen again yet
 	ticked fabric.Instant
 	faded  fabric.Instant
 }
@@ -117,11 +112,13 @@ type Planner struct {
 // New returns a planner that knows nothing yet.
 func New(cfg Config, effects Effects) *Planner {
 	e := &env{cfg: cfg, page: extent.MinPage, effects: effects, random: 1}
-	p := &Planner{env: e, scatters: map[fabric.Ino]*scatter{}}
+	p := &Planner{env: e}
 	p.catalog = &catalog{env: e, fileLimit: MaxFiles, surveys: map[detect.Candidate]bool{}}
 	estimator, g := link.New(cfg.InFlight), &gate.Gate{}
 	p.retainer = &retainer{env: e, catalog: p.catalog, link: estimator, gate: g}
 	p.dispatcher = &dispatcher{env: e, catalog: p.catalog, retainer: p.retainer, link: estimator, gate: g}
+	p.observer = &observer{env: e, catalog: p.catalog, retainer: p.retainer, dispatcher: p.dispatcher, scatters: map[fabric.Ino]*scatter{}}
+	p.advisor = &advisor{catalog: p.catalog, link: estimator}
 	p.catalog.start(p.retainer, p.dispatcher)
 	return p
 }
@@ -129,15 +126,21 @@ func New(cfg Config, effects Effects) *Planner {
 // SetPageSize sets the size of the pages in which the kernel reads, a power of two. It is called before the first access.
 func (p *Planner) SetPageSize(bytes int64) { p.page = bytes }
 
+// Observe takes one access. The planner acts on it at the next Step.
+func (p *Planner) Observe(a *prefetch.Access) {
+	p.now = max(p.now, a.At)
+	p.observer.observe(a)
+}
+
 // Step issues what there is room for. It is called after accesses and results have been passed in.
 func (p *Planner) Step(now fabric.Instant) {
 	p.now = max(p.now, now)
 	if p.now.Sub(p.ticked) >= Tick || p.ticked == 0 {
 		p.tick()
 	}
-	p.announce(model.Event{What: model.Step})
+	p.observer.announce(model.Event{What: model.Step})
 	p.dispatcher.dispatch(true)
-	p.announce(model.Event{What: model.Dispatched})
+	p.observer.announce(model.Event{What: model.Dispatched})
 	p.dispatcher.dispatch(false)
 }
 
@@ -155,7 +158,7 @@ func (p *Planner) tick() {
 		p.catalog.loose.account.Fade()
 	}
 	p.dispatcher.expire()
-	p.announce(model.Event{What: model.Tick})
+	p.observer.announce(model.Event{What: model.Tick})
 	p.catalog.gatherCounters()
 	p.catalog.loose.pace.tick(elapsed)
 	for _, s := range p.catalog.sets {
@@ -178,12 +181,12 @@ func (p *Planner) tick() {
 
 // Listed takes the result of Effects.List.
 func (p *Planner) Listed(dir fabric.Ino, entries []walk.Entry, complete bool) {
-	p.announce(model.Event{What: model.Listed, Access: prefetch.Access{Ino: dir}, Entries: entries, Complete: complete})
+	p.observer.announce(model.Event{What: model.Listed, Access: prefetch.Access{Ino: dir}, Entries: entries, Complete: complete})
 }
 
 // Parsed takes the result of Effects.Parse: the file's kind, and the members in the order of their offsets, or none.
 func (p *Planner) Parsed(ino fabric.Ino, kind prefetch.Kind, members []format.Member) {
-	p.announce(model.Event{What: model.Parsed, Access: prefetch.Access{Ino: ino, Kind: kind}, Members: members})
+	p.observer.announce(model.Event{What: model.Parsed, Access: prefetch.Access{Ino: ino, Kind: kind}, Members: members})
 }
 
 // SetFileLimit sets the most files of all data sets together. Beyond it the least read set is forgotten.

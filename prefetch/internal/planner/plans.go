@@ -26,7 +26,7 @@ const (
 func (p *Planner) Submit(now fabric.Instant, plan prefetch.Plan) error {
 	p.now = max(p.now, now)
 	if plan.Unplanned != "" {
-		return p.takeNotice(notice{plan.Job, plan.Unplanned, plan.Root, p.now})
+		return p.advisor.takeNotice(notice{plan.Job, plan.Unplanned, plan.Root, p.now})
 	}
 	if len(plan.Files) == 0 || len(plan.Files) > MaxFiles {
 		return fmt.Errorf("a plan must have 1 to %d files, got %d", MaxFiles, len(plan.Files))

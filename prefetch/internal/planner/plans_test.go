@@ -132,7 +132,7 @@ func TestAJobIsToldThatItDoesNotFollowItsPlan(t *testing.T) {
 	w.submitShuffle(t, "job", 1)
 	w.readAll(randperm.Perm(1<<30, 1000)[:300])
 	job := &prefetch.Job{Read: 100, WaitedBytes: 50, Waited: time.Minute, Plans: w.Report(w.now).Jobs[0].Plans}
-	if got := fmt.Sprint(w.advice(w.catalog.sets[0], job)); !strings.Contains(got, "do not follow") {
+	if got := fmt.Sprint(w.advisor.advice(w.catalog.sets[0], job)); !strings.Contains(got, "do not follow") {
 		t.Errorf("the advice is %s", got)
 	}
 }

@@ -124,7 +124,7 @@ func (s *dataSet) realRange(u int32) Range {
 
 // observeRecords takes a read or a wait of a file that has records in s. It reports false if the file's own models should see it.
 // jumped is set if this read is the first of its run.
-func (p *Planner) observeRecords(s *dataSet, a *prefetch.Access, r *jumps.Run, jumped bool) bool {
+func (ob *observer) observeRecords(s *dataSet, a *prefetch.Access, r *jumps.Run, jumped bool) bool {
 	in, where := s.records.inFile[a.Ino], s.records.where
 	first := sort.Search(len(in.entries), func(i int) bool { return where[in.entries[i]].Off+in.longest > a.Off })
 	var few [maxOverlapped]int32
@@ -139,20 +139,20 @@ func (p *Planner) observeRecords(s *dataSet, a *prefetch.Access, r *jumps.Run, j
 	}
 	streaming := r.Len > max(2<<wholeShift, 2*in.longest)
 	if s.records.rows && !streaming && (r != &noRun || a.Op == prefetch.Wait) {
-		p.observeRows(s, touched, a, r)
+		ob.observeRows(s, touched, a, r)
 		return true
 	}
 	if a.Op == prefetch.Wait {
-		return !streaming && p.waitForRecord(s, touched, a)
+		return !streaming && ob.waitForRecord(s, touched, a)
 	}
 	if s.learned() { // such records overlap if the kernel reads around faults, but it begins each where it did before
 		touched = slices.DeleteFunc(touched, func(n int32) bool {
 			apart := max(a.Off-where[n].Off, where[n].Off-a.Off)
 			begins := jumped && apart <= extent.MinPage || (apart == 0 || streaming) && s.Orders.Distance(n) <= nearVisits
-			return (!begins || s.takeForIndex(n)) && (jumped || !s.beingRead(n, p.now))
+			return (!begins || s.takeForIndex(n)) && (jumped || !s.beingRead(n, ob.now))
 		})
 	}
-	return p.readRecords(s, touched, a, streaming) && !streaming
+	return ob.readRecords(s, touched, a, streaming) && !streaming
 }
 
 // takeForIndex reports whether a learned record that is being read belongs to the file's index. Every worker reads that, which
@@ -170,23 +170,23 @@ func (s *dataSet) takeForIndex(n int32) bool {
 
 // readRecords decides which of the records that a read touches it is for. The kernel reads whole pages, and more around
 // a page fault, so most reads touch neighbours too.
-func (p *Planner) readRecords(s *dataSet, touched []int32, a *prefetch.Access, streaming bool) bool {
+func (ob *observer) readRecords(s *dataSet, touched []int32, a *prefetch.Access, streaming bool) bool {
 	where := s.records.where
 	overlap := func(n int32) int64 { return min(where[n].End(), a.Off+a.Len) - max(where[n].Off, a.Off) }
 	continued, best, bestDistance, visited := int32(-1), int32(-1), never, false
 	for _, n := range touched {
-		if s.beingRead(n, p.now) {
+		if s.beingRead(n, ob.now) {
 			if continued < 0 || overlap(n) > overlap(continued) {
 				continued = n
 			}
 			continue
 		}
 		distance := s.Orders.Distance(n)
-		atStart := a.Off <= where[n].Off+p.page // its first page may have come with its neighbour
+		atStart := a.Off <= where[n].Off+ob.page // its first page may have come with its neighbour
 		switch {
-		case overlap(n) < min(p.page, where[n].Len/2):
+		case overlap(n) < min(ob.page, where[n].Len/2):
 		case distance <= nearVisits:
-			p.readRecord(s, n, a, true)
+			ob.readRecord(s, n, a, true)
 			visited = true
 		case atStart && (best < 0 || distance < bestDistance || distance == bestDistance && overlap(n) > overlap(best)):
 			best, bestDistance = n, distance
@@ -195,9 +195,9 @@ func (p *Planner) readRecords(s *dataSet, touched []int32, a *prefetch.Access, s
 	switch {
 	case visited:
 	case continued >= 0:
-		p.readRecord(s, continued, a, false)
+		ob.readRecord(s, continued, a, false)
 	case best >= 0 && !streaming:
-		p.readRecord(s, best, a, true)
+		ob.readRecord(s, best, a, true)
 	default:
 		return false
 	}
@@ -247,31 +247,31 @@ func (s *dataSet) inRecord(n int32, a *prefetch.Access) prefetch.Access {
 	return in
 }
 
-func (p *Planner) readRecord(s *dataSet, n int32, a *prefetch.Access, begins bool) {
+func (ob *observer) readRecord(s *dataSet, n int32, a *prefetch.Access, begins bool) {
 	f, in := &s.files[n], s.inRecord(n, a)
 	if begins && s.sliced() && f.units() == 1 {
-		p.retainer.checkSlice(s, f.first, a)
+		ob.retainer.checkSlice(s, f.first, a)
 	}
 	if begins {
-		p.visit(s, n, &in)
+		ob.visit(s, n, &in)
 	}
-	s.touch(f, a, p.now)
+	s.touch(f, a, ob.now)
 	if begins || f.units() > 1 {
-		p.read(s, n, &in)
+		ob.read(s, n, &in)
 	}
 	if a.Hit != prefetch.Resident && a.Mode != prefetch.Off {
-		p.showMiss(s, model.RecordMiss, n, a, s.records.where[n])
+		ob.showMiss(s, model.RecordMiss, n, a, s.records.where[n])
 	}
 }
 
 // waitForRecord gives a wait to the record that was read last.
-func (p *Planner) waitForRecord(s *dataSet, touched []int32, a *prefetch.Access) bool {
+func (ob *observer) waitForRecord(s *dataSet, touched []int32, a *prefetch.Access) bool {
 	touched = slices.DeleteFunc(touched, func(n int32) bool { return s.files[n].visits == 0 })
 	if len(touched) == 0 {
 		return false
 	}
-	n := slices.MinFunc(touched, func(a, b int32) int { return cmp.Compare(s.files[a].idle(p.now), s.files[b].idle(p.now)) })
+	n := slices.MinFunc(touched, func(a, b int32) int { return cmp.Compare(s.files[a].idle(ob.now), s.files[b].idle(ob.now)) })
 	in := s.inRecord(n, a)
-	p.wait(s, &s.files[n], &in)
+	ob.wait(s, &s.files[n], &in)
 	return true
 }

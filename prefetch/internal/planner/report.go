@@ -46,7 +46,7 @@ func (p *Planner) Report(now fabric.Instant) prefetch.Report {
 				job.CacheNeeded = int64(float64(job.Bytes) * (1 - best/s.pace.peak))
 			}
 		}
-		job.Advice = p.advice(s, &job)
+		job.Advice = p.advisor.advice(s, &job)
 		r.Jobs = append(r.Jobs, job)
 	}
 	return r

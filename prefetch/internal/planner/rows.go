@@ -74,45 +74,45 @@ func (s *dataSet) rowsIn(r record) []int32 {
 
 // observeRows takes a read or a wait that touches rows. A row is visited by the read of its middle, and has missed if any
 // part of that run has.
-func (p *Planner) observeRows(s *dataSet, touched []int32, a *prefetch.Access, r *jumps.Run) {
+func (ob *observer) observeRows(s *dataSet, touched []int32, a *prefetch.Access, r *jumps.Run) {
 	where := s.records.where
 	if a.Op == prefetch.Wait {
-		touched = slices.DeleteFunc(touched, func(n int32) bool { return !s.beingRead(n, p.now) })
-		if !p.waitForRecord(s, touched, a) {
+		touched = slices.DeleteFunc(touched, func(n int32) bool { return !s.beingRead(n, ob.now) })
+		if !ob.waitForRecord(s, touched, a) {
 			s.waited += a.Waited
-			s.waiting.add(p.now, a.Waited)
+			s.waiting.add(ob.now, a.Waited)
 		}
 		return
 	}
 	missed := a.Hit != prefetch.Resident
 	if missed && !r.MissedRow && len(touched) > 0 {
 		if n := touched[len(touched)-1]; a.Off < where[n].Middle() && !s.arriving(n) {
-			p.showMiss(s, model.RowMiss, n, a, where[n])
+			ob.showMiss(s, model.RowMiss, n, a, where[n])
 		}
 	}
 	s.count(a)
 	r.MissedRow = r.MissedRow || missed
 	for _, n := range touched {
 		switch {
-		case s.beingRead(n, p.now):
+		case s.beingRead(n, ob.now):
 			if r.Covers(where[n]) {
-				s.touch(&s.files[n], a, p.now)
+				s.touch(&s.files[n], a, ob.now)
 			}
 		case record{Ino: a.Ino, Off: a.Off, Len: a.Len}.Covers(where[n]) && !s.takeForIndex(n):
-			p.visitRow(s, n, a, r.MissedRow)
+			ob.visitRow(s, n, a, r.MissedRow)
 		}
 	}
 }
 
-func (p *Planner) visitRow(s *dataSet, n int32, a *prefetch.Access, missed bool) {
+func (ob *observer) visitRow(s *dataSet, n int32, a *prefetch.Access, missed bool) {
 	in := s.inRecord(n, a)
 	if missed {
 		in.Hit = prefetch.Miss
 	}
-	p.visit(s, n, &in)
-	s.touch(&s.files[n], &in, p.now)
-	p.read(s, n, &in)
+	ob.visit(s, n, &in)
+	s.touch(&s.files[n], &in, ob.now)
+	ob.read(s, n, &in)
 	if missed && a.Hit == prefetch.Resident { // no wait will follow
-		p.wait(s, &s.files[n], &in)
+		ob.wait(s, &s.files[n], &in)
 	}
 }

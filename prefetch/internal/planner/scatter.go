@@ -34,10 +34,10 @@ var noRun jumps.Run
 func (s *dataSet) scattered() bool { return s.scatter != nil && s.scatter.Random() }
 
 // scatterOf returns the state for a read of a file. It is nil until a read has missed.
-func (p *Planner) scatterOf(s *dataSet, a *prefetch.Access) *scatter {
+func (ob *observer) scatterOf(s *dataSet, a *prefetch.Access) *scatter {
 	sc := s.scatter
 	if s.isLoose() {
-		sc = p.scatters[a.Ino]
+		sc = ob.scatters[a.Ino]
 	}
 	if sc != nil || a.Hit == prefetch.Resident {
 		return sc
@@ -47,38 +47,38 @@ func (p *Planner) scatterOf(s *dataSet, a *prefetch.Access) *scatter {
 		s.scatter = sc
 		return sc
 	}
-	if len(p.scatters) >= maxScatters {
-		clear(p.scatters)
+	if len(ob.scatters) >= maxScatters {
+		clear(ob.scatters)
 	}
-	p.scatters[a.Ino] = sc
+	ob.scatters[a.Ino] = sc
 	return sc
 }
 
 // followJumps takes a read of a large file that no plan expected. records is the data set of records that has taken it, or nil.
-func (p *Planner) followJumps(s, records *dataSet, a *prefetch.Access, r *jumps.Run, begun bool) {
-	if a.Size < extent.LargeFile || p.event.Claim.Indexed || format.Indexed(a.Kind) || a.Mode == prefetch.Off {
+func (ob *observer) followJumps(s, records *dataSet, a *prefetch.Access, r *jumps.Run, begun bool) {
+	if a.Size < extent.LargeFile || ob.event.Claim.Indexed || format.Indexed(a.Kind) || a.Mode == prefetch.Off {
 		return
 	}
-	sc := p.scatterOf(s, a)
+	sc := ob.scatterOf(s, a)
 	if sc == nil {
 		return
 	}
 	read := sc.Note(r, begun, a)
 	if records != nil {
-		s.lastRead = p.now
+		s.lastRead = ob.now
 		sc.noteRecord(records, read.Sample)
 	}
 	if sc.Random() && records == nil { // each jump counts as an open
-		s.countJump(begun, r.CountAsOpen(begun) && read.Missed, p.now)
+		s.countJump(begun, r.CountAsOpen(begun) && read.Missed, ob.now)
 		if read.Missed {
-			p.showMiss(s, model.JumpMiss, s.find(a.Ino), a, r.Range)
+			ob.showMiss(s, model.JumpMiss, s.find(a.Ino), a, r.Range)
 		}
 	}
 	if read.JudgeNow {
-		p.judge(s, sc, a)
+		ob.judge(s, sc, a)
 	}
 	if read.Sample && s.scattered() && sc.PassOver() {
-		p.endPass(s, a)
+		ob.endPass(s, a)
 	}
 }
 
@@ -105,21 +105,21 @@ func (s *dataSet) countJump(begun, missed bool, now fabric.Instant) {
 }
 
 // judge has the jumps judged. A job that begins to read at random gets a data set, and loses what was held for it.
-func (p *Planner) judge(s *dataSet, sc *scatter, a *prefetch.Access) {
+func (ob *observer) judge(s *dataSet, sc *scatter, a *prefetch.Access) {
 	wasRandom, wasBlended := sc.Random(), s.blended()
-	sc.Judge(p.page, len(s.Orders.Jobs()) > 0)
-	p.catalog.boundJumps(s, sc)
+	sc.Judge(ob.page, len(s.Orders.Jobs()) > 0)
+	ob.catalog.boundJumps(s, sc)
 	if wasBlended && !s.blended() {
-		p.retainer.unholdAll(s)
+		ob.retainer.unholdAll(s)
 	}
 	if sc.Random() && !wasRandom {
 		if s.isLoose() {
-			delete(p.scatters, a.Ino)
-			s = p.catalog.newSet(detect.Candidate{Root: a.Parent, Kind: a.Kind}, 1)
-			p.catalog.claim(s, a.Ino, a.Size)
+			delete(ob.scatters, a.Ino)
+			s = ob.catalog.newSet(detect.Candidate{Root: a.Parent, Kind: a.Kind}, 1)
+			ob.catalog.claim(s, a.Ino, a.Size)
 			s.scatter = sc
 		}
-		p.retainer.unholdAll(s)
+		ob.retainer.unholdAll(s)
 		s.Orders.Clear()
 		s.sweep++
 	}
@@ -134,16 +134,16 @@ func (s *dataSet) fills() bool {
 func (s *dataSet) strided() bool { return s.stridedFor > 0 }
 
 // noteStripe takes a read that is part of a regular pattern. The first reads of its file may have looked random.
-func (p *Planner) noteStripe(s *dataSet, ino fabric.Ino) {
+func (ob *observer) noteStripe(s *dataSet, ino fabric.Ino) {
 	s.stridedFor = strideMemory
-	delete(p.scatters, ino)
+	delete(ob.scatters, ino)
 	if sc := s.scatter; sc != nil && sc.records == nil && slices.Equal(sc.Files(), []fabric.Ino{ino}) {
 		s.scatter = nil
 	}
 }
 
 // showMiss shows the models a miss inside a sample.
-func (p *Planner) showMiss(s *dataSet, what model.Kind, n int32, a *prefetch.Access, sample record) {
-	p.event.Sample = sample
-	p.show(s, what, n, a)
+func (ob *observer) showMiss(s *dataSet, what model.Kind, n int32, a *prefetch.Access, sample record) {
+	ob.event.Sample = sample
+	ob.show(s, what, n, a)
 }

@@ -134,7 +134,7 @@ func TestTheShardsOfAModelFollowEachOther(t *testing.T) {
 	if got := s.pattern(); got != "a model is loaded" {
 		t.Errorf("the pattern is %q", got)
 	}
-	if got := fmt.Sprint(w.advice(s, &prefetch.Job{Read: 100, WaitedBytes: 50, Waited: time.Minute})); !strings.Contains(got, "spokefs warm") {
+	if got := fmt.Sprint(w.advisor.advice(s, &prefetch.Job{Read: 100, WaitedBytes: 50, Waited: time.Minute})); !strings.Contains(got, "spokefs warm") {
 		t.Errorf("the advice is %s", got)
 	}
 }
