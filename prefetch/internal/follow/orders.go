@@ -82,6 +82,15 @@ func (o *Orders) Lost() bool { return bits.OnesCount32(o.strays) > 16 }
 // Len returns the number of schedules.
 func (o *Orders) Len() int { return len(o.list) }
 
+// Any reports whether there is a schedule, even one that nobody follows.
+func (o *Orders) Any() bool { return len(o.list) > 0 }
+
+// Forget removes all schedules, and forgets the sample and that searches have failed.
+func (o *Orders) Forget() {
+	o.Clear()
+	o.startOver()
+}
+
 // Clear removes all schedules.
 func (o *Orders) Clear() { o.list = nil }
 
@@ -137,8 +146,8 @@ func (o *Orders) Remaining() (visits int) {
 	return visits
 }
 
-// Distance returns the visits until any schedule reads a file, or Never.
-func (o *Orders) Distance(file int32) (visits int) {
+// NextUse returns the visits until any schedule reads a file, or Never.
+func (o *Orders) NextUse(file int32) (visits int) {
 	visits = Never
 	for _, s := range o.list {
 		if d, ok := s.Distance(file); ok && !s.Dormant() {

@@ -103,3 +103,8 @@ func (o *Orders) skipInPlans(s *Set, file int32) {
 	}
 	s.Effects.PlanMoved()
 }
+
+// Planned reports whether any job has a plan and is not gone.
+func (o *Orders) Planned() bool {
+	return slices.ContainsFunc(o.list, func(sched *schedule) bool { return sched.planned() && !sched.abandoned() })
+}

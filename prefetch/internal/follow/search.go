@@ -108,8 +108,8 @@ func (q *inquiry) searchAgain() {
 	}
 }
 
-// StartOver forgets the sample, and that searches have failed.
-func (q *inquiry) StartOver() {
+// startOver forgets the sample, and that searches have failed.
+func (q *inquiry) startOver() {
 	q.restartSample(nil)
 	q.heads = 0
 }
@@ -417,5 +417,5 @@ func (o *Orders) adopt(s *Set, job *Search, found order.Found) {
 	if found.Learned {
 		o.validation.visits = o.heldOut(sched)
 	}
-	o.StartOver()
+	o.startOver()
 }

@@ -69,7 +69,7 @@ func (o *Orders) staysInForce(s *Set, file int32) bool {
 func (o *Orders) resumeTraining() {
 	if o.validation.run >= max(4*minValidation, len(o.sample)*3/4) {
 		o.validation.run = 0
-		o.StartOver()
+		o.startOver()
 	}
 }
 

@@ -40,7 +40,7 @@ type containers struct {
 	loadedLast fabric.Ino
 }
 
-func newContainers(*Findings) Model { return &containers{layouts: map[fabric.Ino]*layout{}} }
+func newContainers() Model { return &containers{layouts: map[fabric.Ino]*layout{}} }
 
 // layout is what is known of one open container file.
 type layout struct {

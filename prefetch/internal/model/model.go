@@ -30,12 +30,6 @@ type Model interface {
 	Describe(v View) string
 }
 
-// Findings is what the models of one data set have learned that also decides what the planner keeps, saves and reports.
-type Findings struct {
-	Parts  Parts         // of the template model
-	Orders follow.Orders // of the order model; the planner passes it plans, visits and the results of searches
-}
-
 // silent is a model without any opinion.
 type silent struct{}
 

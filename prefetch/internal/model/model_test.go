@@ -27,7 +27,8 @@ type bench struct {
 	set    Set
 	units  int32 // of each file
 	kind   prefetch.Kind
-	found  Findings
+	orders follow.Orders
+	parts  Parts
 	wanted []int32
 	pieces []extent.Range
 }
@@ -36,14 +37,16 @@ func newBench(id gate.Model, files int, units int32) *bench {
 	set := Set{ID: 1, Files: files, MeanSize: int64(units) * unitSize, InEpochs: true, Sorted: randperm.Identity(files)}
 	set.Epochs = epoch.New(files)
 	b := &bench{set: set, units: units}
-	b.model = SpecOf(id).New(&b.found)
+	b.model = SpecOf(id).New()
 	return b
 }
 
 func (b *bench) Now() fabric.Instant             { return fabric.Instant(0).Add(time.Hour) }
 func (b *bench) Set() Set                        { return b.set }
 func (b *bench) Soon() int                       { return 2 }
-func (b *bench) Ordered() bool                   { return b.found.Orders.Trusted() }
+func (b *bench) Ordered() bool                   { return b.orders.Trusted() }
+func (b *bench) Upcoming() Upcoming              { return &b.orders }
+func (b *bench) Parts() *Parts                   { return &b.parts }
 func (b *bench) ExpectsRest() bool               { return true }
 func (b *bench) Reach() (int, bool)              { return 4, false }
 func (b *bench) Wanted(int32) bool               { return true }
@@ -204,7 +207,7 @@ func TestSampleGuessesTheRestOfAJump(t *testing.T) {
 
 func TestOrderGoesAsFarAsItIsCertain(t *testing.T) {
 	b := newBench(Order, 8, 1)
-	b.found.Orders.AddPlan(&follow.Set{Files: 8}, "job", []int32{7, 2, 5, 0, 3, 6, 1, 4})
+	b.orders.AddPlan(&follow.Set{Files: 8}, "job", []int32{7, 2, 5, 0, 3, 6, 1, 4})
 	wantUnits(t, b.pull(true), 7, 2, 5)
 	wantUnits(t, b.pull(false), 7, 2, 5, 0, 3)
 }

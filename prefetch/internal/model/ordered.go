@@ -1,15 +1,20 @@
 package model
 
 import (
+	"github.com/spokefs/spokefs/prefetch/internal/epoch"
 	"github.com/spokefs/spokefs/prefetch/internal/follow"
 	"github.com/spokefs/spokefs/prefetch/internal/gate"
 )
 
 // ordered fetches the next files of the orders that were submitted as plans, or found by a search. Package follow has the
 // rules by which a job is followed through them.
-type ordered struct {
-	silent
-	orders *follow.Orders
+type ordered struct{ silent }
+
+// Upcoming is the files that the known orders of a data set read next. follow.Orders implements it.
+type Upcoming interface {
+	Next() (follow.Entry, bool)
+	LeadEnd(follow.Entry, follow.Budget) int
+	OnePass(*epoch.Tracker) bool
 }
 
 // OrderOrPlan returns the account that is charged with the fetches for an order.
@@ -21,7 +26,8 @@ func OrderOrPlan(planned bool) gate.Model {
 }
 
 func (m ordered) Propose(v View, urgent bool) Verdict {
-	for next, ok := m.orders.Next(); ok; next, ok = m.orders.Next() {
+	upcoming := v.Upcoming()
+	for next, ok := upcoming.Next(); ok; next, ok = upcoming.Next() {
 		w := Want{Model: OrderOrPlan(next.Planned()), Distance: next.Distance, Displaces: next.Distance <= v.Soon()}
 		if !w.Displaces && (urgent || next.Distance > m.reach(v, next)) {
 			break
@@ -41,10 +47,10 @@ func (m ordered) Propose(v View, urgent bool) Verdict {
 func (m ordered) reach(v View, next follow.Entry) int {
 	s := v.Set()
 	room, inMemory := v.Reach()
-	if !next.Waiting() && !m.orders.OnePass(s.Epochs) && (s.InEpochs || m.orders.Trusted()) {
+	if !next.Waiting() && !v.Upcoming().OnePass(s.Epochs) && (s.InEpochs || v.Ordered()) {
 		return room
 	}
-	lead := m.orders.LeadEnd(next, follow.Budget{Soon: v.Soon(), Share: s.Share, MeanSize: s.MeanSize})
+	lead := v.Upcoming().LeadEnd(next, follow.Budget{Soon: v.Soon(), Share: s.Share, MeanSize: s.MeanSize})
 	if inMemory {
 		return min(lead, room)
 	}

@@ -11,7 +11,7 @@ type Spec struct {
 	ID   gate.Model
 	Name string // in reports
 	// New returns an instance. It is nil for a second account of the model above, whose wants then name either.
-	New func(*Findings) Model
+	New func() Model
 	// Shared gives the model one instance for all data sets, so that its state follows a file from one to another.
 	Shared bool
 	// Basic models run even if the planner is told not to look beyond the file that is being read.
@@ -48,19 +48,19 @@ const (
 
 // Specs lists the models in the order in which they see events and are asked for wants.
 var Specs = []Spec{
-	{ID: Stream, Name: "stream", New: func(*Findings) Model { return &stream{} }, Shared: true, Basic: true, Lifetime: StaleAfter},
-	{ID: Template, Name: "template", New: func(f *Findings) Model { return template{parts: &f.Parts} }, Lifetime: StaleAfter},
+	{ID: Stream, Name: "stream", New: func() Model { return &stream{} }, Shared: true, Basic: true, Lifetime: StaleAfter},
+	{ID: Template, Name: "template", New: func() Model { return template{} }, Lifetime: StaleAfter},
 	{ID: Format, Name: "format", New: newContainers, Shared: true, Lifetime: StaleAfter},
 	{ID: Stride, Name: "stride", New: newStrides, Shared: true, Lifetime: NextFiles},
-	{ID: Sample, Name: "sample", New: func(*Findings) Model { return sample{} }, Basic: true, Lifetime: StaleAfter},
-	{ID: Order, Name: "order", New: func(f *Findings) Model { return ordered{orders: &f.Orders} }, Basic: true},
+	{ID: Sample, Name: "sample", New: func() Model { return sample{} }, Basic: true, Lifetime: StaleAfter},
+	{ID: Order, Name: "order", New: func() Model { return ordered{} }, Basic: true},
 	{ID: Plan, Name: "plan"},
-	{ID: Trail, Name: "trail", New: func(*Findings) Model { return &trails{} }, Lifetime: NextFiles, Imminent: true},
+	{ID: Trail, Name: "trail", New: func() Model { return &trails{} }, Lifetime: NextFiles, Imminent: true},
 	{ID: Successor, Name: "successor", New: newSuccessor, Shared: true, Lifetime: NextFiles, Imminent: true},
-	{ID: Walk, Name: "walk", New: func(*Findings) Model { return &walking{} }, Shared: true, Lifetime: NextFiles},
-	{ID: Fill, Name: "fill", New: func(*Findings) Model { return &fill{} }, Credit: 7},
-	{ID: Tiny, Name: "tiny", New: func(*Findings) Model { return &tiny{} }, Credit: 63},
-	{ID: Epoch, Name: "epoch", New: func(*Findings) Model { return &unread{} }, Speculative: true},
+	{ID: Walk, Name: "walk", New: func() Model { return &walking{} }, Shared: true, Lifetime: NextFiles},
+	{ID: Fill, Name: "fill", New: func() Model { return &fill{} }, Credit: 7},
+	{ID: Tiny, Name: "tiny", New: func() Model { return &tiny{} }, Credit: 63},
+	{ID: Epoch, Name: "epoch", New: func() Model { return &unread{} }, Speculative: true},
 	{ID: FirstEpoch, Name: "listing", Speculative: true},
 }
 

@@ -177,7 +177,7 @@ type strides struct {
 	files map[fabric.Ino]*stride
 }
 
-func newStrides(*Findings) Model { return &strides{files: map[fabric.Ino]*stride{}} }
+func newStrides() Model { return &strides{files: map[fabric.Ino]*stride{}} }
 
 func (m *strides) Observe(v View, e *Event) {
 	if e.What != Arriving || e.Size < extent.LargeFile || e.Mode == prefetch.Frugal || e.Claim.Indexed {

@@ -15,7 +15,7 @@ type successor struct {
 	cursors [64]fileCursor // by group
 }
 
-func newSuccessor(*Findings) Model { return &successor{} }
+func newSuccessor() Model { return &successor{} }
 
 // Saver is a model whose memory of reads outlasts a restart.
 type Saver interface{ Reads() *history.Log }

@@ -15,10 +15,7 @@ const (
 
 // template fetches, when a large file is opened, the parts that were read of the data set's other files. It goes up to one
 // window of the link, from where read-ahead takes over.
-type template struct {
-	silent
-	parts *Parts
-}
+type template struct{ silent }
 
 func (m template) Observe(v View, e *Event) {
 	f := &e.File
@@ -28,16 +25,16 @@ func (m template) Observe(v View, e *Event) {
 			m.expect(v, f)
 		}
 	case Counted:
-		m.parts.visit(f.Size)
+		v.Parts().visit(f.Size)
 	case UnitRead:
 		if f.Size > extent.WholeFile {
-			m.parts.touch(v.Unit(e.Unit).Range, f.Size, e.Claim.Sequential)
+			v.Parts().touch(v.Unit(e.Unit).Range, f.Size, e.Claim.Sequential)
 		}
 	case EarlierVisit:
-		m.parts.visit(f.Size)
+		v.Parts().visit(f.Size)
 		for u := f.First; u < f.First+f.Units; u++ {
 			if unit := v.Unit(u); unit.Read {
-				m.parts.touch(unit.Range, f.Size, true)
+				v.Parts().touch(unit.Range, f.Size, true)
 			}
 		}
 	}
@@ -45,12 +42,12 @@ func (m template) Observe(v View, e *Event) {
 
 func (m template) expect(v View, f *File) {
 	const tailContext = 1
-	if m.parts.likelyTail() {
+	if v.Parts().likelyTail() {
 		v.Expect(Want{Model: Template, Context: tailContext, Unit: f.UnitAt(f.Size)}, v.Now())
 	}
 	lead, l := int64(0), v.Limits()
 	for u := f.First; u <= f.UnitAt(templateBytes-1) && lead < min(l.Window, l.Space/8); u++ {
-		if m.parts.likely(f.offsetOf(u)) {
+		if v.Parts().likely(f.offsetOf(u)) {
 			v.Expect(Want{Model: Template, Unit: u}, dueAfter(v, lead))
 			lead += f.UnitSize
 		}

@@ -28,6 +28,10 @@ type View interface {
 	Reach() (visits int, inMemory bool)
 	// Ordered reports whether a known order explains the job.
 	Ordered() bool
+	// Upcoming returns the next files of the known orders.
+	Upcoming() Upcoming
+	// Parts returns which parts of the large files are read. The template model keeps it up to date.
+	Parts() *Parts
 	// ExpectsRest reports whether the job can be expected to read the files that it has not read in this epoch.
 	ExpectsRest() bool
 	// Wanted reports whether a unit may be read if its file is.

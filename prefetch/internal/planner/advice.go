@@ -58,7 +58,7 @@ func (ad *advisor) takeNotice(n notice) error {
 	}
 	for _, s := range ad.catalog.sets {
 		if n.reason != latePlans {
-			s.Orders.Withdraw(n.job)
+			s.orders.Withdraw(n.job)
 		}
 	}
 	ad.notices = slices.DeleteFunc(ad.notices, func(old notice) bool { return old.job == n.job && old.dir == n.dir })
@@ -128,9 +128,9 @@ func (ad *advisor) mainAdvice(s *dataSet, job *prefetch.Job) string {
 		return "The files of a model load no faster than the link carries them. " + warm
 	case slices.ContainsFunc(ad.notices, cameLate):
 		return "The job's plans come late, because " + remedies[latePlans]
-	case len(job.Plans) > 0 && s.records == nil && s.Orders.Unexplained():
+	case len(job.Plans) > 0 && s.records == nil && s.orders.Unexplained():
 		return "Many reads are of files that no plan names. Each loader needs a plan of its own." + seedDraws
-	case s.strided() && !s.scattered() || s.Orders.InUse(readsPlan):
+	case s.strided() && !s.scattered() || s.orders.InUse(readsPlan):
 		return ""
 	case len(job.Plans) > 0:
 		return "The reads do not follow the submitted plan, so it is not used. " +

@@ -30,7 +30,7 @@ func (m *wastrel) Propose(v model.View, _ bool) model.Verdict {
 func TestNoWantPassesByTheBudgetOrTheGuard(t *testing.T) {
 	for _, pieces := range []bool{false, true} {
 		w, spec := newWorld(0, 1<<30), model.SpecOf(model.Sample)
-		w.catalog.loose.models = []instance{{&wastrel{Model: spec.New(w.catalog.loose.Findings), pieces: pieces}, spec}}
+		w.catalog.loose.models = []instance{{&wastrel{Model: spec.New(), pieces: pieces}, spec}}
 		fetchedIn10s := func() int64 {
 			before := w.Report(w.now).Total.Fetched
 			for range 100 {

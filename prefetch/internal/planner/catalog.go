@@ -45,7 +45,7 @@ type fetcher interface {
 func (ct *catalog) start(h holder, f fetcher) {
 	ct.holder, ct.fetcher = h, f
 	loose := &dataSet{env: ct.env, account: gate.Account{Credit: looseCredit}}
-	loose.Findings, loose.models = ct.newModels()
+	loose.models = ct.newModels()
 	ct.fetcher.attach(loose)
 	ct.loose = loose
 }
@@ -83,7 +83,7 @@ func (ct *catalog) locate(ino fabric.Ino, size int64, kind prefetch.Kind) (*data
 func (ct *catalog) resetLoose() {
 	old := ct.loose
 	ct.drop(old)
-	ct.loose = &dataSet{env: ct.env, models: old.models, Findings: old.Findings, mode: old.mode, account: old.account,
+	ct.loose = &dataSet{env: ct.env, models: old.models, parts: old.parts, mode: old.mode, account: old.account,
 		pace: old.pace, last: old.last, traffic: old.traffic}
 	ct.fetcher.attach(ct.loose)
 	ct.fetcher.movePieces(old, ct.loose)
@@ -121,7 +121,7 @@ func (ct *catalog) newSet(c detect.Candidate, files int) *dataSet {
 	s := &dataSet{id: ct.lastID, Candidate: c, mode: ct.loose.mode, last: ct.now, epochs: epoch.New(0), planDirs: map[fabric.Ino]bool{}}
 	s.env = ct.env
 	ct.fetcher.attach(s)
-	s.Findings, s.models = ct.newModels()
+	s.models = ct.newModels()
 	s.files = make([]file, 0, files)
 	s.sweep = ct.rand(math.MaxInt32)
 	ct.sets = append(ct.sets, s)
@@ -166,18 +166,17 @@ func (ct *catalog) claim(s *dataSet, ino fabric.Ino, size int64) int32 {
 }
 
 // newModels returns the models of a new data set. It takes the shared ones from the loose files.
-func (ct *catalog) newModels() (found *model.Findings, models []instance) {
-	found = &model.Findings{}
+func (ct *catalog) newModels() (models []instance) {
 	for i := range model.Specs {
 		switch spec := &model.Specs[i]; {
 		case spec.New == nil || ct.cfg.StreamsOnly && !spec.Basic:
 		case spec.Shared && ct.loose != nil:
 			models = append(models, ct.loose.models[len(models)])
 		default:
-			models = append(models, instance{spec.New(found), spec})
+			models = append(models, instance{spec.New(), spec})
 		}
 	}
-	return found, models
+	return models
 }
 
 // survey asks for the files of a suspected data set, unless a survey that covers it is in progress.
@@ -210,7 +209,7 @@ func (ct *catalog) setFor(c detect.Candidate, inv *Inventory) *dataSet {
 	for i, s := range sets {
 		switch {
 		case overlap[i] == 0 || s == best:
-		case len(s.Orders.Jobs()) > 0:
+		case s.orders.Planned():
 			ct.absorb(best, s)
 		default:
 			ct.drop(s)
@@ -235,7 +234,7 @@ func (ct *catalog) absorb(s, other *dataSet) {
 			s.epochs.Visit(numbers[i])
 		}
 	}
-	s.Orders.TakePlans(s.forOrders(), &other.Orders, numbers)
+	s.orders.TakePlans(s.forOrders(), &other.orders, numbers)
 	s.takeCounters(other)
 	s.pace.weight += other.pace.weight
 	s.account.Credit += other.account.Credit

@@ -9,6 +9,7 @@ import (
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/detect"
 	"github.com/spokefs/spokefs/prefetch/internal/epoch"
+	"github.com/spokefs/spokefs/prefetch/internal/follow"
 	"github.com/spokefs/spokefs/prefetch/internal/gate"
 	"github.com/spokefs/spokefs/prefetch/internal/model"
 )
@@ -24,11 +25,12 @@ const (
 
 // dataSet is files that one job reads alike, and what the models have learned about that job.
 type dataSet struct {
-	id              int // 0 for the loose files
-	env             *env
-	view            model.View // how its models see it
-	models          []instance
-	*model.Findings // of those models
+	id     int // 0 for the loose files
+	env    *env
+	view   model.View // how its models see it
+	models []instance
+	orders follow.Orders // takes plans, visits and the results of searches
+	parts  model.Parts
 	detect.Candidate
 	fileTable
 	records     *records // nil unless its entries are ranges of files

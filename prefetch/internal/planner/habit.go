@@ -75,7 +75,7 @@ func (r *returns) adjustStay(gap, fit float64, window int) {
 }
 
 // keepsToOrder reports whether the job's schedules tell when its files come again.
-func (s *dataSet) keepsToOrder() bool { return s.returns.habit == inEpochs || s.Orders.Trusted() }
+func (s *dataSet) keepsToOrder() bool { return s.returns.habit == inEpochs || s.forecast().Trusted() }
 
 // fewShards is how many shards show an epoch, if they are an eighth of the set. Each worker streams one for a long time, and
 // the link would idle until they all want the next.
@@ -98,7 +98,7 @@ func (s *dataSet) mayGuess() bool {
 	if s.epochs.Number == 1 && !s.worthBet() {
 		return false
 	}
-	if s.Orders.MovingWindow() || s.epochs.Repeating() && !s.fits() {
+	if s.forecast().MovingWindow() || s.epochs.Repeating() && !s.fits() {
 		return false
 	}
 	asExpected := r.expected.Value >= expectedToFetch
@@ -111,7 +111,7 @@ func (s *dataSet) mayGuess() bool {
 // worthBet reports whether a first epoch has had hardly any repeats, and the cache holds enough of what it has not read.
 func (s *dataSet) worthBet() bool {
 	r, unread := &s.returns, float64(len(s.files)-s.epochs.Visited)
-	return r.soon.Count <= 1+r.distinct/10 && s.filesThatFit()/s.Parts.Coverage() >= betFrom*unread
+	return r.soon.Count <= 1+r.distinct/10 && s.filesThatFit()/s.parts.Coverage() >= betFrom*unread
 }
 
 // fits reports whether the data set's share of the cache holds all of it.

@@ -7,9 +7,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/internal/base/randperm"
-	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/detect"
-	"github.com/spokefs/spokefs/prefetch/internal/model"
 	"github.com/spokefs/spokefs/prefetch/internal/order"
 )
 
@@ -83,7 +81,7 @@ func (p *Planner) Surveyed(now fabric.Instant, c detect.Candidate, inv *Inventor
 			index[i] = numbers[index[i]]
 		}
 	}
-	if !s.Orders.SetIndexes(inv.indexes) {
+	if !s.orders.SetIndexes(inv.indexes) {
 		return
 	}
 	s.sweep = p.rand(1 << 30)
@@ -96,17 +94,4 @@ func (p *Planner) Surveyed(now fabric.Instant, c detect.Candidate, inv *Inventor
 	p.observer.replayVisits(s, visited)
 	p.retainer.divideSpace()
 	p.retainer.inherit(s, visited)
-}
-
-// replayVisits shows a data set the last visits that its files had while they were loose.
-func (ob *observer) replayVisits(s *dataSet, visited []int32) {
-	for _, n := range visited {
-		f := &s.files[n]
-		s.seq++
-		s.Orders.DelayReaderSearch(s.seq) // where a thread was then does not tell where it is
-		s.pace.weight += faded(f.idle(ob.now))
-		ob.show(s, model.EarlierVisit, n, &prefetch.Access{})
-		ob.follow(s, n, ob.catalog.loose.openedBy[ob.catalog.loose.find(f.ino)])
-		f.lastSeq = s.seq
-	}
 }

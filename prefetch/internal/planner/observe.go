@@ -7,10 +7,8 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/detect"
-	"github.com/spokefs/spokefs/prefetch/internal/follow"
 	"github.com/spokefs/spokefs/prefetch/internal/jumps"
 	"github.com/spokefs/spokefs/prefetch/internal/model"
-	"github.com/spokefs/spokefs/prefetch/internal/order"
 )
 
 // restartPause is the least time that it takes to start a job again.
@@ -60,7 +58,7 @@ func (ob *observer) observe(a *prefetch.Access) {
 	}
 	inRun := a.Op == prefetch.Read && r != &noRun
 	if set := ob.catalog.recordsOf(a.Ino); set != nil && a.Op != prefetch.Open && a.Len > 0 && ob.observeRecords(set, a, r, begun) {
-		if inRun && (set.learned() || !set.Orders.Trusted()) {
+		if inRun && (set.learned() || !set.forecast().Trusted()) {
 			s, _ := ob.catalog.locate(a.Ino, a.Size, a.Kind)
 			ob.followJumps(s, set, a, r, begun)
 		}
@@ -227,49 +225,10 @@ func (ob *observer) visit(s *dataSet, n int32, a *prefetch.Access) {
 		before := s.counters()
 		s.logVisit(before, n, ob.follow(s, n, s.processOf(a)))
 		ob.show(s, model.Counted, n, a)
-		if s.records == nil && s.Orders.FirstIndex() == nil && s.Orders.Lost() { // only plans have shown its files
+		if s.records == nil && s.orders.FirstIndex() == nil && s.orders.Lost() { // only plans have shown its files
 			ob.detect(a)
 		}
 	}
-}
-
-// follow shows a visit to the models of a data set's order.
-func (ob *observer) follow(s *dataSet, n int32, process uint32) follow.Match {
-	v := order.Visit{Process: process, File: n}
-	s.Orders.Note(s.forOrders(), v)
-	ob.retainer.learnDensities(s, n)
-	s.noteReturn(n, s.seq-s.files[n].lastSeq)
-	onePass, visited := s.Orders.OnePass(s.epochs), s.epochs.Visited
-	begun := s.epochs.Visit(n)
-	if onePass && !s.Orders.OnePass(s.epochs) {
-		ob.retainer.inherit(s, s.Orders.FirstIndex())
-	}
-	if begun != nil {
-		s.restarted = s.resumedAt != 0 && int(s.seq-s.resumedAt) <= 2*len(begun)
-		s.Orders.Turn(begun)
-		s.returns.endEpoch(visited)
-		s.sweep = ob.rand(1 << 30)
-	}
-	if s.restarted && s.epochs.FalseStart() && s.records == nil && s.Orders.Len() == 0 {
-		ob.forgetFalseStart(s)
-	}
-	matched := s.Orders.Visit(ob.withEffects(s), v, begun)
-	if s.records == nil { // forked workers share the open of their parent
-		ob.event.Expected = matched.Expected()
-		ob.show(s, model.Matched, n, &prefetch.Access{Process: process})
-	}
-	s.returns.habit = s.judgeHabit()
-	return matched
-}
-
-// forgetFalseStart makes the present epoch the job's first.
-func (ob *observer) forgetFalseStart(s *dataSet) {
-	s.epochs.Rewind()
-	s.byEpoch = epochLog{start: s.byEpoch.start}
-	s.account.ResetWaste(model.FirstEpoch)
-	s.returns = returns{distinct: s.epochs.Visited}
-	s.Orders.RetrySearches()
-	s.sweep = ob.rand(1 << 30)
 }
 
 func (ob *observer) read(s *dataSet, n int32, a *prefetch.Access) {
@@ -286,7 +245,7 @@ func (ob *observer) use(s *dataSet, u int32, a *prefetch.Access) {
 	f := &s.files[un.file]
 	missed := a.Hit != prefetch.Resident
 	if missed || un.cost > 0 {
-		s.Orders.NoteFetch()
+		s.orders.NoteFetch()
 	}
 	if un.visit != f.visits && !s.isLoose() {
 		s.scoreRead(u, missed)

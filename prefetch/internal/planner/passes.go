@@ -36,7 +36,7 @@ func (ob *observer) endPass(s *dataSet, a *prefetch.Access) {
 
 // exact reports whether records are beyond doubt: they have a plan, or a seed, which fits only the right number of rows.
 func (s *dataSet) exact() bool {
-	return s.Orders.KnowsSeed() || !s.learned() && s.Orders.Live() > 0
+	return s.orders.KnowsSeed() || !s.learned() && s.orders.Live() > 0
 }
 
 // learnRecords makes a data set of the ranges of a pass, now that the next has begun. Its first index is the order of that
@@ -67,7 +67,7 @@ func (ob *observer) learnRecords(s *dataSet, a *prefetch.Access) {
 		set.addJumps(ended)
 	}
 	if len(set.files) == len(before.files) { // the searches would fail as before
-		set.Orders.InheritFailures(&before.Orders)
+		set.orders.InheritFailures(&before.orders)
 	}
 	set.account.Read(set.bytes)
 	set.epochs.Turn()
@@ -75,7 +75,7 @@ func (ob *observer) learnRecords(s *dataSet, a *prefetch.Access) {
 	ob.retainer.divideSpace()
 	for _, n := range begun {
 		set.epochs.Visit(n)
-		set.Orders.AddToSample(order.Visit{Process: a.Process, File: n})
+		set.orders.AddToSample(order.Visit{Process: a.Process, File: n})
 	}
 }
 
@@ -87,8 +87,8 @@ func (s *dataSet) continueJob(before *dataSet) {
 	s.takeCounters(before)
 	if before.learned() {
 		s.id = before.id
-		seeds, _ := before.Orders.Seeds()
-		s.Orders.SetSeeds(seeds, false)
+		seeds, _ := before.orders.Seeds()
+		s.orders.SetSeeds(seeds, false)
 		s.byEpoch = log
 		s.byEpoch.shuffle = follow.LastShuffle{} // it has the other's numbers for the records
 		s.epochs.Number = before.epochs.Number
@@ -110,7 +110,7 @@ func (s *dataSet) addJumps(pass []record) {
 		}
 	}
 	s.sortRecords()
-	s.Orders.SetFirstPass([][]int32{index}, nil)
+	s.orders.SetFirstPass([][]int32{index}, nil)
 }
 
 // superseded reports whether the data set's job is reported as one of records.

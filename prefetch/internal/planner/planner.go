@@ -163,17 +163,16 @@ func (p *Planner) tick() {
 	p.catalog.loose.pace.tick(elapsed)
 	for _, s := range p.catalog.sets {
 		s.pace.tick(elapsed)
-		s.Orders.DropAbandoned(p.now, setIdle)
+		s.orders.DropAbandoned(p.now, setIdle)
 		if s.idle(p.now) > setIdle {
 			p.retainer.unholdAll(s)
-			s.Orders.Clear()
+			s.orders.Forget()
 			s.sweep = -1
 			s.scatter, s.clients, s.activeSince = nil, nil, 0
-			s.Orders.StartOver()
 		}
 	}
 	// Learned records help only a job that reads them in epochs.
-	if i := slices.IndexFunc(p.catalog.sets, func(s *dataSet) bool { return s.learned() && !s.epochs.Regular() && !s.Orders.Trusted() }); i >= 0 {
+	if i := slices.IndexFunc(p.catalog.sets, func(s *dataSet) bool { return s.learned() && !s.epochs.Regular() && !s.forecast().Trusted() }); i >= 0 {
 		p.catalog.drop(p.catalog.sets[i])
 	}
 	p.retainer.tick()

@@ -312,8 +312,8 @@ func TestLargeDataSetCostsLittle(t *testing.T) {
 	}
 	before := heap()
 	w, order := largeWorld()
-	if used := heap() - before - 4*uint64(len(order)); used > 128<<20 || w.catalog.sets[0].Orders.Len() != 2 {
-		t.Errorf("%d MiB of state for %d schedules, want at most 128 MiB for two", used>>20, w.catalog.sets[0].Orders.Len())
+	if used := heap() - before - 4*uint64(len(order)); used > 128<<20 || w.catalog.sets[0].orders.Len() != 2 {
+		t.Errorf("%d MiB of state for %d schedules, want at most 128 MiB for two", used>>20, w.catalog.sets[0].orders.Len())
 	}
 	allocs := testing.AllocsPerRun(100_000, func() {
 		a := access(w.now.Add(time.Millisecond), order[0])

@@ -87,8 +87,8 @@ func (ct *catalog) setForPlan(plan prefetch.Plan, ranges bool) (*dataSet, error)
 	files, plans := len(plan.Files), 0
 	for _, s := range sets {
 		files += len(s.files)
-		plans += s.Orders.Live()
-		if s.Orders.PlanCount(plan.Job) >= follow.MaxQueuedPlans {
+		plans += s.orders.Live()
+		if s.orders.PlanCount(plan.Job) >= follow.MaxQueuedPlans {
 			plans--
 		}
 	}
@@ -114,7 +114,7 @@ func (ct *catalog) setForPlan(plan prefetch.Plan, ranges bool) (*dataSet, error)
 			ct.absorb(largest, s)
 		}
 	}
-	largest.Orders.TrimBelow(MaxPlans)
+	largest.orders.TrimBelow(MaxPlans)
 	return largest, nil
 }
 
@@ -138,17 +138,17 @@ func (ct *catalog) setsOf(plan prefetch.Plan, ranges bool) (sets []*dataSet) {
 // expects reports whether a plan that has no file of the data set belongs to it all the same. The ranks of a job
 // share directories but no files, and a rank's next share may have nothing in common with its last.
 func (s *dataSet) expects(plan prefetch.Plan) bool {
-	return s.Orders.PlanCount(plan.Job) > 0 ||
+	return s.orders.PlanCount(plan.Job) > 0 ||
 		slices.ContainsFunc(plan.Files, func(f prefetch.PlanFile) bool { return s.planDirs[f.Parent] })
 }
 
 // queuePlan puts an order behind the job's earlier plans.
 func (p *Planner) queuePlan(s *dataSet, job string, files []int32) {
-	s.Orders.AddPlan(s.forOrders(), job, files)
+	s.orders.AddPlan(s.forOrders(), job, files)
 	s.last, s.scatter, s.evicted = p.now, nil, false
 	s.pace.weight += 64 // a share of the cache before the first read
 	// The job has said what it will read, so it need not earn its first bytes.
 	credit := max(planCredit, 4*p.dispatcher.link.Window(true), min(32*s.meanSize(), p.cfg.InFlight*8))
-	s.account.Credit = max(s.account.Credit, credit*int64(len(s.Orders.Jobs())))
+	s.account.Credit = max(s.account.Credit, credit*int64(len(s.orders.Jobs())))
 	p.retainer.divideSpace()
 }

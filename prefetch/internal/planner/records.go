@@ -148,7 +148,7 @@ func (ob *observer) observeRecords(s *dataSet, a *prefetch.Access, r *jumps.Run,
 	if s.learned() { // such records overlap if the kernel reads around faults, but it begins each where it did before
 		touched = slices.DeleteFunc(touched, func(n int32) bool {
 			apart := max(a.Off-where[n].Off, where[n].Off-a.Off)
-			begins := jumped && apart <= extent.MinPage || (apart == 0 || streaming) && s.Orders.Distance(n) <= nearVisits
+			begins := jumped && apart <= extent.MinPage || (apart == 0 || streaming) && s.forecast().NextUse(n) <= nearVisits
 			return (!begins || s.takeForIndex(n)) && (jumped || !s.beingRead(n, ob.now))
 		})
 	}
@@ -158,7 +158,7 @@ func (ob *observer) observeRecords(s *dataSet, a *prefetch.Access, r *jumps.Run,
 // takeForIndex reports whether a learned record that is being read belongs to the file's index. Every worker reads that, which
 // must not count against the epochs. Up to a sixteenth of the records are marked so, if they come again early in an epoch.
 func (s *dataSet) takeForIndex(n int32) bool {
-	if s.Orders.Distance(n) <= nearVisits {
+	if s.forecast().NextUse(n) <= nearVisits {
 		return false
 	}
 	index := s.records.index
@@ -181,7 +181,7 @@ func (ob *observer) readRecords(s *dataSet, touched []int32, a *prefetch.Access,
 			}
 			continue
 		}
-		distance := s.Orders.Distance(n)
+		distance := s.forecast().NextUse(n)
 		atStart := a.Off <= where[n].Off+ob.page // its first page may have come with its neighbour
 		switch {
 		case overlap(n) < min(ob.page, where[n].Len/2):
@@ -213,9 +213,9 @@ func (rt *retainer) passUnseen(s *dataSet, plan *order.Schedule, pos int) {
 	if s.records == nil || s.sliced() {
 		return
 	}
-	lag := max(minLag, int(s.filesThatFit())/2/s.Orders.Lanes())
+	lag := max(minLag, int(s.filesThatFit())/2/s.forecast().Lanes())
 	for n, ok := plan.Pass(pos, lag); ok; n, ok = plan.Pass(pos, lag) {
-		if u := s.files[n].first; s.units[u].cost > 0 && !s.arriving(n) && s.Orders.Distance(n) > 2*lag {
+		if u := s.files[n].first; s.units[u].cost > 0 && !s.arriving(n) && s.forecast().NextUse(n) > 2*lag {
 			s.refund(u)
 			rt.finish(s, u)
 		}
@@ -231,7 +231,7 @@ func (s *dataSet) beingRead(n int32, now fabric.Instant) bool {
 // justBegun reports whether an entry is a record of a known order that must stay a little longer. Its visit is only its
 // first read, or even one that was meant for its neighbour.
 func (s *dataSet) justBegun(n int32, now fabric.Instant) bool {
-	return s.records != nil && s.Orders.Len() > 0 && s.beingRead(n, now) && s.seq-s.files[n].lastSeq < uint32(len(s.held)/4)
+	return s.records != nil && s.forecast().Any() && s.beingRead(n, now) && s.seq-s.files[n].lastSeq < uint32(len(s.held)/4)
 }
 
 func (s *dataSet) arriving(n int32) bool { return s.units[s.files[n].first].flags&inFlight != 0 }

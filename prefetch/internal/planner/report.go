@@ -17,7 +17,7 @@ func (p *Planner) Report(now fabric.Instant) prefetch.Report {
 	r.Bandwidth, r.RTT = p.dispatcher.link.Measured()
 	p.catalog.gatherCounters()
 	for _, s := range append(slices.Clone(p.catalog.sets), p.catalog.loose) {
-		if s.Orders.Searching() {
+		if s.orders.Searching() {
 			r.Pending++
 		}
 		s.account.AddTo(&r.Total)
@@ -29,7 +29,7 @@ func (p *Planner) Report(now fabric.Instant) prefetch.Report {
 			ID: s.id, Root: s.Root, Pattern: s.pattern(), Files: len(s.files), Bytes: s.bytes,
 			Opens: s.opens, Hits: max(0, s.hits), Read: s.read, Waited: s.waited, WaitedBytes: s.waitedBytes,
 			Held: s.heldBytes, Fetched: s.fetched(), Waiting: math.Round(100*s.waiting.at(now)) / 100,
-			Idle: s.idle(now), Models: s.account.Report(nameOf), Plans: s.Orders.Jobs(), Clients: s.clientNames(),
+			Idle: s.idle(now), Models: s.account.Report(nameOf), Plans: s.orders.Jobs(), Clients: s.clientNames(),
 		}
 		if s.records != nil {
 			job.Files, job.Records = len(s.records.inFile), len(s.files)
@@ -69,13 +69,13 @@ func (s *dataSet) pattern() string {
 	if s.scattered() {
 		return "random reads inside large files"
 	}
-	if text := s.described(); text != "" && s.Orders.Len() == 0 {
+	if text := s.described(); text != "" && !s.forecast().Any() {
 		return text
 	}
-	if s.strided() && s.Orders.Len() == 0 {
+	if s.strided() && !s.forecast().Any() {
 		return "strided reads inside large files"
 	}
-	if text := s.Orders.Describe(s.forOrders()); text != "" {
+	if text := s.orders.Describe(s.forOrders()); text != "" {
 		return text
 	}
 	switch s.returns.habit {
@@ -137,14 +137,14 @@ func (p *Planner) Explain(ino fabric.Ino) (job int, reasons []string) {
 // outlook says when a file of a data set is expected, and what keeps it from being fetched.
 func (p *Planner) outlook(s *dataSet, n int32, held bool) string {
 	var when string
-	switch d := s.Orders.Distance(n); {
+	switch d := s.forecast().NextUse(n); {
 	case s.fills():
 		return "The job reads it at random and it fits into the cache, so it is fetched whole."
 	case s.scattered():
 		return "The job reads it at random, so the cache's own policy decides."
 	case d != never:
 		when = fmt.Sprintf("The job will read it after about %d other files", d)
-	case s.Orders.Trusted():
+	case s.forecast().Trusted():
 		return "The job's known order does not read it again on this node."
 	case s.returns.habit == returnsSoon:
 		return "The job comes back to files shortly or not at all, so those that it read last are kept."

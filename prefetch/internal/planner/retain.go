@@ -71,7 +71,7 @@ func (rt *retainer) tick() {
 
 // retains reports whether the planner knows better than the cache's own policy what to keep of a data set.
 func (s *dataSet) retains() bool {
-	return !s.isLoose() && !s.scattered() && !s.Orders.OnePass(s.epochs)
+	return !s.isLoose() && !s.scattered() && !s.forecast().OnePass(s.epochs)
 }
 
 // limit returns the bytes that may be held after a fetch for a data set. Urgent fetches may reach into the margin
@@ -200,7 +200,7 @@ func (rt *retainer) adoptable(s *dataSet, u int32) bool {
 		return rt.makeRoom(s, model.Want{Distance: residual}, n)
 	}
 	// The room for urgent fetches would lie idle where no epoch and no order is followed.
-	for limit := rt.limit(s, !s.keepsToOrder() && s.Orders.Remaining() == 0); rt.held+n > limit; {
+	for limit := rt.limit(s, !s.keepsToOrder() && s.forecast().Remaining() == 0); rt.held+n > limit; {
 		if s.heldBytes+n <= s.share && rt.takeFromOthers(s) {
 			continue
 		}
@@ -228,7 +228,7 @@ func (rt *retainer) need(s *dataSet, u int32) int {
 	case un.cost > 0 && (model.SpecOf(un.model).Imminent || s.outlook(u) == model.Awaited):
 		return 0
 	}
-	d := s.Orders.Distance(un.file)
+	d := s.forecast().NextUse(un.file)
 	switch {
 	case d != never && (s.keepsToOrder() || d <= 4*rt.soon(s)):
 		return max(d, 1)
@@ -237,7 +237,7 @@ func (rt *retainer) need(s *dataSet, u int32) int {
 	case s.heads > 0:
 		return never
 	}
-	if !s.Orders.Trusted() && s.returns.habit == inEpochs && s.epochs.Residual(un.file) {
+	if !s.forecast().Trusted() && s.returns.habit == inEpochs && s.epochs.Residual(un.file) {
 		return residual
 	}
 	return never
@@ -314,7 +314,7 @@ func (rt *retainer) evictLesser(s *dataSet, density float64) bool {
 
 func (rt *retainer) release(s *dataSet, u int32) {
 	rt.letGo(s, u, Release)
-	s.Orders.Refetch(s.units[u].file)
+	s.forecast().Refetch(s.units[u].file)
 }
 
 // refund takes a unit that will go unread, although its model was right.
@@ -438,7 +438,7 @@ func (rt *retainer) divideSpace() {
 // the link's window takes about as long as one. A known order hides most of the delay, but its bytes still need the link.
 func (rt *retainer) worth(s *dataSet) float64 {
 	delay := 1.0
-	if s.Orders.Trusted() {
+	if s.forecast().Trusted() {
 		delay = 0.2
 	}
 	return (s.pace.weight + 1) * s.pressure() * (delay + 3*float64(s.meanSize())/float64(rt.link.Window(false)))
@@ -451,10 +451,10 @@ func (rt *retainer) horizon() time.Duration { return 6 * rt.link.Latency() }
 func (rt *retainer) soon(s *dataSet) int {
 	byTime := rt.horizon() / max(s.pace.interval, 10*time.Microsecond)
 	mean := s.meanSize()
-	return max(2, int(min(int64(byTime), 4*rt.link.Window(true)/mean, rt.space/4/mean))/s.Orders.Lanes())
+	return max(2, int(min(int64(byTime), 4*rt.link.Window(true)/mean, rt.space/4/mean))/s.forecast().Lanes())
 }
 
 // reach returns within how many visits a file must be read to be worth keeping.
 func (rt *retainer) reach(s *dataSet) int {
-	return s.Orders.Reach(follow.Budget{Soon: rt.soon(s), Share: s.share, MeanSize: s.meanSize()})
+	return s.forecast().Reach(follow.Budget{Soon: rt.soon(s), Share: s.share, MeanSize: s.meanSize()})
 }

@@ -21,7 +21,7 @@ func (s *dataSet) findRows(pass []record) (all []record) {
 		byFile[jump.Ino] = append(byFile[jump.Ino], jump)
 	}
 	place := map[fabric.Ino]int{}
-	for i, n := range s.Orders.FirstIndex() {
+	for i, n := range s.orders.FirstIndex() {
 		place[s.files[n].ino] = i
 	}
 	byName := func(a, b fabric.Ino) int { return cmp.Or(cmp.Compare(place[a], place[b]), cmp.Compare(a, b)) }
@@ -56,7 +56,7 @@ func (s *dataSet) addRows(rows, pass []record, second int) (begun []int32) {
 			}
 		}
 	}
-	s.Orders.SetFirstPass([][]int32{firstPass, randperm.Identity(len(s.files))}, visits)
+	s.orders.SetFirstPass([][]int32{firstPass, randperm.Identity(len(s.files))}, visits)
 	return begun
 }
 

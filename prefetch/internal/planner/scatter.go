@@ -87,7 +87,7 @@ func (sc *scatter) noteRecord(records *dataSet, sample bool) {
 	if records.learned() {
 		sc.records = records
 	}
-	if sample && records.Orders.Trusted() {
+	if sample && records.forecast().Trusted() {
 		sc.Explain()
 	}
 }
@@ -107,7 +107,7 @@ func (s *dataSet) countJump(begun, missed bool, now fabric.Instant) {
 // judge has the jumps judged. A job that begins to read at random gets a data set, and loses what was held for it.
 func (ob *observer) judge(s *dataSet, sc *scatter, a *prefetch.Access) {
 	wasRandom, wasBlended := sc.Random(), s.blended()
-	sc.Judge(ob.page, len(s.Orders.Jobs()) > 0)
+	sc.Judge(ob.page, s.orders.Planned())
 	ob.catalog.boundJumps(s, sc)
 	if wasBlended && !s.blended() {
 		ob.retainer.unholdAll(s)
@@ -120,7 +120,7 @@ func (ob *observer) judge(s *dataSet, sc *scatter, a *prefetch.Access) {
 			s.scatter = sc
 		}
 		ob.retainer.unholdAll(s)
-		s.Orders.Clear()
+		s.orders.Clear()
 		s.sweep++
 	}
 }

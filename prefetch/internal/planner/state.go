@@ -94,13 +94,13 @@ func (p *Planner) State() State {
 		st.Reads = append(st.Reads, e.Group)
 	}
 	for _, s := range p.catalog.sets {
-		if s.Orders.FirstIndex() == nil || s.records != nil {
+		if s.orders.FirstIndex() == nil || s.records != nil {
 			continue // made by a plan, which the job will submit again, or by an epoch of reads
 		}
-		seeds, repeats := s.Orders.Seeds()
+		seeds, repeats := s.orders.Seeds()
 		st.Sets = append(st.Sets, savedSet{
 			Root: s.Root, Kind: s.Kind, Seeds: seeds, Repeats: repeats,
-			Template: s.Parts.Clone(),
+			Template: s.parts.Clone(),
 			Files:    s.fingerprint(), Epoch: s.epochs.Number,
 			Read:     newBitmap(len(s.files), s.epochs.Read),
 			Residual: newBitmap(len(s.files), s.epochs.Residual),
@@ -136,8 +136,8 @@ func (p *Planner) restore(s *dataSet, visited []int32) {
 	}
 	old := p.saved[i]
 	p.saved = slices.Delete(p.saved, i, i+1)
-	s.Orders.SetSeeds(old.Seeds, old.Repeats)
-	s.Parts = old.Template
+	s.orders.SetSeeds(old.Seeds, old.Repeats)
+	s.parts = old.Template
 	if old.Files != s.fingerprint() {
 		return
 	}

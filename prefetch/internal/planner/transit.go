@@ -44,7 +44,7 @@ func (rt *retainer) planTransit() {
 		}
 		room := s.filesThatFit() * min(float64(memory)/float64(rt.space), 0.25)
 		missing := 1 - float64(s.share)/float64(s.bytes)
-		if reach := int(min(room/missing, float64(len(s.files)))) / s.Orders.Lanes(); reach >= rt.soon(s) {
+		if reach := int(min(room/missing, float64(len(s.files)))) / s.forecast().Lanes(); reach >= rt.soon(s) {
 			s.transit.room, s.transit.reach = int(room), reach
 		}
 	}
@@ -53,10 +53,10 @@ func (rt *retainer) planTransit() {
 // outrunsCache reports whether a fast job reads more small files than the cache holds, in a known order. Its epochs must
 // cover most of the data set, or the cache might keep the wrong part for ever.
 func (s *dataSet) outrunsCache() bool {
-	if s.fits() || s.share == 0 || s.records != nil || s.largeFiles() || !s.retains() || !s.Orders.Trusted() {
+	if s.fits() || s.share == 0 || s.records != nil || s.largeFiles() || !s.retains() || !s.forecast().Trusted() {
 		return false
 	}
-	return s.Orders.EpochVisits() >= len(s.files)*3/4 && s.pace.peak >= minTransitRate
+	return s.forecast().EpochVisits() >= len(s.files)*3/4 && s.pace.peak >= minTransitRate
 }
 
 // bypassesDisk reports whether the files that are fetched for a data set should now wait in memory.
@@ -67,7 +67,7 @@ func (s *dataSet) bypassesDisk() bool {
 // isReadOnce reports whether a wanted unit should wait in memory. The disk keeps those of the next epoch's first batches
 // that the memory has no room for.
 func (s *dataSet) isReadOnce(w model.Want) bool {
-	return s.bypassesDisk() && w.Distance <= s.transit.reach && !s.Orders.InFirstBatches(s.units[w.Unit].file, s.transit.reach)
+	return s.bypassesDisk() && w.Distance <= s.transit.reach && !s.forecast().InFirstBatches(s.units[w.Unit].file, s.transit.reach)
 }
 
 // addReadOnce takes a unit that is about to be held in memory, and gives up an old one that its job has skipped.
@@ -78,7 +78,7 @@ func (rt *retainer) addReadOnce(s *dataSet, u int32) {
 	for range t.latest.len() - 2*t.room {
 		switch old := t.latest.pop(); {
 		case s.units[old].flags&inMemory == 0:
-		case s.units[old].flags&inFlight != 0 || s.Orders.Distance(s.units[old].file) <= t.reach:
+		case s.units[old].flags&inFlight != 0 || s.forecast().NextUse(s.units[old].file) <= t.reach:
 			t.latest.push(old)
 		default:
 			rt.release(s, old)
@@ -90,11 +90,11 @@ func (rt *retainer) addReadOnce(s *dataSet, u int32) {
 func (rt *retainer) transitReach(s *dataSet) int {
 	switch {
 	case s.sliced():
-		return s.records.slicing.reach / s.Orders.Lanes()
+		return s.records.slicing.reach / s.forecast().Lanes()
 	case s.bypassesDisk():
 		return s.transit.reach
 	case rt.siteTransit > 0:
-		return max(2*rt.soon(s), int(rt.siteTransit/s.meanSize())/s.Orders.Lanes())
+		return max(2*rt.soon(s), int(rt.siteTransit/s.meanSize())/s.forecast().Lanes())
 	}
 	return never
 }

@@ -29,7 +29,7 @@ func (v *view) Set() model.Set {
 	set.Epochs = v.epochs
 	set.Misses, set.Share, set.Fits = v.opens-v.hits, v.share, v.fits()
 	if v.records == nil {
-		set.Sorted = v.Orders.FirstIndex()
+		set.Sorted = v.orders.FirstIndex()
 	}
 	if v.scatter != nil {
 		set.Jumps = v.scatter.Tracker
@@ -57,12 +57,14 @@ func (v *view) Locate(ino fabric.Ino, size int64, kind prefetch.Kind) (model.Vie
 func (v *view) Reach() (int, bool) {
 	return v.dispatcher.retainer.transitReach(v.dataSet), v.bypassesDisk()
 }
-func (v *view) Soon() int         { return v.dispatcher.retainer.soon(v.dataSet) }
-func (v *view) Ordered() bool     { return v.Orders.Trusted() }
-func (v *view) ExpectsRest() bool { return v.confident() && v.mayGuess() }
+func (v *view) Soon() int                { return v.dispatcher.retainer.soon(v.dataSet) }
+func (v *view) Ordered() bool            { return v.forecast().Trusted() }
+func (v *view) Upcoming() model.Upcoming { return &v.orders }
+func (v *view) Parts() *model.Parts      { return &v.parts }
+func (v *view) ExpectsRest() bool        { return v.confident() && v.mayGuess() }
 func (v *view) Wanted(u int32) bool {
 	r := v.rangeOf(u)
-	return v.Parts.Wanted(r.Off, r.Len, v.files[v.units[u].file].size)
+	return v.parts.Wanted(r.Off, r.Len, v.files[v.units[u].file].size)
 }
 func (v *view) Kept(u int32) bool { return (v.heads == 0 || v.inHead(u)) && v.Wanted(u) }
 
