@@ -45,7 +45,8 @@ func (rt *retainer) sizeHeads(s *dataSet) {
 // headsFor returns the length of the heads in steps, or 0 if whole files serve the job better.
 func (rt *retainer) headsFor(s *dataSet) int64 {
 	wanted := float64(s.bytes) * s.parts.Coverage()
-	if !s.retains() || s.returns.habit == returnsSoon || s.forecast().Trusted() || len(s.units) < 4*len(s.files) || float64(s.share) >= wanted {
+	keptOtherwise := !s.retains() || s.returns.habit == returnsSoon || s.forecast().Trusted()
+	if keptOtherwise || len(s.units) < 4*len(s.files) || float64(s.share) >= wanted {
 		return 0
 	}
 	forReadAhead := min(max(s.share/8, 2*rt.link.Window(true)), s.share/3)

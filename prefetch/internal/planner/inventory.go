@@ -85,9 +85,9 @@ func (p *Planner) Surveyed(now fabric.Instant, c detect.Candidate, inv *Inventor
 		return
 	}
 	s.sweep = p.rand(1 << 30)
-	slices.SortFunc(visited, func(a, b int32) int {
-		return cmp.Compare(p.catalog.loose.files[p.catalog.loose.find(s.files[a].ino)].lastSeq, p.catalog.loose.files[p.catalog.loose.find(s.files[b].ino)].lastSeq)
-	})
+	loose := p.catalog.loose
+	lastVisit := func(n int32) uint32 { return loose.files[loose.find(s.files[n].ino)].lastSeq }
+	slices.SortFunc(visited, func(a, b int32) int { return cmp.Compare(lastVisit(a), lastVisit(b)) })
 	if fresh {
 		p.restore(s, visited)
 	}

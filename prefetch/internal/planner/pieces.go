@@ -33,7 +33,9 @@ type piece struct {
 
 // findPiece returns the place of the first unread piece that begins at or after an offset.
 func (dp *dispatcher) findPiece(ino fabric.Ino, off int64) int {
-	return sort.Search(len(dp.pieces), func(i int) bool { return dp.pieces[i].Ino > ino || dp.pieces[i].Ino == ino && dp.pieces[i].Off >= off })
+	return sort.Search(len(dp.pieces), func(i int) bool {
+		return dp.pieces[i].Ino > ino || dp.pieces[i].Ino == ino && dp.pieces[i].Off >= off
+	})
 }
 
 func (v *view) ExpectPiece(m gate.Model, context uint8, r record) {

@@ -172,7 +172,8 @@ func (p *Planner) tick() {
 		}
 	}
 	// Learned records help only a job that reads them in epochs.
-	if i := slices.IndexFunc(p.catalog.sets, func(s *dataSet) bool { return s.learned() && !s.epochs.Regular() && !s.forecast().Trusted() }); i >= 0 {
+	useless := func(s *dataSet) bool { return s.learned() && !s.epochs.Regular() && !s.forecast().Trusted() }
+	if i := slices.IndexFunc(p.catalog.sets, useless); i >= 0 {
 		p.catalog.drop(p.catalog.sets[i])
 	}
 	p.retainer.tick()
