@@ -31,6 +31,14 @@ type modelAccount struct {
 	recentUsed, recentWasted    int64
 }
 
+// budgeted returns the part of a model's bytes that counts against the budget.
+func budgeted(m Model, n int64) int64 {
+	if m == Unbudgeted {
+		return 0
+	}
+	return n
+}
+
 // Read counts bytes that a client read.
 func (a *Account) Read(n int64) {
 	a.read += n
@@ -48,7 +56,7 @@ func (a *Account) Missed(n int64) { a.needed += n }
 // Fetched counts bytes that a model fetches. A negative n takes back bytes that turned out to be cached.
 func (a *Account) Fetched(m Model, n int64) {
 	a.models[m].fetched += n
-	a.unread += n
+	a.unread += budgeted(m, n)
 }
 
 // Used counts fetched bytes that a client went on to read; late means that it had to wait for them.
@@ -59,15 +67,15 @@ func (a *Account) Used(m Model, n int64, late bool) {
 		a.models[m].used += n
 	}
 	a.models[m].recentUsed += n
-	a.unread -= n
+	a.unread -= budgeted(m, n)
 	a.needed += n
 }
 
 // Wasted counts fetched bytes that were given up unread.
 func (a *Account) Wasted(m Model, n int64) {
 	a.models[m].wasted += n
-	a.models[m].recentWasted += n
-	a.wasted += n
+	a.models[m].recentWasted += budgeted(m, n)
+	a.wasted += budgeted(m, n)
 }
 
 // Allows reports whether the mode's budget has room for n more bytes.

@@ -14,6 +14,10 @@ type Model uint8
 // Models bounds the values of Model.
 const Models = 16
 
+// Unbudgeted is the model whose own rule bounds its waste. Its bytes count neither against the budget of balanced mode nor for
+// the waste guard, and the gate is not asked about them.
+const Unbudgeted Model = 14
+
 // Features describe a prediction.
 type Features struct {
 	Model   Model
@@ -72,6 +76,9 @@ func (g *Gate) Probability(f Features) float64 { return g.probability(f.slots())
 
 // Learn takes the outcome of one prediction.
 func (g *Gate) Learn(f Features, used bool) {
+	if f.Model == Unbudgeted {
+		return
+	}
 	slots := f.slots()
 	step := -g.probability(slots)
 	if used {

@@ -78,6 +78,8 @@ func (m *containers) Observe(v View, e *Event) {
 	case f.Units <= 1:
 	case e.What == Arriving:
 		m.claim(v, e)
+	case e.What == Waited:
+		e.Claim.Indexed = m.indexed(e)
 	case e.What == Read:
 		m.read(v, e)
 	case e.What == Visit && (f.Kind == prefetch.Zip || f.Kind == prefetch.Parquet): // the reader goes to the index at the end first
@@ -99,7 +101,7 @@ func expectRange(v View, f *File, from, to, at int64, context uint8) {
 // it has jumped to is then left to read-ahead.
 func (m *containers) claim(v View, e *Event) {
 	l, f, end := m.layouts[e.Ino], &e.File, e.Off+e.Len
-	e.Claim.Indexed = format.Indexed(f.Kind) || format.Indexed(e.Kind) || l != nil && format.Indexed(l.kind)
+	e.Claim.Indexed = m.indexed(e)
 	if l == nil || len(l.tensors) == 0 || l.size != e.Size {
 		return
 	}
@@ -112,6 +114,12 @@ func (m *containers) claim(v View, e *Event) {
 	if i, ok := l.memberAt(end - 1); ok && l.queued[i] {
 		e.Claim.Lead = l.members[i].Off + l.members[i].Len - end
 	}
+}
+
+// indexed reports whether a file is a container, by its name or its content.
+func (m *containers) indexed(e *Event) bool {
+	l := m.layouts[e.Ino]
+	return format.Indexed(e.File.Kind) || format.Indexed(e.Kind) || l != nil && format.Indexed(l.kind)
 }
 
 // mayHideIndex reports whether a read justifies a look at a file's first bytes. Hugging Face's cache names files by their

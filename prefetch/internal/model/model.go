@@ -52,6 +52,7 @@ const (
 	UnitRead             // the first read of Event.Unit in this visit
 
 	EarlierVisit // the last visit to a file from before it was in the data set
+	Waited       // an open or a read of a file has waited for the hub
 	JumpMiss     // the first miss in a jump of a job that reads at random; Event.Sample is what the jump has read so far
 	RowMiss      // the first miss in a learned row, which is Event.Sample
 	RecordMiss   // a miss in a record, which is Event.Sample and has File as its entry
@@ -69,7 +70,7 @@ type Event struct {
 	prefetch.Access
 	File     File
 	Unit     int32
-	Run      int64        // Arriving: the bytes that the reader has read in a row
+	Run      int64        // Arriving, Waited: the bytes that the reader has read in a row
 	Sample   extent.Range // JumpMiss, RowMiss, RecordMiss
 	Expected bool         // Matched: a known order expected the visit
 

@@ -247,14 +247,6 @@ func TestFillWantsOnlyTheFilesThatAreRead(t *testing.T) {
 	wantUnits(t, b.pull(false), 4, 5, 0, 1)
 }
 
-func TestTinyWantsAllFilesOnceSomeHaveMissed(t *testing.T) {
-	b := newBench(Tiny, 3, 1)
-	b.set.MeanSize, b.set.Fits = 200, true
-	wantUnits(t, b.pull(false))
-	b.set.Misses = tinyMisses
-	wantUnits(t, b.pull(false), 0, 1, 2)
-}
-
 func TestUnreadLeavesOutTheShardsOfOtherNodes(t *testing.T) {
 	b := newBench(Epoch, 14, 1)
 	b.visit(9, 1, 13)

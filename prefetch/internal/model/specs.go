@@ -43,7 +43,8 @@ const (
 	Stride
 	Sample
 	Trail
-	Tiny
+	_    // was a model for tiny files
+	Rest = gate.Unbudgeted
 )
 
 // Specs lists the models in the order in which they see events and are asked for wants.
@@ -59,9 +60,9 @@ var Specs = []Spec{
 	{ID: Successor, Name: "successor", New: newSuccessor, Shared: true, Lifetime: NextFiles, Imminent: true},
 	{ID: Walk, Name: "walk", New: func() Model { return &walking{} }, Shared: true, Lifetime: NextFiles},
 	{ID: Fill, Name: "fill", New: func() Model { return &fill{} }, Credit: 7},
-	{ID: Tiny, Name: "tiny", New: func() Model { return &tiny{} }, Credit: 63},
 	{ID: Epoch, Name: "epoch", New: func() Model { return &unread{} }, Speculative: true},
 	{ID: FirstEpoch, Name: "listing", Speculative: true},
+	{ID: Rest, Name: "rest", New: newBetting, Shared: true, Lifetime: NextFiles},
 }
 
 var byID = func() (specs [gate.Models]Spec) {

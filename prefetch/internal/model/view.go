@@ -65,6 +65,7 @@ const MaxPieces = 1024
 // Limits are those of the link and the cache.
 type Limits struct {
 	Latency     time.Duration // of a fetch
+	Rate        float64       // of the link, in bytes per second; a guess until it has been full
 	Window      int64         // the bytes in flight that keep the link busy
 	Background  int64         // the same for fetches that are not urgent
 	ReadAhead   int64         // the most bytes ahead of one reader
@@ -79,7 +80,6 @@ type Set struct {
 	Files    int
 	MeanSize int64
 	Visits   uint32
-	Misses   int64 // visits that waited
 	Share    int64 // its bytes of the cache
 	Spare    int64 // the bytes that may be risked on a weak guess
 	// Sweep changes whenever a model that has gone through all files should begin again. It is random, and negative while
@@ -89,6 +89,7 @@ type Set struct {
 	Epochs   *epoch.Tracker // what the job has read in this epoch; nil outside data sets
 	Records  bool           // its entries are ranges of files
 	Sparse   bool           // the job reads small parts of large files
+	Strided  bool           // those parts lie at even distances
 	InEpochs bool
 	Fits     bool // into its share of the cache
 	// Sorted is the files in the order of their names, if that is known.

@@ -55,6 +55,7 @@ func (dp *dispatcher) admit(s *dataSet, f gate.Features, bytes int64) model.Verd
 	}
 	s.account.Credit = max(s.account.Credit, spec.Credit*s.read)
 	switch {
+	case f.Model == gate.Unbudgeted && s.speculates():
 	case s.account.Silenced(f.Model, dp.retainer.space) || spec.Speculative && s.fallsBack():
 		return no
 	case !s.account.Allows(s.mode, bytes):
@@ -157,8 +158,9 @@ func (dp *dispatcher) expireUnit(e expiry) {
 	f := &s.files[un.file]
 	open, arriving := f.visits != 0 && f.idle(dp.now) < staleAfter, un.flags&inFlight != 0
 	crowded := s.isLoose() && s.heldBytes >= dp.retainer.looseRoom()/2
+	waitsItsTurn := model.SpecOf(un.model).Lifetime == 0 || un.model == model.Rest && !s.isLoose()
 	switch {
-	case un.slot == 0 || model.SpecOf(un.model).Lifetime == 0 || un.cost == 0 && s.retains():
+	case un.slot == 0 || waitsItsTurn || un.cost == 0 && s.retains():
 	case open && !arriving && crowded && s.outlook(e.unit) == model.Overtaken:
 		s.account.IgnoreWaste(un.model, int64(un.cost)) // every stream overshoots; the gate learns which are worth it
 		dp.retainer.letGo(s, e.unit, Unhold)

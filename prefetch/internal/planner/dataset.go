@@ -80,6 +80,9 @@ type traffic struct {
 
 func (s *dataSet) isLoose() bool { return s.id == 0 }
 
+// speculates reports whether the mode allows fetches that are less than certain.
+func (s *dataSet) speculates() bool { return s.mode == prefetch.Balanced || s.mode == prefetch.Eager }
+
 // idle returns for how long the data set has not been used. One visit to a large file may take hours.
 func (s *dataSet) idle(now fabric.Instant) time.Duration {
 	return max(0, now.Sub(max(s.last, s.lastRead)))

@@ -33,6 +33,7 @@ type dispatcher struct {
 	batch        Batch // being filled
 	fetches      int   // in flight
 	saturated    bool  // the link has been full since the last tick
+	filled       bool  // it has been full at some time
 	emptyBatches int   // in a row, that have fetched nothing
 	shortBatches int
 	turn         int // which data set is served first
@@ -50,8 +51,21 @@ type wants struct {
 
 func (dp *dispatcher) tick() {
 	dp.gate.Reprice(dp.saturated)
+	dp.filled = dp.filled || dp.saturated
 	dp.saturated = false
 	dp.emptyBatches = 0
+}
+
+// assumedRate is the least bytes per second that a link is taken to have until it has been full. Small fetches do not show more
+// than their own rate.
+const assumedRate = 30e6
+
+func (dp *dispatcher) rate() float64 {
+	measured, _ := dp.link.Measured()
+	if dp.filled && dp.link.Settled() {
+		return float64(measured)
+	}
+	return max(float64(measured), assumedRate)
 }
 
 // watching reports whether any fetched unit or piece has yet to expire.

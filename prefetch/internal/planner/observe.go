@@ -96,6 +96,7 @@ func (ob *observer) observeFile(s *dataSet, n int32, a *prefetch.Access, run int
 	switch {
 	case a.Op == prefetch.Wait:
 		ob.wait(s, f, a)
+		ob.show(s, model.Waited, n, a)
 	case a.Op == prefetch.Read && a.Len > 0:
 		s.count(a)
 		if a.Hit == prefetch.Resident && f.size <= fetchedAtOnce && f.shift&waitedBit != 0 { // the bytes came with that wait

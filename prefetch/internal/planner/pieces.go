@@ -39,8 +39,8 @@ func (dp *dispatcher) findPiece(ino fabric.Ino, off int64) int {
 }
 
 func (v *view) ExpectPiece(m gate.Model, context uint8, r record) {
-	dp, speculates := v.dispatcher, v.mode == prefetch.Balanced || v.mode == prefetch.Eager
-	if !speculates || r.Len <= 0 || v.pieces.len() >= model.MaxPieces || len(dp.pieces) >= maxUnreadPieces {
+	dp := v.dispatcher
+	if !v.speculates() || r.Len <= 0 || v.pieces.len() >= model.MaxPieces || len(dp.pieces) >= maxUnreadPieces {
 		return
 	}
 	pc := &piece{record: r, set: v.dataSet, features: gate.Features{Model: m, Context: context, Set: uint64(v.Root)}, queued: true}

@@ -19,7 +19,8 @@ func (v *view) Now() fabric.Instant { return v.env.now }
 
 func (v *view) Limits() model.Limits {
 	dp := v.dispatcher
-	return model.Limits{Latency: dp.link.Latency(), Window: dp.link.Window(true), Background: dp.link.Window(false),
+	return model.Limits{Latency: dp.link.Latency(), Rate: dp.rate(),
+		Window: dp.link.Window(true), Background: dp.link.Window(false),
 		ReadAhead: dp.cfg.ReadAhead, Space: dp.retainer.space, Free: dp.retainer.space - dp.retainer.held, Page: dp.page}
 }
 
@@ -27,7 +28,7 @@ func (v *view) Set() model.Set {
 	set := model.Set{ID: v.id, Mode: v.mode, Files: len(v.files), MeanSize: v.meanSize(), Visits: v.seq, Spare: v.account.Spare(),
 		Sweep: v.sweep, Records: v.records != nil, Sparse: v.scattered() || v.strided(), InEpochs: v.returns.habit == inEpochs}
 	set.Epochs = v.epochs
-	set.Misses, set.Share, set.Fits = v.opens-v.hits, v.share, v.fits()
+	set.Share, set.Fits, set.Strided = v.share, v.fits(), v.strided()
 	if v.records == nil {
 		set.Sorted = v.orders.FirstIndex()
 	}

@@ -76,8 +76,8 @@ type dir struct {
 // Walker follows the reads and listings outside data sets. The zero value is ready.
 type Walker struct {
 	dirs     map[fabric.Ino]*dir
-	known    int // entries of all dirs
-	listings int
+	known    int                 // entries of all dirs
+	listings map[fabric.Ino]bool // in progress
 	last     fabric.Instant
 
 	recent    [8]fabric.Ino // directories of the last visits
@@ -96,6 +96,9 @@ type Walker struct {
 func (w *Walker) touch(now fabric.Instant) {
 	if w.dirs == nil || now.Sub(w.last) > idle || w.known+len(w.dirs) > maxKnown {
 		*w = Walker{dirs: map[fabric.Ino]*dir{}, listings: w.listings, listing: queue{id: 1}}
+	}
+	if w.listings == nil {
+		w.listings = map[fabric.Ino]bool{}
 	}
 	w.last = now
 }
@@ -151,6 +154,12 @@ func (w *Walker) Visit(a *prefetch.Access) bool {
 	w.reading.deep = w.completed >= 2
 	w.climb(a, copying)
 	return d.walked && (a.Size < leastSample || d.visits <= 2*fewVisits || d.inOrder())
+}
+
+// Follows reports whether the walker is predicting the files of a directory.
+func (w *Walker) Follows(ino fabric.Ino) bool {
+	d := w.dirs[ino]
+	return d != nil && d.walked
 }
 
 // step records how far a visit is from the one before, in both orders.
@@ -222,7 +231,7 @@ func (w *Walker) ClientListed(a *prefetch.Access) {
 
 // NextListing returns a directory that the caller should list and pass to Listed.
 func (w *Walker) NextListing() (fabric.Ino, bool) {
-	if w.listings >= maxListings {
+	if len(w.listings) >= maxListings {
 		return 0, false
 	}
 	var d *dir
@@ -238,16 +247,16 @@ func (w *Walker) NextListing() (fabric.Ino, bool) {
 		return 0, false
 	}
 	d.requested = true
-	w.listings++
+	w.listings[d.ino] = true
 	return d.ino, true
 }
 
 // Listed takes the entries of a directory, in the order of its listing. complete is false if there were more than
-// MaxEntries or the listing failed.
+// MaxEntries or the listing failed. It ignores a listing that it has not asked for.
 func (w *Walker) Listed(ino fabric.Ino, entries []Entry, complete bool) {
-	w.listings--
-	d := w.dirs[ino]
-	if d == nil || d.listed {
+	d, asked := w.dirs[ino], w.listings[ino]
+	delete(w.listings, ino)
+	if !asked || d == nil || d.listed {
 		return
 	}
 	if d.listed, d.tooLarge = true, !complete; !complete {

@@ -1,0 +1,166 @@
+package model
+
+import (
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/prefetch"
+	"github.com/spokefs/spokefs/prefetch/internal/extent"
+	"github.com/spokefs/spokefs/prefetch/internal/rest"
+)
+
+const (
+	// maxSetBets bounds the data sets whose waits are counted.
+	maxSetBets = 64
+	// maxBegun bounds the files of which a part has been offered.
+	maxBegun = 256
+	// maxSetFiles bounds the files of a data set that is fetched whole, since the spoke keeps the smallest in memory.
+	maxSetFiles = 1 << 18
+)
+
+// betting fetches the rest of a file, a directory, a tree or a data set in which a reader keeps waiting. Package rest has the
+// rule. A data set counts by itself because its directories may be too large for a listing.
+type betting struct {
+	silent
+	ledger rest.Ledger
+	cursor map[fabric.Ino]int32 // the next unit of each file that has been begun
+	sets   map[int]*setBet
+}
+
+// setBet is the waits in one data set, and how far it has been fetched.
+type setBet struct {
+	waits      rest.Tally
+	sweep      int
+	file, unit int32
+}
+
+func newBetting() Model { return &betting{cursor: map[fabric.Ino]int32{}, sets: map[int]*setBet{}} }
+
+// termsOf leaves half of the cache to everything else.
+func termsOf(v View) rest.Terms {
+	l := v.Limits()
+	return rest.Terms{Rate: l.Rate, Room: l.Space / 2}
+}
+
+func (m *betting) Observe(v View, e *Event) {
+	switch e.What {
+	case Waited:
+		if unpredictable(e) && applies(v) {
+			m.waited(v, e)
+		}
+	case Listed:
+		m.ledger.Listed(e.Ino, e.Entries, e.Complete)
+	case Step:
+		m.review(v)
+	case Tick:
+		m.ledger.Expire(v.Now())
+		if len(m.cursor) > maxBegun { // of bets that were given up
+			clear(m.cursor)
+		}
+	}
+}
+
+// unpredictable reports whether a wait is the cost of a miss that no model can do anything about.
+func unpredictable(e *Event) bool {
+	if e.Hit != prefetch.Miss || e.Mode != prefetch.Balanced && e.Mode != prefetch.Eager {
+		return false
+	}
+	if e.Size <= extent.WholeFile {
+		return !e.Claim.Walked
+	}
+	streamed := e.Run >= e.Off+e.Len || e.Run > extent.WholeFile
+	return !streamed && !e.Claim.Indexed
+}
+
+// applies reports whether the rule applies to a data set. One that does not fit needs all of its share for what it reads.
+func applies(v View) bool {
+	s := v.Set()
+	speculates := s.Mode == prefetch.Balanced || s.Mode == prefetch.Eager
+	return speculates && !s.Strided && (s.Loose() || s.Fits && !s.Records && !v.Ordered())
+}
+
+func (m *betting) waited(v View, e *Event) {
+	// What takes longer than a fetch or two has waited for bandwidth, of which a bet leaves even less.
+	w := rest.Wait{End: v.Now(), Took: min(e.Waited, 2*v.Limits().Latency)}
+	w = m.ledger.Waited(&e.Access, w, termsOf(v))
+	s := v.Set()
+	if s.Loose() || s.Files > maxSetFiles {
+		return
+	}
+	if m.sets[s.ID] == nil {
+		if len(m.sets) >= maxSetBets {
+			clear(m.sets)
+		}
+		m.sets[s.ID] = &setBet{sweep: s.Sweep}
+	}
+	m.sets[s.ID].waits.Add(w)
+}
+
+func (m *betting) review(v View) {
+	m.ledger.Review(v.Now(), termsOf(v))
+	for dir, ok := m.ledger.NextListing(); ok; dir, ok = m.ledger.NextListing() {
+		v.List(dir)
+	}
+}
+
+func (m *betting) Propose(v View, urgent bool) Verdict {
+	switch {
+	case urgent:
+		return Refused
+	case v.Set().Loose():
+		return m.proposePlaces(v)
+	}
+	return m.proposeSet(v)
+}
+
+// proposePlaces offers the files of the ledger's bets, whichever data sets have them.
+func (m *betting) proposePlaces(v View) Verdict {
+	terms := termsOf(v)
+	for next, ok := m.ledger.Next(terms); ok; next, ok = m.ledger.Next(terms) {
+		owner, f := v.Locate(next.Ino, next.Size, next.Kind)
+		verdict, unit := Refused, m.cursor[f.Ino]
+		if applies(owner) {
+			verdict = offerOnce(owner, f, &unit)
+		}
+		if verdict == Issued {
+			m.ledger.Fetched(v.Now())
+		}
+		if verdict != Refused {
+			m.cursor[f.Ino] = unit
+			return verdict
+		}
+		delete(m.cursor, f.Ino)
+		m.ledger.Offered(next.Ino)
+	}
+	return Refused
+}
+
+func (m *betting) proposeSet(v View) Verdict {
+	s := v.Set()
+	b := m.sets[s.ID]
+	if b == nil {
+		return Refused
+	}
+	if s.Sweep != b.sweep { // a new epoch, or files have been evicted
+		*b = setBet{waits: b.waits, sweep: s.Sweep}
+	}
+	bytes := int64(s.Files) * s.MeanSize
+	terms := rest.Terms{Rate: v.Limits().Rate, Room: v.Limits().Space}
+	if s.Sweep < 0 || int(b.file) >= s.Files || !b.waits.Pays(s.Files, bytes, terms) || !applies(v) {
+		return Refused
+	}
+	for ; int(b.file) < s.Files; b.file++ {
+		if verdict := offerOnce(v, v.File(b.file), &b.unit); verdict != Refused {
+			return verdict
+		}
+	}
+	return Refused
+}
+
+// offerOnce offers the units of a file from *next on, and moves past one that is issued. A unit that has been read is let go as
+// soon as its fetch ends, so it would be issued again and again.
+func offerOnce(v View, f File, next *int32) Verdict {
+	verdict := offerFile(v, Want{Model: Rest, Distance: Never, Bulk: v.Set().Loose()}, f, next, nil)
+	if verdict == Issued {
+		*next++
+	}
+	return verdict
+}

@@ -1,0 +1,302 @@
+package rest
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/prefetch"
+	"github.com/spokefs/spokefs/prefetch/internal/extent"
+	"github.com/spokefs/spokefs/prefetch/internal/walk"
+)
+
+const (
+	// The ledger starts again once it knows maxKnown files and directories, or is maxAge old, since listings go stale.
+	maxKnown = 1 << 18
+	maxAge   = 10 * time.Minute
+
+	maxListings = 64 // in progress
+	// reviewEvery bounds how often the sizes of trees are added up.
+	reviewEvery = 25 * time.Millisecond
+)
+
+// file is a file that has been listed or waited for.
+type file struct {
+	walk.File
+	waits   Tally
+	offered bool // Next has returned it and has gone on
+	bet     *bet // on this file alone, or nil
+}
+
+// dir is a directory that has been listed, or that is above a file that was waited for.
+type dir struct {
+	ino     fabric.Ino
+	parent  *dir // nil until an access or a listing shows it
+	files   []*file
+	subdirs []*dir
+
+	listed  bool
+	unknown bool // its listing has failed, or is too long
+}
+
+// scope is the files of one kind in a directory, or in its whole tree.
+type scope struct {
+	dir  *dir
+	kind prefetch.Kind
+	tree bool
+}
+
+// place is what has happened in a scope.
+type place struct {
+	scope
+	waits   Tally
+	through *dir  // of a tree: the subdirectory that had the latest wait, or dir itself
+	spread  bool  // waits have come through several of those
+	least   int64 // what its rest is known to cost at least
+	bet     *bet  // nil until the waits have paid for it
+	due     bool  // it is among the ledger's due places
+}
+
+// bet is the files that the waits in one place have paid for.
+type bet struct {
+	waits *Tally
+	cost  int64
+	files []*file // that are left, in the order of fetching
+}
+
+// Ledger counts the waits in files, directories and trees, and returns the files that they pay for. The zero value is ready.
+type Ledger struct {
+	began  fabric.Instant
+	active fabric.Instant // the last wait, or the last file that was fetched
+	files  map[fabric.Ino]*file
+	dirs   map[fabric.Ino]*dir
+	places map[scope]*place
+
+	due      []*place // that have had a wait or lack a listing
+	reviewed fabric.Instant
+	unlisted []*dir
+	listing  map[fabric.Ino]bool // in progress
+
+	bets []*bet // the last is served first
+}
+
+// Waited takes a wait for the file of an access, and returns it as it counts for anything larger than the file.
+func (l *Ledger) Waited(a *prefetch.Access, w Wait, terms Terms) Wait {
+	l.renew(w.End)
+	f := l.file(walk.File{Ino: a.Ino, Size: a.Size, Kind: a.Kind})
+	small := a.Size <= extent.WholeFile
+	again := f.waits.count > 0 && !f.waits.paused(w.End)
+	f.waits.Add(w)
+	// A reader that takes one piece of each large file would gain nothing from having them whole.
+	w.Minor = small && again || !small && f.waits.count < minWaits
+	if !small && f.bet == nil && f.waits.Pays(1, f.Size, terms) {
+		f.bet = &bet{waits: &f.waits, cost: f.Size, files: []*file{f}}
+	}
+	if a.Parent != 0 {
+		l.charge(l.link(a), a.Kind, w)
+	}
+	l.serveFirst(f.bet)
+	return w
+}
+
+// renew forgets everything after a pause, or when the ledger is too old or too large.
+func (l *Ledger) renew(now fabric.Instant) {
+	worn := now.Sub(l.began) > maxAge && len(l.bets) == 0 || l.known() > maxKnown
+	if l.files == nil || now.Sub(l.active) > maxPause || worn {
+		*l = Ledger{began: now, files: map[fabric.Ino]*file{}, dirs: map[fabric.Ino]*dir{}, places: map[scope]*place{}, listing: l.listing}
+	}
+	if l.listing == nil {
+		l.listing = map[fabric.Ino]bool{}
+	}
+	l.active = now
+}
+
+func (l *Ledger) known() int { return len(l.files) + len(l.dirs) + len(l.places) }
+
+func (l *Ledger) file(seen walk.File) *file {
+	f := l.files[seen.Ino]
+	if f == nil {
+		f = &file{}
+		l.files[seen.Ino] = f
+	}
+	f.File = seen
+	return f
+}
+
+func (l *Ledger) dir(ino fabric.Ino) *dir {
+	d := l.dirs[ino]
+	if d == nil {
+		d = &dir{ino: ino}
+		l.dirs[ino] = d
+	}
+	return d
+}
+
+// link records the directories above an access, and returns the one that has its file.
+func (l *Ledger) link(a *prefetch.Access) *dir {
+	d := l.dir(a.Parent)
+	child := d
+	for _, ino := range a.Above {
+		if ino == 0 || ino == child.ino {
+			break
+		}
+		child.parent = l.dir(ino)
+		child = child.parent
+	}
+	return d
+}
+
+// charge adds a wait to its directory and to all trees above it. A tree is a candidate only if the waits are spread in it, or
+// else the waits in one directory would pay for its neighbours.
+func (l *Ledger) charge(d *dir, kind prefetch.Kind, w Wait) {
+	var paid []*bet
+	own := l.add(scope{d, kind, false}, w)
+	if own.waits.count >= minWaits {
+		l.makeDue(own)
+	}
+	paid = append(paid, own.bet)
+	// Renames can leave a cycle among the parents that were seen.
+	for through, depth := d, 0; d != nil && depth < fabric.MaxDepth; depth++ {
+		tree := l.add(scope{d, kind, true}, w)
+		tree.spread = tree.spread || tree.through != nil && tree.through != through
+		tree.through = through
+		if tree.spread && tree.waits.count >= minTreeWaits {
+			l.makeDue(tree)
+		}
+		paid = append(paid, tree.bet)
+		through, d = d, d.parent
+	}
+	for _, b := range slices.Backward(paid) {
+		l.serveFirst(b)
+	}
+}
+
+func (l *Ledger) add(s scope, w Wait) *place {
+	p := l.places[s]
+	if p == nil || p.waits.paused(w.End) {
+		p = &place{scope: s}
+		l.places[s] = p
+	}
+	p.waits.Add(w)
+	return p
+}
+
+func (l *Ledger) makeDue(p *place) {
+	if !p.due && p.bet == nil {
+		p.due = true
+		l.due = append(l.due, p)
+	}
+}
+
+// serveFirst moves a bet ahead of all others, since its reader is waiting. b may be nil.
+func (l *Ledger) serveFirst(b *bet) {
+	if b != nil && !b.over() {
+		l.bets = append(slices.DeleteFunc(l.bets, func(other *bet) bool { return other == b }), b)
+	}
+}
+
+// Review makes the bets that the waits pay for by now, and finds the directories that have to be listed to tell.
+func (l *Ledger) Review(now fabric.Instant, terms Terms) {
+	if len(l.due) == 0 || now.Sub(l.reviewed) < reviewEvery {
+		return
+	}
+	l.reviewed = now
+	l.unlisted = l.unlisted[:0]
+	// The smallest place is listed first, because its bet can begin soonest.
+	slices.SortStableFunc(l.due, func(a, b *place) int { return cmp.Compare(a.least, b.least) })
+	for _, p := range l.due {
+		p.due = !p.waits.paused(now) && l.review(p, terms)
+	}
+	l.due = slices.DeleteFunc(l.due, func(p *place) bool { return !p.due })
+}
+
+// review bets on a place if its waits pay for that. It reports whether it needs further listings to tell.
+func (l *Ledger) review(p *place, terms Terms) (needsListings bool) {
+	allowance := p.waits.allowance(terms)
+	if p.least > allowance {
+		return false
+	}
+	s := surveyOf(p.scope, allowance)
+	p.least = s.cost
+	switch {
+	case s.cost > allowance:
+		return false
+	case len(s.unlisted) > 0:
+		l.unlisted = append(l.unlisted, s.unlisted...)
+		return true
+	}
+	// Each small file saves a wait for few bytes, so they come first.
+	p.bet = &bet{waits: &p.waits, cost: s.cost, files: append(s.small, s.large...)}
+	l.serveFirst(p.bet)
+	return false
+}
+
+// NextListing returns a directory that the caller should list and pass to Listed.
+func (l *Ledger) NextListing() (fabric.Ino, bool) {
+	for len(l.unlisted) > 0 && len(l.listing) < maxListings && l.known() < maxKnown-maxListings {
+		d := l.unlisted[0]
+		l.unlisted = l.unlisted[1:]
+		if !d.listed && !l.listing[d.ino] {
+			l.listing[d.ino] = true
+			return d.ino, true
+		}
+	}
+	return 0, false
+}
+
+// Listed takes the entries of a directory. complete is false if some are missing. It ignores a listing that it has not asked for.
+func (l *Ledger) Listed(ino fabric.Ino, entries []walk.Entry, complete bool) {
+	d, asked := l.dirs[ino], l.listing[ino]
+	delete(l.listing, ino)
+	if !asked || d == nil || d.listed {
+		return
+	}
+	d.listed = true
+	d.unknown = !complete || l.known()+len(entries) > maxKnown
+	if d.unknown {
+		return
+	}
+	for _, e := range entries {
+		if e.Dir {
+			sub := l.dir(e.Ino)
+			sub.parent = d
+			d.subdirs = append(d.subdirs, sub)
+		} else {
+			d.files = append(d.files, l.file(walk.File{Ino: e.Ino, Size: e.Size, Kind: prefetch.KindOf(e.Name)}))
+		}
+	}
+}
+
+// Next returns the next file to fetch.
+func (l *Ledger) Next(terms Terms) (walk.File, bool) {
+	l.bets = slices.DeleteFunc(l.bets, (*bet).over)
+	for _, b := range slices.Backward(l.bets) {
+		// The first bets are made before the link has been measured. The margin is for the usual noise of that estimate.
+		if b.cost <= 2*b.waits.allowance(terms) {
+			return b.files[0].File, true
+		}
+	}
+	return walk.File{}, false
+}
+
+// over drops the first files of a bet if they have been offered, and reports whether none is left.
+func (b *bet) over() bool {
+	for len(b.files) > 0 && b.files[0].offered {
+		b.files = b.files[1:]
+	}
+	return len(b.files) == 0
+}
+
+// Offered takes a file that Next has returned, once all of it has been offered.
+func (l *Ledger) Offered(ino fabric.Ino) { l.files[ino].offered = true }
+
+// Fetched notes that a bet is making progress.
+func (l *Ledger) Fetched(now fabric.Instant) { l.active = now }
+
+// Expire gives up the bets if nothing has been waited for or fetched lately.
+func (l *Ledger) Expire(now fabric.Instant) {
+	if l.files != nil && now.Sub(l.active) > maxPause {
+		*l = Ledger{listing: l.listing}
+	}
+}

@@ -1,0 +1,49 @@
+package rest
+
+import (
+	"math"
+
+	"github.com/spokefs/spokefs/prefetch"
+	"github.com/spokefs/spokefs/prefetch/internal/extent"
+)
+
+// survey adds up what the rest of a place costs. The listings count too, so the waits bound them as well.
+type survey struct {
+	cost         int64 // also of the files that earlier bets have had, so that the same waits never pay twice
+	small, large []*file
+	unlisted     []*dir
+}
+
+// surveyOf goes through a scope level by level, and stops once the cost is above limit.
+func surveyOf(sc scope, limit int64) (s survey) {
+	for queue := []*dir{sc.dir}; len(queue) > 0 && s.cost <= limit; queue = queue[1:] {
+		d := queue[0]
+		if d.unknown {
+			s.cost = math.MaxInt64
+			return s
+		}
+		s.cost += dirCharge + int64(len(d.files))*fileCharge
+		if !d.listed {
+			s.unlisted = append(s.unlisted, d)
+		}
+		s.addFiles(d, sc.kind)
+		if sc.tree {
+			queue = append(queue, d.subdirs...)
+		}
+	}
+	return s
+}
+
+func (s *survey) addFiles(d *dir, kind prefetch.Kind) {
+	for _, f := range d.files {
+		if f.Size == 0 || f.Kind != kind {
+			continue
+		}
+		s.cost += f.Size
+		if f.Size <= extent.WholeFile {
+			s.small = append(s.small, f)
+		} else {
+			s.large = append(s.large, f)
+		}
+	}
+}

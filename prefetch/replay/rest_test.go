@@ -1,0 +1,116 @@
+package replay
+
+import (
+	"testing"
+	"time"
+
+	"github.com/spokefs/spokefs/prefetch"
+)
+
+// runOnLink runs a trace on a link of so many bytes per second, with a cache of so many bytes.
+func runOnLink(t *testing.T, trace *Trace, rate float64, cache int64, mode prefetch.Mode) Result {
+	t.Helper()
+	s := Setting{Cache: 1, Link: 1, RTT: 60 * ms, MaxSeed: 1, Mode: mode}
+	unit := run(t, trace, s, "static")
+	s.Cache = float64(cache) / float64(unit.CacheBytes)
+	s.Link = rate / float64(run(t, trace, s, "static").LinkRate)
+	return run(t, trace, s, Learned)
+}
+
+var rates = []float64{256e6 / 8, 1e9 / 8}
+
+func fetchedByTheRule(r Result) (bytes int64) {
+	for _, job := range r.Jobs {
+		for _, m := range job.Models {
+			if m.Name == "rest" {
+				bytes += m.Fetched
+			}
+		}
+	}
+	return bytes
+}
+
+func TestAShuffledFileThatFitsKeepsItsFirstEpochBusy(t *testing.T) {
+	for _, c := range []struct {
+		size, sample, demand int64
+		minAU                float64
+	}{
+		{300 * miB, 100 * kiB, 12e6, 0.75},
+		{300 * miB, 16 * kiB, 4e6, 0.75},
+		{4096 * miB, 200 * kiB, 20e6, 0.8}, // the fill model alone reaches 0.82, and the rule must not get in its way
+	} {
+		g, size := newGenerator(), c.size
+		g.Lead = 500 * ms
+		for i, n := range g.rand.Perm(int(size / c.sample)) {
+			at := time.Duration(int64(i/16*16)*c.sample) * time.Second / time.Duration(c.demand)
+			g.read(at, i/16%4, sample{"set/train.h5", size}, int64(n)*c.sample, c.sample)
+		}
+		for _, rate := range rates {
+			r := runOnLink(t, &g.Trace, rate, 3*size, prefetch.Balanced)
+			t.Logf("samples of %d bytes at %.0f MB/s: AU %.2f", c.sample, rate/1e6, r.AU)
+			if r.AU < c.minAU {
+				t.Errorf("want an AU of at least %.2f", c.minAU)
+			}
+		}
+	}
+}
+
+// browse is one reader that takes some files of a set at random.
+func browse(files, reads int) *Trace {
+	g := newGenerator()
+	g.Lead = 0
+	set := g.shuffle(g.files("set", "jpg", files, files/100, fixed(100*kiB)))
+	for i, f := range set {
+		g.Unread[f.name] = f.size
+		if i < reads {
+			g.read(time.Duration(i)*ms, 0, f, 0, f.size)
+		}
+	}
+	return &g.Trace
+}
+
+// clips reads the header and one short piece of each video.
+func clips() *Trace {
+	g := newGenerator()
+	for i, f := range g.shuffle(g.files("videos", "mp4", 40, 0, fixed(6*miB))) {
+		g.read(time.Duration(i)*100*ms, i%2, f, 0, 4*kiB)
+		g.read(time.Duration(i)*100*ms, i%2, f, g.rand.Int64N(f.size-128*kiB), 128*kiB)
+	}
+	return &g.Trace
+}
+
+func TestTheRuleLeavesAloneWhoReadsALittleOfALargeSet(t *testing.T) {
+	for name, c := range map[string]struct {
+		trace *Trace
+		cache int64
+		mode  prefetch.Mode
+	}{
+		"the set is larger than the cache": {browse(10_000, 500), 500 * miB, prefetch.Balanced},
+		"the waits do not pay for the set": {browse(50_000, 100), 100 << 30, prefetch.Balanced},
+		"one piece is read of each file":   {clips(), 100 << 30, prefetch.Balanced},
+		"the mode is frugal":               {browse(1000, 500), 100 << 30, prefetch.Frugal},
+	} {
+		for _, rate := range rates {
+			if bytes := fetchedByTheRule(runOnLink(t, c.trace, rate, c.cache, c.mode)); bytes > 0 {
+				t.Errorf("%s, at %.0f MB/s: the rule has fetched %d bytes", name, rate/1e6, bytes)
+			}
+		}
+	}
+}
+
+// Whenever the reader stops, the link has not been busy for much longer than four times its waits.
+func TestAWrongBetCostsABoundedMultipleOfTheWaits(t *testing.T) {
+	for _, rate := range rates {
+		fetched := int64(0)
+		for _, reads := range []int{10, 30, 100, 300} {
+			r := runOnLink(t, browse(3000, reads), rate, 100<<30, prefetch.Balanced)
+			fetched = fetchedByTheRule(r)
+			if most := 4.5 * rate * (r.Stall + 100*ms).Seconds(); float64(fetched) > most {
+				t.Errorf("%d reads at %.0f MB/s: %d bytes for waits of %v", reads, rate/1e6, fetched, r.Stall)
+			}
+		}
+		if fetched == 0 {
+			t.Errorf("the rule has fetched nothing at %.0f MB/s", rate/1e6)
+		}
+	}
+}
