@@ -36,6 +36,12 @@ func (r Range) End() int64 { return r.Off + r.Len }
 // Middle returns the offset of the middle byte.
 func (r Range) Middle() int64 { return r.Off + r.Len/2 }
 
+// Pages returns the whole pages that have a range, in a file of some size.
+func (r Range) Pages(page, size int64) Range {
+	off := r.Off &^ (page - 1)
+	return Range{Ino: r.Ino, Off: off, Len: min((r.End()+page-1)&^(page-1), size) - off}
+}
+
 // Covers reports whether a range has the middle of a row. Its ends are also read with its neighbours.
 func (r Range) Covers(row Range) bool { return r.Off <= row.Middle() && row.Middle() < r.End() }
 

@@ -27,6 +27,7 @@ const (
 	formatWeights
 	formatArchive
 	formatProbe
+	formatNarrow
 )
 
 // containers fetches what the index of a file says that its reader needs next.
@@ -38,20 +39,24 @@ type containers struct {
 	layouts    map[fabric.Ino]*layout
 	loads      []*layout // whose tensors are to be fetched
 	loadedLast fabric.Ino
+	queries    map[fabric.Ino]*query // by directory
 }
 
-func newContainers() Model { return &containers{layouts: map[fabric.Ino]*layout{}} }
+func newContainers() Model {
+	return &containers{layouts: map[fabric.Ino]*layout{}, queries: map[fabric.Ino]*query{}}
+}
 
 // layout is what is known of one open container file.
 type layout struct {
-	ino     fabric.Ino
-	size    int64
-	kind    prefetch.Kind // by its name until it is parsed, and then by its content
-	visit   uint8
-	parsed  bool
-	members []format.Member
-	queued  []bool  // by member
-	early   []int64 // offsets read before the index was parsed
+	ino, dir       fabric.Ino
+	size, unitSize int64
+	kind           prefetch.Kind // by its name until it is parsed, and then by its content
+	visit          uint8
+	parsed         bool
+	members        []format.Member
+	queued         []bool         // by member
+	predicted      []int64        // by member: the bytes of a narrow column that have been asked for
+	early          []extent.Range // read before the index was parsed
 
 	tensors   []format.Member // in the order of loading
 	left      []format.Member // those that are still to be fetched
@@ -102,7 +107,14 @@ func expectRange(v View, f *File, from, to, at int64, context uint8) {
 func (m *containers) claim(v View, e *Event) {
 	l, f, end := m.layouts[e.Ino], &e.File, e.Off+e.Len
 	e.Claim.Indexed = m.indexed(e)
-	if l == nil || len(l.tensors) == 0 || l.size != e.Size {
+	if l == nil || l.size != e.Size {
+		return
+	}
+	if l.isTable() {
+		l.beginVisit(f.Visit)
+		m.claimTable(v, l, e)
+	}
+	if len(l.tensors) == 0 {
 		return
 	}
 	e.Claim.Probe = m.probe(v, l, e)
@@ -140,30 +152,47 @@ func (m *containers) read(v View, e *Event) {
 		if len(m.layouts) >= maxLayouts {
 			clear(m.layouts)
 		}
-		l = &layout{ino: f.Ino, size: f.Size, kind: f.Kind, visit: f.Visit}
+		l = &layout{ino: f.Ino, dir: e.Parent, size: f.Size, unitSize: f.UnitSize, kind: f.Kind, visit: f.Visit}
 		m.layouts[f.Ino] = l
 		v.Parse(*f)
 	}
 	if e.Claim.Sequential {
 		return
 	}
-	if l.visit != f.Visit {
-		l.visit = f.Visit
+	l.beginVisit(f.Visit)
+	r := extent.Range{Off: e.Off, Len: e.Len}
+	if !l.parsed && len(l.early) < 32 {
+		l.early = append(l.early, r)
+	}
+	m.jump(v, f, l, r)
+}
+
+// beginVisit forgets what was predicted for an earlier visit.
+func (l *layout) beginVisit(visit uint8) {
+	if l.visit != visit {
+		l.visit = visit
 		l.probed = nil
 		l.endLoad()
 		clear(l.queued)
+		clear(l.predicted)
 	}
-	if !l.parsed && len(l.early) < 32 {
-		l.early = append(l.early, e.Off)
-	}
-	m.jump(v, f, l, e.Off)
 }
 
-// jump queues the rest of the member at an offset and, in a table, the same column of the later row groups.
-func (m *containers) jump(v View, f *File, l *layout, off int64) {
-	m.beginLoad(l, off)
-	i, ok := l.memberAt(off)
-	if !ok || l.queued[i] {
+// jump takes a read that does not continue another.
+func (m *containers) jump(v View, f *File, l *layout, r extent.Range) {
+	if l.isTable() {
+		m.readTable(v, f, l, r)
+		return
+	}
+	m.beginLoad(l, r.Off)
+	if first, end := l.membersOf(r, v.Limits().Page); first < end {
+		l.expectMember(v, f, first, max(r.Off, l.members[first].Off))
+	}
+}
+
+// expectMember queues a member from an offset on and, in a table, the same column of the later row groups.
+func (l *layout) expectMember(v View, f *File, i int, off int64) {
+	if l.queued[i] {
 		return
 	}
 	l.queued[i] = true
@@ -185,11 +214,15 @@ func (m *containers) parsed(v View, e *Event) {
 	}
 	l.kind = e.Kind
 	l.parsed, l.members, l.queued = true, e.Members, make([]bool, len(e.Members))
+	l.predicted = make([]int64, len(e.Members))
 	l.tensors = format.Tensors(e.Members)
 	l.endLoad()
 	owner, f := v.Locate(l.ino, l.size, prefetch.NoSuffix)
-	for _, off := range l.early {
-		m.jump(owner, &f, l, off)
+	for _, r := range l.early {
+		m.jump(owner, &f, l, r)
+	}
+	if l.isTable() {
+		m.continueQuery(owner, l)
 	}
 }
 

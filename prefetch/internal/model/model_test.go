@@ -254,3 +254,69 @@ func TestUnreadLeavesOutTheShardsOfOtherNodes(t *testing.T) {
 	b.visit(3)
 	wantUnits(t, slices.Sorted(slices.Values(b.pull(false))), 5, 7, 11)
 }
+
+// openTable shows a Parquet file's index. Each of its row groups has a narrow column between two wide ones.
+func (b *bench) openTable(file int32, groups int) (narrow []extent.Range) {
+	b.kind = prefetch.Parquet
+	parsed, off := Event{What: Parsed}, int64(4)
+	for range groups {
+		for column, length := range []int64{3*unitSize + 1, 20_000, 3 * unitSize} {
+			parsed.Members = append(parsed.Members, format.Member{Off: off, Len: length, Column: column + 1})
+			if column == 1 {
+				narrow = append(narrow, extent.Range{Ino: inoOf(file), Off: off, Len: length}.Pages(extent.MinPage, 1<<40))
+			}
+			off += length
+		}
+	}
+	b.show(Event{What: Read, Claim: Claim{Indexed: true}}, file, b.File(file).Size-8, 8)
+	b.show(parsed, file, 0, 0)
+	return narrow
+}
+
+func (b *bench) readRun(r extent.Range, run int64) Claim {
+	return b.show(Event{What: Arriving, Run: run}, int32(r.Ino-inoOf(0)), r.Off, r.Len)
+}
+
+func TestANarrowColumnIsFetchedAloneAlthoughItsOffsetsAreRounded(t *testing.T) {
+	b := newBench(Format, 2, 200)
+	first := b.openTable(0, 20)
+	if claim := b.readRun(first[0], first[0].Len); claim.Striped || !slices.Equal(b.pieces, first[1:1+columnGrowth]) {
+		t.Errorf("after one row group the claim is %+v, and the pieces are %v", claim, b.pieces)
+	}
+	var claim Claim
+	for _, r := range first[1:] {
+		claim = b.readRun(r, r.Len)
+	}
+	second := b.openTable(1, 20)
+	if want := slices.Concat(first[1:], second); !claim.Striped || !slices.Equal(b.pieces, want) {
+		t.Errorf("the claim is %+v, and the pieces are %v, want %v", claim, b.pieces, want)
+	}
+	wantUnits(t, b.wanted)
+}
+
+// DuckDB reads the header of a column by itself, and the kernel takes the next read for the start of a stream.
+func TestTheKernelsReadAheadIsNotTakenForAWideColumn(t *testing.T) {
+	const ahead = 64 << 10
+	b := newBench(Format, 1, 200)
+	narrow := b.openTable(0, 20)
+	b.readRun(extent.Range{Ino: inoOf(0), Off: narrow[0].Off, Len: extent.MinPage}, extent.MinPage)
+	b.readRun(extent.Range{Ino: inoOf(0), Off: narrow[0].Off + extent.MinPage, Len: ahead}, extent.MinPage+ahead)
+	var fetched extent.Set
+	for _, piece := range b.pieces {
+		fetched.Add(piece)
+	}
+	if next := narrow[1].Off; fetched.GapFrom(next) < next+ahead {
+		t.Errorf("the pieces %v lack what the kernel will ask for", fetched)
+	}
+	wantUnits(t, b.wanted)
+}
+
+func TestAWideColumnIsFetchedInUnits(t *testing.T) {
+	b := newBench(Format, 1, 200)
+	after := b.openTable(0, 20)[0].End() - extent.MinPage // the page in which the third column begins
+	claim := b.readRun(extent.Range{Ino: inoOf(0), Off: after, Len: unitSize}, unitSize)
+	if claim.Probe || len(b.pieces) > 0 {
+		t.Errorf("the claim is %+v, and the pieces are %v", claim, b.pieces)
+	}
+	wantUnits(t, b.wanted, 3, 4, 5, 6, 9, 10, 11, 12)
+}

@@ -1,0 +1,182 @@
+package model
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"sort"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/prefetch/internal/extent"
+)
+
+// A query reads the same columns of each row group. A narrow column has at most one unit in each, so its parts are fetched as
+// pieces. The models of whole units would fetch the wide columns around them.
+
+const (
+	// maxSpill is how far beyond a narrow column a run may go and still be put down to the kernel's read-ahead.
+	maxSpill = 256 << 10
+	// columnGrowth is how many row groups are predicted for each that was read. A point lookup reads only one.
+	columnGrowth = 8
+	// minNarrowReads is how many reads show that a query leaves the wide columns out.
+	minNarrowReads = 4
+	maxQueries     = 64
+)
+
+// query is what has lately been read of the tables in one directory.
+type query struct {
+	last        fabric.Instant
+	columns     map[int]*column // the narrow ones, by number
+	narrowReads int
+	narrow      int64 // bytes
+	wide        int64
+}
+
+// column is how a query has read one narrow column.
+type column struct {
+	groups int
+	spills int   // reads that have gone on into the next column
+	spill  int64 // the least bytes by which one has
+}
+
+// usualSpill returns how far the kernel will read beyond the column in the next row groups.
+func (c *column) usualSpill() int64 {
+	if 2*c.spills < c.groups {
+		return 0
+	}
+	return c.spill + 2*extent.MinPage // the columns lie differently in their pages
+}
+
+// selective reports whether the query reads mostly narrow columns.
+func (q *query) selective() bool { return q.narrowReads >= minNarrowReads && q.narrow > q.wide }
+
+// queryIn returns the query on a directory. A new one begins after a pause.
+func (m *containers) queryIn(v View, dir fabric.Ino) *query {
+	q := m.queries[dir]
+	if q == nil || v.Now().Sub(q.last) > StaleAfter {
+		if len(m.queries) >= maxQueries {
+			clear(m.queries)
+		}
+		q = &query{columns: map[int]*column{}}
+		m.queries[dir] = q
+	}
+	q.last = v.Now()
+	return q
+}
+
+func (l *layout) isTable() bool { return len(l.members) > 0 && l.members[0].Column > 0 }
+
+func (l *layout) isNarrow(i int) bool {
+	return l.members[i].Column > 0 && l.members[i].Len <= l.unitSize
+}
+
+// membersOf returns the members that a read is for, as a range of their numbers. The kernel rounds a read to whole pages, so
+// the read may begin in the member before those, and end in the one after.
+func (l *layout) membersOf(r extent.Range, page int64) (first, end int) {
+	beginningAt := func(off int64) int {
+		return sort.Search(len(l.members), func(i int) bool { return l.members[i].Off >= off })
+	}
+	first, end = beginningAt(r.Off), beginningAt(r.End())
+	if end > first+1 {
+		last := l.members[end-1]
+		if last.Off > r.End()-page && last.Off+last.Len > r.End() {
+			end--
+		}
+	}
+	roundedDown := r.Off%page == 0 && first < end && l.members[first].Off < r.Off+page
+	if inside, ok := l.memberAt(r.Off); ok && !roundedDown {
+		return inside, max(end, inside+1)
+	}
+	return first, end
+}
+
+// readTable takes what a reader has read in a row of a table, and reports whether that is only for narrow columns.
+func (m *containers) readTable(v View, f *File, l *layout, run extent.Range) (narrow bool) {
+	first, end := l.membersOf(run, v.Limits().Page)
+	isIndex := first == end || run.End() >= l.size // readers take the last 64 KiB or so, in case the index is long
+	isScan := run.Len > 4*l.unitSize
+	if isIndex || isScan {
+		return false
+	}
+	last, spill := end-1, int64(0)
+	if into := run.End() - l.members[last].Off; last > first && into < l.members[last].Len && into <= maxSpill {
+		last, spill = last-1, into
+	}
+	for i := first; i <= last; i++ {
+		if !l.isNarrow(i) {
+			l.expectMember(v, f, i, max(run.Off, l.members[i].Off))
+			return false
+		}
+	}
+	if run.Off == 0 { // the kernel reads far ahead at the start of any file
+		last, spill = first, 0
+	}
+	for i := first; i < last; i++ {
+		m.readNarrow(v, l, i, 0)
+	}
+	m.readNarrow(v, l, last, spill)
+	return true
+}
+
+// claimTable counts a read of a table for its query. No unit is worth fetching for a narrow column.
+func (m *containers) claimTable(v View, l *layout, e *Event) {
+	q, end := m.queryIn(v, l.dir), e.Off+e.Len
+	if m.readTable(v, &e.File, l, extent.Range{Off: max(0, end-e.Run), Len: e.Run}) {
+		q.narrowReads++
+		q.narrow += e.Len
+		e.Claim.Probe, e.Claim.Striped = true, q.selective()
+	} else if _, inMember := l.memberAt(e.Off); inMember {
+		q.wide += e.Len
+	}
+}
+
+// readNarrow takes a read of a narrow column in one row group, and predicts that column in the next ones.
+func (m *containers) readNarrow(v View, l *layout, i int, spill int64) {
+	q, number := m.queryIn(v, l.dir), l.members[i].Column
+	if q.columns[number] == nil {
+		q.columns[number] = &column{}
+	}
+	c := q.columns[number]
+	if l.queued[i] && spill <= 0 {
+		return
+	}
+	if !l.queued[i] {
+		c.groups++
+	}
+	if spill > 0 {
+		c.spills++
+		c.spill = min(cmp.Or(c.spill, spill), spill)
+	}
+	l.queued[i] = true
+	l.expectColumn(v, number, c, i+1)
+}
+
+// continueQuery predicts in a new file the narrow columns that a query has read in the ones before.
+func (m *containers) continueQuery(v View, l *layout) {
+	q := m.queryIn(v, l.dir)
+	for _, number := range slices.Sorted(maps.Keys(q.columns)) {
+		if q.selective() && q.columns[number].groups > 1 {
+			l.expectColumn(v, number, q.columns[number], 0)
+		}
+	}
+}
+
+// expectColumn asks for a column in the row groups from a member on. It goes no further than a window of the link.
+func (l *layout) expectColumn(v View, number int, c *column, from int) {
+	limits, groups := v.Limits(), columnGrowth*c.groups
+	for i, lead := from, int64(0); i < len(l.members) && groups > 0 && lead < limits.Window; i++ {
+		member := l.members[i]
+		if member.Column != number || !l.isNarrow(i) {
+			continue
+		}
+		groups--
+		length := member.Len + c.usualSpill()
+		lead += length + extent.ChunkSlack
+		// A later piece for the same member has only what the earlier ones lack.
+		if done := l.predicted[i]; done == 0 || done+limits.Page < length {
+			l.predicted[i] = length
+			piece := extent.Range{Ino: l.ino, Off: member.Off + done, Len: length - done}
+			v.ExpectPiece(Format, formatNarrow, piece.Pages(limits.Page, l.size))
+		}
+	}
+}
