@@ -14,7 +14,7 @@ const minSparse = 16 << 20
 // large, its format is not one that is read in large pieces, and some of it is not cached.
 func (h *handle) ReadsMayBeWasted() bool {
 	switch h.access.Kind {
-	case prefetch.Parquet, prefetch.Zip, prefetch.Tar:
+	case prefetch.Zip, prefetch.Tar:
 		return false
 	}
 	if h.access.Size < minSparse {
