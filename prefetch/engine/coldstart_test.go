@@ -1,0 +1,263 @@
+package engine_test
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"path"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/spokefs/spokefs/e2e/local"
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/spoke"
+	"github.com/spokefs/spokefs/internal/base/testenv"
+)
+
+// These tests run a hub and a new spoke with their real protocol, over a simulated link and in virtual time. Their programs
+// make the calls that a kernel makes for the real ones.
+
+// site is the file system of one spoke.
+type site struct {
+	t *testing.T
+	*local.Spoke
+	fs    fabric.FS
+	bytes *rand.ChaCha8
+}
+
+func newSite(t *testing.T, s *local.Spoke, policy fabric.Policy) *site {
+	s.Site.Set("main", s.Spoke, "/", policy)
+	return &site{t, s, s.Portal("main").As(fabric.Root()), rand.NewChaCha8([32]byte{})}
+}
+
+func farSite(t *testing.T, h *local.Hub, name, link string, policy fabric.Policy) *site {
+	return newSite(t, h.Shaped(name, spoke.Config{}, local.ParseShape(t, link), 2<<30), policy)
+}
+
+func (s *site) must(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// put writes a file that begins with head, and is filled up with bytes that do not compress.
+func (s *site) put(name string, head []byte, size int) {
+	ino := s.fs.Root()
+	for part := range strings.SplitSeq(name, "/") {
+		a, err := s.fs.Lookup(s.t.Context(), ino, part)
+		if fabric.CodeOf(err) == fabric.NotExist {
+			spec := fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o755}
+			if part == path.Base(name) {
+				spec.Type = fabric.TypeFile
+			}
+			a, _, err = s.fs.Make(s.t.Context(), ino, part, spec)
+		}
+		s.must(err)
+		ino = a.Ino
+	}
+	content := make([]byte, size)
+	s.bytes.Read(content[copy(content, head):])
+	f, err := s.fs.Open(s.t.Context(), ino, fabric.OpenWrite)
+	s.must(err)
+	for len(content) > 0 {
+		n := min(len(content), 1<<20)
+		_, _, err = f.Append(s.t.Context(), content[:n])
+		s.must(err)
+		content = content[n:]
+	}
+	s.must(f.Close(s.t.Context()))
+}
+
+// publish waits until the hub has everything, and the writer has given up its rights.
+func (s *site) publish() {
+	s.must(s.FlushAll(s.t.Context()))
+	time.Sleep(time.Minute)
+}
+
+func (s *site) open(name string) fabric.File {
+	a := fabric.Attr{Ino: s.fs.Root()}
+	for part := range strings.SplitSeq(name, "/") {
+		var err error
+		a, err = s.fs.Lookup(s.t.Context(), a.Ino, part)
+		s.must(err)
+	}
+	f, err := s.fs.Open(s.t.Context(), a.Ino, fabric.OpenRead)
+	s.must(err)
+	return f
+}
+
+func (s *site) read(f fabric.File, off, length int) {
+	if _, err := f.ReadAt(s.t.Context(), make([]byte, length), int64(off)); err != nil {
+		s.t.Error(err)
+	}
+}
+
+// fetchedBy returns the bytes that the report shows for a model.
+func (s *site) fetchedBy(model string) (bytes int64) {
+	report, err := s.PrefetchReport(s.t.Context())
+	s.must(err)
+	for _, job := range report.Jobs {
+		for _, m := range job.Models {
+			if m.Name == model {
+				bytes += m.Fetched
+			}
+		}
+	}
+	return bytes
+}
+
+func timed(f func()) time.Duration {
+	began := time.Now()
+	f()
+	return time.Since(began)
+}
+
+// An environment has packages of modules, as many sources and headers, and libraries. It is a fifth of one with PyTorch.
+const (
+	packages, subpackages, modules = 8, 16, 16
+	moduleSize, libraries          = 18_000, 4
+	librarySize                    = 24 << 20
+	environmentSize                = packages*subpackages*modules*3*moduleSize + libraries*librarySize
+	// importTime is what an import computes. It does not shrink with the environment, nor do the first round trips.
+	importTime = 4 * time.Second
+)
+
+func moduleName(n int, suffix string) string {
+	return fmt.Sprintf("env/lib/site-packages/p%d/s%d/m%d.%s", n/modules/subpackages, n/modules%subpackages, n%modules, suffix)
+}
+
+func libraryName(n int) string { return fmt.Sprintf("env/lib/lib%d.so", n) }
+
+// runImport loads a fifth of the modules in runs of a few, and touches pages of the libraries in between.
+func (s *site) runImport() {
+	const runs, perRun, faults, window = 128, 3, 3, 128 << 10
+	r := rand.New(rand.NewPCG(1, 1))
+	var mapped []fabric.File
+	for n := range libraries {
+		mapped = append(mapped, s.open(libraryName(n)))
+		s.read(mapped[n], 0, window)
+	}
+	for range runs {
+		dir := r.IntN(packages * subpackages)
+		for _, n := range r.Perm(modules)[:perRun] {
+			f := s.open(moduleName(dir*modules+n, "pyc"))
+			s.read(f, 0, moduleSize)
+			s.must(f.Close(s.t.Context()))
+		}
+		for range faults {
+			s.read(mapped[r.IntN(libraries)], r.IntN(librarySize/window)*window, window)
+		}
+		time.Sleep(importTime / runs)
+	}
+	for _, f := range mapped {
+		s.must(f.Close(s.t.Context()))
+	}
+}
+
+// No warm-up is faster than the link, so the link's time for the whole environment stands for `spokefs warm`.
+func TestAFirstImportTakesLittleLongerThanAWarmUpAndASecondImport(t *testing.T) {
+	testenv.Long(t)
+	synctest.Test(t, func(t *testing.T) {
+		h := local.NewHub(t)
+		writer := newSite(t, h.Default("writer"), fabric.Policy{})
+		for n := range packages * subpackages * modules {
+			for _, suffix := range []string{"pyc", "py", "h"} {
+				writer.put(moduleName(n, suffix), nil, moduleSize)
+			}
+		}
+		for n := range libraries {
+			writer.put(libraryName(n), nil, librarySize)
+		}
+		writer.publish()
+		h.Snapshot(t.Context(), "v1", fabric.RootIno)
+		policies := map[string]fabric.Policy{"live": {}}
+		for s := range namespace.Snapshots(h.State()) {
+			policies["snapshot"] = fabric.Policy{SnapshotRoot: fabric.RootIno.In(s.Number), SnapshotTaken: s.Taken}
+		}
+		for _, mbits := range []int{256, 1000} {
+			for _, kind := range []string{"snapshot", "live"} {
+				s := farSite(t, h, fmt.Sprint(kind, mbits), fmt.Sprintf("60ms,%dmbit", mbits), policies[kind])
+				took, warm := timed(s.runImport), importTime+environmentSize*8*time.Microsecond/time.Duration(mbits)
+				t.Logf("%s at %d Mbit/s: %v, which is %.2f times %v; %d MB", kind, mbits, took, took.Seconds()/warm.Seconds(), warm, s.Traffic().Received/1e6)
+				if took > warm*3/2 || s.fetchedBy("rest") == 0 || s.Traffic().Received > environmentSize*3/4 {
+					t.Errorf("want at most 1.5 times, by the model rest, and without the sources and headers")
+				}
+			}
+		}
+	})
+}
+
+// A model has shards of equal tensors. Hugging Face's cache names them by their hashes. The first round trips take
+// 0.7 s, so a model of half this size needs 1.2 times the time of a link of 1 Gbit/s.
+const shards, tensors, tensorSize, shardHeader = 4, 20, 10 << 20, 4096
+
+func shardName(n int) string { return fmt.Sprintf("hub/blobs/%064x", n) }
+
+func safetensorsHeader(s *site) []byte {
+	index := map[string]any{}
+	for i := range tensors {
+		index[fmt.Sprintf("layers.%d.weight", i)] = map[string]any{"data_offsets": []int{i * tensorSize, (i + 1) * tensorSize}}
+	}
+	text, err := json.Marshal(index)
+	s.must(err)
+	return fmt.Appendf(binary.LittleEndian.AppendUint64(nil, shardHeader-8), "%-*s", shardHeader-8, text)
+}
+
+// loadModel does what from_pretrained does: it reads all headers, touches the start of every tensor, and then reads them.
+func (s *site) loadModel() {
+	const window = 256 << 10
+	var files []fabric.File
+	for n := range shards {
+		files = append(files, s.open(shardName(n)))
+		s.read(files[n], 0, window/2)
+	}
+	for _, f := range files {
+		for i := 1; i < tensors; i++ {
+			s.read(f, shardHeader+i*tensorSize-window/2, window)
+		}
+	}
+	for _, f := range files {
+		var faults errgroup.Group
+		faults.SetLimit(4) // the kernel reads ahead
+		for off := 0; off < tensors*tensorSize; off += window {
+			faults.Go(func() error { s.read(f, off, window); return nil })
+		}
+		s.must(faults.Wait())
+		s.must(f.Close(s.t.Context()))
+	}
+}
+
+func TestAModelLoadsInLittleMoreThanTheLinksTime(t *testing.T) {
+	testenv.Long(t)
+	synctest.Test(t, func(t *testing.T) {
+		h := local.NewHub(t)
+		writer := newSite(t, h.Default("writer"), fabric.Policy{})
+		for n := range shards {
+			writer.put(shardName(n), safetensorsHeader(writer), shardHeader+tensors*tensorSize)
+		}
+		writer.publish()
+		for _, c := range []struct{ mbits, processes int }{{256, 1}, {256, 4}, {1000, 1}, {1000, 4}} {
+			s := farSite(t, h, fmt.Sprintf("far%d-%d", c.mbits, c.processes), fmt.Sprintf("60ms,%dmbit", c.mbits), fabric.Policy{})
+			took := timed(func() {
+				var all sync.WaitGroup
+				for range c.processes {
+					all.Go(s.loadModel)
+				}
+				all.Wait()
+			})
+			link := shards * tensors * tensorSize * 8 * time.Microsecond / time.Duration(c.mbits)
+			t.Logf("%d processes at %d Mbit/s: %v, which is %.2f times the link's %v", c.processes, c.mbits, took, took.Seconds()/link.Seconds(), link)
+			if took > link*115/100 {
+				t.Error("want at most 1.15 times")
+			}
+		}
+	})
+}
