@@ -231,8 +231,13 @@ func torchPython(t *testing.T) string {
 func TestPythonWrapper(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), torchPython(t), "-B", "-m", "unittest", "-v",
 		"tests/test_sampler.py", "tests/test_read.py", "tests/test_ranges.py", "tests/test_install.py", "tests/test_scout.py",
-		"tests/test_delivery.py", "tests/test_run.py")
-	cmd.Dir, cmd.Env = "../../deploy/python", append(os.Environ(), "SPOKEFS_TEST_MOUNT="+newSite(t).dir)
+		"tests/test_delivery.py", "tests/test_run.py", "tests/test_volumes.py")
+	s := newSite(t)
+	other, err := s.world.Join(t.Context(), "other", harness.Spec{Wan: "2ms"})
+	s.must(err)
+	second := filepath.Join(s.world.Dir, "second")
+	s.must(other.Mount(t.Context(), second))
+	cmd.Dir, cmd.Env = "../../deploy/python", append(os.Environ(), "SPOKEFS_TEST_MOUNT="+s.dir, "SPOKEFS_TEST_SECOND_MOUNT="+second)
 	if out, err := cmd.CombinedOutput(); err != nil || strings.Contains(string(out), "Ran 0 tests") {
 		t.Fatalf("%v\n%s", err, out)
 	}

@@ -2,6 +2,7 @@
 
 import collections
 import contextlib
+import itertools
 import json
 import logging
 import os
@@ -21,6 +22,8 @@ _log = logging.getLogger("spokefs")
 # A job reads one plan while the next is waiting.
 _KEPT_PLANS = 2
 _MAX_JOBS = 16
+# How much of a job's name leaves room for the number of a part.
+_MAX_STEM = 120
 # The seconds between two checks of a job's node, and the most after errors.
 _INTERVAL, _MAX_INTERVAL = 1.0, 16.0
 
@@ -47,6 +50,7 @@ class _Job:
         self.plans: collections.deque[_Plan] = collections.deque(maxlen=_KEPT_PLANS)
         self.counter: weakref.WeakMethod[Callable[[], int]] | None = None
         self.watched = False
+        self.parts: dict[object, tuple[str, str]] = {}  # the name and the latest root of each part that was accepted
 
     def unfinished(self, later: int = 0) -> list[_Plan]:
         """Returns the plans that the job has yet to read, if it has so many later ones."""
@@ -95,6 +99,29 @@ def _job(name: str) -> _Job:
 def count_unfinished(name: str, method: Callable[[], int]) -> None:
     """Has a method say how many of a job's latest plans it has yet to read. The plans are forgotten with its object."""
     _job(name).counter = weakref.WeakMethod(method)
+
+
+def deliver_part(name: str, part: object, root: str, document: dict[str, Any], taken: set[str]) -> dict[str, Any]:
+    """Delivers the plan for one part of a job's files, and adds the name that it has used to taken.
+
+    Parts that are read side by side need different names, because the plans of one name queue up.
+    """
+    job = _job(name)
+    earlier, _ = job.parts.get(part, (name, root))
+    numbered = (f"{name[:_MAX_STEM]}.{number}" for number in itertools.count(2))
+    own = next(free for free in itertools.chain([earlier, name], numbered) if free not in taken)
+    _job(own).counter = job.counter
+    answer = deliver(root, {"job": own, **document})
+    if "result" in answer:
+        job.parts[part] = own, root
+        taken.add(own)
+    return answer
+
+
+def parts_of(name: str) -> list[tuple[str, str]]:
+    """Returns the name and a directory of each part of a job's files, if it has several."""
+    parts = list(_job(name).parts.values())
+    return parts if len(parts) > 1 else []
 
 
 def deliver(root: str, document: dict[str, Any]) -> dict[str, Any]:

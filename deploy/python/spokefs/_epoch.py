@@ -38,6 +38,8 @@ class NoPlan(Exception):
 
     has_attributes = False
     """Set if the scout failed while it was checking attributes that name the samples."""
+    directory: str | None = None
+    """A directory on a network mount that a sample was seen to read from."""
 
     @classmethod
     def samples_of(cls, data: object) -> "NoPlan":
@@ -120,8 +122,9 @@ class Epoch:
 
     def _locator(self, indices: list[Any]) -> Generator[Checking, None, Locator]:
         """Prefers the attributes, which are much faster, unless a sample opens files that they do not name."""
-        named = next(filter(None, map(self._named, indices[:_EXAMPLES])), [])
-        if not any(map(is_remote, named)):
+        examples = list(filter(None, map(self._named, indices[:_EXAMPLES])))
+        named = next((places for places in examples if any(map(is_remote, places))), [])
+        if not named:
             self.locate = None
         if self.locate:
             advise_random(named)
@@ -134,15 +137,19 @@ class Epoch:
         if not files.issuperset(map(os.path.realpath, opened)):
             self.draws = opens.draws
             return opens
-        if self.locate:
+        if self.locate and not (files and opens.partly_read):
             return self.locate
         if len(indices) == 1:  # too few to learn from, which must not cost longer loaders their plans
             return lambda _: []
         if (reads := Reads(self.data)).learn(indices):
             return reads
-        if (named or opens.local) and not reads.touched_files():
+        if (examples or opens.local) and not opens.partly_read and not reads.touched_files():
             raise NoPlan(ELSEWHERE, "the samples are not on spokefs")
-        raise NoPlan.samples_of(self.data)
+        error = NoPlan.samples_of(self.data)
+        if self.locate:  # whole files would cost the link more time than they save
+            error = NoPlan("samples", f"{opens.partly_read}; give spokefs.PlannedSampler a function for its Ranges")
+        error.directory = next(map(os.path.dirname, reads.touched_files()), None)
+        raise error
 
     def _part(self, items: Iterator[Any], locate: Locator, seconds: float, full: Callable[[], bool]) -> Part:
         part, began = Part(traced=locate is not self.locate, drawn=bool(self.draws)), time.monotonic()

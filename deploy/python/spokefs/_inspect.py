@@ -14,7 +14,7 @@ from collections.abc import Container, Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
-from . import _mounts
+from . import _mounts, _s3
 from ._maps import Maps
 from ._tables import columns
 
@@ -22,6 +22,7 @@ _MAX_DEPTH, _MAX_VALUES, _MAX_NAMES, _MAX_DIRECTORIES = 12, 2000, 128, 4
 _MAX_FIELDS, _MAX_ITEMS, _MAX_PATH, _MAX_DESCRIPTOR = 64, 8, 1024, 1023
 # The packages whose containers can be read without side effects.
 _CONTAINERS = {"builtins", "pathlib", "numpy", "pandas", "datasets", "h5py", "lmdb"}
+_S3_CLIENTS = {"boto3", "botocore", "aiobotocore", "s3fs"}
 # The packages whose code names none of the job's files.
 _LIBRARIES = {*sys.stdlib_module_names, *_CONTAINERS, "torch", "torchvision", "pyarrow", "PIL"}
 
@@ -43,6 +44,7 @@ class Survey:
     directories: list[str] = field(default_factory=list)  # on the given mounts
     code: set[types.CodeType] = field(default_factory=set)
     options: set[tuple[str, object]] = field(default_factory=set)  # such as split="train" or cache=True
+    uses_s3: bool = False  # it has a client
 
 
 def survey(data: object, mounts: Container[int]) -> Survey:
@@ -50,12 +52,15 @@ def survey(data: object, mounts: Container[int]) -> Survey:
     result = Survey()
     seen: dict[int, object] = {}  # keeps the values, so that their IDs stay unique
     level, names_left = [data], _MAX_NAMES
+    buckets: list[str] = []
     for _ in range(_MAX_DEPTH):
         fresh = {id(value): value for value in level[: _MAX_VALUES - len(seen)] if id(value) not in seen}
         seen.update(fresh)
         result.code.update(value.__code__ for value in fresh.values() if type(value) is types.FunctionType)
-        for part in filter(_is_data_set, fresh.values()):
-            result.options.update(item for item in attributes(part).items() if type(item[1]) in (str, bool))
+        result.uses_s3 |= any(_package(type(value)) in _S3_CLIENTS for value in fresh.values())
+        for part in map(attributes, filter(_is_data_set, fresh.values())):
+            result.options.update(item for item in part.items() if type(item[1]) in (str, bool))
+            buckets += [_s3.url_of(bucket, "")] if (bucket := _s3.bucket_in(part)) else []
         names = [value for value in fresh.values() if type(value) is str and len(value) <= _MAX_PATH][:names_left]
         names_left -= len(names)
         result.directories = sorted(set(itertools.islice(_directories(names, mounts), _MAX_DIRECTORIES)))
@@ -65,6 +70,7 @@ def survey(data: object, mounts: Container[int]) -> Survey:
         for value in fresh.values():
             with contextlib.suppress(Exception):  # such as a closed file, or a dictionary that another thread changes
                 level += _referents(value)
+    result.directories = result.directories or buckets[:_MAX_DIRECTORIES]  # a data set on a mount may name one too
     return result
 
 

@@ -81,7 +81,10 @@ class LoaderSampler(PlannedSampler[T]):
 
     def report_iterable(self) -> None:
         if (mounts := _mounts.devices()) or _s3.endpoint():
-            self._pending = notify(self.job, "iterable", survey(self._files, mounts).directories)
+            directories = survey(self._files, mounts).directories
+            if directories:
+                self._warn("continuing without a plan: the data set is iterable; give its order to spokefs.submit")
+            self._pending = notify(self.job, "iterable", directories)
 
     def _survey(self) -> None:
         """Finds the loader's history, and rules out what can have no plan, without a fork."""
@@ -94,7 +97,9 @@ class LoaderSampler(PlannedSampler[T]):
         self._history = history = self._histories.setdefault(key, History(found.directories, _PROBE_AFTER))
         if history.left_alone:
             return
-        if not history.directories:
+        if not history.directories and found.uses_s3 and _s3.endpoint():
+            self._give_up(NoPlan("samples", "the data set has an S3 client, but names no s3:// URLs and no bucket"))
+        elif not history.directories:
             history.left_alone = not mounts or not found.code or not _may_fork()
         elif (reason := refusal(*history.directories)) is not None:
             self._give_up(NoPlan("failed", reason))
@@ -172,7 +177,10 @@ class LoaderSampler(PlannedSampler[T]):
         def found(part: Part) -> None:
             self._history.directories = self._history.directories or _directories(part)
 
-        def failed(_: NoPlan) -> None:
+        def failed(error: NoPlan) -> None:
+            if error.directory:  # or else nothing shows that the loader reads from spokefs
+                self._history.directories = [error.directory]
+                self._give_up(error)
             self._history.left_alone = True
 
         self._history.until_probe = math.inf
@@ -216,7 +224,7 @@ class LoaderSampler(PlannedSampler[T]):
         reason, text = error.args
         if reason == ELSEWHERE or reason == "samples" and self._history.planned:  # its own cache has them all by now
             self._history.left_alone = True
-        elif error.has_attributes and not self._history.attributes_only:
+        elif reason == "failed" and error.has_attributes and not self._history.attributes_only:
             self._history.attributes_only = True
             self._warn(f"planning only the files that the data set's attributes name: {text}")
         else:

@@ -10,7 +10,7 @@ from typing import Any
 from . import _mounts, _s3
 from ._formats import SMALL_VALUE, ranges_of
 from ._plans import Range, StrPath
-from ._tables import is_path, paths_in
+from ._tables import is_path, keys_in, paths_in
 
 Place = StrPath | Range
 Locator = Callable[[Any], Sequence[Place]]
@@ -74,12 +74,12 @@ def _attributes(data: Any) -> list[Locator]:
     """Returns the locators of those attributes of a data set that have one file or range for each of its samples."""
     files: dict[str, Locator] = {}  # by the first file, since a table and a list may name the same
     ranges: list[tuple[Range, Locator]] = []
-    roots = _roots(data)
+    roots, bucket = _roots(data), _s3.bucket_in(getattr(data, "__dict__", {}))
     for value in getattr(data, "__dict__", {}).values():
         with contextlib.suppress(Exception):  # most attributes are something else
             if callable(value) or isinstance(value, str) or _length(value) != len(data):
                 continue
-            locate = paths_in(value, roots) or locator(value)
+            locate = paths_in(value, roots) or bucket and keys_in(value, bucket) or locator(value)
             first = locate(0)[0]
             if isinstance(first, Range):
                 ranges.append((first, locate))

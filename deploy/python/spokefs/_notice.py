@@ -5,7 +5,7 @@ import sys
 import threading
 
 from . import _mounts
-from ._delivery import deliver
+from ._delivery import deliver, parts_of
 from ._inspect import survey
 
 
@@ -19,9 +19,10 @@ def notify(job: str, reason: str, directories: list[str], after: threading.Threa
         if after is not None:
             after.join()
         arguments = {argument: argument.split("=")[-1] for argument in sys.argv[1:]}
-        for directory in directories or survey(arguments, _mounts.devices()).directories:
+        known = directories or survey(arguments, _mounts.devices()).directories
+        for name, directory in parts_of(job) or [(job, directory) for directory in known]:
             with contextlib.suppress(OSError):  # it only improves a report
-                deliver(directory, {"version": 3, "job": job, "unplanned": reason})
+                deliver(directory, {"version": 3, "job": name, "unplanned": reason})
 
     thread = threading.Thread(target=send, daemon=True)
     thread.start()

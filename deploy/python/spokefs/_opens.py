@@ -21,6 +21,8 @@ _CHECK_EVERY = 32
 _REPEATS = 8
 # A larger file counts as a sample only if at least half of it is read. Otherwise it is a shard.
 _SMALL_FILE = 4 << 20
+# A sample that reads fewer bytes probably maps its file, and then nothing shows how much of it is used.
+_MIN_READ = 16 << 10
 _MAX_STAND_INS, _MAX_STAND_IN = 16, 64 << 20
 _CODE = (".py", ".pyc", ".so")
 # Samples that open nothing may come from a cache. Others are sought among so many, for about so many seconds.
@@ -41,6 +43,9 @@ class Opens:
         """Set if samples draw files, and must be located with these generators."""
         self.local = False
         """Set if samples have files of their own, but none on a network mount."""
+        self.partly_read = ""
+        """Says how little a sample reads of a large file, if it is known to."""
+        self._mapped = False  # the latest sample has mapped a file
         self._data = data
         self._thread = threading.get_ident()
         self._opens_left = self._max_opens = sys.maxsize  # before a sample is abandoned
@@ -66,9 +71,11 @@ class Opens:
             before, began = _bytes_read(), time.monotonic()
             opened = self._load(index)
             if earlier and opened:
-                return index, self._compare(index, opened, set(earlier), _bytes_read() - before, workers)
+                own = self._compare(index, opened, set(earlier), _bytes_read() - before, workers)
+                if not self.local:  # or else only a part of the data set may be
+                    return index, own
             earlier = earlier or opened
-            seconds += 0 if opened else time.monotonic() - began
+            seconds += 0 if opened and not self.local else time.monotonic() - began
             if seconds > _SEARCH_SECONDS:
                 break
         return indices[0], []
@@ -82,10 +89,13 @@ class Opens:
         files = {path: found for path, found in anywhere.items() if found.st_dev in devices}
         self.local = bool(anywhere) and not files
         main = max(files.values(), key=lambda found: found.st_size, default=None)
+        if main is not None and main.st_size > largest and read >= _MIN_READ and not self._mapped:
+            self.partly_read = f"a sample reads only {read >> 10} KiB of a file of {main.st_size >> 20} MiB"
         if main is None or main.st_size > largest:
             return []
-        own = [path for path, found in files.items() if found.st_dev == main.st_dev]  # a plan has one mount
-        self._tops = tuple({_top(path, main.st_dev) for path in own})
+        own = list(files)
+        mounts = (os.path.join(point, "") for point in _mounts.directories())  # other samples may be on those
+        self._tops = tuple({*mounts, *(_top(path, found.st_dev) for path, found in files.items())})
         self._shared = earlier.intersection(opened)
         self._keep_stand_ins(own)
         repeats = self._repeat(second, len(own))
@@ -124,7 +134,7 @@ class Opens:
     def _load(self, index: Any, stop_at: int | None = None) -> list[str]:
         opened: list[str] = []
         self._opened, self._stop_at = opened, stop_at
-        self._opens_left, self._completed = self._max_opens, False
+        self._opens_left, self._completed, self._mapped = self._max_opens, False, False
         with contextlib.suppress(BaseException), bounded_cpu():  # some data sets exit if a file fails
             self._completed = self._data[index] is not None
         self._opened = None
@@ -132,6 +142,7 @@ class Opens:
 
     def _audit(self, event: str, _: object) -> None:
         """Abandons a sample at an open in Python, once. A signal handler such as _redirect can only fail the call."""
+        self._mapped |= event == "mmap.__new__"
         if event != "open" or self._opened is None or threading.get_ident() != self._thread:
             return
         self._opens_left -= 1

@@ -1,13 +1,13 @@
 """Makes plans of paths or ranges, and submits them."""
 
 import os
-import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 from . import _s3
-from ._delivery import deliver
+from ._delivery import deliver_part
+from ._volumes import Volume, split
 
 StrPath = str | os.PathLike[str]
 
@@ -15,8 +15,6 @@ StrPath = str | os.PathLike[str]
 MAX_ENTRIES = 500_000
 # An S3 URL counts as so many entries, because a request has less room there.
 _URL_WEIGHT = 5
-# Finds ".", ".." or an empty name in a path.
-_DETOUR = re.compile(r"(^|/)\.{1,2}/|//")
 
 
 class Range(NamedTuple):
@@ -47,31 +45,57 @@ class PlanResult:
 def submit(job: str, paths: Iterable[StrPath | Range]) -> PlanResult:
     """Announces that job will read paths in this order, after those of its earlier plans.
 
-    They are either all paths or all Ranges. They must be on one spokefs mount, or be URLs such as s3://bucket/key in
-    one bucket. Raises PlanError on any failure. While the process lives, the job's last two plans are submitted again
-    to any other node that answers.
+    They are paths, URLs such as s3://bucket/key, or Ranges of either. Each mount and bucket gets a plan of its own, and
+    files on local disks are left out. Raises PlanError if no plan is accepted. While the process lives, the job's last
+    two plans are submitted again to any other node that answers.
     """
     if isinstance(paths, str | bytes | Range):
         raise PlanError("paths must be a list, not one path")
     places = list(paths)
     names = [_name(place) for place in places if not isinstance(place, Range)]
-    document: dict[str, Any] = {"job": job}
-    if ranges := [place for place in places if isinstance(place, Range)]:
-        if names:
-            raise PlanError("a plan cannot have both whole files and ranges")
-        numbers: dict[StrPath, int] = {}
-        document.update(version=2, ranges=[])
-        for path, offset, length in ranges:
-            document["ranges"] += numbers.setdefault(path, len(numbers)), int(offset), int(length)
-        names = [_resolved(path) for path in numbers]
-    if not names:
+    parts = [*_plans_of_files(names), *_plans_of_ranges([place for place in places if isinstance(place, Range)])]
+    if not parts:
         raise PlanError("the plan has no files")
-    root, files = _below_one_root(names)
-    if not _s3.is_url(root) and any(map(_DETOUR.search, files)):
-        root, files = _below_one_root([os.path.normpath(os.path.join(root, file)) for file in files])
-    document["files"] = files
+    results: list[PlanResult] = []
+    failures: list[tuple[Volume, PlanError]] = []
+    names_taken: set[str] = set()
+    for volume, document in parts:
+        try:
+            results.append(_submit_part(job, volume, document, names_taken))
+        except PlanError as error:
+            failures.append((volume, error))
+    remote = [(volume, error) for volume, error in failures if not volume.is_local()]
+    if not results:
+        raise (remote or failures)[0][1]
+    return PlanResult(
+        results[0].job,
+        sum(result.files for result in results),
+        sum(result.bytes for result in results),
+        sum(result.skipped for result in results) + sum(len(volume.files) for volume, _ in remote),
+        (
+            *(f"those in {volume.root}: {error}" for volume, error in remote),
+            *(example for result in results for example in result.examples),
+        ),
+    )
+
+
+def _plans_of_files(names: list[str]) -> list[tuple[Volume, dict[str, Any]]]:
+    return [(volume, {"files": volume.files}) for volume in split(names)] if names else []
+
+
+def _plans_of_ranges(ranges: list[Range]) -> list[tuple[Volume, dict[str, Any]]]:
+    paths = list(dict.fromkeys(part.path for part in ranges))
+    plans: list[tuple[Volume, dict[str, Any]]] = []
+    for volume in split([_resolved(path) for path in paths]) if paths else []:
+        numbers = {paths[place]: number for number, place in enumerate(volume.places)}
+        flat = [n for path, offset, length in ranges if path in numbers for n in (numbers[path], offset, length)]
+        plans.append((volume, {"version": 2, "files": volume.files, "ranges": list(map(int, flat))}))
+    return plans
+
+
+def _submit_part(job: str, volume: Volume, document: dict[str, Any], names_taken: set[str]) -> PlanResult:
     try:
-        answer = deliver(root, document)
+        answer = deliver_part(job, (volume.key, "ranges" in document), volume.root, document, names_taken)
     except OSError as error:
         raise PlanError(str(error)) from error
     if "result" not in answer:
@@ -80,14 +104,6 @@ def submit(job: str, paths: Iterable[StrPath | Range]) -> PlanResult:
     return PlanResult(
         result["job"], result["files"], result["bytes"], result["skipped"], tuple(result.get("examples", ()))
     )
-
-
-def _below_one_root(names: list[str]) -> tuple[str, list[str]]:
-    """Returns the directory that all names begin with, and the rest of each."""
-    prefix = os.path.dirname(os.path.commonprefix(names))
-    if any(map(_s3.is_url, names[:1] + names[-1:])) and not (_s3.is_url(prefix) and _s3.split(prefix)[0]):
-        raise PlanError("the objects of a plan must be in one bucket")
-    return _resolved(prefix), [name[len(prefix) :].lstrip("/") for name in names]
 
 
 def weight(places: Sequence[StrPath | Range]) -> int:

@@ -46,9 +46,9 @@ class Reads:
                 self._length = max(lengths)
         return False
 
-    def touched_files(self) -> bool:
-        """Reports whether any sample has read from a network mount."""
-        return bool(self._known)
+    def touched_files(self) -> list[str]:
+        """Returns the files on network mounts that samples have read."""
+        return list(self._known)
 
     def __call__(self, index: Any) -> list[Range]:
         return [read._replace(length=max(read.length, self._length)) for read in self._load(index)[:1]]

@@ -10,6 +10,7 @@ import urllib.parse
 from typing import Any
 
 _SCHEME = "s3://"
+_BUCKET = re.compile(r"[a-z0-9][a-z0-9._-]{1,62}")
 # In seconds. A node resolves a plan for up to 10 minutes.
 _TIMEOUTS = {"node": 5, "jobs": 60, "plan": 660}
 _MAX_BODY, _MAX_ANSWER = 8 << 20, 64 << 20
@@ -28,6 +29,16 @@ def split(url: str) -> tuple[str, str]:
     """Returns the bucket and the key."""
     bucket, _, key = url.removeprefix(_SCHEME).partition("/")
     return bucket, key
+
+
+def url_of(bucket: str, key: str) -> str:
+    return f"{_SCHEME}{bucket}/{key}"
+
+
+def bucket_in(attributes: dict[str, Any]) -> str | None:
+    """Returns the bucket that an attribute such as self.bucket names, if the job has an endpoint of its own."""
+    names = (value for name, value in attributes.items() if "bucket" in name.lower() and type(value) is str)
+    return next(filter(_BUCKET.fullmatch, names), None) if endpoint() else None
 
 
 def directory_of(url: str) -> str:

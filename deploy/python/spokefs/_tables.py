@@ -1,12 +1,13 @@
 """Finds the columns of a table that name files. It imports none of the libraries it knows."""
 
 import os
+import re
 import sys
 from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any
 
-from . import _s3
+from . import _mounts, _s3
 from ._plans import Range
 
 Column = Callable[[Any], Any]
@@ -14,13 +15,14 @@ Paths = Callable[[Any], list[str]]
 
 # Only so many fields of a row are tried, because each may cost a lookup at the hub.
 _MAX_COLUMNS = 64
+_KEY = re.compile(r"[^/\n].*\.[A-Za-z]\w{0,10}")
 
 
 def paths_in(table: Any, roots: Iterable[str] = ()) -> Paths | None:
     """Returns the function from an index to the files that its row names, or None if the first row names none.
 
-    A name may be relative to one of the roots. Files on another mount than the first are left out. If the row names no
-    file, its S3 URLs count, as far as they are in the bucket of the first.
+    A name may be relative to one of the roots. Local files are left out if others are on a network mount. If the row
+    names no file, its S3 URLs count.
     """
     found: dict[str, tuple[str, Column]] = {}
     for column in columns(table)[:_MAX_COLUMNS]:
@@ -30,15 +32,24 @@ def paths_in(table: Any, roots: Iterable[str] = ()) -> Paths | None:
                     found.setdefault(os.path.abspath(path), (root, column))
     if not found:
         return _urls_in(table)
-    mount = os.stat(next(iter(found))).st_dev
-    named = [source for path, source in found.items() if os.stat(path).st_dev == mount]
+    mounts = _mounts.devices()
+    named = [source for path, source in found.items() if os.stat(path).st_dev in mounts] or list(found.values())
     return lambda index: [os.path.join(root, name) for root, column in named if is_path(name := column(index))]
 
 
 def _urls_in(table: Any) -> Paths | None:
-    urls = [(column, _s3.split(url)[0]) for column in columns(table)[:_MAX_COLUMNS] if _s3.is_url(url := column(0))]
-    named = [column for column, bucket in urls if bucket == urls[0][1]]
+    named = [column for column in columns(table)[:_MAX_COLUMNS] if _s3.is_url(column(0))]
     return (lambda index: [str(url) for column in named if _s3.is_url(url := column(index))]) if named else None
+
+
+def keys_in(table: Any, bucket: str) -> Paths | None:
+    """Is like paths_in for the keys of objects in a bucket. Only text with a suffix is taken for a key."""
+    named = [column for column in columns(table)[:_MAX_COLUMNS] if _is_key(column(0))]
+    return (lambda index: [_s3.url_of(bucket, column(index)) for column in named]) if named else None
+
+
+def _is_key(value: Any) -> bool:
+    return isinstance(value, str) and _KEY.fullmatch(value) is not None
 
 
 def is_path(value: Any) -> bool:

@@ -49,6 +49,17 @@ class Objects:
         return index
 
 
+class Keys:
+    def __init__(self) -> None:
+        self.keys, self.labels = ["set/0.jpg", "set/1.jpg"], ["cat", "dog"]
+
+    def __len__(self) -> int:
+        return len(self.keys)
+
+    def __getitem__(self, index: int) -> int:
+        return index
+
+
 class DeliveryTest(unittest.TestCase):
     def setUp(self) -> None:
         self.site = Site()
@@ -125,9 +136,9 @@ class DeliveryTest(unittest.TestCase):
             self.submit(str(i), job=str(i))
         self.assertEqual(self.move("b"), [[str(i)] for i in range(4, 20)])
 
-    def test_objects_must_share_a_bucket(self) -> None:
-        for other in ("s3://bucket2/a", "s3://else/a", "/mnt/a"):
-            self.assertRaisesRegex(spokefs.PlanError, "one bucket", spokefs.submit, "job", [URLS[0], other])
+    def test_each_bucket_gets_a_plan(self) -> None:
+        spokefs.submit("job", ["s3://bucket/1", "s3://bucket2/2", "s3://bucket/3"])
+        self.assertEqual(self.site.got, [["1", "3"], ["2"]])
 
     def test_paths_may_take_detours(self) -> None:
         spokefs.submit("job", ["/absent/set/../images/1", "/absent/set/./2", b"/absent/set/a//3"])
@@ -160,11 +171,7 @@ class DeliveryTest(unittest.TestCase):
         self.assertEqual(self.move("d"), [])
 
     def test_a_loader_leaves_out_what_it_has_read(self) -> None:
-        self.addCleanup(setattr, DataLoader, "_index_sampler", DataLoader._index_sampler)
-        self.enterContext(mock.patch.dict(os.environ, AWS_ENDPOINT_URL="http://127.0.0.1:1"))
-        self.enterContext(mock.patch("spokefs._loaders.refusal", return_value=None))
-        self.enterContext(mock.patch.object(_scout, "_STALLED", 1000))
-        spokefs.install()
+        self.install()
         loader = DataLoader(Objects(), None, shuffle=True)
         for node in "bc":
             epoch = iter(loader)
@@ -173,3 +180,27 @@ class DeliveryTest(unittest.TestCase):
             order += epoch
             self.assertEqual(got, [list(map(str, order))])
         self.assertEqual(self.move("d"), [])
+
+    def install(self) -> None:
+        self.addCleanup(setattr, DataLoader, "_index_sampler", DataLoader._index_sampler)
+        self.enterContext(mock.patch.dict(os.environ, AWS_ENDPOINT_URL="http://127.0.0.1:1"))
+        self.enterContext(mock.patch("spokefs._loaders.refusal", return_value=None))
+        self.enterContext(mock.patch.object(_scout, "_STALLED", 1000))
+        spokefs.install()
+
+    def test_keys_beside_a_bucket_are_planned(self) -> None:
+        self.install()
+        data = Keys()
+        data.bucket = "bucket"
+        with self.assertNoLogs("spokefs"):
+            list(DataLoader(data))
+        self.assertEqual(self.site.got, [["0.jpg", "1.jpg"]])
+
+    def test_a_client_without_a_bucket_gets_one_warning(self) -> None:
+        self.install()
+        data = Keys()
+        data.client = type("S3", (), {"__module__": "botocore.client"})()
+        with self.assertLogs("spokefs") as logs:
+            for _ in range(2):
+                list(DataLoader(data))
+        self.assertEqual(["has an S3 client" in line for line in logs.output], [True])

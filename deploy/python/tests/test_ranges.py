@@ -104,5 +104,4 @@ class RangesTest(unittest.TestCase):
 
     def test_bad_ranges_are_refused(self) -> None:
         path = FOLDER / "rows.npy"
-        self.assertRaisesRegex(spokefs.PlanError, "both", spokefs.submit, "job", [path, spokefs.Range(path, 0, 1)])
         self.assertRaisesRegex(spokefs.PlanError, "not a part", spokefs.submit, "job", [spokefs.Range(path, -1, 1)])

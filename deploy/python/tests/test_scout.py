@@ -494,7 +494,8 @@ class ScoutTest(unittest.TestCase):
         data, sent = Stream(), threading.Event()
         data.shards = [image(0)]
         self.notices.side_effect = lambda *_: sent.set()
-        with self.assertNoLogs("spokefs"):
+        with self.assertLogs("spokefs") as logs:
             self.assertEqual(list(DataLoader(data, batch_size=None)), [1])
+        self.assertEqual(["is iterable" in line for line in logs.output], [True])
         self.assertTrue(sent.wait(300))
         self.notices.assert_called_once_with(f"{ROOT}/images", {"version": 3, "job": mock.ANY, "unplanned": "iterable"})

@@ -1,0 +1,160 @@
+"""Checks that a job gets a plan for whatever can be planned. It needs a second mount, $SPOKEFS_TEST_SECOND_MOUNT."""
+
+import os
+import random
+import tempfile
+import unittest
+from collections.abc import Callable
+from pathlib import Path
+from unittest import mock
+
+import numpy as np
+from torch.utils.data import ConcatDataset, DataLoader
+
+import spokefs
+from spokefs import _delivery, _epoch, _loaders, _notice, _sampler, _scout
+from tests.test_sampler import MOUNT
+
+FIRST, SECOND, SAMPLES = MOUNT / "volumes", Path(os.environ["SPOKEFS_TEST_SECOND_MOUNT"]) / "second", 12
+NAMES = [f"{i:02}.jpg" for i in range(SAMPLES)]
+
+
+def fill(directory: Path, size: int = 100) -> Path:
+    directory.mkdir(parents=True, exist_ok=True)
+    for name in NAMES:
+        with open(directory / name, "wb") as file:
+            file.truncate(size)
+    return directory
+
+
+class Named:
+    """Keeps the paths of its samples."""
+
+    def __init__(self, root: Path, load: Callable[[Path], object] = Path.read_bytes) -> None:
+        self.paths, self.load = [root / name for name in NAMES], load
+
+    def __len__(self) -> int:
+        return SAMPLES
+
+    def __getitem__(self, i: int) -> int:
+        self.load(self.paths[i])
+        return i
+
+
+class Computed:
+    """Only its opens show where its samples are."""
+
+    def __init__(self, root: Path) -> None:
+        self.root = root
+
+    def __len__(self) -> int:
+        return SAMPLES
+
+    def __getitem__(self, i: int) -> int:
+        return len((self.root / f"{i:02}.jpg").read_bytes())
+
+
+def read_clip(path: Path) -> bytes:
+    with open(path, "rb") as file:
+        file.read(4096)
+        file.seek(random.Random(path.name).randrange(4 << 20))
+        return file.read(128 << 10)
+
+
+class VolumesTest(unittest.TestCase):
+    def setUp(self) -> None:
+        self.addCleanup(setattr, DataLoader, "_index_sampler", DataLoader._index_sampler)
+        self.enterContext(mock.patch.object(_sampler, "_PATIENCE", None))
+        self.enterContext(mock.patch.object(_epoch, "_LATER_SECONDS", 1000))
+        self.enterContext(mock.patch.object(_scout, "_STALLED", 1000))
+        self.deliver = self.enterContext(mock.patch.object(_delivery, "deliver", wraps=_delivery.deliver))
+        self.local = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        spokefs.install()
+
+    def run_epoch(self, data: object, order: list[int]) -> spokefs.PlanResult | None:
+        loader = DataLoader(data, sampler=order, batch_size=4)
+        list(loader)
+        loader._index_sampler.wait()
+        return loader._index_sampler.last_result
+
+    def plans(self) -> dict[Path, tuple[str, list[str]]]:
+        """Returns the job and the files of each plan that was sent to a mount."""
+        calls = [call.args for call in self.deliver.call_args_list]
+        self.deliver.reset_mock()
+        return {Path(root): (plan["job"], plan["files"]) for root, plan in calls if Path(root) != self.local}
+
+    def test_each_volume_gets_its_files_and_a_local_disk_none(self) -> None:
+        roots = [fill(self.local), fill(FIRST / "a"), fill(SECOND / "b")]
+        order = [part * SAMPLES + i for i in range(SAMPLES) for part in range(3)]
+        for kind in Named, Computed:
+            with self.subTest(kind.__name__), self.assertNoLogs("spokefs"):
+                result = self.run_epoch(ConcatDataset(map(kind, roots)), order)
+                self.assertEqual((result.files, result.skipped), (2 * SAMPLES, 0))
+                self.assertEqual(self.plans(), {roots[1]: (result.job, NAMES), roots[2]: (result.job + ".2", NAMES)})
+
+    def test_a_notice_withdraws_the_plans_of_all_volumes(self) -> None:
+        roots = [fill(FIRST / "a"), fill(SECOND / "b")]
+        spokefs.submit("withdrawn", [root / name for name in NAMES for root in roots])
+        with mock.patch.object(_notice, "deliver", wraps=_notice.deliver) as deliver:
+            _notice.notify("withdrawn", "order", [str(roots[0])]).join()
+        told = [(Path(call.args[0]), call.args[1]["job"]) for call in deliver.call_args_list]
+        self.assertEqual(told, [(roots[0], "withdrawn"), (roots[1], "withdrawn.2")])
+
+    def test_links_are_planned_as_their_targets(self) -> None:
+        blobs = fill(FIRST / "cache/blobs")
+        for name, directory, target in (
+            ("as in Hugging Face's cache", FIRST / "cache/snapshots/v1", Path("../../blobs")),
+            ("from another volume", SECOND / "links", blobs),
+            ("from a local disk", self.local / "links", blobs),
+        ):
+            directory.mkdir(parents=True)
+            for file in NAMES:
+                (directory / file).symlink_to(target / file)
+            with self.subTest(name), self.assertNoLogs("spokefs"):
+                result = self.run_epoch(Named(directory), list(range(SAMPLES)))
+                self.assertEqual(self.plans(), {blobs: (result.job, NAMES)})
+
+    def test_linked_class_directories_are_followed(self) -> None:
+        (FIRST / "subset").mkdir(parents=True)
+        for name in "cat", "dog":
+            (FIRST / "subset" / name).symlink_to(fill(FIRST / "all" / name))
+        paths = [FIRST / "subset" / name / file for name in ("cat", "dog") for file in NAMES]
+        result = spokefs.submit("classes", paths)
+        self.assertEqual((result.files, result.skipped, list(self.plans())), (2 * SAMPLES, 0, [FIRST / "all"]))
+
+    def test_files_and_ranges_are_planned_side_by_side(self) -> None:
+        files, rows = fill(FIRST / "a"), fill(FIRST / "rows")
+        result = spokefs.submit("both", [files / NAMES[0], spokefs.Range(rows / NAMES[0], 10, 20)])
+        self.assertEqual((result.files, result.bytes), (2, 120))
+        self.assertEqual(self.plans(), {files: ("both", NAMES[:1]), rows: ("both.2", NAMES[:1])})
+
+    def test_a_volume_that_refuses_leaves_the_others_their_plans(self) -> None:
+        result = spokefs.submit("partly", [fill(FIRST / "a") / NAMES[0], fill(SECOND / "b") / "absent.jpg"])
+        self.assertEqual((result.files, result.skipped), (1, 1))
+        self.assertIn(str(SECOND / "b"), result.examples[0])
+
+    def test_large_files_are_planned_only_if_they_may_be_read_whole(self) -> None:
+        videos, order = fill(FIRST / "videos", 6 << 20), list(range(SAMPLES))
+        with self.assertLogs("spokefs") as logs:
+            self.assertIsNone(self.run_epoch(Named(videos, read_clip), order))
+        self.assertEqual(["KiB of a file of 6 MiB" in line for line in logs.output], [True])
+        for load in Path.read_bytes, lambda path: np.memmap(path, mode="r").sum():
+            with self.assertNoLogs("spokefs"):
+                self.assertEqual(self.run_epoch(Named(videos, load), order).files, SAMPLES)
+
+    def test_a_loader_that_only_a_probe_finds_gets_its_warning(self) -> None:
+        self.enterContext(mock.patch.object(_loaders, "_PROBE_AFTER", 0))
+        shard = bytes(fill(FIRST / "shards", 6 << 20) / NAMES[0])
+
+        class Hidden(list):
+            def __getitem__(self, i: int, path: bytes = shard) -> None:
+                with open(path, "rb", 0) as file:
+                    for offset in 5 << 20, 0:  # too far apart for one range
+                        os.pread(file.fileno(), 100, offset + 100 * i)
+
+        sampler = DataLoader(Hidden(range(-SAMPLES, 0)), batch_size=None)._index_sampler
+        with self.assertLogs("spokefs") as logs, mock.patch.object(_loaders, "notify", return_value=None) as notify:
+            indices = iter(sampler)
+            next(indices)
+            sampler.wait()
+        self.assertEqual((len(logs.output), notify.call_args.args[1:3]), (1, ("samples", [str(FIRST / "shards")])))
