@@ -146,8 +146,8 @@ func (ad *advisor) mainAdvice(s *dataSet, job *prefetch.Job) string {
 	case streamed:
 		return "The next files are not known: submit their order with spokefs.submit."
 	}
-	return "The order is not known, and no job has sent a plan. If the job has a PyTorch DataLoader, start it with 'spokefs run'. " +
-		"Otherwise submit its next reads with spokefs.submit."
+	return "The order is not known, and no job has sent a plan. If the job has a PyTorch DataLoader and does not run under " +
+		"'spokefs run' yet, start it that way. Otherwise submit its next reads with spokefs.submit."
 }
 
 // besidePlan reports whether a data set is only what a plan leaves out of its files, such as a table's small columns.
