@@ -67,11 +67,11 @@ type bet struct {
 
 // Ledger counts the waits in files, directories and trees, and returns the files that they pay for. The zero value is ready.
 type Ledger struct {
-	began  fabric.Instant
-	active fabric.Instant // the last wait, or the last file that was fetched
-	files  map[fabric.Ino]*file
-	dirs   map[fabric.Ino]*dir
-	places map[scope]*place
+	began           fabric.Instant
+	waited, fetched fabric.Instant // last
+	files           map[fabric.Ino]*file
+	dirs            map[fabric.Ino]*dir
+	places          map[scope]*place
 
 	due      []*place // that have had a wait or lack a listing
 	reviewed fabric.Instant
@@ -102,15 +102,17 @@ func (l *Ledger) Waited(a *prefetch.Access, w Wait, terms Terms) Wait {
 
 // renew forgets everything after a pause, or when the ledger is too old or too large.
 func (l *Ledger) renew(now fabric.Instant) {
-	worn := now.Sub(l.began) > maxAge && len(l.bets) == 0 || l.known() > maxKnown
-	if l.files == nil || now.Sub(l.active) > maxPause || worn {
+	stale := now.Sub(l.began) > maxAge && now.Sub(l.fetched) > maxPause
+	if l.files == nil || l.idle(now) || stale || l.known() > maxKnown {
 		*l = Ledger{began: now, files: map[fabric.Ino]*file{}, dirs: map[fabric.Ino]*dir{}, places: map[scope]*place{}, listing: l.listing}
 	}
 	if l.listing == nil {
 		l.listing = map[fabric.Ino]bool{}
 	}
-	l.active = now
+	l.waited = now
 }
+
+func (l *Ledger) idle(now fabric.Instant) bool { return now.Sub(max(l.waited, l.fetched)) > maxPause }
 
 func (l *Ledger) known() int { return len(l.files) + len(l.dirs) + len(l.places) }
 
@@ -292,11 +294,11 @@ func (b *bet) over() bool {
 func (l *Ledger) Offered(ino fabric.Ino) { l.files[ino].offered = true }
 
 // Fetched notes that a bet is making progress.
-func (l *Ledger) Fetched(now fabric.Instant) { l.active = now }
+func (l *Ledger) Fetched(now fabric.Instant) { l.fetched = now }
 
 // Expire gives up the bets if nothing has been waited for or fetched lately.
 func (l *Ledger) Expire(now fabric.Instant) {
-	if l.files != nil && now.Sub(l.active) > maxPause {
+	if l.files != nil && l.idle(now) {
 		*l = Ledger{listing: l.listing}
 	}
 }

@@ -190,3 +190,14 @@ func TestWaitsThatOverlapCountOnce(t *testing.T) {
 		t.Errorf("ten round trips count as %v", tally.waited)
 	}
 }
+
+// On a busy spoke some reader always waits, and a bet may never get its room.
+func TestABetThatIsStuckDoesNotKeepOldListings(t *testing.T) {
+	r := newReader(20, 10_000)
+	for end := r.now.Add(maxAge + maxPause); r.now < end; r.now = r.now.Add(maxPause / 2) {
+		r.wait(modules(10, 11)...)
+	}
+	if len(r.listed) != 2 {
+		t.Errorf("listed %v, want the directory twice", r.listed)
+	}
+}
