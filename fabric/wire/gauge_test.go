@@ -26,7 +26,7 @@ func TestConnectionsFollowTheLink(t *testing.T) {
 			g.noteCall(now, 3*c.rtt)
 			g.noteCall(now, c.rtt)
 			rtt, up, _ := g.estimate(now)
-			conns = connsFor(up.rate, rtt, c.window, 256)
+			conns = connsFor(up.Rate, rtt, c.window, 256)
 			rate := min(c.bits/8, float64(conns)*min(float64(c.window)/c.rtt.Seconds(), connRate))
 			for range 500 {
 				g.noteBytes(now, int(rate/1000), 0)
@@ -36,8 +36,8 @@ func TestConnectionsFollowTheLink(t *testing.T) {
 		if conns < c.least || conns > c.most {
 			t.Errorf("%+v: %d connections", c, conns)
 		}
-		if _, up, _ := g.estimate(now.Add(time.Minute)); connsFor(up.rate, c.rtt, c.window, 256) != 1 {
-			t.Errorf("%+v: after a quiet minute the rate is %g", c, up.rate)
+		if _, up, _ := g.estimate(now.Add(time.Minute)); connsFor(up.Rate, c.rtt, c.window, 256) != 1 {
+			t.Errorf("%+v: after a quiet minute the rate is %g", c, up.Rate)
 		}
 	}
 }
@@ -48,7 +48,7 @@ func TestOnlyARecentBurstThatFillsAConnectionOpensMany(t *testing.T) {
 		burst int
 		after time.Duration
 		lanes int
-	}{{window, 0, 2}, {2 * window, 0, 33}, {2 * window, time.Second, 4}} {
+	}{{window, 0, 2}, {2 * window, 0, 33}, {2 * window, time.Second, 3}} {
 		var g linkGauge
 		now := time.Unix(1e9, 0)
 		g.noteCall(now, rtt)

@@ -80,5 +80,5 @@ func (b blobs) LinkIsLimit() bool {
 // sent or wait for the hub, and those for which it asks meanwhile whether the hub lacks them.
 func (b blobs) UploadWindow(batch int) int64 {
 	rtt, up, _ := b.s.c.link()
-	return int64(b.s.c.putGatesOf(b.s.ns).large.places(batch))*int64(batch) + int64(2*up.rate*rtt.Seconds())
+	return int64(b.s.c.putGatesOf(b.s.ns).large.places(batch))*int64(batch) + int64(2*up.Rate*rtt.Seconds())
 }

@@ -18,12 +18,13 @@ const (
 // nothing.
 type Path struct {
 	delivered int64
-	rate      float64       // bytes per second
+	rate      float64 // bytes per second
+	roseTo    float64 // the rate when it had last risen by a quarter
+	roseAt    time.Duration
 	storeTime time.Duration // a moving average
 
 	// A store that is saturated takes longer with each request more. So beyond usualStoreTime, its time counts only as far
 	// as it went along with a rising rate.
-	roseTo  float64
 	ceiling time.Duration
 }
 
@@ -56,7 +57,7 @@ func (p *Path) End(now time.Duration, t Transfer, o Outcome) {
 	if o.Limited {
 		p.rate *= decay
 	}
-	p.rate = max(p.rate, float64(p.delivered-t.delivered)/took.Seconds())
+	rose := p.noteRate(now, float64(p.delivered-t.delivered)/took.Seconds())
 
 	if first {
 		p.storeTime = o.StoreTime
@@ -64,10 +65,20 @@ func (p *Path) End(now time.Duration, t Transfer, o Outcome) {
 	// One stalled request says little about the next.
 	sample := min(o.StoreTime, 2*max(p.storeTime, usualStoreTime))
 	p.storeTime += (sample - p.storeTime) / smoothing
-	p.roseTo = min(p.roseTo, 2*p.rate)
-	if p.rate > 1.25*p.roseTo {
-		p.roseTo, p.ceiling = p.rate, max(sample, p.storeTime)
+	if rose {
+		p.ceiling = max(sample, p.storeTime)
 	}
+}
+
+// noteRate takes a sample of the rate, and reports whether the rate has thereby risen by a quarter.
+func (p *Path) noteRate(now time.Duration, sample float64) (rose bool) {
+	p.rate = max(p.rate, sample)
+	p.roseTo = min(p.roseTo, 2*p.rate)
+	rose = p.rate > 1.25*p.roseTo
+	if rose {
+		p.roseTo, p.roseAt = p.rate, now
+	}
+	return rose
 }
 
 // Rate returns the bytes per second that the path has recently delivered at best.
