@@ -152,7 +152,7 @@ func Check(s *admin.Status) []admin.Finding {
 	f.checkWaiting(s)
 	if CheckpointsUnsafe(s) {
 		f.add(versionLow, "", "at cluster version %d, a job can lose its last checkpoint with its node; version %d prevents that",
-			s.Level, feature.WriteOrder.Version())
+			s.Level, feature.WriterQueues.Version())
 	}
 	if s.ReloadError != "" {
 		f.add(reloadFailed, "", "the last reload of the config file failed: %s", s.ReloadError)
@@ -169,9 +169,10 @@ func Check(s *admin.Status) []admin.Finding {
 	return sorted(f.all)
 }
 
-// CheckpointsUnsafe reports whether a spoke, or the node that leads the hub, works at a cluster version without ordered writes.
+// CheckpointsUnsafe reports whether a spoke, or the node that leads the hub, works at a cluster version that is too low
+// for the promises about checkpoints.
 func CheckpointsUnsafe(s *admin.Status) bool {
-	return (s.Role == "spoke" || LeadsHub(s)) && s.Level != 0 && !feature.Has(s.Level, feature.WriteOrder)
+	return (s.Role == "spoke" || LeadsHub(s)) && s.Level != 0 && !feature.Has(s.Level, feature.WriterQueues)
 }
 
 func sorted(all []admin.Finding) []admin.Finding {

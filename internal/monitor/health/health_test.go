@@ -72,7 +72,7 @@ func TestEachProblemIsFound(t *testing.T) {
 		directReadsPaused:      func(s *admin.Status) { s.Link.DirectPaused = true },
 		quotaFull:              func(s *admin.Status) { s.Namespaces[0].Hub.FullQuotas++ },
 		contentRefused:         func(s *admin.Status) { s.Link.ContentError = "EOF" },
-		versionLow:             func(s *admin.Status) { s.Level = 12 },
+		versionLow:             func(s *admin.Status) { s.Level = 13 },
 		joinStuck: func(s *admin.Status) {
 			s.Members[2].State, s.Members[2].Join = admin.MemberJoining, &admin.JoinProgress{Stalled: time.Hour}
 		},

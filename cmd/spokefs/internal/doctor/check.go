@@ -286,7 +286,7 @@ func checkHubLink(n Node, now time.Time) []Finding {
 
 func checkClusterVersion(n Node) []Finding {
 	r := report{check: "version"}
-	if n.Level != 0 && !feature.Has(n.Level, feature.WriteOrder) {
+	if n.Level != 0 && !feature.Has(n.Level, feature.WriterQueues) {
 		r.add(Warning, "upgrade all nodes, and run 'spokefs hub raise' at the hub",
 			"at cluster version %d, a job can lose its last checkpoint with its node", n.Level)
 	}
