@@ -233,12 +233,10 @@ func (s *Server) newGateway() (*s3api.S3ApiServer, *fasthttp.Server, error) {
 		return nil, nil, err
 	}
 	f.gateway = &gateway.Router.Ctrl
-	// The gateway keeps its server in an unexported field, and has no option for a listener or for timeouts.
-	field := reflect.ValueOf(gateway).Elem().FieldByName("app")
-	if !field.IsValid() || field.Type() != reflect.TypeFor[*fiber.App]() {
-		return nil, nil, errors.New("this version of versitygw has no field app")
+	app, err := appOf(gateway)
+	if err != nil {
+		return nil, nil, err
 	}
-	app := (*fiber.App)(field.UnsafePointer())
 	keepAccounts(app)
 	app.Handler() // builds the routes
 	server := app.Server()
@@ -248,6 +246,18 @@ func (s *Server) newGateway() (*s3api.S3ApiServer, *fasthttp.Server, error) {
 		server.Handler = withVirtualHosts(s.cfg.Domain, server.Handler)
 	}
 	return gateway, server, nil
+}
+
+// appOf returns the gateway's web application, which versitygw keeps in an unexported field.
+//
+// Its API hands the application only to handlers, and serves only on listeners that it opens itself, without timeouts. But the
+// limits on connections, and the refusal to parse forms, must be set before the first request. A test pins the field.
+func appOf(gateway *s3api.S3ApiServer) (*fiber.App, error) {
+	field := reflect.ValueOf(gateway).Elem().FieldByName("app")
+	if !field.IsValid() || field.Type() != reflect.TypeFor[*fiber.App]() {
+		return nil, errors.New("this version of versitygw has no field app")
+	}
+	return (*fiber.App)(field.UnsafePointer()), nil
 }
 
 // crashOnPanic returns the outermost middleware. The gateway recovers around it.
