@@ -162,7 +162,8 @@ var table = map[string]rule{
 		"internal/access/keyuse", "internal/traffic/congestion",
 		"storage", "storage/backup", "storage/chunk", "storage/crypt", "storage/disk", "storage/pack"},
 		testImports: []string{"internal/host/machine", "internal/monitor/health", "storage/folder"}},
-	"fabric/hubnode/internal/jobs": {imports: []string{"fabric", "fabric/admin", "storage"}},
+	"fabric/hubnode/internal/jobs":      {imports: []string{"fabric", "fabric/admin", "storage"}},
+	"fabric/hubnode/internal/raftgroup": {imports: []string{"fabric", "fabric/consensus", "fabric/hub"}},
 	"fabric/hubnode/internal/datadir": {imports: []string{
 		"fabric", "fabric/config", "fabric/fsutil", "fabric/host", "fabric/hubnode/internal/replica", "fabric/kv", "fabric/namespace",
 		"fabric/state", "fabric/system", "internal/access/audit", "storage/backup", "storage/disk"}},

@@ -77,7 +77,7 @@ func (s *served) findPaths(inodes map[fabric.Ino]bool) map[fabric.Ino]string {
 	if began.Before(s.pathSearches.notBefore) {
 		return nil
 	}
-	v, done := s.group.state.View()
+	v, done := s.group.State.View()
 	defer done()
 	paths := namespace.Paths(v, inodes)
 	if took := time.Since(began); took > quickSearch {

@@ -97,7 +97,7 @@ func (h *Hub) admin() Admin {
 func (ms *membership) syncedMembers(ctx context.Context) []admin.Member {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	_ = ms.system.sync(ctx)
+	_ = ms.system.Sync(ctx)
 	return ms.describeMembers()
 }
 
@@ -172,14 +172,14 @@ type namespaceFinder struct {
 func (a namespaceFinder) synced(ctx context.Context, name string) (*served, error) {
 	s, err := a.namespaces.get(name)
 	if err != nil && a.cluster.peers != nil { // another node may have just created it
-		if err = cmp.Or(a.system.sync(ctx), a.opener.serveAll(ctx)); err == nil {
+		if err = cmp.Or(a.system.Sync(ctx), a.opener.serveAll(ctx)); err == nil {
 			s, err = a.namespaces.get(name)
 		}
 	}
 	if err != nil {
 		return nil, err
 	}
-	return s, s.whileServed(ctx, s.group.sync)
+	return s, s.whileServed(ctx, s.group.Sync)
 }
 
 func (a namespaceFinder) forAdmin(hub *adminop.Hub) *serving.Finder {
@@ -206,22 +206,22 @@ func (a namespaceFinder) forAdmin(hub *adminop.Hub) *serving.Finder {
 
 // forAdmin returns a namespace as admin operations see it, without its exporter.
 func (o *namespaceOpener) forAdmin(s *served) *serving.Namespace {
-	leader := func() string { return o.cluster.nameOf(s.group.log.Leader().ID) }
+	leader := func() string { return o.cluster.nameOf(s.group.Log.Leader().ID) }
 	return &serving.Namespace{
-		Info: s.info, Tenant: s.tenant, State: s.group.state, Engine: s.engine, Collector: s.collector, BackedUp: s.backedUp,
-		Totals: s.totals, Ctx: s.ctx, Sync: s.group.sync, WhileServed: s.whileServed, Leader: leader,
+		Info: s.info, Tenant: s.tenant, State: s.group.State, Engine: s.engine, Collector: s.collector, BackedUp: s.backedUp,
+		Totals: s.totals, Ctx: s.ctx, Sync: s.group.Sync, WhileServed: s.whileServed, Leader: leader,
 		MeasureSoon: s.meter.measureSoon,
 		ChangeQuota: func(ctx context.Context, dir fabric.Ino, bytes int64, change func() error) error {
 			return o.allotter.changeQuota(ctx, s, dir, bytes, change)
 		},
 		Lead: func(ctx context.Context, op string) (func(), error) {
-			if err := s.group.gate.enter(ctx); err != nil {
+			if err := s.group.Gate.Enter(ctx); err != nil {
 				return nil, adminop.WithOp(op, err)
 			}
-			if _, ours, _ := s.group.log.Leading(); ours {
-				return s.group.gate.leave, nil
+			if _, ours, _ := s.group.Log.Leading(); ours {
+				return s.group.Gate.Leave, nil
 			}
-			s.group.gate.leave()
+			s.group.Gate.Leave()
 			why := fmt.Errorf("%w of namespace %s; run this command on node %s", serving.ErrNotLeader, s.info.Name, leader())
 			return nil, &fabric.Error{Op: op, Code: fabric.Unavailable, Err: why}
 		},

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/raftgroup"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/settings"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -17,7 +18,7 @@ import (
 
 // rootQuota returns the quota of the whole namespace, which is zero if there is none.
 func (s *served) rootQuota() namespace.Quota {
-	v, done := s.group.state.View()
+	v, done := s.group.State.View()
 	defer done()
 	for q := range namespace.Quotas(v) {
 		if q.Tree == fabric.RootIno && !q.Gone {
@@ -102,7 +103,7 @@ func (al *allotter) allot(ctx context.Context, s *served, bytes int64, setQuota 
 
 // allotment returns a namespace's allotment according to this node's replica, and whether its quota exceeds that.
 func (al *allotter) allotment(s *served) (bytes int64, exceeded bool) {
-	v, done := al.system.state.View()
+	v, done := al.system.State.View()
 	n, _ := system.GetNamespace(v, s.info.Name)
 	done()
 	quota := s.rootQuota().Bytes
@@ -116,7 +117,7 @@ func (al *allotter) enforce(ctx context.Context, s *served) error {
 	if _, exceeded := al.allotment(s); !exceeded {
 		return nil
 	}
-	if err := al.system.sync(ctx); err != nil { // an earlier leader may have raised it
+	if err := al.system.Sync(ctx); err != nil { // an earlier leader may have raised it
 		return err
 	}
 	bytes, exceeded := al.allotment(s)
@@ -128,7 +129,7 @@ func (al *allotter) enforce(ctx context.Context, s *served) error {
 
 // await returns once a new namespace has its quota.
 func (al *allotter) await(ctx context.Context, s *served) error {
-	return await(ctx, func(ctx context.Context) error {
+	return raftgroup.Await(ctx, func(ctx context.Context) error {
 		if s.engine.Leads() { // which need not wait for its job
 			if err := al.enforce(ctx, s); err != nil {
 				return err

@@ -44,7 +44,7 @@ func TestANodeJoinsARestoredHub(t *testing.T) {
 	eventually(t, "the new node votes, and has the same state", func() bool {
 		theirs := second.hub.cluster.groups()
 		for name, g := range first.hub.cluster.groups() {
-			if voters, _ := g.log.Voters(); len(voters) != 2 || theirs[name] == nil || theirs[name].state.(*state.Machine).Hash() != g.state.(*state.Machine).Hash() {
+			if voters, _ := g.Log.Voters(); len(voters) != 2 || theirs[name] == nil || theirs[name].State.(*state.Machine).Hash() != g.State.(*state.Machine).Hash() {
 				return false
 			}
 		}

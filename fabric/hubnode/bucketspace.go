@@ -32,7 +32,7 @@ func (m *spaceMeter) measureSoon() {
 func (m *spaceMeter) schedule(e *env, s *served) jobs.Schedule {
 	var took time.Duration
 	return jobs.Schedule{
-		Leads: jobs.Leads(s.group.log), Every: meterEvery, Wake: m.wake,
+		Leads: jobs.Leads(s.group.Log), Every: meterEvery, Wake: m.wake,
 		Follow: func() { m.latest.Store(nil) },
 		Next:   func() time.Duration { return max(meterEvery, meterRest*took) },
 		Round: func(ctx context.Context) error {

@@ -67,7 +67,7 @@ func (c *cataloguer) round(ctx context.Context) error {
 }
 
 func (c *cataloguer) snapshotPortals() (all []system.Portal) {
-	v, done := c.system.state.View()
+	v, done := c.system.State.View()
 	defer done()
 	if !feature.Has(system.Level(v), feature.Snapshots) {
 		return nil

@@ -95,7 +95,7 @@ func TestNoPackIsDeletedUntilTheBackupsBeforeACorrectionAreGone(t *testing.T) {
 	main, err := h.hub.namespaces.get("main")
 	must(t, err)
 	oldest := func() fabric.Time {
-		v, done := main.group.state.View()
+		v, done := main.group.State.View()
 		defer done()
 		return namespace.OldestBackup(v)
 	}

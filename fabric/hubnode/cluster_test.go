@@ -138,7 +138,7 @@ func voteThree(t *testing.T, nodes []*testNode) {
 				return false
 			}
 			for _, g := range groups {
-				if v, err := g.log.Voters(); err != nil || len(v) != 3 {
+				if v, err := g.Log.Voters(); err != nil || len(v) != 3 {
 					return false
 				}
 			}

@@ -57,7 +57,7 @@ func (o *colocated) setMembers(all []system.Member) {
 		return
 	}
 	o.hubs = hubs
-	v, done := o.system.state.View()
+	v, done := o.system.State.View()
 	defer done()
 	o.client.SetClusterVersion(system.Level(v))
 }

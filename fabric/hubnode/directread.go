@@ -35,7 +35,7 @@ func (g rpcHandler) Locate(ctx context.Context, p identity.Peer, ns string, refs
 	if err != nil {
 		return nil, err
 	}
-	v, done := n.group.state.View()
+	v, done := n.group.State.View()
 	ranges := directread.Group(placesOf(v, refs))
 	done()
 	if err := g.h.bucket.signAll(ctx, ranges); err != nil {

@@ -16,15 +16,15 @@ func (g rpcHandler) DiskKey(ctx context.Context, p identity.Peer, r wire.DiskKey
 		return nil, &fabric.Error{Op: "disk key", Code: fabric.Invalid, Err: errors.New("the salt must have 32 bytes")}
 	}
 	if !g.h.system.admitted(p.Spoke) { // before the cluster version is raised for it
-		if err := g.h.system.sync(ctx); err != nil {
-			return nil, g.redirect(g.h.system.group, err)
+		if err := g.h.system.Sync(ctx); err != nil {
+			return nil, g.redirect(g.h.system.Group, err)
 		} else if !g.h.system.admitted(p.Spoke) {
 			return nil, &fabric.Error{Op: "spoke " + p.Spoke, Code: fabric.Denied, Err: errors.New("it is revoked or unknown")}
 		}
 	}
 	issue := &system.KeyIssue{NodeName: nodeName(p), Decrypting: r.Decrypting}
 	if err := g.h.residency.Record(ctx, "hand out a disk key", system.ResidencyChange{IssueKey: issue}); err != nil {
-		return nil, g.redirect(g.h.system.group, err)
+		return nil, g.redirect(g.h.system.Group, err)
 	}
 	g.h.slog.Info("handing out a disk key", "node", p.SessionName())
 	return g.h.ca.DiskKey(p, r.Salt)

@@ -33,7 +33,7 @@ func TestDrain(t *testing.T) {
 	must(t, err)
 	before, err := fs.Stat(t.Context(), inos[1])
 	must(t, err)
-	v, done := s.group.state.View()
+	v, done := s.group.State.View()
 	for _, ino := range inos { // the spoke stamps by its idea of the hub's clock
 		a, _ := namespace.GetAttr(v, ino)
 		eventually(t, "the file has rested", func() bool { return o.hub.now() > a.Ctime+1 })
@@ -50,7 +50,7 @@ func TestDrain(t *testing.T) {
 	for _, p := range o.objects("main-") {
 		together = together || bytes.Contains(p, want)
 	}
-	v, done = s.group.state.View()
+	v, done = s.group.State.View()
 	defer done()
 	left := 0
 	for _, p := range v.Scan(nil, nil) {

@@ -39,7 +39,7 @@ func (ms *membership) announceProcess(ctx context.Context, l net.Listener, proce
 
 // refuseDuplicate fails if another process answers as this node at the address that the hub has for it.
 func (ms *membership) refuseDuplicate(ctx context.Context, process []byte) error {
-	voters, _ := ms.system.log.Voters()
+	voters, _ := ms.system.Log.Voters()
 	for _, v := range voters {
 		if v.ID != ms.self.ID {
 			continue

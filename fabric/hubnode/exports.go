@@ -27,8 +27,8 @@ import (
 
 func (o *namespaceOpener) startExporter(s *served, dir disk.Dir) {
 	s.forAdmin.Exporter = exports.New(&o.cfg, exports.Deps{
-		Host: o.deps.Host, Info: s.info, Engine: s.engine, State: s.group.state, Scratch: dir, Directory: s.forAdmin.Directory,
-		System: o.system.state, SyncSystem: o.system.sync, RaiseVersion: o.system.raiseVersion, Jobs: o.jobs,
+		Host: o.deps.Host, Info: s.info, Engine: s.engine, State: s.group.State, Scratch: dir, Directory: s.forAdmin.Directory,
+		System: o.system.State, SyncSystem: o.system.Sync, RaiseVersion: o.system.raiseVersion, Jobs: o.jobs,
 		Namespaces: o.namespaces.states, RolledBack: o.bucket.rollbacks.Unconfirmed,
 	})
 	if o.deps.OpenTarget != nil {
@@ -42,7 +42,7 @@ func (o *namespaceOpener) startExporter(s *served, dir disk.Dir) {
 
 func (set *servedSet) states() (all []hub.State) {
 	for _, s := range set.all() {
-		all = append(all, s.group.state)
+		all = append(all, s.group.State)
 	}
 	return all
 }

@@ -23,7 +23,7 @@ var _ wire.FrontEndHelper = rpcHandler{}
 func (g rpcHandler) RaiseVersion(ctx context.Context, p identity.Peer, to uint32) error {
 	v, done, err := g.h.system.view(ctx)
 	if err != nil {
-		return g.redirect(g.h.system.group, err)
+		return g.redirect(g.h.system.Group, err)
 	}
 	s, ok := system.GetSpoke(v, p.Spoke)
 	done()
@@ -32,7 +32,7 @@ func (g rpcHandler) RaiseVersion(ctx context.Context, p identity.Peer, to uint32
 	if !ok || s.Revoked || beyondProtocols || !slices.ContainsFunc(s.Grants, mayAsk) {
 		return fabric.Denied
 	}
-	return g.redirect(g.h.system.group, g.h.RaiseVersion(ctx, to))
+	return g.redirect(g.h.system.Group, g.h.RaiseVersion(ctx, to))
 }
 
 // RaiseVersion raises the cluster version to at least the given one, if all nodes support it.
@@ -125,7 +125,7 @@ func (h *Hub) restoreQuota(ctx context.Context, n *served, path string, from fab
 	if err != nil {
 		return err
 	}
-	v, done := n.group.state.View()
+	v, done := n.group.State.View()
 	a, _ := namespace.GetAttr(v, dir)
 	done()
 	if dir == fabric.RootIno || a.Tree == dir {
@@ -138,12 +138,12 @@ func (h *Hub) restoreQuota(ctx context.Context, n *served, path string, from fab
 func (h *Hub) viewSynced(ctx context.Context, ns string, read func(kv.View)) error {
 	n, err := h.namespaces.get(ns)
 	if err == nil {
-		err = n.group.sync(ctx)
+		err = n.group.Sync(ctx)
 	}
 	if err != nil {
 		return err
 	}
-	v, done := n.group.state.View()
+	v, done := n.group.State.View()
 	defer done()
 	read(v)
 	return nil

@@ -40,14 +40,14 @@ func FsckOffline(ctx context.Context, cfg config.Hub, f admin.Fsck, on host.Host
 // compareReplicas compares the replicas of a namespace, or of the system group if ns is "".
 func (ms *membership) compareReplicas(ns string) fsck.Compare {
 	return func(ctx context.Context) (replicas []fsck.Replica, err error) {
-		g := ms.system.group
+		g := ms.system.Group
 		if ns != "" {
 			g = ms.groups()["ns-"+ns]
 		}
 		if g == nil {
 			return nil, &fabric.Error{Op: "namespace " + ns, Code: fabric.NotExist}
 		}
-		log, ok := g.log.(raftLog)
+		log, ok := g.Log.(raftLog)
 		if !ok || ms.peers == nil {
 			return nil, nil
 		}
@@ -56,7 +56,7 @@ func (ms *membership) compareReplicas(ns string) fsck.Compare {
 			return synced == nil && (errors.Is(err, fabric.Unavailable) || errors.Is(err, fabric.Unknown))
 		}
 		digests, err := retry.Race(leaderChanged, func() ([]consensus.Digest, error) {
-			synced = g.sync(ctx) // waits for a leader
+			synced = g.Sync(ctx) // waits for a leader
 			if synced != nil {
 				return nil, synced
 			}

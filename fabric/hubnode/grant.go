@@ -17,8 +17,8 @@ import (
 
 // grantOf reads a grant from this node's replica, which reflects at least that index of the system group.
 func (sg *systemGroup) grantOf(spoke, ns string) (g system.Grant, index uint64, ok bool) {
-	index = sg.state.Applied()
-	v, done := sg.state.View()
+	index = sg.State.Applied()
+	v, done := sg.State.View()
 	defer done()
 	s, _ := system.GetSpoke(v, spoke)
 	g, ok = s.Granted(ns)
@@ -36,7 +36,7 @@ func (sg *systemGroup) copyLimits(ctx context.Context, n *served, spoke string) 
 
 // bytesAdded returns the usage of each spoke that has a byte limit in a namespace.
 func (sg *systemGroup) bytesAdded(ns kv.View) map[string]int64 {
-	v, done := sg.state.View()
+	v, done := sg.State.View()
 	defer done()
 	all := map[string]int64{}
 	for s := range system.Spokes(v) {
@@ -51,7 +51,7 @@ func (sg *systemGroup) bytesAdded(ns kv.View) map[string]int64 {
 func (sg *systemGroup) remoteSessions(state hub.State) []namespace.Session {
 	v, done := state.View()
 	defer done()
-	sys, doneSys := sg.state.View()
+	sys, doneSys := sg.State.View()
 	defer doneSys()
 	return slices.DeleteFunc(slices.Collect(namespace.Sessions(v)), func(s namespace.Session) bool {
 		_, joined := system.GetSpoke(sys, namespace.SpokeOf(s.Node))
@@ -73,14 +73,14 @@ type grantEnforcer struct {
 
 func (w *grantEnforcer) round(ctx context.Context, now time.Time) error {
 	var errs []error
-	for _, s := range w.system.remoteSessions(w.n.group.state) {
+	for _, s := range w.system.remoteSessions(w.n.group.State) {
 		errs = append(errs, w.system.copyLimits(ctx, w.n, namespace.SpokeOf(s.Node)))
 	}
-	errs = append(errs, w.residency.RecordSessions(ctx, &w.n.info, w.system.remoteSessions(w.n.group.state)))
-	errs = append(errs, w.n.engine.AcceptLoss(ctx, w.residency.PurgedFiles(&w.n.info, w.n.group.state)))
+	errs = append(errs, w.residency.RecordSessions(ctx, &w.n.info, w.system.remoteSessions(w.n.group.State)))
+	errs = append(errs, w.n.engine.AcceptLoss(ctx, w.residency.PurgedFiles(&w.n.info, w.n.group.State)))
 	if len(w.sessionsToEnd(now)) > 0 {
 		// This replica of the system group may lag behind the one that admitted them.
-		if err := w.system.sync(ctx); err != nil {
+		if err := w.system.Sync(ctx); err != nil {
 			return err
 		}
 		for _, s := range w.sessionsToEnd(now) {
@@ -95,7 +95,7 @@ func (w *grantEnforcer) round(ctx context.Context, now time.Time) error {
 func (w *grantEnforcer) sessionsToEnd(now time.Time) (all []namespace.Session) {
 	level := w.system.clusterVersion() // a session may have opened while the version was being raised
 	writers := map[fabric.SessionID]time.Time{}
-	for _, s := range w.system.remoteSessions(w.n.group.state) {
+	for _, s := range w.system.remoteSessions(w.n.group.State) {
 		g, _, ok := w.system.grantOf(namespace.SpokeOf(s.Node), w.n.info.Name)
 		switch {
 		case !ok, s.ReadOnly && !g.ReadOnly, versionOf(&s) < level:

@@ -78,7 +78,7 @@ func (ms *membership) watchPeers(ctx context.Context) error {
 		}
 		probes.Wait()
 		var err error
-		if ms.system.log.Leader().ID == "" {
+		if ms.system.Log.Leader().ID == "" {
 			err = fabric.Unavailable
 		}
 		was := leader.down
@@ -118,10 +118,10 @@ var idSuffix = regexp.MustCompile(`-[0-9a-f]{12}$`)
 // there is a leader again, so the voters in the Raft log are added.
 func (ms *membership) knownNodes() []system.Member {
 	all, _, _ := ms.members()
-	if ms.peers == nil || ms.system.log.Leader().ID != "" {
+	if ms.peers == nil || ms.system.Log.Leader().ID != "" {
 		return all
 	}
-	voters, _ := ms.system.log.Voters()
+	voters, _ := ms.system.Log.Voters()
 	for _, v := range voters {
 		if !slices.ContainsFunc(all, func(m system.Member) bool { return m.ID == v.ID }) {
 			all = append(all, system.Member{ID: v.ID, Name: idSuffix.ReplaceAllString(v.ID, ""), Cluster: v.Addr})
@@ -137,10 +137,10 @@ func (ms *membership) describeMembers() []admin.Member {
 	for _, m := range ms.knownNodes() {
 		d := admin.Member{Name: m.Name, Addr: m.Addr, Cluster: m.Cluster, State: admin.MemberUp}
 		for _, name := range slices.Sorted(maps.Keys(groups)) {
-			if groups[name].log.Leader().ID == m.ID {
+			if groups[name].Log.Leader().ID == m.ID {
 				d.Leads = append(d.Leads, name)
 			}
-			if !groups[name].hasVoter(m.ID) {
+			if !groups[name].HasVoter(m.ID) {
 				d.State = admin.MemberJoining
 			}
 		}
@@ -181,7 +181,7 @@ func (ms *membership) problems(members []admin.Member) (all []string) {
 	}
 	var leaderless []string
 	for name, g := range ms.groups() {
-		if g.log.Leader().ID == "" {
+		if g.Log.Leader().ID == "" {
 			leaderless = append(leaderless, name)
 		}
 	}
@@ -198,13 +198,13 @@ func (ms *membership) describeGroups() (all []admin.Group) {
 	for _, name := range slices.Sorted(maps.Keys(groups)) {
 		g := groups[name]
 		d := admin.Group{Name: name}
-		d.Term, d.Leading, _ = g.log.Leading()
-		if id := g.log.Leader().ID; id != "" {
+		d.Term, d.Leading, _ = g.Log.Leading()
+		if id := g.Log.Leader().ID; id != "" {
 			d.Leader = cmp.Or(ms.nameOf(id), id)
 		}
-		voters, _ := g.log.Voters()
+		voters, _ := g.Log.Voters()
 		d.Voters = len(voters)
-		d.Applied = g.state.Applied()
+		d.Applied = g.State.Applied()
 		all = append(all, d)
 	}
 	return all
@@ -214,7 +214,7 @@ func (ms *membership) describeGroups() (all []admin.Group) {
 func (ms *membership) diskWaits() []admin.Waiting {
 	w := admin.Waiting{For: "the disk with the hub's metadata"}
 	for _, g := range ms.groups() {
-		if log, ok := g.log.(raftLog); ok && log.DiskWait() > time.Second {
+		if log, ok := g.Log.(raftLog); ok && log.DiskWait() > time.Second {
 			w.Count++
 			w.Longest = max(w.Longest, log.DiskWait())
 		}

@@ -139,7 +139,7 @@ func newHub(e *env, unlock func() error) *Hub {
 	h.rollback = backups.NewGuard(backupNode)
 	h.restores = h.restoreLog()
 	h.residency = residency.NewGuard(residency.Deps{
-		System: func() residency.State { return h.system.state }, Change: h.system.change, CopyToBucket: h.restores.RecordAccessChange,
+		System: func() residency.State { return h.system.State }, Change: h.system.change, CopyToBucket: h.restores.RecordAccessChange,
 		Now: e.now, Slog: e.slog,
 	})
 	h.audit = &accessAudit{env: e, bucket: h.bucket, namespaces: h.namespaces}
@@ -198,7 +198,7 @@ func (h *Hub) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if h.system.group, err = h.cluster.openGroup(dir, "system", h.cluster.initialVoters(nil), h.system.apply); err != nil {
+	if h.system.Group, err = h.cluster.openGroup(dir, "system", h.cluster.initialVoters(nil), h.system.apply); err != nil {
 		return err
 	}
 	if err := h.checkUnique(ctx); err != nil {
@@ -210,7 +210,7 @@ func (h *Hub) open(ctx context.Context) error {
 	if h.cluster.peers != nil {
 		return nil // reconcileLoop does the rest
 	}
-	if err := h.system.sync(ctx); err != nil {
+	if err := h.system.Sync(ctx); err != nil {
 		return err
 	}
 	if err := h.shipping.Fence.CheckSeal(); err != nil {
@@ -249,7 +249,7 @@ func (h *Hub) Close() error {
 			continue // it was never opened
 		}
 		closing.Go(func() {
-			err := g.close()
+			err := g.Close()
 			mu.Lock()
 			defer mu.Unlock()
 			errs = append(errs, err)
@@ -310,4 +310,4 @@ func (h *Hub) Reconcile() { h.life.run("remain a member of the hub", h.reconcile
 func (h *Hub) Failed() <-chan error { return h.life.failed }
 
 // Sync returns once this node has every administrative change that was committed before the call.
-func (h *Hub) Sync(ctx context.Context) error { return h.system.sync(ctx) }
+func (h *Hub) Sync(ctx context.Context) error { return h.system.Sync(ctx) }

@@ -133,7 +133,7 @@ func TestANodeWithoutTheDirectoryRemovesNothing(t *testing.T) {
 		s, err := n.hub.namespaces.get("main")
 		must(t, err)
 		ino := n.stat("f").Ino
-		v, done := s.group.state.View()
+		v, done := s.group.State.View()
 		file, _ := namespace.GetPartial(v, ino)
 		done()
 		session, _, _, _, err := s.engine.Open(t.Context(), fmt.Sprint("reader", len(dirs)), true, namespace.Ticket{})

@@ -21,7 +21,7 @@ func (n *nas) contentOf(name string) storage.Ref {
 	s, err := n.hub.namespaces.get("main")
 	must(n.t, err)
 	ino := n.stat(name).Ino
-	v, done := s.group.state.View()
+	v, done := s.group.State.View()
 	defer done()
 	file, _ := namespace.GetPartial(v, ino)
 	return file.Content.Root

@@ -47,7 +47,7 @@ func (s *site) runImport(spec namespace.ImportSpec) namespace.Import {
 // checkedBlobs runs fsck, and gives the number of blobs in packs.
 func (s *site) checkedBlobs() (n int) {
 	s.t.Helper()
-	v, done := s.hub.namespaces.byName["main"].group.state.View()
+	v, done := s.hub.namespaces.byName["main"].group.State.View()
 	defer done()
 	for _, p := range namespace.Check(v) {
 		s.t.Errorf("fsck: %+v", p)

@@ -41,7 +41,7 @@ func (o *namespaceOpener) runJobs(s *served) {
 	catalogues := &cataloguer{env: o.env, system: o.system, n: s, turn: o.cataloguing}
 	run(scanJob("write catalogues"), every(catalogueEvery, catalogues.round))
 
-	leads := jobs.Leads(s.group.log)
+	leads := jobs.Leads(s.group.Log)
 	if o.cluster.peers != nil {
 		run(quickJob("create the root directory"), jobs.Schedule{
 			Leads: leads, Every: reconcileEvery, Round: func(ctx context.Context) error { return s.initMissingRoot(ctx, o.now()) },

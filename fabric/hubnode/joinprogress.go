@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"math"
-	"slices"
 	"sync"
 	"time"
 
@@ -94,8 +93,8 @@ func (ms *membership) watchJoin(ctx context.Context, m system.Member) {
 	defer cancel()
 	before, joining := ms.peers.joins.get(m.ID), map[string]groupJoin{}
 	for name, g := range ms.groups() {
-		log, ok := g.log.(raftLog)
-		if !ok || g.hasVoter(m.ID) {
+		log, ok := g.Log.(raftLog)
+		if !ok || g.HasVoter(m.ID) {
 			continue
 		}
 		term, _, _ := log.Leading()
@@ -112,9 +111,4 @@ func (ms *membership) watchJoin(ctx context.Context, m system.Member) {
 		}
 	}
 	ms.peers.joins.set(m.ID, joining)
-}
-
-func (g *group) hasVoter(id string) bool {
-	voters, _ := g.log.Voters()
-	return slices.ContainsFunc(voters, func(v consensus.Voter) bool { return v.ID == id })
 }

@@ -46,7 +46,7 @@ func TestStatusShowsAJoinWithoutProgress(t *testing.T) {
 	token, err := first.HubToken(ctx, time.Minute)
 	must(t, err)
 	second := startNode(t, dir, 2, token)
-	eventually(t, "the second node votes", func() bool { return first.hub.system.hasVoter(second.hub.cluster.self.ID) })
+	eventually(t, "the second node votes", func() bool { return first.hub.system.HasVoter(second.hub.cluster.self.ID) })
 	stuck := system.Member{ID: "stuck", Name: "hub-3", Addr: freePort(t), Cluster: freePort(t), Speaks: first.cfg.Hub.Versions()}
 	_, err = first.hub.system.change(ctx, "set member", system.Command{SetMember: &stuck})
 	must(t, err)

@@ -46,7 +46,7 @@ func (g rpcHandler) JournalCopy(ctx context.Context, p identity.Peer, c wire.Jou
 		}
 	}
 	_, err := g.h.system.change(ctx, "record the copy of a journal", system.Command{SetJournalCopy: record})
-	return g.redirect(g.h.system.group, err)
+	return g.redirect(g.h.system.Group, err)
 }
 
 // mayKeep answers CopyPermit.
@@ -58,20 +58,20 @@ func (g rpcHandler) mayKeep(ctx context.Context, p identity.Peer, c wire.Journal
 	}
 	keeper := p
 	keeper.Node = c.Keeper
-	v, done := g.h.system.state.View()
+	v, done := g.h.system.State.View()
 	node, _ := system.GetSpokeNode(v, nodeName(keeper))
 	done()
 	if node.Revoked != 0 {
 		return &fabric.Error{Op: "journal copy", Code: fabric.Precondition, Err: errors.New("that node is revoked")}
 	}
-	return g.redirect(g.h.system.group, feature.Require(ctx, g.h.system.raiseVersion, feature.Protocols))
+	return g.redirect(g.h.system.Group, feature.Require(ctx, g.h.system.raiseVersion, feature.Protocols))
 }
 
 // checkCurrent returns NotExist unless p keeps the current copy.
 func (g rpcHandler) checkCurrent(ctx context.Context, p identity.Peer, c wire.JournalCopy) error {
 	v, done, err := g.h.system.view(ctx)
 	if err != nil {
-		return g.redirect(g.h.system.group, err)
+		return g.redirect(g.h.system.Group, err)
 	}
 	defer done()
 	if c.Keeper != p.Node || !copyRecord(p, c).Current(v) {
@@ -91,7 +91,7 @@ func (g rpcHandler) mayStandIn(ctx context.Context, p identity.Peer, c wire.Jour
 	} else if err != nil {
 		return err
 	}
-	v, done := n.group.state.View()
+	v, done := n.group.State.View()
 	defer done()
 	for s := range namespace.Sessions(v) {
 		if s.Node == copyRecord(p, c).Node {

@@ -18,7 +18,7 @@ var _ wire.KeyUseRecorder = rpcHandler{}
 
 // RecordKeyUses implements wire.KeyUseRecorder.
 func (g rpcHandler) RecordKeyUses(ctx context.Context, p identity.Peer, report []byte) error {
-	return g.redirect(g.h.system.group, g.h.recordKeyUses(ctx, p.Spoke, report))
+	return g.redirect(g.h.system.Group, g.h.recordKeyUses(ctx, p.Spoke, report))
 }
 
 // RecordKeyUses stores when the colocated spoke's clients last used S3 keys. The report is JSON (docs/protocols/wire.md).

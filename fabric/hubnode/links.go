@@ -130,8 +130,8 @@ func (nl *nodeLinks) Leadership(ctx context.Context, ns string) (*Link, string, 
 	if err != nil {
 		return nil, "", err
 	}
-	term, _, _ := s.group.log.Leading()
-	id := s.group.log.Leader().ID
+	term, _, _ := s.group.Log.Leading()
+	id := s.group.Log.Leader().ID
 	name := fmt.Sprintf("%v in term %d", id, term)
 	for _, m := range nl.cluster.knownNodes() {
 		if m.ID == id && id != nl.cluster.self.ID {
@@ -155,7 +155,7 @@ type tunnel struct {
 
 // AcceptTunnel makes conn the way to a spoke node's admin API. It returns when ctx ends or the node opens another.
 func (g rpcHandler) AcceptTunnel(ctx context.Context, p identity.Peer, conn net.Conn) error {
-	if !g.h.system.admitted(p.Spoke) && (g.h.system.sync(ctx) != nil || !g.h.system.admitted(p.Spoke)) {
+	if !g.h.system.admitted(p.Spoke) && (g.h.system.Sync(ctx) != nil || !g.h.system.admitted(p.Spoke)) {
 		return &fabric.Error{Op: "spoke " + p.Spoke, Code: fabric.Denied, Err: errors.New("it is revoked or unknown")}
 	}
 	transport := &http.Transport{Protocols: new(http.Protocols), MaxResponseHeaderBytes: 64 << 10, DisableCompression: true}

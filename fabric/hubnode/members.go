@@ -10,6 +10,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/consensus"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/raftgroup"
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
@@ -43,7 +44,7 @@ func voter(m system.Member) consensus.Voter { return consensus.Voter{ID: m.ID, A
 
 // members reads the hub's nodes from this node's replica.
 func (ms *membership) members() (all []system.Member, self system.Member, known bool) {
-	v, done := ms.system.state.View()
+	v, done := ms.system.State.View()
 	defer done()
 	for m := range system.Members(v) {
 		all = append(all, m)
@@ -65,7 +66,7 @@ func (h *Hub) reconcileLoop(ctx context.Context) error {
 			return err
 		}
 		switch {
-		case self.Removed || known && h.system.log.Removed(ctx):
+		case self.Removed || known && h.system.Log.Removed(ctx):
 			return fmt.Errorf("node %s was removed from the hub; to join again, use an empty data directory", h.cfg.Name)
 		case !known && !h.cluster.self.Joined || known && self != h.cluster.asMember():
 			job.Attempt(ctx, func(ctx context.Context) error {
@@ -98,16 +99,16 @@ func (ms *membership) reconcileMembers(ctx context.Context, all []system.Member,
 		want[i] = voter(m)
 	}
 	for name, g := range ms.groups() {
-		if _, ours, _ := g.log.Leading(); !ours {
+		if _, ours, _ := g.Log.Leading(); !ours {
 			continue
 		}
-		done, err := g.log.Settle(ctx, want)
+		done, err := g.Log.Settle(ctx, want)
 		if err != nil {
 			ms.slog.Debug("membership change failed", "group", name, "err", err)
 			continue
 		}
 		if best := preferred(name, all); done && rebalance && best.ID != ms.self.ID {
-			if err := g.gate.ifIdle(func() error { return g.log.Hand(ctx, voter(best)) }); err != nil {
+			if err := g.Gate.IfIdle(func() error { return g.Log.Hand(ctx, voter(best)) }); err != nil {
 				ms.slog.Debug("leadership transfer failed", "group", name, "err", err)
 			}
 		}
@@ -131,7 +132,7 @@ func (ms *membership) nameOf(id string) string {
 	if id == ms.self.ID {
 		return ms.cfg.Name
 	}
-	v, done := ms.system.state.View()
+	v, done := ms.system.State.View()
 	defer done()
 	m, _ := system.GetMember(v, id)
 	return m.Name
@@ -139,15 +140,15 @@ func (ms *membership) nameOf(id string) string {
 
 // leaderAddr returns the address at which spokes reach a group's leader, or "" if this node leads. A node that knows no
 // leader may be partitioned from it, so it picks a node at random.
-func (ms *membership) leaderAddr(g *group) string {
-	id := g.log.Leader().ID
+func (ms *membership) leaderAddr(g *raftgroup.Group) string {
+	id := g.Log.Leader().ID
 	if all, _, _ := ms.members(); id == "" && len(all) > 0 {
 		id = all[int(ms.deps.RandomBytes("redirect", 1)[0])%len(all)].ID
 	}
 	if id == "" || id == ms.self.ID {
 		return ""
 	}
-	v, done := ms.system.state.View()
+	v, done := ms.system.State.View()
 	defer done()
 	m, _ := system.GetMember(v, id)
 	return m.Addr
@@ -175,8 +176,8 @@ func (ms *membership) initialVoters(agreed []system.Member) (first []consensus.V
 }
 
 // groups returns this node's groups by name.
-func (ms *membership) groups() map[string]*group {
-	all := map[string]*group{"system": ms.system.group}
+func (ms *membership) groups() map[string]*raftgroup.Group {
+	all := map[string]*raftgroup.Group{"system": ms.system.Group}
 	for _, s := range ms.namespaces.all() {
 		all["ns-"+s.info.Name] = s.group
 	}

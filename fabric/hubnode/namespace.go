@@ -108,7 +108,7 @@ func (o *namespaceOpener) serveAll(ctx context.Context) error {
 	if err := o.dropRemoved(); err != nil {
 		return fmt.Errorf("stop a removed namespace: %w", err)
 	}
-	v, done := o.system.state.View()
+	v, done := o.system.State.View()
 	all := slices.Collect(system.Namespaces(v))
 	done()
 	o.markFor(o.system.clusterVersion()) // it may have come with a snapshot, a restore or a promotion
@@ -132,7 +132,7 @@ func (o *namespaceOpener) serve(ctx context.Context, n system.Namespace) error {
 		}
 		return &fabric.Error{Op: "serve", Code: fabric.Unavailable, Err: errors.New("an earlier namespace of that name is being removed")}
 	}
-	v, done := o.system.state.View()
+	v, done := o.system.State.View()
 	removed := system.WasRemoved(v, n.LocalName()) // since the caller read n
 	o.bucket.useTenantKey(v, &n)
 	if done(); removed {
@@ -153,25 +153,25 @@ func (o *namespaceOpener) serve(ctx context.Context, n system.Namespace) error {
 	}
 	if o.cluster.peers == nil {
 		if err := s.initRoot(ctx, o.now()); err != nil {
-			return errors.Join(err, s.group.close())
+			return errors.Join(err, s.group.Close())
 		}
-		if s.starts, err = recordStart(dir, start{datadir.RandomID(o.deps.Host, "run"), s.group.state.Applied()}); err != nil {
-			return errors.Join(err, s.group.close())
+		if s.starts, err = recordStart(dir, start{datadir.RandomID(o.deps.Host, "run"), s.group.State.Applied()}); err != nil {
+			return errors.Join(err, s.group.Close())
 		}
 	}
 	hasher := chunk.New(info.DigestKey)
-	log := o.shipping.Fence.Guard(s.group.log, s.group.state)
-	anywhere := o.shipping.Fence.Guard(s.group.log.Anywhere(), s.group.state)
+	log := o.shipping.Fence.Guard(s.group.Log, s.group.State)
+	anywhere := o.shipping.Fence.Guard(s.group.Log.Anywhere(), s.group.State)
 	s.packs = pack.New(pack.Config{
 		Namespace: hubbucket.PackPrefix(info), Incarnation: hex.EncodeToString(o.deps.RandomBytes("incarnation", 8)),
 		Writers: packWriters(o.cfg.Link, o.deps.Memory), Readers: packReaders(o.deps.Memory),
 		Preload: o.cfg.DiskCache().Size.Bytes / 2,
 	}, pack.Deps{
-		Bucket: o.bucket.plain, Index: hub.NewIndex(anywhere, s.group.state, o.deps.Now), Memory: o.packMemory,
+		Bucket: o.bucket.plain, Index: hub.NewIndex(anywhere, s.group.State, o.deps.Now), Memory: o.packMemory,
 		Hasher: hasher, Wall: o.deps.Now, Rand: o.deps.Rand("packs"), Cache: o.cache.storeOf(info.Name), NewestForm: o.system.newestForm,
 	})
 	s.engine = hub.New(hub.Config{Rights: rights.Config{Lease: o.cfg.Lease.Duration}}, hub.Deps{
-		Log: log, Anywhere: anywhere, State: s.group.state, Packs: packStore{s.packs},
+		Log: log, Anywhere: anywhere, State: s.group.State, Packs: packStore{s.packs},
 		Source: o.sources.Get, Hasher: hasher, Space: o.space.Space, Cache: o.cache.storeOf(info.Name), Version: o.system.clusterVersion,
 		Applied: func(c *namespace.Command, r *namespace.Result) { o.restores.RecordSettings(info, c, r) },
 		Applying: func(v kv.View, c *namespace.Command) func(*namespace.Result) {
@@ -182,12 +182,12 @@ func (o *namespaceOpener) serve(ctx context.Context, n system.Namespace) error {
 	s.ctx, s.stop = context.WithCancelCause(o.life.ctx)
 	if err := o.startJobs(s, log, dir); err != nil {
 		s.stop(err)
-		s.group.close()
+		s.group.Close()
 		return err
 	}
 	s.done.Go(func() { s.packs.Run(s.ctx) })
 	s.done.Go(func() { s.engine.Run(s.ctx) })
-	s.done.Go(func() { s.totals.Run(s.ctx, s.group.state) })
+	s.done.Go(func() { s.totals.Run(s.ctx, s.group.State) })
 	s.forAdmin = o.forAdmin(s)
 	o.startExporter(s, dir)
 	s.done.Go(func() { o.shipping.Run(s.ctx, s.shipped()) })
@@ -218,7 +218,7 @@ func (o *namespaceOpener) startJobs(s *served, log hub.Log, dir disk.Dir) error 
 	cfg := maintenance.Config{Every: o.cfg.Collect.Duration, Orphan: o.cfg.Orphan.Duration, DrainAfter: o.cfg.Drain.Duration,
 		ScrubEvery: o.cfg.Scrub.Duration, ScrubBytes: o.cfg.ScrubBudget.Bytes}
 	s.collector = maintenance.New(cfg, maintenance.Deps{
-		Log: log, State: s.group.state, Packs: packStore{s.packs}, Bucket: o.bucket.plain, Prefix: hubbucket.PackPrefix(s.info),
+		Log: log, State: s.group.State, Packs: packStore{s.packs}, Bucket: o.bucket.plain, Prefix: hubbucket.PackPrefix(s.info),
 		Hasher: chunk.New(s.info.DigestKey), Marks: marks, Renewed: s.engine.Heard, Boot: o.deps.Boot, Wall: o.deps.Now,
 		Recover: func(ctx context.Context, refs []storage.Ref) {
 			o.shipping.Recover(ctx, s.shipped(), refs)
@@ -226,7 +226,7 @@ func (o *namespaceOpener) startJobs(s *served, log hub.Log, dir disk.Dir) error 
 		},
 		Slog: o.slog.With("namespace", s.info.Name),
 	})
-	s.backedUp = &backups.Namespace{Group: s.shipped(), Collector: s.collector, Anywhere: s.group.log.Anywhere, WhileServed: s.whileServed}
+	s.backedUp = &backups.Namespace{Group: s.shipped(), Collector: s.collector, Anywhere: s.group.Log.Anywhere, WhileServed: s.whileServed}
 	s.done.Go(func() {
 		o.runJobs(s)
 		s.collector.Close()
@@ -247,7 +247,7 @@ func (o *namespaceOpener) openScratch(dir disk.Dir) (Scratch, error) {
 // dropRemoved stops the namespaces that were removed and deletes their directories, including those left from before
 // this node started.
 func (o *namespaceOpener) dropRemoved() error {
-	v, done := o.system.state.View()
+	v, done := o.system.State.View()
 	defer done()
 	count := system.GetRemovals(v).Count
 	if count == o.removalsSeen.Load() {
@@ -284,8 +284,8 @@ func (o *namespaceOpener) stopServingLocked(s *served) error {
 	o.namespaces.remove(name)
 	s.stop(errRemoved)
 	s.done.Wait()
-	err := s.group.log.Close()
-	err = errors.Join(err, s.backedUp.Remove(errRemoved, s.group.closeState), o.cache.closeStore(name))
+	err := s.group.Log.Close()
+	err = errors.Join(err, s.backedUp.Remove(errRemoved, s.group.CloseState), o.cache.closeStore(name))
 	o.slog.Info("namespace removed", "namespace", name, "objects", hubbucket.PackPrefix(s.info)+"/")
 	return err
 }

@@ -31,7 +31,7 @@ func TestAQuotaOutlivesItsPath(t *testing.T) {
 	must(t, h.RemoveQuota(ctx, admin.Quota{Namespace: "main", Path: "renamed"}))
 	s, err := h.hub.namespaces.get("main")
 	must(t, err)
-	v, done := s.group.state.View()
+	v, done := s.group.State.View()
 	defer done()
 	for q := range namespace.Quotas(v) {
 		t.Errorf("left: %+v", q)

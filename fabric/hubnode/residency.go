@@ -32,13 +32,13 @@ func (g rpcHandler) Refuses(p identity.Peer, ns string) error {
 func (g rpcHandler) Purges(ctx context.Context, p identity.Peer, r wire.PurgeRequest) ([]wire.PurgeOrder, error) {
 	v, done, err := g.h.system.view(ctx)
 	if err != nil {
-		return nil, g.redirect(g.h.system.group, err)
+		return nil, g.redirect(g.h.system.Group, err)
 	}
 	changes := residency.PurgeChanges(v, nodeName(p), r)
 	done()
 	for _, c := range changes {
 		if err := g.h.residency.Record(ctx, "record a purge", c); err != nil {
-			return nil, g.redirect(g.h.system.group, err)
+			return nil, g.redirect(g.h.system.Group, err)
 		}
 		if c.Report != nil && c.Report.Remains == (system.Remains{}) {
 			g.h.slog.Info("a node has confirmed a purge", "node", p.SessionName(),
@@ -46,7 +46,7 @@ func (g rpcHandler) Purges(ctx context.Context, p identity.Peer, r wire.PurgeReq
 		}
 	}
 	if v, done, err = g.h.system.view(ctx); err != nil {
-		return nil, g.redirect(g.h.system.group, err)
+		return nil, g.redirect(g.h.system.Group, err)
 	}
 	defer done()
 	return residency.PurgeOrders(v, nodeName(p)), nil

@@ -57,10 +57,10 @@ func isBehind(now, seen wire.Position, starts []start) bool {
 }
 
 func (s *served) position() wire.Position {
-	v, done := s.group.state.View()
+	v, done := s.group.State.View()
 	info, _ := namespace.GetInfo(v)
 	done()
-	p := wire.Position{History: info.History, Index: s.group.state.Applied()}
+	p := wire.Position{History: info.History, Index: s.group.State.Applied()}
 	if len(s.starts) > 0 {
 		p.Run = s.starts[len(s.starts)-1].ID
 	}
@@ -82,7 +82,7 @@ func (g rpcHandler) checkRollback(ctx context.Context, s *served, p identity.Pee
 	if !ok || !isBehind(s.position(), seen, s.starts) {
 		return nil
 	}
-	if s.group.log.Barrier(ctx) != nil { // a node that does not lead may just lag
+	if s.group.Log.Barrier(ctx) != nil { // a node that does not lead may just lag
 		return fabric.Unavailable
 	}
 	s.newHistory.Lock()

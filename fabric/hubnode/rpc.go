@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/raftgroup"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/residency"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/kv"
@@ -42,7 +43,7 @@ func (g rpcHandler) Join(ctx context.Context, secretHash [32]byte, spokeName, no
 func (g rpcHandler) Site(ctx context.Context, p identity.Peer) ([]byte, error) {
 	v, done, err := g.h.system.view(ctx)
 	if err != nil {
-		return nil, g.redirect(g.h.system.group, err)
+		return nil, g.redirect(g.h.system.Group, err)
 	}
 	defer done()
 	s, ok := system.GetSpoke(v, p.Spoke)
@@ -86,7 +87,7 @@ func (g rpcHandler) authorize(ctx context.Context, p identity.Peer, ns string) (
 			return n, readOnly, err
 		}
 	}
-	return nil, false, g.redirect(g.h.system.group, fabric.Unavailable)
+	return nil, false, g.redirect(g.h.system.Group, fabric.Unavailable)
 }
 
 // authorizeLocally is authorize without catching up.
@@ -95,7 +96,7 @@ func (g rpcHandler) authorizeLocally(p identity.Peer, ns string) (*served, bool,
 		n, err := g.h.namespaces.get(ns)
 		return n, false, err
 	}
-	v, done := g.h.system.state.View()
+	v, done := g.h.system.State.View()
 	defer done()
 	s, ok := system.GetSpoke(v, p.Spoke)
 	grant, may := s.Granted(ns)
@@ -110,7 +111,7 @@ func (g rpcHandler) authorizeLocally(p identity.Peer, ns string) (*served, bool,
 }
 
 // redirect turns an Unavailable error into a redirect to the group's leader.
-func (g rpcHandler) redirect(led *group, err error) error {
+func (g rpcHandler) redirect(led *raftgroup.Group, err error) error {
 	if fabric.CodeOf(err) == fabric.Unavailable {
 		if addr := g.h.cluster.leaderAddr(led); addr != "" {
 			return &wire.Elsewhere{Hub: addr}
@@ -129,7 +130,7 @@ func (g rpcHandler) Open(
 		err = g.h.system.checkVersion(ctx, p.SessionName(), speaks)
 	}
 	if err == nil {
-		err = g.redirect(g.h.system.group, g.h.residency.RecordHolder(ctx, &n.info, nodeName(p)))
+		err = g.redirect(g.h.system.Group, g.h.residency.RecordHolder(ctx, &n.info, nodeName(p)))
 	}
 	if err == nil {
 		err = g.redirect(n.group, g.checkRollback(ctx, n, p))
@@ -184,7 +185,7 @@ func (g rpcHandler) Certify(ctx context.Context, r identity.Renewal) ([]byte, er
 	}
 	v, done, err := g.h.system.view(ctx)
 	if err != nil {
-		return nil, g.redirect(g.h.system.group, err)
+		return nil, g.redirect(g.h.system.Group, err)
 	}
 	defer done()
 	if s, ok := system.GetSpoke(v, p.Spoke); !ok || s.Revoked {

@@ -13,6 +13,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/hub/maintenance"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/backups"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/dirtotals"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/raftgroup"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage/pack"
@@ -21,7 +22,7 @@ import (
 // served is a namespace that this node serves.
 type served struct {
 	info       namespace.Info
-	group      *group
+	group      *raftgroup.Group
 	packs      *pack.Store
 	engine     *hub.Namespace
 	collector  *maintenance.Collector
@@ -45,7 +46,7 @@ type served struct {
 // initRoot creates the namespace's root directory. It is idempotent.
 func (s *served) initRoot(ctx context.Context, now fabric.Time) error {
 	init := namespace.Command{Wall: now, Ops: []namespace.Op{&namespace.Init{Info: s.info, Mode: 0o755}}}
-	return s.group.proposeIdempotent(ctx, namespace.AppendCommand(nil, &init)) // its result is Exist from the second time on
+	return s.group.ProposeIdempotent(ctx, namespace.AppendCommand(nil, &init)) // its result is Exist from the second time on
 }
 
 // initMissingRoot creates the root directory of a namespace whose creator died before doing so.
@@ -58,7 +59,7 @@ func (s *served) initMissingRoot(ctx context.Context, now fabric.Time) error {
 
 // hasRoot reports whether this node's replica has the root directory.
 func (s *served) hasRoot() bool {
-	v, done := s.group.state.View()
+	v, done := s.group.State.View()
 	defer done()
 	_, ok := namespace.GetInfo(v)
 	return ok
@@ -125,7 +126,7 @@ func (set *servedSet) proposeToEach(ctx context.Context, now fabric.Time, op fun
 	for _, s := range set.all() {
 		if err := s.whileServed(ctx, func(ctx context.Context) error {
 			c := namespace.Command{Wall: now, Ops: []namespace.Op{op(s)}}
-			return s.group.proposeIdempotent(ctx, namespace.AppendCommand(nil, &c))
+			return s.group.ProposeIdempotent(ctx, namespace.AppendCommand(nil, &c))
 		}); err != nil && !errors.Is(err, errRemoved) {
 			return err
 		}
@@ -145,10 +146,10 @@ func (h *Hub) Engine(name string) (*hub.Namespace, error) {
 // hasSessionOf reports whether a node of a spoke has a session in any namespace.
 func (set *servedSet) hasSessionOf(ctx context.Context, spoke string) (bool, error) {
 	for _, s := range set.all() {
-		if err := s.whileServed(ctx, s.group.sync); err != nil && !errors.Is(err, errRemoved) {
+		if err := s.whileServed(ctx, s.group.Sync); err != nil && !errors.Is(err, errRemoved) {
 			return false, err
 		}
-		v, done := s.group.state.View()
+		v, done := s.group.State.View()
 		sessions := slices.Collect(namespace.Sessions(v))
 		done()
 		if slices.ContainsFunc(sessions, func(x namespace.Session) bool { return namespace.SpokeOf(x.Node) == spoke }) {

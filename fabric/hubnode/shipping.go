@@ -5,6 +5,7 @@ import (
 	"path"
 
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/raftgroup"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/shipping"
 	"github.com/spokefs/spokefs/storage"
@@ -29,14 +30,14 @@ func (h *Hub) openShipping(ctx context.Context) error {
 	return err
 }
 
-func (g *group) shippedAs(stream, dir string) shipping.Group {
-	return shipping.Group{Stream: stream, Dir: dir, Log: g.log, State: g.state, Propose: g.propose, Sync: g.sync, SaveState: g.checkpoint}
+func shippedAs(g *raftgroup.Group, stream, dir string) shipping.Group {
+	return shipping.Group{Stream: stream, Dir: dir, Log: g.Log, State: g.State, Propose: g.Propose, Sync: g.Sync, SaveState: g.Checkpoint}
 }
 
-func (sg *systemGroup) shipped() shipping.Group { return sg.shippedAs(replica.System, "system") }
+func (sg *systemGroup) shipped() shipping.Group { return shippedAs(sg.Group, replica.System, "system") }
 
 func (s *served) shipped() shipping.Group {
-	g := s.group.shippedAs(hubbucket.PackPrefix(s.info), path.Join("namespaces", s.localName))
+	g := shippedAs(s.group, hubbucket.PackPrefix(s.info), path.Join("namespaces", s.localName))
 	g.Namespace = s.info.Name
 	g.ExpireIfSilent = s.engine.ExpireIfSilent
 	g.PutBlobs = func(ctx context.Context, blobs []storage.Blob) error {

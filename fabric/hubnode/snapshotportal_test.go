@@ -136,7 +136,7 @@ func TestAnOlderSpokeNeverGetsASnapshotsPortal(t *testing.T) {
 func awaitCatalogue(t *testing.T, h *Hub, p system.Portal) (root storage.Ref) {
 	t.Helper()
 	eventually(t, "the hub writes the catalogue", func() bool {
-		v, done := h.namespaces.byName["main"].group.state.View()
+		v, done := h.namespaces.byName["main"].group.State.View()
 		defer done()
 		header, _ := namespace.GetInode(v, namespace.SnapshotHeader(p.SnapshotRoot.Snapshot()))
 		c, ok := namespace.CatalogueIn(&header, p.SnapshotRoot)
@@ -165,7 +165,7 @@ func TestACatalogueLastsAsLongAsItsSnapshot(t *testing.T) {
 	must(t, o.admin.TakeSnapshot(ctx, v1))
 	p := system.Portal{Name: "set", Namespace: "main", Path: "/", Snapshot: "v1"}
 	must(t, o.hub.Admin(func(context.Context) error { return nil }).SetPortal(ctx, p))
-	stored, done := o.hub.system.state.View()
+	stored, done := o.hub.system.State.View()
 	p, _ = system.GetPortal(stored, p.Name)
 	done()
 	root := awaitCatalogue(t, o.hub, p)
@@ -175,7 +175,7 @@ func TestACatalogueLastsAsLongAsItsSnapshot(t *testing.T) {
 		t.Helper()
 		s := o.hub.namespaces.byName["main"]
 		must(t, s.collector.Collect(ctx))
-		v, done := s.group.state.View()
+		v, done := s.group.State.View()
 		defer done()
 		if problems := namespace.Check(v); len(problems) > 0 {
 			t.Errorf("fsck: %v", problems)

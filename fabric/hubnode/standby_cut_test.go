@@ -58,11 +58,11 @@ func statesSince(t *testing.T, n *testNode, checkpoint string, after consensus.E
 	m, err := state.Open(state.Config{Apply: datadir.ApplyNamespace}, disk.NewMem())
 	must(t, err)
 	defer m.Close()
-	files, _, err := g.state.(*state.Machine).Export(checkpoint)
+	files, _, err := g.State.(*state.Machine).Export(checkpoint)
 	must(t, err)
 	must(t, errors.Join(m.Import(checkpoint, files), m.Restore(checkpoint)))
 	all = append(all, m.Hash())
-	for e, err := range g.log.(shipping.LogReader).Since(after) {
+	for e, err := range g.Log.(shipping.LogReader).Since(after) {
 		must(t, err)
 		m.Apply(slices.Repeat([]uint64{e.Index}, len(e.Commands)), e.Commands)
 		all = append(all, m.Hash())
@@ -87,8 +87,8 @@ func TestEveryCutOfTheCopyIsAPrefix(t *testing.T) {
 	east.startWithMain(t)
 	fs, g := east.root(t), east.main(t).group
 	synced(t, fs, "before", noise(9, 50_000))
-	first, err := g.log.(shipping.LogReader).Newest()
-	must(t, errors.Join(err, g.state.Checkpoint("first")))
+	first, err := g.Log.(shipping.LogReader).Newest()
+	must(t, errors.Join(err, g.State.Checkpoint("first")))
 	east.link.blocked.Store(nil)
 	for i := range uint64(3) {
 		synced(t, fs, fmt.Sprint(i), noise(i, 50_000))

@@ -58,11 +58,11 @@ func (h *Hub) describe(n *admin.Namespace, listHeld bool) []admin.Waiting {
 	if err != nil {
 		return nil
 	}
-	n.Term, n.Leading, _ = served.group.log.Leading()
-	n.Leader = h.cluster.nameOf(served.group.log.Leader().ID)
-	voters, _ := served.group.log.Voters()
+	n.Term, n.Leading, _ = served.group.Log.Leading()
+	n.Leader = h.cluster.nameOf(served.group.Log.Leader().ID)
+	voters, _ := served.group.Log.Voters()
 	n.Voters = len(voters)
-	n.Applied = served.group.state.Applied()
+	n.Applied = served.group.State.Applied()
 	engine := served.engine.Status()
 	for _, s := range engine.Sessions {
 		n.Sessions = append(n.Sessions, s.Node)
@@ -77,7 +77,7 @@ func (h *Hub) describe(n *admin.Namespace, listHeld bool) []admin.Waiting {
 	n.BadPacks = scrubbed.Bad
 	n.Lost = scrubbed.Lost
 	n.Unconfirmed = h.rollback.Unconfirmed(served.backedUp)
-	v, done := served.group.state.View()
+	v, done := served.group.State.View()
 	defer done()
 	n.Usage = namespace.Usage(v, fabric.RootIno)
 	n.Added = h.system.bytesAdded(v)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/adminop"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/raftgroup"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/system"
 )
@@ -16,7 +17,7 @@ import (
 type systemGroup struct {
 	*env
 
-	*group // nil until the node has opened it
+	*raftgroup.Group // nil until the node has opened it
 	// sessionsSupport returns an error unless all live sessions support a cluster version.
 	sessionsSupport func(ctx context.Context, version uint32) error
 	proposals       proposals
@@ -37,8 +38,8 @@ func (sg *systemGroup) commit(ctx context.Context, cmd []byte) ([]byte, error) {
 	p := sg.proposals.add(cmd)
 	defer sg.proposals.remove(p)
 	for {
-		result, err := sg.propose(ctx, cmd)
-		if fabric.CodeOf(err) != fabric.Unknown || ctx.Err() != nil || sg.sync(ctx) != nil {
+		result, err := sg.Propose(ctx, cmd)
+		if fabric.CodeOf(err) != fabric.Unknown || ctx.Err() != nil || sg.Sync(ctx) != nil {
 			return result, err
 		}
 		if result, ok := sg.proposals.result(p); ok {
@@ -77,15 +78,15 @@ func (sg *systemGroup) change(ctx context.Context, op string, c system.Command) 
 
 // view returns the system group's state, including everything committed before the call.
 func (sg *systemGroup) view(ctx context.Context) (kv.View, func(), error) {
-	if err := sg.sync(ctx); err != nil {
+	if err := sg.Sync(ctx); err != nil {
 		return nil, nil, err
 	}
-	v, done := sg.state.View()
+	v, done := sg.State.View()
 	return v, done, nil
 }
 
 // localView returns this node's replica.
-func (sg *systemGroup) localView() (kv.View, func()) { return sg.state.View() }
+func (sg *systemGroup) localView() (kv.View, func()) { return sg.State.View() }
 
 // forAdmin returns the group as the packages of admin operations see it.
 func (sg *systemGroup) forAdmin() adminop.System {
@@ -97,7 +98,7 @@ func (sg *systemGroup) forAdmin() adminop.System {
 
 // admitted reports whether this node's replica has a spoke that is not revoked.
 func (sg *systemGroup) admitted(spoke string) bool {
-	v, done := sg.state.View()
+	v, done := sg.State.View()
 	defer done()
 	s, ok := system.GetSpoke(v, spoke)
 	return ok && !s.Revoked
@@ -105,7 +106,7 @@ func (sg *systemGroup) admitted(spoke string) bool {
 
 // grantsRoot reports whether a spoke may act as root in a namespace.
 func (sg *systemGroup) grantsRoot(spoke, ns string) bool {
-	v, done := sg.state.View()
+	v, done := sg.State.View()
 	defer done()
 	s, _ := system.GetSpoke(v, spoke)
 	grant, ok := s.Granted(ns)
@@ -114,7 +115,7 @@ func (sg *systemGroup) grantsRoot(spoke, ns string) bool {
 
 // promotions returns how many promotions of a standby have led to this hub.
 func (sg *systemGroup) promotions() uint64 {
-	v, done := sg.state.View()
+	v, done := sg.State.View()
 	defer done()
 	return system.Promotions(v)
 }

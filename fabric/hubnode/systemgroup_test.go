@@ -7,6 +7,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/hub"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/raftgroup"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/system"
 )
@@ -55,7 +56,7 @@ func TestCommandsApplyOnceAcrossAChangeOfLeader(t *testing.T) {
 	for _, survives := range []bool{true, false} {
 		var state kv.Mem
 		sg := systemGroup{env: &env{}}
-		sg.group = &group{log: &shakyLog{survives: survives, apply: func(cmd []byte) []byte { return sg.apply(&state, 0, cmd) }}}
+		sg.Group = &raftgroup.Group{Log: &shakyLog{survives: survives, apply: func(cmd []byte) []byte { return sg.apply(&state, 0, cmd) }}}
 		for i, step := range steps {
 			encoded, commitErr := sg.commit(t.Context(), step.command.Encode())
 			result, err := system.DecodeResult(encoded)
@@ -63,7 +64,7 @@ func TestCommandsApplyOnceAcrossAChangeOfLeader(t *testing.T) {
 				t.Errorf("step %d, entries survive %v: %v (%s), want %v", i, survives, result.Code, result.Why, step.want)
 			}
 		}
-		must(t, sg.proposeIdempotent(t.Context(), redeem.Encode()))
+		must(t, sg.ProposeIdempotent(t.Context(), redeem.Encode()))
 	}
 }
 

@@ -17,7 +17,7 @@ func versionOf(s *namespace.Session) uint32 { return max(s.Version, feature.Olde
 
 // clusterVersion returns the cluster version according to this node's replica.
 func (sg *systemGroup) clusterVersion() uint32 {
-	v, done := sg.state.View()
+	v, done := sg.State.View()
 	defer done()
 	return system.Level(v)
 }
@@ -44,10 +44,10 @@ func (sg *systemGroup) newestForm() storage.Form {
 // checkVersion returns Unsupported if a node does not support the cluster version, and Unavailable if this node cannot
 // tell.
 func (sg *systemGroup) checkVersion(ctx context.Context, node string, speaks fabric.Versions) error {
-	if speaks.Min > sg.clusterVersion() && sg.sync(ctx) != nil { // it may have been raised
+	if speaks.Min > sg.clusterVersion() && sg.Sync(ctx) != nil { // it may have been raised
 		return fabric.Unavailable
 	}
-	v, done := sg.state.View()
+	v, done := sg.State.View()
 	defer done()
 	return system.Fits(v, node, speaks).Err("version")
 }
@@ -55,7 +55,7 @@ func (sg *systemGroup) checkVersion(ctx context.Context, node string, speaks fab
 // Greet refuses an old node before it learns its namespaces. It would open their journals before it asks for a session,
 // and could misread what a newer release has left there.
 func (g rpcHandler) Greet(speaks fabric.Versions) error {
-	v, done := g.h.system.state.View()
+	v, done := g.h.system.State.View()
 	defer done()
 	if speaks.Max >= system.Level(v) {
 		return nil
@@ -70,7 +70,7 @@ func (sg *systemGroup) applyInitialVersion(ctx context.Context) error {
 	if to <= feature.Oldest || !sg.isEmpty() {
 		return nil
 	}
-	if err := sg.sync(ctx); err != nil || !sg.isEmpty() { // the replica of a node that has just joined is empty too
+	if err := sg.Sync(ctx); err != nil || !sg.isEmpty() { // the replica of a node that has just joined is empty too
 		return err
 	}
 	_, err := sg.commit(ctx, system.Command{Wall: sg.now(), Raise: to}.Encode())
@@ -79,7 +79,7 @@ func (sg *systemGroup) applyInitialVersion(ctx context.Context) error {
 
 // isEmpty reports whether this node's replica has no record.
 func (sg *systemGroup) isEmpty() bool {
-	v, done := sg.state.View()
+	v, done := sg.State.View()
 	defer done()
 	for range v.Scan(nil, nil) {
 		return false
@@ -113,14 +113,14 @@ func errBehind(node string, most, to uint32) error {
 
 // sessionsSupport returns Unsupported if a session of any namespace does not support a cluster version.
 func (h *Hub) sessionsSupport(ctx context.Context, to uint32) error {
-	if err := cmp.Or(h.system.sync(ctx), h.opener.serveAll(ctx)); err != nil {
+	if err := cmp.Or(h.system.Sync(ctx), h.opener.serveAll(ctx)); err != nil {
 		return err
 	}
 	for _, n := range h.namespaces.all() {
-		if err := n.group.sync(ctx); err != nil {
+		if err := n.group.Sync(ctx); err != nil {
 			return err
 		}
-		for _, s := range h.system.remoteSessions(n.group.state) {
+		for _, s := range h.system.remoteSessions(n.group.State) {
 			if versionOf(&s) < to {
 				n.engine.ExpireIfSilent(s.ID) // so that the next attempt succeeds
 				return errBehind(s.Node, versionOf(&s), to)

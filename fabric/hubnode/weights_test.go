@@ -27,7 +27,7 @@ func TestPlanesAreStoredOnlyOnceTheVersionIsRaised(t *testing.T) {
 		must(t, s.root(t).Sync(t.Context(), write(t, s.root(t), fabric.RootIno, name, files[name])))
 		planes := hasher.SealDense(local.Weights(seed+1, 20_000, 2), nil, storage.Planes)
 		must(t, n.packs.Put(t.Context(), storage.Upload, []storage.Blob{planes}))
-		v, done := n.group.state.View()
+		v, done := n.group.State.View()
 		defer done()
 		cutter := hasher.Cutter(chunk.Params(n.info.Chunking))
 		first, _ := cutter.Next(files[name])

@@ -1,4 +1,4 @@
-package hubnode
+package raftgroup
 
 import (
 	"context"
@@ -9,8 +9,8 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-func transfers(g *transferGate) (ran bool) {
-	g.ifIdle(func() error {
+func transfers(g *TransferGate) (ran bool) {
+	g.IfIdle(func() error {
 		ran = true
 		return nil
 	})
@@ -18,15 +18,15 @@ func transfers(g *transferGate) (ran bool) {
 }
 
 func TestLeadershipStaysUntilTheLastOperationEnds(t *testing.T) {
-	var g transferGate
-	if err := errors.Join(g.enter(t.Context()), g.enter(t.Context())); err != nil {
+	var g TransferGate
+	if err := errors.Join(g.Enter(t.Context()), g.Enter(t.Context())); err != nil {
 		t.Fatal(err)
 	}
-	g.leave()
+	g.Leave()
 	if transfers(&g) {
 		t.Error("a transfer interrupted an operation")
 	}
-	g.leave()
+	g.Leave()
 	if !transfers(&g) {
 		t.Error("an idle group was not transferred")
 	}
@@ -34,14 +34,14 @@ func TestLeadershipStaysUntilTheLastOperationEnds(t *testing.T) {
 
 func TestAnOperationWaitsForATransfer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var g transferGate
+		var g TransferGate
 		outcome, entered := make(chan error), make(chan error, 2)
-		go g.ifIdle(func() error { return <-outcome })
+		go g.IfIdle(func() error { return <-outcome })
 		synctest.Wait()
 
 		impatient, giveUp := context.WithCancel(t.Context())
-		go func() { entered <- g.enter(impatient) }()
-		go func() { entered <- g.enter(t.Context()) }()
+		go func() { entered <- g.Enter(impatient) }()
+		go func() { entered <- g.Enter(t.Context()) }()
 		synctest.Wait()
 		if len(entered) > 0 {
 			t.Error("an operation began during a transfer")
@@ -54,7 +54,7 @@ func TestAnOperationWaitsForATransfer(t *testing.T) {
 		if err := <-entered; err != nil {
 			t.Errorf("an operation after a failed transfer: %v", err)
 		}
-		g.leave()
+		g.Leave()
 		if !transfers(&g) {
 			t.Error("the canceled operation still prevents transfers")
 		}

@@ -1,4 +1,4 @@
-package hubnode
+package raftgroup
 
 import (
 	"context"
@@ -7,16 +7,16 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// transferGate keeps the rebalancing of a group's leadership apart from admin operations at its leader. A transfer would
+// TransferGate keeps the rebalancing of a group's leadership apart from admin operations at its leader. A transfer would
 // fail an operation halfway, and some operations cannot be repeated. The zero value is ready for use.
-type transferGate struct {
+type TransferGate struct {
 	mu         sync.Mutex
 	operations int
 	transfer   chan struct{} // closed when the transfer in progress ends; nil if there is none
 }
 
-// enter waits for a transfer in progress. Unless it fails, no other transfer starts until the caller calls leave.
-func (g *transferGate) enter(ctx context.Context) error {
+// Enter waits for a transfer in progress. Unless it fails, no other transfer starts until the caller calls Leave.
+func (g *TransferGate) Enter(ctx context.Context) error {
 	g.mu.Lock()
 	g.operations++
 	transfer := g.transfer
@@ -28,19 +28,20 @@ func (g *transferGate) enter(ctx context.Context) error {
 	case <-transfer:
 		return nil
 	case <-ctx.Done():
-		g.leave()
+		g.Leave()
 		return fabric.Canceled
 	}
 }
 
-func (g *transferGate) leave() {
+// Leave ends an operation.
+func (g *TransferGate) Leave() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.operations--
 }
 
-// ifIdle calls transfer, unless an operation or another transfer is in progress.
-func (g *transferGate) ifIdle(transfer func() error) error {
+// IfIdle calls transfer, unless an operation or another transfer is in progress.
+func (g *TransferGate) IfIdle(transfer func() error) error {
 	g.mu.Lock()
 	if g.operations > 0 || g.transfer != nil {
 		g.mu.Unlock()
