@@ -164,6 +164,9 @@ var table = map[string]rule{
 		testImports: []string{"internal/host/machine", "internal/monitor/health", "storage/folder"}},
 	"fabric/hubnode/internal/jobs":      {imports: []string{"fabric", "fabric/admin", "storage"}},
 	"fabric/hubnode/internal/raftgroup": {imports: []string{"fabric", "fabric/consensus", "fabric/hub"}},
+	"fabric/hubnode/internal/systemgroup": {imports: []string{
+		"fabric", "fabric/config", "fabric/host", "fabric/hub", "fabric/hubnode/internal/raftgroup", "fabric/kv", "fabric/namespace",
+		"fabric/system", "storage"}},
 	"fabric/hubnode/internal/datadir": {imports: []string{
 		"fabric", "fabric/config", "fabric/fsutil", "fabric/host", "fabric/hubnode/internal/replica", "fabric/kv", "fabric/namespace",
 		"fabric/state", "fabric/system", "internal/access/audit", "storage/backup", "storage/disk"}},
@@ -195,7 +198,7 @@ var table = map[string]rule{
 		"fabric", "fabric/admin", "fabric/config", "fabric/fsutil", "fabric/host", "fabric/hubnode/internal/...", "fabric/kv",
 		"fabric/namespace", "fabric/state", "fabric/system", "storage", "storage/backup", "storage/disk", "storage/pack"}},
 	"fabric/hubnode/internal/adminop": {imports: []string{
-		"fabric", "fabric/admin", "fabric/config", "fabric/kv", "fabric/system"}},
+		"fabric", "fabric/admin", "fabric/config", "fabric/hubnode/internal/systemgroup", "fabric/kv", "fabric/system"}},
 	"fabric/hubnode/internal/accounts": {imports: []string{
 		"fabric", "fabric/admin", "fabric/hubnode/internal/...", "fabric/kv", "fabric/system", "internal/access/login",
 		"internal/access/password", "storage/backup"}},

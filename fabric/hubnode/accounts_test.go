@@ -82,7 +82,7 @@ func TestAccountsAndRemovalWaitForTheUpgrade(t *testing.T) {
 	s.start(t)
 	_, removal := h.RemoveNamespace(ctx, admin.NamespaceRemoval{Name: "main", Force: true})
 	for _, err := range []error{removal, h.SetUser(ctx, admin.User{Name: "alice"})} {
-		if !errors.Is(err, fabric.Unsupported) || !strings.Contains(err.Error(), "west/") || h.hub.system.clusterVersion() != fabric.VersionBase {
+		if !errors.Is(err, fabric.Unsupported) || !strings.Contains(err.Error(), "west/") || h.hub.system.ClusterVersion() != fabric.VersionBase {
 			t.Errorf("with an old spoke: %v", err)
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/restore"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/settings"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/trees"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/upkeep"
 	"github.com/spokefs/spokefs/fabric/system"
@@ -61,7 +62,7 @@ func (h *Hub) Admin(refresh func(context.Context) error) Admin {
 // admin gives each group of operations the parts that it uses.
 func (h *Hub) admin() Admin {
 	hub := &adminop.Hub{
-		System: h.system.forAdmin(), Config: &h.cfg, RecordForRestores: h.restores.RecordAccessChange,
+		Group: h.system, Config: &h.cfg, RecordForRestores: h.restores.RecordAccessChange,
 		Refresh: func(ctx context.Context) error { return h.colocated.refresh(ctx) },
 	}
 	hub.Commit = committer{
@@ -69,7 +70,7 @@ func (h *Hub) admin() Admin {
 	}
 	find := h.finder().forAdmin(hub)
 	rules := residency.NewAdmin(find, &residency.Node{
-		Guard: h.residency, AskToPublish: h.askToPublish, RemoteSessions: h.system.remoteSessions, HasConnected: h.tunnels.hasSeen,
+		Guard: h.residency, AskToPublish: h.askToPublish, HasConnected: h.tunnels.hasSeen,
 	})
 	return Admin{
 		accountAdmin: accounts.NewAdmin(hub, &h.authenticator, &h.directory, h.restores),
@@ -124,7 +125,7 @@ func (h *Hub) finder() namespaceFinder {
 type committer struct {
 	*env
 	hub      *adminop.Hub
-	system   *systemGroup
+	system   *systemgroup.Group
 	life     *lifetime
 	bucket   *hubBucket
 	cluster  *membership
@@ -151,7 +152,7 @@ func (a committer) Set(ctx context.Context, op string, c system.Command) error {
 	if err := a.audit.markChange(ctx, portal, &c); err != nil {
 		return err
 	}
-	if _, err := a.system.change(ctx, op, c); err != nil {
+	if _, err := a.system.Change(ctx, op, c); err != nil {
 		return err
 	}
 	if err = a.hub.Refresh(ctx); record {
@@ -162,7 +163,7 @@ func (a committer) Set(ctx context.Context, op string, c system.Command) error {
 
 // namespaceFinder finds the namespace that an admin operation names, with all changes that were committed before the call.
 type namespaceFinder struct {
-	system     *systemGroup
+	system     *systemgroup.Group
 	cluster    *membership
 	namespaces *servedSet
 	opener     *namespaceOpener
@@ -243,7 +244,7 @@ func (a committer) SetAccount(ctx context.Context, op string, c system.Command, 
 	} else if err != nil {
 		return err
 	}
-	if _, err := a.system.change(ctx, op, c); err != nil {
+	if _, err := a.system.Change(ctx, op, c); err != nil {
 		return err
 	}
 	if p := c.SetSMBPassword; p != nil { // an NT hash is a secret, so a restore removes the password instead
@@ -261,7 +262,7 @@ func (a committer) SetAccount(ctx context.Context, op string, c system.Command, 
 // ChangeResidency commits an operator's change, and records it for restores.
 func (a committer) ChangeResidency(ctx context.Context, op string, change system.ResidencyChange) error {
 	c := system.Command{Wall: a.now(), Residency: &change}
-	if _, err := a.system.change(ctx, op, c); err != nil {
+	if _, err := a.system.Change(ctx, op, c); err != nil {
 		return err
 	}
 	return a.restores.RecordAccessChange(notice.ToCallerOf(a.life.ctx, ctx), c) // it has taken effect, even if the caller has gone

@@ -8,6 +8,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/raftgroup"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/settings"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
@@ -32,7 +33,7 @@ func (s *served) rootQuota() namespace.Quota {
 // first and lowers the quota first, so a crash in between leaves the tenant within its limit.
 type allotter struct {
 	*env
-	system     *systemGroup
+	system     *systemgroup.Group
 	namespaces *servedSet
 }
 
@@ -77,7 +78,7 @@ func (al *allotter) allot(ctx context.Context, s *served, bytes int64, setQuota 
 	op := "quota of namespace " + s.info.Name
 	s.allotting.Lock()
 	defer s.allotting.Unlock()
-	v, done, err := al.system.view(ctx)
+	v, done, err := al.system.Synced(ctx)
 	if err != nil {
 		return err
 	}
@@ -86,7 +87,7 @@ func (al *allotter) allot(ctx context.Context, s *served, bytes int64, setQuota 
 	left := al.unallotted(v, t, s.info.Name)
 	done()
 	record := func() error {
-		_, err := al.system.change(ctx, op, system.Command{SetAllotment: &system.Allotment{Namespace: s.info.Name, Bytes: bytes}})
+		_, err := al.system.Change(ctx, op, system.Command{SetAllotment: &system.Allotment{Namespace: s.info.Name, Bytes: bytes}})
 		return err
 	}
 	first, second := record, setQuota

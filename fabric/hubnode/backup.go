@@ -22,7 +22,7 @@ func (h *Hub) backupNode() *backups.Node {
 			b := h.bucket
 			return backups.Bucket{Stored: b.stored, Plain: b.plain, Generation: b.owned.Generation, Rollbacks: b.rollbacks}
 		},
-		System: h.system.shipped, Promotions: h.system.promotions, Namespaces: h.namespaces.backedUp,
+		System: h.shippedSystem, Promotions: h.system.Promotions, Namespaces: h.namespaces.backedUp,
 		ServeAll: func(ctx context.Context) error { return h.opener.serveAll(ctx) },
 		ProposeToAll: func(ctx context.Context, op func(*backups.Namespace) namespace.Op) error {
 			return h.namespaces.proposeToEach(ctx, h.now(), func(s *served) namespace.Op { return op(s.backedUp) })
@@ -87,7 +87,7 @@ func VerifyBackup(ctx context.Context, cfg config.Hub, name string, h host.Host)
 func (h *Hub) restoreLog() *restore.Log {
 	return &restore.Log{
 		Life: h.life.ctx, Now: h.deps.Now, Slog: h.slog, Records: h.shipping.Records,
-		System: h.system.localView,
+		System: h.system,
 		RecordsOf: func(namespace string) storage.Bucket {
 			if h.shipping.Bars(namespace) != "" {
 				return h.bucket.plain

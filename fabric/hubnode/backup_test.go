@@ -27,7 +27,7 @@ func TestANodeJoinsARestoredHub(t *testing.T) {
 	must(t, first.SetPortal(t.Context(), system.Portal{Name: "main", Namespace: "main", Path: "/"}))
 	synced(t, first.root(t), "saved", noise(1, 100_000))
 	other := &system.Member{ID: "lost", Name: "hub-2", Addr: freePort(t), Cluster: freePort(t)}
-	_, err := first.hub.system.change(t.Context(), "join", system.Command{SetMember: other})
+	_, err := first.hub.system.Change(t.Context(), "join", system.Command{SetMember: other})
 	must(t, err)
 	_, err = first.Backup(t.Context())
 	must(t, err)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/feature"
 )
@@ -22,7 +23,7 @@ const (
 // at a higher cost.
 type cataloguer struct {
 	*env
-	system *systemGroup
+	system *systemgroup.Group
 	n      *served
 	turn   chan struct{} // lets a node write one catalogue at a time, which bounds its memory
 

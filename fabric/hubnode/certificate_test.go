@@ -138,10 +138,10 @@ func TestACallThatOutlastsItsHubIsRefused(t *testing.T) {
 	h := hubWithMain(t, t.TempDir())
 	h.tokenOf(t, "west", 1, system.Grant{Namespace: "main"})
 	records := h.hub.system
-	if !records.admitted("west") {
+	if !records.Admitted("west") {
 		t.Fatal("the spoke is not admitted")
 	}
-	if h.stop(); records.admitted("west") {
+	if h.stop(); records.Admitted("west") {
 		t.Error("the closed state was read")
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke"
@@ -21,7 +22,7 @@ import (
 type colocated struct {
 	*env
 	ca         *identity.CA
-	system     *systemGroup
+	system     *systemgroup.Group
 	cluster    *membership
 	namespaces *servedSet
 	audit      *accessAudit
@@ -172,7 +173,7 @@ func (h *Hub) Connector(ns string) spoke.Connector { return &colocatedConnector{
 
 // Site returns what the colocated spoke serves: all namespaces, portals, keys and users.
 func (h *Hub) Site(ctx context.Context) (system.Site, error) {
-	v, done, err := h.system.view(ctx)
+	v, done, err := h.system.Synced(ctx)
 	if err != nil {
 		return system.Site{}, err
 	}

@@ -28,7 +28,7 @@ const concurrentSigners = 16
 // Locate answers a node that wants to read blobs from the bucket. It checks the grant again afterwards, because reading
 // headers may take long.
 func (g rpcHandler) Locate(ctx context.Context, p identity.Peer, ns string, refs []storage.Ref) ([]directread.Range, error) {
-	if err := g.h.system.mayReadDirectly(p.Spoke, ns); err != nil {
+	if err := g.h.system.MayReadDirectly(p.Spoke, ns); err != nil {
 		return nil, err
 	}
 	n, err := g.h.namespaces.get(ns)
@@ -41,14 +41,7 @@ func (g rpcHandler) Locate(ctx context.Context, p identity.Peer, ns string, refs
 	if err := g.h.bucket.signAll(ctx, ranges); err != nil {
 		return nil, &fabric.Error{Op: "sign URLs", Code: fabric.Unsupported, Err: err}
 	}
-	return slices.DeleteFunc(ranges, func(r directread.Range) bool { return r.URL == "" }), g.h.system.mayReadDirectly(p.Spoke, ns)
-}
-
-func (sg *systemGroup) mayReadDirectly(spoke, ns string) error {
-	if grant, _, ok := sg.grantOf(spoke, ns); !ok || !grant.DirectReads {
-		return &fabric.Error{Op: fmt.Sprintf("direct reads of %s for %s", ns, spoke), Code: fabric.Denied}
-	}
-	return nil
+	return slices.DeleteFunc(ranges, func(r directread.Range) bool { return r.URL == "" }), g.h.system.MayReadDirectly(p.Spoke, ns)
 }
 
 // placesOf locates the blobs that are in good packs. The others must go through the hub, which can recover them.

@@ -15,10 +15,10 @@ func (g rpcHandler) DiskKey(ctx context.Context, p identity.Peer, r wire.DiskKey
 	if len(r.Salt) != 32 {
 		return nil, &fabric.Error{Op: "disk key", Code: fabric.Invalid, Err: errors.New("the salt must have 32 bytes")}
 	}
-	if !g.h.system.admitted(p.Spoke) { // before the cluster version is raised for it
+	if !g.h.system.Admitted(p.Spoke) { // before the cluster version is raised for it
 		if err := g.h.system.Sync(ctx); err != nil {
 			return nil, g.redirect(g.h.system.Group, err)
-		} else if !g.h.system.admitted(p.Spoke) {
+		} else if !g.h.system.Admitted(p.Spoke) {
 			return nil, &fabric.Error{Op: "spoke " + p.Spoke, Code: fabric.Denied, Err: errors.New("it is revoked or unknown")}
 		}
 	}

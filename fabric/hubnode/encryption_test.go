@@ -98,7 +98,7 @@ func TestAnEncryptedBucketShowsNothing(t *testing.T) {
 		fs := o.cold()
 		synced(t, fs, "large", large)
 		synced(t, fs, "small", small)
-		_, err := o.hub.system.change(t.Context(), "key", system.Command{SetKey: &system.Key{Access: "someone", Secret: secret}})
+		_, err := o.hub.system.Change(t.Context(), "key", system.Command{SetKey: &system.Key{Access: "someone", Secret: secret}})
 		must(t, err)
 		_, err = o.admin.Backup(t.Context())
 		must(t, err)

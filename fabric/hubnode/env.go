@@ -27,9 +27,8 @@ type env struct {
 	slog *slog.Logger
 	jobs *jobs.Runner
 
-	space   diskspace.Watcher  // of dir
-	markDir func(uint32) error // as host.DataDir.Mark
-	lockID  string             // as host.DataDir.LockID
+	space  diskspace.Watcher // of dir
+	lockID string            // as host.DataDir.LockID
 
 	// All namespaces use these together.
 	shares     budget.Shares

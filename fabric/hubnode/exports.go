@@ -28,7 +28,7 @@ import (
 func (o *namespaceOpener) startExporter(s *served, dir disk.Dir) {
 	s.forAdmin.Exporter = exports.New(&o.cfg, exports.Deps{
 		Host: o.deps.Host, Info: s.info, Engine: s.engine, State: s.group.State, Scratch: dir, Directory: s.forAdmin.Directory,
-		System: o.system.State, SyncSystem: o.system.Sync, RaiseVersion: o.system.raiseVersion, Jobs: o.jobs,
+		System: o.system, Jobs: o.jobs,
 		Namespaces: o.namespaces.states, RolledBack: o.bucket.rollbacks.Unconfirmed,
 	})
 	if o.deps.OpenTarget != nil {

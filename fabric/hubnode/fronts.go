@@ -21,7 +21,7 @@ var _ wire.FrontEndHelper = rpcHandler{}
 // RaiseVersion implements wire.FrontEndHelper. Only a spoke that could take an NFS lock, or store the setting of an S3
 // bucket, has a reason to ask.
 func (g rpcHandler) RaiseVersion(ctx context.Context, p identity.Peer, to uint32) error {
-	v, done, err := g.h.system.view(ctx)
+	v, done, err := g.h.system.Synced(ctx)
 	if err != nil {
 		return g.redirect(g.h.system.Group, err)
 	}
@@ -37,7 +37,7 @@ func (g rpcHandler) RaiseVersion(ctx context.Context, p identity.Peer, to uint32
 
 // RaiseVersion raises the cluster version to at least the given one, if all nodes support it.
 func (h *Hub) RaiseVersion(ctx context.Context, to uint32) error {
-	return h.system.raiseVersion(ctx, to)
+	return h.system.RaiseVersion(ctx, to)
 }
 
 // SnapshotTimes implements wire.FrontEndHelper.
@@ -106,7 +106,7 @@ func (g rpcHandler) RestoreQuota(ctx context.Context, p identity.Peer, request [
 	if err != nil {
 		return err
 	}
-	if readOnly || !g.h.system.grantsRoot(p.Spoke, r.Namespace) {
+	if readOnly || !g.h.system.GrantsRoot(p.Spoke, r.Namespace) {
 		return fabric.Denied
 	}
 	return g.redirect(n.group, g.h.restoreQuota(ctx, n, string(r.Path), r.From))

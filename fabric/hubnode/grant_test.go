@@ -60,7 +60,7 @@ func TestGrantChangesUnderARunningSpoke(t *testing.T) {
 
 	must(t, h.SetGrant(t.Context(), admin.Grant{Spoke: "west", Grant: system.Grant{Namespace: "main"}, Withdraw: true}))
 	eventually(t, "session and portal end", func() bool {
-		return len(h.hub.system.remoteSessions(h.main(t).group.State))+len(s.spoke.Site.Names()) == 0
+		return len(h.hub.system.RemoteSessions(h.main(t).group.State))+len(s.spoke.Site.Names()) == 0
 	})
 	h.grant(t, system.Grant{})
 	mkdir(fabric.OK)

@@ -34,6 +34,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/residency"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/restore"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/shipping"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/state"
@@ -59,7 +60,7 @@ type Hub struct {
 	keys       *keyChecker
 	cache      *bucketCache
 	sources    *imports.Sources
-	system     *systemGroup
+	system     *systemgroup.Group
 	namespaces *servedSet
 	cluster    *membership
 	shipping   *shipping.Service
@@ -108,7 +109,7 @@ func Open(ctx context.Context, cfg config.Hub, deps Deps) (*Hub, error) {
 	if err != nil {
 		return nil, fmt.Errorf("hub: %w", err)
 	}
-	h := newHub(&env{cfg: cfg, deps: deps, dir: dir.Dir, markDir: dir.Mark, lockID: dir.LockID, slog: deps.Log}, dir.Unlock)
+	h := newHub(&env{cfg: cfg, deps: deps, dir: dir.Dir, lockID: dir.LockID, slog: deps.Log}, dir)
 	if err := h.open(ctx); err != nil {
 		if h.Replaced() {
 			h.shipping.SaveLostChanges(ctx)
@@ -120,8 +121,8 @@ func Open(ctx context.Context, cfg config.Hub, deps Deps) (*Hub, error) {
 }
 
 // newHub connects the parts of a node, without any I/O.
-func newHub(e *env, unlock func() error) *Hub {
-	h := &Hub{env: e, unlock: unlock}
+func newHub(e *env, dir host.DataDir) *Hub {
+	h := &Hub{env: e, unlock: dir.Unlock}
 	h.shares = hubShares(e.cfg.Link, e.deps.Memory)
 	h.packMemory, h.stateCache = pack.NewMemory(h.shares), state.NewSharedCache(h.shares.State)
 	h.jobs = jobs.NewRunner(e.deps.Boot, e.slog)
@@ -131,17 +132,14 @@ func newHub(e *env, unlock func() error) *Hub {
 	h.keys = &keyChecker{env: e, bucket: h.bucket}
 	h.cache = &bucketCache{env: e, stores: map[string]*cache.Store{}}
 	h.sources = e.newSources(h.life.ctx)
-	h.system = &systemGroup{env: e, sessionsSupport: h.sessionsSupport}
+	h.system = systemgroup.New(&e.cfg, e.deps.Host, dir.Mark, h.sessionsSupport)
 	h.namespaces = &servedSet{byName: map[string]*served{}}
 	h.cluster = &membership{env: e, system: h.system, namespaces: h.namespaces}
 	h.shipping = shipping.New(&e.cfg, e.dir, e.deps.Host, e.jobs)
 	backupNode := h.backupNode()
 	h.rollback = backups.NewGuard(backupNode)
 	h.restores = h.restoreLog()
-	h.residency = residency.NewGuard(residency.Deps{
-		System: func() residency.State { return h.system.State }, Change: h.system.change, CopyToBucket: h.restores.RecordAccessChange,
-		Now: e.now, Slog: e.slog,
-	})
+	h.residency = residency.NewGuard(residency.Deps{System: h.system, CopyToBucket: h.restores.RecordAccessChange, Slog: e.slog})
 	h.audit = &accessAudit{env: e, bucket: h.bucket, namespaces: h.namespaces}
 	h.allotter = &allotter{env: e, system: h.system, namespaces: h.namespaces}
 	h.opener = &namespaceOpener{
@@ -150,8 +148,8 @@ func newHub(e *env, unlock func() error) *Hub {
 		audit: h.audit, allotter: h.allotter, shipping: h.shipping, rollback: h.rollback, cataloguing: make(chan struct{}, 1),
 	}
 	h.backups = backups.NewScheduler(backupNode, h.rollback)
-	h.directory = accounts.NewDirectory(h.system.forAdmin())
-	h.authenticator = accounts.NewAuthenticator(h.system.forAdmin(), e.deps.Now)
+	h.directory = accounts.NewDirectory(h.system)
+	h.authenticator = accounts.NewAuthenticator(h.system, e.deps.Now)
 	h.nodeLinks = nodeLinks{env: e, system: h.system, cluster: h.cluster, residency: h.residency, find: h.finder()}
 	return h
 }
@@ -198,7 +196,7 @@ func (h *Hub) open(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if h.system.Group, err = h.cluster.openGroup(dir, "system", h.cluster.initialVoters(nil), h.system.apply); err != nil {
+	if h.system.Group, err = h.cluster.openGroup(dir, "system", h.cluster.initialVoters(nil), h.system.Apply); err != nil {
 		return err
 	}
 	if err := h.checkUnique(ctx); err != nil {
@@ -216,10 +214,10 @@ func (h *Hub) open(ctx context.Context) error {
 	if err := h.shipping.Fence.CheckSeal(); err != nil {
 		return err
 	}
-	if err := h.system.checkVersion(ctx, h.cfg.Name, h.cfg.Versions()); err != nil {
+	if err := h.system.CheckVersion(ctx, h.cfg.Name, h.cfg.Versions()); err != nil {
 		return err
 	}
-	if err := h.system.applyInitialVersion(ctx); err != nil {
+	if err := h.system.ApplyInitialVersion(ctx); err != nil {
 		return err
 	}
 	return h.opener.serveAll(ctx)
@@ -290,7 +288,7 @@ func (h *Hub) Listen() (addr string, err error) {
 		return "", errors.Join(err, l.Close())
 	}
 	h.life.run("serve spokes", func(ctx context.Context) error { return s.Serve(ctx, l) })
-	h.life.done.Go(func() { h.shipping.Run(h.life.ctx, h.system.shipped()) })
+	h.life.done.Go(func() { h.shipping.Run(h.life.ctx, h.shippedSystem()) })
 	h.life.done.Go(func() { h.rollback.Watch(h.life.ctx) })
 	if h.cluster.peers != nil {
 		h.Reconcile()

@@ -20,7 +20,7 @@ import (
 
 func startMergingNAS(t *testing.T, files ...string) *nas {
 	n := startNAS(t, files...)
-	must(t, n.hub.system.raiseVersion(t.Context(), fabric.VersionImportMerge))
+	must(t, n.hub.system.RaiseVersion(t.Context(), fabric.VersionImportMerge))
 	return n
 }
 
@@ -116,7 +116,7 @@ func TestAnOlderImportKeepsUsersChangesAfterTheUpgrade(t *testing.T) {
 	n.run()
 	fs := n.root(t)
 	_, err := fs.SetAttr(ctx, n.stat("f").Ino, fabric.SetAttr{Set: fabric.SetMode, Mode: 0o400})
-	must(t, errors.Join(err, fsutil.RemoveAll(ctx, fs, "/in/d"), n.hub.system.raiseVersion(ctx, fabric.VersionImportMerge)))
+	must(t, errors.Join(err, fsutil.RemoveAll(ctx, fs, "/in/d"), n.hub.system.RaiseVersion(ctx, fabric.VersionImportMerge)))
 	if job := n.run(); job.Added+job.Updated+job.Removed+job.Skipped != 0 {
 		t.Errorf("without a change: %+v", job)
 	}

@@ -134,7 +134,7 @@ func TestAFileThatIsEditedWhileItIsScannedCountsAsChanged(t *testing.T) {
 func TestBelowVersion13ANewCtimeIsAChange(t *testing.T) {
 	n := startNAS(t, "f")
 	n.run()
-	if v := n.hub.system.clusterVersion(); v >= fabric.VersionImportMerge {
+	if v := n.hub.system.ClusterVersion(); v >= fabric.VersionImportMerge {
 		t.Fatalf("the cluster version is %d", v)
 	}
 	root := n.contentOf("f")

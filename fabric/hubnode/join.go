@@ -131,15 +131,15 @@ func (g rpcHandler) JoinHub(ctx context.Context, secretHash [32]byte, member []b
 		return nil, "", err
 	}
 	if m.Probe != "" { // whoever can write to the bucket may learn the nodes' names
-		if err := g.h.system.checkNameIsFree(ctx, m.Name); err != nil {
+		if err := g.h.system.CheckNameIsFree(ctx, m.Name); err != nil {
 			return nil, "", err
 		}
 	}
-	if _, err := g.h.system.change(ctx,
+	if _, err := g.h.system.Change(ctx,
 		"join hub", system.Command{RedeemToken: &system.Redeem{Hash: secretHash, Spoke: system.HubRole}}); err != nil {
 		return nil, "", err
 	}
-	if _, err := g.h.system.change(ctx, "join hub", system.Command{SetMember: &m.Member}); err != nil {
+	if _, err := g.h.system.Change(ctx, "join hub", system.Command{SetMember: &m.Member}); err != nil {
 		return nil, "", err
 	}
 	id, err := g.h.clusterID()

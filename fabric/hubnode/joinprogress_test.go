@@ -48,7 +48,7 @@ func TestStatusShowsAJoinWithoutProgress(t *testing.T) {
 	second := startNode(t, dir, 2, token)
 	eventually(t, "the second node votes", func() bool { return first.hub.system.HasVoter(second.hub.cluster.self.ID) })
 	stuck := system.Member{ID: "stuck", Name: "hub-3", Addr: freePort(t), Cluster: freePort(t), Speaks: first.cfg.Hub.Versions()}
-	_, err = first.hub.system.change(ctx, "set member", system.Command{SetMember: &stuck})
+	_, err = first.hub.system.Change(ctx, "set member", system.Command{SetMember: &stuck})
 	must(t, err)
 	for _, n := range []*testNode{first, second} {
 		eventually(t, "the join shows", func() bool {

@@ -45,7 +45,7 @@ func (g rpcHandler) JournalCopy(ctx context.Context, p identity.Peer, c wire.Jou
 			return fabric.ReadOnly
 		}
 	}
-	_, err := g.h.system.change(ctx, "record the copy of a journal", system.Command{SetJournalCopy: record})
+	_, err := g.h.system.Change(ctx, "record the copy of a journal", system.Command{SetJournalCopy: record})
 	return g.redirect(g.h.system.Group, err)
 }
 
@@ -64,12 +64,12 @@ func (g rpcHandler) mayKeep(ctx context.Context, p identity.Peer, c wire.Journal
 	if node.Revoked != 0 {
 		return &fabric.Error{Op: "journal copy", Code: fabric.Precondition, Err: errors.New("that node is revoked")}
 	}
-	return g.redirect(g.h.system.Group, feature.Require(ctx, g.h.system.raiseVersion, feature.Protocols))
+	return g.redirect(g.h.system.Group, feature.Require(ctx, g.h.system.RaiseVersion, feature.Protocols))
 }
 
 // checkCurrent returns NotExist unless p keeps the current copy.
 func (g rpcHandler) checkCurrent(ctx context.Context, p identity.Peer, c wire.JournalCopy) error {
-	v, done, err := g.h.system.view(ctx)
+	v, done, err := g.h.system.Synced(ctx)
 	if err != nil {
 		return g.redirect(g.h.system.Group, err)
 	}

@@ -43,7 +43,7 @@ func TestKeysWithBadLimitsAreRefused(t *testing.T) {
 func TestExpiredKeysMakeRoom(t *testing.T) {
 	t.Parallel()
 	h := hubWithMain(t, t.TempDir())
-	_, err := h.hub.system.change(t.Context(), "key", system.Command{SetKey: &system.Key{Access: "expired", Secret: "a secret", Expires: 1}})
+	_, err := h.hub.system.Change(t.Context(), "key", system.Command{SetKey: &system.Key{Access: "expired", Secret: "a secret", Expires: 1}})
 	must(t, err)
 	for _, access := range []string{"first", "second"} {
 		must(t, h.SetKey(t.Context(), system.Key{Access: access, Secret: "a secret", Expires: fabric.Time(time.Now().Add(time.Hour).UnixNano())}))

@@ -33,7 +33,7 @@ func (h *Hub) recordKeyUses(ctx context.Context, spoke string, message []byte) e
 	if err := json.Unmarshal(message, &report); err != nil || len(report) > keyuse.MaxReport {
 		return &fabric.Error{Op: op, Code: fabric.Invalid, Err: err}
 	}
-	v, done, err := h.system.view(ctx)
+	v, done, err := h.system.Synced(ctx)
 	if err != nil {
 		return err
 	}
@@ -44,7 +44,7 @@ func (h *Hub) recordKeyUses(ctx context.Context, spoke string, message []byte) e
 	case !feature.Has(level, feature.Homes):
 		return &fabric.Error{Op: op, Code: fabric.Unsupported}
 	case len(uses) > 0:
-		_, err = h.system.change(ctx, op, system.Command{UseKeys: &uses})
+		_, err = h.system.Change(ctx, op, system.Command{UseKeys: &uses})
 	}
 	return err
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/residency"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/system"
 )
@@ -50,7 +51,7 @@ func (l Link) Client() *admin.Client { return admin.NewClient(l.Transport) }
 // this replica knows to be revoked.
 type nodeLinks struct {
 	*env
-	system    *systemGroup
+	system    *systemgroup.Group
 	cluster   *membership
 	residency *residency.Guard
 	find      namespaceFinder
@@ -155,7 +156,7 @@ type tunnel struct {
 
 // AcceptTunnel makes conn the way to a spoke node's admin API. It returns when ctx ends or the node opens another.
 func (g rpcHandler) AcceptTunnel(ctx context.Context, p identity.Peer, conn net.Conn) error {
-	if !g.h.system.admitted(p.Spoke) && (g.h.system.Sync(ctx) != nil || !g.h.system.admitted(p.Spoke)) {
+	if !g.h.system.Admitted(p.Spoke) && (g.h.system.Sync(ctx) != nil || !g.h.system.Admitted(p.Spoke)) {
 		return &fabric.Error{Op: "spoke " + p.Spoke, Code: fabric.Denied, Err: errors.New("it is revoked or unknown")}
 	}
 	transport := &http.Transport{Protocols: new(http.Protocols), MaxResponseHeaderBytes: 64 << 10, DisableCompression: true}
@@ -213,7 +214,7 @@ func (nl *nodeLinks) SpokeLinks() (all []Link) {
 	open := slices.Collect(maps.Values(nl.tunnels.byName))
 	nl.tunnels.mu.Unlock()
 	for _, t := range open {
-		if nl.system.admitted(t.link.Spoke) && nl.residency.Verdict(residency.ParseNodeName(t.link.Name), "") == nil {
+		if nl.system.Admitted(t.link.Spoke) && nl.residency.Verdict(residency.ParseNodeName(t.link.Name), "") == nil {
 			all = append(all, t.link)
 		}
 	}
@@ -246,7 +247,7 @@ func (nl *nodeLinks) LinkTo(name string) (*Link, error) {
 		return nil, &fabric.Error{
 			Op: op, Code: fabric.Invalid, Err: fmt.Errorf("the spoke has several nodes; name one of %s", strings.Join(names, ", ")),
 		}
-	case nl.system.admitted(spoke):
+	case nl.system.Admitted(spoke):
 		return nil, &fabric.Error{
 			Op: op, Code: fabric.Unavailable, Err: fmt.Errorf("it is not connected to hub node %s, or runs an older release", nl.cfg.Name),
 		}

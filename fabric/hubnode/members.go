@@ -11,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/consensus"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/raftgroup"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
@@ -28,7 +29,7 @@ const rebalanceEvery = 10 * time.Second
 // groups. self and peers are set before the first group opens, and never change.
 type membership struct {
 	*env
-	system     *systemGroup
+	system     *systemgroup.Group
 	namespaces *servedSet
 
 	self  nodeIdentity
@@ -62,7 +63,7 @@ func (h *Hub) reconcileLoop(ctx context.Context) error {
 	rebalance := time.Now()
 	for {
 		all, self, known := h.cluster.members()
-		if err := h.system.checkVersion(ctx, h.cfg.Name, h.cfg.Versions()); errors.Is(err, fabric.Unsupported) {
+		if err := h.system.CheckVersion(ctx, h.cfg.Name, h.cfg.Versions()); errors.Is(err, fabric.Unsupported) {
 			return err
 		}
 		switch {
@@ -71,7 +72,7 @@ func (h *Hub) reconcileLoop(ctx context.Context) error {
 		case !known && !h.cluster.self.Joined || known && self != h.cluster.asMember():
 			job.Attempt(ctx, func(ctx context.Context) error {
 				me := h.cluster.asMember()
-				_, err := h.system.change(ctx, "set member", system.Command{SetMember: &me})
+				_, err := h.system.Change(ctx, "set member", system.Command{SetMember: &me})
 				return err
 			})
 		case known:

@@ -24,6 +24,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/residency"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/restore"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/shipping"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
@@ -48,7 +49,7 @@ type namespaceOpener struct {
 	bucket     *hubBucket
 	cache      *bucketCache
 	sources    *imports.Sources
-	system     *systemGroup
+	system     *systemgroup.Group
 	cluster    *membership
 	namespaces *servedSet
 	restores   *restore.Log
@@ -78,7 +79,7 @@ func (o *namespaceOpener) create(ctx context.Context, n system.Namespace, p chun
 	}
 	c := system.Command{CreateNamespace: &n}
 	if n.Tenant != "" {
-		v, done, err := o.system.view(ctx)
+		v, done, err := o.system.Synced(ctx)
 		if err != nil {
 			return err
 		}
@@ -89,7 +90,7 @@ func (o *namespaceOpener) create(ctx context.Context, n system.Namespace, p chun
 			return err
 		}
 	}
-	if _, err := o.system.change(ctx, op, c); err != nil {
+	if _, err := o.system.Change(ctx, op, c); err != nil {
 		return err
 	}
 	serveErr := o.serveAll(ctx) // which may be about another namespace
@@ -111,7 +112,7 @@ func (o *namespaceOpener) serveAll(ctx context.Context) error {
 	v, done := o.system.State.View()
 	all := slices.Collect(system.Namespaces(v))
 	done()
-	o.markFor(o.system.clusterVersion()) // it may have come with a snapshot, a restore or a promotion
+	o.system.MarkFor(o.system.ClusterVersion()) // it may have come with a snapshot, a restore or a promotion
 	var errs []error
 	for _, n := range all {
 		if err := o.serve(ctx, n); err != nil {
@@ -168,11 +169,11 @@ func (o *namespaceOpener) serve(ctx context.Context, n system.Namespace) error {
 		Preload: o.cfg.DiskCache().Size.Bytes / 2,
 	}, pack.Deps{
 		Bucket: o.bucket.plain, Index: hub.NewIndex(anywhere, s.group.State, o.deps.Now), Memory: o.packMemory,
-		Hasher: hasher, Wall: o.deps.Now, Rand: o.deps.Rand("packs"), Cache: o.cache.storeOf(info.Name), NewestForm: o.system.newestForm,
+		Hasher: hasher, Wall: o.deps.Now, Rand: o.deps.Rand("packs"), Cache: o.cache.storeOf(info.Name), NewestForm: o.system.NewestForm,
 	})
 	s.engine = hub.New(hub.Config{Rights: rights.Config{Lease: o.cfg.Lease.Duration}}, hub.Deps{
 		Log: log, Anywhere: anywhere, State: s.group.State, Packs: packStore{s.packs},
-		Source: o.sources.Get, Hasher: hasher, Space: o.space.Space, Cache: o.cache.storeOf(info.Name), Version: o.system.clusterVersion,
+		Source: o.sources.Get, Hasher: hasher, Space: o.space.Space, Cache: o.cache.storeOf(info.Name), Version: o.system.ClusterVersion,
 		Applied: func(c *namespace.Command, r *namespace.Result) { o.restores.RecordSettings(info, c, r) },
 		Applying: func(v kv.View, c *namespace.Command) func(*namespace.Result) {
 			return o.restores.WatchLostNames(info, v, c)

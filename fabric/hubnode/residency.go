@@ -30,7 +30,7 @@ func (g rpcHandler) Refuses(p identity.Peer, ns string) error {
 
 // Purges implements wire.Disks. It answers revoked spokes too, and names only namespaces that the spoke knows of.
 func (g rpcHandler) Purges(ctx context.Context, p identity.Peer, r wire.PurgeRequest) ([]wire.PurgeOrder, error) {
-	v, done, err := g.h.system.view(ctx)
+	v, done, err := g.h.system.Synced(ctx)
 	if err != nil {
 		return nil, g.redirect(g.h.system.Group, err)
 	}
@@ -45,7 +45,7 @@ func (g rpcHandler) Purges(ctx context.Context, p identity.Peer, r wire.PurgeReq
 				"namespace", c.Report.Namespace, "discarded_files", c.Report.Discarded)
 		}
 	}
-	if v, done, err = g.h.system.view(ctx); err != nil {
+	if v, done, err = g.h.system.Synced(ctx); err != nil {
 		return nil, g.redirect(g.h.system.Group, err)
 	}
 	defer done()

@@ -163,7 +163,7 @@ func TestHubRefusesABarredSpokeThatAsksAnyway(t *testing.T) {
 	if site, err := c.Site(ctx); err != nil || bytes.Contains(site, []byte("main")) {
 		t.Errorf("the spoke is told %s, %v", site, err)
 	}
-	eventually(t, "the session ends", func() bool { return len(h.hub.system.remoteSessions(h.main(t).group.State)) == 0 })
+	eventually(t, "the session ends", func() bool { return len(h.hub.system.RemoteSessions(h.main(t).group.State)) == 0 })
 	if err := <-events; err == nil {
 		t.Error("the stream of events has ended without an error")
 	}
@@ -299,7 +299,7 @@ func TestANodeThatHasDiedCanBeRevoked(t *testing.T) {
 	h, ctx := hubWithMain(t, t.TempDir()), t.Context()
 	dead := h.west(t)
 	must(t, connectError(ctx, dialAs(t, dead, h), namespace.Ticket{}))
-	if version := h.hub.system.clusterVersion(); version >= fabric.VersionGovernance {
+	if version := h.hub.system.ClusterVersion(); version >= fabric.VersionGovernance {
 		t.Fatalf("the hub is at version %d, which has records of nodes", version)
 	}
 	id, _ := dead.stored(t)

@@ -31,7 +31,7 @@ type rpcHandler struct{ h *Hub }
 // Join uses up one use of a join token, and signs the new node's certificate.
 func (g rpcHandler) Join(ctx context.Context, secretHash [32]byte, spokeName, node string, csr []byte) (cert, ca []byte, err error) {
 	c := system.Command{RedeemToken: &system.Redeem{Hash: secretHash, Spoke: spokeName}}
-	if _, err := g.h.system.change(ctx, "join", c); err != nil {
+	if _, err := g.h.system.Change(ctx, "join", c); err != nil {
 		return nil, nil, err
 	}
 	cert, err = g.h.ca.Sign(csr, spokeName, node)
@@ -41,7 +41,7 @@ func (g rpcHandler) Join(ctx context.Context, secretHash [32]byte, spokeName, no
 // Site returns, as JSON, what a spoke may serve: its usable grants, and the portals and credentials that go with them. It
 // includes every change that was committed before the call.
 func (g rpcHandler) Site(ctx context.Context, p identity.Peer) ([]byte, error) {
-	v, done, err := g.h.system.view(ctx)
+	v, done, err := g.h.system.Synced(ctx)
 	if err != nil {
 		return nil, g.redirect(g.h.system.Group, err)
 	}
@@ -80,7 +80,7 @@ func (g rpcHandler) authorize(ctx context.Context, p identity.Peer, ns string) (
 	}
 	ctx, cancel := context.WithTimeout(ctx, reconcileEvery)
 	defer cancel()
-	if v, done, err := g.h.system.view(ctx); err == nil {
+	if v, done, err := g.h.system.Synced(ctx); err == nil {
 		defer done()
 		_, exists := system.GetNamespace(v, ns)
 		if n, readOnly, err := g.authorizeLocally(p, ns); !exists || fabric.CodeOf(err) != fabric.NotExist {
@@ -127,7 +127,7 @@ func (g rpcHandler) Open(
 ) (wire.Session, namespace.Ticket, namespace.Info, rights.Lease, error) {
 	n, readOnly, err := g.authorize(ctx, p, ns)
 	if err == nil {
-		err = g.h.system.checkVersion(ctx, p.SessionName(), speaks)
+		err = g.h.system.CheckVersion(ctx, p.SessionName(), speaks)
 	}
 	if err == nil {
 		err = g.redirect(g.h.system.Group, g.h.residency.RecordHolder(ctx, &n.info, nodeName(p)))
@@ -136,7 +136,7 @@ func (g rpcHandler) Open(
 		err = g.redirect(n.group, g.checkRollback(ctx, n, p))
 	}
 	if err == nil {
-		err = g.redirect(n.group, g.h.system.copyLimits(ctx, n, p.Spoke))
+		err = g.redirect(n.group, copyLimits(ctx, g.h.system, n, p.Spoke))
 	}
 	if err == nil {
 		old, err = n.engine.AwaitTurn(ctx, p.SessionName(), old)
@@ -183,7 +183,7 @@ func (g rpcHandler) Certify(ctx context.Context, r identity.Renewal) ([]byte, er
 	if err != nil {
 		return nil, err
 	}
-	v, done, err := g.h.system.view(ctx)
+	v, done, err := g.h.system.Synced(ctx)
 	if err != nil {
 		return nil, g.redirect(g.h.system.Group, err)
 	}

@@ -8,20 +8,21 @@ import (
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/raftgroup"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/shipping"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/pack"
 )
 
 // ErrHandover comes from Hub.Failed when the operator has asked for a planned switch. The caller closes the colocated
 // spoke, and calls Hub.HandOver.
-var ErrHandover = shipping.ErrHandover
+var ErrHandover = systemgroup.ErrHandover
 
 // openShipping connects the node to its standby, and refuses to start a hub that was replaced.
 func (h *Hub) openShipping(ctx context.Context) error {
 	err := h.shipping.Open(ctx, shipping.Node{
-		System: h.system.shipped(), Owned: h.bucket.owned, Stored: h.bucket.stored, Plain: h.bucket.plain,
+		System: h.shippedSystem(), Owned: h.bucket.owned, Stored: h.bucket.stored, Plain: h.bucket.plain,
 		CA: h.ca, Joined: h.cluster.self.Joined, Namespaces: h.namespaces.shipped, ServeAll: h.opener.serveAll,
-		RaiseVersion: h.system.raiseVersion, Backup: h.backups.Save, Fail: h.life.fail, Rollbacks: h.bucket.rollbacks,
+		RaiseVersion: h.system.RaiseVersion, Backup: h.backups.Save, Fail: h.life.fail, Rollbacks: h.bucket.rollbacks,
 	})
 	if err == nil {
 		h.life.run("go on serving", h.shipping.Fence.Watch)
@@ -34,7 +35,9 @@ func shippedAs(g *raftgroup.Group, stream, dir string) shipping.Group {
 	return shipping.Group{Stream: stream, Dir: dir, Log: g.Log, State: g.State, Propose: g.Propose, Sync: g.Sync, SaveState: g.Checkpoint}
 }
 
-func (sg *systemGroup) shipped() shipping.Group { return shippedAs(sg.Group, replica.System, "system") }
+func (h *Hub) shippedSystem() shipping.Group {
+	return shippedAs(h.system.Group, replica.System, "system")
+}
 
 func (s *served) shipped() shipping.Group {
 	g := shippedAs(s.group, hubbucket.PackPrefix(s.info), path.Join("namespaces", s.localName))

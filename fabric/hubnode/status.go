@@ -30,7 +30,7 @@ func (h *Hub) describeNode(s *admin.Status, listHeld bool) {
 	s.DiskProblem = h.space.Problem()
 	s.Node = h.cfg.Name
 	s.Speaks = h.cfg.Versions()
-	s.Level = h.system.clusterVersion()
+	s.Level = h.system.ClusterVersion()
 	s.Bucket = h.Requests()
 	for _, w := range h.bucket.stored.waits.List() {
 		s.Waiting = append(s.Waiting, admin.Waiting{For: w.For, Count: w.Count, Longest: w.Longest, Stalled: w.Stalled})
@@ -80,7 +80,7 @@ func (h *Hub) describe(n *admin.Namespace, listHeld bool) []admin.Waiting {
 	v, done := served.group.State.View()
 	defer done()
 	n.Usage = namespace.Usage(v, fabric.RootIno)
-	n.Added = h.system.bytesAdded(v)
+	n.Added = h.system.BytesAdded(v)
 	n.Hub = &admin.HubCounts{
 		Commands: engine.Counts.Applied, Recalls: engine.Counts.Recalls, RecallsPending: engine.Rights.Recalls,
 		Expired: engine.Counts.Expired, HeldFiles: countHeld(v), HasParked: hasParked(v),

@@ -49,8 +49,8 @@ func TestRollingUpgrade(t *testing.T) {
 		if !errors.Is(err, fabric.Unsupported) || !strings.Contains(err.Error(), node) {
 			t.Fatalf("while %s is old: %v", node, err)
 		}
-		if g, _, _ := h.hub.system.grantOf("west", "main"); g.Protocols != nil || h.hub.system.clusterVersion() != 2 {
-			t.Fatalf("level %d, %+v", h.hub.system.clusterVersion(), g)
+		if g, _, _ := h.hub.system.GrantOf("west", "main"); g.Protocols != nil || h.hub.system.ClusterVersion() != 2 {
+			t.Fatalf("level %d, %+v", h.hub.system.ClusterVersion(), g)
 		}
 	}
 	hubAt(old)
@@ -148,7 +148,7 @@ func TestDelegationsWaitForTheLastOldNode(t *testing.T) {
 	}
 	spokeAt(fabric.VersionDelegations)
 	must(t, h.SetPortal(t.Context(), portal))
-	if got := h.hub.system.clusterVersion(); got != fabric.VersionDelegations {
+	if got := h.hub.system.ClusterVersion(); got != fabric.VersionDelegations {
 		t.Errorf("the cluster version is %d", got)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/adminop"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/access/login"
 	"github.com/spokefs/spokefs/internal/access/password"
@@ -20,14 +21,14 @@ import (
 
 // Authenticator checks passwords and tokens, and issues tokens. It stores only the hash of a token's secret.
 type Authenticator struct {
-	system adminop.System
+	system *systemgroup.Group
 	now    func() time.Time // for the limits, which need its monotonic reading
 
 	signIns *login.Limits // of the clients of all spokes, including the colocated one
 }
 
 // NewAuthenticator returns an Authenticator that has seen no failed sign-in.
-func NewAuthenticator(system adminop.System, now func() time.Time) Authenticator {
+func NewAuthenticator(system *systemgroup.Group, now func() time.Time) Authenticator {
 	return Authenticator{system: system, now: now, signIns: login.NewLimits()}
 }
 

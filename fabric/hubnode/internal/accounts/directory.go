@@ -4,17 +4,18 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/adminop"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
 // Directory tells what a name belongs to, for the checks of admin calls. It reads only this node's replica, so it never
 // waits and works without a leader.
 type Directory struct {
-	system adminop.System
+	system *systemgroup.Group
 }
 
 // NewDirectory returns the Directory of a node.
-func NewDirectory(system adminop.System) Directory { return Directory{system: system} }
+func NewDirectory(system *systemgroup.Group) Directory { return Directory{system: system} }
 
 // HasUser reports whether this node's replica has a user.
 func (d *Directory) HasUser(name string) bool {

@@ -12,23 +12,10 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/system"
 )
-
-// System is a hub node's end of the system group, with its clock and its source of secrets.
-type System struct {
-	// Local returns a view of this node's replica, which may lag. Synced returns one with all that was committed before the call.
-	Local  func() (kv.View, func())
-	Synced func(context.Context) (kv.View, func(), error)
-	// Change commits a command, without anything else.
-	Change func(ctx context.Context, op string, c system.Command) (system.Result, error)
-	// RaiseVersion raises the cluster version, if all nodes support that.
-	RaiseVersion func(ctx context.Context, to uint32) error
-
-	Now         func() fabric.Time
-	RandomBytes func(purpose string, n int) []byte
-}
 
 // Committer commits an operator's change, with what must accompany it.
 type Committer interface {
@@ -41,7 +28,7 @@ type Committer interface {
 // Hub is the node at which an operation runs. It is nil at a spoke, so an operation must pass Only before it uses a field.
 // The other methods and List begin with that check.
 type Hub struct {
-	System
+	*systemgroup.Group
 	Commit Committer
 	Config *config.Hub
 	// Refresh makes the colocated spoke show a change, and RecordForRestores makes a restore repeat one. Commit calls both.

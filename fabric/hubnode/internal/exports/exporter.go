@@ -16,6 +16,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/fabric/hub"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/jobs"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/internal/export"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -34,6 +35,7 @@ const (
 type Deps struct {
 	host.Host
 	Jobs    *jobs.Runner
+	System  *systemgroup.Group
 	Info    namespace.Info
 	Engine  *hub.Namespace
 	State   hub.State
@@ -42,11 +44,6 @@ type Deps struct {
 	Directory func(path string) (fabric.Ino, error)
 	// Namespaces returns this node's replicas of all namespaces, in a fixed order.
 	Namespaces func() []hub.State
-	// System is this node's replica of the system group, which SyncSystem brings up to date.
-	System     hub.State
-	SyncSystem func(context.Context) error
-	// RaiseVersion raises the cluster version, if all nodes support that.
-	RaiseVersion func(ctx context.Context, to uint32) error
 	// RolledBack returns an error while the hub has gone back in time, and no operator has confirmed that.
 	RolledBack func() error
 }
@@ -185,7 +182,7 @@ func (x *Exporter) pruneScratch(records []namespace.Export) {
 // permit says why an export may not write now.
 func (x *Exporter) permit(job *namespace.Export) error {
 	target := findExportTarget(x.cfg, job.Target)
-	rules, doneRules := x.deps.System.View()
+	rules, doneRules := x.deps.System.Local()
 	defer doneRules()
 	v, done := x.deps.State.View()
 	defer done()

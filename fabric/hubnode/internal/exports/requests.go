@@ -17,7 +17,7 @@ import (
 // Start begins a run of a new or existing export.
 func (x *Exporter) Start(ctx context.Context, r admin.ExportSpec) (admin.Export, error) {
 	const op = "export"
-	if err := x.deps.SyncSystem(ctx); err != nil {
+	if err := x.deps.System.Sync(ctx); err != nil {
 		return admin.Export{}, err
 	}
 	job, err := parseExport(r)
@@ -27,7 +27,7 @@ func (x *Exporter) Start(ctx context.Context, r admin.ExportSpec) (admin.Export,
 	if err != nil {
 		return admin.Export{}, &fabric.Error{Op: op, Code: fabric.Invalid, Err: err}
 	}
-	if err := feature.Require(ctx, x.deps.RaiseVersion, feature.Exports); err != nil {
+	if err := feature.Require(ctx, x.deps.System.RaiseVersion, feature.Exports); err != nil {
 		return admin.Export{}, &fabric.Error{Op: op, Code: fabric.CodeOf(err), Err: err}
 	}
 	err = x.Change(ctx, job.ID(), func(e *namespace.Export) error {

@@ -101,7 +101,7 @@ func (w *worker) copy(ctx context.Context, job *namespace.Export) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if err := w.x.deps.SyncSystem(ctx); err != nil { // for the residency rule
+	if err := w.x.deps.System.Sync(ctx); err != nil { // for the residency rule
 		return err
 	}
 	if err := w.x.permit(job); err != nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
@@ -31,19 +32,11 @@ func ParseNodeName(name string) (n system.NodeName) {
 	return n
 }
 
-// State is this node's replica of the system group.
-type State interface {
-	View() (kv.View, func())
-	Applied() uint64
-}
-
 // Deps are the dependencies of a Guard.
 type Deps struct {
-	System func() State
-	// Change commits a command in the system group, and CopyToBucket saves a committed one for restores.
-	Change       func(ctx context.Context, op string, c system.Command) (system.Result, error)
+	System *systemgroup.Group
+	// CopyToBucket saves a committed command for restores.
 	CopyToBucket func(context.Context, system.Command) error
-	Now          func() fabric.Time
 	Slog         *slog.Logger
 }
 
@@ -70,13 +63,13 @@ func (g *Guard) Verdict(n system.NodeName, ns string) error {
 	at := system.Place{Namespace: ns, NodeName: n}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if index := g.deps.System().Applied(); c.known == nil || index != c.index || len(c.known) >= maxVerdicts {
+	if index := g.deps.System.State.Applied(); c.known == nil || index != c.index || len(c.known) >= maxVerdicts {
 		c.index = index
 		c.known = map[system.Place]error{}
 	}
 	err, ok := c.known[at]
 	if !ok {
-		v, done := g.deps.System().View()
+		v, done := g.deps.System.Local()
 		defer done()
 		err = RefuseRevoked(v, n)
 		if s, joined := system.GetSpoke(v, n.Spoke); err == nil && joined && system.Barred(v, ns, &s) {
@@ -97,7 +90,7 @@ func RefuseRevoked(v kv.View, name system.NodeName) error {
 
 // Barred reports whether a spoke has had a namespace that it is now barred from.
 func (g *Guard) Barred(spoke, ns string) bool {
-	v, done := g.deps.System().View()
+	v, done := g.deps.System.Local()
 	defer done()
 	r, _ := system.GetRule(v, ns)
 	p, _ := system.GetPlacement(v, r.ID, spoke)
@@ -106,7 +99,7 @@ func (g *Guard) Barred(spoke, ns string) bool {
 
 // Purging reports whether the hub waits for a node to confirm the purge of a namespace that it has had.
 func (g *Guard) Purging(node system.NodeName, ns string) bool {
-	v, done := g.deps.System().View()
+	v, done := g.deps.System.Local()
 	defer done()
 	r, _ := system.GetRule(v, ns)
 	s, _ := system.GetSpoke(v, node.Spoke)
@@ -127,8 +120,8 @@ func BarredAnywhere(v kv.View, s *system.Spoke) bool {
 // Record commits a record that a spoke's call has caused. It also copies it to the bucket for restores, but the spoke does
 // not depend on that.
 func (g *Guard) Record(ctx context.Context, op string, change system.ResidencyChange) error {
-	c := system.Command{Wall: g.deps.Now(), Residency: &change}
-	if _, err := g.deps.Change(ctx, op, c); err != nil {
+	c := system.Command{Wall: g.deps.System.Now(), Residency: &change}
+	if _, err := g.deps.System.Change(ctx, op, c); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, historyTime)
@@ -141,7 +134,7 @@ func (g *Guard) Record(ctx context.Context, op string, change system.ResidencyCh
 
 // RecordHolder records that a node gets a namespace, unless that is known or the cluster version is too old for it.
 func (g *Guard) RecordHolder(ctx context.Context, info *namespace.Info, node system.NodeName) error {
-	v, done := g.deps.System().View()
+	v, done := g.deps.System.Local()
 	holder, known := system.GetHolder(v, info.ID, node)
 	needed := feature.Has(system.Level(v), feature.Governance) && node.Spoke != system.HomeSpoke &&
 		(!known || holder.Settled() || holder.Remains != system.Remains{})
@@ -157,13 +150,13 @@ func (g *Guard) RecordHolder(ctx context.Context, info *namespace.Info, node sys
 
 // RecordSessions records the nodes whose sessions are older than the records.
 func (g *Guard) RecordSessions(ctx context.Context, info *namespace.Info, sessions []namespace.Session) error {
-	v, done := g.deps.System().View()
+	v, done := g.deps.System.Local()
 	level := system.Level(v)
 	if done(); !feature.Has(level, feature.Governance) {
 		return nil
 	}
 	for _, s := range sessions {
-		v, done := g.deps.System().View()
+		v, done := g.deps.System.Local()
 		_, known := system.GetHolder(v, info.ID, ParseNodeName(s.Node))
 		if done(); known {
 			continue

@@ -8,7 +8,6 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/fabric/hub"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/adminop"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -28,9 +27,7 @@ type Node struct {
 	Guard *Guard
 	// AskToPublish gives the nodes of some spokes a short time to publish their writes, and returns a warning for each that did not.
 	AskToPublish func(context.Context, []admin.NamespaceAtSpoke) (warnings []string)
-	// RemoteSessions lists the sessions of spokes that joined with a token.
-	RemoteSessions func(hub.State) []namespace.Session
-	HasConnected   func(node string) bool // to this hub node
+	HasConnected func(node string) bool // to this hub node
 }
 
 // NewAdmin returns the operations of a hub. The zero Admin has those of a spoke, which fail.
@@ -97,7 +94,7 @@ func (a Admin) applyEffect(
 	}
 	for _, b := range e.Barred {
 		if n, err := a.find.Get(b.Namespace); err == nil {
-			if err := a.node.Guard.RecordSessions(ctx, &n.Info, a.node.RemoteSessions(n.State)); err != nil {
+			if err := a.node.Guard.RecordSessions(ctx, &n.Info, a.hub.RemoteSessions(n.State)); err != nil {
 				return e, err
 			}
 		}
@@ -188,7 +185,7 @@ func (a Admin) RevokeNode(ctx context.Context, name string) error {
 // fabric.VersionGovernance, these are the only records of a node.
 func (a Admin) hasSeenNode(name string) bool {
 	return a.node.HasConnected(name) || slices.ContainsFunc(a.find.All(), func(n *serving.Namespace) bool {
-		if slices.ContainsFunc(a.node.RemoteSessions(n.State), func(s namespace.Session) bool { return s.Node == name }) {
+		if slices.ContainsFunc(a.hub.RemoteSessions(n.State), func(s namespace.Session) bool { return s.Node == name }) {
 			return true
 		}
 		v, done := n.State.View()

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/hub"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
@@ -78,8 +79,8 @@ func hasGrant(s *system.Spoke, ns string) bool {
 }
 
 // PurgedFiles returns the files of a namespace that are held for a barred node which has no journal any more, or was written off.
-func (g *Guard) PurgedFiles(info *namespace.Info, state State) (inos []fabric.Ino) {
-	sys, doneSys := g.deps.System().View()
+func (g *Guard) PurgedFiles(info *namespace.Info, state hub.State) (inos []fabric.Ino) {
+	sys, doneSys := g.deps.System.Local()
 	defer doneSys()
 	if _, ok := system.GetRule(sys, info.Name); !ok {
 		return nil

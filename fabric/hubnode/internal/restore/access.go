@@ -14,6 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/datadir"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/residency"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/state"
 	"github.com/spokefs/spokefs/fabric/system"
@@ -28,11 +29,10 @@ import (
 // Log writes to the bucket the changes that a restore or a promotion must repeat. It records a change only after it
 // has taken effect.
 type Log struct {
-	Life context.Context // ends when the node closes
-	Now  func() time.Time
-	Slog *slog.Logger
-	// System returns a view of this node's replica of the system group.
-	System func() (kv.View, func())
+	Life   context.Context // ends when the node closes
+	Now    func() time.Time
+	Slog   *slog.Logger
+	System *systemgroup.Group
 	// Records returns the bucket for records, which may copy them to a standby. RecordsOf is the same for those of a
 	// namespace, which a residency rule may keep from the standby.
 	Records   func() storage.Bucket
@@ -261,7 +261,7 @@ func fitToBackup(v kv.View, recorded system.Command) (c system.Command, name str
 
 // RecordRevokedKeys tells restores which nodes a spoke's revocation has hit: not those that join after its readmission.
 func (l *Log) RecordRevokedKeys(ctx context.Context, spoke string) error {
-	v, done := l.System()
+	v, done := l.System.Local()
 	level := system.Level(v)
 	if done(); !feature.Has(level, feature.Governance) {
 		return nil

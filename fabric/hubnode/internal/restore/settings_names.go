@@ -139,7 +139,7 @@ func isBelowACLs(v kv.View, dir fabric.Ino) bool {
 
 // leadsToBucket reports whether a directory is on the path of a bucket that may be public.
 func (l *Log) leadsToBucket(info namespace.Info, v kv.View, dir lostName) bool {
-	portals, done := l.System()
+	portals, done := l.System.Local()
 	defer done()
 	for p := range system.Portals(portals) {
 		names := fsutil.Split(p.Path)

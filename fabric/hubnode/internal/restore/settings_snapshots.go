@@ -19,7 +19,7 @@ const neverTaken fabric.Time = 1
 
 // changesForRemovedSnapshot returns a change for each portal that showed a snapshot.
 func (l *Log) changesForRemovedSnapshot(namespace, snapshot string) (all []settingChange) {
-	v, done := l.System()
+	v, done := l.System.Local()
 	defer done()
 	for p := range system.Portals(v) {
 		if p.Namespace == namespace && p.Snapshot == snapshot && p.SnapshotTaken != neverTaken {

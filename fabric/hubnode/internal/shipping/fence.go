@@ -14,13 +14,11 @@ import (
 	"github.com/spokefs/spokefs/fabric/hub"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
 	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/storage"
 )
-
-// ErrHandover ends a node's service when the operator has asked for a planned switch.
-var ErrHandover = errors.New("the hub is handing over to its standby")
 
 var errReplaced = fmt.Errorf("%w; to make this machine the new standby, move the data directory away and run 'spokefs hub standby'",
 	replica.ErrReplaced)
@@ -162,7 +160,7 @@ func (f *Fence) CheckSeal() error {
 	case f.cfg.Standby.Enabled():
 		f.beginHandover()
 	default:
-		return fmt.Errorf("%w, and needs [hub.standby] to finish", ErrHandover)
+		return fmt.Errorf("%w, and needs [hub.standby] to finish", systemgroup.ErrHandover)
 	}
 	return nil
 }
@@ -218,7 +216,7 @@ func (f *Fence) answerOperator(ctx context.Context, claims hubbucket.Claims, own
 
 func (f *Fence) beginHandover() {
 	if !f.handover.Swap(true) {
-		f.node.Fail(ErrHandover)
+		f.node.Fail(systemgroup.ErrHandover)
 	}
 }
 

@@ -1,4 +1,4 @@
-package hubnode
+package systemgroup
 
 import (
 	"bytes"

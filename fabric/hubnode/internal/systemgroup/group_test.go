@@ -1,4 +1,4 @@
-package hubnode
+package systemgroup
 
 import (
 	"context"
@@ -14,7 +14,7 @@ import (
 
 // shakyLog loses its leader during the first proposal of each command.
 type shakyLog struct {
-	Log
+	raftgroup.Log
 	apply    func(cmd []byte) []byte
 	survives bool   // the next leader commits the entry
 	lost     []byte // the entry
@@ -55,16 +55,21 @@ func TestCommandsApplyOnceAcrossAChangeOfLeader(t *testing.T) {
 	}
 	for _, survives := range []bool{true, false} {
 		var state kv.Mem
-		sg := systemGroup{env: &env{}}
-		sg.Group = &raftgroup.Group{Log: &shakyLog{survives: survives, apply: func(cmd []byte) []byte { return sg.apply(&state, 0, cmd) }}}
+		sg := Group{}
+		sg.Group = &raftgroup.Group{Log: &shakyLog{survives: survives, apply: func(cmd []byte) []byte { return sg.Apply(&state, 0, cmd) }}}
 		for i, step := range steps {
 			encoded, commitErr := sg.commit(t.Context(), step.command.Encode())
 			result, err := system.DecodeResult(encoded)
-			if must(t, errors.Join(commitErr, err)); result.Code != step.want {
+			if err := errors.Join(commitErr, err); err != nil {
+				t.Fatal(err)
+			}
+			if result.Code != step.want {
 				t.Errorf("step %d, entries survive %v: %v (%s), want %v", i, survives, result.Code, result.Why, step.want)
 			}
 		}
-		must(t, sg.ProposeIdempotent(t.Context(), redeem.Encode()))
+		if err := sg.ProposeIdempotent(t.Context(), redeem.Encode()); err != nil {
+			t.Fatal(err)
+		}
 	}
 }
 
