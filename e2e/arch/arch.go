@@ -167,6 +167,9 @@ var table = map[string]rule{
 	"fabric/hubnode/internal/systemgroup": {imports: []string{
 		"fabric", "fabric/config", "fabric/host", "fabric/hub", "fabric/hubnode/internal/raftgroup", "fabric/kv", "fabric/namespace",
 		"fabric/system", "storage"}},
+	"fabric/hubnode/internal/allotment": {imports: []string{
+		"fabric", "fabric/hubnode/internal/raftgroup", "fabric/hubnode/internal/serving", "fabric/hubnode/internal/systemgroup",
+		"fabric/kv", "fabric/namespace", "fabric/system"}},
 	"fabric/hubnode/internal/datadir": {imports: []string{
 		"fabric", "fabric/config", "fabric/fsutil", "fabric/host", "fabric/hubnode/internal/replica", "fabric/kv", "fabric/namespace",
 		"fabric/state", "fabric/system", "internal/access/audit", "storage/backup", "storage/disk"}},
@@ -205,7 +208,8 @@ var table = map[string]rule{
 	"fabric/hubnode/internal/admission": {imports: []string{
 		"fabric", "fabric/admin", "fabric/hubnode/internal/...", "fabric/identity", "fabric/system", "storage/backup"}},
 	"fabric/hubnode/internal/serving": {imports: []string{
-		"fabric", "fabric/fsutil", "fabric/hub/...", "fabric/hubnode/internal/...", "fabric/namespace"}},
+		"fabric", "fabric/admin", "fabric/fsutil", "fabric/hub/...", "fabric/hubnode/internal/...", "fabric/namespace",
+		"fabric/system", "fabric/wire", "storage/disk", "storage/pack"}},
 	"fabric/hubnode/internal/accesses": {imports: []string{
 		"fabric", "fabric/admin", "fabric/hubnode/internal/...", "fabric/kv", "fabric/namespace", "fabric/system",
 		"internal/access/accesslog"}},

@@ -3,13 +3,12 @@ package hubnode
 import (
 	"cmp"
 	"context"
-	"sync"
 	"time"
 
-	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/hub/maintenance"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/adminop"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -22,10 +21,6 @@ const (
 	// defaultAccessAudit is the default of config.Hub.AccessAudit.
 	defaultAccessAudit = 400 * 24 * time.Hour
 	expireAccessEvery  = 6 * time.Hour
-	// Finding paths reads all names of a namespace. If that takes longer than quickSearch, the next search waits
-	// searchRest times as long, and paths keep their inode numbers meanwhile.
-	quickSearch = time.Second
-	searchRest  = 10
 )
 
 var _ wire.AccessLog = rpcHandler{}
@@ -34,7 +29,7 @@ var _ wire.AccessLog = rpcHandler{}
 type accessAudit struct {
 	*env
 	bucket     *hubBucket
-	namespaces *servedSet
+	namespaces *serving.Set
 }
 
 func (au *accessAudit) storeOf(info namespace.Info) *accesslog.Store {
@@ -46,49 +41,26 @@ func (au *accessAudit) storeOf(info namespace.Info) *accesslog.Store {
 func (g rpcHandler) StoreAccesses(ctx context.Context, p identity.Peer, ns string, batch []byte) error {
 	s, _, err := g.authorize(ctx, p, ns)
 	if err != nil && g.h.residency.Purging(nodeName(p), ns) { // its last accesses matter most, and it learns nothing by sending them
-		s, err = g.h.namespaces.get(ns)
+		s, err = g.h.namespaces.Get(ns)
 	}
 	if err != nil {
 		return err
 	}
-	return g.h.audit.storeOf(s.info).Put(ctx, p.Spoke, p.Node, batch, s.findPaths)
+	return g.h.audit.storeOf(s.Info).Put(ctx, p.Spoke, p.Node, batch, s.FindPaths)
 }
 
 // StoreAccesses stores a batch of the colocated spoke's access audit.
 func (w *colocatedConnector) StoreAccesses(ctx context.Context, batch []byte) error {
-	s, err := w.namespaces.get(w.namespace)
+	s, err := w.namespaces.Get(w.namespace)
 	if err != nil {
 		return err
 	}
-	return w.audit.storeOf(s.info).Put(ctx, system.HomeSpoke, w.cfg.Name, batch, s.findPaths)
-}
-
-// pathSearches paces the searches for the paths of inodes.
-type pathSearches struct {
-	mu        sync.Mutex // held during a search; guards notBefore
-	notBefore time.Time
-}
-
-// findPaths implements accesslog.Finder.
-func (s *served) findPaths(inodes map[fabric.Ino]bool) map[fabric.Ino]string {
-	s.pathSearches.mu.Lock()
-	defer s.pathSearches.mu.Unlock()
-	began := time.Now()
-	if began.Before(s.pathSearches.notBefore) {
-		return nil
-	}
-	v, done := s.group.State.View()
-	defer done()
-	paths := namespace.Paths(v, inodes)
-	if took := time.Since(began); took > quickSearch {
-		s.pathSearches.notBefore = time.Now().Add(searchRest * took)
-	}
-	return paths
+	return w.audit.storeOf(s.Info).Put(ctx, system.HomeSpoke, w.cfg.Name, batch, s.FindPaths)
 }
 
 // expiry returns the round that deletes a namespace's old batches. A batch must be old in two rounds, so that a clock that is
 // ahead for a while deletes nothing.
-func (au *accessAudit) expiry(s *served) func(context.Context) error {
+func (au *accessAudit) expiry(s *serving.Namespace) func(context.Context) error {
 	previous := au.deps.Wall()
 	return func(ctx context.Context) error {
 		earlier, now := previous, au.deps.Wall()
@@ -96,7 +68,7 @@ func (au *accessAudit) expiry(s *served) func(context.Context) error {
 		if now.UnixNano() < earlier.UnixNano() {
 			earlier = now
 		}
-		return au.storeOf(s.info).Expire(ctx, earlier.Add(-cmp.Or(au.cfg.AccessAudit.Duration, defaultAccessAudit)))
+		return au.storeOf(s.Info).Expire(ctx, earlier.Add(-cmp.Or(au.cfg.AccessAudit.Duration, defaultAccessAudit)))
 	}
 }
 
@@ -106,14 +78,14 @@ func (au *accessAudit) mark(ctx context.Context, old system.Portal, now *system.
 	if now != nil && now.Namespace == old.Namespace && now.Audit == old.Audit {
 		return nil
 	}
-	s, err := au.namespaces.get(old.Namespace)
+	s, err := au.namespaces.Get(old.Namespace)
 	if err != nil {
 		return err
 	}
 	if old.Audit {
-		return au.storeOf(s.info).MarkOff(ctx, old.Name, au.deps.Wall())
+		return au.storeOf(s.Info).MarkOff(ctx, old.Name, au.deps.Wall())
 	}
-	return au.storeOf(s.info).MarkOn(ctx, old.Name, au.deps.Wall())
+	return au.storeOf(s.Info).MarkOn(ctx, old.Name, au.deps.Wall())
 }
 
 // markTime bounds the wait for the bucket in markChange.

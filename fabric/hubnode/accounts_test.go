@@ -65,8 +65,8 @@ func TestAccountsSurviveARestore(t *testing.T) {
 	}
 	must(t, h.hub.CheckPassword(ctx, "leaked", "the new password"))
 	must(t, h.hub.opener.serveAll(ctx)) // a hub that may have several nodes does this in the background
-	if dirs, _ := os.ReadDir(h.cfg.Hub.Data + "/namespaces"); fmt.Sprint(dirs) != "[d main/ d removed.1/]" || len(h.hub.namespaces.all()) != 2 {
-		t.Errorf("%d namespaces are served from %v", len(h.hub.namespaces.all()), dirs)
+	if dirs, _ := os.ReadDir(h.cfg.Hub.Data + "/namespaces"); fmt.Sprint(dirs) != "[d main/ d removed.1/]" || len(h.hub.namespaces.All()) != 2 {
+		t.Errorf("%d namespaces are served from %v", len(h.hub.namespaces.All()), dirs)
 	}
 	if page, err := audit.New(h.hub.Dir(), "hub-1", time.Now).Query(admin.AuditQuery{}); len(page.Items) != 1 {
 		t.Errorf("audit log: %+v, %v", page, err)

@@ -1,10 +1,8 @@
 package hubnode
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
@@ -68,7 +66,7 @@ func (h *Hub) admin() Admin {
 	hub.Commit = committer{
 		env: h.env, hub: hub, system: h.system, life: h.life, bucket: h.bucket, cluster: h.cluster, restores: h.restores, audit: h.audit,
 	}
-	find := h.finder().forAdmin(hub)
+	find := &serving.Finder{Hub: hub, Set: h.namespaces}
 	rules := residency.NewAdmin(find, &residency.Node{
 		Guard: h.residency, AskToPublish: h.askToPublish, HasConnected: h.tunnels.hasSeen,
 	})
@@ -76,7 +74,7 @@ func (h *Hub) admin() Admin {
 		accountAdmin: accounts.NewAdmin(hub, &h.authenticator, &h.directory, h.restores),
 		admissionAdmin: admission.NewAdmin(hub, &admission.Node{
 			Address: h.spokeAddress, Pin: h.Pin, Replicated: h.Replicated(), Restores: h.restores,
-			HasSession: h.namespaces.hasSessionOf,
+			HasSession: h.namespaces.HasSessionOf,
 		}),
 		auditAdmin:  accesses.NewAdmin(find, &accesses.Node{StoreOf: h.audit.storeOf, Wall: h.deps.Wall}),
 		backupAdmin: backups.NewAdmin(hub, h.backups, h.shipping),
@@ -90,7 +88,7 @@ func (h *Hub) admin() Admin {
 			Members: h.cluster.syncedMembers,
 		}),
 		residencyAdmin: rules,
-		treeAdmin:      trees.NewAdmin(find),
+		treeAdmin:      trees.NewAdmin(find, h.allotter),
 	}
 }
 
@@ -114,10 +112,6 @@ func (nl *nodeLinks) leaderClient(ctx context.Context, ns string) (*admin.Client
 func (h *Hub) spokeAddress() (string, error) {
 	addrs, err := advertise(&h.cfg, h.deps.Addrs())
 	return addrs.spokes, err
-}
-
-func (h *Hub) finder() namespaceFinder {
-	return namespaceFinder{system: h.system, cluster: h.cluster, namespaces: h.namespaces, opener: h.opener}
 }
 
 // committer commits an operator's change to the system group, with what must accompany it: the record for restores, the mark
@@ -159,74 +153,6 @@ func (a committer) Set(ctx context.Context, op string, c system.Command) error {
 		err = errors.Join(err, a.restores.RecordAccessChange(ctx, c))
 	}
 	return err
-}
-
-// namespaceFinder finds the namespace that an admin operation names, with all changes that were committed before the call.
-type namespaceFinder struct {
-	system     *systemgroup.Group
-	cluster    *membership
-	namespaces *servedSet
-	opener     *namespaceOpener
-}
-
-// synced returns a namespace after this node has caught up with its log.
-func (a namespaceFinder) synced(ctx context.Context, name string) (*served, error) {
-	s, err := a.namespaces.get(name)
-	if err != nil && a.cluster.peers != nil { // another node may have just created it
-		if err = cmp.Or(a.system.Sync(ctx), a.opener.serveAll(ctx)); err == nil {
-			s, err = a.namespaces.get(name)
-		}
-	}
-	if err != nil {
-		return nil, err
-	}
-	return s, s.whileServed(ctx, s.group.Sync)
-}
-
-func (a namespaceFinder) forAdmin(hub *adminop.Hub) *serving.Finder {
-	convert := func(s *served, err error) (*serving.Namespace, error) {
-		if err != nil {
-			return nil, err
-		}
-		return s.forAdmin, nil
-	}
-	return &serving.Finder{
-		Hub: hub,
-		Get: func(name string) (*serving.Namespace, error) { return convert(a.namespaces.get(name)) },
-		CatchUp: func(ctx context.Context, name string) (*serving.Namespace, error) {
-			return convert(a.synced(ctx, name))
-		},
-		All: func() (all []*serving.Namespace) {
-			for _, s := range a.namespaces.all() {
-				all = append(all, s.forAdmin)
-			}
-			return all
-		},
-	}
-}
-
-// forAdmin returns a namespace as admin operations see it, without its exporter.
-func (o *namespaceOpener) forAdmin(s *served) *serving.Namespace {
-	leader := func() string { return o.cluster.nameOf(s.group.Log.Leader().ID) }
-	return &serving.Namespace{
-		Info: s.info, Tenant: s.tenant, State: s.group.State, Engine: s.engine, Collector: s.collector, BackedUp: s.backedUp,
-		Totals: s.totals, Ctx: s.ctx, Sync: s.group.Sync, WhileServed: s.whileServed, Leader: leader,
-		MeasureSoon: s.meter.measureSoon,
-		ChangeQuota: func(ctx context.Context, dir fabric.Ino, bytes int64, change func() error) error {
-			return o.allotter.changeQuota(ctx, s, dir, bytes, change)
-		},
-		Lead: func(ctx context.Context, op string) (func(), error) {
-			if err := s.group.Gate.Enter(ctx); err != nil {
-				return nil, adminop.WithOp(op, err)
-			}
-			if _, ours, _ := s.group.Log.Leading(); ours {
-				return s.group.Gate.Leave, nil
-			}
-			s.group.Gate.Leave()
-			why := fmt.Errorf("%w of namespace %s; run this command on node %s", serving.ErrNotLeader, s.info.Name, leader())
-			return nil, &fabric.Error{Op: op, Code: fabric.Unavailable, Err: why}
-		},
-	}
 }
 
 // SetAccount commits a change to users, groups or tokens, and records it for restores if it changes an existing one.

@@ -9,6 +9,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/backups"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/restore"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/backup"
@@ -22,17 +23,18 @@ func (h *Hub) backupNode() *backups.Node {
 			b := h.bucket
 			return backups.Bucket{Stored: b.stored, Plain: b.plain, Generation: b.owned.Generation, Rollbacks: b.rollbacks}
 		},
-		System: h.shippedSystem, Promotions: h.system.Promotions, Namespaces: h.namespaces.backedUp,
-		ServeAll: func(ctx context.Context) error { return h.opener.serveAll(ctx) },
+		System: h.shippedSystem, Promotions: h.system.Promotions,
+		Namespaces: func() []*backups.Namespace { return backedUpOf(h.namespaces) },
+		ServeAll:   func(ctx context.Context) error { return h.opener.serveAll(ctx) },
 		ProposeToAll: func(ctx context.Context, op func(*backups.Namespace) namespace.Op) error {
-			return h.namespaces.proposeToEach(ctx, h.now(), func(s *served) namespace.Op { return op(s.backedUp) })
+			return h.namespaces.ProposeToEach(ctx, h.now(), func(s *serving.Namespace) namespace.Op { return op(s.BackedUp) })
 		},
 	}
 }
 
-func (set *servedSet) backedUp() (all []*backups.Namespace) {
-	for _, s := range set.all() {
-		all = append(all, s.backedUp)
+func backedUpOf(set *serving.Set) (all []*backups.Namespace) {
+	for _, s := range set.All() {
+		all = append(all, s.BackedUp)
 	}
 	return all
 }

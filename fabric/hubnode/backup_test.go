@@ -62,14 +62,14 @@ func TestConfirmRegistersLaterPacks(t *testing.T) {
 	must(t, err)
 	synced(t, o.cold(), "later", noise(1, 100_000))
 	packs := len(o.objects("main-"))
-	o.overwrite(hubbucket.PackPrefix(o.hub.namespaces.byName["main"].info)+"/README", []byte("somebody's"))
+	o.overwrite(hubbucket.PackPrefix(o.hub.main().Info)+"/README", []byte("somebody's"))
 	o.stop()
 	cfg := hubOn(t, "path = %q", bucket)
 	_, err = Restore(t.Context(), cfg, "", thisMachine)
 	must(t, err)
 	o = operate(t, cfg)
 	for _, registered := range []int{0, packs} {
-		r, err := o.hub.namespaces.byName["main"].collector.Report(t.Context())
+		r, err := o.hub.main().Collector.Report(t.Context())
 		if err != nil || r.Packs[collect.Upload].Objects != registered || r.Unknown.Objects != 1+packs-registered {
 			t.Errorf("want %d packs registered: %+v, %v", registered, r, err)
 		}
@@ -84,7 +84,7 @@ func TestASpokeThatWasDownParksAfterARestore(t *testing.T) {
 	o := operate(t, hubOn(t, "path = %q", bucket))
 	_, err := o.admin.Backup(t.Context())
 	must(t, err)
-	obstacle := hubbucket.PackPrefix(o.hub.namespaces.byName["main"].info) // a file where the folder of packs would be
+	obstacle := hubbucket.PackPrefix(o.hub.main().Info) // a file where the folder of packs would be
 	o.overwrite(obstacle, []byte("x"))
 	fs := o.cold()
 	write(t, fs, fs.Root(), "later", noise(1, 100_000))

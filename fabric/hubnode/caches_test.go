@@ -35,9 +35,9 @@ func (s *site) openConfigured(data, more string, namespaces ...string) (*spokeno
 	c, err := config.Parse("test", fmt.Appendf(nil, "[spoke]\ndata = %q\n%s\n", data, more))
 	must(s.t, err)
 	sp, err := spokenode.Open(*c.Spoke, func(ns string) spoke.Connector {
-		served, err := s.hub.namespaces.get(ns)
+		served, err := s.hub.namespaces.Get(ns)
 		must(s.t, err)
-		return &inProcessConnector{engine: served.engine, node: filepath.Base(data)}
+		return &inProcessConnector{engine: served.Engine, node: filepath.Base(data)}
 	}, spokenode.Deps{Host: thisMachine})
 	if err != nil {
 		return nil, err

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/feature"
@@ -24,7 +25,7 @@ const (
 type cataloguer struct {
 	*env
 	system *systemgroup.Group
-	n      *served
+	n      *serving.Namespace
 	turn   chan struct{} // lets a node write one catalogue at a time, which bounds its memory
 
 	failed map[catalogueID]catalogueFailure
@@ -74,7 +75,7 @@ func (c *cataloguer) snapshotPortals() (all []system.Portal) {
 		return nil
 	}
 	for p := range system.Portals(v) {
-		if p.Snapshot != "" && p.Namespace == c.n.info.Name {
+		if p.Snapshot != "" && p.Namespace == c.n.Info.Name {
 			all = append(all, p)
 		}
 	}
@@ -90,7 +91,7 @@ func (c *cataloguer) write(ctx context.Context, p *system.Portal) error {
 		return ctx.Err()
 	}
 	began := c.deps.Boot()
-	err := c.n.engine.WriteCatalogue(ctx, p.SnapshotRoot, p.SnapshotTaken)
+	err := c.n.Engine.WriteCatalogue(ctx, p.SnapshotRoot, p.SnapshotTaken)
 	switch fabric.CodeOf(err) {
 	case fabric.OK:
 		c.slog.Info("catalogue written", "portal", p.Name, "snapshot", p.Snapshot, "took", c.deps.Boot().Sub(began))

@@ -92,16 +92,16 @@ func TestNoPackIsDeletedUntilTheBackupsBeforeACorrectionAreGone(t *testing.T) {
 	h := hubWithMain(t, t.TempDir())
 	h.cfg.Hub.Backup.Keep = 2
 	h.withWrongClock(t)
-	main, err := h.hub.namespaces.get("main")
+	main, err := h.hub.namespaces.Get("main")
 	must(t, err)
 	oldest := func() fabric.Time {
-		v, done := main.group.State.View()
+		v, done := main.State.View()
 		defer done()
 		return namespace.OldestBackup(v)
 	}
 	h.backUp(t)
 	back := &namespace.CorrectClock{To: h.hub.now() - fabric.Time(72*time.Hour)}
-	must(t, h.hub.namespaces.proposeToAll(t.Context(), h.hub.now(), back))
+	must(t, h.hub.namespaces.ProposeToAll(t.Context(), h.hub.now(), back))
 	for backups, keepsAll := range []bool{true, true, false} {
 		if got := oldest(); (got == namespace.KeepAll) != keepsAll || got == 0 {
 			t.Errorf("after %d more backups, the oldest counts as from %d", backups, got)
@@ -115,8 +115,8 @@ func TestSnapshotsAreListedAsTheyWereTaken(t *testing.T) {
 	h, ctx := hubWithMain(t, t.TempDir()), t.Context()
 	for i, name := range []string{"first", "second"} {
 		wall := h.hub.now() - fabric.Time(i)*fabric.Time(time.Hour)
-		must(t, h.hub.namespaces.proposeToAll(ctx, wall, &namespace.CorrectClock{To: wall}))
-		must(t, h.hub.namespaces.proposeToAll(ctx, wall, &namespace.TakeSnapshot{Name: name, Root: fabric.RootIno}))
+		must(t, h.hub.namespaces.ProposeToAll(ctx, wall, &namespace.CorrectClock{To: wall}))
+		must(t, h.hub.namespaces.ProposeToAll(ctx, wall, &namespace.TakeSnapshot{Name: name, Root: fabric.RootIno}))
 	}
 	all, err := h.Snapshots(ctx, "main")
 	must(t, err)

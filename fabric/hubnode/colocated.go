@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -24,7 +25,7 @@ type colocated struct {
 	ca         *identity.CA
 	system     *systemgroup.Group
 	cluster    *membership
-	namespaces *servedSet
+	namespaces *serving.Set
 	audit      *accessAudit
 
 	node string // the spoke's node name in sessions and certificates
@@ -111,11 +112,11 @@ type colocatedConnector struct {
 
 // local returns a direct connector, and reports whether this node leads the namespace.
 func (w *colocatedConnector) local() (*inProcessConnector, bool) {
-	s, err := w.namespaces.get(w.namespace)
+	s, err := w.namespaces.Get(w.namespace)
 	if err != nil {
 		return nil, false
 	}
-	return &inProcessConnector{engine: s.engine, node: w.node}, w.cluster.peers == nil || s.engine.Leads()
+	return &inProcessConnector{engine: s.Engine, node: w.node}, w.cluster.peers == nil || s.Engine.Leads()
 }
 
 // Connect implements spoke.Connector.

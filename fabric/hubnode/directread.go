@@ -31,11 +31,11 @@ func (g rpcHandler) Locate(ctx context.Context, p identity.Peer, ns string, refs
 	if err := g.h.system.MayReadDirectly(p.Spoke, ns); err != nil {
 		return nil, err
 	}
-	n, err := g.h.namespaces.get(ns)
+	n, err := g.h.namespaces.Get(ns)
 	if err != nil {
 		return nil, err
 	}
-	v, done := n.group.State.View()
+	v, done := n.State.View()
 	ranges := directread.Group(placesOf(v, refs))
 	done()
 	if err := g.h.bucket.signAll(ctx, ranges); err != nil {

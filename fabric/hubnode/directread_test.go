@@ -162,7 +162,7 @@ func TestDirectReads(t *testing.T) {
 		var once sync.Once
 		h.bucket.before.Store(new(func(*time.Duration) { // the blobs have been located
 			once.Do(func() {
-				collector := h.main(t).collector
+				collector := h.main(t).Collector
 				if err := errors.Join(collector.Rewrite(ctx), collector.Collect(ctx)); err != nil { // copies the blobs
 					t.Error(err)
 				}

@@ -16,7 +16,7 @@ func TestDrain(t *testing.T) {
 	cfg := hubOn(t, "")
 	cfg.Drain.Duration = 1
 	o := operate(t, cfg)
-	fs, s := o.cold(), o.hub.namespaces.byName["main"]
+	fs, s := o.cold(), o.hub.main()
 	const files = 20
 	var dirs [2]fabric.Ino
 	for i := range dirs {
@@ -28,18 +28,18 @@ func TestDrain(t *testing.T) {
 	for i := range files {
 		inos[i] = write(t, fs, dirs[i%2], fmt.Sprint(100+i), noise(uint64(i), 2000))
 	}
-	must(t, s.engine.TakeSnapshot(t.Context(), &namespace.TakeSnapshot{Name: "s", Root: fabric.RootIno, Path: "/"}, true))
+	must(t, s.Engine.TakeSnapshot(t.Context(), &namespace.TakeSnapshot{Name: "s", Root: fabric.RootIno, Path: "/"}, true))
 	_, _, err := fs.Link(t.Context(), inos[0], dirs[1], "link") // the snapshot keeps its inode, and shares its bytes
 	must(t, err)
 	before, err := fs.Stat(t.Context(), inos[1])
 	must(t, err)
-	v, done := s.group.State.View()
+	v, done := s.State.View()
 	for _, ino := range inos { // the spoke stamps by its idea of the hub's clock
 		a, _ := namespace.GetAttr(v, ino)
 		eventually(t, "the file has rested", func() bool { return o.hub.now() > a.Ctime+1 })
 	}
 	done()
-	_, err = s.collector.Drain(t.Context())
+	_, err = s.Collector.Drain(t.Context())
 	must(t, err)
 
 	var want []byte
@@ -50,7 +50,7 @@ func TestDrain(t *testing.T) {
 	for _, p := range o.objects("main-") {
 		together = together || bytes.Contains(p, want)
 	}
-	v, done = s.group.State.View()
+	v, done = s.State.View()
 	defer done()
 	left := 0
 	for _, p := range v.Scan(nil, nil) {

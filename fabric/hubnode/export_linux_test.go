@@ -67,7 +67,7 @@ func (x *exporting) refuses(words string) {
 
 // passPeriod moves the end of the last run back by one period.
 func (x *exporting) passPeriod() {
-	exporter := x.main(x.t).forAdmin.Exporter
+	exporter := x.main(x.t).Exporter
 	must(x.t, exporter.Change(x.t.Context(), exporter.Records()[0].ID(), func(e *namespace.Export) error {
 		e.Run++
 		e.Finished -= fabric.Time(e.Every)
@@ -106,7 +106,7 @@ func TestAnExportsScheduleObeysResidency(t *testing.T) {
 		snapshots, err := x.Snapshots(t.Context(), "main")
 		must(t, err)
 		scratch, _ := filepath.Glob(x.cfg.Hub.Data + "/namespaces/*/export-*")
-		return len(snapshots)+len(scratch)+len(x.main(t).forAdmin.Exporter.Records()) == 0
+		return len(snapshots)+len(scratch)+len(x.main(t).Exporter.Records()) == 0
 	})
 	for _, own := range []string{x.cfg.Hub.Data + "/ca", x.cfg.Hub.Bucket.Path, filepath.Dir(x.cfg.Hub.Data)} {
 		x.request.Target = own
@@ -148,7 +148,7 @@ func TestExportsAndSchedulesWaitForTheUpgrade(t *testing.T) {
 func (x *exporting) importFrom(src storage.Source) {
 	x.hub.sources.Use("b", src)
 	must(x.t, x.Import(x.t.Context(), admin.ImportRequest{Namespace: "main", Spec: namespace.ImportSpec{Bucket: "b"}}))
-	eventually(x.t, "the import ends", func() bool { return !x.main(x.t).engine.Imports()[0].Active() })
+	eventually(x.t, "the import ends", func() bool { return !x.main(x.t).Engine.Imports()[0].Active() })
 }
 
 // brokenSource refuses all but its first listings.

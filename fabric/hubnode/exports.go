@@ -16,6 +16,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/exports"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/restore"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/standby"
 	"github.com/spokefs/spokefs/fabric/state"
 	"github.com/spokefs/spokefs/internal/base/retry"
@@ -25,24 +26,24 @@ import (
 	"github.com/spokefs/spokefs/storage/pack"
 )
 
-func (o *namespaceOpener) startExporter(s *served, dir disk.Dir) {
-	s.forAdmin.Exporter = exports.New(&o.cfg, exports.Deps{
-		Host: o.deps.Host, Info: s.info, Engine: s.engine, State: s.group.State, Scratch: dir, Directory: s.forAdmin.Directory,
+func (o *namespaceOpener) startExporter(s *serving.Namespace, dir disk.Dir) {
+	s.Exporter = exports.New(&o.cfg, exports.Deps{
+		Host: o.deps.Host, Info: s.Info, Engine: s.Engine, State: s.State, Scratch: dir, Directory: s.Directory,
 		System: o.system, Jobs: o.jobs,
-		Namespaces: o.namespaces.states, RolledBack: o.bucket.rollbacks.Unconfirmed,
+		Namespaces: func() []hub.State { return statesOf(o.namespaces) }, RolledBack: o.bucket.rollbacks.Unconfirmed,
 	})
 	if o.deps.OpenTarget != nil {
-		s.done.Go(func() {
-			for o.rollback.LookAt(s.ctx, s.backedUp) != nil && retry.Sleep(s.ctx, time.Second) { // the guard's own job reports a failure
+		s.Done.Go(func() {
+			for o.rollback.LookAt(s.Ctx, s.BackedUp) != nil && retry.Sleep(s.Ctx, time.Second) { // the guard's own job reports a failure
 			}
-			s.forAdmin.Exporter.Run(s.ctx)
+			s.Exporter.Run(s.Ctx)
 		})
 	}
 }
 
-func (set *servedSet) states() (all []hub.State) {
-	for _, s := range set.all() {
-		all = append(all, s.group.State)
+func statesOf(set *serving.Set) (all []hub.State) {
+	for _, s := range set.All() {
+		all = append(all, s.State)
 	}
 	return all
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/fsutil"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -109,41 +110,41 @@ func (g rpcHandler) RestoreQuota(ctx context.Context, p identity.Peer, request [
 	if readOnly || !g.h.system.GrantsRoot(p.Spoke, r.Namespace) {
 		return fabric.Denied
 	}
-	return g.redirect(n.group, g.h.restoreQuota(ctx, n, string(r.Path), r.From))
+	return g.redirect(n.Group, g.h.restoreQuota(ctx, n, string(r.Path), r.From))
 }
 
 // restoreQuota changes no quota that exists, and never that of the root.
-func (h *Hub) restoreQuota(ctx context.Context, n *served, path string, from fabric.Ino) error {
-	saved, err := h.SavedQuota(ctx, n.info.Name, from)
+func (h *Hub) restoreQuota(ctx context.Context, n *serving.Namespace, path string, from fabric.Ino) error {
+	saved, err := h.SavedQuota(ctx, n.Info.Name, from)
 	if err != nil {
 		return err
 	}
 	if saved.Bytes == 0 && saved.Inodes == 0 {
 		return fabric.NotExist
 	}
-	dir, err := n.forAdmin.Directory(path)
+	dir, err := n.Directory(path)
 	if err != nil {
 		return err
 	}
-	v, done := n.group.State.View()
+	v, done := n.State.View()
 	a, _ := namespace.GetAttr(v, dir)
 	done()
 	if dir == fabric.RootIno || a.Tree == dir {
 		return fabric.Exist
 	}
-	return h.admin().SetQuota(ctx, admin.Quota{Namespace: n.info.Name, Path: path, Bytes: saved.Bytes, Inodes: saved.Inodes})
+	return h.admin().SetQuota(ctx, admin.Quota{Namespace: n.Info.Name, Path: path, Bytes: saved.Bytes, Inodes: saved.Inodes})
 }
 
 // viewSynced shows read a namespace with all that was committed before the call.
 func (h *Hub) viewSynced(ctx context.Context, ns string, read func(kv.View)) error {
-	n, err := h.namespaces.get(ns)
+	n, err := h.namespaces.Get(ns)
 	if err == nil {
-		err = n.group.Sync(ctx)
+		err = n.Sync(ctx)
 	}
 	if err != nil {
 		return err
 	}
-	v, done := n.group.State.View()
+	v, done := n.State.View()
 	defer done()
 	read(v)
 	return nil

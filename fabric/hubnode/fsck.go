@@ -63,7 +63,7 @@ func (ms *membership) compareReplicas(ns string) fsck.Compare {
 			return log.Digests(ctx)
 		})
 		for _, d := range digests {
-			replicas = append(replicas, fsck.Replica{Node: cmp.Or(ms.nameOf(d.ID), d.Addr), Digest: d.Sum, Err: d.Err})
+			replicas = append(replicas, fsck.Replica{Node: cmp.Or(ms.system.NameOf(d.ID), d.Addr), Digest: d.Sum, Err: d.Err})
 		}
 		return replicas, err
 	}

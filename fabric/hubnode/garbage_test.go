@@ -43,7 +43,7 @@ func TestGarbageGoes(t *testing.T) {
 		}
 		if name == "past" {
 			snapshot := &namespace.TakeSnapshot{Name: "yesterday", Root: fabric.RootIno, Path: "/"}
-			if err := s.hub.namespaces.byName["main"].engine.TakeSnapshot(t.Context(), snapshot, true); err != nil {
+			if err := s.hub.main().Engine.TakeSnapshot(t.Context(), snapshot, true); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -53,7 +53,7 @@ func TestGarbageGoes(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	g := s.hub.namespaces.byName["main"].collector
+	g := s.hub.main().Collector
 	objects := func(f collect.Fate) int {
 		t.Helper()
 		r, err := g.Report(t.Context())

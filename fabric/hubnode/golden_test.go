@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/datadir"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -19,7 +20,7 @@ func TestPositionFilesGolden(t *testing.T) {
 		must(t, err)
 		must(t, disk.WriteFile(dir, name, p))
 	}
-	if starts, err := recordStart(dir, start{11, 60}); err != nil || len(starts) != 3 || !slices.Equal(starts[:2], []start{{7, 1}, {9, 40}}) {
+	if starts, err := serving.RecordStart(dir, serving.Start{ID: 11, First: 60}); err != nil || len(starts) != 3 || !slices.Equal(starts[:2], []serving.Start{{ID: 7, First: 1}, {ID: 9, First: 40}}) {
 		t.Errorf("starts: %v, %v", starts, err)
 	}
 	if n, err := datadir.ReadNumber(dir, datadir.GenerationFile); err != nil || n != 2 {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/base/testenv"
@@ -20,9 +21,9 @@ func (n *testNode) grant(t *testing.T, g system.Grant) {
 	must(t, n.SetGrant(t.Context(), admin.Grant{Spoke: "west", Grant: g}))
 }
 
-func (n *testNode) main(t *testing.T) *served {
+func (n *testNode) main(t *testing.T) *serving.Namespace {
 	t.Helper()
-	s, err := n.hub.namespaces.get("main")
+	s, err := n.hub.namespaces.Get("main")
 	must(t, err)
 	return s
 }
@@ -60,7 +61,7 @@ func TestGrantChangesUnderARunningSpoke(t *testing.T) {
 
 	must(t, h.SetGrant(t.Context(), admin.Grant{Spoke: "west", Grant: system.Grant{Namespace: "main"}, Withdraw: true}))
 	eventually(t, "session and portal end", func() bool {
-		return len(h.hub.system.RemoteSessions(h.main(t).group.State))+len(s.spoke.Site.Names()) == 0
+		return len(h.hub.system.RemoteSessions(h.main(t).State))+len(s.spoke.Site.Names()) == 0
 	})
 	h.grant(t, system.Grant{})
 	mkdir(fabric.OK)

@@ -200,7 +200,7 @@ func (ms *membership) describeGroups() (all []admin.Group) {
 		d := admin.Group{Name: name}
 		d.Term, d.Leading, _ = g.Log.Leading()
 		if id := g.Log.Leader().ID; id != "" {
-			d.Leader = cmp.Or(ms.nameOf(id), id)
+			d.Leader = cmp.Or(ms.system.NameOf(id), id)
 		}
 		voters, _ := g.Log.Voters()
 		d.Voters = len(voters)

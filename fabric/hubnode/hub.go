@@ -3,7 +3,7 @@
 //
 //   - hub.go connects, opens and closes the parts that [Hub] lists; namespace.go starts and stops namespaces.
 //   - jobs.go lists the leader's background jobs.
-//   - rpc.go answers spokes; grant.go and version.go decide which of them may have sessions.
+//   - rpc.go answers spokes; grant.go decides which of them may have sessions.
 //   - diskkey.go hands out disk keys.
 //   - members.go and health.go keep the hub's nodes together.
 //   - rollback.go finds out from spokes that the hub has gone back in time.
@@ -26,13 +26,16 @@ import (
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/host"
+	"github.com/spokefs/spokefs/fabric/hub"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/accounts"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/allotment"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/backups"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/datadir"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/imports"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/jobs"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/residency"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/restore"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/shipping"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
 	"github.com/spokefs/spokefs/fabric/identity"
@@ -47,8 +50,8 @@ import (
 )
 
 // Hub is a hub node: the system group, and a group with its engine per namespace. It opens and closes the parts below,
-// which own the state and the locks. Each part refers only to earlier ones, apart from systemGroup.sessionsSupport
-// and the callbacks of shipping.Node and backups.Node.
+// which own the state and the locks. Each part refers only to earlier ones, apart from the callbacks that newHub and
+// openShipping pass.
 type Hub struct {
 	*env
 	unlock       func() error // releases the data directory
@@ -61,14 +64,14 @@ type Hub struct {
 	cache      *bucketCache
 	sources    *imports.Sources
 	system     *systemgroup.Group
-	namespaces *servedSet
+	namespaces *serving.Set
 	cluster    *membership
 	shipping   *shipping.Service
 	rollback   *backups.Guard
 	restores   *restore.Log
 	residency  *residency.Guard
 	audit      *accessAudit
-	allotter   *allotter
+	allotter   *allotment.Allotter
 	opener     *namespaceOpener
 	backups    *backups.Scheduler
 	colocated  *colocated
@@ -132,8 +135,10 @@ func newHub(e *env, dir host.DataDir) *Hub {
 	h.keys = &keyChecker{env: e, bucket: h.bucket}
 	h.cache = &bucketCache{env: e, stores: map[string]*cache.Store{}}
 	h.sources = e.newSources(h.life.ctx)
-	h.system = systemgroup.New(&e.cfg, e.deps.Host, dir.Mark, h.sessionsSupport)
-	h.namespaces = &servedSet{byName: map[string]*served{}}
+	h.system = systemgroup.New(&e.cfg, e.deps.Host, dir.Mark, func(ctx context.Context, version uint32) error {
+		return h.namespaces.SessionsSupport(ctx, version)
+	})
+	h.namespaces = serving.NewSet(h.system, e.cfg.Cluster != "", func(ctx context.Context) error { return h.opener.serveAll(ctx) })
 	h.cluster = &membership{env: e, system: h.system, namespaces: h.namespaces}
 	h.shipping = shipping.New(&e.cfg, e.dir, e.deps.Host, e.jobs)
 	backupNode := h.backupNode()
@@ -141,7 +146,7 @@ func newHub(e *env, dir host.DataDir) *Hub {
 	h.restores = h.restoreLog()
 	h.residency = residency.NewGuard(residency.Deps{System: h.system, CopyToBucket: h.restores.RecordAccessChange, Slog: e.slog})
 	h.audit = &accessAudit{env: e, bucket: h.bucket, namespaces: h.namespaces}
-	h.allotter = &allotter{env: e, system: h.system, namespaces: h.namespaces}
+	h.allotter = allotment.New(h.system, h.namespaces)
 	h.opener = &namespaceOpener{
 		env: e, life: h.life, bucket: h.bucket, cache: h.cache, sources: h.sources, system: h.system,
 		cluster: h.cluster, namespaces: h.namespaces, restores: h.restores, residency: h.residency,
@@ -150,7 +155,7 @@ func newHub(e *env, dir host.DataDir) *Hub {
 	h.backups = backups.NewScheduler(backupNode, h.rollback)
 	h.directory = accounts.NewDirectory(h.system)
 	h.authenticator = accounts.NewAuthenticator(h.system, e.deps.Now)
-	h.nodeLinks = nodeLinks{env: e, system: h.system, cluster: h.cluster, residency: h.residency, find: h.finder()}
+	h.nodeLinks = nodeLinks{env: e, system: h.system, cluster: h.cluster, residency: h.residency, namespaces: h.namespaces}
 	return h
 }
 
@@ -167,6 +172,7 @@ func (h *Hub) open(ctx context.Context) error {
 	if h.cluster.self, err = loadIdentity(h.dir, h.cfg.Name, h.deps.Host); err != nil {
 		return err
 	}
+	h.system.Self = h.cluster.self.ID
 	if err := h.bucket.open(ctx, h.cluster.self.Joined); err != nil {
 		return err
 	}
@@ -309,3 +315,12 @@ func (h *Hub) Failed() <-chan error { return h.life.failed }
 
 // Sync returns once this node has every administrative change that was committed before the call.
 func (h *Hub) Sync(ctx context.Context) error { return h.system.Sync(ctx) }
+
+// Engine returns the engine of a namespace that this node serves.
+func (h *Hub) Engine(name string) (*hub.Namespace, error) {
+	s, err := h.namespaces.Get(name)
+	if err != nil {
+		return nil, err
+	}
+	return s.Engine, nil
+}

@@ -130,13 +130,13 @@ func TestANodeWithoutTheDirectoryRemovesNothing(t *testing.T) {
 		n.stop()
 		n.cfg.Hub.ImportDirs = dirs
 		n.start(t)
-		s, err := n.hub.namespaces.get("main")
+		s, err := n.hub.namespaces.Get("main")
 		must(t, err)
 		ino := n.stat("f").Ino
-		v, done := s.group.State.View()
+		v, done := s.State.View()
 		file, _ := namespace.GetPartial(v, ino)
 		done()
-		session, _, _, _, err := s.engine.Open(t.Context(), fmt.Sprint("reader", len(dirs)), true, namespace.Ticket{})
+		session, _, _, _, err := s.Engine.Open(t.Context(), fmt.Sprint("reader", len(dirs)), true, namespace.Ticket{})
 		must(t, err)
 		var last error
 		for _, last = range session.Blobs().FetchRange(t.Context(), storage.Demand, file.Content.Root, 0, 1) {

@@ -25,9 +25,9 @@ func startMergingNAS(t *testing.T, files ...string) *nas {
 }
 
 func (n *nas) engine() *hub.Namespace {
-	s, err := n.hub.namespaces.get("main")
+	s, err := n.hub.namespaces.Get("main")
 	must(n.t, err)
-	return s.engine
+	return s.Engine
 }
 
 func (n *nas) snapshot(name string) {

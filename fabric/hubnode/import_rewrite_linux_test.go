@@ -18,10 +18,10 @@ import (
 
 // contentOf returns the root of a file.
 func (n *nas) contentOf(name string) storage.Ref {
-	s, err := n.hub.namespaces.get("main")
+	s, err := n.hub.namespaces.Get("main")
 	must(n.t, err)
 	ino := n.stat(name).Ino
-	v, done := s.group.State.View()
+	v, done := s.State.View()
 	defer done()
 	file, _ := namespace.GetPartial(v, ino)
 	return file.Content.Root

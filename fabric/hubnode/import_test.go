@@ -30,7 +30,7 @@ import (
 // awaitImport waits until the one import of "main" is done or has failed.
 func (s *site) awaitImport() namespace.Import {
 	for ; ; time.Sleep(10 * time.Millisecond) {
-		if job := s.hub.namespaces.byName["main"].engine.Imports()[0]; !job.Active() || job.Error != "" {
+		if job := s.hub.main().Engine.Imports()[0]; !job.Active() || job.Error != "" {
 			return job
 		}
 	}
@@ -38,7 +38,7 @@ func (s *site) awaitImport() namespace.Import {
 
 func (s *site) runImport(spec namespace.ImportSpec) namespace.Import {
 	s.t.Helper()
-	if err := s.hub.namespaces.byName["main"].engine.StartImport(s.t.Context(), spec); err != nil {
+	if err := s.hub.main().Engine.StartImport(s.t.Context(), spec); err != nil {
 		s.t.Fatal(err)
 	}
 	return s.awaitImport()
@@ -47,7 +47,7 @@ func (s *site) runImport(spec namespace.ImportSpec) namespace.Import {
 // checkedBlobs runs fsck, and gives the number of blobs in packs.
 func (s *site) checkedBlobs() (n int) {
 	s.t.Helper()
-	v, done := s.hub.namespaces.byName["main"].group.State.View()
+	v, done := s.hub.main().State.View()
 	defer done()
 	for _, p := range namespace.Check(v) {
 		s.t.Errorf("fsck: %+v", p)
@@ -72,7 +72,7 @@ func TestMigratedContentIsLikeAnyOther(t *testing.T) {
 	src.Put("copy", string(body), time.Now())
 	src.Put("twin1", "new", time.Now())
 	src.Put("twin2", "new", time.Now())
-	before, garbage := s.checkedBlobs(), s.hub.namespaces.byName["main"].collector
+	before, garbage := s.checkedBlobs(), s.hub.main().Collector
 	alive := func() (bytes int64) {
 		r, err := garbage.Report(t.Context())
 		if err != nil {
@@ -158,7 +158,7 @@ func TestImportGoesOnAfterARestart(t *testing.T) {
 	must(s.hub.CreateNamespace(t.Context(), "main"))
 
 	spec, began := namespace.ImportSpec{Bucket: "data"}, cpuTime()
-	must(s.hub.namespaces.byName["main"].engine.StartImport(t.Context(), spec))
+	must(s.hub.main().Engine.StartImport(t.Context(), spec))
 	<-g.stalled
 	must(s.hub.Close())
 	g.stall.Store(false)

@@ -24,11 +24,11 @@ type inProcessConnector struct {
 
 // DirectConnector connects a spoke in this process to a namespace of a hub with one node, without a grant.
 func (h *Hub) DirectConnector(ns, node string) (spoke.Connector, error) {
-	s, err := h.namespaces.get(ns)
+	s, err := h.namespaces.Get(ns)
 	if err != nil {
 		return nil, err
 	}
-	return &inProcessConnector{engine: s.engine, node: node}, nil
+	return &inProcessConnector{engine: s.Engine, node: node}, nil
 }
 
 // Connect implements spoke.Connector.

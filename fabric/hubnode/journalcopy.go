@@ -91,11 +91,11 @@ func (g rpcHandler) mayStandIn(ctx context.Context, p identity.Peer, c wire.Jour
 	} else if err != nil {
 		return err
 	}
-	v, done := n.group.State.View()
+	v, done := n.State.View()
 	defer done()
 	for s := range namespace.Sessions(v) {
 		if s.Node == copyRecord(p, c).Node {
-			n.engine.ExpireIfSilent(s.ID)
+			n.Engine.ExpireIfSilent(s.ID)
 			return &fabric.Error{Op: "journal copy", Code: fabric.Locked, Err: errors.New("its node has a session")}
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/residency"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/system"
@@ -51,10 +52,10 @@ func (l Link) Client() *admin.Client { return admin.NewClient(l.Transport) }
 // this replica knows to be revoked.
 type nodeLinks struct {
 	*env
-	system    *systemgroup.Group
-	cluster   *membership
-	residency *residency.Guard
-	find      namespaceFinder
+	system     *systemgroup.Group
+	cluster    *membership
+	residency  *residency.Guard
+	namespaces *serving.Set
 
 	tunnels tunnels
 }
@@ -127,12 +128,12 @@ func (nl *nodeLinks) Leadership(ctx context.Context, ns string) (*Link, string, 
 	if nl.cluster.peers == nil {
 		return nil, "", nil
 	}
-	s, err := nl.find.synced(ctx, ns)
+	s, err := nl.namespaces.Synced(ctx, ns)
 	if err != nil {
 		return nil, "", err
 	}
-	term, _, _ := s.group.Log.Leading()
-	id := s.group.Log.Leader().ID
+	term, _, _ := s.Log.Leading()
+	id := s.Log.Leader().ID
 	name := fmt.Sprintf("%v in term %d", id, term)
 	for _, m := range nl.cluster.knownNodes() {
 		if m.ID == id && id != nl.cluster.self.ID {

@@ -11,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/consensus"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/raftgroup"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
 	"github.com/spokefs/spokefs/fabric/system"
 )
@@ -30,7 +31,7 @@ const rebalanceEvery = 10 * time.Second
 type membership struct {
 	*env
 	system     *systemgroup.Group
-	namespaces *servedSet
+	namespaces *serving.Set
 
 	self  nodeIdentity
 	peers *peers // nil: the hub has one node
@@ -128,17 +129,6 @@ func preferred(group string, all []system.Member) (best system.Member) {
 	return best
 }
 
-// nameOf returns the name of the hub node with that ID.
-func (ms *membership) nameOf(id string) string {
-	if id == ms.self.ID {
-		return ms.cfg.Name
-	}
-	v, done := ms.system.State.View()
-	defer done()
-	m, _ := system.GetMember(v, id)
-	return m.Name
-}
-
 // leaderAddr returns the address at which spokes reach a group's leader, or "" if this node leads. A node that knows no
 // leader may be partitioned from it, so it picks a node at random.
 func (ms *membership) leaderAddr(g *raftgroup.Group) string {
@@ -179,8 +169,8 @@ func (ms *membership) initialVoters(agreed []system.Member) (first []consensus.V
 // groups returns this node's groups by name.
 func (ms *membership) groups() map[string]*raftgroup.Group {
 	all := map[string]*raftgroup.Group{"system": ms.system.Group}
-	for _, s := range ms.namespaces.all() {
-		all["ns-"+s.info.Name] = s.group
+	for _, s := range ms.namespaces.All() {
+		all["ns-"+s.Info.Name] = s.Group
 	}
 	return all
 }

@@ -16,13 +16,14 @@ import (
 	"github.com/spokefs/spokefs/fabric/hub"
 	"github.com/spokefs/spokefs/fabric/hub/maintenance"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/adminop"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/allotment"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/backups"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/datadir"
-	"github.com/spokefs/spokefs/fabric/hubnode/internal/dirtotals"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/imports"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/residency"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/restore"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/shipping"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
 	"github.com/spokefs/spokefs/fabric/kv"
@@ -51,11 +52,11 @@ type namespaceOpener struct {
 	sources    *imports.Sources
 	system     *systemgroup.Group
 	cluster    *membership
-	namespaces *servedSet
+	namespaces *serving.Set
 	restores   *restore.Log
 	residency  *residency.Guard
 	audit      *accessAudit
-	allotter   *allotter
+	allotter   *allotment.Allotter
 	shipping   *shipping.Service
 	rollback   *backups.Guard
 
@@ -84,7 +85,7 @@ func (o *namespaceOpener) create(ctx context.Context, n system.Namespace, p chun
 			return err
 		}
 		if c, err = adminop.Confined(ctx, v, op, c); err == nil {
-			err = o.allotter.firstAllotment(v, op, &n)
+			err = o.allotter.First(v, op, &n)
 		}
 		if done(); err != nil {
 			return err
@@ -94,14 +95,14 @@ func (o *namespaceOpener) create(ctx context.Context, n system.Namespace, p chun
 		return err
 	}
 	serveErr := o.serveAll(ctx) // which may be about another namespace
-	s, err := o.namespaces.get(name)
+	s, err := o.namespaces.Get(name)
 	if err != nil {
 		return cmp.Or(serveErr, err)
 	}
-	if err := s.initRoot(ctx, o.now()); err != nil || n.Bytes == 0 {
+	if err := s.InitRoot(ctx, o.now()); err != nil || n.Bytes == 0 {
 		return err
 	}
-	return o.allotter.await(ctx, s)
+	return o.allotter.Await(ctx, s)
 }
 
 // serveAll serves every namespace that the system group lists, and no other. One that fails does not hold back the rest.
@@ -127,8 +128,8 @@ func (o *namespaceOpener) serve(ctx context.Context, n system.Namespace) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	info := n.Info
-	if old, err := o.namespaces.get(info.Name); err == nil {
-		if old.localName == n.LocalName() {
+	if old, err := o.namespaces.Get(info.Name); err == nil {
+		if old.LocalName == n.LocalName() {
 			return nil
 		}
 		return &fabric.Error{Op: "serve", Code: fabric.Unavailable, Err: errors.New("an earlier namespace of that name is being removed")}
@@ -147,32 +148,32 @@ func (o *namespaceOpener) serve(ctx context.Context, n system.Namespace) error {
 	if err != nil {
 		return err
 	}
-	s := &served{info: info, localName: n.LocalName(), tenant: n.Tenant, totals: dirtotals.NewCounter()}
-	s.meter.wake = make(chan struct{}, 1)
-	if s.group, err = o.cluster.openGroup(dir, "ns-"+s.localName, o.cluster.initialVoters(n.First), datadir.ApplyNamespace); err != nil {
+	s := serving.NewNamespace(o.system, &n)
+	if s.Group, err = o.cluster.openGroup(dir, "ns-"+s.LocalName, o.cluster.initialVoters(n.First), datadir.ApplyNamespace); err != nil {
 		return err
 	}
 	if o.cluster.peers == nil {
-		if err := s.initRoot(ctx, o.now()); err != nil {
-			return errors.Join(err, s.group.Close())
+		if err := s.InitRoot(ctx, o.now()); err != nil {
+			return errors.Join(err, s.Close())
 		}
-		if s.starts, err = recordStart(dir, start{datadir.RandomID(o.deps.Host, "run"), s.group.State.Applied()}); err != nil {
-			return errors.Join(err, s.group.Close())
+		this := serving.Start{ID: datadir.RandomID(o.deps.Host, "run"), First: s.State.Applied()}
+		if s.Starts, err = serving.RecordStart(dir, this); err != nil {
+			return errors.Join(err, s.Close())
 		}
 	}
 	hasher := chunk.New(info.DigestKey)
-	log := o.shipping.Fence.Guard(s.group.Log, s.group.State)
-	anywhere := o.shipping.Fence.Guard(s.group.Log.Anywhere(), s.group.State)
-	s.packs = pack.New(pack.Config{
+	log := o.shipping.Fence.Guard(s.Log, s.State)
+	anywhere := o.shipping.Fence.Guard(s.Log.Anywhere(), s.State)
+	s.Packs = pack.New(pack.Config{
 		Namespace: hubbucket.PackPrefix(info), Incarnation: hex.EncodeToString(o.deps.RandomBytes("incarnation", 8)),
 		Writers: packWriters(o.cfg.Link, o.deps.Memory), Readers: packReaders(o.deps.Memory),
 		Preload: o.cfg.DiskCache().Size.Bytes / 2,
 	}, pack.Deps{
-		Bucket: o.bucket.plain, Index: hub.NewIndex(anywhere, s.group.State, o.deps.Now), Memory: o.packMemory,
+		Bucket: o.bucket.plain, Index: hub.NewIndex(anywhere, s.State, o.deps.Now), Memory: o.packMemory,
 		Hasher: hasher, Wall: o.deps.Now, Rand: o.deps.Rand("packs"), Cache: o.cache.storeOf(info.Name), NewestForm: o.system.NewestForm,
 	})
-	s.engine = hub.New(hub.Config{Rights: rights.Config{Lease: o.cfg.Lease.Duration}}, hub.Deps{
-		Log: log, Anywhere: anywhere, State: s.group.State, Packs: packStore{s.packs},
+	s.Engine = hub.New(hub.Config{Rights: rights.Config{Lease: o.cfg.Lease.Duration}}, hub.Deps{
+		Log: log, Anywhere: anywhere, State: s.State, Packs: packStore{s.Packs},
 		Source: o.sources.Get, Hasher: hasher, Space: o.space.Space, Cache: o.cache.storeOf(info.Name), Version: o.system.ClusterVersion,
 		Applied: func(c *namespace.Command, r *namespace.Result) { o.restores.RecordSettings(info, c, r) },
 		Applying: func(v kv.View, c *namespace.Command) func(*namespace.Result) {
@@ -180,20 +181,19 @@ func (o *namespaceOpener) serve(ctx context.Context, n system.Namespace) error {
 		},
 		Boot: o.deps.Boot, Wall: o.deps.Wall, Rand: o.deps.Rand("sessions"), Slog: o.slog.With("namespace", info.Name),
 	})
-	s.ctx, s.stop = context.WithCancelCause(o.life.ctx)
+	s.Ctx, s.Stop = context.WithCancelCause(o.life.ctx)
 	if err := o.startJobs(s, log, dir); err != nil {
-		s.stop(err)
-		s.group.Close()
+		s.Stop(err)
+		s.Close()
 		return err
 	}
-	s.done.Go(func() { s.packs.Run(s.ctx) })
-	s.done.Go(func() { s.engine.Run(s.ctx) })
-	s.done.Go(func() { s.totals.Run(s.ctx, s.group.State) })
-	s.forAdmin = o.forAdmin(s)
+	s.Done.Go(func() { s.Packs.Run(s.Ctx) })
+	s.Done.Go(func() { s.Engine.Run(s.Ctx) })
+	s.Done.Go(func() { s.Totals.Run(s.Ctx, s.State) })
 	o.startExporter(s, dir)
-	s.done.Go(func() { o.shipping.Run(s.ctx, s.shipped()) })
-	o.life.done.Go(s.done.Wait)
-	o.namespaces.add(s)
+	s.Done.Go(func() { o.shipping.Run(s.Ctx, shippedNamespace(s)) })
+	o.life.done.Go(s.Done.Wait)
+	o.namespaces.Add(s)
 	return nil
 }
 
@@ -211,26 +211,26 @@ func (p packStore) Fetch(ctx context.Context, c storage.Class, refs []storage.Re
 }
 
 // startJobs starts a namespace's background jobs. The garbage collector gets its scratch space in dir.
-func (o *namespaceOpener) startJobs(s *served, log hub.Log, dir disk.Dir) error {
+func (o *namespaceOpener) startJobs(s *serving.Namespace, log hub.Log, dir disk.Dir) error {
 	marks, err := o.openScratch(dir)
 	if err != nil {
 		return err
 	}
 	cfg := maintenance.Config{Every: o.cfg.Collect.Duration, Orphan: o.cfg.Orphan.Duration, DrainAfter: o.cfg.Drain.Duration,
 		ScrubEvery: o.cfg.Scrub.Duration, ScrubBytes: o.cfg.ScrubBudget.Bytes}
-	s.collector = maintenance.New(cfg, maintenance.Deps{
-		Log: log, State: s.group.State, Packs: packStore{s.packs}, Bucket: o.bucket.plain, Prefix: hubbucket.PackPrefix(s.info),
-		Hasher: chunk.New(s.info.DigestKey), Marks: marks, Renewed: s.engine.Heard, Boot: o.deps.Boot, Wall: o.deps.Now,
+	s.Collector = maintenance.New(cfg, maintenance.Deps{
+		Log: log, State: s.State, Packs: packStore{s.Packs}, Bucket: o.bucket.plain, Prefix: hubbucket.PackPrefix(s.Info),
+		Hasher: chunk.New(s.Info.DigestKey), Marks: marks, Renewed: s.Engine.Heard, Boot: o.deps.Boot, Wall: o.deps.Now,
 		Recover: func(ctx context.Context, refs []storage.Ref) {
-			o.shipping.Recover(ctx, s.shipped(), refs)
-			s.engine.Recover(ctx, refs)
+			o.shipping.Recover(ctx, shippedNamespace(s), refs)
+			s.Engine.Recover(ctx, refs)
 		},
-		Slog: o.slog.With("namespace", s.info.Name),
+		Slog: o.slog.With("namespace", s.Info.Name),
 	})
-	s.backedUp = &backups.Namespace{Group: s.shipped(), Collector: s.collector, Anywhere: s.group.Log.Anywhere, WhileServed: s.whileServed}
-	s.done.Go(func() {
+	s.BackedUp = &backups.Namespace{Group: shippedNamespace(s), Collector: s.Collector, Anywhere: s.Log.Anywhere, WhileServed: s.WhileServed}
+	s.Done.Go(func() {
 		o.runJobs(s)
-		s.collector.Close()
+		s.Collector.Close()
 		if err := marks.Close(); err != nil {
 			o.slog.Warn("cannot close the garbage collector's scratch space", "err", err)
 		}
@@ -257,8 +257,8 @@ func (o *namespaceOpener) dropRemoved() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	var errs []error
-	for _, s := range o.namespaces.all() {
-		if system.WasRemoved(v, s.localName) {
+	for _, s := range o.namespaces.All() {
+		if system.WasRemoved(v, s.LocalName) {
 			errs = append(errs, o.stopServingLocked(s))
 		}
 	}
@@ -280,13 +280,13 @@ func (o *namespaceOpener) dropRemoved() error {
 }
 
 // stopServingLocked ends a namespace's sessions and closes its group. The caller holds o.mu.
-func (o *namespaceOpener) stopServingLocked(s *served) error {
-	name := s.info.Name
-	o.namespaces.remove(name)
-	s.stop(errRemoved)
-	s.done.Wait()
-	err := s.group.Log.Close()
-	err = errors.Join(err, s.backedUp.Remove(errRemoved, s.group.CloseState), o.cache.closeStore(name))
-	o.slog.Info("namespace removed", "namespace", name, "objects", hubbucket.PackPrefix(s.info)+"/")
+func (o *namespaceOpener) stopServingLocked(s *serving.Namespace) error {
+	name := s.Info.Name
+	o.namespaces.Remove(name)
+	s.Stop(serving.ErrRemoved)
+	s.Done.Wait()
+	err := s.Log.Close()
+	err = errors.Join(err, s.BackedUp.Remove(serving.ErrRemoved, s.CloseState), o.cache.closeStore(name))
+	o.slog.Info("namespace removed", "namespace", name, "objects", hubbucket.PackPrefix(s.Info)+"/")
 	return err
 }

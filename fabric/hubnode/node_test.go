@@ -11,6 +11,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/host/machine"
@@ -143,5 +144,11 @@ func (n *testNode) status() (s admin.Status) {
 	}
 	n.spoke.Describe(&s)
 	n.hub.Describe(&s)
+	return s
+}
+
+// main returns the namespace of that name, or nil.
+func (h *Hub) main() *serving.Namespace {
+	s, _ := h.namespaces.Get("main")
 	return s
 }

@@ -12,7 +12,7 @@ import (
 func TestOperatorAsksForAnOutcome(t *testing.T) {
 	t.Parallel()
 	h := hubWithMain(t, t.TempDir())
-	s, ticket, _, _, err := h.main(t).engine.Open(t.Context(), "west/1", false, namespace.Ticket{})
+	s, ticket, _, _, err := h.main(t).Engine.Open(t.Context(), "west/1", false, namespace.Ticket{})
 	must(t, err)
 	c := namespace.Command{From: namespace.Origin{Session: ticket.Session, Epoch: ticket.Epoch, Seq: 1},
 		Ops: []namespace.Op{&namespace.Remove{Dir: fabric.RootIno, Name: "none"}}}

@@ -29,9 +29,9 @@ func TestAQuotaOutlivesItsPath(t *testing.T) {
 	must(t, err)
 	must(t, fs.Sync(ctx, fs.Root()))
 	must(t, h.RemoveQuota(ctx, admin.Quota{Namespace: "main", Path: "renamed"}))
-	s, err := h.hub.namespaces.get("main")
+	s, err := h.hub.namespaces.Get("main")
 	must(t, err)
-	v, done := s.group.State.View()
+	v, done := s.State.View()
 	defer done()
 	for q := range namespace.Quotas(v) {
 		t.Errorf("left: %+v", q)

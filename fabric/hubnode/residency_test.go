@@ -163,7 +163,7 @@ func TestHubRefusesABarredSpokeThatAsksAnyway(t *testing.T) {
 	if site, err := c.Site(ctx); err != nil || bytes.Contains(site, []byte("main")) {
 		t.Errorf("the spoke is told %s, %v", site, err)
 	}
-	eventually(t, "the session ends", func() bool { return len(h.hub.system.RemoteSessions(h.main(t).group.State)) == 0 })
+	eventually(t, "the session ends", func() bool { return len(h.hub.system.RemoteSessions(h.main(t).State)) == 0 })
 	if err := <-events; err == nil {
 		t.Error("the stream of events has ended without an error")
 	}
@@ -266,7 +266,7 @@ func TestUnpublishedWritesWaitForADecision(t *testing.T) {
 		t.Errorf("%+v", n)
 	}
 	eventually(t, "no file stays held for the node", func() bool {
-		v, done := h.main(t).group.State.View()
+		v, done := h.main(t).State.View()
 		defer done()
 		return len(slices.Collect(namespace.DirtyMarks(v))) == 0
 	})

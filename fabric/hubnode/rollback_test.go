@@ -7,20 +7,21 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/internal/base/testenv"
 )
 
 func TestIsBehind(t *testing.T) {
-	starts, now := []start{{1, 10}, {3, 20}}, wire.Position{History: 7, Run: 3, Index: 30}
+	starts, now := []serving.Start{{ID: 1, First: 10}, {ID: 3, First: 20}}, wire.Position{History: 7, Run: 3, Index: 30}
 	for seen, want := range map[[3]uint64]bool{
 		{7, 3, 30}: false, {7, 1, 19}: false, {7, 9, 5}: false, {8, 9, 99}: false, {7, 0, 25}: false,
 		{7, 1, 20}: true, // the copy was taken during that run
 		{7, 5, 25}: true, // the run came after the copy
 		{7, 0, 31}: true,
 	} {
-		if got := isBehind(now, wire.Position{History: seen[0], Run: seen[1], Index: seen[2]}, starts); got != want {
+		if got := serving.IsBehind(now, wire.Position{History: seen[0], Run: seen[1], Index: seen[2]}, starts); got != want {
 			t.Errorf("seen %v: behind is %v", seen, got)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/raftgroup"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/residency"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -74,7 +75,7 @@ func (g rpcHandler) Site(ctx context.Context, p identity.Peer) ([]byte, error) {
 
 // authorize returns a namespace and whether the peer may only read it. A lagging replica may not have the namespace or
 // the grant yet, so the node catches up before it refuses.
-func (g rpcHandler) authorize(ctx context.Context, p identity.Peer, ns string) (*served, bool, error) {
+func (g rpcHandler) authorize(ctx context.Context, p identity.Peer, ns string) (*serving.Namespace, bool, error) {
 	if n, readOnly, err := g.authorizeLocally(p, ns); err == nil {
 		return n, readOnly, nil
 	}
@@ -91,9 +92,9 @@ func (g rpcHandler) authorize(ctx context.Context, p identity.Peer, ns string) (
 }
 
 // authorizeLocally is authorize without catching up.
-func (g rpcHandler) authorizeLocally(p identity.Peer, ns string) (*served, bool, error) {
+func (g rpcHandler) authorizeLocally(p identity.Peer, ns string) (*serving.Namespace, bool, error) {
 	if p.Spoke == system.HomeSpoke { // the colocated spoke of another hub node, which signed its certificate
-		n, err := g.h.namespaces.get(ns)
+		n, err := g.h.namespaces.Get(ns)
 		return n, false, err
 	}
 	v, done := g.h.system.State.View()
@@ -106,7 +107,7 @@ func (g rpcHandler) authorizeLocally(p identity.Peer, ns string) (*served, bool,
 	if !ok || !may {
 		return nil, false, &fabric.Error{Op: fmt.Sprintf("namespace %s for %s", ns, p.Spoke), Code: fabric.Denied}
 	}
-	n, err := g.h.namespaces.get(ns)
+	n, err := g.h.namespaces.Get(ns)
 	return n, grant.ReadOnly, err
 }
 
@@ -130,24 +131,24 @@ func (g rpcHandler) Open(
 		err = g.h.system.CheckVersion(ctx, p.SessionName(), speaks)
 	}
 	if err == nil {
-		err = g.redirect(g.h.system.Group, g.h.residency.RecordHolder(ctx, &n.info, nodeName(p)))
+		err = g.redirect(g.h.system.Group, g.h.residency.RecordHolder(ctx, &n.Info, nodeName(p)))
 	}
 	if err == nil {
-		err = g.redirect(n.group, g.checkRollback(ctx, n, p))
+		err = g.redirect(n.Group, g.checkRollback(ctx, n, p))
 	}
 	if err == nil {
-		err = g.redirect(n.group, copyLimits(ctx, g.h.system, n, p.Spoke))
+		err = g.redirect(n.Group, copyLimits(ctx, g.h.system, n, p.Spoke))
 	}
 	if err == nil {
-		old, err = n.engine.AwaitTurn(ctx, p.SessionName(), old)
-		err = g.redirect(n.group, err)
+		old, err = n.Engine.AwaitTurn(ctx, p.SessionName(), old)
+		err = g.redirect(n.Group, err)
 	}
 	if err != nil {
 		return nil, namespace.Ticket{}, namespace.Info{}, rights.Lease{}, err
 	}
-	s, t, info, lease, err := n.engine.OpenSpeaking(ctx, p.SessionName(), speaks.Max, readOnly, old)
+	s, t, info, lease, err := n.Engine.OpenSpeaking(ctx, p.SessionName(), speaks.Max, readOnly, old)
 	if err != nil {
-		return nil, t, info, lease, g.redirect(n.group, err)
+		return nil, t, info, lease, g.redirect(n.Group, err)
 	}
 	return s, t, info, lease, nil
 }
@@ -159,11 +160,11 @@ func (g rpcHandler) Resume(ctx context.Context, p identity.Peer, ns string, t na
 		return nil, err
 	}
 	if err := g.checkRollback(ctx, n, p); err != nil {
-		return nil, g.redirect(n.group, err)
+		return nil, g.redirect(n.Group, err)
 	}
-	s, err := n.engine.Resume(ctx, p.SessionName(), t)
+	s, err := n.Engine.Resume(ctx, p.SessionName(), t)
 	if err != nil {
-		return nil, g.redirect(n.group, err)
+		return nil, g.redirect(n.Group, err)
 	}
 	return s, nil
 }
@@ -174,7 +175,7 @@ func (g rpcHandler) Content(ctx context.Context, p identity.Peer, ns string, t n
 	if err != nil {
 		return nil, err
 	}
-	return n.engine.Replica(p.SessionName(), t)
+	return n.Engine.Replica(p.SessionName(), t)
 }
 
 // Certify implements wire.Deps. It catches up first, so that a lagging node does not renew a revoked spoke.

@@ -7,6 +7,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/raftgroup"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/shipping"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
 	"github.com/spokefs/spokefs/storage"
@@ -21,7 +22,8 @@ var ErrHandover = systemgroup.ErrHandover
 func (h *Hub) openShipping(ctx context.Context) error {
 	err := h.shipping.Open(ctx, shipping.Node{
 		System: h.shippedSystem(), Owned: h.bucket.owned, Stored: h.bucket.stored, Plain: h.bucket.plain,
-		CA: h.ca, Joined: h.cluster.self.Joined, Namespaces: h.namespaces.shipped, ServeAll: h.opener.serveAll,
+		CA: h.ca, Joined: h.cluster.self.Joined, ServeAll: h.opener.serveAll,
+		Namespaces:   func() []shipping.Group { return shippedOf(h.namespaces) },
 		RaiseVersion: h.system.RaiseVersion, Backup: h.backups.Save, Fail: h.life.fail, Rollbacks: h.bucket.rollbacks,
 	})
 	if err == nil {
@@ -39,19 +41,19 @@ func (h *Hub) shippedSystem() shipping.Group {
 	return shippedAs(h.system.Group, replica.System, "system")
 }
 
-func (s *served) shipped() shipping.Group {
-	g := shippedAs(s.group, hubbucket.PackPrefix(s.info), path.Join("namespaces", s.localName))
-	g.Namespace = s.info.Name
-	g.ExpireIfSilent = s.engine.ExpireIfSilent
+func shippedNamespace(s *serving.Namespace) shipping.Group {
+	g := shippedAs(s.Group, hubbucket.PackPrefix(s.Info), path.Join("namespaces", s.LocalName))
+	g.Namespace = s.Info.Name
+	g.ExpireIfSilent = s.Engine.ExpireIfSilent
 	g.PutBlobs = func(ctx context.Context, blobs []storage.Blob) error {
-		return s.packs.PutFor(ctx, storage.Scrub, pack.Owner{}, blobs)
+		return s.Packs.PutFor(ctx, storage.Scrub, pack.Owner{}, blobs)
 	}
 	return g
 }
 
-func (set *servedSet) shipped() (all []shipping.Group) {
-	for _, s := range set.all() {
-		all = append(all, s.shipped())
+func shippedOf(set *serving.Set) (all []shipping.Group) {
+	for _, s := range set.All() {
+		all = append(all, shippedNamespace(s))
 	}
 	return all
 }

@@ -55,11 +55,11 @@ func (s *site) join(name string) (fabric.Portal, *spokenode.Node) {
 		s.t.Fatal(err)
 	}
 	sp, err := spokenode.Open(*c.Spoke, func(ns string) spoke.Connector {
-		served, err := s.hub.namespaces.get(ns)
+		served, err := s.hub.namespaces.Get(ns)
 		if err != nil {
 			s.t.Fatal(err)
 		}
-		return &inProcessConnector{engine: served.engine, node: name}
+		return &inProcessConnector{engine: served.Engine, node: name}
 	}, spokenode.Deps{Host: thisMachine})
 	if err != nil {
 		s.t.Fatal(err)

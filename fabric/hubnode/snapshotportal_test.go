@@ -136,7 +136,7 @@ func TestAnOlderSpokeNeverGetsASnapshotsPortal(t *testing.T) {
 func awaitCatalogue(t *testing.T, h *Hub, p system.Portal) (root storage.Ref) {
 	t.Helper()
 	eventually(t, "the hub writes the catalogue", func() bool {
-		v, done := h.namespaces.byName["main"].group.State.View()
+		v, done := h.main().State.View()
 		defer done()
 		header, _ := namespace.GetInode(v, namespace.SnapshotHeader(p.SnapshotRoot.Snapshot()))
 		c, ok := namespace.CatalogueIn(&header, p.SnapshotRoot)
@@ -173,9 +173,9 @@ func TestACatalogueLastsAsLongAsItsSnapshot(t *testing.T) {
 	// collect returns whether the catalogue is still stored, after a collection and a check.
 	collect := func() bool {
 		t.Helper()
-		s := o.hub.namespaces.byName["main"]
-		must(t, s.collector.Collect(ctx))
-		v, done := s.group.State.View()
+		s := o.hub.main()
+		must(t, s.Collector.Collect(ctx))
+		v, done := s.State.View()
 		defer done()
 		if problems := namespace.Check(v); len(problems) > 0 {
 			t.Errorf("fsck: %v", problems)
@@ -190,7 +190,7 @@ func TestACatalogueLastsAsLongAsItsSnapshot(t *testing.T) {
 		node.Show([]system.Portal{p})
 		shown, err := node.Site.Portal("set")
 		must(t, err)
-		engine := o.hub.namespaces.byName["main"].engine
+		engine := o.hub.main().Engine
 		before := engine.Status().Counts.Granted
 		for name, content := range files {
 			has(t, shown.As(fabric.Root()), name, content)
@@ -200,7 +200,7 @@ func TestACatalogueLastsAsLongAsItsSnapshot(t *testing.T) {
 		}
 	}
 	packs := len(o.objects("main-"))
-	_, err := o.hub.namespaces.byName["main"].collector.Drain(ctx)
+	_, err := o.hub.main().Collector.Drain(ctx)
 	if must(t, err); len(o.objects("main-")) == packs {
 		t.Fatal("the inline content has not moved")
 	}
@@ -209,7 +209,7 @@ func TestACatalogueLastsAsLongAsItsSnapshot(t *testing.T) {
 		must(t, err)
 	}
 	eventually(t, "the session that wrote the catalogue ends, and its pins with it", func() bool {
-		return !slices.ContainsFunc(o.hub.namespaces.byName["main"].engine.Status().Sessions, func(s hub.SessionStatus) bool { return s.Node == "(catalogue)" })
+		return !slices.ContainsFunc(o.hub.main().Engine.Status().Sessions, func(s hub.SessionStatus) bool { return s.Node == "(catalogue)" })
 	})
 	for range 2 {
 		if !collect() {

@@ -54,7 +54,7 @@ func (b *recordingBucket) Delete(ctx context.Context, key string) error {
 
 // statesSince returns the hash of a namespace's state after each entry of its log, from a checkpoint on.
 func statesSince(t *testing.T, n *testNode, checkpoint string, after consensus.EntryID) (all [][32]byte) {
-	g := n.main(t).group
+	g := n.main(t).Group
 	m, err := state.Open(state.Config{Apply: datadir.ApplyNamespace}, disk.NewMem())
 	must(t, err)
 	defer m.Close()
@@ -85,7 +85,7 @@ func TestEveryCutOfTheCopyIsAPrefix(t *testing.T) {
 	east.wrapFar = func(storage.Bucket) storage.Bucket { return farBucket{far, &east.link} }
 	east.link.block("")
 	east.startWithMain(t)
-	fs, g := east.root(t), east.main(t).group
+	fs, g := east.root(t), east.main(t).Group
 	synced(t, fs, "before", noise(9, 50_000))
 	first, err := g.Log.(shipping.LogReader).Newest()
 	must(t, errors.Join(err, g.State.Checkpoint("first")))
@@ -100,7 +100,7 @@ func TestEveryCutOfTheCopyIsAPrefix(t *testing.T) {
 	eventually(t, "the file's pack is collected", func() bool {
 		retry.Sleep(ctx, time.Second) // each collection adds cuts
 		east.Collect(ctx, "main")
-		return east.main(t).collector.Reap(ctx) == nil && east.objects(t, "main-") < packs
+		return east.main(t).Collector.Reap(ctx) == nil && east.objects(t, "main-") < packs
 	})
 	shipper := east.hub.shipping.Shipments()[1].Running()
 	must(t, errors.Join(shipper.Sweep(ctx), shipper.SaveBase(ctx), shipper.SaveBase(ctx)))

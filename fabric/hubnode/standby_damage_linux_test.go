@@ -25,7 +25,7 @@ func shippedFile(t *testing.T, east *region) (key string) {
 	east.startWithMain(t)
 	synced(t, east.root(t), "file", noise(1, 100_000))
 	awaitShipped(t, 2, east.testNode)
-	v, done := east.main(t).group.State.View()
+	v, done := east.main(t).State.View()
 	defer done()
 	return slices.MaxFunc(slices.Collect(namespace.Packs(v)), func(a, b namespace.Pack) int { return cmp.Compare(a.Size, b.Size) }).Key
 }

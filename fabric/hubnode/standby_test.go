@@ -483,7 +483,7 @@ func TestBarredAndRemovedNamespacesLeaveTheStandby(t *testing.T) {
 
 	bar()
 	eventually(t, "a planned switch is refused", func() bool { return west.plan(t, 2).CheckHandover() != nil })
-	id, packs := east.main(t).info.ID, east.objects(t, "main-")
+	id, packs := east.main(t).Info.ID, east.objects(t, "main-")
 	east.stop()
 	must(t, errors.Join(west.plan(t, 2).Run(ctx, false), promoted()))
 	west.start(t)

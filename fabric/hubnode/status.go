@@ -54,16 +54,16 @@ func (h *Hub) Problems() []string { return h.cluster.problems(h.cluster.describe
 
 // describe adds what the hub knows of a namespace, and returns what the namespace's requests wait for.
 func (h *Hub) describe(n *admin.Namespace, listHeld bool) []admin.Waiting {
-	served, err := h.namespaces.get(n.Name)
+	served, err := h.namespaces.Get(n.Name)
 	if err != nil {
 		return nil
 	}
-	n.Term, n.Leading, _ = served.group.Log.Leading()
-	n.Leader = h.cluster.nameOf(served.group.Log.Leader().ID)
-	voters, _ := served.group.Log.Voters()
+	n.Term, n.Leading, _ = served.Log.Leading()
+	n.Leader = h.system.NameOf(served.Log.Leader().ID)
+	voters, _ := served.Log.Voters()
 	n.Voters = len(voters)
-	n.Applied = served.group.State.Applied()
-	engine := served.engine.Status()
+	n.Applied = served.State.Applied()
+	engine := served.Engine.Status()
 	for _, s := range engine.Sessions {
 		n.Sessions = append(n.Sessions, s.Node)
 	}
@@ -72,12 +72,12 @@ func (h *Hub) describe(n *admin.Namespace, listHeld bool) []admin.Waiting {
 			n.ExpiredNodes = append(n.ExpiredNodes, node)
 		}
 	}
-	scrubbed := served.collector.Scrubbed()
+	scrubbed := served.Collector.Scrubbed()
 	n.Scrubbed = scrubbed.Bytes
 	n.BadPacks = scrubbed.Bad
 	n.Lost = scrubbed.Lost
-	n.Unconfirmed = h.rollback.Unconfirmed(served.backedUp)
-	v, done := served.group.State.View()
+	n.Unconfirmed = h.rollback.Unconfirmed(served.BackedUp)
+	v, done := served.State.View()
 	defer done()
 	n.Usage = namespace.Usage(v, fabric.RootIno)
 	n.Added = h.system.BytesAdded(v)
@@ -99,10 +99,10 @@ func (h *Hub) describe(n *admin.Namespace, listHeld bool) []admin.Waiting {
 	countFailingTransfers(v, n.Hub)
 	countFullQuotas(v, n.Hub)
 	countFullGrants(v, n)
-	countLostImports(served.engine, n.Hub)
+	countLostImports(served.Engine, n.Hub)
 	if n.Leading {
 		n.Hub.LogAhead = max(0, time.Duration(namespace.GetClock(v).Now-h.now()))
-		n.Hub.Space = served.meter.latest.Load()
+		n.Hub.Space = served.Meter.Latest.Load()
 	}
 	if listHeld {
 		n.Held = trees.HeldIn(v)

@@ -20,16 +20,16 @@ func TestPlanesAreStoredOnlyOnceTheVersionIsRaised(t *testing.T) {
 	files := map[string][]byte{}
 	// storedForms returns the forms of two new chunks: one that the spoke has written, and one that was sent as planes.
 	storedForms := func(name string) (written, sent storage.Form) {
-		n, err := h.hub.namespaces.get("main")
+		n, err := h.hub.namespaces.Get("main")
 		must(t, err)
-		hasher, seed := chunk.New(n.info.DigestKey), uint64(2*len(files))
+		hasher, seed := chunk.New(n.Info.DigestKey), uint64(2*len(files))
 		files[name] = local.Weights(seed, fabric.MaxInline+1, 2)
 		must(t, s.root(t).Sync(t.Context(), write(t, s.root(t), fabric.RootIno, name, files[name])))
 		planes := hasher.SealDense(local.Weights(seed+1, 20_000, 2), nil, storage.Planes)
-		must(t, n.packs.Put(t.Context(), storage.Upload, []storage.Blob{planes}))
-		v, done := n.group.State.View()
+		must(t, n.Packs.Put(t.Context(), storage.Upload, []storage.Blob{planes}))
+		v, done := n.State.View()
 		defer done()
-		cutter := hasher.Cutter(chunk.Params(n.info.Chunking))
+		cutter := hasher.Cutter(chunk.Params(n.Info.Chunking))
 		first, _ := cutter.Next(files[name])
 		a, _ := namespace.Locate(v, hasher.Chunk(files[name][:first]))
 		b, _ := namespace.Locate(v, planes.Ref)

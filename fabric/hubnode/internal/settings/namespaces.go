@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"math"
 	"slices"
 
 	"golang.org/x/sync/errgroup"
@@ -14,6 +13,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/adminop"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/allotment"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -201,7 +201,7 @@ func (a Admin) describeTenant(v kv.View, t system.Tenant) admin.Tenant {
 		Created: adminop.TimeOf(t.Created)}
 	for _, n := range system.TenantNamespaces(v, t.Name) {
 		out.Namespaces = append(out.Namespaces, n.Info.Name)
-		out.Allotted = AddBytes(out.Allotted, n.Bytes)
+		out.Allotted = allotment.AddBytes(out.Allotted, n.Bytes)
 		if s, err := a.find.Get(n.Info.Name); err == nil {
 			out.Bytes += s.UsedBytes()
 		}
@@ -232,6 +232,3 @@ func (a Admin) RemoveTenant(ctx context.Context, name string) error {
 	}
 	return errors.Join(a.hub.RecordForRestores(ctx, c), a.hub.Refresh(ctx))
 }
-
-// AddBytes adds two sizes without overflow.
-func AddBytes(a, b int64) int64 { return a + min(b, math.MaxInt64-a) }

@@ -21,7 +21,8 @@ var ErrHandover = errors.New("the hub is handing over to its standby")
 // Group is the system group. Every command goes through Change, so none is committed below the cluster version that it needs.
 // Methods without a context read this node's replica, which may lag.
 type Group struct {
-	*raftgroup.Group // nil until the node has opened it
+	*raftgroup.Group        // nil until the node has opened it
+	Self             string // this node's ID, from then on
 
 	cfg     *config.Hub
 	host    host.Host

@@ -94,3 +94,14 @@ func (sg *Group) MayReadDirectly(spoke, ns string) error {
 	}
 	return nil
 }
+
+// NameOf returns the name of the hub node with that ID.
+func (sg *Group) NameOf(id string) string {
+	if id == sg.Self {
+		return sg.cfg.Name
+	}
+	v, done := sg.Local()
+	defer done()
+	m, _ := system.GetMember(v, id)
+	return m.Name
+}

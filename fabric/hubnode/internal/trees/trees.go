@@ -13,6 +13,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/adminop"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/allotment"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -23,12 +24,15 @@ import (
 // Admin administers what a namespace's own group stores: snapshots, quotas, exports and held files. Any node answers
 // questions, but a change returns Unavailable unless this node leads the namespace.
 type Admin struct {
-	hub  *adminop.Hub
-	find *serving.Finder
+	hub      *adminop.Hub
+	find     *serving.Finder
+	allotter *allotment.Allotter
 }
 
 // NewAdmin returns the operations of a hub. The zero Admin has those of a spoke, which fail.
-func NewAdmin(find *serving.Finder) Admin { return Admin{find.Hub, find} }
+func NewAdmin(find *serving.Finder, allotter *allotment.Allotter) Admin {
+	return Admin{find.Hub, find, allotter}
+}
 
 // Snapshots implements ops.Node.
 func (a Admin) Snapshots(ctx context.Context, ns string) ([]admin.Snapshot, error) {

@@ -52,7 +52,7 @@ func (a Admin) SetQuota(ctx context.Context, q admin.Quota) error {
 		return err
 	}
 	path := cleanPath(q.Path)
-	return s.ChangeQuota(ctx, dir, q.Bytes, func() error {
+	return a.allotter.ChangeQuota(ctx, s, dir, q.Bytes, func() error {
 		op := &namespace.SetQuota{Dir: dir, Path: path, Bytes: q.Bytes, Inodes: q.Inodes}
 		return adminop.WithOp("quota of "+path, s.Engine.SetQuota(ctx, op))
 	})
@@ -71,7 +71,7 @@ func (a Admin) RemoveQuota(ctx context.Context, q admin.Quota) error {
 	} else if err != nil {
 		return err
 	}
-	return s.ChangeQuota(ctx, dir, 0, func() error { return adminop.WithOp("quota of "+q.Path, s.Engine.DropQuota(ctx, dir)) })
+	return a.allotter.ChangeQuota(ctx, s, dir, 0, func() error { return adminop.WithOp("quota of "+q.Path, s.Engine.DropQuota(ctx, dir)) })
 }
 
 func cleanPath(path string) string { return "/" + strings.Join(fsutil.Split(path), "/") }

@@ -59,7 +59,7 @@ func (a Admin) Garbage(ctx context.Context, name string) (out admin.Garbage, err
 	if err != nil {
 		return out, &fabric.Error{Op: "gc", Code: fabric.Unavailable, Err: err}
 	}
-	s.MeasureSoon() // so that the status does not contradict this report
+	s.Meter.MeasureSoon() // so that the status does not contradict this report
 	for fate, t := range r.Packs {
 		out.Kinds = append(out.Kinds, admin.GarbageKind{
 			Kind: collect.Fate(fate).String(), Objects: t.Objects, Bytes: t.Bytes, Live: t.Live,

@@ -1,54 +1,46 @@
-package hubnode
+// Package allotment holds a tenant to its limit of bytes. The system group divides the limit among the tenant's namespaces, and
+// each namespace enforces its allotment as the quota of its root. That quota is never above the allotment.
+package allotment
 
 import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/raftgroup"
-	"github.com/spokefs/spokefs/fabric/hubnode/internal/settings"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
-// This file holds a tenant to its limit of bytes. The system group divides the limit among the tenant's namespaces, and
-// each namespace enforces its allotment as the quota of its root. That quota is never above the allotment.
-
-// rootQuota returns the quota of the whole namespace, which is zero if there is none.
-func (s *served) rootQuota() namespace.Quota {
-	v, done := s.group.State.View()
-	defer done()
-	for q := range namespace.Quotas(v) {
-		if q.Tree == fabric.RootIno && !q.Gone {
-			return q
-		}
-	}
-	return namespace.Quota{}
+// Allotter changes a namespace's allotment and its root's quota together, under Namespace.Allotting. It raises the allotment
+// first and lowers the quota first, so a crash in between leaves the tenant within its limit.
+type Allotter struct {
+	system     *systemgroup.Group
+	namespaces *serving.Set
 }
 
-// allotter changes a namespace's allotment and its root's quota together, under served.allotting. It raises the allotment
-// first and lowers the quota first, so a crash in between leaves the tenant within its limit.
-type allotter struct {
-	*env
-	system     *systemgroup.Group
-	namespaces *servedSet
+// New returns the Allotter of a node.
+func New(sg *systemgroup.Group, namespaces *serving.Set) *Allotter {
+	return &Allotter{system: sg, namespaces: namespaces}
 }
 
 // unallotted returns what the tenant's other namespaces leave of its limit. One whose quota was lowered below its usage
 // counts with that usage.
-func (al *allotter) unallotted(v kv.View, t system.Tenant, except string) int64 {
+func (al *Allotter) unallotted(v kv.View, t system.Tenant, except string) int64 {
 	var taken int64
 	for _, n := range system.TenantNamespaces(v, t.Name) {
 		if n.Info.Name == except {
 			continue
 		}
-		if s, err := al.namespaces.get(n.Info.Name); err == nil {
-			n.Bytes = max(n.Bytes, s.forAdmin.UsedBytes())
+		if s, err := al.namespaces.Get(n.Info.Name); err == nil {
+			n.Bytes = max(n.Bytes, s.UsedBytes())
 		}
-		taken = settings.AddBytes(taken, n.Bytes)
+		taken = AddBytes(taken, n.Bytes)
 	}
 	return max(t.MaxBytes-taken, 0)
 }
@@ -59,9 +51,9 @@ func overLimit(op string, t system.Tenant, left int64) error {
 		t.Name, t.MaxBytes, left)}
 }
 
-// firstAllotment checks the quota of a new namespace, or chooses one if the tenant's limit requires that: an equal part
+// First checks the quota of a new namespace, or chooses one if the tenant's limit requires that: an equal part
 // for each namespace that the tenant may have, and at most what is left.
-func (al *allotter) firstAllotment(v kv.View, op string, n *system.Namespace) error {
+func (al *Allotter) First(v kv.View, op string, n *system.Namespace) error {
 	t, _ := system.GetTenant(v, n.Tenant)
 	if _, exists := system.GetNamespace(v, n.Info.Name); exists || t.MaxBytes == 0 {
 		return nil
@@ -74,20 +66,20 @@ func (al *allotter) firstAllotment(v kv.View, op string, n *system.Namespace) er
 }
 
 // allot calls setQuota, which gives the root of a tenant's namespace a quota of bytes, if the tenant's limit allows that.
-func (al *allotter) allot(ctx context.Context, s *served, bytes int64, setQuota func() error) error {
-	op := "quota of namespace " + s.info.Name
-	s.allotting.Lock()
-	defer s.allotting.Unlock()
+func (al *Allotter) allot(ctx context.Context, s *serving.Namespace, bytes int64, setQuota func() error) error {
+	op := "quota of namespace " + s.Info.Name
+	s.Allotting.Lock()
+	defer s.Allotting.Unlock()
 	v, done, err := al.system.Synced(ctx)
 	if err != nil {
 		return err
 	}
-	n, _ := system.GetNamespace(v, s.info.Name)
+	n, _ := system.GetNamespace(v, s.Info.Name)
 	t, _ := system.GetTenant(v, n.Tenant)
-	left := al.unallotted(v, t, s.info.Name)
+	left := al.unallotted(v, t, s.Info.Name)
 	done()
 	record := func() error {
-		_, err := al.system.Change(ctx, op, system.Command{SetAllotment: &system.Allotment{Namespace: s.info.Name, Bytes: bytes}})
+		_, err := al.system.Change(ctx, op, system.Command{SetAllotment: &system.Allotment{Namespace: s.Info.Name, Bytes: bytes}})
 		return err
 	}
 	first, second := record, setQuota
@@ -103,18 +95,18 @@ func (al *allotter) allot(ctx context.Context, s *served, bytes int64, setQuota 
 }
 
 // allotment returns a namespace's allotment according to this node's replica, and whether its quota exceeds that.
-func (al *allotter) allotment(s *served) (bytes int64, exceeded bool) {
+func (al *Allotter) allotment(s *serving.Namespace) (bytes int64, exceeded bool) {
 	v, done := al.system.State.View()
-	n, _ := system.GetNamespace(v, s.info.Name)
+	n, _ := system.GetNamespace(v, s.Info.Name)
 	done()
-	quota := s.rootQuota().Bytes
+	quota := s.RootQuota().Bytes
 	return n.Bytes, n.Bytes > 0 && (quota == 0 || quota > n.Bytes)
 }
 
-// enforce lowers a namespace's quota to its allotment. It is for the leader.
-func (al *allotter) enforce(ctx context.Context, s *served) error {
-	s.allotting.Lock()
-	defer s.allotting.Unlock()
+// Enforce lowers a namespace's quota to its allotment. It is for the leader.
+func (al *Allotter) Enforce(ctx context.Context, s *serving.Namespace) error {
+	s.Allotting.Lock()
+	defer s.Allotting.Unlock()
 	if _, exceeded := al.allotment(s); !exceeded {
 		return nil
 	}
@@ -125,14 +117,14 @@ func (al *allotter) enforce(ctx context.Context, s *served) error {
 	if !exceeded {
 		return nil
 	}
-	return s.engine.SetQuota(ctx, &namespace.SetQuota{Dir: fabric.RootIno, Path: "/", Bytes: bytes, Inodes: s.rootQuota().Inodes})
+	return s.Engine.SetQuota(ctx, &namespace.SetQuota{Dir: fabric.RootIno, Path: "/", Bytes: bytes, Inodes: s.RootQuota().Inodes})
 }
 
-// await returns once a new namespace has its quota.
-func (al *allotter) await(ctx context.Context, s *served) error {
+// Await returns once a new namespace has its quota.
+func (al *Allotter) Await(ctx context.Context, s *serving.Namespace) error {
 	return raftgroup.Await(ctx, func(ctx context.Context) error {
-		if s.engine.Leads() { // which need not wait for its job
-			if err := al.enforce(ctx, s); err != nil {
+		if s.Engine.Leads() { // which need not wait for its job
+			if err := al.Enforce(ctx, s); err != nil {
 				return err
 			}
 		}
@@ -143,10 +135,13 @@ func (al *allotter) await(ctx context.Context, s *served) error {
 	})
 }
 
-// changeQuota makes a change that limits a directory to bytes, within the limit of the namespace's tenant.
-func (al *allotter) changeQuota(ctx context.Context, s *served, dir fabric.Ino, bytes int64, change func() error) error {
-	if s.tenant == "" || dir != fabric.RootIno {
+// ChangeQuota makes a change that limits a directory to bytes, within the limit of the namespace's tenant.
+func (al *Allotter) ChangeQuota(ctx context.Context, s *serving.Namespace, dir fabric.Ino, bytes int64, change func() error) error {
+	if s.Tenant == "" || dir != fabric.RootIno {
 		return change()
 	}
 	return al.allot(ctx, s, bytes, change)
 }
+
+// AddBytes adds two sizes without overflow.
+func AddBytes(a, b int64) int64 { return a + min(b, math.MaxInt64-a) }
