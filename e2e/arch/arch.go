@@ -195,7 +195,7 @@ var table = map[string]rule{
 		"fabric", "fabric/admin", "fabric/hub", "fabric/hubnode/internal/...", "fabric/kv", "fabric/namespace", "fabric/system",
 		"fabric/wire"}},
 	"fabric/hubnode/internal/backups": {imports: []string{
-		"fabric", "fabric/admin", "fabric/config", "fabric/consensus", "fabric/hub/...", "fabric/hubnode/internal/...",
+		"fabric", "fabric/admin", "fabric/config", "fabric/consensus", "fabric/host", "fabric/hubnode/internal/...",
 		"fabric/namespace", "storage", "storage/backup", "storage/disk"}},
 	"fabric/hubnode/internal/restore": {imports: []string{
 		"fabric", "fabric/admin", "fabric/config", "fabric/fsutil", "fabric/host", "fabric/hubnode/internal/...", "fabric/kv",

@@ -34,7 +34,7 @@ type accessAudit struct {
 
 func (au *accessAudit) storeOf(info namespace.Info) *accesslog.Store {
 	prefix := hubbucket.PackPrefix(info) + maintenance.AccessAuditDir
-	return &accesslog.Store{Bucket: au.bucket.plain, Prefix: prefix, Namespace: info.Name}
+	return &accesslog.Store{Bucket: au.bucket.Plain, Prefix: prefix, Namespace: info.Name}
 }
 
 // StoreAccesses implements wire.AccessLog.

@@ -80,7 +80,7 @@ func (h *Hub) admin() Admin {
 		backupAdmin: backups.NewAdmin(hub, h.backups, h.shipping),
 		importAdmin: imports.NewAdmin(find, h.sources, h.backups),
 		maintenanceAdmin: upkeep.NewAdmin(find, &upkeep.Node{
-			Stored: h.bucket.stored, Plain: h.bucket.plain, Rollback: h.rollback, Slog: h.slog,
+			Stored: h.bucket.stored, Plain: h.bucket.Plain, Rollback: h.rollback, Slog: h.slog,
 			Leader: h.leaderClient, CheckKeys: h.keys.readProblem, FsckKeys: h.keys.fsck, Compare: h.cluster.compareReplicas,
 		}),
 		settingsAdmin: settings.NewAdmin(find, &settings.Node{

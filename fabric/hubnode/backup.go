@@ -6,38 +6,10 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/host"
-	"github.com/spokefs/spokefs/fabric/hubnode/internal/backups"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/restore"
-	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
-	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/backup"
 )
-
-// backupNode is what package backups needs of this node.
-func (h *Hub) backupNode() *backups.Node {
-	return &backups.Node{
-		Config: h.cfg.Backup, Dir: h.dir, Now: h.deps.Now, Slog: h.slog, Jobs: h.jobs, ClusterID: h.clusterID,
-		Bucket: func() backups.Bucket {
-			b := h.bucket
-			return backups.Bucket{Stored: b.stored, Plain: b.plain, Generation: b.owned.Generation, Rollbacks: b.rollbacks}
-		},
-		System: h.shippedSystem, Promotions: h.system.Promotions,
-		Namespaces: func() []*backups.Namespace { return backedUpOf(h.namespaces) },
-		ServeAll:   func(ctx context.Context) error { return h.opener.serveAll(ctx) },
-		ProposeToAll: func(ctx context.Context, op func(*backups.Namespace) namespace.Op) error {
-			return h.namespaces.ProposeToEach(ctx, h.now(), func(s *serving.Namespace) namespace.Op { return op(s.BackedUp) })
-		},
-	}
-}
-
-func backedUpOf(set *serving.Set) (all []*backups.Namespace) {
-	for _, s := range set.All() {
-		all = append(all, s.BackedUp)
-	}
-	return all
-}
 
 // ScheduleBackups makes periodic backups until Close.
 func (h *Hub) ScheduleBackups() {
@@ -83,18 +55,4 @@ func Restore(ctx context.Context, cfg config.Hub, name string, h host.Host) (m b
 // and leaves the data directory alone, so it is safe beside a running hub.
 func VerifyBackup(ctx context.Context, cfg config.Hub, name string, h host.Host) (m backup.Manifest, found []admin.Problem, err error) {
 	return restore.Verify(ctx, cfg, name, h)
-}
-
-// restoreLog returns the log of the changes that a restore of this hub must repeat.
-func (h *Hub) restoreLog() *restore.Log {
-	return &restore.Log{
-		Life: h.life.ctx, Now: h.deps.Now, Slog: h.slog, Records: h.shipping.Records,
-		System: h.system,
-		RecordsOf: func(namespace string) storage.Bucket {
-			if h.shipping.Bars(namespace) != "" {
-				return h.bucket.plain
-			}
-			return h.shipping.Records()
-		},
-	}
 }

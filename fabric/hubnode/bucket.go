@@ -11,16 +11,11 @@ import (
 	"github.com/spokefs/spokefs/storage/pack"
 )
 
-// hubBucket is the hub's bucket in three layers, each on top of the one before. They do not change once open has proved that
-// the bucket is this hub's. Content and metadata are written only through plain.
+// hubBucket opens the hub's bucket, and counts the requests to it.
 type hubBucket struct {
 	*env
-
-	owned  *hubbucket.Owned
-	stored *countingBucket // as stored, possibly encrypted
-	plain  storage.Bucket  // decrypted
-
-	rollbacks *hubbucket.Rollbacks
+	hubbucket.Layers
+	stored *countingBucket // Layers.Stored
 }
 
 // open opens the bucket and verifies that it is this hub's and can be decrypted. Only a new hub claims a bucket.
@@ -36,9 +31,10 @@ func (b *hubBucket) open(ctx context.Context, joined bool) error {
 	if t.Generation, err = datadir.ReadNumber(b.dir, datadir.GenerationFile); err != nil {
 		return err
 	}
-	b.owned = t
-	b.rollbacks = &hubbucket.Rollbacks{Bucket: t, Generation: t.Generation}
+	b.Owned = t
+	b.Rollbacks = &hubbucket.Rollbacks{Bucket: t, Generation: t.Generation}
 	b.stored = newCountingBucket(t, b.deps.Meter, b.slog)
+	b.Stored = b.stored
 	_, err = b.dir.Stat("system")
 	isNew := err != nil && !joined
 	claimed, err := hubbucket.Exists(ctx, raw, pack.OwnerKey)
@@ -69,6 +65,6 @@ func (b *hubBucket) open(ctx context.Context, joined bool) error {
 			return err
 		}
 	}
-	b.plain, err = hubbucket.Unlock(ctx, b.cfg.Encryption, b.stored, b.deps.Host)
+	b.Plain, err = hubbucket.Unlock(ctx, b.cfg.Encryption, b.stored, b.deps.Host)
 	return err
 }

@@ -81,7 +81,7 @@ func (b *hubBucket) signAll(ctx context.Context, ranges []directread.Range) erro
 
 func (b *hubBucket) sign(ctx context.Context, r *directread.Range) (err error) {
 	r.GetOff, r.GetLen = r.Off, r.Len()
-	if encrypted, ok := b.plain.(*crypt.Bucket); ok {
+	if encrypted, ok := b.Plain.(*crypt.Bucket); ok {
 		if r.Key, r.GetOff, r.GetLen, err = encrypted.Share(ctx, r.Pack, r.Off, r.Len()); err != nil {
 			return err
 		}
@@ -91,7 +91,7 @@ func (b *hubBucket) sign(ctx context.Context, r *directread.Range) (err error) {
 }
 
 func (b *hubBucket) signGet(ctx context.Context, key string, off, n int64) (directread.URL, error) {
-	signer, ok := b.owned.Bucket.(directread.Signer)
+	signer, ok := b.Owned.Bucket.(directread.Signer)
 	if !ok {
 		return "", fmt.Errorf("%w: the hub's bucket is a directory", directread.ErrCannotSign)
 	}

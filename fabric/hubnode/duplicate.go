@@ -76,7 +76,7 @@ func (h *Hub) claimBucket(ctx context.Context) error {
 	if h.cfg.Cluster != "" {
 		return nil
 	}
-	release, err := h.bucket.owned.ClaimRun(ctx, h.lockID)
+	release, err := h.bucket.Owned.ClaimRun(ctx, h.lockID)
 	if errors.Is(err, hubbucket.ErrRunsElsewhere) {
 		return fmt.Errorf("%w, and %s is a copy of its data directory; stop one of them, or give this machine an empty data "+
 			"directory and another bucket", err, h.cfg.Data)

@@ -9,7 +9,7 @@ import (
 
 // useTenantKey makes the key of a namespace's tenant wrap its data keys, if the bucket is encrypted.
 func (b *hubBucket) useTenantKey(v kv.View, n *system.Namespace) {
-	if encrypted, ok := b.plain.(*crypt.Bucket); ok && n.Tenant != "" {
+	if encrypted, ok := b.Plain.(*crypt.Bucket); ok && n.Tenant != "" {
 		t, _ := system.GetTenant(v, n.Tenant)
 		encrypted.SetTenant(hubbucket.PackPrefix(n.Info), t.ID())
 	}

@@ -30,11 +30,11 @@ func (o *namespaceOpener) startExporter(s *serving.Namespace, dir disk.Dir) {
 	s.Exporter = exports.New(&o.cfg, exports.Deps{
 		Host: o.deps.Host, Info: s.Info, Engine: s.Engine, State: s.State, Scratch: dir, Directory: s.Directory,
 		System: o.system, Jobs: o.jobs,
-		Namespaces: func() []hub.State { return statesOf(o.namespaces) }, RolledBack: o.bucket.rollbacks.Unconfirmed,
+		Namespaces: func() []hub.State { return statesOf(o.namespaces) }, Rollbacks: o.bucket.Rollbacks,
 	})
 	if o.deps.OpenTarget != nil {
 		s.Done.Go(func() {
-			for o.rollback.LookAt(s.Ctx, s.BackedUp) != nil && retry.Sleep(s.Ctx, time.Second) { // the guard's own job reports a failure
+			for o.rollback.LookAt(s.Ctx, s) != nil && retry.Sleep(s.Ctx, time.Second) { // the guard's own job reports a failure
 			}
 			s.Exporter.Run(s.Ctx)
 		})

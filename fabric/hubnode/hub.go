@@ -33,6 +33,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/datadir"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/imports"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/jobs"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/raftgroup"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/residency"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/restore"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
@@ -141,9 +143,12 @@ func newHub(e *env, dir host.DataDir) *Hub {
 	h.namespaces = serving.NewSet(h.system, e.cfg.Cluster != "", func(ctx context.Context) error { return h.opener.serveAll(ctx) })
 	h.cluster = &membership{env: e, system: h.system, namespaces: h.namespaces}
 	h.shipping = shipping.New(&e.cfg, e.dir, e.deps.Host, e.jobs)
-	backupNode := h.backupNode()
+	backupNode := &backups.Node{
+		Config: e.cfg.Backup, Host: e.deps.Host, Dir: e.dir, Jobs: e.jobs, Bucket: &h.bucket.Layers, System: h.system,
+		Namespaces: h.namespaces,
+	}
 	h.rollback = backups.NewGuard(backupNode)
-	h.restores = h.restoreLog()
+	h.restores = &restore.Log{Life: h.life.ctx, Host: e.deps.Host, System: h.system, Bucket: &h.bucket.Layers, Shipping: h.shipping}
 	h.residency = residency.NewGuard(residency.Deps{System: h.system, CopyToBucket: h.restores.RecordAccessChange, Slog: e.slog})
 	h.audit = &accessAudit{env: e, bucket: h.bucket, namespaces: h.namespaces}
 	h.allotter = allotment.New(h.system, h.namespaces)
@@ -186,7 +191,7 @@ func (h *Hub) open(ctx context.Context) error {
 	if h.ca, err = identity.OpenCA(caDir, h.cfg.Domain); err != nil {
 		return err
 	}
-	h.life.run("use the bucket", func(ctx context.Context) error { return h.bucket.owned.Watch(ctx, h.jobs) })
+	h.life.run("use the bucket", func(ctx context.Context) error { return h.bucket.Owned.Watch(ctx, h.jobs) })
 	h.life.done.Go(func() { h.keys.watch(h.life.ctx) })
 	h.colocated = &colocated{
 		env: h.env, ca: h.ca, system: h.system, cluster: h.cluster, namespaces: h.namespaces, audit: h.audit,
@@ -205,6 +210,7 @@ func (h *Hub) open(ctx context.Context) error {
 	if h.system.Group, err = h.cluster.openGroup(dir, "system", h.cluster.initialVoters(nil), h.system.Apply); err != nil {
 		return err
 	}
+	h.system.Names = raftgroup.Names{Stream: replica.System, Dir: "system"}
 	if err := h.checkUnique(ctx); err != nil {
 		return err
 	}
@@ -294,7 +300,7 @@ func (h *Hub) Listen() (addr string, err error) {
 		return "", errors.Join(err, l.Close())
 	}
 	h.life.run("serve spokes", func(ctx context.Context) error { return s.Serve(ctx, l) })
-	h.life.done.Go(func() { h.shipping.Run(h.life.ctx, h.shippedSystem()) })
+	h.life.done.Go(func() { h.shipping.Run(h.life.ctx, h.system.Group) })
 	h.life.done.Go(func() { h.rollback.Watch(h.life.ctx) })
 	if h.cluster.peers != nil {
 		h.Reconcile()

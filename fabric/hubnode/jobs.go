@@ -57,7 +57,7 @@ func (o *namespaceOpener) runJobs(s *serving.Namespace) {
 
 // collectIfDue takes it for no failure that the last collection's garbage still waits.
 func (o *namespaceOpener) collectIfDue(ctx context.Context, s *serving.Namespace) error {
-	if err := o.rollback.LookAt(ctx, s.BackedUp); err != nil || o.rollback.Unconfirmed(s.BackedUp) {
+	if err := o.rollback.LookAt(ctx, s); err != nil || o.rollback.Unconfirmed(s) {
 		return err
 	}
 	if err := s.Collector.CollectIfDue(ctx); !errors.Is(err, fabric.Precondition) {

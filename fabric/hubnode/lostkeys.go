@@ -28,7 +28,7 @@ const readKeysEvery = 240
 
 // watch checks the keys until ctx ends. Every node does, because each may know keys that no other has used.
 func (k *keyChecker) watch(ctx context.Context) {
-	if _, encrypted := k.bucket.plain.(*crypt.Bucket); !encrypted {
+	if _, encrypted := k.bucket.Plain.(*crypt.Bucket); !encrypted {
 		return
 	}
 	rounds := 0
@@ -43,7 +43,7 @@ func (k *keyChecker) watch(ctx context.Context) {
 
 // check brings problem up to date. Unless read is set, it may miss a damaged object of the right size.
 func (k *keyChecker) check(ctx context.Context, read bool) error {
-	b, encrypted := k.bucket.plain.(*crypt.Bucket)
+	b, encrypted := k.bucket.Plain.(*crypt.Bucket)
 	if !encrypted {
 		return nil
 	}
@@ -91,7 +91,7 @@ func (k *keyChecker) fsck(ctx context.Context, repair bool) []admin.Problem {
 		if !repair {
 			return nil
 		}
-		if err := k.bucket.plain.(*crypt.Bucket).RestoreKeys(ctx); err != nil {
+		if err := k.bucket.Plain.(*crypt.Bucket).RestoreKeys(ctx); err != nil {
 			return err
 		}
 		found.Repaired = "wrote the keys back"

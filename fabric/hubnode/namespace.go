@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"path"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -21,6 +22,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/datadir"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/imports"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/raftgroup"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/residency"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/restore"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
@@ -152,6 +154,7 @@ func (o *namespaceOpener) serve(ctx context.Context, n system.Namespace) error {
 	if s.Group, err = o.cluster.openGroup(dir, "ns-"+s.LocalName, o.cluster.initialVoters(n.First), datadir.ApplyNamespace); err != nil {
 		return err
 	}
+	s.Names = raftgroup.Names{Namespace: info.Name, Stream: hubbucket.PackPrefix(info), Dir: path.Join("namespaces", s.LocalName)}
 	if o.cluster.peers == nil {
 		if err := s.InitRoot(ctx, o.now()); err != nil {
 			return errors.Join(err, s.Close())
@@ -169,7 +172,7 @@ func (o *namespaceOpener) serve(ctx context.Context, n system.Namespace) error {
 		Writers: packWriters(o.cfg.Link, o.deps.Memory), Readers: packReaders(o.deps.Memory),
 		Preload: o.cfg.DiskCache().Size.Bytes / 2,
 	}, pack.Deps{
-		Bucket: o.bucket.plain, Index: hub.NewIndex(anywhere, s.State, o.deps.Now), Memory: o.packMemory,
+		Bucket: o.bucket.Plain, Index: hub.NewIndex(anywhere, s.State, o.deps.Now), Memory: o.packMemory,
 		Hasher: hasher, Wall: o.deps.Now, Rand: o.deps.Rand("packs"), Cache: o.cache.storeOf(info.Name), NewestForm: o.system.NewestForm,
 	})
 	s.Engine = hub.New(hub.Config{Rights: rights.Config{Lease: o.cfg.Lease.Duration}}, hub.Deps{
@@ -191,7 +194,7 @@ func (o *namespaceOpener) serve(ctx context.Context, n system.Namespace) error {
 	s.Done.Go(func() { s.Engine.Run(s.Ctx) })
 	s.Done.Go(func() { s.Totals.Run(s.Ctx, s.State) })
 	o.startExporter(s, dir)
-	s.Done.Go(func() { o.shipping.Run(s.Ctx, shippedNamespace(s)) })
+	s.Done.Go(func() { o.shipping.Run(s.Ctx, s.Group) })
 	o.life.done.Go(s.Done.Wait)
 	o.namespaces.Add(s)
 	return nil
@@ -219,15 +222,14 @@ func (o *namespaceOpener) startJobs(s *serving.Namespace, log hub.Log, dir disk.
 	cfg := maintenance.Config{Every: o.cfg.Collect.Duration, Orphan: o.cfg.Orphan.Duration, DrainAfter: o.cfg.Drain.Duration,
 		ScrubEvery: o.cfg.Scrub.Duration, ScrubBytes: o.cfg.ScrubBudget.Bytes}
 	s.Collector = maintenance.New(cfg, maintenance.Deps{
-		Log: log, State: s.State, Packs: packStore{s.Packs}, Bucket: o.bucket.plain, Prefix: hubbucket.PackPrefix(s.Info),
+		Log: log, State: s.State, Packs: packStore{s.Packs}, Bucket: o.bucket.Plain, Prefix: hubbucket.PackPrefix(s.Info),
 		Hasher: chunk.New(s.Info.DigestKey), Marks: marks, Renewed: s.Engine.Heard, Boot: o.deps.Boot, Wall: o.deps.Now,
 		Recover: func(ctx context.Context, refs []storage.Ref) {
-			o.shipping.Recover(ctx, shippedNamespace(s), refs)
+			o.shipping.Recover(ctx, s, refs)
 			s.Engine.Recover(ctx, refs)
 		},
 		Slog: o.slog.With("namespace", s.Info.Name),
 	})
-	s.BackedUp = &backups.Namespace{Group: shippedNamespace(s), Collector: s.Collector, Anywhere: s.Log.Anywhere, WhileServed: s.WhileServed}
 	s.Done.Go(func() {
 		o.runJobs(s)
 		s.Collector.Close()
@@ -286,7 +288,7 @@ func (o *namespaceOpener) stopServingLocked(s *serving.Namespace) error {
 	s.Stop(serving.ErrRemoved)
 	s.Done.Wait()
 	err := s.Log.Close()
-	err = errors.Join(err, s.BackedUp.Remove(serving.ErrRemoved, s.CloseState), o.cache.closeStore(name))
+	err = errors.Join(err, s.RemoveState(), o.cache.closeStore(name))
 	o.slog.Info("namespace removed", "namespace", name, "objects", hubbucket.PackPrefix(s.Info)+"/")
 	return err
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/consensus"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/datadir"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/raftgroup"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
-	"github.com/spokefs/spokefs/fabric/hubnode/internal/shipping"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/standby"
 	"github.com/spokefs/spokefs/fabric/state"
 	"github.com/spokefs/spokefs/internal/base/retry"
@@ -62,7 +62,7 @@ func statesSince(t *testing.T, n *testNode, checkpoint string, after consensus.E
 	must(t, err)
 	must(t, errors.Join(m.Import(checkpoint, files), m.Restore(checkpoint)))
 	all = append(all, m.Hash())
-	for e, err := range g.Log.(shipping.LogReader).Since(after) {
+	for e, err := range g.Log.(raftgroup.LogReader).Since(after) {
 		must(t, err)
 		m.Apply(slices.Repeat([]uint64{e.Index}, len(e.Commands)), e.Commands)
 		all = append(all, m.Hash())
@@ -87,7 +87,7 @@ func TestEveryCutOfTheCopyIsAPrefix(t *testing.T) {
 	east.startWithMain(t)
 	fs, g := east.root(t), east.main(t).Group
 	synced(t, fs, "before", noise(9, 50_000))
-	first, err := g.Log.(shipping.LogReader).Newest()
+	first, err := g.Log.(raftgroup.LogReader).Newest()
 	must(t, errors.Join(err, g.State.Checkpoint("first")))
 	east.link.blocked.Store(nil)
 	for i := range uint64(3) {

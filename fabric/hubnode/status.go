@@ -76,7 +76,7 @@ func (h *Hub) describe(n *admin.Namespace, listHeld bool) []admin.Waiting {
 	n.Scrubbed = scrubbed.Bytes
 	n.BadPacks = scrubbed.Bad
 	n.Lost = scrubbed.Lost
-	n.Unconfirmed = h.rollback.Unconfirmed(served.BackedUp)
+	n.Unconfirmed = h.rollback.Unconfirmed(served)
 	v, done := served.State.View()
 	defer done()
 	n.Usage = namespace.Usage(v, fabric.RootIno)

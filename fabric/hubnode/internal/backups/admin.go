@@ -32,7 +32,7 @@ func (a Admin) ListBackups(ctx context.Context) ([]string, error) {
 	if err := a.hub.Only("list backups"); err != nil {
 		return nil, err
 	}
-	return backup.List(ctx, a.backups.node.Bucket().Plain)
+	return backup.List(ctx, a.backups.node.Bucket.Plain)
 }
 
 // Confirm accepts a restore or a rollback, so that the hub may delete and replace what the lost hub has left.

@@ -8,8 +8,9 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/jobs"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/raftgroup"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
-	"github.com/spokefs/spokefs/fabric/hubnode/internal/shipping"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/internal/base/longlock"
 	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/storage/backup"
@@ -40,9 +41,9 @@ func (r *Guard) Watch(ctx context.Context) {
 	defer job.Forget()
 	for logged := false; ; {
 		job.Attempt(ctx, r.Look)
-		why := r.node.Bucket().Rollbacks.Unconfirmed()
+		why := r.node.Bucket.Rollbacks.Unconfirmed()
 		if why != nil && !logged {
-			r.node.Slog.Warn("backups, packs, exports and the standby's copy are kept until 'spokefs hub confirm'", "why", why)
+			r.node.Host.Log.Warn("backups, packs, exports and the standby's copy are kept until 'spokefs hub confirm'", "why", why)
 		}
 		logged = why != nil
 		pause := rollbackLookEvery
@@ -55,11 +56,8 @@ func (r *Guard) Watch(ctx context.Context) {
 	}
 }
 
-func (r *Guard) groups() (all []shipping.Group) {
-	for _, n := range r.node.Namespaces() {
-		all = append(all, n.Group)
-	}
-	return append(all, r.node.System())
+func (r *Guard) groups() []*raftgroup.Group {
+	return append(r.node.Namespaces.Groups(), r.node.System.Group)
 }
 
 // Look brings Unconfirmed up to date for all namespaces.
@@ -67,28 +65,28 @@ func (r *Guard) Look(ctx context.Context) error { return r.compare(ctx, r.groups
 
 // LookAt brings Unconfirmed up to date for one namespace. It makes no request once it has found all to be well, since a
 // running log does not go back.
-func (r *Guard) LookAt(ctx context.Context, n *Namespace) error {
-	if n.compared.Load() && r.node.Bucket().Rollbacks.Unconfirmed() == nil {
+func (r *Guard) LookAt(ctx context.Context, n *serving.Namespace) error {
+	if n.ComparedWithBackup.Load() && r.node.Bucket.Rollbacks.Unconfirmed() == nil {
 		return nil
 	}
-	err := r.compare(ctx, n.Group, r.node.System())
-	n.compared.Store(err == nil)
+	err := r.compare(ctx, n.Group, r.node.System.Group)
+	n.ComparedWithBackup.Store(err == nil)
 	return err
 }
 
 // compare records the newest backup as evidence if it has changes that one of the groups lacks.
-func (r *Guard) compare(ctx context.Context, groups ...shipping.Group) error {
+func (r *Guard) compare(ctx context.Context, groups ...*raftgroup.Group) error {
 	name, saved, err := r.newestPositions(ctx)
 	if err != nil {
 		return err
 	}
-	if saved.Generation != r.node.Bucket().Generation { // a restore or a promotion has begun new logs
-		return r.node.Bucket().Rollbacks.Refresh(ctx)
+	if saved.Generation != r.node.Bucket.Owned.Generation { // a restore or a promotion has begun new logs
+		return r.node.Bucket.Rollbacks.Refresh(ctx)
 	}
 	for _, g := range groups {
 		lost, err := g.HasLost(ctx, saved.Newest[g.Stream])
 		if lost {
-			err = r.node.Bucket().Rollbacks.Record(ctx, hubbucket.NewerBackup(name))
+			err = r.node.Bucket.Rollbacks.Record(ctx, hubbucket.NewerBackup(name))
 		}
 		if err != nil {
 			return err
@@ -97,7 +95,7 @@ func (r *Guard) compare(ctx context.Context, groups ...shipping.Group) error {
 			break
 		}
 	}
-	return r.node.Bucket().Rollbacks.Refresh(ctx)
+	return r.node.Bucket.Rollbacks.Refresh(ctx)
 }
 
 // newestPositions returns those of the newest backup in which they are not damaged.
@@ -106,12 +104,12 @@ func (r *Guard) newestPositions(ctx context.Context) (name string, _ logPosition
 		return "", logPositions{}, err
 	}
 	defer r.mu.Unlock()
-	names, err := backup.List(ctx, r.node.Bucket().Plain)
+	names, err := backup.List(ctx, r.node.Bucket.Plain)
 	for _, name := range slices.Backward(names) {
 		if name == r.backup {
 			return name, r.positions, nil
 		}
-		p, err := readPositions(ctx, r.node.Bucket().Plain, name)
+		p, err := readPositions(ctx, r.node.Bucket.Plain, name)
 		if err == nil {
 			r.backup = name
 			r.positions = p
@@ -124,13 +122,13 @@ func (r *Guard) newestPositions(ctx context.Context) (name string, _ logPosition
 }
 
 // Unconfirmed reports whether a namespace waits for a confirmation, as far as this node knows.
-func (r *Guard) Unconfirmed(n *Namespace) bool {
-	return n.restored() || r.node.Bucket().Rollbacks.Unconfirmed() != nil
+func (r *Guard) Unconfirmed(n *serving.Namespace) bool {
+	return restored(n) || r.node.Bucket.Rollbacks.Unconfirmed() != nil
 }
 
 // AnyUnconfirmed is Unconfirmed for the whole hub, which may have gone back to before its first namespace.
 func (r *Guard) AnyUnconfirmed() bool {
-	return r.node.Bucket().Rollbacks.Unconfirmed() != nil || slices.ContainsFunc(r.node.Namespaces(), r.Unconfirmed)
+	return r.node.Bucket.Rollbacks.Unconfirmed() != nil || slices.ContainsFunc(r.node.Namespaces.All(), r.Unconfirmed)
 }
 
 // Confirm accepts a restore or a rollback, and reports whether there was one.
@@ -139,8 +137,8 @@ func (r *Guard) Confirm(ctx context.Context) (found bool, _ error) {
 		return false, err
 	}
 	found = r.AnyUnconfirmed()
-	for _, n := range r.node.Namespaces() {
-		if err := n.Group.Sync(ctx); err != nil {
+	for _, n := range r.node.Namespaces.All() {
+		if err := n.Sync(ctx); err != nil {
 			return found, err
 		}
 		if !r.Unconfirmed(n) {
@@ -148,15 +146,15 @@ func (r *Guard) Confirm(ctx context.Context) (found bool, _ error) {
 		}
 		found = true
 		accept := n.Collector.Adopt
-		if n.restored() {
+		if restored(n) {
 			accept = n.Collector.Confirm
 		}
-		if err := accept(ctx, n.Anywhere()); err != nil {
-			return true, &fabric.Error{Op: n.Group.Namespace, Code: fabric.CodeOf(err), Err: err}
+		if err := accept(ctx, n.Log.Anywhere()); err != nil {
+			return true, &fabric.Error{Op: n.Namespace, Code: fabric.CodeOf(err), Err: err}
 		}
 	}
 	if !found {
 		return false, nil
 	}
-	return true, r.node.Bucket().Rollbacks.Confirm(ctx)
+	return true, r.node.Bucket.Rollbacks.Confirm(ctx)
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric/consensus"
-	"github.com/spokefs/spokefs/fabric/hubnode/internal/shipping"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/raftgroup"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/backup"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -25,10 +25,10 @@ type logPositions struct {
 	Newest     map[string]consensus.EntryID `json:"newest"` // by the name of the group's stream
 }
 
-func positionsOf(generation uint64, groups []shipping.Group) logPositions {
+func positionsOf(generation uint64, groups []*raftgroup.Group) logPositions {
 	p := logPositions{Generation: generation, Newest: map[string]consensus.EntryID{}}
 	for _, g := range groups {
-		if log, ok := g.Log.(shipping.LogReader); ok {
+		if log, ok := g.Log.(raftgroup.LogReader); ok {
 			if id, err := log.Newest(); err == nil { // a node that has just received a snapshot has no entry
 				p.Newest[g.Stream] = id
 			}

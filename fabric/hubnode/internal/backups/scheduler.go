@@ -12,8 +12,9 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/datadir"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/jobs"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/raftgroup"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
-	"github.com/spokefs/spokefs/fabric/hubnode/internal/shipping"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/internal/base/longlock"
 	"github.com/spokefs/spokefs/storage/backup"
@@ -40,7 +41,7 @@ func NewScheduler(node *Node, rollback *Guard) *Scheduler {
 // Run makes periodic backups while this node leads the system group, until ctx ends.
 func (s *Scheduler) Run(ctx context.Context) {
 	s.node.Jobs.Run(ctx, jobs.Job{Name: "back up the metadata"}, jobs.Schedule{
-		Leads: jobs.Leads(s.node.System().Log), Every: firstBackup, Round: s.saveIfDue,
+		Leads: jobs.Leads(s.node.System.Log), Every: firstBackup, Round: s.saveIfDue,
 		Next: func() time.Duration { return s.nextLook },
 	})
 }
@@ -69,11 +70,11 @@ func untilBackup(oldest, newest time.Time, every time.Duration, now time.Time) t
 // saveIfDue takes the schedule from the backups in the bucket, so restarts and changes of leader do not delay it.
 func (s *Scheduler) saveIfDue(ctx context.Context) error {
 	s.nextLook = 0
-	if names, err := backup.List(ctx, s.node.Bucket().Plain); err == nil && len(names) > 0 {
+	if names, err := backup.List(ctx, s.node.Bucket.Plain); err == nil && len(names) > 0 {
 		newest := names[len(names)-1]
 		oldest, last := s.takenAt(ctx, names[0]), s.takenAt(ctx, newest)
 		s.record.saw(newest, last)
-		s.nextLook = untilBackup(oldest, last, s.node.Config.Every.Duration, s.node.Now())
+		s.nextLook = untilBackup(oldest, last, s.node.Config.Every.Duration, s.node.Host.Now())
 	}
 	if s.nextLook > 0 && !s.newlyPromoted(ctx) {
 		return nil
@@ -84,7 +85,7 @@ func (s *Scheduler) saveIfDue(ctx context.Context) error {
 
 // takenAt returns when a backup began, or the zero time if its manifest cannot be read.
 func (s *Scheduler) takenAt(ctx context.Context, name string) time.Time {
-	m, _ := backup.Read(ctx, s.node.Bucket().Plain, name)
+	m, _ := backup.Read(ctx, s.node.Bucket.Plain, name)
 	return m.Taken
 }
 
@@ -92,7 +93,7 @@ func (s *Scheduler) takenAt(ctx context.Context, name string) time.Time {
 func (s *Scheduler) SaveAndLog(ctx context.Context) error {
 	name, err := s.Save(ctx)
 	if err == nil {
-		s.node.Slog.Info("metadata saved", "backup", name)
+		s.node.Host.Log.Info("metadata saved", "backup", name)
 	}
 	return err
 }
@@ -104,17 +105,13 @@ func (s *Scheduler) Save(ctx context.Context) (name string, err error) {
 	}
 	defer s.mu.Unlock()
 	var leftover error
-	began := s.node.Now()
+	began := s.node.Host.Now()
 	defer func() {
 		if ctx.Err() == nil {
 			s.record.attempted(name, began, cmp.Or(err, leftover))
 		}
 	}()
-	id, err := s.node.ClusterID()
-	if err != nil {
-		return "", err
-	}
-	named, err := backup.NextTime(ctx, s.node.Bucket().Plain, began) // records from here on may be missing from the backup
+	named, err := backup.NextTime(ctx, s.node.Bucket.Plain, began) // records from here on may be missing from the backup
 	if err != nil {
 		return "", err
 	}
@@ -124,16 +121,16 @@ func (s *Scheduler) Save(ctx context.Context) (name string, err error) {
 	}
 	// The system group goes first, so that every namespace it lists has a state in the backup.
 	databases := map[string]any{}
-	checkpoint := func(g shipping.Group) (err error) {
+	checkpoint := func(g *raftgroup.Group) (err error) {
 		as := path.Join(g.Dir, "state", "live")
-		if databases[as], err = g.SaveState(checkpointName); err != nil {
+		if databases[as], err = g.Checkpoint(checkpointName); err != nil {
 			return err
 		}
 		dir, err := datadir.Sub(s.node.Dir, path.Join(g.Dir, "state", checkpointName))
 		from = append(from, backup.Source{Path: as, Dir: dir})
 		return err
 	}
-	system := s.node.System()
+	system := s.node.System.Group
 	if err := system.Sync(ctx); err != nil { // another node may lead it, and be ahead
 		return "", err
 	}
@@ -141,24 +138,24 @@ func (s *Scheduler) Save(ctx context.Context) (name string, err error) {
 		return "", err
 	}
 	defer system.State.Forget(checkpointName)
-	if err := s.node.ServeAll(ctx); err != nil {
+	if err := s.node.Namespaces.ServeAll(ctx); err != nil {
 		return "", err
 	}
-	for _, n := range s.node.Namespaces() {
-		if err := n.WhileServed(ctx, n.Group.Sync); err != nil {
+	for _, n := range s.node.Namespaces.All() {
+		if err := n.WhileServed(ctx, n.Sync); err != nil {
 			return "", err
 		}
-		n.files.Lock()
-		defer n.files.Unlock()
-		if n.removed != nil {
-			return "", n.removed
+		release, err := n.UseFiles()
+		if err != nil {
+			return "", err
 		}
+		defer release()
 		if err := checkpoint(n.Group); err != nil {
 			return "", err
 		}
-		defer n.Group.State.Forget(checkpointName)
+		defer n.State.Forget(checkpointName)
 	}
-	if name, err = s.upload(ctx, id, began, named, from, databases); err != nil {
+	if name, err = s.upload(ctx, began, named, from, databases); err != nil {
 		return "", err
 	}
 	oldest, err := s.prune(ctx)
@@ -175,16 +172,16 @@ func (s *Scheduler) Save(ctx context.Context) (name string, err error) {
 // then. That time says nothing to a namespace whose own has been set back since.
 func (s *Scheduler) announceOldest(ctx context.Context, began time.Time) error {
 	positions := sync.OnceValue(func() logPositions { // without them, nothing is deleted
-		names, _ := backup.List(ctx, s.node.Bucket().Plain)
+		names, _ := backup.List(ctx, s.node.Bucket.Plain)
 		if len(names) == 0 {
 			return logPositions{}
 		}
-		p, _ := readPositions(ctx, s.node.Bucket().Plain, names[0])
+		p, _ := readPositions(ctx, s.node.Bucket.Plain, names[0])
 		return p
 	})
-	return s.node.ProposeToAll(ctx, func(n *Namespace) namespace.Op {
-		corrected := n.clock().CorrectedBy
-		if corrected != 0 && positions().Newest[n.Group.Stream].Index < corrected {
+	return s.node.Namespaces.ProposeToEach(ctx, s.node.System.Now(), func(n *serving.Namespace) namespace.Op {
+		corrected := clockOf(n).CorrectedBy
+		if corrected != 0 && positions().Newest[n.Stream].Index < corrected {
 			return &namespace.Saved{Oldest: namespace.KeepAll}
 		}
 		return &namespace.Saved{Oldest: fabric.Time(began.UnixNano())}
@@ -193,16 +190,16 @@ func (s *Scheduler) announceOldest(ctx context.Context, began time.Time) error {
 
 // upload saves checkpoints together with the positions of their logs.
 func (s *Scheduler) upload(
-	ctx context.Context, cluster string, began, named time.Time, from []backup.Source, databases map[string]any,
+	ctx context.Context, began, named time.Time, from []backup.Source, databases map[string]any,
 ) (name string, _ error) {
-	positions, err := positionsOf(s.node.Bucket().Generation, s.rollback.groups()).source()
+	positions, err := positionsOf(s.node.Bucket.Owned.Generation, s.rollback.groups()).source()
 	if err != nil {
 		return "", err
 	}
 	if err := s.rollback.Look(ctx); err != nil { // while the newest backup may still be the lost hub's
 		return "", err
 	}
-	return s.saver.SaveNamed(ctx, s.node.Bucket().Plain, cluster, began, named, append(from, positions), databases)
+	return s.saver.SaveNamed(ctx, s.node.Bucket.Plain, s.node.Bucket.Owned.Cluster, began, named, append(from, positions), databases)
 }
 
 // prune deletes what a new backup replaces, and returns the time of the oldest one left. All backups stay while a restore
@@ -217,12 +214,12 @@ func (s *Scheduler) prune(ctx context.Context) (oldest time.Time, _ error) {
 		leftover = r.DeleteStreams(ctx)
 	}
 	if !s.rollback.AnyUnconfirmed() {
-		oldest, err := backup.Prune(ctx, s.node.Bucket().Plain, s.node.Config.Keep)
+		oldest, err := backup.Prune(ctx, s.node.Bucket.Plain, s.node.Config.Keep)
 		return oldest, cmp.Or(err, leftover)
 	}
-	names, err := backup.List(ctx, s.node.Bucket().Plain)
+	names, err := backup.List(ctx, s.node.Bucket.Plain)
 	if len(names) > 0 {
-		m, unreadable := backup.Read(ctx, s.node.Bucket().Plain, names[0])
+		m, unreadable := backup.Read(ctx, s.node.Bucket.Plain, names[0])
 		oldest, err = m.Taken, unreadable
 	}
 	return oldest, cmp.Or(err, leftover)
@@ -234,11 +231,11 @@ func (s *Scheduler) adoptGarbage(ctx context.Context, earlier replica.Replica) e
 	if streams, err := earlier.Streams(ctx); len(streams) == 0 {
 		return err
 	}
-	for _, n := range s.node.Namespaces() {
+	for _, n := range s.node.Namespaces.All() {
 		if s.rollback.Unconfirmed(n) {
 			continue
 		}
-		adopt := func(ctx context.Context) error { return n.Collector.Adopt(ctx, n.Anywhere()) }
+		adopt := func(ctx context.Context) error { return n.Collector.Adopt(ctx, n.Log.Anywhere()) }
 		if err := n.WhileServed(ctx, adopt); err != nil {
 			return err
 		}
@@ -248,8 +245,8 @@ func (s *Scheduler) adoptGarbage(ctx context.Context, earlier replica.Replica) e
 
 // predecessor returns the replica in the hub's own bucket from which it was promoted, if it was.
 func (s *Scheduler) predecessor() (_ replica.Replica, promoted bool) {
-	n := s.node.Promotions()
-	return replica.Replica{Stored: s.node.Bucket().Stored, Plain: s.node.Bucket().Plain, Promotions: n - 1}, n > 0
+	n := s.node.System.Promotions()
+	return replica.Replica{Stored: s.node.Bucket.Stored, Plain: s.node.Bucket.Plain, Promotions: n - 1}, n > 0
 }
 
 // newlyPromoted reports whether the bucket's backups, if it has any, are all of an earlier hub.

@@ -15,6 +15,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/fabric/hub"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/jobs"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -34,8 +35,10 @@ const (
 // Deps are the machine and the namespace of an Exporter.
 type Deps struct {
 	host.Host
-	Jobs    *jobs.Runner
-	System  *systemgroup.Group
+	Jobs      *jobs.Runner
+	System    *systemgroup.Group
+	Rollbacks *hubbucket.Rollbacks
+
 	Info    namespace.Info
 	Engine  *hub.Namespace
 	State   hub.State
@@ -44,8 +47,6 @@ type Deps struct {
 	Directory func(path string) (fabric.Ino, error)
 	// Namespaces returns this node's replicas of all namespaces, in a fixed order.
 	Namespaces func() []hub.State
-	// RolledBack returns an error while the hub has gone back in time, and no operator has confirmed that.
-	RolledBack func() error
 }
 
 // Exporter runs the exports of a namespace while this node leads it. Each export has at most one worker, which serves one
@@ -186,7 +187,7 @@ func (x *Exporter) permit(job *namespace.Export) error {
 	defer doneRules()
 	v, done := x.deps.State.View()
 	defer done()
-	if namespace.Restored(v) != 0 || x.deps.RolledBack() != nil {
+	if namespace.Restored(v) != 0 || x.deps.Rollbacks.Unconfirmed() != nil {
 		return errors.New("the namespace was restored, and the target may have newer files: exports wait for 'spokefs hub confirm'")
 	}
 	return errors.Join(target.checkResidency(rules, x.deps.Info.Name), target.checkImports(v, job.Path))

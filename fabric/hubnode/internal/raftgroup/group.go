@@ -38,9 +38,17 @@ type State interface {
 
 // Group is one Raft group at this node.
 type Group struct {
+	Names
 	Log   Log
 	State State
 	Gate  TransferGate
+}
+
+// Names says which group one is, and where it is stored.
+type Names struct {
+	Namespace string // "" for the system group, which has no packs
+	Stream    string // in the standby's bucket
+	Dir       string // below the data directory
 }
 
 // database identifies the database in which the group's state is stored now, or returns nil.

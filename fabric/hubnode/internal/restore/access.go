@@ -12,8 +12,11 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/datadir"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/residency"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/shipping"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/state"
@@ -29,20 +32,26 @@ import (
 // Log writes to the bucket the changes that a restore or a promotion must repeat. It records a change only after it
 // has taken effect.
 type Log struct {
-	Life   context.Context // ends when the node closes
-	Now    func() time.Time
-	Slog   *slog.Logger
-	System *systemgroup.Group
-	// Records returns the bucket for records, which may copy them to a standby. RecordsOf is the same for those of a
-	// namespace, which a residency rule may keep from the standby.
-	Records   func() storage.Bucket
-	RecordsOf func(namespace string) storage.Bucket
+	Life context.Context // ends when the node closes
+	Host host.Host
+
+	System   *systemgroup.Group
+	Bucket   *hubbucket.Layers
+	Shipping *shipping.Service // whose bucket for records may copy them to a standby
+}
+
+// recordsOf returns the bucket for a namespace's records, which a residency rule may keep from the standby.
+func (l *Log) recordsOf(namespace string) storage.Bucket {
+	if l.Shipping.Bars(namespace) != "" {
+		return l.Bucket.Plain
+	}
+	return l.Shipping.Records()
 }
 
 // RecordRevocation writes a revocation that has taken effect to the bucket.
 func (l *Log) RecordRevocation(ctx context.Context, r backup.Revocation) error {
-	at, err := backup.NextTime(ctx, l.Records(), l.Now())
-	return notRecorded(errors.Join(err, backup.Revoke(ctx, l.Records(), at, r)))
+	at, err := backup.NextTime(ctx, l.Shipping.Records(), l.Host.Now())
+	return notRecorded(errors.Join(err, backup.Revoke(ctx, l.Shipping.Records(), at, r)))
 }
 
 // RecordAccessChange writes a command that has taken effect to the bucket. It must not hold a secret, other
@@ -52,8 +61,8 @@ func (l *Log) RecordAccessChange(ctx context.Context, c system.Command) error {
 		c.SetKey = new(*c.SetKey)
 		c.SetKey.Secret = ""
 	}
-	at, err := backup.NextTime(ctx, l.Records(), l.Now())
-	return notRecorded(errors.Join(err, backup.RecordAccessChange(ctx, l.Records(), at, c.Encode())))
+	at, err := backup.NextTime(ctx, l.Shipping.Records(), l.Host.Now())
+	return notRecorded(errors.Join(err, backup.RecordAccessChange(ctx, l.Shipping.Records(), at, c.Encode())))
 }
 
 func notRecorded(err error) error {
@@ -267,7 +276,7 @@ func (l *Log) RecordRevokedKeys(ctx context.Context, spoke string) error {
 		return nil
 	}
 	return l.RecordAccessChange(ctx, system.Command{
-		Wall: fabric.Time(l.Now().UnixNano()), Residency: &system.ResidencyChange{RevokeNode: &system.NodeName{Spoke: spoke}},
+		Wall: fabric.Time(l.Host.Now().UnixNano()), Residency: &system.ResidencyChange{RevokeNode: &system.NodeName{Spoke: spoke}},
 	})
 }
 

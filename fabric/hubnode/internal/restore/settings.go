@@ -114,8 +114,8 @@ func (l *Log) recordSettingChanges(info namespace.Info, at fabric.Time, changes 
 	}
 	ctx, cancel := context.WithTimeout(l.Life, recordTime)
 	defer cancel()
-	bucket := l.RecordsOf(info.Name)
-	now := l.Now()
+	bucket := l.recordsOf(info.Name)
+	now := l.Host.Now()
 	named, unordered := backup.NextTime(ctx, bucket, now)
 	if named.Sub(now) > time.Second { // a clock was ahead, and so are the times in the earlier records
 		at = fabric.Time(named.UnixNano())
@@ -131,7 +131,7 @@ func (l *Log) recordSettingChanges(info namespace.Info, at fabric.Time, changes 
 		writers.Go(func() error { return backup.RecordSettingChange(ctx, bucket, named, c.encode()) })
 	}
 	if err := notRecorded(errors.Join(unordered, writers.Wait())); err != nil {
-		l.Slog.Error("cannot record a change of an S3 policy or ACL, or a snapshot's removal", "namespace", info.Name, "err", err)
+		l.Host.Log.Error("cannot record a change of an S3 policy or ACL, or a snapshot's removal", "namespace", info.Name, "err", err)
 	}
 }
 

@@ -13,7 +13,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/hub"
 	"github.com/spokefs/spokefs/fabric/hub/maintenance"
-	"github.com/spokefs/spokefs/fabric/hubnode/internal/backups"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/dirtotals"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/exports"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/raftgroup"
@@ -34,7 +33,6 @@ type Namespace struct {
 	Packs     *pack.Store
 	Engine    *hub.Namespace
 	Collector *maintenance.Collector
-	BackedUp  *backups.Namespace
 	Exporter  *exports.Exporter
 	Totals    *dirtotals.Counter
 	Meter     SpaceMeter
@@ -43,12 +41,17 @@ type Namespace struct {
 	NewHistory sync.Mutex // serializes the responses to a rollback
 	Allotting  sync.Mutex // serializes changes of the root's quota, if there is a tenant
 
+	ComparedWithBackup atomic.Bool // see backups.Guard.LookAt
+
 	Ctx  context.Context // ends when the namespace is removed or the hub closes
 	Stop context.CancelCauseFunc
 	Done sync.WaitGroup // of its goroutines
 
 	system       *systemgroup.Group
 	pathSearches pathSearches
+
+	files   sync.Mutex // held while a backup uses the state's files; guards removed
+	removed bool
 }
 
 // NewNamespace returns a Namespace of which nothing is open yet.
@@ -56,6 +59,24 @@ func NewNamespace(sg *systemgroup.Group, n *system.Namespace) *Namespace {
 	s := &Namespace{Info: n.Info, LocalName: n.LocalName(), Tenant: n.Tenant, Totals: dirtotals.NewCounter(), system: sg}
 	s.Meter.Wake = make(chan struct{}, 1)
 	return s
+}
+
+// UseFiles keeps the state's files until release is called. It fails with ErrRemoved after RemoveState.
+func (s *Namespace) UseFiles() (release func(), _ error) {
+	s.files.Lock()
+	if s.removed {
+		s.files.Unlock()
+		return nil, ErrRemoved
+	}
+	return s.files.Unlock, nil
+}
+
+// RemoveState closes the state of a removed namespace, once nothing uses its files.
+func (s *Namespace) RemoveState() error {
+	s.files.Lock()
+	defer s.files.Unlock()
+	s.removed = true
+	return s.CloseState()
 }
 
 // Leader returns the name of the node that leads the namespace.

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/raftgroup"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/internal/feature"
@@ -61,6 +62,14 @@ func (set *Set) All() []*Namespace {
 	set.mu.Lock()
 	defer set.mu.Unlock()
 	return slices.SortedFunc(maps.Values(set.byName), func(a, b *Namespace) int { return cmp.Compare(a.Info.Name, b.Info.Name) })
+}
+
+// Groups returns the groups of All.
+func (set *Set) Groups() (groups []*raftgroup.Group) {
+	for _, s := range set.All() {
+		groups = append(groups, s.Group)
+	}
+	return groups
 }
 
 // ProposeToAll commits an idempotent op in each namespace.

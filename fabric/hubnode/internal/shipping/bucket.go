@@ -40,7 +40,7 @@ func (b *standbyBucket) open(ctx context.Context) (err error) {
 	if b.stored, err = b.deps.OpenBucket(ctx, b.cfg.Standby.Bucket); err != nil {
 		return fmt.Errorf("hub.standby.bucket: %w", err)
 	}
-	b.copier = replica.NewCopier(b.node.Stored, b.stored, b.encrypted(), b.deps.Memory)
+	b.copier = replica.NewCopier(b.node.Bucket.Stored, b.stored, b.encrypted(), b.deps.Memory)
 	b.attaching = make(chan struct{}, 1)
 	return nil
 }
@@ -53,7 +53,7 @@ func (b *standbyBucket) checkOwner(ctx context.Context) error {
 		return nil
 	}
 	owner, err := pack.OwnerOf(ctx, b.stored)
-	if err == nil && owner != b.node.Owned.Cluster {
+	if err == nil && owner != b.node.Bucket.Owned.Cluster {
 		err = fmt.Errorf("hub.standby.bucket belongs to another hub, cluster %q: %w", owner, storage.ErrDenied)
 	}
 	b.ours.Store(err == nil)
@@ -80,7 +80,7 @@ func (b *standbyBucket) attach(ctx context.Context) (r replica.Replica, _ error)
 	if newer := b.attached.Load(); newer != known {
 		return *newer, nil
 	}
-	r = replica.Replica{Stored: b.stored, Promotions: b.countPromotions()}
+	r = replica.Replica{Stored: b.stored, Promotions: b.node.System.Promotions()}
 	if err := b.prepare(ctx, r); err != nil {
 		return r, err
 	}
@@ -101,7 +101,7 @@ func (b *standbyBucket) prepare(ctx context.Context, r replica.Replica) error {
 	} else if err != nil {
 		return err
 	}
-	if err := (replica.Promotion{Bucket: b.node.Owned, Number: r.Next().Number}).Record(ctx, replica.Possible); err != nil {
+	if err := (replica.Promotion{Bucket: b.node.Bucket.Owned, Number: r.Next().Number}).Record(ctx, replica.Possible); err != nil {
 		return err
 	}
 	for n := range r.Promotions { // this also stops an earlier hub whose bucket it is
@@ -112,7 +112,7 @@ func (b *standbyBucket) prepare(ctx context.Context, r replica.Replica) error {
 	if err := b.copier.SyncKeys(ctx, r.Next()); err != nil {
 		return err
 	}
-	return pack.Own(ctx, b.stored, "", b.node.Owned.Cluster)
+	return pack.Own(ctx, b.stored, "", b.node.Bucket.Owned.Cluster)
 }
 
 // checkSeparate refuses the hub's own bucket under another name, from which a residency rule would delete a namespace.
@@ -122,7 +122,7 @@ func (b *standbyBucket) checkSeparate(ctx context.Context) error {
 		return err
 	}
 	defer b.stored.Delete(ctx, key) // a leftover probe is harmless
-	same, err := hubbucket.Exists(ctx, b.node.Stored, key)
+	same, err := hubbucket.Exists(ctx, b.node.Bucket.Stored, key)
 	if same {
 		return errors.New("hub.standby.bucket is the hub's own bucket")
 	}
@@ -134,9 +134,9 @@ func (b *standbyBucket) checkSeparate(ctx context.Context) error {
 func (sh *Service) Records() storage.Bucket {
 	b := sh.standby
 	if b.stored == nil {
-		return b.node.Plain
+		return b.node.Bucket.Plain
 	}
-	return recordBucket{b.node.Plain, b}
+	return recordBucket{b.node.Bucket.Plain, b}
 }
 
 // farRecordTime is how long a change of access waits for the standby's bucket.

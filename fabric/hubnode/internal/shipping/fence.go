@@ -57,7 +57,7 @@ func (f *Fence) promotions() *promotionProof {
 	if own := f.own.Load(); own != nil || f.node.Joined && f.node.System.State.Applied() == 0 {
 		return own
 	}
-	own := &promotionProof{number: f.countPromotions()}
+	own := &promotionProof{number: f.node.System.Promotions()}
 	if own.number > 0 {
 		own.proof, _ = f.node.CA.PromotionProof(own.number) // it fails only for a key that OpenCA refuses
 	}
@@ -67,7 +67,7 @@ func (f *Fence) promotions() *promotionProof {
 
 // inOwnBucket returns the promotion that would replace the hub. The node must have its state.
 func (f *Fence) inOwnBucket() replica.Promotion {
-	return replica.Promotion{Bucket: f.node.Owned, Number: f.promotions().number + 1}
+	return replica.Promotion{Bucket: f.node.Bucket.Owned, Number: f.promotions().number + 1}
 }
 
 // inStandbyBucket is inOwnBucket for the standby's bucket.
@@ -199,7 +199,7 @@ func (f *Fence) answerOperator(ctx context.Context, claims hubbucket.Claims, own
 	} else if last := f.sealErr.Load(); last != nil {
 		obstacle = *last
 	} else {
-		obstacle = f.node.Rollbacks.Unconfirmed()
+		obstacle = f.node.Bucket.Rollbacks.Unconfirmed()
 	}
 	if claims.Asked() {
 		hubbucket.Answer(ctx, f.standby.stored, obstacle)
@@ -207,8 +207,8 @@ func (f *Fence) answerOperator(ctx context.Context, claims hubbucket.Claims, own
 	if !f.inStandbyBucket().In(claims, replica.Handover) || obstacle != nil {
 		return nil
 	}
-	err := f.node.Rollbacks.Refresh(ctx) // another node may just have found one, and would never ship its seal
-	if err == nil && f.node.Rollbacks.Unconfirmed() == nil {
+	err := f.node.Bucket.Rollbacks.Refresh(ctx) // another node may just have found one, and would never ship its seal
+	if err == nil && f.node.Bucket.Rollbacks.Unconfirmed() == nil {
 		f.beginHandover()
 	}
 	return err

@@ -1,60 +1,18 @@
 package shipping
 
 import (
-	"context"
-	"iter"
 	"path"
 	"slices"
 	"time"
 
-	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/consensus"
 	"github.com/spokefs/spokefs/fabric/hub"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/datadir"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/raftgroup"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/backup"
 )
-
-// LogReader is a Log that can be shipped.
-type LogReader interface {
-	Newest() (consensus.EntryID, error)
-	Since(after consensus.EntryID) iter.Seq2[consensus.Entry, error]
-	Lacks(consensus.EntryID) (bool, error)
-}
-
-// Log is this node's end of a group's log.
-type Log interface {
-	hub.Log
-	Leader() consensus.Voter
-}
-
-// State is this node's replica of a group's state.
-type State interface {
-	hub.State
-	Applied() uint64
-	Forget(checkpoint string) error
-}
-
-// Group is one Raft group at this node.
-type Group struct {
-	Namespace string // "" for the system group, which has no packs
-	Stream    string
-	Dir       string // below the data directory
-	Log       Log
-	State     State
-
-	// Propose commits a command at whichever node leads, and Sync waits until State has all that is committed.
-	Propose func(ctx context.Context, cmd []byte) ([]byte, error)
-	Sync    func(context.Context) error
-	// SaveState makes a checkpoint, and returns the database that its files are of.
-	SaveState func(name string) (database any, _ error)
-	// ExpireIfSilent ends a namespace's session whose lease has run out.
-	ExpireIfSilent func(fabric.SessionID)
-	// PutBlobs stores blobs of a namespace in a new pack.
-	PutBlobs func(context.Context, []storage.Blob) error
-}
 
 // isSealed reports whether this node has applied the seal of a planned switch.
 func isSealed(s hub.State) bool {
@@ -66,8 +24,8 @@ func isSealed(s hub.State) bool {
 // shippedGroup implements replica.Group.
 type shippedGroup struct {
 	*env
-	Group
-	LogReader
+	*raftgroup.Group
+	raftgroup.LogReader
 }
 
 // Applied implements replica.Group.
@@ -75,7 +33,7 @@ func (g *shippedGroup) Applied() uint64 { return g.State.Applied() }
 
 // Leader implements replica.Group.
 func (g *shippedGroup) Leader() replica.Leader {
-	l := replica.Leader{ClusterVersion: g.clusterVersion(), Standby: g.cfg.Standby.Address, Lease: g.cfg.Lease.Duration}
+	l := replica.Leader{ClusterVersion: g.node.System.ClusterVersion(), Standby: g.cfg.Standby.Address, Lease: g.cfg.Lease.Duration}
 	l.Term, _, _ = g.Log.Leading()
 	if limit := g.cfg.Standby.StopAfter.Duration; limit > 0 {
 		l.StopsWithin = limit + g.cfg.Lease.Duration + time.Second // the second is for the drift of clocks
@@ -92,7 +50,7 @@ func (g *shippedGroup) Checkpoint(use func([]backup.Source, map[string]any) erro
 			return err
 		}
 	}
-	database, err := g.SaveState(name)
+	database, err := g.Group.Checkpoint(name)
 	if err != nil {
 		return err
 	}
@@ -147,7 +105,7 @@ func (g *shippedGroup) Needs(key string) bool {
 
 // packWatch finds the packs that were finished since it last looked.
 type packWatch struct {
-	state State
+	state hub.State
 	next  uint64   // the first number that it has not seen
 	open  []uint64 // earlier ones that were not finished
 }

@@ -8,7 +8,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/raftgroup"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/base/retry"
@@ -60,13 +62,13 @@ func (sh *Service) sealAll(ctx context.Context) error {
 		return err
 	}
 	sh.Fence.closed.Store(true)
-	if err := sh.node.ServeAll(ctx); err != nil {
+	if err := sh.node.Namespaces.ServeAll(ctx); err != nil {
 		return err
 	}
 	if err := sh.copyAccessAudits(ctx, sh.deps.Now().Add(-recentAudit)); err != nil {
 		return err
 	}
-	for _, s := range sh.node.Namespaces() {
+	for _, s := range sh.node.Namespaces.Groups() {
 		if _, err := s.Propose(ctx, []byte(replica.SealCommand)); err != nil {
 			return err
 		}
@@ -78,7 +80,7 @@ func (sh *Service) sealAll(ctx context.Context) error {
 func (sh *Service) prepareHandover(ctx context.Context) error {
 	brief, cancel := context.WithTimeout(ctx, colocatedTime)
 	defer cancel()
-	for slices.ContainsFunc(sh.node.Namespaces(), hasColocatedSession) && retry.Sleep(brief, ShipEvery/4) {
+	for slices.ContainsFunc(sh.node.Namespaces.All(), hasColocatedSession) && retry.Sleep(brief, ShipEvery/4) {
 	}
 	var shipper *replica.Shipper
 	if all := sh.Shipments(); len(all) > 0 && all[0].group.Namespace == "" {
@@ -99,7 +101,7 @@ func (sh *Service) prepareHandover(ctx context.Context) error {
 func (sh *Service) repairCopy(ctx context.Context, r replica.Replica) error {
 	brief, cancel := context.WithTimeout(ctx, repairTime)
 	defer cancel()
-	return sh.eachStream(func(g Group) error {
+	return sh.eachStream(func(g *raftgroup.Group) error {
 		suspects := sh.reported(ctx, r, g, 0).BadPacks
 		err := sh.standby.copier.Mirror(brief, g.Stream+"/", "", func(key string, alone bool) {
 			if !alone {
@@ -116,14 +118,14 @@ func (sh *Service) repairCopy(ctx context.Context, r replica.Replica) error {
 }
 
 // hasColocatedSession reports whether the spoke of a hub node may still publish to a namespace.
-func hasColocatedSession(s Group) bool {
+func hasColocatedSession(s *serving.Namespace) bool {
 	v, done := s.State.View()
 	sessions := slices.Collect(namespace.Sessions(v))
 	done()
 	found := false
 	for _, session := range sessions {
 		if namespace.SpokeOf(session.Node) == system.HomeSpoke {
-			s.ExpireIfSilent(session.ID)
+			s.Engine.ExpireIfSilent(session.ID)
 			found = true
 		}
 	}
@@ -131,12 +133,12 @@ func hasColocatedSession(s Group) bool {
 }
 
 func (sh *Service) copyAccessAudits(ctx context.Context, from time.Time) error {
-	return sh.eachStream(func(g Group) error { return sh.copyAccessAudit(ctx, g.Stream, from) })
+	return sh.eachStream(func(g *raftgroup.Group) error { return sh.copyAccessAudit(ctx, g.Stream, from) })
 }
 
 // eachStream calls do for the namespaces that the standby may have, until it fails.
-func (sh *Service) eachStream(do func(g Group) error) error {
-	for _, s := range sh.node.Namespaces() {
+func (sh *Service) eachStream(do func(g *raftgroup.Group) error) error {
+	for _, s := range sh.node.Namespaces.Groups() {
 		if sh.Bars(s.Namespace) != "" {
 			continue
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/raftgroup"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/base/longlock"
@@ -66,7 +67,7 @@ func (t *tidySchedule) due(applied uint64, lostPulses int64, disturbed bool) boo
 }
 
 // changesBesideLog reports whether a group can get objects that no command announces: data keys, or its access audit.
-func (sh *Service) changesBesideLog(g Group) bool {
+func (sh *Service) changesBesideLog(g *raftgroup.Group) bool {
 	if g.Namespace == "" {
 		return sh.standby.encrypted()
 	}

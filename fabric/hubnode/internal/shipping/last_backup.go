@@ -39,7 +39,7 @@ func (sh *Service) awaitLastBackup(ctx context.Context) error {
 		if sh.node.System.Log.Leader().ID == "" && sh.deps.Boot().Sub(began) > lastQuorumTime {
 			return errors.New("most of the hub's nodes are down: start them together")
 		}
-		if err := sh.node.ServeAll(ctx); err != nil {
+		if err := sh.node.Namespaces.ServeAll(ctx); err != nil {
 			return err
 		}
 		if !retry.Sleep(ctx, ShipEvery) {

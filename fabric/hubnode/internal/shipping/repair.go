@@ -11,9 +11,12 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/raftgroup"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/pack"
 )
 
 // hopelessTime is how long a pack that is damaged in both buckets is not read again.
@@ -46,7 +49,7 @@ func (h *hopelessPacks) add(key string, now fabric.Instant) {
 }
 
 // Recover restores lost blobs from the standby's bucket: with their whole packs if those are intact there, and else singly.
-func (sh *Service) Recover(ctx context.Context, g Group, refs []storage.Ref) {
+func (sh *Service) Recover(ctx context.Context, g *serving.Namespace, refs []storage.Ref) {
 	if !sh.cfg.Standby.Enabled() || sh.standby.failures.Load() > 1 {
 		return
 	}
@@ -58,7 +61,7 @@ func (sh *Service) Recover(ctx context.Context, g Group, refs []storage.Ref) {
 		}
 	}
 	done()
-	err := sh.repair(ctx, g, slices.Sorted(maps.Keys(keys)))
+	err := sh.repair(ctx, g.Group, slices.Sorted(maps.Keys(keys)))
 	if err == nil {
 		err = sh.salvage(ctx, g, refs)
 	}
@@ -68,7 +71,7 @@ func (sh *Service) Recover(ctx context.Context, g Group, refs []storage.Ref) {
 }
 
 // salvage stores those lost blobs again that are intact in the standby's damaged copies of their packs.
-func (sh *Service) salvage(ctx context.Context, g Group, refs []storage.Ref) error {
+func (sh *Service) salvage(ctx context.Context, g *serving.Namespace, refs []storage.Ref) error {
 	byPack := map[string]map[storage.Ref]namespace.Location{}
 	v, done := g.State.View()
 	info, _ := namespace.GetInfo(v)
@@ -88,7 +91,7 @@ func (sh *Service) salvage(ctx context.Context, g Group, refs []storage.Ref) err
 		}
 		blobs, err := hubbucket.IntactBlobs(ctx, r.Plain, info, byPack[key])
 		if err == nil && len(blobs) > 0 {
-			err = g.PutBlobs(ctx, blobs)
+			err = g.Packs.PutFor(ctx, storage.Scrub, pack.Owner{}, blobs)
 		}
 		if err != nil {
 			return fmt.Errorf("salvage pack %s: %w", key, err)
@@ -98,7 +101,7 @@ func (sh *Service) salvage(ctx context.Context, g Group, refs []storage.Ref) err
 }
 
 // reported returns what the standby has last said of a group. A report that cannot be read asks for nothing.
-func (sh *Service) reported(ctx context.Context, r replica.Replica, g Group, maxAge time.Duration) replica.GroupReport {
+func (sh *Service) reported(ctx context.Context, r replica.Replica, g *raftgroup.Group, maxAge time.Duration) replica.GroupReport {
 	report, _ := sh.readReport(ctx, r, maxAge)
 	for _, of := range report.Groups {
 		if of.Namespace == g.Namespace {
@@ -109,7 +112,7 @@ func (sh *Service) reported(ctx context.Context, r replica.Replica, g Group, max
 }
 
 // repair verifies both copies of some packs, and replaces a damaged copy with an intact one. It ignores other keys.
-func (sh *Service) repair(ctx context.Context, g Group, keys []string) error {
+func (sh *Service) repair(ctx context.Context, g *raftgroup.Group, keys []string) error {
 	for _, key := range keys {
 		if g.Namespace == "" || sh.Bars(g.Namespace) != "" {
 			return nil
@@ -140,7 +143,7 @@ func (sh *Service) repairPack(ctx context.Context, info namespace.Info, p namesp
 	if err != nil {
 		return false, err
 	}
-	ours, err := hubbucket.IsIntact(ctx, sh.node.Plain, info, p)
+	ours, err := hubbucket.IsIntact(ctx, sh.node.Bucket.Plain, info, p)
 	if err != nil {
 		return false, err
 	}
@@ -158,7 +161,7 @@ func (sh *Service) repairPack(ctx context.Context, info namespace.Info, p namesp
 	if err := r.Next().Check(ctx); err != nil { // a hub that was replaced deletes nothing
 		return false, err
 	}
-	from, to, which := sh.node.Stored, r.Stored, "standby"
+	from, to, which := sh.node.Bucket.Stored, r.Stored, "standby"
 	if theirs {
 		from, to, which = to, from, "hub"
 	}

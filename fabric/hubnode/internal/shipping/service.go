@@ -11,28 +11,21 @@ import (
 	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/jobs"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
 // Node is the hub node that a Service works for.
 type Node struct {
-	System Group
-	Owned  *hubbucket.Owned // the hub's own bucket
-	Stored storage.Bucket   // the same, with its requests counted
-	Plain  storage.Bucket   // the same, decrypted
-	CA     *identity.CA
-	Joined bool // the node did not found the hub
+	System     *systemgroup.Group
+	Namespaces *serving.Set
+	Bucket     *hubbucket.Layers // the hub's own
+	CA         *identity.CA
+	Joined     bool // the node did not found the hub
 
-	Rollbacks *hubbucket.Rollbacks
-
-	// Namespaces returns those that the node serves, and ServeAll starts those that it does not serve yet.
-	Namespaces func() []Group
-	ServeAll   func(context.Context) error
-	// RaiseVersion raises the cluster version, if all nodes support that.
-	RaiseVersion func(ctx context.Context, to uint32) error
 	// Backup saves the metadata to the hub's own bucket.
 	Backup func(context.Context) (name string, _ error)
 	// Fail ends the node.
@@ -46,19 +39,6 @@ type env struct {
 	dir  disk.Dir // the data directory
 	slog *slog.Logger
 	node Node
-}
-
-func (e *env) clusterVersion() uint32 {
-	v, done := e.node.System.State.View()
-	defer done()
-	return system.Level(v)
-}
-
-// countPromotions returns how many promotions of a standby have led to this hub.
-func (e *env) countPromotions() uint64 {
-	v, done := e.node.System.State.View()
-	defer done()
-	return system.Promotions(v)
 }
 
 // Service copies the groups that this node leads to the standby's bucket. No change ever waits for it.

@@ -14,6 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/hub/maintenance"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/jobs"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/raftgroup"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/access/accesslog"
@@ -35,9 +36,9 @@ const (
 )
 
 // Run ships a group whenever this node leads it, until ctx ends.
-func (sh *Service) Run(ctx context.Context, group Group) {
+func (sh *Service) Run(ctx context.Context, group *raftgroup.Group) {
 	g := &shippedGroup{env: sh.env, Group: group}
-	g.LogReader, _ = g.Log.(LogReader)
+	g.LogReader, _ = g.Log.(raftgroup.LogReader)
 	if sh.cfg.Standby.Enabled() && g.LogReader != nil {
 		jobs.WhileLeading(ctx, g.Log, func(ctx context.Context) { sh.runTerm(ctx, g) })
 	}
@@ -163,11 +164,11 @@ func (sh *Service) ship(ctx context.Context, s *Shipment) {
 // may have to wait for a namespace to stop, and so for its shipper.
 func (sh *Service) awaitVersion(ctx context.Context, g *shippedGroup) error {
 	if g.Namespace == "" {
-		if err := feature.Require(ctx, sh.node.RaiseVersion, feature.Standby); err != nil {
+		if err := feature.Require(ctx, sh.node.System.RaiseVersion, feature.Standby); err != nil {
 			return fmt.Errorf("a standby needs cluster version %d: %w", feature.Standby.Version(), err)
 		}
 	}
-	for !feature.Has(sh.clusterVersion(), feature.Standby) {
+	for !feature.Has(sh.node.System.ClusterVersion(), feature.Standby) {
 		if !retry.Sleep(ctx, ShipEvery) {
 			return ctx.Err()
 		}

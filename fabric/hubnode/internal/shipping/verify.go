@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/raftgroup"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
@@ -24,8 +25,8 @@ const (
 // verifyCopy checks the standby's packs against their digests, and copies the damaged ones again. The namespaces share the time.
 func (sh *Service) verifyCopy(ctx context.Context, r replica.Replica) error {
 	end := sh.deps.Boot().Add(verifyTime)
-	left := len(sh.node.Namespaces())
-	return sh.eachStream(func(g Group) error {
+	left := len(sh.node.Namespaces.Groups())
+	return sh.eachStream(func(g *raftgroup.Group) error {
 		share := end.Sub(sh.deps.Boot()) / time.Duration(max(left, 1))
 		left--
 		return sh.verifyPacks(ctx, r, g, share)
@@ -33,7 +34,7 @@ func (sh *Service) verifyCopy(ctx context.Context, r replica.Replica) error {
 }
 
 // verifyPacks begins with a namespace's newest packs, which the standby's scrub is least likely to have read.
-func (sh *Service) verifyPacks(ctx context.Context, r replica.Replica, g Group, limit time.Duration) error {
+func (sh *Service) verifyPacks(ctx context.Context, r replica.Replica, g *raftgroup.Group, limit time.Duration) error {
 	work, working := errgroup.WithContext(ctx)
 	work.SetLimit(verifiers)
 	brief, cancel := context.WithTimeout(working, limit)

@@ -82,10 +82,10 @@ func (a Admin) Collect(ctx context.Context, name string) error {
 	ctx, cancel := context.WithCancel(ctx) // canceled at shutdown too, which must not wait for this call
 	defer cancel()
 	defer context.AfterFunc(s.Ctx, cancel)()
-	if err := a.node.Rollback.LookAt(ctx, s.BackedUp); err != nil {
+	if err := a.node.Rollback.LookAt(ctx, s); err != nil {
 		return err
 	}
-	if a.node.Rollback.Unconfirmed(s.BackedUp) {
+	if a.node.Rollback.Unconfirmed(s) {
 		notice.Send(ctx, "nothing is deleted until you run 'spokefs hub confirm', because the namespace was restored or rolled back")
 	} else {
 		err = s.Collector.Reap(ctx)
