@@ -190,7 +190,8 @@ var table = map[string]rule{
 		"storage", "storage/crypt", "storage/disk", "storage/pack"}},
 	"fabric/hubnode/internal/fsck": {imports: []string{
 		"fabric", "fabric/admin", "fabric/config", "fabric/host", "fabric/hub/...", "fabric/hubnode/internal/hubbucket",
-		"fabric/namespace", "fabric/state", "storage", "storage/chunk", "storage/disk", "storage/pack"}},
+		"fabric/hubnode/internal/serving", "fabric/namespace", "fabric/state", "storage", "storage/chunk", "storage/disk",
+		"storage/pack"}},
 	"fabric/hubnode/internal/residency": {imports: []string{
 		"fabric", "fabric/admin", "fabric/hub", "fabric/hubnode/internal/...", "fabric/kv", "fabric/namespace", "fabric/system",
 		"fabric/wire"}},
@@ -201,7 +202,8 @@ var table = map[string]rule{
 		"fabric", "fabric/admin", "fabric/config", "fabric/fsutil", "fabric/host", "fabric/hubnode/internal/...", "fabric/kv",
 		"fabric/namespace", "fabric/state", "fabric/system", "storage", "storage/backup", "storage/disk", "storage/pack"}},
 	"fabric/hubnode/internal/adminop": {imports: []string{
-		"fabric", "fabric/admin", "fabric/config", "fabric/hubnode/internal/systemgroup", "fabric/kv", "fabric/system"}},
+		"fabric", "fabric/admin", "fabric/config", "fabric/hubnode/internal/serving", "fabric/hubnode/internal/systemgroup",
+		"fabric/kv", "fabric/system"}},
 	"fabric/hubnode/internal/accounts": {imports: []string{
 		"fabric", "fabric/admin", "fabric/hubnode/internal/...", "fabric/kv", "fabric/system", "internal/access/login",
 		"internal/access/password", "storage/backup"}},

@@ -14,7 +14,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/imports"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/residency"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/restore"
-	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/settings"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/trees"
@@ -59,36 +58,31 @@ func (h *Hub) Admin(refresh func(context.Context) error) Admin {
 
 // admin gives each group of operations the parts that it uses.
 func (h *Hub) admin() Admin {
-	hub := &adminop.Hub{
-		Group: h.system, Config: &h.cfg, RecordForRestores: h.restores.RecordAccessChange,
-		Refresh: func(ctx context.Context) error { return h.colocated.refresh(ctx) },
-	}
+	hub := &adminop.Hub{Group: h.system, Namespaces: h.namespaces, Config: &h.cfg}
 	hub.Commit = committer{
 		env: h.env, hub: hub, system: h.system, life: h.life, bucket: h.bucket, cluster: h.cluster, restores: h.restores, audit: h.audit,
+		colocated: h.colocated,
 	}
-	find := &serving.Finder{Hub: hub, Set: h.namespaces}
-	rules := residency.NewAdmin(find, &residency.Node{
+	rules := residency.NewAdmin(hub, &residency.Node{
 		Guard: h.residency, AskToPublish: h.askToPublish, HasConnected: h.tunnels.hasSeen,
 	})
 	return Admin{
 		accountAdmin: accounts.NewAdmin(hub, &h.authenticator, &h.directory, h.restores),
 		admissionAdmin: admission.NewAdmin(hub, &admission.Node{
-			Address: h.spokeAddress, Pin: h.Pin, Replicated: h.Replicated(), Restores: h.restores,
-			HasSession: h.namespaces.HasSessionOf,
+			Address: h.spokeAddress, CA: h.ca, Replicated: h.Replicated(), Restores: h.restores,
 		}),
-		auditAdmin:  accesses.NewAdmin(find, &accesses.Node{StoreOf: h.audit.storeOf, Wall: h.deps.Wall}),
+		auditAdmin:  accesses.NewAdmin(hub, &accesses.Node{StoreOf: h.audit.storeOf, Wall: h.deps.Wall}),
 		backupAdmin: backups.NewAdmin(hub, h.backups, h.shipping),
-		importAdmin: imports.NewAdmin(find, h.sources, h.backups),
-		maintenanceAdmin: upkeep.NewAdmin(find, &upkeep.Node{
+		importAdmin: imports.NewAdmin(hub, h.sources, h.backups),
+		maintenanceAdmin: upkeep.NewAdmin(hub, &upkeep.Node{
 			Stored: h.bucket.stored, Plain: h.bucket.Plain, Rollback: h.rollback, Slog: h.slog,
 			Leader: h.leaderClient, CheckKeys: h.keys.readProblem, FsckKeys: h.keys.fsck, Compare: h.cluster.compareReplicas,
 		}),
-		settingsAdmin: settings.NewAdmin(find, &settings.Node{
-			Life: h.life.ctx, Bucket: h.bucket.stored, Rules: rules, Create: h.opener.create, ServeAll: h.opener.serveAll,
-			Members: h.cluster.syncedMembers,
+		settingsAdmin: settings.NewAdmin(hub, &settings.Node{
+			Life: h.life.ctx, Bucket: h.bucket.stored, Rules: rules, Create: h.opener.create, Members: h.cluster.syncedMembers,
 		}),
 		residencyAdmin: rules,
-		treeAdmin:      trees.NewAdmin(find, h.allotter),
+		treeAdmin:      trees.NewAdmin(hub, h.allotter),
 	}
 }
 
@@ -118,13 +112,22 @@ func (h *Hub) spokeAddress() (string, error) {
 // in the access audit and the refresh of the colocated spoke.
 type committer struct {
 	*env
-	hub      *adminop.Hub
-	system   *systemgroup.Group
-	life     *lifetime
-	bucket   *hubBucket
-	cluster  *membership
-	restores *restore.Log
-	audit    *accessAudit
+	hub       *adminop.Hub
+	system    *systemgroup.Group
+	life      *lifetime
+	bucket    *hubBucket
+	cluster   *membership
+	restores  *restore.Log
+	audit     *accessAudit
+	colocated *colocated
+}
+
+// Refresh implements adminop.Committer.
+func (a committer) Refresh(ctx context.Context) error { return a.colocated.refresh(ctx) }
+
+// RecordForRestores implements adminop.Committer.
+func (a committer) RecordForRestores(ctx context.Context, c system.Command) error {
+	return a.restores.RecordAccessChange(ctx, c)
 }
 
 // Set commits a change to the system group, refreshes the colocated spoke, and records the change for restores if it
@@ -149,7 +152,7 @@ func (a committer) Set(ctx context.Context, op string, c system.Command) error {
 	if _, err := a.system.Change(ctx, op, c); err != nil {
 		return err
 	}
-	if err = a.hub.Refresh(ctx); record {
+	if err = a.Refresh(ctx); record {
 		err = errors.Join(err, a.restores.RecordAccessChange(ctx, c))
 	}
 	return err
@@ -180,7 +183,7 @@ func (a committer) SetAccount(ctx context.Context, op string, c system.Command, 
 		err = a.restores.RecordAccessChange(ctx, c)
 	}
 	if a.cluster.peers == nil { // otherwise the spoke polls, and a namespace without a leader must not delay this call
-		err = errors.Join(err, a.hub.Refresh(ctx))
+		err = errors.Join(err, a.Refresh(ctx))
 	}
 	return err
 }

@@ -1,6 +1,7 @@
 // Package hubnode runs one node of a hub: the system Raft group, a group and a hub.Namespace for each namespace, and
 // everything around them.
 //
+//   - The packages raftgroup, systemgroup and serving below internal have the state that all parts share.
 //   - hub.go connects, opens and closes the parts that [Hub] lists; namespace.go starts and stops namespaces.
 //   - jobs.go lists the leader's background jobs.
 //   - rpc.go answers spokes; grant.go decides which of them may have sessions.

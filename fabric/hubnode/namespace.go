@@ -44,7 +44,7 @@ func (h *Hub) CreateNamespace(ctx context.Context, name string) error {
 	return h.opener.create(ctx, system.Namespace{Info: namespace.Info{Name: name}}, chunk.Default())
 }
 
-// namespaceOpener starts and stops namespaces, so that the servedSet follows the system group. At most one namespace of a
+// namespaceOpener starts and stops namespaces, so that the serving.Set follows the system group. At most one namespace of a
 // name runs at a time, and a removed one is never started again.
 type namespaceOpener struct {
 	*env

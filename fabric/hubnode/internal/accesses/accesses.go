@@ -21,7 +21,6 @@ import (
 // Admin reads the access audit.
 type Admin struct {
 	hub  *adminop.Hub
-	find *serving.Finder
 	node *Node
 }
 
@@ -32,7 +31,7 @@ type Node struct {
 }
 
 // NewAdmin returns the operations of a hub. The zero Admin has those of a spoke, which fail.
-func NewAdmin(find *serving.Finder, node *Node) Admin { return Admin{find.Hub, find, node} }
+func NewAdmin(hub *adminop.Hub, node *Node) Admin { return Admin{hub, node} }
 
 // accessStores returns the stores that a query reads.
 func (a Admin) accessStores(ctx context.Context, q admin.AccessQuery) (stores []*accesslog.Store, err error) {
@@ -40,9 +39,9 @@ func (a Admin) accessStores(ctx context.Context, q admin.AccessQuery) (stores []
 	if err := a.hub.Only(op); err != nil {
 		return nil, err
 	}
-	all := a.find.All()
+	all := a.hub.Namespaces.All()
 	if q.Namespace != "" {
-		s, err := a.find.Synced(ctx, op, q.Namespace)
+		s, err := a.hub.Namespace(ctx, op, q.Namespace)
 		if err != nil {
 			return nil, err
 		}

@@ -1,5 +1,5 @@
-// Package adminop has what the admin operations of a hub share: the system group, the refusal at a spoke, and the limits
-// of a tenant's admin.
+// Package adminop has what the admin operations of a hub share: the system group, the namespaces, the refusal at a spoke,
+// and the limits of a tenant's admin.
 package adminop
 
 import (
@@ -12,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/system"
@@ -23,17 +24,18 @@ type Committer interface {
 	// SetAccount is Set for users, groups and tokens. With mustExist it returns NotExist unless it changes an existing one.
 	SetAccount(ctx context.Context, op string, c system.Command, mustExist bool) error
 	ChangeResidency(ctx context.Context, op string, change system.ResidencyChange) error
+	// Refresh makes the colocated spoke show a change, and RecordForRestores makes a restore repeat one. Set calls both.
+	Refresh(context.Context) error
+	RecordForRestores(context.Context, system.Command) error
 }
 
 // Hub is the node at which an operation runs. It is nil at a spoke, so an operation must pass Only before it uses a field.
 // The other methods and List begin with that check.
 type Hub struct {
 	*systemgroup.Group
-	Commit Committer
-	Config *config.Hub
-	// Refresh makes the colocated spoke show a change, and RecordForRestores makes a restore repeat one. Commit calls both.
-	Refresh           func(context.Context) error
-	RecordForRestores func(context.Context, system.Command) error
+	Namespaces *serving.Set
+	Commit     Committer
+	Config     *config.Hub
 }
 
 // Only refuses an operation at a spoke.
@@ -50,6 +52,24 @@ func (h *Hub) View(ctx context.Context, op string) (kv.View, func(), error) {
 		return nil, nil, err
 	}
 	return h.Synced(ctx)
+}
+
+// Namespace returns a namespace with all changes that were committed before the call.
+func (h *Hub) Namespace(ctx context.Context, op, name string) (*serving.Namespace, error) {
+	if err := h.Only(op); err != nil {
+		return nil, err
+	}
+	return h.Namespaces.Synced(ctx, name)
+}
+
+// Leading is Namespace and serving.Namespace.Lead, for an operation that only the namespace's leader can perform.
+func (h *Hub) Leading(ctx context.Context, op, name string) (s *serving.Namespace, release func(), err error) {
+	s, err = h.Namespace(ctx, op, name)
+	if err != nil {
+		return nil, nil, err
+	}
+	release, err = s.Lead(ctx, op)
+	return s, release, err
 }
 
 // Set is Committer.Set.

@@ -27,11 +27,9 @@ type Admin struct {
 // Node is what a join token says about the hub, and where revocations are recorded.
 type Node struct {
 	Address    func() (string, error) // at which spokes reach this node
-	Pin        func() [32]byte
+	CA         *identity.CA
 	Replicated bool // other nodes can join the hub
 	Restores   *restore.Log
-	// HasSession reports whether a node of a spoke has a session in any namespace.
-	HasSession func(ctx context.Context, spoke string) (bool, error)
 }
 
 // NewAdmin returns the operations of a hub. The zero Admin has those of a spoke, which fail.
@@ -85,7 +83,7 @@ func (a Admin) RemoveSpoke(ctx context.Context, name string) error {
 	if !s.Revoked { // before the command raises the cluster version
 		return refuse(fabric.Precondition, errors.New("it is not revoked; run 'spokefs spoke revoke' first"))
 	}
-	inUse, err := a.node.HasSession(ctx, name)
+	inUse, err := a.hub.Namespaces.HasSessionOf(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -145,7 +143,7 @@ func (a Admin) newToken(role string) (identity.Token, error) {
 	if err != nil {
 		return identity.Token{}, err
 	}
-	return identity.NewToken(addr, role, a.node.Pin())
+	return identity.NewToken(addr, role, a.node.CA.Pin())
 }
 
 // SetGrant replaces or withdraws a spoke's access grant for one namespace, and leaves its other grants alone.

@@ -9,21 +9,17 @@ import (
 	"log/slog"
 
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/fabric/hub"
 	"github.com/spokefs/spokefs/fabric/hub/maintenance"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/internal/base/crash"
 	"github.com/spokefs/spokefs/internal/base/invariant"
 )
 
 // Namespace is a namespace of a running node.
 type Namespace struct {
-	Name      string
-	State     hub.State
-	Sync      func(context.Context) error // waits until State has all that is committed
-	Engine    *hub.Namespace
-	Collector *maintenance.Collector
-	Compare   Compare
-	Slog      *slog.Logger
+	*serving.Namespace
+	Compare Compare
+	Slog    *slog.Logger
 }
 
 // Note takes what a check has found.
@@ -31,7 +27,7 @@ type Note func(...maintenance.Finding)
 
 // Check checks the namespace after this node has caught up with its log.
 func (n Namespace) Check(ctx context.Context) []admin.Problem {
-	return Collect(n.Name, func(note Note) error {
+	return Collect(n.Info.Name, func(note Note) error {
 		_, err := n.Compare.Check(ctx, note)
 		return errors.Join(err, n.examine(ctx, note))
 	})
@@ -39,7 +35,7 @@ func (n Namespace) Check(ctx context.Context) []admin.Problem {
 
 // Repair repairs the namespace and then checks it. This node must lead it.
 func (n Namespace) Repair(ctx context.Context) []admin.Problem {
-	return Collect(n.Name, func(note Note) error {
+	return Collect(n.Info.Name, func(note Note) error {
 		differ, err := n.Compare.Check(ctx, note)
 		if err != nil {
 			return err
@@ -67,7 +63,7 @@ func (n Namespace) repair(ctx context.Context, note Note) error {
 	ofTree, treeErr := n.Engine.RepairFound(ctx, n.Collector.TreeProblems)
 	for _, f := range append(ofPacks, ofTree...) {
 		if f.Repaired != "" {
-			n.Slog.Warn("fsck made a repair", "namespace", n.Name, "ino", f.Ino, "problem", f.What, "repair", f.Repaired)
+			n.Slog.Warn("fsck made a repair", "namespace", n.Info.Name, "ino", f.Ino, "problem", f.What, "repair", f.Repaired)
 			note(f)
 		}
 	}

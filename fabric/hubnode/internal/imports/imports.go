@@ -27,7 +27,6 @@ import (
 // Admin administers imports. Any node answers questions, but a change returns Unavailable unless this node leads the namespace.
 type Admin struct {
 	hub     *adminop.Hub
-	find    *serving.Finder
 	sources *Sources
 	backups Backups
 }
@@ -36,13 +35,13 @@ type Admin struct {
 type Backups interface{ SaveAndLog(context.Context) error }
 
 // NewAdmin returns the operations of a hub. The zero Admin has those of a spoke, which fail.
-func NewAdmin(find *serving.Finder, sources *Sources, backups Backups) Admin {
-	return Admin{find.Hub, find, sources, backups}
+func NewAdmin(hub *adminop.Hub, sources *Sources, backups Backups) Admin {
+	return Admin{hub, sources, backups}
 }
 
 // Import starts or pauses an import. It refuses a prefix that overlaps the hub's own objects.
 func (a Admin) Import(ctx context.Context, r admin.ImportRequest) error {
-	s, release, err := a.find.Leading(ctx, "import", r.Namespace)
+	s, release, err := a.hub.Leading(ctx, "import", r.Namespace)
 	if err != nil {
 		return err
 	}
@@ -74,7 +73,7 @@ func (a Admin) Import(ctx context.Context, r admin.ImportRequest) error {
 
 // Imports implements ops.Node.
 func (a Admin) Imports(ctx context.Context, ns string) ([]namespace.Import, error) {
-	s, err := a.find.Synced(ctx, "list imports", ns)
+	s, err := a.hub.Namespace(ctx, "list imports", ns)
 	if err != nil {
 		return nil, err
 	}
@@ -229,7 +228,7 @@ func (a Admin) finishImport(ctx context.Context, s *serving.Namespace, r *admin.
 		return fabric.NotExist
 	}
 	if !r.Force {
-		for _, other := range a.find.All() {
+		for _, other := range a.hub.Namespaces.All() {
 			if err := checkOtherImports(ctx, other, &r.Spec, other == s); err != nil {
 				return err
 			}

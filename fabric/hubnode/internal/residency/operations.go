@@ -18,7 +18,6 @@ import (
 // Admin administers residency rules, purges and the revocation of single nodes.
 type Admin struct {
 	hub  *adminop.Hub
-	find *serving.Finder
 	node *Node
 }
 
@@ -31,7 +30,7 @@ type Node struct {
 }
 
 // NewAdmin returns the operations of a hub. The zero Admin has those of a spoke, which fail.
-func NewAdmin(find *serving.Finder, node *Node) Admin { return Admin{find.Hub, find, node} }
+func NewAdmin(hub *adminop.Hub, node *Node) Admin { return Admin{hub, node} }
 
 // SetResidency replaces a namespace's rule, and returns the spokes that this bars or admits. The barred ones get a chance
 // to publish their writes first.
@@ -93,7 +92,7 @@ func (a Admin) applyEffect(
 		return e, fmt.Errorf("%s: %w", op, err)
 	}
 	for _, b := range e.Barred {
-		if n, err := a.find.Get(b.Namespace); err == nil {
+		if n, err := a.hub.Namespaces.Get(b.Namespace); err == nil {
 			if err := a.node.Guard.RecordSessions(ctx, &n.Info, a.hub.RemoteSessions(n.State)); err != nil {
 				return e, err
 			}
@@ -184,7 +183,7 @@ func (a Admin) RevokeNode(ctx context.Context, name string) error {
 // hasSeenNode reports whether a spoke node has connected to this hub node, or has a session or held files. Below
 // fabric.VersionGovernance, these are the only records of a node.
 func (a Admin) hasSeenNode(name string) bool {
-	return a.node.HasConnected(name) || slices.ContainsFunc(a.find.All(), func(n *serving.Namespace) bool {
+	return a.node.HasConnected(name) || slices.ContainsFunc(a.hub.Namespaces.All(), func(n *serving.Namespace) bool {
 		if slices.ContainsFunc(a.hub.RemoteSessions(n.State), func(s namespace.Session) bool { return s.Node == name }) {
 			return true
 		}

@@ -46,7 +46,7 @@ func (a Admin) CreateNamespaceWith(ctx context.Context, n admin.NewNamespace) er
 	if err := a.node.Create(ctx, record, chunking); err != nil {
 		return err
 	}
-	return a.hub.Refresh(ctx)
+	return a.hub.Commit.Refresh(ctx)
 }
 
 // Namespaces lists all namespaces. Their usage and leaders are as this node's replicas have them.
@@ -57,7 +57,7 @@ func (a Admin) Namespaces(ctx context.Context) ([]admin.NamespaceInfo, error) {
 		out[i] = admin.NamespaceInfo{Name: n.Info.Name, ID: fmt.Sprintf("%016x", n.Info.ID), Prefix: hubbucket.PackPrefix(n.Info) + "/"}
 		out[i].ChunkSize = int64(n.Info.Chunking.Mean)
 		out[i].Tenant = n.Tenant
-		if s, err := a.find.Get(n.Info.Name); err == nil && s.Info.ID == n.Info.ID {
+		if s, err := a.hub.Namespaces.Get(n.Info.Name); err == nil && s.Info.ID == n.Info.ID {
 			v, done := s.State.View()
 			out[i].Bytes, out[i].Files = namespace.Used(v)
 			done()
@@ -90,9 +90,9 @@ func (a Admin) RemoveNamespace(ctx context.Context, r admin.NamespaceRemoval) (o
 	}
 	ctx = notice.ToCallerOf(a.node.Life, ctx) // the removal has taken effect, so finish it even if the caller has gone
 	out = admin.RemovedNamespace{Prefix: hubbucket.PackPrefix(n.Info) + "/", Purged: r.Purge}
-	err = cmp.Or(a.node.ServeAll(ctx), a.hub.Refresh(ctx))
+	err = cmp.Or(a.hub.Namespaces.ServeAll(ctx), a.hub.Commit.Refresh(ctx))
 	if err == nil && r.Purge { // a restore must not bring back a namespace whose content is gone
-		err = a.hub.RecordForRestores(ctx, c)
+		err = a.hub.Commit.RecordForRestores(ctx, c)
 	}
 	if err == nil && barred {
 		out.Purging, err = a.discardEverywhere(ctx, op, &n)
@@ -202,7 +202,7 @@ func (a Admin) describeTenant(v kv.View, t system.Tenant) admin.Tenant {
 	for _, n := range system.TenantNamespaces(v, t.Name) {
 		out.Namespaces = append(out.Namespaces, n.Info.Name)
 		out.Allotted = allotment.AddBytes(out.Allotted, n.Bytes)
-		if s, err := a.find.Get(n.Info.Name); err == nil {
+		if s, err := a.hub.Namespaces.Get(n.Info.Name); err == nil {
 			out.Bytes += s.UsedBytes()
 		}
 	}
@@ -230,5 +230,5 @@ func (a Admin) RemoveTenant(ctx context.Context, name string) error {
 	if _, err := a.hub.Change(ctx, op, c); err != nil {
 		return err
 	}
-	return errors.Join(a.hub.RecordForRestores(ctx, c), a.hub.Refresh(ctx))
+	return errors.Join(a.hub.Commit.RecordForRestores(ctx, c), a.hub.Commit.Refresh(ctx))
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/adminop"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/residency"
-	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
@@ -21,7 +20,6 @@ import (
 // Admin administers namespaces, portals, tenants and the hub's nodes.
 type Admin struct {
 	hub  *adminop.Hub
-	find *serving.Finder
 	node *Node
 }
 
@@ -31,14 +29,12 @@ type Node struct {
 	Bucket storage.Bucket  // as stored
 	Rules  residency.Admin
 	// Create creates a namespace of which n has the name, the tenant and the allotment.
-	Create func(ctx context.Context, n system.Namespace, p chunk.Params) error
-	// ServeAll serves every namespace that the system group lists, and no other.
-	ServeAll func(context.Context) error
-	Members  func(context.Context) []admin.Member
+	Create  func(ctx context.Context, n system.Namespace, p chunk.Params) error
+	Members func(context.Context) []admin.Member
 }
 
 // NewAdmin returns the operations of a hub. The zero Admin has those of a spoke, which fail.
-func NewAdmin(find *serving.Finder, node *Node) Admin { return Admin{find.Hub, find, node} }
+func NewAdmin(hub *adminop.Hub, node *Node) Admin { return Admin{hub, node} }
 
 // Members implements ops.Node.
 func (a Admin) Members(ctx context.Context) ([]admin.Member, error) {
@@ -118,7 +114,7 @@ func (a Admin) bindSnapshot(ctx context.Context, p *system.Portal) error {
 			return nil
 		}
 	}
-	s, err := a.find.Synced(ctx, "set portal", p.Namespace)
+	s, err := a.hub.Namespace(ctx, "set portal", p.Namespace)
 	if err != nil {
 		return err
 	}

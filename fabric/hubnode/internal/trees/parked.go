@@ -19,7 +19,7 @@ func (a Admin) ParkedFiles(ctx context.Context, name string) ([]admin.ParkedFile
 
 // OldestParked is ParkedFiles with another limit.
 func (a Admin) OldestParked(ctx context.Context, name string, limit int) ([]admin.ParkedFile, error) {
-	s, release, err := a.find.Leading(ctx, "list parked files", name)
+	s, release, err := a.hub.Leading(ctx, "list parked files", name)
 	if err != nil {
 		return nil, err
 	}

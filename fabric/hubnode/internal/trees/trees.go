@@ -14,7 +14,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/adminop"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/allotment"
-	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
@@ -25,18 +24,17 @@ import (
 // questions, but a change returns Unavailable unless this node leads the namespace.
 type Admin struct {
 	hub      *adminop.Hub
-	find     *serving.Finder
 	allotter *allotment.Allotter
 }
 
 // NewAdmin returns the operations of a hub. The zero Admin has those of a spoke, which fail.
-func NewAdmin(find *serving.Finder, allotter *allotment.Allotter) Admin {
-	return Admin{find.Hub, find, allotter}
+func NewAdmin(hub *adminop.Hub, allotter *allotment.Allotter) Admin {
+	return Admin{hub, allotter}
 }
 
 // Snapshots implements ops.Node.
 func (a Admin) Snapshots(ctx context.Context, ns string) ([]admin.Snapshot, error) {
-	s, err := a.find.Synced(ctx, "list snapshots", ns)
+	s, err := a.hub.Namespace(ctx, "list snapshots", ns)
 	if err != nil {
 		return nil, err
 	}
@@ -51,7 +49,7 @@ func (a Admin) Snapshots(ctx context.Context, ns string) ([]admin.Snapshot, erro
 
 // TakeSnapshot implements ops.Node.
 func (a Admin) TakeSnapshot(ctx context.Context, x admin.Snapshot) error {
-	s, release, err := a.find.Leading(ctx, "take snapshot", x.Namespace)
+	s, release, err := a.hub.Leading(ctx, "take snapshot", x.Namespace)
 	if err != nil {
 		return err
 	}
@@ -70,7 +68,7 @@ func (a Admin) TakeSnapshot(ctx context.Context, x admin.Snapshot) error {
 
 // DropSnapshot implements ops.Node. It warns of the portals that have shown the snapshot.
 func (a Admin) DropSnapshot(ctx context.Context, x admin.Snapshot) error {
-	s, release, err := a.find.Leading(ctx, "remove snapshot", x.Namespace)
+	s, release, err := a.hub.Leading(ctx, "remove snapshot", x.Namespace)
 	if err != nil {
 		return err
 	}
@@ -92,7 +90,7 @@ func (a Admin) DropSnapshot(ctx context.Context, x admin.Snapshot) error {
 
 // Schedule implements ops.Node.
 func (a Admin) Schedule(ctx context.Context, ns string) (admin.Schedule, error) {
-	s, err := a.find.Synced(ctx, "schedule", ns)
+	s, err := a.hub.Namespace(ctx, "schedule", ns)
 	if err != nil {
 		return admin.Schedule{}, err
 	}
@@ -103,7 +101,7 @@ func (a Admin) Schedule(ctx context.Context, ns string) (admin.Schedule, error) 
 
 // SetSchedule implements ops.Node. It warns of the snapshots that the schedule removes.
 func (a Admin) SetSchedule(ctx context.Context, x admin.Schedule) error {
-	s, release, err := a.find.Leading(ctx, "schedule", x.Namespace)
+	s, release, err := a.hub.Leading(ctx, "schedule", x.Namespace)
 	if err != nil {
 		return err
 	}
@@ -125,7 +123,7 @@ func (a Admin) SetSchedule(ctx context.Context, x admin.Schedule) error {
 
 // AcceptLoss releases the held files at and below a path, and returns them. It returns NotExist if there is none.
 func (a Admin) AcceptLoss(ctx context.Context, l admin.Loss) (released []admin.Held, err error) {
-	s, release, err := a.find.Leading(ctx, "revoke", l.Namespace)
+	s, release, err := a.hub.Leading(ctx, "revoke", l.Namespace)
 	if err != nil {
 		return nil, err
 	}
@@ -154,7 +152,7 @@ func (a Admin) Outcome(ctx context.Context, id fabric.OpID) (namespace.Outcome, 
 	if err != nil {
 		return namespace.Outcome{}, err
 	}
-	s, err := a.find.Synced(ctx, "outcome", name)
+	s, err := a.hub.Namespace(ctx, "outcome", name)
 	if err != nil {
 		return namespace.Outcome{}, err
 	}
@@ -192,7 +190,7 @@ func HeldIn(v kv.View) (all []admin.Held) {
 // StartExport implements ops.Node.
 func (a Admin) StartExport(ctx context.Context, r admin.ExportRequest) (admin.Export, error) {
 	const op = "export"
-	s, release, err := a.find.Leading(ctx, op, r.Namespace)
+	s, release, err := a.hub.Leading(ctx, op, r.Namespace)
 	if err != nil {
 		return admin.Export{}, err
 	}
@@ -214,7 +212,7 @@ func (a Admin) RemoveExport(ctx context.Context, r admin.ExportRequest) error {
 }
 
 func (a Admin) stopExport(ctx context.Context, r admin.ExportRequest, state namespace.ExportState) error {
-	s, release, err := a.find.Leading(ctx, "export", r.Namespace)
+	s, release, err := a.hub.Leading(ctx, "export", r.Namespace)
 	if err != nil {
 		return err
 	}
@@ -224,7 +222,7 @@ func (a Admin) stopExport(ctx context.Context, r admin.ExportRequest, state name
 
 // Exports implements ops.Node.
 func (a Admin) Exports(ctx context.Context, ns string) ([]admin.Export, error) {
-	s, err := a.find.Synced(ctx, "list exports", ns)
+	s, err := a.hub.Namespace(ctx, "list exports", ns)
 	if err != nil {
 		return nil, err
 	}

@@ -18,7 +18,7 @@ import (
 
 // Quotas implements ops.Node.
 func (a Admin) Quotas(ctx context.Context, ns string) ([]admin.Quota, error) {
-	s, err := a.find.Synced(ctx, "list quotas", ns)
+	s, err := a.hub.Namespace(ctx, "list quotas", ns)
 	if err != nil {
 		return nil, err
 	}
@@ -42,7 +42,7 @@ func (a Admin) Quotas(ctx context.Context, ns string) ([]admin.Quota, error) {
 
 // SetQuota limits a directory's tree. At the root of a tenant's namespace, it returns Quota beyond the tenant's limit.
 func (a Admin) SetQuota(ctx context.Context, q admin.Quota) error {
-	s, release, err := a.find.Leading(ctx, "set quota", q.Namespace)
+	s, release, err := a.hub.Leading(ctx, "set quota", q.Namespace)
 	if err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func (a Admin) SetQuota(ctx context.Context, q admin.Quota) error {
 
 // RemoveQuota implements ops.Node.
 func (a Admin) RemoveQuota(ctx context.Context, q admin.Quota) error {
-	s, release, err := a.find.Leading(ctx, "remove quota", q.Namespace)
+	s, release, err := a.hub.Leading(ctx, "remove quota", q.Namespace)
 	if err != nil {
 		return err
 	}
@@ -110,7 +110,7 @@ func (a Admin) counted(ctx context.Context, op string, tree admin.Subtree) (c co
 	if done(); !ok {
 		return c, &fabric.Error{Op: "portal " + tree.Portal, Code: fabric.NotExist}
 	}
-	if c.Namespace, err = a.find.Synced(ctx, op, portal.Namespace); err != nil {
+	if c.Namespace, err = a.hub.Namespace(ctx, op, portal.Namespace); err != nil {
 		return c, err
 	}
 	if portal.Snapshot != "" { // only the live tree is counted
@@ -177,7 +177,7 @@ func (a Admin) Sample(ctx context.Context, tree admin.Subtree) (admin.Sample, er
 
 // DiskUsage implements ops.Node.
 func (a Admin) DiskUsage(ctx context.Context, r admin.DiskUsageRequest) (u admin.DiskUsage, err error) {
-	s, err := a.find.Synced(ctx, "du", r.Namespace)
+	s, err := a.hub.Namespace(ctx, "du", r.Namespace)
 	if err != nil {
 		return u, err
 	}

@@ -55,7 +55,7 @@ func (a Admin) Rotate(ctx context.Context, r admin.Rotation) error {
 	case r == admin.Rotation{}:
 		return b.Rotate(ctx, hubbucket.BackupScope)
 	}
-	s, release, err := a.find.Leading(ctx, "rotate", r.Namespace)
+	s, release, err := a.hub.Leading(ctx, "rotate", r.Namespace)
 	if err != nil {
 		return err
 	}

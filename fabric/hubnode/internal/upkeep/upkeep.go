@@ -27,7 +27,6 @@ import (
 // Admin collects garbage, scrubs, repairs and rotates keys on demand.
 type Admin struct {
 	hub  *adminop.Hub
-	find *serving.Finder
 	node *Node
 }
 
@@ -47,11 +46,11 @@ type Node struct {
 }
 
 // NewAdmin returns the operations of a hub. The zero Admin has those of a spoke, which fail.
-func NewAdmin(find *serving.Finder, node *Node) Admin { return Admin{find.Hub, find, node} }
+func NewAdmin(hub *adminop.Hub, node *Node) Admin { return Admin{hub, node} }
 
 // Garbage implements ops.Node.
 func (a Admin) Garbage(ctx context.Context, name string) (out admin.Garbage, err error) {
-	s, err := a.find.Synced(ctx, "gc", name)
+	s, err := a.hub.Namespace(ctx, "gc", name)
 	if err != nil {
 		return out, err
 	}
@@ -74,7 +73,7 @@ func (a Admin) Garbage(ctx context.Context, name string) (out admin.Garbage, err
 
 // Collect implements ops.Node. If the last collection still waits, the caller gets a warning and no error.
 func (a Admin) Collect(ctx context.Context, name string) error {
-	s, release, err := a.find.Leading(ctx, "gc", name)
+	s, release, err := a.hub.Leading(ctx, "gc", name)
 	if err != nil {
 		return err
 	}
@@ -116,7 +115,7 @@ func whyNotCollected(last namespace.Collection, grace time.Duration) string {
 
 // Undelete implements ops.Node.
 func (a Admin) Undelete(ctx context.Context, u admin.Undelete) (int, error) {
-	s, release, err := a.find.Leading(ctx, "undelete", u.Namespace)
+	s, release, err := a.hub.Leading(ctx, "undelete", u.Namespace)
 	if err != nil {
 		return 0, err
 	}
@@ -126,7 +125,7 @@ func (a Admin) Undelete(ctx context.Context, u admin.Undelete) (int, error) {
 
 // Verify implements ops.Node.
 func (a Admin) Verify(ctx context.Context, step admin.ScrubStep) (admin.Verified, error) {
-	s, release, err := a.find.Leading(ctx, "scrub", step.Namespace)
+	s, release, err := a.hub.Leading(ctx, "scrub", step.Namespace)
 	if err != nil {
 		return admin.Verified{}, err
 	}
@@ -146,7 +145,7 @@ func (a Admin) Verify(ctx context.Context, step admin.ScrubStep) (admin.Verified
 
 // Heal implements ops.Node.
 func (a Admin) Heal(ctx context.Context, name string) (admin.Damage, error) {
-	s, release, err := a.find.Leading(ctx, "scrub", name)
+	s, release, err := a.hub.Leading(ctx, "scrub", name)
 	if err != nil {
 		return admin.Damage{}, err
 	}
@@ -161,7 +160,7 @@ func (a Admin) Fsck(ctx context.Context, f admin.Fsck) (out []admin.Problem, err
 	if err := a.hub.Only("fsck"); err != nil {
 		return nil, err
 	}
-	if _, err := a.find.Get(f.Namespace); err != nil && f.Namespace != "" {
+	if _, err := a.hub.Namespaces.Get(f.Namespace); err != nil && f.Namespace != "" {
 		return nil, err
 	}
 	out = a.node.FsckKeys(ctx, f.Repair)
@@ -169,7 +168,7 @@ func (a Admin) Fsck(ctx context.Context, f admin.Fsck) (out []admin.Problem, err
 		_, err := a.node.Compare("").Check(ctx, note)
 		return err
 	})...)
-	for _, s := range a.find.All() {
+	for _, s := range a.hub.Namespaces.All() {
 		if f.Namespace == "" || f.Namespace == s.Info.Name {
 			out = append(out, a.fsckNamespace(ctx, s, f)...)
 		}
@@ -203,7 +202,7 @@ func (a Admin) repairAtLeader(ctx context.Context, f admin.Fsck) ([]admin.Proble
 			return slices.DeleteFunc(found, ofWholeHub), nil
 		}
 	}
-	s, release, err := a.find.Leading(ctx, "repair", f.Namespace)
+	s, release, err := a.hub.Leading(ctx, "repair", f.Namespace)
 	if err != nil {
 		return nil, err
 	}
@@ -212,8 +211,5 @@ func (a Admin) repairAtLeader(ctx context.Context, f admin.Fsck) ([]admin.Proble
 }
 
 func (a Admin) checked(s *serving.Namespace) fsck.Namespace {
-	return fsck.Namespace{
-		Name: s.Info.Name, State: s.State, Sync: s.Sync, Engine: s.Engine, Collector: s.Collector, Slog: a.node.Slog,
-		Compare: a.node.Compare(s.Info.Name),
-	}
+	return fsck.Namespace{Namespace: s, Compare: a.node.Compare(s.Info.Name), Slog: a.node.Slog}
 }
