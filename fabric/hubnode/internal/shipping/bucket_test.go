@@ -28,7 +28,7 @@ func (b frozenBucket) Put(context.Context, string, []byte) error {
 
 func recordsIn(t *testing.T, own, far storage.Bucket) recordBucket {
 	b := &standbyBucket{env: &env{slog: slog.New(slog.DiscardHandler)}, stored: &mem.Bucket{}}
-	b.node.Bucket.Owned = &hubbucket.Owned{Cluster: "ours"}
+	b.node.Bucket = &hubbucket.Layers{Owned: &hubbucket.Owned{Cluster: "ours"}}
 	if err := pack.Own(t.Context(), b.stored, "", "ours"); err != nil {
 		t.Fatal(err)
 	}
