@@ -60,6 +60,7 @@ var table = map[string]rule{
 	"prefetch":                 {imports: []string{"fabric"}},
 
 	// Cores
+	"internal/traffic/delta":   {imports: []string{"storage"}},
 	"internal/traffic/slicing": {imports: []string{"storage"}},
 	"storage/chunk":            {imports: []string{"storage", "internal/base/bytesample"}},
 	"cache/evict":              {imports: []string{"storage"}, pure: true},
@@ -364,7 +365,7 @@ var hooks = []string{"internal/base/atomicfile", "internal/base/mountinfo", "int
 	"internal/base/bufpool", "internal/base/caller", "internal/traffic/observe", "internal/traffic/wanlimit", "internal/traffic/directread",
 	"internal/traffic/bottleneck", "internal/base/percore", "internal/traffic/slicing", "internal/base/stack", "internal/base/budget",
 	"internal/base/crash", "internal/base/invariant", "internal/base/inflight", "internal/base/throttle", "internal/base/partial",
-	"internal/base/hedge", "internal/traffic/transfer"}
+	"internal/base/hedge", "internal/traffic/transfer", "internal/traffic/delta"}
 
 // testOnly may be imported by any test, and by nothing else outside e2e.
 var testOnly = []string{
