@@ -8,6 +8,7 @@ import (
 
 	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
+	"github.com/spokefs/spokefs/internal/traffic/delta"
 	"github.com/spokefs/spokefs/internal/traffic/observe"
 	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
@@ -34,12 +35,13 @@ type flight struct {
 	used       int      // bytes that were read before the blob was stored
 	score      uint32
 	released   bool
-	direct     bool // it must come from the hub
-	spare      bool // only FillSpare wants it
-	once       bool // see ReadOnce
-	handedOver bool // a peer has asked this node to keep it
-	failures   int  // of peers
-	late       Peer // the peer that a reader has stopped waiting for
+	direct     bool       // it must come from the hub
+	spare      bool       // only FillSpare wants it
+	once       bool       // see ReadOnce
+	handedOver bool       // a peer has asked this node to keep it
+	failures   int        // of peers
+	base       delta.Base // may be nil
+	late       Peer       // the peer that a reader has stopped waiting for
 }
 
 // leaveLocked ends one reader's use of raw. If a reader never calls it, the buffer is garbage collected.
@@ -112,6 +114,10 @@ func (s *Store) fetch(req *request) {
 	s.inherit(req)
 	how := transfer.Of(req.ctx)
 	how.Direct = &transfer.DirectRead{}
+	how.Bases = s.basesOf(req)
+	if req.peer == nil {
+		req.lent = s.secureBases(req.ctx, req.class, how.Bases)
+	}
 	refs, ctx := req.Dequeued(), storage.WithQueueWatcher(req.ctx, req)
 	failure := errFetchEnded
 	for _, class := range [...]storage.Class{req.class, req.class, storage.Scrub} {
@@ -124,7 +130,9 @@ func (s *Store) fetch(req *request) {
 		}
 		// A repetition cannot be overtaken, and the budget has allowed its blobs already.
 		ctx, how.Essential = req.ctx, true
+		how.Bases = nil // a base may have been the cause
 	}
+	req.lent = nil
 	s.fail(req, failure)
 }
 

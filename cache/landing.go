@@ -5,6 +5,7 @@ import (
 
 	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
+	"github.com/spokefs/spokefs/internal/traffic/delta"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -57,6 +58,9 @@ func (l *landing) add(f *flight, b storage.Blob, err error, more bool) (mismatch
 	case err != nil:
 	case b.Form == storage.Raw:
 		a.raw, a.err = s.deps.Verify(b, nil)
+	case b.Form == delta.Form:
+		a.buf = bufpool.Get(int(min(f.ref.Len, storage.MaxRaw)))
+		a.raw, a.err = s.rebuild(b, l.req.lent, *a.buf)
 	default:
 		a.buf = bufpool.Get(int(min(f.ref.Len, storage.MaxRaw)))
 		a.raw, a.err = s.deps.Verify(b, (*a.buf)[:0])

@@ -19,7 +19,8 @@ type request struct {
 	peer    Peer // nil if it goes to blobs
 	class   storage.Class
 	flights []*flight
-	sent    bool // guarded by Pool.mu
+	lent    loans // for the deltas among its blobs
+	sent    bool  // guarded by Pool.mu
 }
 
 // Queued implements storage.QueueWatcher.

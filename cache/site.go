@@ -9,6 +9,7 @@ import (
 
 	"github.com/zeebo/xxh3"
 
+	"github.com/spokefs/spokefs/internal/traffic/delta"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -162,6 +163,7 @@ type PeerRequest struct {
 	Class storage.Class
 	Refs  []storage.Ref
 	Runs  []Run // nil, or as long as Refs
+	Bases delta.Bases
 	// Inherits means that the caller now owns the blobs. Nothing is fetched for it, and its reads do not count as use.
 	Inherits bool
 }
@@ -173,6 +175,9 @@ func (s *Store) ServeRequest(ctx context.Context, r PeerRequest, buf *[]byte, re
 	for i, ref := range r.Refs {
 		if !r.Inherits {
 			flights[i], _ = s.claimLocked(&b, ref, runAt(r.Runs, i), false)
+		}
+		if f := flights[i]; f != nil && f.base == nil {
+			f.base = r.Bases[ref]
 		}
 	}
 	s.flushLocked(ctx, &b, 1)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spokefs/spokefs/cache/evict"
 	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
+	"github.com/spokefs/spokefs/internal/traffic/delta"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -124,6 +125,7 @@ type Store struct {
 
 	// Guarded by pool.mu.
 	blobs       storage.Blobs
+	baseOf      func(storage.Ref) delta.Base // may be nil
 	flights     map[storage.Ref]*flight
 	inMemory    map[storage.Ref]*memoryBlob
 	spills      list.List     // of the blobs in memory that are to be written, oldest first

@@ -169,8 +169,9 @@ func printLink(s *admin.Status) {
 	if l == nil {
 		return
 	}
-	printf("saved %s by the cache, %s by deduplication, %s by compression\n", size(l.Down.SavedByCache+l.Up.SavedByCache),
-		size(l.Down.SavedByDeduplication+l.Up.SavedByDeduplication), size(l.Down.SavedByCompression+l.Up.SavedByCompression))
+	printf("saved %s by the cache, %s by deduplication, %s by compression, %s by deltas\n",
+		size(l.Down.SavedByCache+l.Up.SavedByCache), size(l.Down.SavedByDeduplication+l.Up.SavedByDeduplication),
+		size(l.Down.SavedByCompression+l.Up.SavedByCompression), size(l.Down.SavedByDeltas+l.Up.SavedByDeltas))
 	if l.Down.Rate > 0 || l.Up.Rate > 0 || l.EgressLimit > 0 {
 		printf("limit %s down, %s up; egress today %s\n",
 			rateLimit(l.Down.Rate), rateLimit(l.Up.Rate), egress(l.EgressToday, l.EgressLimit))

@@ -16,8 +16,10 @@ var spokeParts = map[string]rule{
 	}},
 	part("jobs"):      {imports: []string{part("env"), part("order"), "fabric"}},
 	part("locktable"): {imports: []string{"fabric", "fabric/namespace"}},
+	part("earlier"):   {imports: []string{"storage"}},
 	part("content"): {imports: []string{
-		"cache", "cache/journal", "fabric", "fabric/manifest", "fabric/namespace", "storage", "storage/chunk", "internal/base/bytesample",
+		part("earlier"), "cache", "cache/journal", "fabric", "fabric/manifest", "fabric/namespace", "storage", "storage/chunk",
+		"internal/base/bytesample",
 	}},
 	part("ahead"):     {imports: []string{part("content"), "cache", "fabric", "fabric/namespace", "prefetch/engine", "storage"}},
 	part("observers"): {imports: []string{"fabric", "fabric/namespace"}},

@@ -78,9 +78,15 @@ type training struct {
 
 // withTraining runs a test in the world of a seed. Odd seeds have durable=spoke.
 func withTraining(t *testing.T, seed uint64, test func(*training)) {
+	withTrainingAnd(t, seed, func(*world) {}, test)
+}
+
+// withTrainingAnd is withTraining, and lets adjust change the world before its spokes start.
+func withTrainingAnd(t *testing.T, seed uint64, adjust func(*world), test func(*training)) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, stop := context.WithCancel(context.Background())
 		tr := newTraining(ctx, t, seed)
+		adjust(tr.world)
 		defer time.AfterFunc(10*time.Minute, func() { panic(fmt.Sprintf("seed %d does not end", seed)) }).Stop()
 		defer tr.bg.Wait()
 		defer stop()

@@ -69,6 +69,9 @@ func (n *node) begin() error {
 		*s, j.Segment = n.w.config, 256<<10
 	}
 	cfg := config.Spoke{Cache: config.Size{Bytes: 4 << 20}, Journal: config.Size{Bytes: 4 << 20}}
+	if n.w.deltas != nil {
+		cfg.Cache.Bytes, cfg.Journal.Bytes = 32<<20, 32<<20
+	}
 	connector := func(string) spoke.Connector { return &conn{l: n.link, node: n, life: ctx} }
 	var err error
 	if p.server, err = spokenode.Open(cfg, connector, spokenode.Deps{Host: machine, Tune: tune}); err != nil {

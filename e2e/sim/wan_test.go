@@ -15,6 +15,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/wire"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -520,7 +521,11 @@ func (b blobs) carry(ctx context.Context, what string, args any, f func(ctx cont
 
 // Fetch implements storage.Blobs.
 func (b blobs) Fetch(ctx context.Context, class storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+	faults, bases := b.c.l.w.deltas, transfer.Of(ctx).Bases
 	return b.carry(ctx, "fetch", refs, func(ctx context.Context, s storage.Blobs) iter.Seq2[storage.Blob, error] {
+		if len(bases) > 0 {
+			return faults.fetch(ctx, s, class, refs, bases)
+		}
 		return s.Fetch(ctx, class, refs)
 	})
 }
@@ -541,6 +546,7 @@ func (b blobs) Put(ctx context.Context, class storage.Class, list []storage.Blob
 		b.c.l.upload(ctx, len(list[i].Data))
 	}
 	list = append([]storage.Blob(nil), list...)
+	b.c.l.w.deltas.strikePut(list)
 	_, err := session(ctx, b.c, "put", refs, func(ctx context.Context, s wire.Session) (struct{}, error) {
 		return struct{}{}, s.Blobs().Put(ctx, class, list)
 	})

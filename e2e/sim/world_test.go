@@ -50,6 +50,8 @@ type world struct {
 
 	ledger *ledger // nil in a seed without locks
 
+	deltas *deltaFaults // nil in a seed without deltas
+
 	writeBack  writeBack
 	complaints complaints
 	lasting    bool // the seed has one of lastingFaults

@@ -86,7 +86,7 @@ type HubCounts struct {
 
 // Flow accounts for one direction of a spoke's link to its hub, in bytes since the node started:
 //
-//	Socket ≈ Logical - Pending - SavedByCache - SavedByDeduplication - SavedByCompression + Surplus + Metadata
+//	Socket ≈ Logical - Pending - SavedByCache - SavedByDeduplication - SavedByDeltas - SavedByCompression + Surplus + Metadata
 //
 // The difference is the framing of HTTP/2 and TLS. Only Pending and Surplus can decrease.
 type Flow struct {
@@ -94,6 +94,7 @@ type Flow struct {
 	Pending              int64 `json:"pending"` // written and not yet published
 	SavedByCache         int64 `json:"saved_by_cache"`
 	SavedByDeduplication int64 `json:"saved_by_deduplication"`
+	SavedByDeltas        int64 `json:"saved_by_deltas"` // of chunks that crossed as what differs from an earlier version
 	SavedByCompression   int64 `json:"saved_by_compression"`
 	Surplus              int64 `json:"surplus"` // content transferred beyond what clients asked for
 	Metadata             int64 `json:"metadata"`

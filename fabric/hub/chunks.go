@@ -11,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/hub/internal/group"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/traffic/delta"
 	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/pack"
@@ -141,8 +142,14 @@ func (b blobs) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) i
 	if len(refs) > storage.MaxBatch {
 		return failed(storage.ErrInvalid)
 	}
-	whole := b.n.inFormsFor(b.id, b.recovering(ctx, b.n.fetch(b.n.readingFor(ctx, b.id), c, refs)))
-	return b.n.inSlices(transfer.Of(ctx).Slices, whole)
+	whole := func(refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+		return b.n.inFormsFor(b.id, b.recovering(ctx, b.n.fetch(b.n.readingFor(ctx, b.id), c, refs)))
+	}
+	how := transfer.Of(ctx)
+	if len(how.Bases) > 0 && b.n.deps.Hasher != nil {
+		return b.n.inDeltas(ctx, c, refs, how.Bases, whole)
+	}
+	return b.n.inSlices(how.Slices, whole(refs))
 }
 
 func (b blobs) FetchRange(ctx context.Context, c storage.Class, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error] {
@@ -170,9 +177,21 @@ func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) er
 	if n.space() != SpaceEnough && n.Leads() { // a follower's disk must not stop the others
 		return storage.ErrNoSpace
 	}
+	var bases delta.Assembly
+	if slices.ContainsFunc(list, isDelta) && n.deps.Hasher != nil {
+		var err error
+		list, err = n.rebuild(ctx, list, &bases)
+		if err != nil {
+			bases.Free()
+			return err
+		}
+	}
 	n.uploads.begin(n.deps.Boot())
 	err := n.deps.Packs.PutFor(ctx, c, pack.Owner(b.id), list)
 	n.uploads.end(!errors.Is(err, storage.ErrUnavailable) && !errors.Is(err, storage.ErrNoSpace), n.deps.Boot())
+	if err == nil { // otherwise the store may still be reading them
+		bases.Free()
+	}
 	return err
 }
 

@@ -29,7 +29,7 @@ func (s *Spoke) FileRuns(ctx context.Context, files []fabric.Ino) ([][]storage.R
 	for i := range contents {
 		ranges[i] = content.Range{Content: &contents[i], Len: contents[i].Size}
 	}
-	if err := s.content.FetchManifests(ctx, storage.Prefetch, ranges); err != nil {
+	if err := s.content.Prepare(ctx, storage.Prefetch, ranges); err != nil {
 		return nil, nil, err
 	}
 	blobs := make([][]storage.Ref, len(files))

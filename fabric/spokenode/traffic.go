@@ -31,6 +31,7 @@ type measured struct {
 	logical, pending int64
 	deduplicated     int64
 	raw, stored      int64 // content that was transferred, before and after compression
+	unchanged        int64 // the part of raw − stored that deltas saved
 	messages, shrunk int64 // all messages as transferred, and what compressing the metadata messages saved
 	socket           int64
 }
@@ -46,7 +47,8 @@ func advance(f admin.Flow, m measured) admin.Flow {
 	f.Pending = m.pending
 	f.Socket = m.socket
 	f.SavedByDeduplication = m.deduplicated
-	f.SavedByCompression = max(f.SavedByCompression, m.raw-m.stored+m.shrunk)
+	f.SavedByDeltas = m.unchanged
+	f.SavedByCompression = max(f.SavedByCompression, m.raw-m.stored-m.unchanged+m.shrunk)
 	f.Metadata = max(f.Metadata, m.messages+m.shrunk-m.stored)
 	unexplained := m.logical - m.pending - m.deduplicated - m.raw
 	f.SavedByCache = max(f.SavedByCache, unexplained)
@@ -80,6 +82,7 @@ func (t *traffic) flows(node *Node, client *wire.Client) (down, up admin.Flow) {
 	out.shrunk = w.ShrunkOut
 	out.socket = w.Sent
 	out.deduplicated = w.NotSent
+	in.unchanged, out.unchanged = w.UnchangedIn, w.UnchangedOut
 	t.down, t.up = advance(t.down, in), advance(t.up, out)
 	return t.down, t.up
 }

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/spokefs/spokefs/internal/traffic/delta"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -79,6 +80,27 @@ func (s *Server) admitPut(stream grpc.ServerStream) (*putAdmission, error) {
 		a.end()
 	}
 	return a, err
+}
+
+// admitBases reserves the memory in which the hub holds the bases of a fetch. If it returns nil, the fetch gets whole chunks. A read
+// that a client waits for prefers those to waiting for memory.
+func (s *Server) admitBases(ctx context.Context, class storage.Class, bases delta.Bases) *reservation {
+	var size int64
+	for ref := range bases {
+		size += int64(ref.Len)
+	}
+	if size == 0 {
+		return nil
+	}
+	size = min(size, delta.MaxAssembly)
+	who, budget := callerOf(ctx), s.uploads.budgetFor(size)
+	site := uploadSite{who.peer.Spoke, who.ns}
+	if class == storage.Demand {
+		memory, _ := budget.take(site, who.key, size)
+		return memory
+	}
+	memory, _, _ := budget.await(ctx, site, who.key, size)
+	return memory
 }
 
 func hasKey(ctx context.Context, key string) bool {

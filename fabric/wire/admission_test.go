@@ -27,7 +27,7 @@ type pausedBucket struct {
 }
 
 func (b *pausedBucket) Put(ctx context.Context, _ storage.Class, list []storage.Blob) error {
-	size := int64(storedSize(list))
+	size := int64(sentSize(list))
 	if size > smallPut {
 		b.held.Add(size)
 		defer b.held.Add(-size)
@@ -130,7 +130,7 @@ func TestManyUploadsIntoAPausedBucketStayWithinTheBudget(t *testing.T) {
 	w := newWorld(t, Config{})
 	hub := newCrowdedHub(t, w, memory)
 	large, small := w.batch(36, 60<<10), w.batch(1, 1000)
-	size := int64(storedSize(large))
+	size := int64(sentSize(large))
 	var sessions []*Conn
 	for n := range nodes {
 		sessions = append(sessions, w.node(t, n, fabric.VersionUploadQueue, hub.addr))
@@ -174,7 +174,7 @@ func TestManyUploadsIntoAPausedBucketStayWithinTheBudget(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if got, want := hub.bucket.stored.Load(), nodes*size+int64(storedSize(small)); got != want {
+	if got, want := hub.bucket.stored.Load(), nodes*size+int64(sentSize(small)); got != want {
 		t.Errorf("%d bytes stored, want %d", got, want)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
+	"github.com/spokefs/spokefs/internal/traffic/delta"
 	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
@@ -41,7 +42,10 @@ func (b blobs) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) i
 					}
 				}
 			}
-			request := &pb.FetchRequest{Class: uint32(c), Refs: putRefs(rest), Slices: putSlices(transfer.Of(ctx).Slices, rest)}
+			how := transfer.Of(ctx)
+			request := &pb.FetchRequest{
+				Class: uint32(c), Refs: putRefs(rest), Slices: putSlices(how.Slices, rest), Bases: how.Bases.Append(nil, rest),
+			}
 			return chunks.Fetch(ctx, request, grpc.CallContentSubtype(chunkCodec))
 		})
 }
@@ -188,7 +192,7 @@ func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) er
 		return ctx.Err()
 	}
 	gates := b.s.c.putGatesOf(b.s.ns)
-	if c != storage.Upload || storedSize(list) <= smallPut {
+	if c != storage.Upload || heldSize(list) <= smallPut {
 		leave, err := gates.small.enter(ctx, c)
 		if err != nil {
 			return err
@@ -196,7 +200,7 @@ func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) er
 		defer leave()
 		return b.putAdmitted(ctx, c, list, func() {})
 	}
-	sent, leave, err := gates.large.enter(ctx, storedSize(list))
+	sent, leave, err := gates.large.enter(ctx, heldSize(list), sentSize(list))
 	if err != nil {
 		return err
 	}
@@ -233,7 +237,16 @@ func (b blobs) putAdmitted(ctx context.Context, c storage.Class, list []storage.
 	}
 }
 
-func storedSize(list []storage.Blob) (bytes int) {
+// heldSize returns the memory that a Put takes at the hub.
+func heldSize(list []storage.Blob) (bytes int) {
+	for i := range list {
+		bytes += delta.Size(list[i])
+	}
+	return bytes
+}
+
+// sentSize returns the bytes of a Put's blobs on the link.
+func sentSize(list []storage.Blob) (bytes int) {
 	for i := range list {
 		bytes += len(list[i].Data)
 	}
@@ -248,7 +261,7 @@ func (b blobs) put(ctx context.Context, at *destination, l *lane, c storage.Clas
 	if err := at.node.negotiate(call); err != nil {
 		return err
 	}
-	call, asks := b.s.c.announcePut(call, at.node, storedSize(list))
+	call, asks := b.s.c.announcePut(call, at.node, heldSize(list))
 	stream, err := l.chunks.Put(call, grpc.CallContentSubtype(chunkCodec))
 	if err != nil {
 		return err
@@ -256,7 +269,6 @@ func (b blobs) put(ctx context.Context, at *destination, l *lane, c storage.Clas
 	if asks {
 		b.s.awaitTurn(at.node, stream)
 	}
-	n := &b.s.c.count
 	for i := range list {
 		f := &pb.PutFrame{Blob: putBlob(&list[i])}
 		if i == 0 {
@@ -265,9 +277,7 @@ func (b blobs) put(ctx context.Context, at *destination, l *lane, c storage.Clas
 		if err := stream.Send(f); err != nil {
 			break // the error is read below
 		}
-		n.blobOut.Add(1)
-		n.rawOut.Add(int64(list[i].Ref.Len))
-		n.storedOut.Add(int64(len(list[i].Data)))
+		b.s.c.count.countBlobOut(list[i])
 	}
 	sent()
 	if at.follows {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spokefs/spokefs/internal/base/stack"
 	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
+	"github.com/spokefs/spokefs/internal/traffic/delta"
 	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
@@ -36,7 +37,16 @@ func (c chunksServer) Fetch(r *pb.FetchRequest, stream pb.Chunks_FetchServer) er
 	if err != nil {
 		return err
 	}
-	ctx := transfer.With(stream.Context(), transfer.Request{Slices: wanted, Spent: bottleneck.Begin(nil)})
+	bases, err := delta.DecodeBases(r.Bases, refs)
+	if err != nil {
+		return storage.ErrInvalid
+	}
+	how := transfer.Request{Slices: wanted, Spent: bottleneck.Begin(nil)}
+	if memory := c.s.admitBases(stream.Context(), class, bases); memory != nil {
+		defer memory.release()
+		how.Bases = bases
+	}
+	ctx := transfer.With(stream.Context(), how)
 	return c.reply(ctx, stream, class, callerOf(ctx).blobs.Fetch(ctx, class, refs))
 }
 
@@ -138,11 +148,11 @@ func (c chunksServer) Put(stream pb.Chunks_PutServer) error {
 		if total++; err != nil || total > min(want, storage.MaxBatch) {
 			return storage.ErrInvalid
 		}
-		if err := admission.receive(len(b.Data), want-total); err != nil {
+		if err := admission.receive(delta.Size(b), want-total); err != nil {
 			return err
 		}
 		part, held = append(part, b), append(held, f)
-		if size += len(b.Data); size >= c.s.cfg.MaxBatch {
+		if size += delta.Size(b); size >= c.s.cfg.MaxBatch {
 			if err := flush(); err != nil {
 				return err
 			}

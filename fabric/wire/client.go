@@ -20,6 +20,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/internal/base/bufpool"
+	"github.com/spokefs/spokefs/internal/traffic/delta"
 	"github.com/spokefs/spokefs/internal/traffic/directread"
 	"github.com/spokefs/spokefs/internal/traffic/slicing"
 	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
@@ -56,12 +57,21 @@ type counters struct {
 	rawIn, storedIn, rawOut, storedOut, blobIn            atomic.Int64
 	blobOut, dials                                        atomic.Int64
 	messagesIn, messagesOut, shrunkIn, shrunkOut, notSent atomic.Int64
+	unchangedIn, unchangedOut                             atomic.Int64
 }
 
 func (n *counters) countBlobIn(b storage.Blob) {
 	n.blobIn.Add(1)
 	n.rawIn.Add(slicing.RawSize(b))
 	n.storedIn.Add(int64(len(b.Data)))
+	n.unchangedIn.Add(int64(delta.Size(b) - len(b.Data)))
+}
+
+func (n *counters) countBlobOut(b storage.Blob) {
+	n.blobOut.Add(1)
+	n.rawOut.Add(int64(b.Ref.Len))
+	n.storedOut.Add(int64(len(b.Data)))
+	n.unchangedOut.Add(int64(delta.Size(b) - len(b.Data)))
 }
 
 // Stats counts what a client has done, including its direct reads. Bytes are measured on the sockets, including TLS. Raw
@@ -76,9 +86,10 @@ type Stats struct {
 	RawOut         int64
 	StoredOut      int64
 
-	MessagesIn, MessagesOut int64 // bytes of all messages as transferred, blobs included
-	ShrunkIn, ShrunkOut     int64 // bytes by which compression shrank the messages other than blobs
-	NotSent                 int64 // raw bytes of blobs that the hub turned out to have
+	MessagesIn, MessagesOut   int64 // bytes of all messages as transferred, blobs included
+	ShrunkIn, ShrunkOut       int64 // bytes by which compression shrank the messages other than blobs
+	NotSent                   int64 // raw bytes of blobs that the hub turned out to have
+	UnchangedIn, UnchangedOut int64 // the part of Raw − Stored that deltas have saved
 }
 
 // Stats returns the counts.
@@ -92,7 +103,8 @@ func (c *Client) Stats() Stats {
 		BlobsIn: n.blobIn.Load(), RawIn: n.rawIn.Load(), StoredIn: n.storedIn.Load(),
 		BlobsOut: n.blobOut.Load(), RawOut: n.rawOut.Load(), StoredOut: n.storedOut.Load(),
 		MessagesIn: n.messagesIn.Load(), MessagesOut: n.messagesOut.Load(),
-		ShrunkIn: n.shrunkIn.Load(), ShrunkOut: n.shrunkOut.Load(), NotSent: n.notSent.Load()}
+		ShrunkIn: n.shrunkIn.Load(), ShrunkOut: n.shrunkOut.Load(), NotSent: n.notSent.Load(),
+		UnchangedIn: n.unchangedIn.Load(), UnchangedOut: n.unchangedOut.Load()}
 }
 
 // Dial returns a client of the hub whose nodes are at addrs (host:port). It discovers other hub nodes when they lead,

@@ -81,7 +81,9 @@ func (b blobs) fetchDirect(
 	ctx context.Context, c storage.Class, refs []storage.Ref, got map[storage.Ref]bool, yield func(storage.Blob, error) bool,
 ) (more bool) {
 	direct, n := b.s.c.cfg.Direct, &b.s.c.count
-	if direct == nil || len(refs) == 0 || transfer.Of(ctx).Slices != nil { // only the hub can cut slices
+	how := transfer.Of(ctx)
+	needsHub := how.Slices != nil || len(how.Bases) > 0 // only the hub can make slices and deltas
+	if direct == nil || len(refs) == 0 || needsHub {
 		return true
 	}
 	for blob := range direct.Fetch(ctx, b.s.ns, c, refs, b.s.locate) {

@@ -13,6 +13,7 @@ type linkGauge struct {
 	started  time.Time  // the meters' times count from here
 	rtt      shortest
 	up, down inflight.Meter
+	fastest  struct{ up, down float64 } // the highest rates that estimate has found
 }
 
 // noteCall records how long a call took.
@@ -46,7 +47,17 @@ func (g *linkGauge) estimate(now time.Time) (rtt time.Duration, up, down infligh
 		return g.rtt.value, up, down
 	}
 	at, period := now.Sub(g.started), ratePeriod(g.rtt.value)
-	return g.rtt.value, g.up.Flow(at, period), g.down.Flow(at, period)
+	up, down = g.up.Flow(at, period), g.down.Flow(at, period)
+	g.fastest.up = max(g.fastest.up, up.Rate)
+	g.fastest.down = max(g.fastest.down, down.Rate)
+	return g.rtt.value, up, down
+}
+
+// highestRates returns the most that the link has carried in each direction, in bytes per second.
+func (g *linkGauge) highestRates() (up, down float64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.fastest.up, g.fastest.down
 }
 
 // ratePeriod returns the time over which a rate is measured. A shorter one would measure bursts into the sockets' buffers.
@@ -96,7 +107,9 @@ func lanesFor(f inflight.Flow, rtt time.Duration, window int32, most int) int {
 }
 
 // link returns the link's round-trip time and its recent traffic.
-func (c *Client) link() (rtt time.Duration, up, down inflight.Flow) { return c.gauge.estimate(time.Now()) }
+func (c *Client) link() (rtt time.Duration, up, down inflight.Flow) {
+	return c.gauge.estimate(time.Now())
+}
 
 // mostBulkConns leaves the first connection for demand reads.
 func (c *Client) mostBulkConns() int { return max(c.cfg.MaxContentConns-1, 1) }

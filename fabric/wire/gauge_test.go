@@ -94,7 +94,7 @@ func TestUploadGate(t *testing.T) {
 				ctx = second
 			}
 			go func() {
-				if sent, leave, err := g.enter(ctx, 16<<20); err == nil {
+				if sent, leave, err := g.enter(ctx, 16<<20, 16<<20); err == nil {
 					turns <- turn{n, sent, leave}
 				}
 			}()

@@ -46,7 +46,7 @@ func TestWhenTheLinkIsTheLimit(t *testing.T) {
 			for range 32 {
 				time.Sleep(c.seal)
 				puts.Go(func() {
-					sent, leave, _ := g.enter(t.Context(), batch)
+					sent, leave, _ := g.enter(t.Context(), batch, batch)
 					time.Sleep(c.send)
 					sent()
 					time.Sleep(c.store)

@@ -53,9 +53,9 @@ func (g *uploadGate) enqueueLocked(p *waitingPut) {
 // smallPut is the size up to which a Put does not wait for large ones, in bytes. Somebody usually waits for it.
 const smallPut = 1 << 20
 
-// enter waits for a turn to send size bytes. sent must be called when the last byte has been sent and leave when the Put
-// has ended; leave implies sent.
-func (g *uploadGate) enter(ctx context.Context, size int) (sent func(), leave func(stored bool), err error) {
+// enter waits for the turn of a Put that takes size bytes at the hub, and onLink on its way there. sent must be called when the
+// last byte has been sent and leave when the Put has ended; leave implies sent.
+func (g *uploadGate) enter(ctx context.Context, size, onLink int) (sent func(), leave func(stored bool), err error) {
 	p := &waitingPut{upload: ctx.Done(), size: size, turn: make(chan struct{})}
 	g.update(func() { g.enqueueLocked(p) })
 	var began, sentAt time.Time
@@ -64,7 +64,7 @@ func (g *uploadGate) enter(ctx context.Context, size int) (sent func(), leave fu
 		g.update(func() {
 			g.sending--
 			sentAt = time.Now()
-			g.use.count(size, sentAt.Sub(began))
+			g.use.count(onLink, sentAt.Sub(began))
 		})
 	})
 	leave = func(stored bool) {

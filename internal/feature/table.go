@@ -64,6 +64,8 @@ var (
 	SpokeRemoval    = add(14, "[removing a spoke](spokes.md#revoking-a-spoke)")
 	ClockCorrection = add(14, "a namespace's time [follows a corrected clock](runbook.md#spokefsclockwrong)",
 		"a clock that was ahead once does not leave file times in the future")
-	SavedQuotas  = add(14, "a restore [brings quotas back](snapshots.md#getting-files-back)", "a restored directory gets its quota back")
+	SavedQuotas = add(14, "a restore [brings quotas back](snapshots.md#getting-files-back)", "a restored directory gets its quota back")
+	Deltas      = add(14, "[only the changed weights cross the link](link.md#versions-of-a-model)",
+		"only the changed weights of a model cross the link")
 	MovedImports = add(14, "`import --finish` [follows a renamed directory](import.md#migrating-away-from-the-source)")
 )

@@ -90,6 +90,11 @@ func (h *Hasher) Verify(b storage.Blob, dst []byte) (raw []byte, err error) {
 	return raw, nil
 }
 
+// Decompress is Codec.Decompress.
+func (h *Hasher) Decompress(b storage.Blob, dst []byte) ([]byte, error) {
+	return h.codec.Decompress(b, dst)
+}
+
 // Slice returns the wanted blocks of a chunk with their proof, or ErrCorrupt. It may decompress into scratch. The proof has the
 // hashes of all other blocks, so verifying the slice verifies the chunk without hashing those again.
 func (h *Hasher) Slice(b storage.Blob, wanted slicing.Mask, scratch []byte) (storage.Blob, error) {

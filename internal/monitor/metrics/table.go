@@ -166,10 +166,11 @@ var wanMetrics = section{"WAN",
 			perFlow(func(f *admin.Flow) float64 { return float64(f.Socket) })},
 		{"wan_logical_bytes_total", counter, "direction", "Bytes that clients read (down) and wrote (up).",
 			perFlow(func(f *admin.Flow) float64 { return float64(f.Logical) })},
-		{"wan_saved_bytes_total", counter, "direction by", "Bytes kept off the link by cache, deduplication and compression.",
+		{"wan_saved_bytes_total", counter, "direction by", "Bytes kept off the link by cache, deduplication, deltas and compression.",
 			eachFlow(func(f *admin.Flow, direction string, out samples) {
 				out.add(float64(f.SavedByCache), direction, "cache")
 				out.add(float64(f.SavedByDeduplication), direction, "deduplication")
+				out.add(float64(f.SavedByDeltas), direction, "deltas")
 				out.add(float64(f.SavedByCompression), direction, "compression")
 			})},
 		{"wan_metadata_bytes_total", counter, "direction", "Bytes of messages other than file content, before compression.",

@@ -18,6 +18,7 @@ const (
 	opFetch   = 'F'
 	opRuns    = 'G' // a fetch that names the runs
 	opInherit = 'I' // a fetch of what is cached, by the new owner
+	opBases   = 'D' // a fetch that names the runs, and the bases for deltas
 	opPacket  = 'P' // of memberlist
 	opStream  = 'S' // the rest of the connection is memberlist's
 	opService = 'R' // the rest of the connection is a Service's

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/cache"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -53,6 +54,9 @@ func (p namespacePeer) FetchRuns(
 ) iter.Seq2[storage.Blob, error] {
 	if p.started.IsZero() {
 		return p.Fetch(ctx, c, refs)
+	}
+	if len(transfer.Of(ctx).Bases) > 0 { // they exist only at a cluster version that all nodes support
+		return p.fetch(ctx, opBases, c, refs, runs)
 	}
 	return p.fetch(ctx, opRuns, c, refs, runs)
 }

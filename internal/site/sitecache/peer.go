@@ -96,6 +96,9 @@ func (p namespacePeer) fetch(
 		for _, run := range runs {
 			request = binary.BigEndian.AppendUint64(request, uint64(run))
 		}
+		if op == opBases {
+			request = appendBases(request, transfer.Of(ctx).Bases, refs)
+		}
 		if w := storage.QueueWatcherOf(ctx); w != nil { // it may be queued at the peer, where a reader's own request would not be
 			defer time.AfterFunc(waitingEvery, w.Queued).Stop()
 		}

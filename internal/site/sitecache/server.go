@@ -69,7 +69,7 @@ func (s *Site) serveConn(raw net.Conn) {
 			break
 		}
 		switch c.SetReadDeadline(time.Now().Add(requestTime)); op[0] {
-		case opFetch, opRuns, opInherit:
+		case opFetch, opRuns, opBases, opInherit:
 			err = s.serveFetch(batching, op[0])
 		case opPacket:
 			err = s.takePacket(c)
@@ -132,12 +132,16 @@ func readFetch(r io.Reader, op byte) (f fetchRequest, err error) {
 		}
 		f.Refs = append(f.Refs, ref)
 	}
-	if f.Inherits = op == opInherit; op != opRuns {
+	f.Inherits = op == opInherit
+	if op != opRuns && op != opBases {
 		return f, nil
 	}
 	_, err = io.ReadFull(r, p[:8*n])
 	for run := range slices.Chunk(p[:8*n], 8) {
 		f.Runs = append(f.Runs, cache.Run(binary.BigEndian.Uint64(run)))
+	}
+	if err == nil && op == opBases {
+		f.Bases, err = readBases(r, f.Refs)
 	}
 	return f, err
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
+	"github.com/spokefs/spokefs/internal/traffic/delta"
 	"github.com/spokefs/spokefs/internal/traffic/slicing"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -19,6 +20,8 @@ type Request struct {
 
 	// Slices has the blocks that are needed of each chunk. A source that knows no slices yields whole chunks.
 	Slices slicing.Wanted
+	// Bases has older bytes that the reader has, for some of the chunks. A source may then yield those chunks as deltas.
+	Bases delta.Bases
 	// ReadOnce has the chunks that will be released after one read. The cache keeps those in memory while that has room.
 	ReadOnce map[storage.Ref]bool
 	// Essential means that the WAN budget must not refuse the transfer.

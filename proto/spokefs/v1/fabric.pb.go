@@ -9,11 +9,12 @@
 package spokefsv1
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -2739,6 +2740,7 @@ type FetchRequest struct {
 	Class         uint32                 `protobuf:"varint,1,opt,name=class,proto3" json:"class,omitempty"`
 	Refs          []byte                 `protobuf:"bytes,2,opt,name=refs,proto3" json:"refs,omitempty"`              // 36 bytes each
 	Slices        []uint64               `protobuf:"fixed64,3,rep,packed,name=slices,proto3" json:"slices,omitempty"` // empty, or the wanted blocks of each ref
+	Bases         []byte                 `protobuf:"bytes,4,opt,name=bases,proto3" json:"bases,omitempty"`            // empty, or the base of each ref: docs/protocols/wire.md
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2790,6 +2792,13 @@ func (x *FetchRequest) GetRefs() []byte {
 func (x *FetchRequest) GetSlices() []uint64 {
 	if x != nil {
 		return x.Slices
+	}
+	return nil
+}
+
+func (x *FetchRequest) GetBases() []byte {
+	if x != nil {
+		return x.Bases
 	}
 	return nil
 }
@@ -3263,11 +3272,12 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\x06inodes\x18\x03 \x01(\x03R\x06inodes\x12\x1f\n" +
 	"\vfree_inodes\x18\x04 \x01(\x03R\n" +
 	"freeInodes\"\x0e\n" +
-	"\fCloseRequest\"P\n" +
+	"\fCloseRequest\"f\n" +
 	"\fFetchRequest\x12\x14\n" +
 	"\x05class\x18\x01 \x01(\rR\x05class\x12\x12\n" +
 	"\x04refs\x18\x02 \x01(\fR\x04refs\x12\x16\n" +
-	"\x06slices\x18\x03 \x03(\x06R\x06slices\"]\n" +
+	"\x06slices\x18\x03 \x03(\x06R\x06slices\x12\x14\n" +
+	"\x05bases\x18\x04 \x01(\fR\x05bases\"]\n" +
 	"\x11FetchRangeRequest\x12\x14\n" +
 	"\x05class\x18\x01 \x01(\rR\x05class\x12\x12\n" +
 	"\x04root\x18\x02 \x01(\fR\x04root\x12\x10\n" +

@@ -133,7 +133,7 @@ func (s *Source) fetch(ctx context.Context, urgent bool, ranges []engine.Range) 
 		parts[i] = content.Range{Content: &contents[i], Off: r.Off, Len: r.Len}
 		s.setContent(r.Ino, &contents[i])
 	}
-	if err := s.content.FetchManifests(ctx, class, parts); err != nil {
+	if err := s.content.Prepare(ctx, class, parts); err != nil {
 		return engine.Result{}, err
 	}
 	if last := parts[len(parts)-1]; urgent && last.Off+last.Len < last.Content.Size && !last.Content.Root.IsZero() {

@@ -65,15 +65,20 @@ func (s *Store) readBase(ctx context.Context, c *namespace.Content, dst []byte, 
 		clear(dst)
 		return nil
 	}
-	n := int64(len(dst))
+	return s.readChunks(ctx, Range{c, off, int64(len(dst))}, dst, class, r)
+}
+
+// readChunks fills dst from a range that lies within a manifest.
+func (s *Store) readChunks(ctx context.Context, in Range, dst []byte, class storage.Class, r *Reader) error {
+	c, off := in.Content, in.Off
 	if !s.hasNode(c.Root) {
-		if err := s.fetchRoot(ctx, class, c, off, n, r); err != nil {
+		if err := s.fetchRoot(ctx, class, c, off, in.Len, r); err != nil {
 			return err
 		}
 	}
 	var few [24]cache.Part
 	parts := few[:0]
-	err := s.walk(s.source(ctx), Range{c, off, n}, func(e manifest.Extent, run cache.Run) bool {
+	err := s.walk(s.source(ctx), in, func(e manifest.Extent, run cache.Run) bool {
 		if part := dst[e.Off-off:][:e.Len]; e.Ref.IsZero() {
 			clear(part)
 		} else {
@@ -85,7 +90,14 @@ func (s *Store) readBase(ctx context.Context, c *namespace.Content, dst []byte, 
 		return err
 	}
 	parts = s.readSlices(ctx, parts, r)
-	return s.cache.ReadParts(ctx, class, parts, func() { missed(r, requestedBytes(parts)) })
+	file := s.remember(c)
+	s.expect(file, in)
+	return s.cache.ReadParts(ctx, class, parts, func() {
+		if file != nil && s.fetchesDeltas() {
+			s.searchOnce(file, storage.ReadAhead)
+		}
+		missed(r, requestedBytes(parts))
+	})
 }
 
 // requestedBytes returns the length of the chunks that a read has asked for itself.

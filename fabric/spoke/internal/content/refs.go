@@ -92,6 +92,15 @@ type Range struct {
 	Off, Len int64
 }
 
+// Prepare readies ranges whose chunks are about to be fetched: it fetches their manifest nodes, and finds the bases for deltas.
+func (s *Store) Prepare(ctx context.Context, class storage.Class, ranges []Range) error {
+	if err := s.FetchManifests(ctx, class, ranges); err != nil {
+		return err
+	}
+	s.expectRanges(ctx, class, ranges)
+	return nil
+}
+
 // FetchManifests fetches the manifest nodes that cover the ranges, in one round trip for each level of the trees.
 func (s *Store) FetchManifests(ctx context.Context, class storage.Class, ranges []Range) error {
 	type subtree struct {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/spokefs/spokefs/fabric/spoke/internal/earlier"
 	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -14,6 +15,7 @@ type block struct {
 	buf      *[]byte // nil once no blob points into it, or if it must not be reused
 	chunks   [][]byte
 	places   []chunkPlace   // one per chunk
+	match    *earlier.Match // if not nil, the chunks stay raw until deltaBlobs has tried them
 	blobs    []storage.Blob // one per chunk, set by seal
 	uncached int            // how many of them were not in the cache before
 	sealed   chan struct{}  // nil if it was sealed at once
@@ -56,7 +58,7 @@ func (s *Store) seal(b *block) {
 	filter := compressionFilter{dense: dense}
 	for i, raw := range b.chunks {
 		switch {
-		case filter.isHopeless(raw):
+		case b.match != nil || filter.isHopeless(raw):
 			b.blobs[i] = storage.Blob{Ref: s.hasher.Chunk(raw), Kind: storage.Chunk, Form: storage.Raw, Data: raw}
 		case dense:
 			b.blobs[i] = s.hasher.SealDense(raw, *scratch, newest)

@@ -4,12 +4,14 @@
 package content
 
 import (
+	"context"
 	"runtime"
 	"sync/atomic"
 
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/earlier"
 	"github.com/spokefs/spokefs/internal/base/budget"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
@@ -28,6 +30,10 @@ type Config struct {
 	Crowded func()
 	// DenseForm returns the newest form that the hub takes, and reports whether fewer bytes are worth CPU time now.
 	DenseForm func() (newest storage.Form, worthIt bool)
+	// DeltasPay reports for each direction whether chunks should cross the link as deltas. The default says no.
+	DeltasPay func() (up, down bool)
+	// Go runs a function in a goroutine that the owner ends and waits for when it stops. It is needed if deltas pay.
+	Go func(func(context.Context))
 	// Offer, if set, takes the runs of blobs that have been written and cached. It must not wait.
 	Offer func(runs [][]storage.Ref)
 }
@@ -41,6 +47,10 @@ type Store struct {
 	nodes   nodeCache
 	slices  sliceTable
 
+	recent       earlier.Recent
+	places       earlier.Places
+	searchFailed atomic.Bool // the latest file whose samples were fetched had no earlier version
+
 	sealers      chan struct{} // semaphore for blocks that are being hashed and compressed
 	uploading    atomic.Int64  // stored bytes of the batches in flight
 	reserveInUse atomic.Bool   // see reserveBlocks
@@ -48,6 +58,9 @@ type Store struct {
 
 // New returns a Store.
 func New(cfg Config, h *chunk.Hasher, c *cache.Store, j *journal.Journal) *Store {
+	if cfg.DeltasPay == nil {
+		cfg.DeltasPay = func() (up, down bool) { return false, false }
+	}
 	return &Store{
 		cfg: cfg, hasher: h, cache: c, journal: j, nodes: nodeCache{limit: cfg.Nodes}, sealers: make(chan struct{}, runtime.GOMAXPROCS(0)),
 	}

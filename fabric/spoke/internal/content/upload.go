@@ -9,6 +9,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/earlier"
 	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
@@ -38,6 +39,7 @@ func (s *Store) chunks(ctx context.Context, v *Version, store Putter, all bool) 
 	c := chunker{s: s, ctx: ctx, v: v, src: s.source(ctx), all: all, out: s.newSender(ctx, store, v.Sent)}
 	defer c.out.close()
 	c.site = s.newOfferer()
+	c.matcher = s.newMatcher(v)
 	if v.Over.bytes() >= minAdopted {
 		c.adopter = &adopter{s: s}
 	}
@@ -64,7 +66,10 @@ func (s *Store) chunks(ctx context.Context, v *Version, store Putter, all bool) 
 	if err := c.out.finish(tree.Nodes); err != nil {
 		return namespace.Content{}, err
 	}
-	return namespace.Content{Size: tree.Size, Used: tree.Used, Root: tree.Root}, nil
+	uploaded := namespace.Content{Size: tree.Size, Used: tree.Used, Root: tree.Root}
+	s.recent.Forget(base.Root) // or a file that changes often would displace all others
+	s.remember(&uploaded)
+	return uploaded, nil
 }
 
 // chunker cuts the changed parts of a version into chunks.
@@ -77,6 +82,7 @@ type chunker struct {
 	out       *sender
 	site      *offerer
 	adopter   *adopter      // nil for a small upload
+	matcher   *matcher      // nil unless deltas may pay
 	unoffered []placedChunk // sealed, oldest first
 	sealing   []*block      // oldest first
 	extents   []manifest.Extent
@@ -175,7 +181,9 @@ func (c *chunker) region(off int64) (int64, error) {
 		if off, ended, err = c.cut(b, cutter); err != nil {
 			return 0, err
 		}
-		if c.sealing = append(c.sealing, b); ended {
+		b.match = c.matcher.matchOf(c.ctx, c.v, b)
+		c.sealing = append(c.sealing, b)
+		if ended {
 			c.s.seal(b)
 		} else {
 			c.s.sealInBackground(b)
@@ -285,6 +293,9 @@ func (c *chunker) collect(keep int) error {
 		off := b.off
 		for i, blob := range b.blobs {
 			c.extents = append(c.extents, manifest.Extent{Off: off, Len: int64(blob.Ref.Len), Ref: blob.Ref})
+			if b.match != nil {
+				c.s.places.Put(blob.Ref, earlier.Place{Match: b.match, Off: off})
+			}
 			off += int64(blob.Ref.Len)
 			c.unoffered = append(c.unoffered, placedChunk{blob.Ref, b.places[i]})
 			if err := c.out.add(blob); err != nil {

@@ -50,6 +50,15 @@ func (w *Writer) denseForm() (newest storage.Form, worthIt bool) {
 	return newest, link != nil && link.LinkIsLimit()
 }
 
+// deltasPay implements content.Config.DeltasPay.
+func (w *Writer) deltasPay() (up, down bool) {
+	link, ok := w.Hub.Current().Blobs.(interface{ DeltasPay() (up, down bool) })
+	if !ok || !w.ClusterHas(feature.Deltas) {
+		return false, false
+	}
+	return link.DeltasPay()
+}
+
 // leastUploadWindow is what may be in flight to a far hub before the link has been measured, in bytes.
 const leastUploadWindow = 256 << 20
 
@@ -94,7 +103,7 @@ func (w *Writer) PutWith(ctx context.Context, put func(storage.Blobs) error) err
 	for {
 		ss, err := w.Hub.AwaitSession(ctx)
 		if err == nil {
-			err = put(timedBlobs{ss.Blobs, w})
+			err = put(w.content.WithDeltas(timedBlobs{ss.Blobs, w}))
 		}
 		if err == nil {
 			w.stored.Add(1)

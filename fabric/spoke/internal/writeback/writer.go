@@ -105,8 +105,11 @@ func New(cfg Config, d Deps, store content.Config) *Writer {
 	store.UploadBatch = cfg.UploadBatch
 	store.UploadWindow = w.uploadWindow
 	store.DenseForm = w.denseForm
+	store.DeltasPay = w.deltasPay
+	store.Go = func(run func(context.Context)) { w.Go(func() { run(w.Ctx) }) }
 	store.Crowded = func() { w.batcher.Flush() }
 	w.content = content.New(store, w.Hasher, w.Chunks, w.Journal.Journal)
+	w.Chunks.SetBases(w.content.TakeBase)
 	w.batcher = content.NewBatcher(w.Ctx, content.BatchConfig{
 		Bytes: cfg.Bundle, Batches: cfg.Bundles, Quiet: cfg.Quiet, Store: w.putBlobs, Go: w.Go,
 		Busy: func() bool { return len(w.chunking)+len(w.following) > 0 },

@@ -302,6 +302,7 @@ export interface Flow {
   pending: number;
   saved_by_cache: number;
   saved_by_deduplication: number;
+  saved_by_deltas: number;
   saved_by_compression: number;
   surplus: number;
   metadata: number;

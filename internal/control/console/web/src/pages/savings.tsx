@@ -10,7 +10,7 @@ import { Field, type Values } from "../ui/form";
 import { Card, Empty, Failures, Forbidden, Load, Name, PageHeader, Stat, Stats, type Tone } from "../ui/layout";
 import { Table } from "../ui/table";
 
-const fields = ["logical", "pending", "saved_by_cache", "saved_by_deduplication", "saved_by_compression", "surplus", "metadata", "socket"] as const;
+const fields = ["logical", "pending", "saved_by_cache", "saved_by_deduplication", "saved_by_compression", "surplus", "metadata", "socket", "saved_by_deltas"] as const;
 type Flow = Record<(typeof fields)[number], number>;
 type Direction = "download" | "upload";
 
@@ -92,6 +92,7 @@ function Waterfall({ flow, asked }: { flow: Flow; asked: string }) {
     ["Not yet published", -flow.pending],
     ["Saved by the cache", -flow.saved_by_cache],
     ["Saved by deduplication", -flow.saved_by_deduplication],
+    ["Saved by deltas", -flow.saved_by_deltas],
     ["Saved by compression", -flow.saved_by_compression],
     ["Sent but not asked for", flow.surplus],
   ];

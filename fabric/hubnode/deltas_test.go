@@ -1,0 +1,173 @@
+package hubnode
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/spokefs/spokefs/e2e/local"
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/fsutil"
+	"github.com/spokefs/spokefs/fabric/spokenode"
+	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/storage"
+)
+
+const modelSize = 24 << 20
+
+// farSite starts the nodes of a spoke behind a link on which deltas pay.
+func (n *testNode) farSite(t *testing.T, name string, count int) (nodes []*testNode) {
+	t.Helper()
+	token := n.tokenOf(t, name, count, system.Grant{Namespace: "main"})
+	for range count {
+		text := fmt.Sprintf("[spoke]\ndata = %q\nwan = '6ms,800mbit'\n", t.TempDir())
+		if count > 1 {
+			text += "[spoke.peer]\nlisten = '127.0.0.1:0'\n"
+		}
+		cfg, err := config.Parse("test", []byte(text))
+		must(t, err)
+		must(t, spokenode.Join(t.Context(), cfg.Spoke.Data, token, thisMachine))
+		s := &testNode{cfg: cfg}
+		t.Cleanup(s.stop)
+		s.start(t)
+		nodes = append(nodes, s)
+	}
+	for _, s := range nodes {
+		eventually(t, "the nodes meet", func() bool { return count == 1 || len(s.remote.Peers().Members()) == count })
+	}
+	return nodes
+}
+
+func (n *testNode) saveModel(t *testing.T, name string, weights []byte) {
+	t.Helper()
+	must(t, fsutil.ReplaceFile(t.Context(), n.root(t), name, bytes.NewReader(weights)))
+	must(t, n.spoke.Namespaces()["main"].FlushAll(t.Context()))
+}
+
+func (n *testNode) loadModel(t *testing.T, name string, want []byte) {
+	t.Helper()
+	var got bytes.Buffer
+	must(t, fsutil.ReadFile(t.Context(), n.root(t), name, &got))
+	if !bytes.Equal(got.Bytes(), want) {
+		t.Errorf("%s is read with other bytes", name)
+	}
+}
+
+// warmModel fetches a file as 'spokefs warm' does.
+func (n *testNode) warmModel(t *testing.T, name string) {
+	t.Helper()
+	a, err := n.root(t).Lookup(t.Context(), fabric.RootIno, name)
+	must(t, err)
+	main := n.spoke.Namespaces()["main"]
+	refs, runs, err := main.FileRuns(t.Context(), []fabric.Ino{a.Ino})
+	must(t, err)
+	_, err = main.Cache().FillRuns(t.Context(), storage.Prefetch, refs[0], runs[0], 0)
+	must(t, err)
+}
+
+// linkUse returns what do has added to the nodes' links in both directions, and what deltas have saved there, as shares of a model.
+func linkUse(nodes []*testNode, do func()) (crossed, saved float64) {
+	count := func(sign float64) {
+		for _, n := range nodes {
+			link := n.remote.Link()
+			for _, f := range []admin.Flow{link.Up, link.Down} {
+				crossed += sign * float64(f.Socket) / modelSize
+				saved += sign * float64(f.SavedByDeltas) / modelSize
+			}
+		}
+	}
+	count(-1)
+	do()
+	count(1)
+	return crossed, saved
+}
+
+func TestOnlyTheChangedWeightsCrossTheLink(t *testing.T) {
+	t.Parallel()
+	h := hubWithMain(t, t.TempDir())
+	must(t, h.Raise(t.Context()))
+	west, east := h.farSite(t, "west", 1), h.farSite(t, "east", 1)
+	weights := local.Weights(1, modelSize, 2)
+	west[0].saveModel(t, "first", weights)
+	east[0].loadModel(t, "first", weights)
+	for i, c := range []struct {
+		what, name string
+		before     func()
+	}{
+		{"another name", "second", func() {}},
+		{"a replaced file", "second", func() {}},
+		{"removed versions", "third", func() {
+			must(t, fsutil.RemoveAll(t.Context(), west[0].root(t), "first"))
+			must(t, fsutil.RemoveAll(t.Context(), west[0].root(t), "second"))
+		}},
+	} {
+		c.before()
+		weights = local.Step(uint64(i), weights, 0.01)
+		up, savedUp := linkUse(west, func() { west[0].saveModel(t, c.name, weights) })
+		down, savedDown := linkUse(east, func() { east[0].warmModel(t, c.name) })
+		if max(up, down) > 0.03 || min(savedUp, savedDown) < 0.9 {
+			t.Errorf("%s: %.3f went up and %.3f down; deltas saved %.3f and %.3f", c.what, up, down, savedUp, savedDown)
+		}
+		east[0].loadModel(t, c.name, weights)
+		h.loadModel(t, c.name, weights)
+	}
+
+	// A reader does not wait for the search, so how much it gets whole depends on its pace.
+	weights = local.Step(9, weights, 0.01)
+	west[0].saveModel(t, "streamed", weights)
+	if _, saved := linkUse(east, func() { east[0].loadModel(t, "streamed", weights) }); saved < 0.5 {
+		t.Errorf("deltas saved a reader %.3f", saved)
+	}
+
+	unrelated := local.Weights(2, modelSize, 2)
+	_, saved := linkUse(slices.Concat(west, east), func() {
+		west[0].saveModel(t, "streamed", unrelated)
+		east[0].loadModel(t, "streamed", unrelated)
+	})
+	if saved != 0 {
+		t.Errorf("deltas saved %.3f of an unrelated file", saved)
+	}
+}
+
+func TestASiteFetchesEachDeltaOnce(t *testing.T) {
+	t.Parallel()
+	h := hubWithMain(t, t.TempDir())
+	must(t, h.Raise(t.Context()))
+	site := h.farSite(t, "east", 3)
+	weights := local.Weights(1, modelSize, 2)
+	h.saveModel(t, "first", weights)
+	for _, n := range site[:2] { // the third owns chunks of files that it never opens
+		n.loadModel(t, "first", weights)
+	}
+	weights = local.Step(1, weights, 0.01)
+	h.saveModel(t, "second", weights)
+	crossed, saved := linkUse(site, func() {
+		for _, n := range site[:2] {
+			n.warmModel(t, "second")
+			n.loadModel(t, "second", weights)
+		}
+	})
+	if crossed > 0.03 || saved < 0.9 || saved > 1 {
+		t.Errorf("%.3f crossed the link, and deltas saved %.3f", crossed, saved)
+	}
+}
+
+func TestAnOlderClusterGetsWholeChunks(t *testing.T) {
+	t.Parallel()
+	h := hubWithMain(t, t.TempDir())
+	must(t, h.hub.RaiseVersion(t.Context(), 13))
+	sites := slices.Concat(h.farSite(t, "west", 1), h.farSite(t, "east", 1))
+	weights := local.Weights(1, 5<<20, 2)
+	_, saved := linkUse(sites, func() {
+		for _, version := range [][]byte{weights, local.Step(1, weights, 0.01)} {
+			sites[0].saveModel(t, "model", version)
+			sites[1].loadModel(t, "model", version)
+		}
+	})
+	if saved != 0 {
+		t.Errorf("deltas saved %.3f", saved)
+	}
+}

@@ -1,0 +1,120 @@
+package content
+
+import (
+	"context"
+	"slices"
+
+	"github.com/spokefs/spokefs/cache"
+	"github.com/spokefs/spokefs/fabric/manifest"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/earlier"
+	"github.com/spokefs/spokefs/internal/traffic/slicing"
+	"github.com/spokefs/spokefs/storage"
+)
+
+// expectRanges notes the places of the chunks that are about to be fetched ahead. It first waits for the searches for their files'
+// earlier versions. Read-ahead does not wait after a search has failed, since the shards of a data set have equal sizes too.
+func (s *Store) expectRanges(ctx context.Context, class storage.Class, ranges []Range) {
+	files := make([]*earlier.Seen, len(ranges))
+	var searches []<-chan struct{}
+	for i, r := range ranges {
+		files[i] = s.remember(r.Content)
+		if files[i] != nil && s.fetchesDeltas() {
+			searches = append(searches, s.searchOnce(files[i], class))
+		}
+	}
+	for _, done := range searches {
+		if class == storage.ReadAhead && s.searchFailed.Load() {
+			break
+		}
+		select {
+		case <-done:
+		case <-ctx.Done():
+			return
+		}
+	}
+	for i, r := range ranges {
+		s.expect(files[i], r)
+	}
+}
+
+func (s *Store) fetchesDeltas() bool {
+	_, down := s.cfg.DeltasPay()
+	return down
+}
+
+// expect notes the places of a range's missing chunks, if its file has an earlier version. file may be nil.
+func (s *Store) expect(file *earlier.Seen, r Range) {
+	if file == nil {
+		return
+	}
+	match := file.Match()
+	if match == nil {
+		return
+	}
+	// If the manifest is not cached, the chunks come whole.
+	manifest.Walk(s.localNode, file.Root, file.Size, r.Off, r.Len, func(e manifest.Extent) bool {
+		if !e.Ref.IsZero() && s.cache.State(e.Ref).Presence == cache.Absent {
+			s.places.Put(e.Ref, earlier.Place{Match: match, Off: e.Off - int64(e.At)})
+		}
+		return true
+	})
+}
+
+// searchOnce starts the search for a file's earlier version, unless that has been done. The result is closed at its end.
+func (s *Store) searchOnce(file *earlier.Seen, class storage.Class) <-chan struct{} {
+	done, first := file.BeginSearch()
+	if !first {
+		return done
+	}
+	candidates := s.recent.Candidates(file.File, false)
+	if len(candidates) == 0 {
+		file.EndSearch(nil)
+		return done
+	}
+	s.cfg.Go(func(ctx context.Context) { file.EndSearch(s.search(ctx, class, file.File, candidates)) })
+	return done
+}
+
+// search fetches samples of a file, and returns the candidate that they resemble, or nil. It fetches nothing unless the site
+// has a candidate's bytes at a place that no sample comes from: a reader of a few records has no use for deltas.
+func (s *Store) search(ctx context.Context, class storage.Class, file earlier.File, candidates []earlier.File) *earlier.Match {
+	read := s.siteReader(ctx)
+	wasRead := func(f earlier.File) bool { return read(f, make([]byte, 1), f.Size/3) }
+	if !slices.ContainsFunc(candidates, wasRead) {
+		return nil
+	}
+	match, found := earlier.Choose(file.Size, s.fetchSamples(ctx, class, file), candidates, read)
+	s.searchFailed.Store(!found)
+	if !found {
+		return nil
+	}
+	return &match
+}
+
+// fetchSamples reads a file near both ends and in the middle, because a part of it may be an optimizer's state. It asks for
+// slices, which are much smaller than chunks, and leaves out what it cannot read.
+func (s *Store) fetchSamples(ctx context.Context, class storage.Class, file earlier.File) (samples []earlier.Sample) {
+	c := &namespace.Content{Root: file.Root, Size: file.Size}
+	var ranges []Range
+	for _, sixteenths := range [...]int64{1, 8, 15} {
+		ranges = append(ranges, Range{Content: c, Off: file.Size / 16 * sixteenths, Len: earlier.SampleSize})
+	}
+	if s.FetchManifests(ctx, class, ranges) != nil {
+		return nil
+	}
+	wanted := slicing.Wanted{}
+	for _, r := range ranges {
+		s.WantSlices(wanted, r)
+	}
+	if _, err := s.FillSlices(ctx, class, wanted); err != nil {
+		return nil
+	}
+	for _, r := range ranges {
+		p := make([]byte, r.Len)
+		if s.readChunks(ctx, r, p, class, nil) == nil {
+			samples = append(samples, earlier.Sample{Off: r.Off, Bytes: p})
+		}
+	}
+	return samples
+}

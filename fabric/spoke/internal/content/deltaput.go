@@ -1,0 +1,170 @@
+package content
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/spokefs/spokefs/fabric/spoke/internal/earlier"
+	"github.com/spokefs/spokefs/internal/base/bufpool"
+	"github.com/spokefs/spokefs/internal/traffic/delta"
+	"github.com/spokefs/spokefs/storage"
+)
+
+// matcher finds the earlier version for each block of an upload. It keeps a match for as long as that fits, and searches ever
+// more rarely while it finds none.
+type matcher struct {
+	s     *Store
+	match *earlier.Match // the last one found
+	// The next search comes after pause blocks that have no match.
+	pause, unmatched int
+}
+
+// maxPause is the most blocks between two searches.
+const maxPause = 256
+
+// newMatcher returns nil unless an upload is worth deltas. A small change of a large file is not: its writer would wait for
+// the hub to read the bucket.
+func (s *Store) newMatcher(v *Version) *matcher {
+	up, _ := s.cfg.DeltasPay()
+	isLarge := v.Over.bytes() >= earlier.MinSize || v.Grow != nil && v.Over.bytes() >= maxBlock
+	if !up || !isLarge {
+		return nil
+	}
+	return &matcher{s: s}
+}
+
+// matchOf returns the earlier version that a block resembles, or nil. m may be nil.
+func (m *matcher) matchOf(ctx context.Context, v *Version, b *block) *earlier.Match {
+	if m == nil {
+		return nil
+	}
+	samples, read := samplesOf(b), m.s.siteReader(ctx)
+	if m.match != nil && m.match.Gain(samples, read) > 0 {
+		return m.match
+	}
+	m.unmatched++
+	if m.unmatched <= m.pause {
+		return nil
+	}
+	m.unmatched = 0
+	match, found := earlier.Choose(v.Size, samples, m.s.recent.Candidates(earlier.File{Size: v.Size}, true), read)
+	if !found {
+		m.pause = min(4*m.pause+1, maxPause)
+		return nil
+	}
+	m.match = &match
+	m.pause = 0
+	return m.match
+}
+
+// samplesOf returns three samples of a block, or none of a short one.
+func samplesOf(b *block) (samples []earlier.Sample) {
+	raw := *b.buf
+	if len(raw) < 6*earlier.SampleSize {
+		return nil
+	}
+	for _, sixths := range [...]int{1, 3, 5} {
+		at := len(raw) / 6 * sixths
+		samples = append(samples, earlier.Sample{Off: b.off + int64(at), Bytes: raw[at:][:earlier.SampleSize]})
+	}
+	return samples
+}
+
+// WithDeltas returns Blobs whose Put sends the chunks that have a base as deltas. If the hub cannot rebuild one, as when it has
+// collected the base, Put sends them all again whole.
+func (s *Store) WithDeltas(to storage.Blobs) storage.Blobs { return deltaBlobs{to, s} }
+
+type deltaBlobs struct {
+	storage.Blobs
+	s *Store
+}
+
+// Missing implements storage.Blobs. It forgets the places of the chunks that the hub has.
+func (d deltaBlobs) Missing(ctx context.Context, refs, dst []storage.Ref) ([]storage.Ref, error) {
+	all, err := d.Blobs.Missing(ctx, refs, dst)
+	if err != nil || len(all)-len(dst) == len(refs) {
+		return all, err
+	}
+	missing := map[storage.Ref]bool{}
+	for _, ref := range all[len(dst):] {
+		missing[ref] = true
+	}
+	for _, ref := range refs {
+		if !missing[ref] {
+			d.s.places.Take(ref)
+		}
+	}
+	return all, nil
+}
+
+// Put implements storage.Blobs.
+func (d deltaBlobs) Put(ctx context.Context, class storage.Class, blobs []storage.Blob) error {
+	places := map[int]earlier.Place{}
+	for i, b := range blobs {
+		if at, ok := d.s.places.Take(b.Ref); ok && b.Form == storage.Raw {
+			places[i] = at
+		}
+	}
+	if len(places) == 0 {
+		return d.Blobs.Put(ctx, class, blobs)
+	}
+	err := d.Blobs.Put(ctx, class, d.s.recode(ctx, blobs, places, true))
+	if errors.Is(err, storage.ErrInvalid) {
+		for _, at := range places { // order does not matter
+			d.s.recent.Forget(at.Match.Root)
+		}
+		return d.Blobs.Put(ctx, class, d.s.recode(ctx, blobs, places, false))
+	}
+	if err != nil { // the caller may try again
+		for i, at := range places { // order does not matter
+			d.s.places.Put(blobs[i].Ref, at)
+		}
+	}
+	return err
+}
+
+// recode returns the blobs with each chunk that has a place in its shortest form. That may be a delta only if deltas is set.
+func (s *Store) recode(ctx context.Context, blobs []storage.Blob, places map[int]earlier.Place, deltas bool) []storage.Blob {
+	s.sealers <- struct{}{}
+	defer func() { <-s.sealers }()
+	scratch := bufpool.Get(2 * int(s.cfg.Chunking.Max))
+	defer bufpool.Put(scratch)
+	newest, _ := s.cfg.DenseForm()
+	blobs = slices.Clone(blobs)
+	for i, b := range blobs {
+		at, placed := places[i]
+		if !placed {
+			continue
+		}
+		if deltas {
+			blobs[i] = s.asDelta(ctx, b, at, *scratch)
+		}
+		if len(blobs[i].Data) <= len(b.Data)/8 { // compression would hardly do better
+			continue
+		}
+		sealed := s.hasher.SealDense(b.Data, *scratch, newest)
+		if len(sealed.Data) < len(blobs[i].Data) {
+			sealed.Data = bytes.Clone(sealed.Data)
+			blobs[i] = sealed
+		}
+	}
+	return blobs
+}
+
+// asDelta returns a raw chunk as a delta, or unchanged if its base is gone or the delta would be no shorter.
+func (s *Store) asDelta(ctx context.Context, b storage.Blob, at earlier.Place, scratch []byte) storage.Blob {
+	base := s.baseOf(b.Ref, at)
+	old := bufpool.Get(len(b.Data))
+	defer bufpool.Put(old)
+	if base == nil || !s.cache.ReadBase(ctx, base, *old) {
+		return b
+	}
+	data, pays := delta.Encode(scratch[:0], base, *old, b.Data, len(b.Data)*7/8)
+	if pays {
+		b.Form = delta.Form
+		b.Data = bytes.Clone(data)
+	}
+	return b
+}

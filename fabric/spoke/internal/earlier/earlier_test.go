@@ -1,0 +1,83 @@
+package earlier_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/spokefs/spokefs/e2e/local"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/earlier"
+	"github.com/spokefs/spokefs/storage"
+)
+
+func fileOf(name, size int) earlier.File {
+	return earlier.File{Root: storage.Ref{Sum: [32]byte{byte(name), byte(name >> 8)}, Len: 1}, Size: int64(size)}
+}
+
+func TestChoose(t *testing.T) {
+	const size = 100_000
+	weights := local.Weights(1, size, 2)
+	near, far := local.Step(2, weights, 0.01), local.Step(3, weights, 2)
+	other := local.Weights(4, size, 2)
+	sparse := func(p []byte) []byte { return slices.Concat(p[:size/2], make([]byte, size/2)) }
+	for _, c := range []struct {
+		name       string
+		later      []byte
+		candidates [][]byte
+		want       int // -1 for none
+		shift      int64
+	}{
+		{"the closest version", weights, [][]byte{other, far, near}, 2, 0},
+		{"a distant version", weights, [][]byte{other, far}, 1, 0},
+		{"the first of equals", weights, [][]byte{near, near}, 0, 0},
+		{"a longer header", weights, [][]byte{slices.Concat(make([]byte, 64), near)}, 0, 64},
+		{"a shorter header", weights, [][]byte{near[8:]}, 0, -8},
+		{"a file that is still growing", weights[:size/5], [][]byte{near}, 0, 0},
+		{"a version of one part", slices.Concat(weights[:size/4], other[size/4:]), [][]byte{near}, 0, 0},
+		{"unrelated weights", weights, [][]byte{other}, -1, 0},
+		{"unrelated values in fp32", local.Weights(5, size, 4), [][]byte{local.Weights(6, size, 4)}, -1, 0},
+		{"shared zeros", sparse(weights), [][]byte{sparse(other)}, -1, 0},
+		{"a version that is not cached", weights, [][]byte{nil}, -1, 0},
+	} {
+		var files []earlier.File
+		for i, content := range c.candidates {
+			files = append(files, fileOf(i, len(content)))
+		}
+		read := func(f earlier.File, p []byte, off int64) bool {
+			content := c.candidates[f.Root.Sum[0]]
+			return off >= 0 && off <= f.Size && copy(p, content[off:]) == len(p)
+		}
+		var samples []earlier.Sample
+		for _, off := range []int{len(c.later) / 16, len(c.later) / 2, len(c.later) / 8 * 7} {
+			samples = append(samples, earlier.Sample{Off: int64(off), Bytes: c.later[off:][:earlier.SampleSize]})
+		}
+		got, found := earlier.Choose(int64(len(c.later)), samples, files, read)
+		if found != (c.want >= 0) || found && got != (earlier.Match{File: files[c.want], Shift: c.shift}) {
+			t.Errorf("%s: chose %v, %v", c.name, got, found)
+		}
+	}
+}
+
+func TestCandidates(t *testing.T) {
+	const size = 100 << 20
+	var r earlier.Recent
+	old, longer, large, small, later := fileOf(1, size), fileOf(2, size+64), fileOf(3, 2*size), fileOf(4, size/2), fileOf(5, size)
+	for _, f := range []earlier.File{old, longer, large, small, later, old} {
+		r.Add(f)
+	}
+	if got := r.Candidates(later, false); !slices.Equal(got, []earlier.File{longer, old}) {
+		t.Errorf("for a complete file: %v", got)
+	}
+	r.Forget(longer.Root)
+	if got := r.Candidates(later, true); !slices.Equal(got, []earlier.File{old, large}) {
+		t.Errorf("for a growing file: %v", got)
+	}
+	for i := range 1024 {
+		r.Add(fileOf(10+i, size))
+	}
+	if got := r.Candidates(later, false); len(got) != 50 {
+		t.Errorf("%d candidates for 100 MiB", len(got))
+	}
+	if got := r.Candidates(fileOf(5, 2*size), false); len(got) != 0 {
+		t.Errorf("the oldest files are not forgotten: %v", got)
+	}
+}
