@@ -58,10 +58,11 @@ func (c *copying) present() error {
 		image, t.markdown(), c.report.summary("measured", condition.cell)))
 }
 
+func atMost(what string, ratio, target float64) condition {
+	return condition{what: what, value: ratio, unit: "ratio", target: target, most: true}
+}
+
 func (c *copying) compareWithTargets() {
-	atMost := func(what string, value, target float64) condition {
-		return condition{what: what, value: value, unit: "ratio", target: target, most: true}
-	}
 	for _, client := range c.clients {
 		whole := c.outcomes[variant{wholeCopy, copyingMbit, client.inGuest()}]
 		exact := c.outcomes[variant{exactCopy, copyingMbit, client.inGuest()}]

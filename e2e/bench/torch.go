@@ -94,10 +94,10 @@ func (t *torchBench) logJobs(ctx context.Context, n *testbed.Spoke) error {
 	return jobs.Run()
 }
 
-func (t *torchBench) draw(chart trainbench.Chart) error {
+func (b *bench) draw(chart trainbench.Chart) error {
 	var svg bytes.Buffer
 	if err := chart.WriteSVG(&svg); err != nil {
 		return err
 	}
-	return os.WriteFile(t.cfg.Chart, svg.Bytes(), 0o644)
+	return os.WriteFile(b.cfg.Chart, svg.Bytes(), 0o644)
 }

@@ -28,7 +28,7 @@ type Config struct {
 	Log    io.Writer     // what is under way
 	// Steps are of "in", "juicefs", "voters", "near", "far", "write", "cloud", "weights", "overflow", "tar", "link", "memory",
 	// "unpack", "cost", "everyday". Empty means all of these.
-	// "bytes", "headline", "copying" and "cpu" run only if they are named.
+	// "bytes", "headline", "copying", "versions" and "cpu" run only if they are named.
 	Steps []string
 	Peers bool // compare with other servers where they are installed
 	// PlainStore leaves out the relay that makes MinIO as slow as S3. The step "cpu" never has it, and "cloud" always.
@@ -46,10 +46,11 @@ type Config struct {
 	Loader []string
 	Chart  string
 
-	trees []string // the versions of a directory that the step "bytes" sends, oldest first
-	links []int    // of the step "copying", in Mbit/s; empty: copyingLinks
-	tls   bool     // MinIO has TLS
-	page  string   // the Markdown file that gets the results; empty: none
+	trees  []string // the versions of a directory that the step "bytes" sends, oldest first
+	links  []int    // of the step "copying", in Mbit/s; empty: copyingLinks
+	models string   // where the step "versions" keeps its models; empty: they are trained for each run
+	tls    bool     // MinIO has TLS
+	page   string   // the Markdown file that gets the results; empty: none
 }
 
 // portal is the name of the namespace, portal and bucket.
@@ -86,7 +87,7 @@ type bench struct {
 
 // ownHub lists the steps that start their own hub.
 var ownHub = []string{
-	"cost", "voters", "write", "cloud", "weights", "overflow", "link", "everyday", "bytes", "headline", "copying", "cpu",
+	"cost", "voters", "write", "cloud", "weights", "overflow", "link", "everyday", "bytes", "headline", "copying", "versions", "cpu",
 }
 
 // Run measures everything and leaves nothing behind.
@@ -135,6 +136,11 @@ func Run(ctx context.Context, cfg Config) (r *Report, err error) {
 	}
 	if slices.Contains(cfg.Steps, "copying") {
 		if err := b.copying(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if slices.Contains(cfg.Steps, "versions") {
+		if err := b.versions(ctx); err != nil {
 			return nil, err
 		}
 	}

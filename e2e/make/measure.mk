@@ -1,5 +1,5 @@
 # The measurements behind the manual's figures. The Makefile includes this file.
-.PHONY: bench bench-copying bench-headline bench-cpu bench-bytes bench-nfs bench-congestion bench-encryption bench-tenants bench-standby bench-audit
+.PHONY: bench bench-copying bench-weights bench-headline bench-cpu bench-bytes bench-nfs bench-congestion bench-encryption bench-tenants bench-standby bench-audit
 .PHONY: prefetch loaders loaders-tensorflow loaders-jax loaders-nfs
 .PHONY: link slope cloud site index cachescale import busy epochs namespace scale
 LINK ?= 150ms,1gbit
@@ -11,8 +11,10 @@ BUSY_NODES ?= 10 100 1000
 
 # The commit of the release whose CPU time bench-cpu compares with: 0.4.0.
 CPU_BASELINE ?= f2688c2
+# That of the last release without deltas: 0.5.0.
+WITHOUT_DELTAS = be272e0c
 
-bin/spokefs-$(CPU_BASELINE): bin/spokefs-%:
+$(sort bin/spokefs-$(CPU_BASELINE) bin/spokefs-$(WITHOUT_DELTAS)): bin/spokefs-%:
 	tree=$$(mktemp -d) && trap 'rm -rf "$$tree"' EXIT && git archive $* | tar -x -C "$$tree" && \
 		$(GO) -C "$$tree" build -o '$(CURDIR)/$@' ./cmd/spokefs
 
@@ -76,6 +78,12 @@ $(LOADERS)-tensorflow/bin/python:
 
 $(LOADERS)-jax/bin/python:
 	micromamba create -q -y -p $(LOADERS)-jax -c conda-forge --override-channels python=3.11 'jaxlib=*=cpu*' jax orbax-checkpoint
+
+bench-weights: build bin/spokefs-$(WITHOUT_DELTAS) $(LOADERS)/bin/python ## train models, send their versions between sites, and draw the chart (as root; a trial: SCALE=0.1)
+	$(GO) build -trimpath -o bin/bench ./e2e/bench/run
+	tools=$$(e2e/tools.sh bench) && eval "$$tools" && clients=$$(e2e/s3clients/tools.sh) && PATH=$$clients:$$PATH \
+		./bin/bench -steps versions -scale $(SCALE) -python $(LOADERS)/bin/python -baseline bin/spokefs-$(WITHOUT_DELTAS) \
+		-chart $(if $(filter 1,$(SCALE)),docs/images,bin)/weights.svg $(BENCH)
 
 prefetch: build ## simulate the prefetch cache against simple caches and an oracle (PREFETCH="--gen guard")
 	./bin/spokefs bench prefetch $(PREFETCH)

@@ -1,0 +1,216 @@
+package bench
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/spokefs/spokefs/internal/bench/testbed"
+)
+
+// versionPair is two versions of a model that weights.py has trained, and the library that saves them.
+type versionPair struct {
+	title          string
+	earlier, later string
+	library        string
+	target         float64 // of the later one's size, in each direction
+}
+
+const savePretrained = "save_pretrained"
+
+var (
+	smallPairs = []versionPair{
+		{"rate 1e-6, one step", "small-rl-0", "small-rl-1", savePretrained, 0.03},
+		{"the same with torch.save", "small-rl-0", "small-rl-1", "torch.save", 0.03},
+		{"the same with torch.distributed.checkpoint", "small-rl-0", "small-rl-1", "dcp", 0.03},
+		{"rate 2e-5, one step", "small-tuned-0", "small-tuned-1", savePretrained, 0.13},
+		{"rate 2e-5, 100 steps", "small-tuned-1", "small-tuned-101", savePretrained, 0.45},
+	}
+	largePair     = versionPair{"large, rate 1e-6, one step", "large-rl-0", "large-rl-1", savePretrained, 0.03}
+	unrelatedPair = versionPair{"large, unrelated", "large-rl-0", "large-unrelated", savePretrained, 0}
+)
+
+// publication is what it has cost to save the later version at one site and to load it at another.
+type publication struct {
+	size     int64
+	seconds  float64
+	up, down int64      // all bytes on each site's link
+	cpu      [3]float64 // seconds of the writer's spoke, the hub and the reader's spoke
+	gets     int64      // of the bucket
+}
+
+// versions is one run of the step "versions".
+type versions struct {
+	*bench
+	job    *modelJob
+	models string // has a directory for each version
+
+	ours, baseline map[versionPair]publication
+	copies         map[string]publication // of largePair, by tool
+}
+
+func (b *bench) versions(ctx context.Context) (err error) {
+	if os.Getenv("SPOKEFS_MINIO") == "" || b.cfg.Baseline == "" {
+		return errors.New("the step versions needs SPOKEFS_MINIO and -baseline")
+	}
+	v := &versions{
+		bench: b, models: b.cfg.models, ours: map[versionPair]publication{}, baseline: map[versionPair]publication{},
+		copies: map[string]publication{},
+	}
+	if err := v.train(ctx); err != nil {
+		return err
+	}
+	if v.job, err = v.startJob(ctx); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, v.job.stop()) }()
+	for _, pair := range slices.Concat(smallPairs, []versionPair{largePair, unrelatedPair}) {
+		if v.ours[pair], err = v.withSpokes(ctx, b.cfg.Binary, pair); err != nil {
+			return fmt.Errorf("%s: %w", pair.title, err)
+		}
+	}
+	for _, pair := range []versionPair{largePair, unrelatedPair} {
+		if v.baseline[pair], err = v.withSpokes(ctx, b.cfg.Baseline, pair); err != nil {
+			return fmt.Errorf("%s, with the earlier release: %w", pair.title, err)
+		}
+	}
+	if b.cfg.Peers {
+		if err := v.copyWithTools(ctx); err != nil {
+			return err
+		}
+	}
+	return v.present()
+}
+
+// script returns the command for weights.py.
+func (v *versions) script(args ...string) []string {
+	last := len(v.cfg.Loader) - 1
+	return slices.Concat(v.cfg.Loader[:last], []string{filepath.Join(filepath.Dir(v.cfg.Loader[last]), "weights.py")}, args)
+}
+
+// train trains the models, unless an earlier run has left them.
+func (v *versions) train(ctx context.Context) error {
+	if v.models == "" {
+		v.models = filepath.Join(v.dir, "models")
+	}
+	if _, err := os.Stat(filepath.Join(v.models, largePair.later)); err == nil {
+		return nil
+	}
+	v.say("training the models")
+	out, err := groupCommand(ctx, v.script("train", v.models, fmt.Sprint("--scale=", v.cfg.Scale))...).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("weights.py train: %w: %s", err, out)
+	}
+	return nil
+}
+
+// withSpokes publishes both versions from one new site to another.
+func (v *versions) withSpokes(ctx context.Context, binary string, pair versionPair) (p publication, err error) {
+	err = v.withRelease(ctx, binary, func(r *release) (err error) {
+		var sites [2]*testbed.Spoke
+		for i := range sites {
+			if sites[i], err = r.bed.StartSpoke(ctx, testbed.SpokeConfig{Link: trainLink, Protocol: "fuse"}); err != nil {
+				return err
+			}
+			defer func() { err = errors.Join(err, sites[i].Stop()) }()
+		}
+		for _, version := range []string{pair.earlier, pair.later} {
+			if p, err = v.publish(ctx, r.bed, sites, pair.library, version); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	v.say("%s, %s: %+v", filepath.Base(binary), pair.title, p)
+	return p, err
+}
+
+// publish saves a version at the first site, and loads it at the second.
+func (v *versions) publish(ctx context.Context, hub *testbed.Hub, sites [2]*testbed.Spoke, library, version string) (publication, error) {
+	if err := v.job.order("hold", filepath.Join(v.models, version)); err != nil {
+		return publication{}, err
+	}
+	unix.Sync()
+	before, err := costsSoFar(ctx, hub, sites)
+	if err != nil {
+		return publication{}, err
+	}
+	saved, loaded := filepath.Join(sites[0].Address, version), filepath.Join(sites[1].Address, version)
+	began := time.Now()
+	if err := errors.Join(v.job.order("save", library, saved), v.job.order("load", library, loaded)); err != nil {
+		return publication{}, err
+	}
+	seconds := time.Since(began).Seconds()
+	p, err := costsSoFar(ctx, hub, sites)
+	p.seconds = seconds
+	p.up -= before.up
+	p.down -= before.down
+	p.gets -= before.gets
+	for i := range p.cpu {
+		p.cpu[i] -= before.cpu[i]
+	}
+	var sizeErr error
+	p.size, sizeErr = sizeBelow(saved)
+	return p, errors.Join(err, sizeErr)
+}
+
+func costsSoFar(ctx context.Context, hub *testbed.Hub, sites [2]*testbed.Spoke) (p publication, _ error) {
+	var errs [6]error
+	p.up, errs[0] = (&process{admin: sites[0].Admin}).wan(ctx)
+	p.down, errs[1] = (&process{admin: sites[1].Admin}).wan(ctx)
+	for i, pid := range []int{sites[0].PID(), hub.PID(), sites[1].PID()} {
+		p.cpu[i], errs[2+i] = cpuOf(pid)
+	}
+	status, err := hub.Admin.Status(ctx)
+	p.gets, errs[5] = status.Bucket.Gets, err
+	return p, errors.Join(errs[:]...)
+}
+
+func sizeBelow(dir string) (size int64, _ error) {
+	err := filepath.Walk(dir, func(_ string, info fs.FileInfo, err error) error {
+		if err == nil && info.Mode().IsRegular() {
+			size += info.Size()
+		}
+		return err
+	})
+	return size, err
+}
+
+// modelJob is "weights.py serve".
+type modelJob struct {
+	in      io.WriteCloser
+	answers *bufio.Scanner
+	wait    func() error
+}
+
+func (v *versions) startJob(ctx context.Context) (*modelJob, error) {
+	cmd := groupCommand(ctx, v.script("serve")...)
+	cmd.Stderr = v.cfg.Log
+	in, inErr := cmd.StdinPipe()
+	out, outErr := cmd.StdoutPipe()
+	if err := errors.Join(inErr, outErr); err != nil {
+		return nil, err
+	}
+	return &modelJob{in: in, answers: bufio.NewScanner(out), wait: cmd.Wait}, cmd.Start()
+}
+
+func (j *modelJob) order(words ...any) error {
+	if _, err := fmt.Fprintln(j.in, words...); err != nil {
+		return err
+	}
+	if !j.answers.Scan() || j.answers.Text() != "done" {
+		return fmt.Errorf("weights.py answered %q to %v", j.answers.Text(), words)
+	}
+	return nil
+}
+
+func (j *modelJob) stop() error { return errors.Join(j.in.Close(), j.wait()) }
