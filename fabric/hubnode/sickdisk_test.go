@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/fabric"
@@ -76,12 +77,20 @@ func TestAHubOutlastsAFullDisk(t *testing.T) {
 	defer f.Close(ctx)
 	_, _, err = f.WriteAt(ctx, late, 0)
 	must(t, err)
-	if err := fs.Sync(ctx, ino); !errors.Is(err, fabric.NoSpace) {
-		t.Errorf("a sync ends with %v", err)
+	syncEnded := make(chan error, 1)
+	go func() { syncEnded <- fs.Sync(ctx, ino) }()
+	eventually(t, "the upload is tried again and again", func() bool {
+		return slices.ContainsFunc(writer.measured(t).Waiting, func(w admin.Waiting) bool {
+			return w.For == "the hub to store an upload" && w.Longest > time.Second
+		})
+	})
+	if len(syncEnded) > 0 {
+		t.Fatalf("a sync does not wait for room: %v", <-syncEnded)
 	}
 
 	leave(1 << 30)
 	eventually(t, "the hub recovers", func() bool { return !h.reports("SpokefsHubDiskLow", "") })
+	must(t, <-syncEnded)
 	synced(t, far, "new", old)
 	has(t, far, "late", late)
 }
