@@ -18,7 +18,7 @@ import (
 // assemble reads the older chunks of an assembly, and leaves out those that it cannot read. Nobody needs to verify them, because
 // the digest of each rebuilt chunk is checked.
 func (n *Namespace) assemble(ctx context.Context, c storage.Class, a *delta.Assembly) {
-	ctx = transfer.With(ctx, transfer.Request{ReaderVerifies: true})
+	ctx = transfer.With(ctx, transfer.Request{AsBase: true})
 	var scratch []byte
 	for refs := range slices.Chunk(a.Needed(), storage.MaxBatch) {
 		for b, err := range n.deps.Packs.Fetch(ctx, c, refs) {

@@ -79,11 +79,13 @@ func ReaderVerifies(ctx context.Context) context.Context {
 type reader struct {
 	class    storage.Class
 	verifies bool // see ReaderVerifies
+	asBase   bool // see transfer.Request.AsBase
 }
 
 // Fetch implements storage.Blobs.
 func (s *Store) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
-	return s.fetch(ctx, reader{class: c, verifies: transfer.Of(ctx).ReaderVerifies}, refs)
+	how := transfer.Of(ctx)
+	return s.fetch(ctx, reader{class: c, verifies: how.ReaderVerifies, asBase: how.AsBase}, refs)
 }
 
 func (s *Store) fetch(ctx context.Context, who reader, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
@@ -248,6 +250,8 @@ func (s *Store) deliver(ctx context.Context, who reader, r result, yield func(st
 func (s *Store) treatment(who reader, p place, r result) (verify, keep bool) {
 	switch {
 	case r.verified || r.err != nil:
+		return false, false
+	case who.asBase && p.Kind == storage.Chunk:
 		return false, false
 	case who.class == storage.Scrub: // maintenance reads every blob once, which must not displace what clients read
 		return true, false

@@ -3,6 +3,7 @@ package delta
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"reflect"
 	"slices"
@@ -143,4 +144,27 @@ func FuzzRebuild(f *testing.F) {
 			t.Error(err)
 		}
 	})
+}
+
+// BenchmarkDelta codes chunks in which one value in a hundred, or every value, has changed.
+func BenchmarkDelta(b *testing.B) {
+	old := noise(64 << 10)
+	for _, every := range []int{200, 2} {
+		raw := changedEvery(old, every)
+		coded := encode(b, old, raw)
+		b.Run(fmt.Sprint("encode/", every), func(b *testing.B) {
+			b.SetBytes(int64(len(raw)))
+			dst := make([]byte, 0, len(raw))
+			for b.Loop() {
+				Encode(dst, nil, old, raw, len(raw))
+			}
+		})
+		b.Run(fmt.Sprint("apply/", every), func(b *testing.B) {
+			b.SetBytes(int64(len(raw)))
+			_, changes, _ := Parse(coded)
+			for b.Loop() {
+				changes.Apply(raw)
+			}
+		})
+	}
 }

@@ -41,6 +41,8 @@ type Request struct {
 	Namespace string
 	// ReaderVerifies tells the hub that the spoke verifies what it gets, and asks again for what does not match.
 	ReaderVerifies bool
+	// AsBase tells the hub that the chunks are read only to make or apply deltas. It neither verifies nor caches them.
+	AsBase bool
 }
 
 type requestKey struct{}
