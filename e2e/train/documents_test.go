@@ -132,16 +132,17 @@ func TestPlannedDocumentsOfAnImportedDirectory(t *testing.T) {
 	}
 }
 
+// The file is too large for these few waits to pay for it, or the spoke would fetch it by itself.
 func TestTheAdviceToWarmHelps(t *testing.T) {
 	s := newSmallCache(t)
-	tokens := s.putCorpus(20<<20, 20<<20)
+	tokens := s.putCorpus(70<<20, 2<<30)
 	documents := tokens.shuffled()[:128]
-	s.withPrefetch("30ms", 256<<20)
+	s.withPrefetch("30ms", 4<<30)
 	tokens.read(t, s.spoke, documents)
 	s.spokefs(true, "'spokefs warm' fetches them", "jobs")
 	cold := totals(t, s.spoke)
 
-	s.withPrefetch("30ms", 256<<20)
+	s.withPrefetch("30ms", 4<<30)
 	s.spokefs(true, "1 files", "warm", s.spoke.Address)
 	tokens.read(t, s.spoke, documents)
 	if warm := totals(t, s.spoke); cold.waited < cold.read/2 || warm.read == 0 || warm.waited > 0 || len(s.jobs()[0].Advice) > 0 {
