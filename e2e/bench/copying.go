@@ -74,11 +74,12 @@ func (c client) over(mbit int) variant { return variant{"spokefs, " + c.title, m
 // copying is one run of the step "copying". It times two runs of a PyTorch job on overlapping parts of a distant data set.
 type copying struct {
 	*torchBench
-	parts    [2][]string // the files of each run, relative to torchFolder
-	links    []int
-	clients  []client
-	onDisk   map[bool][2]float64 // the seconds of the job alone on a local copy, by variant.inGuest
-	outcomes map[variant]outcome
+	parts     [2][]string // the files of each run, relative to torchFolder
+	links     []int
+	clients   []client
+	onDisk    map[bool][2]float64 // the seconds of the job alone on a local copy, by variant.inGuest
+	outcomes  map[variant]outcome
+	unchanged []unchangedRow
 }
 
 func (b *bench) copying(ctx context.Context) error {
@@ -95,7 +96,8 @@ func (b *bench) copying(ctx context.Context) error {
 	files := max(20, int(copyingFiles*b.cfg.Scale))
 	return b.withTorchFiles(ctx, files, copyingFileSize, func(t *torchBench) error {
 		c.torchBench = t
-		for _, stage := range []func(context.Context) error{c.chooseParts, t.loadBucket, t.loadHub, c.onLocalDisk, c.measureAll} {
+		stages := []func(context.Context) error{c.chooseParts, t.loadBucket, t.loadHub, c.onLocalDisk, c.measureAll, c.measureUnchanged}
+		for _, stage := range stages {
 			if err := stage(ctx); err != nil {
 				return err
 			}
@@ -142,12 +144,12 @@ func writeLines(name string, lines []string) error {
 
 // onLocalDisk times the job on a copy, here and in the guest. That does not depend on the link, so all copies share these times.
 func (c *copying) onLocalDisk(ctx context.Context) (err error) {
-	if c.onDisk[false], err = c.runHere(ctx, c.jobScript(c.local, c.local, false)); err != nil {
+	if c.onDisk[false], err = c.runHere(ctx, c.bothRuns(c.local, c.local, false)); err != nil {
 		return err
 	}
 	c.say("on the local disk: %.1f s", c.onDisk[false])
 	if slices.ContainsFunc(c.clients, client.inGuest) {
-		c.onDisk[true], err = c.runInGuest(ctx, 0, c.jobScript(c.local, "/tmp", false))
+		c.onDisk[true], err = c.runInGuest(ctx, 0, c.bothRuns(c.local, "/tmp", false))
 		c.say("on the local disk, in user-mode Linux: %.1f s", c.onDisk[true])
 	}
 	return err
@@ -178,7 +180,7 @@ func (c *copying) measureAll(ctx context.Context) error {
 			if !c.includes(client.over(mbit)) {
 				continue
 			}
-			o, err := c.onSpoke(ctx, client, mbit)
+			o, err := c.onSpoke(ctx, client, mbit, c.wholeSet(), func(dir string) job { return c.bothRuns(dir, dir, true) })
 			if err != nil {
 				return fmt.Errorf("%s, %s: %w", client.title, linkName(mbit), err)
 			}
@@ -203,13 +205,14 @@ func linkShape(mbit int) string {
 	return fmt.Sprintf("%dms,%dmbit", copyingRTT, mbit)
 }
 
-// onSpoke runs the job at a new spoke, with nothing in its cache or the hub's.
-func (c *copying) onSpoke(ctx context.Context, client client, mbit int) (o outcome, err error) {
+func (c *copying) wholeSet() int64 { return int64(len(c.files)) * copyingFileSize }
+
+// onSpoke runs a job on a mount of a new spoke, with nothing in its cache or the hub's.
+func (c *copying) onSpoke(ctx context.Context, client client, mbit int, cache int64, jobOn func(dir string) job) (o outcome, err error) {
 	if err := c.bed.RestartCold(ctx, 0); err != nil {
 		return o, err
 	}
-	wholeSet := int64(len(c.files)) * copyingFileSize
-	cfg := testbed.SpokeConfig{Link: linkShape(mbit), Protocol: "fuse", Cache: max(trainbench.MinCache, wholeSet)}
+	cfg := testbed.SpokeConfig{Link: linkShape(mbit), Protocol: "fuse", Cache: max(trainbench.MinCache, cache)}
 	if client.inGuest() {
 		cfg.Protocol = "nfs"
 	}
@@ -220,11 +223,12 @@ func (c *copying) onSpoke(ctx context.Context, client client, mbit int) (o outco
 	defer func() { err = errors.Join(err, n.Stop()) }()
 	unix.Sync()
 	if client.inGuest() {
-		script := fmt.Sprintf("mount -t nfs -o %s,port=$PORT $SERVER:/%s /mnt && %s && umount /mnt",
-			client.options, testbed.Portal, c.jobScript("/mnt", "/mnt", true))
-		o.seconds, err = c.runInGuest(ctx, netip.MustParseAddrPort(n.Address).Port(), script)
+		j := jobOn("/mnt")
+		j.script = fmt.Sprintf("mount -t nfs -o %s,port=$PORT $SERVER:/%s /mnt && %s && umount /mnt",
+			client.options, testbed.Portal, j.script)
+		o.seconds, err = c.runInGuest(ctx, netip.MustParseAddrPort(n.Address).Port(), j)
 	} else {
-		o.seconds, err = c.runHere(ctx, c.jobScript(n.Address, n.Address, true))
+		o.seconds, err = c.runHere(ctx, jobOn(n.Address))
 	}
 	if err != nil {
 		return o, n.Explain(err)

@@ -26,29 +26,43 @@ func (c *copying) checkpointSize() int { return max(1<<10, int(copyingCheckpoint
 // scripts returns deploy/python/benchmarks.
 func (c *copying) scripts() string { return filepath.Dir(c.cfg.Loader[len(c.cfg.Loader)-1]) }
 
-// jobScript returns a shell command that makes both runs on the data set below dir, and saves their checkpoints in out.
-func (c *copying) jobScript(dir, out string, planned bool) string {
-	python := c.cfg.Loader[:len(c.cfg.Loader)-1]
-	withoutEnv := python[len(python)-2:] // spokefs run adds to PYTHONPATH
-	var runs []string
-	for run := range c.parts {
-		args := slices.Clone(python)
-		if planned {
-			args = slices.Concat(python, []string{"-m", "spokefs", "run", "--"}, withoutEnv)
-		}
-		args = append(args, filepath.Join(c.scripts(), "experiment.py"),
-			filepath.Join(dir, torchFolder), c.manifest(run), filepath.Join(out, checkpointOf(run)))
-		for i, arg := range args {
-			args[i] = "'" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
-		}
-		runs = append(runs, fmt.Sprintf("%s --rate=%d --epochs=%d --batch=20 --workers=2 --checkpoint-size=%d",
-			strings.Join(args, " "), copyingMbit*1_000_000/8, copyingEpochs, c.checkpointSize()))
-	}
-	return strings.Join(runs, " && ")
+// python returns the command that starts Python with the package spokefs. Its last two words do that without the package.
+func (c *copying) python() []string { return slices.Clone(c.cfg.Loader[:len(c.cfg.Loader)-1]) }
+
+// job is a shell command that makes one or two runs.
+type job struct {
+	script     string
+	runs       int
+	fromLaunch bool   // the clock starts before PyTorch is imported
+	started    func() // is called when the clock starts; may be nil
 }
 
-// timeRuns starts each run once it is ready, and returns how long it took to save its checkpoint.
-func timeRuns(in io.Writer, out io.Reader) (seconds [2]float64, err error) {
+// bothRuns returns the job that makes both runs on the data set below dir, and saves their checkpoints in out.
+func (c *copying) bothRuns(dir, out string, planned bool) job {
+	python := c.python()
+	if planned {
+		withoutEnv := python[len(python)-2:] // spokefs run adds to PYTHONPATH
+		python = slices.Concat(python, []string{"-m", "spokefs", "run", "--"}, withoutEnv)
+	}
+	var runs []string
+	for run := range c.parts {
+		runs = append(runs, c.runCommand(python, filepath.Join(dir, torchFolder), c.manifest(run), filepath.Join(out, checkpointOf(run))))
+	}
+	return job{script: strings.Join(runs, " && "), runs: len(runs)}
+}
+
+// runCommand returns the shell command of one run.
+func (c *copying) runCommand(python []string, folder, manifest, checkpoint string, options ...string) string {
+	args := slices.Concat(python, []string{filepath.Join(c.scripts(), "experiment.py"), folder, manifest, checkpoint}, options)
+	for i, arg := range args {
+		args[i] = "'" + strings.ReplaceAll(arg, "'", `'\''`) + "'"
+	}
+	return fmt.Sprintf("%s --rate=%d --epochs=%d --batch=20 --workers=2 --checkpoint-size=%d",
+		strings.Join(args, " "), copyingMbit*1_000_000/8, copyingEpochs, c.checkpointSize())
+}
+
+// time starts each run once it is ready, and returns how long it took to save its checkpoint.
+func (j job) time(in io.Writer, out io.Reader) (seconds [2]float64, err error) {
 	lines := bufio.NewScanner(out)
 	await := func(word string) error {
 		if !lines.Scan() || lines.Text() != word {
@@ -57,11 +71,17 @@ func timeRuns(in io.Writer, out io.Reader) (seconds [2]float64, err error) {
 		_, err := io.WriteString(in, "\n")
 		return err
 	}
-	for run := range seconds {
+	for run := range j.runs {
+		began := time.Now()
 		if err := await("ready"); err != nil {
 			return seconds, err
 		}
-		began := time.Now()
+		if !j.fromLaunch {
+			began = time.Now()
+		}
+		if j.started != nil {
+			j.started()
+		}
 		if err := await("saved"); err != nil {
 			return seconds, err
 		}
@@ -70,10 +90,10 @@ func timeRuns(in io.Writer, out io.Reader) (seconds [2]float64, err error) {
 	return seconds, nil
 }
 
-func (c *copying) runHere(ctx context.Context, script string) (seconds [2]float64, err error) {
+func (c *copying) runHere(ctx context.Context, j job) (seconds [2]float64, err error) {
 	ctx, cancel := c.withJobTimeout(ctx)
 	defer cancel()
-	cmd := groupCommand(ctx, "sh", "-c", script)
+	cmd := groupCommand(ctx, "sh", "-c", j.script)
 	cmd.Stderr = c.cfg.Log
 	in, inErr := cmd.StdinPipe()
 	out, outErr := cmd.StdoutPipe()
@@ -83,23 +103,23 @@ func (c *copying) runHere(ctx context.Context, script string) (seconds [2]float6
 	if err := cmd.Start(); err != nil {
 		return seconds, err
 	}
-	if seconds, err = timeRuns(in, out); err != nil {
+	if seconds, err = j.time(in, out); err != nil {
 		cancel()
 	}
 	return seconds, errors.Join(err, cmd.Wait())
 }
 
 // runInGuest is runHere in user-mode Linux, which reaches the NFS server on that port, if any.
-func (c *copying) runInGuest(ctx context.Context, nfs uint16, script string) (seconds [2]float64, err error) {
+func (c *copying) runInGuest(ctx context.Context, nfs uint16, j job) (seconds [2]float64, err error) {
 	ctx, cancel := c.withJobTimeout(ctx)
 	defer cancel()
 	guest := harness.KernelNFS{NFS: int(nfs), Memory: "1536M", Dirs: []string{c.dir, filepath.Dir(c.scripts())}}
-	stdio, wait, err := guest.Start(ctx, script)
+	stdio, wait, err := guest.Start(ctx, j.script)
 	if err != nil {
 		return seconds, err
 	}
 	defer stdio.Close()
-	if seconds, err = timeRuns(stdio, stdio); err != nil {
+	if seconds, err = j.time(stdio, stdio); err != nil {
 		stdio.Close() // the job ends at its next prompt
 	}
 	warnings, guestErr := wait()

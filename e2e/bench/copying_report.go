@@ -47,6 +47,7 @@ func (c *copying) present() error {
 	if slices.Contains(c.links, copyingMbit) {
 		c.compareWithTargets()
 	}
+	unchanged := c.presentUnchanged()
 	if err := c.draw(chart); err != nil || c.cfg.page == "" {
 		return err
 	}
@@ -54,8 +55,8 @@ func (c *copying) present() error {
 	if err != nil {
 		return err
 	}
-	return replace(c.cfg.page, fmt.Sprintf("![The first run's time with each method, over each link](%s)\n\n%s\n%s",
-		image, t.markdown(), c.report.summary("measured", condition.cell)))
+	return replace(c.cfg.page, fmt.Sprintf("![The first run's time with each method, over each link](%s)\n\n%s\n%s%s",
+		image, t.markdown(), unchanged, c.report.summary("measured", condition.cell)))
 }
 
 func atMost(what string, ratio, target float64) condition {

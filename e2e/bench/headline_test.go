@@ -63,7 +63,10 @@ func TestCopyingComparesEachMethod(t *testing.T) {
 	if share := r.figures[0].conditions[2].value; share < 0.45 || share > 0.5 {
 		t.Errorf("the runs moved %.2f of the whole copy's bytes, want 0.45 to 0.5", share)
 	}
-	if text, err := os.ReadFile(page); err != nil || !strings.Contains(string(text), "| 100 Mbit/s: spokefs, FUSE | ") {
-		t.Errorf("the page lacks the table: %v\n%s", err, text)
+	text, err := os.ReadFile(page)
+	for _, row := range []string{"| 100 Mbit/s: spokefs, FUSE | ", "| spokefs, FUSE | ", "from the launch", "| a copy beside the job"} {
+		if err != nil || !strings.Contains(string(text), row) {
+			t.Errorf("the page lacks %q: %v\n%s", row, err, text)
+		}
 	}
 }

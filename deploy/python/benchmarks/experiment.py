@@ -6,17 +6,27 @@ checkpoint is durable. A step is a sleep. The job does not know about spokefs.
 
 import argparse
 import os
+import time
 from pathlib import Path
 
 import torch
 from common import Accelerator
 from loaders import Files
-from torch.utils.data import DataLoader
+from torch.utils.data import DataLoader, DistributedSampler
 
 
 class Listed(Files):
     def __init__(self, folder: Path, manifest: Path) -> None:
         self.samples = [(str(folder / name), int(Path(name).stem)) for name in manifest.read_text().splitlines()]
+
+
+class Arriving(Listed):
+    """Waits for each file, which a copy beside the job is bringing."""
+
+    def __getitem__(self, index: int) -> int:
+        while not os.path.exists(self.samples[index][0]):
+            time.sleep(0.005)
+        return super().__getitem__(index)
 
 
 def save(model: torch.nn.Module, path: Path) -> None:
@@ -37,17 +47,25 @@ def main() -> None:
         parser.add_argument(name, type=Path)
     for name in ("rate", "epochs", "batch", "workers", "checkpoint-size"):
         parser.add_argument(f"--{name}", type=int, required=True)
+    parser.add_argument("--seed", type=int, help="of a DistributedSampler; without it, the order cannot be guessed")
+    parser.add_argument("--model", type=Path, help="to load first")
+    parser.add_argument("--await-files", action="store_true")
     args = parser.parse_args()
     gpu = Accelerator(args.rate)
     gpu.say("ready")
     torch.seed()  # a spoke cannot guess the order, and no two checkpoints share a chunk
     model = torch.nn.Linear(args.checkpoint_size // 4, 1)
-    data = Listed(args.folder, args.manifest)
+    if args.model:
+        torch.load(args.model)
+    data = (Arriving if args.await_files else Listed)(args.folder, args.manifest)
+    sampler = None if args.seed is None else DistributedSampler(data, num_replicas=1, rank=0, seed=args.seed)
     loader = DataLoader(
-        data, args.batch, shuffle=True, num_workers=args.workers, collate_fn=sum, persistent_workers=True
+        data, args.batch, sampler is None, sampler, num_workers=args.workers, collate_fn=sum, persistent_workers=True
     )
     gpu.begin_epoch()
-    for _ in range(args.epochs):
+    for epoch in range(args.epochs):
+        if sampler is not None:
+            sampler.set_epoch(epoch)
         for size in loader:
             gpu.step(size)
     save(model, args.checkpoint)
