@@ -7,6 +7,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/detect"
+	"github.com/spokefs/spokefs/prefetch/internal/follow"
 	"github.com/spokefs/spokefs/prefetch/internal/jumps"
 	"github.com/spokefs/spokefs/prefetch/internal/model"
 )
@@ -35,6 +36,9 @@ type observer struct {
 	runs     jumps.Runs
 	scatters map[fabric.Ino]*scatter // of loose files
 	event    model.Event             // that the models are being shown
+
+	orderSet     follow.Set // see withEffects
+	orderEffects orderEffects
 }
 
 func (ob *observer) observe(a *prefetch.Access) {

@@ -54,11 +54,12 @@ func (s *dataSet) forOrders() *follow.Set {
 	}
 }
 
-// withEffects is forOrders for a call that may have effects.
+// withEffects is forOrders for a call that may have effects. The result is reused, so that a visit allocates nothing.
 func (ob *observer) withEffects(s *dataSet) *follow.Set {
-	set := s.forOrders()
-	set.Effects = orderEffects{s, ob}
-	return set
+	ob.orderEffects = orderEffects{s, ob}
+	ob.orderSet = *s.forOrders()
+	ob.orderSet.Effects = &ob.orderEffects
+	return &ob.orderSet
 }
 
 // orderEffects implements follow.Effects.
