@@ -91,7 +91,7 @@ var table = map[string]rule{
 	"storage/retry":            {imports: []string{"storage"}},
 	"storage/limit":            {imports: []string{"storage"}},
 	"cache":                    {imports: []string{"storage", "storage/disk", "storage/chunk", "cache/evict", "internal/base/caller"}},
-	"prefetch/engine":          {imports: []string{"fabric", "prefetch", "prefetch/internal/..."}},
+	"prefetch/engine":          {imports: []string{"fabric", "prefetch", "prefetch/internal/..."}, testImports: []string{"fabric/..."}},
 	"prefetch/replay":          {imports: []string{"fabric", "prefetch", "prefetch/internal/...", "internal/base/randperm"}},
 	"cache/journal":            {imports: []string{"fabric", "storage", "storage/disk"}},
 	"fabric/config":            {imports: []string{"fabric", "fabric/system", "prefetch", "storage", "internal/base/textfile"}},
