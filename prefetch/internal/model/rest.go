@@ -34,16 +34,16 @@ type setBet struct {
 
 func newBetting() Model { return &betting{cursor: map[fabric.Ino]int32{}, sets: map[int]*setBet{}} }
 
-// termsOf leaves half of the cache to everything else.
+// termsOf lets a bet take a quarter of the cache. More would displace too much of what other models hold in a small one.
 func termsOf(v View) rest.Terms {
 	l := v.Limits()
-	return rest.Terms{Rate: l.Rate, Room: l.Space / 2}
+	return rest.Terms{Rate: l.Rate, Room: l.Space / 4}
 }
 
 func (m *betting) Observe(v View, e *Event) {
 	switch e.What {
 	case Waited:
-		if unpredictable(e) && applies(v) {
+		if unpredictable(e) && applies(v) && !v.Ordered() {
 			m.waited(v, e)
 		}
 	case Listed:
@@ -74,7 +74,7 @@ func unpredictable(e *Event) bool {
 func applies(v View) bool {
 	s := v.Set()
 	speculates := s.Mode == prefetch.Balanced || s.Mode == prefetch.Eager
-	return speculates && !s.Strided && (s.Loose() || s.Fits && !s.Records && !v.Ordered())
+	return speculates && !s.Strided && (s.Loose() || s.Fits && !s.Records)
 }
 
 func (m *betting) waited(v View, e *Event) {
@@ -144,7 +144,7 @@ func (m *betting) proposeSet(v View) Verdict {
 	}
 	bytes := int64(s.Files) * s.MeanSize
 	terms := rest.Terms{Rate: v.Limits().Rate, Room: v.Limits().Space}
-	if s.Sweep < 0 || int(b.file) >= s.Files || !b.waits.Pays(s.Files, bytes, terms) || !applies(v) {
+	if s.Sweep < 0 || int(b.file) >= s.Files || !b.waits.Pays(s.Files, bytes, terms) || !applies(v) || v.Ordered() {
 		return Refused
 	}
 	for ; int(b.file) < s.Files; b.file++ {

@@ -37,7 +37,7 @@ type dir struct {
 	subdirs []*dir
 
 	listed  bool
-	unknown bool // its listing has failed, or is too long
+	skipped bool // its listing has failed or is too long, so bets leave it out
 }
 
 // scope is the files of one kind in a directory, or in its whole tree.
@@ -255,8 +255,8 @@ func (l *Ledger) Listed(ino fabric.Ino, entries []walk.Entry, complete bool) {
 		return
 	}
 	d.listed = true
-	d.unknown = !complete || l.known()+len(entries) > maxKnown
-	if d.unknown {
+	d.skipped = !complete || l.known()+len(entries) > maxKnown
+	if d.skipped {
 		return
 	}
 	for _, e := range entries {

@@ -201,3 +201,13 @@ func TestABetThatIsStuckDoesNotKeepOldListings(t *testing.T) {
 		t.Errorf("listed %v, want the directory twice", r.listed)
 	}
 }
+
+// PyTorch's wheel has a directory of 7,000 headers.
+func TestADirectoryThatIsTooLargeIsLeftOutOfItsTree(t *testing.T) {
+	r := newReader(40, 10_000)
+	r.tooLarge = 113
+	r.wait(modules(2*minTreeWaits, 111, 112)...)
+	if got := r.fetch(); len(got) != 3*20 {
+		t.Errorf("fetched %v", got)
+	}
+}

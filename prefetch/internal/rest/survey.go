@@ -1,10 +1,9 @@
 package rest
 
 import (
-	"math"
-
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/extent"
+	"github.com/spokefs/spokefs/prefetch/internal/walk"
 )
 
 // survey adds up what the rest of a place costs. The listings count too, so the waits bound them as well.
@@ -18,9 +17,8 @@ type survey struct {
 func surveyOf(sc scope, limit int64) (s survey) {
 	for queue := []*dir{sc.dir}; len(queue) > 0 && s.cost <= limit; queue = queue[1:] {
 		d := queue[0]
-		if d.unknown {
-			s.cost = math.MaxInt64
-			return s
+		if d.skipped {
+			s.cost += walk.MaxEntries * fileCharge
 		}
 		s.cost += dirCharge + int64(len(d.files))*fileCharge
 		if !d.listed {
