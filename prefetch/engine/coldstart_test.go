@@ -162,7 +162,8 @@ func (s *site) runImport() {
 	}
 }
 
-// No warm-up is faster than the link, so the link's time for the whole environment stands for `spokefs warm`.
+// No warm-up is faster than the link and its round trips for the directory, the names, the manifests and the chunks. So that
+// time stands for `spokefs warm`.
 func TestAFirstImportTakesLittleLongerThanAWarmUpAndASecondImport(t *testing.T) {
 	testenv.Long(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -185,7 +186,8 @@ func TestAFirstImportTakesLittleLongerThanAWarmUpAndASecondImport(t *testing.T) 
 		for _, mbits := range []int{256, 1000} {
 			for _, kind := range []string{"snapshot", "live"} {
 				s := farSite(t, h, fmt.Sprint(kind, mbits), fmt.Sprintf("60ms,%dmbit", mbits), policies[kind])
-				took, warm := timed(s.runImport), importTime+environmentSize*8*time.Microsecond/time.Duration(mbits)
+				warm := 4*60*time.Millisecond + environmentSize*8*time.Microsecond/time.Duration(mbits) + importTime
+				took := timed(s.runImport)
 				t.Logf("%s at %d Mbit/s: %v, which is %.2f times %v; %d MB", kind, mbits, took, took.Seconds()/warm.Seconds(), warm, s.Traffic().Received/1e6)
 				if took > warm*3/2 || s.fetchedBy("rest") == 0 || s.Traffic().Received > environmentSize*3/4 {
 					t.Errorf("want at most 1.5 times, by the model rest, and without the sources and headers")

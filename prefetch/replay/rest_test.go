@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spokefs/spokefs/internal/base/testenv"
 	"github.com/spokefs/spokefs/prefetch"
 )
 
@@ -111,6 +112,33 @@ func TestAWrongBetCostsABoundedMultipleOfTheWaits(t *testing.T) {
 		}
 		if fetched == 0 {
 			t.Errorf("the rule has fetched nothing at %.0f MB/s", rate/1e6)
+		}
+	}
+}
+
+func TestNoWorkloadLosesToTheRule(t *testing.T) {
+	testenv.Long(t)
+	for name, without := range map[string]struct{ au, megabytes float64 }{ // before there was the rule
+		"npz3d":       {0.974, 59938},
+		"tfrecord":    {0.960, 4840},
+		"cosmo":       {0.431, 14509},
+		"images":      {0.750, 11288},
+		"imagestorch": {0.966, 11521},
+		"shards":      {0.974, 14896},
+		"parquet":     {0.623, 5784},
+		"safetensors": {0.786, 9009},
+		"ckpteval":    {0.749, 2739},
+		"curriculum":  {0.908, 14644},
+		"mixed":       {0.954, 7361},
+		"uniform":     {0.275, 1262},
+		"zipf":        {0.782, 350},
+		"onepass":     {0.399, 440},
+		"wrongplan":   {0.275, 1262},
+		"blended":     {0.552, 4382},
+	} {
+		r := run(t, generate(t, name, 1), central, Learned)
+		if r.AU < without.au-0.02 || float64(r.WANBytes) > 1.2e6*without.megabytes {
+			t.Errorf("%s: AU %.3f for %d MB, and %+v without the rule", name, r.AU, r.WANBytes/1e6, without)
 		}
 	}
 }
