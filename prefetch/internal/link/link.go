@@ -105,6 +105,10 @@ func (e *Estimator) Window(urgent bool) int64 {
 	return min(int64(max(w, least*gain/backgroundGain)), e.limit)
 }
 
+// Portion returns how many bytes of a window are fetched together. They free their room only when the last has arrived, and
+// very large portions would all do so at about the same time, and leave the link idle.
+func Portion(window int64) int64 { return min(window/8, 32<<20) }
+
 // Room returns the bytes that may be sent now.
 func (e *Estimator) Room(urgent bool) int64 {
 	if e.draining && e.inFlight > 0 {

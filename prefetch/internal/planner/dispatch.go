@@ -104,7 +104,7 @@ func (dp *dispatcher) dispatch(urgent bool) {
 	}
 	window, room := dp.link.Window(urgent), dp.link.Room(urgent)
 	// Waiting for a fair part of the window keeps batches from shrinking to one file each.
-	if room <= 0 || room < window/8 {
+	if room <= 0 || room < link.Portion(window) {
 		dp.saturated = true
 		return
 	}
@@ -122,7 +122,7 @@ func (dp *dispatcher) dispatch(urgent bool) {
 			continue
 		}
 		room -= b.bytes - before
-		if b.bytes >= window/8 || len(b.Ranges) == maxBatch {
+		if b.bytes >= link.Portion(window) || len(b.Ranges) == maxBatch {
 			dp.send(b)
 		}
 	}
