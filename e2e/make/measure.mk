@@ -106,8 +106,8 @@ link: ## write and read one file over a simulated link, in simulated time (LINK=
 slope: ## show the share of faster and faster links that the default settings reach, in simulated time (SLOPE="100ms,1gbit" TRIPS=24)
 	SPOKEFS_LINKS="$(SLOPE)" SPOKEFS_TRIPS=$(TRIPS) $(GO) test -count=1 -v -timeout 1h -run TestSlopeOfLinks ./fabric/spoke
 
-cloud: ## save and read large files on a bucket with S3's latency and rates, in simulated time (needs 15 GB of disk)
-	$(GO) test -count=1 -v -timeout 1h -run TestSpeedOnACloudsBucket ./fabric/spoke
+cloud: ## save and read large files on a bucket with S3's latency and rates, in simulated time (needs 20 GB of disk)
+	$(GO) test -count=1 -v -timeout 1h -run OnACloudsBucket ./fabric/spoke
 
 site: ## measure the WAN bytes of a site whose nodes share a cache, as processes in network namespaces
 	SPOKEFS_SITE_MIB=128 SPOKEFS_SITE_NODES=16 $(GO) test -count=1 -v -run TestSiteFetchesOnce ./e2e/cluster
