@@ -46,8 +46,8 @@ type coldMount func(ctx context.Context, use func(dir string) error) error
 
 // cloud measures cloud-bucket and tree-copy, with default settings and beside the hub.
 func (b *bench) cloud(ctx context.Context) error {
-	defer func(was bool) { b.cfg.PlainStore = was }(b.cfg.PlainStore)
-	b.cfg.PlainStore = false
+	defer func(was bool) { b.cfg.plainStore = was }(b.cfg.plainStore)
+	b.cfg.plainStore = false
 	const title = "Large files on a bucket with a cloud's connections"
 	return b.withTransfers(ctx, title, []string{cloudBucket, treeCopy}, func(t *transfers, ctx context.Context) error {
 		t.unlimited = true

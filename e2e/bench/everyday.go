@@ -176,7 +176,7 @@ func (e *everydayRun) atSpoke(ctx context.Context, name, wan string) error {
 
 // onJuiceFS measures JuiceFS in its default settings, with its Redis and its MinIO behind the link.
 func (e *everydayRun) onJuiceFS(ctx context.Context) (err error) {
-	e.cfg.PlainStore = true // like the directory that is the hub's bucket in this step
+	e.cfg.plainStore = true // like the directory that is the hub's bucket in this step
 	store, err := e.startMinIO(ctx, os.Getenv("SPOKEFS_MINIO"), e.u.Dir)
 	if err != nil {
 		return err

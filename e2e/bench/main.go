@@ -32,7 +32,7 @@ func Main() int {
 	flag.StringVar(&cfg.GoNFS, "gonfs", "", "a go-nfs `server` to compare with")
 	flag.BoolVar(&cfg.Peers, "peers", true, "compare with other servers where they are installed")
 	flag.BoolVar(&cfg.tls, "tls", false, "give MinIO TLS, as a cloud's bucket has; only for -steps write or -steps cpu")
-	flag.BoolVar(&cfg.PlainStore, "plain-store", false, "use MinIO without the relay that makes it as slow as S3")
+	flag.BoolVar(&cfg.plainStore, "plain-store", false, "use MinIO without the relay that makes it as slow as S3")
 	flag.BoolVar(&cfg.Keep, "keep", false, "keep the working directory")
 	flag.StringVar(&cfg.page, "page", "", "Markdown `file` in which to replace the results between the bench markers")
 	steps := flag.String("steps", "", "comma-separated `steps` to run: in, juicefs, voters, near, far, write, cloud, weights, "+

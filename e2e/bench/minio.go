@@ -33,7 +33,7 @@ type objectStore struct {
 	front local.CloudFront
 }
 
-// startMinIO starts a server that keeps its data in dir. A relay makes it as slow as S3, unless Config.PlainStore is set.
+// startMinIO starts a server that keeps its data in dir. A relay makes it as slow as S3, unless the run asks for a plain store.
 func (b *bench) startMinIO(ctx context.Context, program, dir string) (*objectStore, error) {
 	addr, err := harness.FreeAddr()
 	if err != nil {
@@ -49,7 +49,7 @@ func (b *bench) startMinIO(ctx context.Context, program, dir string) (*objectSto
 			return nil, err
 		}
 	}
-	if b.cfg.tls && b.cfg.PlainStore {
+	if b.cfg.tls && b.cfg.plainStore {
 		scheme = "https://"
 	} else {
 		certs = filepath.Join(dir, "no-certs") // TLS ends at the relay
@@ -70,7 +70,7 @@ func (b *bench) startMinIO(ctx context.Context, program, dir string) (*objectSto
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
-	if !b.cfg.PlainStore {
+	if !b.cfg.plainStore {
 		s.startRelay(b.cfg.tls)
 	}
 	s.hubBucket = fmt.Sprintf("kind = \"s3\"\nendpoint = %q\nbucket = \"packs\"\ncredentials = %q", s.Endpoint, secret)

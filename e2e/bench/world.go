@@ -31,8 +31,6 @@ type Config struct {
 	// "bytes", "headline", "copying", "versions" and "cpu" run only if they are named.
 	Steps []string
 	Peers bool // compare with other servers where they are installed
-	// PlainStore leaves out the relay that makes MinIO as slow as S3. The step "cpu" never has it, and "cloud" always.
-	PlainStore bool
 	// GoNFS is a program "gonfs ADDR DIR", a go-nfs server to compare with; empty: none.
 	GoNFS string
 	// Baseline is the spokefs of an earlier release; empty: none.
@@ -51,6 +49,9 @@ type Config struct {
 	models string   // where the step "versions" keeps its models; empty: they are trained for each run
 	tls    bool     // MinIO has TLS
 	page   string   // the Markdown file that gets the results; empty: none
+
+	// plainStore leaves out the relay that makes MinIO as slow as S3. The step "cpu" never has it, and "cloud" always.
+	plainStore bool
 }
 
 // portal is the name of the namespace, portal and bucket.
@@ -145,7 +146,7 @@ func Run(ctx context.Context, cfg Config) (r *Report, err error) {
 		}
 	}
 	if slices.Contains(cfg.Steps, "cpu") {
-		b.cfg.PlainStore = true
+		b.cfg.plainStore = true
 		return b.report, b.byteCosts(ctx)
 	}
 	return b.report, nil
