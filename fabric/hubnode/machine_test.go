@@ -39,7 +39,7 @@ func TestOneSessionCanUseAllPackWriters(t *testing.T) {
 }
 
 func TestReadAheadFollowsTheMachine(t *testing.T) {
-	for machine, want := range map[int64]int64{1 << 30: 64 << 20, 32 << 30: 2 << 30, 2 << 40: 4 << 30} {
+	for machine, want := range map[int64]int64{1 << 30: 64 << 20, 4 << 30: 256 << 20, 32 << 30: 3840 << 20, 2 << 40: 4 << 30} {
 		if got := hubShares(config.HubLink{}, machine).Ahead; got != want {
 			t.Errorf("with %d GiB: %d MiB, want %d", machine>>30, got>>20, want>>20)
 		}

@@ -40,7 +40,8 @@ func TestAGetThatHasHardlyBegunIsHedgedEarly(t *testing.T) {
 				<-ctx.Done()
 				return ctx.Err()
 			}
-			if won, _ := h.Do(t.Context(), size, progress, stall, func(context.Context) bool { return true }); !won || time.Since(began) != want {
+			won, _ := h.Do(t.Context(), size, progress, stall, func(context.Context) bool { return true })
+			if !won || time.Since(began) != want {
 				t.Errorf("with %d bytes, the hedge came after %v, want %v", filled, time.Since(began), want)
 			}
 		}
@@ -61,7 +62,9 @@ func TestASlowRequestOfTheFirstBurstIsHedged(t *testing.T) {
 				retry.Sleep(ctx, took)
 				return ctx.Err()
 			}
-			all.Go(func() { h.Do(t.Context(), 1, nil, first, func(ctx context.Context) bool { return retry.Sleep(ctx, time.Second) }) })
+			all.Go(func() {
+				h.Do(t.Context(), 1, nil, first, func(ctx context.Context) bool { return retry.Sleep(ctx, time.Second) })
+			})
 		}
 		all.Wait()
 		if took := time.Since(began); took != 3*time.Second {
