@@ -235,7 +235,7 @@ func (o *object) readQuietly(ctx context.Context, c storage.Class, p []byte, off
 	case err != nil:
 		return err
 	case !isDirectory:
-		return src.Get(ctx, o.from.Prefix+o.Key, o.ETag, off, p)
+		return o.readBucket(ctx, c, src, p, off)
 	case probe:
 		err = o.probeDirectory(ctx, dir)
 	default:
@@ -245,6 +245,15 @@ func (o *object) readQuietly(ctx context.Context, c storage.Class, p []byte, off
 		err = cmp.Or(o.n.checkMounted(ctx, &o.from, namespace.ObjectChange{Key: o.Key}), err)
 	}
 	return err
+}
+
+// readBucket hedges the reads that a stream may wait for.
+func (o *object) readBucket(ctx context.Context, c storage.Class, src storage.Source, p []byte, off int64) error {
+	get := func(ctx context.Context, p []byte) error { return src.Get(ctx, o.from.Prefix+o.Key, o.ETag, off, p) }
+	if c != storage.Demand && c != storage.ReadAhead {
+		return get(ctx, p)
+	}
+	return o.n.sourceGets.Read(ctx, p, get)
 }
 
 func (o *object) readMigrated(ctx context.Context, c storage.Class, p []byte, off int64) error {

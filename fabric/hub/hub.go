@@ -12,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/internal/base/hedge"
 	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
@@ -147,6 +148,7 @@ type Namespace struct {
 	outdated        chan storage.ObjectID    // for the refresher
 	lostImports     atomic.Pointer[[]string] // from the surveyor
 	sourceReads     recentReads
+	sourceGets      hedge.Hedger
 	scans           fileScans
 	uploads         uploads
 	replacements    replacements

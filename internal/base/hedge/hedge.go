@@ -116,6 +116,20 @@ func (h *Hedger) Do(
 	return secondWon, err
 }
 
+// Read is Do for a request that fills a small buffer. The hedge has a buffer of its own.
+func (h *Hedger) Read(ctx context.Context, dst []byte, read func(ctx context.Context, p []byte) error) error {
+	var spare []byte
+	first := func(ctx context.Context) error { return read(ctx, dst) }
+	secondWon, err := h.Do(ctx, len(dst), nil, first, func(ctx context.Context) bool {
+		spare = make([]byte, len(dst))
+		return read(ctx, spare) == nil
+	})
+	if secondWon {
+		copy(dst, spare)
+	}
+	return err
+}
+
 // race calls first at once and second after a delay. The end of first, or the success of second, cancels the other.
 func race(
 	ctx context.Context, delay time.Duration, first func(context.Context) error, second func(context.Context) bool,

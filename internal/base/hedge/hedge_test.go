@@ -72,3 +72,22 @@ func TestASlowRequestOfTheFirstBurstIsHedged(t *testing.T) {
 		}
 	})
 }
+
+func TestAReadGetsTheBytesOfItsHedge(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h, got := Hedger{credit: Cost}, make([]byte, 4)
+		h.note(len(got), time.Second)
+		err := h.Read(t.Context(), got, func(ctx context.Context, p []byte) error {
+			if isFirst := &p[0] == &got[0]; isFirst {
+				<-ctx.Done()
+				copy(p, "lost")
+				return ctx.Err()
+			}
+			copy(p, "good")
+			return nil
+		})
+		if err != nil || string(got) != "good" {
+			t.Errorf("%q: %v", got, err)
+		}
+	})
+}
