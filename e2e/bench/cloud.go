@@ -59,30 +59,21 @@ func (b *bench) cloud(ctx context.Context) error {
 	})
 }
 
+// compareLargeFiles gives each job a bucket of its own, so that the disk never holds more than one job's files.
 func (t *transfers) compareLargeFiles(ctx context.Context) error {
-	systems := []coldMount{t.withColdSpoke}
-	if t.cfg.Peers && hasJuiceFS() {
-		redis, addr, err := t.formatJuiceFS(ctx, t.store, t.dir)
-		if err != nil {
-			return err
-		}
-		defer redis.Kill()
-		systems = append(systems, func(ctx context.Context, use func(string) error) error { return t.withColdJuiceFS(ctx, addr, use) })
-	}
 	result := figure{id: cloudBucket, what: "large files on a bucket with a cloud's connections"}
 	for _, rate := range cloudRates {
 		for _, job := range cloudJobs {
-			var turns [2][rounds]float64 // MB/s of each system
-			for round := range rounds {
-				for i, mount := range systems {
-					p, err := t.runCloudJob(ctx, mount, job, rate)
-					if err != nil {
-						return fmt.Errorf("%s: %w", job.name, err)
-					}
-					turns[i][round] = p.mb()
-				}
+			var ours, theirs float64
+			err := t.withHubOnMinIO(ctx, t.table, func(own *transfers, ctx context.Context) (err error) {
+				own.unlimited = true
+				ours, theirs, err = own.takeTurns(ctx, job, rate)
+				return err
+			})
+			if err != nil {
+				return fmt.Errorf("%s: %w", job.name, err)
 			}
-			what, ours, theirs := job.name+", at "+rate.name, middleOf(turns[0]), middleOf(turns[1])
+			what := job.name + ", at " + rate.name
 			t.say("%s: %s against %s MB/s", what, number(ours), number(theirs))
 			t.table.add(what, number(ours), number(theirs))
 			result.conditions = append(result.conditions, versus("JuiceFS, "+what, ours, theirs, 1))
@@ -90,6 +81,30 @@ func (t *transfers) compareLargeFiles(ctx context.Context) error {
 	}
 	t.report.figure(result)
 	return nil
+}
+
+// takeTurns returns the median MB/s of a job on spokefs, and on JuiceFS or 0.
+func (t *transfers) takeTurns(ctx context.Context, job cloudJob, rate cloudRate) (ours, theirs float64, _ error) {
+	systems := []coldMount{t.withColdSpoke}
+	if t.cfg.Peers && hasJuiceFS() {
+		redis, addr, err := t.formatJuiceFS(ctx, t.store, t.dir)
+		if err != nil {
+			return 0, 0, err
+		}
+		defer redis.Kill()
+		systems = append(systems, func(ctx context.Context, use func(string) error) error { return t.withColdJuiceFS(ctx, addr, use) })
+	}
+	var turns [2][rounds]float64
+	for round := range rounds {
+		for i, mount := range systems {
+			p, err := t.runCloudJob(ctx, mount, job, rate)
+			if err != nil {
+				return 0, 0, err
+			}
+			turns[i][round] = p.mb()
+		}
+	}
+	return middleOf(turns[0]), middleOf(turns[1]), nil
 }
 
 func middleOf(turns [rounds]float64) float64 {

@@ -25,30 +25,32 @@ type transfers struct {
 // withTransfers starts MinIO and a hub on it, and calls measure. Without MinIO it reports the figures as unmeasured.
 func (b *bench) withTransfers(
 	ctx context.Context, title string, figures []string, measure func(*transfers, context.Context) error,
-) (err error) {
-	minio := os.Getenv("SPOKEFS_MINIO")
-	if minio == "" {
+) error {
+	if os.Getenv("SPOKEFS_MINIO") == "" {
 		for _, id := range figures {
 			b.report.figure(figure{id: id, what: title, conditions: []condition{{unit: "ratio", absent: "SPOKEFS_MINIO is not set"}}})
 		}
 		return nil
 	}
+	results := &table{title: title, heads: []string{"what", "MB/s", "spoke, CPU s/GB", "hub, CPU s/GB"}}
+	b.report.tables = append(b.report.tables, results)
+	return b.withHubOnMinIO(ctx, results, measure)
+}
+
+// withHubOnMinIO is withTransfers once there is a table for the results. It removes the bucket afterwards.
+func (b *bench) withHubOnMinIO(ctx context.Context, results *table, measure func(*transfers, context.Context) error) (err error) {
 	dir, err := os.MkdirTemp(b.dir, "t")
 	if err != nil {
 		return err
 	}
-	t := &transfers{
-		bench: &bench{cfg: b.cfg, dir: dir, data: b.data, report: b.report},
-		table: &table{title: title, heads: []string{"what", "MB/s", "spoke, CPU s/GB", "hub, CPU s/GB"}},
-	}
+	t := &transfers{bench: &bench{cfg: b.cfg, dir: dir, data: b.data, report: b.report}, table: results}
 	defer func() {
 		b.peaks, err = append(b.peaks, t.peaks...), errors.Join(err, t.close())
 		if t.store != nil {
 			err = errors.Join(err, t.store.stop())
 		}
 	}()
-	b.report.tables = append(b.report.tables, t.table)
-	if t.store, err = t.startMinIO(ctx, minio, dir); err != nil {
+	if t.store, err = t.startMinIO(ctx, os.Getenv("SPOKEFS_MINIO"), dir); err != nil {
 		return err
 	}
 	config := testbed.NewHub + fmt.Sprintf("data = %q\nlisten = \"127.0.0.1:0\"\n[hub.bucket]\n%s\n",
