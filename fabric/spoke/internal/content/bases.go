@@ -1,8 +1,6 @@
 package content
 
 import (
-	"context"
-
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -57,12 +55,4 @@ func (s *Store) baseAt(f earlier.File, off, n int64) delta.Base {
 		return nil
 	}
 	return base
-}
-
-// siteReader reads earlier versions from the caches of the site.
-func (s *Store) siteReader(ctx context.Context) earlier.Reader {
-	return func(f earlier.File, p []byte, off int64) bool {
-		base := s.baseAt(f, off, int64(len(p)))
-		return base != nil && s.cache.ReadBase(ctx, base, p)
-	}
 }

@@ -19,8 +19,8 @@ func (s *Store) expectRanges(ctx context.Context, class storage.Class, ranges []
 	var searches []<-chan struct{}
 	for i, r := range ranges {
 		files[i] = s.remember(r.Content)
-		if files[i] != nil && s.fetchesDeltas() {
-			searches = append(searches, s.searchOnce(files[i], class))
+		if done := s.noteFetch(files[i], class, r.Len); done != nil {
+			searches = append(searches, done)
 		}
 	}
 	for _, done := range searches {
@@ -36,11 +36,6 @@ func (s *Store) expectRanges(ctx context.Context, class storage.Class, ranges []
 	for i, r := range ranges {
 		s.expect(files[i], r)
 	}
-}
-
-func (s *Store) fetchesDeltas() bool {
-	_, down := s.cfg.DeltasPay()
-	return down
 }
 
 // expect notes the places of a range's missing chunks, if its file has an earlier version. file may be nil.
@@ -61,8 +56,18 @@ func (s *Store) expect(file *earlier.Seen, r Range) {
 	})
 }
 
-// searchOnce starts the search for a file's earlier version, unless that has been done. The result is closed at its end.
-func (s *Store) searchOnce(file *earlier.Seen, class storage.Class) <-chan struct{} {
+// noteFetch counts bytes that are fetched of a file, which may be nil, and starts the search for its earlier version when that is due.
+// After a search has failed, a file must first be fetched in earnest, or a reader of scattered records would cause a search with each.
+// The result is closed at the end of the search, and is nil if none has begun.
+func (s *Store) noteFetch(file *earlier.Seen, class storage.Class, bytes int64) <-chan struct{} {
+	if file == nil {
+		return nil
+	}
+	fetched := file.Fetched.Add(bytes)
+	_, pays := s.cfg.DeltasPay()
+	if !pays || s.searchFailed.Load() && fetched < earlier.MinSize {
+		return nil
+	}
 	done, first := file.BeginSearch()
 	if !first {
 		return done
@@ -72,24 +77,40 @@ func (s *Store) searchOnce(file *earlier.Seen, class storage.Class) <-chan struc
 		file.EndSearch(nil)
 		return done
 	}
-	s.cfg.Go(func(ctx context.Context) { file.EndSearch(s.search(ctx, class, file.File, candidates)) })
+	s.cfg.Go(func(ctx context.Context) {
+		match := s.search(ctx, class, file.File, candidates)
+		s.searchFailed.Store(match == nil)
+		file.EndSearch(match)
+	})
 	return done
 }
 
 // search fetches samples of a file, and returns the candidate that they resemble, or nil. It fetches nothing unless the site
 // has a candidate's bytes at a place that no sample comes from: a reader of a few records has no use for deltas.
 func (s *Store) search(ctx context.Context, class storage.Class, file earlier.File, candidates []earlier.File) *earlier.Match {
-	read := s.siteReader(ctx)
-	wasRead := func(f earlier.File) bool { return read(f, make([]byte, 1), f.Size/3) }
-	if !slices.ContainsFunc(candidates, wasRead) {
+	read, done := s.siteReader(ctx)
+	wasRead := slices.ContainsFunc(candidates, func(f earlier.File) bool { return read(f, make([]byte, 1), f.Size/3) })
+	done()
+	if !wasRead {
 		return nil
 	}
-	match, found := earlier.Choose(file.Size, s.fetchSamples(ctx, class, file), candidates, read)
-	s.searchFailed.Store(!found)
+	samples := s.fetchSamples(ctx, class, file)
+	read, done = s.siteReader(ctx)
+	defer done()
+	match, found := earlier.Choose(file.Size, samples, candidates, read)
 	if !found {
 		return nil
 	}
 	return &match
+}
+
+// siteReader reads earlier versions from the caches of the site. It stops asking other nodes after a while, as one may hang.
+func (s *Store) siteReader(ctx context.Context) (_ earlier.Reader, done func()) {
+	ctx, done = context.WithTimeout(ctx, cache.PeerWait)
+	return func(f earlier.File, p []byte, off int64) bool {
+		base := s.baseAt(f, off, int64(len(p)))
+		return base != nil && s.cache.ReadBase(ctx, base, p)
+	}, done
 }
 
 // fetchSamples reads a file near both ends and in the middle, because a part of it may be an optimizer's state. It asks for

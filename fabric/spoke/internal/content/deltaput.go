@@ -36,11 +36,11 @@ func (s *Store) newMatcher(v *Version) *matcher {
 }
 
 // matchOf returns the earlier version that a block resembles, or nil. m may be nil.
-func (m *matcher) matchOf(ctx context.Context, v *Version, b *block) *earlier.Match {
+func (m *matcher) matchOf(v *Version, b *block) *earlier.Match {
 	if m == nil {
 		return nil
 	}
-	samples, read := samplesOf(b), m.s.siteReader(ctx)
+	samples, read := samplesOf(b), m.s.readEarlier
 	if m.match != nil && m.match.Gain(samples, read) > 0 {
 		return m.match
 	}
@@ -57,6 +57,19 @@ func (m *matcher) matchOf(ctx context.Context, v *Version, b *block) *earlier.Ma
 	m.match = &match
 	m.pause = 0
 	return m.match
+}
+
+// readEarlier is the earlier.Reader of uploads.
+func (s *Store) readEarlier(f earlier.File, p []byte, off int64) bool {
+	return s.readOwn(s.baseAt(f, off, int64(len(p))), p)
+}
+
+// readOwn reads a base, which may be nil, from this node's cache. An upload must not wait for other nodes.
+func (s *Store) readOwn(base delta.Base, dst []byte) bool {
+	for i := range base {
+		base[i].Run = 0
+	}
+	return base != nil && s.cache.ReadBase(context.Background(), base, dst)
 }
 
 // samplesOf returns three samples of a block, or none of a short one.
@@ -110,12 +123,12 @@ func (d deltaBlobs) Put(ctx context.Context, class storage.Class, blobs []storag
 	if len(places) == 0 {
 		return d.Blobs.Put(ctx, class, blobs)
 	}
-	err := d.Blobs.Put(ctx, class, d.s.recode(ctx, blobs, places, true))
+	err := d.Blobs.Put(ctx, class, d.s.recode(blobs, places, true))
 	if errors.Is(err, storage.ErrInvalid) {
 		for _, at := range places { // order does not matter
 			d.s.recent.Forget(at.Match.Root)
 		}
-		return d.Blobs.Put(ctx, class, d.s.recode(ctx, blobs, places, false))
+		return d.Blobs.Put(ctx, class, d.s.recode(blobs, places, false))
 	}
 	if err != nil { // the caller may try again
 		for i, at := range places { // order does not matter
@@ -126,7 +139,7 @@ func (d deltaBlobs) Put(ctx context.Context, class storage.Class, blobs []storag
 }
 
 // recode returns the blobs with each chunk that has a place in its shortest form. That may be a delta only if deltas is set.
-func (s *Store) recode(ctx context.Context, blobs []storage.Blob, places map[int]earlier.Place, deltas bool) []storage.Blob {
+func (s *Store) recode(blobs []storage.Blob, places map[int]earlier.Place, deltas bool) []storage.Blob {
 	s.sealers <- struct{}{}
 	defer func() { <-s.sealers }()
 	scratch := bufpool.Get(2 * int(s.cfg.Chunking.Max))
@@ -139,7 +152,7 @@ func (s *Store) recode(ctx context.Context, blobs []storage.Blob, places map[int
 			continue
 		}
 		if deltas {
-			blobs[i] = s.asDelta(ctx, b, at, *scratch)
+			blobs[i] = s.asDelta(b, at, *scratch)
 		}
 		if len(blobs[i].Data) <= len(b.Data)/8 { // compression would hardly do better
 			continue
@@ -154,11 +167,11 @@ func (s *Store) recode(ctx context.Context, blobs []storage.Blob, places map[int
 }
 
 // asDelta returns a raw chunk as a delta, or unchanged if its base is gone or the delta would be no shorter.
-func (s *Store) asDelta(ctx context.Context, b storage.Blob, at earlier.Place, scratch []byte) storage.Blob {
+func (s *Store) asDelta(b storage.Blob, at earlier.Place, scratch []byte) storage.Blob {
 	base := s.baseOf(b.Ref, at)
 	old := bufpool.Get(len(b.Data))
 	defer bufpool.Put(old)
-	if base == nil || !s.cache.ReadBase(ctx, base, *old) {
+	if !s.readOwn(base, *old) {
 		return b
 	}
 	data, pays := delta.Encode(scratch[:0], base, *old, b.Data, len(b.Data)*7/8)

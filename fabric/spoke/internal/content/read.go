@@ -93,10 +93,9 @@ func (s *Store) readChunks(ctx context.Context, in Range, dst []byte, class stor
 	file := s.remember(c)
 	s.expect(file, in)
 	return s.cache.ReadParts(ctx, class, parts, func() {
-		if file != nil && s.fetchesDeltas() {
-			s.searchOnce(file, storage.ReadAhead)
-		}
-		missed(r, requestedBytes(parts))
+		requested := requestedBytes(parts)
+		s.noteFetch(file, storage.ReadAhead, requested)
+		missed(r, requested)
 	})
 }
 

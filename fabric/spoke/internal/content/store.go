@@ -49,7 +49,7 @@ type Store struct {
 
 	recent       earlier.Recent
 	places       earlier.Places
-	searchFailed atomic.Bool // the latest file whose samples were fetched had no earlier version
+	searchFailed atomic.Bool // the latest file that had candidates had no earlier version
 
 	sealers      chan struct{} // semaphore for blocks that are being hashed and compressed
 	uploading    atomic.Int64  // stored bytes of the batches in flight

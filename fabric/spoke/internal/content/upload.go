@@ -181,7 +181,7 @@ func (c *chunker) region(off int64) (int64, error) {
 		if off, ended, err = c.cut(b, cutter); err != nil {
 			return 0, err
 		}
-		b.match = c.matcher.matchOf(c.ctx, c.v, b)
+		b.match = c.matcher.matchOf(c.v, b)
 		c.sealing = append(c.sealing, b)
 		if ended {
 			c.s.seal(b)

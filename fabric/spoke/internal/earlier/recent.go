@@ -3,6 +3,7 @@ package earlier
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/spokefs/spokefs/storage"
 )
@@ -74,6 +75,7 @@ func (r *Recent) Candidates(f File, growing bool) []File {
 // Seen is a file that the node remembers, with the search for its own earlier version.
 type Seen struct {
 	File
+	Fetched atomic.Int64 // bytes, for whoever decides when to search
 
 	mu       sync.Mutex    // guards the fields below
 	searched chan struct{} // nil until a search begins, and closed at its end
