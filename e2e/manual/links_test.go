@@ -76,3 +76,19 @@ func TestTheIndexHasEveryPage(t *testing.T) {
 		}
 	}
 }
+
+func TestTheIndexOfTestsHasEveryDirectory(t *testing.T) {
+	index, err := os.ReadFile("../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	entries, err := os.ReadDir("..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, entry := range entries {
+		if entry.IsDir() && !strings.Contains(string(index), "`"+entry.Name()+"`") {
+			t.Errorf("e2e/README.md lacks %s", entry.Name())
+		}
+	}
+}
