@@ -51,7 +51,7 @@ func (tr *training) exchangeVersions(seed uint64) {
 	for _, n := range tr.nodes {
 		n.link.rate = 8 << 20
 	}
-	weights, last := local.Weights(seed, 5<<20, 2), ""
+	weights, last := local.Weights(seed, 8<<20, 2), ""
 	for step := range 6 {
 		site := tr.rng.IntN(2)
 		writer, reader := tr.jobAt(site, 0), tr.jobAt(1-site, 0)
@@ -101,7 +101,7 @@ func (f *deltaFaults) strikePut(list []storage.Blob) {
 	for i, b := range list {
 		if b.Form == delta.Form {
 			f.up.Add(1)
-			list[i] = f.spoil(b, f.chance.of("put", b.Ref), 8*len(list))
+			list[i] = f.spoil(b, f.chance.of("put", b.Ref), 2*len(list))
 		}
 	}
 }
@@ -111,7 +111,7 @@ func (f *deltaFaults) fetch(
 ) iter.Seq2[storage.Blob, error] {
 	bases = maps.Clone(bases)
 	for _, ref := range refs {
-		if r := f.chance.of("ask", ref); bases[ref] != nil && f.strikes(r, 20) {
+		if r := f.chance.of("ask", ref); bases[ref] != nil && f.strikes(r, 8) {
 			bases[ref] = spoiled(bases[ref], r)
 		}
 	}
@@ -119,7 +119,7 @@ func (f *deltaFaults) fetch(
 		for b, err := range hub.Fetch(transfer.With(ctx, transfer.Request{Bases: bases}), class, refs) {
 			if b.Form == delta.Form {
 				f.down.Add(1)
-				b = f.spoil(b, f.chance.of("answer", b.Ref), 20)
+				b = f.spoil(b, f.chance.of("answer", b.Ref), 8)
 			}
 			if !yield(b, err) {
 				return

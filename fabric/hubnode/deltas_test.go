@@ -8,7 +8,6 @@ import (
 
 	"github.com/spokefs/spokefs/e2e/local"
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/spokenode"
@@ -70,19 +69,18 @@ func (n *testNode) warmModel(t *testing.T, name string) {
 
 // linkUse returns what do has added to the nodes' links in both directions, and what deltas have saved there, as shares of a model.
 func linkUse(nodes []*testNode, do func()) (crossed, saved float64) {
-	count := func(sign float64) {
+	var socket, deltas int64
+	count := func(sign int64) {
 		for _, n := range nodes {
 			link := n.remote.Link()
-			for _, f := range []admin.Flow{link.Up, link.Down} {
-				crossed += sign * float64(f.Socket) / modelSize
-				saved += sign * float64(f.SavedByDeltas) / modelSize
-			}
+			socket += sign * (link.Up.Socket + link.Down.Socket)
+			deltas += sign * (link.Up.SavedByDeltas + link.Down.SavedByDeltas)
 		}
 	}
 	count(-1)
 	do()
 	count(1)
-	return crossed, saved
+	return float64(socket) / modelSize, float64(deltas) / modelSize
 }
 
 func TestOnlyTheChangedWeightsCrossTheLink(t *testing.T) {
