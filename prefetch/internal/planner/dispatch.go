@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"math"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -30,11 +31,12 @@ type dispatcher struct {
 	gate     *gate.Gate
 	link     *link.Estimator
 
-	batch        Batch // being filled
-	fetches      int   // in flight
-	saturated    bool  // the link has been full since the last tick
-	filled       bool  // it has been full at some time
-	emptyBatches int   // in a row, that have fetched nothing
+	batch        Batch   // being filled
+	fetches      int     // in flight
+	saturated    bool    // the link has been full since the last tick
+	filled       bool    // it has been full at some time
+	bestRate     float64 // the highest that was measured, with a half-life of a minute
+	emptyBatches int     // in a row, that have fetched nothing
 	shortBatches int
 	turn         int // which data set is served first
 
@@ -49,7 +51,9 @@ type wants struct {
 	pieceRead fabric.Instant // when a piece was last used
 }
 
-func (dp *dispatcher) tick() {
+func (dp *dispatcher) tick(elapsed time.Duration) {
+	measured, _ := dp.link.Measured()
+	dp.bestRate = max(float64(measured), dp.bestRate*math.Exp2(-elapsed.Minutes()))
 	dp.gate.Reprice(dp.saturated)
 	dp.filled = dp.filled || dp.saturated
 	dp.saturated = false
@@ -60,12 +64,12 @@ func (dp *dispatcher) tick() {
 // than their own rate.
 const assumedRate = 30e6
 
+// rate returns what the link can carry. The latest measurement is lower while readers take a part, or the CPU is busy.
 func (dp *dispatcher) rate() float64 {
-	measured, _ := dp.link.Measured()
 	if dp.filled && dp.link.Settled() {
-		return float64(measured)
+		return dp.bestRate
 	}
-	return max(float64(measured), assumedRate)
+	return max(dp.bestRate, assumedRate)
 }
 
 // watching reports whether any fetched unit or piece has yet to expire.

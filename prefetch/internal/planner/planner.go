@@ -152,7 +152,7 @@ func (p *Planner) Busy() bool {
 func (p *Planner) tick() {
 	elapsed := p.now.Sub(p.ticked)
 	p.ticked = p.now
-	p.dispatcher.tick()
+	p.dispatcher.tick(elapsed)
 	if p.now.Sub(p.faded) > fadeEvery {
 		p.faded = p.now
 		p.catalog.loose.account.Fade()
