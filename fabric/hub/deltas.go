@@ -77,6 +77,7 @@ func (n *Namespace) rebuild(ctx context.Context, list []storage.Blob, a *delta.A
 			}
 			sealed.Data = append(raw[:0], sealed.Data...) // no form is longer than the raw bytes
 			whole = append(whole, sealed)
+			n.deltas.keep(n.deps.Cache, b)
 		}
 	}
 	return whole, nil
@@ -90,7 +91,16 @@ func (n *Namespace) inDeltas(
 	ctx context.Context, c storage.Class, refs []storage.Ref, bases delta.Bases, fetch fetcher,
 ) iter.Seq2[storage.Blob, error] {
 	return func(yield func(storage.Blob, error) bool) {
-		for rest := refs; len(rest) > 0; {
+		var rest []storage.Ref
+		for _, ref := range refs {
+			kept, found := n.deltas.find(n.deps.Cache, ref, bases[ref])
+			if !found {
+				rest = append(rest, ref)
+			} else if !yield(kept, nil) {
+				return
+			}
+		}
+		for len(rest) > 0 {
 			group := firstGroup(rest)
 			rest = rest[len(group):]
 			if !n.yieldDeltas(ctx, c, group, bases, fetch, yield) {
@@ -157,6 +167,7 @@ func (n *Namespace) asDelta(b storage.Blob, base delta.Base, old, scratch, dst [
 	if pays {
 		b.Form = delta.Form
 		b.Data = data
+		n.deltas.keep(n.deps.Cache, b)
 	}
 	return b
 }

@@ -116,7 +116,7 @@ type Deps struct {
 	// Source opens a bucket to import from, and Hasher is the namespace's. If both are nil, nothing can be imported.
 	Source func(bucket string) (storage.Source, error)
 	Hasher *chunk.Hasher
-	// Cache, if set, keeps chunks of imported files.
+	// Cache, if set, keeps chunks of imported files, and deltas.
 	Cache pack.BlobCache
 	// Version, if set, returns the cluster version. Without it, the engine uses only the ops of fabric.VersionExports.
 	Version func() uint32
@@ -149,6 +149,7 @@ type Namespace struct {
 	lostImports     atomic.Pointer[[]string] // from the surveyor
 	sourceReads     recentReads
 	sourceGets      hedge.Hedger
+	deltas          keptDeltas
 	scans           fileScans
 	uploads         uploads
 	replacements    replacements

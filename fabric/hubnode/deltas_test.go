@@ -169,3 +169,33 @@ func TestAnOlderClusterGetsWholeChunks(t *testing.T) {
 		t.Errorf("deltas saved %.3f", saved)
 	}
 }
+
+func TestTheHubKeepsTheWritersDeltasForReaders(t *testing.T) {
+	t.Parallel()
+	h := hubWithMain(t, t.TempDir())
+	h.stop()
+	h.cfg.Hub.Cache = &config.Size{Bytes: 1 << 30}
+	h.start(t)
+	must(t, h.Raise(t.Context()))
+	west, east := h.farSite(t, "west", 1), h.farSite(t, "east", 1)
+	weights := local.Weights(1, modelSize, 2)
+	west[0].saveModel(t, "0", weights)
+	east[0].warmModel(t, "0")
+	cache := h.hub.cache.stores["main"]
+	// The reader skips version 2, so the writer's deltas of version 3 have a base that it lacks.
+	for step := range 3 {
+		name := fmt.Sprint(step + 1)
+		weights = local.Step(uint64(step), weights, 0.005)
+		west[0].saveModel(t, name, weights)
+		if name == "2" {
+			continue
+		}
+		before := cache.Stats().Hits
+		crossed, _ := linkUse(east, func() { east[0].warmModel(t, name) })
+		east[0].loadModel(t, name, weights)
+		hits := cache.Stats().Hits - before
+		if crossed > 0.03 || name == "1" && hits < modelSize/(100<<10) {
+			t.Errorf("version %s: %.3f crossed the link, and the hub's cache had %d hits", name, crossed, hits)
+		}
+	}
+}
