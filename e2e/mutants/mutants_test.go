@@ -33,6 +33,7 @@ var sims = map[string]struct{ pkg, test, seeds string }{
 	"rights":    {"fabric/rights", "^TestSim$", "1000"},
 	"namespace": {"fabric/namespace", "^TestSim$", "1000"},
 	"nodes":     {"e2e/sim", "^TestSim$", "1000"},
+	"versions":  {"e2e/sim", "^TestSimVersions$", "100"},
 	"copy":      {"fabric/spokenode/internal/mirror", "^TestSimCopy$", "1000"},
 	"locks":     {"fabric/spoke", "^TestALockProtectsWhatWasWrittenUnderIt$", ""},
 	"lockcache": {"fabric/spoke", "^TestCachedLocksGiveWay$", ""},
