@@ -37,7 +37,7 @@ func (s *Spoke) clone(ctx context.Context, dst fabric.Ino, parts []fabric.Part, 
 		})
 		if err == nil {
 			ch, err = s.publishClone(ctx, op, v)
-			if retry.Again(op.Content.Root, fabric.CodeOf(err)) {
+			if retry.NoteOutcome(op.Content.Root, fabric.CodeOf(err)) {
 				continue
 			}
 		}

@@ -66,7 +66,7 @@ func (v *view) Replace(ctx context.Context, ino, dir fabric.Ino, name string, co
 	defer cancel()
 	by := v.caller(ctx)
 	ops := []namespace.Op{&namespace.Replace{Ino: ino, Dir: dir, Name: strings.Clone(name), Cond: cond, Who: v.who}}
-	if err := v.s.parts.Changes.EnterDirs(by, ops[0]); err != nil {
+	if err := v.s.parts.Changes.EnterJobDirs(by, ops[0]); err != nil {
 		return fabric.Attr{}, fabric.Change{}, err
 	}
 	if err := v.s.parts.Files.Sync(ctx, ino); err != nil {
@@ -81,7 +81,7 @@ func (v *view) Replace(ctx context.Context, ino, dir fabric.Ino, name string, co
 		ops = append(ops, &namespace.SetXattr{Ino: ino, Name: fabric.ContentXattr, Value: d.Value, Who: v.who})
 	}
 	r, err := v.s.parts.Commands.Run(ctx, ops[0], v.who.From, ops[1:]...)
-	v.s.parts.Changes.NoteResult(by, ops[0], &r)
+	v.s.parts.Changes.NoteJobChange(by, ops[0], &r)
 	return v.s.parts.Meta.ResultAttr(&r), r.Dir, err
 }
 

@@ -97,7 +97,7 @@ func (v *view) job(ctx context.Context) *jobs.Job {
 func (v *view) caller(ctx context.Context) meta.Caller { return v.callerIn(v.job(ctx)) }
 
 func (v *view) callerIn(job *jobs.Job) meta.Caller {
-	return meta.Caller{Who: &v.who, Writer: v.writer(), Job: job, Durable: v.durableAtSpoke(), Hold: v.p.policy.HoldMax}
+	return meta.Caller{Who: &v.who, Writer: v.writer(), Job: job, DurableAtSpoke: v.durableAtSpoke(), Hold: v.p.policy.HoldMax}
 }
 
 // NeedsOpens reports whether something would be lost if a kernel opened this portal's files without asking. It may read

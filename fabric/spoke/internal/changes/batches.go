@@ -75,7 +75,7 @@ func (d *Sender) sendBatch(ss *remote.Session, b *meta.Batch) error {
 		d.Journal.NoteSkips()
 		return b.Finish(reply.Results)
 	}
-	err = d.Journal.Dequeue(b, reply.Results)
+	err = d.Journal.FinishAppliedBatch(b, reply.Results)
 	d.Files.Wake() // files may have been waiting for their names to reach the hub
 	return err
 }

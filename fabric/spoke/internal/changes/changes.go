@@ -62,17 +62,17 @@ func New(d Deps, deferring bool) *Sender {
 
 // MayDefer reports whether a caller's changes may be deferred.
 func (d *Sender) MayDefer(by *meta.Caller) bool {
-	return d.deferring && (by.Who.Commit == fabric.CommitSync || by.Durable)
+	return d.deferring && (by.Who.Commit == fabric.CommitSync || by.DurableAtSpoke)
 }
 
 // Do makes a change, and returns its result with the result's code as the error.
 func (d *Sender) Do(ctx context.Context, by meta.Caller, op namespace.Op) (namespace.OpResult, error) {
-	if err := d.EnterDirs(by, op); err != nil {
+	if err := d.EnterJobDirs(by, op); err != nil {
 		return namespace.OpResult{}, err
 	}
 	r, err := d.deferOrSend(ctx, by, op)
 	if err == nil {
-		d.NoteResult(by, op, &r)
+		d.NoteJobChange(by, op, &r)
 	}
 	return r, err
 }
@@ -97,7 +97,7 @@ func (d *Sender) deferOrSend(ctx context.Context, by meta.Caller, op namespace.O
 			err = d.Files.AwaitPublished(ctx, change.Round)
 		case meta.AcquireDir:
 			err = d.prepareDir(ctx, by.Who, change.Acquisition)
-		case meta.TakeAhead:
+		case meta.AcquireForRemovals:
 			d.prepareRemoval(ctx, change.Removal)
 		}
 		if err != nil {
@@ -109,13 +109,13 @@ func (d *Sender) deferOrSend(ctx context.Context, by meta.Caller, op namespace.O
 // Commit makes a caller's deferred ops, and the writes to ino unless it is 0, as durable as the caller requires.
 func (d *Sender) Commit(ctx context.Context, by meta.Caller, ino fabric.Ino) error {
 	ops := d.Meta.OpsBefore(ino).With(d.Closed.State(by.Writer, 0).LastOp)
-	return d.Files.Commit(ctx, writeback.Durability{Ino: ino, Ops: ops, AtSpoke: by.Durable, Hold: by.Hold})
+	return d.Files.Commit(ctx, writeback.Durability{Ino: ino, Ops: ops, AtSpoke: by.DurableAtSpoke, Hold: by.Hold})
 }
 
 // FreeUndoLog waits until the hub no longer keeps the files that the caller has removed, if err says that a quota is full. It
 // reports whether the call is worth another try.
 func (d *Sender) FreeUndoLog(ctx context.Context, by meta.Caller, err error) bool {
-	if fabric.CodeOf(err) != fabric.Quota || !by.Durable {
+	if fabric.CodeOf(err) != fabric.Quota || !by.DurableAtSpoke {
 		return false
 	}
 	if err := d.Files.AwaitPublished(ctx, d.Closed.Pending(by.Writer, 0)); err != nil {

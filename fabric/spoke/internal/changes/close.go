@@ -15,7 +15,7 @@ import (
 
 // Close returns once a file may count as closed, and makes the caller's later changes follow it. After an error they do not.
 func (d *Sender) Close(ctx context.Context, by meta.Caller, ino fabric.Ino) error {
-	if by.Durable {
+	if by.DurableAtSpoke {
 		d.Meta.CloseVersion(by.Writer, ino, pending.NoWindow)
 		return by.Job.Err()
 	}

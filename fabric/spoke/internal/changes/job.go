@@ -6,9 +6,9 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 )
 
-// EnterDirs records in which directories the caller's job is about to make a change, and refuses it if the job is stopped.
-func (d *Sender) EnterDirs(by meta.Caller, op namespace.Op) error {
-	if isMkdir(op) { // see NoteResult
+// EnterJobDirs records in which directories the caller's job is about to make a change, and refuses it if the job is stopped.
+func (d *Sender) EnterJobDirs(by meta.Caller, op namespace.Op) error {
+	if isMkdir(op) { // see NoteJobChange
 		return by.Job.Err()
 	}
 	for _, e := range namespace.FootprintOf(op).Entries {
@@ -19,9 +19,9 @@ func (d *Sender) EnterDirs(by meta.Caller, op namespace.Op) error {
 	return by.Job.Err()
 }
 
-// NoteResult records a change that the caller's job has made. Unrelated jobs often make their directories side by side, so a
+// NoteJobChange records a change that the caller's job has made. Unrelated jobs often make their directories side by side, so a
 // job works in a directory that it makes, and not in its parent.
-func (d *Sender) NoteResult(by meta.Caller, op namespace.Op, r *namespace.OpResult) {
+func (d *Sender) NoteJobChange(by meta.Caller, op namespace.Op, r *namespace.OpResult) {
 	if isMkdir(op) {
 		_ = d.Jobs.Enter(by.Job, r.Attr.Ino) // nothing can be lost there yet
 	}

@@ -87,7 +87,7 @@ func (d *Sender) AwaitTurn(ctx context.Context, by meta.Caller) error {
 
 // OrderTruncation must come before a file is made shorter. A program overwrites a marker such as "latest" in that way.
 func (d *Sender) OrderTruncation(ctx context.Context, by meta.Caller, a *fabric.Attr) error {
-	tooLargeToUndo := by.Durable && a.Size > fabric.MaxInline
+	tooLargeToUndo := by.DurableAtSpoke && a.Size > fabric.MaxInline
 	if !d.Ordered() || tooLargeToUndo {
 		return nil
 	}

@@ -205,8 +205,8 @@ func (f *File) Inline() bool {
 	return f.size <= fabric.MaxInline
 }
 
-// Follow records that a change waits for a version. If it returns true, the caller must flush the file for as long as
-// StillFollowed reports true.
+// Follow records that a change waits for a version. If it returns true, the caller must flush the file until
+// EndFollowIfPublished reports true.
 func (f *File) Follow(v order.Version) (start bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -224,12 +224,13 @@ func (f *File) Followed() bool {
 	return f.followed.Seq != 0
 }
 
-// StillFollowed reports whether a version that a change waits for is unpublished. If not, the caller's task from Follow ends.
-func (f *File) StillFollowed() bool {
+// EndFollowIfPublished ends the caller's task from Follow, unless a version that a change waits for is still unpublished. It
+// checks and ends in one step, so that a concurrent Follow either extends this task or starts the next.
+func (f *File) EndFollowIfPublished() (ended bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if len(f.records) == 0 || f.records[0].Seq > f.followed.Seq {
 		f.followed = order.Version{}
 	}
-	return f.followed.Seq != 0
+	return f.followed.Seq == 0
 }

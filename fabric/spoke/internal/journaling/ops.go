@@ -34,8 +34,8 @@ func (j *Journal) Defer(ctx context.Context, change *meta.Change, check func() e
 	return d, false, nil
 }
 
-// Dequeue records that the hub has applied the ops of a batch, and then finishes the batch.
-func (j *Journal) Dequeue(b *meta.Batch, results []namespace.OpResult) error {
+// FinishAppliedBatch records that the hub has applied the ops of a batch, frees their records, and then calls b.Finish.
+func (j *Journal) FinishAppliedBatch(b *meta.Batch, results []namespace.OpResult) error {
 	j.ops.Lock()
 	defer j.ops.Unlock()
 	d := b.Departure()

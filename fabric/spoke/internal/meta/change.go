@@ -18,9 +18,9 @@ type Caller struct {
 	Who    *fabric.Cred
 	Writer order.Writer
 	Job    *jobs.Job // nil if it is unknown
-	// Durable means that the journal is durable enough for the caller. The hub then holds its files for up to Hold.
-	Durable bool
-	Hold    time.Duration
+	// DurableAtSpoke means that the journal is durable enough for the caller. The hub then holds its files for up to Hold.
+	DurableAtSpoke bool
+	Hold           time.Duration
 }
 
 // Step is what the caller of Change.Next must do.
@@ -33,8 +33,8 @@ const (
 	AwaitRound
 	// AcquireDir carries out Change.Acquisition. Next follows.
 	AcquireDir
-	// TakeAhead carries out Change.Removal. Next follows.
-	TakeAhead
+	// AcquireForRemovals carries out Change.Removal. Next follows.
+	AcquireForRemovals
 	// Defer calls Change.Defer, in the journal's order. If that declines, the op goes to the hub.
 	Defer
 	// SendToHub sends the op when its Turn has come.
@@ -161,7 +161,7 @@ func (ch *Change) prepareDirLocked(ctx context.Context) (Step, error) {
 // markDirLocked tries to get a dirty marker for a new directory, so that the journal is enough for the creates in it.
 func (ch *Change) markDirLocked(ctx context.Context) (Step, error) {
 	c, create := ch.c, ch.namedCreate()
-	if create == nil || !ch.Durable {
+	if create == nil || !ch.DurableAtSpoke {
 		return goOn, nil
 	}
 	if !c.names.KnownDir(create.Dir).StartedEmpty() || !c.changes.Owns(create.Dir) {
@@ -180,7 +180,7 @@ func (ch *Change) prepareRemovalLocked(context.Context) (Step, error) {
 		return goOn, nil
 	}
 	ch.Removal = &Removal{run, ch.c}
-	return TakeAhead, nil
+	return AcquireForRemovals, nil
 }
 
 // awaitRoomLocked waits until the queue, the reservations and the commands in flight allow the op to be deferred.
@@ -206,7 +206,8 @@ func (ch *Change) awaitRoomLocked(ctx context.Context) (Step, error) {
 
 func (ch *Change) newRequest() pending.Request {
 	req := pending.Request{
-		Op: ch.Op, Rule: ch.Rule, Writer: ch.Writer, Job: ch.Job, Durable: ch.Durable, Retransmittable: ch.Who.Op != [16]byte{},
+		Op: ch.Op, Rule: ch.Rule, Writer: ch.Writer, Job: ch.Job, DurableAtSpoke: ch.DurableAtSpoke,
+		Retransmittable: ch.Who.Op != [16]byte{},
 	}
 	if ch.c.env.ClusterHas(feature.WriterQueues) {
 		req.Rule.Queue = ch.Writer.ID()

@@ -85,8 +85,8 @@ func (c *Cache) HurryForSync(ino fabric.Ino, ops oplog.Point) {
 	}
 }
 
-// Follow records that a change waits for some versions. It returns the files that the caller must flush for as long as they are
-// StillFollowed.
+// Follow records that a change waits for some versions. It returns the files that the caller must flush, as dirty.File.Follow
+// describes.
 func (c *Cache) Follow(versions []order.Version) []*dirty.File {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -51,7 +51,7 @@ func (t *Turn) begin(victim fabric.Ino) {
 	closed := t.c.closed
 	t.InOrder = true
 	t.Victim = victim
-	if t.Durable {
+	if t.DurableAtSpoke {
 		t.Rule.UndoLog = t.Writer.ID()
 		t.Rule.Hold = t.Hold
 		closed.Change(t.Writer)

@@ -81,8 +81,8 @@ type Request struct {
 	Rule   order.Rule
 	Writer order.Writer
 	Job    *jobs.Job // nil if it is unknown
-	// Durable means that the caller relies on the journal, as under durable=spoke.
-	Durable bool
+	// DurableAtSpoke means that the caller relies on the journal, as under durable=spoke.
+	DurableAtSpoke bool
 	// Retransmittable means that the request may have succeeded before, so that only the hub can refuse it.
 	Retransmittable bool
 	// Losses, if not nil, is the writer's order.State.Losses when the call began. After a further loss, the op is not deferred.
@@ -163,7 +163,7 @@ func (cs *Changes) Enqueue(ss *Session, req *Request) (d Deferred, ok bool) {
 	if credit.isUsedUp() || !cs.shareQuotaTree(subjects) {
 		return d, false // only the hub knows whether the quota allows it
 	}
-	marked := req.Durable && cs.markers.HasRoom() && !slices.ContainsFunc(subjects, cs.isUnmarked)
+	marked := req.DurableAtSpoke && cs.markers.HasRoom() && !slices.ContainsFunc(subjects, cs.isUnmarked)
 	step := namespace.DeferredOp{Number: ss.numbers.next, At: cs.clock.Next(), Op: req.Op, Marked: marked}
 	if target := cs.names.Known(step.Target()); target != nil {
 		step.Base = target.State().Iver

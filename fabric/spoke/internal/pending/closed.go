@@ -108,8 +108,8 @@ func (fs *Files) isParking(v order.Version) bool {
 	return fs.Has(v.Ino) && fs.unpublished[v.Ino].File.Parking()
 }
 
-// Follow records that a change waits for some versions. It returns the files that the caller must flush for as long as they are
-// StillFollowed.
+// Follow records that a change waits for some versions. It returns the files that the caller must flush, as dirty.File.Follow
+// describes.
 func (fs *Files) Follow(versions []order.Version) (flush []*dirty.File) {
 	for _, v := range versions {
 		n := fs.unpublished[v.Ino]

@@ -43,9 +43,9 @@ func (w *Writer) RunFlusher() {
 
 // startFlush waits for a slot, and flushes a file unless somebody else is doing that. It reports false if the spoke closes first.
 func (w *Writer) startFlush(f *dirty.File) bool {
-	sem := w.chunking
+	sem := w.chunkingSlots
 	if f.Inline() {
-		sem = w.inlining
+		sem = w.inlineSlots
 	}
 	select {
 	case sem <- struct{}{}:

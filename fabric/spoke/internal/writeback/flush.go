@@ -84,7 +84,7 @@ func (w *Writer) tryFlush(ctx context.Context, f *dirty.File, mode flushMode) (e
 	}
 	defer func() { w.noteOutcome(err) }()
 	if mode.grows {
-		defer w.followWriter(fl)()
+		defer w.growWithWrites(fl)()
 	}
 	if verdict == dirty.PublishIfMarked {
 		mode.freeSlot()
@@ -133,14 +133,14 @@ type flush struct {
 	*meta.Flush
 }
 
-// maxFollow is how long a flush follows a writer, as a multiple of Config.Linger. It bounds how late the earliest writes
+// maxGrowth is how long a flush takes in new writes, as a multiple of Config.Linger. It bounds how late the earliest writes
 // become durable and leave the journal.
-const maxFollow = 30
+const maxGrowth = 30
 
-// followWriter lets a flush take in what is appended to the file meanwhile. Otherwise the link would be idle for several round
+// growWithWrites lets a flush take in what is appended to the file meanwhile. Otherwise the link would be idle for several round
 // trips between one flush and the next. Call end after the flush.
-func (w *Writer) followWriter(fl *flush) (end func()) {
-	deadline, awaited := w.Now().Add(maxFollow*w.cfg.Linger), false
+func (w *Writer) growWithWrites(fl *flush) (end func()) {
+	deadline, awaited := w.Now().Add(maxGrowth*w.cfg.Linger), false
 	fl.Version.Grow = func(cut int64) bool {
 		if awaited || w.Now() > deadline {
 			return false
@@ -155,11 +155,11 @@ func (w *Writer) followWriter(fl *flush) (end func()) {
 		err := put(ctx, blobs, about)
 		if err == nil && w.Now() <= deadline {
 			stored.Add(int64(about.Bytes))
-			w.followed.Add(int64(about.Bytes))
+			w.storedByGrowing.Add(int64(about.Bytes))
 		}
 		return err
 	}
-	return func() { w.followed.Add(-stored.Swap(0)) }
+	return func() { w.storedByGrowing.Add(-stored.Swap(0)) }
 }
 
 // uploadAndPublish uploads a snapshot and publishes it, again if its root has lost its pin in between.
@@ -177,7 +177,7 @@ func (w *Writer) uploadAndPublish(ctx context.Context, ss *remote.Session, fl *f
 		for err == nil && res.Code == fabric.Unavailable { // another part of its batch has failed
 			res, err = w.publish(ctx, ss, fl)
 		}
-		if err != nil || !retry.Again(fl.Op.Content.Root, res.Code) {
+		if err != nil || !retry.NoteOutcome(fl.Op.Content.Root, res.Code) {
 			return res, err
 		}
 	}

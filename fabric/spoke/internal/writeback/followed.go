@@ -60,18 +60,26 @@ func (w *Writer) FlushFollowed(files []*dirty.File) {
 
 // runFollowedFlush flushes a file until no change waits for it.
 func (w *Writer) runFollowedFlush(f *dirty.File) {
-	for f.Flush.Acquire(w.Ctx) == nil {
-		if !f.StillFollowed() {
+	for {
+		if err := f.Flush.Acquire(w.Ctx); err != nil {
+			return
+		}
+		ended := f.EndFollowIfPublished()
+		if ended {
 			f.Flush.Unlock()
 			return
 		}
-		slots := w.following
+		slots := w.followedSlots
 		if f.Inline() {
-			slots = w.inlining
+			slots = w.inlineSlots
 		}
 		slots <- struct{}{}
-		w.flushInBackground(f, slots)
-		if !f.StillFollowed() || !retry.Sleep(w.Ctx, env.RetryPause) { // the pause gives recovery its turn at f.Flush
+		w.flushInBackground(f, slots) // it releases f.Flush and the slot
+		ended = f.EndFollowIfPublished()
+		if ended {
+			return
+		}
+		if !retry.Sleep(w.Ctx, env.RetryPause) { // the pause gives recovery its turn at f.Flush
 			return
 		}
 	}

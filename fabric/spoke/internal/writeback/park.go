@@ -69,7 +69,7 @@ func (w *Writer) publishCopy(ctx context.Context, v *content.Version, op namespa
 			return nil, err
 		}
 		res, err := w.Hub.SendOnPublishSlot(ss, op.Ino, &op)
-		if err != nil || !retry.Again(op.Content.Root, res.Code) {
+		if err != nil || !retry.NoteOutcome(op.Content.Root, res.Code) {
 			return ss, cmp.Or(err, env.CodeError(res.Code))
 		}
 		if op.Content, err = w.upload(ctx, v, w.PutNow); err != nil {

@@ -26,8 +26,9 @@ type PinRetry struct {
 // NewPinRetry returns the PinRetry for a new publish or clone.
 func (w *Writer) NewPinRetry() *PinRetry { return &PinRetry{published: &w.published} }
 
-// Again records the outcome of a try, and reports whether to upload and try again.
-func (r *PinRetry) Again(root storage.Ref, code fabric.Code) bool {
+// NoteOutcome records the outcome of a try, and reports whether to upload and try again. It needs successes too, because they
+// explain the refusals of other publishes.
+func (r *PinRetry) NoteOutcome(root storage.Ref, code fabric.Code) (tryAgain bool) {
 	if root.IsZero() {
 		return false
 	}

@@ -192,7 +192,7 @@ func (w *Writer) appendRecord(r journal.Record, c *Change) (journal.Place, uint6
 		// Bytes that the hub has already stored leave room for as many more. If the writer had to wait for their publish,
 		// the upload would run dry first.
 		live, quota := w.Journal.Live()
-		if stored := w.followed.Load(); stored > 0 && live+int64(len(c.Data)) < quota+stored {
+		if stored := w.storedByGrowing.Load(); stored > 0 && live+int64(len(c.Data)) < quota+stored {
 			return w.Journal.AppendOrOverflow(r, c.Data)
 		}
 	}

@@ -79,10 +79,10 @@ type Writer struct {
 	content *content.Store
 	batcher *content.Batcher
 
-	work      env.Signal
-	chunking  chan struct{} // semaphore for files that are being cut into chunks
-	inlining  chan struct{} // semaphore for files small enough to travel in their publish
-	following chan struct{} // like chunking, for files that changes wait for
+	work          env.Signal
+	chunkingSlots chan struct{} // semaphore for files that are being cut into chunks
+	inlineSlots   chan struct{} // semaphore for files small enough to travel in their publish
+	followedSlots chan struct{} // like chunkingSlots, for files that changes wait for
 
 	published publishedRoots
 	pinUsers  pinUsers
@@ -90,17 +90,18 @@ type Writer struct {
 	written     atomic.Int64                   // bytes, by clients
 	stored      atomic.Int64                   // batches of blobs that the hub has accepted; a measure of progress
 	refused     atomic.Bool                    // the latest flush has failed, and not because of an outage
-	followed    atomic.Int64                   // unpublished bytes that the hub has accepted from flushes while they followed a writer
 	diskRefused atomic.Pointer[fabric.Instant] // when a full disk last made a write fail
+	// storedByGrowing counts the bytes that growing flushes have uploaded and not yet published. See growWithWrites.
+	storedByGrowing atomic.Int64
 }
 
 // New returns a Writer, whose background flushes begin with RunFlusher. It completes store, and makes the content.Store with it.
 func New(cfg Config, d Deps, store content.Config) *Writer {
 	w := &Writer{
 		Deps: d, cfg: cfg, work: env.NewSignal(),
-		chunking:  make(chan struct{}, cfg.Flushes),
-		following: make(chan struct{}, cfg.Flushes),
-		inlining:  make(chan struct{}, 4*remote.PublishSlots),
+		chunkingSlots: make(chan struct{}, cfg.Flushes),
+		followedSlots: make(chan struct{}, cfg.Flushes),
+		inlineSlots:   make(chan struct{}, 4*remote.PublishSlots),
 	}
 	store.UploadBatch = cfg.UploadBatch
 	store.UploadWindow = w.uploadWindow
@@ -112,7 +113,7 @@ func New(cfg Config, d Deps, store content.Config) *Writer {
 	w.Chunks.SetBases(w.content.TakeBase)
 	w.batcher = content.NewBatcher(w.Ctx, content.BatchConfig{
 		Bytes: cfg.Bundle, Batches: cfg.Bundles, Quiet: cfg.Quiet, Store: w.putBlobs, Go: w.Go,
-		Busy: func() bool { return len(w.chunking)+len(w.following) > 0 },
+		Busy: func() bool { return len(w.chunkingSlots)+len(w.followedSlots) > 0 },
 	})
 	return w
 }
