@@ -25,7 +25,7 @@ func (d *Sender) RunBatches() {
 		if len(b.Release) > 0 {
 			d.Go(func() { ss.Hub.Release(ss.Ctx, b.Release) }) // if this is lost, the hub recalls W when it needs it
 		}
-		if b.HeldUp {
+		if b.HeldUp { // the uploads that an awaited op follows must not wait for more files
 			d.Files.HurryUploads()
 		}
 		if len(b.Ops) == 0 {
@@ -54,6 +54,7 @@ func awaitWork(ctx context.Context, empty *meta.Batch) {
 	}
 }
 
+// sendBatch sends a batch and ends it, with Fail, or with NoteReply and then Finish. After an error its ops are still queued.
 func (d *Sender) sendBatch(ss *remote.Session, b *meta.Batch) error {
 	if b.Skips { // a crash must not let the ops behind them through
 		d.Journal.NoteSkips()
@@ -70,9 +71,9 @@ func (d *Sender) sendBatch(ss *remote.Session, b *meta.Batch) error {
 		d.Log.Warn("deferred operations conflict, or follow lost changes; parked new names and skipped the rest",
 			"changes", conflicts, "in", namespace.ParkName)
 	}
-	opsHaveLeft := len(b.Steps) > 0 && reply.Results[0].Code == fabric.OK
+	opsHaveLeft := len(b.Steps) > 0 && reply.Results[0].Code == fabric.OK // the Reintegrate is the first op of its command
 	if !opsHaveLeft {
-		d.Journal.NoteSkips()
+		d.Journal.NoteSkips() // NoteReply may have skipped queued ops
 		return b.Finish(reply.Results)
 	}
 	err = d.Journal.FinishAppliedBatch(b, reply.Results)

@@ -2,6 +2,18 @@
 //
 // The invariant: either way, a change reaches the hub only after the files that its writer has closed before, or with promises
 // of them. See docs/design/write-order.md.
+//
+// # The way of a deferred op
+//
+// On the caller's goroutine, from [Sender.Do]:
+//  1. meta.Change.Next finds the files that the op follows, and waits for room in the queue.
+//  2. journaling.Journal.Defer has the cache check, queue and apply the op, and appends the op to the journal.
+//  3. commands.Runner.FinishOp invalidates the node's other observers. A mount's call returns here.
+//
+// On the goroutine of [Sender.RunBatches], which oplog.Log.Work wakes:
+//  4. meta.Session.BeginBatch takes the ops that may leave, with the publishes or promises of their files.
+//  5. remote.Client.SendBatch sends them as one command. The ops are the steps of a namespace.Reintegrate.
+//  6. journaling.Journal.FinishAppliedBatch frees their records, and takes them from the queue.
 package changes
 
 import (
@@ -40,13 +52,13 @@ type Deps struct {
 	*env.Env
 	Meta     *meta.Cache
 	Journal  *journaling.Journal
-	Closed   *order.Tracker
+	Closed   *order.Tracker // the files that each writer has closed
 	Jobs     *jobs.Table
 	Locks    *locktable.Current
 	Hub      Hub
 	Orphans  *orphans.Releaser
 	Commands *commands.Runner
-	Files    *writeback.Writer
+	Files    *writeback.Writer // flushes files; a "writer" in this package is an order.Writer, which is a user of a portal
 }
 
 // Sender makes the changes of one namespace. It is safe for concurrent use.
@@ -77,6 +89,7 @@ func (d *Sender) Do(ctx context.Context, by meta.Caller, op namespace.Op) (names
 	return r, err
 }
 
+// deferOrSend does the I/O that a change asks for between its steps, because the cache can do none under its lock.
 func (d *Sender) deferOrSend(ctx context.Context, by meta.Caller, op namespace.Op) (namespace.OpResult, error) {
 	window := int64(meta.NeverDefer)
 	if d.MayDefer(&by) {

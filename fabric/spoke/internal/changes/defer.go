@@ -19,14 +19,14 @@ func (d *Sender) deferOp(ctx context.Context, change *meta.Change) (namespace.Op
 	if err != nil {
 		return namespace.OpResult{}, err
 	}
-	if deferred == nil {
+	if deferred == nil { // the cache has declined at its last check, as after a recall
 		return d.sendOp(ctx, change)
 	}
 	var onlyAtHub oplog.Point // the op, if nothing else can make it last
 	if journalRefused {
 		onlyAtHub = oplog.Point{deferred.Seq}
 	}
-	d.Files.FlushFollowed(deferred.Flush)
+	d.Files.FlushFollowed(deferred.Flush) // the op cannot leave before these files are uploaded
 	d.Orphans.FreeRemoved(meta.Removed{Discarded: deferred.Removed, After: onlyAtHub})
 	r := deferred.Result
 	if err := d.Commands.FinishOp(ctx, change.Op, &r, change.Who.From); err != nil {
@@ -35,12 +35,12 @@ func (d *Sender) deferOp(ctx context.Context, change *meta.Change) (namespace.Op
 	switch {
 	case journalRefused:
 		err = d.Meta.AwaitOps(ctx, onlyAtHub)
-	case change.Who.Commit == fabric.CommitReply:
+	case change.Who.Commit == fabric.CommitReply: // no Sync will follow, so the reply itself must be durable
 		err = d.Commit(ctx, change.Caller, 0)
 	default:
 		return r, nil
 	}
-	if err == nil && deferred.MayHaveConflicted() {
+	if err == nil && deferred.MayHaveConflicted() { // the cache only counts conflicts, so this op may be one of them
 		err = fabric.Unknown
 	}
 	if err == nil && journalRefused { // FinishOp has left out the new versions, because the journal lacked the op

@@ -41,6 +41,7 @@ func (j *Journal) FinishAppliedBatch(b *meta.Batch, results []namespace.OpResult
 	d := b.Departure()
 	j.writeNotesLocked(d.Notes)
 	if n := len(d.Done); n > 0 { // if this record is lost, a replay sends the ops again and the hub recognizes them
+		// Without an inode, a Published record covers the deferred ops up to Seq.
 		j.Append(journal.Record{Type: journal.Published, Seq: d.Done[n-1].Seq}, nil)
 	}
 	for _, r := range d.Done {

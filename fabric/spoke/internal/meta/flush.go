@@ -71,8 +71,8 @@ func (fl *Flush) Finish(a fabric.Attr) dirty.Released {
 	return fl.c.files.FinishFlush(fl.File, fl.Snapshot, a)
 }
 
-// Publish is one attempt to publish an uploaded version. If it is Staged, a batch takes it and closes Done. Otherwise the caller
-// sends it, unless Err is set. End must follow.
+// Publish is one attempt to publish an uploaded version. If it is Staged, a batch of deferred ops takes it, and that batch's Finish
+// or Fail closes Done. Otherwise the caller sends it, unless Err is set. End must follow.
 type Publish struct {
 	oplog.Publish
 	Staged bool

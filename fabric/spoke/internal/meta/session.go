@@ -39,6 +39,7 @@ type Session struct {
 }
 
 // Handler carries out those effects of a session that no caller waits for. Each call has a goroutine of its own.
+// Package session implements it.
 type Handler interface {
 	// InvalidateAll makes kernels drop all that they have cached.
 	InvalidateAll()

@@ -62,6 +62,7 @@ func (c *Cache) DirtyFiles() []*dirty.File {
 }
 
 // Writable returns a file's write state and its attributes at the hub, if the node holds W and may use it now. Otherwise f is nil.
+// The first such call creates the write state.
 func (c *Cache) Writable(ino fabric.Ino) (f *dirty.File, a fabric.Attr) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -65,7 +65,7 @@ func (l *Log) UnstageAll(err error) {
 
 // Batch is deferred ops, with the publishes and promises that they follow. The hub applies all of it or nothing.
 type Batch struct {
-	Steps     Point // ascending
+	Steps     Point // the deferred ops, ascending; they become the steps of a namespace.Reintegrate
 	Publishes []*Publish
 	Promises  []namespace.Promise
 	Bytes     int // of the steps and publishes

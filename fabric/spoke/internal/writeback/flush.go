@@ -53,7 +53,8 @@ func (w *Writer) lockFlush(ctx context.Context, f *dirty.File) error {
 	return f.Flush.Acquire(ctx)
 }
 
-// flushVersion uploads and publishes the file's current content. The caller holds f.Flush.
+// flushVersion uploads and publishes the file's current content. It starts over if a deferred op follows newer content than its
+// staged publish has, because the two would wait for each other. The caller holds f.Flush.
 func (w *Writer) flushVersion(ctx context.Context, f *dirty.File, mode flushMode) error {
 	for {
 		err := w.tryFlush(ctx, f, mode)
@@ -66,6 +67,7 @@ func (w *Writer) flushVersion(ctx context.Context, f *dirty.File, mode flushMode
 	}
 }
 
+// tryFlush flushes one snapshot in one session. It parks or discards writes that the hub can never take.
 func (w *Writer) tryFlush(ctx context.Context, f *dirty.File, mode flushMode) (err error) {
 	ss, err := w.Hub.AwaitSession(ctx)
 	if err != nil {
@@ -100,7 +102,7 @@ func (w *Writer) tryFlush(ctx context.Context, f *dirty.File, mode flushMode) (e
 	res, err := w.uploadAndPublish(uploading, ss, fl)
 	mode.freeSlot()
 	switch {
-	case errors.Is(context.Cause(uploading), dirty.ErrDiscarded):
+	case errors.Is(context.Cause(uploading), dirty.ErrDiscarded): // dirty.File.Discard has called endUpload
 		return nil
 	case errors.Is(err, storage.ErrChanged): // the imported object has changed, which counts as another writer
 		return w.HandleRefusal(f, fabric.Fenced)
@@ -120,9 +122,9 @@ func (w *Writer) isDamaged(v *content.Version, err error) bool {
 
 // flushMode says how a flush runs.
 type flushMode struct {
-	store   content.Putter
-	grows   bool // it takes in what is appended meanwhile
-	awaited bool // a caller waits for it
+	store   content.Putter // Writer.PutNow, or putBatched in flushInBackground
+	grows   bool           // it takes in what is appended meanwhile
+	awaited bool           // a caller waits for it
 	// freeSlot lets another background flush start. It must be called before a wait for deferred ops, which may wait for that flush.
 	freeSlot func()
 }
@@ -141,7 +143,7 @@ const maxGrowth = 30
 // trips between one flush and the next. Call end after the flush.
 func (w *Writer) growWithWrites(fl *flush) (end func()) {
 	deadline, awaited := w.Now().Add(maxGrowth*w.cfg.Linger), false
-	fl.Version.Grow = func(cut int64) bool {
+	fl.Version.Grow = func(cut int64) bool { // the upload calls this when it nears the end of the version
 		if awaited || w.Now() > deadline {
 			return false
 		}
@@ -214,6 +216,8 @@ func (w *Writer) FinishAppliedFlush(f *dirty.File) {
 	}
 }
 
+// awaitStaged waits until changes.Sender.RunBatches has sent a staged publish and has its outcome. Unstage has no effect on a
+// publish that has been sent, so the wait may outlast ctx.
 func (w *Writer) awaitStaged(ctx context.Context, ss *remote.Session, p *meta.Publish) {
 	select {
 	case <-p.Done:

@@ -124,7 +124,7 @@ func (w *Writer) commitToJournal(ctx context.Context, d Durability) (ok bool, er
 }
 
 // journalSyncPoint records that a file's current data is about to be acknowledged. From then on it is parked rather
-// than dropped, even if the file is removed.
+// than dropped, even if the file is removed. The journal calls that Promised, which is unrelated to a namespace.Promise.
 func (w *Writer) journalSyncPoint(ino fabric.Ino) error {
 	state := w.Meta.FileState(ino)
 	if !state.IsNamedAndDirty() {

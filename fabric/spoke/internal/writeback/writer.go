@@ -3,6 +3,18 @@
 //
 // The invariant: an acknowledged write leaves the journal only when it is published, when the hub has a parked copy, or when
 // nobody can read the file any more.
+//
+// # The way of a write
+//
+//  1. [Writer.Write] appends a record to the journal, and lays it over the content in the file's dirty.File.
+//  2. A flush begins in [Writer.RunFlusher] when the file is closed or has lingered, in [Writer.FlushFollowed] when a change of
+//     names waits for the file, or in [Writer.Sync] or [Writer.Flush] for a caller. All of them run flushVersion.
+//  3. The flush takes a snapshot of the file, and content.Store.Upload stores its blobs at the hub. A tiny file has none.
+//  4. The flush sends a namespace.Publish. If deferred ops touch or follow the file, the flush stages the publish instead, and
+//     package changes sends it in a batch of those ops.
+//  5. finishFlush makes the snapshot the file's base, and frees its records.
+//
+// A file's Flush lock is taken before its Writing lock, and both before the lock of the metadata cache.
 package writeback
 
 import (
@@ -72,7 +84,7 @@ type Deps struct {
 // Writer writes and flushes the files of one namespace. It is safe for concurrent use.
 type Writer struct {
 	Deps
-	// Window follows the uploads.
+	// Window measures the uploads, to say how many bytes of closed files a writer may have left to send.
 	Window order.Window
 
 	cfg     Config
