@@ -31,7 +31,10 @@ func (w *Writer) RunFlusher() {
 		}
 		due, all := w.Meta.DueFiles()
 		for _, f := range due {
-			if !f.Flush.Held() && !w.startFlush(f) {
+			if f.Flush.Held() {
+				continue
+			}
+			if err := w.startFlush(f); err != nil {
 				return
 			}
 		}
@@ -41,8 +44,8 @@ func (w *Writer) RunFlusher() {
 	}
 }
 
-// startFlush waits for a slot, and flushes a file unless somebody else is doing that. It reports false if the spoke closes first.
-func (w *Writer) startFlush(f *dirty.File) bool {
+// startFlush waits for a slot, and flushes a file unless somebody else is doing that. It fails only if the spoke closes first.
+func (w *Writer) startFlush(f *dirty.File) error {
 	sem := w.chunkingSlots
 	if f.Inline() {
 		sem = w.inlineSlots
@@ -50,14 +53,15 @@ func (w *Writer) startFlush(f *dirty.File) bool {
 	select {
 	case sem <- struct{}{}:
 	case <-w.Ctx.Done():
-		return false
+		return w.Ctx.Err()
 	}
-	if f.Flush.TryLock() { // only now, or whoever waits for the file would wait for the slot
+	locked := f.Flush.TryLock() // only now, or whoever waits for the file would wait for the slot
+	if locked {
 		w.Go(func() { w.flushInBackground(f, sem) })
 	} else {
 		<-sem
 	}
-	return true
+	return nil
 }
 
 // pauseAfterScan returns how long the flusher rests after it has looked at so many dirty files. Each close wakes it, so
@@ -72,8 +76,8 @@ func pauseAfterScan(dirty int) time.Duration {
 // flushInBackground flushes a file that nobody waits for, so its last blobs share an upload with those of other
 // files. The caller holds f.Flush and a slot of sem, and this function releases both.
 func (w *Writer) flushInBackground(f *dirty.File, sem chan struct{}) {
-	release := sync.OnceFunc(func() { <-sem })
-	defer release()
+	freeSlot := sync.OnceFunc(func() { <-sem })
+	defer freeSlot()
 	streaming := f.Streaming() // then its next flush must not wait for other files
 	if streaming {
 		defer w.Wake()
@@ -87,11 +91,12 @@ func (w *Writer) flushInBackground(f *dirty.File, sem chan struct{}) {
 		if err != nil {
 			return err
 		}
-		release() // other files may be chunked meanwhile
+		freeSlot() // other files may be chunked meanwhile
 		return b.Wait(ctx)
 	}
-	mode := flushMode{store: putBatched, grows: streaming, freeSlot: release}
-	if err := w.flushVersion(w.Ctx, f, mode); err != nil && w.Ctx.Err() == nil {
+	mode := flushMode{store: putBatched, grows: streaming, freeSlot: freeSlot}
+	err := w.flushVersion(w.Ctx, f, mode)
+	if err != nil && w.Ctx.Err() == nil {
 		w.Log.Warn("flush failed; will retry", "ino", f.Ino, "err", err)
 		retry.Sleep(w.Ctx, 200*time.Millisecond)
 	}

@@ -41,16 +41,16 @@ func (w *Writer) TryClone(
 	by := w.Hub.RequesterOf(ctx)
 	abandoned := make(chan struct{})
 	w.Go(func() {
-		var o outcome
-		var res []namespace.OpResult
-		if res, _, o.err = w.Hub.Submit(w.Ctx, by, []namespace.Op{op}, func([]namespace.OpResult) {}); o.err == nil {
+		res, _, err := w.Hub.Submit(w.Ctx, by, []namespace.Op{op}, func([]namespace.OpResult) {})
+		o := outcome{err: err}
+		if err == nil {
 			o.r = res[0]
 			o.err = w.Commands.FinishOp(w.Ctx, op, &res[0], skip)
 		}
 		unlock()
 		select {
 		case done <- o:
-		case <-abandoned:
+		case <-abandoned: // the caller's own front end has not seen the result, so no observer is skipped
 			w.Observers.InvalidatePages(w.Ctx, op.Dst, 0, 0, 0)
 		}
 	})

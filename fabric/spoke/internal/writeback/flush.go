@@ -43,7 +43,8 @@ func (w *Writer) awaitedFlush() flushMode {
 // lockFlush locks f.Flush. If a background flush holds it, that flush stops waiting for other files to share its
 // upload.
 func (w *Writer) lockFlush(ctx context.Context, f *dirty.File) error {
-	if f.Flush.TryLock() {
+	locked := f.Flush.TryLock()
+	if locked {
 		return nil
 	}
 	f.Waiters.Add(1)
@@ -86,7 +87,8 @@ func (w *Writer) tryFlush(ctx context.Context, f *dirty.File, mode flushMode) (e
 	}
 	defer func() { w.noteOutcome(err) }()
 	if mode.grows {
-		defer w.growWithWrites(fl)()
+		endGrowth := w.growWithWrites(fl)
+		defer endGrowth()
 	}
 	if verdict == dirty.PublishIfMarked {
 		mode.freeSlot()
@@ -142,7 +144,8 @@ const maxGrowth = 30
 // growWithWrites lets a flush take in what is appended to the file meanwhile. Otherwise the link would be idle for several round
 // trips between one flush and the next. Call end after the flush.
 func (w *Writer) growWithWrites(fl *flush) (end func()) {
-	deadline, awaited := w.Now().Add(maxGrowth*w.cfg.Linger), false
+	deadline := w.Now().Add(maxGrowth * w.cfg.Linger)
+	awaited := false
 	fl.Version.Grow = func(cut int64) bool { // the upload calls this when it nears the end of the version
 		if awaited || w.Now() > deadline {
 			return false
@@ -166,21 +169,27 @@ func (w *Writer) growWithWrites(fl *flush) (end func()) {
 
 // uploadAndPublish uploads a snapshot and publishes it, again if its root has lost its pin in between.
 func (w *Writer) uploadAndPublish(ctx context.Context, ss *remote.Session, fl *flush) (res namespace.OpResult, err error) {
-	if fl.Version.Size > fabric.MaxInline || fl.grows {
+	mayUploadBlobs := fl.Version.Size > fabric.MaxInline || fl.grows
+	if mayUploadBlobs {
 		end := w.UsePins()
 		defer func() { end(err != nil || res.Code != fabric.OK) }()
 	}
 	retry := w.NewPinRetry()
 	for {
-		if fl.Op.Content, err = w.upload(ctx, &fl.Version, fl.store); err != nil {
+		fl.Op.Content, err = w.upload(ctx, &fl.Version, fl.store)
+		if err != nil {
 			return res, &fabric.Error{Op: "flush", Ino: fl.File.Ino, Code: content.Code(err), Err: err}
 		}
 		res, err = w.publish(ctx, ss, fl)
 		for err == nil && res.Code == fabric.Unavailable { // another part of its batch has failed
 			res, err = w.publish(ctx, ss, fl)
 		}
-		if err != nil || !retry.NoteOutcome(fl.Op.Content.Root, res.Code) {
+		if err != nil {
 			return res, err
+		}
+		tryAgain := retry.NoteOutcome(fl.Op.Content.Root, res.Code)
+		if !tryAgain {
+			return res, nil
 		}
 	}
 }
@@ -188,7 +197,8 @@ func (w *Writer) uploadAndPublish(ctx context.Context, ss *remote.Session, fl *f
 // publish sends a flush's op with or after the deferred ops of its file. Once the op is sent, the call waits for its outcome
 // whatever happens to ctx. If the hub accepts the op, the file has its new base before any further deferred op touches it.
 func (w *Writer) publish(ctx context.Context, ss *remote.Session, fl *flush) (namespace.OpResult, error) {
-	p := fl.BeginPublish(ctx, fl.awaited || !fl.File.Followed())
+	mayLinger := !fl.awaited && fl.File.Followed() // only deferred ops wait for the file, and more may join their batch
+	p := fl.BeginPublish(ctx, !mayLinger)
 	defer p.End()
 	if p.Staged {
 		fl.freeSlot()

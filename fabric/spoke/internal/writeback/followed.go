@@ -30,7 +30,8 @@ func (w *Writer) AwaitPublished(ctx context.Context, versions []order.Version) e
 		return nil
 	}
 	defer w.Waits.Begin("the upload of files that the same user has closed").End()
-	w.FlushFollowed(w.Meta.Follow(versions[1:]))
+	others := w.Meta.Follow(versions[1:]) // they are uploaded while the loop flushes the first
+	w.FlushFollowed(others)
 	for _, v := range versions {
 		var pause time.Duration
 		for w.Meta.FileState(v.Ino).Dirty.Lacks(v) {
@@ -42,7 +43,10 @@ func (w *Writer) AwaitPublished(ctx context.Context, versions []order.Version) e
 			if w.Ctx.Err() != nil {
 				return fabric.Unavailable
 			}
-			if err != nil && !env.Backoff(ctx, &pause) {
+			if err == nil {
+				continue
+			}
+			if !env.Backoff(ctx, &pause) {
 				return env.ContextError(ctx)
 			}
 		}

@@ -41,14 +41,18 @@ func (w *Writer) noteOutcome(err error) {
 // Config.FullWait without progress if the disk is full or flushes are refused. full is the journal's error.
 func (w *Writer) awaitJournalSpace(ctx context.Context, wait *journalWait, full error) error {
 	live, _ := w.Journal.Live()
-	now, stored := w.Wall(), w.stored.Load()
-	progress := wait.progressed.IsZero() || live < wait.live || stored > wait.stored
-	wait.live, wait.stored = live, stored
+	now := w.Wall()
+	stored := w.stored.Load()
+	isFirstCheck := wait.progressed.IsZero()
+	progress := isFirstCheck || live < wait.live || stored > wait.stored
+	wait.live = live
+	wait.stored = stored
 	if progress {
 		wait.progressed = now
 	}
 	diskFull := errors.Is(full, journal.ErrNoRoom)
-	if progress || live > 0 && !diskFull && !w.refused.Load() {
+	flushWillFreeSpace := live > 0 && !diskFull && !w.refused.Load() // perhaps only after an outage
+	if progress || flushWillFreeSpace {
 		wait.drainable = now
 	}
 	switch {
@@ -61,7 +65,7 @@ func (w *Writer) awaitJournalSpace(ctx context.Context, wait *journalWait, full 
 		return fabric.Unavailable
 	}
 	if diskFull {
-		w.Chunks.Yield()
+		w.Chunks.Yield() // the chunk cache may share the disk
 	}
 	w.Meta.HurryAll()
 	w.batcher.Flush()
@@ -74,7 +78,7 @@ func (w *Writer) awaitLessThan(ctx context.Context, live int64) error {
 	recheck := time.NewTimer(journalRecheck)
 	defer recheck.Stop()
 	for {
-		changed := w.Meta.Changed()
+		changed := w.Meta.Changed() // before the check, so that a change in between ends the wait
 		if left, _ := w.Journal.Live(); left < live {
 			return nil
 		}

@@ -37,7 +37,8 @@ func (w *Writer) Park(ctx context.Context, f *dirty.File) (err error) {
 	if err != nil {
 		return err
 	}
-	was, remains := parking.Identify(), f.Remains()
+	was := parking.Identify()
+	remains := f.Remains()
 	name := parkedName(fmt.Sprintf("%x-%x-%d", uint64(f.Ino), remains.Iver, w.Wall().UnixNano()), was.Path)
 	res, err := w.Commands.Run(ctx, &namespace.Make{
 		Dir: dir, Name: name, Spec: fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o600}, Who: fabric.Root(), WantW: true,
@@ -69,10 +70,15 @@ func (w *Writer) publishCopy(ctx context.Context, v *content.Version, op namespa
 			return nil, err
 		}
 		res, err := w.Hub.SendOnPublishSlot(ss, op.Ino, &op)
-		if err != nil || !retry.NoteOutcome(op.Content.Root, res.Code) {
-			return ss, cmp.Or(err, env.CodeError(res.Code))
+		if err != nil {
+			return ss, err
 		}
-		if op.Content, err = w.upload(ctx, v, w.PutNow); err != nil {
+		tryAgain := retry.NoteOutcome(op.Content.Root, res.Code)
+		if !tryAgain {
+			return ss, env.CodeError(res.Code)
+		}
+		op.Content, err = w.upload(ctx, v, w.PutNow)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -100,7 +106,8 @@ func (w *Writer) uploadWhatIsLeft(ctx context.Context, f *dirty.File, v *content
 		v.Base = namespace.Content{}
 		c, err = w.upload(ctx, v, w.PutNow)
 	}
-	if errors.Is(err, storage.ErrChanged) || errors.Is(err, storage.ErrNotExist) {
+	baseIsGone := errors.Is(err, storage.ErrChanged) || errors.Is(err, storage.ErrNotExist)
+	if baseIsGone {
 		whole = covers(v.Over, min(v.Size, v.Base.Size))
 		v.Base = namespace.Content{}
 		c, err = w.upload(ctx, v, w.PutNow)

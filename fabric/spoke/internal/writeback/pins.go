@@ -39,8 +39,11 @@ func (r *PinRetry) NoteOutcome(root storage.Ref, code fabric.Code) (tryAgain boo
 	if code != fabric.Invalid {
 		return false
 	}
-	if last := slot.Load(); last != nil && last != r.winner && *last == root {
-		r.winner, r.refusals = last, 0
+	last := slot.Load()
+	anotherTookThePin := last != nil && last != r.winner && *last == root
+	if anotherTookThePin {
+		r.winner = last
+		r.refusals = 0
 		return true
 	}
 	r.refusals++

@@ -51,12 +51,14 @@ func (u *pinUsers) end(rounds uint64, failed bool) {
 	}
 }
 
-// beginRound reports whether a round is due. If so, endRound must follow.
-func (u *pinUsers) beginRound(now fabric.Instant) bool {
+// beginRound begins a round if one is due. If so, endRound must follow.
+func (u *pinUsers) beginRound(now fabric.Instant) (begun bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	tooSoon := u.rounds > 0 && now.Sub(u.lastRound) < pinPause
-	if u.owed == 0 || u.inRound || u.older > 0 || tooSoon {
+	isDue := u.owed > 0 && !u.inRound && !tooSoon
+	wouldEndNeededPins := u.older > 0
+	if !isDue || wouldEndNeededPins {
 		return false
 	}
 	u.owed--
@@ -68,7 +70,8 @@ func (u *pinUsers) endRound(now fabric.Instant) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.rounds++
-	u.older, u.newer = u.newer, 0
+	u.older = u.newer
+	u.newer = 0
 	u.lastRound = now
 	u.inRound = false
 }
@@ -80,7 +83,11 @@ func (w *Writer) UsePins() (end func(failed bool)) {
 }
 
 func (w *Writer) releaseSparePins() {
-	if !w.ClusterHas(feature.EndPins) || !w.pinUsers.beginRound(w.Now()) {
+	if !w.ClusterHas(feature.EndPins) {
+		return
+	}
+	begun := w.pinUsers.beginRound(w.Now())
+	if !begun {
 		return
 	}
 	w.Go(func() {

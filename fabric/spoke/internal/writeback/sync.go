@@ -28,13 +28,15 @@ type Durability struct {
 func (w *Writer) Commit(ctx context.Context, d Durability) error {
 	for d.AtSpoke {
 		ok, err := w.commitToJournal(ctx, d)
-		if !ok && err == nil {
+		needsHub := !ok && err == nil
+		if needsHub {
 			break
 		}
 		if !errors.Is(err, errNoCopy) {
 			return err
 		}
-		if ok, err := w.commitWhileNoCopy(ctx, d.Ino, d.Ops); ok || err != nil {
+		ok, err = w.commitWhileNoCopy(ctx, d.Ino, d.Ops)
+		if ok || err != nil {
 			return err
 		}
 	}
@@ -53,13 +55,15 @@ func (w *Writer) commitWhileNoCopy(ctx context.Context, ino fabric.Ino, ops oplo
 	defer stop()
 	go func() {
 		for retry.Sleep(waiting, recheckCopy) {
-			if enough, err := w.Journal.SyncCopy(waiting); enough && err == nil {
+			enough, err := w.Journal.SyncCopy(waiting)
+			if enough && err == nil {
 				stop()
 			}
 		}
 	}()
 	err = w.commitToHub(waiting, ino, ops)
-	if fabric.CodeOf(err) == fabric.Canceled && waiting.Err() != nil && ctx.Err() == nil {
+	copyIsBack := fabric.CodeOf(err) == fabric.Canceled && waiting.Err() != nil && ctx.Err() == nil
+	if copyIsBack {
 		return false, nil
 	}
 	return err == nil, err
@@ -107,17 +111,19 @@ func (w *Writer) Sync(ctx context.Context, ino fabric.Ino) error {
 // commitToJournal is Commit under durable=spoke. ok is false if the journal is not enough and the data must go to the
 // hub. It returns errNoCopy if a second copy of the journal would do too.
 func (w *Writer) commitToJournal(ctx context.Context, d Durability) (ok bool, err error) {
-	if w.journalSyncPoint(d.Ino) != nil {
+	if err := w.journalSyncPoint(d.Ino); err != nil {
 		return false, nil // syncing to the hub needs no journal space
 	}
 	if err := w.Meta.AwaitJournaled(ctx, d.Ops); err != nil {
 		return false, err
 	}
-	if enough, err := w.Journal.SyncWithCopy(ctx); ctx.Err() != nil {
+	enough, err := w.Journal.SyncWithCopy(ctx)
+	switch {
+	case ctx.Err() != nil:
 		return false, env.ContextError(ctx)
-	} else if err != nil {
+	case err != nil:
 		return false, &fabric.Error{Op: "sync", Ino: d.Ino, Code: content.Code(err), Err: err}
-	} else if !enough {
+	case !enough:
 		return false, errNoCopy
 	}
 	return w.Meta.Protect(ctx, d.Ino, d.Ops, d.Hold)

@@ -125,7 +125,8 @@ func (w *Writer) OpenForWrite(ctx context.Context, ino fabric.Ino) (*dirty.File,
 
 // reserveQuota charges a write to its tree, and returns what to refund if the write is not made.
 func (w *Writer) reserveQuota(ctx context.Context, f *dirty.File, tree fabric.Ino, c *Change) (paid int64, err error) {
-	if tree == 0 && !c.Limited || c.Record.Type != journal.Write {
+	hasQuota := tree != 0 || c.Limited
+	if !hasQuota || c.Record.Type != journal.Write {
 		return 0, nil
 	}
 	adds := int64(len(c.Data))
@@ -164,7 +165,8 @@ func (w *Writer) journalWrite(f *dirty.File, c *Change, paid int64) (off int64, 
 	r.At = basis.Now
 	r.LockedIn = basis.LockedIn
 	r.History = w.History.Load()
-	if r.Place, r.Seq, err = w.appendRecord(r.Record, c); err != nil {
+	r.Place, r.Seq, err = w.appendRecord(r.Record, c)
+	if err != nil {
 		return 0, ch, false, err
 	}
 	return r.Off, w.finishWrite(&basis, &r), true, nil
@@ -192,7 +194,9 @@ func (w *Writer) appendRecord(r journal.Record, c *Change) (journal.Place, uint6
 		// Bytes that the hub has already stored leave room for as many more. If the writer had to wait for their publish,
 		// the upload would run dry first.
 		live, quota := w.Journal.Live()
-		if stored := w.storedByGrowing.Load(); stored > 0 && live+int64(len(c.Data)) < quota+stored {
+		stored := w.storedByGrowing.Load()
+		fitsWithoutStored := live+int64(len(c.Data)) < quota+stored
+		if stored > 0 && fitsWithoutStored {
 			return w.Journal.AppendOrOverflow(r, c.Data)
 		}
 	}
