@@ -35,7 +35,10 @@ func (d *Sender) RunBatches() {
 		err = d.sendBatch(ss, b)
 		if err == nil {
 			pause = 0
-		} else if env.Backoff(ss.Ctx, &pause) {
+			continue
+		}
+		sessionGoesOn := env.Backoff(ss.Ctx, &pause)
+		if sessionGoesOn {
 			d.Log.Warn("sending deferred operations failed; will retry", "err", err)
 		}
 	}

@@ -74,7 +74,8 @@ func New(d Deps, deferring bool) *Sender {
 
 // MayDefer reports whether a caller's changes may be deferred.
 func (d *Sender) MayDefer(by *meta.Caller) bool {
-	return d.deferring && (by.Who.Commit == fabric.CommitSync || by.DurableAtSpoke)
+	needsHubBeforeReply := by.Who.Commit != fabric.CommitSync && !by.DurableAtSpoke
+	return d.deferring && !needsHubBeforeReply
 }
 
 // Do makes a change, and returns its result with the result's code as the error.
@@ -127,7 +128,7 @@ func (d *Sender) Commit(ctx context.Context, by meta.Caller, ino fabric.Ino) err
 
 // FreeUndoLog waits until the hub no longer keeps the files that the caller has removed, if err says that a quota is full. It
 // reports whether the call is worth another try.
-func (d *Sender) FreeUndoLog(ctx context.Context, by meta.Caller, err error) bool {
+func (d *Sender) FreeUndoLog(ctx context.Context, by meta.Caller, err error) (tryAgain bool) {
 	if fabric.CodeOf(err) != fabric.Quota || !by.DurableAtSpoke {
 		return false
 	}
@@ -135,5 +136,6 @@ func (d *Sender) FreeUndoLog(ctx context.Context, by meta.Caller, err error) boo
 		return false
 	}
 	d.Files.ReleaseKept()
-	return d.Meta.AwaitUnpinned(ctx) == nil
+	err = d.Meta.AwaitUnpinned(ctx)
+	return err == nil
 }

@@ -26,7 +26,7 @@ func (d *Sender) Close(ctx context.Context, by meta.Caller, ino fabric.Ino) erro
 		}
 		err := d.Files.AwaitPublished(ctx, first)
 		refusal, refused := errors.AsType[*writeback.RefusedError](err)
-		concernsOthers := refused && refusal.Ino != ino && by.Job != nil
+		concernsOthers := refused && refusal.Ino != ino && by.Job != nil // if it concerns this job, the job is stopped by now
 		if err != nil && !concernsOthers {
 			return err
 		}

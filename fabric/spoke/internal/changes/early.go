@@ -37,21 +37,24 @@ func (d *Sender) sendEarly(ctx context.Context, change *meta.Change) (r namespac
 		return r, true, err
 	}
 	r, err = d.Commands.Run(ctx, change.Op, change.Who.From, follows)
-	return r, r.Code != fabric.Unavailable, err
+	overtookFiles := r.Code == fabric.Unavailable
+	return r, !overtookFiles, err
 }
 
 // publishTinyFiles starts the publishes that a call follows, and describes them. It returns nil if the call follows none, or
 // anything else.
 func (d *Sender) publishTinyFiles(ctx context.Context, t *meta.Turn) *namespace.Follows {
-	if !t.InOrder || t.Rule.UndoLog != 0 || !d.ClusterHas(feature.WriterQueues) {
+	waitsForPublishes := t.InOrder && t.Rule.UndoLog == 0
+	if !waitsForPublishes || !d.ClusterHas(feature.WriterQueues) {
 		return nil
 	}
 	versions := t.Files()
-	if len(versions) == 0 || len(versions) > maxFilesInFlight || d.Meta.Contact().RoundTrip < leastRoundTrip {
+	followsFew := len(versions) > 0 && len(versions) <= maxFilesInFlight
+	if !followsFew || d.Meta.Contact().RoundTrip < leastRoundTrip {
 		return nil
 	}
 	ops := t.HurryOps()
-	if ops != nil {
+	if ops != nil { // a Follows can name only files, so the call must wait for its writer's deferred ops
 		return nil
 	}
 	follows := &namespace.Follows{}
@@ -61,7 +64,8 @@ func (d *Sender) publishTinyFiles(ctx context.Context, t *meta.Turn) *namespace.
 			return nil
 		}
 		version := f.Content()
-		if version.Size > fabric.MaxInline || !version.Base.Root.IsZero() {
+		isTinyAndLocal := version.Size <= fabric.MaxInline && version.Base.Root.IsZero() // a base with a root may need a fetch
+		if !isTinyAndLocal {
 			return nil
 		}
 		data := make([]byte, version.Size)
@@ -70,6 +74,7 @@ func (d *Sender) publishTinyFiles(ctx context.Context, t *meta.Turn) *namespace.
 		}
 		follows.Files = append(follows.Files, namespace.InlineSum{Ino: v.Ino, Sum: sha256.Sum256(data)})
 	}
-	d.Files.FlushFollowed(d.Meta.Follow(versions))
+	files := d.Meta.Follow(versions)
+	d.Files.FlushFollowed(files)
 	return follows
 }

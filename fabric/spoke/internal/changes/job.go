@@ -26,7 +26,7 @@ func (d *Sender) NoteJobChange(by meta.Caller, op namespace.Op, r *namespace.OpR
 		_ = d.Jobs.Enter(by.Job, r.Attr.Ino) // nothing can be lost there yet
 	}
 	d.Jobs.Witness(by.Job, &r.Dir.After)
-	if r.Lost.Nlink == 0 {
+	if r.Lost.Nlink == 0 { // also if the change has unlinked nothing; Removed ignores the inode 0
 		d.Jobs.Removed(r.Lost.Ino)
 	}
 }

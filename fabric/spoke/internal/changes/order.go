@@ -37,8 +37,9 @@ func (d *Sender) awaitTurn(ctx context.Context, t *meta.Turn) error {
 	if !t.InOrder {
 		return d.admit(ctx, t)
 	}
-	ops := t.HurryOps()
-	if t.Rule.UndoLog == 0 {
+	ops := t.HurryOps() // they travel while the files are uploaded
+	promisesSuffice := t.Rule.UndoLog != 0
+	if !promisesSuffice {
 		if err := d.awaitClosedFiles(ctx, t); err != nil {
 			return err
 		}
@@ -46,7 +47,7 @@ func (d *Sender) awaitTurn(ctx context.Context, t *meta.Turn) error {
 	if err := d.Meta.AwaitOps(ctx, ops); err != nil {
 		return err
 	}
-	if t.Rule.UndoLog != 0 {
+	if promisesSuffice { // a file can be promised only once the hub has its deferred ops
 		if err := d.promiseOrPublish(ctx, t); err != nil {
 			return err
 		}
