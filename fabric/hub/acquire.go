@@ -20,8 +20,10 @@ func (s *Session) Acquire(ctx context.Context, wants []rights.Want) ([]rights.Gr
 	if err := s.checkWants(wants); err != nil {
 		return nil, nil, err
 	}
-	if len(wants) == 1 && wants[0].Right == rights.R && !wants[0].Urgent {
-		defer s.beginRead(ctx, wants[0].Ino, wants[0].Wait)()
+	readsOneInode := len(wants) == 1 && wants[0].Right == rights.R && !wants[0].Urgent
+	if readsOneInode {
+		endRead := s.beginRead(ctx, wants[0].Ino, wants[0].Wait)
+		defer endRead()
 	}
 	wants, upgraded := s.upgradeUnshared(wants)
 	acquire := s.acquireRights
@@ -38,7 +40,8 @@ func (s *Session) Acquire(ctx context.Context, wants []rights.Want) ([]rights.Gr
 		s.n.view(func(v kv.View) {
 			for i, w := range wants {
 				inodes[i], _ = namespace.GetInode(v, w.Ino)
-				current = s.vouch(v, &grants[i], settled) && current
+				vouched := s.vouch(v, &grants[i], settled)
+				current = current && vouched
 				if w.Wait && s.dirtyElsewhere(v, w.Ino) {
 					err = &fabric.Error{Op: "acquire", Ino: w.Ino, Code: s.lag(v, w.Ino)}
 				}
@@ -63,14 +66,16 @@ func (s *Session) checkWants(wants []rights.Want) error {
 	if len(wants) > s.n.cfg.MaxWants {
 		return fabric.TooBig
 	}
-	w := false
+	wantsW := false
 	for _, x := range wants {
-		if x.Ino == 0 || x.Right == 0 || x.Right&^(rights.R|rights.D|rights.W) != 0 && x.Right != rights.R|rights.Sole {
+		isPlain := x.Right != 0 && x.Right&^(rights.R|rights.D|rights.W) == 0
+		isValidRight := isPlain || x.Right == rights.R|rights.Sole // see upgradeUnshared
+		if x.Ino == 0 || !isValidRight {
 			return fabric.Invalid
 		}
-		w = w || x.Right&rights.W != 0
+		wantsW = wantsW || x.Right&rights.W != 0
 	}
-	if !w {
+	if !wantsW {
 		return nil
 	}
 	if s.readOnly {
@@ -87,8 +92,10 @@ func (s *Session) checkWants(wants []rights.Want) error {
 				return
 			}
 			// A type never changes. An inode that does not exist yet may exist soon, and GrantW checks it.
-			if a, ok := namespace.GetAttr(v, x.Ino); ok && a.Type != fabric.TypeFile &&
-				(a.Type != fabric.TypeDir || x.Right&rights.D == 0) {
+			a, exists := namespace.GetAttr(v, x.Ino)
+			isDirWithD := a.Type == fabric.TypeDir && x.Right&rights.D != 0
+			takesW := a.Type == fabric.TypeFile || isDirWithD
+			if exists && !takesW {
 				code = fabric.Invalid
 			}
 		}

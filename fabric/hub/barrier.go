@@ -24,7 +24,10 @@ func (n *Namespace) runBarriers(ctx context.Context) {
 	for {
 		var waiting []barrierRequest
 		buckets := 0
-		take := func(a barrierRequest) { waiting, buckets = append(waiting, a), buckets+len(a.interest.Buckets) }
+		take := func(a barrierRequest) {
+			waiting = append(waiting, a)
+			buckets += len(a.interest.Buckets)
+		}
 		select {
 		case <-ctx.Done():
 			return

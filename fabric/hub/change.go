@@ -55,7 +55,9 @@ func (s *Session) admit(c *namespace.Command) error {
 	if f.Session != s.id || f.Epoch != s.epoch {
 		return fabric.Fenced
 	}
-	if f.Slot >= namespace.Slots || f.Seq == 0 || len(c.Ops) == 0 || len(c.Ops) > namespace.MaxOps {
+	isValidOrigin := f.Slot < namespace.Slots && f.Seq != 0
+	isValidSize := len(c.Ops) > 0 && len(c.Ops) <= namespace.MaxOps
+	if !isValidOrigin || !isValidSize {
 		return fabric.Invalid
 	}
 	for _, op := range c.Ops {
@@ -99,7 +101,8 @@ func (s *Session) attempt(ctx context.Context, c *namespace.Command) ([]rights.G
 	n := s.n
 	undo := n.planUndo(s.node, c.Ops...)
 	intents, victims := s.intentsOf(c.Ops, undo.intents...)
-	defer n.replacements.awaitReaders(ctx, n.deps.Boot, victims)()
+	admitReaders := n.replacements.awaitReaders(ctx, n.deps.Boot, victims)
+	defer admitReaders()
 	id, err := s.recordIntents(ctx, intents)
 	if err != nil {
 		return nil, namespace.Result{}, false, err

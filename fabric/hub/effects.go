@@ -35,7 +35,8 @@ func (w *wait) addInterest(bucket uint16) {
 
 func (w *wait) fail(code fabric.Code) {
 	if w.left > 0 {
-		w.left, w.code = 0, code
+		w.left = 0
+		w.code = code
 		close(w.done)
 	}
 }
@@ -51,15 +52,19 @@ func (w *wait) answer(id uint64, g rights.Grant, code fabric.Code) {
 	if w.code == fabric.OK {
 		w.code = code
 	}
-	if w.left--; w.left == 0 {
-		close(w.done)
-	}
+	w.countAnswer()
 }
 
 // answerNoRight answers a want without a right and without asking the table.
 func (w *wait) answerNoRight(at int, ino fabric.Ino) {
 	w.grants[at] = rights.Grant{Ino: ino}
-	if w.left--; w.left == 0 {
+	w.countAnswer()
+}
+
+// countAnswer ends the wait with the last answer.
+func (w *wait) countAnswer() {
+	w.left--
+	if w.left == 0 {
 		close(w.done)
 	}
 }
@@ -156,8 +161,12 @@ func (n *Namespace) runEffects(leaderCtx context.Context) {
 		case <-n.wake:
 		}
 		n.mu.Lock()
-		drops, forget, expire := n.pending.drops, n.pending.forget, n.pending.expire
-		n.pending.drops, n.pending.forget, n.pending.expire = nil, nil, nil
+		drops := n.pending.drops
+		forget := n.pending.forget
+		expire := n.pending.expire
+		n.pending.drops = nil
+		n.pending.forget = nil
+		n.pending.expire = nil
 		n.mu.Unlock()
 		for chunk := range slices.Chunk(drops, namespace.MaxOps) {
 			n.logDrops(leaderCtx, chunk)

@@ -22,7 +22,8 @@ func (s *Session) sendLocked(m rights.Message) {
 		}
 	}
 	if len(s.messages) >= s.n.cfg.MaxMessages {
-		s.overflow, s.messages = true, nil
+		s.overflow = true // this ends the stream, and the next one repeats the unanswered recalls
+		s.messages = nil
 	}
 	s.messages = append(s.messages, m)
 	select {
@@ -74,7 +75,8 @@ func (s *Session) openStream(ctx context.Context) (int, error) {
 	}
 	s.stream++
 	s.noteStreamLocked(ctx)
-	s.messages, s.overflow = nil, false
+	s.messages = nil
+	s.overflow = false
 	s.n.stepLocked(rights.Reconnected{Session: s.id, Epoch: s.epoch})
 	s.n.renotifyLocked(s.id)
 	select {

@@ -88,9 +88,9 @@ func (m *intentSet) addEntry(dir fabric.Ino, name string) {
 	m.list = append(m.list, mark)
 }
 
-func (m *intentSet) addInode(addInode fabric.Ino) {
-	if addInode != 0 {
-		m.list = append(m.list, rights.Intent{Ino: addInode})
+func (m *intentSet) addInode(ino fabric.Ino) {
+	if ino != 0 {
+		m.list = append(m.list, rights.Intent{Ino: ino})
 	}
 }
 
@@ -113,7 +113,8 @@ func (m *intentSet) addUnlinked(ino fabric.Ino, holders *[]fabric.SessionID) {
 // addDeferred adds intents for what a Reintegrate touches without W. Unless the node has lost its session that is
 // nothing, so the command waits for nobody. It must not, because recalls wait for it.
 func (m *intentSet) addDeferred(op *namespace.Reintegrate) {
-	applied, before := namespace.StepApplied(m.v, m.s.node, m.ops), len(m.list)
+	applied := namespace.StepApplied(m.v, m.s.node, m.ops)
+	before := len(m.list)
 	owned := map[fabric.Ino]bool{0: true}
 	for i := range op.Steps {
 		step := &op.Steps[i]
@@ -123,7 +124,8 @@ func (m *intentSet) addDeferred(op *namespace.Reintegrate) {
 		owned[step.Made()] = true
 		m.made = append(m.made, step.Made())
 		for _, ino := range namespace.Subjects(step.Op) {
-			if owned[ino] = owned[ino] || hasW(m.v, ino, m.s.id); !owned[ino] {
+			owned[ino] = owned[ino] || hasW(m.v, ino, m.s.id)
+			if !owned[ino] {
 				m.addInode(ino)
 			}
 		}

@@ -104,7 +104,8 @@ func (s *Session) acquirePage(ctx context.Context, page []namespace.Dirent) (*pa
 		}
 	}
 	s.n.mu.Lock()
-	code, buckets := w.code, w.buckets
+	code := w.code
+	buckets := w.buckets
 	for _, g := range w.grants {
 		a.grants[g.Ino] = g
 	}
@@ -131,9 +132,10 @@ func (s *Session) vouchForPage(v kv.View, page []namespace.Dirent, a *pageAnswer
 			g.Report = nil
 			current = s.lag(v, ino) == fabric.OK
 		}
+		hasNews := g.Right != 0 || g.Report != nil
 		if !current || g.Held {
 			page[i].Inode = namespace.Inode{Attr: fabric.Attr{Ino: ino}}
-		} else if (g.Right != 0 || g.Report != nil) && !seen[ino] {
+		} else if hasNews && !seen[ino] { // hard links share one grant
 			seen[ino] = true
 			grants = append(grants, g)
 		}

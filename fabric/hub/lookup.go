@@ -36,7 +36,8 @@ func (s *Session) Lookup(ctx context.Context, dir fabric.Ino, path []string, wan
 		done := s.beginRead(ctx, met[len(met)-1].Inode.Ino, false)
 		var grants []rights.Grant
 		var current bool
-		if grants, met, current, err = s.acquirePath(ctx, dir, path, met); current {
+		grants, met, current, err = s.acquirePath(ctx, dir, path, met)
+		if current {
 			met = s.attachFirstBytes(ctx, met, want)
 		}
 		done()
@@ -63,7 +64,8 @@ func (s *Session) acquirePath(
 		grants = slices.Clone(answers)
 		current = covers(asked, met)
 		for i := range grants {
-			current = s.vouch(v, &grants[i], settled) && current
+			vouched := s.vouch(v, &grants[i], settled)
+			current = current && vouched
 		}
 	})
 	if err != nil {
@@ -99,7 +101,8 @@ func follow(v kv.View, dir fabric.Ino, path []string) []namespace.Found {
 			f.Cookie = cookie
 			f.Inode, _ = namespace.GetInode(v, ino)
 		}
-		met, at = append(met, f), f.Inode
+		met = append(met, f)
+		at = f.Inode
 	}
 	return met
 }
@@ -122,7 +125,8 @@ func wantsOf(met []namespace.Found) (wants []rights.Want) {
 // covers reports whether every inode that was met had its entry already when the table was asked about it.
 func covers(asked, met []namespace.Found) bool {
 	for i, f := range met {
-		if f.Inode.Ino != 0 && (i >= len(asked) || f.Inode.Ino != asked[i].Inode.Ino || f.Cookie != asked[i].Cookie) {
+		isSameEntry := i < len(asked) && f.Inode.Ino == asked[i].Inode.Ino && f.Cookie == asked[i].Cookie
+		if f.Inode.Ino != 0 && !isSameEntry {
 			return false
 		}
 	}
@@ -134,7 +138,8 @@ func covers(asked, met []namespace.Found) bool {
 func (s *Session) attachFirstBytes(ctx context.Context, met []namespace.Found, want int) []namespace.Found {
 	last := &met[len(met)-1]
 	c := last.Inode.Content
-	if want == 0 || last.Inode.Type != fabric.TypeFile || c.Root.IsZero() || s.n.deps.Packs == nil {
+	hasBlobs := last.Inode.Type == fabric.TypeFile && !c.Root.IsZero()
+	if want == 0 || !hasBlobs || s.n.deps.Packs == nil {
 		return met
 	}
 	n := min(int64(want), int64(s.n.cfg.MaxFirst), c.Size)
@@ -149,7 +154,8 @@ func (s *Session) attachFirstBytes(ctx context.Context, met []namespace.Found, w
 	}
 	left := s.n.cfg.MaxFirst + storage.MaxRaw // the last chunk may extend beyond the range
 	for b, err := range s.n.inFormsFor(s.id, s.n.deps.Packs.FetchRange(ctx, storage.Demand, c.Root, 0, n)) {
-		if left -= len(b.Data); err != nil || left < 0 {
+		left -= len(b.Data)
+		if err != nil || left < 0 {
 			break
 		}
 		b.Data = append([]byte(nil), b.Data...)

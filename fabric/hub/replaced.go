@@ -92,7 +92,9 @@ func (r *replacements) add(writer fabric.SessionID, old, successor fabric.Ino) {
 func (r *replacements) noteIfMissed(now fabric.Instant, reader fabric.SessionID, ino fabric.Ino, next time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if v := r.findLocked(ino); v != nil && v.replaced && v.name.writer != reader {
+	v := r.findLocked(ino)
+	missed := v != nil && v.replaced && v.name.writer != reader
+	if missed {
 		v.name.slow = v.name.slow && now < v.name.turnsUntil
 		v.name.turnsUntil = now.Add(next + turnsAfterMiss)
 	}
@@ -114,27 +116,37 @@ func (r *replacements) beginTurn(
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	v := r.findLocked(ino)
-	if v == nil || v.replaced || v.name.writer == reader || now >= v.name.turnsUntil && v.readers == 0 {
+	isLatestOfOthers := v != nil && !v.replaced && v.name.writer != reader
+	if !isLatestOfOthers {
 		return nil, nil, 0
 	}
+	inTurn := v.readers > 0
+	if now >= v.name.turnsUntil && !inTurn {
+		return nil, nil, 0
+	}
+	commandWaits := v.changed != nil
 	if v.name.slow {
-		if !opens || v.changed != nil && v.readers == 0 { // a waiting command lets a turn go on, but none begin
+		tooLate := commandWaits && !inTurn // a waiting command lets a turn go on, but none begin
+		if !opens || tooLate {
 			return nil, nil, 0
 		}
 		v.deadline = now.Add(rights.FlushDeadline)
 	}
 	v.deadline = cmp.Or(v.deadline, now.Add(longestTurn))
 	left = max(0, v.deadline.Sub(now))
-	if left == 0 || v.changed != nil && !v.name.slow {
+	awaitsNextVersion := commandWaits && !v.name.slow
+	if left == 0 || awaitsNextVersion {
 		return nil, v.changed, left
 	}
-	if v.readers++; v.readers == 1 {
+	v.readers++
+	if v.readers == 1 {
 		v.read = make(chan struct{})
 	}
 	return func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if v.readers--; v.readers == 0 {
+		v.readers--
+		if v.readers == 0 {
 			close(v.read)
 		}
 	}, nil, left
@@ -164,7 +176,9 @@ func (r *replacements) awaitReaders(ctx context.Context, now func() fabric.Insta
 		}
 		v.changed = changed
 		versions = append(versions, v)
-		if read, left := v.read, v.deadline.Sub(now()); v.readers > 0 {
+		left := v.deadline.Sub(now())
+		if v.readers > 0 {
+			read := v.read // r.mu guards the field
 			r.mu.Unlock()
 			awaitClosed(ctx, read, left)
 			r.mu.Lock()

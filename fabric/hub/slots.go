@@ -54,7 +54,8 @@ func (s *slots) before(slot uint16, t *slotCommand) *slotCommand {
 	defer s.mu.Unlock()
 	var best *slotCommand
 	for _, x := range s.running[slot] {
-		if x.seq < t.seq && (best == nil || x.seq > best.seq) {
+		isNearer := best == nil || x.seq > best.seq
+		if x.seq < t.seq && isNearer {
 			best = x
 		}
 	}

@@ -29,7 +29,12 @@ func (s *Session) upgradeUnshared(wants []rights.Want) (resolved []rights.Want, 
 			}
 			resolved[i] = rights.Want{Ino: w.Ino, Right: rights.R}
 			a, ok := namespace.GetAttr(v, w.Ino)
-			if !ok || s.readOnly || w.Ino.Snapshot() != 0 || s.lag(v, w.Ino) != fabric.OK || s.n.replacements.hasReaders(w.Ino) {
+			isWritable := ok && !s.readOnly && w.Ino.Snapshot() == 0
+			if !isWritable {
+				continue
+			}
+			othersNeedIt := s.lag(v, w.Ino) != fabric.OK || s.n.replacements.hasReaders(w.Ino)
+			if othersNeedIt {
 				continue
 			}
 			resolved[i] = rights.Want{Ino: w.Ino, Right: rights.R | rights.W}
@@ -48,7 +53,8 @@ func (s *Session) acquireBriefly(ctx context.Context, wants []rights.Want) ([]ri
 	patience, stop := context.WithTimeout(ctx, s.n.cfg.ListWait)
 	defer stop()
 	grants, settled, err := s.acquireRights(patience, wants)
-	if err != nil && patience.Err() != nil && ctx.Err() == nil {
+	timedOut := err != nil && patience.Err() != nil && ctx.Err() == nil
+	if timedOut {
 		err = &fabric.Error{Op: "acquire", Code: fabric.Precondition}
 	}
 	return grants, settled, err

@@ -49,7 +49,8 @@ func (s *Session) readCurrent(ctx context.Context, read func(v kv.View) []fabric
 		s.n.view(func(v kv.View) {
 			op := namespace.ReadDirs{Node: s.node, Dirs: read(v)}
 			for _, dir = range op.Dirs {
-				if code = s.lag(v, dir); code != fabric.OK {
+				code = s.lag(v, dir)
+				if code != fabric.OK {
 					return
 				}
 			}
