@@ -107,7 +107,9 @@ func (n *Namespace) reviewAbsent(absent []namespace.Client, locking map[fabric.S
 	for _, c := range absent {
 		absence := n.absenceLocked(&c)
 		since[expiryOf(&c)] = now.Add(-absence)
-		if absence > unwantedLockLife || absence > c.Grace && (!locking[c.ID] || awaited[c.ID]) {
+		hasOnlyUnwantedLocks := locking[c.ID] && !awaited[c.ID]
+		outlivedGrace := absence > c.Grace && !hasOnlyUnwantedLocks
+		if outlivedGrace || absence > unwantedLockLife {
 			due = append(due, new(expiryOf(&c)))
 		}
 	}

@@ -12,7 +12,7 @@ import (
 
 // correctClock sets the log's time back if a clock that was ahead has left it in the future.
 func (n *Namespace) correctClock(ctx context.Context) error {
-	if n.deps.Version == nil || !feature.Has(n.deps.Version(), feature.ClockCorrection) {
+	if !n.clusterHas(feature.ClockCorrection) {
 		return nil
 	}
 	var clock namespace.Clock

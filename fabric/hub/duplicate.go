@@ -59,10 +59,12 @@ func (n *Namespace) checkTurn(node string, old namespace.Ticket) (_ namespace.Ti
 			holder = s
 		}
 	}
-	switch {
-	case holder == nil:
+	if holder == nil {
 		return old, true, nil
-	case holder.id == old.Session && (holder.epoch == old.Epoch || !holder.used):
+	}
+	ticketIsCurrent := holder.epoch == old.Epoch || !holder.used // an unused epoch may be one whose ticket never arrived
+	switch {
+	case holder.id == old.Session && ticketIsCurrent:
 		holder.rivalry = rivalry{}
 		return old, true, nil
 	case n.silentLocked(holder):
@@ -99,12 +101,14 @@ type streamTakeovers struct {
 
 // noteStreamLocked retires a session that two processes use. Both then ask for a new one, and AwaitTurn refuses the second.
 func (s *Session) noteStreamLocked(ctx context.Context) {
-	t, now := &s.takeovers, s.n.deps.Boot()
+	t := &s.takeovers
+	now := s.n.deps.Boot()
 	takesOver := t.current != nil && t.current.Err() == nil
 	if !takesOver || now.Sub(t.last) > takeoverPause {
 		t.count = 0
 	}
-	t.current, t.last = ctx, now
+	t.current = ctx
+	t.last = now
 	if takesOver {
 		t.count++
 	}

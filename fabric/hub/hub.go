@@ -14,6 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/internal/base/hedge"
 	"github.com/spokefs/spokefs/internal/base/retry"
+	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/pack"
@@ -213,7 +214,8 @@ func (n *Namespace) resetLocked() {
 	n.sessions = map[fabric.SessionID]*Session{}
 	n.waits = map[uint64]*wait{}
 	n.pending = pendingEffects{expiring: map[fabric.SessionID]bool{}}
-	n.creations, n.highest = nil, 0
+	n.creations = nil
+	n.highest = 0
 	n.snapshotDirs.known = nil
 	n.lateSnapshot = lateSnapshot{}
 	n.lockQueues = map[fabric.Ino][]*lockWait{}
@@ -289,7 +291,8 @@ func (n *Namespace) takeOver(leaderCtx context.Context, term fabric.Term) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.resetLocked()
-	n.term, n.leaderCtx = term, leaderCtx
+	n.term = term
+	n.leaderCtx = leaderCtx
 	n.stepLocked(led.event)
 	for _, s := range led.sessions {
 		n.sessions[s.ID] = n.newSessionLocked(s)
@@ -324,6 +327,11 @@ func (n *Namespace) Leads() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.term != 0
+}
+
+// clusterHas reports whether the cluster version is known, and has f.
+func (n *Namespace) clusterHas(f *feature.Feature) bool {
+	return n.deps.Version != nil && feature.Has(n.deps.Version(), f)
 }
 
 // Counts are counters that only grow, also across terms.
@@ -377,7 +385,8 @@ func (n *Namespace) Status() Status {
 		st.SnapshotProblem = late.why.Error()
 	}
 	stalled := n.stalledLocksLocked()
-	recalls, longest := map[fabric.SessionID]int{}, map[fabric.SessionID]time.Duration{}
+	recalls := map[fabric.SessionID]int{}
+	longest := map[fabric.SessionID]time.Duration{}
 	for id, sent := range n.table.AwaitedRecalls() {
 		recalls[id]++
 		longest[id] = max(longest[id], n.deps.Boot().Sub(sent))

@@ -12,7 +12,7 @@ import (
 )
 
 func (n *Namespace) mergesImports() bool {
-	return n.deps.Version != nil && feature.Has(n.deps.Version(), feature.ImportMerge)
+	return n.clusterHas(feature.ImportMerge)
 }
 
 // planPage plans the next page of a run. What an earlier run has imported of excluded keys stays.

@@ -32,7 +32,7 @@ func (n *Namespace) reportOutdated(id storage.ObjectID, c storage.Class) {
 }
 
 func (n *Namespace) hasSourcePages() bool {
-	return n.deps.Version != nil && feature.Has(n.deps.Version(), feature.DirectoryImports)
+	return n.clusterHas(feature.DirectoryImports)
 }
 
 // refresher refreshes the files of outdated objects, for one term.

@@ -65,7 +65,8 @@ func (s *Session) setLockWaits(ino fabric.Ino, locks []fabric.Lock) error {
 	s.lockWaits += kept
 	var err error
 	for _, l := range locks { // in the node's order of arrival
-		if l = waiterKey(l); !want[l] {
+		l = waiterKey(l)
+		if !want[l] { // it is in the queue already
 			continue
 		}
 		if s.lockWaits == n.cfg.MaxLockWaits {
@@ -83,7 +84,8 @@ func (s *Session) setLockWaits(ino fabric.Ino, locks []fabric.Lock) error {
 // waiterKey reduces a lock to the fields that identify a waiter.
 func waiterKey(l fabric.Lock) fabric.Lock {
 	l = l.Whole()
-	l.PID, l.File = 0, nil
+	l.PID = 0
+	l.File = nil
 	return l
 }
 
@@ -128,7 +130,8 @@ func (n *Namespace) notifyLockWaiters(ino fabric.Ino) {
 
 // notifyWaiterLocked reserves a lock for a waiter and tells its node.
 func (n *Namespace) notifyWaiterLocked(ino fabric.Ino, w *lockWait) {
-	w.notified, w.since = true, n.deps.Boot()
+	w.notified = true
+	w.since = n.deps.Boot()
 	n.sendLocked(w.Session, &rights.LockAvailable{Ino: ino, Kind: w.Kind, Owner: w.Owner})
 }
 
@@ -188,8 +191,11 @@ func (s *Session) updateLockQueues(ops []namespace.Op, res []namespace.OpResult)
 		}
 		switch op := op.(type) {
 		case *namespace.Lock:
-			if res[i].Code == fabric.OK && s.endKeptLocks(op) {
-				res[i].Number = 1
+			if res[i].Code == fabric.OK {
+				wasKept := s.endKeptLocks(op)
+				if wasKept {
+					res[i].Number = 1
+				}
 			}
 			s.endLockAttempt(op, res[i].Code)
 			s.n.notifyLockWaiters(op.Ino) // the lock may have been downgraded from exclusive

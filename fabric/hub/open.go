@@ -16,7 +16,9 @@ import (
 func (n *Namespace) leading(ctx context.Context) (fabric.Term, context.Context, error) {
 	for {
 		n.mu.Lock()
-		term, leaderCtx, ready := n.term, n.leaderCtx, n.ready
+		term := n.term
+		leaderCtx := n.leaderCtx
+		ready := n.ready
 		n.mu.Unlock()
 		if term != 0 {
 			return term, leaderCtx, nil

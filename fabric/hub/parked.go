@@ -16,7 +16,8 @@ const notesPerCommand = 128
 func (n *Namespace) noteParkedNames(leaderCtx context.Context, ops []namespace.Op, results []namespace.OpResult) {
 	for i := range min(len(ops), len(results)) {
 		op, ok := ops[i].(*namespace.Reintegrate)
-		if !ok || results[i].Number == 0 || n.deps.Version == nil || !feature.Has(n.deps.Version(), feature.ParkedPaths) {
+		hasConflicts := ok && results[i].Number > 0
+		if !hasConflicts || !n.clusterHas(feature.ParkedPaths) {
 			continue
 		}
 		var notes []namespace.Op

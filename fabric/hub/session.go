@@ -155,7 +155,8 @@ func (s *Session) StatFS(ctx context.Context, dir fabric.Ino) (u fabric.Usage, e
 // Close implements spoke.Hub.
 func (s *Session) Close(context.Context) error {
 	s.n.mu.Lock()
-	leaderCtx, code := s.n.leaderCtx, s.code
+	leaderCtx := s.n.leaderCtx
+	code := s.code
 	s.n.mu.Unlock()
 	switch code {
 	case fabric.OK:

@@ -65,7 +65,7 @@ func (s *Session) takeSnapshot(ctx context.Context, op *namespace.TakeSnapshot) 
 	n := s.n
 	due := false
 	n.view(func(v kv.View) { due = namespace.QuotasToSave(v) })
-	if !due || n.deps.Version == nil || !feature.Has(n.deps.Version(), feature.SavedQuotas) {
+	if !due || !n.clusterHas(feature.SavedQuotas) {
 		return nil
 	}
 	if err := n.administer(ctx, &namespace.SaveQuotas{Snapshot: op.Name}); err != nil { // the snapshot is good without them
@@ -191,7 +191,8 @@ func (s *Session) awaitPublished(ctx context.Context) error {
 	// With durable=spoke, a job may have replaced a file before its upload. Only a later upload then makes its changes final.
 	for {
 		var waiting bool
-		if s.n.view(func(v kv.View) { waiting = wouldUndo(v) }); !waiting {
+		s.n.view(func(v kv.View) { waiting = wouldUndo(v) })
+		if !waiting {
 			return nil
 		}
 		if !retry.Sleep(ctx, s.n.cfg.Tick) {
@@ -205,7 +206,9 @@ func (s *Session) recallWriters(ctx context.Context, asked map[fabric.Ino]bool, 
 	var wants []rights.Want
 	s.n.view(func(v kv.View) {
 		for ino := range namespace.WRights(v) {
-			if a, _ := namespace.GetAttr(v, ino); !asked[ino] && a.Nlink > 0 && (a.Type == fabric.TypeDir || !onlyDirs) {
+			a, _ := namespace.GetAttr(v, ino)
+			isWantedType := a.Type == fabric.TypeDir || !onlyDirs
+			if !asked[ino] && a.Nlink > 0 && isWantedType {
 				asked[ino] = true
 				wants = append(wants, rights.Want{Ino: ino, Right: rights.R, Wait: true})
 			}

@@ -16,7 +16,8 @@ import (
 func (n *Namespace) runUpkeep(ctx context.Context) {
 	tick := time.NewTicker(n.cfg.Upkeep)
 	defer tick.Stop()
-	removed, holds := removedSnapshots{}, holdWatch{}
+	removed := removedSnapshots{}
+	holds := holdWatch{}
 	for {
 		select {
 		case <-tick.C:
