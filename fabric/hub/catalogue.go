@@ -76,7 +76,8 @@ func (w *catalogueWriter) write(root namespace.Inode) error {
 		if s == catalogue.Data {
 			part.size = dataChunk
 		}
-		sections[s], parts = part, append(parts, part)
+		sections[s] = part
+		parts = append(parts, part)
 	}
 	head, err := catalogue.Write(root, w.list, catalogue.MaxEntries, sections)
 	if err != nil {
@@ -117,7 +118,8 @@ func (w *catalogueWriter) list(dir fabric.Ino, from fabric.Pos) (page []namespac
 	page, _ = namespace.ListByCookie(v, dir, from.After, w.n.cfg.MaxPage)
 	for i := range page {
 		var ok bool
-		if page[i].Inode, ok = namespace.GetInode(v, page[i].Inode.Ino); !ok {
+		page[i].Inode, ok = namespace.GetInode(v, page[i].Inode.Ino)
+		if !ok {
 			return nil, &fabric.Error{Op: "read entry " + page[i].Name, Ino: dir, Code: fabric.Corrupt}
 		}
 	}

@@ -20,7 +20,8 @@ func (n *Namespace) ChangeExport(ctx context.Context, id uint64, change func(*na
 		if err := change(&op.Export); err != nil {
 			return err
 		}
-		if err = n.administer(ctx, op); !errors.Is(err, fabric.Precondition) {
+		err = n.administer(ctx, op)
+		if !errors.Is(err, fabric.Precondition) {
 			break
 		}
 	}

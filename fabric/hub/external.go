@@ -40,7 +40,8 @@ func (n *Namespace) fetch(ctx context.Context, c storage.Class, refs []storage.R
 // fetchExternal yields external blobs in order, and reads Config.SourceReads of them at a time.
 func (n *Namespace) fetchExternal(ctx context.Context, c storage.Class, refs []storage.Ref, yield func(storage.Blob, error) bool) {
 	for some := range slices.Chunk(refs, n.cfg.SourceReads) {
-		blobs, errs := make([]storage.Blob, len(some)), make([]error, len(some))
+		blobs := make([]storage.Blob, len(some))
+		errs := make([]error, len(some))
 		var wg sync.WaitGroup
 		for i, ref := range some {
 			wg.Go(func() { blobs[i], errs[i] = n.externalBlob(ctx, c, ref) })
@@ -117,7 +118,8 @@ func (o *object) piece(ctx context.Context, c storage.Class, ref storage.Ref) (s
 	if !ok || wanted == 0 {
 		return storage.Blob{Ref: ref}, storage.ErrInvalid
 	}
-	read, start := ref, off
+	read := ref
+	start := off
 	if o.from.OfDirectory() { // its files are checked in whole chunks
 		start -= off % manifest.ExternalChunk
 		whole := storage.Address{Object: o.tree.Object, Index: uint32(start / manifest.ExternalChunk)}
@@ -138,8 +140,13 @@ func (o *object) piece(ctx context.Context, c storage.Class, ref storage.Ref) (s
 // learn of any failure.
 func (o *object) node(ctx context.Context, c storage.Class, ref storage.Ref) ([]byte, error) {
 	cloning := c == storage.Upload
-	if ref == o.tree.Root() && o.Root.IsZero() && (cloning || o.Size > manifest.ExternalChunk && o.n.hasSourcePages()) {
-		if err := o.read(ctx, c, nil, 0); errors.Is(err, storage.ErrChanged) || cloning && err != nil {
+	isRootAtSource := ref == o.tree.Root() && o.Root.IsZero()
+	checksAtOpen := o.Size > manifest.ExternalChunk && o.n.hasSourcePages()
+	needsProbe := cloning || checksAtOpen
+	if isRootAtSource && needsProbe {
+		err := o.read(ctx, c, nil, 0)
+		failsClone := cloning && err != nil
+		if failsClone || errors.Is(err, storage.ErrChanged) {
 			return nil, err
 		}
 	}
@@ -151,14 +158,24 @@ func (o *object) node(ctx context.Context, c storage.Class, ref storage.Ref) ([]
 func (o *object) chunk(ctx context.Context, c storage.Class, ref storage.Ref, off int64) ([]byte, error) {
 	raw := make([]byte, ref.Len)
 	cache := o.n.deps.Cache
-	if cache != nil && cache.Has(ref) && cache.ReadCached(ref, raw) {
+	if cache != nil && cache.Has(ref) {
+		filled := cache.ReadCached(ref, raw)
+		if filled {
+			return raw, nil
+		}
+	}
+	if err := o.read(ctx, c, raw, off); err != nil {
+		return raw, err
+	}
+	isMigrated := !o.Root.IsZero()
+	if cache == nil || isMigrated {
 		return raw, nil
 	}
-	err := o.read(ctx, c, raw, off)
-	if err == nil && cache != nil && o.Root.IsZero() && o.n.sourceReads.repeats(ref) {
+	isRepeat := o.n.sourceReads.note(ref)
+	if isRepeat {
 		cache.Add(ref, storage.Chunk, raw)
 	}
-	return raw, err
+	return raw, nil
 }
 
 // recentReads remembers roughly the last million chunks that were read from sources, in 4 MiB.
@@ -167,8 +184,8 @@ type recentReads struct {
 	slots    []atomic.Uint32
 }
 
-// repeats records a read, and reports whether it remembers an earlier one.
-func (r *recentReads) repeats(ref storage.Ref) bool {
+// note records a read, and reports whether it remembers an earlier one.
+func (r *recentReads) note(ref storage.Ref) (isRepeat bool) {
 	r.allocate.Do(func() { r.slots = make([]atomic.Uint32, 1<<20) })
 	at := ref.Address()
 	slot := binary.BigEndian.Uint32(at.Object[:]) + at.Index // an object's ID is a hash
@@ -188,13 +205,17 @@ type object struct {
 
 // object returns the object that an external Ref belongs to, or ErrChanged if a listing has found it changed or gone.
 func (n *Namespace) object(ctx context.Context, ref storage.Ref) (*object, error) {
-	id, o, known := ref.Address().Object, &object{n: n}, false
+	id := ref.Address().Object
+	o := &object{n: n}
+	known := false
 	find := func(v kv.View) {
 		o.Object, known = namespace.GetObject(v, id)
 		job, _ := namespace.GetImport(v, o.Import)
-		o.from, o.tree = job.ImportSpec, manifest.External{Object: id, Size: o.Size}
+		o.from = job.ImportSpec
+		o.tree = manifest.External{Object: id, Size: o.Size}
 	}
-	if n.view(find); !known && n.deps.Anywhere != nil { // this node may lag
+	n.view(find)
+	if !known && n.deps.Anywhere != nil { // this node may lag
 		if err := n.deps.Anywhere.Barrier(ctx); err != nil {
 			return nil, storage.ErrUnavailable
 		}

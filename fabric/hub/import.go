@@ -70,7 +70,7 @@ func (n *Namespace) Imports() (all []namespace.Import) {
 
 // importer advances each active import in turn, for one term. One that has failed is tried again after Config.Upkeep,
 // or when an operator starts any.
-func (n *Namespace) importer(reign context.Context) {
+func (n *Namespace) importer(leaderCtx context.Context) {
 	tick := time.NewTicker(n.cfg.Upkeep)
 	defer tick.Stop()
 	failed := map[namespace.ImportID]bool{}
@@ -79,7 +79,8 @@ func (n *Namespace) importer(reign context.Context) {
 		busy := make(chan struct{})
 		due := slices.DeleteFunc(n.Imports(), func(i namespace.Import) bool { return !i.Active() || failed[i.ID()] })
 		for i := range due {
-			failed[due[i].ID()] = !n.importStep(reign, &due[i])
+			ok := n.importStep(leaderCtx, &due[i])
+			failed[due[i].ID()] = !ok
 			worked[due[i].ID()] = n.deps.Boot()
 		}
 		if len(due) > 0 {
@@ -89,10 +90,10 @@ func (n *Namespace) importer(reign context.Context) {
 		case <-busy:
 		case <-tick.C:
 			clear(failed)
-			n.startDueImports(reign, worked)
+			n.startDueImports(leaderCtx, worked)
 		case <-n.imports:
 			clear(failed)
-		case <-reign.Done():
+		case <-leaderCtx.Done():
 			return
 		}
 	}
@@ -149,7 +150,8 @@ func (n *Namespace) listSource(ctx context.Context, job *namespace.Import) (obje
 	if err != nil {
 		return nil, false, err
 	}
-	id, after := job.ID(), job.Prefix+job.After
+	id := job.ID()
+	after := job.Prefix + job.After
 	page, more, err := src.List(ctx, job.Prefix, after)
 	if err != nil {
 		return nil, false, err
@@ -176,11 +178,13 @@ func (n *Namespace) listSource(ctx context.Context, job *namespace.Import) (obje
 // changeOf checks and converts a listed object. The entries of a directory are left to inspectPage.
 func changeOf(job *namespace.Import, id namespace.ImportID, key string, o *storage.SourceObject) (namespace.ObjectChange, error) {
 	c := namespace.ObjectChange{Key: key, ETag: o.ETag, Size: o.Size, Mtime: fabric.Time(o.Modified.UnixNano())}
-	switch {
-	case job.OfDirectory():
+	if job.OfDirectory() {
 		return c, nil
-	case len(key) > namespace.MaxSourceKey || o.Size < 0 || o.Size > fabric.MaxFileSize ||
-		o.ETag == "" && o.Size > 0 || len(o.ETag) > namespace.MaxETag:
+	}
+	isValidSize := o.Size >= 0 && o.Size <= fabric.MaxFileSize
+	lacksETag := o.ETag == "" && o.Size > 0
+	isTooLong := len(key) > namespace.MaxSourceKey || len(o.ETag) > namespace.MaxETag
+	if !isValidSize || lacksETag || isTooLong {
 		return c, fmt.Errorf("bucket %s lists %q with size %d and ETag %q, which no object can have", job.Bucket, o.Key, o.Size, o.ETag)
 	}
 	return withRoot(id, c), nil
@@ -206,7 +210,8 @@ func (s *Session) importPage(ctx context.Context, job namespace.Import) error {
 	}
 	for limit := len(objects); ; {
 		some := objects[:min(limit, len(objects))]
-		op := &namespace.SourcePage{Page: s.n.planPage(&job, some, !more && len(some) == len(objects))}
+		endsListing := !more && len(some) == len(objects)
+		op := &namespace.SourcePage{Page: s.n.planPage(&job, some, endsListing)}
 		err := s.commitPage(ctx, &job, op)
 		if errors.Is(err, fabric.TooBig) && op.Page.Listed > 1 { // with its links and extended attributes
 			limit = int(op.Page.Listed / 2)
@@ -215,10 +220,13 @@ func (s *Session) importPage(ctx context.Context, job namespace.Import) error {
 		if err != nil {
 			return fmt.Errorf("keys after %q: %w", job.Prefix+job.After, err)
 		}
-		if objects = objects[op.Page.Listed:]; op.Page.Last || more && len(objects) == 0 {
+		objects = objects[op.Page.Listed:]
+		needsNextListing := more && len(objects) == 0
+		if op.Page.Last || needsNextListing {
 			return nil
 		}
-		job.Step, job.After = job.Step+1, op.Page.After
+		job.Step++
+		job.After = op.Page.After
 	}
 }
 
@@ -245,13 +253,16 @@ func (s *Session) commitPage(ctx context.Context, job *namespace.Import, op *nam
 		if err != nil {
 			return err
 		}
-		proposal, marked = merge, merge.Source.Page.Marked
+		proposal = merge
+		marked = merge.Source.Page.Marked
 	} else if job.OfDirectory() || s.n.hasSourcePages() {
 		proposal = op
 	}
-	intents, victims := make([]rights.Intent, len(marked)), make([]unlinked, len(marked))
+	intents := make([]rights.Intent, len(marked))
+	victims := make([]unlinked, len(marked))
 	for i, m := range marked {
-		intents[i], victims[i] = rights.Intent{Ino: m.Ino}, unlinked{m.Ino, &marked[i].Holders}
+		intents[i] = rights.Intent{Ino: m.Ino}
+		victims[i] = unlinked{m.Ino, &marked[i].Holders}
 	}
 	return s.commitExclusive(ctx, intents, proposal, victims...)
 }

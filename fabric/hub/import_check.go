@@ -38,10 +38,12 @@ func (n *Namespace) lostAtSource(ctx context.Context, id storage.ObjectID) (bool
 func (n *Namespace) CheckImports(ctx context.Context, limit int) (paths []string, err error) {
 	v, done := n.deps.State.View()
 	defer done()
-	unlisted, needed := map[storage.ObjectID]bool{}, map[namespace.ImportID]bool{}
+	unlisted := map[storage.ObjectID]bool{}
+	needed := map[namespace.ImportID]bool{}
 	for _, id := range namespace.ReferencedObjects(v) {
 		o, _ := namespace.GetObject(v, id)
-		unlisted[id], needed[o.Import] = true, true
+		unlisted[id] = true
+		needed[o.Import] = true
 	}
 	var outages error
 	for _, job := range n.Imports() {
@@ -49,7 +51,8 @@ func (n *Namespace) CheckImports(ctx context.Context, limit int) (paths []string
 		job.After = ""
 		for more := needed[id]; more; {
 			var objects []namespace.ObjectChange
-			if objects, more, err = n.listIncluded(ctx, job); err != nil {
+			objects, more, err = n.listIncluded(ctx, job)
+			if err != nil {
 				examples := namespace.DependentPaths(v, examplePaths, func(object storage.ObjectID) bool {
 					o, _ := namespace.GetObject(v, object)
 					if o.Import == id {
@@ -119,7 +122,8 @@ func (n *Namespace) surveyor(ctx context.Context) {
 func (n *Namespace) survey(ctx context.Context, v kv.View, always bool) []storage.ObjectID {
 	unused := map[storage.ObjectID]bool{}
 	for id := range namespace.RetiredObjects(v) {
-		if unused[id] = true; len(unused) == maxSurveyed {
+		unused[id] = true
+		if len(unused) == maxSurveyed {
 			break
 		}
 	}
@@ -135,10 +139,15 @@ func (n *Namespace) survey(ctx context.Context, v kv.View, always bool) []storag
 		}
 		o, _ := namespace.GetObject(v, id)
 		job, _ := namespace.GetImport(v, o.Import)
-		if outage != nil || !job.OfDirectory() && (!o.Root.IsZero() || confirmed == examplePaths) { // a bucket charges for each question
-			return o.Root.IsZero()
+		isMigrated := !o.Root.IsZero()
+		isBucket := !job.OfDirectory()
+		answerMatters := !isMigrated && confirmed != examplePaths
+		savesRequest := isBucket && !answerMatters // a bucket charges for each question
+		if outage != nil || savesRequest {
+			return !isMigrated
 		}
-		if lost, outage = n.lostAtSource(ctx, id); lost && !job.OfDirectory() { // a file may only have grown, and an object may be back
+		lost, outage = n.lostAtSource(ctx, id) // a file may only have grown, and an object may be back
+		if lost && isBucket {
 			confirmed++
 		}
 		return lost || outage != nil

@@ -126,8 +126,10 @@ func (o *object) errRewritten() error {
 // recordDigests commits the digests of consecutive chunks. It fails with ErrChanged if any has another.
 func (o *object) recordDigests(ctx context.Context, first int64, digests []uint64) error {
 	log := cmp.Or(o.n.deps.Anywhere, o.n.deps.Log)
-	if len(digests) > digestsPerCommand && log.Barrier(ctx) != nil { // a later command must not be the first to find a conflict
-		return storage.ErrUnavailable
+	if len(digests) > digestsPerCommand { // a later command must not be the first to find a conflict
+		if err := log.Barrier(ctx); err != nil {
+			return storage.ErrUnavailable
+		}
 	}
 	if err := o.compareDigests(o.digests(first, len(digests)), digests); err != nil {
 		return err

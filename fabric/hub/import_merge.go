@@ -39,7 +39,8 @@ func (s *Session) prepareMerge(
 		if err != nil {
 			return nil, err
 		}
-		if op.Samples, err = src.Sample(ctx, changes); err != nil {
+		op.Samples, err = src.Sample(ctx, changes)
+		if err != nil {
 			return nil, err
 		}
 	}

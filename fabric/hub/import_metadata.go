@@ -74,7 +74,9 @@ func describeObject(ctx context.Context, src describedSource, key string) (names
 		return namespace.ObjectMetadata{}, nil
 	}
 	attr, link := plain.Decode(o.Metadata)
-	if err != nil || !link || !strings.HasSuffix(key, namespace.LinkSuffix) || o.Size <= 0 || o.Size > fabric.MaxTarget {
+	isLink := link && strings.HasSuffix(key, namespace.LinkSuffix)
+	fitsTarget := o.Size > 0 && o.Size <= fabric.MaxTarget
+	if err != nil || !isLink || !fitsTarget {
 		return namespace.ObjectMetadata{Attr: attr}, err
 	}
 	target := make([]byte, o.Size)

@@ -22,7 +22,10 @@ const (
 // reportOutdated asks for the refresh of an object's file. The fetch must not wait for it: the refresh recalls the file,
 // and a kernel holds up the recall until its read has ended.
 func (n *Namespace) reportOutdated(id storage.ObjectID, c storage.Class) {
-	if !n.hasSourcePages() || !n.Leads() || c != storage.Demand && len(n.outdated) >= maxOutdatedAhead {
+	if !n.hasSourcePages() || !n.Leads() {
+		return
+	}
+	if c != storage.Demand && len(n.outdated) >= maxOutdatedAhead { // the rest of the queue is for reads that clients wait for
 		return
 	}
 	select {
@@ -42,7 +45,9 @@ func (n *Namespace) refresher(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case id := <-n.outdated:
-			if err := n.refresh(ctx, id); err != nil && !errors.Is(err, fabric.Precondition) && ctx.Err() == nil {
+			err := n.refresh(ctx, id)
+			overtaken := errors.Is(err, fabric.Precondition)
+			if err != nil && !overtaken && ctx.Err() == nil {
 				n.deps.Slog.Warn("cannot refresh an imported file that has changed at its source", "err", err)
 			}
 		}

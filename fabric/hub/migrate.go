@@ -89,30 +89,39 @@ func (n *Namespace) chunkObject(
 ) (root storage.Ref, err error) {
 	info, _ := n.info()
 	hasher := n.deps.Hasher
-	cutter, tree := hasher.Cutter(chunk.Params(info.Chunking)), manifest.NewBuilder(hasher)
+	cutter := hasher.Cutter(chunk.Params(info.Chunking))
+	tree := manifest.NewBuilder(hasher)
 	var rest []byte // read but not yet chunked
 	var off int64
 	for part, err := range o.parts(ctx, ahead) {
 		if err != nil {
 			return storage.Ref{}, err
 		}
+		off += int64(len(part))
 		if len(rest) > 0 {
 			part = slices.Concat(rest, part) // new memory, because blobs refer to the old
 		}
-		rest, off = part, off+int64(len(part)-len(rest))
+		rest = part
+		atEnd := off == o.Size
 		var blobs []storage.Blob
-		for len(rest) > 0 && (off == o.Size || len(rest) >= int(info.Chunking.Max)) {
+		for len(rest) > 0 {
+			needsNextPart := !atEnd && len(rest) < int(info.Chunking.Max) // or a cut could depend on where a part ends
+			if needsNextPart {
+				break
+			}
 			size, _ := cutter.Next(rest)
 			b := hasher.Seal(storage.Chunk, rest[:size], nil)
 			if err := tree.Add(b.Ref, 0, int64(size)); err != nil {
 				return storage.Ref{}, err
 			}
-			blobs, rest = append(blobs, b), rest[size:]
+			blobs = append(blobs, b)
+			rest = rest[size:]
 		}
 		blobs = append(blobs, tree.Take()...)
-		if off == o.Size {
+		if atEnd {
 			t := tree.Done()
-			blobs, root = append(blobs, t.Nodes...), t.Root
+			blobs = append(blobs, t.Nodes...)
+			root = t.Root
 		}
 		select {
 		case out <- blobs:
@@ -139,7 +148,8 @@ func (o *object) parts(ctx context.Context, ahead *semaphore.Weighted) iter.Seq2
 		var queue []*partRead
 		takeFirst := func() *partRead {
 			r := queue[0]
-			queue[0], queue = nil, queue[1:]
+			queue[0] = nil // or the queue's array would keep the buffer alive
+			queue = queue[1:]
 			<-r.done
 			if r.isAhead {
 				ahead.Release(1)
@@ -155,8 +165,14 @@ func (o *object) parts(ctx context.Context, ahead *semaphore.Weighted) iter.Seq2
 		for off := int64(0); off < o.Size || len(queue) > 0; {
 			for ; off < o.Size; off += migrateRead {
 				isAhead := len(queue) > 0
-				if isAhead && (o.from.OfDirectory() || !ahead.TryAcquire(1)) {
-					break
+				if isAhead {
+					if o.from.OfDirectory() {
+						break
+					}
+					hasPlace := ahead.TryAcquire(1)
+					if !hasPlace {
+						break
+					}
 				}
 				queue = append(queue, o.startRead(ctx, off, isAhead))
 			}

@@ -58,14 +58,17 @@ func (b *blobBatch) take() []storage.Blob {
 }
 
 func (u *uploader) add(ctx context.Context, b storage.Blob) (err error) {
-	batch, makeRoom := &u.chunks, u.startChunks
+	batch := &u.chunks
+	makeRoom := u.startChunks
 	if b.Kind == storage.Node {
-		batch, makeRoom = &u.nodes, u.flush
+		batch = &u.nodes
+		makeRoom = u.flush
 	}
 	if !batch.hasRoomFor(b) {
 		err = makeRoom(ctx)
 	}
-	batch.blobs, batch.bytes = append(batch.blobs, b), batch.bytes+int(b.Ref.Len)
+	batch.blobs = append(batch.blobs, b)
+	batch.bytes += int(b.Ref.Len)
 	return err
 }
 
@@ -75,7 +78,8 @@ func (u *uploader) startChunks(ctx context.Context) error {
 		u.puts, u.putting = errgroup.WithContext(ctx)
 		u.puts.SetLimit(ownPuts)
 	}
-	chunks, putting := u.chunks.take(), u.putting
+	chunks := u.chunks.take()
+	putting := u.putting
 	u.puts.Go(func() error { return storage.PutMissing(putting, u.to, chunks) })
 	if putting.Err() == nil {
 		return nil

@@ -47,7 +47,8 @@ func (n *Namespace) inFormsFor(id fabric.SessionID, fetch iter.Seq2[storage.Blob
 		for b, err := range fetch {
 			if err == nil && b.Form == storage.Planes {
 				var raw []byte
-				if raw, err = n.deps.Hasher.Verify(b, nil); err == nil {
+				raw, err = n.deps.Hasher.Verify(b, nil)
+				if err == nil {
 					b = n.deps.Hasher.Seal(b.Kind, raw, nil)
 				}
 			}
@@ -66,7 +67,8 @@ func (n *Namespace) inSlices(wanted slicing.Wanted, fetch iter.Seq2[storage.Blob
 	return func(yield func(storage.Blob, error) bool) {
 		var scratch []byte
 		for b, err := range fetch {
-			if err == nil && b.Kind == storage.Chunk && wanted[b.Ref] != 0 && !b.Ref.External() {
+			isPackedChunk := b.Kind == storage.Chunk && !b.Ref.External()
+			if err == nil && isPackedChunk && wanted[b.Ref] != 0 {
 				scratch = slices.Grow(scratch, int(b.Ref.Len))
 				b, err = n.deps.Hasher.Slice(b, wanted[b.Ref], scratch)
 			}

@@ -23,7 +23,8 @@ const maxBlobRequests = 64
 // Recover asks all spokes for those of refs (at most storage.MaxBatch) that are in bad packs. It returns when all are
 // in new packs, or when none has arrived for RecoverWait.
 func (n *Namespace) Recover(ctx context.Context, refs []storage.Ref) {
-	if refs = group.Unhealed(n.deps.State, refs); len(refs) == 0 {
+	refs = group.Unhealed(n.deps.State, refs)
+	if len(refs) == 0 {
 		return
 	}
 	wanted := &rights.BlobRequest{}
@@ -41,7 +42,8 @@ func (n *Namespace) Recover(ctx context.Context, refs []storage.Ref) {
 			return
 		}
 		if left := group.Unhealed(n.deps.State, refs); len(left) < len(refs) {
-			refs, quiet = left, 0
+			refs = left
+			quiet = 0
 		}
 	}
 }
@@ -64,18 +66,27 @@ func (b blobs) recovering(ctx context.Context, fetch iter.Seq2[storage.Blob, err
 			var lost []storage.Ref
 			var cause error
 			for blob, err := range fetch {
-				switch {
-				case yielded[blob.Ref]:
-				case !blob.Ref.IsZero() && !blob.Ref.External() && errors.Is(err, storage.ErrCorrupt) && len(lost) < storage.MaxBatch:
-					lost, cause = append(lost, blob.Ref), err
-				case !yield(blob, err) || blob.Ref.IsZero():
-					return
-				default:
-					yielded[blob.Ref] = true
+				if yielded[blob.Ref] {
+					continue
 				}
+				endsFetch := blob.Ref.IsZero()
+				isLost := !endsFetch && !blob.Ref.External() && errors.Is(err, storage.ErrCorrupt)
+				if isLost && len(lost) < storage.MaxBatch {
+					lost = append(lost, blob.Ref)
+					cause = err
+					continue
+				}
+				wantsMore := yield(blob, err)
+				if !wantsMore || endsFetch {
+					return
+				}
+				yielded[blob.Ref] = true
 			}
-			if len(lost) > 0 && round < b.n.cfg.Races && b.recover(ctx, lost, cause) {
-				continue
+			if len(lost) > 0 && round < b.n.cfg.Races {
+				recovered := b.recover(ctx, lost, cause)
+				if recovered {
+					continue
+				}
 			}
 			for _, r := range lost {
 				if !yield(storage.Blob{Ref: r}, cause) {
@@ -104,7 +115,8 @@ func (b blobs) recover(ctx context.Context, lost []storage.Ref, cause error) boo
 			return true
 		}
 		p := before[blob.Ref]
-		if errors.Is(err, storage.ErrCorrupt) && p.Key != "" && p.State < namespace.PackBad && !slices.Contains(op.Packs, p.Number) {
+		countsAsGood := p.Key != "" && p.State < namespace.PackBad
+		if errors.Is(err, storage.ErrCorrupt) && countsAsGood && !slices.Contains(op.Packs, p.Number) {
 			op.Packs = append(op.Packs, p.Number)
 		}
 	}
