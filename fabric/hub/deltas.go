@@ -68,8 +68,11 @@ func (n *Namespace) rebuild(ctx context.Context, list []storage.Blob, a *delta.A
 		case !rebuilt[b.Ref]:
 			rebuilt[b.Ref] = true
 			raw := a.Bytes(b.Ref)
-			if raw == nil || changes[i].Apply(raw) != nil {
-				return nil, fmt.Errorf("cannot rebuild %v from its base: %w", b.Ref, storage.ErrInvalid)
+			if raw == nil {
+				return nil, fmt.Errorf("the base of %v is missing: %w", b.Ref, storage.ErrInvalid)
+			}
+			if err := changes[i].Apply(raw); err != nil {
+				return nil, fmt.Errorf("%v: %w", err, storage.ErrInvalid)
 			}
 			sealed := n.deps.Hasher.SealDense(raw, *scratch, storage.Planes)
 			if sealed.Ref != b.Ref {
