@@ -199,3 +199,36 @@ func TestTheHubKeepsTheWritersDeltasForReaders(t *testing.T) {
 		}
 	}
 }
+
+func TestTheEarlierVersionIsFoundInOtherLayouts(t *testing.T) {
+	t.Parallel()
+	h := hubWithMain(t, t.TempDir())
+	must(t, h.Raise(t.Context()))
+	west, east := h.farSite(t, "west", 1), h.farSite(t, "east", 1)
+	const shards, shardSize = 20, 4 << 20
+	weights := local.Weights(1, shards*shardSize, 2)
+	publish := func(version string) (saved float64) {
+		_, saved = linkUse(slices.Concat(west, east), func() {
+			for i := range shards {
+				west[0].saveModel(t, fmt.Sprint(version, i), weights[i*shardSize:][:shardSize])
+			}
+			for i := range shards {
+				east[0].warmModel(t, fmt.Sprint(version, i))
+			}
+		})
+		return saved * modelSize / float64(2*len(weights))
+	}
+	publish("first")
+	weights = local.Step(1, weights, 0.01)
+	if saved := publish("second"); saved < 0.95 {
+		t.Errorf("deltas saved %.3f of many equal shards", saved)
+	}
+
+	weights = local.Weights(2, modelSize/2, 2)
+	west[0].saveModel(t, "state", slices.Concat(noise(1, modelSize/2), weights))
+	east[0].loadModel(t, "state", slices.Concat(noise(1, modelSize/2), weights))
+	later := slices.Concat(noise(2, modelSize/2+64), local.Step(2, weights, 0.01))
+	if _, saved := linkUse(east, func() { east[0].saveModel(t, "resumed", later) }); saved < 0.4 {
+		t.Errorf("deltas saved %.3f of a file whose second half are weights that its writer has only read", saved)
+	}
+}

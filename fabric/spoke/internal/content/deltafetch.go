@@ -13,20 +13,18 @@ import (
 )
 
 // expectRanges notes the places of the chunks that are about to be fetched ahead. It first waits for the searches for their files'
-// earlier versions. Read-ahead does not wait after a search has failed, since the shards of a data set have equal sizes too.
+// earlier versions, except that read-ahead does not wait for a doubtful one.
 func (s *Store) expectRanges(ctx context.Context, class storage.Class, ranges []Range) {
 	files := make([]*earlier.Seen, len(ranges))
 	var searches []<-chan struct{}
 	for i, r := range ranges {
 		files[i] = s.remember(r.Content)
-		if done := s.noteFetch(files[i], class, r.Len); done != nil {
+		done := s.noteFetch(files[i], class, r.Len)
+		if done != nil && (class != storage.ReadAhead || !files[i].Doubtful) {
 			searches = append(searches, done)
 		}
 	}
 	for _, done := range searches {
-		if class == storage.ReadAhead && s.searchFailed.Load() {
-			break
-		}
 		select {
 		case <-done:
 		case <-ctx.Done():
@@ -57,7 +55,7 @@ func (s *Store) expect(file *earlier.Seen, r Range) {
 }
 
 // noteFetch counts bytes that are fetched of a file, which may be nil, and starts the search for its earlier version when that is due.
-// After a search has failed, a file must first be fetched in earnest, or a reader of scattered records would cause a search with each.
+// A doubtful file must first be fetched in earnest, or a reader of scattered records would cause a search with each.
 // The result is closed at the end of the search, and is nil if none has begun.
 func (s *Store) noteFetch(file *earlier.Seen, class storage.Class, bytes int64) <-chan struct{} {
 	if file == nil {
@@ -65,7 +63,7 @@ func (s *Store) noteFetch(file *earlier.Seen, class storage.Class, bytes int64) 
 	}
 	fetched := file.Fetched.Add(bytes)
 	_, pays := s.cfg.DeltasPay()
-	if !pays || s.searchFailed.Load() && fetched < earlier.MinSize {
+	if !pays || file.Doubtful && fetched < earlier.MinSize {
 		return nil
 	}
 	done, first := file.BeginSearch()
@@ -74,13 +72,11 @@ func (s *Store) noteFetch(file *earlier.Seen, class storage.Class, bytes int64) 
 	}
 	candidates := s.recent.Candidates(file.File, false)
 	if len(candidates) == 0 {
-		file.EndSearch(nil)
+		file.EndSearch(nil, 0)
 		return done
 	}
 	s.cfg.Go(func(ctx context.Context) {
-		match := s.search(ctx, class, file.File, candidates)
-		s.searchFailed.Store(match == nil)
-		file.EndSearch(match)
+		file.EndSearch(s.search(ctx, class, file.File, candidates), len(candidates))
 	})
 	return done
 }
@@ -97,7 +93,7 @@ func (s *Store) search(ctx context.Context, class storage.Class, file earlier.Fi
 	samples := s.fetchSamples(ctx, class, file)
 	read, done = s.siteReader(ctx)
 	defer done()
-	match, found := earlier.Choose(file.Size, samples, candidates, read)
+	match, found := earlier.Choose(file.Size, samples, candidates, s.recent.Remembering(read))
 	if !found {
 		return nil
 	}
@@ -134,7 +130,7 @@ func (s *Store) fetchSamples(ctx context.Context, class storage.Class, file earl
 	for _, r := range ranges {
 		p := make([]byte, r.Len)
 		if s.readChunks(ctx, r, p, class, nil) == nil {
-			samples = append(samples, earlier.Sample{Off: r.Off, Bytes: p})
+			samples = append(samples, earlier.SampleOf(p, r.Off))
 		}
 	}
 	return samples

@@ -12,17 +12,13 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// matcher finds the earlier version for each block of an upload. It keeps a match for as long as that fits, and searches ever
-// more rarely while it finds none.
+// matcher finds the earlier version for each block of an upload. It keeps a match for as long as that fits. A search that fails
+// is followed by a pause of one block for each candidate, so searching costs the same for each byte however many there are.
 type matcher struct {
 	s     *Store
 	match *earlier.Match // the last one found
-	// The next search comes after pause blocks that have no match.
-	pause, unmatched int
+	pause int            // blocks until the next search
 }
-
-// maxPause is the most blocks between two searches.
-const maxPause = 256
 
 // newMatcher returns nil unless an upload is worth deltas. A small change of a large file is not: its writer would wait for
 // the hub to read the bucket.
@@ -40,22 +36,24 @@ func (m *matcher) matchOf(v *Version, b *block) *earlier.Match {
 	if m == nil {
 		return nil
 	}
-	samples, read := samplesOf(b), m.s.readEarlier
+	samples, read := samplesOf(b), earlier.Reader(m.s.readEarlier)
 	if m.match != nil && m.match.Gain(samples, read) > 0 {
 		return m.match
 	}
-	m.unmatched++
-	if m.unmatched <= m.pause {
+	if m.pause > 0 {
+		m.pause--
 		return nil
 	}
-	m.unmatched = 0
-	match, found := earlier.Choose(v.Size, samples, m.s.recent.Candidates(earlier.File{Size: v.Size}, true), read)
+	candidates := m.s.recent.Candidates(earlier.File{Size: v.Size}, true)
+	if b.off == 0 {
+		read = m.s.recent.Remembering(read)
+	}
+	match, found := earlier.Choose(v.Size, samples, candidates, read)
 	if !found {
-		m.pause = min(4*m.pause+1, maxPause)
+		m.pause = len(candidates)
 		return nil
 	}
 	m.match = &match
-	m.pause = 0
 	return m.match
 }
 
@@ -80,7 +78,7 @@ func samplesOf(b *block) (samples []earlier.Sample) {
 	}
 	for _, sixths := range [...]int{1, 3, 5} {
 		at := len(raw) / 6 * sixths
-		samples = append(samples, earlier.Sample{Off: b.off + int64(at), Bytes: raw[at:][:earlier.SampleSize]})
+		samples = append(samples, earlier.SampleOf(raw[at:], b.off+int64(at)))
 	}
 	return samples
 }

@@ -47,9 +47,8 @@ type Store struct {
 	nodes   nodeCache
 	slices  sliceTable
 
-	recent       earlier.Recent
-	places       earlier.Places
-	searchFailed atomic.Bool // the latest file that had candidates had no earlier version
+	recent earlier.Recent
+	places earlier.Places
 
 	sealers      chan struct{} // semaphore for blocks that are being hashed and compressed
 	uploading    atomic.Int64  // stored bytes of the batches in flight

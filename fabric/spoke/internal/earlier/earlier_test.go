@@ -32,6 +32,8 @@ func TestChoose(t *testing.T) {
 		{"a longer header", weights, [][]byte{slices.Concat(make([]byte, 64), near)}, 0, 64},
 		{"a shorter header", weights, [][]byte{near[8:]}, 0, -8},
 		{"a file that is still growing", weights[:size/5], [][]byte{near}, 0, 0},
+		{"a growing file with a shorter header", weights[:size/5], [][]byte{other, slices.Concat(make([]byte, 1000), far)}, 1, 1000},
+		{"a growing file with a longer header", weights[:size/5], [][]byte{near[8:]}, 0, -8},
 		{"a version of one part", slices.Concat(weights[:size/4], other[size/4:]), [][]byte{near}, 0, 0},
 		{"unrelated weights", weights, [][]byte{other}, -1, 0},
 		{"unrelated values in fp32", local.Weights(5, size, 4), [][]byte{local.Weights(6, size, 4)}, -1, 0},
@@ -48,7 +50,7 @@ func TestChoose(t *testing.T) {
 		}
 		var samples []earlier.Sample
 		for _, off := range []int{len(c.later) / 16, len(c.later) / 2, len(c.later) / 8 * 7} {
-			samples = append(samples, earlier.Sample{Off: int64(off), Bytes: c.later[off:][:earlier.SampleSize]})
+			samples = append(samples, earlier.SampleOf(c.later[off:], int64(off)))
 		}
 		got, found := earlier.Choose(int64(len(c.later)), samples, files, read)
 		if found != (c.want >= 0) || found && got != (earlier.Match{File: files[c.want], Shift: c.shift}) {
@@ -74,10 +76,28 @@ func TestCandidates(t *testing.T) {
 	for i := range 1024 {
 		r.Add(fileOf(10+i, size))
 	}
-	if got := r.Candidates(later, false); len(got) != 50 {
-		t.Errorf("%d candidates for 100 MiB", len(got))
+	if got := r.Candidates(later, false); len(got) != 1024 {
+		t.Errorf("%d candidates", len(got))
 	}
 	if got := r.Candidates(fileOf(5, 2*size), false); len(got) != 0 {
 		t.Errorf("the oldest files are not forgotten: %v", got)
+	}
+}
+
+func TestOnlyFilesOfTheSizeOfAFailedSearchAreDoubtful(t *testing.T) {
+	const shard, model = 100 << 20, 300 << 20
+	var r earlier.Recent
+	search := func(f earlier.File, found *earlier.Match) (wasDoubtful bool) {
+		seen := r.Add(f)
+		seen.BeginSearch()
+		seen.EndSearch(found, len(r.Candidates(f, false)))
+		return seen.Doubtful
+	}
+	got := []bool{
+		search(fileOf(1, shard), nil), search(fileOf(2, shard), nil), search(fileOf(3, model), nil),
+		search(fileOf(4, shard), &earlier.Match{}), search(fileOf(5, shard), nil),
+	}
+	if want := []bool{false, false, false, true, false}; !slices.Equal(got, want) {
+		t.Errorf("doubtful: %v, want %v", got, want)
 	}
 }

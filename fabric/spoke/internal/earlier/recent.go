@@ -3,7 +3,6 @@ package earlier
 import (
 	"slices"
 	"sync"
-	"sync/atomic"
 
 	"github.com/spokefs/spokefs/storage"
 )
@@ -32,10 +31,26 @@ func (r *Recent) Add(f File) *Seen {
 	if len(r.files) == maxRecent {
 		r.forgetLocked(r.files[0].Root)
 	}
-	seen := &Seen{File: f}
+	seen := &Seen{File: f, Doubtful: r.lastSearchFailedLocked(f.Size)}
 	r.files = append(r.files, seen)
 	r.byRoot[f.Root] = seen
 	return seen
+}
+
+// lastSearchFailedLocked reports whether the newest file of about that size that was compared with others resembled none.
+func (r *Recent) lastSearchFailedLocked(size int64) bool {
+	for _, seen := range slices.Backward(r.files) {
+		if !seen.HasAboutSize(size) {
+			continue
+		}
+		if seen.failed.Load() {
+			return true
+		}
+		if seen.Match() != nil {
+			return false
+		}
+	}
+	return false
 }
 
 // Forget forgets a file, if it is known.
@@ -53,7 +68,7 @@ func (r *Recent) forgetLocked(root storage.Ref) {
 }
 
 // Candidates returns the other files that are worth a comparison with f, newest first. If f is still growing, larger files
-// follow those of its size. Their number is limited so that comparing them costs little beside f's transfer.
+// follow those of its size.
 func (r *Recent) Candidates(f File, growing bool) []File {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -67,43 +82,27 @@ func (r *Recent) Candidates(f File, growing bool) []File {
 			larger = append(larger, seen.File)
 		}
 	}
-	const least, bytesForEach = 16, 2 << 20
-	all := append(equal, larger...)
-	return all[:min(int64(len(all)), max(least, f.Size/bytesForEach))]
+	return append(equal, larger...)
 }
 
-// Seen is a file that the node remembers, with the search for its own earlier version.
-type Seen struct {
-	File
-	Fetched atomic.Int64 // bytes, for whoever decides when to search
-
-	mu       sync.Mutex    // guards the fields below
-	searched chan struct{} // nil until a search begins, and closed at its end
-	match    *Match
-}
-
-// BeginSearch reports whether the caller is the first, and must call EndSearch. done is closed then.
-func (s *Seen) BeginSearch() (done <-chan struct{}, first bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	first = s.searched == nil
-	if first {
-		s.searched = make(chan struct{})
+// Remembering returns a Reader that keeps each file's first few samples in memory. Files of one size are sampled at the same
+// offsets, so comparing one with a thousand others then reads next to nothing.
+func (r *Recent) Remembering(read Reader) Reader {
+	return func(f File, p []byte, off int64) bool {
+		r.mu.Lock()
+		seen := r.byRoot[f.Root]
+		r.mu.Unlock()
+		if seen == nil || len(p) != SampleSize {
+			return read(f, p, off)
+		}
+		if kept := seen.sampleAt(off); kept != nil {
+			copy(p, kept)
+			return true
+		}
+		ok := read(f, p, off)
+		if ok {
+			seen.keepSample(p, off)
+		}
+		return ok
 	}
-	return s.searched, first
-}
-
-// EndSearch records the earlier version, or nil.
-func (s *Seen) EndSearch(m *Match) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.match = m
-	close(s.searched)
-}
-
-// Match returns the earlier version, or nil if none is known.
-func (s *Seen) Match() *Match {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.match
 }
