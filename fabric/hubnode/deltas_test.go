@@ -12,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/base/testenv"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -171,6 +172,7 @@ func TestAnOlderClusterGetsWholeChunks(t *testing.T) {
 }
 
 func TestTheHubKeepsTheWritersDeltasForReaders(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	h := hubWithMain(t, t.TempDir())
 	h.stop()
@@ -201,6 +203,7 @@ func TestTheHubKeepsTheWritersDeltasForReaders(t *testing.T) {
 }
 
 func TestTheEarlierVersionIsFoundInOtherLayouts(t *testing.T) {
+	testenv.Long(t)
 	t.Parallel()
 	h := hubWithMain(t, t.TempDir())
 	must(t, h.Raise(t.Context()))

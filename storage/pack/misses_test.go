@@ -30,10 +30,10 @@ func TestWhoVerifiesADamagedChunk(t *testing.T) {
 		who   reader
 		found bool
 	}{
-		{"first read", refs[0], reader{storage.Demand, true}, false},
-		{"second read", refs[0], reader{storage.Demand, true}, true},
-		{"reader that does not ask again", refs[1], reader{storage.Demand, false}, true},
-		{"scrub", refs[2], reader{storage.Scrub, true}, true},
+		{"first read", refs[0], reader{class: storage.Demand, verifies: true}, false},
+		{"second read", refs[0], reader{class: storage.Demand, verifies: true}, true},
+		{"reader that does not ask again", refs[1], reader{class: storage.Demand, verifies: false}, true},
+		{"scrub", refs[2], reader{class: storage.Scrub, verifies: true}, true},
 	} {
 		ctx := t.Context()
 		if step.who.verifies {
