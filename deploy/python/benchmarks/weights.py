@@ -1,12 +1,13 @@
 """Trains the models of `make bench-weights`, and saves and loads them as a job would. It does not know about spokefs.
 
-`train DIR` writes versions of a small and of a large Llama in bf16. `serve` follows orders on its input, one on each line, and
-answers each with "done": `hold DIR` reads a version into memory, `save LIBRARY DIR` saves it, and `load LIBRARY DIR` loads
-what was saved and compares it with the version in memory.
+`train DIR` writes versions of a small and of a large Llama in bf16. `serve` follows orders on its input, one on each
+line, and answers each with "done": `hold DIR` reads a version into memory, `save LIBRARY DIR` saves it, and
+`load LIBRARY DIR` loads what was saved and compares it with the version in memory.
 """
 
 import argparse
 import copy
+import itertools
 import sys
 import sysconfig
 import warnings
@@ -24,8 +25,10 @@ LARGE_LAYERS = 10  # of 100 MB each
 
 def llama(width: int, layers: int, seed: int) -> LlamaForCausalLM:
     torch.manual_seed(seed)
-    config = LlamaConfig(vocab_size=256, hidden_size=width, intermediate_size=width * 43 // 16, num_hidden_layers=layers,
-                         num_attention_heads=width // 64)
+    config = LlamaConfig(
+        vocab_size=256, hidden_size=width, intermediate_size=width * 43 // 16, num_hidden_layers=layers,
+        num_attention_heads=width // 64,
+    )
     return LlamaForCausalLM(config)
 
 
@@ -47,7 +50,7 @@ class Trainer:
 
     def train(self, rate: float, steps: int) -> None:
         self.optimizer.param_groups[0]["lr"] = rate
-        for _, batch in zip(range(steps), batches()):
+        for batch in itertools.islice(batches(), steps):
             self.model(input_ids=batch, labels=batch).loss.backward()
             self.optimizer.step()
             self.optimizer.zero_grad()
