@@ -14,7 +14,8 @@ import (
 )
 
 // TestAJobKeepsItsPlan moves a job's client in the middle of an epoch, and later kills the node that serves it.
-// The nodes share no cache, so each one's hits come from its own copy of the plan.
+// The nodes share no cache, so each one's hits come from its own copy of the plan. In another mode than frugal, a node could
+// fetch the whole directory before the plan reaches it.
 func TestAJobKeepsItsPlan(t *testing.T) {
 	t.Run("3", func(t *testing.T) { keepPlan(t, version3, "sampler") })
 	t.Run("4.2", func(t *testing.T) { keepPlan(t, "vers=4.2", "submit") })
@@ -22,7 +23,7 @@ func TestAJobKeepsItsPlan(t *testing.T) {
 
 func keepPlan(t *testing.T, options, planner string) {
 	const files, settling, measured = 600, 60, 100
-	s := openSite(t, 3*shortLease, 3, harness.Spec{Config: withNFS, Wan: "5ms"})
+	s := openSite(t, 3*shortLease, 3, harness.Spec{Config: "prefetch_mode = 'frugal'\n" + withNFS, Wan: "5ms"})
 	must(t, s.world.Hub.Admin.MakeDir(t.Context(), "main", "/volume/set"))
 	content := make([]byte, 300_000)
 	for i := range files {
