@@ -49,7 +49,8 @@ func (s *story) train(at *site, dir string, steps int, observe func(*job, event)
 	j := &job{cmd: exec.CommandContext(s.Context(), args[0], args[1:]...)}
 	var log bytes.Buffer
 	j.cmd.Env, j.cmd.Stderr = append(os.Environ(), s.Env...), &log
-	j.cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID}
+	// A job that loses a change stays stopped, so each run has a process group of its own, as a shell or a scheduler gives it.
+	j.cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID, Setpgid: true}
 	in, err := j.cmd.StdinPipe()
 	s.must(err)
 	out, err := j.cmd.StdoutPipe()
