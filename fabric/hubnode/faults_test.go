@@ -2,6 +2,7 @@ package hubnode
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io"
 	"log"
@@ -16,9 +17,9 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/spokefs/spokefs/e2e/harness"
-	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/internal/base/testenv"
@@ -132,7 +133,12 @@ func TestBucketFaults(t *testing.T) {
 			return strings.Contains(told, s.Bucket+"/main-") && strings.Contains(told, f.advice)
 		})
 		if f.name == "full" {
-			eventually(t, "fsync says that there is no space", func() bool { return fabric.CodeOf(fs.Sync(t.Context(), ino)) == fabric.NoSpace })
+			brief, cancel := context.WithTimeout(t.Context(), time.Second)
+			err := fs.Sync(brief, ino)
+			if err == nil || brief.Err() == nil {
+				t.Errorf("fsync does not wait for room: %v", err)
+			}
+			cancel()
 		}
 		mend()
 		s.fault.Store(nil)
