@@ -42,9 +42,9 @@ WITH_TOOLS = tools=$$(e2e/tools.sh) && eval "$$tools" &&
 AT_ONCE ?= $(shell echo $$(($$(nproc) + 3)))
 RUN_TESTS = $(GO) run ./e2e/internal/testrun -at-once $(AT_ONCE)
 # These stop nodes and wait for leases to end, so they run while the machine has little else to do.
-FAULTS = ./e2e/cluster ./e2e/conform ./e2e/nfssite ./e2e/upgrade
+FAULTS = ./e2e/cluster ./e2e/protocols/conform ./e2e/protocols/nfssite ./e2e/operating/upgrade
 # These take longest, so they start first.
-SLOW = ./e2e/console ./e2e/matrix ./fabric/hubnode ./e2e/packages ./e2e/bench ./e2e/nfslock ./e2e/train ./e2e/sim ./fabric/spoke
+SLOW = ./e2e/operating/console ./e2e/protocols/matrix ./fabric/hubnode ./e2e/deploy/packages ./e2e/bench ./e2e/protocols/nfslock ./e2e/training/train ./e2e/sim ./fabric/spoke
 test test-long main-paths faults e2e: export SPOKEFS_BUILT = $(CURDIR)/bin/spokefs
 
 test: build ## run the quick tests, which need only Go
@@ -55,18 +55,18 @@ test-all: tools ## install more tools, and run all tests (as root, for mounts an
 
 # docs/testing.md says which path each test takes. The slowest start first.
 MAIN_PATHS = \
-	./e2e/train:TestRealLoaders \
-	./e2e/conform:TestFUSEPrograms \
+	./e2e/training/train:TestRealLoaders \
+	./e2e/protocols/conform:TestFUSEPrograms \
 	./e2e/cluster:TestTwoSpokesKernel \
 	./e2e/story:TestShortStory \
-	./e2e/s3clients:TestClients \
+	./e2e/protocols/s3clients:TestClients \
 	./e2e/cluster:TestHubLeaderIsKilled \
-	./e2e/csi:TestSanity
+	./e2e/deploy/csi:TestSanity
 
 main-paths: build ## run one long test of each main path, with real mounts and clients (as root)
 	tools=$$(e2e/tools.sh main-paths) && eval "$$tools" && GO=$(GO) e2e/apart.sh $(AT_ONCE) $(MAIN_PATHS)
 
-e2e: build tools ## run the end-to-end tests of one directory of e2e, or of all (AREA=smb)
+e2e: build tools ## run the end-to-end tests of one directory of e2e, or of all (AREA=protocols/smb)
 	$(WITH_TOOLS) $(GO) test -vet=off -count=1 -timeout 1h -run . ./e2e/$(if $(AREA),$(AREA)/)...
 
 lint: lint-console ## run gofmt, vet, staticcheck, ruff, mypy, eslint, tsc and actionlint
@@ -111,7 +111,7 @@ test-build: ### only compile the tests, those of the core also for the race dete
 	CGO_ENABLED=1 $(GO) list -race -test -deps -export $(RACE_CORE) >/dev/null
 
 lint-console: ### run tsc and eslint on the web console
-	e2e/console/tools.sh npm && npm --prefix internal/control/console/web run --silent lint
+	e2e/operating/console/tools.sh npm && npm --prefix internal/control/console/web run --silent lint
 
 ##@ Generate
 
@@ -121,14 +121,14 @@ docs: generate ## write the generated code, the reference pages, and the version
 	$(GO) test -count=1 ./internal/feature -run TestManual -update
 
 console: ## build the web console into internal/control/console/dist, which is committed (needs Node.js)
-	e2e/console/tools.sh npm && npm --prefix internal/control/console/web run --silent build
+	e2e/operating/console/tools.sh npm && npm --prefix internal/control/console/web run --silent build
 
 generate: ### write the admin routes, both Go clients, the OpenAPI document and the console's types from internal/control/ops
 	$(GO) run ./internal/control/ops/generate
 	$(GO) test -count=1 ./internal/control/ops -run Reference -update
 
 console-screenshots: ### take the screenshots of the console that the README shows (as root)
-	SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 ./e2e/console -run TestScreenshots -screenshots '$(CURDIR)/docs/images'
+	SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 ./e2e/operating/console -run TestScreenshots -screenshots '$(CURDIR)/docs/images'
 
 ##@ Release
 

@@ -120,14 +120,14 @@ for_long_tests() {
 	# These suites also get their tools by themselves, but then several would use apt at once.
 	if [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null; then
 		bash "$e2e/harness/testdata/samba.sh" smbd:samba smbclient:smbclient '/usr/lib*/*/samba/vfs/shadow_copy2.so:samba-vfs-modules' >&2
-		"$e2e/transfer/tools.sh" >/dev/null
-		"$e2e/console/tools.sh"
+		"$e2e/protocols/transfer/tools.sh" >/dev/null
+		"$e2e/operating/console/tools.sh"
 	fi
 	# The test of 'go install' takes the libraries' go.mod files from the cache, and a build downloads only some of them.
 	go -C "$e2e" mod graph >/dev/null
-	"$e2e/clouds/tools.sh"
+	"$e2e/deploy/clouds/tools.sh"
 	# Without git's history it says so and exits with 3. The tests of upgrades then skip, or fail under REQUIRE=1.
-	"$e2e/upgrade/build.sh" >/dev/null || [ $? = 3 ]
+	"$e2e/operating/upgrade/build.sh" >/dev/null || [ $? = 3 ]
 	export_tool SPOKEFS_VERSITYGW gotool versitygw github.com/versity/versitygw/cmd/versitygw $versitygw
 }
 

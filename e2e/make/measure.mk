@@ -27,7 +27,7 @@ bench: build ## run the benchmarks and update docs/benchmarks/reads-and-writes.m
 
 bench-copying: build ## time a PyTorch job over FUSE and NFS, and after rclone copy; write its chart and table (as root; a trial: SCALE=0.05)
 	$(GO) build -trimpath -o bin/bench ./e2e/bench/run
-	tools=$$(e2e/tools.sh main-paths) && eval "$$tools" && clients=$$(e2e/s3clients/tools.sh) && \
+	tools=$$(e2e/tools.sh main-paths) && eval "$$tools" && clients=$$(e2e/protocols/s3clients/tools.sh) && \
 		PATH=$$clients:$$PATH ./bin/bench -steps copying -scale $(SCALE) \
 		$(if $(filter 1,$(SCALE)),-chart docs/images/copying.svg -page docs/benchmarks/training.md,-chart bin/copying.svg) $(BENCH)
 
@@ -48,22 +48,22 @@ bench-bytes: build ## count the WAN bytes of real data beside rsync -z and rclon
 	tools=$$(e2e/tools.sh bench) && eval "$$tools" && ./bin/bench -steps bytes -scale 0.01 $(addprefix -tree ,$(TREES)) $(BENCH)
 
 bench-nfs: ## compare NFS 4.1 with NFS 3 and nfs-ganesha, through the kernel's client (as root)
-	tools=$$(e2e/tools.sh bench) && eval "$$tools" && $(GO) test -count=1 ./e2e/conform -run '^$$' -bench NFS -benchtime 15x
+	tools=$$(e2e/tools.sh bench) && eval "$$tools" && $(GO) test -count=1 ./e2e/protocols/conform -run '^$$' -bench NFS -benchtime 15x
 
 bench-congestion: ## compare BBR with CUBIC between regions, with and without loss (as root)
-	$(GO) test -count=1 ./e2e/regions -run '^$$' -bench CongestionControl -benchtime 1x
+	$(GO) test -count=1 ./e2e/training/regions -run '^$$' -bench CongestionControl -benchtime 1x
 
 bench-encryption: ## measure what encrypting a spoke's cache and journal costs (needs FUSE, and 8 GiB of disk)
-	$(GO) test -count=1 -timeout 30m ./e2e/residency -run '^$$' -bench Encryption -benchtime 7x
+	$(GO) test -count=1 -timeout 30m ./e2e/operating/residency -run '^$$' -bench Encryption -benchtime 7x
 
 bench-tenants: ## measure what a tenant keeps of its share of a spoke's cache and link beside a greedy one
-	$(GO) test -count=1 -timeout 30m ./e2e/tenants -run '^$$' -bench Shares -benchtime 1x
+	$(GO) test -count=1 -timeout 30m ./e2e/operating/tenants -run '^$$' -bench Shares -benchtime 1x
 
 bench-standby: ## measure what a standby costs writers, what a promotion loses and how long it takes (as root)
 	$(WITH_TOOLS) $(GO) test -count=1 -v -run 'TestStandbyFigures|TestPlannedSwitch' ./e2e/cluster
 
 bench-audit: ## measure what the access audit costs on cached small files (as root)
-	$(GO) test -count=1 ./e2e/monitoring -run '^$$' -bench AccessAudit -benchtime 200x
+	$(GO) test -count=1 ./e2e/operating/monitoring -run '^$$' -bench AccessAudit -benchtime 200x
 
 ##@ Measure prefetch
 
@@ -81,7 +81,7 @@ $(LOADERS)-jax/bin/python:
 
 bench-weights: build bin/spokefs-$(WITHOUT_DELTAS) $(LOADERS)/bin/python ## train models, send their versions between sites, and draw the chart (as root; a trial: SCALE=0.1)
 	$(GO) build -trimpath -o bin/bench ./e2e/bench/run
-	tools=$$(e2e/tools.sh bench) && eval "$$tools" && clients=$$(e2e/s3clients/tools.sh) && PATH=$$clients:$$PATH \
+	tools=$$(e2e/tools.sh bench) && eval "$$tools" && clients=$$(e2e/protocols/s3clients/tools.sh) && PATH=$$clients:$$PATH \
 		./bin/bench -steps versions -scale $(SCALE) -python $(LOADERS)/bin/python -baseline bin/spokefs-$(WITHOUT_DELTAS) \
 		-chart $(if $(filter 1,$(SCALE)),docs/images,bin)/weights.svg $(BENCH)
 
@@ -90,13 +90,13 @@ prefetch: build ## simulate the prefetch cache against simple caches and an orac
 
 loaders: $(LOADERS)/bin/python loaders-tensorflow loaders-jax ## run real PyTorch, TensorFlow and JAX jobs at cold spokes (as root; needs micromamba)
 	cd deploy/python && $(LOADERS)/bin/python -B -m unittest tests/test_libraries.py tests/test_torchdata.py
-	$(GO) test -count=1 -v -timeout 2h -run 'TestRealLoaders|TestRunDoesNoHarm' ./e2e/train -loaders $(LOADERS)/bin/python
+	$(GO) test -count=1 -v -timeout 2h -run 'TestRealLoaders|TestRunDoesNoHarm' ./e2e/training/train -loaders $(LOADERS)/bin/python
 
 loaders-tensorflow loaders-jax: loaders-%: $(LOADERS)-%/bin/python
-	$(GO) test -count=1 -v -timeout 1h -run TestRealLoaders ./e2e/train -loaders $< -framework $*
+	$(GO) test -count=1 -v -timeout 1h -run TestRealLoaders ./e2e/training/train -loaders $< -framework $*
 
 loaders-nfs: $(LOADERS)/bin/python ## compare the hit ratios of PyTorch loaders over the kernel's NFS 4 client and over FUSE (as root)
-	$(WITH_TOOLS) $(GO) test -count=1 -v -timeout 1h -run TestLoadersOverNFS4 ./e2e/train -loaders $(LOADERS)/bin/python
+	$(WITH_TOOLS) $(GO) test -count=1 -v -timeout 1h -run TestLoadersOverNFS4 ./e2e/training/train -loaders $(LOADERS)/bin/python
 
 ##@ Measure the link
 

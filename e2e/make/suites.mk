@@ -34,11 +34,11 @@ chaos: ## run the long fault tests: random kills for 20 minutes, two sites in on
 	$(WITH_TOOLS) SPOKEFS_KILLS=20m SPOKEFS_STORM=10m $(GO) test -count=1 -v -timeout 1h -run 'TestRandomKills|TestStorm' ./e2e/cluster
 
 nfs-site: ## move NFS clients and fail their nodes under a job, and log its waits (as root; NFS_SITE="-seed 2 -rounds 10")
-	$(WITH_TOOLS) $(GO) test -count=1 -v -timeout 0 -parallel 1 -run 'TestJob|TestKeepalived' ./e2e/nfssite \
+	$(WITH_TOOLS) $(GO) test -count=1 -v -timeout 0 -parallel 1 -run 'TestJob|TestKeepalived' ./e2e/protocols/nfssite \
 		-lease 15s -wan 60ms,1gbit -rounds 3 $(NFS_SITE)
 
 growth: ## soak real nodes in mixed work for an hour, and fail if heap, goroutines, descriptors or disk keep growing (GROWTH="-length 8h -pace 1s")
-	$(GO) test -count=1 -v -timeout 0 -run TestNothingKeepsGrowing ./e2e/growth $(GROWTH)
+	$(GO) test -count=1 -v -timeout 0 -run TestNothingKeepsGrowing ./e2e/operating/growth $(GROWTH)
 
 ##@ Other platforms and clients
 
@@ -46,33 +46,33 @@ e2e-kube: ## install the chart on a real Kubernetes of three nodes, and break th
 	tools=$$(e2e/tools.sh && e2e/kube/tools.sh) && eval "$$tools" && SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 -v -timeout 1h -run . ./e2e/kube $(KUBE)
 
 e2e-regions: ## train with PyTorch FSDP across three regions and their faults (as root; SCALE=0.1: a trial)
-	tools=$$(e2e/tools.sh && e2e/regions/tools.sh) && eval "$$tools" && \
-		SPOKEFS_REQUIRE_TOOLS=1 SPOKEFS_SCALE=$(SCALE) $(GO) test -count=1 -v -timeout 2h -run . ./e2e/regions && \
-		SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 -v -timeout 1h -run TestTraining ./e2e/nfssite
+	tools=$$(e2e/tools.sh && e2e/training/regions/tools.sh) && eval "$$tools" && \
+		SPOKEFS_REQUIRE_TOOLS=1 SPOKEFS_SCALE=$(SCALE) $(GO) test -count=1 -v -timeout 2h -run . ./e2e/training/regions && \
+		SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 -v -timeout 1h -run TestTraining ./e2e/protocols/nfssite
 
 LOSSES ?= 6
 e2e-checkpoints: ## destroy the nodes of PyTorch jobs while they save, 25 × LOSSES times, and resume at another site (as root)
 	$(MAKE) $(LOADERS)/bin/python
 	tools=$$(e2e/tools.sh) && eval "$$tools" && SPOKEFS_REQUIRE_TOOLS=1 \
-		$(GO) test -count=1 -v -timeout 3h -parallel 3 -run . ./e2e/checkpoints -python $(LOADERS)/bin/python -losses $(LOSSES)
+		$(GO) test -count=1 -v -timeout 3h -parallel 3 -run . ./e2e/training/checkpoints -python $(LOADERS)/bin/python -losses $(LOSSES)
 
 e2e-dist: ## build a whole release into dist/, and run a PyTorch job with its program and its wheel (as root)
 	$(MAKE) dist-all VERSION=0.0.0-rc.1
 	tools=$$(e2e/tools.sh && e2e/kube/tools.sh helm) && eval "$$tools" && \
-		VERSION=0.0.0-rc.1 SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 -v -run TestRelease ./e2e/packages
+		VERSION=0.0.0-rc.1 SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 -v -run TestRelease ./e2e/deploy/packages
 
 terraform: ## validate and test deploy/terraform with mocks, and run its boot scripts against MinIO (as root)
-	tools=$$(e2e/tools.sh && e2e/terraform/tools.sh) && eval "$$tools" && \
-		SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 -v -timeout 1h -run . ./e2e/terraform
+	tools=$$(e2e/tools.sh && e2e/deploy/terraform/tools.sh) && eval "$$tools" && \
+		SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 -v -timeout 1h -run . ./e2e/deploy/terraform
 
 clouds: ## run a hub and imports on emulators of Google Cloud Storage and Azure Blob Storage
-	tools=$$(e2e/clouds/tools.sh) && eval "$$tools" && SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 -v -run . ./e2e/clouds
+	tools=$$(e2e/deploy/clouds/tools.sh) && eval "$$tools" && SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 -v -run . ./e2e/deploy/clouds
 
 s3-clients: ## test S3 with boto3, rclone and s5cmd, and also with pyarrow, s3fs and dask (needs micromamba)
-	SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 -v -timeout 30m -run . ./e2e/s3clients
+	SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 -v -timeout 30m -run . ./e2e/protocols/s3clients
 
 smb-judges: ## test SMB with the kernel's cifs client and smbtorture (as root)
-	$(WITH_TOOLS) SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 -v -timeout 30m -run 'KernelClient|Smbtorture' ./e2e/smb -judges
+	$(WITH_TOOLS) SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 -v -timeout 30m -run 'KernelClient|Smbtorture' ./e2e/protocols/smb -judges
 
 # -trimpath shares the compiled libraries with 'make dist'.
 arm64: ## run the short tests for arm64 under qemu-user (PACKAGES="./storage/chunk ./cache")

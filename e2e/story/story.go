@@ -1,5 +1,5 @@
 // Package story takes one training job through three regions and their faults, and then repeats its steps on a local
-// disk. Its own test runs a stand-in for the job; e2e/regions runs PyTorch.
+// disk. Its own test runs a stand-in for the job; e2e/training/regions runs PyTorch.
 package story
 
 import (

@@ -14,7 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/config"
 )
 
-// The suite e2e/transfer tests the protocols. This test lets the race detector see them.
+// The suite e2e/protocols/transfer tests the protocols. This test lets the race detector see them.
 func TestTransfersAtOnce(t *testing.T) {
 	f := newFabric(t, 1, "[spoke]\ndata = '"+t.TempDir()+"'\nsftp.listen = '127.0.0.1:0'\nftp.listen = '127.0.0.1:0'\nhttp = {listen = '127.0.0.1:0', plaintext = true}\n")
 	f.namespace("data")

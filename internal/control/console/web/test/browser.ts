@@ -1,4 +1,4 @@
-// What the flows share: a browser that is watched for misbehavior, and a line to the Go test in e2e/console that runs them.
+// What the flows share: a browser that is watched for misbehavior, and a line to the Go test in e2e/operating/console that runs them.
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { createInterface } from "node:readline";
