@@ -31,7 +31,7 @@ func (b *bench) withRelease(ctx context.Context, binary string, use func(*releas
 	if r.store, err = b.startMinIO(ctx, os.Getenv("SPOKEFS_MINIO"), dir); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, r.store.stop()) }()
+	defer r.store.stop()
 	cfg := testbed.HubConfig{Binary: binary, Dir: dir, Bucket: r.store.hubBucket, Released: r.isBaseline}
 	if r.bed, err = testbed.StartHub(ctx, cfg); err != nil {
 		return err
@@ -100,7 +100,7 @@ func (r *release) atSite(ctx context.Context, cfg testbed.SpokeConfig, work func
 		return c, err
 	}
 	last := nodes[len(nodes)-1]
-	accounts := map[int]*float64{last.PID(): &c.spoke, r.bed.PID(): &c.hub, r.store.server.PID(): &c.bucket}
+	accounts := map[int]*float64{last.PID(): &c.spoke, r.bed.PID(): &c.hub, r.store.PID(): &c.bucket}
 	for _, n := range nodes[:len(nodes)-1] {
 		accounts[n.PID()] = &c.peer
 		if _, err := work(n); err != nil {

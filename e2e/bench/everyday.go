@@ -181,7 +181,7 @@ func (e *everydayRun) onJuiceFS(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, store.stop()) }()
+	defer store.stop()
 	redis, addr, err := e.formatJuiceFS(ctx, store, e.u.Dir)
 	if err != nil {
 		return err

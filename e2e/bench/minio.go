@@ -15,7 +15,6 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
@@ -25,50 +24,45 @@ import (
 
 // objectStore is a MinIO on the loopback interface, with a bucket for each system that is measured.
 type objectStore struct {
-	harness.MinIO // only the address and keys are used
-	server        *process
-	hubBucket     string // the keys of [hub.bucket] for it
+	*harness.MinIO
+	hubBucket string // the keys of [hub.bucket] for it
 
 	relay *httptest.Server // at Endpoint; nil if that is MinIO's own
 	front local.CloudFront
 }
 
-// startMinIO starts a server that keeps its data in dir. A relay makes it as slow as S3, unless the run asks for a plain store.
+// startMinIO starts a server that keeps its data below dir. A relay makes it as slow as S3, unless the run asks for a plain store.
 func (b *bench) startMinIO(ctx context.Context, program, dir string) (*objectStore, error) {
-	addr, err := harness.FreeAddr()
+	dir = filepath.Join(dir, "minio")
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return nil, err
+	}
+	if b.cfg.tls {
+		certs := "certs"
+		if !b.cfg.plainStore {
+			certs = "relay-certs" // TLS ends at the relay
+		}
+		if err := trustTestCertificate(filepath.Join(dir, certs)); err != nil {
+			return nil, err
+		}
+	}
+	server, err := harness.NewMinIO(program, dir, peerCred, peerCred)
 	if err != nil {
 		return nil, err
 	}
 	secret := filepath.Join(dir, "secret")
-	if err := os.WriteFile(secret, []byte(peerCred+"\n"+peerCred+"\n"), 0o600); err != nil {
+	if err := os.WriteFile(secret, []byte(server.Access+"\n"+server.Secret+"\n"), 0o600); err != nil {
 		return nil, err
 	}
-	scheme, certs := "http://", filepath.Join(dir, "certs")
-	if b.cfg.tls {
-		if err := trustTestCertificate(certs); err != nil {
-			return nil, err
-		}
-	}
-	if b.cfg.tls && b.cfg.plainStore {
-		scheme = "https://"
-	} else {
-		certs = filepath.Join(dir, "no-certs") // TLS ends at the relay
-	}
-	s := &objectStore{MinIO: harness.MinIO{Endpoint: scheme + addr, Access: peerCred, Secret: peerCred}}
-	env := []string{"MINIO_ROOT_USER=" + peerCred, "MINIO_ROOT_PASSWORD=" + peerCred, "MINIO_BROWSER=off", "MINIO_UPDATE=off"}
-	s.server, err = b.start("minio", nil, env, program, "server", "--quiet", "--address", addr,
-		"--console-address", "127.0.0.1:0", "--certs-dir", certs, filepath.Join(dir, "minio"))
-	if err != nil {
+	if err := server.Start(ctx); err != nil {
 		return nil, err
 	}
-	deadline := time.Now().Add(time.Minute) // it listens before it can serve
-	for buckets := []string{"packs", "plain", "juicefs"}; len(buckets) > 0; {
-		if _, err := s.Client().CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &buckets[0]}); err == nil {
-			buckets = buckets[1:]
-		} else if ctx.Err() != nil || time.Now().After(deadline) {
-			return nil, errors.Join(s.server.Explain(err), s.server.kill())
+	s := &objectStore{MinIO: server}
+	for _, bucket := range []string{"packs", "plain", "juicefs"} {
+		if _, err := s.Client().CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &bucket}); err != nil {
+			s.stop()
+			return nil, s.Explain(err)
 		}
-		time.Sleep(100 * time.Millisecond)
 	}
 	if !b.cfg.plainStore {
 		s.startRelay(b.cfg.tls)
@@ -111,13 +105,12 @@ func (b *relayBuffers) Get() []byte {
 func (b *relayBuffers) Put(buf []byte) { b.pool.Put((*[relayBuffer]byte)(buf)) }
 
 // stop ends the server and its relay.
-func (s *objectStore) stop() error {
-	err := s.server.kill()
+func (s *objectStore) stop() {
+	s.Kill()
 	if s.relay != nil {
 		s.relay.CloseClientConnections()
 		s.relay.Close()
 	}
-	return err
 }
 
 func (s *objectStore) addr() string {

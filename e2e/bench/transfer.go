@@ -47,7 +47,7 @@ func (b *bench) withHubOnMinIO(ctx context.Context, results *table, measure func
 	defer func() {
 		b.peaks, err = append(b.peaks, t.peaks...), errors.Join(err, t.close())
 		if t.store != nil {
-			err = errors.Join(err, t.store.stop())
+			t.store.stop()
 		}
 	}()
 	if t.store, err = t.startMinIO(ctx, os.Getenv("SPOKEFS_MINIO"), dir); err != nil {

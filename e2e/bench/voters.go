@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"syscall"
 	"time"
 
 	"github.com/spokefs/spokefs/cmd/spokefs/node"
@@ -18,8 +19,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/base/retry"
-	"github.com/spokefs/spokefs/internal/bench/testbed"
 )
 
 // maxFailovers is how often the leader is killed for leader-failover; less below a tenth of the full scale.
@@ -28,17 +27,22 @@ const maxFailovers = 9
 // cluster is a hub of three processes, and a spoke in this one that reaches it over the wire.
 type cluster struct {
 	b     *bench
-	dir   string
-	nodes []*process
-	confs []string
+	world *harness.World
 	spoke *spokenode.Remote
 }
 
 // voters measures what a hub of three nodes does: create-rate, leader-failover and lost-fsyncs.
 func (b *bench) voters(ctx context.Context) (err error) {
 	b.say("a hub of three nodes")
-	c := &cluster{b: b, dir: filepath.Join(b.dir, "v")}
-	if err := os.Mkdir(c.dir, 0o755); err != nil {
+	c := &cluster{b: b}
+	if c.world, err = harness.NewWorld(b.cfg.Binary, portal); err != nil {
+		return err
+	}
+	if err := os.Remove(c.world.Dir); err != nil {
+		return err
+	}
+	c.world.Dir = filepath.Join(b.dir, "v") // on the disk that is measured
+	if err := os.Mkdir(c.world.Dir, 0o755); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, c.close(ctx)) }()
@@ -119,61 +123,27 @@ func (c *cluster) survivors(ctx context.Context, writers *fsyncs) error {
 	return err
 }
 
-// start runs the i-th node; join is its token the first time.
-func (c *cluster) start(ctx context.Context, i int, join ...string) error {
-	p, err := run(ctx, c.b.cfg.Binary, c.dir, fmt.Sprint("hub-", i), nil, c.confs[i], append([]string{"hub"}, join...)...)
-	if err != nil {
-		return err
-	}
-	if i < len(c.nodes) {
-		c.nodes[i] = p
-	} else {
-		c.nodes = append(c.nodes, p)
-	}
-	return nil
-}
-
 // open starts the nodes and the spoke.
 func (c *cluster) open(ctx context.Context) (fabric.Portal, error) {
-	for i := range 3 {
-		var at [2]string
-		for j := range at {
-			var err error
-			if at[j], err = harness.FreeAddr(); err != nil {
-				return nil, err
-			}
-		}
-		c.confs = append(c.confs, testbed.NewHub+fmt.Sprintf(
-			"name = \"hub-%d\"\ndata = %q\nlisten = %q\ncluster = %q\n[hub.bucket]\npath = %q\n",
-			i, filepath.Join(c.dir, fmt.Sprint("hub-", i)), at[0], at[1], filepath.Join(c.dir, "bucket")))
-		var join []string
-		if i > 0 {
-			token, err := c.nodes[0].admin.HubToken(ctx, time.Minute)
-			if err != nil {
-				return nil, err
-			}
-			join = []string{"--join", token}
-		}
-		if err := c.start(ctx, i, join...); err != nil {
+	if err := c.world.StartHub(ctx, harness.Spec{Cluster: true, HubConfig: "initial_cluster_version = \"newest\"\n"}); err != nil {
+		return nil, err
+	}
+	for _, name := range []string{"hub-1", "hub-2"} {
+		if _, err := c.world.JoinHub(ctx, name); err != nil {
 			return nil, err
 		}
-	}
-	first := c.nodes[0].admin
-	if err := errors.Join(first.CreateNamespace(ctx, portal),
-		first.SetPortal(ctx, system.Portal{Name: portal, Namespace: portal, Path: "/"})); err != nil {
-		return nil, err
 	}
 	return c.join(ctx, "writer")
 }
 
 // join makes a new spoke the cluster's.
 func (c *cluster) join(ctx context.Context, name string) (fabric.Portal, error) {
-	token, err := c.nodes[0].admin.Token(ctx,
+	token, err := c.world.Hub.Admin.Token(ctx,
 		admin.Join{Spoke: name, Grants: []system.Grant{{Namespace: portal}}, TTL: time.Minute, Uses: 1})
 	if err != nil {
 		return nil, err
 	}
-	conf := (&config.Spoke{Data: filepath.Join(c.dir, name)}).WithDefaults()
+	conf := (&config.Spoke{Data: filepath.Join(c.world.Dir, name)}).WithDefaults()
 	if err := spokenode.Join(ctx, conf.Data, token, node.Host(slog.Default())); err != nil {
 		return nil, err
 	}
@@ -187,40 +157,8 @@ func (c *cluster) join(ctx context.Context, name string) (fabric.Portal, error) 
 	if err != nil {
 		return nil, err
 	}
-	return p, c.settled(ctx)
-}
-
-// settled waits until all nodes agree on a leader, who has two others to vote.
-func (c *cluster) settled(ctx context.Context) error {
-	for {
-		leaders := map[string]int{}
-		for _, n := range c.nodes {
-			s, err := n.admin.Status(ctx)
-			if err == nil && len(s.Namespaces) == 1 && s.Namespaces[0].Voters == len(c.nodes) {
-				leaders[s.Namespaces[0].Leader]++
-			}
-		}
-		for name, n := range leaders {
-			if name != "" && n == len(c.nodes) {
-				return nil
-			}
-		}
-		if !retry.Sleep(ctx, 100*time.Millisecond) {
-			return ctx.Err()
-		}
-	}
-}
-
-// leader is the node that leads the namespace; it waits while leadership moves.
-func (c *cluster) leader(ctx context.Context) (int, error) {
-	for ; ; time.Sleep(10 * time.Millisecond) {
-		for i, n := range c.nodes {
-			s, err := n.admin.Status(ctx)
-			if err != nil || s.Namespaces[0].Leading {
-				return i, err
-			}
-		}
-	}
+	_, _, err = c.world.Leader(ctx)
+	return p, err
 }
 
 // failover kills the leader again and again, and times the first operation that begins after.
@@ -230,20 +168,23 @@ func (c *cluster) failover(ctx context.Context, fs fabric.FS, writers *fsyncs) e
 	var waits []float64
 	failed := 0
 	for i := range failovers {
-		at, err := c.leader(ctx)
+		leader, _, err := c.world.Leader(ctx)
 		if err != nil {
 			return err
 		}
-		c.nodes[at].Signal(os.Kill)
+		leader.Signal(syscall.SIGKILL)
 		began := time.Now()
 		if _, _, err := fs.Make(ctx, fs.Root(), "after-"+strconv.Itoa(i), fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o644}); err != nil {
 			failed++
 		}
 		waits = append(waits, time.Since(began).Seconds())
-		c.nodes[at].Wait()
-		if err := errors.Join(c.start(ctx, at), c.settled(ctx)); err != nil {
+		leader.Kill()
+		if err := leader.Start(ctx); err != nil {
 			return err
 		}
+	}
+	if _, _, err := c.world.Leader(ctx); err != nil {
+		return err
 	}
 	writers.stop()
 	slices.Sort(waits)
@@ -263,8 +204,10 @@ func (c *cluster) close(ctx context.Context) error {
 	if c.spoke != nil {
 		errs = append(errs, c.spoke.Close(ctx))
 	}
-	for _, n := range c.nodes {
-		errs = append(errs, n.kill()) // the last ones would wait for a majority
+	for _, n := range c.world.Hubs() {
+		if n != nil {
+			n.Kill() // the last ones would wait for a majority
+		}
 	}
 	return errors.Join(errs...)
 }

@@ -44,7 +44,7 @@ func OpenMinIO(t TB) *MinIO {
 			t.Error(err)
 		}
 	})
-	if m, err = newMinIO(bin, dir); err == nil {
+	if m, err = NewMinIO(bin, dir, "testadmin", "testsecret"); err == nil {
 		err = m.Start(t.Context())
 	}
 	if err == nil {
@@ -56,16 +56,23 @@ func OpenMinIO(t TB) *MinIO {
 	return m
 }
 
-func newMinIO(bin, dir string) (*MinIO, error) {
+// NewMinIO returns a server that is not started and has no bucket yet. It has TLS if dir/certs has a key pair.
+func NewMinIO(bin, dir, access, secret string) (*MinIO, error) {
 	addr, err := FreeAddr()
 	if err != nil {
 		return nil, err
 	}
-	m := &MinIO{Endpoint: "http://" + addr, Access: "testadmin", Secret: "testsecret", Bucket: "packs"}
+	scheme, certs := "http://", filepath.Join(dir, "certs")
+	if _, err := os.Stat(filepath.Join(certs, "public.crt")); err == nil {
+		scheme = "https://"
+	}
+	m := &MinIO{Endpoint: scheme + addr, Access: access, Secret: secret, Bucket: "packs"}
 	m.Process = Process{
 		name: "minio", log: filepath.Join(dir, "log"),
-		args: []string{bin, "server", "--quiet", "--address", addr, "--console-address", "127.0.0.1:0", filepath.Join(dir, "data")},
-		env:  []string{"MINIO_ROOT_USER=" + m.Access, "MINIO_ROOT_PASSWORD=" + m.Secret, "MINIO_BROWSER=off", "MINIO_UPDATE=off"},
+		args: []string{
+			bin, "server", "--quiet", "--address", addr, "--console-address", "127.0.0.1:0", "--certs-dir", certs, filepath.Join(dir, "data"),
+		},
+		env: []string{"MINIO_ROOT_USER=" + m.Access, "MINIO_ROOT_PASSWORD=" + m.Secret, "MINIO_BROWSER=off", "MINIO_UPDATE=off"},
 	}
 	return m, nil
 }

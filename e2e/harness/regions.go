@@ -36,7 +36,7 @@ func (r *Region) OpenMinIO(t TB) *MinIO {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	m, err := newMinIO(bin, dir)
+	m, err := NewMinIO(bin, dir, "testadmin", "testsecret")
 	if err != nil {
 		t.Fatal(err)
 	}
