@@ -34,7 +34,7 @@ func Dial(socket string) *Client {
 		}
 		return c, nil
 	}}
-	t.MaxIdleConnsPerHost = 256 // for the transfers of a copy
+	t.MaxIdleConnsPerHost = 512 // for the transfers of a copy
 	return &Client{http: &http.Client{Transport: t}}
 }
 

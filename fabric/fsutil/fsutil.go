@@ -97,7 +97,7 @@ func ReplaceFile(ctx context.Context, fs fabric.FS, path string, r io.Reader) er
 	}
 	defer f.Close(ctx)
 	// Not io.ReadFull: it reports a short last block with the same error as an interrupted upload.
-	w := bufio.NewWriterSize(io.NewOffsetWriter(fileWriter{ctx, f}, 0), 1<<20)
+	w := bufio.NewWriterSize(io.NewOffsetWriter(fileWriter{ctx, f}, 0), 256<<10)
 	if _, err := w.ReadFrom(r); err != nil {
 		return err
 	}

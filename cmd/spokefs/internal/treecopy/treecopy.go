@@ -39,9 +39,9 @@ type Copy struct {
 func (c *Copy) Files() int64 { return c.files.Load() }
 
 const (
-	// maxTransfers is how many small files are copied at once. They share packs, and each waits for one or two requests to
-	// the bucket and a few commits.
-	maxTransfers = 192
+	// maxTransfers is how many small files are copied at once. They share packs, and must fill several at a time, because one
+	// connection to a cloud's bucket takes a third of a second for a pack.
+	maxTransfers = 512
 	// largeTransfers is how many large files are. Each of them has many requests of its own.
 	largeTransfers = 8
 )
@@ -62,7 +62,7 @@ func newTransfers(ctx context.Context) *transfers {
 
 // start runs a task that moves size bytes, once there is room for it. It returns an error after any task has failed.
 func (t *transfers) start(size int64, task func(context.Context) error) error {
-	weight := min(1+size>>20, maxTransfers/largeTransfers)
+	weight := min(1+size>>18, maxTransfers/largeTransfers)
 	if t.slots.Acquire(t.ctx, weight) != nil {
 		return context.Cause(t.ctx)
 	}
