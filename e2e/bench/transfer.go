@@ -45,10 +45,12 @@ func (b *bench) withHubOnMinIO(ctx context.Context, results *table, measure func
 	}
 	t := &transfers{bench: &bench{cfg: b.cfg, dir: dir, data: b.data, report: b.report}, table: results}
 	defer func() {
-		b.peaks, err = append(b.peaks, t.peaks...), errors.Join(err, t.close())
+		b.peaks = append(b.peaks, t.peaks...)
+		err = errors.Join(err, t.stopAll())
 		if t.store != nil {
-			t.store.stop()
+			t.store.stop() // before its directory is removed
 		}
+		err = errors.Join(err, t.close())
 	}()
 	if t.store, err = t.startMinIO(ctx, os.Getenv("SPOKEFS_MINIO"), dir); err != nil {
 		return err

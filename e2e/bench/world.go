@@ -303,12 +303,18 @@ func (b *bench) retire(n *process) error {
 	return errors.Join(n.stop(), os.RemoveAll(n.data))
 }
 
+// stopAll stops the nodes, the last one first.
+func (b *bench) stopAll() (err error) {
+	for _, n := range slices.Backward(b.all) {
+		err = errors.Join(err, n.stop())
+	}
+	b.all = nil
+	return err
+}
+
 // close stops what runs and removes the folder.
 func (b *bench) close() error {
-	var errs []error
-	for i := len(b.all) - 1; i >= 0; i-- {
-		errs = append(errs, b.all[i].stop())
-	}
+	errs := []error{b.stopAll()}
 	if b.link != nil {
 		errs = append(errs, b.link.close())
 	}
