@@ -43,6 +43,7 @@ var (
 type publication struct {
 	size     int64
 	seconds  float64
+	saving   float64    // the seconds until the save returned
 	up, down int64      // all bytes on each site's link
 	cpu      [3]float64 // seconds of the writer's spoke, the hub and the reader's spoke
 	gets     int64      // of the bucket
@@ -146,12 +147,17 @@ func (v *versions) publish(ctx context.Context, hub *testbed.Hub, sites [2]*test
 	}
 	saved, loaded := filepath.Join(sites[0].Address, version), filepath.Join(sites[1].Address, version)
 	began := time.Now()
-	if err := errors.Join(v.job.order("save", library, saved), v.job.order("load", library, loaded)); err != nil {
+	if err := v.job.order("save", library, saved); err != nil {
+		return publication{}, err
+	}
+	saving := time.Since(began).Seconds()
+	if err := v.job.order("load", library, loaded); err != nil {
 		return publication{}, err
 	}
 	seconds := time.Since(began).Seconds()
 	p, err := costsSoFar(ctx, hub, sites)
 	p.seconds = seconds
+	p.saving = saving
 	p.up -= before.up
 	p.down -= before.down
 	p.gets -= before.gets
