@@ -81,7 +81,8 @@ var listedBy = map[string]string{
 	"tenant": "tenant list", "import": "imports", "export": "exports",
 }
 
-// withRemedy says where to look if an error of a command ends with a bare code.
+// withRemedy says where to look if an error of a command ends with a bare code. The code says what went wrong. The text
+// only chooses the list to suggest, because an error from a node, which may be of another release, has no other parts.
 func withRemedy(err error, command string) error {
 	text, code := err.Error(), fabric.CodeOf(err)
 	if !strings.HasSuffix(text, code.String()) || strings.Contains(text, "'spokefs ") {
