@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"sync"
 
+	"github.com/spokefs/spokefs/internal/base/recent"
 	"github.com/spokefs/spokefs/internal/traffic/delta"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/pack"
@@ -15,8 +16,8 @@ import (
 //
 // The deltas lie in the node's cache of the bucket, whose keys include a length. The zero value is ready for use.
 type keptDeltas struct {
-	mu           sync.Mutex        // guards the fields below
-	newer, older map[uint64]uint32 // the length of each chunk's delta, by the start of its digest
+	mu      sync.Mutex                 // guards lengths
+	lengths recent.Map[uint64, uint32] // the length of each chunk's delta, by the start of its digest
 }
 
 // maxKeptDeltas is the size of each generation. It covers 35 GB of default chunks, and takes about 20 MB.
@@ -31,13 +32,8 @@ func (k *keptDeltas) keep(cache pack.BlobCache, b storage.Blob) {
 	cache.Add(keptRef(b.Ref, length), storage.Chunk, b.Data)
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if len(k.newer) == maxKeptDeltas {
-		k.newer, k.older = nil, k.newer
-	}
-	if k.newer == nil {
-		k.newer = map[uint64]uint32{}
-	}
-	k.newer[binary.LittleEndian.Uint64(b.Ref.Sum[:])] = length
+	k.lengths.Limit = maxKeptDeltas
+	k.lengths.Put(binary.LittleEndian.Uint64(b.Ref.Sum[:]), length)
 }
 
 // find returns a chunk as a delta against exactly that base.
@@ -55,10 +51,7 @@ func (k *keptDeltas) lengthOf(ref storage.Ref) uint32 {
 	key := binary.LittleEndian.Uint64(ref.Sum[:])
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if length, ok := k.newer[key]; ok {
-		return length
-	}
-	return k.older[key]
+	return k.lengths.Get(key)
 }
 
 // keptRef names a chunk's delta in the cache, as package pack names its stored forms.

@@ -45,6 +45,21 @@ func (r *Map[K, V]) Put(k K, v V) {
 	r.used += r.sizeOf(v)
 }
 
+// Take is Get, and forgets the key. An empty Map holds no memory.
+func (r *Map[K, V]) Take(k K) V {
+	v := r.Get(k)
+	if old, ok := r.current[k]; ok {
+		r.used -= r.sizeOf(old)
+	}
+	delete(r.current, k)
+	delete(r.previous, k)
+	if len(r.current) == 0 && len(r.previous) == 0 { // a map does not shrink
+		r.current = nil
+		r.previous = nil
+	}
+	return v
+}
+
 func (r *Map[K, V]) sizeOf(v V) int {
 	if r.Size == nil {
 		return 1

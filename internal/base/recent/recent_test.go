@@ -23,3 +23,16 @@ func TestAValueInUseStaysWithinTheLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestATakenKeyIsGoneFromBothGenerations(t *testing.T) {
+	r := Map[rune, int]{Limit: 2}
+	for i, k := range "aba" {
+		r.Put(k, i+1)
+	}
+	if first, second := r.Take('a'), r.Take('a'); first != 3 || second != 0 {
+		t.Errorf("took %d and then %d, want 3 and 0", first, second)
+	}
+	if r.Take('b'); r.Held() != 0 || r.previous != nil {
+		t.Errorf("the empty map still has %v and %v", r.current, r.previous)
+	}
+}
