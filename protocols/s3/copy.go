@@ -97,7 +97,8 @@ func (s *store) copyObject(ctx context.Context, in s3response.CopyObjectInput) (
 		return s3response.CopyObjectOutput{CopyObjectResult: &s3response.CopyObjectResult{ETag: new(emptyETag)}}, v.putDir(ctx, &to, m)
 	}
 	var c content
-	a, err := v.write(ctx, &to, m, func(ino fabric.Ino) (_ content, err error) {
+	a, err := v.write(ctx, &to, m, func(ino fabric.Ino, ready func()) (_ content, err error) {
+		ready()
 		c, err = v.clone(ctx, ino, from, strings.ToLower(string(in.ChecksumAlgorithm)))
 		return c, err
 	})
@@ -143,6 +144,6 @@ func (v *view) clone(ctx context.Context, ino fabric.Ino, from *source, algorith
 			return from.content, failed(ctx, err)
 		}
 	}
-	_, c, err := v.receive(ctx, ino, from.reader(ctx, 0, from.attr.Size), sum{by: cmp.Or(algorithm, "crc64nvme")})
+	_, c, err := v.receive(ctx, ino, from.reader(ctx, 0, from.attr.Size), sum{by: cmp.Or(algorithm, "crc64nvme")}, nil)
 	return c, err
 }

@@ -224,7 +224,7 @@ func (v *view) storePart(ctx context.Context, u *upload, number int32, r io.Read
 	if err != nil {
 		return a, c, err
 	}
-	_, c, err = v.receive(ctx, file.Ino, r, want)
+	_, c, err = v.receive(ctx, file.Ino, r, want, nil)
 	if err == nil && u.head.By != "" && c.By != u.head.By {
 		err = s3err.GetChecksumTypeMismatchErr(types.ChecksumAlgorithm(strings.ToUpper(u.head.By)),
 			types.ChecksumAlgorithm(strings.ToUpper(c.By)))

@@ -61,8 +61,8 @@ func (s *store) PutObject(ctx context.Context, in s3response.PutObjectInput) (s3
 	}
 	var size int64
 	var c content
-	_, err = v.write(ctx, &to, m, func(ino fabric.Ino) (_ content, err error) {
-		size, c, err = v.receive(ctx, ino, in.Body, declared(in))
+	_, err = v.write(ctx, &to, m, func(ino fabric.Ino, ready func()) (_ content, err error) {
+		size, c, err = v.receive(ctx, ino, in.Body, declared(in), ready)
 		return c, err
 	})
 	if err != nil {
@@ -118,10 +118,14 @@ func discardBody(r io.Reader) {
 }
 
 // receive writes a body into an empty file and syncs it.
-func (v *view) receive(ctx context.Context, ino fabric.Ino, r io.Reader, want sum) (int64, content, error) {
+// It calls opened, if that is not nil, before it reads the body.
+func (v *view) receive(ctx context.Context, ino fabric.Ino, r io.Reader, want sum, opened func()) (int64, content, error) {
 	f, err := v.Open(ctx, ino, fabric.OpenWrite|fabric.OpenOwner)
 	if err != nil {
 		return 0, content{}, failed(ctx, err)
+	}
+	if opened != nil {
+		opened()
 	}
 	size, c, err := fill(ctx, f, r, want)
 	if err == nil {

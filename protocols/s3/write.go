@@ -29,9 +29,13 @@ type target struct {
 // errSourceChanged ends a copy of an object onto itself that would undo another client's write.
 var errSourceChanged = errors.New("the object changed during the copy")
 
+// filler gives a new file its content. It calls ready once the file's headers may be stored beside its own work. That is after
+// it has opened the file, because an open during a change of the attributes must ask the hub.
+type filler func(ino fabric.Ino, ready func()) (content, error)
+
 // write makes an object: it creates a file without a name, has fill give it its content, and binds it to the
 // key in one step. It returns the file's attributes as they were then.
-func (v *view) write(ctx context.Context, to *target, m meta, fill func(fabric.Ino) (content, error)) (fabric.Attr, error) {
+func (v *view) write(ctx context.Context, to *target, m meta, fill filler) (fabric.Attr, error) {
 	dirs, _ := to.parent()
 	a, err := retryOvertaken(ctx, func() (a fabric.Attr, err error) {
 		if to.ifMatch != nil || to.ifNoneMatch != nil { // before the body is read
@@ -51,8 +55,7 @@ func (v *view) write(ctx context.Context, to *target, m meta, fill func(fabric.I
 	}
 	ino := a.Ino
 	var annotating errgroup.Group
-	annotating.Go(func() error { return v.annotate(ctx, ino, to, m) })
-	c, err := fill(ino)
+	c, err := fill(ino, func() { annotating.Go(func() error { return v.annotate(ctx, ino, to, m) }) })
 	if err = cmp.Or(err, annotating.Wait()); err == nil {
 		_, err = v.reauthorize(ctx, nil)
 	}
