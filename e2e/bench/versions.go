@@ -56,6 +56,7 @@ type versions struct {
 	models string // has a directory for each version
 
 	ours, baseline map[versionPair]publication
+	besideHub      publication            // of largePair, with both spokes beside the hub
 	copies         map[string]publication // of largePair, by tool
 }
 
@@ -75,14 +76,17 @@ func (b *bench) versions(ctx context.Context) (err error) {
 	}
 	defer func() { err = errors.Join(err, v.job.stop()) }()
 	for _, pair := range slices.Concat(smallPairs, []versionPair{largePair, unrelatedPair}) {
-		if v.ours[pair], err = v.withSpokes(ctx, b.cfg.Binary, pair); err != nil {
+		if v.ours[pair], err = v.withSpokes(ctx, b.cfg.Binary, trainLink, pair); err != nil {
 			return fmt.Errorf("%s: %w", pair.title, err)
 		}
 	}
 	for _, pair := range []versionPair{largePair, unrelatedPair} {
-		if v.baseline[pair], err = v.withSpokes(ctx, b.cfg.Baseline, pair); err != nil {
+		if v.baseline[pair], err = v.withSpokes(ctx, b.cfg.Baseline, trainLink, pair); err != nil {
 			return fmt.Errorf("%s, with the earlier release: %w", pair.title, err)
 		}
+	}
+	if v.besideHub, err = v.withSpokes(ctx, b.cfg.Binary, "", largePair); err != nil {
+		return fmt.Errorf("%s, without a link: %w", largePair.title, err)
 	}
 	if b.cfg.Peers {
 		if err := v.copyWithTools(ctx); err != nil {
@@ -114,12 +118,12 @@ func (v *versions) train(ctx context.Context) error {
 	return nil
 }
 
-// withSpokes publishes both versions from one new site to another.
-func (v *versions) withSpokes(ctx context.Context, binary string, pair versionPair) (p publication, err error) {
+// withSpokes publishes both versions from one new site to another. An empty link puts both beside the hub.
+func (v *versions) withSpokes(ctx context.Context, binary, link string, pair versionPair) (p publication, err error) {
 	err = v.withRelease(ctx, binary, func(r *release) (err error) {
 		var sites [2]*testbed.Spoke
 		for i := range sites {
-			if sites[i], err = r.bed.StartSpoke(ctx, testbed.SpokeConfig{Link: trainLink, Protocol: "fuse"}); err != nil {
+			if sites[i], err = r.bed.StartSpoke(ctx, testbed.SpokeConfig{Link: link, Protocol: "fuse"}); err != nil {
 				return err
 			}
 			defer func() { err = errors.Join(err, sites[i].Stop()) }()

@@ -27,6 +27,7 @@ func (v *versions) present() error {
 			t.add(pair.title+", without deltas", append([]string{""}, old.cells()...)...)
 		}
 	}
+	t.add(largePair.title+", both sites beside the hub", append([]string{""}, v.besideHub.cells()...)...)
 	ours := v.ours[largePair]
 	bars := []trainbench.Bar{
 		{Name: "spokefs", Value: ours.seconds, Highlight: true}, {Name: withoutDeltas, Value: v.baseline[largePair].seconds},
