@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
@@ -57,7 +56,7 @@ func awaitWork(ctx context.Context, empty *meta.Batch) {
 	}
 }
 
-// sendBatch sends a batch and ends it, with Fail, or with NoteReply and then Finish. After an error its ops are still queued.
+// sendBatch sends a batch and ends it. After an error its ops are still queued.
 func (d *Sender) sendBatch(ss *remote.Session, b *meta.Batch) error {
 	if b.Skips { // a crash must not let the ops behind them through
 		d.Journal.NoteSkips()
@@ -69,17 +68,14 @@ func (d *Sender) sendBatch(ss *remote.Session, b *meta.Batch) error {
 		return err
 	}
 	d.Files.Window.Add(order.Upload{Began: began, Ended: d.Now(), Bytes: int64(b.Bytes)}) // small files travel in batches
-	conflicts := b.NoteReply(reply.Grants, reply.Results)
-	if conflicts > 0 {
+	answered := b.Answer(reply.Grants, reply.Results)
+	if answered.Conflicts > 0 {
 		d.Log.Warn("deferred operations conflict, or follow lost changes; parked new names and skipped the rest",
-			"changes", conflicts, "in", namespace.ParkName)
+			"changes", answered.Conflicts, "in", namespace.ParkName)
 	}
-	opsHaveLeft := len(b.Steps) > 0 && reply.Results[0].Code == fabric.OK // the Reintegrate is the first op of its command
-	if !opsHaveLeft {
-		d.Journal.NoteSkips() // NoteReply may have skipped queued ops
-		return b.Finish(reply.Results)
+	err = d.Journal.FinishBatch(answered)
+	if len(b.Steps) > 0 {
+		d.Files.Wake() // files may have been waiting for their names to reach the hub
 	}
-	err = d.Journal.FinishAppliedBatch(b, reply.Results)
-	d.Files.Wake() // files may have been waiting for their names to reach the hub
 	return err
 }

@@ -13,7 +13,7 @@
 // On the goroutine of [Sender.RunBatches], which oplog.Log.Work wakes:
 //  4. meta.Session.BeginBatch takes the ops that may leave, with the publishes or promises of their files.
 //  5. remote.Client.SendBatch sends them as one command. The ops are the steps of a namespace.Reintegrate.
-//  6. journaling.Journal.FinishAppliedBatch frees their records, and takes them from the queue.
+//  6. journaling.Journal.FinishBatch frees their records, and takes them from the queue.
 package changes
 
 import (

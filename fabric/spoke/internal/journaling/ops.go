@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/spokefs/spokefs/cache/journal"
-	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 )
@@ -34,11 +33,14 @@ func (j *Journal) Defer(ctx context.Context, change *meta.Change, check func() e
 	return d, false, nil
 }
 
-// FinishAppliedBatch records that the hub has applied the ops of a batch, frees their records, and then calls b.Finish.
-func (j *Journal) FinishAppliedBatch(b *meta.Batch, results []namespace.OpResult) error {
+// FinishBatch finishes a batch that the hub has answered. It records which ops the hub has applied or skipped, and frees their records.
+func (j *Journal) FinishBatch(r meta.Reply) error {
 	j.ops.Lock()
 	defer j.ops.Unlock()
-	d := b.Departure()
+	return r.Finish(j.recordDepartureLocked)
+}
+
+func (j *Journal) recordDepartureLocked(d oplog.Departure) {
 	j.writeNotesLocked(d.Notes)
 	if n := len(d.Done); n > 0 { // if this record is lost, a replay sends the ops again and the hub recognizes them
 		// Without an inode, a Published record covers the deferred ops up to Seq.
@@ -47,7 +49,6 @@ func (j *Journal) FinishAppliedBatch(b *meta.Batch, results []namespace.OpResult
 	for _, r := range d.Done {
 		j.Free(r.Place)
 	}
-	return b.Finish(results)
 }
 
 // NoteSkips returns once the journal says which queued ops are skipped.

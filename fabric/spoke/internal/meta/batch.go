@@ -3,6 +3,7 @@ package meta
 import (
 	"time"
 
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
@@ -11,7 +12,7 @@ import (
 )
 
 // Batch is the next command of deferred ops, with the idle rights to give back. If it has Ops, the caller sends them. It then calls
-// NoteReply and Finish, or Fail, before the next batch begins.
+// Answer or Fail. The next batch must not begin until this one has failed, or its Reply is finished.
 type Batch struct {
 	pending.Batch
 	Release []rights.Grant
@@ -49,35 +50,45 @@ func (ss *Session) BeginBatch() *Batch {
 	return b
 }
 
-// NoteReply records the rights that came with the results, and the changes of this node that the hub has parked, skipped or
-// undone. It returns the number of those.
-func (b *Batch) NoteReply(grants []rights.Grant, results []namespace.OpResult) (conflicts int) {
+// Reply is a batch that the hub has answered. Its ops stay in their queues until Finish.
+type Reply struct {
+	Conflicts int // how many changes of this node the hub has parked, skipped or undone
+
+	batch   *Batch
+	results []namespace.OpResult
+}
+
+// Answer records the rights that came with the results, and the conflicts.
+func (b *Batch) Answer(grants []rights.Grant, results []namespace.OpResult) Reply {
 	c := b.ss.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	b.ss.acceptLocked(grants...)
-	conflicts = c.losses.NoteConflicts(&b.Batch, results)
+	conflicts := c.losses.NoteConflicts(&b.Batch, results)
 	if conflicts > 0 {
 		c.env.Go(b.ss.handler.InvalidateAll)
 	}
-	return conflicts
+	return Reply{Conflicts: conflicts, batch: b, results: results}
 }
 
-// Departure returns what the journal must record before Finish takes the batch's ops from their queues.
-func (b *Batch) Departure() oplog.Departure {
-	c := b.ss.c
+// Finish applies the results. It returns an error if the deferred ops must be sent again after a pause. It first calls record,
+// without the lock, so that the journal says which ops leave their queues before they do.
+func (r Reply) Finish(record func(oplog.Departure)) error {
+	c := r.batch.ss.c
+	opsLeave := len(r.batch.Steps) > 0 && r.results[0].Code == fabric.OK // the Reintegrate is the first op of its command
+	leaving := &oplog.Batch{}                                            // the answer may still have skipped queued ops
+	if opsLeave {
+		leaving = &r.batch.Batch.Batch
+	}
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.ops.Departure(&b.Batch.Batch)
-}
+	departure := c.ops.Departure(leaving)
+	c.mu.Unlock()
+	record(departure)
 
-// Finish applies the results. It returns an error if the deferred ops must be sent again after a pause.
-func (b *Batch) Finish(results []namespace.OpResult) error {
-	c := b.ss.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	defer c.mu.Broadcast()
-	return c.changes.FinishBatch(&b.Batch, results)
+	return c.changes.FinishBatch(&r.batch.Batch, r.results)
 }
 
 // Fail records that the batch has no results.
