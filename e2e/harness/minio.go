@@ -70,7 +70,8 @@ func NewMinIO(bin, dir, access, secret string) (*MinIO, error) {
 	m.Process = Process{
 		name: "minio", log: filepath.Join(dir, "log"),
 		args: []string{
-			bin, "server", "--quiet", "--address", addr, "--console-address", "127.0.0.1:0", "--certs-dir", certs, filepath.Join(dir, "data"),
+			bin, "server", "--quiet", "--address", addr, "--console-address", "127.0.0.1:0",
+			"--certs-dir", certs, filepath.Join(dir, "data"),
 		},
 		env: []string{"MINIO_ROOT_USER=" + m.Access, "MINIO_ROOT_PASSWORD=" + m.Secret, "MINIO_BROWSER=off", "MINIO_UPDATE=off"},
 	}
