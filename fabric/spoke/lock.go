@@ -29,7 +29,7 @@ func (v *view) TryLock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error
 // lockRequest describes a call for a lock. through may be nil, and group, the caller's process group, may be 0.
 func (v *view) lockRequest(ino fabric.Ino, l fabric.Lock, through *handle, group uint32) locks.Request {
 	// A lock on the root is a claim on the portal, which lasts as long as its mount.
-	r := locks.Request{Ino: ino, Lock: l, Guards: ino != v.p.root}
+	r := locks.Request{Ino: ino, Lock: l, Guards: ino != v.p.root, User: v.who.UID}
 	if through != nil {
 		r.FileLost = &through.lockLost
 		r.Holder = func() locktable.Holder {

@@ -111,6 +111,7 @@ func (v *view) truncate(ctx context.Context, a *fabric.Attr, size int64) (fabric
 
 // write makes a change with the caller's limits.
 func (v *view) write(ctx context.Context, ino fabric.Ino, c *writeback.Change) (int64, fabric.Change, error) {
+	c.User = v.who.UID
 	c.Skip = v.who.From
 	c.WaitLimit = v.fetchLimit()
 	c.Limited = v.s.access.Load().Bytes != 0

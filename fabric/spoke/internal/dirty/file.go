@@ -73,9 +73,10 @@ type File struct {
 	removed bool        // by this node
 	lost    bool        // see Lose
 
-	lockLost  bool   // written under a lock that was lost
-	lockedSeq uint64 // the newest record that was written under a lock
-	lockedIn  uint32 // and the tag of its session
+	lockLost  bool     // written under a lock that was lost
+	lockedSeq uint64   // the newest record that was written under a lock
+	lockedIn  uint32   // and the tag of its session
+	lockedBy  soleUser // of the unpublished records that were written under a lock
 
 	tree           fabric.Ino // the quota tree that the file counts against
 	quotaPending   int64      // reserved bytes that its unpublished writes use
@@ -110,7 +111,8 @@ type Write struct {
 	Atime          fabric.Time // 0 leaves it as it is
 	KillPriv       bool        // it clears setuid and setgid
 	Quota          int64       // bytes that ChargeQuota has counted for it
-	Job            *jobs.Job   // nil if it is unknown
+	User           uint32
+	Job            *jobs.Job // nil if it is unknown
 }
 
 // Add applies a change. The caller holds f.Writing. first means that the change is the oldest unpublished one, so the file needs
@@ -119,6 +121,7 @@ func (f *File) Add(w *Write, now fabric.Instant) (first, due bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	wasStreaming := f.streamingLocked()
+	f.noteLockingUserLocked(w)
 	f.applyLocked(&w.Record, w.Place, now)
 	f.noteJobLocked(w.Job)
 	f.ctime = w.Ctime

@@ -5,8 +5,26 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// A change that is made while the node holds an exclusive lock has the tag of its session. It must not be published in
-// another session, because somebody else may have had the lock in between.
+// A change that is made under an exclusive lock has the tag of its session. It must not be published in another session, because
+// somebody else may have had the lock in between.
+
+// soleUser names the user who has made some changes. The zero value stands for several users, or for an earlier process.
+type soleUser struct {
+	uid   uint32
+	known bool
+}
+
+// noteLockingUserLocked must come before the write is applied.
+func (f *File) noteLockingUserLocked(w *Write) {
+	user := soleUser{w.User, true}
+	switch {
+	case w.LockedIn == 0:
+	case !f.underLockLocked():
+		f.lockedBy = user
+	case f.lockedBy != user:
+		f.lockedBy = soleUser{}
+	}
+}
 
 func (f *File) noteLockTagLocked(r *journal.Record) {
 	if r.LockedIn == 0 {
@@ -33,13 +51,14 @@ func (f *File) OutlivedLock(session uint32) bool {
 	return f.outlivedLockLocked(session)
 }
 
-// WrittenUnderLock reports whether an unpublished change was made under a lock. It passes over a large upload that was under
-// way before since.
-func (f *File) WrittenUnderLock(since fabric.Instant) bool {
+// WrittenUnderLock reports whether one of some users may have made an unpublished change under a lock. It passes over a large
+// upload that was under way before since.
+func (f *File) WrittenUnderLock(since fabric.Instant, includes func(uid uint32) bool) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	earlier := f.dirtySince < since && f.writtenLocked() > f.batch
-	return f.underLockLocked() && !earlier
+	byAnotherUser := f.lockedBy.known && !includes(f.lockedBy.uid)
+	return f.underLockLocked() && !earlier && !byAnotherUser
 }
 
 // LoseLock makes all unpublished changes count as having outlived a lock.

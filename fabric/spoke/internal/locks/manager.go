@@ -64,8 +64,9 @@ type Request struct {
 	Mount locktable.Mount
 	// Reclaims means that the client has had the lock all along, so it must stay even if the caller gives up.
 	Reclaims bool
-	// Guards means that the lock, if it is exclusive, protects the node's changes.
+	// Guards means that the lock, if it is exclusive, protects the changes of User, as locktable.Cover describes.
 	Guards bool
+	User   uint32
 	// Holder returns the program that locks through an open file, and FileLost is set when that file loses a lock. Both may be nil.
 	// Holder is called only after the grant. A fence that is taken earlier may be set by the loss of an older lock.
 	Holder   func() locktable.Holder
@@ -118,7 +119,7 @@ func (lm *Manager) record(o *locktable.Owner, r *Request, l fabric.Lock) (undo [
 		if r.Holder != nil {
 			holder = r.Holder()
 		}
-		o.Guard(lm.Now(), holder)
+		o.Guard(locktable.Cover{User: r.User, Since: lm.Now()}, holder)
 	}
 	return undo
 }

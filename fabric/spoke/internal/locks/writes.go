@@ -13,21 +13,21 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
 )
 
-// A node cannot tell which files a lock stands for. So every change that it makes while it holds an exclusive lock counts
+// A node cannot tell which files a lock stands for. So every change that a user makes while holding an exclusive lock counts
 // as made under that lock. Such a change reaches the hub before the unlock, and never in a later session.
 
 // publishLockedWrites must be called before an owner gives up l's range of a file. If it has that exclusively, the call
-// returns once what was written under locks is published or parked, and the hub has the ops made under them.
+// returns once the writes that the lock covers are published or parked, and the hub has the ops that it covers.
 //
 // It passes over a large upload that was under way before the lock, which is most likely another program's. That stays
 // under W, and is parked if the session is lost.
 func (lm *Manager) publishLockedWrites(t *locktable.Table, o *locktable.Owner, ino fabric.Ino, l fabric.Lock) error {
-	since, ok := o.Guards(l)
+	cover, ok := o.Guards(l)
 	if !ok {
 		return nil
 	}
 	refused, err := lm.flushForLock(t, func(f *dirty.File) bool {
-		return f.Ino == ino || f.WrittenUnderLock(since)
+		return f.Ino == ino || f.WrittenUnderLock(cover.Since, cover.Includes)
 	})
 	if refused { // the session may have ended before its lease, which only the hub can tell the holder
 		lm.cached.recall(ino, l.Kind)
@@ -35,7 +35,7 @@ func (lm *Manager) publishLockedWrites(t *locktable.Table, o *locktable.Owner, i
 	if err != nil {
 		return err
 	}
-	return lm.Meta.AwaitOpsUnderLocks(lm.Ctx)
+	return lm.Meta.AwaitOpsUnderLocks(lm.Ctx, cover)
 }
 
 // parkLostWrites returns once no unpublished change has outlived its lock, so that a new holder at this node does not

@@ -19,28 +19,55 @@ type Holder struct {
 // guard describes an owner whose exclusive locks protect writes.
 type guard struct {
 	Holder
-	since fabric.Instant
+	Cover
 }
 
+// Cover says which changes an exclusive lock protects: those that its user has made on this node. A lock of root protects every
+// user's changes, because root can become any user. The locks of NFS clients are taken as root.
+type Cover struct {
+	User  uint32
+	Since fabric.Instant // when the owner took its first exclusive lock
+}
+
+const root = 0
+
+// Includes reports whether the lock protects a user's changes.
+func (c Cover) Includes(uid uint32) bool { return c.User == uid || c.User == root }
+
 // Guard records that the exclusive lock which the owner has just taken protects writes.
-func (o *Owner) Guard(now fabric.Instant, h Holder) {
+func (o *Owner) Guard(c Cover, h Holder) {
 	o.t.mu.Lock()
 	defer o.t.mu.Unlock()
 	if !o.guards {
-		o.guard = &guard{h, now}
+		o.guard = &guard{h, c}
 		o.setLocked(o.granted)
 	}
 }
 
-// Guarding reports whether any owner has a lock that protects writes. It takes no mutex.
-func (t *Table) Guarding() bool { return t.guarding.Load() > 0 }
-
-// Guards reports whether the owner has a lock in l's range that protects writes, and since when it has had any.
-func (o *Owner) Guards(l fabric.Lock) (since fabric.Instant, ok bool) {
-	if !o.guards {
-		return 0, false
+func (t *Table) countGuardLocked(uid uint32, by int) {
+	t.guarding.Add(int32(by))
+	t.guardsOf[uid] += by
+	if t.guardsOf[uid] == 0 {
+		delete(t.guardsOf, uid)
 	}
-	return o.guard.since, slices.ContainsFunc(o.granted, func(h namespace.GrantedLock) bool { return h.Exclusive && h.Meets(&l) })
+}
+
+// Guarding reports whether any lock protects a user's changes.
+func (t *Table) Guarding(uid uint32) bool {
+	if t.guarding.Load() == 0 { // most writes need no mutex
+		return false
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.guardsOf[uid] > 0 || t.guardsOf[root] > 0
+}
+
+// Guards reports whether the owner has a lock in l's range that protects writes, and which writes.
+func (o *Owner) Guards(l fabric.Lock) (c Cover, ok bool) {
+	if !o.guards {
+		return c, false
+	}
+	return o.guard.Cover, slices.ContainsFunc(o.granted, func(h namespace.GrantedLock) bool { return h.Exclusive && h.Meets(&l) })
 }
 
 // Has reports whether the owner has exactly this lock.

@@ -29,13 +29,15 @@ type Table struct {
 	unreported map[fabric.Ino]bool // inodes whose waiters the hub must be told again
 	reporting  map[fabric.Ino]bool // inodes with a report in flight
 	kept       map[fabric.Ino][]fabric.Lock
-	lostInos   []fabric.Ino // the result of Lose
+	lostInos   []fabric.Ino   // the result of Lose
+	guardsOf   map[uint32]int // the part of guarding for each user who has any
 }
 
 // New returns an empty table.
 func New() *Table {
 	return &Table{lost: make(chan struct{}), owners: map[Key]*Owner{}, waits: map[fabric.Ino][]*Waiter{},
-		unreported: map[fabric.Ino]bool{}, reporting: map[fabric.Ino]bool{}, kept: map[fabric.Ino][]fabric.Lock{}}
+		unreported: map[fabric.Ino]bool{}, reporting: map[fabric.Ino]bool{}, kept: map[fabric.Ino][]fabric.Lock{},
+		guardsOf: map[uint32]int{}}
 }
 
 // Key identifies one owner's locks of one kind on one inode.
@@ -191,18 +193,18 @@ func (o *Owner) Freed(l fabric.Lock) {
 // setLocked replaces the owner's locks.
 func (o *Owner) setLocked(granted namespace.Locks) {
 	o.granted = granted
+	guards := o.guard != nil && AnyExclusive(o.granted)
+	switch {
+	case guards && !o.guards:
+		o.t.countGuardLocked(o.guard.User, 1)
+	case !guards && o.guards:
+		o.t.countGuardLocked(o.guard.User, -1)
+	}
+	o.guards = guards
 	if len(granted) == 0 {
 		clear(o.files)
 		o.guard = nil
 	}
-	guards := o.guard != nil && AnyExclusive(o.granted)
-	switch {
-	case guards && !o.guards:
-		o.t.guarding.Add(1)
-	case !guards && o.guards:
-		o.t.guarding.Add(-1)
-	}
-	o.guards = guards
 }
 
 // AnyExclusive reports whether one of the locks is exclusive.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 )
@@ -35,11 +36,11 @@ func (c *Cache) AwaitAllOps(ctx context.Context) error {
 	return c.awaitOpsLocked(ctx, c.ops.All())
 }
 
-// AwaitOpsUnderLocks is AwaitAllOps for the ops that were made under a lock.
-func (c *Cache) AwaitOpsUnderLocks(ctx context.Context) error {
+// AwaitOpsUnderLocks is AwaitAllOps for the ops that a lock covers.
+func (c *Cache) AwaitOpsUnderLocks(ctx context.Context, cover locktable.Cover) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.awaitOpsLocked(ctx, c.ops.UnderLocks())
+	return c.awaitOpsLocked(ctx, c.ops.UnderLocks(cover.Includes))
 }
 
 // AwaitOps waits until the hub has some deferred ops.

@@ -99,10 +99,10 @@ type Write struct {
 
 // BeginWrite reports whether a file that was Writable may still be changed. The caller holds f.Writing, and W stays until it
 // releases that: a recall stops W and then waits for f.Writing, so it cannot miss a write.
-func (c *Cache) BeginWrite(f *dirty.File) (w Write, ok bool) {
+func (c *Cache) BeginWrite(f *dirty.File, uid uint32) (w Write, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	basis, ok := c.files.BeginWrite(f)
+	basis, ok := c.files.BeginWrite(f, uid)
 	return Write{basis, f, c}, ok
 }
 

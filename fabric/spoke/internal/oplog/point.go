@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/namespace"
 )
 
 // Point is some ops that a caller can wait for. Once they have left, so have all that they come after. The zero value has none.
@@ -53,11 +54,11 @@ func (l *Log) Before(inos ...fabric.Ino) (before Point) {
 	return before
 }
 
-// UnderLocks returns the point after the ops that were made while the node had an exclusive lock.
-func (l *Log) UnderLocks() (locked Point) {
+// UnderLocks returns the point after the ops that some users have made under an exclusive lock.
+func (l *Log) UnderLocks(includes func(uid uint32) bool) (locked Point) {
 	newest := map[uint64]uint64{}
 	for p := range l.From(0) {
-		if p.LockedIn != 0 {
+		if p.LockedIn != 0 && includes(namespace.FootprintOf(p.Op).Who.UID) {
 			newest[p.Rule.Queue] = p.seq
 		}
 	}

@@ -173,7 +173,8 @@ func (cs *Changes) Enqueue(ss *Session, req *Request) (d Deferred, ok bool) {
 	if d.Result.Code != fabric.OK {
 		return d, !req.Retransmittable
 	}
-	d.Op = &oplog.Op{DeferredOp: step, Rule: req.Rule, Job: req.Job, Since: cs.env.Now(), LockedIn: cs.lockTag(), History: ss.History}
+	d.Op = &oplog.Op{DeferredOp: step, Rule: req.Rule, Job: req.Job, Since: cs.env.Now(), History: ss.History}
+	d.Op.LockedIn = cs.lockTag(req.Writer.UID)
 	ss.numbers.next++
 	ss.numbers.left--
 	if credit != nil {

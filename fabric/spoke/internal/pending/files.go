@@ -70,14 +70,14 @@ type WriteBasis struct {
 	LockedIn uint32      // as in journal.Record
 }
 
-// BeginWrite reports whether a file may still be changed. Unlike a new writer, this one need not wait for a recall.
-func (fs *Files) BeginWrite(f *dirty.File) (b WriteBasis, ok bool) {
+// BeginWrite reports whether a user may still change a file. Unlike a new writer, this one need not wait for a recall.
+func (fs *Files) BeginWrite(f *dirty.File, uid uint32) (b WriteBasis, ok bool) {
 	n := fs.names.Known(f.Ino)
 	isHeld := n.IsValid() && n.File == f && fs.names.Valid(f.Ino, rights.W)
 	if !isHeld || f.Parking() || fs.UnjournaledOp(f.Ino) != nil {
 		return b, false
 	}
-	b = WriteBasis{Attr: n.State().Attr, Iver: n.State().Iver, LockedIn: fs.lockTag()}
+	b = WriteBasis{Attr: n.State().Attr, Iver: n.State().Iver, LockedIn: fs.lockTag(uid)}
 	f.OverlayAttr(&b.Attr)
 	b.Now = max(fs.clock.Next(), b.Attr.Ctime+1)
 	return b, true

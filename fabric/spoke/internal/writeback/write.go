@@ -30,8 +30,9 @@ type Change struct {
 	Overflows bool
 	// Limited says that the access grant limits bytes, so that it needs a reservation even outside quota trees.
 	Limited bool
-	// Job makes the change. It is nil if it is unknown.
-	Job *jobs.Job
+	// User and Job make the change. Job is nil if it is unknown.
+	User uint32
+	Job  *jobs.Job
 	// Through is the open file that makes the change, or nil.
 	Through OpenFile
 }
@@ -143,7 +144,7 @@ func (w *Writer) reserveQuota(ctx context.Context, f *dirty.File, tree fabric.In
 func (w *Writer) journalWrite(f *dirty.File, c *Change, paid int64) (off int64, ch fabric.Change, ok bool, err error) {
 	f.Writing.Lock()
 	defer f.Writing.Unlock()
-	basis, ok := w.Meta.BeginWrite(f)
+	basis, ok := w.Meta.BeginWrite(f, c.User)
 	if !ok {
 		return 0, ch, false, nil
 	}
@@ -153,7 +154,7 @@ func (w *Writer) journalWrite(f *dirty.File, c *Change, paid int64) (off int64, 
 	if err := c.Job.Err(); err != nil {
 		return 0, ch, false, err
 	}
-	r := dirty.Write{Record: c.Record, Ctime: basis.Now, KillPriv: c.KillPriv, Quota: paid, Job: c.Job}
+	r := dirty.Write{Record: c.Record, Ctime: basis.Now, KillPriv: c.KillPriv, Quota: paid, User: c.User, Job: c.Job}
 	if c.Append {
 		r.Off = max(basis.Attr.Size, c.MinOff)
 	}
@@ -212,7 +213,7 @@ func (w *Writer) SetTimes(ino fabric.Ino, set fabric.SetAttr) (ch fabric.Change,
 	}
 	f.Writing.Lock()
 	defer f.Writing.Unlock()
-	basis, ok := w.Meta.BeginWrite(f)
+	basis, ok := w.Meta.BeginWrite(f, 0) // times are under no lock
 	if !ok || f.Clean() {
 		return ch, false, nil
 	}

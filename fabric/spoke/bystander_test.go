@@ -1,0 +1,92 @@
+package spoke_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/spokefs/spokefs/e2e/local"
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/storage"
+)
+
+// user returns another caller at the site, who has a directory in which the site can defer changes.
+func (s *farSite) user(dir string, uid uint32) *farSite {
+	s.t.Helper()
+	_, err := s.fs().SetAttr(s.t.Context(), s.mkdir(dir), fabric.SetAttr{Set: fabric.SetUID, UID: uid})
+	s.must(err)
+	u := *s
+	u.who.UID = uid
+	for range 3 {
+		u.make(dir+"/warm", fabric.TypeFile)
+		u.must(u.remove(dir + "/warm"))
+	}
+	u.must(u.FlushAll(s.t.Context()))
+	return &u
+}
+
+// waitsForBucket reports whether a call lasts until an unreachable bucket is back.
+func waitsForBucket(h *local.Hub, call func()) bool {
+	const outage = time.Minute
+	began := time.Now()
+	mend := time.AfterFunc(outage, func() { h.Bucket.FailPuts(nil) })
+	defer mend.Stop()
+	call()
+	return time.Since(began) >= outage
+}
+
+// stallUpload leaves a directory with a deferred op that follows a file which cannot be uploaded.
+func (s *farSite) stallUpload(h *local.Hub, dir string) {
+	h.Bucket.FailPuts(storage.ErrUnavailable)
+	s.t.Cleanup(func() { h.Bucket.FailPuts(nil) })
+	s.add(dir+"/shard", strings.Repeat("x", 2*fabric.MaxInline))
+	s.make(dir+"/marker", fabric.TypeFile)
+}
+
+func TestAnUnlockWaitsForNoOtherUsersUpload(t *testing.T) {
+	for name, bothLock := range map[string]bool{"one lock": false, "a lock each": true} {
+		t.Run(name, func(t *testing.T) {
+			lockSites(t, fabric.Policy{}, func(h *local.Hub, a, _ *farSite) {
+				alice, bob := a.user("alice", 1), a.user("bob", 2)
+				ino, l := bob.lock("bob/lock", fabric.LockFlock)
+				if bothLock {
+					alice.lock("alice/lock", fabric.LockFlock)
+				}
+				alice.stallUpload(h, "alice")
+				f := bob.open("bob/state")
+				bob.must(bob.write(f, "new"))
+				if waitsForBucket(h, func() { bob.must(bob.fs().Unlock(a.t.Context(), ino, l)) }) {
+					a.t.Error("the unlock has waited for another user's upload")
+				}
+				inode, _ := namespace.GetInode(h.State(), f.Ino())
+				if inode.Size != 3 {
+					a.t.Errorf("after the unlock, the hub has %d bytes of the holder's file, want 3", inode.Size)
+				}
+			})
+		})
+	}
+}
+
+func TestALostLockTakesOnlyTheChangesThatItCovers(t *testing.T) {
+	for holder, want := range map[uint32]string{0: "{f:old}", 1: "{f:old}", 2: "{f:old+ g:new}"} {
+		for how, back := range returns {
+			t.Run(fmt.Sprintf("uid %d/%s", holder, how), func(t *testing.T) {
+				lockSites(t, fabric.Policy{}, func(_ *local.Hub, a, b *farSite) {
+					alice := a.user("alice", 1)
+					alice.sync(alice.add("alice/f", "old"))
+					a.user("holder", holder).lock("holder/lock", fabric.LockFlock)
+					f := alice.open("alice/f")
+					alice.must(alice.write(f, "+"))
+					a.Sever()
+					alice.must(f.Close(a.t.Context()))
+					alice.add("alice/g", "new")
+					b.lock("holder/lock", fabric.LockFlock)
+					back(a)
+					b.sees("alice", want)
+				})
+			})
+		}
+	}
+}
