@@ -25,7 +25,7 @@ const (
 type Record struct {
 	Type Type
 	Ino  fabric.Ino
-	Base uint64 // the inode's change attribute when W was taken, or after the last publish
+	Base uint64 // the inode's change attribute when W was taken, or after the last publish; a Step's queue
 	Off  int64
 	Len  int64
 	Seq  uint64      // grows with each record of the journal; set by Append, except for Published and Promised

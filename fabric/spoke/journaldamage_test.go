@@ -101,3 +101,21 @@ func TestChangesAfterADamagedOneAreParked(t *testing.T) {
 		b.sees(namespace.ParkName, "{ 2}")
 	})
 }
+
+func TestADamagedChangeCostsOtherUsersNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h, data := local.NewHub(t), disk.NewMem()
+		a := &farSite{t: t, Spoke: h.On(data, "a", spoke.Config{}), who: fabric.Cred{Commit: fabric.CommitSync}}
+		b := &farSite{t: t, Spoke: h.Default("b")}
+		alice, bob := a.user("alice", 1), a.user("bob", 2)
+		alice.mkdir("alice/damaged") // these ops linger in the queues
+		alice.mkdir("alice/later")
+		bob.add("bob/later", "2")
+		flipInJournal(t, data, "damaged")
+		a.crash(100)
+		time.Sleep(expiry)
+		b.sees("alice", "{}")
+		b.sees("bob", "{later:2}")
+		b.sees(namespace.ParkName, "{{}}")
+	})
+}

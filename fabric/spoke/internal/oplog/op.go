@@ -73,8 +73,12 @@ func (p *Op) Encode() (journal.Record, []byte) {
 	data := p.Rule.Append(step)
 	head := journal.Record{Type: journal.Step, Len: int64(len(data)), LockedIn: p.LockedIn, History: p.History}
 	head.Off = int64(len(data) - len(step))
+	head.Base = p.Rule.Queue // see QueueOf
 	return head, data
 }
+
+// QueueOf returns the queue of an op whose data is damaged. The queue 0 may have any writer's ops.
+func QueueOf(r *journal.Record) uint64 { return r.Base }
 
 // Decode returns an op of an earlier process.
 func Decode(r *journal.Record, place journal.Place, data []byte) (p Op, err error) {

@@ -124,17 +124,17 @@ func (rv *replay) run(ctx context.Context, sameSession bool, listen func()) erro
 func (rv *Recoverer) readJournal() (ops []oplog.Op, todo []*recoveredFile, err error) {
 	files := map[fabric.Ino]*recoveredFile{}
 	notes := rv.Journal.TakeNotes()
-	lostOp := false
+	damaged := map[uint64]bool{} // the queues that have lost an op so far
 	err = rv.Journal.Replay(func(r journal.Record, p journal.Place) error {
 		if r.Type == journal.Step {
 			op, err := rv.readOp(&r, p)
 			if errors.Is(err, storage.ErrCorrupt) {
-				rv.Log.Error("the journal's disk has damaged a change of names; parking or skipping the later ones")
+				rv.Log.Error("the journal's disk has damaged a change of names; parking or skipping its writer's later ones")
 				rv.Journal.Free(p)
-				lostOp = true
+				damaged[oplog.QueueOf(&r)] = true
 				return nil
 			}
-			op.Skip = lostOp
+			op.Skip = damaged[0] || damaged[op.Rule.Queue]
 			ops = append(ops, op)
 			return err
 		}
@@ -146,7 +146,8 @@ func (rv *Recoverer) readJournal() (ops []oplog.Op, todo []*recoveredFile, err e
 			return nil
 		}
 		if u == nil {
-			u = &recoveredFile{Recovered: dirty.Recovered{Ino: r.Ino, Note: dirty.DecodeNote(notes[r.Seq])}, afterLostOp: lostOp}
+			u = &recoveredFile{Recovered: dirty.Recovered{Ino: r.Ino, Note: dirty.DecodeNote(notes[r.Seq])}}
+			u.afterLostOp = len(damaged) > 0
 			files[r.Ino] = u
 			todo = append(todo, u)
 		}
