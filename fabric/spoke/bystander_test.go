@@ -90,3 +90,53 @@ func TestALostLockTakesOnlyTheChangesThatItCovers(t *testing.T) {
 		}
 	}
 }
+
+func TestRemovingAnUnknownNameWaitsForNoOtherUsersUpload(t *testing.T) {
+	twoSites(t, fabric.Policy{}, func(t *testing.T, h *local.Hub, a, b *farSite) {
+		b.mkdir("other")
+		b.add("other/removed", "1")
+		b.add("other/moved", "2")
+		a.user("alice", 1).stallUpload(h, "alice")
+		waited := waitsForBucket(h, func() {
+			a.must(a.remove("other/removed"))
+			a.rename("other/moved", "other/new")
+		})
+		if waited {
+			t.Error("the changes have waited for another user's upload")
+		}
+		b.sees("other", "{new:2}")
+	})
+}
+
+// The hub has the directory without its entries, and would remove it.
+func TestRemovingAnUnknownNameFollowsTheOpsOnItsInode(t *testing.T) {
+	twoSites(t, fabric.Policy{}, func(t *testing.T, h *local.Hub, a, b *farSite) {
+		top := b.mkdir("top")
+		alice := a.user("alice", 1)
+		a.user("top/before", 1)
+		dir := a.ino("top/before")
+		b.rename("top/before", "top/between")
+		for range 100 { // the first site stops following these names
+			b.rename("top/between", "top/after")
+			b.rename("top/after", "top/between")
+		}
+		b.rename("top/between", "top/after")
+		create := func() {
+			_, _, err := alice.fs().Make(t.Context(), dir, "f", fabric.NodeSpec{Type: fabric.TypeFile})
+			alice.must(err)
+		}
+		for range 3 {
+			create()
+			_, err := alice.fs().Remove(t.Context(), dir, "f", fabric.RemoveFile, fabric.Cond{})
+			alice.must(err)
+		}
+		alice.must(alice.FlushAll(t.Context()))
+		alice.stallUpload(h, "alice")
+		create()
+		var err error
+		waited := waitsForBucket(h, func() { _, err = a.fs().Remove(t.Context(), top, "after", fabric.RemoveDir, fabric.Cond{}) })
+		if !waited || fabric.CodeOf(err) != fabric.NotEmpty {
+			t.Errorf("the removal has waited: %v, and returned %v; want it to wait and return %v", waited, err, fabric.NotEmpty)
+		}
+	})
+}

@@ -28,14 +28,13 @@ func (cmd *Command) AwaitTurn() error {
 	c := cmd.ss.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	inos, known := c.names.Touched(cmd.flight)
+	inos := c.names.Touched(cmd.flight, c.ops.Inodes())
 	for _, op := range cmd.ops {
-		more, ok := dependencies(op)
+		more, known := dependencies(op)
+		if !known {
+			return c.awaitOpsLocked(cmd.ss.Ctx, c.ops.All())
+		}
 		inos = append(inos, more...)
-		known = known && ok
-	}
-	if !known {
-		return c.awaitOpsLocked(cmd.ss.Ctx, c.ops.All())
 	}
 	return c.awaitOpsLocked(cmd.ss.Ctx, c.ops.Before(inos...))
 }

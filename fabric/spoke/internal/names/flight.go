@@ -1,10 +1,12 @@
 package names
 
 import (
+	"iter"
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 )
 
@@ -98,17 +100,38 @@ func (t *Table) FinishFlight(ss *Session, f *Flight, results []namespace.OpResul
 	}
 }
 
-// Touched returns the inodes whose names or attributes a command may change. ok is false if it may also remove one that is unknown.
-func (t *Table) Touched(f *Flight) (inos []fabric.Ino, ok bool) {
+// Touched returns the inodes whose names or attributes a command may change. The command may remove a name that is not
+// cached, so it also returns those of some candidates that may have such a name.
+func (t *Table) Touched(f *Flight, candidates iter.Seq[fabric.Ino]) (inos []fabric.Ino) {
 	inos = slices.Clone(f.attrs)
 	for _, at := range f.names {
 		inos = append(inos, at.Dir)
-		d := t.Dir(at.Dir)
-		if f.unlinks && !d.Knows(at.Name) {
-			return nil, false
+		if !f.unlinks || t.Dir(at.Dir).Knows(at.Name) {
+			continue
+		}
+		for ino := range candidates {
+			if t.mayHaveName(ino, at) {
+				inos = append(inos, ino)
+			}
 		}
 	}
-	return inos, true
+	return inos
+}
+
+// mayHaveName reports whether an inode may have a name. It returns false only under W, which keeps other nodes from giving it one.
+func (t *Table) mayHaveName(ino fabric.Ino, at Name) bool {
+	n := t.inodes[ino]
+	switch {
+	case !n.IsValid() || !t.Valid(ino, rights.W):
+		return true
+	case n.state.Nlink == 0 || n.IsDir() && n.state.Parent != at.Dir:
+		return false
+	case !n.IsDir() && n.state.Nlink > 1:
+		return true
+	}
+	last, cached := t.Name(n.parent, n.name)
+	isElsewhere := cached && last.Ino == ino
+	return !isElsewhere
 }
 
 // MayBeChanging reports whether a command in flight may change any of some inodes.
