@@ -75,7 +75,7 @@ type staged struct {
 // the log instead, which reports the error if the disk is to blame.
 func (j *Journal) stageLocked(r *Record, data []byte, mayOverflow bool) staged {
 	n := int64(headLen + len(data))
-	if j.resumeLocked() != nil || !j.hasRoomLocked(n, mayOverflow) {
+	if j.resumeLocked() != nil || !j.hasRoomLocked(r, n, mayOverflow) {
 		return staged{}
 	}
 	s, err := j.segmentForLocked(n)

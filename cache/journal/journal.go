@@ -207,7 +207,7 @@ func (j *Journal) appendLocked(r Record, data []byte, sums blockSums, mayOverflo
 	counts := !isMeta(&r) && !isNote(&r)
 	if counts {
 		var ok bool
-		if overflows, ok = j.chargeLocked(n, mayOverflow); !ok {
+		if overflows, ok = j.chargeLocked(&r, n, mayOverflow); !ok {
 			return Place{}, 0, ErrFull
 		}
 	}

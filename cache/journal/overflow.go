@@ -33,10 +33,24 @@ func (j *Journal) measureRoom() int64 {
 // overflowFrom is the size from which on records overflow if they may.
 func (j *Journal) overflowFrom() int64 { return j.cfg.Quota / 8 }
 
-// chargeLocked counts n bytes against the quota or as overflow, and reports whether either had room.
-func (j *Journal) chargeLocked(n int64, mayOverflow bool) (overflows, ok bool) {
+// smallFile is up to which offset a Write may use all of the quota.
+const smallFile = 1 << 20
+
+// spareFor returns the part of the quota that a record must leave free. Otherwise one large file could make all other writers
+// wait for its upload.
+func (j *Journal) spareFor(r *Record) int64 {
+	if r.Type != Write || r.Off < smallFile || j.live.Load() == 0 {
+		return 0
+	}
+	return j.cfg.Quota / 16
+}
+
+// chargeLocked counts the n bytes of a record against the quota or as overflow, and reports whether either had room.
+func (j *Journal) chargeLocked(r *Record, n int64, mayOverflow bool) (overflows, ok bool) {
 	early := mayOverflow && j.live.Load() >= j.overflowFrom()
-	if !early && j.live.Load()-j.overflow+n <= j.cfg.Quota && j.share.take(n) {
+	spare := j.spareFor(r)
+	if !early && j.live.Load()-j.overflow+n+spare <= j.cfg.Quota && j.share.take(n+spare) {
+		j.share.give(spare)
 		return false, true
 	}
 	if mayOverflow {
@@ -46,8 +60,8 @@ func (j *Journal) chargeLocked(n int64, mayOverflow bool) (overflows, ok bool) {
 }
 
 // hasRoomLocked reports whether chargeLocked would succeed now.
-func (j *Journal) hasRoomLocked(n int64, mayOverflow bool) bool {
-	overflows, ok := j.chargeLocked(n, mayOverflow)
+func (j *Journal) hasRoomLocked(r *Record, n int64, mayOverflow bool) bool {
+	overflows, ok := j.chargeLocked(r, n, mayOverflow)
 	if ok {
 		j.refundLocked(n, overflows)
 	}

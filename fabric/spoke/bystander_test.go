@@ -4,11 +4,14 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/e2e/local"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -138,5 +141,32 @@ func TestRemovingAnUnknownNameFollowsTheOpsOnItsInode(t *testing.T) {
 		if !waited || fabric.CodeOf(err) != fabric.NotEmpty {
 			t.Errorf("the removal has waited: %v, and returned %v; want it to wait and return %v", waited, err, fabric.NotEmpty)
 		}
+	})
+}
+
+func TestALargeFileLeavesRoomInTheJournalForOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const quota = 4 << 20
+		h := local.NewHub(t)
+		h.Journal = journal.Config{Quota: quota, Segment: quota / 4}
+		a := &farSite{t: t, who: fabric.Cred{Commit: fabric.CommitSync}}
+		a.Spoke, a.Link = h.Far("a", spoke.Config{}, rtt)
+		alice, bob := a.user("alice", 1), a.user("bob", 2)
+		large := alice.open("alice/large")
+		h.Bucket.FailPuts(storage.ErrUnavailable)
+		written := make(chan error)
+		go func() {
+			var err error
+			for n := 0; n < quota && err == nil; n += 4096 {
+				err = alice.write(large, strings.Repeat("x", 4096))
+			}
+			written <- err
+		}()
+		time.Sleep(time.Second)
+		if waitsForBucket(h, func() { bob.sync(bob.add("bob/small", strings.Repeat("y", 8192))) }) {
+			t.Error("a small file has waited for another user's upload")
+		}
+		h.Bucket.FailPuts(nil)
+		alice.must(<-written)
 	})
 }
