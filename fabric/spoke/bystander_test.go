@@ -30,6 +30,16 @@ func (s *farSite) user(dir string, uid uint32) *farSite {
 	return &u
 }
 
+// flock takes an exclusive lock as a mount does: as root, through the user's open file.
+func (s *farSite) flock(p string) (fabric.Ino, fabric.Lock) {
+	s.t.Helper()
+	f, root := s.open(p), *s
+	root.who.UID = 0
+	l := fabric.Lock{Kind: fabric.LockFlock, Exclusive: true, End: fabric.LockEnd, Owner: 1, File: f}
+	s.must(root.fs().TryLock(s.t.Context(), f.Ino(), l))
+	return f.Ino(), l
+}
+
 // waitsForBucket reports whether a call lasts until an unreachable bucket is back.
 func waitsForBucket(h *local.Hub, call func()) bool {
 	const outage = time.Minute
@@ -53,9 +63,9 @@ func TestAnUnlockWaitsForNoOtherUsersUpload(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			lockSites(t, fabric.Policy{}, func(h *local.Hub, a, _ *farSite) {
 				alice, bob := a.user("alice", 1), a.user("bob", 2)
-				ino, l := bob.lock("bob/lock", fabric.LockFlock)
+				ino, l := bob.flock("bob/lock")
 				if bothLock {
-					alice.lock("alice/lock", fabric.LockFlock)
+					alice.flock("alice/lock")
 				}
 				alice.stallUpload(h, "alice")
 				f := bob.open("bob/state")
@@ -79,7 +89,7 @@ func TestALostLockTakesOnlyTheChangesThatItCovers(t *testing.T) {
 				lockSites(t, fabric.Policy{}, func(_ *local.Hub, a, b *farSite) {
 					alice := a.user("alice", 1)
 					alice.sync(alice.add("alice/f", "old"))
-					a.user("holder", holder).lock("holder/lock", fabric.LockFlock)
+					a.user("holder", holder).flock("holder/lock")
 					f := alice.open("alice/f")
 					alice.must(alice.write(f, "+"))
 					a.Sever()

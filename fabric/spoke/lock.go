@@ -31,6 +31,7 @@ func (v *view) lockRequest(ino fabric.Ino, l fabric.Lock, through *handle, group
 	// A lock on the root is a claim on the portal, which lasts as long as its mount.
 	r := locks.Request{Ino: ino, Lock: l, Guards: ino != v.p.root, User: v.who.UID}
 	if through != nil {
+		r.User = through.v.who.UID // a mount takes all locks as root
 		r.FileLost = &through.lockLost
 		r.Holder = func() locktable.Holder {
 			return locktable.Holder{Writers: through.v.writerFence(), Closed: &through.closed, Group: group}
