@@ -9,6 +9,33 @@ import (
 	"github.com/spokefs/spokefs/internal/base/testenv"
 )
 
+// After a lost lock, each new file's writes are parked apart from its name.
+func TestParkedContentReplacesTheEmptyFileThatItHasLeft(t *testing.T) {
+	testenv.Long(t)
+	sh := mountedShell(t)
+	must(t, os.MkdirAll(sh.dir+"/mnt/.spokefs-parked/1-sub", 0o755))
+	must(t, os.MkdirAll(sh.dir+"/mnt/run", 0o755))
+	for _, empty := range []string{"run/in-place", ".spokefs-parked/2-named", ".spokefs-parked/1-sub/inside"} {
+		sh.write("mnt/"+empty, "")
+	}
+	originals := map[string]string{"1-sub": "sub", "2-named": "named"}
+	for name, original := range map[string]string{"3": "in-place", "4": "named", "5": "sub/inside"} {
+		sh.write("mnt/.spokefs-parked/"+name, "content of "+original)
+		originals[name] = original
+	}
+	for name, original := range originals {
+		must(t, unix.Setxattr(sh.dir+"/mnt/.spokefs-parked/"+name, "user.spokefs.parked.path", []byte("/run/"+original), 0))
+	}
+	_, err := unix.Getxattr(sh.dir+"/mnt", "user.spokefs.published", nil)
+	must(t, err)
+
+	sh.run("parked data:/run --put-back")
+	for _, name := range []string{"in-place", "named", "sub/inside"} {
+		sh.says("cat data:/run/"+name, "content of "+name)
+	}
+	sh.says("parked data", "nothing is parked")
+}
+
 func TestAParkedTreeGoesBackWholeOrNotAtAll(t *testing.T) {
 	testenv.Long(t)
 	sh := mountedShell(t)

@@ -65,12 +65,16 @@ func chooseParked(all []admin.ParkedFile, top string) (chosen []admin.ParkedFile
 	if len(chosen) == 0 {
 		return nil, refuse(fabric.NotExist, "no parked file belongs there")
 	}
-	slices.SortFunc(chosen, func(a, b admin.ParkedFile) int { return cmp.Compare(a.OriginalPath, b.OriginalPath) })
+	// A new file's name and its writes can be parked apart. The empty file then goes first, and the other replaces it.
+	slices.SortFunc(chosen, func(a, b admin.ParkedFile) int {
+		return cmp.Or(cmp.Compare(a.OriginalPath, b.OriginalPath), cmp.Compare(a.Size, b.Size))
+	})
 	for i, f := range chosen {
 		if f.Incomplete {
 			return nil, refuse(fabric.Precondition, "%s is incomplete; to go on without it, remove %s", f.OriginalPath, f.Path)
 		}
-		if i > 0 && chosen[i-1].OriginalPath == f.OriginalPath {
+		isTwin := i > 0 && chosen[i-1].OriginalPath == f.OriginalPath
+		if isTwin && (chosen[i-1].Size > 0 || f.Size == 0) {
 			return nil, refuse(fabric.Precondition, "%s was parked twice; remove %s or %s", f.OriginalPath, chosen[i-1].Path, f.Path)
 		}
 	}
