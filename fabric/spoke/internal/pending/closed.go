@@ -18,13 +18,17 @@ import (
 const NoWindow = math.MaxInt64
 
 // Close makes a writer's later changes follow a file's present content, if the writer's closed files then have at most window
-// bytes left to upload. Otherwise it returns the versions that must be published first, which may end with the file's own.
+// bytes left to upload. Otherwise it returns the versions that must be published before the next call, which may be the file's own.
 func (fs *Files) Close(who order.Writer, ino fabric.Ino, window int64) (first []order.Version) {
 	v, ok := fs.orderedVersion(ino)
 	switch {
 	case !ok:
 		return nil
 	case v.Bytes > window:
+		// Changes wait for the closed files with a directory locked, so this upload must not take the link from those.
+		if closed := fs.closed.Pending(who, ino); len(closed) > 0 {
+			return closed
+		}
 		return []order.Version{v}
 	case fs.closed.State(who, ino).Bytes > window-v.Bytes:
 		return order.Excess(fs.closed.Pending(who, ino), window-v.Bytes)

@@ -141,3 +141,18 @@ func TestALostFileTakesOnlyTheOpsThatFollowIt(t *testing.T) {
 		t.Errorf("%d ops are queued, want 2", got)
 	}
 }
+
+func TestAFileBeyondTheWindowIsUploadedAfterTheClosedOnes(t *testing.T) {
+	const window, earlier = 1 << 10, shard + 1
+	b := newBench(t)
+	b.closed.Close(alice, order.Version{Ino: earlier, Seq: 1, Bytes: 1})
+	f := b.Files.Ensure(b.names.Known(shard))
+	b.Files.FinishWrite(f, &dirty.Write{Record: journal.Record{Type: journal.Write, Ino: shard, Len: 2 * window, Seq: 2}})
+	for _, want := range []fabric.Ino{earlier, shard} {
+		first := b.Files.Close(alice, shard, window)
+		if len(first) != 1 || first[0].Ino != want {
+			t.Fatalf("the close waits for %v, want the inode %d", first, want)
+		}
+		b.closed.Settle(want, first[0].Seq)
+	}
+}
