@@ -42,7 +42,16 @@ func TestSimWriters(t *testing.T) {
 	runWriterSeeds(t, first, count)
 }
 
-func runWriterSeeds(t *testing.T, first, count uint64) {
+// TestSimCrashesWithoutABucket takes the variables of TestSim.
+func TestSimCrashesWithoutABucket(t *testing.T) {
+	testenv.Long(t)
+	first, count := chosenSeeds(40)
+	runTroubles(t, first, count, []trouble{{"a crash while the bucket is down", (*writers).crashWithoutBucket}})
+}
+
+func runWriterSeeds(t *testing.T, first, count uint64) { runTroubles(t, first, count, troubles) }
+
+func runTroubles(t *testing.T, first, count uint64, troubles []trouble) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	for seed := first; seed < first+count; seed++ {
 		t.Run(fmt.Sprint("seed_", seed), func(t *testing.T) {
@@ -183,6 +192,42 @@ func (w *writers) withoutBucket(fail func(bool)) {
 		}
 		cancel()
 	}
+}
+
+// crashWithoutBucket checks that the node serves again while changes of its last run wait for the bucket, and loses none of them.
+func (w *writers) crashWithoutBucket() {
+	for _, l := range w.all() {
+		l.mayFail = true
+	}
+	w.hubs.bucket.set(true)
+	w.wait(8 * time.Second)
+	n := w.nodes[0]
+	n.crash(w.rng, false)
+	keepsSession := w.rng.IntN(2) == 0
+	if !keepsSession {
+		pause(w.ctx, 2*rights.DefaultLease)
+	}
+	mend := time.AfterFunc(time.Minute, func() { w.hubs.bucket.set(false) })
+	n.restart(w.rng)
+	mayPark := w.writeBack == durableAtSpoke // synced writes to a removed file, and a start waits for what it parks
+	if waited := !mend.Stop(); waited && !mayPark {
+		w.t.Error("the node has waited for the bucket to start")
+	}
+	if keepsSession {
+		other := w.jobAt(1, 0)
+		w.working.Go(func() {
+			for range other.fs.ReadDir(w.ctx, w.victim.ino, fabric.Pos{}) {
+			}
+		})
+	}
+	next := w.newWorker("next", 2, 1000)
+	end := make(chan struct{})
+	w.working.Go(func() { next.work(end) })
+	earlier := w.bystander
+	w.bystander = next
+	w.withoutBucket(w.hubs.bucket.set)
+	w.bystander = earlier
+	close(end)
 }
 
 func (w *writers) suffer(t trouble) {

@@ -3,6 +3,7 @@ package spoke_test
 import (
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -179,4 +180,43 @@ func TestALargeFileLeavesRoomInTheJournalForOthers(t *testing.T) {
 		h.Bucket.FailPuts(nil)
 		alice.must(<-written)
 	})
+}
+
+func TestARestartWaitsForNoUploadThatIsStuck(t *testing.T) {
+	for name, wait := range map[string]time.Duration{"in the same session": 0, "in a new session": expiry} {
+		t.Run(name, func(t *testing.T) {
+			twoSites(t, fabric.Policy{}, func(t *testing.T, h *local.Hub, a, b *farSite) {
+				alice, bob := a.user("alice", 1), a.user("bob", 2)
+				a.user("old", 1).sync(alice.add("old/checkpoint", "old"))
+				alice.stallUpload(h, "alice")
+				alice.must(alice.write(alice.open("alice/open"), "log"))
+				bob.add("bob/before", "1")
+				if wait > 0 {
+					a.Sever()
+					b.sees("old", "{checkpoint:old}")
+					b.mkdir("old/taken")
+				}
+				waited := waitsForBucket(h, func() {
+					a.crash(100)
+					bob.sync(bob.add("bob/after", "2"))
+					b.sees("bob", "{after:2 before:1}")
+				})
+				if waited {
+					t.Fatal("another user has waited for the upload")
+				}
+				want := "{marker: open:log shard:" + strings.Repeat("x", 100) + "}"
+				var readers sync.WaitGroup
+				readers.Go(func() { alice.sees("alice", want) })
+				if wait == 0 {
+					readers.Go(func() { b.sees("alice", want) })
+				}
+				if !waitsForBucket(h, func() { alice.must(alice.remove("old/checkpoint")) }) {
+					t.Error("the removal has overtaken the changes of the last run")
+				}
+				readers.Wait()
+				b.sees("alice", want)
+				b.sees(namespace.ParkName, "<not exist>")
+			})
+		})
+	}
 }

@@ -39,6 +39,13 @@ func (r *Replay) AwaitOps(ctx context.Context) error {
 	return nil
 }
 
+// LeaveToBackground is pending.Changes.LeaveToBackground.
+func (r *Replay) LeaveToBackground(files map[fabric.Ino]*dirty.Recovered, hasBase func(*dirty.Recovered) bool) ([]fabric.Ino, bool) {
+	r.c.mu.Lock()
+	defer r.c.mu.Unlock()
+	return r.c.changes.LeaveToBackground(files, r.Loaded, hasBase)
+}
+
 // KeepMarkers records that the hub may have markers for files whose writes are yet to be loaded.
 func (r *Replay) KeepMarkers(inos []fabric.Ino) {
 	r.c.mu.Lock()
@@ -75,8 +82,8 @@ func (r *Replay) Load(f *dirty.File, u *dirty.Recovered) {
 	r.c.files.Load(f, u)
 }
 
-// Drop records that the recovered writes to a file will never be loaded.
-func (r *Replay) Drop(ino fabric.Ino) {
+// EndFile records that Load will not be called for a file.
+func (r *Replay) EndFile(ino fabric.Ino) {
 	r.c.mu.Lock()
 	defer r.c.mu.Unlock()
 	r.c.files.EndReplay(ino)

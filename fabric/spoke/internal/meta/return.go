@@ -91,8 +91,11 @@ func (r *Return) Invalidated() {
 
 func (r *Return) stopUsingLocked() {
 	c, ino := r.ss.c, r.Ack.Ino
-	if r.Had&rights.W != 0 {
+	hadW := r.Had&rights.W != 0
+	if hadW {
 		r.ss.stepLocked(rights.Stopped{Ino: ino})
+	}
+	if hadW || c.changes.HasInheritedChanges(r.ss.state, ino) {
 		r.Stage = Flushing
 		r.Ops = c.ops.Before(ino)
 		if n := c.names.Known(ino); n != nil {
@@ -100,6 +103,10 @@ func (r *Return) stopUsingLocked() {
 		}
 		return
 	}
+	r.answerWithoutWLocked()
+}
+
+func (r *Return) answerWithoutWLocked() {
 	if r.Recall.Kind == rights.Shared {
 		r.Ack.Kept = r.Had
 	}
@@ -133,6 +140,10 @@ func (r *Return) Flushed() error {
 		if err := c.mu.Wait(r.ss.Ctx, c.env); err != nil {
 			return err
 		}
+	}
+	if r.Had&rights.W == 0 { // the changes were those of an earlier process
+		r.answerWithoutWLocked()
+		return nil
 	}
 	if r.Recall.Kind == rights.Shared {
 		r.Ack.Kept = rights.R

@@ -34,6 +34,7 @@ type Tracker struct {
 	writers   map[Writer]*writer
 	busy      map[*writer]bool     // those with a pending version
 	recovered map[fabric.Ino]owned // what an earlier process has left
+	lastOps   map[uint64]uint64    // likewise, the newest deferred op of each queue
 	released  []fabric.Ino         // see TakeReleased
 }
 
@@ -73,6 +74,7 @@ func (t *Tracker) writer(who Writer) *writer {
 		maps.DeleteFunc(t.writers, func(_ Writer, w *writer) bool { return !t.busy[w] })
 	}
 	w := &writer{who: who, pending: map[fabric.Ino]Version{}, unfollowed: map[fabric.Ino]Version{}, round: map[fabric.Ino]Version{}}
+	w.lastOp = t.lastOps[who.ID()]
 	t.writers[who] = w
 	for _, file := range t.recovered {
 		if file.uid == who.UID && who.Commit != fabric.CommitHub {
@@ -98,6 +100,16 @@ func (t *Tracker) Recover(owner uint32, v Version) {
 		t.recovered = map[fabric.Ino]owned{}
 	}
 	t.recovered[v.Ino] = owned{v, owner}
+}
+
+// RecoverOp records a deferred op of an earlier process, which its writer's changes follow. Call it before any writer is used.
+func (t *Tracker) RecoverOp(queue, op uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.lastOps == nil {
+		t.lastOps = map[uint64]uint64{}
+	}
+	t.lastOps[queue] = op
 }
 
 func (t *Tracker) add(w *writer, v Version) {

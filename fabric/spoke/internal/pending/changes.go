@@ -31,7 +31,7 @@ type Changes struct {
 // Refusal returns why the hub has refused the last batch, or nil. Whoever waits for deferred ops fails with it.
 func (cs *Changes) Refusal() error { return cs.refusal }
 
-// BeginServing records that the hub has all ops of earlier processes.
+// BeginServing records that the replay is over.
 func (cs *Changes) BeginServing() { cs.began = cs.env.Now() }
 
 // Stop sends all further changes to the hub, so that the queues stay empty once they have drained.

@@ -74,7 +74,8 @@ type Session struct {
 	Number  uint64 // counts the sessions of this process
 	Tag     uint32 // identifies the session in the journal
 
-	numbers numberRange
+	numbers    numberRange
+	inheritedW map[fabric.Ino]bool // see Changes.HasInheritedChanges
 }
 
 // New returns an empty Set, which needs SetSession.

@@ -1,6 +1,8 @@
 package pending
 
 import (
+	"slices"
+
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
@@ -12,6 +14,7 @@ import (
 // and the hub compares their versions, as it does after a lost session.
 func (cs *Changes) RecoverOps(ops []oplog.Op, files map[fabric.Ino]*dirty.Recovered) (loaded []order.Version) {
 	for _, p := range ops {
+		p.Since = cs.env.Now()
 		cs.ops.Recover(p)
 	}
 	cs.losses.inheritOps()
@@ -33,6 +36,55 @@ func (cs *Changes) RecoverOps(ops []oplog.Op, files map[fabric.Ino]*dirty.Recove
 		}
 	}
 	return loaded
+}
+
+// LeaveToBackground lets the node serve while recovered ops and their files wait for uploads, as it does after a lost session. It
+// loads the other files that those ops touch, and returns all unpublished files. followed is the result of RecoverOps.
+//
+// ok is false, and nothing has changed, if an op or a file needs the replay: it waits for no upload, relies on dirty markers, or
+// has no known base.
+func (cs *Changes) LeaveToBackground(
+	files map[fabric.Ino]*dirty.Recovered, followed []order.Version, hasBase func(*dirty.Recovered) bool,
+) (loaded []fabric.Ino, ok bool) {
+	for p := range cs.ops.From(0) {
+		if !p.Hindered() || p.Marked || p.Rule.UndoLog != 0 || p.Rule.Queue == 0 {
+			return nil, false
+		}
+	}
+	var touched []*dirty.Recovered
+	for ino := range cs.ops.Inodes() {
+		if u := files[ino]; u != nil && !slices.ContainsFunc(followed, func(v order.Version) bool { return v.Ino == ino }) {
+			touched = append(touched, u)
+		}
+	}
+	if slices.ContainsFunc(touched, func(u *dirty.Recovered) bool { return !hasBase(u) }) {
+		return nil, false
+	}
+	for _, u := range touched {
+		cs.files.adopt(dirty.FromJournal(u, int64(cs.cfg.UploadBatch), cs.env.Now()))
+	}
+	cs.files.ForgetUnloaded()
+	cs.sess.inheritedW = map[fabric.Ino]bool{}
+	for ino := range cs.ops.Inodes() {
+		cs.sess.inheritedW[ino] = true
+	}
+	for p := range cs.ops.From(0) {
+		cs.closed.RecoverOp(p.Rule.Queue, p.Seq())
+	}
+	for ino, n := range cs.files.unpublished {
+		cs.sess.inheritedW[ino] = true
+		loaded = append(loaded, ino)
+		if v, unpublished := n.File.Newest(); unpublished {
+			cs.closed.Recover(files[ino].Note.Access.UID, v)
+		}
+	}
+	return loaded, true
+}
+
+// HasInheritedChanges reports whether the hub lacks changes of an inode that an earlier process has made under W. The hub may still
+// count that W for the session, although this process has never had it.
+func (cs *Changes) HasInheritedChanges(ss *Session, ino fabric.Ino) bool {
+	return ss.inheritedW[ino] && (cs.hasOps(ino) || cs.files.Has(ino))
 }
 
 // ForgetUnloaded records that the hub has the ops of RecoverOps.

@@ -89,6 +89,8 @@ func (rv *Recoverer) Replay(ctx context.Context, sameSession bool, listen func()
 type replay struct {
 	*Recoverer
 	steps *meta.Replay // set by replayOps
+	// background has the files that replayOps has left to the flusher, because they or their ops wait for an upload.
+	background []fabric.Ino
 }
 
 func (rv *replay) run(ctx context.Context, sameSession bool, listen func()) error {
@@ -188,23 +190,56 @@ func (rv *replay) replayOps(ctx context.Context, ops []oplog.Op, files []*recove
 	rv.steps = rv.Meta.BeginReplay(ops, byIno)
 	loaded := rv.steps.Loaded
 	rv.Files.FlushFollowed(rv.steps.Flush)
-	if err := rv.steps.AwaitOps(ctx); err != nil {
+	if err := rv.awaitOpsOrStall(ctx, byIno); err != nil {
 		return nil, err
-	}
-	if err := rv.Files.AwaitPublished(ctx, loaded); err != nil {
-		// The ops are gone by now, so the next start recovers these files like any other.
-		return nil, &fabric.Error{Op: "publish", Code: fabric.Unavailable, Err: err}
 	}
 	for _, v := range loaded {
 		delete(byIno, v.Ino)
 	}
+	for _, ino := range rv.background {
+		delete(byIno, ino)
+	}
 	return slices.DeleteFunc(files, func(u *recoveredFile) bool { return byIno[u.Ino] == nil }), nil
 }
 
+// uploadPatience is how long a start waits for the uploads that recovered ops follow. They take about order.Lag, unless the bucket
+// is full or down. Then one writer's upload must not keep the node from all others.
+const uploadPatience = 5 * time.Second
+
+// awaitOpsOrStall returns once the hub has the recovered ops and their files, or once the node can serve without them.
+func (rv *replay) awaitOpsOrStall(ctx context.Context, files map[fabric.Ino]*dirty.Recovered) error {
+	for {
+		patient, cancel := context.WithTimeout(ctx, uploadPatience)
+		err := rv.awaitOpsAndFiles(patient)
+		stalled := err != nil && patient.Err() != nil && ctx.Err() == nil
+		cancel()
+		if !stalled {
+			return err
+		}
+		hasBase := func(u *dirty.Recovered) bool { return u.Note != nil && !rv.restoredSince(u) }
+		if left, ok := rv.steps.LeaveToBackground(files, hasBase); ok {
+			rv.Log.Warn("serving before the hub has all changes of the last run, which wait for uploads", "files", len(left))
+			rv.background = left
+			return nil
+		}
+	}
+}
+
+func (rv *replay) awaitOpsAndFiles(ctx context.Context) error {
+	if err := rv.steps.AwaitOps(ctx); err != nil {
+		return err
+	}
+	if err := rv.Files.AwaitPublished(ctx, rv.steps.Loaded); err != nil {
+		// The ops are gone by now, so the next start recovers these files like any other.
+		return &fabric.Error{Op: "publish", Code: fabric.Unavailable, Err: err}
+	}
+	return nil
+}
+
 // releaseOldClaims releases the inode reservations of earlier processes, and their dirty markers except for files that have writes
-// in the journal. Call it once the hub has their deferred ops.
+// in the journal. Call it after replayOps.
 func (rv *replay) releaseOldClaims(ctx context.Context, todo []*recoveredFile) error {
-	var written []fabric.Ino
+	written := slices.Clone(rv.background)
 	for _, u := range todo {
 		written = append(written, u.Ino)
 	}
@@ -220,6 +255,12 @@ func (rv *replay) releaseOldClaims(ctx context.Context, todo []*recoveredFile) e
 		if res.Number > 0 {
 			rv.steps.KeepMarkers(op.Keep)
 		}
+	}
+	for _, ino := range rv.background {
+		rv.steps.EndFile(ino)
+	}
+	if len(rv.background) > 0 { // queued creates may still need their reservations
+		return nil
 	}
 	_, err := rv.Hub.SendRepeatable(ctx, 0, &namespace.ReserveInodes{})
 	return err
@@ -282,7 +323,7 @@ func (rv *replay) publishOrPark(ctx context.Context, u *recoveredFile) error {
 		switch code := fabric.CodeOf(err); {
 		case code == fabric.Stale && mayBeDropped: // removed meanwhile, and nobody had it open
 			rv.Journal.Free(u.Places...)
-			rv.steps.Drop(u.Ino)
+			rv.steps.EndFile(u.Ino)
 			return nil
 		case code == fabric.Held, code == fabric.Stale, code == fabric.Denied:
 			return rv.parkWithoutW(ctx, u)
