@@ -330,6 +330,28 @@ func TestTheHubNamesTheNodeThatKeepsAFile(t *testing.T) {
 	})
 }
 
+// Each recall ends the node's session after half a minute, so no call hangs for a whole one.
+func TestANodeThatAnswersNoRecallsIsReported(t *testing.T) {
+	for _, refused := range []string{"events", "ack"} {
+		calm(t, 2, spoke.Config{}, func(t *testing.T, w *world, sites []fabric.FS) {
+			end := refuseCalls(refused)(w, w.nodes[0])
+			for began := time.Now(); time.Since(began) < noticeTime; pause(w.ctx, time.Second) {
+				_ = fsutil.ReadFile(w.ctx, sites[0], "f", io.Discard) // it only takes a right
+				w.must(fsutil.ReplaceFile(w.ctx, sites[1], "f", strings.NewReader("text")))
+			}
+			named := cause{"RequestsStalled", "node spoke0/1 to answer recalls"}.isNamedBy
+			if found := w.findingsFor(w.nodes[1]); !slices.ContainsFunc(found, named) {
+				t.Errorf("without %s: %v", refused, summaries(found))
+			}
+			end()
+			pause(w.ctx, 2*noticeTime)
+			if found := w.findingsFor(w.nodes[1]); slices.ContainsFunc(found, named) || len(w.wrong) > 0 {
+				t.Errorf("with %s again: %v %v", refused, summaries(found), w.wrong)
+			}
+		})
+	}
+}
+
 // Each call gives up on a frozen kernel after ten seconds, so none hangs for a minute.
 func TestAFrozenKernelIsReported(t *testing.T) {
 	calm(t, 1, spoke.Config{}, func(t *testing.T, w *world, sites []fabric.FS) {

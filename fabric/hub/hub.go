@@ -181,6 +181,7 @@ type Namespace struct {
 	keptLocks    map[fabric.Ino][]keptLock
 	counts       Counts
 	ended        endedSessions
+	unanswering  map[string]unansweredRun // by node
 }
 
 // pendingEffects holds the table's effects that need I/O, which cannot be done under Namespace.mu.
@@ -218,6 +219,7 @@ func (n *Namespace) resetLocked() {
 	n.highest = 0
 	n.snapshotDirs.known = nil
 	n.lateSnapshot = lateSnapshot{}
+	n.unanswering = map[string]unansweredRun{}
 	n.lockQueues = map[fabric.Ino][]*lockWait{}
 	n.keptLocks = map[fabric.Ino][]keptLock{}
 }
@@ -355,6 +357,8 @@ type Status struct {
 	ExpiredNodes []string
 	// DuplicateNodes run on two machines, of which one was refused lately.
 	DuplicateNodes []string
+	// Unanswering has the nodes that reach the hub but do not answer its recalls, and for how long that has gone on.
+	Unanswering map[string]time.Duration
 	// SnapshotDelay is how long a scheduled snapshot has been due, and SnapshotProblem says why.
 	SnapshotDelay   time.Duration
 	SnapshotProblem string
@@ -380,6 +384,7 @@ func (n *Namespace) Status() Status {
 	defer n.mu.Unlock()
 	st := Status{Rights: n.table.Stats(), Counts: n.counts, Creating: len(n.creations), ExpiredNodes: n.expiredNodesLocked()}
 	st.DuplicateNodes = n.duplicatesLocked()
+	st.Unanswering = n.unansweringLocked()
 	if late := n.lateSnapshot; late.why != nil && n.term != 0 {
 		st.SnapshotDelay = n.deps.Boot().Sub(late.since)
 		st.SnapshotProblem = late.why.Error()

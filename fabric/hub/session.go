@@ -106,6 +106,9 @@ func (s *Session) Renew(ctx context.Context, dropped fabric.Term, open []fabric.
 	s.used = s.used || dropped != 0
 	n.stepLocked(rights.Renewed{Session: s.id, Epoch: s.epoch, Dropped: dropped, Open: open})
 	e := n.lease
+	if n.table.HasOverdueRecall(s.id) {
+		n.noteUnansweringLocked(s.node)
+	}
 	n.mu.Unlock()
 	if e.Code != fabric.OK {
 		return rights.Lease{}, e.Code

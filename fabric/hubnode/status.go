@@ -107,7 +107,7 @@ func (h *Hub) describe(n *admin.Namespace, listHeld bool) []admin.Waiting {
 	if listHeld {
 		n.Held = trees.HeldIn(v)
 	}
-	return recallWaits(n.Name, engine.Sessions)
+	return append(recallWaits(n.Name, engine.Sessions), unansweredWaits(n.Name, engine.Unanswering)...)
 }
 
 // recallWaits names the nodes that have kept others waiting for over a second. A waiting spoke cannot tell which node that is.
@@ -119,6 +119,17 @@ func recallWaits(ns string, sessions []hub.SessionStatus) (all []admin.Waiting) 
 				Count: s.AwaitedRecalls, Longest: s.LongestRecall, Stalled: s.LongestRecall,
 			})
 		}
+	}
+	return all
+}
+
+// unansweredWaits names the nodes that keep losing their sessions over recalls, so that no single wait is long.
+func unansweredWaits(ns string, nodes map[string]time.Duration) (all []admin.Waiting) {
+	for _, node := range slices.Sorted(maps.Keys(nodes)) {
+		all = append(all, admin.Waiting{
+			Namespace: ns, For: "node " + node + " to answer recalls, although its other calls arrive",
+			Count: 1, Longest: nodes[node], Stalled: nodes[node],
+		})
 	}
 	return all
 }

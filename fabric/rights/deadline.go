@@ -51,6 +51,12 @@ func (t *Table) AwaitedRecalls() iter.Seq2[fabric.SessionID, fabric.Instant] {
 	}
 }
 
+// HasOverdueRecall reports whether a session has not answered a recall in time, and so gets no renewals.
+func (t *Table) HasOverdueRecall(id fabric.SessionID) bool {
+	s := t.sessions[id]
+	return s != nil && s.overdue > 0
+}
+
 // checkRecalls checks the deadlines of all outstanding recalls. If stalled, the hub or its bucket accepts no uploads,
 // and that time does not count against the holders.
 func (t *Table) checkRecalls(now fabric.Instant, stalled bool, out []Effect) []Effect {
