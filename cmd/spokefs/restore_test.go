@@ -153,30 +153,63 @@ func TestAMountComesBackWithItsDirectory(t *testing.T) {
 	reads(nil)
 }
 
-func TestStaleNFSMountsAreReportedUntilTheyAreMountedAgain(t *testing.T) {
+// newShellWithNFS returns a shell whose spoke serves the portal team at an address, and has the snapshot good.
+func newShellWithNFS(t *testing.T) (_ shell, addr string) {
 	sh := newShellAtHub(t)
 	for _, line := range []string{"hub raise", "mkdir data:/team/sub", "portal create team --path data:/team", "snapshot create data good"} {
 		sh.run(line)
 	}
-	addr := sh.addr()
+	addr = sh.addr()
 	sh.startSpoke(fmt.Sprintf("nfs.listen = %q\n", addr))
-	for _, export := range []string{"/team", "/data/team/sub"} {
-		old, err := nfsclient.DialAs(addr, export, 0, 0)
-		must(t, err)
-		defer old.Close()
-		sh.prints("status --socket spoke", "no problems")
+	return sh, addr
+}
+
+func TestAnNFSMountComesBackWithItsDirectory(t *testing.T) {
+	sh, addr := newShellWithNFS(t)
+	client, err := nfsclient.DialAs(addr, "/team", 0, 0)
+	must(t, err)
+	defer client.Close()
+	list := func() error {
+		_, err := client.List("/")
+		return err
+	}
+	must(t, list())
+	for range 2 {
 		sh.run("rm -r data:/team")
-		for _, step := range []string{"status", "snapshot restore data:/team good --socket spoke"} {
-			sh.run(step)
-			if err := old.Write("f", strings.NewReader("text")); err == nil {
-				t.Fatalf("%s is not stale after %q", export, step)
-			}
-			sh.says("status --socket spoke", "fail at 127.0.0.1 (1 clients in all)")
+		if list() == nil {
+			t.Fatal("the mount is not stale")
 		}
-		sh.prints("status", "SpokefsMountRefuses")
-		again, err := nfsclient.DialAs(addr, export, 0, 0)
-		must(t, err)
-		again.Close()
+		sh.says("status --socket spoke", "fail at 127.0.0.1 (1 clients in all)")
+		sh.run("snapshot restore data:/team good --socket spoke")
+		must(t, list())
 		sh.says("status --socket spoke", "no problems")
 	}
+
+	sh.run("mkdir data:/other/marker")
+	sh.run("portal update team --path data:/other")
+	sh.prints("ls team:/ --socket spoke", "marker")
+	if list() == nil {
+		t.Error("the mount has followed its portal to another path")
+	}
+}
+
+func TestAStaleNFSMountOfASubdirectoryIsReportedUntilItIsMountedAgain(t *testing.T) {
+	sh, addr := newShellWithNFS(t)
+	old, err := nfsclient.DialAs(addr, "/data/team/sub", 0, 0)
+	must(t, err)
+	defer old.Close()
+	sh.prints("status --socket spoke", "no problems")
+	sh.run("rm -r data:/team")
+	for _, step := range []string{"status", "snapshot restore data:/team good --socket spoke"} {
+		sh.run(step)
+		if err := old.Write("f", strings.NewReader("text")); err == nil {
+			t.Fatalf("the mount is not stale after %q", step)
+		}
+		sh.says("status --socket spoke", "fail at 127.0.0.1 (1 clients in all)")
+	}
+	sh.prints("status", "SpokefsMountRefuses")
+	again, err := nfsclient.DialAs(addr, "/data/team/sub", 0, 0)
+	must(t, err)
+	again.Close()
+	sh.says("status --socket spoke", "no problems")
 }

@@ -87,6 +87,16 @@ func (t *Site) NamespaceOf(name string) string {
 	return ""
 }
 
+// DirOf returns the path that a portal exports, or "" if the node does not serve the portal.
+func (t *Site) DirOf(name string) string {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	if p := t.portals[name]; p != nil {
+		return "/" + strings.Join(p.path, "/")
+	}
+	return ""
+}
+
 // Portal implements fabric.Portals. The portal's root must exist.
 func (t *Site) Portal(name string) (fabric.Portal, error) {
 	t.mu.RLock()

@@ -25,7 +25,7 @@ func decodeTime(d *xdr.Decoder) fabric.Time {
 }
 
 // encodeAttr appends a fattr3: 84 bytes.
-func encodeAttr(e *xdr.Encoder, a *fabric.Attr, fsid uint64) {
+func encodeAttr(e *xdr.Encoder, a *fabric.Attr, ids vfs.Numbering) {
 	e.Uint32(vfs.FileTypes[a.Type])
 	e.Uint32(uint32(a.Mode))
 	e.Uint32(a.Nlink)
@@ -34,25 +34,25 @@ func encodeAttr(e *xdr.Encoder, a *fabric.Attr, fsid uint64) {
 	e.Uint64(uint64(a.Size))
 	e.Uint64(uint64(a.Used))
 	e.Uint64(a.Rdev) // major and minor, as fabric has them
-	e.Uint64(fsid)
-	e.Uint64(uint64(a.Ino))
+	e.Uint64(ids.FSID)
+	e.Uint64(ids.FileID(a.Ino))
 	encodeTime(e, a.Atime)
 	encodeTime(e, a.Mtime)
 	encodeTime(e, a.Ctime)
 }
 
 // encodePost appends a post_op_attr; a nil or empty a is none.
-func encodePost(e *xdr.Encoder, a *fabric.Attr, fsid uint64) {
+func encodePost(e *xdr.Encoder, a *fabric.Attr, ids vfs.Numbering) {
 	if a == nil || a.Type == fabric.TypeNone {
 		e.Uint32(0)
 		return
 	}
 	e.Uint32(1)
-	encodeAttr(e, a, fsid)
+	encodeAttr(e, a, ids)
 }
 
 // encodeWcc appends a wcc_data.
-func encodeWcc(e *xdr.Encoder, c *fabric.Change, fsid uint64) {
+func encodeWcc(e *xdr.Encoder, c *fabric.Change, ids vfs.Numbering) {
 	if c.After.Type == fabric.TypeNone {
 		e.Uint64(0)
 		return
@@ -61,7 +61,7 @@ func encodeWcc(e *xdr.Encoder, c *fabric.Change, fsid uint64) {
 	e.Uint64(uint64(c.Before.Size))
 	encodeTime(e, c.Before.Mtime)
 	encodeTime(e, c.Before.Ctime)
-	encodePost(e, &c.After, fsid)
+	encodePost(e, &c.After, ids)
 }
 
 // decodeSattr decodes a sattr3.

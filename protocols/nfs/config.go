@@ -9,6 +9,7 @@ import (
 	"github.com/spokefs/spokefs/protocols/nfs/internal/lockmgr"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/nfs4"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/rpc"
+	"github.com/spokefs/spokefs/protocols/nfs/internal/vfs"
 )
 
 // Config holds the server's limits. Zero fields take their defaults.
@@ -44,6 +45,9 @@ type Config struct {
 	Mounts int
 	// Meter, if set, counts, times and traces calls.
 	Meter *observe.Meter
+
+	// RootNode, if set, lets a portal's mounts come back when its directory is removed and restored.
+	RootNode vfs.RootNode
 
 	// LockNode, if set, lets locks survive a restart of the server.
 	LockNode LockNode

@@ -9,17 +9,17 @@ import (
 )
 
 // resolveOnlyArg decodes and resolves a handle that is a call's only argument. bad reports a malformed call.
-func (s *Server) resolveOnlyArg(r *vfs.Request) (o vfs.Object, bad bool, err error) {
+func (s *Server) resolveOnlyArg(ctx context.Context, r *vfs.Request) (o vfs.Object, bad bool, err error) {
 	h := decodeHandle(&r.In)
 	if r.In.Bad {
 		return o, true, nil
 	}
-	o, err = s.exports.Resolve(r, h)
+	o, err = s.exports.Resolve(ctx, r, h)
 	return o, false, err
 }
 
 func (s *Server) fsstat(ctx context.Context, r *vfs.Request) uint32 {
-	o, bad, err := s.resolveOnlyArg(r)
+	o, bad, err := s.resolveOnlyArg(ctx, r)
 	if bad {
 		return rpc.AcceptGarbageArgs
 	}
@@ -31,7 +31,7 @@ func (s *Server) fsstat(ctx context.Context, r *vfs.Request) uint32 {
 		return s.failAttr(ctx, r, &o, err)
 	}
 	r.Out.Uint32(0)
-	encodePost(&r.Out, o.Stat(ctx), o.FSID)
+	encodePost(&r.Out, o.Stat(ctx), o.Numbering)
 	for _, v := range [...]int64{u.Bytes, u.FreeBytes, u.FreeBytes, u.Inodes, u.FreeInodes, u.FreeInodes} {
 		r.Out.Uint64(uint64(max(v, 0)))
 	}
@@ -40,7 +40,7 @@ func (s *Server) fsstat(ctx context.Context, r *vfs.Request) uint32 {
 }
 
 func (s *Server) fsinfo(ctx context.Context, r *vfs.Request) uint32 {
-	o, bad, err := s.resolveOnlyArg(r)
+	o, bad, err := s.resolveOnlyArg(ctx, r)
 	if bad {
 		return rpc.AcceptGarbageArgs
 	}
@@ -49,7 +49,7 @@ func (s *Server) fsinfo(ctx context.Context, r *vfs.Request) uint32 {
 	}
 	io := uint32(s.cfg.MaxIO)
 	r.Out.Uint32(0)
-	encodePost(&r.Out, o.Stat(ctx), o.FSID)
+	encodePost(&r.Out, o.Stat(ctx), o.Numbering)
 	for _, v := range [...]uint32{io, io, 4096, io, io, 4096, uint32(s.cfg.MaxList)} {
 		r.Out.Uint32(v)
 	}
@@ -61,7 +61,7 @@ func (s *Server) fsinfo(ctx context.Context, r *vfs.Request) uint32 {
 }
 
 func (s *Server) pathconf(ctx context.Context, r *vfs.Request) uint32 {
-	o, bad, err := s.resolveOnlyArg(r)
+	o, bad, err := s.resolveOnlyArg(ctx, r)
 	if bad {
 		return rpc.AcceptGarbageArgs
 	}
@@ -69,7 +69,7 @@ func (s *Server) pathconf(ctx context.Context, r *vfs.Request) uint32 {
 		return s.failAttr(ctx, r, &o, err)
 	}
 	r.Out.Uint32(0)
-	encodePost(&r.Out, o.Stat(ctx), o.FSID)
+	encodePost(&r.Out, o.Stat(ctx), o.Numbering)
 	r.Out.Uint32(fabric.MaxLinks)
 	r.Out.Uint32(fabric.MaxName)
 	r.Out.Bool(true)  // longer names are refused, not cut

@@ -16,7 +16,7 @@ func (s *Server) read(ctx context.Context, r *vfs.Request) uint32 {
 	if r.In.Bad {
 		return rpc.AcceptGarbageArgs
 	}
-	o, err := s.exports.Resolve(r, h)
+	o, err := s.exports.Resolve(ctx, r, h)
 	if err != nil {
 		return s.failAttr(ctx, r, &o, err)
 	}
@@ -39,7 +39,7 @@ func (s *Server) read(ctx context.Context, r *vfs.Request) uint32 {
 		return s.failAttr(ctx, r, &o, err)
 	}
 	r.Out.Uint32(0)
-	encodePost(&r.Out, &a, o.FSID)
+	encodePost(&r.Out, &a, o.Numbering)
 	r.Out.Uint32(uint32(n))
 	// A short read is the end, whatever the size is by now.
 	r.Out.Bool(n < int(count) || off+uint64(n) >= uint64(a.Size))
@@ -51,7 +51,7 @@ func (s *Server) read(ctx context.Context, r *vfs.Request) uint32 {
 func postponeRead(r *rpc.Request) {
 	r.Out.Buf = rpc.AppendAccepted(r.Out.Buf[:rpc.MarkSize], r.XID, rpc.AcceptSuccess)
 	r.Out.Uint32(uint32(nfsv3.NFS3ERR_JUKEBOX))
-	encodePost(&r.Out, nil, 0)
+	encodePost(&r.Out, nil, vfs.Numbering{})
 }
 
 func (s *Server) write(ctx context.Context, r *vfs.Request) uint32 {
@@ -61,7 +61,7 @@ func (s *Server) write(ctx context.Context, r *vfs.Request) uint32 {
 		return rpc.AcceptGarbageArgs
 	}
 	data = data[:count]
-	o, err := s.exports.Resolve(r, h)
+	o, err := s.exports.Resolve(ctx, r, h)
 	if err != nil {
 		return s.failWcc(ctx, r, &o, err)
 	}
@@ -90,7 +90,7 @@ func (s *Server) write(ctx context.Context, r *vfs.Request) uint32 {
 		c = o.Unchanged(ctx)
 	}
 	r.Out.Uint32(0)
-	encodeWcc(&r.Out, &c, o.FSID)
+	encodeWcc(&r.Out, &c, o.Numbering)
 	r.Out.Uint32(count)
 	r.Out.Uint32(committed)
 	r.Out.Uint64(verifier)
@@ -104,7 +104,7 @@ func (s *Server) commit(ctx context.Context, r *vfs.Request) uint32 {
 	if r.In.Bad {
 		return rpc.AcceptGarbageArgs
 	}
-	o, err := s.exports.Resolve(r, h)
+	o, err := s.exports.Resolve(ctx, r, h)
 	if err != nil {
 		return s.failWcc(ctx, r, &o, err)
 	}
@@ -122,7 +122,7 @@ func (s *Server) commit(ctx context.Context, r *vfs.Request) uint32 {
 		c.Before = before.Before
 	}
 	r.Out.Uint32(0)
-	encodeWcc(&r.Out, &c, o.FSID)
+	encodeWcc(&r.Out, &c, o.Numbering)
 	r.Out.Uint64(verifier)
 	return rpc.AcceptSuccess
 }

@@ -48,11 +48,11 @@ func (p *page) add(name string, cookie uint64, a *fabric.Attr) bool {
 	p.n++
 	e := &p.r.Out
 	e.Uint32(1)
-	e.Uint64(uint64(a.Ino))
+	e.Uint64(p.o.FileID(a.Ino))
 	e.Text(name)
 	e.Uint64(cookie)
 	if p.plus {
-		encodePost(e, a, p.o.FSID)
+		encodePost(e, a, p.o.Numbering)
 		h := p.o.Portal.Handle(a.Ino)
 		e.Uint32(1)
 		e.Opaque(h[:])
@@ -83,7 +83,7 @@ func (s *Server) readdirplus(ctx context.Context, r *vfs.Request) uint32 {
 
 // list answers READDIR and READDIRPLUS.
 func (s *Server) list(ctx context.Context, r *vfs.Request, h []byte, cookie uint64, p page) uint32 {
-	o, err := s.exports.Resolve(r, h)
+	o, err := s.exports.Resolve(ctx, r, h)
 	if err != nil {
 		return s.failAttr(ctx, r, &o, err)
 	}
@@ -98,13 +98,13 @@ func (s *Server) list(ctx context.Context, r *vfs.Request, h []byte, cookie uint
 	p.max -= listHead
 	start := len(r.Out.Buf)
 	r.Out.Uint32(0)
-	encodePost(&r.Out, &self, o.FSID)
+	encodePost(&r.Out, &self, o.Numbering)
 	r.Out.Uint64(0) // the verifier
 	full, err := p.fill(ctx, cookie, &self)
 	if err == nil && full && p.n == 0 {
 		r.Out.Buf = r.Out.Buf[:start]
 		r.Out.Uint32(uint32(nfsv3.NFS3ERR_TOOSMALL))
-		encodePost(&r.Out, &self, o.FSID)
+		encodePost(&r.Out, &self, o.Numbering)
 		return rpc.AcceptSuccess
 	}
 	// Entries that were listed before an error are sent. The client gets the error with the next page.

@@ -84,13 +84,13 @@ func (s *Server) mknod(ctx context.Context, r *vfs.Request) uint32 {
 		return rpc.AcceptGarbageArgs
 	}
 	if spec.Type == fabric.TypeNone {
-		o, err := s.exports.Resolve(r, h)
+		o, err := s.exports.Resolve(ctx, r, h)
 		if err != nil {
 			return s.failWcc(ctx, r, &o, err)
 		}
 		r.Out.Uint32(uint32(nfsv3.NFS3ERR_BADTYPE))
 		c := o.Unchanged(ctx)
-		encodeWcc(&r.Out, &c, o.FSID)
+		encodeWcc(&r.Out, &c, o.Numbering)
 		return rpc.AcceptSuccess
 	}
 	return s.make(ctx, r, h, name, spec, set, false)
@@ -100,7 +100,7 @@ func (s *Server) mknod(ctx context.Context, r *vfs.Request) uint32 {
 func (s *Server) make(
 	ctx context.Context, r *vfs.Request, h []byte, name string, spec fabric.NodeSpec, set fabric.SetAttr, reuse bool,
 ) uint32 {
-	d, err := s.exports.Resolve(r, h)
+	d, err := s.exports.Resolve(ctx, r, h)
 	if err != nil {
 		return s.failWcc(ctx, r, &d, err)
 	}
@@ -119,8 +119,8 @@ func (s *Server) make(
 	fh := d.Portal.Handle(a.Ino)
 	r.Out.Uint32(1)
 	r.Out.Opaque(fh[:])
-	encodePost(&r.Out, &a, d.FSID)
-	encodeWcc(&r.Out, &c, d.FSID)
+	encodePost(&r.Out, &a, d.Numbering)
+	encodeWcc(&r.Out, &c, d.Numbering)
 	return rpc.AcceptSuccess
 }
 
@@ -137,7 +137,7 @@ func (s *Server) unlink(ctx context.Context, r *vfs.Request, k fabric.RemoveKind
 	if r.In.Bad {
 		return rpc.AcceptGarbageArgs
 	}
-	d, err := s.exports.Resolve(r, h)
+	d, err := s.exports.Resolve(ctx, r, h)
 	var c fabric.Change
 	if err == nil {
 		c, err = d.FS.Remove(ctx, d.Ino, name, k, fabric.Cond{})
@@ -146,7 +146,7 @@ func (s *Server) unlink(ctx context.Context, r *vfs.Request, k fabric.RemoveKind
 		return s.failWcc(ctx, r, &d, err)
 	}
 	r.Out.Uint32(0)
-	encodeWcc(&r.Out, &c, d.FSID)
+	encodeWcc(&r.Out, &c, d.Numbering)
 	return rpc.AcceptSuccess
 }
 
@@ -156,10 +156,10 @@ func (s *Server) rename(ctx context.Context, r *vfs.Request) uint32 {
 	if r.In.Bad {
 		return rpc.AcceptGarbageArgs
 	}
-	from, err := s.exports.Resolve(r, h1)
+	from, err := s.exports.Resolve(ctx, r, h1)
 	var to vfs.Object
 	if err == nil {
-		to, err = s.exports.Resolve(r, h2)
+		to, err = s.exports.Resolve(ctx, r, h2)
 	}
 	if err == nil && from.Portal.Name() != to.Portal.Name() {
 		err = fabric.CrossDevice
@@ -174,8 +174,8 @@ func (s *Server) rename(ctx context.Context, r *vfs.Request) uint32 {
 	} else if dst.After.Type == fabric.TypeNone {
 		dst = src // one directory, one change
 	}
-	encodeWcc(&r.Out, &src, from.FSID)
-	encodeWcc(&r.Out, &dst, to.FSID)
+	encodeWcc(&r.Out, &src, from.Numbering)
+	encodeWcc(&r.Out, &dst, to.Numbering)
 	return rpc.AcceptSuccess
 }
 
@@ -185,10 +185,10 @@ func (s *Server) link(ctx context.Context, r *vfs.Request) uint32 {
 	if r.In.Bad {
 		return rpc.AcceptGarbageArgs
 	}
-	o, err := s.exports.Resolve(r, h)
+	o, err := s.exports.Resolve(ctx, r, h)
 	var d vfs.Object
 	if err == nil {
-		d, err = s.exports.Resolve(r, hd)
+		d, err = s.exports.Resolve(ctx, r, hd)
 	}
 	if err == nil && o.Portal.Name() != d.Portal.Name() {
 		err = fabric.CrossDevice
@@ -205,7 +205,7 @@ func (s *Server) link(ctx context.Context, r *vfs.Request) uint32 {
 		}
 		c = d.Unchanged(ctx)
 	}
-	encodePost(&r.Out, &a, o.FSID)
-	encodeWcc(&r.Out, &c, d.FSID)
+	encodePost(&r.Out, &a, o.Numbering)
+	encodeWcc(&r.Out, &c, d.Numbering)
 	return rpc.AcceptSuccess
 }

@@ -81,7 +81,7 @@ func (s *Server) fail(r *vfs.Request, err error) {
 // failAttr answers an error whose reply carries the object's attributes.
 func (s *Server) failAttr(ctx context.Context, r *vfs.Request, o *vfs.Object, err error) uint32 {
 	s.fail(r, err)
-	encodePost(&r.Out, o.Stat(ctx), o.FSID)
+	encodePost(&r.Out, o.Stat(ctx), o.Numbering)
 	return rpc.AcceptSuccess
 }
 
@@ -89,7 +89,7 @@ func (s *Server) failAttr(ctx context.Context, r *vfs.Request, o *vfs.Object, er
 func (s *Server) failWcc(ctx context.Context, r *vfs.Request, o *vfs.Object, err error) uint32 {
 	s.fail(r, err)
 	c := o.Unchanged(ctx)
-	encodeWcc(&r.Out, &c, o.FSID)
+	encodeWcc(&r.Out, &c, o.Numbering)
 	return rpc.AcceptSuccess
 }
 
@@ -98,14 +98,14 @@ func (s *Server) getattr(ctx context.Context, r *vfs.Request) uint32 {
 	if r.In.Bad {
 		return rpc.AcceptGarbageArgs
 	}
-	o, err := s.exports.Resolve(r, h)
+	o, err := s.exports.Resolve(ctx, r, h)
 	var a fabric.Attr
 	if err == nil {
 		a, err = o.LinkedAttr(ctx)
 	}
 	s.fail(r, err)
 	if err == nil {
-		encodeAttr(&r.Out, &a, o.FSID)
+		encodeAttr(&r.Out, &a, o.Numbering)
 	}
 	return rpc.AcceptSuccess
 }
@@ -120,7 +120,7 @@ func (s *Server) setattr(ctx context.Context, r *vfs.Request) uint32 {
 	if r.In.Bad {
 		return rpc.AcceptGarbageArgs
 	}
-	o, err := s.exports.Resolve(r, h)
+	o, err := s.exports.Resolve(ctx, r, h)
 	var c fabric.Change
 	if err == nil {
 		c, err = o.FS.SetAttr(ctx, o.Ino, set)
@@ -129,7 +129,7 @@ func (s *Server) setattr(ctx context.Context, r *vfs.Request) uint32 {
 		return s.failWcc(ctx, r, &o, err)
 	}
 	r.Out.Uint32(0)
-	encodeWcc(&r.Out, &c, o.FSID)
+	encodeWcc(&r.Out, &c, o.Numbering)
 	return rpc.AcceptSuccess
 }
 
@@ -138,7 +138,7 @@ func (s *Server) lookup(ctx context.Context, r *vfs.Request) uint32 {
 	if r.In.Bad {
 		return rpc.AcceptGarbageArgs
 	}
-	o, err := s.exports.Resolve(r, h)
+	o, err := s.exports.Resolve(ctx, r, h)
 	var a fabric.Attr
 	if err == nil {
 		a, err = o.FS.Lookup(ctx, o.Ino, name)
@@ -149,8 +149,8 @@ func (s *Server) lookup(ctx context.Context, r *vfs.Request) uint32 {
 	r.Out.Uint32(0)
 	fh := o.Portal.Handle(a.Ino)
 	r.Out.Opaque(fh[:])
-	encodePost(&r.Out, &a, o.FSID)
-	encodePost(&r.Out, o.Stat(ctx), o.FSID)
+	encodePost(&r.Out, &a, o.Numbering)
+	encodePost(&r.Out, o.Stat(ctx), o.Numbering)
 	return rpc.AcceptSuccess
 }
 
@@ -159,7 +159,7 @@ func (s *Server) access(ctx context.Context, r *vfs.Request) uint32 {
 	if r.In.Bad {
 		return rpc.AcceptGarbageArgs
 	}
-	o, err := s.exports.Resolve(r, h)
+	o, err := s.exports.Resolve(ctx, r, h)
 	var a fabric.Attr
 	var got fabric.Perm
 	if err == nil {
@@ -172,7 +172,7 @@ func (s *Server) access(ctx context.Context, r *vfs.Request) uint32 {
 		return s.failAttr(ctx, r, &o, err)
 	}
 	r.Out.Uint32(0)
-	encodePost(&r.Out, &a, o.FSID)
+	encodePost(&r.Out, &a, o.Numbering)
 	r.Out.Uint32(want & vfs.AccessOf(a.Type == fabric.TypeDir, got))
 	return rpc.AcceptSuccess
 }
@@ -182,7 +182,7 @@ func (s *Server) readlink(ctx context.Context, r *vfs.Request) uint32 {
 	if r.In.Bad {
 		return rpc.AcceptGarbageArgs
 	}
-	o, err := s.exports.Resolve(r, h)
+	o, err := s.exports.Resolve(ctx, r, h)
 	var target string
 	if err == nil {
 		target, err = o.FS.ReadLink(ctx, o.Ino)
@@ -191,7 +191,7 @@ func (s *Server) readlink(ctx context.Context, r *vfs.Request) uint32 {
 		return s.failAttr(ctx, r, &o, err)
 	}
 	r.Out.Uint32(0)
-	encodePost(&r.Out, o.Stat(ctx), o.FSID)
+	encodePost(&r.Out, o.Stat(ctx), o.Numbering)
 	r.Out.Text(target)
 	return rpc.AcceptSuccess
 }

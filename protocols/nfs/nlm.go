@@ -178,7 +178,7 @@ func peerOf(r *vfs.Request, name string) lockmgr.Peer {
 
 // runLock checks a request and passes it to the lock manager. other is the lock that makes a TEST fail.
 func (s *Server) runLock(ctx context.Context, r *vfs.Request, proc uint32, a *lockArgs) (other fabric.Lock, err error) {
-	o, err := s.exports.Resolve(r, a.handle)
+	o, err := s.exports.Resolve(ctx, r, a.handle)
 	if err != nil {
 		return other, err
 	}

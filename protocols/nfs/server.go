@@ -42,6 +42,7 @@ func New(cfg Config, portals fabric.Portals, log *slog.Logger) *Server {
 		exports:   vfs.NewExports(portals, cfg.Groups, log),
 		files:     vfs.NewFiles(cfg.OpenFiles, cfg.IdleFile),
 	}
+	s.exports.FollowRestoredRoots(cfg.RootNode, log)
 	s.locks = lockmgr.New(cfg.lockConfig(s.notifyRestart), portals, log)
 	s.v4 = nfs4.NewServer(cfg.version4Config(), s.exports, s.files, s.locks, log)
 	return s

@@ -12,9 +12,11 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/internal/base/budget"
 	"github.com/spokefs/spokefs/internal/site/nfspeers"
 	"github.com/spokefs/spokefs/protocols/nfs"
+	"github.com/spokefs/spokefs/storage/disk"
 )
 
 // startNFS serves NFS, MOUNT and locks on one port, and makes that port known as configured.
@@ -30,7 +32,7 @@ func (p *Process) startNFS(spoke config.Spoke) error {
 		return fmt.Errorf("nfs: %w", err)
 	}
 	server := nfs.Config{
-		Meter: f.meter, LockNode: locks, ClientHub: clientHub{p.spoke}, LockGrace: cfg.LockGrace.Duration,
+		Meter: f.meter, RootNode: rootNode{p.spoke}, LockNode: locks, ClientHub: clientHub{p.spoke}, LockGrace: cfg.LockGrace.Duration,
 		MaxVersion: cfg.MaxVersion, Lease: cfg.Lease.Duration, Delegations: cfg.Delegations, Memory: budget.Divide(Host(p.log).Memory).NFS,
 	}
 	if cfg.Groups == "server" {
@@ -72,6 +74,16 @@ func (p *Process) startNFS(spoke config.Spoke) error {
 	return nil
 }
 
+// rootsFile, in the data directory, lists the handles of the portals' roots that NFS clients have used.
+const rootsFile = "nfs-roots"
+
+// rootNode is the RootNode of nfs.Config.
+type rootNode struct{ node *spokenode.Node }
+
+func (n rootNode) DirOf(portal string) string  { return n.node.Site.DirOf(portal) }
+func (n rootNode) LoadRoots() ([]byte, error)  { return disk.ReadFile(n.node.Dir(), rootsFile) }
+func (n rootNode) SaveRoots(list []byte) error { return disk.WriteFile(n.node.Dir(), rootsFile, list) }
+
 // staleMounts describes the portals whose NFS clients have lost the directory that they mounted.
 func (n *nfsFront) staleMounts() (problems []string) {
 	if n.server == nil {
@@ -80,7 +92,7 @@ func (n *nfsFront) staleMounts() (problems []string) {
 	stale := n.server.StaleMounts()
 	for _, portal := range slices.Sorted(maps.Keys(stale)) {
 		problems = append(problems, fmt.Sprintf("NFS mounts of portal %s fail at %v (%d clients in all), because their directory "+
-			"was removed: restore it, and mount it again there", portal, stale[portal][0], len(stale[portal])))
+			"was removed: restore it, and if they still fail, mount it again there", portal, stale[portal][0], len(stale[portal])))
 	}
 	return problems
 }

@@ -44,7 +44,7 @@ var attrEncoders = [...]func(e *xdr.Encoder, v *attrValues){
 	v4.FATTR4_CASE_PRESERVING:    word(1),
 	v4.FATTR4_CHOWN_RESTRICTED:   word(1),
 	v4.FATTR4_FILEHANDLE:         putHandleAttr,
-	v4.FATTR4_FILEID:             func(e *xdr.Encoder, v *attrValues) { e.Uint64(uint64(v.Ino)) },
+	v4.FATTR4_FILEID:             func(e *xdr.Encoder, v *attrValues) { e.Uint64(v.in.FileID(v.Ino)) },
 	v4.FATTR4_FILES_AVAIL:        func(e *xdr.Encoder, v *attrValues) { encodeAmount(e, v.usage.FreeInodes) },
 	v4.FATTR4_FILES_FREE:         func(e *xdr.Encoder, v *attrValues) { encodeAmount(e, v.usage.FreeInodes) },
 	v4.FATTR4_FILES_TOTAL:        func(e *xdr.Encoder, v *attrValues) { encodeAmount(e, v.usage.Inodes) },

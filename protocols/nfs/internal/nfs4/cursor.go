@@ -124,7 +124,7 @@ func (c *compound) putHandle(ctx context.Context) error {
 	case len(h) != fabric.HandleLen:
 		return fabric.BadHandle
 	}
-	o, err := c.s.exports.Resolve(c.Request, h)
+	o, err := c.s.exports.Resolve(ctx, c.Request, h)
 	if err != nil {
 		c.abandon(fabric.Handle(h), err)
 		return err

@@ -3,6 +3,7 @@
 package vfs
 
 import (
+	"context"
 	"log/slog"
 	"slices"
 
@@ -14,6 +15,7 @@ type Exports struct {
 	Portals fabric.Portals
 	Stale   StaleMounts
 	groups  *groupCache // nil if the groups in calls are believed
+	roots   *roots      // nil if a removed root stays stale
 }
 
 // NewExports returns the exports of some portals. groups may be nil.
@@ -21,8 +23,13 @@ func NewExports(portals fabric.Portals, groups groupSource, log *slog.Logger) *E
 	return &Exports{Portals: portals, groups: newGroupCache(groups, log)}
 }
 
+// FollowRestoredRoots makes mounts come back with their portal's directory. It must precede the first call. node may be nil.
+func (e *Exports) FollowRestoredRoots(node RootNode, log *slog.Logger) {
+	e.roots = loadRoots(node, log)
+}
+
 // Resolve finds what a handle names and checks that this client may use its portal.
-func (e *Exports) Resolve(r *Request, h []byte) (o Object, err error) {
+func (e *Exports) Resolve(ctx context.Context, r *Request, h []byte) (o Object, err error) {
 	o.Portal, o.Ino, err = e.Portals.Resolve(h)
 	r.Portal, r.Ino = o.Portal, o.Ino
 	if code := fabric.CodeOf(err); o.Portal != nil && (code == fabric.NotExist || code == fabric.NotDir) { // the portal's directory
@@ -31,7 +38,14 @@ func (e *Exports) Resolve(r *Request, h []byte) (o Object, err error) {
 	if err != nil {
 		return o, err
 	}
-	return e.Admit(r, o.Portal, o.Ino)
+	o, err = e.Admit(r, o.Portal, o.Ino)
+	if err != nil {
+		return o, err
+	}
+	err = e.roots.follow(ctx, fabric.Handle(h), &o)
+	r.Ino = o.Ino
+	r.onRoot = o.Ino == o.FS.Root()
+	return o, err
 }
 
 // Admit checks that this client may use a portal, and returns the caller's view of an inode in it.

@@ -13,7 +13,22 @@ type Object struct {
 	Who    fabric.Cred
 	FS     fabric.FS
 	Ino    fabric.Ino
-	FSID   uint64
+	Numbering
+}
+
+// Numbering has the numbers by which a reply identifies files.
+type Numbering struct {
+	FSID uint64
+	// If the call has the handle of a removed root, mountedRoot is that, and root has taken its place. Otherwise both are 0.
+	root, mountedRoot fabric.Ino
+}
+
+// FileID returns an inode's number for the client. Linux gives up a handle whose number changes.
+func (n Numbering) FileID(ino fabric.Ino) uint64 {
+	if ino == n.root {
+		return uint64(n.mountedRoot)
+	}
+	return uint64(ino)
 }
 
 // Stat returns an object's attributes for a reply, or nil if they are unavailable.

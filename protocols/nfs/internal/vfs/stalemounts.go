@@ -10,8 +10,8 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// A client keeps the handle of the directory that it has mounted. If that directory is removed, the mount stays stale even
-// after a restore, which makes another directory.
+// A client keeps the handle of the directory that it has mounted. If that directory is removed, the mount is stale. After a
+// restore, only the mount of a portal's root comes back (roots.go).
 
 const (
 	// staleMemory is how long a mount counts as stale after its last call. A client does not say when it has given up.
