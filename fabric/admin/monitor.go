@@ -72,7 +72,8 @@ type HubCounts struct {
 	QuotaProblem string `json:"quota_problem,omitempty"`
 	// Unscheduled means that the namespace takes no snapshots by itself.
 	Unscheduled bool `json:"unscheduled,omitempty"`
-	// DuplicateNodes run on two machines, of which one was refused in the last five minutes. DuplicateNode is one of them.
+	// DuplicateNodes run on two machines, of which one was refused in the last five minutes, or has made a backup as a hub's clone.
+	// DuplicateNode is one of them.
 	DuplicateNodes int    `json:"duplicate_nodes,omitempty"`
 	DuplicateNode  string `json:"duplicate_node,omitempty"`
 	// SnapshotDelay is how long a scheduled snapshot has been due, and SnapshotProblem says why.

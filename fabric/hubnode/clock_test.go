@@ -198,6 +198,43 @@ func TestACopyOfAHubOfOneNodeRefusesToStart(t *testing.T) {
 	}
 }
 
+// A clone with the machine's memory passes by the check at the start, as this copy does once the claim is gone.
+func TestAHubOfOneNodeNoticesTheBackupOfAClone(t *testing.T) {
+	t.Parallel()
+	original := startSingle(t)
+	original.stop()
+	cfg := *original.cfg.Hub
+	cfg.Data, cfg.Listen = testenv.SocketDir(t)+"/copy", freePort(t)
+	must(t, os.CopyFS(cfg.Data, os.DirFS(original.cfg.Hub.Data)))
+	must(t, os.Chmod(cfg.Data, 0o700))
+	original.start(t)
+	original.hub.releaseClaim()
+	clone := &testNode{cfg: config.Config{Hub: &cfg}}
+	clone.start(t)
+	defer clone.stop()
+	reported := func() bool {
+		must(t, original.hub.rollback.Look(t.Context()))
+		return original.reports("SpokefsDuplicateNode", "hub node")
+	}
+
+	synced(t, original.root(t), "f", noise(1, 1000)) // so the clone's backup has no later state
+	original.backUp(t)
+	original.backUp(t)
+	if reported() {
+		t.Fatal("its own backups are taken for a clone's")
+	}
+	clone.backUp(t)
+	if !reported() || !original.hub.rollback.AnyUnconfirmed() {
+		t.Fatal("the clone goes unnoticed")
+	}
+	clone.stop()
+	_, err := original.hub.rollback.Confirm(t.Context())
+	must(t, err)
+	if reported() {
+		t.Error("the finding outlasts the confirmation")
+	}
+}
+
 func TestACopyOfASpokeIsRefused(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()

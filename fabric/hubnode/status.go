@@ -64,6 +64,9 @@ func (h *Hub) describe(n *admin.Namespace, listHeld bool) []admin.Waiting {
 	n.Voters = len(voters)
 	n.Applied = served.State.Applied()
 	engine := served.Engine.Status()
+	if h.rollback.HasClone() {
+		engine.DuplicateNodes = append(engine.DuplicateNodes, "hub node "+h.cfg.Name)
+	}
 	for _, s := range engine.Sessions {
 		n.Sessions = append(n.Sessions, s.Node)
 	}

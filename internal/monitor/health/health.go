@@ -367,7 +367,7 @@ func (f *findings) checkNamespace(n *admin.Namespace) {
 		f.add(quotaFull, n.Name, "quotas in %s are full or nearly so (%d in all): %s", n.Name, n.Hub.FullQuotas, n.Hub.QuotaProblem)
 	}
 	if n.Hub != nil && n.Hub.DuplicateNodes > 0 {
-		f.add(duplicateNode, n.Name, "two machines have the same identity, %s, and one is refused (%d such nodes in all)",
+		f.add(duplicateNode, n.Name, "two machines have the same identity, that of %s (%d such nodes in all)",
 			n.Hub.DuplicateNode, n.Hub.DuplicateNodes)
 	}
 	f.checkNamespaceTime(n)

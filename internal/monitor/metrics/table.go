@@ -231,7 +231,7 @@ var hubMetrics = section{"Hub", "Sessions, commands, recalls and scrubbing are c
 		perHubNamespace(func(n *admin.Namespace) float64 { return n.Hub.LogAhead.Seconds() })},
 	{"snapshot_delay_seconds", gauge, "namespace", "How long a scheduled snapshot has been due.",
 		perHubNamespace(func(n *admin.Namespace) float64 { return n.Hub.SnapshotDelay.Seconds() })},
-	{"hub_duplicate_nodes", gauge, "namespace", "Nodes that run on two machines, of which one is refused.",
+	{"hub_duplicate_nodes", gauge, "namespace", "Nodes that run on two machines.",
 		perHubNamespace(func(n *admin.Namespace) float64 { return float64(n.Hub.DuplicateNodes) })},
 	{"held_files", gauge, "namespace", "Files that no site can use, because a spoke that is away has changes to them.",
 		perHubNamespace(func(n *admin.Namespace) float64 { return float64(n.Hub.HeldFiles) })},

@@ -23,6 +23,7 @@ import (
 // standby, and package hubnode with what spokes have seen.
 type Guard struct {
 	node *Node
+	own  ownBackups
 
 	mu        longlock.Mutex // guards the fields below, which spare repeated reads of a manifest
 	backup    string
@@ -76,12 +77,16 @@ func (r *Guard) LookAt(ctx context.Context, n *serving.Namespace) error {
 
 // compare records the newest backup as evidence if it has changes that one of the groups lacks.
 func (r *Guard) compare(ctx context.Context, groups ...*raftgroup.Group) error {
+	own := r.own.newest()
 	name, saved, err := r.newestPositions(ctx)
 	if err != nil {
 		return err
 	}
 	if saved.Generation != r.node.Bucket.Owned.Generation { // a restore or a promotion has begun new logs
 		return r.node.Bucket.Rollbacks.Refresh(ctx)
+	}
+	if err := r.lookForClone(ctx, own, name); err != nil {
+		return err
 	}
 	for _, g := range groups {
 		lost, err := g.HasLost(ctx, saved.Newest[g.Stream])

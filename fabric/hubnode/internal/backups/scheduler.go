@@ -199,7 +199,12 @@ func (s *Scheduler) upload(
 	if err := s.rollback.Look(ctx); err != nil { // while the newest backup may still be the lost hub's
 		return "", err
 	}
-	return s.saver.SaveNamed(ctx, s.node.Bucket.Plain, s.node.Bucket.Owned.Cluster, began, named, append(from, positions), databases)
+	s.rollback.own.setNewest("") // the backup appears before its name is known, and may appear despite an error
+	name, err = s.saver.SaveNamed(ctx, s.node.Bucket.Plain, s.node.Bucket.Owned.Cluster, began, named, append(from, positions), databases)
+	if err == nil && s.rollback.isOnlyNode() {
+		s.rollback.own.setNewest(name)
+	}
+	return name, err
 }
 
 // prune deletes what a new backup replaces, and returns the time of the oldest one left. All backups stay while a restore
