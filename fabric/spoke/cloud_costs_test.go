@@ -43,7 +43,7 @@ func TestCostsOnACloudsBucket(t *testing.T) {
 	}
 	t.Run("first-byte", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			_, s := coldSpoke(t, starts, largeSize, 100<<30)
+			_, s := coldSpoke(t, starts, largeSize)
 			var times []time.Duration
 			for _, r := range starts {
 				began := time.Now()
@@ -63,17 +63,15 @@ func TestCostsOnACloudsBucket(t *testing.T) {
 		name        string
 		files       []coldRead
 		size        int
-		cache       int64
 		reads       []coldRead
 		bytes, gets float64 // the most from the bucket, for each byte and each GB that is read
 	}{
-		// These files must not fit into the cache, or the rule for waiting would fetch them all.
-		{"shuffled-files", small, smallSize, 200 << 20, small, 2.46, 21_800},
-		{"shuffled-pieces", starts, largeSize, 100 << 30, pieces, 5.32, 3510},
+		{"shuffled-files", small, smallSize, small, 2.46, 21_800},
+		{"shuffled-pieces", starts, largeSize, pieces, 5.32, 3510},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				h, s := coldSpoke(t, c.files, c.size, c.cache)
+				h, s := coldSpoke(t, c.files, c.size)
 				read := readShuffledQuarter(t, s, c.reads)
 				time.Sleep(10 * time.Second)
 				gets, _ := h.Bucket.TakeRequests()
@@ -89,7 +87,7 @@ func TestCostsOnACloudsBucket(t *testing.T) {
 }
 
 // coldSpoke writes files of one size, and returns a spoke that has read none. The hub has none in its memory either.
-func coldSpoke(t *testing.T, files []coldRead, size int, cache int64) (*local.Hub, *local.Spoke) {
+func coldSpoke(t *testing.T, files []coldRead, size int) (*local.Hub, *local.Spoke) {
 	h := local.NewCloudHub(t, recipeMemory)
 	h.Bucket.Cloud = local.Cloud{}
 	fs, noise := h.Beside("writer", spoke.Config{}).Portal("main").As(fabric.Root()), rand.NewChaCha8([32]byte{})
@@ -109,7 +107,7 @@ func coldSpoke(t *testing.T, files []coldRead, size int, cache int64) (*local.Hu
 		}
 	}
 	h.Bucket.Cloud = local.S3
-	s := h.Shaped("reader", recipeSpoke, local.ParseShape(t, nearLink), cache)
+	s := h.Shaped("reader", recipeSpoke, local.ParseShape(t, nearLink), 100<<30)
 	time.Sleep(10 * time.Second)
 	h.Bucket.TakeRequests()
 	return h, s

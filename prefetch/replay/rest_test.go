@@ -57,10 +57,10 @@ func TestAShuffledFileThatFitsKeepsItsFirstEpochBusy(t *testing.T) {
 }
 
 // browse is one reader that takes some files of a set at random.
-func browse(files, reads int) *Trace {
+func browse(files, reads int, size int64) *Trace {
 	g := newGenerator()
 	g.Lead = 0
-	set := g.shuffle(g.files("set", "jpg", files, files/100, fixed(100*kiB)))
+	set := g.shuffle(g.files("set", "jpg", files, files/100, fixed(size)))
 	for i, f := range set {
 		g.Unread[f.name] = f.size
 		if i < reads {
@@ -86,10 +86,11 @@ func TestTheRuleLeavesAloneWhoReadsALittleOfALargeSet(t *testing.T) {
 		cache int64
 		mode  prefetch.Mode
 	}{
-		"the set is larger than the cache": {browse(10_000, 500), 500 * miB, prefetch.Balanced},
-		"the waits do not pay for the set": {browse(50_000, 100), 100 << 30, prefetch.Balanced},
+		"the set is larger than the cache": {browse(10_000, 500, 4*kiB), 20 * miB, prefetch.Balanced},
+		"the waits do not pay for the set": {browse(50_000, 6, 4*kiB), 100 << 30, prefetch.Balanced},
+		"each file is a sample":            {browse(4000, 1000, 100*kiB), 100 << 30, prefetch.Balanced},
 		"one piece is read of each file":   {clips(), 100 << 30, prefetch.Balanced},
-		"the mode is frugal":               {browse(1000, 500), 100 << 30, prefetch.Frugal},
+		"the mode is frugal":               {browse(1000, 500, 4*kiB), 100 << 30, prefetch.Frugal},
 	} {
 		for _, rate := range rates {
 			if bytes := fetchedByTheRule(runOnLink(t, c.trace, rate, c.cache, c.mode)); bytes > 0 {
@@ -104,7 +105,7 @@ func TestAWrongBetCostsABoundedMultipleOfTheWaits(t *testing.T) {
 	for _, rate := range rates {
 		fetched := int64(0)
 		for _, reads := range []int{10, 30, 100, 300} {
-			r := runOnLink(t, browse(3000, reads), rate, 100<<30, prefetch.Balanced)
+			r := runOnLink(t, browse(50_000, reads, 4*kiB), rate, 100<<30, prefetch.Balanced)
 			fetched = fetchedByTheRule(r)
 			if most := 4.5 * rate * (r.Stall + 100*ms).Seconds(); float64(fetched) > most {
 				t.Errorf("%d reads at %.0f MB/s: %d bytes for waits of %v", reads, rate/1e6, fetched, r.Stall)
@@ -140,5 +141,23 @@ func TestNoWorkloadLosesToTheRule(t *testing.T) {
 		if r.AU < without.au-0.02 || float64(r.WANBytes) > 1.2e6*without.megabytes {
 			t.Errorf("%s: AU %.3f for %d MB, and %+v without the rule", name, r.AU, r.WANBytes/1e6, without)
 		}
+	}
+}
+
+// roomy has a cache that holds the data set, and a link so fast that a few waits pay for all of it.
+var roomy = Setting{Cache: 4, Link: 30, RTT: 60 * ms, MaxSeed: 1}
+
+func TestReadersOfAPartOfASetThatFitsKeepTheirBytes(t *testing.T) {
+	for name, megabytes := range map[string]float64{"zipf": 76, "curriculum": 923} { // before there was the rule
+		if r := run(t, generate(t, name, 0.3), roomy, Learned); float64(r.WANBytes) > 1.2e6*megabytes {
+			t.Errorf("%s: %d MB, and %.0f without the rule", name, r.WANBytes/1e6, megabytes)
+		}
+	}
+}
+
+// No model expects the files of a job that draws them with replacement. Without the rule, its AU is 0.68.
+func TestAReaderOfMostSamplesGetsTheRest(t *testing.T) {
+	if r := run(t, generate(t, "uniform", 0.3), roomy, Learned); r.AU < 0.74 {
+		t.Errorf("AU %.3f, want at least 0.74", r.AU)
 	}
 }

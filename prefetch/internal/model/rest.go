@@ -14,6 +14,10 @@ const (
 	maxBegun = 256
 	// maxSetFiles bounds the files of a data set that is fetched whole, since the spoke keeps the smallest in memory.
 	maxSetFiles = 1 << 18
+	// tinySize is the mean size up to which a file costs the link little more than the request for it.
+	tinySize = 4 << 10
+	// smallSet is the most bytes of a data set that may be the modules of one package.
+	smallSet = 32 << 20
 )
 
 // betting fetches the rest of a file, a directory, a tree or a data set in which a reader keeps waiting. Package rest has the
@@ -74,8 +78,16 @@ func unpredictable(e *Event) bool {
 func applies(v View) bool {
 	s := v.Set()
 	speculates := s.Mode == prefetch.Balanced || s.Mode == prefetch.Eager
-	return speculates && !s.Strided && (s.Loose() || s.Fits && !s.Records)
+	worthWhole := !hasSampleFiles(s) || readsMost(s)
+	return speculates && !s.Strided && (s.Loose() || s.Fits && !s.Records && worthWhole)
 }
+
+// hasSampleFiles reports whether a data set has a small file for each sample. Whoever reads a little of it waits just as often
+// as whoever reads it all, so waits alone say nothing about the rest.
+func hasSampleFiles(s Set) bool { return !s.LargeFiles && s.MeanSize > tinySize && s.Bytes > smallSet }
+
+// readsMost reports whether a job has read two fifths of its files, and mostly still reads new ones.
+func readsMost(s Set) bool { return 5*s.FilesRead >= 2*s.Files && 2*s.FilesRead >= int(s.Visits) }
 
 func (m *betting) waited(v View, e *Event) {
 	// What takes longer than a fetch or two has waited for bandwidth, of which a bet leaves even less.
@@ -142,9 +154,8 @@ func (m *betting) proposeSet(v View) Verdict {
 	if s.Sweep != b.sweep { // a new epoch, or files have been evicted
 		*b = setBet{waits: b.waits, sweep: s.Sweep}
 	}
-	bytes := int64(s.Files) * s.MeanSize
 	terms := rest.Terms{Rate: v.Limits().Rate, Room: v.Limits().Space}
-	if s.Sweep < 0 || int(b.file) >= s.Files || !b.waits.Pays(s.Files, bytes, terms) || !applies(v) || v.Ordered() {
+	if s.Sweep < 0 || int(b.file) >= s.Files || !b.waits.Pays(s.Files, s.Bytes, terms) || !applies(v) || v.Ordered() {
 		return Refused
 	}
 	for ; int(b.file) < s.Files; b.file++ {

@@ -75,23 +75,26 @@ type Limits struct {
 
 // Set sums up a data set.
 type Set struct {
-	ID       int // 0 for the files outside data sets
-	Mode     prefetch.Mode
-	Files    int
-	MeanSize int64
-	Visits   uint32
-	Share    int64 // its bytes of the cache
-	Spare    int64 // the bytes that may be risked on a weak guess
+	ID        int // 0 for the files outside data sets
+	Mode      prefetch.Mode
+	Files     int
+	Bytes     int64
+	MeanSize  int64
+	FilesRead int // in any epoch
+	Visits    uint32
+	Share     int64 // its bytes of the cache
+	Spare     int64 // the bytes that may be risked on a weak guess
 	// Sweep changes whenever a model that has gone through all files should begin again. It is random, and negative while
 	// the job is idle.
 	Sweep int
 
-	Epochs   *epoch.Tracker // what the job has read in this epoch; nil outside data sets
-	Records  bool           // its entries are ranges of files
-	Sparse   bool           // the job reads small parts of large files
-	Strided  bool           // those parts lie at even distances
-	InEpochs bool
-	Fits     bool // into its share of the cache
+	Epochs     *epoch.Tracker // what the job has read in this epoch; nil outside data sets
+	Records    bool           // its entries are ranges of files
+	LargeFiles bool           // its files have several units each
+	Sparse     bool           // the job reads small parts of large files
+	Strided    bool           // those parts lie at even distances
+	InEpochs   bool
+	Fits       bool // into its share of the cache
 	// Sorted is the files in the order of their names, if that is known.
 	Sorted []int32
 	// Jumps is nil until a read inside a large file has missed.

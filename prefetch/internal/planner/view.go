@@ -28,6 +28,7 @@ func (v *view) Set() model.Set {
 	set := model.Set{ID: v.id, Mode: v.mode, Files: len(v.files), MeanSize: v.meanSize(), Visits: v.seq, Spare: v.account.Spare(),
 		Sweep: v.sweep, Records: v.records != nil, Sparse: v.scattered() || v.strided(), InEpochs: v.returns.habit == inEpochs}
 	set.Epochs = v.epochs
+	set.Bytes, set.LargeFiles, set.FilesRead = v.bytes, v.largeFiles(), v.returns.distinct
 	set.Share, set.Fits, set.Strided = v.share, v.fits(), v.strided()
 	if v.records == nil {
 		set.Sorted = v.orders.FirstIndex()
