@@ -263,3 +263,35 @@ func TestAModelLoadsInLittleMoreThanTheLinksTime(t *testing.T) {
 		}
 	})
 }
+
+// A shard of a distributed checkpoint is a row of zip files with one tensor each. The index at its end shows only the last.
+func TestADistributedCheckpointIsFetchedWhole(t *testing.T) {
+	testenv.Long(t)
+	const count, size, window = 50, 2 << 20, 256 << 10
+	synctest.Test(t, func(t *testing.T) {
+		h := local.NewHub(t)
+		writer := newSite(t, h.Default("writer"), fabric.Policy{})
+		writer.put("step/__0_0.distcp", []byte("PK\x03\x04"), count*size)
+		writer.publish()
+		for _, mbits := range []int{256, 1000} {
+			s := farSite(t, h, fmt.Sprint("far", mbits), fmt.Sprintf("60ms,%dmbit", mbits), fabric.Policy{})
+			took := timed(func() {
+				f := s.open("step/__0_0.distcp")
+				s.read(f, 0, 16<<10)
+				for _, tensor := range rand.New(rand.NewPCG(1, 1)).Perm(count) {
+					s.read(f, tensor*size, 4<<10)
+					s.read(f, (tensor+1)*size-4<<10, 4<<10)
+					for off := 0; off < size; off += window {
+						s.read(f, tensor*size+off, window)
+					}
+				}
+				s.must(f.Close(t.Context()))
+			})
+			link := count * size * 8 * time.Microsecond / time.Duration(mbits)
+			t.Logf("%d Mbit/s: %v, and the link needs %v", mbits, took, link)
+			if most := link + 2*time.Second; took > most {
+				t.Errorf("want at most %v", most)
+			}
+		}
+	})
+}

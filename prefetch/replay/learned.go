@@ -105,6 +105,9 @@ func (d *learnedDriver) done(st *stream, r *row, waited time.Duration) {
 	if waited > 0 {
 		a := d.access(st, r, prefetch.Wait)
 		a.Hit, a.Waited = prefetch.Miss, waited
+		if st.late {
+			a.Hit = prefetch.Late
+		}
 		d.planner.Observe(a)
 	}
 }

@@ -124,7 +124,8 @@ type stream struct {
 	rows    []row
 	open    *file
 	issued  time.Duration
-	waiting int // blocks
+	waiting int  // blocks
+	late    bool // all of them were being fetched already
 }
 
 // sim is one run.
@@ -248,8 +249,9 @@ func (s *sim) issue(st *stream) {
 		s.after(wait, func() { s.issue(st) })
 		return
 	}
-	st.issued = s.now
+	st.issued, st.late = s.now, true
 	for b := r.first; b <= r.last; b++ {
+		st.late = st.late && (s.tree.blocks[b].cached || s.tree.blocks[b].fetching)
 		s.cache.touch(b, r.Offset <= s.tree.blocks[b].off)
 		if s.link.fetch(b, demand, func() { s.arrived(st) }) {
 			st.waiting++

@@ -84,7 +84,7 @@ func (m *containers) Observe(v View, e *Event) {
 	case e.What == Arriving:
 		m.claim(v, e)
 	case e.What == Waited:
-		e.Claim.Indexed = m.indexed(e)
+		e.Claim.Indexed, e.Claim.Table = m.indexed(e), m.hasColumns(e)
 	case e.What == Read:
 		m.read(v, e)
 	case e.What == Visit && (f.Kind == prefetch.Zip || f.Kind == prefetch.Parquet): // the reader goes to the index at the end first
@@ -132,6 +132,12 @@ func (m *containers) claim(v View, e *Event) {
 func (m *containers) indexed(e *Event) bool {
 	l := m.layouts[e.Ino]
 	return format.Indexed(e.File.Kind) || format.Indexed(e.Kind) || l != nil && format.Indexed(l.kind)
+}
+
+// hasColumns reports whether a file is a table, by its name or its content.
+func (m *containers) hasColumns(e *Event) bool {
+	l := m.layouts[e.Ino]
+	return e.Kind == prefetch.Parquet || l != nil && l.kind == prefetch.Parquet
 }
 
 // mayHideIndex reports whether a read justifies a look at a file's first bytes. Hugging Face's cache names files by their

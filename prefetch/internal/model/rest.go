@@ -47,7 +47,7 @@ func termsOf(v View) rest.Terms {
 func (m *betting) Observe(v View, e *Event) {
 	switch e.What {
 	case Waited:
-		if unpredictable(e) && applies(v) && !v.Ordered() {
+		if counts(e) && applies(v) && !v.Ordered() {
 			m.waited(v, e)
 		}
 	case Listed:
@@ -62,16 +62,18 @@ func (m *betting) Observe(v View, e *Event) {
 	}
 }
 
-// unpredictable reports whether a wait is the cost of a miss that no model can do anything about.
-func unpredictable(e *Event) bool {
-	if e.Hit != prefetch.Miss || e.Mode != prefetch.Balanced && e.Mode != prefetch.Eager {
-		return false
-	}
-	if e.Size <= extent.WholeFile {
-		return !e.Claim.Walked
-	}
+// counts reports whether a wait is for a miss that more bytes of its place would have prevented. A walk is being fetched
+// already, and the index of a table tells which of its bytes are not needed.
+func counts(e *Event) bool {
+	speculates := e.Mode == prefetch.Balanced || e.Mode == prefetch.Eager
+	walked := e.Claim.Walked && e.Size <= extent.WholeFile
+	return e.Hit == prefetch.Miss && speculates && !walked && !e.Claim.Table
+}
+
+// concernsOneFile reports whether a wait says nothing about other files. A node often streams or unpacks only a few shards of many.
+func concernsOneFile(e *Event) bool {
 	streamed := e.Run >= e.Off+e.Len || e.Run > extent.WholeFile
-	return !streamed && !e.Claim.Indexed
+	return e.Size > extent.WholeFile && (streamed || e.Claim.Indexed)
 }
 
 // applies reports whether the rule applies to a data set. One that does not fit needs all of its share for what it reads.
@@ -92,6 +94,10 @@ func readsMost(s Set) bool { return 5*s.FilesRead >= 2*s.Files && 2*s.FilesRead 
 func (m *betting) waited(v View, e *Event) {
 	// What takes longer than a fetch or two has waited for bandwidth, of which a bet leaves even less.
 	w := rest.Wait{End: v.Now(), Took: min(e.Waited, 2*v.Limits().Latency)}
+	if concernsOneFile(e) {
+		m.ledger.WaitedInFile(&e.Access, w, termsOf(v))
+		return
+	}
 	w = m.ledger.Waited(&e.Access, w, termsOf(v))
 	s := v.Set()
 	if s.Loose() || s.Files > maxSetFiles {

@@ -83,21 +83,40 @@ type Ledger struct {
 
 // Waited takes a wait for the file of an access, and returns it as it counts for anything larger than the file.
 func (l *Ledger) Waited(a *prefetch.Access, w Wait, terms Terms) Wait {
-	l.renew(w.End)
-	f := l.file(walk.File{Ino: a.Ino, Size: a.Size, Kind: a.Kind})
-	small := a.Size <= extent.WholeFile
-	again := f.waits.count > 0 && !f.waits.paused(w.End)
-	f.waits.Add(w)
-	// A reader that takes one piece of each large file would gain nothing from having them whole.
-	w.Minor = small && again || !small && f.waits.count < minWaits
-	if !small && f.bet == nil && f.waits.Pays(1, f.Size, terms) {
-		f.bet = &bet{waits: &f.waits, cost: f.Size, files: []*file{f}}
+	f := l.fileOf(a, w.End)
+	if a.Size <= extent.WholeFile {
+		again := f.waits.count > 0 && !f.waits.paused(w.End)
+		f.waits.Add(w)
+		w.Minor = again
+	} else {
+		f.addWait(w, terms)
+		w.Minor = f.waits.count < minWaits // a reader that takes one piece of each large file would gain nothing from the rest
 	}
 	if a.Parent != 0 {
 		l.charge(l.link(a), a.Kind, w)
 	}
 	l.serveFirst(f.bet)
 	return w
+}
+
+// WaitedInFile takes a wait that counts only for its large file.
+func (l *Ledger) WaitedInFile(a *prefetch.Access, w Wait, terms Terms) {
+	f := l.fileOf(a, w.End)
+	f.addWait(w, terms)
+	l.serveFirst(f.bet)
+}
+
+func (l *Ledger) fileOf(a *prefetch.Access, now fabric.Instant) *file {
+	l.renew(now)
+	return l.file(walk.File{Ino: a.Ino, Size: a.Size, Kind: a.Kind})
+}
+
+// addWait takes a wait for a large file, and bets on the file if its waits pay for that.
+func (f *file) addWait(w Wait, terms Terms) {
+	f.waits.Add(w)
+	if f.bet == nil && f.waits.Pays(1, f.Size, terms) {
+		f.bet = &bet{waits: &f.waits, cost: f.Size, files: []*file{f}}
+	}
 }
 
 // renew forgets everything after a pause, or when the ledger is too old or too large.
