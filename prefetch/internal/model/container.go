@@ -306,9 +306,9 @@ func (l *layout) expectProbes(v View, from, length int64, count int) {
 	}
 }
 
-// Propose offers the next tensors.
+// Propose offers the next tensors. It begins while the reader still probes them, or the link would idle meanwhile.
 func (m *containers) Propose(v View, _ bool) Verdict {
-	if !slices.ContainsFunc(m.loads, func(l *layout) bool { return l.loading }) {
+	if !slices.ContainsFunc(m.loads, func(l *layout) bool { return l.loading || l.probed != nil }) {
 		return Refused
 	}
 	first := max(0, slices.IndexFunc(m.loads, func(l *layout) bool { return l.ino == m.loadedLast }))

@@ -12,6 +12,9 @@ import (
 
 // The arbiter stands between the models and the link. It knows a model only by its model.Spec.
 
+// bulkCredit is by how much Bulk wants may exceed the budget. The loader of a model reads little before it wants everything.
+const bulkCredit = 64 << 20
+
 // instance is a running model.
 type instance struct {
 	model.Model
@@ -75,7 +78,11 @@ func (dp *dispatcher) offer(s *dataSet, w model.Want) model.Verdict {
 	if w.Paced && dp.link.Paced(dp.now) || w.Bulk && s.view.BulkRoom(w.Model) < length {
 		return model.Blocked
 	}
-	if verdict := dp.admit(s, s.features(w.Unit, w.Model, w.Context), length); verdict != model.Issued {
+	charge := length
+	if w.Bulk {
+		charge -= bulkCredit
+	}
+	if verdict := dp.admit(s, s.features(w.Unit, w.Model, w.Context), charge); verdict != model.Issued {
 		return verdict
 	}
 	if s.sliced() && w.Distance >= residual { // no slice waits that long

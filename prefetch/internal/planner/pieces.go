@@ -56,7 +56,7 @@ func (dp *dispatcher) pullPiece(s *dataSet) bool {
 		if !pc.queued {
 			continue
 		}
-		switch dp.admit(s, pc.features, pc.Len-pieceCredit) {
+		switch dp.admit(s, pc.features, pc.Len-pieceCredit-min(s.bulkBytes, bulkCredit)) {
 		case model.Blocked:
 			return false
 		case model.Issued:
