@@ -32,10 +32,11 @@ func (h *handle) ReadsMayBeWasted() bool {
 }
 
 // UsuallyMapped tells FUSE whether the file is of a kind that loaders map and read at random. Arrays and token files
-// are often streamed too, so they count only if the cache is unlikely to keep what is read in vain.
+// are often streamed too, so they count only if the cache is unlikely to keep what is read in vain. Parquet needs the same
+// small window, or the kernel would read far beyond each narrow column.
 func (h *handle) UsuallyMapped() bool {
 	switch h.access.Kind {
-	case prefetch.KindOf("x.arrow"), prefetch.KindOf("x.mdb"):
+	case prefetch.KindOf("x.arrow"), prefetch.KindOf("x.mdb"), prefetch.Parquet:
 		return true
 	case prefetch.KindOf("x.npy"), prefetch.KindOf("x.bin"):
 		return h.access.Size > h.s.cache.Stats().Limit/2

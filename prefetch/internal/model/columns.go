@@ -21,6 +21,8 @@ const (
 	// minNarrowReads is how many reads show that a query leaves the wide columns out.
 	minNarrowReads = 4
 	maxQueries     = 64
+	// maxSliced is the longest column that is fetched without the rest of its chunks.
+	maxSliced = 2 * extent.ChunkSlack
 )
 
 // query is what has lately been read of the tables in one directory.
@@ -30,6 +32,8 @@ type query struct {
 	narrowReads int
 	narrow      int64 // bytes
 	wide        int64
+	head, tail  int64 // the bytes that are read at the two ends of a file
+	files       tableFiles
 }
 
 // column is how a query has read one narrow column.
@@ -57,7 +61,7 @@ func (m *containers) queryIn(v View, dir fabric.Ino) *query {
 		if len(m.queries) >= maxQueries {
 			clear(m.queries)
 		}
-		q = &query{columns: map[int]*column{}}
+		q = &query{columns: map[int]*column{}, files: tableFiles{read: map[fabric.Ino]bool{}}}
 		m.queries[dir] = q
 	}
 	q.last = v.Now()
@@ -95,6 +99,10 @@ func (m *containers) readTable(v View, f *File, l *layout, run extent.Range) (na
 	first, end := l.membersOf(run, v.Limits().Page)
 	isIndex := first == end || run.End() >= l.size // readers take the last 64 KiB or so, in case the index is long
 	isScan := run.Len > 4*l.unitSize
+	q := m.queryIn(v, l.dir)
+	if isIndex && l.size-run.Off <= maxSpill {
+		q.tail = max(q.tail, l.size-run.Off)
+	}
 	if isIndex || isScan {
 		return false
 	}
@@ -110,6 +118,7 @@ func (m *containers) readTable(v View, f *File, l *layout, run extent.Range) (na
 	}
 	if run.Off == 0 { // the kernel reads far ahead at the start of any file
 		last, spill = first, 0
+		q.head = max(q.head, run.Len)
 	}
 	for i := first; i < last; i++ {
 		m.readNarrow(v, l, i, 0)
@@ -125,6 +134,7 @@ func (m *containers) claimTable(v View, l *layout, e *Event) {
 		q.narrowReads++
 		q.narrow += e.Len
 		e.Claim.Probe, e.Claim.Striped = true, q.selective()
+		m.followFiles(v, q, l)
 	} else if _, inMember := l.memberAt(e.Off); inMember {
 		q.wide += e.Len
 	}
@@ -176,7 +186,11 @@ func (l *layout) expectColumn(v View, number int, c *column, from int) {
 		if done := l.predicted[i]; done == 0 || done+limits.Page < length {
 			l.predicted[i] = length
 			piece := extent.Range{Ino: l.ino, Off: member.Off + done, Len: length - done}
-			v.ExpectPiece(Format, formatNarrow, piece.Pages(limits.Page, l.size))
+			expect := v.ExpectPiece
+			if member.Len <= maxSliced && l.visit <= 1 { // a table that is read again is worth its chunks, which the cache keeps
+				expect = v.ExpectSlice
+			}
+			expect(Format, formatNarrow, piece.Pages(limits.Page, l.size))
 		}
 	}
 }

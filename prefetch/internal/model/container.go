@@ -80,6 +80,8 @@ func (m *containers) Observe(v View, e *Event) {
 		m.endLoads(v)
 	case e.What == Parsed:
 		m.parsed(v, e)
+	case e.What == Listed:
+		m.listed(v, e)
 	case f.Units <= 1:
 	case e.What == Arriving:
 		m.claim(v, e)
@@ -153,15 +155,8 @@ func (m *containers) read(v View, e *Event) {
 	if !mayHideIndex(e) && (e.Claim.Sequential || !e.Claim.Indexed) {
 		return
 	}
-	f, l := &e.File, m.layouts[e.Ino]
-	if l == nil || l.size != f.Size {
-		if len(m.layouts) >= maxLayouts {
-			clear(m.layouts)
-		}
-		l = &layout{ino: f.Ino, dir: e.Parent, size: f.Size, unitSize: f.UnitSize, kind: f.Kind, visit: f.Visit}
-		m.layouts[f.Ino] = l
-		v.Parse(*f)
-	}
+	f := &e.File
+	l := m.layoutOf(v, f, e.Parent)
 	if e.Claim.Sequential {
 		return
 	}
@@ -171,6 +166,20 @@ func (m *containers) read(v View, e *Event) {
 		l.early = append(l.early, r)
 	}
 	m.jump(v, f, l, r)
+}
+
+// layoutOf returns what is known of a file in a directory, and asks for its index if that is nothing.
+func (m *containers) layoutOf(v View, f *File, dir fabric.Ino) *layout {
+	l := m.layouts[f.Ino]
+	if l == nil || l.size != f.Size {
+		if len(m.layouts) >= maxLayouts {
+			clear(m.layouts)
+		}
+		l = &layout{ino: f.Ino, dir: dir, size: f.Size, unitSize: f.UnitSize, kind: f.Kind, visit: f.Visit}
+		m.layouts[f.Ino] = l
+		v.Parse(*f)
+	}
+	return l
 }
 
 // beginVisit forgets what was predicted for an earlier visit.

@@ -22,19 +22,20 @@ const unitSize = 1 << 20
 
 // bench runs one model alone. It is a data set of equal files, and an arbiter that issues each unit once.
 type bench struct {
-	View   // what a test does not expect the model to ask
-	model  Model
-	set    Set
-	units  int32 // of each file
-	kind   prefetch.Kind
-	orders follow.Orders
-	parts  Parts
-	wanted []int32
-	pieces []extent.Range
+	View    // what a test does not expect the model to ask
+	model   Model
+	set     Set
+	units   int32 // of each file
+	kind    prefetch.Kind
+	orders  follow.Orders
+	parts   Parts
+	wanted  []int32
+	pieces  []extent.Range
+	parsing []int32 // files
 }
 
 func newBench(id gate.Model, files int, units int32) *bench {
-	set := Set{ID: 1, Files: files, MeanSize: int64(units) * unitSize, InEpochs: true, Sorted: randperm.Identity(files)}
+	set := Set{ID: 1, Mode: prefetch.Balanced, Files: files, MeanSize: int64(units) * unitSize, InEpochs: true, Sorted: randperm.Identity(files)}
 	set.Epochs = epoch.New(files)
 	b := &bench{set: set, units: units}
 	b.model = SpecOf(id).New()
@@ -51,11 +52,15 @@ func (b *bench) ExpectsRest() bool               { return true }
 func (b *bench) Reach() (int, bool)              { return 4, false }
 func (b *bench) Wanted(int32) bool               { return true }
 func (b *bench) Kept(int32) bool                 { return true }
-func (b *bench) Parse(File)                      {}
+func (b *bench) Parse(f File)                    { b.parsing = append(b.parsing, f.N) }
 func (b *bench) List(fabric.Ino)                 {}
 func (b *bench) Expect(w Want, _ fabric.Instant) { b.Offer(w) }
 
 func (b *bench) ExpectPiece(_ gate.Model, _ uint8, r extent.Range) { b.pieces = append(b.pieces, r) }
+
+func (b *bench) ExpectSlice(m gate.Model, context uint8, r extent.Range) {
+	b.ExpectPiece(m, context, r)
+}
 
 func (b *bench) Limits() Limits {
 	return Limits{Latency: 60 * time.Millisecond, Window: 4 << 20, ReadAhead: 1 << 30, Space: 1 << 30, Page: extent.MinPage}
@@ -292,6 +297,25 @@ func TestANarrowColumnIsFetchedAloneAlthoughItsOffsetsAreRounded(t *testing.T) {
 		t.Errorf("the claim is %+v, and the pieces are %v, want %v", claim, b.pieces, want)
 	}
 	wantUnits(t, b.wanted)
+}
+
+func TestAQueryInOrderGetsTheIndexesOfItsNextFiles(t *testing.T) {
+	for _, c := range []struct{ files, next []int32 }{{[]int32{0}, []int32{1, 2, 3}}, {[]int32{9, 0}, []int32{10, 11}}} {
+		b, listed := newBench(Format, 12, 200), Event{What: Listed, Access: prefetch.Access{Ino: 1}, Complete: true}
+		for n := range int32(12) {
+			listed.Entries = append(listed.Entries, walk.Entry{Name: fmt.Sprintf("%02d.parquet", n), Ino: inoOf(n), Size: b.File(n).Size})
+		}
+		for _, n := range c.files {
+			for _, r := range b.openTable(n, 20) {
+				b.readRun(r, r.Len)
+			}
+			b.model.Observe(b, &listed)
+		}
+		next := slices.DeleteFunc(b.parsing, func(n int32) bool { return slices.Contains(c.files, n) })
+		if !slices.Equal(next, c.next) {
+			t.Errorf("after the files %v the model parses %v, want %v", c.files, next, c.next)
+		}
+	}
 }
 
 // DuckDB reads the header of a column by itself, and the kernel takes the next read for the start of a stream.

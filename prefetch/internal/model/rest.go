@@ -79,9 +79,8 @@ func concernsOneFile(e *Event) bool {
 // applies reports whether the rule applies to a data set. One that does not fit needs all of its share for what it reads.
 func applies(v View) bool {
 	s := v.Set()
-	speculates := s.Mode == prefetch.Balanced || s.Mode == prefetch.Eager
 	worthWhole := !hasSampleFiles(s) || readsMost(s)
-	return speculates && !s.Strided && (s.Loose() || s.Fits && !s.Records && worthWhole)
+	return s.speculates() && !s.Strided && (s.Loose() || s.Fits && !s.Records && worthWhole)
 }
 
 // hasSampleFiles reports whether a data set has a small file for each sample. Whoever reads a little of it waits just as often

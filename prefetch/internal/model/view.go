@@ -48,6 +48,8 @@ type Arbiter interface {
 	Expect(w Want, due fabric.Instant)
 	// ExpectPiece queues a range that is much smaller than a unit, and that a reader is about to ask for.
 	ExpectPiece(m gate.Model, context uint8, r extent.Range)
+	// ExpectSlice is ExpectPiece for a range that is read once. Only its own bytes are fetched, and the cache does not keep them.
+	ExpectSlice(m gate.Model, context uint8, r extent.Range)
 	// Foretold lets a silenced model work off its waste, with bytes that it predicted rightly.
 	Foretold(m gate.Model, bytes int64)
 	// BulkRoom returns how many more bytes of Bulk wants a model may fetch.
@@ -103,6 +105,9 @@ type Set struct {
 
 // Loose reports whether the set stands for the files outside data sets.
 func (s Set) Loose() bool { return s.ID == 0 }
+
+// speculates reports whether the mode allows fetches that are less than certain.
+func (s Set) speculates() bool { return s.Mode == prefetch.Balanced || s.Mode == prefetch.Eager }
 
 // File is a file of a data set. It is fetched in units of equal size, which are numbered throughout the data set.
 type File struct {

@@ -40,8 +40,10 @@ type dispatcher struct {
 	shortBatches int
 	turn         int // which data set is served first
 
-	pieces   []*piece // that have not been read, by file and offset
-	expiries [2]fifo[expiry]
+	pieces      []*piece // that have not been read, by file and offset
+	slicedBytes int64    // of those pieces that are slices
+	unsliced    bool     // the hub cuts no slices
+	expiries    [2]fifo[expiry]
 }
 
 // wants is the dispatcher's state of one data set.
@@ -165,6 +167,7 @@ func (dp *dispatcher) done(b *Batch, res Result) {
 	if b.short {
 		dp.shortBatches--
 	}
+	dp.unsliced = dp.unsliced || res.Unsliced
 	var total int64
 	for i, bu := range b.units {
 		var fetched int64
@@ -174,7 +177,6 @@ func (dp *dispatcher) done(b *Batch, res Result) {
 		if bu.piece != nil {
 			dp.pieceDone(bu.piece, fetched)
 			total += fetched
-			dp.effects.Retain(b.Ranges[i], Unhold)
 			continue
 		}
 		s, un := bu.set, &bu.set.units[bu.unit]

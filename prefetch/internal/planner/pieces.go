@@ -20,7 +20,8 @@ const (
 )
 
 // piece is a range that is much smaller than a unit. It is admitted and counted like a unit, but is not held: once it has
-// arrived, it is left to the cache's own policy.
+// arrived, it is left to the cache's own policy. Only a slice is held until it expires, since the
+// spoke keeps slices while it holds anything.
 type piece struct {
 	record
 	set      *dataSet
@@ -28,7 +29,8 @@ type piece struct {
 	cost     int64 // the bytes that its model is charged with
 	renewals int
 
-	queued, inFlight, read, late bool
+	queued, inFlight, held, read, late bool
+	sliced                             bool
 }
 
 // findPiece returns the place of the first unread piece that begins at or after an offset.
@@ -38,12 +40,36 @@ func (dp *dispatcher) findPiece(ino fabric.Ino, off int64) int {
 	})
 }
 
-func (v *view) ExpectPiece(m gate.Model, context uint8, r record) {
+func (pc *piece) fetchedRange() Range {
+	return Range{Ino: pc.Ino, Off: pc.Off, Len: pc.Len, Shared: true, Sliced: pc.sliced}
+}
+
+func (v *view) ExpectPiece(m gate.Model, context uint8, r record) { v.queuePiece(m, context, r, false) }
+
+func (v *view) ExpectSlice(m gate.Model, context uint8, r record) {
+	v.queuePiece(m, context, r, v.dispatcher.maySlice(r.Len))
+}
+
+// maySlice reports whether so many more bytes would stay in the memory for slices until they are read.
+func (dp *dispatcher) maySlice(bytes int64) bool {
+	slicer, ok := dp.effects.(Slicer)
+	if !ok || dp.unsliced {
+		return false
+	}
+	_, memory := slicer.SliceLimits()
+	return dp.slicedBytes+bytes <= memory/4
+}
+
+func (v *view) queuePiece(m gate.Model, context uint8, r record, sliced bool) {
 	dp := v.dispatcher
 	if !v.speculates() || r.Len <= 0 || v.pieces.len() >= model.MaxPieces || len(dp.pieces) >= maxUnreadPieces {
 		return
 	}
 	pc := &piece{record: r, set: v.dataSet, features: gate.Features{Model: m, Context: context, Set: uint64(v.Root)}, queued: true}
+	if sliced {
+		pc.sliced = true
+		dp.slicedBytes += r.Len
+	}
 	v.pieces.push(pc)
 	dp.pieces = slices.Insert(dp.pieces, dp.findPiece(r.Ino, r.Off), pc)
 	dp.watch(expiry{piece: pc}, m)
@@ -60,9 +86,9 @@ func (dp *dispatcher) pullPiece(s *dataSet) bool {
 		case model.Blocked:
 			return false
 		case model.Issued:
-			pc.queued, pc.inFlight, pc.cost = false, true, pc.Len
+			pc.queued, pc.inFlight, pc.held, pc.cost = false, true, true, pc.Len
 			s.account.Fetched(pc.features.Model, pc.cost)
-			dp.batch.add(Range{Ino: pc.Ino, Off: pc.Off, Len: pc.Len, Shared: true}, batchUnit{piece: pc}, sizeOf(pc.record))
+			dp.batch.add(pc.fetchedRange(), batchUnit{piece: pc}, sizeOf(pc.record))
 			return true
 		}
 	}
@@ -74,16 +100,34 @@ func (dp *dispatcher) pieceDone(pc *piece, fetched int64) {
 	pc.inFlight, pc.cost = false, min(fetched, pc.Len)
 	pc.set.account.Fetched(pc.features.Model, pc.cost-pc.Len)
 	pc.set.uncharged += fetched - pc.cost
+	if !pc.sliced {
+		dp.unholdPiece(pc)
+	}
 	if pc.read {
 		dp.settlePiece(pc)
 	}
+}
+
+func (dp *dispatcher) unholdPiece(pc *piece) {
+	if pc.held {
+		pc.held = false
+		dp.effects.Retain(pc.fetchedRange(), Unhold)
+	}
+}
+
+// removePiece takes a piece out of the unread ones.
+func (dp *dispatcher) removePiece(i int) {
+	if pc := dp.pieces[i]; pc.sliced {
+		dp.slicedBytes -= pc.Len
+	}
+	dp.pieces = slices.Delete(dp.pieces, i, i+1)
 }
 
 // readPieces marks the pieces that a read touches as used.
 func (dp *dispatcher) readPieces(a *prefetch.Access) {
 	for i := dp.findPiece(a.Ino, a.Off+a.Len) - 1; i >= 0 && dp.pieces[i].Ino == a.Ino && dp.pieces[i].End() > a.Off; i-- {
 		pc := dp.pieces[i]
-		dp.pieces = slices.Delete(dp.pieces, i, i+1)
+		dp.removePiece(i)
 		pc.set.pieceRead = dp.now
 		pc.read, pc.late = true, a.Hit != prefetch.Resident
 		dp.settlePiece(pc)
@@ -92,17 +136,18 @@ func (dp *dispatcher) readPieces(a *prefetch.Access) {
 
 func (dp *dispatcher) expirePiece(e expiry) {
 	pc := e.piece
-	if pc.queued = false; pc.read {
-		return
-	}
+	pc.queued = false
 	pc.renewals++
-	if pc.inFlight || pc.renewals <= maxRenewals && dp.now.Sub(pc.set.pieceRead) < model.SpecOf(pc.features.Model).Lifetime {
+	readerIsSlow := pc.renewals <= maxRenewals && dp.now.Sub(pc.set.pieceRead) < model.SpecOf(pc.features.Model).Lifetime
+	if pc.inFlight || !pc.read && readerIsSlow {
 		dp.watch(e, pc.features.Model)
 		return
 	}
-	i := slices.Index(dp.pieces, pc)
-	dp.pieces = slices.Delete(dp.pieces, i, i+1)
-	dp.settlePiece(pc)
+	dp.unholdPiece(pc)
+	if !pc.read {
+		dp.removePiece(slices.Index(dp.pieces, pc))
+		dp.settlePiece(pc)
+	}
 }
 
 // settlePiece counts a piece that has arrived as used or as wasted.

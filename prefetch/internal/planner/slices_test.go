@@ -2,8 +2,10 @@ package planner
 
 import (
 	"testing"
+	"time"
 
 	"github.com/spokefs/spokefs/internal/base/randperm"
+	"github.com/spokefs/spokefs/prefetch/internal/model"
 )
 
 // uncutArchive is at a hub that cannot cut slices.
@@ -34,5 +36,33 @@ func TestRecordsThatTheHubDoesNotCutAreFetchedWhole(t *testing.T) {
 	a.settleDown()
 	if a.sliced == 0 || a.whole != planned {
 		t.Errorf("of %d records, %d were asked for as slices, and %d whole", planned, a.sliced, a.whole)
+	}
+}
+
+func TestSlicedPiecesAreHeldUntilTheyExpireAndEndWithAHubThatCannotCut(t *testing.T) {
+	a := &uncutArchive{archive: newArchive(1000, 1, 2000, 0.3)}
+	holds := &countedHolds{uncutArchive: a}
+	a.effects = holds
+	for i := range int64(2) {
+		a.catalog.loose.view.ExpectSlice(model.Format, 0, record{Ino: 7, Off: i << 20, Len: 16 << 10})
+		a.settleDown()
+	}
+	if a.sliced != 1 || a.whole != 1 || holds.unheld != 1 {
+		t.Errorf("%d slices and %d whole pieces were fetched, and %d let go; want one each", a.sliced, a.whole, holds.unheld)
+	}
+	a.Step(a.now.Add(time.Minute))
+	if holds.unheld != 2 || a.dispatcher.slicedBytes != 0 {
+		t.Errorf("after their lifetime %d pieces were let go, and %d bytes still count as sliced", holds.unheld, a.dispatcher.slicedBytes)
+	}
+}
+
+type countedHolds struct {
+	*uncutArchive
+	unheld int
+}
+
+func (c *countedHolds) Retain(_ Range, how Retention) {
+	if how == Unhold {
+		c.unheld++
 	}
 }
