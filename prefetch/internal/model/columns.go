@@ -158,7 +158,7 @@ func (m *containers) readNarrow(v View, l *layout, i int, spill int64) {
 		c.spill = min(cmp.Or(c.spill, spill), spill)
 	}
 	l.queued[i] = true
-	l.expectColumn(v, number, c, i+1)
+	l.expectColumn(v, q, number, i+1)
 }
 
 // continueQuery predicts in a new file the narrow columns that a query has read in the ones before.
@@ -166,14 +166,17 @@ func (m *containers) continueQuery(v View, l *layout) {
 	q := m.queryIn(v, l.dir)
 	for _, number := range slices.Sorted(maps.Keys(q.columns)) {
 		if q.selective() && q.columns[number].groups > 1 {
-			l.expectColumn(v, number, q.columns[number], 0)
+			l.expectColumn(v, q, number, 0)
 		}
 	}
 }
 
 // expectColumn asks for a column in the row groups from a member on. It goes no further than a window of the link.
-func (l *layout) expectColumn(v View, number int, c *column, from int) {
+func (l *layout) expectColumn(v View, q *query, number, from int) {
+	c := q.columns[number]
 	limits, groups := v.Limits(), columnGrowth*c.groups
+	// A scan needs the rest of the chunks too. And a table that is read again is worth them, since the cache keeps only chunks.
+	maySlice := q.wide <= q.narrow && l.visit <= 1
 	for i, lead := from, int64(0); i < len(l.members) && groups > 0 && lead < limits.Window; i++ {
 		member := l.members[i]
 		if member.Column != number || !l.isNarrow(i) {
@@ -187,7 +190,7 @@ func (l *layout) expectColumn(v View, number int, c *column, from int) {
 			l.predicted[i] = length
 			piece := extent.Range{Ino: l.ino, Off: member.Off + done, Len: length - done}
 			expect := v.ExpectPiece
-			if member.Len <= maxSliced && l.visit <= 1 { // a table that is read again is worth its chunks, which the cache keeps
+			if maySlice && member.Len <= maxSliced {
 				expect = v.ExpectSlice
 			}
 			expect(Format, formatNarrow, piece.Pages(limits.Page, l.size))
