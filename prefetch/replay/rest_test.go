@@ -161,3 +161,12 @@ func TestAReaderOfMostSamplesGetsTheRest(t *testing.T) {
 		t.Errorf("AU %.3f, want at least 0.74", r.AU)
 	}
 }
+
+// The modules of a conda environment with PyTorch look like a data set with class directories. An import reads a tenth of them.
+func TestModulesAreNotTakenForSamples(t *testing.T) {
+	for _, rate := range rates {
+		if r := runOnLink(t, browse(11_000, 1100, 20*kiB), rate, 100<<30, prefetch.Balanced); r.HitRatio < 0.85 {
+			t.Errorf("hit ratio %.2f at %.0f MB/s, want at least 0.85", r.HitRatio, rate/1e6)
+		}
+	}
+}

@@ -14,10 +14,9 @@ const (
 	maxBegun = 256
 	// maxSetFiles bounds the files of a data set that is fetched whole, since the spoke keeps the smallest in memory.
 	maxSetFiles = 1 << 18
-	// tinySize is the mean size up to which a file costs the link little more than the request for it.
-	tinySize = 4 << 10
-	// smallSet is the most bytes of a data set that may be the modules of one package.
-	smallSet = 32 << 20
+	// A data set of samples has more than smallSet bytes, and a mean size above maxModule. The modules of a Python environment
+	// can pass for a data set too, but their mean size is about 20 KB.
+	smallSet, maxModule = 32 << 20, 32 << 10
 )
 
 // betting fetches the rest of a file, a directory, a tree or a data set in which a reader keeps waiting. Package rest has the
@@ -85,7 +84,7 @@ func applies(v View) bool {
 
 // hasSampleFiles reports whether a data set has a small file for each sample. Whoever reads a little of it waits just as often
 // as whoever reads it all, so waits alone say nothing about the rest.
-func hasSampleFiles(s Set) bool { return !s.LargeFiles && s.MeanSize > tinySize && s.Bytes > smallSet }
+func hasSampleFiles(s Set) bool { return !s.LargeFiles && s.MeanSize > maxModule && s.Bytes > smallSet }
 
 // readsMost reports whether a job has read two fifths of its files, and mostly still reads new ones.
 func readsMost(s Set) bool { return 5*s.FilesRead >= 2*s.Files && 2*s.FilesRead >= int(s.Visits) }
