@@ -45,6 +45,8 @@ type Counts struct {
 	LeaseLeft     time.Duration
 	Lag           time.Duration // the age of the oldest change that the hub does not have
 	ClockOffset   time.Duration // this node's clock minus the hub's
+	// UploadsFailing is for how long uploads have been repeated in vain, as with a full bucket.
+	UploadsFailing time.Duration
 }
 
 // Counts returns the current counts.
@@ -54,6 +56,7 @@ func (s *Spoke) Counts() Counts {
 		Read: s.bytesRead.Load(), Written: s.parts.Files.Written(), Waits: s.waits.Load(), Waited: time.Duration(s.waited.Load()),
 		RoundTrip: st.RoundTrip, LeaseLeft: max(0, st.LeaseLeft), Lag: st.Lag, ClockOffset: st.ClockOffset,
 	}
+	c.UploadsFailing = s.parts.Files.UploadsFailing()
 	c.Recalls, c.SessionsLost = s.parts.Sessions.Counts()
 	return c
 }

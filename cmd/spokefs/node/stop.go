@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/internal/base/retry"
 )
 
@@ -23,12 +24,30 @@ func (p *Process) stopContext(ctx context.Context) (context.Context, context.Can
 		return context.WithTimeout(ctx, stopPatience)
 	}
 	hubs := append(p.spoke.FurtherHubs(), p.remote)
+	spokes := p.spoke.Namespaces()
 	return whileGrowing(ctx, func() (sent int64) {
+		if sendsInVain(spokes) {
+			return 0
+		}
 		for _, hub := range hubs {
 			sent += hub.Link().Up.Socket
 		}
 		return sent
 	})
+}
+
+// sendsInVain reports whether the uploads of all namespaces with unpublished changes keep failing. Their bytes are no progress.
+func sendsInVain(spokes map[string]*spoke.Spoke) (inVain bool) {
+	for _, s := range spokes {
+		if s.Status().Dirty == 0 {
+			continue
+		}
+		if s.Counts().UploadsFailing < stopPatience/2 {
+			return false
+		}
+		inVain = true
+	}
+	return inVain
 }
 
 // shortenIfKept offers the mounts to the keeper, and returns the context for the rest of a stop. Kept mounts wait for a

@@ -3,11 +3,17 @@ package node
 import (
 	"context"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/spokefs/spokefs/e2e/local"
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/fsutil"
+	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/internal/host/mountkeeper"
+	"github.com/spokefs/spokefs/storage"
 )
 
 func TestAStopLastsWhileUploadsMakeProgress(t *testing.T) {
@@ -19,6 +25,29 @@ func TestAStopLastsWhileUploadsMakeProgress(t *testing.T) {
 		<-ctx.Done()
 		if took := time.Since(began); took != uploading+stopPatience {
 			t.Errorf("it ended after %v", took)
+		}
+	})
+}
+
+func TestUploadsToAFullBucketAreNoProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := local.NewHub(t)
+		s, _ := h.Far("writer", spoke.Config{}, time.Millisecond)
+		spokes := map[string]*spoke.Spoke{"main": s.Spoke}
+		h.Bucket.FailPuts(storage.ErrNoSpace)
+		written := make(chan error)
+		go func() {
+			content := strings.NewReader(strings.Repeat("x", 2*fabric.MaxInline))
+			written <- fsutil.ReplaceFile(t.Context(), s.Portal("main").As(fabric.Root()), "f", content)
+		}()
+		time.Sleep(stopPatience / 10)
+		early := sendsInVain(spokes)
+		time.Sleep(stopPatience)
+		late := sendsInVain(spokes)
+		h.Bucket.FailPuts(nil)
+		noError(t, <-written)
+		if after := s.Counts().UploadsFailing; early || !late || after != 0 {
+			t.Errorf("in vain at first: %v, after a minute: %v; failing for %v at the end; want false, true and 0", early, late, after)
 		}
 	})
 }

@@ -3,6 +3,7 @@ package writeback
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -110,10 +111,37 @@ func (w *Writer) PutWith(ctx context.Context, put func(storage.Blobs) error) err
 			w.refused.Store(false)
 		}
 		outage := errors.Is(err, storage.ErrUnavailable) || errors.Is(err, storage.ErrNoSpace) || fabric.CodeOf(err) == fabric.Unavailable
+		if outage || err == nil {
+			w.failures.note(w.Now(), outage)
+		}
 		if !outage || !env.Backoff(ctx, &pause) {
 			return err
 		}
 	}
+}
+
+// failedUploads is the run of uploads that have failed since one last succeeded.
+type failedUploads struct {
+	mu          sync.Mutex
+	running     bool
+	first, last fabric.Instant
+}
+
+func (f *failedUploads) note(now fabric.Instant, failed bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !failed || !f.running {
+		f.first = now
+	}
+	f.last = now
+	f.running = failed
+}
+
+// UploadsFailing returns the time from the first to the latest upload that has failed since one last succeeded.
+func (w *Writer) UploadsFailing() time.Duration {
+	w.failures.mu.Lock()
+	defer w.failures.mu.Unlock()
+	return w.failures.last.Sub(w.failures.first)
 }
 
 // timedBlobs tells the window of each upload.

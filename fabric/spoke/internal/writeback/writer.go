@@ -98,6 +98,7 @@ type Writer struct {
 
 	published publishedRoots
 	pinUsers  pinUsers
+	failures  failedUploads
 
 	written     atomic.Int64                   // bytes, by clients
 	stored      atomic.Int64                   // batches of blobs that the hub has accepted; a measure of progress
