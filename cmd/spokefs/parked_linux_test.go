@@ -20,7 +20,7 @@ func TestParkedContentReplacesTheEmptyFileThatItHasLeft(t *testing.T) {
 	}
 	originals := map[string]string{"1-sub": "sub", "2-named": "named"}
 	for name, original := range map[string]string{"3": "in-place", "4": "named", "5": "sub/inside"} {
-		sh.write("mnt/.spokefs-parked/"+name, "content of "+original)
+		sh.write("mnt/.spokefs-parked/"+name, "content of %s", original)
 		originals[name] = original
 	}
 	for name, original := range originals {
