@@ -10,6 +10,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -149,10 +150,22 @@ func (c *cpCmd) ends(ctx context.Context) (from, to portalPath, in bool, err err
 		err = fmt.Errorf("exactly one of %q and %q must be PORTAL:/PATH, or else on a mount", c.From, c.To)
 	case in:
 		to, err = c.resolve(ctx, destination, inPortal)
+		to.path = c.pathOfCopy(to.path)
 	default:
 		from, err = c.resolve(ctx, source, inPortal)
 	}
 	return from, to, in, err
+}
+
+// pathOfCopy returns where a local source goes. A destination that is written as a directory gets a file inside it, and is not
+// replaced by that file.
+func (c *cpCmd) pathOfCopy(destination string) string {
+	namesDirectory := strings.HasSuffix(c.To, "/") || strings.HasSuffix(c.To, "/.")
+	info, err := os.Lstat(c.From)
+	if !namesDirectory || err != nil || info.IsDir() { // the copy reports the error
+		return destination
+	}
+	return path.Join(destination, filepath.Base(c.From))
 }
 
 // Run implements the command.

@@ -65,7 +65,7 @@ func (c *fsckCmd) Run(ctx context.Context) error {
 
 func (c *fsckCmd) check(ctx context.Context, f admin.Fsck) ([]admin.Problem, error) {
 	if f.Namespace != "" {
-		name, err := c.namespaceAround(ctx, f.Namespace, offline) // no name means all
+		name, err := c.namespaceToCheck(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -79,4 +79,16 @@ func (c *fsckCmd) check(ctx context.Context, f admin.Fsck) ([]admin.Problem, err
 		return nil, err
 	}
 	return hubnode.FsckOffline(ctx, *cfg.Hub, f, node.Host(logging{LogLevel: slog.LevelError}.logger()))
+}
+
+// namespaceToCheck resolves the argument. No name means all.
+func (c *fsckCmd) namespaceToCheck(ctx context.Context) (string, error) {
+	if !c.Repair {
+		return c.namespaceAround(ctx, c.Namespace, offline)
+	}
+	p, err := c.resolve(ctx, c.Namespace, inNamespace|offline)
+	if err != nil {
+		return "", err
+	}
+	return p.portal, p.checkWhole()
 }

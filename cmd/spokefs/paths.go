@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/system"
 )
@@ -56,11 +57,19 @@ func (t target) resolve(ctx context.Context, text string, rule pathRule) (portal
 	if rule&offline != 0 {
 		complete = func(_ context.Context, p portalPath) (portalPath, error) { return p, nil }
 	}
+	written := func(p portalPath, below string) (portalPath, error) {
+		p, err := complete(ctx, p)
+		if err != nil || rule&(follow|offline) != 0 {
+			return p, err
+		}
+		return p, t.checkDotDots(ctx, p.portal, below, rule)
+	}
 	if p, ok := parsePortalPath(text); ok {
 		if err := checkBelowRoot(text); err != nil {
 			return p, err
 		}
-		return complete(ctx, p)
+		_, below, _ := strings.Cut(text, ":")
+		return written(p, below)
 	}
 	if t.isName(ctx, text, rule) {
 		return portalPath{portal: text, path: "/"}, nil
@@ -82,7 +91,27 @@ func (t target) resolve(ctx context.Context, text string, rule pathRule) (portal
 	case text != "/" && (!path.IsAbs(text) || existsLocally(text)): // a local file must not be taken for another
 		return p, fmt.Errorf("%q is not on a mount of spokefs; for a path in a namespace, write NAMESPACE:/PATH", text)
 	}
-	return complete(ctx, portalPath{path: path.Clean(text)})
+	return written(portalPath{path: path.Clean(text)}, text)
+}
+
+// checkDotDots refuses a path in a portal unless each ".." follows a directory. Cleaning the path would drop a link or a
+// mistyped name with its "..", and the command would change other files than the same path on a mount names.
+func (t target) checkDotDots(ctx context.Context, portal, below string, rule pathRule) error {
+	dir := "/"
+	for name := range strings.SplitSeq(below, "/") {
+		if name == ".." && !t.isDirectory(ctx, portalPath{portal: portal, path: dir}, rule) {
+			return fmt.Errorf("cannot leave %s:%s by '..', because no such directory was found; name the path without '..'", portal, dir)
+		}
+		dir = path.Join(dir, name)
+	}
+	return nil
+}
+
+// isDirectory reports whether the node shows a directory, other than the root, at a path.
+func (t target) isDirectory(ctx context.Context, p portalPath, rule pathRule) bool {
+	name := path.Base(p.path)
+	found, _ := t.nodeFor(rule).ListPage(ctx, p.portal, path.Dir(p.path), name, 1)
+	return len(found) == 1 && found[0].Name == name && found[0].Attr.Type == fabric.TypeDir
 }
 
 // checkBelowRoot refuses a NAME:/PATH whose ".." would leave NAME. Cleaning the path would drop that "..".

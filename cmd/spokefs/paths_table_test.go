@@ -51,7 +51,8 @@ var pathCommands = map[string]pathUse{
 	"snapshot schedule @ --keep 1m=1": changesNamespace, "snapshot schedule @ --never": changesNamespace,
 	"residency set @ --hub-only": changesNamespace, "residency remove @": changesNamespace,
 	"residency discard @ west --accept-loss": changesNamespace, "residency write-off @ west": changesNamespace,
-	"hub rotate @": changesNamespace, "spoke grant west @": changesNamespace, "spoke withdraw west @": changesNamespace,
+	"fsck @ --repair": changesNamespace,
+	"hub rotate @":    changesNamespace, "spoke grant west @": changesNamespace, "spoke withdraw west @": changesNamespace,
 }
 
 func TestEveryCommandWithAPathIsInTheTable(t *testing.T) {
@@ -99,6 +100,36 @@ func TestNoCommandDropsAPartOfItsPath(t *testing.T) {
 	sh.run("portal create dir --path data:/dir")
 	sh.fails("set-access dir:/.. --owner 7 --mode 700", "leads above the root")
 	sh.fails("snapshot restore data:/file all --to data:/../copy", "leads above the root")
+}
+
+func TestDotDotDropsOnlyADirectory(t *testing.T) {
+	sh := newShellAtHub(t)
+	must(t, os.MkdirAll(sh.dir+"/tree/a/b", 0o755))
+	must(t, os.Symlink("a/b", sh.dir+"/tree/deep"))
+	sh.run("cp -r tree data:/")
+	sh.run("snapshot create data old")
+	for _, line := range []string{
+		"set-access data:/deep/.. --owner 7 --mode 700", "quota set /deep/.. --bytes 1MiB", "snapshot restore data:/a/tpyo/.. old",
+		"snapshot restore data:/a old --to data:/deep/..", "cp file data:/deep/../file",
+	} {
+		sh.fails(line, "name the path without '..'")
+	}
+	sh.run("cp file data:/a/b/../../a/copy")
+	sh.says("cat data:/a/copy", "content")
+}
+
+func TestAFileNeverReplacesADestinationThatEndsInASlash(t *testing.T) {
+	sh := newShellAtHub(t)
+	must(t, os.MkdirAll(sh.dir+"/tree/run7", 0o755))
+	must(t, os.Symlink("run7", sh.dir+"/tree/latest"))
+	sh.run("cp -r tree data:/")
+	sh.write("other", "other")
+	sh.fails("cp other data:/latest/", "not a directory")
+	sh.fails("cp other data:/file/", "not a directory")
+	sh.says("cat data:/file", "content")
+	sh.fails("cp other data:/missing/", "not exist")
+	sh.run("cp other data:/run7/")
+	sh.says("cat data:/run7/other", "other")
 }
 
 func needsFUSE(t *testing.T) {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -128,7 +129,8 @@ func (c *snapshotRestore) destination(ctx context.Context, from portalPath) (_ s
 	at, mounted := findMount(physicalPath(c.To, inPortal))
 	switch {
 	case named:
-		err = checkBelowRoot(c.To)
+		_, below, _ := strings.Cut(c.To, ":")
+		err = cmp.Or(checkBelowRoot(c.To), c.checkDotDots(ctx, from.portal, below, inPortal))
 	case !mounted || c.To == "" || !path.IsAbs(c.To) && from.local == "":
 	case at.Portal != from.portal:
 		to.portal, named = at.Portal, true
