@@ -24,7 +24,8 @@ func (c *importCmd) finish(ctx context.Context, node *admin.Client, r admin.Impo
 	}
 	if !c.Force {
 		if job.Displaced { // a run would import everything again, also what users have removed
-			return fmt.Errorf("%s was renamed or removed since the last run: name its new path, or pass --force if it is gone", c.Into)
+			return fmt.Errorf("%s was renamed or removed since the last run: name its new path, or pass --force if it is gone. "+
+				"If you have restored it, first import again without --finish, which adds all that it lacks", c.Into)
 		}
 		if err := c.catchUp(ctx, node, r, job.Migrate); err != nil {
 			return err

@@ -79,6 +79,21 @@ func TestFinishDoesNotBringARemovedDirectoryBack(t *testing.T) {
 	sh.says("ls data", "")
 }
 
+func TestFinishSaysHowToGoOnAfterARestore(t *testing.T) {
+	sh, nas := importShell(t, "kept", "deleted")
+	command := "import " + nas + " data:/in"
+	for _, line := range []string{command + " --migrate --wait", "snapshot create data good", "rm -r data:/in", "snapshot restore data:/in good"} {
+		sh.run(line)
+	}
+	must(t, os.Remove(nas+"/deleted"))
+	sh.fails(command+" --finish", "first import again without --finish")
+	sh.run(command + " --wait")
+	sh.fails(command+" --finish", `["/in/deleted"]`)
+	sh.run("rm data:/in/deleted")
+	sh.says(command+" --finish", "the import has ended")
+	sh.says("cat data:/in/kept", "kept")
+}
+
 func TestFinishFollowsARenamedDirectory(t *testing.T) {
 	testenv.Long(t)
 	needsFUSE(t)

@@ -51,7 +51,7 @@ func TestARemovedDirectoryComesBackFromItsOwnSnapshot(t *testing.T) {
 	for _, at := range []string{" --socket hub", " --socket spoke"} {
 		sh.run("rm -r data:/sets")
 		sh.says("history data:/sets/imagenet/train/1"+at, "v3")
-		sh.run("snapshot restore data:/sets/imagenet/train/1 v3" + at)
+		sh.says("snapshot restore data:/sets/imagenet/train/1 v3"+at, `"/sets" lies above the snapshot`)
 		sh.says("cat data:/sets/imagenet/train/1", "content")
 		sh.says("ls -l data:/sets", "drwxr-x---  3  7  8")
 
@@ -108,6 +108,44 @@ func TestARestoreNeedsRoomOnlyForItsResult(t *testing.T) {
 	sh.run("quota set data:/d --bytes 50000B")
 	sh.fails("snapshot restore data:/d old", "/d/same")
 	sh.says("cat data:/d/a", "0001")
+}
+
+func TestARestoreWaitsForRoomThatASpokeHasReserved(t *testing.T) {
+	testenv.Long(t)
+	sh := newShellAtHub(t)
+	sh.startSpoke("")
+	sh.write("large", "%0400000d", 1)
+	for _, line := range []string{
+		"mkdir data:/d", "cp large data:/d/a", "snapshot create data old", "rm data:/d/a", "quota set data:/d --bytes 410000B",
+		"cp file data:/d/small --socket spoke", "snapshot restore data:/d/a old",
+	} {
+		sh.run(line)
+	}
+	sh.says("cat data:/d/a", "0001")
+}
+
+func TestTheHistoryOfARootLeadsToItsRestore(t *testing.T) {
+	sh := newShellAtHub(t)
+	sh.run("snapshot create data good")
+	sh.run("rm data:/file")
+	sh.says("history data", "good")
+	sh.run("snapshot restore data good")
+	sh.says("cat data:/file", "content")
+}
+
+func TestAFileComesBackAfterItsDirectoryWasRenamed(t *testing.T) {
+	testenv.Long(t)
+	needsFUSE(t)
+	sh := newShellAtHub(t)
+	for _, line := range []string{"mkdir data:/draft/sub", "cp file data:/draft/sub/f", "snapshot create data good", "mount data mnt --data hub"} {
+		sh.run(line)
+	}
+	must(t, os.Rename(sh.dir+"/mnt/draft", sh.dir+"/mnt/final"))
+	must(t, os.RemoveAll(sh.dir+"/mnt/final/sub"))
+	sh.says("history data:/final/sub/f", "good")
+	sh.run("snapshot restore data:/final/sub/f good")
+	sh.says("cat data:/final/sub/f", "content")
+	sh.fails("ls data:/draft", "not exist")
 }
 
 func TestAMountComesBackWithItsDirectory(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/notice"
 )
 
 // Restore copies a file or tree from a snapshot to a path, sharing its content. Files at the destination are
@@ -82,6 +83,9 @@ func (r *restorer) restoreParents(ctx context.Context, names []string, along []f
 			next, err = r.fs.Lookup(ctx, dir.Ino, name)
 		case err == nil && was.Ino != 0:
 			err = cmp.Or(copyAttrs(ctx, r.fs, was, next.Ino), r.noteDir(ctx, was, next, to))
+		case err == nil:
+			notice.Send(ctx, fmt.Sprintf("%+.200q lies above the snapshot, so it has come back with the mode 755, and without its "+
+				"owner or quota; see 'spokefs set-access'", to))
 		}
 		if err != nil {
 			return next, withOp("restore "+to, err)
@@ -132,6 +136,7 @@ type restorer struct {
 	fs        fabric.FS
 	linked    map[fabric.Ino]fabric.Ino                                          // the copies of files that have several names
 	recreated func(ctx context.Context, was, now fabric.Attr, path string) error // may be nil
+	pauses    int                                                                // for reservations
 
 	mu        sync.Mutex // guards the fields below
 	postponed []postponedFile
@@ -155,7 +160,7 @@ func (r *restorer) lostError() error {
 	if r.lost == 0 {
 		return nil
 	}
-	what := fmt.Sprintf("all is restored but %d files whose content in the snapshot is lost, which 'spokefs fsck' names", r.lost)
+	what := fmt.Sprintf("all is restored but %d files whose content in the snapshot is lost, such as", r.lost)
 	return withOp(what, r.firstLost)
 }
 

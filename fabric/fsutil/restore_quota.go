@@ -5,8 +5,10 @@ import (
 	"context"
 	"path"
 	"slices"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/retry"
 )
 
 // A restored file normally exists beside the one that it replaces for a moment, and files come in the order of their
@@ -41,11 +43,37 @@ func (r *restorer) finish(ctx context.Context, err error) error {
 	}
 	slices.SortStableFunc(r.postponed, func(a, b postponedFile) int { return cmp.Compare(a.growth, b.growth) })
 	for _, f := range r.postponed {
-		if err := r.passOverIfLost(f.to, r.overwrite(ctx, &f)); err != nil {
+		if err := r.passOverIfLost(f.to, r.overwriteOnceFree(ctx, &f)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// A node returns the room that it has reserved ten seconds after its last write. A restore pauses for that.
+const (
+	reservationPause     = time.Second
+	maxReservationPauses = 20
+)
+
+// overwriteOnceFree is overwrite, which it repeats while only the reservations of other nodes are in the way.
+func (r *restorer) overwriteOnceFree(ctx context.Context, f *postponedFile) error {
+	for {
+		err := r.overwrite(ctx, f)
+		if fabric.CodeOf(err) != fabric.Quota || r.pauses == maxReservationPauses || !r.fits(ctx, f) {
+			return err
+		}
+		r.pauses++
+		if !retry.Sleep(ctx, reservationPause) {
+			return ctx.Err()
+		}
+	}
+}
+
+// fits reports whether a file has room beside what is published.
+func (r *restorer) fits(ctx context.Context, f *postponedFile) bool {
+	usage, err := fabric.StatFSAt(ctx, r.fs, f.dir)
+	return err == nil && usage.FreeBytes >= f.growth && usage.FreeInodes > 0
 }
 
 // overwrite gives the present file the snapshot's content in one step, which needs room only for the difference. A file

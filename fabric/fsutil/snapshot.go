@@ -113,7 +113,8 @@ func (c covering) walk(ctx context.Context, fs fabric.FS) (along []fabric.Attr, 
 	return append([]fabric.Attr{c.Attr}, along...), err
 }
 
-// snapshotsAlong lists the snapshots of the root and of each directory of a path, as far as the path still exists.
+// snapshotsAlong lists the snapshots of the root and of each directory of a path, as far as the path still exists. A snapshot
+// comes once for each directory that it has, because that directory may have had another path then.
 func snapshotsAlong(ctx context.Context, fs fabric.FS, path []string) (all []covering, err error) {
 	for dir, depth := fs.Root(), 0; ; depth++ {
 		here, err := snapshotsOf(ctx, fs, dir)
@@ -121,9 +122,7 @@ func snapshotsAlong(ctx context.Context, fs fabric.FS, path []string) (all []cov
 			return nil, err
 		}
 		for _, e := range here {
-			if !slices.ContainsFunc(all, func(c covering) bool { return c.Name == e.Name }) {
-				all = append(all, covering{e, path[depth:]})
-			}
+			all = append(all, covering{e, path[depth:]})
 		}
 		if depth == len(path) {
 			return all, nil
@@ -138,6 +137,18 @@ func snapshotsAlong(ctx context.Context, fs fabric.FS, path []string) (all []cov
 	}
 }
 
+// statPath returns what the live tree has at a path, which may be the root's.
+func statPath(ctx context.Context, fs fabric.FS, names []string) (fabric.Attr, error) {
+	if len(names) == 0 {
+		return fs.Stat(ctx, fs.Root())
+	}
+	along, err := fs.Walk(ctx, fs.Root(), names)
+	if err != nil {
+		return fabric.Attr{}, err
+	}
+	return along[len(along)-1], nil
+}
+
 // History lists the versions of a path, oldest first. It follows the path and not the inode, so versions may be
 // different files.
 func History(ctx context.Context, fs fabric.FS, path string) ([]Version, error) {
@@ -147,14 +158,11 @@ func History(ctx context.Context, fs fabric.FS, path string) ([]Version, error) 
 // History is the function History with what p knows.
 func (p Past) History(ctx context.Context, path string) ([]Version, error) {
 	fs, names := p.FS, Split(path)
-	if len(names) == 0 {
-		return nil, &fabric.Error{Op: "history of the root directory", Code: fabric.Invalid}
-	}
 	all, err := p.covering(ctx, names)
 	if err != nil {
 		return nil, err
 	}
-	now, err := fs.Walk(ctx, fs.Root(), names)
+	now, err := statPath(ctx, fs, names)
 	age := map[string]int{} // one that is not known was taken since, and so comes last
 	for i, k := range p.Known {
 		age[k.Name] = i - len(p.Known)
@@ -184,7 +192,7 @@ func (p Past) History(ctx context.Context, path string) ([]Version, error) {
 		}
 	}
 	if err == nil {
-		add(now[len(now)-1])
+		add(now)
 	}
 	if len(out) == 0 {
 		return nil, &fabric.Error{Op: path, Code: fabric.NotExist}
