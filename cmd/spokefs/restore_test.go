@@ -191,6 +191,22 @@ func TestAMountComesBackWithItsDirectory(t *testing.T) {
 	reads(nil)
 }
 
+func TestACopyOfADataDirectoryLeavesTheOriginalsMountAlone(t *testing.T) {
+	testenv.Long(t)
+	needsFUSE(t)
+	sh := newShellAtHub(t)
+	sh.run("mount data mnt --data hub")
+	must(t, os.Mkdir(sh.dir+"/copy", 0o700))
+	lock, err := os.ReadFile(sh.dir + "/hub/LOCK")
+	must(t, err)
+	sh.write("copy/LOCK", "%s", lock)
+	sh.write("copy.toml", "[hub]\ndata = '~/copy'\nlisten = '%s'\n", sh.addr())
+	sh.start("hub copy.toml").await("ready\n")
+	if text, err := os.ReadFile(sh.dir + "/mnt/file"); string(text) != "content" {
+		t.Errorf("%q, %v", text, err)
+	}
+}
+
 // newShellWithNFS returns a shell whose spoke serves the portal team at an address, and has the snapshot good.
 func newShellWithNFS(t *testing.T) (_ shell, addr string) {
 	sh := newShellAtHub(t)

@@ -33,6 +33,13 @@ type owner struct {
 	Kept    []fuse.Place `json:"kept,omitempty"` // mounts that a keeper holds for the next process
 }
 
+// runsElsewhere reports whether the owner is another process that still runs.
+func (o owner) runsElsewhere() bool {
+	leader, err := readThread(filepath.Join("/proc", strconv.Itoa(o.PID), "stat"))
+	exists := err == nil && leader.started == o.Started
+	return exists && o.PID != os.Getpid() && !killed("/proc", o.PID, o.Started)
+}
+
 // lockFile is the file that is locked, or a link to it (mark.go).
 const lockFile = "LOCK"
 
@@ -63,9 +70,11 @@ func claimUpTo(newest uint32, path string, log *slog.Logger) (host.DataDir, erro
 	if err := checkMark(dir, newest); err != nil {
 		return host.DataDir{}, errors.Join(err, lock.Close())
 	}
-	// The previous owner has exited, so its mounts are dead.
-	if err := abortMounts(readOwner(dir), log); err != nil {
-		log.Warn("cannot remove a dead mount", "err", err)
+	// The previous owner has exited, so its mounts are dead. If it runs all the same, this directory is a copy of its own.
+	if previous := readOwner(dir); !previous.runsElsewhere() {
+		if err := abortMounts(previous, log); err != nil {
+			log.Warn("cannot remove a dead mount", "err", err)
+		}
 	}
 	id, err := lockID(path)
 	if err = cmp.Or(err, RecordMounts(dir, nil, nil)); err != nil {
