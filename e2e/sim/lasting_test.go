@@ -352,6 +352,27 @@ func TestANodeThatAnswersNoRecallsIsReported(t *testing.T) {
 	}
 }
 
+// The job removes what it could not finish, so the quota is never nearly full.
+func TestAQuotaThatKeepsRefusingAJobIsReported(t *testing.T) {
+	calm(t, 1, spoke.Config{}, func(t *testing.T, w *world, sites []fabric.FS) {
+		w.must(w.hubs.admin().SetQuota(w.ctx, admin.Quota{Namespace: w.hubs.info.Name, Path: "/", Bytes: 4 << 10}))
+		for began := time.Now(); time.Since(began) < noticeTime; pause(w.ctx, 10*time.Second) {
+			err := fsutil.ReplaceFile(w.ctx, sites[0], "checkpoint", strings.NewReader(strings.Repeat("x", 8<<10)))
+			if fabric.CodeOf(err) != fabric.Quota {
+				t.Fatal(err)
+			}
+		}
+		named := cause{"QuotaFull", "node spoke0/1"}.isNamedBy
+		if found := w.findingsFor(w.nodes[0]); !slices.ContainsFunc(found, named) {
+			t.Errorf("during the job: %v", summaries(found))
+		}
+		pause(w.ctx, 2*noticeTime)
+		if found := w.findingsFor(w.nodes[0]); slices.ContainsFunc(found, named) || len(w.wrong) > 0 {
+			t.Errorf("after the job: %v %v", summaries(found), w.wrong)
+		}
+	})
+}
+
 // Each call gives up on a frozen kernel after ten seconds, so none hangs for a minute.
 func TestAFrozenKernelIsReported(t *testing.T) {
 	calm(t, 1, spoke.Config{}, func(t *testing.T, w *world, sites []fabric.FS) {

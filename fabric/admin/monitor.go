@@ -67,7 +67,8 @@ type HubCounts struct {
 	ExportProblem  string `json:"export_problem,omitempty"`
 	FailingImports int    `json:"failing_imports,omitempty"`
 	ImportProblem  string `json:"import_problem,omitempty"`
-	// FullQuotas counts the quotas that are nearly or wholly used up, and QuotaProblem describes one of them.
+	// FullQuotas counts the quotas that are nearly or wholly used up, and QuotaProblem describes one of them. It is also 1
+	// while a quota keeps refusing writes.
 	FullQuotas   int    `json:"full_quotas,omitempty"`
 	QuotaProblem string `json:"quota_problem,omitempty"`
 	// Unscheduled means that the namespace takes no snapshots by itself.

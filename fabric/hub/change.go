@@ -253,6 +253,9 @@ func (s *Session) finishCommand(c *namespace.Command, id uint64, cr *creation, r
 	for _, r := range res.Ops {
 		n.highest = max(n.highest, r.Attr.Ino)
 	}
+	if exceedsQuota(c, res) {
+		n.overQuota.note(s.node, n.deps.Boot(), 0)
+	}
 	if s.code != fabric.OK {
 		n.endCreationLocked(cr)
 		if n.term == s.term { // the session ended, or was reopened, in which case the table has read W from the log

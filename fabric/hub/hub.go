@@ -181,7 +181,8 @@ type Namespace struct {
 	keptLocks    map[fabric.Ino][]keptLock
 	counts       Counts
 	ended        endedSessions
-	unanswering  map[string]unansweredRun // by node
+	unanswering  refusalRuns // of renewals, for an overdue recall
+	overQuota    refusalRuns // of changes
 }
 
 // pendingEffects holds the table's effects that need I/O, which cannot be done under Namespace.mu.
@@ -219,7 +220,8 @@ func (n *Namespace) resetLocked() {
 	n.highest = 0
 	n.snapshotDirs.known = nil
 	n.lateSnapshot = lateSnapshot{}
-	n.unanswering = map[string]unansweredRun{}
+	n.unanswering = refusalRuns{}
+	n.overQuota = refusalRuns{}
 	n.lockQueues = map[fabric.Ino][]*lockWait{}
 	n.keptLocks = map[fabric.Ino][]keptLock{}
 }
@@ -359,6 +361,8 @@ type Status struct {
 	DuplicateNodes []string
 	// Unanswering has the nodes that reach the hub but do not answer its recalls, and for how long that has gone on.
 	Unanswering map[string]time.Duration
+	// OverQuota is the same for the nodes whose changes a quota refuses.
+	OverQuota map[string]time.Duration
 	// SnapshotDelay is how long a scheduled snapshot has been due, and SnapshotProblem says why.
 	SnapshotDelay   time.Duration
 	SnapshotProblem string
@@ -384,7 +388,8 @@ func (n *Namespace) Status() Status {
 	defer n.mu.Unlock()
 	st := Status{Rights: n.table.Stats(), Counts: n.counts, Creating: len(n.creations), ExpiredNodes: n.expiredNodesLocked()}
 	st.DuplicateNodes = n.duplicatesLocked()
-	st.Unanswering = n.unansweringLocked()
+	st.Unanswering = n.unanswering.lengths(n.deps.Boot())
+	st.OverQuota = n.overQuota.lengths(n.deps.Boot())
 	if late := n.lateSnapshot; late.why != nil && n.term != 0 {
 		st.SnapshotDelay = n.deps.Boot().Sub(late.since)
 		st.SnapshotProblem = late.why.Error()

@@ -107,7 +107,7 @@ func (s *Session) Renew(ctx context.Context, dropped fabric.Term, open []fabric.
 	n.stepLocked(rights.Renewed{Session: s.id, Epoch: s.epoch, Dropped: dropped, Open: open})
 	e := n.lease
 	if n.table.HasOverdueRecall(s.id) {
-		n.noteUnansweringLocked(s.node)
+		n.unanswering.note(s.node, s.lastRenewal, rights.AckWithin(n.cfg.Rights.Lease))
 	}
 	n.mu.Unlock()
 	if e.Code != fabric.OK {

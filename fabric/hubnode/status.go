@@ -102,6 +102,7 @@ func (h *Hub) describe(n *admin.Namespace, listHeld bool) []admin.Waiting {
 	countFailingTransfers(v, n.Hub)
 	countFullQuotas(v, n.Hub)
 	countFullGrants(v, n)
+	countQuotaRefusals(engine.OverQuota, n.Hub)
 	countLostImports(served.Engine, n.Hub)
 	if n.Leading {
 		n.Hub.LogAhead = max(0, time.Duration(namespace.GetClock(v).Now-h.now()))
@@ -187,6 +188,19 @@ func countFullGrants(v kv.View, n *admin.Namespace) {
 		if a := namespace.GetAllowance(v, spoke); isFull(a.Used, a.Bytes) {
 			n.Hub.FullQuotas++
 			n.Hub.QuotaProblem = fmt.Sprintf("spoke %s has added %d of the %d bytes of its 'spokefs spoke grant'", spoke, a.Used, a.Bytes)
+		}
+	}
+}
+
+// lastingRefusals is how long a quota may refuse a node's changes without a finding.
+const lastingRefusals = 30 * time.Second
+
+// countQuotaRefusals reports a quota that is not nearly full, but too small for what a job keeps trying to write.
+func countQuotaRefusals(nodes map[string]time.Duration, counts *admin.HubCounts) {
+	for _, node := range slices.Sorted(maps.Keys(nodes)) {
+		if counts.FullQuotas == 0 && nodes[node] > lastingRefusals {
+			counts.FullQuotas = 1
+			counts.QuotaProblem = fmt.Sprintf("writes of node %s have not fitted for %v", node, nodes[node].Round(time.Second))
 		}
 	}
 }
