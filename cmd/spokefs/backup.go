@@ -54,15 +54,7 @@ func (c *hubRestore) Run(ctx context.Context) error {
 		return err
 	}
 	if c.List {
-		names, err := hubnode.Backups(ctx, *cfg.Hub, node.Host(c.logger()))
-		if err != nil {
-			return err
-		}
-		return c.show(names, func() {
-			for _, name := range names {
-				printLine(name)
-			}
-		})
+		return c.list(ctx, *cfg.Hub)
 	}
 	if c.Verify {
 		return c.verify(ctx, *cfg.Hub)
@@ -77,6 +69,28 @@ func (c *hubRestore) Run(ctx context.Context) error {
 Revocations, removed S3 keys and changes to its grants and portals were repeated. All other changes since then are
 lost. Start the hub, check 'spokefs spoke list', 'spokefs parked' and the files, then run 'spokefs hub confirm'.
 `, m.Taken.Local().Format(time.DateTime))
+	})
+}
+
+// list prints only names to standard output, which scripts read.
+func (c *hubRestore) list(ctx context.Context, cfg config.Hub) error {
+	names, err := hubnode.Backups(ctx, cfg, node.Host(c.logger()))
+	if err != nil {
+		return err
+	}
+	misdated, err := hubnode.MisdatedBackups(ctx, cfg, names, node.Host(c.logger()))
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if taken, found := misdated[name]; found {
+			notef("%s was made at %s UTC; a clock was ahead before", name, taken.UTC().Format(time.DateTime))
+		}
+	}
+	return c.show(names, func() {
+		for _, name := range names {
+			printLine(name)
+		}
 	})
 }
 

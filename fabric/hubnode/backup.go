@@ -2,6 +2,7 @@ package hubnode
 
 import (
 	"context"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
@@ -43,6 +44,23 @@ func Backups(ctx context.Context, cfg config.Hub, h host.Host) ([]string, error)
 		return nil, err
 	}
 	return backup.List(ctx, b)
+}
+
+// MisdatedBackups returns when those backups were made whose names have a later time. After a clock was ahead, names stay ahead
+// so that they stay in order. It passes over backups that it cannot read.
+func MisdatedBackups(ctx context.Context, cfg config.Hub, names []string, h host.Host) (map[string]time.Time, error) {
+	b, err := hubbucket.OpenDecrypted(ctx, cfg, h)
+	if err != nil {
+		return nil, err
+	}
+	taken := map[string]time.Time{}
+	for _, name := range names {
+		m, err := backup.Read(ctx, b, name)
+		if err == nil && m.RecordsFrom().Sub(m.Taken) > time.Minute {
+			taken[name] = m.Taken
+		}
+	}
+	return taken, ctx.Err()
 }
 
 // Restore fills an empty data directory from a backup in the bucket, the newest if name is "". It refuses if a hub

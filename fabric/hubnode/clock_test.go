@@ -151,6 +151,25 @@ func TestASpokeReplacesACertificateFromTheFuture(t *testing.T) {
 	has(t, west.root(t), "f", noise(1, 1000))
 }
 
+func TestASpokeNamesTheClockOfAHubThatIsTooFarAheadToRenewIt(t *testing.T) {
+	testenv.Long(t)
+	t.Parallel()
+	h := hubWithMain(t, t.TempDir())
+	west := h.west(t)
+	west.start(t)
+	h.stop()
+	h.caNow = func() time.Time { return time.Now().Add(2 * defaultAbsence) }
+	h.start(t)
+	eventually(t, "the spoke names the clock", func() bool { return west.reports("SpokefsCertificateRenewalFailing", "the hub's clock") })
+	if problem := west.remote.Problem(); !strings.Contains(problem, "this node's date is") {
+		t.Error(problem)
+	}
+	h.stop()
+	h.caNow = nil
+	h.start(t)
+	eventually(t, "the finding ends", func() bool { return !west.reports("SpokefsCertificateRenewalFailing", "") })
+}
+
 func TestACopyOfAHubNodeRefusesToStart(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -249,5 +268,23 @@ func TestACopyOfASpokeIsRefused(t *testing.T) {
 	synced(t, original.root(t), "f", noise(1, 1000))
 	if lost := original.measured(t).Namespaces[0].Spoke.SessionsLost; lost != 0 || !h.reports("SpokefsDuplicateNode", "west/") {
 		t.Errorf("%d sessions lost; the hub has %+v", lost, h.status().Namespaces[0].Hub)
+	}
+}
+
+func TestBackupsWithNamesFromTheFutureAreListedWithTheirTime(t *testing.T) {
+	t.Parallel()
+	h := hubWithMain(t, t.TempDir())
+	ahead := h.withWrongClock(t)
+	ahead.Store(int64(8 * time.Hour))
+	h.backUp(t)
+	ahead.Store(0)
+	later, err := h.Backup(t.Context())
+	must(t, err)
+	names, err := Backups(t.Context(), *h.cfg.Hub, thisMachine)
+	must(t, err)
+	misdated, err := MisdatedBackups(t.Context(), *h.cfg.Hub, names, thisMachine)
+	must(t, err)
+	if _, listed := misdated[names[0]]; listed || time.Since(misdated[later]).Abs() > time.Hour {
+		t.Errorf("of %q: %v", names, misdated)
 	}
 }

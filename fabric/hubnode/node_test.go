@@ -35,6 +35,7 @@ type testNode struct {
 	wrapBucket func(storage.Bucket) storage.Bucket // optional
 	wrapFar    func(storage.Bucket) storage.Bucket // likewise, for the standby's
 	adjust     func(*Deps)                         // optional
+	caNow      func() time.Time                    // optional; the clock for certificates
 }
 
 func (n *testNode) start(t *testing.T) {
@@ -96,6 +97,9 @@ func (n *testNode) openHub(ctx context.Context) error {
 		}
 		return h.Close()
 	})
+	if n.caNow != nil {
+		h.ca.Now = n.caNow
+	}
 	if _, err := h.Listen(); err != nil {
 		return err
 	}

@@ -35,8 +35,8 @@ type certificate struct {
 // because the hub's clock may say that the certificate has expired or not begun.
 func (c *certificate) renewLoop(ctx context.Context, hub *wire.Client, unavailable func() bool, log *slog.Logger) {
 	for {
-		if unavailable() && !c.id.Load().Due(time.Now()) {
-			c.renew(ctx, hub) // the link's own problem is reported
+		if !c.id.Load().Due(time.Now()) {
+			c.renewEarly(ctx, hub, unavailable())
 		}
 		if err := c.renewIfDue(ctx, hub); err != nil && ctx.Err() == nil {
 			log.Warn("cannot renew the certificate", "expires", c.id.Load().Cert.NotAfter, "err", err)
@@ -45,6 +45,20 @@ func (c *certificate) renewLoop(ctx context.Context, hub *wire.Client, unavailab
 			return
 		}
 	}
+}
+
+// renewEarly renews a certificate that is not due, if the hub is unavailable. Only a refusal counts as a failure, because the
+// link's own problem is reported.
+func (c *certificate) renewEarly(ctx context.Context, hub *wire.Client, unavailable bool) {
+	var refusal error
+	if unavailable {
+		if err := c.renew(ctx, hub); fabric.CodeOf(err) == fabric.Denied {
+			refusal = fmt.Errorf("%w; it is valid by this node's clock, so the hub's clock may be far ahead", err)
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.lastErr = refusal
 }
 
 func (c *certificate) renewIfDue(ctx context.Context, hub *wire.Client) error {
