@@ -82,7 +82,9 @@ func TestFinishDoesNotBringARemovedDirectoryBack(t *testing.T) {
 func TestFinishSaysHowToGoOnAfterARestore(t *testing.T) {
 	sh, nas := importShell(t, "kept", "deleted")
 	command := "import " + nas + " data:/in"
-	for _, line := range []string{command + " --migrate --wait", "snapshot create data good", "rm -r data:/in", "snapshot restore data:/in good"} {
+	for _, line := range []string{
+		command + " --migrate --wait", "snapshot create data good", "rm -r data:/in", "snapshot restore data:/in good",
+	} {
 		sh.run(line)
 	}
 	must(t, os.Remove(nas+"/deleted"))

@@ -53,7 +53,8 @@ Every command takes ` + "`--json`" + `, which prints its result as [one JSON doc
 | ` + "`/mnt/data/models`, `./models`" + ` | A path on a FUSE or NFS mount of this machine, or on a FUSE mount of the node that is asked. An NFS 3 mount must name its portal. |
 | ` + "`:/models`, `/models`" + ` | A path in the only namespace. The second form is refused if this machine has such a file. |
 
-A path on a mount is refused if the command talks to another hub. Only commands that read files or manage the cache follow a last symbolic link, or let ".." drop a name that is no directory.
+A path on a mount is refused if the command talks to another hub.
+Only commands that read files or manage the cache follow a last symbolic link, or let ".." drop a name that is no directory.
 A command that changes a whole namespace refuses a path below its root.
 
 ## Commands

@@ -137,7 +137,9 @@ func TestAFileComesBackAfterItsDirectoryWasRenamed(t *testing.T) {
 	testenv.Long(t)
 	needsFUSE(t)
 	sh := newShellAtHub(t)
-	for _, line := range []string{"mkdir data:/draft/sub", "cp file data:/draft/sub/f", "snapshot create data good", "mount data mnt --data hub"} {
+	for _, line := range []string{
+		"mkdir data:/draft/sub", "cp file data:/draft/sub/f", "snapshot create data good", "mount data mnt --data hub",
+	} {
 		sh.run(line)
 	}
 	must(t, os.Rename(sh.dir+"/mnt/draft", sh.dir+"/mnt/final"))
