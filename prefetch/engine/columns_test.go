@@ -100,7 +100,8 @@ func TestNarrowColumnsRarelyWaitAndBringLittleElse(t *testing.T) {
 				took := timed(func() { longWaits = s.queryFiles(size) })
 				time.Sleep(time.Minute)
 				times = float64(s.Traffic().Received-bytes) / (tableFiles * rowGroups * 2 * narrowColumn)
-				t.Logf("%d Mbit/s: %v; %d waits, %d of them long; %.1f times the bytes", mbits, took, s.Counts().Waits-waits, longWaits, times)
+				waits = s.Counts().Waits - waits
+				t.Logf("%d Mbit/s: %v; %d waits, %d of them long; %.1f times the bytes", mbits, took, waits, longWaits, times)
 				return longWaits, times
 			}
 			if longWaits, times := query(); longWaits > tableFiles*rowGroups/8 || times > 2.5 {

@@ -35,8 +35,8 @@ type bench struct {
 }
 
 func newBench(id gate.Model, files int, units int32) *bench {
-	set := Set{ID: 1, Mode: prefetch.Balanced, Files: files, MeanSize: int64(units) * unitSize, InEpochs: true, Sorted: randperm.Identity(files)}
-	set.Epochs = epoch.New(files)
+	set := Set{ID: 1, Files: files, MeanSize: int64(units) * unitSize, InEpochs: true, Sorted: randperm.Identity(files)}
+	set.Mode, set.Epochs = prefetch.Balanced, epoch.New(files)
 	b := &bench{set: set, units: units}
 	b.model = SpecOf(id).New()
 	return b

@@ -56,7 +56,7 @@ func (m *containers) followFiles(v View, q *query, l *layout) {
 	if begun && len(q.files.read) < walk.MaxEntries {
 		q.files.read[l.ino], q.files.latest = true, l
 	}
-	if q.narrowReads == 1 && l.dir != 0 {
+	if q.narrowReads == 1 && l.dir != 0 && v.Set().speculates() {
 		v.List(l.dir)
 	}
 	if begun || bits.OnesCount(uint(q.narrowReads)) == 1 {

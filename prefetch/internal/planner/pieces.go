@@ -20,8 +20,8 @@ const (
 )
 
 // piece is a range that is much smaller than a unit. It is admitted and counted like a unit, but is not held: once it has
-// arrived, it is left to the cache's own policy. Only a slice is held until it expires, since the
-// spoke keeps slices while it holds anything.
+// arrived, it is left to the cache's own policy. Only a slice is held until it expires, because the spoke drops all slices
+// once nothing is held.
 type piece struct {
 	record
 	set      *dataSet
@@ -50,10 +50,12 @@ func (v *view) ExpectSlice(m gate.Model, context uint8, r record) {
 	v.queuePiece(m, context, r, v.dispatcher.maySlice(r.Len))
 }
 
-// maySlice reports whether so many more bytes would stay in the memory for slices until they are read.
+// maySlice reports whether so many more bytes would stay in the memory for slices until they are read. Slices always
+// come from the hub, so a node with peers takes whole chunks, which cross the link once for the site.
 func (dp *dispatcher) maySlice(bytes int64) bool {
 	slicer, ok := dp.effects.(Slicer)
-	if !ok || dp.unsliced {
+	hasPeers := dp.retainer.siteTransit > 0
+	if !ok || dp.unsliced || hasPeers {
 		return false
 	}
 	_, memory := slicer.SliceLimits()
