@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -46,6 +45,13 @@ var clients = []client{{"fuse", "FUSE", ""}, {"nfs3", "NFS 3", "vers=3,proto=tcp
 
 func (c client) inGuest() bool { return c.options != "" }
 
+func (c client) protocol() string {
+	if c.inGuest() {
+		return "nfs"
+	}
+	return "fuse"
+}
+
 // The two ways of copying.
 const (
 	wholeCopy = "rclone, whole set"
@@ -82,12 +88,12 @@ type copying struct {
 	unchanged []unchangedRow
 }
 
-func (b *bench) copying(ctx context.Context) error {
+func (b *bench) copying(ctx context.Context) (err error) {
 	c := &copying{links: copyingLinks, onDisk: map[bool][2]float64{}, outcomes: map[variant]outcome{}}
 	if len(b.cfg.links) > 0 {
 		c.links = b.cfg.links
 	}
-	if err := c.chooseClients(b.cfg.Paths); err != nil {
+	if c.clients, err = chooseClients(b.cfg.Paths); err != nil {
 		return err
 	}
 	if _, err := exec.LookPath("rclone"); err != nil {
@@ -106,21 +112,22 @@ func (b *bench) copying(ctx context.Context) error {
 	})
 }
 
-func (c *copying) chooseClients(names []string) error {
+// chooseClients returns the clients with some names, or all.
+func chooseClients(names []string) (chosen []client, _ error) {
 	if len(names) == 0 {
-		c.clients = clients
+		chosen = clients
 	}
 	for _, name := range names {
 		i := slices.IndexFunc(clients, func(c client) bool { return c.name == name })
 		if i < 0 {
-			return fmt.Errorf("unknown path %q: want fuse, nfs3 or nfs4", name)
+			return nil, fmt.Errorf("unknown path %q: want fuse, nfs3 or nfs4", name)
 		}
-		c.clients = append(c.clients, clients[i])
+		chosen = append(chosen, clients[i])
 	}
-	if slices.ContainsFunc(c.clients, client.inGuest) {
-		return harness.Available()
+	if slices.ContainsFunc(chosen, client.inGuest) {
+		return chosen, harness.Available()
 	}
-	return nil
+	return chosen, nil
 }
 
 func (c *copying) manifest(run int) string { return filepath.Join(c.dir, fmt.Sprint("manifest", run)) }
@@ -212,26 +219,14 @@ func (c *copying) onSpoke(ctx context.Context, client client, mbit int, cache in
 	if err := c.bed.RestartCold(ctx, 0); err != nil {
 		return o, err
 	}
-	cfg := testbed.SpokeConfig{Link: linkShape(mbit), Protocol: "fuse", Cache: max(trainbench.MinCache, cache)}
-	if client.inGuest() {
-		cfg.Protocol = "nfs"
-	}
+	cfg := testbed.SpokeConfig{Link: linkShape(mbit), Protocol: client.protocol(), Cache: max(trainbench.MinCache, cache)}
 	n, err := c.bed.StartSpoke(ctx, cfg)
 	if err != nil {
 		return o, err
 	}
 	defer func() { err = errors.Join(err, n.Stop()) }()
-	unix.Sync()
-	if client.inGuest() {
-		j := jobOn("/mnt")
-		j.script = fmt.Sprintf("mount -t nfs -o %s,port=$PORT $SERVER:/%s /mnt && %s && umount /mnt",
-			client.options, testbed.Portal, j.script)
-		o.seconds, err = c.runInGuest(ctx, netip.MustParseAddrPort(n.Address).Port(), j)
-	} else {
-		o.seconds, err = c.runHere(ctx, jobOn(n.Address))
-	}
-	if err != nil {
-		return o, n.Explain(err)
+	if o.seconds, err = c.runOnMount(ctx, n, client, testbed.Portal, jobOn); err != nil {
+		return o, err
 	}
 	o.wan, err = (&process{admin: n.Admin}).wan(ctx)
 	return o, errors.Join(err, c.logJobs(ctx, n))

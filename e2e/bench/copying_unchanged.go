@@ -81,10 +81,9 @@ func (c *copying) unchangedWays() (ways []unchangedWay) {
 		if client.inGuest() {
 			name += " (UML)"
 		}
-		ways = append(ways, unchangedWay{name, client, c.wholeSet(), func(dir string) job { return c.unchangedJob(dir, dir) }})
-		if !client.inGuest() {
-			ways = append(ways, unchangedWay{name + ", from the launch, with PyTorch and a model", client, coldStartCache, c.coldStart})
-		}
+		ways = append(ways,
+			unchangedWay{name, client, c.wholeSet(), func(dir string) job { return c.unchangedJob(dir, dir) }},
+			unchangedWay{name + ", from the launch, with PyTorch and a model", client, coldStartCache, c.coldStart})
 	}
 	return ways
 }

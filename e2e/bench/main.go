@@ -36,16 +36,16 @@ func Main() int {
 	flag.BoolVar(&cfg.Keep, "keep", false, "keep the working directory")
 	flag.StringVar(&cfg.page, "page", "", "Markdown `file` in which to replace the results between the bench markers")
 	steps := flag.String("steps", "", "comma-separated `steps` to run: in, juicefs, voters, near, far, write, cloud, weights, "+
-		"overflow, tar, link, memory, unpack, cost, everyday, bytes, headline, copying, versions, cpu (default: up to everyday)")
-	python := flag.String("python", debianPython, "a `program` with PyTorch, for the steps headline, copying and versions")
+		"overflow, tar, link, memory, unpack, cost, everyday, bytes, headline, copying, start, versions, cpu (default: up to everyday)")
+	python := flag.String("python", debianPython, "a `program` with PyTorch, for the steps headline, copying, start and versions")
 	flag.StringVar(&cfg.Chart, "chart", "bin/train.svg", "the `file` that the step headline, copying or versions draws")
 	flag.StringVar(&cfg.models, "models", "", "a `directory` in which the step versions keeps its models for later runs")
 	flag.IntVar(&cfg.Turns, "turns", 5, "how often the step cpu measures each path")
-	flag.Func("paths", "comma-separated `paths` of the step cpu or copying (default: all that have a target)", func(list string) error {
+	flag.Func("paths", "comma-separated `paths` of the step cpu, copying or start (default: all with a target)", func(list string) error {
 		cfg.Paths = strings.Split(list, ",")
 		return nil
 	})
-	flag.Func("link", "a link of the step copying, in `Mbit/s`; may be repeated (default: 50, 100 and 400)", func(text string) error {
+	flag.Func("link", "a link of the step copying or start, in `Mbit/s`; may be repeated (default: their own)", func(text string) error {
 		mbit, err := strconv.Atoi(text)
 		if err != nil || mbit <= 0 {
 			return errors.New("want a positive whole number")

@@ -28,7 +28,7 @@ type Config struct {
 	Log    io.Writer     // what is under way
 	// Steps are of "in", "juicefs", "voters", "near", "far", "write", "cloud", "weights", "overflow", "tar", "link", "memory",
 	// "unpack", "cost", "everyday". Empty means all of these.
-	// "bytes", "headline", "copying", "versions" and "cpu" run only if they are named.
+	// "bytes", "headline", "copying", "start", "versions" and "cpu" run only if they are named.
 	Steps []string
 	Peers bool // compare with other servers where they are installed
 	// GoNFS is a program "gonfs ADDR DIR", a go-nfs server to compare with; empty: none.
@@ -36,7 +36,7 @@ type Config struct {
 	// Baseline is the spokefs of an earlier release; empty: none.
 	Baseline string
 	// Paths are what the step "cpu" measures, and Turns how often. Empty means all paths that have a target.
-	// Paths also chooses the clients of the step "copying".
+	// Paths also chooses the clients of the steps "copying" and "start".
 	Paths []string
 	Turns int
 	// Loader is the command for deploy/python/benchmarks/loaders.py, which ends with that file's absolute path.
@@ -45,7 +45,7 @@ type Config struct {
 	Chart  string
 
 	trees  []string // the versions of a directory that the step "bytes" sends, oldest first
-	links  []int    // of the step "copying", in Mbit/s; empty: copyingLinks
+	links  []int    // of the steps "copying" and "start", in Mbit/s; empty: their own
 	models string   // where the step "versions" keeps its models; empty: they are trained for each run
 	tls    bool     // MinIO has TLS
 	page   string   // the Markdown file that gets the results; empty: none
@@ -88,7 +88,8 @@ type bench struct {
 
 // ownHub lists the steps that start their own hub.
 var ownHub = []string{
-	"cost", "voters", "write", "cloud", "weights", "overflow", "link", "everyday", "bytes", "headline", "copying", "versions", "cpu",
+	"cost", "voters", "write", "cloud", "weights", "overflow", "link", "everyday",
+	"bytes", "headline", "copying", "start", "versions", "cpu",
 }
 
 // Run measures everything and leaves nothing behind.
@@ -137,6 +138,11 @@ func Run(ctx context.Context, cfg Config) (r *Report, err error) {
 	}
 	if slices.Contains(cfg.Steps, "copying") {
 		if err := b.copying(ctx); err != nil {
+			return nil, err
+		}
+	}
+	if slices.Contains(cfg.Steps, "start") {
+		if err := b.coldStarts(ctx); err != nil {
 			return nil, err
 		}
 	}

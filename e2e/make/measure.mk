@@ -1,5 +1,5 @@
 # The measurements behind the manual's figures. The Makefile includes this file.
-.PHONY: bench bench-copying bench-weights bench-headline bench-cpu bench-bytes bench-nfs bench-congestion bench-encryption bench-tenants bench-standby bench-audit
+.PHONY: bench bench-copying bench-start bench-weights bench-headline bench-cpu bench-bytes bench-nfs bench-congestion bench-encryption bench-tenants bench-standby bench-audit
 .PHONY: prefetch loaders loaders-tensorflow loaders-jax loaders-nfs
 .PHONY: link slope cloud site index cachescale import busy epochs namespace scale
 LINK ?= 150ms,1gbit
@@ -84,6 +84,10 @@ bench-weights: build bin/spokefs-$(WITHOUT_DELTAS) $(LOADERS)/bin/python ## trai
 	tools=$$(e2e/tools.sh bench) && eval "$$tools" && clients=$$(e2e/protocols/s3clients/tools.sh) && PATH=$$clients:$$PATH \
 		./bin/bench -steps versions -scale $(SCALE) -python $(LOADERS)/bin/python -baseline bin/spokefs-$(WITHOUT_DELTAS) \
 		-chart $(if $(filter 1,$(SCALE)),docs/images,bin)/weights.svg $(BENCH)
+
+bench-start: build $(LOADERS)/bin/python ## time a first import and from_pretrained at a new site (as root; a trial: SCALE=0.1 BENCH="-link 1000 -paths fuse")
+	$(GO) build -trimpath -o bin/bench ./e2e/bench/run
+	tools=$$(e2e/tools.sh main-paths) && eval "$$tools" && ./bin/bench -steps start -scale $(SCALE) -python $(LOADERS)/bin/python $(BENCH)
 
 prefetch: build ## simulate the prefetch cache against simple caches and an oracle (PREFETCH="--gen guard")
 	./bin/spokefs bench prefetch $(PREFETCH)

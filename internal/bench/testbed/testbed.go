@@ -3,6 +3,7 @@
 package testbed
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -100,6 +101,14 @@ func (h *Hub) Import(ctx context.Context) error {
 	return h.command(ctx, "import", h.cfg.ImportDir, Portal+":/"+filepath.Base(h.cfg.ImportDir))
 }
 
+// ShareSnapshot takes a snapshot of a directory of the namespace's root, and gives it a portal with the directory's name.
+func (h *Hub) ShareSnapshot(ctx context.Context, dir string) error {
+	if err := h.command(ctx, "snapshot", "create", Portal+":/"+dir, dir); err != nil {
+		return err
+	}
+	return h.command(ctx, "portal", "create", dir, "--namespace", Portal, "--snapshot", dir, "--path", "/"+dir)
+}
+
 func (h *Hub) command(ctx context.Context, args ...string) error {
 	out, err := exec.CommandContext(ctx, h.cfg.Binary, append(args, "--socket", h.socket())...).CombinedOutput()
 	if err != nil {
@@ -129,14 +138,15 @@ func (h *Hub) Stop() error { return h.node.stop() }
 
 // SpokeConfig describes a spoke. Everything else has its default.
 type SpokeConfig struct {
-	Link        string // as "60ms,256mbit"; empty: not shaped
-	Cache       int64  // bytes; 0: the default
-	Protocol    string // "fuse", "nfs" or "s3"; empty: NFS and S3
-	NoPrefetch  bool
-	DirectReads bool   // it may read the bucket itself
-	Mode        string // prefetch_mode; empty: the default
-	Nodes       int    // for StartSite: nodes that share their caches; 0 means 1
-	OneOwner    bool   // for StartSite: the first node owns all of the site's cache
+	Link           string // as "60ms,256mbit"; empty: not shaped
+	Cache          int64  // bytes; 0: the default
+	Protocol       string // "fuse", "nfs" or "s3"; empty: NFS and S3
+	ReadOnlyPortal string // that FUSE mounts read-only; empty: Portal, writable
+	NoPrefetch     bool
+	DirectReads    bool   // it may read the bucket itself
+	Mode           string // prefetch_mode; empty: the default
+	Nodes          int    // for StartSite: nodes that share their caches; 0 means 1
+	OneOwner       bool   // for StartSite: the first node owns all of the site's cache
 
 	clientOnly bool
 }
@@ -210,7 +220,8 @@ func (c SpokeConfig) toml(data string) string {
 	}
 	switch c.Protocol {
 	case "fuse":
-		return text + fmt.Sprintf("[[spoke.fuse]]\nportal = %q\ndir = %q\n", Portal, mountPoint(data))
+		return text + fmt.Sprintf("[[spoke.fuse]]\nportal = %q\ndir = %q\nread_only = %t\n",
+			cmp.Or(c.ReadOnlyPortal, Portal), mountPoint(data), c.ReadOnlyPortal != "")
 	case "":
 		return text + listen("nfs") + listen("s3")
 	}
