@@ -315,9 +315,12 @@ func (l *layout) expectProbes(v View, from, length int64, count int) {
 	}
 }
 
-// Propose offers the next tensors. It begins while the reader still probes them, or the link would idle meanwhile.
+// aboutToLoad reports whether a reader has shown that it will load the tensors. One that probes a PyTorch checkpoint may only map it.
+func (l *layout) aboutToLoad() bool { return l.probed != nil && l.kind == prefetch.Safetensors }
+
+// Propose offers the next tensors. It may begin while the reader still probes them, or the link would idle meanwhile.
 func (m *containers) Propose(v View, _ bool) Verdict {
-	if !slices.ContainsFunc(m.loads, func(l *layout) bool { return l.loading || l.probed != nil }) {
+	if !slices.ContainsFunc(m.loads, func(l *layout) bool { return l.loading || l.aboutToLoad() }) {
 		return Refused
 	}
 	first := max(0, slices.IndexFunc(m.loads, func(l *layout) bool { return l.ino == m.loadedLast }))
@@ -325,7 +328,7 @@ func (m *containers) Propose(v View, _ bool) Verdict {
 		l := m.loads[(first+i)%len(m.loads)]
 		for owner, f := v.Locate(l.ino, l.size, l.kind); owner == v && len(l.left) > 0; l.left = l.left[1:] {
 			from, to := f.UnitAt(l.left[0].Off), f.UnitAt(l.left[0].Off+l.left[0].Len-1)
-			w := Want{Model: Format, Context: formatWeights, Displaces: true, Paced: true, Bulk: true}
+			w := Want{Model: Format, Context: formatWeights, Displaces: true, Paced: true, Bulk: true, Announced: l.aboutToLoad()}
 			if verdict := offerFile(v, w, File{First: from, Units: to - from + 1}, &l.unit, notRead); verdict != Refused {
 				return verdict
 			}

@@ -109,6 +109,7 @@ type Want struct {
 	Guess     bool // it is dropped if a model Covers its file
 	Paced     bool // it is part of a long transfer, which must not flood the link
 	Bulk      bool // it may stay unread for long, so it gets room of its own
+	Announced bool // its reader has shown that it will come, but has read too little to earn a budget
 }
 
 // Distances of units whose place in the order is not known.

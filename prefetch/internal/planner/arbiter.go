@@ -12,8 +12,8 @@ import (
 
 // The arbiter stands between the models and the link. It knows a model only by its model.Spec.
 
-// bulkCredit is by how much Bulk wants may exceed the budget. The loader of a model reads little before it wants everything.
-const bulkCredit = 64 << 20
+// announcedCredit is by how much Announced wants may exceed the budget.
+const announcedCredit = 64 << 20
 
 // instance is a running model.
 type instance struct {
@@ -79,8 +79,8 @@ func (dp *dispatcher) offer(s *dataSet, w model.Want) model.Verdict {
 		return model.Blocked
 	}
 	charge := length
-	if w.Bulk {
-		charge -= bulkCredit
+	if w.Announced {
+		charge -= announcedCredit
 	}
 	if verdict := dp.admit(s, s.features(w.Unit, w.Model, w.Context), charge); verdict != model.Issued {
 		return verdict

@@ -84,7 +84,8 @@ func (dp *dispatcher) pullPiece(s *dataSet) bool {
 		if !pc.queued {
 			continue
 		}
-		switch dp.admit(s, pc.features, pc.Len-pieceCredit-min(s.bulkBytes, bulkCredit)) {
+		credit := pieceCredit + min(dp.retainer.heldInBulk(s), announcedCredit) // tensors must not use up the credit of their probes
+		switch dp.admit(s, pc.features, pc.Len-credit) {
 		case model.Blocked:
 			return false
 		case model.Issued:

@@ -103,6 +103,9 @@ func (rt *retainer) countHeld(s *dataSet, u int32, n int64) {
 	}
 }
 
+// heldInBulk returns the bytes that a data set holds for Bulk wants.
+func (rt *retainer) heldInBulk(s *dataSet) int64 { return s.bulkBytes }
+
 // letGo stops holding a unit. If it was fetched and never read, its model has wasted it.
 func (rt *retainer) letGo(s *dataSet, u int32, how Retention) {
 	un := &s.units[u]
