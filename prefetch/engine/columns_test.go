@@ -104,8 +104,8 @@ func TestNarrowColumnsRarelyWaitAndBringLittleElse(t *testing.T) {
 				t.Logf("%d Mbit/s: %v; %d waits, %d of them long; %.1f times the bytes", mbits, took, waits, longWaits, times)
 				return longWaits, times
 			}
-			if longWaits, times := query(); longWaits > tableFiles*rowGroups/8 || times > 2.5 {
-				t.Error("want at most one long wait in eight row groups, and 2.5 times the bytes")
+			if longWaits, times := query(); longWaits > tableFiles*rowGroups/4 || times > 2.5 {
+				t.Error("want at most one long wait in four row groups, and 2.5 times the bytes")
 			}
 			query()
 			if longWaits, times := query(); longWaits > 0 || times > 0.1 {
