@@ -32,6 +32,9 @@ func TestStatusReportsALowClusterVersionAndFullQuotas(t *testing.T) {
 	sh.says("status", "no problems")
 	sh.run("cp file data:/team/b")
 	sh.fails("status --check", `"/team" has 14 of 14 bytes`)
+	if findings, _ := sh.doctor("hub.toml"); !strings.Contains(findings, "warning node running, and it reports SpokefsQuotaFull") {
+		t.Error(findings)
+	}
 	sh.run("quota remove data:/team")
 	sh.run("quota set data --files 5")
 	sh.fails("status --check", `"/" has 5 of 5 files`)

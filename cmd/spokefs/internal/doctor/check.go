@@ -179,6 +179,9 @@ func checkNode(n Node) []Finding {
 	for _, problem := range n.Problems {
 		r.add(Error, "see 'spokefs status'", "%s", problem)
 	}
+	if len(n.Problems) == 0 && len(n.Alerts) > 0 {
+		r.add(Warning, "see 'spokefs status'", "running, and it reports %s", strings.Join(n.Alerts, ", "))
+	}
 	return r.orOK("running, and it reports no problem")
 }
 

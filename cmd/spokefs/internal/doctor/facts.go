@@ -44,6 +44,7 @@ type Node struct {
 	Running     bool     // its admin socket accepts connections
 	StatusError string   // of a running node
 	Problems    []string // that a running node reports
+	Alerts      []string // the codes of its findings, without repeats
 	Level       uint32   // the cluster version of a running node, or 0
 
 	Ports  []Port

@@ -129,6 +129,11 @@ func (n *Node) askNode(ctx context.Context, socket string) {
 	s, err := admin.Dial(socket).Status(ctx)
 	n.Running, n.StatusError, n.Problems = true, text(err), s.Problems
 	n.Level = s.Level
+	for _, f := range s.Findings {
+		if !slices.Contains(n.Alerts, f.Code) {
+			n.Alerts = append(n.Alerts, f.Code)
+		}
+	}
 }
 
 func gatherPorts(ctx context.Context, all []config.Listener, running bool, h host.Host) (ports []Port) {
