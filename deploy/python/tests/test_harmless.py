@@ -1,4 +1,4 @@
-"""Runs each job with and without `spokefs run`, and compares them. `go test ./e2e/training/train` provides the environment."""
+"""Runs each job with and without `spokefs run`, and compares them. e2e/training/train provides the environment."""
 
 import json
 import os

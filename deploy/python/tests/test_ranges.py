@@ -1,4 +1,4 @@
-"""Checks that samples are found inside large files. `go test ./e2e/training/train` provides a mount as $SPOKEFS_TEST_MOUNT."""
+"""Checks that samples are found inside large files. e2e/training/train provides a mount as $SPOKEFS_TEST_MOUNT."""
 
 import os
 import unittest

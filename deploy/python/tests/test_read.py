@@ -1,4 +1,4 @@
-"""Reads into tensors and arrays from a real mount. `go test ./e2e/training/train` provides it as $SPOKEFS_TEST_MOUNT."""
+"""Reads into tensors and arrays from a real mount. e2e/training/train provides it as $SPOKEFS_TEST_MOUNT."""
 
 import json
 import os

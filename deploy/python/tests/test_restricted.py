@@ -1,4 +1,4 @@
-"""Submits plans on a mount whose virtual directory cannot be written. `go test ./e2e/training/train` provides it, as root."""
+"""Submits plans on a mount whose virtual directory cannot be written. e2e/training/train provides it, as root."""
 
 import errno
 import fcntl

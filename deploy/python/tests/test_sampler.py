@@ -1,4 +1,4 @@
-"""Drives real DataLoaders on a real mount. `go test ./e2e/training/train` provides it as $SPOKEFS_TEST_MOUNT."""
+"""Drives real DataLoaders on a real mount. e2e/training/train provides it as $SPOKEFS_TEST_MOUNT."""
 
 import itertools
 import os
