@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -215,6 +216,20 @@ func TestARestartWaitsForNoUploadThatIsStuck(t *testing.T) {
 				}
 				readers.Wait()
 				b.sees("alice", want)
+				b.sees(namespace.ParkName, "<not exist>")
+			})
+		})
+	}
+}
+
+func TestASyncOutlastsAnyErrorOfTheBucket(t *testing.T) {
+	for _, refusal := range []error{storage.ErrDenied, storage.ErrNotExist, syscall.EIO, syscall.EROFS} {
+		t.Run(refusal.Error(), func(t *testing.T) {
+			twoSites(t, fabric.Policy{}, func(t *testing.T, h *local.Hub, a, b *farSite) {
+				h.Bucket.FailPuts(refusal)
+				if !waitsForBucket(h, func() { a.sync(a.add("f", strings.Repeat("x", 2*fabric.MaxInline))) }) {
+					t.Error("the sync has not waited for the bucket")
+				}
 				b.sees(namespace.ParkName, "<not exist>")
 			})
 		})

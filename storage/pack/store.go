@@ -2,6 +2,7 @@ package pack
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"sync"
@@ -240,7 +241,7 @@ func (s *Store) write(ctx context.Context, b *batch) error {
 		return fmt.Errorf("pack %s: register: %w", key, err)
 	}
 	if err := s.try(ctx, func() error { return s.putObject(ctx, key, body) }); err != nil {
-		return fmt.Errorf("pack %s: %w", key, ofBucket(err))
+		return fmt.Errorf("pack %s: %w", key, ofPut(err))
 	}
 	if !storage.ReleasesBodies(s.deps.Bucket) {
 		b.buf = nil
@@ -251,6 +252,15 @@ func (s *Store) write(ctx context.Context, b *batch) error {
 		return fmt.Errorf("pack %s: index: %w", key, err)
 	}
 	return s.taken(ctx, b)
+}
+
+// ofPut maps the error of a PUT to what uploaders should see. No such error is about their data, so each is an outage: they keep
+// the data, and wait.
+func ofPut(err error) error {
+	if errors.Is(err, storage.ErrNoSpace) || errors.Is(err, storage.ErrUnavailable) {
+		return err
+	}
+	return fmt.Errorf("%w: %v", storage.ErrUnavailable, err)
 }
 
 // taken finds the manifest nodes that the index skipped, because their children were collected after they were checked.
