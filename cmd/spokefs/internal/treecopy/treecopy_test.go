@@ -19,6 +19,9 @@ import (
 
 const roundTrip = 100 * time.Millisecond
 
+// treeFiles is more than twice as many files as are copied at once.
+const treeFiles = 16 * 80
+
 // farNode takes a round trip for each call. Its files are empty.
 type farNode struct {
 	old     bool   // it lacks the calls for links and times
@@ -82,11 +85,11 @@ func (n *farNode) WriteEntry(_ context.Context, _, name, kind, _ string, _ io.Re
 	return n.add(name, map[string]fabric.Type{"file": fabric.TypeFile, "directory": fabric.TypeDir}[kind])
 }
 
-// newCopy returns a copy with a node, and a local tree of 16 directories with 32 files each.
+// newCopy returns a copy with a node, and a local tree of 16 directories with 80 files each.
 func newCopy(t *testing.T, n *farNode) (_ *Copy, tree string) {
 	n.entries, tree = map[string]fabric.Type{"/": fabric.TypeDir}, t.TempDir()
-	for i := range 512 {
-		name := filepath.Join(tree, fmt.Sprint(i/32), fmt.Sprint(i))
+	for i := range treeFiles {
+		name := filepath.Join(tree, fmt.Sprint(i/80), fmt.Sprint(i))
 		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o777), os.WriteFile(name, nil, 0o666)); err != nil {
 			t.Fatal(err)
 		}
@@ -100,11 +103,13 @@ func TestATreeTakesFewRoundTrips(t *testing.T) {
 			n := &farNode{old: old}
 			c, tree := newCopy(t, n)
 			began := time.Now()
-			if err := c.Push(t.Context(), tree+"/", "p", "/t"); err != nil || len(n.entries) != 2+16+512 || time.Since(began) > 10*roundTrip {
+			err := c.Push(t.Context(), tree+"/", "p", "/t")
+			if err != nil || len(n.entries) != 2+16+treeFiles || time.Since(began) > 10*roundTrip {
 				t.Errorf("pushed %d entries in %d round trips: %v", len(n.entries), time.Since(began)/roundTrip, err)
 			}
 			began = time.Now()
-			if err := c.Pull(t.Context(), "p", "/t", t.TempDir()); err != nil || c.Files() != 2*512 || time.Since(began) > 6*roundTrip {
+			err = c.Pull(t.Context(), "p", "/t", t.TempDir())
+			if err != nil || c.Files() != 2*treeFiles || time.Since(began) > 6*roundTrip {
 				t.Errorf("%d files in all after %d round trips: %v", c.Files(), time.Since(began)/roundTrip, err)
 			}
 		})
@@ -115,7 +120,7 @@ func TestTheFirstFailureEndsACopy(t *testing.T) {
 	for _, refused := range []string{"/t", "/t/0", "/t/0/1"} {
 		synctest.Test(t, func(t *testing.T) {
 			c, tree := newCopy(t, &farNode{refuses: refused})
-			if err := c.Push(t.Context(), tree, "p", "/t"); !errors.Is(err, fabric.Quota) || c.Files() == 512 {
+			if err := c.Push(t.Context(), tree, "p", "/t"); !errors.Is(err, fabric.Quota) || c.Files() == treeFiles {
 				t.Errorf("%s: after %d files: %v", refused, c.Files(), err)
 			}
 		})
