@@ -2,6 +2,7 @@ package hubnode
 
 import (
 	"bytes"
+	"context"
 	"os"
 	"testing"
 	"time"
@@ -88,7 +89,9 @@ func TestASpokeThatWasDownParksAfterARestore(t *testing.T) {
 	o.overwrite(obstacle, []byte("x"))
 	fs := o.cold()
 	write(t, fs, fs.Root(), "later", noise(1, 100_000))
-	if err := o.spokes[0].Close(t.Context()); err == nil {
+	patience, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond) // the upload would wait for ever
+	defer cancel()
+	if err := o.spokes[0].Close(patience); err == nil {
 		t.Fatal("the file was published")
 	}
 	must(t, o.hub.bucket.stored.Delete(t.Context(), obstacle))
