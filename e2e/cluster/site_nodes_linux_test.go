@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -165,7 +166,9 @@ func TestSiteJournalSurvivesItsNode(t *testing.T) {
 				must(t, p.writer.Signal(syscall.SIGCONT))
 			}
 			harness.Eventually(t, "the node works again", func() error {
-				return harness.FileOp{Kind: harness.Overwrite, Path: "after", Data: []byte("back"), Sync: true}.Do(p.dir(p.writer)).Err()
+				next := exec.Command("sh", "-c", "printf back >after && sync after") // a new job, since a parked file stops this one
+				next.Dir, next.SysProcAttr = p.dir(p.writer), &syscall.SysProcAttr{Setpgid: true}
+				return next.Run()
 			})
 			files["step-9/weights"], files["after"] = []byte("newer"), []byte("back")
 			for name, data := range files {
