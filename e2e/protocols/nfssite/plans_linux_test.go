@@ -50,11 +50,11 @@ func keepPlan(t *testing.T, options, planner string) {
 		b.use(n)
 		read(1)
 		var before prefetch.Job
-		for step := range (settling + measured) / 10 {
-			if job := s.awaitPlannedJob(n); step == settling/10 {
+		for step := range settling + measured { // one file at a time, because a slow job has few files fetched ahead
+			if job := s.awaitPlannedJob(n); step == settling {
 				before = job
 			}
-			read(10)
+			read(1)
 		}
 		after := s.awaitPlannedJob(n)
 		opens, hits := after.Opens-before.Opens, after.Hits-before.Hits
