@@ -22,8 +22,13 @@ import (
 // The first seeds run each program on both kinds of portal.
 func TestFirstCheckpoints(t *testing.T) { runCheckpointSeeds(t, 0, uint64(2*len(programs))) }
 
-// In seed 854, a returning node would add a marker while the resumed job removes that checkpoint's shards.
-func TestCheckpointsThatOnceFailed(t *testing.T) { runCheckpointSeeds(t, 854, 1) }
+// In seed 854, a returning node would add a marker while the resumed job removes that checkpoint's shards. In seeds 408 and 584,
+// it would overwrite a marker with the name of a checkpoint that a restore has taken away.
+func TestCheckpointsThatOnceFailed(t *testing.T) {
+	for _, seed := range []uint64{408, 584, 854} {
+		runCheckpointSeeds(t, seed, 1)
+	}
+}
 
 // TestCheckpoints takes the variables of TestSim.
 func TestCheckpoints(t *testing.T) {

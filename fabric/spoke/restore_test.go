@@ -74,6 +74,23 @@ func TestWritesOverKeptContentArePublished(t *testing.T) {
 	})
 }
 
+func TestAMarkerThatWasOverwrittenBeforeARestoreIsParked(t *testing.T) {
+	eachReturn(t, durable, func(t *testing.T, h *local.Hub, a, b *farSite, back func()) {
+		a.publish("1.pt", "old")
+		a.publish("latest", "1.pt")
+		restore := h.Backup()
+		a.publish("2.pt", "new")
+		a.Sever()
+		_, err := a.fs().SetAttr(t.Context(), a.ino("latest"), fabric.SetAttr{Set: fabric.SetSize})
+		a.must(err)
+		a.sync(a.add("latest", "2.pt"))
+		restore()
+		back()
+		b.sees("latest", "1.pt")
+		b.hasParked("/latest", "2.pt")
+	})
+}
+
 // startSave replaces last with a file that takes a minute to upload.
 func (s *farSite) startSave(h *local.Hub) {
 	s.publish("last", "old")

@@ -51,6 +51,7 @@ type File struct {
 	records    []record
 	seq        uint64 // of the newest record
 	syncedSeq  uint64 // the newest record that Sync has acknowledged from the journal
+	cutSeq     uint64 // the newest record that has truncated the hub's content
 
 	size         int64
 	mtime        fabric.Time
@@ -151,6 +152,9 @@ func (f *File) applyLocked(r *journal.Record, place journal.Place, now fabric.In
 		// Truncated data must not reappear if the file grows again.
 		if end := max(f.size, f.base.Size); r.Off < end {
 			f.overlay.Put(content.Piece{Off: r.Off, Len: end - r.Off, Hole: true, Seq: seq})
+		}
+		if r.Off < f.base.Size {
+			f.cutSeq = seq
 		}
 		f.size = r.Off
 	}

@@ -90,6 +90,7 @@ func (f *File) recoverLocked(u *Recovered, base namespace.Content, now fabric.In
 	f.overlay = nil
 	f.records = nil
 	f.localChanges = 0
+	f.cutSeq = 0
 	f.syncedSeq = u.SyncedSeq
 	if u.Note != nil {
 		f.identity = u.Note.Identity
@@ -126,14 +127,27 @@ func (f *File) NoteRestore() {
 	f.lostIver = f.hubIver
 }
 
-// Reconcile allows flushes again if the restored hub has the very file and content that the writes were made over, and
-// reports whether it has.
+// Truncates reports whether an unpublished change cuts off content that the hub has. That change has followed its writer's closed
+// files, which a restore may have taken away. So it must not outlive a restore, or a marker such as "latest" could name a lost file.
+func (f *File) Truncates() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.truncatesLocked()
+}
+
+func (f *File) truncatesLocked() bool { return len(f.records) > 0 && f.records[0].Seq <= f.cutSeq }
+
+// Reconcile allows flushes again if the restored hub has the very file and content that the writes were made over, unless
+// the file Truncates. It reports whether it has allowed them.
 func (f *File) Reconcile(h *chunk.Hasher, there *namespace.Inode) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	// The node's own renames have raised the version too. Another node's truncation would show in the mtime.
 	known := there.Iver == f.iver || there.Iver > f.iver && there.Iver <= f.lostIver && there.Mtime <= f.ctime
 	if there.Ino == 0 || CreatedAfter(&there.Attr, f.ctime) || !known || !SameContent(h, &there.Content, &f.base) {
+		return false
+	}
+	if f.truncatesLocked() {
 		return false
 	}
 	f.recovery = Publishable

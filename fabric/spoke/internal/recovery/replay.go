@@ -341,6 +341,9 @@ func (rv *replay) publishOrPark(ctx context.Context, u *recoveredFile) error {
 	if err != nil {
 		return err
 	}
+	if restored && f.Truncates() {
+		ours = false
+	}
 	if ours {
 		rv.confirmBase(f)
 		if v, _ := f.Newest(); state.Nlink > 0 && rv.Ordered() {

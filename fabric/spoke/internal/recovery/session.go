@@ -80,8 +80,8 @@ func (rv *Recoverer) reconcileFile(ctx context.Context, f *dirty.File) error {
 	if err != nil || !now.IsCurrent {
 		return rv.Files.Park(ctx, f)
 	}
-	hasBase := f.Reconcile(rv.Hasher, &now.AtHub)
-	if !hasBase {
+	applies := f.Reconcile(rv.Hasher, &now.AtHub)
+	if !applies {
 		return rv.Files.Park(ctx, f)
 	}
 	rv.confirmBase(f)
