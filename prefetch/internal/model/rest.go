@@ -61,18 +61,19 @@ func (m *betting) Observe(v View, e *Event) {
 	}
 }
 
-// counts reports whether a wait is for a miss that more bytes of its place would have prevented. A walk is being fetched
-// already, and the index of a table tells which of its bytes are not needed.
+// counts reports whether a wait is for a miss that more bytes of its place would have prevented. A walk and a file that is
+// streamed from its start are being fetched already, and the index of a table tells which of its bytes are not needed.
 func counts(e *Event) bool {
 	speculates := e.Mode == prefetch.Balanced || e.Mode == prefetch.Eager
 	walked := e.Claim.Walked && e.Size <= extent.WholeFile
-	return e.Hit == prefetch.Miss && speculates && !walked && !e.Claim.Table
+	streamed := e.Run >= e.Off+e.Len && e.Size > extent.WholeFile
+	return e.Hit == prefetch.Miss && speculates && !walked && !streamed && !e.Claim.Table
 }
 
 // concernsOneFile reports whether a wait says nothing about other files. A node often streams or unpacks only a few shards of many.
 func concernsOneFile(e *Event) bool {
-	streamed := e.Run >= e.Off+e.Len || e.Run > extent.WholeFile
-	return e.Size > extent.WholeFile && (streamed || e.Claim.Indexed)
+	longRun := e.Run > extent.WholeFile
+	return e.Size > extent.WholeFile && (longRun || e.Claim.Indexed)
 }
 
 // applies reports whether the rule applies to a data set. One that does not fit needs all of its share for what it reads.
