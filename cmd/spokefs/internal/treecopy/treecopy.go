@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"golang.org/x/sync/semaphore"
+	"golang.org/x/sys/unix"
 
 	"github.com/spokefs/spokefs/fabric/admin"
 )
@@ -50,19 +51,30 @@ const (
 type transfers struct {
 	ctx     context.Context
 	fail    context.CancelCauseFunc
+	room    int64 // the size of slots
 	slots   *semaphore.Weighted
 	running sync.WaitGroup
 }
 
 func newTransfers(ctx context.Context) *transfers {
-	t := &transfers{slots: semaphore.NewWeighted(maxTransfers)}
+	room := transferLimit()
+	t := &transfers{room: room, slots: semaphore.NewWeighted(room)}
 	t.ctx, t.fail = context.WithCancelCause(ctx)
 	return t
 }
 
+// transferLimit returns how many transfers fit into half of the files that the process may open. Each has a file and a connection.
+func transferLimit() int64 {
+	var open unix.Rlimit
+	if unix.Getrlimit(unix.RLIMIT_NOFILE, &open) != nil {
+		return maxTransfers
+	}
+	return int64(min(max(open.Cur/4, largeTransfers), maxTransfers))
+}
+
 // start runs a task that moves size bytes, once there is room for it. It returns an error after any task has failed.
 func (t *transfers) start(size int64, task func(context.Context) error) error {
-	weight := min(1+size>>18, maxTransfers/largeTransfers)
+	weight := min(1+size>>18, t.room/largeTransfers)
 	if t.slots.Acquire(t.ctx, weight) != nil {
 		return context.Cause(t.ctx)
 	}

@@ -13,6 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 )
@@ -125,4 +127,21 @@ func TestTheFirstFailureEndsACopy(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestACopyKeepsToTheLimitOfOpenFiles(t *testing.T) {
+	var old unix.Rlimit
+	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &old); err != nil {
+		t.Fatal(err)
+	}
+	if err := unix.Setrlimit(unix.RLIMIT_NOFILE, &unix.Rlimit{Cur: 256, Max: old.Max}); err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Setrlimit(unix.RLIMIT_NOFILE, &old)
+	synctest.Test(t, func(t *testing.T) {
+		c, tree := newCopy(t, &farNode{})
+		if err := errors.Join(c.Push(t.Context(), tree, "p", "/t"), c.Pull(t.Context(), "p", "/t", t.TempDir())); err != nil {
+			t.Error(err)
+		}
+	})
 }
