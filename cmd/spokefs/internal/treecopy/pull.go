@@ -83,16 +83,18 @@ func (p *puller) pullDir(from, to string) error {
 }
 
 func (p *puller) visit(e admin.File, from, to string) error {
+	pull := p.pullFile
 	switch e.Attr.Type {
 	case fabric.TypeDir:
 		return p.visitDir(from, to, e.Attr.Mtime)
 	case fabric.TypeFile:
-		return p.work.start(e.Attr.Size, func(ctx context.Context) error { return p.pullFile(ctx, from, to, e.Attr.Mtime) })
 	case fabric.TypeSymlink:
-		return p.work.start(0, func(ctx context.Context) error { return p.pullLink(ctx, from, to, e.Attr.Mtime) })
+		pull = p.pullLink
+	default:
+		p.Note("%s is not a regular file; skipped", from)
+		return nil
 	}
-	p.Note("%s is not a regular file; skipped", from)
-	return nil
+	return p.work.start(e.Attr.Size, func(ctx context.Context) error { return p.failureOf(from, pull(ctx, from, to, e.Attr.Mtime)) })
 }
 
 func (p *puller) visitDir(from, to string, modified fabric.Time) error {

@@ -89,7 +89,7 @@ func (p *pusher) visit(name, to string, d fs.DirEntry) error {
 				return ctx.Err()
 			}
 		}
-		return task(ctx)
+		return p.failureOf(name, task(ctx))
 	})
 }
 

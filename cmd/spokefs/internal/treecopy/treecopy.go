@@ -3,6 +3,7 @@ package treecopy
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"sync"
 	"sync/atomic"
@@ -38,6 +39,14 @@ type Copy struct {
 
 // Files returns how many regular files have been copied.
 func (c *Copy) Files() int64 { return c.files.Load() }
+
+// failureOf says which entry of a tree an error is about. The node's errors often name none.
+func (c *Copy) failureOf(name string, err error) error {
+	if err == nil || !c.Recursive {
+		return err
+	}
+	return fmt.Errorf("copy %s: %w", name, err)
+}
 
 const (
 	// maxTransfers is how many small files are copied at once. They share packs, and must fill several at a time, because one

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -142,6 +143,15 @@ func TestACopyKeepsToTheLimitOfOpenFiles(t *testing.T) {
 		c, tree := newCopy(t, &farNode{})
 		if err := errors.Join(c.Push(t.Context(), tree, "p", "/t"), c.Pull(t.Context(), "p", "/t", t.TempDir())); err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+func TestAFailureNamesItsEntry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, tree := newCopy(t, &farNode{refuses: "/t/0/1"})
+		if err := c.Push(t.Context(), tree, "p", "/t"); !strings.Contains(fmt.Sprint(err), tree+"/0/1") {
+			t.Errorf("the copy failed with: %v", err)
 		}
 	})
 }
