@@ -53,3 +53,12 @@ func TestACopyOfATreeWritesThroughNoLink(t *testing.T) {
 		}
 	}
 }
+
+func TestACopyOfOneFileFailsIfItIsNoRegularFile(t *testing.T) {
+	sh := newShell(t)
+	sh.startHub()
+	sh.write("file", "content")
+	must(t, os.Symlink("file", sh.dir+"/link"))
+	sh.fails("cp link data:/copy --socket hub", "is a symbolic link")
+	sh.fails("cp /dev/null data:/copy --socket hub", "is not a regular file")
+}

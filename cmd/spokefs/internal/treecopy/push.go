@@ -77,6 +77,10 @@ func (p *pusher) visit(name, to string, d fs.DirEntry) error {
 		task = func(ctx context.Context) error { return p.pushFile(ctx, name, to, info.ModTime()) }
 	case d.Type() == fs.ModeSymlink && !p.plain:
 		task = func(ctx context.Context) error { return p.pushLink(ctx, name, to, info.ModTime()) }
+	case !p.Recursive && d.Type() == fs.ModeSymlink:
+		return fmt.Errorf("%s is a symbolic link: name its target, or use -r to copy the link", name)
+	case !p.Recursive:
+		return fmt.Errorf("%s is not a regular file", name)
 	default:
 		p.Note("%s is not a regular file; skipped", name)
 		return nil
