@@ -22,7 +22,7 @@ func TestCopiesOfTreesKeepTimesAndLinks(t *testing.T) {
 		if got, err := os.Readlink(out + "/link"); got != target {
 			t.Errorf("the link points to %q, want %q: %v", got, target, err)
 		}
-		for _, name := range []string{"/dir", "/dir/file", "/link"} {
+		for _, name := range []string{"", "/dir", "/dir/file", "/link"} {
 			want, err := os.Lstat(in + name)
 			must(t, err)
 			got, err := os.Lstat(out + name)
@@ -61,4 +61,21 @@ func TestACopyOfOneFileFailsIfItIsNoRegularFile(t *testing.T) {
 	must(t, os.Symlink("file", sh.dir+"/link"))
 	sh.fails("cp link data:/copy --socket hub", "is a symbolic link")
 	sh.fails("cp /dev/null data:/copy --socket hub", "is not a regular file")
+}
+
+func TestARecursiveCopyTakesASingleFileOrLink(t *testing.T) {
+	sh := newShell(t)
+	sh.startHub()
+	must(t, os.MkdirAll(sh.dir+"/in/only", 0o700))
+	sh.write("in/only/only", "content")
+	must(t, os.Symlink("only", sh.dir+"/in/link"))
+	sh.run("cp -r in data:/tree --socket hub")
+	sh.run("cp -r data:/tree/only dir --socket hub")
+	sh.run("cp -r data:/tree/only/only file --socket hub")
+	sh.run("cp -r data:/tree/link dir --socket hub")
+	for _, name := range []string{"/file", "/dir/only", "/dir/link"} {
+		if got, err := os.ReadFile(sh.dir + name); string(got) != "content" {
+			t.Errorf("%s has %q: %v", name, got, err)
+		}
+	}
 }

@@ -36,15 +36,12 @@ type puller struct {
 // Pull copies a file or tree of a portal to a local path. A regular file is replaced only once all of its content has arrived.
 func (c *Copy) Pull(ctx context.Context, portal, from, to string) error {
 	if !c.Recursive {
-		if st, err := os.Stat(to); err == nil && st.IsDir() {
-			to = filepath.Join(to, path.Base(from))
-		}
-		return replaceFile(to, c.reader(ctx, portal, from))
+		return replaceFile(fileAt(to, from), c.reader(ctx, portal, from))
 	}
 	p := puller{
 		Copy: c, portal: portal, work: newTransfers(ctx), listings: semaphore.NewWeighted(maxListings), dirTimes: map[string]fabric.Time{},
 	}
-	if err := p.work.finish(p.pullDir(from, to)); err != nil {
+	if err := p.work.finish(p.pullRoot(from, to)); err != nil {
 		return err
 	}
 	for dir, modified := range p.dirTimes {
@@ -53,6 +50,45 @@ func (c *Copy) Pull(ctx context.Context, portal, from, to string) error {
 		}
 	}
 	return nil
+}
+
+// fileAt returns where a single file goes: into the destination if that is a directory.
+func fileAt(to, from string) string {
+	if st, err := os.Stat(to); err == nil && st.IsDir() {
+		return filepath.Join(to, path.Base(from))
+	}
+	return to
+}
+
+// pullRoot copies the source itself. The user has named the destination, so a link there is followed.
+func (p *puller) pullRoot(from, to string) error {
+	e, ok := p.entryOf(from)
+	switch {
+	case !ok:
+		return p.pullDir(from, to)
+	case e.Attr.Type == fabric.TypeDir:
+		p.dirTimes[to+"/."] = e.Attr.Mtime
+		return p.pullDir(from, to)
+	case e.Attr.Type == fabric.TypeFile && fileAt(to, from) == to && isLink(to):
+		return replaceFile(to, p.reader(p.work.ctx, p.portal, from))
+	}
+	return p.visit(e, from, fileAt(to, from))
+}
+
+// entryOf finds a path in the listing of its parent. The root and hidden directories are in none.
+// It ignores errors, which the listing of the path itself will report.
+func (p *puller) entryOf(name string) (_ admin.File, ok bool) {
+	dir, base := path.Split(path.Clean(name))
+	if base == "" {
+		return admin.File{}, false
+	}
+	page, _ := p.Node.ListPage(p.work.ctx, p.portal, dir, base, 1)
+	for _, e := range page { // an older node returns all entries
+		if e.Name == base && e.Attr.Type != fabric.TypeNone {
+			return e, true
+		}
+	}
+	return admin.File{}, false
 }
 
 // reader returns a function that writes a file's content.

@@ -17,6 +17,7 @@ import (
 // Node is the part of admin.Client that a Copy uses.
 type Node interface {
 	List(ctx context.Context, portal, path string) ([]admin.File, error)
+	ListPage(ctx context.Context, portal, path, from string, limit int) ([]admin.File, error)
 	Read(ctx context.Context, portal, path string, w io.Writer) error
 	ReadLink(ctx context.Context, portal, path string, w io.Writer) error
 	Write(ctx context.Context, portal, path string, r io.Reader) error

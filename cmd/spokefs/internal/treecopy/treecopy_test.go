@@ -61,6 +61,10 @@ func (n *farNode) List(_ context.Context, _, dir string) (files []admin.File, _ 
 	return files, nil
 }
 
+func (n *farNode) ListPage(ctx context.Context, portal, dir, _ string, _ int) ([]admin.File, error) {
+	return n.List(ctx, portal, dir)
+}
+
 func (n *farNode) Read(context.Context, string, string, io.Writer) error {
 	time.Sleep(roundTrip)
 	return nil
