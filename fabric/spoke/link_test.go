@@ -277,3 +277,40 @@ func TestASyncDoesNotWaitForALargeUpload(t *testing.T) {
 		}
 	})
 }
+
+func TestManySyncsOfSmallFilesShareTheirPuts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const files, latency = 256, 100 * time.Millisecond
+		h, noise := local.NewHub(t), rand.NewChaCha8([32]byte{})
+		h.Bucket.Latency = latency
+		fs := h.Shaped("near", spoke.Config{}, local.ParseShape(t, "1ms,10gbit"), 64<<20).Portal("main").As(fabric.Root())
+		contents := map[fabric.Ino]string{}
+		for i := range files {
+			content := make([]byte, 20_000)
+			noise.Read(content)
+			contents[makeFileIn(t, fs, fabric.RootIno, fmt.Sprint(i), content)] = string(content)
+		}
+		began := time.Now()
+		var syncs sync.WaitGroup
+		for ino := range contents {
+			syncs.Go(func() {
+				if err := fs.Sync(t.Context(), ino); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		syncs.Wait()
+		if trips := time.Since(began) / latency; trips > 6 {
+			t.Errorf("%d files took as long as %d requests to the bucket", files, trips)
+		}
+		other := h.Volatile("other", spoke.Config{}).Portal("main").As(fabric.Root())
+		for ino, want := range contents {
+			got := make([]byte, len(want))
+			f := must[fabric.File](t)(other.Open(t.Context(), ino, fabric.OpenRead))
+			if _, err := f.ReadAt(t.Context(), got, 0); err != nil || string(got) != want {
+				t.Fatalf("file %#x differs at another site: %v", ino, err)
+			}
+			f.Close(t.Context())
+		}
+	})
+}

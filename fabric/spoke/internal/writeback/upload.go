@@ -78,6 +78,20 @@ func (w *Writer) uploadWindow() int64 {
 
 // PutNow is the Putter for a file that somebody waits for.
 func (w *Writer) PutNow(ctx context.Context, blobs []storage.Blob, about content.About) error {
+	if about.Last && about.Bytes <= maxSmallUpload {
+		return w.small.Put(ctx, blobs, func() error { return w.putAlone(ctx, blobs, about) })
+	}
+	return w.putAlone(ctx, blobs, about)
+}
+
+// The link runs only smallUploads Puts of up to maxSmallUpload bytes at once.
+const (
+	smallUploads   = 8
+	maxSmallUpload = 1 << 20
+)
+
+// putAlone uploads the blobs of one file.
+func (w *Writer) putAlone(ctx context.Context, blobs []storage.Blob, about content.About) error {
 	if about.New && about.Bytes <= maxUnasked && w.Meta.Contact().RoundTrip >= farHub {
 		return w.PutWith(ctx, func(to storage.Blobs) error { return to.Put(ctx, storage.Upload, blobs) })
 	}

@@ -90,6 +90,7 @@ type Writer struct {
 	cfg     Config
 	content *content.Store
 	batcher *content.Batcher
+	small   *content.PutQueue
 
 	work          env.Signal
 	chunkingSlots chan struct{} // semaphore for files that are being cut into chunks
@@ -128,6 +129,7 @@ func New(cfg Config, d Deps, store content.Config) *Writer {
 		Bytes: cfg.Bundle, Batches: cfg.Bundles, Quiet: cfg.Quiet, Store: w.putBlobs, Go: w.Go,
 		Busy: func() bool { return len(w.chunkingSlots)+len(w.followedSlots) > 0 },
 	})
+	w.small = content.NewPutQueue(w.Ctx, content.BatchConfig{Bytes: cfg.Bundle, Batches: smallUploads, Store: w.putBlobs, Go: w.Go})
 	return w
 }
 
