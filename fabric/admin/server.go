@@ -175,10 +175,15 @@ func WhileStarting(ready <-chan struct{}, stage func() string, next func() http.
 	})
 }
 
+// tunnelCalls is more calls than a hub node's API takes at once, so none waits there for its turn in a tunnel. The unread body of
+// a waiting call would fill the window of its client's connection, and starve the calls that it waits for.
+const tunnelCalls = 1 << 18
+
 // ServeHandler answers on l until ctx ends. It speaks HTTP/1, and HTTP/2 without TLS, which a spoke's tunnel carries.
 func ServeHandler(ctx context.Context, l net.Listener, h http.Handler) error {
 	s := &http.Server{
 		Handler: crash.Handler(h), ReadHeaderTimeout: 10 * time.Second, MaxHeaderBytes: 64 << 10, Protocols: new(http.Protocols),
+		HTTP2: &http.HTTP2Config{MaxConcurrentStreams: tunnelCalls},
 	}
 	s.Protocols.SetHTTP1(true)
 	s.Protocols.SetUnencryptedHTTP2(true)

@@ -39,7 +39,8 @@ func (c *Copy) Pull(ctx context.Context, portal, from, to string) error {
 		return replaceFile(fileAt(to, from), c.reader(ctx, portal, from))
 	}
 	p := puller{
-		Copy: c, portal: portal, work: newTransfers(ctx), listings: semaphore.NewWeighted(maxListings), dirTimes: map[string]fabric.Time{},
+		Copy: c, portal: portal, work: newTransfers(ctx, maxTransfers),
+		listings: semaphore.NewWeighted(maxListings), dirTimes: map[string]fabric.Time{},
 	}
 	if err := p.work.finish(p.pullRoot(from, to)); err != nil {
 		return err

@@ -32,11 +32,16 @@ type pushedDir struct {
 
 // Push copies a local file or tree to a path of a portal. It follows no symbolic link.
 func (c *Copy) Push(ctx context.Context, from, portal, to string) error {
-	p := pusher{Copy: c, portal: portal, plain: !c.Recursive, work: newTransfers(ctx), dirs: map[string]*pushedDir{}}
+	p := pusher{Copy: c, portal: portal, plain: !c.Recursive, dirs: map[string]*pushedDir{}}
+	most := int64(maxTransfers)
 	if c.Recursive && c.nodeIsOld(ctx, portal) {
 		c.Note("the node is older than this program, so modification times and symbolic links are not copied")
 		p.plain = true
 	}
+	if p.plain && c.Forwarded {
+		most = oldNodeTransfers
+	}
+	p.work = newTransfers(ctx, most)
 	err := p.work.finish(filepath.WalkDir(from, func(name string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -133,7 +138,7 @@ func (p *pusher) writeEntry(ctx context.Context, to, kind string, modified time.
 
 // setDirTimes comes last, because each new entry changes the time of its directory.
 func (p *pusher) setDirTimes(ctx context.Context) error {
-	work := newTransfers(ctx)
+	work := newTransfers(ctx, maxTransfers)
 	for _, dir := range p.dirs {
 		err := work.start(0, func(ctx context.Context) error { return p.setDirTime(ctx, dir) })
 		if err != nil {

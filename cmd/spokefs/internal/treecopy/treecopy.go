@@ -30,6 +30,8 @@ type Copy struct {
 	Node Node
 	// Recursive copies directories and symbolic links too, and keeps modification times.
 	Recursive bool
+	// Forwarded says that a hub node passes the calls on to Node.
+	Forwarded bool
 	// Progress gets the bytes of the files.
 	Progress io.Writer
 	// Note reports what is left out.
@@ -53,6 +55,8 @@ const (
 	// maxTransfers is how many small files are copied at once. They share packs, and must fill several at a time, because one
 	// connection to a cloud's bucket takes a third of a second for a pack.
 	maxTransfers = 512
+	// oldNodeTransfers is how many are forwarded to an older node, whose tunnel deadlocks beyond 250 uploads.
+	oldNodeTransfers = 64
 	// largeTransfers is how many large files are. Each of them has many requests of its own.
 	largeTransfers = 8
 )
@@ -66,8 +70,8 @@ type transfers struct {
 	running sync.WaitGroup
 }
 
-func newTransfers(ctx context.Context) *transfers {
-	room := transferLimit()
+func newTransfers(ctx context.Context, most int64) *transfers {
+	room := min(most, transferLimit())
 	t := &transfers{room: room, slots: semaphore.NewWeighted(room)}
 	t.ctx, t.fail = context.WithCancelCause(ctx)
 	return t

@@ -159,3 +159,14 @@ func TestAFailureNamesItsEntry(t *testing.T) {
 		}
 	})
 }
+
+func TestFewUploadsAreForwardedToAnOlderNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, tree := newCopy(t, &farNode{old: true})
+		c.Forwarded = true
+		began := time.Now()
+		if err := c.Push(t.Context(), tree, "p", "/t"); err != nil || time.Since(began) < treeFiles/oldNodeTransfers*roundTrip {
+			t.Errorf("the copy took only %d round trips: %v", time.Since(began)/roundTrip, err)
+		}
+	})
+}
