@@ -235,3 +235,26 @@ func TestTheEarlierVersionIsFoundInOtherLayouts(t *testing.T) {
 		t.Errorf("deltas saved %.3f of a file whose second half are weights that its writer has only read", saved)
 	}
 }
+
+func TestAnEarlierVersionThatArrivesAfterTheSearchIsFound(t *testing.T) {
+	t.Parallel()
+	h := hubWithMain(t, t.TempDir())
+	must(t, h.Raise(t.Context()))
+	east := h.farSite(t, "east", 1)
+	first := local.Weights(1, modelSize, 2)
+	second := local.Step(1, first, 0.01)
+	h.saveModel(t, "first", first)
+	h.saveModel(t, "second", second)
+
+	// This searches while nothing is cached, as a read of the header does.
+	a, err := east[0].root(t).Lookup(t.Context(), fabric.RootIno, "second")
+	must(t, err)
+	_, err = east[0].spoke.Namespaces()["main"].FileBlobs(t.Context(), []fabric.Ino{a.Ino})
+	must(t, err)
+
+	east[0].warmModel(t, "first")
+	if crossed, _ := linkUse(east, func() { east[0].warmModel(t, "second") }); crossed > 0.03 {
+		t.Errorf("%.3f crossed the link", crossed)
+	}
+	east[0].loadModel(t, "second", second)
+}

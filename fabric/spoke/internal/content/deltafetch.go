@@ -62,10 +62,12 @@ func (s *Store) noteFetch(file *earlier.Seen, class storage.Class, bytes int64) 
 		return nil
 	}
 	fetched := file.Fetched.Add(bytes)
+	progress := earlier.Progress{Own: fetched, Others: s.recent.Fetched.Add(bytes) - fetched}
 	_, pays := s.cfg.DeltasPay()
 	if !pays || file.Doubtful && fetched < earlier.MinSize {
 		return nil
 	}
+	file.RetryIfDue(progress)
 	done, first := file.BeginSearch()
 	if !first {
 		return done
@@ -73,31 +75,38 @@ func (s *Store) noteFetch(file *earlier.Seen, class storage.Class, bytes int64) 
 	candidates := s.recent.Candidates(file.File, false)
 	if len(candidates) == 0 {
 		file.EndSearch(nil, 0)
+		file.RetryLater(progress)
 		return done
 	}
 	s.cfg.Go(func(ctx context.Context) {
-		file.EndSearch(s.search(ctx, class, file.File, candidates), len(candidates))
+		match, compared := s.search(ctx, class, file.File, candidates)
+		file.EndSearch(match, len(candidates))
+		if !compared {
+			file.RetryLater(progress)
+		}
 	})
 	return done
 }
 
 // search fetches samples of a file, and returns the candidate that they resemble, or nil. It fetches nothing unless the site
 // has a candidate's bytes at a place that no sample comes from: a reader of a few records has no use for deltas.
-func (s *Store) search(ctx context.Context, class storage.Class, file earlier.File, candidates []earlier.File) *earlier.Match {
+func (s *Store) search(
+	ctx context.Context, class storage.Class, file earlier.File, candidates []earlier.File,
+) (_ *earlier.Match, compared bool) {
 	read, done := s.siteReader(ctx)
 	wasRead := slices.ContainsFunc(candidates, func(f earlier.File) bool { return read(f, make([]byte, 1), f.Size/3) })
 	done()
 	if !wasRead {
-		return nil
+		return nil, false
 	}
 	samples := s.fetchSamples(ctx, class, file)
 	read, done = s.siteReader(ctx)
 	defer done()
 	match, found := earlier.Choose(file.Size, samples, candidates, s.recent.Remembering(read))
 	if !found {
-		return nil
+		return nil, len(samples) > 0
 	}
-	return &match
+	return &match, true
 }
 
 // siteReader reads earlier versions from the caches of the site. It stops asking other nodes after a while, as one may hang.

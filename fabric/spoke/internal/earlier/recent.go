@@ -3,6 +3,7 @@ package earlier
 import (
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/spokefs/spokefs/storage"
 )
@@ -13,6 +14,8 @@ const maxRecent = 1024
 // Recent remembers the large files that a node has read or written. A file stays after its removal, because its chunks outlive it
 // in the cache and in the bucket. The zero value is ready for use, and calls may overlap.
 type Recent struct {
+	Fetched atomic.Int64 // the sum of Seen.Fetched, including forgotten files
+
 	mu     sync.Mutex // guards the fields below
 	files  []*Seen    // oldest first
 	byRoot map[storage.Ref]*Seen

@@ -19,6 +19,33 @@ type Seen struct {
 	mu       sync.Mutex    // guards the fields below
 	searched chan struct{} // nil until a search begins, and closed at its end
 	samples  []Sample
+	retryAt  *Progress // nil unless the search is to be repeated
+	retries  int
+}
+
+// Progress is how many bytes a node has fetched of one file, and of all other large files.
+type Progress struct{ Own, Others int64 }
+
+// firstRetry is how many more bytes of a file are fetched before its search is first repeated.
+const firstRetry = 1 << 20
+
+// RetryLater follows the end of a search that had nothing to compare. The earlier version may still arrive, as when a job reads
+// the header of each checkpoint before it loads them. The distance between searches doubles, so a file gets only a few.
+func (s *Seen) RetryLater(began Progress) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.retryAt = &Progress{Own: began.Own + firstRetry<<s.retries, Others: began.Others + MinSize}
+	s.retries++
+}
+
+// RetryIfDue lets the search begin again if the node has fetched enough since the last one.
+func (s *Seen) RetryIfDue(now Progress) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.retryAt != nil && now.Own >= s.retryAt.Own && now.Others >= s.retryAt.Others {
+		s.retryAt = nil
+		s.searched = nil
+	}
 }
 
 // BeginSearch reports whether the caller is the first, and must call EndSearch. done is closed then.
