@@ -258,3 +258,30 @@ func TestAnEarlierVersionThatArrivesAfterTheSearchIsFound(t *testing.T) {
 	}
 	east[0].loadModel(t, "second", second)
 }
+
+// An S3 multipart upload ends in such a clone.
+func TestAFileThatWasJoinedFromPartsIsAnEarlierVersion(t *testing.T) {
+	t.Parallel()
+	h := hubWithMain(t, t.TempDir())
+	must(t, h.Raise(t.Context()))
+	west := h.farSite(t, "west", 1)
+	create := func(name string, data []byte) fabric.Ino {
+		west[0].saveModel(t, name, data)
+		a, err := west[0].root(t).Lookup(t.Context(), fabric.RootIno, name)
+		must(t, err)
+		return a.Ino
+	}
+	weights := local.Weights(1, modelSize, 2)
+	var parts []fabric.Part
+	for data := range slices.Chunk(weights, modelSize/3) {
+		parts = append(parts, fabric.Part{Ino: create(fmt.Sprint("part", len(parts)), data), Len: -1})
+	}
+	_, err := west[0].root(t).Clone(t.Context(), create("first", nil), parts)
+	must(t, err)
+
+	weights = local.Step(1, weights, 0.01)
+	if crossed, _ := linkUse(west, func() { west[0].saveModel(t, "second", weights) }); crossed > 0.03 {
+		t.Errorf("%.3f crossed the link", crossed)
+	}
+	h.loadModel(t, "second", weights)
+}

@@ -58,7 +58,12 @@ func (c *Composer) Finish() (namespace.Content, error) {
 	if err := c.out.finish(tree.Nodes); err != nil {
 		return namespace.Content{}, err
 	}
-	return namespace.Content{Size: tree.Size, Used: tree.Used, Root: tree.Root}, nil
+	if err := c.s.cacheNodes(tree.Nodes); err != nil { // a base for deltas needs its manifest here
+		return namespace.Content{}, err
+	}
+	composed := namespace.Content{Size: tree.Size, Used: tree.Used, Root: tree.Root}
+	c.s.remember(&composed)
+	return composed, nil
 }
 
 // Close ends the uploads that are still running.

@@ -55,12 +55,8 @@ func (s *Store) chunks(ctx context.Context, v *Version, store Putter, all bool) 
 	if err != nil {
 		return namespace.Content{}, err
 	}
-	for _, n := range tree.Nodes {
-		raw, err := s.hasher.Verify(n, nil)
-		if err != nil {
-			return namespace.Content{}, err
-		}
-		s.cache.AddAll([]storage.Blob{{Ref: n.Ref, Kind: storage.Node, Form: storage.Raw, Data: raw}})
+	if err := s.cacheNodes(tree.Nodes); err != nil {
+		return namespace.Content{}, err
 	}
 	c.site.finish(tree.Nodes)
 	if err := c.out.finish(tree.Nodes); err != nil {
@@ -70,6 +66,18 @@ func (s *Store) chunks(ctx context.Context, v *Version, store Putter, all bool) 
 	s.recent.Forget(base.Root) // or a file that changes often would displace all others
 	s.remember(&uploaded)
 	return uploaded, nil
+}
+
+// cacheNodes caches the nodes of a manifest that was built here.
+func (s *Store) cacheNodes(nodes []storage.Blob) error {
+	for _, n := range nodes {
+		raw, err := s.hasher.Verify(n, nil)
+		if err != nil {
+			return err
+		}
+		s.cache.AddAll([]storage.Blob{{Ref: n.Ref, Kind: storage.Node, Form: storage.Raw, Data: raw}})
+	}
+	return nil
 }
 
 // chunker cuts the changed parts of a version into chunks.
