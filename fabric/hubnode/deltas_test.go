@@ -18,27 +18,17 @@ import (
 
 const modelSize = 24 << 20
 
-// farSite starts the nodes of a spoke behind a link on which deltas pay.
-func (n *testNode) farSite(t *testing.T, name string, count int) (nodes []*testNode) {
+// farSite starts a spoke behind a link on which deltas pay.
+func (n *testNode) farSite(t *testing.T, name string) *testNode {
 	t.Helper()
-	token := n.tokenOf(t, name, count, system.Grant{Namespace: "main"})
-	for range count {
-		text := fmt.Sprintf("[spoke]\ndata = %q\nwan = '6ms,800mbit'\n", t.TempDir())
-		if count > 1 {
-			text += "[spoke.peer]\nlisten = '127.0.0.1:0'\n"
-		}
-		cfg, err := config.Parse("test", []byte(text))
-		must(t, err)
-		must(t, spokenode.Join(t.Context(), cfg.Spoke.Data, token, thisMachine))
-		s := &testNode{cfg: cfg}
-		t.Cleanup(s.stop)
-		s.start(t)
-		nodes = append(nodes, s)
-	}
-	for _, s := range nodes {
-		eventually(t, "the nodes meet", func() bool { return count == 1 || len(s.remote.Peers().Members()) == count })
-	}
-	return nodes
+	token := n.tokenOf(t, name, 1, system.Grant{Namespace: "main"})
+	cfg, err := config.Parse("test", fmt.Appendf(nil, "[spoke]\ndata = %q\nwan = '6ms,800mbit'\n", t.TempDir()))
+	must(t, err)
+	must(t, spokenode.Join(t.Context(), cfg.Spoke.Data, token, thisMachine))
+	s := &testNode{cfg: cfg}
+	t.Cleanup(s.stop)
+	s.start(t)
+	return s
 }
 
 func (n *testNode) saveModel(t *testing.T, name string, weights []byte) {
@@ -84,14 +74,16 @@ func linkUse(nodes []*testNode, do func()) (crossed, saved float64) {
 	return float64(socket) / modelSize, float64(deltas) / modelSize
 }
 
+func (n *testNode) linkUse(do func()) (crossed, saved float64) { return linkUse([]*testNode{n}, do) }
+
 func TestOnlyTheChangedWeightsCrossTheLink(t *testing.T) {
 	t.Parallel()
 	h := hubWithMain(t, t.TempDir())
 	must(t, h.Raise(t.Context()))
-	west, east := h.farSite(t, "west", 1), h.farSite(t, "east", 1)
+	west, east := h.farSite(t, "west"), h.farSite(t, "east")
 	weights := local.Weights(1, modelSize, 2)
-	west[0].saveModel(t, "first", weights)
-	east[0].loadModel(t, "first", weights)
+	west.saveModel(t, "first", weights)
+	east.loadModel(t, "first", weights)
 	for i, c := range []struct {
 		what, name string
 		before     func()
@@ -99,58 +91,35 @@ func TestOnlyTheChangedWeightsCrossTheLink(t *testing.T) {
 		{"another name", "second", func() {}},
 		{"a replaced file", "second", func() {}},
 		{"removed versions", "third", func() {
-			must(t, fsutil.RemoveAll(t.Context(), west[0].root(t), "first"))
-			must(t, fsutil.RemoveAll(t.Context(), west[0].root(t), "second"))
+			must(t, fsutil.RemoveAll(t.Context(), west.root(t), "first"))
+			must(t, fsutil.RemoveAll(t.Context(), west.root(t), "second"))
 		}},
 	} {
 		c.before()
 		weights = local.Step(uint64(i), weights, 0.01)
-		up, savedUp := linkUse(west, func() { west[0].saveModel(t, c.name, weights) })
-		down, savedDown := linkUse(east, func() { east[0].warmModel(t, c.name) })
+		up, savedUp := west.linkUse(func() { west.saveModel(t, c.name, weights) })
+		down, savedDown := east.linkUse(func() { east.warmModel(t, c.name) })
 		if max(up, down) > 0.03 || min(savedUp, savedDown) < 0.9 {
 			t.Errorf("%s: %.3f went up and %.3f down; deltas saved %.3f and %.3f", c.what, up, down, savedUp, savedDown)
 		}
-		east[0].loadModel(t, c.name, weights)
+		east.loadModel(t, c.name, weights)
 		h.loadModel(t, c.name, weights)
 	}
 
 	// A reader does not wait for the search, so how much it gets whole depends on its pace.
 	weights = local.Step(9, weights, 0.01)
-	west[0].saveModel(t, "streamed", weights)
-	if _, saved := linkUse(east, func() { east[0].loadModel(t, "streamed", weights) }); saved < 0.5 {
+	west.saveModel(t, "streamed", weights)
+	if _, saved := east.linkUse(func() { east.loadModel(t, "streamed", weights) }); saved < 0.5 {
 		t.Errorf("deltas saved a reader %.3f", saved)
 	}
 
 	unrelated := local.Weights(2, modelSize, 2)
-	_, saved := linkUse(slices.Concat(west, east), func() {
-		west[0].saveModel(t, "streamed", unrelated)
-		east[0].loadModel(t, "streamed", unrelated)
+	_, saved := linkUse([]*testNode{west, east}, func() {
+		west.saveModel(t, "streamed", unrelated)
+		east.loadModel(t, "streamed", unrelated)
 	})
 	if saved != 0 {
 		t.Errorf("deltas saved %.3f of an unrelated file", saved)
-	}
-}
-
-func TestASiteFetchesEachDeltaOnce(t *testing.T) {
-	t.Parallel()
-	h := hubWithMain(t, t.TempDir())
-	must(t, h.Raise(t.Context()))
-	site := h.farSite(t, "east", 3)
-	weights := local.Weights(1, modelSize, 2)
-	h.saveModel(t, "first", weights)
-	for _, n := range site[:2] { // the third owns chunks of files that it never opens
-		n.loadModel(t, "first", weights)
-	}
-	weights = local.Step(1, weights, 0.01)
-	h.saveModel(t, "second", weights)
-	crossed, saved := linkUse(site, func() {
-		for _, n := range site[:2] {
-			n.warmModel(t, "second")
-			n.loadModel(t, "second", weights)
-		}
-	})
-	if crossed > 0.03 || saved < 0.9 || saved > 1 {
-		t.Errorf("%.3f crossed the link, and deltas saved %.3f", crossed, saved)
 	}
 }
 
@@ -158,7 +127,7 @@ func TestAnOlderClusterGetsWholeChunks(t *testing.T) {
 	t.Parallel()
 	h := hubWithMain(t, t.TempDir())
 	must(t, h.hub.RaiseVersion(t.Context(), 13))
-	sites := slices.Concat(h.farSite(t, "west", 1), h.farSite(t, "east", 1))
+	sites := []*testNode{h.farSite(t, "west"), h.farSite(t, "east")}
 	weights := local.Weights(1, 5<<20, 2)
 	_, saved := linkUse(sites, func() {
 		for _, version := range [][]byte{weights, local.Step(1, weights, 0.01)} {
@@ -179,22 +148,22 @@ func TestTheHubKeepsTheWritersDeltasForReaders(t *testing.T) {
 	h.cfg.Hub.Cache = &config.Size{Bytes: 1 << 30}
 	h.start(t)
 	must(t, h.Raise(t.Context()))
-	west, east := h.farSite(t, "west", 1), h.farSite(t, "east", 1)
+	west, east := h.farSite(t, "west"), h.farSite(t, "east")
 	weights := local.Weights(1, modelSize, 2)
-	west[0].saveModel(t, "0", weights)
-	east[0].warmModel(t, "0")
+	west.saveModel(t, "0", weights)
+	east.warmModel(t, "0")
 	cache := h.hub.cache.stores["main"]
 	// The reader skips version 2, so the writer's deltas of version 3 have a base that it lacks.
 	for step := range 3 {
 		name := fmt.Sprint(step + 1)
 		weights = local.Step(uint64(step), weights, 0.005)
-		west[0].saveModel(t, name, weights)
+		west.saveModel(t, name, weights)
 		if name == "2" {
 			continue
 		}
 		before := cache.Stats().Hits
-		crossed, _ := linkUse(east, func() { east[0].warmModel(t, name) })
-		east[0].loadModel(t, name, weights)
+		crossed, _ := east.linkUse(func() { east.warmModel(t, name) })
+		east.loadModel(t, name, weights)
 		hits := cache.Stats().Hits - before
 		if crossed > 0.03 || name == "1" && hits < modelSize/(100<<10) {
 			t.Errorf("version %s: %.3f crossed the link, and the hub's cache had %d hits", name, crossed, hits)
@@ -207,16 +176,16 @@ func TestTheEarlierVersionIsFoundInOtherLayouts(t *testing.T) {
 	t.Parallel()
 	h := hubWithMain(t, t.TempDir())
 	must(t, h.Raise(t.Context()))
-	west, east := h.farSite(t, "west", 1), h.farSite(t, "east", 1)
+	west, east := h.farSite(t, "west"), h.farSite(t, "east")
 	const shards, shardSize = 20, 4 << 20
 	weights := local.Weights(1, shards*shardSize, 2)
 	publish := func(version string) (saved float64) {
-		_, saved = linkUse(slices.Concat(west, east), func() {
+		_, saved = linkUse([]*testNode{west, east}, func() {
 			for i := range shards {
-				west[0].saveModel(t, fmt.Sprint(version, i), weights[i*shardSize:][:shardSize])
+				west.saveModel(t, fmt.Sprint(version, i), weights[i*shardSize:][:shardSize])
 			}
 			for i := range shards {
-				east[0].warmModel(t, fmt.Sprint(version, i))
+				east.warmModel(t, fmt.Sprint(version, i))
 			}
 		})
 		return saved * modelSize / float64(2*len(weights))
@@ -228,10 +197,10 @@ func TestTheEarlierVersionIsFoundInOtherLayouts(t *testing.T) {
 	}
 
 	weights = local.Weights(2, modelSize/2, 2)
-	west[0].saveModel(t, "state", slices.Concat(noise(1, modelSize/2), weights))
-	east[0].loadModel(t, "state", slices.Concat(noise(1, modelSize/2), weights))
+	west.saveModel(t, "state", slices.Concat(noise(1, modelSize/2), weights))
+	east.loadModel(t, "state", slices.Concat(noise(1, modelSize/2), weights))
 	later := slices.Concat(noise(2, modelSize/2+64), local.Step(2, weights, 0.01))
-	if _, saved := linkUse(east, func() { east[0].saveModel(t, "resumed", later) }); saved < 0.4 {
+	if _, saved := east.linkUse(func() { east.saveModel(t, "resumed", later) }); saved < 0.4 {
 		t.Errorf("deltas saved %.3f of a file whose second half are weights that its writer has only read", saved)
 	}
 }
@@ -240,23 +209,23 @@ func TestAnEarlierVersionThatArrivesAfterTheSearchIsFound(t *testing.T) {
 	t.Parallel()
 	h := hubWithMain(t, t.TempDir())
 	must(t, h.Raise(t.Context()))
-	east := h.farSite(t, "east", 1)
+	east := h.farSite(t, "east")
 	first := local.Weights(1, modelSize, 2)
 	second := local.Step(1, first, 0.01)
 	h.saveModel(t, "first", first)
 	h.saveModel(t, "second", second)
 
 	// This searches while nothing is cached, as a read of the header does.
-	a, err := east[0].root(t).Lookup(t.Context(), fabric.RootIno, "second")
+	a, err := east.root(t).Lookup(t.Context(), fabric.RootIno, "second")
 	must(t, err)
-	_, err = east[0].spoke.Namespaces()["main"].FileBlobs(t.Context(), []fabric.Ino{a.Ino})
+	_, err = east.spoke.Namespaces()["main"].FileBlobs(t.Context(), []fabric.Ino{a.Ino})
 	must(t, err)
 
-	east[0].warmModel(t, "first")
-	if crossed, _ := linkUse(east, func() { east[0].warmModel(t, "second") }); crossed > 0.03 {
+	east.warmModel(t, "first")
+	if crossed, _ := east.linkUse(func() { east.warmModel(t, "second") }); crossed > 0.03 {
 		t.Errorf("%.3f crossed the link", crossed)
 	}
-	east[0].loadModel(t, "second", second)
+	east.loadModel(t, "second", second)
 }
 
 // An S3 multipart upload ends in such a clone.
@@ -264,10 +233,10 @@ func TestAFileThatWasJoinedFromPartsIsAnEarlierVersion(t *testing.T) {
 	t.Parallel()
 	h := hubWithMain(t, t.TempDir())
 	must(t, h.Raise(t.Context()))
-	west := h.farSite(t, "west", 1)
+	west := h.farSite(t, "west")
 	create := func(name string, data []byte) fabric.Ino {
-		west[0].saveModel(t, name, data)
-		a, err := west[0].root(t).Lookup(t.Context(), fabric.RootIno, name)
+		west.saveModel(t, name, data)
+		a, err := west.root(t).Lookup(t.Context(), fabric.RootIno, name)
 		must(t, err)
 		return a.Ino
 	}
@@ -276,11 +245,11 @@ func TestAFileThatWasJoinedFromPartsIsAnEarlierVersion(t *testing.T) {
 	for data := range slices.Chunk(weights, modelSize/3) {
 		parts = append(parts, fabric.Part{Ino: create(fmt.Sprint("part", len(parts)), data), Len: -1})
 	}
-	_, err := west[0].root(t).Clone(t.Context(), create("first", nil), parts)
+	_, err := west.root(t).Clone(t.Context(), create("first", nil), parts)
 	must(t, err)
 
 	weights = local.Step(1, weights, 0.01)
-	if crossed, _ := linkUse(west, func() { west[0].saveModel(t, "second", weights) }); crossed > 0.03 {
+	if crossed, _ := west.linkUse(func() { west.saveModel(t, "second", weights) }); crossed > 0.03 {
 		t.Errorf("%.3f crossed the link", crossed)
 	}
 	h.loadModel(t, "second", weights)

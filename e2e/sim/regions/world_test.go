@@ -91,7 +91,12 @@ func (b reachedBucket) Put(ctx context.Context, key string, body []byte) error {
 
 // machine returns the host of one process in a region. SPOKEFS_LOG shows what it logs.
 func (w *world) machine(region int, dir disk.Dir) (h host.Host, cut func()) {
-	port, cut := w.network.Attach(netip.AddrFrom4([4]byte{10, byte(region), 0, 1}))
+	return w.machineAt(region, 1, dir)
+}
+
+// machineAt is machine for a region that has several, which are numbered from 1.
+func (w *world) machineAt(region, number int, dir disk.Dir) (h host.Host, cut func()) {
+	port, cut := w.network.Attach(netip.AddrFrom4([4]byte{10, byte(region), 0, byte(number)}))
 	h = port.Host(dir)
 	h.OpenBucket = func(_ context.Context, b config.Bucket) (storage.Bucket, error) {
 		in := map[string]int{"/bucket0": east, "/bucket1": west}[b.Path]
@@ -161,10 +166,12 @@ func (w *world) startStandby() (promote func(planned bool)) {
 	}
 }
 
-// site is a spoke of one node.
+// site is a node of a spoke, and usually its only one.
 type site struct {
 	*world
 	region int
+	number int    // of its machine
+	keys   string // more of [spoke]
 	disk   disk.Dir
 	node   *spokenode.Remote // nil while it is down
 	life   context.Context   // of the process
@@ -172,20 +179,22 @@ type site struct {
 	kill   func()
 }
 
-func (w *world) joinSite(region int) *site {
-	s := &site{world: w, region: region, disk: disk.NewMem()}
+func (w *world) joinSite(region int) *site { return w.joinNode(region, 1, `prefetch_mode = "off"`) }
+
+func (w *world) joinNode(region, number int, keys string) *site {
+	s := &site{world: w, region: region, number: number, keys: keys, disk: disk.NewMem()}
 	join := admin.Join{Spoke: fmt.Sprint("site", region), Grants: []system.Grant{{Namespace: "main"}}, TTL: time.Hour, Uses: 1}
 	token, err := w.admin.Token(w.t.Context(), join)
 	w.must(err)
-	machine, cut := w.machine(region, s.disk)
+	machine, cut := w.machineAt(region, number, s.disk)
 	defer cut()
 	w.must(spokenode.Join(w.t.Context(), "/data", token, machine))
 	return s
 }
 
 func (s *site) start() {
-	machine, cut := s.machine(s.region, s.disk)
-	cfg, err := config.Parse("spoke", []byte("[spoke]\ndata = \"/data\"\nprefetch_mode = \"off\"\n"))
+	machine, cut := s.machineAt(s.region, s.number, s.disk)
+	cfg, err := config.Parse("spoke", []byte("[spoke]\ndata = \"/data\"\n"+s.keys))
 	s.must(err)
 	node, err := spokenode.OpenRemote(*cfg.Spoke, spokenode.Deps{Host: machine})
 	s.must(err)
