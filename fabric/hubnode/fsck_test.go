@@ -1,11 +1,13 @@
 package hubnode
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -111,6 +113,24 @@ func TestFsckSaysWhatItCannotRepair(t *testing.T) {
 	mentions(t, found, "does not decode")
 }
 
+// fsckOnly is an admin.Node that answers nothing else.
+type fsckOnly struct {
+	admin.Node
+	node *testNode
+}
+
+func (o fsckOnly) Fsck(ctx context.Context, f admin.Fsck) ([]admin.Problem, error) {
+	return o.node.Fsck(ctx, f)
+}
+
+// serveFsck lets a node answer the fsck calls of the hub's other nodes, until it stops.
+func (n *testNode) serveFsck(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	var serving sync.WaitGroup
+	serving.Go(func() { n.hub.ServePeers(ctx, admin.Handler(fsckOnly{node: n})) })
+	n.stops = append(n.stops, func(context.Context) error { cancel(); serving.Wait(); return nil })
+}
+
 // One node's state gets a record that no command made, as after a stray entry.
 func TestFsckNamesTheNodeThatDiffers(t *testing.T) {
 	t.Parallel()
@@ -149,6 +169,9 @@ func TestFsckNamesTheNodeThatDiffers(t *testing.T) {
 	nodes[2].start(t)
 	voteThree(t, nodes)
 	mentions(t, check(admin.Fsck{}), "hub-3 has other metadata than", "spokefs hub remove hub-3")
+	for _, n := range nodes[1:] { // either may lead by now, and a repair runs at the leader
+		n.serveFsck(t)
+	}
 	mentions(t, check(admin.Fsck{Repair: true}), "nothing is repaired")
 
 	nodes[2].stop()
