@@ -132,24 +132,44 @@ func (s *farSite) entries(dir string) (all []fabric.Entry) {
 	return all
 }
 
-// The count of round trips does not grow with the tree, and the hub comes to what clients were told.
+// The count of round trips does not grow with the tree.
 func TestUnpackingTakesAFewRoundTrips(t *testing.T) {
+	for commit, policy := range map[fabric.Commit]fabric.Policy{fabric.CommitSync: {}, fabric.CommitReply: durable} {
+		twoSites(t, policy, func(t *testing.T, _ *local.Hub, a, _ *farSite) {
+			a.who.Commit = commit
+			took := trips(func() {
+				a.mkdir("top")
+				for i := range 5 {
+					a.unpack(fmt.Sprint("top/", i), 20)
+				}
+			})
+			if took > 6 {
+				t.Errorf("%+v: %d round trips", policy, took)
+			}
+		})
+	}
+}
+
+// One worker's wait sends the others' unfinished files too, and their next changes then wait. So the scheduler decides how many
+// round trips there are, but they stay far fewer than the files.
+func TestTheHubComesToWhatConcurrentUnpackersWereTold(t *testing.T) {
+	const workers, files = 5, 20
 	for commit, policy := range map[fabric.Commit]fabric.Policy{fabric.CommitSync: {}, fabric.CommitReply: durable} {
 		twoSites(t, policy, func(t *testing.T, _ *local.Hub, a, b *farSite) {
 			a.who.Commit = commit
 			took := trips(func() {
 				a.mkdir("top")
 				var wg sync.WaitGroup
-				for i := range 5 {
-					wg.Go(func() { a.unpack(fmt.Sprint("top/", i), 20) })
+				for i := range workers {
+					wg.Go(func() { a.unpack(fmt.Sprint("top/", i), files) })
 				}
 				wg.Wait()
 			})
-			if took > 20 {
+			if took > workers*files/2 {
 				t.Errorf("%+v: %d round trips", policy, took)
 			}
 			told := append(a.entries("top"), a.entries("top/3")...)
-			if seen := append(b.entries("top"), b.entries("top/3")...); len(told) != 25 || !slices.Equal(told, seen) {
+			if seen := append(b.entries("top"), b.entries("top/3")...); len(told) != workers+files || !slices.Equal(told, seen) {
 				t.Errorf("told %+v\nseen %+v", told, seen)
 			}
 			b.sees("top/4/19", "top/4/19")
