@@ -25,7 +25,8 @@ func (v *versions) copyWithTools(ctx context.Context) error {
 			if !up {
 				from, to = to, from
 			}
-			return v.runRclone(ctx, server, append([]string{"copy", from, to}, rcloneTuning...)...)
+			// Without a HEAD request, rclone takes the size of a large upload for 0 and fails.
+			return v.runRclone(ctx, server, "copy", from, to, "--no-check-dest", "--s3-no-check-bucket")
 		})
 	})
 	if err != nil {
