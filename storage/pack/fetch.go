@@ -145,10 +145,15 @@ func (s *Store) runs(c storage.Class, places []place) []run {
 	return out
 }
 
+// gapShare is the divisor of a run's bytes that gives the longest gap after it.
+const gapShare = 2
+
 // mergeable reports whether one GET should read both runs, and if so pays for the gap between them.
 func (s *Store) mergeable(c storage.Class, a, b run) bool {
 	gap := b.off - a.end
-	if a.cached != b.cached || a.places[0].Key != b.places[0].Key || gap > int64(s.cfg.Gap) || b.end-a.off > int64(s.cfg.MaxGet) {
+	// A long run goes on over the chunks that its reader has already, as after some scattered reads.
+	isNear := gap <= max(int64(s.cfg.Gap), a.wanted/gapShare)
+	if a.cached != b.cached || a.places[0].Key != b.places[0].Key || !isNear || b.end-a.off > int64(s.cfg.MaxGet) {
 		return false
 	}
 	if a.cached {

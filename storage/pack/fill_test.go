@@ -2,6 +2,7 @@ package pack
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -101,6 +102,19 @@ func TestAHedgeAsksOnlyForTheRest(t *testing.T) {
 		}
 		if b.gets.Load() != 2 || b.bytes.Load() > 8<<20+64<<10 {
 			t.Errorf("%d GETs moved %d bytes", b.gets.Load(), b.bytes.Load())
+		}
+	})
+}
+
+func TestALongReadGoesOnOverAChunkThatItDoesNotWant(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		writer, stored, x := start(t, Config{}, testHasher)
+		chunks := storeFiles(t, writer, 1, 16, 128<<10)[0].chunks
+		b := &tricklingBucket{Bucket: stored}
+		s := New(Config{}, Deps{Bucket: b, Index: x, Hasher: testHasher})
+		fetchAll(t, s, storage.Prefetch, slices.Concat(chunks[:4], chunks[5:10], chunks[11:]))
+		if b.gets.Load() != 1 {
+			t.Errorf("%d GETs", b.gets.Load())
 		}
 	})
 }

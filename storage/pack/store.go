@@ -60,7 +60,8 @@ type Config struct {
 	MaxChildren int
 	// Writers is how many packs are written at once. Default 8.
 	Writers int
-	// Gap is the most unwanted bytes that a GET reads between two wanted blobs. Default 64 KiB.
+	// Gap is how many unwanted bytes a GET may read between two wanted blobs, or half of what it wants before them if that is
+	// more. Default 64 KiB.
 	Gap int
 	// MaxGet is how many bytes a GET reads at most, if it is for several blobs. Default 6 MiB, which covers a step of a
 	// spoke's read-ahead.
