@@ -70,18 +70,25 @@ func TestCostsOnACloudsBucket(t *testing.T) {
 		{"shuffled-pieces", starts, largeSize, pieces, 5.32, 3510},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				h, s := coldSpoke(t, c.files, c.size)
-				read := readShuffledQuarter(t, s, c.reads)
-				time.Sleep(10 * time.Second)
-				gets, _ := h.Bucket.TakeRequests()
-				bytes, perGB := float64(gets.Bytes)/read, float64(gets.Count)/read*1e9
-				t.Logf("%s: %.2f of the bytes from the bucket and %.2f over the link, in %.0f GETs per GB",
-					c.name, bytes, float64(s.Traffic().Received)/read, perGB)
-				if bytes > c.bytes || perGB > c.gets {
-					t.Errorf("want at most %.2f of the bytes, and %.0f GETs", c.bytes, c.gets)
-				}
-			})
+			// The order in which the workers' reads meet changes the GETs of one run by up to a tenth.
+			const runs = 4
+			var read, fromBucket, overLink, requests float64
+			for range runs {
+				synctest.Test(t, func(t *testing.T) {
+					h, s := coldSpoke(t, c.files, c.size)
+					read += readShuffledQuarter(t, s, c.reads)
+					time.Sleep(10 * time.Second)
+					gets, _ := h.Bucket.TakeRequests()
+					fromBucket += float64(gets.Bytes)
+					overLink += float64(s.Traffic().Received)
+					requests += float64(gets.Count)
+				})
+			}
+			bytes, perGB := fromBucket/read, requests/read*1e9
+			t.Logf("%s: %.2f of the bytes from the bucket and %.2f over the link, in %.0f GETs per GB", c.name, bytes, overLink/read, perGB)
+			if bytes > c.bytes || perGB > c.gets {
+				t.Errorf("want at most %.2f of the bytes, and %.0f GETs", c.bytes, c.gets)
+			}
 		})
 	}
 }
