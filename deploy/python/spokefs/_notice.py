@@ -24,6 +24,6 @@ def notify(job: str, reason: str, directories: list[str], after: threading.Threa
             with contextlib.suppress(OSError):  # it only improves a report
                 deliver(directory, {"version": 3, "job": name, "unplanned": reason})
 
-    thread = threading.Thread(target=send, daemon=True)
+    thread = threading.Thread(target=send, daemon=True, name="spokefs-notice")
     thread.start()
     return thread

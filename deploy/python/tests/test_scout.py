@@ -135,6 +135,9 @@ class ScoutTest(unittest.TestCase):
             Path(label(i)).write_text('{"class": 1}')
 
     def setUp(self) -> None:
+        for thread in threading.enumerate():
+            if thread.name == "spokefs-notice":  # of an earlier test
+                thread.join()
         self.unplanned = DataLoader._index_sampler
         self.addCleanup(setattr, DataLoader, "_index_sampler", self.unplanned)
         self.enterContext(mock.patch.object(_sampler, "_PATIENCE", None))
