@@ -296,3 +296,6 @@ func (h *Hub) KeepPacksOnDisk() {
 	h.Bucket.onDisk, err = folder.New(dir)
 	h.must(err)
 }
+
+// NoFlushTimer is a spokenode.Deps.Tune with which no timer flushes a file during a test.
+func NoFlushTimer(c *spoke.Config, _ *journal.Config) { c.Linger = time.Hour }

@@ -5,14 +5,11 @@ import (
 	"fmt"
 	"slices"
 	"testing"
-	"time"
 
-	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/e2e/local"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/fsutil"
-	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/base/testenv"
@@ -30,7 +27,7 @@ func (n *testNode) farSite(t *testing.T, name string) *testNode {
 	must(t, spokenode.Join(t.Context(), cfg.Spoke.Data, token, thisMachine))
 	s := &testNode{cfg: cfg}
 	// On a busy machine a timer would flush a file midway, and a rest of less than 4 MiB gets no deltas.
-	s.tune = func(c *spoke.Config, _ *journal.Config) { c.Linger = time.Hour }
+	s.spokeDeps.Tune = local.NoFlushTimer
 	t.Cleanup(s.stop)
 	s.start(t)
 	return s

@@ -9,11 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
-	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/host/machine"
@@ -34,11 +32,11 @@ type testNode struct {
 	refresh    func(context.Context) error
 	refreshing sync.Mutex
 
-	wrapBucket func(storage.Bucket) storage.Bucket  // optional
-	wrapFar    func(storage.Bucket) storage.Bucket  // likewise, for the standby's
-	adjust     func(*Deps)                          // optional
-	tune       func(*spoke.Config, *journal.Config) // optional; for a spoke
-	caNow      func() time.Time                     // optional; the clock for certificates
+	wrapBucket func(storage.Bucket) storage.Bucket // optional
+	wrapFar    func(storage.Bucket) storage.Bucket // likewise, for the standby's
+	adjust     func(*Deps)                         // optional
+	spokeDeps  spokenode.Deps                      // optional; only Tune is used
+	caNow      func() time.Time                    // optional; the clock for certificates
 }
 
 func (n *testNode) start(t *testing.T) {
@@ -49,7 +47,7 @@ func (n *testNode) start(t *testing.T) {
 func (n *testNode) open(ctx context.Context) (err error) {
 	if n.cfg.Hub != nil {
 		err = n.openHub(ctx)
-	} else if n.remote, err = spokenode.OpenRemote(*n.cfg.Spoke, spokenode.Deps{Host: thisMachine, Tune: n.tune}); err == nil {
+	} else if n.remote, err = spokenode.OpenRemote(*n.cfg.Spoke, spokenode.Deps{Host: thisMachine, Tune: n.spokeDeps.Tune}); err == nil {
 		n.spoke, n.refresh, n.stops = n.remote.Spoke, n.remote.Refresh, append(n.stops, n.remote.Close)
 		err = n.refresh(ctx)
 	}
