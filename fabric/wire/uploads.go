@@ -134,8 +134,9 @@ const recheckEvery = 20 * time.Millisecond
 const (
 	// uploadGain is by how much the Puts in flight can multiply each time that the hub has stored them.
 	uploadGain = 2.5
-	// firstPlaces is how many Puts may be in flight before the hub has stored any.
-	firstPlaces = 24
+	// firstPlaces is how many Puts may be in flight before the hub has stored any: what a writer of 2 GB/s sends while S3
+	// stores the first.
+	firstPlaces = 48
 )
 
 // placesLocked returns how many Puts of a size may be sent or wait for the hub, given the connections. The time from a
