@@ -169,6 +169,7 @@ func (m *copyMove) run(chunks iter.Seq2[storage.Ref, int64]) {
 		if s.ctx.Err() != nil {
 			return
 		}
+		s.awaitRecord(ref)
 		m.add(f, ref, off)
 		if !m.segmentIsFull() {
 			continue

@@ -126,6 +126,38 @@ func TestACopyReplacesItsRecordsUntilItEnds(t *testing.T) {
 	}
 }
 
+// Readers get chunks before the disk does, so they can complete a copy first.
+func TestACopyReplacesChunksThatAreStillOnTheirWayToTheDisk(t *testing.T) {
+	const chunks = 50
+	synctest.Test(t, func(t *testing.T) {
+		r := copyRig{rig: newRig(t, Config{Capacity: copyConfig.Capacity, Memory: 64 << 20})}
+		r.cachedFile = r.putFile(0, chunks)
+		otherFile := r.putFile(chunks, 1)
+		source := stepped{r.blobs, make(chan error)}
+		r.store.SetBlobs(source)
+		for range maxUncachedWrites {
+			r.store.pool.uncachedWrites <- struct{}{}
+		}
+		go r.store.Fill(t.Context(), storage.ReadAhead, slices.Concat(r.refs, otherFile.refs))
+		for range chunks {
+			source.steps <- nil
+		}
+		synctest.Wait()
+
+		r.copy = r.store.NewCopy(int64(len(r.raw)))
+		r.fill(r.raw)
+		r.share()
+		source.steps <- storage.ErrUnavailable
+		for range maxUncachedWrites {
+			<-r.store.pool.uncachedWrites
+		}
+		r.expectSpace(1)
+		if fetched := r.readFile(); fetched > 0 {
+			t.Errorf("%d bytes were fetched again", fetched)
+		}
+	})
+}
+
 func TestEvictionLeavesAnOpenCopyWhole(t *testing.T) {
 	withCopy(t, func(t *testing.T, r copyRig) {
 		r.share()

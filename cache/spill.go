@@ -33,6 +33,32 @@ func (s *Store) requireOnDiskLocked(ref storage.Ref) {
 	}
 }
 
+// awaitRecord returns once a blob that readers have had from memory is on the disk, if it is on its way there.
+func (s *Store) awaitRecord(ref storage.Ref) {
+	p := s.pool
+	p.mu.Lock()
+	f := s.flights[ref]
+	lent := f != nil && f.delivered
+	p.mu.Unlock()
+	if lent {
+		select {
+		case <-f.done:
+		case <-s.ctx.Done():
+		}
+	}
+
+	p.mu.Lock()
+	m := s.inMemory[ref]
+	due := m != nil && !m.written && (m.required || m.spill != nil)
+	if due {
+		m.readers++
+	}
+	p.mu.Unlock()
+	if due {
+		s.writeFromMemory([]*memoryBlob{m}, putOptions{}) // the write that was queued then finds it cached
+	}
+}
+
 // nextSpills returns the blobs for one write, and counts the caller as their reader. If there are none, the caller must end.
 func (s *Store) nextSpills() (next []*memoryBlob) {
 	s.pool.mu.Lock()
