@@ -21,7 +21,8 @@ func (p *Planner) Report(now fabric.Instant) prefetch.Report {
 			r.Pending++
 		}
 		s.account.AddTo(&r.Total)
-		countedElsewhere := s.superseded() || s.lastRead != 0 && s.opens == 0 && s.read == 0
+		gaveCountersAway := s.lastRead != 0 && s.opens == 0 && s.read == 0
+		countedElsewhere := s.superseded() || gaveCountersAway && !s.orders.Planned()
 		if countedElsewhere || s.isLoose() && s.opens == 0 {
 			continue
 		}

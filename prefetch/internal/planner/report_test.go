@@ -3,6 +3,7 @@ package planner
 import (
 	"math/rand/v2"
 	"testing"
+	"time"
 
 	"github.com/spokefs/spokefs/internal/base/randperm"
 	"github.com/spokefs/spokefs/prefetch"
@@ -21,6 +22,21 @@ func TestWhatAPlanLeavesOutBelongsToItsJob(t *testing.T) {
 	jobs := a.Report(a.now).Jobs
 	if len(jobs) != 2 || jobs[1].ID != 0 || jobs[0].Read < before.Read+(n-100)*a.length {
 		t.Errorf("after %d bytes without a plan, the jobs are %+v", before.Read, jobs)
+	}
+}
+
+func TestAPlanThatArrivesDuringAReadIsReported(t *testing.T) {
+	const n = 100
+	w := newWorld(n, 1<<30)
+	access := prefetch.Access{Op: prefetch.Read, Ino: firstIno, Len: fileSize, Size: fileSize, Hit: prefetch.Miss}
+	w.Observe(&access)
+	if err := w.Submit(w.now, planOf("job", setDir, randperm.Identity(n))); err != nil {
+		t.Fatal(err)
+	}
+	access.Op, access.At = prefetch.Wait, w.now.Add(time.Millisecond)
+	w.Observe(&access)
+	if jobs := w.Report(access.At).Jobs; len(jobs) != 2 || len(jobs[0].Plans) != 1 {
+		t.Errorf("the jobs are %+v", jobs)
 	}
 }
 
