@@ -23,9 +23,10 @@ import (
 func TestFirstCheckpoints(t *testing.T) { runCheckpointSeeds(t, 0, uint64(2*len(programs))) }
 
 // In seed 854, a returning node would add a marker while the resumed job removes that checkpoint's shards. In seeds 408 and 584,
-// it would overwrite a marker with the name of a checkpoint that a restore has taken away.
+// it would overwrite a marker with the name of a checkpoint that a restore has taken away. In seed 827, it repeats the publish
+// of a checkpoint that the resumed job has removed.
 func TestCheckpointsThatOnceFailed(t *testing.T) {
-	for _, seed := range []uint64{408, 584, 854} {
+	for _, seed := range []uint64{408, 584, 827, 854} {
 		runCheckpointSeeds(t, seed, 1)
 	}
 }

@@ -146,7 +146,9 @@ func (m *machine) tryGroup(ops []Op, o *Ordered, queues *Queues) (results []OpRe
 			if res = m.publishOnce(op); res.Code != fabric.OK {
 				outcome.Code = res.Code
 			}
-			m.notePublished(op.Ino, published[0])
+			if !m.isLoggedElsewhere(op.Ino) { // if it still is, the publish was a repetition, or of a removed file
+				m.notePublished(op.Ino, published[0])
+			}
 			published = published[1:]
 		default:
 			res = m.undoably(o.Writer, op, func() OpResult { return m.applyOnce(op, true) })

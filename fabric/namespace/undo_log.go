@@ -73,13 +73,31 @@ func (m *machine) log(by uint64, e undoEntry) {
 	l.next++
 	m.putNodeOrder(&order)
 
-	i := getLoggedInode(m.v, e.ino).ownedBy(m.sess.Node)
-	i.entries++
-	i.promised = max(i.promised, e.seq)
+	i := getLoggedInode(m.v, e.ino)
+	if e.last || !m.isRemovedElsewhere(e.ino) {
+		i = i.ownedBy(m.sess.Node)
+		i.promised = max(i.promised, e.seq)
+	}
 	if e.last {
 		i.removedBy = by
 	}
+	i.entries++
 	m.putLoggedInode(e.ino, i)
+}
+
+// isLoggedElsewhere reports whether the inode belongs to another node's undo log. It is false before cluster version 14.
+func (m *machine) isLoggedElsewhere(ino fabric.Ino) bool {
+	i := getLoggedInode(m.v, ino)
+	return i.entries > 0 && i.node != m.sess.Node && getNodeOrder(m.v, i.node).queued
+}
+
+// isRemovedElsewhere reports whether another node's undo would bring the inode back. A write must not prevent that.
+func (m *machine) isRemovedElsewhere(ino fabric.Ino) bool {
+	if !m.isLoggedElsewhere(ino) {
+		return false
+	}
+	a, _ := GetAttr(m.v, ino)
+	return a.Nlink == 0 && getLoggedInode(m.v, ino).removedBy != 0
 }
 
 // undoably calls apply for an op, and logs how the op has changed names if its writer has a promise open.
@@ -122,10 +140,12 @@ func undoEntriesOf(op Op, res *OpResult) []undoEntry {
 
 // notePublished records that the session has written a file, with its journal's records up to seq.
 func (m *machine) notePublished(ino fabric.Ino, seq uint64) {
-	if i := getLoggedInode(m.v, ino).ownedBy(m.sess.Node); i.entries > 0 {
-		i.published = max(i.published, seq)
-		m.putLoggedInode(ino, i)
+	i := getLoggedInode(m.v, ino).ownedBy(m.sess.Node)
+	if i.entries == 0 || m.isRemovedElsewhere(ino) {
+		return
 	}
+	i.published = max(i.published, seq)
+	m.putLoggedInode(ino, i)
 }
 
 type promiseState uint8

@@ -168,3 +168,59 @@ func TestAnUndoKeepsWhatItDisplacesAndListsWhatItTakesBack(t *testing.T) {
 		t.Errorf("parked: %q; names: %s; problems: %v", got, namesBelow(s, fabric.RootIno), Check(s))
 	}
 }
+
+// Another node's publish takes a file out of an undo only if it changes a file that has a name.
+func TestAnUndoAfterAnotherNodesPublish(t *testing.T) {
+	for _, c := range []struct {
+		name              string
+		removes, promises bool
+		text              string // that the other node publishes
+		want              string // the file's name after the undo
+	}{
+		{name: "repeated, of a renamed file", text: "old", want: "last"},
+		{name: "repeated, of a removed file", removes: true, text: "old", want: "last"},
+		{name: "of a removed file", removes: true, text: "new", want: "last"},
+		{name: "of a removed file, after a promise", removes: true, promises: true, text: "new", want: "last"},
+		{name: "of a renamed file", text: "new", want: "renamed"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := newStepper()
+			other := Origin{Session: fabric.SessionID{2}, Epoch: 2}
+			s.asHub(&OpenSession{ID: other.Session, Node: "b"})
+			asOther := func(ops ...Op) {
+				other.Seq++
+				if code := Apply(s, 1, Command{From: other, Ops: append(ops, &Queues{})}).Ops[0].Code; code != fabric.OK {
+					t.Fatalf("%T: %v", ops[0], code)
+				}
+			}
+			create := &Make{Dir: fabric.RootIno, Name: "last", Spec: fabric.NodeSpec{Type: fabric.TypeFile}}
+			file := s.do(create).Attr
+			first := publishOf(file.Ino, "old")
+			first.Base = file.Iver
+			asOther(first, &Ordered{Published: []uint64{1}})
+
+			lost := s.promise("next")
+			var change Op = &Rename{From: fabric.RootIno, Old: "last", To: fabric.RootIno, Name: "renamed", Src: Expect{Ino: file.Ino}}
+			if c.removes {
+				change = &Remove{Dir: fabric.RootIno, Name: "last", Expect: Expect{Ino: file.Ino}}
+			}
+			s.group(change, &Ordered{Writer: testWriter}, &Queues{})
+
+			second := publishOf(file.Ino, c.text)
+			second.Base = file.Iver
+			if c.text != "old" {
+				now, _ := GetAttr(s, file.Ino)
+				second.Base = now.Iver
+			}
+			if c.promises {
+				asOther(&Ordered{Promises: []Promise{{Writer: testWriter, Ino: file.Ino, Seq: 2, Base: second.Base}}})
+			}
+			asOther(second, &Ordered{Published: []uint64{2}})
+			s.asHub(&ExpireSession{ID: s.from.Session, Epoch: 1}, &AcceptLoss{Inos: []fabric.Ino{lost}})
+
+			if ino, _, _ := GetDentry(s, fabric.RootIno, c.want); ino != file.Ino || len(Check(s)) > 0 {
+				t.Errorf("%s is not among %s; problems: %v", c.want, namesBelow(s, fabric.RootIno), Check(s))
+			}
+		})
+	}
+}
