@@ -106,11 +106,6 @@ func TestARaiseMarksTheDataDirectories(t *testing.T) {
 	t.Parallel()
 	h := hubWithMain(t, t.TempDir())
 	s := h.west(t)
-	next := fabric.Versions{Min: feature.Oldest, Max: feature.Newest() + 1}
-	s.stop()
-	h.stop()
-	h.cfg.Hub.Speaks, s.cfg.Spoke.Speaks = next, next
-	h.start(t)
 	markOf := func(dir string) string {
 		target, _ := os.Readlink(filepath.Join(dir, "LOCK"))
 		return target
@@ -121,12 +116,13 @@ func TestARaiseMarksTheDataDirectories(t *testing.T) {
 		t.Errorf("release 0.5.0 could not come back: %s", mark)
 	}
 	must(t, h.Raise(t.Context()))
-	s.stop()
-	s.start(t)
-	want := fmt.Sprint("LOCK.needs-cluster-version-", next.Max)
-	if hub, spoke := markOf(h.cfg.Hub.Data), markOf(s.cfg.Spoke.Data); hub != want || spoke != want {
-		t.Errorf("the marks are %q and %q", hub, spoke)
+	want := fmt.Sprint("LOCK.needs-cluster-version-", feature.Newest())
+	if mark := markOf(h.cfg.Hub.Data); mark != want {
+		t.Errorf("the hub's mark is %q", mark)
 	}
+	eventually(t, "the spoke marks its directory", func() bool { return markOf(s.cfg.Spoke.Data) == want })
+	s.stop()
+	s.start(t) // this release opens a directory that it has marked
 }
 
 func TestDelegationsWaitForTheLastOldNode(t *testing.T) {
