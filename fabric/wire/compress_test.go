@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/klauspost/compress/zstd"
 	"google.golang.org/grpc"
@@ -44,10 +45,25 @@ func (c *metered) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// Write counts first, because the reply can arrive before the write returns.
 func (c *metered) Write(p []byte) (int, error) {
-	n, err := c.Conn.Write(p)
-	c.m.sent.Add(int64(n))
-	return n, err
+	c.m.sent.Add(int64(len(p)))
+	return c.Conn.Write(p)
+}
+
+// awaitCounted waits until the client has counted what crossed the link. The client counts a write when it returns.
+func (m *meter) awaitCounted(t *testing.T, c *Client) {
+	t.Helper()
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
+		counted := c.Stats()
+		sent, received := m.sent.Load(), m.received.Load()
+		if counted.Sent == sent && counted.Received == received {
+			return
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("counted %d, %d; the link had %d, %d", counted.Sent, counted.Received, sent, received)
+		}
+	}
 }
 
 // prose is n bytes that compress well, others for each seed.
@@ -105,9 +121,7 @@ func TestMetadataIsCompressed(t *testing.T) {
 		same(t, "Apply", s.asked, []any{"apply", cmd})
 		return err
 	})
-	if st := w.client.Stats(); st.Received != link.received.Load() || st.Sent != link.sent.Load() {
-		t.Errorf("counted %d, %d; the link had %d, %d", st.Sent, st.Received, link.sent.Load(), link.received.Load())
-	}
+	link.awaitCounted(t, w.client)
 }
 
 // TestWhatIsNotCompressed: small messages, and content, which has its stored form.
@@ -120,14 +134,16 @@ func TestWhatIsNotCompressed(t *testing.T) {
 		t.Error("digests are compressed")
 	}
 	w := newWorld(t, Config{})
+	var link meter
+	w.client = w.dial(t, Config{Dialer: link.dial}, w.id)
 	c := w.connect(t)
 	b := storage.Blob{Kind: storage.Chunk, Form: storage.Raw, Data: make([]byte, 1<<20)}
 	b.Ref = w.hasher.Seal(storage.Chunk, b.Data, nil).Ref
-	before := w.client.Stats().Sent
+	before := link.sent.Load()
 	if err := c.Blobs().Put(t.Context(), storage.Upload, []storage.Blob{b}); err != nil {
 		t.Fatal(err)
 	}
-	if n := w.client.Stats().Sent - before; n < 1<<20 {
+	if n := link.sent.Load() - before; n < 1<<20 {
 		t.Errorf("a blob of 1 MiB went as %d bytes", n)
 	}
 }
