@@ -13,6 +13,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/base/testenv"
@@ -43,6 +44,11 @@ func (n *testNode) backUp(t *testing.T) {
 	t.Helper()
 	_, err := n.Backup(t.Context())
 	must(t, err)
+}
+
+func (n *testNode) proposeToAll(t *testing.T, now fabric.Time, op namespace.Op) {
+	t.Helper()
+	must(t, n.hub.namespaces.ProposeToEach(t.Context(), now, func(*serving.Namespace) namespace.Op { return op }))
 }
 
 // A restore takes the backup that was made last, and repeats only the changes of access that came after it.
@@ -101,7 +107,7 @@ func TestNoPackIsDeletedUntilTheBackupsBeforeACorrectionAreGone(t *testing.T) {
 	}
 	h.backUp(t)
 	back := &namespace.CorrectClock{To: h.hub.now() - fabric.Time(72*time.Hour)}
-	must(t, h.hub.namespaces.ProposeToAll(t.Context(), h.hub.now(), back))
+	h.proposeToAll(t, h.hub.now(), back)
 	for backups, keepsAll := range []bool{true, true, false} {
 		if got := oldest(); (got == namespace.KeepAll) != keepsAll || got == 0 {
 			t.Errorf("after %d more backups, the oldest counts as from %d", backups, got)
@@ -115,8 +121,8 @@ func TestSnapshotsAreListedAsTheyWereTaken(t *testing.T) {
 	h, ctx := hubWithMain(t, t.TempDir()), t.Context()
 	for i, name := range []string{"first", "second"} {
 		wall := h.hub.now() - fabric.Time(i)*fabric.Time(time.Hour)
-		must(t, h.hub.namespaces.ProposeToAll(ctx, wall, &namespace.CorrectClock{To: wall}))
-		must(t, h.hub.namespaces.ProposeToAll(ctx, wall, &namespace.TakeSnapshot{Name: name, Root: fabric.RootIno}))
+		h.proposeToAll(t, wall, &namespace.CorrectClock{To: wall})
+		h.proposeToAll(t, wall, &namespace.TakeSnapshot{Name: name, Root: fabric.RootIno})
 	}
 	all, err := h.Snapshots(ctx, "main")
 	must(t, err)

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,7 +15,6 @@ import (
 	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/internal/base/testenv"
 	"github.com/spokefs/spokefs/internal/feature"
-	"github.com/spokefs/spokefs/internal/host/machine"
 )
 
 // TestEarlierReleasesLeaveAMarkedDirectoryAlone starts each release on the directories of a hub and a spoke.
@@ -27,20 +25,12 @@ func TestEarlierReleasesLeaveAMarkedDirectoryAlone(t *testing.T) {
 	killWithFullJournal(t, east)
 	w.Hub.Kill()
 	dirs := []string{w.Hub.Data(), w.Hub.Data() + "-home", east.Data()}
-	version := max(feature.Newest(), feature.LastUnmarked+1)
-	if version > feature.Newest() { // the nodes have had no reason to mark their directories
-		for _, dir := range dirs {
-			claimed, err := machine.Host(slog.New(slog.DiscardHandler)).Claim(dir)
-			must(t, err)
-			must(t, errors.Join(claimed.Mark(version), claimed.Unlock()))
-		}
-	}
 	for _, dir := range dirs {
 		_, err := os.Readlink(filepath.Join(dir, "LOCK"))
 		must(t, err)
 	}
 	config := filepath.Join(w.Dir, "old.toml")
-	for _, r := range lacking(t, version) {
+	for _, r := range lacking(t, feature.Newest()) {
 		for table, command := range map[string][]string{"hub": {"hub", config}, "spoke": {"spoke", "run", config}} {
 			dir := map[string]string{"hub": w.Hub.Data(), "spoke": east.Data()}[table]
 			text := fmt.Sprintf("[%s]\ndata = %q\n", table, dir)

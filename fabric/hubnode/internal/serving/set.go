@@ -72,12 +72,7 @@ func (set *Set) Groups() (groups []*raftgroup.Group) {
 	return groups
 }
 
-// ProposeToAll commits an idempotent op in each namespace.
-func (set *Set) ProposeToAll(ctx context.Context, now fabric.Time, op namespace.Op) error {
-	return set.ProposeToEach(ctx, now, func(*Namespace) namespace.Op { return op })
-}
-
-// ProposeToEach is proposeToAll with an op for each namespace.
+// ProposeToEach commits an idempotent op in each namespace.
 func (set *Set) ProposeToEach(ctx context.Context, now fabric.Time, op func(*Namespace) namespace.Op) error {
 	for _, s := range set.All() {
 		if err := s.WhileServed(ctx, func(ctx context.Context) error {
