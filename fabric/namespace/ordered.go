@@ -146,7 +146,8 @@ func (m *machine) tryGroup(ops []Op, o *Ordered, queues *Queues) (results []OpRe
 			if res = m.publishOnce(op); res.Code != fabric.OK {
 				outcome.Code = res.Code
 			}
-			if !m.isLoggedElsewhere(op.Ino) { // if it still is, the publish was a repetition, or of a removed file
+			// A repeated publish changes nothing, so it must not take the file from another node's log.
+			if !m.isLoggedElsewhere(op.Ino) {
 				m.notePublished(op.Ino, published[0])
 			}
 			published = published[1:]

@@ -138,7 +138,8 @@ func undoEntriesOf(op Op, res *OpResult) []undoEntry {
 	return nil
 }
 
-// notePublished records that the session has written a file, with its journal's records up to seq.
+// notePublished records that the session has written a file, with its journal's records up to seq. Another node's undo
+// then leaves the file alone, unless that node has removed the file.
 func (m *machine) notePublished(ino fabric.Ino, seq uint64) {
 	i := getLoggedInode(m.v, ino).ownedBy(m.sess.Node)
 	if i.entries == 0 || m.isRemovedElsewhere(ino) {
