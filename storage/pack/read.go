@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/storage"
@@ -115,6 +116,9 @@ func (s *Store) plan(c storage.Class, r run, st *stream, off int64) piece {
 		cache.use(in, end-off)
 		return piece{end: end, span: in}
 	}
+	if reach := s.reach.bytes(); to-from > reach {
+		from, to = off, min(to, max(r.end, off+reach))
+	}
 	if to <= r.end {
 		return piece{end: to}
 	}
@@ -130,7 +134,7 @@ func (s *Store) plan(c storage.Class, r run, st *stream, off int64) piece {
 		sp.unused = cache.allowance.spend(min(room, maxTail))
 		sp.end += sp.unused
 	case (st.resumed || st.long) && cache.allowance.balance >= 0 && to-from <= memory:
-		// A stream that has proved itself gets the rest of the pack, even if that overdraws the allowance.
+		// A stream that has proved itself gets all that is within reach, even if that overdraws the allowance.
 		if sp.end = to; st.reads == 1 && st.resumed {
 			sp.off = from // this request may have overtaken those for the start of the pack
 		}
@@ -155,7 +159,11 @@ func (s *Store) plan(c storage.Class, r run, st *stream, off int64) piece {
 
 // ranged is one GET.
 func (s *Store) ranged(ctx context.Context, c storage.Class, key string, off int64, dst []byte) error {
+	began := time.Now()
 	err := s.getObject(ctx, c, key, off, dst)
+	if err == nil {
+		s.reach.note(len(dst), time.Since(began))
+	}
 	if errors.Is(err, storage.ErrNotExist) {
 		err = fmt.Errorf("%w: %v", errGone, err)
 	}

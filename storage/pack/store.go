@@ -155,6 +155,7 @@ type Store struct {
 	*shared
 	room       packRoom
 	gets, puts hedge.Hedger
+	reach      reach
 	streams    streams
 	preloads   preloads
 }

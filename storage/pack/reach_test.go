@@ -1,0 +1,49 @@
+package pack
+
+import (
+	"context"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/spokefs/spokefs/storage"
+)
+
+// pacedBucket answers a GET after 30 ms at a fixed rate, and remembers the longest.
+type pacedBucket struct {
+	storage.Bucket
+	rate float64 // bytes per second
+
+	mu      sync.Mutex
+	longest int
+}
+
+func (b *pacedBucket) Get(ctx context.Context, key string, off int64, p []byte) error {
+	b.mu.Lock()
+	b.longest = max(b.longest, len(p))
+	b.mu.Unlock()
+	time.Sleep(30*time.Millisecond + time.Duration(float64(len(p))/b.rate*float64(time.Second)))
+	return b.Bucket.Get(ctx, key, off, p)
+}
+
+func TestOnlyFastConnectionsReadWholePacks(t *testing.T) {
+	for _, c := range []struct {
+		rate        float64
+		least, most int
+	}{{90e6, 15 << 20, 17 << 20}, {22e6, 5 << 20, 7 << 20}, {5e6, 4 << 20, 4 << 20}} {
+		synctest.Test(t, func(t *testing.T) {
+			writer, stored, x := start(t, Config{}, testHasher)
+			chunks := storeFiles(t, writer, 1, 48, 1<<20)[0].chunks
+			b := &pacedBucket{Bucket: stored, rate: c.rate}
+			s := New(Config{}, Deps{Bucket: b, Index: x, Hasher: testHasher})
+			for i := range chunks {
+				fetchAll(t, s, storage.ReadAhead, chunks[i:i+1])
+			}
+			time.Sleep(2 * holdTime)
+			if b.longest < c.least || b.longest > c.most {
+				t.Errorf("at %.0f MB/s, the longest GET has %d bytes", c.rate/1e6, b.longest)
+			}
+		})
+	}
+}
