@@ -21,6 +21,7 @@ type Path struct {
 	rate      float64 // bytes per second
 	roseTo    float64 // the rate when it had last risen by a quarter
 	roseAt    time.Duration
+	rising    bool // the last transfer began at most its own time after roseAt
 	storeTime time.Duration // a moving average
 
 	// A store that is saturated takes longer with each request more. So beyond usualStoreTime, its time counts only as far
@@ -68,6 +69,7 @@ func (p *Path) End(now time.Duration, t Transfer, o Outcome) {
 	if rose {
 		p.ceiling = max(sample, p.storeTime)
 	}
+	p.rising = t.began <= p.roseAt+took
 }
 
 // noteRate takes a sample of the rate, and reports whether the rate has thereby risen by a quarter.
@@ -86,6 +88,9 @@ func (p *Path) Rate() float64 { return p.rate }
 
 // Delivered returns the bytes of all transfers that have ended.
 func (p *Path) Delivered() int64 { return p.delivered }
+
+// Rising reports whether more in flight has lately raised the rate.
+func (p *Path) Rising() bool { return p.rising }
 
 // StoreTime returns how long a transfer is expected to wait for the store.
 func (p *Path) StoreTime() time.Duration { return min(p.storeTime, max(p.ceiling, usualStoreTime)) }

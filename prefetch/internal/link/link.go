@@ -20,6 +20,9 @@ const (
 	// A window of more than one bandwidth-delay product finds spare bandwidth.
 	backgroundGain = 1.75
 	urgentGain     = 2.5
+	// While the rate rises, the time by which the store is slower than the link counts so many more times. A window would
+	// otherwise take seconds to open on a store with slow connections, and bytes that wait there fill no link's queue.
+	risingGain = 4
 	// A busy link is drained this often. Otherwise the queue that the window builds would pass for delay, and
 	// the window would grow without end.
 	probeEvery = 30 * time.Second
@@ -98,6 +101,9 @@ func (e *Estimator) Window(urgent bool) int64 {
 		gain = urgentGain
 	}
 	w := e.path.Window(gain, e.RTT()+time.Duration(float64(e.setup)/backgroundGain))
+	if urgent && e.path.Rising() {
+		w += risingGain * e.path.Rate() * max(0, e.path.StoreTime()-e.RTT()).Seconds()
+	}
 	least := max(minWindow, e.path.Rate()*minWindowTime.Seconds())
 	if e.path.Rate() >= fastLink && e.RTT() < minWindowTime/2 {
 		least = max(least, minFastWindow)

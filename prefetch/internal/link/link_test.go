@@ -31,3 +31,32 @@ func TestTheWindowStaysLargeNearTheHub(t *testing.T) {
 		t.Errorf("the window is %d bytes at 1 GB/s and 1 ms", got)
 	}
 }
+
+// roundsToFill returns after how many rounds the urgent window has reached a rate, and the window many rounds later, in
+// tenths of what the path holds.
+func roundsToFill(rate float64, rtt, store time.Duration) (rounds int, steady int64) {
+	e, now := New(1<<40), fabric.Instant(0)
+	full := int64(rate * (rtt + store).Seconds())
+	for round := 1; round <= 20; round++ {
+		bytes := min(e.Window(true), full)
+		if bytes == full && rounds == 0 {
+			rounds = round
+		}
+		f := e.Sent(now, bytes, true)
+		now = now.Add(rtt + store)
+		e.Done(now, f, bytes, 0, store)
+	}
+	return rounds, e.Window(true) * 10 / full
+}
+
+func TestTheWindowOpensFasterOnlyWhileTheStoreIsTheDelay(t *testing.T) {
+	const ms = time.Millisecond
+	slowStore, steady := roundsToFill(1e9, ms, 400*ms)
+	longLink, _ := roundsToFill(1e9, 400*ms, ms)
+	if slowStore != 4 || longLink != 6 {
+		t.Errorf("%d rounds with a slow store, and %d on a long link", slowStore, longLink)
+	}
+	if steady < 24 || steady > 25 {
+		t.Errorf("at a steady rate, the window is %d tenths of what the path holds", steady)
+	}
+}
