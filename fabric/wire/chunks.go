@@ -116,15 +116,20 @@ func (c chunksServer) Put(stream pb.Chunks_PutServer) error {
 	var part []storage.Blob
 	var held []*inPutFrame // of part
 	total, size, want := 0, 0, -1
+	free := func() {
+		for _, f := range held {
+			f.free()
+		}
+	}
+	how := transfer.Of(ctx)
+	how.Copied = free
 	flush := func() error {
 		if len(part) == 0 {
 			return nil
 		}
-		err := store(ctx, class, part)
+		err := store(transfer.With(ctx, how), class, part)
 		if err == nil { // otherwise the store may still be reading them
-			for _, f := range held {
-				f.free()
-			}
+			free()
 		}
 		part, held, size = nil, nil, 0
 		return err

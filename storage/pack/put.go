@@ -15,6 +15,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/internal/traffic/observe"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -36,7 +37,7 @@ func (s *Store) Put(ctx context.Context, c storage.Class, blobs []storage.Blob) 
 }
 
 // PutFor is Put on behalf of a session, which gets the pins.
-func (s *Store) PutFor(ctx context.Context, _ storage.Class, owner Owner, blobs []storage.Blob) error {
+func (s *Store) PutFor(ctx context.Context, c storage.Class, owner Owner, blobs []storage.Blob) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -52,7 +53,7 @@ func (s *Store) PutFor(ctx context.Context, _ storage.Class, owner Owner, blobs 
 		return err
 	}
 	if s.fillsPack(entries, blobs) {
-		return s.putAlone(ctx, entries, blobs)
+		return s.putAlone(ctx, c, entries, blobs)
 	}
 	var mine []*batch
 	for i := 0; i < len(blobs); {
@@ -132,7 +133,7 @@ func sizeOf(blobs []storage.Blob) (n int) {
 
 // putAlone writes blobs as a pack of their own. That keeps a file's chunks together when several files are uploaded
 // at once, and copies them outside the lock.
-func (s *Store) putAlone(ctx context.Context, entries []Entry, blobs []storage.Blob) error {
+func (s *Store) putAlone(ctx context.Context, c storage.Class, entries []Entry, blobs []storage.Blob) error {
 	if err := s.takeSlot(ctx); err != nil {
 		return err
 	}
@@ -140,6 +141,10 @@ func (s *Store) putAlone(ctx context.Context, entries []Entry, blobs []storage.B
 	b.reserve(sizeOf(blobs), len(blobs))
 	for i := range blobs {
 		b.Add(entries[i], blobs[i].Data)
+	}
+	// The index can still refuse a manifest node, and the caller may then try again.
+	if copied := transfer.Of(ctx).Copied; copied != nil && c == storage.Upload && len(b.nodes) == 0 {
+		copied()
 	}
 	close(b.full)
 	s.queue <- b

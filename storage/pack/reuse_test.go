@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/mem"
 )
@@ -135,4 +136,30 @@ func TestAStalledCacheKeepsAPreloadedPack(t *testing.T) {
 	if !bytes.Equal(cache.writing[0].Data, blobs[0].Data) {
 		t.Error("the pack's buffer was reused during the write")
 	}
+}
+
+// heldBucket stores nothing until it is released.
+type heldBucket struct {
+	storage.Bucket
+	released chan struct{}
+}
+
+func (b heldBucket) Put(ctx context.Context, key string, body []byte) error {
+	<-b.released
+	return b.Bucket.Put(ctx, key, body)
+}
+
+func TestAnUploaderMayReuseItsBuffersBeforeThePackIsStored(t *testing.T) {
+	s, b, _ := start(t, Config{Target: 1 << 20}, testHasher)
+	held := heldBucket{b, make(chan struct{})}
+	s.deps.Bucket = held
+	blob := noise(1, 900<<10)
+	ctx := transfer.With(t.Context(), transfer.Request{Copied: func() {
+		clear(blob.Data)
+		close(held.released)
+	}})
+	if err := s.Put(ctx, storage.Upload, []storage.Blob{blob}); err != nil {
+		t.Fatal(err)
+	}
+	fetchAll(t, New(s.cfg, s.deps), storage.Demand, []storage.Ref{blob.Ref}) // verifies it
 }
