@@ -82,3 +82,13 @@ func (b blobs) UploadWindow(batch int) int64 {
 	rtt, up, _ := b.s.c.link()
 	return int64(b.s.c.putGatesOf(b.s.ns).large.places(batch))*int64(batch) + int64(2*up.Rate*rtt.Seconds())
 }
+
+// refillTime is how long an uploader may need to notice that the backlog has shrunk, and to make another Put.
+const refillTime = 100 * time.Millisecond
+
+// HasBacklog reports whether the Puts that wait for their turn keep the link busy until an uploader has made another, and
+// has asked the hub about it, even if the rate doubles meanwhile. Further Puts would only take memory.
+func (b blobs) HasBacklog() bool {
+	rtt, up, _ := b.s.c.link()
+	return b.s.c.putGatesOf(b.s.ns).large.hasBacklog(up.Rate * (4*rtt + refillTime).Seconds())
+}

@@ -59,3 +59,23 @@ func TestWhenTheLinkIsTheLimit(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyPutsThatWaitForTheirTurnAreABacklog(t *testing.T) {
+	const batch = 16 << 20
+	synctest.Test(t, func(t *testing.T) {
+		g := &uploadGate{conns: func() int { return 1 }}
+		for range 10 { // these wait for the bucket
+			sent, _, _ := g.enter(t.Context(), batch, batch)
+			sent()
+		}
+		for puts, want := range []bool{false, false, false, true} { // the first is being sent
+			if synctest.Wait(); g.hasBacklog(0) != want {
+				t.Errorf("with %d Puts that are not sent, there is a backlog: %v", puts, !want)
+			}
+			go g.enter(t.Context(), batch, batch)
+		}
+		if synctest.Wait(); !g.hasBacklog(3*batch) || g.hasBacklog(3*batch+1) {
+			t.Error("want three Puts to be a backlog only if the link needs no more")
+		}
+	})
+}

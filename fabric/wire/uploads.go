@@ -29,7 +29,8 @@ type uploadGate struct {
 
 type waitingPut struct {
 	upload    <-chan struct{} // Puts whose contexts end together belong to one upload
-	size      int
+	size      int             // at the hub
+	onLink    int
 	round     int
 	turn      chan struct{}
 	heldByHub bool // it has waited for a place, so a later wait for a connection does not show a slow link
@@ -56,7 +57,7 @@ const smallPut = 1 << 20
 // enter waits for the turn of a Put that takes size bytes at the hub, and onLink on its way there. sent must be called when the
 // last byte has been sent and leave when the Put has ended; leave implies sent.
 func (g *uploadGate) enter(ctx context.Context, size, onLink int) (sent func(), leave func(stored bool), err error) {
-	p := &waitingPut{upload: ctx.Done(), size: size, turn: make(chan struct{})}
+	p := &waitingPut{upload: ctx.Done(), size: size, onLink: onLink, turn: make(chan struct{})}
 	g.update(func() { g.enqueueLocked(p) })
 	var began, sentAt time.Time
 	var transfer inflight.Transfer
@@ -155,4 +156,15 @@ func (g *uploadGate) places(size int) int {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.placesLocked(conns, size)
+}
+
+// hasBacklog reports whether a Put waits for each connection, and all those that wait have at least so many bytes to send.
+func (g *uploadGate) hasBacklog(bytes float64) bool {
+	conns := g.conns()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, p := range g.waiting {
+		bytes -= float64(p.onLink)
+	}
+	return len(g.waiting) > conns && bytes <= 0
 }

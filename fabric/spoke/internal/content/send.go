@@ -96,7 +96,7 @@ func (u *sender) launch() error {
 	})
 	return u.reap(func() bool {
 		held := int64(len(u.flying)) * int64(u.s.cfg.UploadBatch) // stored batches keep their buffers until they are the oldest
-		return max(held, u.s.uploading.Load()) >= u.s.cfg.UploadWindow()
+		return max(held, u.s.uploading.Load()) >= u.s.cfg.UploadWindow() || u.s.cfg.HasBacklog()
 	})
 }
 

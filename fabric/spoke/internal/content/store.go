@@ -24,6 +24,8 @@ type Config struct {
 	Nodes       int // bytes of decoded manifest nodes kept in memory
 	// UploadWindow returns the stored bytes in flight from which on each file waits for its own batches.
 	UploadWindow func() int64
+	// HasBacklog reports whether so many batches wait for the link that each file should wait for its own too.
+	HasBacklog func() bool
 	// Sending is the memory for the uploads of all namespaces, or nil.
 	Sending *budget.Share
 	// Crowded, if set, is called before an upload waits for that memory.

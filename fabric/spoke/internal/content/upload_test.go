@@ -8,6 +8,8 @@ import (
 	"math/rand/v2"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/cache/journal"
@@ -45,6 +47,7 @@ func newTestFile(t *testing.T) *testFile {
 	cfg := Config{
 		Chunking: chunk.Default(), UploadBatch: 1 << 20, Nodes: 1 << 20,
 		UploadWindow: func() int64 { return 4 << 20 },
+		HasBacklog:   func() bool { return false },
 		DenseForm:    func() (storage.Form, bool) { return storage.Raw, false },
 	}
 	return &testFile{t: t, store: New(cfg, hasher, c, j), random: rand.NewChaCha8([32]byte{})}
@@ -164,4 +167,27 @@ func TestARefusedUploadCanBeRepeated(t *testing.T) {
 		t.Errorf("the second upload sent %d bytes of %d", sent, f.Size)
 	}
 	f.check()
+}
+
+func TestAnUploadWaitsForItsBatchesDuringABacklog(t *testing.T) {
+	for backlog, want := range map[bool]int64{true: 1, false: 4} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newTestFile(t)
+			f.store.cfg.HasBacklog = func() bool { return backlog }
+			for f.Size < 12<<20 {
+				f.write(f.Size, 512<<10)
+			}
+			var puts atomic.Int64
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			f.store.Upload(ctx, &f.Version, func(ctx context.Context, _ []storage.Blob, _ About) error {
+				puts.Add(1)
+				<-ctx.Done()
+				return ctx.Err()
+			})
+			if puts.Load() != want {
+				t.Errorf("backlog %v: %d batches were begun, want %d", backlog, puts.Load(), want)
+			}
+		})
+	}
 }

@@ -33,6 +33,8 @@ type uplink interface {
 	LinkIsLimit() bool
 	// UploadWindow returns how many bytes, in Puts of the given size, keep the link busy.
 	UploadWindow(batch int) int64
+	// HasBacklog reports whether enough Puts wait for the link already.
+	HasBacklog() bool
 }
 
 // uplink returns the link of the current session, or nil.
@@ -74,6 +76,12 @@ func (w *Writer) uploadWindow() int64 {
 		window = max(window, leastUploadWindow)
 	}
 	return min(window, w.cfg.UploadWindow)
+}
+
+// hasBacklog implements content.Config.HasBacklog.
+func (w *Writer) hasBacklog() bool {
+	link := w.uplink()
+	return link != nil && link.HasBacklog()
 }
 
 // PutNow is the Putter for a file that somebody waits for.

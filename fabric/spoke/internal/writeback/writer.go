@@ -119,6 +119,7 @@ func New(cfg Config, d Deps, store content.Config) *Writer {
 	}
 	store.UploadBatch = cfg.UploadBatch
 	store.UploadWindow = w.uploadWindow
+	store.HasBacklog = w.hasBacklog
 	store.DenseForm = w.denseForm
 	store.DeltasPay = w.deltasPay
 	store.Go = func(run func(context.Context)) { w.Go(func() { run(w.Ctx) }) }
