@@ -29,6 +29,7 @@ var (
 	samples    = flag.Int("samples", 2048, "samples in a data set of full size")
 	sampleSize = flag.Int("size", 110_000, "bytes in each of those samples")
 	demand     = flag.Float64("rate", 14e6, "bytes per second that a job of full size wants")
+	fullLink   = flag.String("link", "60ms,256mbit", "the link of a job of full size")
 	jobOptions = flag.String("job", "", "options for benchmarks/loaders.py, such as '--seed=7 --workers=8 --ranks=4 --batch=32'")
 	beside     = flag.String("beside", "local", "further runs of each job of full size: any of 'local,off'")
 )
@@ -98,6 +99,9 @@ var (
 		{"lmdb-planned", false, 0.3, []float64{0.8, 0.8}, 2.5},
 		{"arrow-once", false, 0.3, []float64{0, 0.75}, 2.2},
 		{"arrow-once", true, 0.3, []float64{0.8, 0.8}, 3},
+		{"hdf5-shuffle", false, 2, []float64{0.45}, 1.3},
+		{"lmdb-shuffle", false, 2, []float64{0.45}, 1.3},
+		{"arrow-once", false, 2, []float64{0.45}, 1.3},
 		{"hdf5-sequential", false, 0.3, []float64{0.8, 0.8}, 1.2},
 		{"hdf5-interleaved", false, 0.3, []float64{0.8}, 1.2},
 		{"lmdb-sequential", false, 0.3, []float64{0.8}, 1.2},
@@ -153,7 +157,7 @@ func (r epochResult) hitRatio() float64 { return float64(r.hits) / float64(max(1
 
 func TestRealLoaders(t *testing.T) {
 	needFUSE(t)
-	b := &loaderBench{python: *fullPython, link: "60ms,256mbit", samples: *samples, size: *sampleSize, rate: *demand, local: t.TempDir()}
+	b := &loaderBench{python: *fullPython, link: *fullLink, samples: *samples, size: *sampleSize, rate: *demand, local: t.TempDir()}
 	jobs := append(shortJobs, furtherJobs...)
 	if b.python == "" {
 		b.python, jobs = torchPython(t), shortJobs
