@@ -56,7 +56,7 @@ func (c *copying) present() error {
 		return err
 	}
 	return replace(c.cfg.page, fmt.Sprintf("![The first run's time with each method, over each link](%s)\n\n%s\n%s%s",
-		image, t.markdown(), unchanged, c.report.summary("measured", condition.cell)))
+		image, t.markdown(), unchanged, c.report.setting()))
 }
 
 func atMost(what string, ratio, target float64) condition {

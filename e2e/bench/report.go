@@ -177,10 +177,13 @@ func (r *Report) figure(f figure) {
 	slices.SortFunc(r.figures, func(a, b figure) int { return slices.Index(reportOrder, a.id) - slices.Index(reportOrder, b.id) })
 }
 
-// summary returns the machine and the table of figures, as a part of a Markdown page. head and cell give its last column.
+// setting returns the machine and the data, as a part of a Markdown page.
+func (r *Report) setting() string { return fmt.Sprintf("%s\n\n%s\n", r.machine, r.data) }
+
+// summary returns the setting and the table of figures, as a part of a Markdown page. head and cell give its last column.
 func (r *Report) summary(head string, cell func(condition) string) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s\n\n%s\n", r.machine, r.data)
+	b.WriteString(r.setting())
 	fmt.Fprintf(&b, "\n| figure | condition | %s |\n|---|---|---:|\n", head)
 	for _, f := range r.figures {
 		id := f.id + ": " + f.what
