@@ -21,7 +21,7 @@ type Path struct {
 	rate      float64 // bytes per second
 	roseTo    float64 // the rate when it had last risen by a quarter
 	roseAt    time.Duration
-	rising    bool // the last transfer began at most its own time after roseAt
+	rising    bool          // the last transfer began at most its own time after roseAt
 	storeTime time.Duration // a moving average
 
 	// A store that is saturated takes longer with each request more. So beyond usualStoreTime, its time counts only as far
