@@ -106,7 +106,15 @@ func (r replica) FetchRange(ctx context.Context, c storage.Class, root storage.R
 // Put implements storage.Blobs. It retries after a barrier, because a manifest node may name blobs that another hub
 // node has just stored.
 func (r replica) Put(ctx context.Context, c storage.Class, list []storage.Blob) error {
-	if err := r.blobs.Put(ctx, c, list); !errors.Is(err, storage.ErrInvalid) {
+	how, released := transfer.Of(ctx), false
+	if release := how.Copied; release != nil {
+		how.Copied = func() {
+			released = true
+			release()
+		}
+	}
+	err := r.blobs.Put(transfer.With(ctx, how), c, list)
+	if released || !errors.Is(err, storage.ErrInvalid) {
 		return err
 	}
 	if err := r.log.Barrier(ctx); err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/pack"
@@ -182,6 +183,37 @@ func TestUploadGoesOnAtANodeThatLags(t *testing.T) {
 		}
 		if err := errors.Join(a.Blobs().Put(w.ctx, storage.Upload, blobs[:1]), there.Put(w.ctx, storage.Upload, blobs[1:])); err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+// refusingPacks copies each upload and then refuses it.
+type refusingPacks struct {
+	hub.Packs
+	puts int
+}
+
+func (p *refusingPacks) PutFor(ctx context.Context, _ storage.Class, _ pack.Owner, _ []storage.Blob) error {
+	p.puts++
+	transfer.Of(ctx).Copied()
+	return storage.ErrInvalid
+}
+
+func TestAFollowerDoesNotRepeatAnUploadWhoseBuffersAreReused(t *testing.T) {
+	run(t, model.Config{}, func(w *world) {
+		a := w.open("a", nil)
+		f, packs := &follower{Log: w.log, leader: w.state}, &refusingPacks{}
+		f.catchUp()
+		deps := hub.Deps{Anywhere: f, State: &f.state, Packs: packs, Boot: func() fabric.Instant { return 1 }}
+		there, err := hub.New(hub.Config{}, deps).Replica("a", a.ticket)
+		if err != nil {
+			t.Fatal(err)
+		}
+		blobs, _ := file(t, w.hasher, []byte("content"))
+		freed := 0
+		err = there.Put(transfer.With(w.ctx, transfer.Request{Copied: func() { freed++ }}), storage.Upload, blobs[:1])
+		if !errors.Is(err, storage.ErrInvalid) || packs.puts != 1 || freed != 1 {
+			t.Errorf("%d attempts freed the buffers %d times: %v", packs.puts, freed, err)
 		}
 	})
 }

@@ -43,8 +43,8 @@ type Request struct {
 	ReaderVerifies bool
 	// AsBase tells the hub that the chunks are read only to make or apply deltas. It neither verifies nor caches them.
 	AsBase bool
-	// Copied is called by an upload that has its own copy of all the blobs, and can no longer fail with storage.ErrInvalid.
-	// The caller may then reuse their buffers, long before the bucket has stored them.
+	// Copied is called by an upload that has its own copy of all the blobs, long before the bucket has stored them.
+	// The caller may then reuse their buffers, so no layer in between may repeat the upload.
 	Copied func()
 }
 
