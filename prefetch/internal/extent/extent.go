@@ -100,10 +100,13 @@ func (set *Set) Add(r Range) bool {
 	return first == last
 }
 
-// GapFrom returns the first offset from off on that is in no range.
-func (set Set) GapFrom(off int64) int64 {
+// At returns the range that has an offset, or an empty range at that offset.
+func (set Set) At(off int64) Range {
 	if i := sort.Search(len(set), func(i int) bool { return set[i].End() > off }); i < len(set) && set[i].Off <= off {
-		return set[i].End()
+		return set[i]
 	}
-	return off
+	return Range{Off: off}
 }
+
+// GapFrom returns the first offset from off on that is in no range.
+func (set Set) GapFrom(off int64) int64 { return set.At(off).End() }

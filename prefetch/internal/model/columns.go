@@ -130,10 +130,11 @@ func (m *containers) readTable(v View, f *File, l *layout, run extent.Range) (na
 // claimTable counts a read of a table for its query. No unit is worth fetching for a narrow column.
 func (m *containers) claimTable(v View, l *layout, e *Event) {
 	q, end := m.queryIn(v, l.dir), e.Off+e.Len
-	if m.readTable(v, &e.File, l, extent.Range{Off: max(0, end-e.Run), Len: e.Run}) {
+	run := extent.Range{Off: max(0, end-e.Run), Len: e.Run}
+	if m.readTable(v, &e.File, l, run) {
 		q.narrowReads++
 		q.narrow += e.Len
-		e.Claim.Probe, e.Claim.Striped = true, q.selective()
+		e.Claim.Probe, e.Claim.Only, e.Claim.Striped = true, run, q.selective()
 		m.followFiles(v, q, l)
 	} else if _, inMember := l.memberAt(e.Off); inMember {
 		q.wide += e.Len

@@ -13,11 +13,7 @@ import (
 // Loading is the description of a data set that is the shards of one neural network.
 const Loading = "a model is loaded"
 
-const (
-	maxLayouts = 64
-	// maxProbe is the most that a reader and its kernel take to see the start of a tensor.
-	maxProbe = 2 << 20
-)
+const maxLayouts = 64
 
 // Contexts of the wants.
 const (
@@ -63,9 +59,7 @@ type layout struct {
 	unit      int32           // the next to offer, counted from the start of left[0]
 	listed    bool            // among the loads
 	loading   bool            // its tensors are being read
-	probes    int             // of different tensors in a row
-	lastProbe int             // a member
-	probed    []bool          // by member: its start has been fetched; nil until the reader probes
+	probing
 }
 
 // memberAt returns the member that has an offset.
@@ -86,7 +80,7 @@ func (m *containers) Observe(v View, e *Event) {
 	case e.What == Arriving:
 		m.claim(v, e)
 	case e.What == Waited:
-		e.Claim.Indexed, e.Claim.Table = m.indexed(e), m.hasColumns(e)
+		m.claimWait(e)
 	case e.What == Read:
 		m.read(v, e)
 	case e.What == Visit && (f.Kind == prefetch.Zip || f.Kind == prefetch.Parquet): // the reader goes to the index at the end first
@@ -112,14 +106,21 @@ func (m *containers) claim(v View, e *Event) {
 	if l == nil || l.size != e.Size {
 		return
 	}
-	if l.isTable() {
+	if l.isTable() || len(l.tensors) > 0 && !l.listed {
 		l.beginVisit(f.Visit)
+	}
+	if l.isTable() {
 		m.claimTable(v, l, e)
 	}
+	if l.parsed && len(l.tensors) == 0 {
+		return
+	}
+	span := l.noteRead(e.Off, e.Len)
 	if len(l.tensors) == 0 {
 		return
 	}
-	e.Claim.Probe = m.probe(v, l, e)
+	e.Claim.Only = shortSpan(span)
+	e.Claim.Probe = m.probe(v, l, e, span)
 	e.Claim.Bounded = l.loading
 	if !l.loading || v.Unit(f.UnitAt(end-1)).Bulk || m.Covers(v, *f) {
 		return
@@ -127,6 +128,14 @@ func (m *containers) claim(v View, e *Event) {
 	e.Claim.Lead = f.Size
 	if i, ok := l.memberAt(end - 1); ok && l.queued[i] {
 		e.Claim.Lead = l.members[i].Off + l.members[i].Len - end
+	}
+}
+
+// claimWait says what the index tells about a wait.
+func (m *containers) claimWait(e *Event) {
+	e.Claim.Indexed, e.Claim.Table = m.indexed(e), m.hasColumns(e)
+	if l := m.layouts[e.Ino]; l != nil && len(l.tensors) > 0 {
+		e.Claim.Only = shortSpan(l.spans.At(e.Off))
 	}
 }
 
@@ -164,6 +173,7 @@ func (m *containers) read(v View, e *Event) {
 	r := extent.Range{Off: e.Off, Len: e.Len}
 	if !l.parsed && len(l.early) < 32 {
 		l.early = append(l.early, r)
+		l.noteRead(r.Off, r.Len)
 	}
 	m.jump(v, f, l, r)
 }
@@ -186,7 +196,7 @@ func (m *containers) layoutOf(v View, f *File, dir fabric.Ino) *layout {
 func (l *layout) beginVisit(visit uint8) {
 	if l.visit != visit {
 		l.visit = visit
-		l.probed = nil
+		l.forgetProbes(l.listed)
 		l.endLoad()
 		clear(l.queued)
 		clear(l.predicted)
@@ -260,59 +270,6 @@ func (m *containers) queueLoad(l *layout) bool {
 		l.left, l.unit, l.listed = tensors, 0, true
 	}
 	return l.listed
-}
-
-// probe reports whether a read only touches the start of a tensor. PyTorch and safetensors do that with every tensor, one by
-// one, before they read the first.
-func (m *containers) probe(v View, l *layout, e *Event) bool {
-	end, run := e.Off+e.Len, e.Run
-	if run > maxProbe {
-		l.probes = 0
-		if l.probed != nil { // the first tensor follows the index without a jump
-			m.beginLoad(l, e.Off)
-		}
-		return false
-	}
-	i, ok := l.memberAt(end + v.Limits().Page) // the first request around a fault ends before the fault's page
-	if !ok {
-		return false
-	}
-	tensor := l.members[i]
-	if end-run > tensor.Off || e.Off > tensor.Off+v.Limits().Page || end > tensor.Off+tensor.Len/2 {
-		return false
-	}
-	if i != l.lastProbe {
-		l.lastProbe = i
-		l.probes++
-	}
-	probes := l.probes
-	for _, shard := range m.loads {
-		if shard != l && !shard.loading {
-			probes += shard.probes
-		}
-	}
-	if probes > 1 && end > tensor.Off && (e.Hit != prefetch.Resident || l.probed != nil) {
-		m.queueLoad(l)
-		ahead := int(min(MaxPieces, v.Limits().Space/8/(run+extent.ChunkSlack)))
-		l.expectProbes(v, end-run-tensor.Off, run, min(ahead, 8*probes))
-	}
-	return tensor.Len >= e.File.UnitSize && (!l.loading || l.probes > 1)
-}
-
-// expectProbes asks for the same part of so many members after the one that was probed last. It goes on at the start of the
-// file, where a shard has its layer 10 before its layer 9.
-func (l *layout) expectProbes(v View, from, length int64, count int) {
-	if l.probed == nil {
-		l.probed = make([]bool, len(l.members))
-	}
-	l.probed[l.lastProbe] = true
-	for step := range min(count, len(l.members)) {
-		if next := (l.lastProbe + 1 + step) % len(l.members); !l.probed[next] {
-			l.probed[next] = true
-			off := max(0, l.members[next].Off+from-v.Limits().Page)
-			v.ExpectPiece(Format, formatProbe, extent.Range{Ino: l.ino, Off: off, Len: min(length+2*v.Limits().Page, l.size-off)})
-		}
-	}
 }
 
 // aboutToLoad reports whether a reader has shown that it will load the tensors. One that probes a PyTorch checkpoint may only map it.

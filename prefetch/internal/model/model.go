@@ -91,6 +91,8 @@ type Claim struct {
 	Sparse     bool // the reader skips most of the file, so no whole unit is worth fetching
 	Striped    bool // it skips in a regular way, and not at random
 	Probe      bool // the reader only looks, and will come back for the rest of the unit
+	// If Only is not empty, the access counts only for the units that lie wholly within it.
+	Only extent.Range
 	// If Bounded is set, only Lead bytes beyond the read are worth a guess.
 	Bounded bool
 	Lead    int64

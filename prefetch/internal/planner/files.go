@@ -48,6 +48,22 @@ func (f *file) unitAt(off int64) int32 {
 	return f.first + int32(min(off>>f.unitShift(), int64(f.units()-1)))
 }
 
+// unitsOf returns the first and the last unit that an access touches. If only is not empty, it leaves out those that do not
+// lie wholly within it.
+func (f *file) unitsOf(a *prefetch.Access, only record) (first, last int32) {
+	first, last = f.unitAt(a.Off), f.unitAt(a.Off+a.Len-1)
+	if only.Len == 0 {
+		return first, last
+	}
+	if int64(first-f.first)<<f.unitShift() < only.Off {
+		first++
+	}
+	if min(int64(last-f.first+1)<<f.unitShift(), f.size) > only.End() {
+		last--
+	}
+	return first, last
+}
+
 // shiftFor returns the unit size of a file: about 512 units, but none smaller than 1 << least.
 func shiftFor(size int64, least uint8) uint8 {
 	log := bits.Len64(uint64(max(size, 1) - 1))

@@ -99,8 +99,8 @@ func (ob *observer) observeFile(s *dataSet, n int32, a *prefetch.Access, run int
 	s.touch(f, a, ob.now)
 	switch {
 	case a.Op == prefetch.Wait:
-		ob.wait(s, f, a)
 		ob.show(s, model.Waited, n, a)
+		ob.wait(s, f, a)
 	case a.Op == prefetch.Read && a.Len > 0:
 		s.count(a)
 		if a.Hit == prefetch.Resident && f.size <= fetchedAtOnce && f.shift&waitedBit != 0 { // the bytes came with that wait
@@ -108,13 +108,9 @@ func (ob *observer) observeFile(s *dataSet, n int32, a *prefetch.Access, run int
 		}
 		s.stridedFor = max(0, s.stridedFor-1)
 		claim.Sequential = claim.Sparse || claim.Probe // either way, the read is explained
-		first, end := f.unitAt(a.Off), a.Off+a.Len
-		switch {
-		case claim.Sparse || s.scattered() && !s.scatter.Streams(a.Ino, run): // no unit is worth fetching for it
-			ob.readUnits(s, a, first, f.unitAt(end-1))
-		case claim.Probe: // it counts only for the units that it covers
-			ob.readUnits(s, a, max(first, f.unitAt(end-run+1<<f.unitShift()-1)), f.unitAt(end)-1)
-		default:
+		if claim.Sequential || s.scattered() && !s.scatter.Streams(a.Ino, run) { // no unit is worth fetching for it
+			ob.readUnits(s, n, a)
+		} else {
 			ob.read(s, n, a)
 		}
 	}
@@ -151,19 +147,19 @@ func (ob *observer) wait(s *dataSet, f *file, a *prefetch.Access) {
 		s.uncharged += a.Missing
 	}
 	if a.Len > 0 && a.Mode != prefetch.Off {
-		for u := f.unitAt(a.Off); u <= f.unitAt(a.Off+a.Len-1); u++ {
+		for u, last := f.unitsOf(a, ob.event.Claim.Only); u <= last; u++ {
 			ob.retainer.settle(s, u, a)
 		}
 	}
 }
 
-// readUnits counts a read for the units from first to last.
-func (ob *observer) readUnits(s *dataSet, a *prefetch.Access, first, last int32) {
+// readUnits counts a read for its units.
+func (ob *observer) readUnits(s *dataSet, n int32, a *prefetch.Access) {
 	if a.Mode == prefetch.Off {
 		return
 	}
 	s.account.Read(a.Len)
-	for u := first; u <= last; u++ {
+	for u, last := s.files[n].unitsOf(a, ob.event.Claim.Only); u <= last; u++ {
 		if ob.use(s, u, a); a.Hit == prefetch.Resident {
 			ob.retainer.settle(s, u, a)
 		}
@@ -241,7 +237,7 @@ func (ob *observer) read(s *dataSet, n int32, a *prefetch.Access) {
 		return
 	}
 	ob.show(s, model.Read, n, a)
-	ob.readUnits(s, a, s.files[n].unitAt(a.Off), s.files[n].unitAt(a.Off+a.Len-1))
+	ob.readUnits(s, n, a)
 }
 
 // use takes a read of a unit.

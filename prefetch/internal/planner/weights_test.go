@@ -9,6 +9,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/detect"
+	"github.com/spokefs/spokefs/prefetch/internal/extent"
 	"github.com/spokefs/spokefs/prefetch/internal/format"
 )
 
@@ -136,5 +137,61 @@ func TestTheShardsOfAModelFollowEachOther(t *testing.T) {
 	}
 	if got := fmt.Sprint(w.advisor.advice(s, &prefetch.Job{Read: 100, WaitedBytes: 50, Waited: time.Minute})); !strings.Contains(got, "spokefs warm") {
 		t.Errorf("the advice is %s", got)
+	}
+}
+
+// sharedLoad is processes that load one model through the same kernel, which asks for each page once.
+type sharedLoad struct {
+	*network
+	arrived  extent.Set
+	requests uint32
+	misses   int
+}
+
+func (s *sharedLoad) Fetch(b *Batch) {
+	for _, r := range b.Ranges {
+		s.arrived.Add(record{Off: r.Off, Len: r.Len})
+	}
+	s.network.Fetch(b)
+}
+
+// request is made by the next of four processes.
+func (s *sharedLoad) request(off, length int64) {
+	s.requests++
+	a := prefetch.Access{At: s.now.Add(time.Millisecond), Op: prefetch.Read, Ino: firstIno, Off: off, Len: length, Size: s.size()}
+	a.Process = 1 + s.requests%4
+	if s.arrived.GapFrom(off) < off+length {
+		a.Hit = prefetch.Miss
+		s.misses++
+	}
+	s.Observe(&a)
+	s.settleDown()
+	if a.Hit == prefetch.Miss {
+		a.Op, a.At, a.Waited = prefetch.Wait, s.now, time.Millisecond
+		s.Observe(&a)
+	}
+}
+
+func TestProcessesThatLoadAModelTogetherLeaveNoGaps(t *testing.T) {
+	const fragment, around = 32 << 10, 128 << 10
+	s := &sharedLoad{network: openModel(prefetch.Safetensors, func(place int) int { return 1 + place })}
+	s.Planner.effects, s.room = s, 2*s.size()
+	s.arrived.Add(record{Len: s.fetched}) // with the index
+	for _, tensor := range s.members[1:] {
+		for _, part := range []int64{1, 0, 5, 3, 2, 7, 4, 6} {
+			s.request(tensor.Off-around+part*fragment, fragment)
+		}
+	}
+	if s.misses > 3*2*around/fragment {
+		t.Errorf("%d requests of the probes missed", s.misses)
+	}
+	s.misses = 0
+	for _, tensor := range s.members {
+		for off := tensor.Off + around; off < tensor.Off+tensor.Len-around; off += 2 * around {
+			s.request(off, 2*around)
+		}
+	}
+	if s.misses > 3 {
+		t.Errorf("%d requests missed after the probes", s.misses)
 	}
 }
