@@ -21,7 +21,7 @@ type Path struct {
 	rate      float64 // bytes per second
 	roseTo    float64 // the rate when it had last risen by a quarter
 	roseAt    time.Duration
-	rising    bool          // the last transfer began at most its own time after roseAt
+	rising    bool          // at the end of the last transfer
 	storeTime time.Duration // a moving average
 
 	// A store that is saturated takes longer with each request more. So beyond usualStoreTime, its time counts only as far
@@ -69,7 +69,12 @@ func (p *Path) End(now time.Duration, t Transfer, o Outcome) {
 	if rose {
 		p.ceiling = max(sample, p.storeTime)
 	}
-	p.rising = t.began <= p.roseAt+took
+	p.rising = p.hasJustRisen(now, took)
+}
+
+// hasJustRisen reports whether the rate has risen within the time of two transfers. A larger window needs that long to show.
+func (p *Path) hasJustRisen(now, transfer time.Duration) bool {
+	return p.rate > 0 && now-p.roseAt <= 2*transfer
 }
 
 // noteRate takes a sample of the rate, and reports whether the rate has thereby risen by a quarter.

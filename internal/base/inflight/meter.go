@@ -30,8 +30,7 @@ func (m *Meter) Add(now time.Duration, bytes int, period time.Duration) {
 
 // Flow returns the present result.
 func (m *Meter) Flow(now, period time.Duration) Flow {
-	rate := m.steady.rateAt(now)
-	return Flow{Rate: rate, Burst: m.bursts.rateAt(now), Rising: rate > 0 && now-m.steady.roseAt < 2*period}
+	return Flow{Rate: m.steady.rateAt(now), Burst: m.bursts.rateAt(now), Rising: m.steady.hasJustRisen(now, period)}
 }
 
 // sliding is a Path for which the bytes of the last period count as one transfer.
