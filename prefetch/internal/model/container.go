@@ -54,11 +54,11 @@ type layout struct {
 	predicted      []int64        // by member: the bytes of a narrow column that have been asked for
 	early          []extent.Range // read before the index was parsed
 
-	tensors   []format.Member // in the order of loading
-	left      []format.Member // those that are still to be fetched
-	unit      int32           // the next to offer, counted from the start of left[0]
-	listed    bool            // among the loads
-	loading   bool            // its tensors are being read
+	tensors []format.Member // in the order of loading
+	left    []format.Member // those that are still to be fetched
+	unit    int32           // the next to offer, counted from the start of left[0]
+	listed  bool            // among the loads
+	loading bool            // its tensors are being read
 	probing
 }
 

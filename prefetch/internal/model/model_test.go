@@ -18,7 +18,7 @@ import (
 	"github.com/spokefs/spokefs/prefetch/internal/walk"
 )
 
-const unitSize = 1 << 20
+const unitSize, latency = 1 << 20, 60 * time.Millisecond
 
 // bench runs one model alone. It is a data set of equal files, and an arbiter that issues each unit once.
 type bench struct {
@@ -32,6 +32,7 @@ type bench struct {
 	wanted  []int32
 	pieces  []extent.Range
 	parsing []int32 // files
+	elapsed time.Duration
 }
 
 func newBench(id gate.Model, files int, units int32) *bench {
@@ -42,7 +43,7 @@ func newBench(id gate.Model, files int, units int32) *bench {
 	return b
 }
 
-func (b *bench) Now() fabric.Instant             { return fabric.Instant(0).Add(time.Hour) }
+func (b *bench) Now() fabric.Instant             { return fabric.Instant(0).Add(time.Hour + b.elapsed) }
 func (b *bench) Set() Set                        { return b.set }
 func (b *bench) Soon() int                       { return 2 }
 func (b *bench) Ordered() bool                   { return b.orders.Trusted() }
@@ -63,7 +64,7 @@ func (b *bench) ExpectSlice(m gate.Model, context uint8, r extent.Range) {
 }
 
 func (b *bench) Limits() Limits {
-	return Limits{Latency: 60 * time.Millisecond, Window: 4 << 20, ReadAhead: 1 << 30, Space: 1 << 30, Page: extent.MinPage}
+	return Limits{Latency: latency, Rate: 30e6, Window: 4 << 20, ReadAhead: 1 << 30, Space: 1 << 30, Page: extent.MinPage}
 }
 
 func (b *bench) File(n int32) File {
@@ -92,7 +93,7 @@ func (b *bench) Offer(w Want) Verdict {
 func (b *bench) show(e Event, file int32, off, length int64) Claim {
 	e.File = b.File(file)
 	e.Access = prefetch.Access{At: b.Now(), Process: 1, Ino: e.File.Ino, Parent: 1, Kind: b.kind,
-		Off: off, Len: length, Size: e.File.Size, Hit: prefetch.Miss}
+		Off: off, Len: length, Size: e.File.Size, Hit: prefetch.Miss, Waited: latency, Mode: b.set.Mode}
 	b.model.Observe(b, &e)
 	return e.Claim
 }
@@ -201,10 +202,8 @@ func TestSampleGuessesTheRestOfAJump(t *testing.T) {
 	const length = 100_000
 	b := newBench(Sample, 1, 64)
 	b.jump(fillAfter, length, 0)
-	miss := Event{What: JumpMiss, Sample: extent.Range{Off: unitSize, Len: extent.MinPage}}
-	b.show(miss, 0, unitSize, extent.MinPage)
-	b.set.Share = 64 * unitSize // the file is now fetched whole
-	b.show(miss, 0, unitSize, extent.MinPage)
+	b.set.Share = 64 * unitSize // the file is being fetched whole, which reaches the sample too late
+	b.show(Event{What: JumpMiss, Sample: extent.Range{Off: unitSize, Len: extent.MinPage}}, 0, unitSize, extent.MinPage)
 	if want := []extent.Range{{Off: unitSize + extent.MinPage, Len: length - extent.MinPage}}; !slices.Equal(b.pieces, want) {
 		t.Errorf("the pieces are %v, want %v", b.pieces, want)
 	}
@@ -250,6 +249,25 @@ func TestFillWantsOnlyTheFilesThatAreRead(t *testing.T) {
 	b.jump(1, 4<<10, 2)
 	wantUnits(t, b.pull(true))
 	wantUnits(t, b.pull(false), 4, 5, 0, 1)
+}
+
+func TestWaitsFromBeforeADataSetWasFoundCountForIt(t *testing.T) {
+	const units = 64 // ten waits pay for them
+	b := newBench(Rest, 1, units)
+	b.set.Bytes, b.set.LargeFiles, b.set.Fits = units*unitSize, true, true
+	wait := func(set, times int) (wanted int) {
+		b.set.ID = set
+		for range times {
+			b.elapsed += latency
+			b.show(Event{What: Waited}, 0, unitSize, extent.MinPage)
+		}
+		b.set.ID = 1
+		return len(b.pull(false))
+	}
+	wait(0, 8)
+	if ninth, tenth := wait(1, 1), wait(1, 1); ninth != 0 || tenth != units {
+		t.Errorf("%d units are wanted after nine waits, and %d after ten", ninth, tenth)
+	}
 }
 
 func TestUnreadLeavesOutTheShardsOfOtherNodes(t *testing.T) {

@@ -97,6 +97,7 @@ func (m *betting) waited(v View, e *Event) {
 		m.ledger.WaitedInFile(&e.Access, w, termsOf(v))
 		return
 	}
+	earlier := m.ledger.WaitsBeside(&e.Access) // from before the data set was found
 	w = m.ledger.Waited(&e.Access, w, termsOf(v))
 	s := v.Set()
 	if s.Loose() || s.Files > maxSetFiles {
@@ -106,7 +107,7 @@ func (m *betting) waited(v View, e *Event) {
 		if len(m.sets) >= maxSetBets {
 			clear(m.sets)
 		}
-		m.sets[s.ID] = &setBet{sweep: s.Sweep}
+		m.sets[s.ID] = &setBet{waits: earlier, sweep: s.Sweep}
 	}
 	m.sets[s.ID].waits.Add(w)
 }

@@ -19,11 +19,11 @@ func (m sample) Observe(v View, e *Event) {
 	}
 }
 
-// guessRest takes a jump to be as long as most samples are, unless its file is being fetched whole.
+// guessRest takes a jump to be as long as most samples are. That also holds while its file is being fetched whole,
+// since the sample is needed long before its turn.
 func (m sample) guessRest(v View, e *Event) {
-	s, jump := v.Set(), e.Sample
-	rest := min(jump.Off+s.Jumps.LeastSample(), e.Size) - jump.End()
-	if rest > 0 && !Fills(s.Jumps, s.Share, s.Mode) {
+	jump := e.Sample
+	if rest := min(jump.Off+v.Set().Jumps.LeastSample(), e.Size) - jump.End(); rest > 0 {
 		m.expect(v, e, extent.Range{Ino: jump.Ino, Off: jump.End(), Len: rest})
 	}
 }

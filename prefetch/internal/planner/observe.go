@@ -107,7 +107,7 @@ func (ob *observer) observeFile(s *dataSet, n int32, a *prefetch.Access, run int
 			s.waitedBytes += a.Len
 		}
 		s.stridedFor = max(0, s.stridedFor-1)
-		claim.Sequential = claim.Sparse || claim.Probe // either way, the read is explained
+		claim.Sequential = claim.Sparse || claim.Probe                           // either way, the read is explained
 		if claim.Sequential || s.scattered() && !s.scatter.Streams(a.Ino, run) { // no unit is worth fetching for it
 			ob.readUnits(s, n, a)
 		} else {

@@ -106,6 +106,14 @@ func (l *Ledger) WaitedInFile(a *prefetch.Access, w Wait, terms Terms) {
 	l.serveFirst(f.bet)
 }
 
+// WaitsBeside returns the waits so far for the files of an access's kind in its directory.
+func (l *Ledger) WaitsBeside(a *prefetch.Access) Tally {
+	if p := l.places[scope{l.dirs[a.Parent], a.Kind, false}]; p != nil {
+		return p.waits
+	}
+	return Tally{}
+}
+
 func (l *Ledger) fileOf(a *prefetch.Access, now fabric.Instant) *file {
 	l.renew(now)
 	return l.file(walk.File{Ino: a.Ino, Size: a.Size, Kind: a.Kind})
