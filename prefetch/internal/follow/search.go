@@ -15,6 +15,7 @@ const MaxSeeds = 4
 const (
 	maxInferred    = 8
 	maxSample      = 8192
+	glanceSize     = 16
 	maxSearchSize  = 64
 	readerSearches = 16
 )
@@ -47,6 +48,7 @@ type inquiry struct {
 	samples  int  // how often the sample has been started
 	heads    int  // samples that were searched from their start
 	surveyed int  // samples when the files were last listed
+	glanced  bool // the data set's first visits have been tried with the smallest seeds
 	scans    bool // all small seeds are tried for this sample
 	fetched  bool // a visit of the sample has needed the hub
 
@@ -192,9 +194,14 @@ func (o *Orders) search(s *Set) {
 		o.skipValidation()
 	}
 	var job *Search
-	if len(o.sample) >= max(size, 4*o.searched) {
+	switch {
+	case len(o.sample) >= max(size, 4*o.searched):
 		job = o.newSearch(s, size)
-	} else {
+	case !o.glanced && o.heads == 0 && len(o.sample) >= glanceSize: // a few workers with a usual seed need not wait for more
+		o.glanced = true
+		job = o.searchOf(s, 0, len(o.sample))
+		job.Glance = true
+	default:
 		job = o.resumeSearch(s)
 	}
 	if job != nil {

@@ -84,6 +84,8 @@ type Search struct {
 	Drawn *Drawn
 	// OneWorker is set if the sample is RisingSample visits of one worker, in their sequence.
 	OneWorker bool
+	// Glance makes this a search of the smallest seeds alone, with a whole sample from the start of an epoch.
+	Glance bool
 
 	sampled []bitmap // for each index, the places of the sample
 	next    uint32
@@ -99,6 +101,9 @@ func (s *Search) Step() (done bool) {
 	case s.found != nil:
 	case s.OneWorker:
 		s.searchRising()
+	case s.Glance:
+		s.placeSample()
+		s.scanSeeds(len(s.Sample))
 	case s.sampled == nil:
 		s.begin()
 	case s.Drawn != nil:
@@ -120,14 +125,29 @@ func (s *Search) Paused() bool {
 
 func (s *Search) numbering() bool { return s.Numbering != nil && len(s.Numbering.trials) > 0 }
 
-// scan tries the next small seeds.
+// scan tries the next small seeds, and a part of what else may explain the sample.
 func (s *Search) scan() (done bool) {
+	if s.scanSeeds(s.Prefix) {
+		return true
+	}
+	// A scan takes seconds, and these draws add little to it. A job with shuffle=True would otherwise wait for its end.
+	for i := range s.early {
+		if s.tryDraws(&s.early[i], seedsPerStep, true); s.found != nil {
+			return true
+		}
+	}
+	s.next += seedsPerStep
+	return s.stepResumed() || s.next >= Seeds
+}
+
+// scanSeeds compares so many leading positions of the next seeds with the sample, and reports whether one explains it.
+func (s *Search) scanSeeds(prefix int) bool {
 	type candidate struct {
 		seed        uint32
 		index, hits int
 	}
 	var passed []candidate
-	prefix := min(s.Prefix, len(s.Sample), randperm.MaxPrefix)
+	prefix = min(prefix, len(s.Sample), randperm.MaxPrefix)
 	need := make([]int, len(s.Indexes))
 	for i, index := range s.Indexes {
 		need[i] = unlikelyHits(prefix, float64(len(s.Sample))/float64(len(index)))
@@ -145,14 +165,7 @@ func (s *Search) scan() (done bool) {
 			return true
 		}
 	}
-	// A scan takes seconds, and these draws add little to it. A job with shuffle=True would otherwise wait for its end.
-	for i := range s.early {
-		if s.tryDraws(&s.early[i], seedsPerStep, true); s.found != nil {
-			return true
-		}
-	}
-	s.next += seedsPerStep
-	return s.stepResumed() || s.next >= Seeds
+	return false
 }
 
 // Result returns the order, once Step has reported the end.
@@ -163,12 +176,16 @@ func (s *Search) Result() (Found, bool) {
 	return *s.found, true
 }
 
-func (s *Search) begin() {
-	s.Indexes = slices.Concat(s.Indexes, s.Splits.subsets())
+func (s *Search) placeSample() {
 	s.sampled = make([]bitmap, len(s.Indexes))
 	for i, index := range s.Indexes {
 		s.sampled[i] = placesOf(s.Sample, index)
 	}
+}
+
+func (s *Search) begin() {
+	s.Indexes = slices.Concat(s.Indexes, s.Splits.subsets())
+	s.placeSample()
 	if s.Drawn != nil {
 		return
 	}

@@ -107,3 +107,16 @@ func TestShuffleIsFoundWithAnyWorkers(t *testing.T) {
 		}
 	}
 }
+
+func TestASmallSeedOfAFewWorkersIsFoundInTheirFirstBatches(t *testing.T) {
+	const n, first = 3000, 24
+	w := newWorld(n, n*fileSize*3/10)
+	openings := loader{1, 2, 20}.openings(randperm.Perm(42, n), 100)
+	w.run(openings[:first])
+	if pattern := w.catalog.sets[0].pattern(); !strings.Contains(pattern, "seed 42") {
+		t.Errorf("after %d opens, the pattern is %q", first, pattern)
+	}
+	if ratio := w.run(openings[first:]); ratio < 0.99 {
+		t.Errorf("hit ratio %.3f", ratio)
+	}
+}
