@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -94,6 +95,9 @@ func printJob(j *prefetch.Job) {
 		rows = append(rows, []string{"  " + m.Name, size(m.Fetched), size(m.Used), size(m.Late), size(m.Wasted)})
 	}
 	table(rows)
+	if slices.ContainsFunc(j.Models, func(m prefetch.ModelReport) bool { return m.Name == "rest" }) {
+		printf("  'rest' is the rest of the files and directories in which reads kept waiting\n")
+	}
 }
 
 type explainCmd struct {

@@ -141,6 +141,8 @@ type Deps struct {
 	PrefetchState engine.Store
 	// MayPrefetch, if set, returns an error while nothing may be fetched before a client asks for it.
 	MayPrefetch func() error
+	// DownloadLimits, if set, returns how many bytes may come from the hub each second, and in the rest of the day.
+	DownloadLimits func() (rate, bytes int64)
 	// ClusterVersion, if set, returns the cluster version as the hub last announced it.
 	ClusterVersion func() uint32
 	// Offer, if set, takes the runs of blobs that this node has written and cached, for the site's cache. It must not wait.

@@ -2,6 +2,7 @@ package spoke
 
 import (
 	"context"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -175,6 +176,17 @@ func (m metadata) List(ctx context.Context, dir fabric.Ino, yield func(engine.En
 		if e.Attr.Type != fabric.TypeFile && e.Attr.Type != fabric.TypeDir {
 			return true
 		}
-		return yield(engine.Entry{Name: e.Name, Ino: e.Attr.Ino, Size: e.Attr.Size, Dir: e.Attr.Type == fabric.TypeDir})
+		entry := engine.Entry{Name: e.Name, Ino: e.Attr.Ino, Size: e.Attr.Size, Dir: e.Attr.Type == fabric.TypeDir}
+		if entry.Dir && e.Attr.Mode&0o001 == 0 {
+			entry.Private, entry.Owner = true, e.Attr.UID
+		}
+		return yield(entry)
 	})
+}
+
+func (m metadata) DownloadLimits() (rate, bytes int64) {
+	if m.s.deps.DownloadLimits == nil {
+		return math.MaxInt64, math.MaxInt64
+	}
+	return m.s.deps.DownloadLimits()
 }

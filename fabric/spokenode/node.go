@@ -98,10 +98,11 @@ type Deps struct {
 	// OwnHub, if set, returns the pin of the node's own hub, which cannot be attached again. OpenRemote sets it.
 	OwnHub func() [32]byte
 
-	mayPrefetch func() error // set by OpenRemote
-	diskKey     *[32]byte    // likewise; nil unless the disk is encrypted
-	within      *Node        // for a further hub: the node whose cache and front ends it shares
-	hubName     string       // and its name there
+	mayPrefetch    func() error               // set by OpenRemote
+	downloadLimits func() (rate, bytes int64) // likewise
+	diskKey        *[32]byte                  // likewise; nil unless the disk is encrypted
+	within         *Node                      // for a further hub: the node whose cache and front ends it shares
+	hubName        string                     // and its name there
 }
 
 // Open opens a node's data directory and cache. Serve or Attach then begins to serve namespaces.
@@ -221,7 +222,7 @@ func (s *Node) attach(ctx context.Context, name string, generation uint64, conne
 	a.spoke, err = spoke.New(ctx, conf, spoke.Deps{
 		Connector: connector, Tickets: tickets{dir, s.dir.LockID}, Journal: a.journal, Mirror: copies, History: history,
 		PrefetchState: prefetchState{dir}, MayPrefetch: s.deps.mayPrefetch, Audit: a.accesses.Record,
-		ClusterVersion: s.clusterVersion.Load, Sending: s.sending, Fetching: s.fetching,
+		DownloadLimits: s.deps.downloadLimits, ClusterVersion: s.clusterVersion.Load, Sending: s.sending, Fetching: s.fetching,
 		Offer: s.offerFor(connector),
 		OpenCache: func(h *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error) {
 			deps := cache.Deps{Blobs: blobs, Verify: h.Verify, Slog: s.slog, CountShared: s.deps.CountShared, CPUFull: s.deps.CPUFull}

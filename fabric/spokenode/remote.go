@@ -155,7 +155,7 @@ func OpenRemoteContext(ctx context.Context, cfg config.Spoke, deps Deps) (*Remot
 	r.cert.id.Store(id)
 	r.link.log = log
 	r.limiter = wanlimit.New(wanLimits(cfg.Limits), loadEgress(dir, log), deps.Now)
-	deps.mayPrefetch, deps.CountShared = r.limiter.MayPrefetch, true
+	deps.mayPrefetch, deps.downloadLimits, deps.CountShared = r.limiter.MayPrefetch, r.limiter.DownloadLimits, true
 	deps.OwnHub = id.Pin
 	wc := wireConfig(cfg, r.link.watchDials(dial))
 	r.direct = directread.NewReader(directread.Deps{Dial: dial, Limiter: r.limiter, Decrypt: crypt.NewReader, Log: log})

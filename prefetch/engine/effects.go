@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"io"
+	"math"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -76,6 +77,14 @@ func (e effects) TransitRoom() (bytes int64, peers bool) {
 		return source.TransitRoom()
 	}
 	return 0, false
+}
+
+// DownloadLimits implements planner.Limited, if the Source does.
+func (e effects) DownloadLimits() (rate, bytes int64) {
+	if source, ok := e.deps.Source.(planner.Limited); ok {
+		return source.DownloadLimits()
+	}
+	return math.MaxInt64, math.MaxInt64
 }
 
 // SliceLimits implements planner.Slicer, if the Source does.

@@ -5,7 +5,9 @@
 package wanlimit
 
 import (
+	"cmp"
 	"context"
+	"math"
 	"sync/atomic"
 	"time"
 )
@@ -104,6 +106,12 @@ func (l *Limiter) Status() Status {
 		Usage:  usage, Stage: stageAt(usage.Bytes, limit),
 		DownloadWaited: time.Duration(l.down.waited.Load()), UploadWaited: time.Duration(l.up.waited.Load()),
 	}
+}
+
+// DownloadLimits returns how many bytes may come from the hub each second, and in the rest of the day. No limit is math.MaxInt64.
+func (l *Limiter) DownloadLimits() (rate, bytes int64) {
+	limit, usage := l.budget.snapshot()
+	return cmp.Or(l.down.rate.Load(), math.MaxInt64), max(0, cmp.Or(limit, math.MaxInt64)-usage.Bytes)
 }
 
 // MayPrefetch returns ErrPrefetchStopped if the budget allows no more prefetch today.

@@ -180,3 +180,15 @@ func TestUsageFormatAndClockSteps(t *testing.T) {
 		}
 	}
 }
+
+func TestDownloadLimitsAreTheRateAndWhatIsLeftToday(t *testing.T) {
+	l := New(Limits{}, Usage{}, time.Now)
+	l.Received(300)
+	if rate, bytes := l.DownloadLimits(); rate < 1<<60 || bytes < 1<<60 {
+		t.Errorf("without limits: %d a second, and %d", rate, bytes)
+	}
+	l.Set(Limits{Download: 7, DailyEgress: 1000})
+	if rate, bytes := l.DownloadLimits(); rate != 7 || bytes != 700 {
+		t.Errorf("with limits: %d a second, and %d", rate, bytes)
+	}
+}

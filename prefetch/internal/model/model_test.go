@@ -64,7 +64,8 @@ func (b *bench) ExpectSlice(m gate.Model, context uint8, r extent.Range) {
 }
 
 func (b *bench) Limits() Limits {
-	return Limits{Latency: latency, Rate: 30e6, Window: 4 << 20, ReadAhead: 1 << 30, Space: 1 << 30, Page: extent.MinPage}
+	return Limits{Latency: latency, Rate: 30e6, LeftToday: 1 << 40,
+		Window: 4 << 20, ReadAhead: 1 << 30, Space: 1 << 30, Page: extent.MinPage}
 }
 
 func (b *bench) File(n int32) File {

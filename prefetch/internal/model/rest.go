@@ -1,6 +1,8 @@
 package model
 
 import (
+	"time"
+
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/extent"
@@ -17,6 +19,10 @@ const (
 	// A data set of samples has more than smallSet bytes, and a mean size above maxModule. The modules of a Python environment
 	// can pass for a data set too, but their mean size is about 20 KB.
 	smallSet, maxModule = 32 << 20, 32 << 10
+	// maxAbsence is how long after the last read the bets go on. Their reader may have ended.
+	maxAbsence = time.Second
+	// budgetParts bounds a bet to one of so many parts of what is left of the daily budget.
+	budgetParts = 100
 )
 
 // betting fetches the rest of a file, a directory, a tree or a data set in which a reader keeps waiting. Package rest has the
@@ -26,6 +32,7 @@ type betting struct {
 	ledger rest.Ledger
 	cursor map[fabric.Ino]int32 // the next unit of each file that has been begun
 	sets   map[int]*setBet
+	read   fabric.Instant // the last time that a client has read anything
 }
 
 // setBet is the waits in one data set, and how far it has been fetched.
@@ -37,15 +44,26 @@ type setBet struct {
 
 func newBetting() Model { return &betting{cursor: map[fabric.Ino]int32{}, sets: map[int]*setBet{}} }
 
-// termsOf lets a bet take a quarter of the cache. More would displace too much of what other models hold in a small one.
-func termsOf(v View) rest.Terms {
+// termsFor returns the terms of a bet that may take one of so many parts of the cache.
+func termsFor(v View, parts int64) rest.Terms {
 	l := v.Limits()
-	return rest.Terms{Rate: l.Rate, Room: l.Space / 4}
+	return rest.Terms{Rate: l.Rate, Room: min(l.Space/parts, l.LeftToday/budgetParts)}
 }
+
+// termsOf lets a bet take a quarter of the cache. More would displace too much of what other models hold in a small one.
+func termsOf(v View) rest.Terms { return termsFor(v, 4) }
 
 func (m *betting) Observe(v View, e *Event) {
 	switch e.What {
+	case Arriving:
+		m.read = e.At
+		if e.Hit == prefetch.Resident {
+			m.ledger.Hit(e.Ino)
+		}
+	case Visit, Read:
+		m.read = e.At
 	case Waited:
+		m.read = e.At
 		if counts(e) && applies(v) && !v.Ordered() {
 			m.waited(v, e)
 		}
@@ -121,7 +139,7 @@ func (m *betting) review(v View) {
 
 func (m *betting) Propose(v View, urgent bool) Verdict {
 	switch {
-	case urgent:
+	case urgent || v.Now().Sub(m.read) > maxAbsence:
 		return Refused
 	case v.Set().Loose():
 		return m.proposePlaces(v)
@@ -160,8 +178,7 @@ func (m *betting) proposeSet(v View) Verdict {
 	if s.Sweep != b.sweep { // a new epoch, or files have been evicted
 		*b = setBet{waits: b.waits, sweep: s.Sweep}
 	}
-	terms := rest.Terms{Rate: v.Limits().Rate, Room: v.Limits().Space}
-	if s.Sweep < 0 || int(b.file) >= s.Files || !b.waits.Pays(s.Files, s.Bytes, terms) || !applies(v) || v.Ordered() {
+	if s.Sweep < 0 || int(b.file) >= s.Files || !b.waits.Pays(s.Files, s.Bytes, termsFor(v, 1)) || !applies(v) || v.Ordered() {
 		return Refused
 	}
 	for ; int(b.file) < s.Files; b.file++ {

@@ -68,6 +68,7 @@ const MaxPieces = 1024
 type Limits struct {
 	Latency     time.Duration // of a fetch
 	Rate        float64       // of the link, in bytes per second; a guess until it has been full
+	LeftToday   int64         // of the operator's daily budget
 	Window      int64         // the bytes in flight that keep the link busy
 	Background  int64         // the same for fetches that are not urgent
 	ReadAhead   int64         // the most bytes ahead of one reader

@@ -27,8 +27,9 @@ type catalog struct {
 	surveys map[detect.Candidate]bool // in progress
 }
 
-// holder gives up units that the catalog is about to forget.
+// holder moves and gives up the units that the catalog is about to forget.
 type holder interface {
+	takeOver(s *dataSet, unit int32, m gate.Model, cost uint32)
 	letGo(s *dataSet, unit int32, how Retention)
 	unholdAll(s *dataSet)
 }
@@ -154,15 +155,31 @@ func (ct *catalog) claim(s *dataSet, ino fabric.Ino, size int64) int32 {
 			s.account.Read(r.Len)
 			s.account.Missed(r.Len)
 		}
-		if was.cost > 0 { // its reads now go to the data set, which cannot tell; assume the best
-			ct.loose.account.Used(was.model, int64(was.cost), false)
-			was.cost = 0
-		}
-		if was.flags&inFlight == 0 {
-			ct.holder.letGo(ct.loose, u, Unhold)
-		}
+		ct.moveUnit(u, s, f.unitAt(r.Off))
 	}
 	return n
+}
+
+// moveUnit lets go of a loose unit, whose reads now go to a unit of a data set. That takes over what a bet has fetched for it.
+// The other models fetch only what is about to be read, so their bytes count as used.
+func (ct *catalog) moveUnit(from int32, s *dataSet, to int32) {
+	was, cost := &ct.loose.units[from], ct.loose.units[from].cost
+	arrived := was.flags&inFlight == 0
+	was.cost = 0
+	if arrived {
+		ct.holder.letGo(ct.loose, from, Unhold)
+	}
+	switch {
+	case cost == 0:
+	case was.model != model.Rest:
+		ct.loose.account.Used(was.model, int64(cost), false)
+	case arrived && s.units[to].slot == 0 && s.rangeOf(to) == ct.loose.rangeOf(from):
+		ct.loose.account.Fetched(was.model, -int64(cost))
+		ct.holder.takeOver(s, to, was.model, cost)
+	case !arrived: // nobody will tell whether it is read
+		ct.loose.account.Fetched(was.model, -int64(cost))
+		was.flags |= unaccounted
+	}
 }
 
 // newModels returns the models of a new data set. It takes the shared ones from the loose files.

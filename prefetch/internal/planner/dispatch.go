@@ -22,6 +22,12 @@ const (
 	maxShortBatches = 8
 )
 
+// Limited is implemented by Effects whose link the operator may have limited.
+type Limited interface {
+	// DownloadLimits returns how many bytes may come from the hub each second, and in the rest of the day.
+	DownloadLimits() (rate, bytes int64)
+}
+
 // dispatcher shares the link among the data sets. It takes the wants of their models, decides which are fetched, and follows
 // each fetch until its bytes are read or given up. It asks the retainer for room in the cache.
 type dispatcher struct {
@@ -31,14 +37,15 @@ type dispatcher struct {
 	gate     *gate.Gate
 	link     *link.Estimator
 
-	batch        Batch   // being filled
-	fetches      int     // in flight
-	saturated    bool    // the link has been full since the last tick
-	filled       bool    // it has been full at some time
-	bestRate     float64 // the highest that was measured, with a half-life of a minute
-	emptyBatches int     // in a row, that have fetched nothing
-	shortBatches int
-	turn         int // which data set is served first
+	batch              Batch   // being filled
+	fetches            int     // in flight
+	saturated          bool    // the link has been full since the last tick
+	filled             bool    // it has been full at some time
+	bestRate           float64 // the highest that was measured, with a half-life of a minute
+	maxRate, leftToday int64   // the last result of DownloadLimits
+	emptyBatches       int     // in a row, that have fetched nothing
+	shortBatches       int
+	turn               int // which data set is served first
 
 	pieces      []*piece // that have not been read, by file and offset
 	slicedBytes int64    // of those pieces that are slices
@@ -60,6 +67,9 @@ func (dp *dispatcher) tick(elapsed time.Duration) {
 	dp.filled = dp.filled || dp.saturated
 	dp.saturated = false
 	dp.emptyBatches = 0
+	if limited, ok := dp.effects.(Limited); ok {
+		dp.maxRate, dp.leftToday = limited.DownloadLimits()
+	}
 }
 
 // assumedRate is the least bytes per second that a link is taken to have until it has been full. Small fetches do not show more
@@ -68,10 +78,11 @@ const assumedRate = 30e6
 
 // rate returns what the link can carry. The latest measurement is lower while readers take a part, or the CPU is busy.
 func (dp *dispatcher) rate() float64 {
-	if dp.filled && dp.link.Settled() {
-		return dp.bestRate
+	rate := dp.bestRate
+	if !dp.filled || !dp.link.Settled() {
+		rate = max(rate, assumedRate)
 	}
-	return max(dp.bestRate, assumedRate)
+	return min(rate, float64(dp.maxRate))
 }
 
 // watching reports whether any fetched unit or piece has yet to expire.

@@ -9,6 +9,7 @@
 package planner
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -117,6 +118,7 @@ func New(cfg Config, effects Effects) *Planner {
 	estimator, g := link.New(cfg.InFlight), &gate.Gate{}
 	p.retainer = &retainer{env: e, catalog: p.catalog, link: estimator, gate: g}
 	p.dispatcher = &dispatcher{env: e, catalog: p.catalog, retainer: p.retainer, link: estimator, gate: g}
+	p.dispatcher.maxRate, p.dispatcher.leftToday = math.MaxInt64, math.MaxInt64
 	p.observer = &observer{env: e, catalog: p.catalog, retainer: p.retainer, dispatcher: p.dispatcher, scatters: map[fabric.Ino]*scatter{}}
 	p.advisor = &advisor{catalog: p.catalog, link: estimator}
 	p.catalog.start(p.retainer, p.dispatcher)

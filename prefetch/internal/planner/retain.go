@@ -92,6 +92,14 @@ func (rt *retainer) hold(s *dataSet, u int32) {
 	rt.countHeld(s, u, s.rangeOf(u).Len)
 }
 
+// takeOver holds a unit for which a model has fetched some bytes while it was loose.
+func (rt *retainer) takeOver(s *dataSet, u int32, m gate.Model, cost uint32) {
+	s.units[u].model, s.units[u].cost = m, cost
+	s.account.Fetched(m, int64(cost))
+	rt.hold(s, u)
+	rt.effects.Retain(s.realRange(u), Hold)
+}
+
 func (rt *retainer) countHeld(s *dataSet, u int32, n int64) {
 	if s.units[u].flags&inMemory != 0 {
 		return

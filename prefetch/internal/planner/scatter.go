@@ -118,8 +118,9 @@ func (ob *observer) judge(s *dataSet, sc *scatter, a *prefetch.Access) {
 			s = ob.catalog.newSet(detect.Candidate{Root: a.Parent, Kind: a.Kind}, 1)
 			ob.catalog.claim(s, a.Ino, a.Size)
 			s.scatter = sc
+		} else {
+			ob.retainer.unholdAll(s)
 		}
-		ob.retainer.unholdAll(s)
 		s.orders.Clear()
 		s.sweep++
 	}

@@ -19,7 +19,7 @@ func (v *view) Now() fabric.Instant { return v.env.now }
 
 func (v *view) Limits() model.Limits {
 	dp := v.dispatcher
-	return model.Limits{Latency: dp.link.Latency(), Rate: dp.rate(),
+	return model.Limits{Latency: dp.link.Latency(), Rate: dp.rate(), LeftToday: dp.leftToday,
 		Window: dp.link.Window(true), Background: dp.link.Window(false),
 		ReadAhead: dp.cfg.ReadAhead, Space: dp.retainer.space, Free: dp.retainer.space - dp.retainer.held, Page: dp.page}
 }

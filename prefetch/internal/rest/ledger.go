@@ -21,25 +21,6 @@ const (
 	reviewEvery = 25 * time.Millisecond
 )
 
-// file is a file that has been listed or waited for.
-type file struct {
-	walk.File
-	waits   Tally
-	offered bool // Next has returned it and has gone on
-	bet     *bet // on this file alone, or nil
-}
-
-// dir is a directory that has been listed, or that is above a file that was waited for.
-type dir struct {
-	ino     fabric.Ino
-	parent  *dir // nil until an access or a listing shows it
-	files   []*file
-	subdirs []*dir
-
-	listed  bool
-	skipped bool // its listing has failed or is too long, so bets leave it out
-}
-
 // scope is the files of one kind in a directory, or in its whole tree.
 type scope struct {
 	dir  *dir
@@ -72,6 +53,7 @@ type Ledger struct {
 	files           map[fabric.Ino]*file
 	dirs            map[fabric.Ino]*dir
 	places          map[scope]*place
+	owners          map[uint32]bool // of the private directories that readers have entered
 
 	due      []*place // that have had a wait or lack a listing
 	reviewed fabric.Instant
@@ -89,8 +71,8 @@ func (l *Ledger) Waited(a *prefetch.Access, w Wait, terms Terms) Wait {
 		f.waits.Add(w)
 		w.Minor = again
 	} else {
-		f.addWait(w, terms)
-		w.Minor = f.waits.count < minWaits // a reader that takes one piece of each large file would gain nothing from the rest
+		// A reader that takes one piece of each large file would gain nothing from the rest.
+		w.Minor = !f.addWait(l.dir(a.Parent), w, terms)
 	}
 	if a.Parent != 0 {
 		l.charge(l.link(a), a.Kind, w)
@@ -102,8 +84,15 @@ func (l *Ledger) Waited(a *prefetch.Access, w Wait, terms Terms) Wait {
 // WaitedInFile takes a wait that counts only for its large file.
 func (l *Ledger) WaitedInFile(a *prefetch.Access, w Wait, terms Terms) {
 	f := l.fileOf(a, w.End)
-	f.addWait(w, terms)
+	f.addWait(l.dir(a.Parent), w, terms)
 	l.serveFirst(f.bet)
+}
+
+// Hit takes a read of a large file that has not waited.
+func (l *Ledger) Hit(ino fabric.Ino) {
+	if f := l.files[ino]; f != nil && f.bet != nil {
+		f.served++
+	}
 }
 
 // WaitsBeside returns the waits so far for the files of an access's kind in its directory.
@@ -119,19 +108,26 @@ func (l *Ledger) fileOf(a *prefetch.Access, now fabric.Instant) *file {
 	return l.file(walk.File{Ino: a.Ino, Size: a.Size, Kind: a.Kind})
 }
 
-// addWait takes a wait for a large file, and bets on the file if its waits pay for that.
-func (f *file) addWait(w Wait, terms Terms) {
+// addWait takes a wait for a large file in a directory, and bets on the file if its waits pay for that. It reports whether they
+// are enough to show that the reader stays in the file.
+func (f *file) addWait(d *dir, w Wait, terms Terms) (stays bool) {
 	f.waits.Add(w)
-	if f.bet == nil && f.waits.Pays(1, f.Size, terms) {
+	stays = f.bet != nil || f.waits.count >= d.waitsNeeded()
+	if stays && f.bet == nil && f.waits.Pays(1, f.Size, terms) {
 		f.bet = &bet{waits: &f.waits, cost: f.Size, files: []*file{f}}
+		d.lastBet = f
 	}
+	return stays
 }
 
 // renew forgets everything after a pause, or when the ledger is too old or too large.
 func (l *Ledger) renew(now fabric.Instant) {
 	stale := now.Sub(l.began) > maxAge && now.Sub(l.fetched) > maxPause
 	if l.files == nil || l.idle(now) || stale || l.known() > maxKnown {
-		*l = Ledger{began: now, files: map[fabric.Ino]*file{}, dirs: map[fabric.Ino]*dir{}, places: map[scope]*place{}, listing: l.listing}
+		*l = Ledger{
+			began: now, listing: l.listing,
+			files: map[fabric.Ino]*file{}, dirs: map[fabric.Ino]*dir{}, places: map[scope]*place{}, owners: map[uint32]bool{},
+		}
 	}
 	if l.listing == nil {
 		l.listing = map[fabric.Ino]bool{}
@@ -142,39 +138,6 @@ func (l *Ledger) renew(now fabric.Instant) {
 func (l *Ledger) idle(now fabric.Instant) bool { return now.Sub(max(l.waited, l.fetched)) > maxPause }
 
 func (l *Ledger) known() int { return len(l.files) + len(l.dirs) + len(l.places) }
-
-func (l *Ledger) file(seen walk.File) *file {
-	f := l.files[seen.Ino]
-	if f == nil {
-		f = &file{}
-		l.files[seen.Ino] = f
-	}
-	f.File = seen
-	return f
-}
-
-func (l *Ledger) dir(ino fabric.Ino) *dir {
-	d := l.dirs[ino]
-	if d == nil {
-		d = &dir{ino: ino}
-		l.dirs[ino] = d
-	}
-	return d
-}
-
-// link records the directories above an access, and returns the one that has its file.
-func (l *Ledger) link(a *prefetch.Access) *dir {
-	d := l.dir(a.Parent)
-	child := d
-	for _, ino := range a.Above {
-		if ino == 0 || ino == child.ino {
-			break
-		}
-		child.parent = l.dir(ino)
-		child = child.parent
-	}
-	return d
-}
 
 // charge adds a wait to its directory and to all trees above it. A tree is a candidate only if the waits are spread in it, or
 // else the waits in one directory would pay for its neighbours.
@@ -187,6 +150,8 @@ func (l *Ledger) charge(d *dir, kind prefetch.Kind, w Wait) {
 	paid = append(paid, own.bet)
 	// Renames can leave a cycle among the parents that were seen.
 	for through, depth := d, 0; d != nil && depth < fabric.MaxDepth; depth++ {
+		d.entered = true
+		l.noteOwner(d)
 		tree := l.add(scope{d, kind, true}, w)
 		tree.spread = tree.spread || tree.through != nil && tree.through != through
 		tree.through = through
@@ -246,7 +211,7 @@ func (l *Ledger) review(p *place, terms Terms) (needsListings bool) {
 	if p.least > allowance {
 		return false
 	}
-	s := surveyOf(p.scope, allowance)
+	s := surveyOf(p.scope, l.owners, allowance)
 	p.least = s.cost
 	switch {
 	case s.cost > allowance:
@@ -259,42 +224,6 @@ func (l *Ledger) review(p *place, terms Terms) (needsListings bool) {
 	p.bet = &bet{waits: &p.waits, cost: s.cost, files: append(s.small, s.large...)}
 	l.serveFirst(p.bet)
 	return false
-}
-
-// NextListing returns a directory that the caller should list and pass to Listed.
-func (l *Ledger) NextListing() (fabric.Ino, bool) {
-	for len(l.unlisted) > 0 && len(l.listing) < maxListings && l.known() < maxKnown-maxListings {
-		d := l.unlisted[0]
-		l.unlisted = l.unlisted[1:]
-		if !d.listed && !l.listing[d.ino] {
-			l.listing[d.ino] = true
-			return d.ino, true
-		}
-	}
-	return 0, false
-}
-
-// Listed takes the entries of a directory. complete is false if some are missing. It ignores a listing that it has not asked for.
-func (l *Ledger) Listed(ino fabric.Ino, entries []walk.Entry, complete bool) {
-	d, asked := l.dirs[ino], l.listing[ino]
-	delete(l.listing, ino)
-	if !asked || d == nil || d.listed {
-		return
-	}
-	d.listed = true
-	d.skipped = !complete || l.known()+len(entries) > maxKnown
-	if d.skipped {
-		return
-	}
-	for _, e := range entries {
-		if e.Dir {
-			sub := l.dir(e.Ino)
-			sub.parent = d
-			d.subdirs = append(d.subdirs, sub)
-		} else {
-			d.files = append(d.files, l.file(walk.File{Ino: e.Ino, Size: e.Size, Kind: prefetch.KindOf(e.Name)}))
-		}
-	}
 }
 
 // Next returns the next file to fetch.

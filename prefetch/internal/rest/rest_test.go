@@ -23,6 +23,7 @@ type reader struct {
 	depth, fanOut, files int
 	size                 int64
 	tooLarge             fabric.Ino
+	private              map[fabric.Ino]uint32 // directories, with their owners
 	listed               []fabric.Ino
 }
 
@@ -37,7 +38,9 @@ func (r *reader) entries(dir fabric.Ino) (all []walk.Entry) {
 		all = append(all, walk.Entry{Name: nameOf(i), Ino: 1000*dir + i, Size: r.size})
 	}
 	for i := 1; i <= r.fanOut && len(fmt.Sprint(dir)) < r.depth; i++ {
-		all = append(all, walk.Entry{Ino: 10*dir + fabric.Ino(i), Dir: true})
+		sub := walk.Entry{Ino: 10*dir + fabric.Ino(i), Dir: true}
+		sub.Owner, sub.Private = r.private[sub.Ino]
+		all = append(all, sub)
 	}
 	return all
 }
@@ -209,5 +212,33 @@ func TestADirectoryThatIsTooLargeIsLeftOutOfItsTree(t *testing.T) {
 	r.wait(modules(2*minTreeWaits, 111, 112)...)
 	if got := r.fetch(); len(got) != 3*20 {
 		t.Errorf("fetched %v", got)
+	}
+}
+
+func TestATreeLeavesOutThePrivateDirectoriesOfOthers(t *testing.T) {
+	const reader, other = 1000, 1001
+	r := newReader(20, 10_000)
+	r.private = map[fabric.Ino]uint32{11: reader, 122: reader, 13: other}
+	r.wait(modules(minTreeWaits, 111, 121)...)
+	fetched := map[fabric.Ino]bool{}
+	for _, file := range r.fetch() {
+		fetched[file/1000] = true
+	}
+	if !fetched[112] || !fetched[122] || fetched[13] || fetched[131] || slices.Contains(r.listed, 13) {
+		t.Errorf("the directories %v were listed, and %v fetched", r.listed, fetched)
+	}
+}
+
+func TestABetThatSavedNoWaitMakesTheNextFileWaitLonger(t *testing.T) {
+	for hits, want := range map[int]bool{0: false, minWaits: true} {
+		r := newReader(200, 2<<20)
+		r.wait(slices.Repeat([]fabric.Ino{11000}, minWaits)...)
+		for range hits {
+			r.Hit(11000)
+		}
+		r.wait(slices.Repeat([]fabric.Ino{11002}, minWaits)...)
+		if got := r.fetch(); slices.Contains(got, 11002) != want {
+			t.Errorf("after %d hits in the first file, %v are fetched", hits, got)
+		}
 	}
 }

@@ -13,10 +13,14 @@ type survey struct {
 	unlisted     []*dir
 }
 
-// surveyOf goes through a scope level by level, and stops once the cost is above limit.
-func surveyOf(sc scope, limit int64) (s survey) {
+// surveyOf goes through a scope level by level, and stops once the cost is above limit. Of the private directories, it takes
+// only those of some owners, since the readers are probably not allowed into the others.
+func surveyOf(sc scope, owners map[uint32]bool, limit int64) (s survey) {
 	for queue := []*dir{sc.dir}; len(queue) > 0 && s.cost <= limit; queue = queue[1:] {
 		d := queue[0]
+		if d.private && !owners[d.owner] {
+			continue
+		}
 		if d.skipped {
 			s.cost += walk.MaxEntries * fileCharge
 		}

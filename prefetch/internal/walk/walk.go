@@ -33,6 +33,9 @@ type Entry struct {
 	Ino  fabric.Ino
 	Size int64
 	Dir  bool
+	// Private is set for a directory that not everybody may enter, and Owner is then its user.
+	Private bool
+	Owner   uint32
 }
 
 // File is a prediction.

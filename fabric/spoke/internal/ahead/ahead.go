@@ -31,6 +31,8 @@ type Metadata interface {
 	// content. asked says for which of them the hub had to be asked.
 	Acquire(ctx context.Context, inos []fabric.Ino) (contents []namespace.Content, asked []bool, err error)
 	List(ctx context.Context, dir fabric.Ino, yield func(engine.Entry) bool) error
+	// DownloadLimits returns how many bytes may come from the hub each second, and in the rest of the day.
+	DownloadLimits() (rate, bytes int64)
 }
 
 // holdScore is the eviction score of held chunks.
