@@ -146,7 +146,7 @@ class Epoch:
         if (examples or opens.local) and not opens.partly_read and not reads.touched_files():
             raise NoPlan(ELSEWHERE, "the samples are not on spokefs")
         error = NoPlan.samples_of(self.data)
-        if self.locate:  # whole files would cost the link more time than they save
+        if opens.partly_read:  # whole files would cost the link more time than they save
             error = NoPlan("samples", f"{opens.partly_read}; give spokefs.PlannedSampler a function for its Ranges")
         error.directory = next(map(os.path.dirname, reads.touched_files()), None)
         raise error

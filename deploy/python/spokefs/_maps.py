@@ -3,7 +3,7 @@
 import bisect
 import ctypes
 import os
-from collections.abc import Container
+from collections.abc import Container, Iterator
 from typing import NamedTuple
 
 from ._plans import Range
@@ -54,11 +54,20 @@ class Maps:
 
 def paths_with_advice() -> set[str]:
     """Returns the files that are mapped for random or sequential access."""
-    paths, path = set(), b""
+    return {path for path, flags in _details(b"VmFlags:") if b"rr" in flags or b"sr" in flags}
+
+
+def touched_bytes(paths: Container[str]) -> int:
+    """Returns how much of those files this process has used through its present maps, in pages."""
+    return sum(int(values[0]) << 10 for path, values in _details(b"Rss:") if path in paths)
+
+
+def _details(name: bytes) -> Iterator[tuple[str, list[bytes]]]:
+    """Yields each map's file, and the values of one of its lines in smaps."""
+    path = b""
     with open("/proc/self/smaps", "rb") as table:
         for line in table:
             if not line[:1].isupper():
                 path = line.rstrip(b"\n").split(maxsplit=5)[-1]
-            elif line.startswith(b"VmFlags:") and (b" rr" in line or b" sr" in line):
-                paths.add(os.fsdecode(path))
-    return paths
+            elif line.startswith(name):
+                yield os.fsdecode(path), line.split()[1:]

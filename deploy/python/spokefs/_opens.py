@@ -4,24 +4,27 @@ import contextlib
 import errno
 import itertools
 import os
+import pickle
 import sys
 import threading
 import time
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 from . import _mounts
 from ._limits import bounded_cpu
-from ._sandbox import intercept_opens, memory_file
+from ._maps import touched_bytes
+from ._sandbox import intercept_opens, keep_maps, memory_file
 from ._workers import Draws, Workers
 
 # One sample in so many is loaded to its end, in case it has more files than the ones before.
 _CHECK_EVERY = 32
 # How often one sample is loaded to see whether it draws its files. It may have only a few to choose from.
 _REPEATS = 8
-# A larger file counts as a sample only if at least half of it is read. Otherwise it is a shard.
-_SMALL_FILE = 4 << 20
-# A sample that reads fewer bytes probably maps its file, and then nothing shows how much of it is used.
+# A larger file is planned only if a sample uses at least half of it, because a plan fetches all of it.
+_SMALL_FILE = 1 << 20
+# A sample that reads fewer bytes may have seen only a header, if it then fails or cannot be loaded again.
 _MIN_READ = 16 << 10
 _MAX_STAND_INS, _MAX_STAND_IN = 16, 64 << 20
 _CODE = (".py", ".pyc", ".so")
@@ -45,11 +48,11 @@ class Opens:
         """Set if samples have files of their own, but none on a network mount."""
         self.partly_read = ""
         """Says how little a sample reads of a large file, if it is known to."""
-        self._mapped = False  # the latest sample has mapped a file
         self._data = data
         self._thread = threading.get_ident()
         self._opens_left = self._max_opens = sys.maxsize  # before a sample is abandoned
         self._completed = False  # the latest sample was loaded without an error
+        self._error = ""  # what it raised
         self._opened: list[str] | None = None  # while a sample is being loaded
         self._stop_at: int | None = None
         self._tops: tuple[str, ...] = ("/",)  # the directories in which opens count
@@ -84,16 +87,13 @@ class Opens:
         self, second: Any, opened: list[str], earlier: set[str], read: int, workers: Workers | None
     ) -> list[str]:
         self._max_opens = _RUNAWAY * len(opened)
-        largest, devices = max(_SMALL_FILE, 2 * read), _mounts.devices()
+        devices = _mounts.devices()
         anywhere = {path: os.stat(path) for path in opened if path not in earlier and os.path.isfile(path)}
         files = {path: found for path, found in anywhere.items() if found.st_dev in devices}
         self.local = bool(anywhere) and not files
-        main = max(files.values(), key=lambda found: found.st_size, default=None)
-        if main is not None and main.st_size > largest and read >= _MIN_READ and not self._mapped:
-            self.partly_read = f"a sample reads only {read >> 10} KiB of a file of {main.st_size >> 20} MiB"
-        if main is None or main.st_size > largest:
-            return []
         own = list(files)
+        if not own or not self._uses_enough(second, own, max(found.st_size for found in files.values()), read):
+            return []
         mounts = (os.path.join(point, "") for point in _mounts.directories())  # other samples may be on those
         self._tops = tuple({*mounts, *(_top(path, found.st_dev) for path, found in files.items())})
         self._shared = earlier.intersection(opened)
@@ -105,6 +105,35 @@ class Opens:
             with contextlib.suppress(Exception):  # the job's worker_init_fn may fail here
                 self.draws = self._foresee_draws(second, len(own), workers)
         return [path for paths in (own, *repeats) for path in paths] if self.draws else own[: self._count]
+
+    def _uses_enough(self, index: Any, paths: list[str], size: int, read: int) -> bool:
+        """Reports whether a sample is worth fetching its files whole. The largest of them has that size."""
+        if size <= max(_SMALL_FILE, 2 * read):
+            return True
+        measured = None if self._error else self._measure(index, paths, size)
+        used = max(read, measured or 0)
+        if size <= 2 * used:
+            return True
+        if measured is not None or read >= _MIN_READ:
+            self.partly_read = f"a sample reads only {used >> 10} KiB of a file of {size / (1 << 20):.3g} MiB"
+        return False
+
+    def _measure(self, index: Any, paths: list[str], size: int) -> int | None:
+        """Loads a sample again, and returns how many bytes it reads or touches in maps. It is None if unknown."""
+        used: list[int] = []
+
+        def load() -> None:
+            keep_maps(size // 2)  # a shorter map cannot show that half of the file is used
+            before, opened = _bytes_read(), self._load(index, use=_copy)
+            read = _bytes_read() - before
+            touched = touched_bytes(set(map(os.path.realpath, [*paths, *opened])))
+            if not self._error and (touched or opened):  # or else it came from the data set's cache
+                used.append(read + touched)
+
+        thread = threading.Thread(target=load)  # keep_maps cannot be undone, but ends with its thread
+        thread.start()
+        thread.join()
+        return max(used, default=None)
 
     def _repeat(self, index: Any, files: int) -> list[list[str]]:
         return [self._load(index, files) for _ in range(_REPEATS)]
@@ -131,18 +160,22 @@ class Opens:
         self._keep_stand_ins(self._previous)
         return [path for path in self._previous if path not in previous]
 
-    def _load(self, index: Any, stop_at: int | None = None) -> list[str]:
+    def _load(self, index: Any, stop_at: int | None = None, use: Callable[[object], object] = id) -> list[str]:
         opened: list[str] = []
         self._opened, self._stop_at = opened, stop_at
-        self._opens_left, self._completed, self._mapped = self._max_opens, False, False
-        with contextlib.suppress(BaseException), bounded_cpu():  # some data sets exit if a file fails
-            self._completed = self._data[index] is not None
+        self._opens_left, self._thread = self._max_opens, threading.get_ident()
+        self._completed, self._error = False, ""
+        try:
+            with bounded_cpu():
+                use(sample := self._data[index])
+            self._completed = sample is not None
+        except BaseException as error:  # some data sets exit if a file fails
+            self._error = type(error).__name__
         self._opened = None
         return opened
 
     def _audit(self, event: str, _: object) -> None:
         """Abandons a sample at an open in Python, once. A signal handler such as _redirect can only fail the call."""
-        self._mapped |= event == "mmap.__new__"
         if event != "open" or self._opened is None or threading.get_ident() != self._thread:
             return
         self._opens_left -= 1
@@ -171,6 +204,12 @@ class Opens:
             self._stand_ins[suffix] = f"/proc/self/fd/{copy}"
             with contextlib.suppress(OSError), open(path, "rb") as file:
                 os.write(copy, file.read(_MAX_STAND_IN))
+
+
+def _copy(sample: object) -> None:
+    """Reads all of a sample, as a loader does. It may be a memory map, or an image that is decoded on first use."""
+    with contextlib.suppress(Exception), open(memory_file(), "wb") as sink:
+        pickle.dump(sample, sink)
 
 
 def _top(path: str, device: int) -> str:

@@ -41,9 +41,10 @@ _HARMLESS = {
     "restart_syscall": (219, 128), "exit": (60, 93), "exit_group": (231, 94),
 }  # fmt: skip
 # These succeed at once and do nothing. A data set may sleep before it retries, or make its cache's directory before it
-# opens a sample, and HDF5 locks each file.
+# opens a sample. HDF5 locks each file, and OpenMP aborts if it cannot set a new thread's affinity.
 _SKIPPED = {
     "nanosleep": (35, 101), "clock_nanosleep": (230, 115), "mkdir": (83, -1), "mkdirat": (258, 34), "flock": (73, 32),
+    "sched_setaffinity": (203, 122),
 }  # fmt: skip
 _RESTRICTED = {
     "open": (2, -1), "openat": (257, 56), "fcntl": (72, 25), "madvise": (28, 233), "clone": (56, 220),
@@ -68,6 +69,8 @@ _DIRECT = 0x5F0E_0000
 _SMALL_MAP = 1 << 20
 # How much shared memory is copied in all.
 _MAX_COPIED = 32 << 20
+# A filter compares only the lower 32 bits of a length.
+_MAX_KEPT_LENGTH = 1 << 30
 
 # By system call, a function that takes its arguments, and returns those with which it is really made.
 _Hook = Callable[[int, int, int, int], tuple[int | bytes, ...]]
@@ -141,6 +144,11 @@ def intercept_reads(check: Callable[[int, int | None, int], None]) -> None:
 
     _intercept("pread64", read)
     _intercept("read", lambda descriptor, buffer, length, _: read(descriptor, buffer, length, None))
+
+
+def keep_maps(length: int) -> None:
+    """Makes this thread's calls to unmap more than so many bytes do nothing, so that those maps can be examined."""
+    _install([_rule_by_argument("munmap", 1, _IF_ABOVE, min(length, _MAX_KEPT_LENGTH), _SKIP, _ALLOW)], _ALLOW)
 
 
 def _intercept(name: str, hook: _Hook) -> None:

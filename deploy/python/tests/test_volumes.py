@@ -9,6 +9,7 @@ from pathlib import Path
 from unittest import mock
 
 import numpy as np
+import torch
 from torch.utils.data import ConcatDataset, DataLoader
 
 import spokefs
@@ -44,31 +45,51 @@ class Named:
 class Computed:
     """Only its opens show where its samples are."""
 
-    def __init__(self, root: Path) -> None:
-        self.root = root
+    def __init__(self, root: Path, load: Callable[[Path], object] = Path.read_bytes) -> None:
+        self.root, self.load = root, load
 
     def __len__(self) -> int:
         return SAMPLES
 
     def __getitem__(self, i: int) -> int:
-        return len((self.root / f"{i:02}.jpg").read_bytes())
+        self.load(self.root / f"{i:02}.jpg")
+        return i
 
 
 def read_clip(path: Path) -> bytes:
     with open(path, "rb") as file:
         file.read(4096)
-        file.seek(random.Random(path.name).randrange(4 << 20))
+        file.seek(random.Random(path.name).randrange(2 << 20))
         return file.read(128 << 10)
+
+
+def read_header(path: Path) -> bytes:
+    with open(path, "rb", 0) as file:
+        return file.read(100)
+
+
+def crop(path: Path) -> object:
+    return np.memmap(path, mode="r")[1 << 20 :][: 64 << 10].sum()
+
+
+def map_in_c(path: Path) -> torch.Tensor:
+    return torch.from_file(str(path), size=path.stat().st_size, dtype=torch.uint8)
 
 
 class VolumesTest(unittest.TestCase):
     def setUp(self) -> None:
-        self.addCleanup(setattr, DataLoader, "_index_sampler", DataLoader._index_sampler)
+        self.unplanned = DataLoader._index_sampler
+        self.addCleanup(setattr, DataLoader, "_index_sampler", self.unplanned)
         self.enterContext(mock.patch.object(_sampler, "_PATIENCE", None))
         self.enterContext(mock.patch.object(_epoch, "_LATER_SECONDS", 1000))
         self.enterContext(mock.patch.object(_scout, "_STALLED", 1000))
         self.deliver = self.enterContext(mock.patch.object(_delivery, "deliver", wraps=_delivery.deliver))
         self.local = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        spokefs.install()
+
+    def reinstall(self) -> None:
+        """Forgets the earlier loaders and warnings."""
+        DataLoader._index_sampler = self.unplanned
         spokefs.install()
 
     def run_epoch(self, data: object, order: list[int]) -> spokefs.PlanResult | None:
@@ -141,6 +162,28 @@ class VolumesTest(unittest.TestCase):
         for load in Path.read_bytes, lambda path: np.memmap(path, mode="r").sum():
             with self.assertNoLogs("spokefs"):
                 self.assertEqual(self.run_epoch(Named(videos, load), order).files, SAMPLES)
+
+    def test_a_file_of_over_1_mib_is_planned_only_if_half_of_it_is_used(self) -> None:
+        root, order = fill(FIRST / "volumes", 3 << 20), list(range(SAMPLES))
+        for kind in Named, Computed:
+            for load in read_clip, read_header, crop, lambda path: map_in_c(path)[:1000].sum():
+                self.reinstall()
+                with self.subTest(kind.__name__, load=load.__name__), self.assertLogs("spokefs") as logs:
+                    self.assertIsNone(self.run_epoch(kind(root, load), order))
+                    self.assertEqual(["KiB of a file of 3 MiB" in line for line in logs.output], [True])
+            for load in lambda path: np.memmap(path, mode="r").max(), lambda path: map_in_c(path).max():
+                self.reinstall()
+                with self.subTest(kind.__name__), self.assertNoLogs("spokefs"):
+                    self.assertEqual(self.run_epoch(kind(root, load), order).files, SAMPLES)
+
+    def test_a_map_that_a_sample_returns_counts_as_used(self) -> None:
+        class Lazy(Named):
+            def __getitem__(self, i: int) -> np.ndarray:
+                return np.memmap(self.paths[i], mode="c")
+
+        with self.assertNoLogs("spokefs"):
+            result = self.run_epoch(Lazy(fill(FIRST / "volumes", 3 << 20)), list(range(SAMPLES)))
+        self.assertEqual(result.files, SAMPLES)
 
     def test_a_loader_that_only_a_probe_finds_gets_its_warning(self) -> None:
         self.enterContext(mock.patch.object(_loaders, "_PROBE_AFTER", 0))
