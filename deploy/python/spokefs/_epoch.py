@@ -18,6 +18,7 @@ from ._opens import Opens
 from ._plans import MAX_ENTRIES, Range, weight
 from ._reads import Reads
 from ._rehearsal import keeping_generators
+from ._tables import spread
 from ._workers import Draws, Workers
 
 # The job waits for the first plan, so that gets less time than later ones. But the spoke loses track of a plan that is
@@ -27,7 +28,7 @@ _FIRST_SECONDS, _LATER_SECONDS, _MIN_ENTRIES = 2.0, 8.0, 4096
 _GROWTH = 1.5
 # How many indices or batches are drawn at a time.
 _DRAWN = 1024
-# Among how many samples one is sought that the attributes name.
+# A sample that the attributes name is sought among so many first ones, and as many later ones.
 _EXAMPLES = 16
 # The reason for samples that are not on spokefs, of which nobody is told.
 ELSEWHERE = "elsewhere"
@@ -122,7 +123,7 @@ class Epoch:
 
     def _locator(self, indices: list[Any]) -> Generator[Checking, None, Locator]:
         """Prefers the attributes, which are much faster, unless a sample opens files that they do not name."""
-        examples = list(filter(None, map(self._named, indices[:_EXAMPLES])))
+        examples = list(filter(None, (self._named(indices[i]) for i in spread(len(indices), _EXAMPLES))))
         named = next((places for places in examples if any(map(is_remote, places))), [])
         if not named:
             self.locate = None

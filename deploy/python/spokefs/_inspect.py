@@ -16,9 +16,9 @@ from typing import Any
 
 from . import _mounts, _s3
 from ._maps import Maps
-from ._tables import columns
+from ._tables import columns, spread
 
-_MAX_DEPTH, _MAX_VALUES, _MAX_NAMES, _MAX_DIRECTORIES = 12, 2000, 128, 4
+_MAX_DEPTH, _MAX_VALUES, _MAX_NAMES, _MAX_DIRECTORIES = 12, 4000, 256, 4
 _MAX_FIELDS, _MAX_ITEMS, _MAX_PATH, _MAX_DESCRIPTOR = 64, 8, 1024, 1023
 # The packages whose containers can be read without side effects.
 _CONTAINERS = {"builtins", "pathlib", "numpy", "pandas", "datasets", "h5py", "lmdb"}
@@ -101,12 +101,18 @@ def _referents(value: Any) -> Iterable[object]:
         return names
     extras = [] if package == "builtins" else [kind, attributes(value)]  # of a container's subclass
     if issubclass(kind, dict):
-        return [*extras, *itertools.islice(dict.values(value), _MAX_FIELDS)]
+        return [*extras, *_examples(dict.values(value), dict.__len__(value), _MAX_FIELDS)]
     containers: tuple[Any, ...] = (list, tuple, set, frozenset, collections.deque)
     for container in containers:
         if issubclass(kind, container):
-            return [*extras, *itertools.islice(container.__iter__(value), _MAX_ITEMS)]
+            return [*extras, *_examples(container.__iter__(value), container.__len__(value), _MAX_ITEMS)]
     return gc.get_referents(value)[:_MAX_FIELDS]
+
+
+def _examples(items: Iterable[object], length: int, count: int) -> list[object]:
+    rest = iter(items)
+    steps = (at - before for before, at in itertools.pairwise([-1, *spread(length, count)]))
+    return [item for step in steps for item in itertools.islice(rest, step - 1, step)]
 
 
 def _used_by(function: types.FunctionType) -> list[object]:
@@ -127,7 +133,7 @@ def _file_being_read(descriptor: int) -> list[str]:
 
 
 def _names_in(value: Any) -> list[object]:
-    """Returns the files behind a library's container, and the values of its first row."""
+    """Returns the files behind a library's container, and the values of some of its rows."""
     package, name = _package(type(value)), type(value).__name__
     if isinstance(value, pathlib.PurePath):
         return [str(value)]
@@ -137,13 +143,14 @@ def _names_in(value: Any) -> list[object]:
         return [value.path()]
     if package == "builtins":
         return []
-    row = [column(0) for column in columns(value)[:_MAX_FIELDS]]
-    row = [str(cell) if type(cell).__name__ == "str_" else cell for cell in row]
+    table = columns(value)[:_MAX_FIELDS]
+    cells = [column(i) for i in spread(len(value) if table else 0, _MAX_ITEMS) for column in table]
+    cells = [str(cell) if type(cell).__name__ == "str_" else cell for cell in cells]
     if package == "datasets" and name == "Dataset":
-        return [*row, value.cache_files]
-    if package == "numpy" and not row:
+        return [value.cache_files, *cells]
+    if package == "numpy" and not cells:
         return [value.base if hasattr(value.base, "base") else _mapped_file(value)]
-    return row
+    return cells
 
 
 def _mapped_file(array: Any) -> object:

@@ -15,12 +15,13 @@ from ._advice import Advice
 from ._channels import refusal
 from ._epoch import ELSEWHERE, Epoch, NoPlan, Part
 from ._inspect import survey, without_code
-from ._locate import Locator, locator
+from ._locate import Locator, is_remote, locator
 from ._notice import notify
 from ._plans import directory_of
 from ._rehearsal import Followed, Resumable, chain, has_state
 from ._sampler import PlannedSampler
 from ._scout import Reserve, Scout
+from ._tables import spread
 from ._workers import Workers
 
 T = TypeVar("T")
@@ -31,6 +32,8 @@ _KNOWN = {"torch", "torchdata", "accelerate", "transformers", "lightning", "ligh
 _PROBE_AFTER, _PROBED = 5.0, 16
 # After so many calls of next(iter(loader)) in a row, an epoch gets its scout only when the job takes a second batch.
 _MAX_PEEKS = 3
+# A plan's directory is sought among so many of its first entries, and as many later ones.
+_EXAMPLES = 8
 
 
 @dataclass
@@ -242,7 +245,8 @@ class LoaderSampler(PlannedSampler[T]):
 
 
 def _directories(part: Part) -> list[str]:
-    return [directory_of(place) for place in part.places[:1]]
+    examples = [part.places[i] for i in spread(len(part.places), _EXAMPLES)]
+    return [directory_of(next(filter(is_remote, examples), examples[0]))] if examples else []
 
 
 def _may_fork() -> bool:

@@ -2,7 +2,6 @@
 
 import contextlib
 import errno
-import itertools
 import os
 import pickle
 import sys
@@ -16,6 +15,7 @@ from . import _mounts
 from ._limits import bounded_cpu
 from ._maps import touched_bytes
 from ._sandbox import intercept_opens, keep_maps, memory_file
+from ._tables import spread
 from ._workers import Draws, Workers
 
 # One sample in so many is loaded to its end, in case it has more files than the ones before.
@@ -68,9 +68,10 @@ class Opens:
 
     def learn(self, indices: list[Any], workers: Workers | None) -> tuple[Any, list[str]]:
         """Really loads two samples. Returns the second, and the files that only it has on a network mount."""
-        others = (index for index in indices[min(len(indices) - 1, 7) :] if repr(index) != repr(indices[0]))
+        later = indices[min(len(indices) - 1, 7) :]
+        others = (later[i] for i in spread(len(later), _MAX_TRIES // 2))
         earlier, seconds = self._load(indices[0]), 0.0
-        for index in itertools.islice(others, _MAX_TRIES):
+        for index in (other for other in others if repr(other) != repr(indices[0])):
             before, began = _bytes_read(), time.monotonic()
             opened = self._load(index)
             if earlier and opened:

@@ -52,6 +52,15 @@ def _is_key(value: Any) -> bool:
     return isinstance(value, str) and _KEY.fullmatch(value) is not None
 
 
+def spread(length: int, count: int) -> list[int]:
+    """Returns the first count positions of a list, and as many more at even distances up to its last.
+
+    A list may join the files of several places, so its start does not show where all of them are.
+    """
+    rest = max(0, length - count)
+    return sorted({*range(min(count, length)), *(length - 1 - rest * i // count for i in range(count) if rest)})
+
+
 def is_path(value: Any) -> bool:
     return isinstance(value, str | os.PathLike)
 

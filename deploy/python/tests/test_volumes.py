@@ -6,6 +6,7 @@ import tempfile
 import unittest
 from collections.abc import Callable
 from pathlib import Path
+from typing import Any
 from unittest import mock
 
 import numpy as np
@@ -112,6 +113,30 @@ class VolumesTest(unittest.TestCase):
                 result = self.run_epoch(ConcatDataset(map(kind, roots)), order)
                 self.assertEqual((result.files, result.skipped), (2 * SAMPLES, 0))
                 self.assertEqual(self.plans(), {roots[1]: (result.job, NAMES), roots[2]: (result.job + ".2", NAMES)})
+
+    def test_paths_that_begin_on_a_local_disk_are_planned_at_once(self) -> None:
+        self.enterContext(mock.patch.object(_loaders, "_PROBE_AFTER", 1000))
+        local, remote = fill(self.local), fill(FIRST / "a")
+        for name in range(100):
+            (local / str(name)).touch()
+        paths = [str(local / str(name)) for name in range(100)] + [str(remote / name) for name in NAMES]
+        order = list(range(len(paths)))
+
+        class Merged:
+            def __init__(self, paths: Any) -> None:
+                self.paths = paths
+
+            def __len__(self) -> int:
+                return len(self.paths)
+
+            def __getitem__(self, i: int) -> int:
+                return len(Path(self.paths[i]).read_bytes())
+
+        for table in paths, np.array(paths), dict(enumerate(paths)):
+            self.reinstall()
+            with self.subTest(type(table).__name__), self.assertNoLogs("spokefs"):
+                result = self.run_epoch(Merged(table), order)
+                self.assertEqual(self.plans(), {remote: (result.job, NAMES)})
 
     def test_a_notice_withdraws_the_plans_of_all_volumes(self) -> None:
         roots = [fill(FIRST / "a"), fill(SECOND / "b")]
