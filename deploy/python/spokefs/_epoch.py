@@ -32,6 +32,10 @@ _DRAWN = 1024
 _EXAMPLES = 16
 # The reason for samples that are not on spokefs, of which nobody is told.
 ELSEWHERE = "elsewhere"
+_CONFINED = (
+    "in the copy of the loader that runs ahead, where get_worker_info() returns None, "
+    "and writes, locks and the network are denied"
+)
 
 
 class NoPlan(Exception):
@@ -149,6 +153,8 @@ class Epoch:
         error = NoPlan.samples_of(self.data)
         if opens.partly_read:  # whole files would cost the link more time than they save
             error = NoPlan("samples", f"{opens.partly_read}; give spokefs.PlannedSampler a function for its Ranges")
+        elif opens.error:
+            error = NoPlan("failed", f"a sample raised {opens.error} {_CONFINED}; use spokefs.PlannedSampler")
         error.directory = next(map(os.path.dirname, reads.touched_files()), None)
         raise error
 

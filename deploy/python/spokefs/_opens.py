@@ -7,6 +7,7 @@ import pickle
 import sys
 import threading
 import time
+import traceback
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -48,11 +49,12 @@ class Opens:
         """Set if samples have files of their own, but none on a network mount."""
         self.partly_read = ""
         """Says how little a sample reads of a large file, if it is known to."""
+        self.error = ""
+        """Says what the latest sample raised, and where."""
         self._data = data
         self._thread = threading.get_ident()
         self._opens_left = self._max_opens = sys.maxsize  # before a sample is abandoned
         self._completed = False  # the latest sample was loaded without an error
-        self._error = ""  # what it raised
         self._opened: list[str] | None = None  # while a sample is being loaded
         self._stop_at: int | None = None
         self._tops: tuple[str, ...] = ("/",)  # the directories in which opens count
@@ -111,7 +113,7 @@ class Opens:
         """Reports whether a sample is worth fetching its files whole. The largest of them has that size."""
         if size <= max(_SMALL_FILE, 2 * read):
             return True
-        measured = None if self._error else self._measure(index, paths, size)
+        measured = None if self.error else self._measure(index, paths, size)
         used = max(read, measured or 0)
         if size <= 2 * used:
             return True
@@ -128,7 +130,7 @@ class Opens:
             before, opened = _bytes_read(), self._load(index, use=_copy)
             read = _bytes_read() - before
             touched = touched_bytes(set(map(os.path.realpath, [*paths, *opened])))
-            if not self._error and (touched or opened):  # or else it came from the data set's cache
+            if not self.error and (touched or opened):  # or else it came from the data set's cache
                 used.append(read + touched)
 
         thread = threading.Thread(target=load)  # keep_maps cannot be undone, but ends with its thread
@@ -165,13 +167,13 @@ class Opens:
         opened: list[str] = []
         self._opened, self._stop_at = opened, stop_at
         self._opens_left, self._thread = self._max_opens, threading.get_ident()
-        self._completed, self._error = False, ""
+        self._completed, self.error = False, ""
         try:
             with bounded_cpu():
                 use(sample := self._data[index])
             self._completed = sample is not None
         except BaseException as error:  # some data sets exit if a file fails
-            self._error = type(error).__name__
+            self.error = _describe(error)
         self._opened = None
         return opened
 
@@ -211,6 +213,15 @@ def _copy(sample: object) -> None:
     """Reads all of a sample, as a loader does. It may be a memory map, or an image that is decoded on first use."""
     with contextlib.suppress(Exception), open(memory_file(), "wb") as sink:
         pickle.dump(sample, sink)
+
+
+def _describe(error: BaseException) -> str:
+    """Names an error and the line that raised it."""
+    *_, (frame, line) = traceback.walk_tb(error.__traceback__)
+    place = f"{os.path.basename(frame.f_code.co_filename)}:{line}"
+    with contextlib.suppress(Exception):  # its __str__ is the job's code
+        return f"{type(error).__name__} at {place} ({error!s:.200})"
+    return f"{type(error).__name__} at {place}"
 
 
 def _top(path: str, device: int) -> str:

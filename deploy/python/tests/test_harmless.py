@@ -47,7 +47,7 @@ CASES = [
     Case("manager", SAMPLES - 2, EPOCHS),
     Case("pool_with_paths", ALL, EPOCHS + 1, "planning only"),
     Case("pool", 0, 1, "waits for a thread"),
-    Case("database", 0, 1, "cannot find the paths"),
+    Case("database", 0, 1, "a sample raised OperationalError"),
     Case("reactive", 0, 1, "depends on what"),
     Case("in_memory", 0, 0),
     Case("nested", 0, 0, local=True),

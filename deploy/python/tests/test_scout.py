@@ -26,7 +26,7 @@ from unittest import mock
 
 import numpy as np
 import torch
-from torch.utils.data import ConcatDataset, DataLoader, IterableDataset, Subset, SubsetRandomSampler
+from torch.utils.data import ConcatDataset, DataLoader, IterableDataset, Subset, SubsetRandomSampler, get_worker_info
 
 import spokefs
 from spokefs import _epoch, _limits, _loaders, _notice, _sampler, _scout
@@ -380,6 +380,19 @@ class ScoutTest(unittest.TestCase):
             self.assertEqual([warning in line for line in logs.output], [True])
             self.notices.assert_called_once_with(str(ROOT), {"version": 3, "job": mock.ANY, "unplanned": reason})
             self.notices.reset_mock()
+
+    def test_a_sample_that_fails_only_in_the_scout_is_the_reason(self) -> None:
+        for data, error in (
+            (Data(lambda i: (get_worker_info().id, load_in_c(i))), "AttributeError at test_scout.py"),
+            (in_scout(lambda: socket.socket().close()), "PermissionError at socket.py"),
+        ):
+            self.reinstall()
+            with self.subTest(error), self.assertLogs("spokefs") as logs:
+                loader = DataLoader(data, None, num_workers=1)
+                self.assertEqual(list(loader), list(range(SAMPLES)))
+                loader._index_sampler.wait()
+                self.assertEqual([error in line and "get_worker_info()" in line for line in logs.output], [True])
+                self.assertEqual(self.notices.call_args.args[1]["unplanned"], "failed")
 
     def test_an_endless_sampler_is_planned_one_part_ahead(self) -> None:
         submitted = threading.Semaphore(0)
