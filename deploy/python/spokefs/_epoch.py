@@ -146,7 +146,8 @@ class Epoch:
             return self.locate
         if len(indices) == 1:  # too few to learn from, which must not cost longer loaders their plans
             return lambda _: []
-        if (reads := Reads(self.data)).learn(indices):
+        reads = Reads(self.data)  # it needs several samples in one file, and the job waits while it looks for them
+        if (not self.locate or _share_files(examples)) and reads.learn(indices):
             return reads
         if (examples or opens.local) and not opens.partly_read and not reads.touched_files():
             raise NoPlan(ELSEWHERE, "the samples are not on spokefs")
@@ -155,7 +156,7 @@ class Epoch:
             error = NoPlan("samples", f"{opens.partly_read}; give spokefs.PlannedSampler a function for its Ranges")
         elif opens.error:
             error = NoPlan("failed", f"a sample raised {opens.error} {_CONFINED}; use spokefs.PlannedSampler")
-        error.directory = next(map(os.path.dirname, reads.touched_files()), None)
+        error.directory = next(map(os.path.dirname, reads.touched_files()), opens.directory)
         raise error
 
     def _part(self, items: Iterator[Any], locate: Locator, seconds: float, full: Callable[[], bool]) -> Part:
@@ -177,6 +178,11 @@ def mark(item: Any, batched: bool) -> int:
         return operator.index(item[0] if batched else item)
     except Exception:
         return -1
+
+
+def _share_files(samples: list[list[Place]]) -> bool:
+    places = [place for sample in samples for place in sample]
+    return len(set(places)) < len(places)
 
 
 def _is_stored_sample(places: list[Place]) -> bool:

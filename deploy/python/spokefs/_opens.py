@@ -49,6 +49,8 @@ class Opens:
         """Set if samples have files of their own, but none on a network mount."""
         self.partly_read = ""
         """Says how little a sample reads of a large file, if it is known to."""
+        self.directory: str | None = None
+        """That of the file which is partly read."""
         self.error = ""
         """Says what the latest sample raised, and where."""
         self._data = data
@@ -119,6 +121,7 @@ class Opens:
             return True
         if measured is not None or read >= _MIN_READ:
             self.partly_read = f"a sample reads only {used >> 10} KiB of a file of {size / (1 << 20):.3g} MiB"
+            self.directory = os.path.dirname(paths[0])
         return False
 
     def _measure(self, index: Any, paths: list[str], size: int) -> int | None:

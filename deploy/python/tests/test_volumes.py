@@ -201,6 +201,12 @@ class VolumesTest(unittest.TestCase):
                 with self.subTest(kind.__name__), self.assertNoLogs("spokefs"):
                     self.assertEqual(self.run_epoch(kind(root, load), order).files, SAMPLES)
 
+    def test_ranges_are_not_sought_if_each_sample_has_its_own_file(self) -> None:
+        data = Named(fill(FIRST / "volumes", 3 << 20), read_clip)
+        with mock.patch.object(_epoch.Reads, "learn", side_effect=AssertionError), self.assertLogs("spokefs") as logs:
+            self.run_epoch(data, list(range(SAMPLES)))
+        self.assertEqual(["KiB of a file of 3 MiB" in line for line in logs.output], [True])
+
     def test_a_map_that_a_sample_returns_counts_as_used(self) -> None:
         class Lazy(Named):
             def __getitem__(self, i: int) -> np.ndarray:
