@@ -18,6 +18,7 @@ from ._opens import Opens
 from ._plans import MAX_ENTRIES, Range, weight
 from ._reads import Reads
 from ._rehearsal import keeping_generators
+from ._tables import spread
 from ._workers import Draws, Workers
 
 # The job waits for the first plan, so that gets less time than later ones. But the spoke loses track of a plan that is
@@ -27,10 +28,14 @@ _FIRST_SECONDS, _LATER_SECONDS, _MIN_ENTRIES = 2.0, 8.0, 4096
 _GROWTH = 1.5
 # How many indices or batches are drawn at a time.
 _DRAWN = 1024
-# Among how many samples one is sought that the attributes name.
+# A sample that the attributes name is sought among so many first ones, and as many later ones.
 _EXAMPLES = 16
 # The reason for samples that are not on spokefs, of which nobody is told.
 ELSEWHERE = "elsewhere"
+_CONFINED = (
+    "in the copy of the loader that runs ahead, where get_worker_info() returns None, "
+    "and writes, locks and the network are denied"
+)
 
 
 class NoPlan(Exception):
@@ -122,7 +127,7 @@ class Epoch:
 
     def _locator(self, indices: list[Any]) -> Generator[Checking, None, Locator]:
         """Prefers the attributes, which are much faster, unless a sample opens files that they do not name."""
-        examples = list(filter(None, map(self._named, indices[:_EXAMPLES])))
+        examples = list(filter(None, (self._named(indices[i]) for i in spread(len(indices), _EXAMPLES))))
         named = next((places for places in examples if any(map(is_remote, places))), [])
         if not named:
             self.locate = None
@@ -141,14 +146,17 @@ class Epoch:
             return self.locate
         if len(indices) == 1:  # too few to learn from, which must not cost longer loaders their plans
             return lambda _: []
-        if (reads := Reads(self.data)).learn(indices):
+        reads = Reads(self.data)  # it needs several samples in one file, and the job waits while it looks for them
+        if (not self.locate or _share_files(examples)) and reads.learn(indices):
             return reads
         if (examples or opens.local) and not opens.partly_read and not reads.touched_files():
             raise NoPlan(ELSEWHERE, "the samples are not on spokefs")
         error = NoPlan.samples_of(self.data)
-        if self.locate:  # whole files would cost the link more time than they save
+        if opens.partly_read:  # whole files would cost the link more time than they save
             error = NoPlan("samples", f"{opens.partly_read}; give spokefs.PlannedSampler a function for its Ranges")
-        error.directory = next(map(os.path.dirname, reads.touched_files()), None)
+        elif opens.error:
+            error = NoPlan("failed", f"a sample raised {opens.error} {_CONFINED}; use spokefs.PlannedSampler")
+        error.directory = next(map(os.path.dirname, reads.touched_files()), opens.directory)
         raise error
 
     def _part(self, items: Iterator[Any], locate: Locator, seconds: float, full: Callable[[], bool]) -> Part:
@@ -170,6 +178,11 @@ def mark(item: Any, batched: bool) -> int:
         return operator.index(item[0] if batched else item)
     except Exception:
         return -1
+
+
+def _share_files(samples: list[list[Place]]) -> bool:
+    places = [place for sample in samples for place in sample]
+    return len(set(places)) < len(places)
 
 
 def _is_stored_sample(places: list[Place]) -> bool:
