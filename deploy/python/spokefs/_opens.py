@@ -25,6 +25,8 @@ _CHECK_EVERY = 32
 _REPEATS = 8
 # A larger file is planned only if a sample uses at least half of it, because a plan fetches all of it.
 _SMALL_FILE = 1 << 20
+# A file up to this size is planned too if it has several samples, which use the rest of it.
+_SMALL_SHARD = 4 << 20
 # A sample that reads fewer bytes may have seen only a header, if it then fails or cannot be loaded again.
 _MIN_READ = 16 << 10
 _MAX_STAND_INS, _MAX_STAND_IN = 16, 64 << 20
@@ -117,12 +119,19 @@ class Opens:
             return True
         measured = None if self.error else self._measure(index, paths, size)
         used = max(read, measured or 0)
-        if size <= 2 * used:
+        if size <= 2 * used or (size <= _SMALL_SHARD and self._has_neighbour(index, paths)):
             return True
         if measured is not None or read >= _MIN_READ:
             self.partly_read = f"a sample reads only {used >> 10} KiB of a file of {size / (1 << 20):.3g} MiB"
             self.directory = os.path.dirname(paths[0])
         return False
+
+    def _has_neighbour(self, index: Any, paths: list[str]) -> bool:
+        """Reports whether the sample before or after an index is in the same files."""
+        error, neighbours = self.error, (index - 1, index + 1) if isinstance(index, int) else ()
+        found = any(set(paths).issubset(self._load(other)) for other in neighbours if other >= 0)
+        self.error = error
+        return found
 
     def _measure(self, index: Any, paths: list[str], size: int) -> int | None:
         """Loads a sample again, and returns how many bytes it reads or touches in maps. It is None if unknown."""

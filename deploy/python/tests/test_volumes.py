@@ -201,6 +201,20 @@ class VolumesTest(unittest.TestCase):
                 with self.subTest(kind.__name__), self.assertNoLogs("spokefs"):
                     self.assertEqual(self.run_epoch(kind(root, load), order).files, SAMPLES)
 
+    def test_small_shards_of_several_samples_are_planned_whole(self) -> None:
+        root, per_shard = fill(FIRST / "volumes", 3 << 20), 10
+
+        class Sharded(Computed):
+            def __len__(self) -> int:
+                return SAMPLES * per_shard
+
+            def __getitem__(self, i: int) -> int:
+                return super().__getitem__(i // per_shard)
+
+        with self.assertNoLogs("spokefs"):
+            result = self.run_epoch(Sharded(root, read_clip), list(range(0, SAMPLES * per_shard, per_shard)))
+        self.assertEqual(result.files, SAMPLES)
+
     def test_ranges_are_not_sought_if_each_sample_has_its_own_file(self) -> None:
         data = Named(fill(FIRST / "volumes", 3 << 20), read_clip)
         with mock.patch.object(_epoch.Reads, "learn", side_effect=AssertionError), self.assertLogs("spokefs") as logs:
