@@ -22,8 +22,8 @@ type cloudRate struct {
 	bytes  int64
 }
 
-// At S3's own rates, two cores limit every system. At a quarter, the number of requests in flight does.
-var cloudRates = []cloudRate{{"a quarter of S3's rates", 4, 512 << 20}, {"S3's rates", 1, 1 << 30}}
+// At S3's own rates, two cores limit every system. At a sixteenth, the number of requests in flight does.
+var cloudRates = []cloudRate{{"a sixteenth of S3's rates", 16, 512 << 20}, {"S3's rates", 1, 1 << 30}}
 
 // cloudJob saves files, or reads them at a cold mount.
 type cloudJob struct {
