@@ -94,31 +94,41 @@ func (l *layout) membersOf(r extent.Range, page int64) (first, end int) {
 	return first, end
 }
 
-// readTable takes what a reader has read in a row of a table, and reports whether that is only for narrow columns.
-func (m *containers) readTable(v View, f *File, l *layout, run extent.Range) (narrow bool) {
-	first, end := l.membersOf(run, v.Limits().Page)
-	isIndex := first == end || run.End() >= l.size // readers take the last 64 KiB or so, in case the index is long
-	isScan := run.Len > 4*l.unitSize
-	q := m.queryIn(v, l.dir)
-	if isIndex && l.size-run.Off <= maxSpill {
-		q.tail = max(q.tail, l.size-run.Off)
+// isTail reports whether a range is what readers take to get the index: the last 64 KiB or so, in case it is long.
+func (l *layout) isTail(r extent.Range) bool { return r.End() >= l.size && r.Len <= maxSpill }
+
+// readTable takes a read of a table. It returns the span that has the read, and whether that is only for narrow columns.
+// A span says more than a thread's run, since the kernel reads ahead for whichever thread comes by.
+func (m *containers) readTable(v View, f *File, l *layout, r extent.Range) (span extent.Range, narrow bool) {
+	span = l.noteRead(r.Off, r.Len)
+	if l.isTail(span) {
+		q := m.queryIn(v, l.dir)
+		q.tail = max(q.tail, span.Len)
+		return span, false
 	}
-	if isIndex || isScan {
+	return span, m.readColumns(v, f, l, span)
+}
+
+// readColumns takes a span, and reports whether it is only for narrow columns.
+func (m *containers) readColumns(v View, f *File, l *layout, span extent.Range) (narrow bool) {
+	first, end := l.membersOf(span, v.Limits().Page)
+	if isScan := span.Len > 4*l.unitSize; isScan || first == end || span.End() >= l.size {
 		return false
 	}
+	q := m.queryIn(v, l.dir)
 	last, spill := end-1, int64(0)
-	if into := run.End() - l.members[last].Off; last > first && into < l.members[last].Len && into <= maxSpill {
+	if into := span.End() - l.members[last].Off; last > first && into < l.members[last].Len && into <= maxSpill {
 		last, spill = last-1, into
 	}
 	for i := first; i <= last; i++ {
 		if !l.isNarrow(i) {
-			l.expectMember(v, f, i, max(run.Off, l.members[i].Off))
+			l.expectMember(v, f, i, max(span.Off, l.members[i].Off))
 			return false
 		}
 	}
-	if run.Off == 0 { // the kernel reads far ahead at the start of any file
+	if span.Off == 0 { // the kernel reads far ahead at the start of any file
 		last, spill = first, 0
-		q.head = max(q.head, run.Len)
+		q.head = max(q.head, span.Len)
 	}
 	for i := first; i < last; i++ {
 		m.readNarrow(v, l, i, 0)
@@ -129,14 +139,13 @@ func (m *containers) readTable(v View, f *File, l *layout, run extent.Range) (na
 
 // claimTable counts a read of a table for its query. No unit is worth fetching for a narrow column.
 func (m *containers) claimTable(v View, l *layout, e *Event) {
-	q, end := m.queryIn(v, l.dir), e.Off+e.Len
-	run := extent.Range{Off: max(0, end-e.Run), Len: e.Run}
-	if m.readTable(v, &e.File, l, run) {
+	q := m.queryIn(v, l.dir)
+	if span, narrow := m.readTable(v, &e.File, l, extent.Range{Off: e.Off, Len: e.Len}); narrow {
 		q.narrowReads++
 		q.narrow += e.Len
-		e.Claim.Probe, e.Claim.Only, e.Claim.Striped = true, run, q.selective()
+		e.Claim.Probe, e.Claim.Only, e.Claim.Striped = true, span, q.selective()
 		m.followFiles(v, q, l)
-	} else if _, inMember := l.memberAt(e.Off); inMember {
+	} else if _, inMember := l.memberAt(e.Off); inMember && !l.isTail(span) {
 		q.wide += e.Len
 	}
 }

@@ -206,11 +206,12 @@ func (l *layout) beginVisit(visit uint8) {
 // jump takes a read that does not continue another.
 func (m *containers) jump(v View, f *File, l *layout, r extent.Range) {
 	if l.isTable() {
-		m.readTable(v, f, l, r)
-		return
+		if span, narrow := m.readTable(v, f, l, r); narrow || l.isTail(span) {
+			return
+		}
 	}
 	m.beginLoad(l, r.Off)
-	if first, end := l.membersOf(r, v.Limits().Page); first < end {
+	if first, end := l.membersOf(r, v.Limits().Page); first < end && !l.isNarrow(first) {
 		l.expectMember(v, f, first, max(r.Off, l.members[first].Off))
 	}
 }
