@@ -7,6 +7,7 @@ import (
 	"sort"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/extent"
 )
 
@@ -16,6 +17,8 @@ import (
 const (
 	// maxSpill is how far beyond a narrow column a run may go and still be put down to the kernel's read-ahead.
 	maxSpill = 256 << 10
+	// maxSpills is from how many row groups that read-ahead is judged.
+	maxSpills = 8
 	// columnGrowth is how many row groups are predicted for each that was read. A point lookup reads only one.
 	columnGrowth = 8
 	// minNarrowReads is how many reads show that a query leaves the wide columns out.
@@ -39,20 +42,40 @@ type query struct {
 // column is how a query has read one narrow column.
 type column struct {
 	groups int
-	spills int   // reads that have gone on into the next column
-	spill  int64 // the least bytes by which one has
+	spills []spill // of the latest row groups
 }
 
-// usualSpill returns how far the kernel will read beyond the column in the next row groups.
+// spill is how many bytes the kernel has read beyond a member of a table.
+type spill struct {
+	ino    fabric.Ino
+	member int
+	bytes  int64
+}
+
+// noteSpill takes a spill, which grows with each request of the kernel.
+func (c *column) noteSpill(s spill) {
+	if i := slices.IndexFunc(c.spills, func(old spill) bool { return old.ino == s.ino && old.member == s.member }); i >= 0 {
+		c.spills[i].bytes = max(c.spills[i].bytes, s.bytes)
+		return
+	}
+	c.spills = append(c.spills[max(0, len(c.spills)+1-maxSpills):], s)
+}
+
+// usualSpill returns how far the kernel will read beyond the column in the next row groups. It errs on the long side,
+// since a piece that is too short costs a wait and a whole chunk.
 func (c *column) usualSpill() int64 {
-	if 2*c.spills < c.groups {
+	sorted := slices.SortedFunc(slices.Values(c.spills), func(a, b spill) int { return cmp.Compare(a.bytes, b.bytes) })
+	if sorted[len(sorted)/2].bytes == 0 {
 		return 0
 	}
-	return c.spill + 2*extent.MinPage // the columns lie differently in their pages
+	return sorted[len(sorted)*3/4].bytes + 2*extent.MinPage // the columns lie differently in their pages
 }
 
 // selective reports whether the query reads mostly narrow columns.
 func (q *query) selective() bool { return q.narrowReads >= minNarrowReads && q.narrow > q.wide }
+
+// onlyIndexes reports whether the query has read the indexes of several files and nothing else, as one that counts rows does.
+func (q *query) onlyIndexes() bool { return q.narrow+q.wide == 0 && len(q.files.read) > 2 }
 
 // queryIn returns the query on a directory. A new one begins after a pause.
 func (m *containers) queryIn(v View, dir fabric.Ino) *query {
@@ -100,10 +123,15 @@ func (l *layout) isTail(r extent.Range) bool { return r.End() >= l.size && r.Len
 // readTable takes a read of a table. It returns the span that has the read, and whether that is only for narrow columns.
 // A span says more than a thread's run, since the kernel reads ahead for whichever thread comes by.
 func (m *containers) readTable(v View, f *File, l *layout, r extent.Range) (span extent.Range, narrow bool) {
+	q := m.queryIn(v, l.dir)
 	span = l.noteRead(r.Off, r.Len)
+	if !l.scanned && l.size <= l.unitSize && 2*l.bytesRead() >= l.size {
+		l.scanned = true
+		q.wide += l.size // outweighs the first half, which has passed for narrow columns
+	}
 	if l.isTail(span) {
-		q := m.queryIn(v, l.dir)
 		q.tail = max(q.tail, span.Len)
+		m.followFiles(v, q, l)
 		return span, false
 	}
 	return span, m.readColumns(v, f, l, span)
@@ -112,13 +140,13 @@ func (m *containers) readTable(v View, f *File, l *layout, r extent.Range) (span
 // readColumns takes a span, and reports whether it is only for narrow columns.
 func (m *containers) readColumns(v View, f *File, l *layout, span extent.Range) (narrow bool) {
 	first, end := l.membersOf(span, v.Limits().Page)
-	if isScan := span.Len > 4*l.unitSize; isScan || first == end || span.End() >= l.size {
+	if isScan := span.Len > 4*l.unitSize || l.scanned; isScan || first == end || span.End() >= l.size {
 		return false
 	}
 	q := m.queryIn(v, l.dir)
-	last, spill := end-1, int64(0)
+	last, beyond := end-1, int64(0)
 	if into := span.End() - l.members[last].Off; last > first && into < l.members[last].Len && into <= maxSpill {
-		last, spill = last-1, into
+		last, beyond = last-1, into
 	}
 	for i := first; i <= last; i++ {
 		if !l.isNarrow(i) {
@@ -126,14 +154,14 @@ func (m *containers) readColumns(v View, f *File, l *layout, span extent.Range) 
 			return false
 		}
 	}
-	if span.Off == 0 { // the kernel reads far ahead at the start of any file
-		last, spill = first, 0
+	if span.Off == 0 { // the kernel reads far ahead at the start of any file, so this tells no column
 		q.head = max(q.head, span.Len)
+		return true
 	}
 	for i := first; i < last; i++ {
 		m.readNarrow(v, l, i, 0)
 	}
-	m.readNarrow(v, l, last, spill)
+	m.readNarrow(v, l, last, beyond)
 	return true
 }
 
@@ -150,23 +178,48 @@ func (m *containers) claimTable(v View, l *layout, e *Event) {
 	}
 }
 
+// observeSmall takes an event of a file that is one unit. It is followed as a table if its reader begins with the index.
+// Data sets are left out, since their models fetch such files whole.
+func (m *containers) observeSmall(v View, e *Event) {
+	if e.File.Kind != prefetch.Parquet || !v.Set().Loose() {
+		return
+	}
+	l, r := m.layouts[e.Ino], extent.Range{Off: e.Off, Len: e.Len}
+	switch {
+	case e.What == Arriving && l != nil && l.size == e.Size && l.isTable():
+		l.beginVisit(e.File.Visit)
+		m.claimTable(v, l, e)
+	case e.What == Read && e.Run > 0 && (l != nil || r.End() >= e.Size && e.Run <= maxSpill):
+		if l = m.layoutOf(v, &e.File, e.Parent); !l.parsed {
+			l.readEarly(r)
+		}
+	case e.What == Waited && l != nil:
+		q := m.queryIn(v, l.dir)
+		e.Claim.Table = q.wide <= q.narrow
+	}
+}
+
+func (l *layout) bytesRead() (read int64) {
+	for _, span := range l.spans {
+		read += span.Len
+	}
+	return read
+}
+
 // readNarrow takes a read of a narrow column in one row group, and predicts that column in the next ones.
-func (m *containers) readNarrow(v View, l *layout, i int, spill int64) {
+func (m *containers) readNarrow(v View, l *layout, i int, beyond int64) {
 	q, number := m.queryIn(v, l.dir), l.members[i].Column
+	if l.queued[i] && beyond <= 0 {
+		return
+	}
 	if q.columns[number] == nil {
 		q.columns[number] = &column{}
 	}
 	c := q.columns[number]
-	if l.queued[i] && spill <= 0 {
-		return
-	}
 	if !l.queued[i] {
 		c.groups++
 	}
-	if spill > 0 {
-		c.spills++
-		c.spill = min(cmp.Or(c.spill, spill), spill)
-	}
+	c.noteSpill(spill{l.ino, i, beyond})
 	l.queued[i] = true
 	l.expectColumn(v, q, number, i+1)
 }
@@ -174,6 +227,11 @@ func (m *containers) readNarrow(v View, l *layout, i int, spill int64) {
 // continueQuery predicts in a new file the narrow columns that a query has read in the ones before.
 func (m *containers) continueQuery(v View, l *layout) {
 	q := m.queryIn(v, l.dir)
+	if !l.endsPredicted && !q.files.read[l.ino] && (q.selective() || q.onlyIndexes()) {
+		l.endsPredicted = true
+		l.expectPart(v, q, extent.Range{Off: l.size - q.tail, Len: q.tail}, true)
+		l.expectPart(v, q, extent.Range{Len: q.head}, q.head <= maxSpill)
+	}
 	for _, number := range slices.Sorted(maps.Keys(q.columns)) {
 		if q.selective() && q.columns[number].groups > 1 {
 			l.expectColumn(v, q, number, 0)
@@ -184,26 +242,33 @@ func (m *containers) continueQuery(v View, l *layout) {
 // expectColumn asks for a column in the row groups from a member on. It goes no further than a window of the link.
 func (l *layout) expectColumn(v View, q *query, number, from int) {
 	c := q.columns[number]
-	limits, groups := v.Limits(), columnGrowth*c.groups
-	// A scan needs the rest of the chunks too. And a table that is read again is worth them, since the cache keeps only chunks.
-	maySlice := q.wide <= q.narrow && l.visit <= 1
+	limits, groups, beyond := v.Limits(), columnGrowth*c.groups, c.usualSpill()
 	for i, lead := from, int64(0); i < len(l.members) && groups > 0 && lead < limits.Window; i++ {
 		member := l.members[i]
 		if member.Column != number || !l.isNarrow(i) {
 			continue
 		}
 		groups--
-		length := member.Len + c.usualSpill()
+		length := member.Len + beyond
 		lead += length + extent.ChunkSlack
 		// A later piece for the same member has only what the earlier ones lack.
 		if done := l.predicted[i]; done == 0 || done+limits.Page < length {
 			l.predicted[i] = length
-			piece := extent.Range{Ino: l.ino, Off: member.Off + done, Len: length - done}
-			expect := v.ExpectPiece
-			if maySlice && member.Len <= maxSliced {
-				expect = v.ExpectSlice
-			}
-			expect(Format, formatNarrow, piece.Pages(limits.Page, l.size))
+			l.expectPart(v, q, extent.Range{Off: member.Off + done, Len: length - done}, member.Len <= maxSliced)
 		}
 	}
+}
+
+// expectPart asks for the pages of a range. If it is short, they may come without the rest of their chunks.
+func (l *layout) expectPart(v View, q *query, r extent.Range, short bool) {
+	if r.Len <= 0 || r.Off < 0 {
+		return
+	}
+	r.Ino = l.ino
+	expect := v.ExpectPiece
+	// A scan needs the rest of the chunks too. And a table that is read again is worth them, since the cache keeps only chunks.
+	if short && q.wide <= q.narrow && l.visit <= 1 {
+		expect = v.ExpectSlice
+	}
+	expect(Format, formatNarrow, r.Pages(v.Limits().Page, l.size))
 }

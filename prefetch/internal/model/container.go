@@ -1,6 +1,8 @@
 package model
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 	"sort"
 
@@ -33,6 +35,7 @@ const (
 // them all first. They follow the one that is being read, in the order of those probes.
 type containers struct {
 	layouts    map[fabric.Ino]*layout
+	made       int       // layouts so far
 	loads      []*layout // whose tensors are to be fetched
 	loadedLast fabric.Ino
 	queries    map[fabric.Ino]*query // by directory
@@ -44,6 +47,7 @@ func newContainers() Model {
 
 // layout is what is known of one open container file.
 type layout struct {
+	number         int // in the order of making
 	ino, dir       fabric.Ino
 	size, unitSize int64
 	kind           prefetch.Kind // by its name until it is parsed, and then by its content
@@ -52,6 +56,8 @@ type layout struct {
 	members        []format.Member
 	queued         []bool         // by member
 	predicted      []int64        // by member: the bytes of a narrow column that have been asked for
+	endsPredicted  bool           // so have the bytes that a query reads at the two ends of a table
+	scanned        bool           // it is a table of one unit, in which all columns are narrow, and half of it has been read
 	early          []extent.Range // read before the index was parsed
 
 	tensors []format.Member // in the order of loading
@@ -77,6 +83,7 @@ func (m *containers) Observe(v View, e *Event) {
 	case e.What == Listed:
 		m.listed(v, e)
 	case f.Units <= 1:
+		m.observeSmall(v, e)
 	case e.What == Arriving:
 		m.claim(v, e)
 	case e.What == Waited:
@@ -171,11 +178,18 @@ func (m *containers) read(v View, e *Event) {
 	}
 	l.beginVisit(f.Visit)
 	r := extent.Range{Off: e.Off, Len: e.Len}
-	if !l.parsed && len(l.early) < 32 {
+	if !l.parsed {
+		l.readEarly(r)
+	}
+	m.jump(v, f, l, r)
+}
+
+// readEarly keeps a read until the index is known.
+func (l *layout) readEarly(r extent.Range) {
+	if len(l.early) < 32 {
 		l.early = append(l.early, r)
 		l.noteRead(r.Off, r.Len)
 	}
-	m.jump(v, f, l, r)
 }
 
 // layoutOf returns what is known of a file in a directory, and asks for its index if that is nothing.
@@ -183,9 +197,11 @@ func (m *containers) layoutOf(v View, f *File, dir fabric.Ino) *layout {
 	l := m.layouts[f.Ino]
 	if l == nil || l.size != f.Size {
 		if len(m.layouts) >= maxLayouts {
-			clear(m.layouts)
+			oldest := slices.MinFunc(slices.Collect(maps.Values(m.layouts)), func(a, b *layout) int { return cmp.Compare(a.number, b.number) })
+			delete(m.layouts, oldest.ino)
 		}
-		l = &layout{ino: f.Ino, dir: dir, size: f.Size, unitSize: f.UnitSize, kind: f.Kind, visit: f.Visit}
+		m.made++
+		l = &layout{number: m.made, ino: f.Ino, dir: dir, size: f.Size, unitSize: f.UnitSize, kind: f.Kind, visit: f.Visit}
 		m.layouts[f.Ino] = l
 		v.Parse(*f)
 	}
@@ -200,6 +216,7 @@ func (l *layout) beginVisit(visit uint8) {
 		l.endLoad()
 		clear(l.queued)
 		clear(l.predicted)
+		l.endsPredicted, l.scanned = false, false
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/prefetch"
-	"github.com/spokefs/spokefs/prefetch/internal/extent"
 	"github.com/spokefs/spokefs/prefetch/internal/walk"
 )
 
@@ -16,14 +15,15 @@ import (
 
 const (
 	// filesGrowth is how many files are predicted for each that was read in order, up to maxFilesAhead.
-	filesGrowth, maxFilesAhead = 3, 8
+	filesGrowth, maxFilesAhead = 3, 24
 )
 
 // tableFiles is the files of a query's directory.
 type tableFiles struct {
-	sorted []walk.Entry // by name; empty until the directory has been listed
-	read   map[fabric.Ino]bool
-	latest *layout // the last file that the query has begun
+	sorted  []walk.Entry // by name; empty until the directory has been listed
+	listing bool         // the entries have been asked for
+	read    map[fabric.Ino]bool
+	latest  *layout // the last file that the query has begun
 }
 
 // next returns the files that the query is expected to read after the latest.
@@ -50,13 +50,14 @@ func (l *layout) rowGroups() (groups int) {
 	return groups
 }
 
-// followFiles takes a read of a narrow column. It looks ahead at each new file, and ever more rarely in between.
+// followFiles takes a read of an index or a narrow column. It looks ahead at each new file, and ever more rarely in between.
 func (m *containers) followFiles(v View, q *query, l *layout) {
 	begun := !q.files.read[l.ino]
 	if begun && len(q.files.read) < walk.MaxEntries {
 		q.files.read[l.ino], q.files.latest = true, l
 	}
-	if q.narrowReads == 1 && l.dir != 0 && v.Set().speculates() {
+	if !q.files.listing && (q.narrowReads > 0 || q.onlyIndexes()) && l.dir != 0 && v.Set().speculates() {
+		q.files.listing = true
 		v.List(l.dir)
 	}
 	if begun || bits.OnesCount(uint(q.narrowReads)) == 1 {
@@ -71,7 +72,7 @@ func (m *containers) listed(v View, e *Event) {
 		return
 	}
 	q.files.sorted = slices.DeleteFunc(slices.Clone(e.Entries), func(entry walk.Entry) bool {
-		return entry.Dir || entry.Size <= extent.WholeFile || prefetch.KindOf(entry.Name) != prefetch.Parquet
+		return entry.Dir || entry.Size <= walk.SmallTable || prefetch.KindOf(entry.Name) != prefetch.Parquet
 	})
 	slices.SortFunc(q.files.sorted, func(a, b walk.Entry) int { return cmp.Compare(a.Name, b.Name) })
 	m.expectFiles(v, q)
@@ -79,7 +80,7 @@ func (m *containers) listed(v View, e *Event) {
 
 // expectFiles asks for what a query will read of its next files.
 func (m *containers) expectFiles(v View, q *query) {
-	if !q.selective() {
+	if !q.selective() && !q.onlyIndexes() {
 		return
 	}
 	for _, entry := range q.files.next(len(q.columns)) {
@@ -88,11 +89,7 @@ func (m *containers) expectFiles(v View, q *query) {
 			continue
 		}
 		l := m.layoutOf(owner, &f, q.files.latest.dir)
-		if nextVisit := f.Visit%255 + 1; l.visit != nextVisit {
-			l.beginVisit(nextVisit)
-			owner.ExpectPiece(Format, formatIndex, extent.Range{Ino: f.Ino, Off: f.Size - q.tail, Len: q.tail})
-			owner.ExpectPiece(Format, formatNarrow, extent.Range{Ino: f.Ino, Len: min(q.head, f.Size)})
-		}
+		l.beginVisit(f.Visit%255 + 1)
 		if l.isTable() {
 			m.continueQuery(owner, l)
 		}

@@ -17,6 +17,8 @@ type walking struct {
 
 func (m *walking) Observe(v View, e *Event) {
 	switch e.What {
+	case Arriving:
+		m.walker.Read(&e.Access)
 	case Visit:
 		e.Claim.Walked = v.Set().Loose() && m.walker.Visit(&e.Access)
 	case Waited:

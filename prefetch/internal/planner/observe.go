@@ -56,7 +56,7 @@ func (ob *observer) observe(a *prefetch.Access) {
 		ob.dispatcher.readPieces(a)
 	}
 	r, begun := &noRun, false
-	if a.Op != prefetch.Open && a.Len > 0 && a.Size > 1<<wholeShift && !ob.cfg.StreamsOnly {
+	if a.Op != prefetch.Open && a.Len > 0 && hasRuns(a) && !ob.cfg.StreamsOnly {
 		r, begun = ob.runs.Extend(a, ob.now, ob.page)
 		r = cmp.Or(r, &noRun)
 	}
@@ -83,6 +83,11 @@ func (ob *observer) observe(a *prefetch.Access) {
 	if inRun && !ob.event.Claim.Sparse {
 		ob.followJumps(s, nil, a, r, begun)
 	}
+}
+
+// hasRuns reports whether it matters which parts of a file are read. A query takes little even of a small table.
+func hasRuns(a *prefetch.Access) bool {
+	return a.Size > 1<<wholeShift || a.Kind == prefetch.Parquet && a.Size > fetchedAtOnce
 }
 
 // observeFile takes an access to a file. run is how many bytes its reader has read in a row.

@@ -90,6 +90,8 @@ type Walker struct {
 
 	reading, listing queue
 	listCredit       int // directories that may still be listed ahead of a client that only lists
+
+	tables tables
 }
 
 // touch forgets everything after a pause, since listings go stale, or when there is too much.
@@ -127,6 +129,7 @@ func (w *Walker) Visit(a *prefetch.Access) bool {
 	w.touch(a.At)
 	w.recent[w.visits%len(w.recent)] = a.Parent
 	w.visits++
+	w.tables.visit(a)
 	near := 0
 	for _, ino := range w.recent {
 		if ino == a.Parent {
@@ -314,7 +317,7 @@ func (w *Walker) Upcoming(lead, most int64) (files []File) {
 	var ahead int64
 	count := 0
 	w.reading.first(w, func(d *dir) bool {
-		if !w.hasFiles(d) {
+		if !w.hasFiles(d) || w.pausedIn(d) {
 			return false
 		}
 		for i, f := range d.files[w.order()][d.next:] {
@@ -334,8 +337,11 @@ func (w *Walker) Upcoming(lead, most int64) (files []File) {
 // current returns the first queued directory with files left to predict.
 func (w *Walker) current() *dir {
 	return w.reading.first(w, func(d *dir) bool {
+		if !w.hasFiles(d) || w.pausedIn(d) {
+			return false
+		}
 		// The directory being read is always served, so that wrong predictions elsewhere cannot starve it.
-		return w.hasFiles(d) && (w.mayOffer() || slices.Contains(w.recent[:], d.ino) && d.next < int(d.last[w.order()])+2*smallDir)
+		return w.mayOffer() || slices.Contains(w.recent[:], d.ino) && d.next < int(d.last[w.order()])+2*smallDir
 	})
 }
 

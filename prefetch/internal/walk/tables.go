@@ -1,0 +1,55 @@
+package walk
+
+import (
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/prefetch"
+)
+
+// A query opens every Parquet file of a directory, as a crawler does, but reads little of each. So a walk pauses at such
+// files unless its reader takes at least half of one now and then.
+
+const (
+	// SmallTable is the size up to which a file arrives whole with its first read anyway.
+	SmallTable = 256 << 10
+	// maxSkimmed is how many tables are opened before a walk pauses.
+	maxSkimmed = 2
+	// scanCredit is how many more may be opened after half of one has been read, since a scan has several in progress.
+	scanCredit = 16
+)
+
+// tables is how the Parquet files have been read.
+type tables struct {
+	read    map[fabric.Ino]int64 // bytes of each in its present visit
+	skimmed int                  // visits since half of one was read, less the credit for that
+}
+
+func isTable(kind prefetch.Kind, size int64) bool {
+	return kind == prefetch.Parquet && size > SmallTable
+}
+
+func (t *tables) visit(a *prefetch.Access) {
+	if !isTable(a.Kind, a.Size) {
+		return
+	}
+	if t.read == nil || len(t.read) >= MaxEntries {
+		t.read = map[fabric.Ino]int64{}
+	}
+	t.read[a.Ino] = 0
+	t.skimmed++
+}
+
+// Read takes a read of a file.
+func (w *Walker) Read(a *prefetch.Access) {
+	t := &w.tables
+	if bytes, visited := t.read[a.Ino]; visited {
+		if t.read[a.Ino] = bytes + a.Len; 2*t.read[a.Ino] >= a.Size {
+			t.skimmed = -scanCredit
+		}
+	}
+}
+
+// pausedIn reports whether the next file of a directory is a table of which the reader would take little.
+func (w *Walker) pausedIn(d *dir) bool {
+	next := d.files[w.order()][d.next]
+	return w.tables.skimmed >= maxSkimmed && isTable(next.Kind, next.Size)
+}
