@@ -144,6 +144,10 @@ func (m *containers) readColumns(v View, f *File, l *layout, span extent.Range) 
 		return false
 	}
 	q := m.queryIn(v, l.dir)
+	followsNarrow := first > 0 && !l.isNarrow(first) && l.isNarrow(first-1) && l.queued[first-1]
+	if followsNarrow && span.End()-l.members[first].Off <= maxSpill { // the requests of read-ahead overtake each other
+		first--
+	}
 	last, beyond := end-1, int64(0)
 	if into := span.End() - l.members[last].Off; last > first && into < l.members[last].Len && into <= maxSpill {
 		last, beyond = last-1, into

@@ -125,3 +125,12 @@ func TestAQueryOfManyFilesKeepsTheLatestIndexes(t *testing.T) {
 		t.Error("the index of the last file but one is forgotten")
 	}
 }
+
+func TestReadAheadThatOvertakesAnEarlierRequestIsNotTakenForAWideColumn(t *testing.T) {
+	const request = 64 << 10
+	b := newBench(Format, 1, 200)
+	column := b.openTable(0, 20)[0]
+	b.readRun(column, column.Len)
+	b.readRun(extent.Range{Ino: column.Ino, Off: column.End() + request, Len: request}, request)
+	wantUnits(t, b.wanted)
+}
