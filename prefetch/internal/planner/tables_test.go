@@ -16,11 +16,12 @@ const smallTables, smallTable, tableGroup, tableColumn = 24, 1 << 20, 240 << 10,
 // tableWorld is a directory of small tables.
 type tableWorld struct {
 	*world
+	tables  fabric.Ino
 	fetched map[fabric.Ino]int64
 }
 
 func newTableWorld() *tableWorld {
-	w := &tableWorld{world: newWorld(0, 1<<30), fetched: map[fabric.Ino]int64{}}
+	w := &tableWorld{world: newWorld(0, 1<<30), tables: smallTables, fetched: map[fabric.Ino]int64{}}
 	w.holding, w.effects = nil, w
 	return w
 }
@@ -34,7 +35,7 @@ func (w *tableWorld) Fetch(b *Batch) {
 
 func (w *tableWorld) List(dir fabric.Ino) {
 	var entries []walk.Entry
-	for n := range fabric.Ino(smallTables) {
+	for n := range w.tables {
 		entries = append(entries, walk.Entry{Name: fmt.Sprintf("%02d.parquet", n), Ino: firstIno + n, Size: smallTable})
 	}
 	w.pending = append(w.pending, func() { w.Listed(dir, entries, true) })
@@ -76,6 +77,14 @@ func TestAQueryOfSmallTablesGetsOnlyItsColumns(t *testing.T) {
 
 func TestAScanOfSmallTablesGetsThemWhole(t *testing.T) {
 	if got := newTableWorld().readTables(tableGroup); got < smallTable {
+		t.Errorf("only %d bytes of the next table are fetched", got)
+	}
+}
+
+func TestASmallPartitionIsFetchedWhole(t *testing.T) {
+	w := newTableWorld()
+	w.tables = 8
+	if got := w.readTables(tableColumn); got < smallTable {
 		t.Errorf("only %d bytes of the next table are fetched", got)
 	}
 }

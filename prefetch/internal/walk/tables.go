@@ -3,6 +3,7 @@ package walk
 import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/prefetch"
+	"github.com/spokefs/spokefs/prefetch/internal/extent"
 )
 
 // A query opens every Parquet file of a directory, as a crawler does, but reads little of each. So a walk pauses at such
@@ -11,6 +12,9 @@ import (
 const (
 	// SmallTable is the size up to which a file arrives whole with its first read anyway.
 	SmallTable = 256 << 10
+	// minTables is how many files of one unit a directory needs for a pause. The prediction of columns takes a few files to
+	// begin in each directory, so a small partition arrives sooner whole.
+	minTables = 16
 	// maxSkimmed is how many tables are opened before a walk pauses.
 	maxSkimmed = 2
 	// scanCredit is how many more may be opened after half of one has been read, since a scan has several in progress.
@@ -50,6 +54,8 @@ func (w *Walker) Read(a *prefetch.Access) {
 
 // pausedIn reports whether the next file of a directory is a table of which the reader would take little.
 func (w *Walker) pausedIn(d *dir) bool {
-	next := d.files[w.order()][d.next]
-	return w.tables.skimmed >= maxSkimmed && isTable(next.Kind, next.Size)
+	files := d.files[w.order()]
+	next := files[d.next]
+	smallPartition := len(files) < minTables && next.Size <= extent.WholeFile
+	return w.tables.skimmed >= maxSkimmed && isTable(next.Kind, next.Size) && !smallPartition
 }
