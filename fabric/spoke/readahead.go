@@ -7,17 +7,24 @@ import (
 
 // This file tells a mount how far the kernel should read around what a client touches.
 
-// minSparse is the size from which a file may be a data set of its own, and read at random.
-const minSparse = 16 << 20
+const (
+	// minSparse is the size from which a file may be a data set of its own, and read at random.
+	minSparse = 16 << 20
+	// minSparseTable is the size from which a query reads little of a Parquet file.
+	minSparseTable = 1 << 20
+)
 
 // ReadsMayBeWasted tells FUSE whether to keep the kernel from reading far around what a client touches: the file is
 // large, its format is not one that is read in large pieces, and some of it is not cached.
 func (h *handle) ReadsMayBeWasted() bool {
+	least := int64(minSparse)
 	switch h.access.Kind {
 	case prefetch.Zip, prefetch.Tar:
 		return false
+	case prefetch.Parquet:
+		least = minSparseTable
 	}
-	if h.access.Size < minSparse {
+	if h.access.Size < least {
 		return false
 	}
 	c, ok := metadata{h.s}.Known(h.ino)

@@ -114,3 +114,24 @@ func TestNarrowColumnsRarelyWaitAndBringLittleElse(t *testing.T) {
 		}
 	})
 }
+
+// DuckDB reads its columns in small calls, around which a wide window would read several times as much.
+func TestAColdTableOfAFewMegabytesAsksForANarrowWindow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := local.NewHub(t)
+		writer := newSite(t, h.Default("writer"), fabric.Policy{})
+		narrow := map[string]bool{"a.parquet": true, "a.bin": false}
+		for name := range narrow {
+			writer.put(name, nil, 4<<20)
+		}
+		writer.publish()
+		s := farSite(t, h, "far", "60ms,256mbit", fabric.Policy{})
+		for name, want := range narrow {
+			f := s.open(name)
+			if got := f.(interface{ ReadsMayBeWasted() bool }).ReadsMayBeWasted(); got != want {
+				t.Errorf("%s: a narrow window is %v, want %v", name, got, want)
+			}
+			s.must(f.Close(t.Context()))
+		}
+	})
+}
