@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -54,19 +55,21 @@ func TestJobsExplainAndTrace(t *testing.T) {
 	s.must(trace.Start())
 	lines := bufio.NewScanner(out)
 	lines.Scan() // the head is written once the node is recording
-	awaitJob := func(pattern string) {
-		harness.Eventually(t, "a job with the pattern "+pattern, func() error {
+	awaitJob := func(patterns ...string) {
+		harness.Eventually(t, fmt.Sprintf("a job with one of the patterns %q", patterns), func() error {
 			reports, err := spoke.Admin.Jobs(s.Context())
-			if err == nil && !strings.Contains(reports[0].Jobs[0].Pattern, pattern) {
+			shown := func(pattern string) bool { return strings.Contains(reports[0].Jobs[0].Pattern, pattern) }
+			if err == nil && !slices.ContainsFunc(patterns, shown) {
 				err = fmt.Errorf("%+v", reports)
 			}
 			return err
 		})
 	}
+	seeded := fmt.Sprint("shuffled with seed ", seed)
 	read(order[:32])
-	awaitJob("epochs") // only a later read starts the search for the seed
+	awaitJob("epochs", seeded) // the search for the seed starts only at a read after the files have been listed
 	read(order[32:100])
-	awaitJob(fmt.Sprint("shuffled with seed ", seed))
+	awaitJob(seeded)
 
 	// The portal's mode counts before the node's: in frugal mode the rest would not come.
 	harness.Eventually(t, "the last file is cached", func() error {
