@@ -1,8 +1,6 @@
 package model
 
 import (
-	"cmp"
-	"maps"
 	"slices"
 	"sort"
 
@@ -35,8 +33,8 @@ const (
 // them all first. They follow the one that is being read, in the order of those probes.
 type containers struct {
 	layouts    map[fabric.Ino]*layout
-	made       int       // layouts so far
-	loads      []*layout // whose tensors are to be fetched
+	made       []fabric.Ino // the files of the layouts, the oldest first
+	loads      []*layout    // whose tensors are to be fetched
 	loadedLast fabric.Ino
 	queries    map[fabric.Ino]*query // by directory
 }
@@ -47,7 +45,6 @@ func newContainers() Model {
 
 // layout is what is known of one open container file.
 type layout struct {
-	number         int // in the order of making
 	ino, dir       fabric.Ino
 	size, unitSize int64
 	kind           prefetch.Kind // by its name until it is parsed, and then by its content
@@ -196,16 +193,22 @@ func (l *layout) readEarly(r extent.Range) {
 func (m *containers) layoutOf(v View, f *File, dir fabric.Ino) *layout {
 	l := m.layouts[f.Ino]
 	if l == nil || l.size != f.Size {
-		if len(m.layouts) >= maxLayouts {
-			oldest := slices.MinFunc(slices.Collect(maps.Values(m.layouts)), func(a, b *layout) int { return cmp.Compare(a.number, b.number) })
-			delete(m.layouts, oldest.ino)
+		if l == nil {
+			m.makeRoom(f.Ino)
 		}
-		m.made++
-		l = &layout{number: m.made, ino: f.Ino, dir: dir, size: f.Size, unitSize: f.UnitSize, kind: f.Kind, visit: f.Visit}
+		l = &layout{ino: f.Ino, dir: dir, size: f.Size, unitSize: f.UnitSize, kind: f.Kind, visit: f.Visit}
 		m.layouts[f.Ino] = l
 		v.Parse(*f)
 	}
 	return l
+}
+
+// makeRoom takes a file that is about to get a layout, and forgets the oldest if there are too many.
+func (m *containers) makeRoom(ino fabric.Ino) {
+	if m.made = append(m.made, ino); len(m.made) > maxLayouts {
+		delete(m.layouts, m.made[0])
+		m.made = m.made[1:]
+	}
 }
 
 // beginVisit forgets what was predicted for an earlier visit.
