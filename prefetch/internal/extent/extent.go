@@ -15,6 +15,8 @@ const (
 	SmallRequest = 32 << 10
 	// ChunkSlack is what a range costs the link and the cache beyond its length, since its ends lie inside chunks.
 	ChunkSlack = 64 << 10
+	// FetchedAtOnce is the size up to which a spoke fetches a whole file with its lookup or its first read.
+	FetchedAtOnce = 256 << 10
 	// WholeFile is the size up to which a file is fetched as one unit.
 	WholeFile = 1 << 20
 	// LargeFile is the smallest file in which jumps are followed, and MaxJump the longest read that counts as one.

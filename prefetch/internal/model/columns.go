@@ -203,13 +203,6 @@ func (m *containers) observeSmall(v View, e *Event) {
 	}
 }
 
-func (l *layout) bytesRead() (read int64) {
-	for _, span := range l.spans {
-		read += span.Len
-	}
-	return read
-}
-
 // readNarrow takes a read of a narrow column in one row group, and predicts that column in the next ones.
 func (m *containers) readNarrow(v View, l *layout, i int, beyond int64) {
 	q, number := m.queryIn(v, l.dir), l.members[i].Column

@@ -55,6 +55,7 @@ type layout struct {
 	predicted      []int64        // by member: the bytes of a narrow column that have been asked for
 	endsPredicted  bool           // so have the bytes that a query reads at the two ends of a table
 	scanned        bool           // it is a table of one unit, in which all columns are narrow, and half of it has been read
+	spans          extent.Set     // that have been read
 	early          []extent.Range // read before the index was parsed
 
 	tensors []format.Member // in the order of loading
@@ -215,7 +216,10 @@ func (m *containers) makeRoom(ino fabric.Ino) {
 func (l *layout) beginVisit(visit uint8) {
 	if l.visit != visit {
 		l.visit = visit
-		l.forgetProbes(l.listed)
+		l.probed, l.before, l.after = nil, 0, 0
+		if !l.listed { // a process that joins a load finds the spans in the kernel's cache
+			l.spans = nil
+		}
 		l.endLoad()
 		clear(l.queued)
 		clear(l.predicted)

@@ -6,44 +6,21 @@ import (
 )
 
 // PyTorch and safetensors touch the start of every tensor, one by one, before they read the first. Such a read is a probe.
-//
-// Processes that load a model together share the kernel's cache, so each asks only for the pages that the others have not.
-// Their requests make sense only as a whole. A span is the bytes in a row that have been read, by whichever process.
 
 const (
 	// maxProbe is the most that a reader and its kernel take to see the start of a tensor.
 	maxProbe = 2 << 20
 	// largeTensor is the size from which the kernel's reads around probes usually leave the middle of a tensor out.
 	largeTensor = 512 << 10
-	// maxSpans bounds the spans of one file. A reader with more takes slices of rows.
-	maxSpans = 1 << 12
 )
 
-// probing is what has been read of a file of tensors.
+// probing is the probes of a file of tensors.
 type probing struct {
-	spans     extent.Set
 	probes    int    // of different tensors in a row
 	lastProbe int    // a member
 	probed    []bool // by member: its start has been fetched; nil until the reader probes
 	// before and after are the most bytes that a probe has taken on each side of a tensor's start.
 	before, after int64
-}
-
-// forgetProbes begins a new visit. A process that joins a load finds the spans in the kernel's cache, so they stay.
-func (p *probing) forgetProbes(joinsLoad bool) {
-	p.probed, p.before, p.after = nil, 0, 0
-	if !joinsLoad {
-		p.spans = nil
-	}
-}
-
-// noteRead adds a read to the spans, and returns the span that has it.
-func (l *layout) noteRead(off, length int64) extent.Range {
-	if len(l.spans) >= maxSpans {
-		l.spans = extent.Set{{Len: l.size}}
-	}
-	l.spans.Add(extent.Range{Off: off, Len: length})
-	return l.spans.At(off)
 }
 
 // shortSpan returns a span if it may be a probe, and otherwise nothing. The units at its ends still have to be fetched.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/prefetch"
+	"github.com/spokefs/spokefs/prefetch/internal/extent"
 	"github.com/spokefs/spokefs/prefetch/internal/walk"
 )
 
@@ -72,7 +73,7 @@ func (m *containers) listed(v View, e *Event) {
 		return
 	}
 	q.files.sorted = slices.DeleteFunc(slices.Clone(e.Entries), func(entry walk.Entry) bool {
-		return entry.Dir || entry.Size <= walk.SmallTable || prefetch.KindOf(entry.Name) != prefetch.Parquet
+		return entry.Dir || entry.Size <= extent.FetchedAtOnce || prefetch.KindOf(entry.Name) != prefetch.Parquet
 	})
 	slices.SortFunc(q.files.sorted, func(a, b walk.Entry) int { return cmp.Compare(a.Name, b.Name) })
 	m.expectFiles(v, q)

@@ -7,6 +7,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/detect"
+	"github.com/spokefs/spokefs/prefetch/internal/extent"
 	"github.com/spokefs/spokefs/prefetch/internal/follow"
 	"github.com/spokefs/spokefs/prefetch/internal/jumps"
 	"github.com/spokefs/spokefs/prefetch/internal/model"
@@ -20,9 +21,6 @@ const revisitGap = 8
 
 // minSample is the size from which a file that a walk opens again is taken for a sample, and not for a program's module.
 const minSample = 64 << 10
-
-// fetchedAtOnce is the size up to which a spoke fetches a whole file with its lookup or its first read.
-const fetchedAtOnce = 256 << 10
 
 // observer turns accesses into visits to files or records, and shows those to the models. It tells the retainer and the
 // dispatcher which units have been read.
@@ -87,7 +85,7 @@ func (ob *observer) observe(a *prefetch.Access) {
 
 // hasRuns reports whether it matters which parts of a file are read. A query takes little even of a small table.
 func hasRuns(a *prefetch.Access) bool {
-	return a.Size > 1<<wholeShift || a.Kind == prefetch.Parquet && a.Size > fetchedAtOnce
+	return a.Size > 1<<wholeShift || a.Kind == prefetch.Parquet && a.Size > extent.FetchedAtOnce
 }
 
 // observeFile takes an access to a file. run is how many bytes its reader has read in a row.
@@ -108,7 +106,7 @@ func (ob *observer) observeFile(s *dataSet, n int32, a *prefetch.Access, run int
 		ob.wait(s, f, a)
 	case a.Op == prefetch.Read && a.Len > 0:
 		s.count(a)
-		if a.Hit == prefetch.Resident && f.size <= fetchedAtOnce && f.shift&waitedBit != 0 { // the bytes came with that wait
+		if a.Hit == prefetch.Resident && f.size <= extent.FetchedAtOnce && f.shift&waitedBit != 0 { // the bytes came with that wait
 			s.waitedBytes += a.Len
 		}
 		s.stridedFor = max(0, s.stridedFor-1)

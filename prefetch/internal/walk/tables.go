@@ -10,8 +10,6 @@ import (
 // files unless its reader takes at least half of one now and then.
 
 const (
-	// SmallTable is the size up to which a file arrives whole with its first read anyway.
-	SmallTable = 256 << 10
 	// minTables is how many files of one unit a directory needs for a pause. The prediction of columns takes a few files to
 	// begin in each directory, so a small partition arrives sooner whole.
 	minTables = 16
@@ -28,7 +26,7 @@ type tables struct {
 }
 
 func isTable(kind prefetch.Kind, size int64) bool {
-	return kind == prefetch.Parquet && size > SmallTable
+	return kind == prefetch.Parquet && size > extent.FetchedAtOnce
 }
 
 func (t *tables) visit(a *prefetch.Access) {
