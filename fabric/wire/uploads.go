@@ -61,6 +61,7 @@ func (g *uploadGate) enter(ctx context.Context, size, onLink int) (sent func(), 
 	g.update(func() { g.enqueueLocked(p) })
 	var began, sentAt time.Time
 	var transfer inflight.Transfer
+	var beganAmongFew bool
 	sent = sync.OnceFunc(func() {
 		g.update(func() {
 			g.sending--
@@ -70,18 +71,22 @@ func (g *uploadGate) enter(ctx context.Context, size, onLink int) (sent func(), 
 	})
 	leave = func(stored bool) {
 		sent()
+		few := leastPlaces(g.conns())
 		g.update(func() {
-			g.pending--
 			if stored {
-				outcome := inflight.Outcome{Bytes: int64(size), StoreTime: time.Since(sentAt), Limited: len(g.waiting) > 0}
-				g.path.End(time.Since(g.started), transfer, outcome)
+				g.path.End(time.Since(g.started), transfer, inflight.Outcome{
+					Bytes: int64(size), StoreTime: time.Since(sentAt), Limited: len(g.waiting) > 0,
+					WholePack: size >= timedPut, AmongFew: beganAmongFew && g.pending <= few,
+				})
 			}
+			g.pending--
 		})
 	}
 	select {
 	case <-p.turn:
 		began = time.Now()
-		g.update(func() { transfer = g.path.Begin(began.Sub(g.started)) })
+		few := leastPlaces(g.conns())
+		g.update(func() { transfer, beganAmongFew = g.path.Begin(began.Sub(g.started)), g.pending <= few })
 		return sent, leave, nil
 	case <-ctx.Done():
 	}
@@ -140,11 +145,14 @@ const (
 	firstPlaces = 48
 )
 
+// leastPlaces returns how many Puts may always be in flight.
+func leastPlaces(conns int) int { return 2*conns + 2 }
+
 // placesLocked returns how many Puts of a size may be sent or wait for the hub, given the connections. The time from a
 // Put's last byte to its reply includes the link's round trip.
 func (g *uploadGate) placesLocked(conns, size int) int {
-	least := 2*conns + 2
-	if g.path.Delivered() < firstPlaces*int64(size) {
+	least := leastPlaces(conns)
+	if !g.path.HasTimedAPack() && g.path.Delivered() < firstPlaces*int64(size) {
 		least = max(least, firstPlaces)
 	}
 	return max(least, conns+int(g.path.Window(uploadGain, 0))/max(size, smallPut))

@@ -27,6 +27,7 @@ type Path struct {
 	// A store that is saturated takes longer with each request more. So beyond usualStoreTime, its time counts only as far
 	// as it went along with a rising rate.
 	ceiling time.Duration
+	packs   packTimes
 }
 
 // Transfer is the state of a Path when a transfer began.
@@ -45,6 +46,10 @@ type Outcome struct {
 	StoreTime time.Duration
 	// Limited means that the window held back the sender, so that a low rate is the path's doing.
 	Limited bool
+	// WholePack means that the store has taken one request of the largest size for it. The times of those are comparable.
+	WholePack bool
+	// AmongFew means that too few transfers were in flight to make a queue at the store.
+	AmongFew bool
 }
 
 // End records the end of a transfer.
@@ -58,7 +63,11 @@ func (p *Path) End(now time.Duration, t Transfer, o Outcome) {
 	if o.Limited {
 		p.rate *= decay
 	}
-	rose := p.noteRate(now, float64(p.delivered-t.delivered)/took.Seconds())
+	if o.WholePack {
+		p.packs.note(o.StoreTime, o.AmongFew)
+	}
+	// A store ends requests in bursts. A quick transfer that ends with one must not count the burst as a rate.
+	rose := p.noteRate(now, float64(p.delivered-t.delivered)/max(took, p.packs.mean).Seconds())
 
 	if first {
 		p.storeTime = o.StoreTime
@@ -98,7 +107,15 @@ func (p *Path) Delivered() int64 { return p.delivered }
 func (p *Path) Rising() bool { return p.rising }
 
 // StoreTime returns how long a transfer is expected to wait for the store.
-func (p *Path) StoreTime() time.Duration { return min(p.storeTime, max(p.ceiling, usualStoreTime)) }
+func (p *Path) StoreTime() time.Duration {
+	if p.HasTimedAPack() {
+		return min(p.storeTime, p.packs.unloaded)
+	}
+	return min(p.storeTime, max(p.ceiling, usualStoreTime))
+}
+
+// HasTimedAPack reports whether a transfer of a whole pack has ended.
+func (p *Path) HasTimedAPack() bool { return p.packs.unloaded > 0 }
 
 // Window returns the bytes to keep in flight. linkTime is what a transfer takes on an empty link. The link's queue must not
 // count, since the window itself makes it.
