@@ -1,5 +1,7 @@
 package pack
 
+import "slices"
+
 // allowance bounds the bytes read from the bucket that nobody has asked for. It grows by a share of the
 // bytes wanted, and bytes that were read ahead are refunded when somebody does ask for them. So readers
 // that go in order get ever larger GETs, and readers that do not waste at most that share.
@@ -93,6 +95,12 @@ func (t *streams) note(l Location, off, n, gap int64) *stream {
 		t.leaving = min(t.leaving+1, maxStreamsLeaving)
 	}
 	return st
+}
+
+// isStreamed reports whether somebody is going through a pack in order. Such a reader's requests overtake each other, so some
+// look scattered.
+func (t *streams) isStreamed(key string) bool {
+	return slices.ContainsFunc(t.byPack[key], func(st *stream) bool { return st.reads >= inOrder && st.bytes > maxScatteredRead })
 }
 
 // window returns how many bytes are worth reading ahead of the stream in a pack of the given size.

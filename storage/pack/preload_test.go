@@ -59,3 +59,22 @@ func TestAnUnusedPreloadedPackMakesRoom(t *testing.T) {
 		t.Fatal("a pack that nobody reads keeps its room")
 	}
 }
+
+func TestAStreamsStrayReadsDoNotPreloadItsPack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		writer, stored, x := start(t, Config{}, testHasher)
+		chunks := storeFiles(t, writer, 1, 240, 64<<10)[0].chunks
+		b := &pacedBucket{Bucket: stored, rate: 5e6}
+		s := New(Config{Preload: 1 << 30}, Deps{Bucket: b, Index: x, Hasher: testHasher, Cache: &mapCache{}, Wall: time.Now})
+		for i := range 20 {
+			fetchAll(t, s, storage.Demand, chunks[i:i+1])
+			if i >= 17 {
+				fetchAll(t, s, storage.ReadAhead, chunks[230-(i-17)*40:][:1])
+			}
+		}
+		time.Sleep(2 * holdTime)
+		if b.longest > leastReach {
+			t.Errorf("the longest GET has %d bytes", b.longest)
+		}
+	})
+}

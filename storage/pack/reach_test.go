@@ -47,3 +47,22 @@ func TestOnlyFastConnectionsReadWholePacks(t *testing.T) {
 		})
 	}
 }
+
+func TestThePiecesOfARunAreReadSideBySide(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const rate, chunk = 5e6, 1 << 20
+		writer, stored, x := start(t, Config{Target: 24 << 20}, testHasher)
+		chunks := storeFiles(t, writer, 1, 20, chunk)[0].chunks
+		s := New(Config{}, Deps{Bucket: &pacedBucket{Bucket: stored, rate: rate}, Index: x, Hasher: testHasher})
+		fetchAll(t, s, storage.ReadAhead, chunks[:1])
+		fetchAll(t, s, storage.ReadAhead, chunks[1:11])
+		go fetchAll(t, s, storage.ReadAhead, chunks[11:12]) // its GET reads three chunks ahead
+		synctest.Wait()
+		began := time.Now()
+		fetchAll(t, s, storage.ReadAhead, chunks[13:17])
+		if took := time.Since(began); took.Seconds() > 4.5*chunk/rate {
+			t.Errorf("the run took %v, which is longer than one GET", took)
+		}
+		time.Sleep(2 * holdTime)
+	})
+}

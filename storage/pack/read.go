@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -33,7 +35,6 @@ func (s *Store) spansFor(r run) *spans {
 // read returns a run's bytes from the BlobCache, from memory or from the bucket.
 func (s *Store) read(ctx context.Context, c storage.Class, r run) result {
 	res := result{run: r}
-	l := r.places[0].Location
 	dst := func() []byte {
 		if res.buf == nil {
 			res.buf = bufpool.Get(int(r.end - r.off))
@@ -47,24 +48,44 @@ func (s *Store) read(ctx context.Context, c storage.Class, r run) result {
 		}
 	}
 	st, scattered := s.noteRead(r)
-	for off := r.off; off < r.end && res.err == nil; {
-		p := s.plan(c, r, st, off)
-		switch body := s.await(ctx, c, p); {
-		case scattered && p.span == nil && off == r.off && s.preloadFor(ctx, c, r) && s.readCached(r, dst()):
-			res.verified = true
-			return res
-		case body == nil:
-			res.err = s.ranged(ctx, c, l.Key, off, dst()[off-r.off:p.end-r.off])
-		case off == r.off && p.end == r.end:
-			res.data, res.span = body[off-p.span.off:p.end-p.span.off], p.span
-			return res
-		default:
-			copy(dst()[off-r.off:p.end-r.off], body[off-p.span.off:])
-		}
-		s.release(p.span)
-		off = p.end
+	first := s.plan(c, r, st, r.off)
+	if scattered && first.span == nil && s.preloadFor(ctx, c, r) && s.readCached(r, dst()) {
+		res.verified = true
+		return res
+	}
+	if first.end < r.end {
+		res.err = s.readPieces(ctx, c, r, st, first, dst())
+	} else if body := s.await(ctx, c, first); body != nil {
+		res.data, res.span = body[r.off-first.span.off:r.end-first.span.off], first.span
+	} else {
+		s.release(first.span)
+		res.err = s.ranged(ctx, c, r.places[0].Key, r.off, dst())
 	}
 	return res
+}
+
+// readPieces fills dst with a run that has several pieces. It gets them side by side, because each may wait for a GET.
+func (s *Store) readPieces(ctx context.Context, c storage.Class, r run, st *stream, first piece, dst []byte) error {
+	pieces := []piece{first}
+	for end := first.end; end < r.end; end = pieces[len(pieces)-1].end {
+		pieces = append(pieces, s.plan(c, r, st, end))
+	}
+	var reads errgroup.Group
+	next := r.off
+	for _, p := range pieces {
+		off := next
+		next = p.end
+		reads.Go(func() error {
+			defer s.release(p.span)
+			part := dst[off-r.off : p.end-r.off]
+			if body := s.await(ctx, c, p); body != nil {
+				copy(part, body[off-p.span.off:])
+				return nil
+			}
+			return s.ranged(ctx, c, r.places[0].Key, off, part)
+		})
+	}
+	return reads.Wait()
 }
 
 // release ends the use of a span that plan has returned, or of nil.
@@ -77,7 +98,7 @@ func (s *Store) release(sp *span) {
 }
 
 // noteRead credits the allowances for a run and returns its stream, or nil for a run of nodes. scattered reports that
-// the run does not go on from where an earlier one has ended.
+// the run does not go on from where an earlier one has ended, and is no stream's stray read either.
 func (s *Store) noteRead(r run) (st *stream, scattered bool) {
 	s.readMu.Lock()
 	defer s.readMu.Unlock()
@@ -85,7 +106,7 @@ func (s *Store) noteRead(r run) (st *stream, scattered bool) {
 	s.tails.allowance.earn(r.wanted)
 	if first := r.places[0]; first.Kind != storage.Node {
 		st = s.streams.note(first.Location, r.off, r.end-r.off, int64(s.cfg.Gap))
-		return st, st.reads == 1
+		return st, st.reads == 1 && !s.streams.isStreamed(first.Key)
 	}
 	return nil, false
 }
