@@ -5,6 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -135,7 +137,7 @@ func (s *Store) preload(ctx context.Context, l Location) bool {
 	}
 	defer share.Give(held)
 	buf := bufpool.Get(int(l.Size))
-	if s.ranged(ctx, storage.Prefetch, l.Key, 0, *buf) != nil {
+	if s.getWhole(ctx, l.Key, *buf) != nil {
 		bufpool.Put(buf)
 		return false
 	}
@@ -154,6 +156,16 @@ func (s *Store) preload(ctx context.Context, l Location) bool {
 		bufpool.Put(buf)
 	}
 	return true
+}
+
+// getWhole fills dst with a pack. Readers wait for it, so on slow connections several GETs run side by side.
+func (s *Store) getWhole(ctx context.Context, key string, dst []byte) error {
+	var gets errgroup.Group
+	size, reach := int64(len(dst)), s.reach.bytes()
+	for off := int64(0); off < size; off += reach {
+		gets.Go(func() error { return s.ranged(ctx, storage.Prefetch, key, off, dst[off:min(off+reach, size)]) })
+	}
+	return gets.Wait()
 }
 
 // addAll lets a cache write blobs together and without a copy if it can. It reports whether their memory may be reused.

@@ -2,6 +2,7 @@ package pack
 
 import (
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -60,21 +61,34 @@ func TestAnUnusedPreloadedPackMakesRoom(t *testing.T) {
 	}
 }
 
+// readStrays reads the first 20 chunks of a pack over slow connections, and then four chunks that lie far apart.
+func readStrays(t *testing.T, perRead int) (b *pacedBucket, preloaded bool) {
+	writer, stored, x := start(t, Config{}, testHasher)
+	chunks := storeFiles(t, writer, 1, 240, 64<<10)[0].chunks
+	b = &pacedBucket{Bucket: stored, rate: 5e6}
+	s := New(Config{Preload: 1 << 30}, Deps{Bucket: b, Index: x, Hasher: testHasher, Cache: &mapCache{}, Wall: time.Now})
+	for part := range slices.Chunk(chunks[:20], perRead) {
+		fetchAll(t, s, storage.Demand, part)
+	}
+	for _, i := range []int{230, 190, 150, 110} {
+		fetchAll(t, s, storage.ReadAhead, chunks[i:i+1])
+	}
+	time.Sleep(2 * holdTime)
+	return b, s.preloads.unread > 0
+}
+
 func TestAStreamsStrayReadsDoNotPreloadItsPack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		writer, stored, x := start(t, Config{}, testHasher)
-		chunks := storeFiles(t, writer, 1, 240, 64<<10)[0].chunks
-		b := &pacedBucket{Bucket: stored, rate: 5e6}
-		s := New(Config{Preload: 1 << 30}, Deps{Bucket: b, Index: x, Hasher: testHasher, Cache: &mapCache{}, Wall: time.Now})
-		for i := range 20 {
-			fetchAll(t, s, storage.Demand, chunks[i:i+1])
-			if i >= 17 {
-				fetchAll(t, s, storage.ReadAhead, chunks[230-(i-17)*40:][:1])
-			}
+		if _, preloaded := readStrays(t, 1); preloaded {
+			t.Error("the pack was preloaded")
 		}
-		time.Sleep(2 * holdTime)
-		if b.longest > leastReach {
-			t.Errorf("the longest GET has %d bytes", b.longest)
+	})
+}
+
+func TestSlowConnectionsPreloadAPackSideBySide(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		if b, preloaded := readStrays(t, 20); !preloaded || b.longest > leastReach {
+			t.Errorf("the pack was preloaded: %v; the longest GET has %d bytes", preloaded, b.longest)
 		}
 	})
 }
