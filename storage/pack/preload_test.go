@@ -87,7 +87,7 @@ func TestAStreamsStrayReadsDoNotPreloadItsPack(t *testing.T) {
 
 func TestSlowConnectionsPreloadAPackSideBySide(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		if b, preloaded := readStrays(t, 20); !preloaded || b.longest > leastReach {
+		if b, preloaded := readStrays(t, 20); !preloaded || b.longest > leastReach*3/2 {
 			t.Errorf("the pack was preloaded: %v; the longest GET has %d bytes", preloaded, b.longest)
 		}
 	})

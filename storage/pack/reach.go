@@ -10,7 +10,7 @@ const (
 	// getTime is how long a GET that reads ahead should take at most. S3 sends a whole pack in less.
 	getTime = 300 * time.Millisecond
 	// leastReach keeps the number of GETs low on the slowest connections, in bytes.
-	leastReach = 4 << 20
+	leastReach = 2 << 20
 	// timedGet is the size from which a GET's time says something about the rate, in bytes.
 	timedGet = 1 << 20
 )
@@ -40,4 +40,12 @@ func (r *reach) bytes() int64 {
 		return math.MaxUint32 // no pack is larger
 	}
 	return max(leastReach, int64(r.best*getTime.Seconds()))
+}
+
+// endOfGet returns how far a GET from off may read. It goes beyond its reach only for a short remainder of its run.
+func endOfGet(off, runEnd, reach int64) int64 {
+	if runEnd-off < reach*3/2 {
+		return max(runEnd, off+reach)
+	}
+	return off + reach
 }

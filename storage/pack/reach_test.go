@@ -31,7 +31,7 @@ func TestOnlyFastConnectionsReadWholePacks(t *testing.T) {
 	for _, c := range []struct {
 		rate        float64
 		least, most int
-	}{{90e6, 15 << 20, 17 << 20}, {22e6, 5 << 20, 7 << 20}, {5e6, 4 << 20, 4 << 20}} {
+	}{{90e6, 15 << 20, 17 << 20}, {22e6, 5 << 20, 7 << 20}, {5e6, 2 << 20, 3 << 20}} {
 		synctest.Test(t, func(t *testing.T) {
 			writer, stored, x := start(t, Config{}, testHasher)
 			chunks := storeFiles(t, writer, 1, 48, 1<<20)[0].chunks
@@ -51,17 +51,14 @@ func TestOnlyFastConnectionsReadWholePacks(t *testing.T) {
 func TestThePiecesOfARunAreReadSideBySide(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const rate, chunk = 5e6, 1 << 20
-		writer, stored, x := start(t, Config{Target: 24 << 20}, testHasher)
-		chunks := storeFiles(t, writer, 1, 20, chunk)[0].chunks
+		writer, stored, x := start(t, Config{}, testHasher)
+		chunks := storeFiles(t, writer, 1, 15, chunk)[0].chunks
 		s := New(Config{}, Deps{Bucket: &pacedBucket{Bucket: stored, rate: rate}, Index: x, Hasher: testHasher})
-		fetchAll(t, s, storage.ReadAhead, chunks[:1])
-		fetchAll(t, s, storage.ReadAhead, chunks[1:11])
-		go fetchAll(t, s, storage.ReadAhead, chunks[11:12]) // its GET reads three chunks ahead
-		synctest.Wait()
+		fetchAll(t, s, storage.ReadAhead, chunks[:1]) // this times the connection
 		began := time.Now()
-		fetchAll(t, s, storage.ReadAhead, chunks[13:17])
-		if took := time.Since(began); took.Seconds() > 4.5*chunk/rate {
-			t.Errorf("the run took %v, which is longer than one GET", took)
+		fetchAll(t, s, storage.ReadAhead, chunks[4:10])
+		if took := time.Since(began); took.Seconds() > 1.2*leastReach/rate {
+			t.Errorf("the run took %v, which is longer than one short GET", took)
 		}
 		time.Sleep(2 * holdTime)
 	})

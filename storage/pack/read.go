@@ -138,7 +138,7 @@ func (s *Store) plan(c storage.Class, r run, st *stream, off int64) piece {
 		return piece{end: end, span: in}
 	}
 	if reach := s.reach.bytes(); to-from > reach {
-		from, to = off, min(to, max(r.end, off+reach))
+		from, to = off, min(to, endOfGet(off, r.end, reach))
 	}
 	if to <= r.end {
 		return piece{end: to}
