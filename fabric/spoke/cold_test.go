@@ -9,6 +9,7 @@ import (
 
 	"github.com/spokefs/spokefs/e2e/local"
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/hints/plan"
 )
 
 // Each case makes the calls that a front end makes for a file that nobody at its site has read.
@@ -111,4 +112,29 @@ func (s *farSite) reportsOneMiss(size int64) {
 	if job := report.Jobs[0]; job.Hits != 0 || job.Waited == 0 || job.WaitedBytes != size {
 		s.t.Errorf("%d bytes: %d hits, and a wait of %v for %d bytes", size, job.Hits, job.Waited, job.WaitedBytes)
 	}
+}
+
+// DVC and git-annex keep each file in a directory of its own, so a plan looks them up one by one.
+func TestAPlansLookupBringsNoContentAndIsNoWait(t *testing.T) {
+	twoSites(t, fabric.Policy{}, func(t *testing.T, _ *local.Hub, a, b *farSite) {
+		content := make([]byte, 100_000)
+		rand.NewChaCha8([32]byte{}).Read(content)
+		a.mkdir("set")
+		a.sync(a.add("set/opened", string(content[1:])))
+		a.sync(a.add("set/other", string(content)))
+		files, _, err := (&plan.Document{Root: "set", Files: []string{"opened", "other"}}).Resolve(t.Context(), b.fs())
+		b.must(err)
+		f, err := b.fs().Open(t.Context(), files[0].Ino, fabric.OpenRead)
+		b.must(err)
+		b.must(f.Close(t.Context()))
+		time.Sleep(2 * time.Second) // in virtual time
+		report, err := b.PrefetchReport(t.Context())
+		b.must(err)
+		if len(report.Jobs) != 1 || report.Jobs[0].Waited > 0 {
+			t.Errorf("after one open, the jobs are %+v", report.Jobs)
+		}
+		if file, err := b.Explain(t.Context(), files[1].Ino); err != nil || file.Cached > 0 {
+			t.Errorf("the file that nobody has opened: %+v, %v", file, err)
+		}
+	})
 }

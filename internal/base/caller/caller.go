@@ -48,6 +48,12 @@ type ReclaimsKey struct{}
 // Reclaims reports whether a lock must stay even if the caller gives up before it is granted.
 func Reclaims(ctx context.Context) bool { return ctx.Value(ReclaimsKey{}) == true }
 
+// NamesOnlyKey is the context key of a bool: the caller looks up files for a plan, and will not read them itself.
+type NamesOnlyKey struct{}
+
+// NamesOnly reports whether a lookup should leave a file's content to the planner, and is no reader's wait.
+func NamesOnly(ctx context.Context) bool { return ctx.Value(NamesOnlyKey{}) == true }
+
 // JobKey is the context key of the caller's Job. Only FUSE knows it.
 type JobKey struct{}
 

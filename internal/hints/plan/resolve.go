@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/caller"
 	"github.com/spokefs/spokefs/internal/base/randperm"
 	"github.com/spokefs/spokefs/internal/hints/treewalk"
 )
@@ -54,6 +55,7 @@ const (
 // Resolve returns the plan's files in order, as the user of fs sees them. Entries that this user could
 // not read are skipped and reported; it is an error if none remains. With Unplanned, it returns only the root.
 func (d *Document) Resolve(ctx context.Context, fs fabric.FS) ([]File, Result, error) {
+	ctx = context.WithValue(ctx, caller.NamesOnlyKey{}, true)
 	root, err := treewalk.Lookup(ctx, fs, cmp.Or(d.Base, fs.Root()), d.Root)
 	if err == nil && root.Type != fabric.TypeDir {
 		err = fabric.NotDir

@@ -47,7 +47,7 @@ func newBench(t *testing.T, inodes int) *bench {
 // grant delivers the reply to an Acquire of a file.
 func (b *bench) grant(ino fabric.Ino, right rights.Right) {
 	b.seq++
-	q, _ := b.ss.BeginQuestion(b.ss.Ctx, nil, 0)
+	q, _ := b.ss.BeginQuestion(b.ss.Ctx, nil)
 	q.StoreInodes([]rights.Want{{Ino: ino}}, []rights.Grant{{Ino: ino, Right: right, Seq: b.seq, Epoch: 1, Term: 1}},
 		[]namespace.Inode{{Attr: fabric.Attr{Ino: ino, Type: fabric.TypeFile, Nlink: 1, Iver: 1}}}, false)
 }

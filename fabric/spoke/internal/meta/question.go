@@ -18,13 +18,12 @@ type Question struct {
 	overtakes bool // deferred ops
 }
 
-// BeginQuestion returns once the hub has the deferred ops that a question about some inodes must follow. began is when its caller
-// started to wait.
-func (ss *Session) BeginQuestion(ctx context.Context, inos []fabric.Ino, began fabric.Instant) (*Question, error) {
+// BeginQuestion returns once the hub has the deferred ops that a question about some inodes must follow.
+func (ss *Session) BeginQuestion(ctx context.Context, inos []fabric.Ino) (*Question, error) {
 	c := ss.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	q := &Question{ss: ss, lookup: c.names.BeginLookup(began)}
+	q := &Question{ss: ss, lookup: c.names.BeginLookup()}
 	all := c.ops.All()
 	if err := c.awaitOpsLocked(ctx, c.ops.Before(inos...)); err != nil {
 		return nil, err
@@ -87,4 +86,11 @@ func (q *Question) StorePage(l *Listing, grants []rights.Grant, page []namespace
 	defer c.mu.Unlock()
 	ss.acceptLocked(grants...)
 	return c.names.StorePage(ss.state.Session, &l.Listing, grants, page, eof)
+}
+
+// NoteLookupWait leaves the wait for a lookup that has just ended to the open that may follow.
+func (c *Cache) NoteLookupWait(found *namespace.Found, began fabric.Instant) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.names.NoteLookupWait(found, began)
 }

@@ -29,12 +29,11 @@ func (t *Table) Name(dir fabric.Ino, name string) (b Binding, ok bool) {
 
 // Lookup is a lookup that has been sent to the hub.
 type Lookup struct {
-	began   fabric.Instant
 	replies uint64 // Table.replies then; our own changes that were answered since are newer than its reply
 }
 
-// BeginLookup must come before a lookup is sent. began is when its caller started to wait.
-func (t *Table) BeginLookup(began fabric.Instant) Lookup { return Lookup{began, t.replies} }
+// BeginLookup must come before a lookup is sent.
+func (t *Table) BeginLookup() Lookup { return Lookup{t.replies} }
 
 // StoreLookup caches the reply to a lookup, and changes the attributes in found to those that clients see. accepted are those of
 // the grants that the session's rights have accepted.
@@ -53,7 +52,6 @@ func (t *Table) StoreLookup(ss *Session, l Lookup, grants, accepted []rights.Gra
 	links := last.Inode.Nlink
 	if ss == t.sess {
 		t.storePath(l, found)
-		t.noteLookupWait(last, l.began)
 	}
 	torn := last.Inode.Type != fabric.TypeDir && last.Inode.Nlink != links && t.replies != l.replies
 	unpublished := unpublishedIn(grants)
@@ -98,8 +96,8 @@ type OpenWait struct {
 	Bytes        int64 // of the content that came with the reply
 }
 
-// noteLookupWait leaves a lookup's wait for the open that may follow.
-func (t *Table) noteLookupWait(found *namespace.Found, began fabric.Instant) {
+// NoteLookupWait leaves a lookup's wait for the open that may follow.
+func (t *Table) NoteLookupWait(found *namespace.Found, began fabric.Instant) {
 	n := t.inodes[found.Inode.Ino]
 	if n == nil || found.Inode.Type != fabric.TypeFile {
 		return

@@ -114,7 +114,7 @@ func (l *listing) fetch(ctx context.Context) ([]fabric.Entry, error) {
 		var grants []rights.Grant
 		var page []namespace.Dirent
 		var eof bool
-		q, err := ask(ctx, ss, []fabric.Ino{l.Dir}, 0, func() (reply []*fabric.Attr, err error) {
+		q, err := ask(ctx, ss, []fabric.Ino{l.Dir}, func() (reply []*fabric.Attr, err error) {
 			grants, page, eof, err = ss.Hub.List(ctx, l.Dir, l.Pos, n)
 			for i := range page {
 				reply = append(reply, &page[i].Inode.Attr)

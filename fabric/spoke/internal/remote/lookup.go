@@ -7,6 +7,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
+	"github.com/spokefs/spokefs/internal/base/caller"
 )
 
 // Lookup resolves a name from the cache or at the hub. The hub's reply includes the content of a file of up to want bytes.
@@ -53,13 +54,14 @@ func (r Resolver) LookupAtHub(ctx context.Context, dir fabric.Ino, path []string
 			return found, nil
 		}
 	}
-	if cl.Chunks.HasPeers() { // another node may have the content already
+	forReader := !caller.NamesOnly(ctx)
+	if !forReader || cl.Chunks.HasPeers() { // another node may have the content already
 		want = 0
 	}
 	began := cl.Now()
 	return call(ctx, r, func(ctx context.Context, ss *Session) (found []namespace.Found, err error) {
 		var grants []rights.Grant
-		q, err := ask(ctx, ss, []fabric.Ino{dir}, began, func() (reply []*fabric.Attr, err error) {
+		q, err := ask(ctx, ss, []fabric.Ino{dir}, func() (reply []*fabric.Attr, err error) {
 			grants, found, err = ss.Hub.Lookup(ctx, dir, path, want)
 			for i := range found {
 				reply = append(reply, &found[i].Inode.Attr)
@@ -77,6 +79,9 @@ func (r Resolver) LookupAtHub(ctx context.Context, dir fabric.Ino, path []string
 			return nil, fabric.Unavailable
 		}
 		cl.cacheBlobs(found)
+		if forReader {
+			cl.Meta.NoteLookupWait(&found[len(found)-1], began)
+		}
 		return found, nil
 	})
 }

@@ -160,7 +160,7 @@ func (r Resolver) acquireSome(ctx context.Context, wants []rights.Want) ([]names
 	}
 	return call(ctx, r, func(ctx context.Context, ss *Session) (states []namespace.Inode, err error) {
 		var grants []rights.Grant
-		q, err := ask(ctx, ss, inos, 0, func() (_ []*fabric.Attr, err error) {
+		q, err := ask(ctx, ss, inos, func() (_ []*fabric.Attr, err error) {
 			grants, states, err = ss.Hub.Acquire(ctx, wants)
 			return nil, err
 		})
@@ -209,10 +209,8 @@ func call[T any](ctx context.Context, r Resolver, f func(ctx context.Context, ss
 
 // ask puts a question about some inodes to the hub, and hides that the hub lacks some deferred ops. send returns the attributes of
 // other inodes in its reply, and may be called twice.
-func ask(
-	ctx context.Context, ss *Session, inos []fabric.Ino, began fabric.Instant, send func() ([]*fabric.Attr, error),
-) (*meta.Question, error) {
-	q, err := ss.BeginQuestion(ctx, inos, began)
+func ask(ctx context.Context, ss *Session, inos []fabric.Ino, send func() ([]*fabric.Attr, error)) (*meta.Question, error) {
+	q, err := ss.BeginQuestion(ctx, inos)
 	if err != nil {
 		return nil, err
 	}
