@@ -304,7 +304,7 @@ var table = map[string]rule{
 	// Hints: plans, warm-up and pins
 	"internal/hints/treewalk": {imports: []string{"fabric"}},
 	"internal/hints/warmup":   {imports: []string{"cache", "fabric", "fabric/admin", "internal/hints/treewalk", "storage"}},
-	"internal/hints/plan":     {imports: []string{"fabric", "internal/base/randperm", "internal/hints/treewalk"}},
+	"internal/hints/plan":     {imports: []string{"fabric", "internal/base/caller", "internal/base/randperm", "internal/hints/treewalk"}},
 	"internal/hints/ownjobs":  {imports: []string{"fabric", "internal/hints/plan", "internal/hints/treewalk", "prefetch"}},
 	"internal/hints/planfs":   {imports: []string{"fabric", "internal/hints/plan"}},
 

@@ -2,6 +2,7 @@ package spoke_test
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -9,7 +10,7 @@ import (
 
 	"github.com/spokefs/spokefs/e2e/local"
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/hints/plan"
+	"github.com/spokefs/spokefs/internal/base/caller"
 )
 
 // Each case makes the calls that a front end makes for a file that nobody at its site has read.
@@ -122,9 +123,12 @@ func TestAPlansLookupBringsNoContentAndIsNoWait(t *testing.T) {
 		a.mkdir("set")
 		a.sync(a.add("set/opened", string(content[1:])))
 		a.sync(a.add("set/other", string(content)))
-		files, _, err := (&plan.Document{Root: "set", Files: []string{"opened", "other"}}).Resolve(t.Context(), b.fs())
+		forPlan := context.WithValue(t.Context(), caller.NamesOnlyKey{}, true)
+		opened, err := b.fs().Lookup(forPlan, b.ino("set"), "opened")
 		b.must(err)
-		f, err := b.fs().Open(t.Context(), files[0].Ino, fabric.OpenRead)
+		other, err := b.fs().Lookup(forPlan, b.ino("set"), "other")
+		b.must(err)
+		f, err := b.fs().Open(t.Context(), opened.Ino, fabric.OpenRead)
 		b.must(err)
 		b.must(f.Close(t.Context()))
 		time.Sleep(2 * time.Second) // in virtual time
@@ -133,7 +137,7 @@ func TestAPlansLookupBringsNoContentAndIsNoWait(t *testing.T) {
 		if len(report.Jobs) != 1 || report.Jobs[0].Waited > 0 {
 			t.Errorf("after one open, the jobs are %+v", report.Jobs)
 		}
-		if file, err := b.Explain(t.Context(), files[1].Ino); err != nil || file.Cached > 0 {
+		if file, err := b.Explain(t.Context(), other.Ino); err != nil || file.Cached > 0 {
 			t.Errorf("the file that nobody has opened: %+v, %v", file, err)
 		}
 	})

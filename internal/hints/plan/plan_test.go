@@ -14,6 +14,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/memfs"
+	"github.com/spokefs/spokefs/internal/base/caller"
 )
 
 func TestParseRefuses(t *testing.T) {
@@ -198,4 +199,22 @@ func TestResolveListsDirectoriesInParallel(t *testing.T) {
 			t.Errorf("%d files, %v, after %d calls in %v", len(files), err, fs.calls.Load(), time.Since(began))
 		}
 	})
+}
+
+// namesOnlyFS refuses lookups that would bring content.
+type namesOnlyFS struct{ fabric.FS }
+
+func (n namesOnlyFS) Lookup(ctx context.Context, dir fabric.Ino, name string) (fabric.Attr, error) {
+	if !caller.NamesOnly(ctx) {
+		return fabric.Attr{}, fabric.Invalid
+	}
+	return n.FS.Lookup(ctx, dir, name)
+}
+
+func TestResolveAsksOnlyForNames(t *testing.T) {
+	doc := Document{Files: []string{"a/1", "b/2"}}
+	files, _, err := doc.Resolve(t.Context(), namesOnlyFS{newTree(t, doc.Files...).As(fabric.Root())})
+	if err != nil || len(files) != 2 {
+		t.Errorf("got %v, %v", files, err)
+	}
 }
