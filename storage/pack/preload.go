@@ -12,7 +12,7 @@ import (
 )
 
 // A job that shuffles small files reads all of a pack in the end, but with a GET for each file. So after a few scattered
-// reads the Store preloads the pack: it copies all its blobs into the BlobCache with one GET.
+// reads the Store preloads the pack: it copies all its blobs into the BlobCache, with one GET if that is within reach.
 
 const (
 	scatteredToPreload = 4

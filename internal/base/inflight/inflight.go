@@ -46,7 +46,7 @@ type Outcome struct {
 	StoreTime time.Duration
 	// Limited means that the window held back the sender, so that a low rate is the path's doing.
 	Limited bool
-	// WholePack means that the store has taken one request of the largest size for it. The times of those are comparable.
+	// WholePack means that the transfer was one request for a whole pack, so its time can be compared with others.
 	WholePack bool
 	// AmongFew means that too few transfers were in flight to make a queue at the store.
 	AmongFew bool

@@ -2,7 +2,7 @@ package inflight
 
 import "time"
 
-// packTimes tells the time that a store needs for a pack from the time in its queue. A window that counted the queue would
+// packTimes separates the time that a store needs for a pack from the wait in its queue. A window that counted the queue would
 // lengthen it. The zero value has measured nothing.
 type packTimes struct {
 	mean     time.Duration // a moving average, so that one quick or slow request hardly counts
