@@ -22,6 +22,7 @@ import (
 // batch is a pack that is being filled or written.
 type batch struct {
 	Builder
+	lane    *lane         // in which it was opened; nil if it was full from the start
 	full    chan struct{} // closed when nothing more goes in
 	done    chan struct{} // closed after err and refused are set
 	err     error
@@ -30,6 +31,25 @@ type batch struct {
 }
 
 func newBatch() *batch { return &batch{full: make(chan struct{}), done: make(chan struct{})} }
+
+// lane is a series of packs that Puts share. Small Puts have their own lane, because somebody usually waits for them, and a
+// saturated store can take many seconds for the end of a large file.
+type lane struct {
+	open *batch        // accepts blobs; if nil, the next Put opens one
+	lone chan struct{} // held while a partial pack is being written
+}
+
+func newLane() *lane { return &lane{lone: make(chan struct{}, 1)} }
+
+// smallPut is the size up to which a Put takes the lane of the small ones, in bytes.
+const smallPut = 1 << 20
+
+func (s *Store) laneOf(blobs []storage.Blob) *lane {
+	if sizeOf(blobs) <= smallPut {
+		return s.small
+	}
+	return s.large
+}
 
 // Put implements storage.Blobs for the hub itself.
 func (s *Store) Put(ctx context.Context, c storage.Class, blobs []storage.Blob) error {
@@ -55,6 +75,7 @@ func (s *Store) PutFor(ctx context.Context, c storage.Class, owner Owner, blobs 
 	if s.fillsPack(entries, blobs) {
 		return s.putAlone(ctx, c, entries, blobs)
 	}
+	lane := s.laneOf(blobs)
 	var mine []*batch
 	for i := 0; i < len(blobs); {
 		if blobs[i].Kind == storage.Node && len(mine) > 1 {
@@ -65,7 +86,7 @@ func (s *Store) PutFor(ctx context.Context, c storage.Class, owner Owner, blobs 
 			}
 			mine = []*batch{last}
 		}
-		b, err := s.opened(ctx)
+		b, err := s.opened(ctx, lane)
 		if err != nil {
 			return err
 		}
@@ -172,10 +193,10 @@ func (s *Store) freeSlot() {
 	<-s.slots
 }
 
-// opened returns the open pack, or opens one.
-func (s *Store) opened(ctx context.Context) (*batch, error) {
+// opened returns the open pack of a lane, or opens one.
+func (s *Store) opened(ctx context.Context, l *lane) (*batch, error) {
 	s.mu.Lock()
-	b := s.open
+	b := l.open
 	s.mu.Unlock()
 	if b != nil {
 		return b, nil
@@ -185,13 +206,14 @@ func (s *Store) opened(ctx context.Context) (*batch, error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.open != nil { // another Put was faster
+	if l.open != nil { // another Put was faster
 		s.freeSlot()
-		return s.open, nil
+		return l.open, nil
 	}
-	s.open = newBatch()
-	s.queue <- s.open // never blocks: it has room for every slot
-	return s.open, nil
+	l.open = newBatch()
+	l.open.lane = l
+	s.queue <- l.open // never blocks: it has room for every slot
+	return l.open, nil
 }
 
 var errEnded = fmt.Errorf("pack: store is closed: %w", storage.ErrUnavailable)
@@ -201,7 +223,7 @@ var errEnded = fmt.Errorf("pack: store is closed: %w", storage.ErrUnavailable)
 func (s *Store) add(b *batch, entries []Entry, blobs []storage.Blob) (n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.open != b {
+	if b.lane.open != b {
 		return 0
 	}
 	b.reserve(min(sizeOf(blobs), max(s.cfg.Target-b.Size(), 0)), len(blobs))
@@ -209,7 +231,7 @@ func (s *Store) add(b *batch, entries []Entry, blobs []storage.Blob) (n int) {
 		e, data := entries[n], blobs[n].Data
 		if b.Len() > 0 && (b.Len() == s.cfg.MaxEntries || b.children+len(e.Children) > s.cfg.MaxChildren ||
 			b.Size()+len(data) > s.cfg.Target) {
-			s.open = nil
+			b.lane.open = nil
 			close(b.full)
 			return n
 		}

@@ -142,13 +142,12 @@ type Store struct {
 	deps  Deps
 	queue chan *batch   // opened packs, for the writers
 	slots chan struct{} // one per pack not finished
-	lone  chan struct{} // held while a partial pack is being written
 
 	running context.Context // ends with Run
 	end     context.CancelFunc
 
-	mu   sync.Mutex // guards open and what is in it
-	open *batch     // accepts blobs; if nil, the next Put opens one
+	mu           sync.Mutex // guards the lanes' open packs and what is in them
+	small, large *lane
 
 	randMu sync.Mutex // guards deps.Rand, which need not allow overlapping calls
 
@@ -173,7 +172,7 @@ func New(cfg Config, deps Deps) *Store {
 	return &Store{
 		cfg: cfg, deps: deps, shared: &memory.shared, room: packRoom{share: memory.writing, each: memory.writing.Fit(int64(cfg.Target))},
 		queue: make(chan *batch, cfg.Writers+1), slots: make(chan struct{}, cfg.Writers+1),
-		lone: make(chan struct{}, 1), running: running, end: end,
+		small: newLane(), large: newLane(), running: running, end: end,
 		preloads: preloads{maxLoading: cfg.Readers, packs: map[string]*scatteredPack{}},
 	}
 }
@@ -200,31 +199,39 @@ func (s *Store) Run(ctx context.Context) error {
 
 // finish closes a pack when it is time, and writes it.
 func (s *Store) finish(ctx context.Context, b *batch) {
-	linger := time.NewTimer(s.cfg.Linger)
-	select {
-	case <-b.full:
-	case <-linger.C:
-		// Only one partial pack is written at a time, and the next one grows meanwhile. So a single writer waits for
-		// nobody, and many writers share an object however slow they are.
-		select {
-		case s.lone <- struct{}{}:
-			defer func() { <-s.lone }()
-		case <-b.full:
-		case <-ctx.Done():
-		}
-	case <-ctx.Done():
+	if b.lane != nil && s.closeInTime(ctx, b) {
+		defer func() { <-b.lane.lone }()
 	}
-	linger.Stop()
-	s.mu.Lock()
-	if s.open == b {
-		s.open = nil
-	}
-	s.mu.Unlock()
 	if b.err = s.write(ctx, b); b.err != nil && ctx.Err() != nil {
 		b.err = errEnded // whatever error the bucket returned for the cancellation
 	}
 	close(b.done)
 	s.freeSlot()
+}
+
+// closeInTime waits until an open pack is full or has its turn, and closes it. It reports whether the pack holds its lane's lone.
+func (s *Store) closeInTime(ctx context.Context, b *batch) (lone bool) {
+	linger := time.NewTimer(s.cfg.Linger)
+	defer linger.Stop()
+	select {
+	case <-b.full:
+	case <-linger.C:
+		// Only one partial pack of a lane is written at a time, and the next one grows meanwhile. So a single writer waits
+		// for nobody, and many writers share an object however slow they are.
+		select {
+		case b.lane.lone <- struct{}{}:
+			lone = true
+		case <-b.full:
+		case <-ctx.Done():
+		}
+	case <-ctx.Done():
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if b.lane.open == b {
+		b.lane.open = nil
+	}
+	return lone
 }
 
 func (s *Store) write(ctx context.Context, b *batch) error {
