@@ -39,3 +39,10 @@ func (o *Orders) Refetch(file int32) {
 		sched.Refetch(file)
 	}
 }
+
+// Failed makes Next return a file again after the job's next visit, since its fetch has failed.
+func (o *Orders) Failed(file int32) {
+	for _, sched := range o.list {
+		sched.Failed(file)
+	}
+}

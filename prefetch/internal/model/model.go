@@ -56,6 +56,7 @@ const (
 	JumpMiss     // the first miss in a jump of a job that reads at random; Event.Sample is what the jump has read so far
 	RowMiss      // the first miss in a learned row, which is Event.Sample
 	RecordMiss   // a miss in a record, which is Event.Sample and has File as its entry
+	Failed       // a fetch of some of the file's units has failed
 	Listing      // a client has listed the directory that has the subdirectory Event.Ino
 	Listed       // the result of View.List
 	Parsed       // the result of View.Parse

@@ -15,6 +15,7 @@ type Upcoming interface {
 	Next() (follow.Entry, bool)
 	LeadEnd(follow.Entry, follow.Budget) int
 	OnePass(*epoch.Tracker) bool
+	Failed(file int32)
 }
 
 // OrderOrPlan returns the account that is charged with the fetches for an order.
@@ -23,6 +24,12 @@ func OrderOrPlan(planned bool) gate.Model {
 		return Plan
 	}
 	return Order
+}
+
+func (ordered) Observe(v View, e *Event) {
+	if e.What == Failed {
+		v.Upcoming().Failed(e.File.N)
+	}
 }
 
 func (m ordered) Propose(v View, urgent bool) Verdict {

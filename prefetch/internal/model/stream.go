@@ -13,6 +13,8 @@ type stream struct {
 
 func (m *stream) Observe(v View, e *Event) {
 	switch {
+	case e.What == Failed:
+		m.table.Rewind(e.Ino)
 	case e.What != Read:
 	case e.File.Units > 1:
 		m.readAhead(v, e)

@@ -20,6 +20,7 @@ type Schedule struct {
 	tolerance int
 	span      int // over how many positions the visits were spread when the order was found; 0 for a plan
 	next      int // first position not yet offered by Peek
+	failed    int // the first position whose fetch has failed since the last visit, or the length of the order
 	start     int // where the job was first seen, or the first position that Pass has not given up
 	matched   int
 	misses    uint32 // one bit per recent visit that no schedule explained
@@ -36,7 +37,7 @@ func disorder(length int) int { return min(max(length/8, 32), 8192) }
 
 // NewSchedule returns a Schedule at the start of an order. Files are numbered below n.
 func NewSchedule(files []int32, n int) *Schedule {
-	s := &Schedule{files: files, first: slices.Repeat([]int32{absent}, n), tolerance: disorder(len(files))}
+	s := &Schedule{files: files, first: slices.Repeat([]int32{absent}, n), tolerance: disorder(len(files)), failed: len(files)}
 	for pos := len(files) - 1; pos >= 0; pos-- {
 		later := max(-1, s.first[files[pos]])
 		if later >= 0 && s.again == nil {
@@ -131,6 +132,7 @@ func (s *Schedule) Read(pos int) {
 	s.first[s.files[pos]] = s.after(int32(pos))
 	s.matched++
 	s.ahead = cluster{}
+	s.next, s.failed = min(s.next, s.failed), len(s.files)
 	if s.ranks.observe(pos) {
 		s.next = min(s.next, max(0, int(2*s.at-s.front))) // entries that were skipped are wanted after all
 	}
@@ -239,6 +241,14 @@ func (s *Schedule) Advance() { s.next++ }
 func (s *Schedule) Refetch(file int32) {
 	if pos := s.wanted(file); pos >= 0 {
 		s.next = min(s.next, int(pos))
+	}
+}
+
+// Failed makes Peek offer a file again after the job's next visit. A file that cannot be fetched is thus not asked for while
+// the job stands still.
+func (s *Schedule) Failed(file int32) {
+	if pos := s.wanted(file); pos >= 0 {
+		s.failed = min(s.failed, int(pos))
 	}
 }
 

@@ -273,6 +273,15 @@ func (ob *observer) use(s *dataSet, u int32, a *prefetch.Access) {
 	ob.show(s, model.UnitRead, un.file, a)
 }
 
+// failed shows the models the files of a batch that has failed.
+func (ob *observer) failed(b *Batch) {
+	for i, u := range b.units {
+		if u.piece == nil && !u.set.dropped {
+			ob.show(u.set, model.Failed, u.set.units[u.unit].file, &prefetch.Access{Ino: b.Ranges[i].Ino})
+		}
+	}
+}
+
 // announce shows the models an event that concerns no file.
 func (ob *observer) announce(e model.Event) {
 	ob.event = e

@@ -203,5 +203,8 @@ func (p *Planner) Paced() bool { return p.dispatcher.link.Paced(p.now) }
 // Done takes the result of Effects.Fetch.
 func (p *Planner) Done(now fabric.Instant, b *Batch, res Result) {
 	p.now = max(p.now, now)
+	if res.Bytes == nil {
+		p.observer.failed(b)
+	}
 	p.dispatcher.done(b, res)
 }

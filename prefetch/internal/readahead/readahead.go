@@ -105,6 +105,17 @@ func (t *Table) Observe(r Read, latency time.Duration, limit int64) Prediction {
 	return p
 }
 
+// Rewind makes the streams of a file predict their whole windows again at their next reads. After a failed fetch, a reader
+// would otherwise wait for each read up to the end of its window.
+func (t *Table) Rewind(ino fabric.Ino) {
+	b := *t.bucketOf(ino)
+	for i := range b {
+		if s := &b[i]; s.ino == ino {
+			s.ahead, s.order = min(s.ahead, s.next), Order{}
+		}
+	}
+}
+
 func (t *Table) bucketOf(ino fabric.Ino) *bucket {
 	return &t.buckets[uint64(ino)*0x9e3779b97f4a7c15>>58]
 }
