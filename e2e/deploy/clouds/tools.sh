@@ -4,7 +4,7 @@
 #   eval "$(e2e/deploy/clouds/tools.sh)"
 set -euo pipefail
 fake_gcs=v1.56.1
-azurite=3.35.0
+azurite=3.38.0
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/spokefs-tools
 
 d=$cache/fake-gcs-server@$fake_gcs

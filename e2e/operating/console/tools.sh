@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# tools.sh: installs what the console's build and tests use. Node.js 20 or later and npm must be on the PATH.
+# tools.sh: installs what the console's build and tests use. Node.js 26 or later and npm must be on the PATH.
 #
 #   e2e/operating/console/tools.sh        the npm packages and Chromium
 #   e2e/operating/console/tools.sh npm    the npm packages alone
