@@ -13,10 +13,10 @@
 set -euo pipefail
 minio=2025.01.20.14.49.07
 minio_source=v0.0.0-20260212201848-7aac2a2c5b7c
-versitygw=v1.8.0
+versitygw=v1.12.0
 staticcheck=v0.8.2
-actionlint=v1.7.7
-nfpm=v2.48.0
+actionlint=v1.7.12
+nfpm=v2.49.1
 ruff=0.16.9
 mypy=2.3.0
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/spokefs-tools

@@ -25,7 +25,7 @@ jobs:
     timeout-minutes: 180
     # The tests use Debian's packages, and need root for mounts and network namespaces.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       # User-mode Linux keeps its memory in /dev/shm, which Docker otherwise mounts with noexec and 64 MB.
       options: --privileged --init --tmpfs /dev/shm:exec,size=4g
       # FUSE passthrough refuses files on overlayfs, so the tests' directories need a volume.
@@ -40,7 +40,7 @@ jobs:
           fetch-depth: ${{ env.ALL_TESTS == 'true' && '0' || '1' }}
       - uses: actions/setup-node@v4
         with:
-          node-version: 20
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

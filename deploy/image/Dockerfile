@@ -3,7 +3,7 @@
 #   docker build -f deploy/image/Dockerfile -t spokefs:dev .
 #
 # 'make image' builds the same image without Docker, and image_test.go compares the two.
-FROM --platform=$BUILDPLATFORM golang:1.26 AS build
+FROM --platform=$BUILDPLATFORM golang:1.27 AS build
 ARG TARGETARCH
 ARG VERSION=dev
 WORKDIR /src

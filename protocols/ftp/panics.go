@@ -1,29 +1,35 @@
 package ftp
 
 import (
-	"slices"
-
-	ftplog "github.com/fclairamb/go-log"
+	"context"
+	"log/slog"
 
 	"github.com/spokefs/spokefs/internal/base/crash"
 )
 
-// panicWatch is the library's logger. The library recovers from a panic in any command, and tells only its logger.
-type panicWatch struct{ ftplog.Logger }
+// panicWatch handles the library's log. The library recovers from a panic in any command, and only logs a warning.
+type panicWatch struct{}
 
-// Warn implements ftplog.Logger.
-func (panicWatch) Warn(event string, pairs ...any) {
+// Enabled implements slog.Handler.
+func (panicWatch) Enabled(_ context.Context, level slog.Level) bool { return level >= slog.LevelWarn }
+
+// Handle implements slog.Handler.
+func (panicWatch) Handle(_ context.Context, record slog.Record) error {
 	if !crash.Panicking() {
-		return
+		return nil
 	}
-	var cause any = event
-	for pair := range slices.Chunk(pairs, 2) {
-		if len(pair) == 2 && pair[0] == "err" { // another pair may have a password
-			cause = pair[1]
+	var cause any = record.Message
+	for attr := range record.Attrs {
+		if attr.Key == "err" { // another attribute may have a password
+			cause = attr.Value.Any()
 		}
 	}
 	crash.Recovered(cause)
+	return nil
 }
 
-// With implements ftplog.Logger.
-func (w panicWatch) With(...any) ftplog.Logger { return w }
+// WithAttrs implements slog.Handler.
+func (w panicWatch) WithAttrs([]slog.Attr) slog.Handler { return w }
+
+// WithGroup implements slog.Handler.
+func (w panicWatch) WithGroup(string) slog.Handler { return w }

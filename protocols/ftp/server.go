@@ -91,7 +91,7 @@ func Serve(ctx context.Context, l net.Listener, cfg Config) error {
 	defer s.running.Wait()
 	defer cancel()
 	library := ftpserver.NewFtpServer(s)
-	library.Logger = panicWatch{library.Logger}
+	library.Logger = slog.New(panicWatch{})
 	return library.ListenAndServe()
 }
 
@@ -189,10 +189,7 @@ func (s *server) VerifyConnection(cc ftpserver.ClientContext, _ string, secured 
 // AuthUser implements ftpserver.MainDriver. After an error, the library closes the connection.
 func (s *server) AuthUser(cc ftpserver.ClientContext, user, password string) (ftpserver.ClientDriver, error) {
 	c := cc.Extra().(*client)
-	switch {
-	case !cc.HasTLSForControl(): // the library checks this only for USER, which a client can leave out
-		return nil, errors.New("TLS is required")
-	case c.signedIn:
+	if c.signedIn {
 		return nil, errors.New("already signed in")
 	}
 	session, err := s.Logins.WithSecret(c.Context(), "ftp", login.Request{User: user, Secret: password, From: c.RemoteAddr().String()})

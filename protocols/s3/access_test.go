@@ -169,8 +169,8 @@ func TestOnlyContentMayBeLarge(t *testing.T) {
 		"PUT /b/k": false, "PUT /b/k?uploadId=1&partNumber=1": false, "POST /b": false,
 		"POST /b?delete": true, "POST /b/k?uploadId=1": true, "PUT /b/k?tagging": true, "PUT /b": true,
 	} {
-		if got := oversized(parseRequest(request + "|Content-Length: 100000000")); got != want {
-			t.Errorf("%s: oversized is %v", request, got)
+		if got := admit(parseRequest(request+"|Content-Length: 100000000")) == error(errDocumentTooLarge); got != want {
+			t.Errorf("%s: too large is %v", request, got)
 		}
 	}
 }

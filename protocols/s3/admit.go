@@ -3,7 +3,6 @@ package s3
 import (
 	"bytes"
 	"context"
-	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -138,21 +137,6 @@ func notImplemented(what string) s3err.APIError {
 	return err
 }
 
-// maxDocument bounds a request body that is not an object's content, in bytes. The gateway holds such a body in
-// memory; the largest valid one, a completion of 10,000 parts, has about 3 MiB.
-const maxDocument = 8 << 20
-
-// oversized reports whether a request has a body beyond maxDocument that is not an object's content. If such a body
-// declares no length, it is read into the request.
-func oversized(r *fasthttp.Request) bool {
-	if r.Header.ContentLength() != -1 || r.BodyStream() == nil || !hasDocument(r) {
-		return r.Header.ContentLength() > maxDocument && hasDocument(r)
-	}
-	body, err := io.ReadAll(io.LimitReader(r.BodyStream(), maxDocument+1))
-	r.SetBodyRaw(body)
-	return err != nil || len(body) > maxDocument
-}
-
 // hasDocument reports whether a request's body is something other than an object's content.
 func hasDocument(r *fasthttp.Request) bool {
 	query := r.URI().QueryArgs()
@@ -195,10 +179,8 @@ func admit(r *fasthttp.Request) error {
 		return errDenied
 	case hasUndecodedFraming(r):
 		return notImplemented("x-amz-content-sha256:" + string(r.Header.Peek("X-Amz-Content-Sha256")))
-	case oversized(r):
-		return s3err.APIError{
-			Code: "MaxMessageLengthExceeded", Description: "Your request was too big.", HTTPStatusCode: http.StatusBadRequest,
-		}
+	case r.Header.ContentLength() > maxDocument && hasDocument(r):
+		return errDocumentTooLarge
 	}
 	return nil
 }

@@ -143,7 +143,7 @@ func composed(u *upload, in *s3.CompleteMultipartUploadInput, parts []part) (con
 	if len(c.Parts) > maxPartsKept {
 		c.Parts = nil
 	}
-	etag, err := backend.ComputeMultipartETagFromPartETags(named)
+	etag, err := backend.ComputeMultipartETagFromPartETags(u.id, named)
 	if err != nil {
 		return c, 0, err
 	}

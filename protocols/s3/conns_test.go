@@ -2,10 +2,8 @@ package s3
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -77,19 +75,11 @@ func TestSilentConnectionsAreClosed(t *testing.T) {
 
 func TestAChunkedBodyDoesNotSpoilTheNextRequest(t *testing.T) {
 	c := serving(t, Config{})("PUT /b/k?unknown HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n1\r\nx\r\n0\r\n\r\n")
-	if r, err := http.ReadResponse(bufio.NewReader(c), nil); err != nil || !r.Close {
-		t.Errorf("the connection is kept with a body unread: %+v, %v", r, err)
-	}
-}
-
-func TestADocumentWithoutALengthIsLimited(t *testing.T) {
-	c := serving(t, Config{})("POST /b?delete HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n")
-	fmt.Fprintf(c, "%x\r\n%s", 2*maxDocument, make([]byte, maxDocument+1))
 	r, err := http.ReadResponse(bufio.NewReader(c), nil)
-	if err != nil {
-		t.Fatal(err)
+	if err != nil || r.StatusCode != http.StatusNotImplemented {
+		t.Fatalf("%+v, %v", r, err)
 	}
-	if body, _ := io.ReadAll(r.Body); !bytes.Contains(body, []byte("MaxMessageLengthExceeded")) || !r.Close {
-		t.Errorf("%+v: %s", r, body)
-	}
+	io.Copy(io.Discard, r.Body)
+	io.WriteString(c, healthRequest)
+	expectOK(t, c)
 }

@@ -14,7 +14,6 @@ import (
 
 	"github.com/gofiber/fiber/v3"
 	"github.com/valyala/fasthttp"
-	"github.com/versity/versitygw/auth"
 	"github.com/versity/versitygw/s3api/middlewares"
 	"github.com/versity/versitygw/s3api/utils"
 	"github.com/versity/versitygw/s3err"
@@ -29,7 +28,7 @@ const maxFormFields = 64 << 10
 // upload serves a form upload.
 func (f *front) upload(c routed) error {
 	return f.respond(c, f.gateway.POSTObject, func(fiber.Ctx) error {
-		fields, file, err := readForm(c.Request())
+		fields, file, err := readForm(c)
 		if err != nil {
 			return err
 		}
@@ -39,33 +38,23 @@ func (f *front) upload(c routed) error {
 		if err := checkForm(fields); err != nil {
 			return err
 		}
-		content, err := newFormFile(file, c.bucket, fields)
-		if err != nil {
-			return err
-		}
 		c.Locals(requestedACLKey{}, cmp.Or(fields["acl"], fields["x-amz-acl"]))
-		// The gateway needs the size only to refuse content for a directory.
-		_, empty := content.r.Peek(1)
-		result := middlewares.PostObjectResult{Fields: fields, FileRdr: content}
-		if empty == nil {
-			result.ContentLength = 1
-		}
-		utils.ContextKeyObjectPostResult.Set(c, result)
-		utils.ContextKeyPublicBucket.Set(c, true) // keeps the gateway from checking the form's policy against that size
+		content := &formFile{r: bufio.NewReader(file)}
+		// The gateway checks the fields and the file's size against the form's policy.
+		utils.ContextKeyObjectPostResult.Set(c, middlewares.PostObjectResult{
+			Fields: fields, FileRdr: content, ProposedSize: content.sizeBound(c.Request().Header.ContentLength()),
+		})
 		return nil
 	}, middlewares.ParseAcl(f.store))
 }
 
 // readForm reads a form up to its file. The fields' names are in lower case.
-func readForm(r *fasthttp.Request) (fields map[string]string, file io.Reader, err error) {
-	kind, params, err := mime.ParseMediaType(string(r.Header.ContentType()))
+func readForm(c fiber.Ctx) (fields map[string]string, file io.Reader, err error) {
+	kind, params, err := mime.ParseMediaType(c.Get("Content-Type"))
 	if err != nil || kind != fiber.MIMEMultipartForm {
 		return nil, nil, s3err.GetPreconditionFailedErr(s3err.ConditionPostBucket)
 	}
-	body := &io.LimitedReader{R: r.BodyStream(), N: maxFormFields}
-	if body.R == nil {
-		body.R = bytes.NewReader(r.Body())
-	}
+	body := &io.LimitedReader{R: requestBody(c), N: maxFormFields}
 	form, fields := multipart.NewReader(body, params["boundary"]), map[string]string{}
 	for {
 		part, err := form.NextRawPart()
@@ -130,7 +119,8 @@ func (f *front) authenticateFormV4(c routed, fields map[string]string) error {
 	c.request = new(fasthttp.Request)
 	c.request.SetBodyStream(&body, body.Len())
 	utils.ContextKeyAuthenticated.Delete(c) // only the form's own signature counts
-	if err := middlewares.AuthorizePostObject(f.root, f.iam, f.region)(sizedForm{c, body.Len()}); err != nil {
+	utils.ContextKeyBodyStream.Delete(c)    // otherwise the gateway would read the real form, and not the copy
+	if err := middlewares.AuthorizePostObject(f.store, f.root, f.iam, f.region)(sizedForm{c, body.Len()}); err != nil {
 		return err
 	}
 	if !utils.ContextKeyAuthenticated.IsSet(c) {
@@ -164,47 +154,32 @@ func checkForm(fields map[string]string) error {
 	return nil
 }
 
-// formFile is the content of a form upload. Reading it fails if its size is outside what the form's policy allows.
+// formFile is the content of a form upload.
 type formFile struct {
-	r      *bufio.Reader
-	policy *auth.POSTPolicy
-	form   auth.PostPolicyEvalInput
-	// checked is the size at which the policy was last evaluated.
-	checked int64
+	r    *bufio.Reader
+	read int64
 }
 
-// newFormFile checks a form against its policy.
-func newFormFile(file io.Reader, bucket string, fields map[string]string) (*formFile, error) {
-	p, err := auth.ParsePOSTPolicyBase64(fields["policy"])
-	if err != nil {
-		return nil, err
+// sizeBound returns a size that the file does not exceed. It is 0 only for an empty file, which a directory's key requires.
+func (f *formFile) sizeBound(requestLength int) int64 {
+	if _, err := f.r.Peek(1); err == io.EOF {
+		return 0
 	}
-	f := &formFile{r: bufio.NewReader(file), policy: p, form: auth.PostPolicyEvalInput{Bucket: bucket, Key: fields["key"], Fields: fields}}
-	return f, f.check(false)
-}
-
-// check evaluates the policy for the size so far. A size that is too small hides the conditions after it, so the
-// check at the end is the one that counts.
-func (f *formFile) check(atEnd bool) error {
-	f.checked = f.form.ContentLength
-	if f.checked > maxPut {
-		return s3err.GetEntityTooLargeErr(f.checked, maxPut)
+	if requestLength < 0 {
+		return maxPut + 1
 	}
-	err := f.policy.Evaluate(f.form)
-	if e, ok := errors.AsType[s3err.S3Error](err); ok && !atEnd && e.BaseError().Code == "EntityTooSmall" {
-		return nil
-	}
-	return err
+	return int64(requestLength)
 }
 
 // Read implements io.Reader.
 func (f *formFile) Read(p []byte) (int, error) {
 	n, err := f.r.Read(p)
-	if f.form.ContentLength += int64(n); err == io.EOF || f.form.ContentLength-f.checked >= copyBuf {
-		err = cmp.Or(f.check(err == io.EOF), err)
-	}
+	f.read += int64(n)
 	return n, err
 }
 
-// Length returns how many bytes have been read.
-func (f *formFile) Length() int64 { return f.form.ContentLength }
+// Length implements utils.MpFileReader. It returns how many bytes have been read.
+func (f *formFile) Length() int64 { return f.read }
+
+// BufferedSize implements utils.MpFileReader. The size is not known before the file's end has been read.
+func (f *formFile) BufferedSize() (int64, bool) { return 0, false }

@@ -166,15 +166,7 @@ func (f *front) serveRoute(c routed, r resource, x route) error {
 			c.Response().Header.SetContentType(fiber.MIMEApplicationJSON)
 		}
 		return out, err
-	}, f.authenticate, verifyDocument, middlewares.ParseAcl(f.store))
-}
-
-// verifyDocument checks the checksums of a request's body. That of a GET is never read: the caller may be anonymous.
-func verifyDocument(c fiber.Ctx) error {
-	if c.Method() == http.MethodGet {
-		return nil
-	}
-	return middlewares.VerifyChecksums(false, false, false)(c)
+	}, f.authenticate, readDocument, middlewares.ParseAcl(f.store))
 }
 
 // respond runs steps and then a controller, as a route of the gateway does.
@@ -264,8 +256,8 @@ func passBody(c fiber.Ctx, r resource) error {
 		return s3err.GetAPIError(s3err.ErrMissingContentLength)
 	case size > maxPut:
 		return s3err.GetEntityTooLargeErr(size, maxPut)
-	case request.BodyStream() != nil:
-		utils.ContextKeyBodyReader.Set(c, request.BodyStream())
+	default:
+		utils.ContextKeyBodyReader.Set(c, requestBody(c))
 	}
 	return nil
 }

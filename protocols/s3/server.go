@@ -228,7 +228,7 @@ func (s *Server) newGateway() (*s3api.S3ApiServer, *fasthttp.Server, error) {
 	gateway, err := s3api.New(s.store, root, s.cfg.Region, s.iam, nil, nil, nil, nil,
 		s3api.WithConcurrencyLimiter(fasthttp.DefaultConcurrency, s.cfg.MaxRequests), s3api.WithMpMaxParts(maxParts),
 		s3api.WithAdminServer(), s3api.WithQuiet(), s3api.WithKeepAlive(), s3api.WithHealth("/spokefs-health"),
-		s3api.WithMiddleware("/", crashOnPanic(measure(s.cfg.Meter, auditRefusals(s.store.portals, finishChunked(f.handle))))))
+		s3api.WithMiddleware("/", crashOnPanic(measure(s.cfg.Meter, auditRefusals(s.store.portals, f.handle)))))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -240,8 +240,6 @@ func (s *Server) newGateway() (*s3api.S3ApiServer, *fasthttp.Server, error) {
 	keepAccounts(app)
 	app.Handler() // builds the routes
 	server := app.Server()
-	// Otherwise the HTTP server reads a whole form, into temporary files, before anyone has checked its signature.
-	server.DisablePreParseMultipartForm = true
 	if s.cfg.Domain != "" {
 		server.Handler = withVirtualHosts(s.cfg.Domain, server.Handler)
 	}
@@ -251,7 +249,7 @@ func (s *Server) newGateway() (*s3api.S3ApiServer, *fasthttp.Server, error) {
 // appOf returns the gateway's web application, which versitygw keeps in an unexported field.
 //
 // Its API hands the application only to handlers, and serves only on listeners that it opens itself, without timeouts. But the
-// limits on connections, and the refusal to parse forms, must be set before the first request. A test pins the field.
+// limits on connections must be set before the first request. A test pins the field.
 func appOf(gateway *s3api.S3ApiServer) (*fiber.App, error) {
 	field := reflect.ValueOf(gateway).Elem().FieldByName("app")
 	if !field.IsValid() || field.Type() != reflect.TypeFor[*fiber.App]() {

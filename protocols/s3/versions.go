@@ -275,7 +275,7 @@ func (s *store) ListObjectVersions(ctx context.Context, in *s3.ListObjectVersion
 		case "":
 			out.CommonPrefixes = append(out.CommonPrefixes, types.CommonPrefix{Prefix: e.encodePtr(&x.key)})
 		case deletedVersion: // when the key was deleted is not known, so it has the time of its last version
-			out.DeleteMarkers = append(out.DeleteMarkers, types.DeleteMarkerEntry{
+			out.DeleteMarkers = append(out.DeleteMarkers, s3response.DeleteMarkerEntry{
 				Key: e.encodePtr(&x.key), VersionId: &x.id, IsLatest: new(true), LastModified: new(s3Time(x.attr.Mtime)), Owner: v.owner(),
 			})
 		default:

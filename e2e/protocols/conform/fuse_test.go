@@ -126,7 +126,7 @@ var programs = []struct{ name, needs, script string }{
 	{"sqlite", "sqlite3", `sqlite3 db "pragma journal_mode=wal; create table t(a,b); with recursive c(x) as (select 1 union all select x+1 from c where x<2000) insert into t select x, hex(randomblob(20)) from c;" >/dev/null &&
 		test "$(sqlite3 db 'select count(*), count(distinct b) from t')" = "2000|2000" && test "$(sqlite3 db 'pragma integrity_check')" = ok`},
 	{"rsync", "rsync", `mkdir a && for i in $(seq 100); do head -c $((i*331)) /dev/urandom >a/f$i; done && rsync -a a/ b/ && diff -r a b && rsync -a -n -i a/ b/ >again && { test ! -s again || { cat again; false; }; }`},
-	{"go build", "go", `export GOCACHE=$HOME/gocache GOFLAGS=-mod=mod GOTOOLCHAIN=local; mkdir m && cd m && printf 'module m\n\ngo 1.26\n' >go.mod &&
+	{"go build", "go", `export GOCACHE=$HOME/gocache GOFLAGS=-mod=mod GOTOOLCHAIN=local; mkdir m && cd m && printf 'module m\n\ngo 1.27\n' >go.mod &&
 		printf 'package main\n\nfunc main() { println("hello") }\n' >main.go && go build -o m . && test "$(./m 2>&1)" = hello`},
 	{"fio", "fio", `fio --name=v --filename=f --size=8m --rw=randwrite --bsrange=1k-64k --ioengine=psync --verify=crc32c --end_fsync=1 >/dev/null && fio --name=v --filename=f --size=8m --rw=randwrite --bsrange=1k-64k --ioengine=psync --verify=crc32c --verify_only >/dev/null`},
 	{"shell", "bash", `for i in $(seq 300); do echo $i >>log; done && test "$(wc -l <log)" = 300 && mkdir -p d/e && echo x >d/e/f && mv d/e d/g && cat d/g/f && cp -a d h && rm -r d && test "$(cat h/g/f)" = x &&

@@ -88,7 +88,7 @@ func TestLimitsOfRequests(t *testing.T) {
 
 	plain := dialRaw(t, w.west, "ftp")
 	fmt.Fprintf(plain, "PASS %s\r\n", password)
-	contains(t, untilClosed(t, plain), "530", "TLS is required")
+	contains(t, untilClosed(t, plain), "421", "TLS is required")
 }
 
 func TestFailedSignInsAreLimited(t *testing.T) {
