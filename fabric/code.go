@@ -104,8 +104,7 @@ func CodeOf(err error) Code {
 	if err == nil {
 		return OK
 	}
-	var c Code
-	if errors.As(err, &c) {
+	if c, ok := errors.AsType[Code](err); ok {
 		return c
 	}
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {

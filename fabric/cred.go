@@ -1,5 +1,7 @@
 package fabric
 
+import "slices"
+
 import "time"
 
 // Watcher identifies a registered Observer. 0 means none.
@@ -49,12 +51,7 @@ func (c *Cred) In(gid uint32) bool {
 	if c.GID == gid {
 		return true
 	}
-	for _, g := range c.Groups {
-		if g == gid {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(c.Groups, gid)
 }
 
 // May returns the part of want that the mode bits of a give the caller. Root may do everything except execute a file

@@ -20,8 +20,8 @@ func (p Position) Before(q Position) bool {
 func (j *Journal) End() Position {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	for i := len(j.segments) - 1; i >= 0; i-- {
-		if s := j.segments[i]; s.size > 0 {
+	for _, s := range slices.Backward(j.segments) {
+		if s.size > 0 {
 			return Position{s.number, s.size}
 		}
 	}

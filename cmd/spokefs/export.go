@@ -26,7 +26,7 @@ type exportArgs struct {
 
 func (c *exportArgs) request(from portalPath) admin.ExportRequest {
 	return admin.ExportRequest{
-		Namespace: from.portal, ExportSpec: admin.ExportSpec{Path: from.path, Target: c.To, Snapshot: c.Snapshot, Verify: c.Verify},
+		Namespace: from.portal, Path: from.path, Target: c.To, Snapshot: c.Snapshot, Verify: c.Verify,
 	}
 }
 

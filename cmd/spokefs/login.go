@@ -49,7 +49,7 @@ func (c *loginCmd) Run(ctx context.Context) error {
 		return err
 	}
 	h, name := &hubContext{}, c.Name
-	for _, text := range strings.Split(strings.Join(c.URLs, ","), ",") {
+	for text := range strings.SplitSeq(strings.Join(c.URLs, ","), ",") {
 		u, err := api.ParseURL(text)
 		if err != nil {
 			return err

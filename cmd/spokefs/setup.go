@@ -174,7 +174,7 @@ func (c *hubInit) Run(ctx context.Context) error {
 		notef("keep a copy of %s away from this machine: without it, nothing in the bucket can be read", file)
 	}
 	createNamespace := func() error {
-		return (&namespaceCreate{target: target{Socket: r.Data}, Name: c.Namespace}).Run(ctx)
+		return (&namespaceCreate{Socket: r.Data, Name: c.Namespace}).Run(ctx)
 	}
 	return c.start(ctx, r, createNamespace, c.nextSteps(r))
 }

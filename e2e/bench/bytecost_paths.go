@@ -27,7 +27,7 @@ func (b *bench) withRelease(ctx context.Context, binary string, use func(*releas
 	if err != nil {
 		return err
 	}
-	r := &release{transfers: transfers{bench: b}, sets: map[string]*trainbench.Dataset{}, isBaseline: binary != b.cfg.Binary}
+	r := &release{bench: b, sets: map[string]*trainbench.Dataset{}, isBaseline: binary != b.cfg.Binary}
 	if r.store, err = b.startMinIO(ctx, os.Getenv("SPOKEFS_MINIO"), dir); err != nil {
 		return err
 	}

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/hanwen/go-fuse/v2/fs"
-	"github.com/hanwen/go-fuse/v2/fuse"
 )
 
 // block is the unit in which writes are torn, in bytes.
@@ -62,7 +61,7 @@ func (d *Disk) mount() error {
 	keep := time.Hour // nothing changes but through this mount
 	_, err := fs.Mount(d.dir, &node{disk: d, inode: d.root}, &fs.Options{
 		EntryTimeout: &keep, AttrTimeout: &keep,
-		MountOptions: fuse.MountOptions{Name: "crashfs", DirectMountStrict: true, DisableXAttrs: true, MaxWrite: 1 << 20},
+		Name: "crashfs", DirectMountStrict: true, DisableXAttrs: true, MaxWrite: 1 << 20,
 	})
 	return err
 }

@@ -8,7 +8,7 @@ import (
 )
 
 func TestUsageOfAPack(t *testing.T) {
-	o := &Outlook{Rules: Rules{Orphan: 24, Thin: 0.5, Backup: 52}, Now: 100, NextCollection: 110, Retention: 48}
+	o := &Outlook{Orphan: 24, Thin: 0.5, Backup: 52, Now: 100, NextCollection: 110, Retention: 48}
 	using := func(bytes int64) Use { return Use{Live: 1, LiveBytes: bytes - Use{Live: 1}.copied()} }
 	for name, c := range map[string]struct {
 		condemned fabric.Time

@@ -65,9 +65,9 @@ func (in *inbox) answerHeartbeat(rpc raft.RPC, currentTerm uint64) {
 	default:
 	}
 	rpc.Respond(&raft.AppendEntriesResponse{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax},
-		Term:      max(currentTerm, req.Term),
-		Success:   req.Term >= currentTerm,
+		ProtocolVersion: raft.ProtocolVersionMax,
+		Term:            max(currentTerm, req.Term),
+		Success:         req.Term >= currentTerm,
 	}, nil)
 }
 

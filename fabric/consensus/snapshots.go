@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/hashicorp/raft"
@@ -131,10 +132,8 @@ func (s *snapshots) mend() error {
 	if err != nil {
 		return err
 	}
-	for _, name := range names {
-		if name == newest.Checkpoint {
-			return s.prune()
-		}
+	if slices.Contains(names, newest.Checkpoint) {
+		return s.prune()
 	}
 	// The current state is at least as new, and a receiver skips the entries that it already has.
 	return s.machine.Checkpoint(newest.Checkpoint)

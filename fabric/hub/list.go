@@ -134,7 +134,7 @@ func (s *Session) vouchForPage(v kv.View, page []namespace.Dirent, a *pageAnswer
 		}
 		hasNews := g.Right != 0 || g.Report != nil
 		if !current || g.Held {
-			page[i].Inode = namespace.Inode{Attr: fabric.Attr{Ino: ino}}
+			page[i].Inode = namespace.Inode{Ino: ino}
 		} else if hasNews && !seen[ino] { // hard links share one grant
 			seen[ino] = true
 			grants = append(grants, g)

@@ -75,7 +75,7 @@ func (s *Session) setLockWaits(ino fabric.Ino, locks []fabric.Lock) error {
 		}
 		delete(want, l)
 		s.lockWaits++
-		queue = append(queue, &lockWait{GrantedLock: namespace.GrantedLock{Lock: l, Session: s.id}})
+		queue = append(queue, &lockWait{Lock: l, Session: s.id})
 	}
 	n.setLockQueueLocked(ino, queue)
 	return err

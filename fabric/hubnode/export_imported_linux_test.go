@@ -59,7 +59,7 @@ func TestAnExportKeepsTheObjectsOfImportedFiles(t *testing.T) {
 			t.Parallel()
 			ctx, store := t.Context(), &archive{}
 			x := &exporting{testNode: startSingle(t), t: t}
-			x.request = admin.ExportRequest{Namespace: "main", ExportSpec: admin.ExportSpec{Path: "/results", Target: "s3://b/out"}}
+			x.request = admin.ExportRequest{Namespace: "main", Path: "/results", Target: "s3://b/out"}
 			x.stop()
 			x.adjust = func(d *Deps) {
 				d.OpenSource = func(context.Context, config.Source) (storage.Source, error) { return store, nil }

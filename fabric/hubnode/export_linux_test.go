@@ -32,7 +32,7 @@ func startExporting(t *testing.T, speaks fabric.Versions) *exporting {
 	base := filepath.Dir(x.cfg.Hub.Data)
 	x.cfg.Hub.Exports = []config.Export{{To: base, Labels: []string{"country=de"}}}
 	x.cfg.Hub.Speaks = speaks
-	x.request = admin.ExportRequest{Namespace: "main", ExportSpec: admin.ExportSpec{Target: base + "/out", Every: new(time.Hour)}}
+	x.request = admin.ExportRequest{Namespace: "main", Target: base + "/out", Every: new(time.Hour)}
 	x.start(t)
 	return x
 }

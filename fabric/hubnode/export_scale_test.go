@@ -86,7 +86,7 @@ func TestExportOfManyFiles(t *testing.T) {
 	for _, sent := range []int{files, 0} {
 		began := cpuTime()
 		to.requests.Store(0)
-		job, err := h.admin().StartExport(ctx, admin.ExportRequest{Namespace: "main", ExportSpec: admin.ExportSpec{Target: "s3://to"}})
+		job, err := h.admin().StartExport(ctx, admin.ExportRequest{Namespace: "main", Target: "s3://to"})
 		must(t, err)
 		eventually(t, "the export ends", func() bool {
 			all, err := h.admin().Exports(ctx, "main")

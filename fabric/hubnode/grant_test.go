@@ -48,7 +48,7 @@ func TestGrantChangesUnderARunningSpoke(t *testing.T) {
 	mkdir(fabric.OK)
 
 	must(t, h.SetKey(t.Context(), system.Key{Access: "key", Secret: "a secret"}))
-	h.grant(t, system.Grant{Limits: namespace.Limits{UIDs: namespace.IDs{{First: 5, Last: 5}}}, Protocols: []string{"nfs"}})
+	h.grant(t, system.Grant{UIDs: namespace.IDs{{First: 5, Last: 5}}, Protocols: []string{"nfs"}})
 	h.tokenOf(t, "west", 1, system.Grant{Namespace: "main"}) // lifts nothing
 	mkdir(fabric.Denied)
 	eventually(t, "the portal is for NFS alone", func() bool {

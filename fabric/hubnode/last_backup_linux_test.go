@@ -58,7 +58,7 @@ func TestLostChangesCanBeExportedOnceTheOldHubReturns(t *testing.T) {
 			if first, second := comeBack(), comeBack(); !slices.Equal(first, second) {
 				t.Errorf("a second start has changed the backups from %v to %v", first, second)
 			}
-			request := admin.ExportRequest{Namespace: "main", ExportSpec: admin.ExportSpec{Target: filepath.Join(t.TempDir(), "rescue")}}
+			request := admin.ExportRequest{Namespace: "main", Target: filepath.Join(t.TempDir(), "rescue")}
 			_, err := ExportBackup(ctx, *east.cfg.Hub, "", request, thisMachine, func(admin.Export) {})
 			must(t, err)
 			if got, err := os.ReadFile(filepath.Join(request.Target, "lost")); !bytes.Equal(got, noise(1, 100_000)) {

@@ -70,7 +70,7 @@ func TestAPortalStaysWithItsSnapshot(t *testing.T) {
 	}
 
 	total := func(portal string) admin.Total {
-		totals, err := h.Totals(ctx, admin.TotalsRequest{Subtree: admin.Subtree{Portal: portal, Path: "/"}})
+		totals, err := h.Totals(ctx, admin.TotalsRequest{Portal: portal, Path: "/"})
 		must(t, err)
 		return totals[0]
 	}

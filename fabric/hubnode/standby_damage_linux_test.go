@@ -222,7 +222,7 @@ func TestAStandbysBucketCanBeExported(t *testing.T) {
 	east.stop()
 	west.cfg.Hub.Domain = "forgotten"
 	for _, name := range []string{"", standbyCopy} {
-		r := admin.ExportRequest{Namespace: "main", ExportSpec: admin.ExportSpec{Target: filepath.Join(t.TempDir(), "out")}}
+		r := admin.ExportRequest{Namespace: "main", Target: filepath.Join(t.TempDir(), "out")}
 		must(t, second(ExportBackup(t.Context(), *west.cfg.Hub, name, r, thisMachine, func(admin.Export) {})))
 		if got, err := os.ReadFile(filepath.Join(r.Target, "file")); !bytes.Equal(got, noise(1, 100_000)) {
 			t.Errorf("the exported file has %d bytes: %v", len(got), err)

@@ -254,7 +254,7 @@ func validDomain(s string) bool {
 	if len(s) > 200 {
 		return false
 	}
-	for _, label := range strings.Split(s, ".") {
+	for label := range strings.SplitSeq(s, ".") {
 		if !validName(label) || label != strings.ToLower(label) || strings.Contains(label, "_") ||
 			label[0] == '-' || label[len(label)-1] == '-' {
 			return false

@@ -57,7 +57,7 @@ type piece struct {
 
 func (f *front) start(root storage.Ref, size int64) {
 	if size > 0 {
-		f.stack = append(f.stack, piece{Item: Item{Len: size, Ref: root}, node: !root.IsZero(), level: -1})
+		f.stack = append(f.stack, piece{Len: size, Ref: root, node: !root.IsZero(), level: -1})
 	}
 }
 

@@ -61,13 +61,13 @@ type LocalView struct{ v kv.Mem }
 // Add adds an inode. next is the cookie of a directory's next entry.
 func (sc *LocalView) Add(a *fabric.Attr, next fabric.Cookie) {
 	m := machine{v: &sc.v}
-	m.put(&node{Inode: Inode{Attr: *a}, next: next})
+	m.put(&node{Attr: *a, next: next})
 }
 
 // Bind adds an entry, whose inode must be added too.
 func (sc *LocalView) Bind(dir fabric.Ino, name string, ino fabric.Ino) {
 	m := machine{v: &sc.v}
-	m.bind(&node{Inode: Inode{Attr: fabric.Attr{Ino: dir}}}, name, ino)
+	m.bind(&node{Ino: dir}, name, ino)
 }
 
 // Predict returns the result that a deferred op will have at the hub, and consumes the view. The op must not move a

@@ -34,7 +34,7 @@ func TestDrainableDoesNotReadAllOfALargeNamespace(t *testing.T) {
 		v.Set(dentryKey(dir, name), binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(ino)), 0))
 	}
 	for _, ino := range []fabric.Ino{1001, 1002, 1003, 1004} {
-		n := &node{Inode: Inode{Attr: fabric.Attr{Ino: ino, Type: fabric.TypeFile, Nlink: 1, Size: 1}}}
+		n := &node{Ino: ino, Type: fabric.TypeFile, Nlink: 1, Size: 1}
 		n.Content = Content{Size: 1, Inline: []byte("x")}
 		save(v, inoKey(keyInode, ino), func(w *writer) { w.node(n) })
 		v.Set(inoKey(keyInline, ino), n.Content.Inline)

@@ -120,5 +120,5 @@ func mergeAttributes(last, now *sourceState, local []Xattr) SourceEntry {
 			xattrs = append(xattrs, x)
 		}
 	}
-	return SourceEntry{ObjectMetadata: ObjectMetadata{Attr: set}, Xattrs: xattrs}
+	return SourceEntry{Attr: set, Xattrs: xattrs}
 }

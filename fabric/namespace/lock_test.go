@@ -17,7 +17,7 @@ func TestLocksAreBytes(t *testing.T) {
 	for step := range 20_000 {
 		from := rng.IntN(bytes)
 		h := GrantedLock{Session: fabric.SessionID{byte(rng.IntN(owners))}, Token: uint64(step + 1),
-			Lock: fabric.Lock{Kind: fabric.LockPosix, Exclusive: rng.IntN(2) == 0, Start: uint64(from), End: uint64(from + rng.IntN(bytes-from))}}
+			Kind: fabric.LockPosix, Exclusive: rng.IntN(2) == 0, Start: uint64(from), End: uint64(from + rng.IntN(bytes-from))}
 		mode, me := 1, int(h.Session[0])
 		if h.Exclusive {
 			mode = 2

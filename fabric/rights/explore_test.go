@@ -372,8 +372,8 @@ func (f *footprint) visit(v reflect.Value) {
 			f.visit(v.Elem())
 		}
 	case reflect.Struct:
-		for i := range v.NumField() {
-			f.visit(v.Field(i))
+		for _, field := range v.Fields() {
+			f.visit(field)
 		}
 	case reflect.Slice, reflect.Array, reflect.String:
 		f.add(uint64(v.Len()))

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -111,12 +112,7 @@ func (s *script) run(t *testing.T, line string) string {
 		}
 	}
 	flagged := func(f string) bool {
-		for _, p := range pos {
-			if p == f {
-				return true
-			}
-		}
-		return false
+		return slices.Contains(pos, f)
 	}
 	who := ""
 	if len(pos) > 0 {

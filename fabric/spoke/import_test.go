@@ -25,7 +25,7 @@ var uploaded = time.Unix(1_700_000_000, 0)
 
 // newImported puts objects, given as key and body in turn, into the source.
 func newImported(t *testing.T, objects ...string) *imported {
-	w := &imported{site: site{t: t}, hub: local.NewHub(t), spec: namespace.ImportSpec{Bucket: "b", Prefix: "in/", UID: 7}}
+	w := &imported{t: t, hub: local.NewHub(t), spec: namespace.ImportSpec{Bucket: "b", Prefix: "in/", UID: 7}}
 	w.site = w.join("first")
 	w.upload(objects...)
 	return w

@@ -34,7 +34,7 @@ func (t *Site) Set(name string, s *Spoke, dir string, policy fabric.Policy) {
 	if s.access.Load().readOnly || p.snapshot != nil {
 		p.policy.ReadOnly = true
 	}
-	for _, seg := range strings.Split(path.Clean(dir), "/") {
+	for seg := range strings.SplitSeq(path.Clean(dir), "/") {
 		if seg != "" {
 			p.path = append(p.path, seg)
 		}

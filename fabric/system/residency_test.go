@@ -126,7 +126,7 @@ func TestResidencyGolden(t *testing.T) {
 		{Hold: new(westAt("n1"))},
 		{Hold: new(westAt("n2"))},
 		{SetRule: ruleOf("de", "fr")},
-		{Report: &PurgeReport{Place: westAt("n1"), Barred: 5, Remains: Remains{Files: 2, Bytes: 100, Problem: "disk"}}},
+		{Report: &PurgeReport{Place: westAt("n1"), Barred: 5, Files: 2, Bytes: 100, Problem: "disk"}},
 		{Discard: new(westAt(""))},
 		{Report: &PurgeReport{Place: westAt("n1"), Barred: 5, Discarded: 2}},
 		{WriteOff: new(westAt("n2"))},

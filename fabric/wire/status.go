@@ -60,8 +60,7 @@ func toStatus(err error, blobs bool) error {
 	if blobs && !errors.As(err, &code) {
 		p.Storage = storageNumber(err)
 	}
-	var other *Elsewhere
-	if errors.As(err, &other) {
+	if other, ok := errors.AsType[*Elsewhere](err); ok {
 		p.Hub = other.Hub
 	}
 	text := err.Error()

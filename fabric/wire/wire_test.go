@@ -53,7 +53,7 @@ func TestConnect(t *testing.T) {
 }
 
 func testInode(ino fabric.Ino) namespace.Inode {
-	return namespace.Inode{Attr: fabric.Attr{Ino: ino, Type: fabric.TypeFile, Mode: 0o644, Size: 3, Used: 3, Nlink: 1, Mtime: -5, Iver: 8},
+	return namespace.Inode{Ino: ino, Type: fabric.TypeFile, Mode: 0o644, Size: 3, Used: 3, Nlink: 1, Mtime: -5, Iver: 8,
 		Content: namespace.Content{Size: 3, Used: 3, Inline: []byte("abc")}, Xattrs: []namespace.Xattr{{Name: "user.x", Value: []byte{0, 1}}}}
 }
 

@@ -40,7 +40,7 @@ func (s *farStore) Describe(_ context.Context, key string) (plain.Object, error)
 		return plain.Object{}, storage.ErrNotExist
 	}
 	h := stored.(plain.Header)
-	return plain.Object{SourceObject: storage.SourceObject{Key: key, ETag: "1", Size: h.Size}, Metadata: h.Metadata}, nil
+	return plain.Object{Key: key, ETag: "1", Size: h.Size, Metadata: h.Metadata}, nil
 }
 
 func (s *farStore) Put(_ context.Context, h plain.Header, _ []byte) error {

@@ -7,7 +7,7 @@ import (
 )
 
 func TestJoinWritesEncrypt(t *testing.T) {
-	o := SpokeOptions{Layout: Layout{Data: "/data"}, NFS: "127.0.0.1:2049", Encrypt: true}
+	o := SpokeOptions{Data: "/data", NFS: "127.0.0.1:2049", Encrypt: true}
 	cfg, err := config.Parse("test", []byte(o.text(nil)))
 	if err != nil || cfg.Spoke.Encrypt == nil || !*cfg.Spoke.Encrypt {
 		t.Errorf("%v in\n%s", err, o.text(nil))

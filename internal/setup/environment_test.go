@@ -57,7 +57,7 @@ func TestTheBucketIsCheckedWithWhatTheServiceGets(t *testing.T) {
 	t.Setenv("HTTPS_PROXY", proxy)
 	t.Setenv("AWS_CA_BUNDLE", dir+"/home/company.pem")
 	t.Setenv("AWS_PROFILE", "sso")
-	r := &Result{Layout: Layout{Role: Hub, Config: dir + "/etc/hub.toml"}}
+	r := &Result{Role: Hub, Config: dir + "/etc/hub.toml"}
 	saved, err := r.saveEnvironment()
 	if err != nil {
 		t.Fatal(err)

@@ -12,7 +12,7 @@ import (
 )
 
 func newGenerator() *generator {
-	return &generator{Trace: Trace{Lead: 300 * ms, Unread: map[string]int64{}}, rand: rand.New(rand.NewPCG(testSeed, 4))}
+	return &generator{Lead: 300 * ms, Unread: map[string]int64{}, rand: rand.New(rand.NewPCG(testSeed, 4))}
 }
 
 // shuffledEpochs returns three epochs of five seconds each.

@@ -131,7 +131,7 @@ func TestHitRatiosMatchTheory(t *testing.T) {
 
 // subsets is a job that reads a random 30 % of a data set, and then another 30 % of which half is the same.
 func subsets() (trace *Trace, total int64) {
-	g := &generator{Trace: Trace{Lead: 300 * ms, Unread: map[string]int64{}}, rand: rand.New(rand.NewPCG(testSeed, 2))}
+	g := &generator{Lead: 300 * ms, Unread: map[string]int64{}, rand: rand.New(rand.NewPCG(testSeed, 2))}
 	files := g.shuffle(g.files("set", "jpg", 4000, 40, fixed(110_000)))
 	for _, f := range files {
 		g.Unread[f.name], total = f.size, total+f.size
@@ -163,7 +163,7 @@ func TestModesBoundTheBytes(t *testing.T) {
 }
 
 func TestCrawlerLeavesAJobItsWorkingSet(t *testing.T) {
-	g := &generator{Trace: Trace{Lead: 300 * ms}, rand: rand.New(rand.NewPCG(testSeed, 3))}
+	g := &generator{Lead: 300 * ms, rand: rand.New(rand.NewPCG(testSeed, 3))}
 	files := g.files("set", "jpg", 1000, 10, fixed(110_000))
 	var end time.Duration
 	for range 6 {

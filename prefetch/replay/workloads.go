@@ -31,7 +31,7 @@ func Generate(name string, seed uint64, scale float64) (*Trace, error) {
 	if !(scale >= 0.01 && scale <= 4) {
 		return nil, fmt.Errorf("scale must be between 0.01 and 4, got %v", scale)
 	}
-	g := &generator{Trace: Trace{Name: name, Lead: 300 * ms}, rand: rand.New(rand.NewPCG(seed, 1)), seed: seed, scale: scale}
+	g := &generator{Name: name, Lead: 300 * ms, rand: rand.New(rand.NewPCG(seed, 1)), seed: seed, scale: scale}
 	generate := map[string]func(){
 		"npz3d": g.npz3d, "tfrecord": g.tfrecord, "cosmo": g.cosmo, "images": g.images, "imagestorch": g.images,
 		"shards": g.shards, "parquet": g.parquet, "safetensors": g.safetensors, "ckpteval": g.ckpteval,

@@ -85,7 +85,7 @@ func (cs *callers) groupsOf(c fuse.Caller) []uint32 {
 		return g.list
 	}
 	g = groups{at: now}
-	for _, s := range bytes.Fields(statusOfThread(c.Pid).field("Groups")) {
+	for s := range bytes.FieldsSeq(statusOfThread(c.Pid).field("Groups")) {
 		if n, err := strconv.ParseUint(string(s), 10, 32); err == nil {
 			g.list = append(g.list, uint32(n))
 		}

@@ -54,7 +54,7 @@ func (f *files) reader(ctx context.Context, h *fuse.InHeader, fh uint64) (o *ope
 		if err != nil {
 			return nil, nil, err
 		}
-		opened := &readingFile{openFile: openFile{file: file}}
+		opened := &readingFile{file: file}
 		if r = set.join(key, opened); r != opened {
 			file.Close(ctx)
 		}

@@ -138,8 +138,8 @@ func TestFtruncateIsAChangeOfItsCaller(t *testing.T) {
 	portal := &lastCaller{Portal: f.portal}
 	f.portal = portal
 	for mode, want := range map[uint32]uint32{0o666: 7, 0o444: 0} {
-		f.SetAttr(nil, &fuse.SetAttrIn{SetAttrInCommon: fuse.SetAttrInCommon{InHeader: h, Valid: fuse.FATTR_MODE, Mode: mode}}, &fuse.AttrOut{})
-		in := fuse.SetAttrIn{SetAttrInCommon: fuse.SetAttrInCommon{InHeader: h, Valid: fuse.FATTR_SIZE | fuse.FATTR_FH, Fh: fh}}
+		f.SetAttr(nil, &fuse.SetAttrIn{InHeader: h, Valid: fuse.FATTR_MODE, Mode: mode}, &fuse.AttrOut{})
+		in := fuse.SetAttrIn{InHeader: h, Valid: fuse.FATTR_SIZE | fuse.FATTR_FH, Fh: fh}
 		in.Caller.Uid = 7
 		if st := f.SetAttr(nil, &in, &fuse.AttrOut{}); st != fuse.OK || portal.who.UID != want || portal.who.Commit != fabric.CommitSync {
 			t.Errorf("mode %o: %v as %+v, want user %d of a mount", mode, st, portal.who, want)

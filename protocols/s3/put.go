@@ -175,8 +175,7 @@ func fill(ctx context.Context, f fabric.File, r io.Reader, want sum) (int64, con
 			break
 		}
 		if err != nil {
-			var mine s3err.S3Error
-			if errors.As(err, &mine) {
+			if _, ok := errors.AsType[s3err.S3Error](err); ok {
 				return size, content{}, err
 			}
 			return size, content{}, s3err.GetAPIError(s3err.ErrIncompleteBody)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -152,10 +153,8 @@ func TestRequestsThatAreOvertaken(t *testing.T) {
 	overwrite := func(c *client) error { return c.put("d/k", newer) }
 	remove := func(c *client) error { return c.remove("d/k") }
 	oneOf := func(got string, want ...string) error {
-		for _, w := range want {
-			if got == w {
-				return nil
-			}
+		if slices.Contains(want, got) {
+			return nil
 		}
 		return fmt.Errorf("got %s", got)
 	}

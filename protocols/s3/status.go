@@ -66,8 +66,7 @@ func failed(ctx context.Context, err error) error {
 	if request, ok := ctx.(*fasthttp.RequestCtx); ok {
 		failureHeaders.Lock()
 		defer failureHeaders.Unlock()
-		var id fabric.OpID
-		if errors.As(err, &id) {
+		if id, ok := errors.AsType[fabric.OpID](err); ok {
 			request.Response.Header.Set(opHeader, string(id))
 		}
 		if fabric.CodeOf(err) == fabric.Unavailable {
@@ -79,8 +78,7 @@ func failed(ctx context.Context, err error) error {
 
 // toS3 converts an error of the FS to an S3 error. An S3 error is returned unchanged.
 func toS3(err error) error {
-	var mine s3err.S3Error
-	if errors.As(err, &mine) {
+	if _, ok := errors.AsType[s3err.S3Error](err); ok {
 		return err
 	}
 	if fabric.CodeOf(err) == fabric.Stale {

@@ -157,7 +157,7 @@ type histories struct {
 // snapshots share is named after the oldest, so that its ID stays when new snapshots are taken.
 func (h *histories) add(p page, id string, limit int) {
 	for _, prefix := range p.prefixes {
-		h.byKey[prefix] = []version{{item: item{key: prefix}}}
+		h.byKey[prefix] = []version{{key: prefix}}
 	}
 	for _, o := range p.objects {
 		all := h.byKey[o.key]

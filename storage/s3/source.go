@@ -64,8 +64,7 @@ func (s Source) Get(ctx context.Context, key, etag string, off int64, p []byte) 
 		Range: aws.String("bytes=" + span), RequestPayer: s.payer(),
 	}
 	got, err := read(ctx, s.b, func(o ...option) (*s3.GetObjectOutput, error) { return s.b.client.GetObject(ctx, in, o...) })
-	var refusal *awshttp.ResponseError
-	if errors.As(err, &refusal) {
+	if refusal, ok := errors.AsType[*awshttp.ResponseError](err); ok {
 		switch refusal.HTTPStatusCode() {
 		case http.StatusNotFound, http.StatusPreconditionFailed, http.StatusRequestedRangeNotSatisfiable:
 			return failed(storage.ErrChanged)

@@ -81,7 +81,7 @@ func TestDirectoryTotalsAndCachedShares(t *testing.T) {
 		for i := 0; i < files; i += 2 { // a pattern that evenly spaced samples could get wrong
 			noError(t, west.socket.Read(ctx, "data", fmt.Sprintf("/set/many/%03d", i), new(bytes.Buffer)))
 		}
-		got(west.socket.Warm(ctx, admin.WarmRequest{Subtree: admin.Subtree{Portal: "data", Path: "/set/one"}, Pin: true})).must(t)
+		got(west.socket.Warm(ctx, admin.WarmRequest{Portal: "data", Path: "/set/one", Pin: true})).must(t)
 		harness.Eventually(t, "the shares", func() error {
 			cached, err := c.Cached(ctx, "data", "/set")
 			if err != nil || len(cached.Sites) != 3 || cached.Samples != admin.SampleSize {

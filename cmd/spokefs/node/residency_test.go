@@ -44,7 +44,7 @@ func TestResidencyThroughTheAPI(t *testing.T) {
 	root, owner := f.client(f.user("root", "admin", ""), f.hubs[0]), f.client(f.user("owner", "admin:aaa", ""), f.hubs[2])
 	for _, portal := range []string{"aaa", "bbb"} {
 		noError(t, west.socket.Write(ctx, portal, "/file", strings.NewReader("text")))
-		_, err := west.socket.Warm(ctx, admin.WarmRequest{Subtree: admin.Subtree{Portal: portal, Path: "/file"}, Pin: true})
+		_, err := west.socket.Warm(ctx, admin.WarmRequest{Portal: portal, Path: "/file", Pin: true})
 		noError(t, err)
 	}
 	if _, err := owner.PutLabels(ctx, "west", api.Labels{Country: "de"}, false); !errors.Is(err, fabric.Denied) {
@@ -106,7 +106,7 @@ func TestResidencyOfAnAttachedHub(t *testing.T) {
 	noError(t, west.spoke.AwaitHubs(ctx))
 	for _, portal := range []string{"data", "eu-data"} {
 		noError(t, west.socket.Write(ctx, portal, "/file", strings.NewReader(strings.Repeat(portal, 10_000))))
-		got(west.socket.Warm(ctx, admin.WarmRequest{Subtree: admin.Subtree{Portal: portal, Path: "/file"}, Pin: true})).must(t)
+		got(west.socket.Warm(ctx, admin.WarmRequest{Portal: portal, Path: "/file", Pin: true})).must(t)
 	}
 	data := west.cfg.Spoke.Data
 	if owner := got(os.ReadFile(filepath.Join(data, "hubs/eu/namespaces/data/journal/OWNER"))).must(t); !bytes.HasPrefix(owner, []byte("SKFSENC")) {

@@ -41,7 +41,7 @@ func (f *testFabric) client(token string, nodes ...*fabricNode) *api.Client {
 }
 
 func roles(text string) (all system.Roles) {
-	for _, item := range strings.Fields(text) {
+	for item := range strings.FieldsSeq(text) {
 		role, namespace, _ := strings.Cut(item, ":")
 		all = append(all, system.RoleBinding{Role: system.Role(role), Namespace: namespace})
 	}
@@ -246,7 +246,7 @@ func TestRoles(t *testing.T) {
 	f.spoke("east", "bbb")
 	for _, n := range []*fabricNode{hub, west} {
 		for _, portal := range []string{"aaa", "bbb"} {
-			_, err := n.socket.Warm(ctx, admin.WarmRequest{Subtree: admin.Subtree{Portal: portal, Path: "/"}})
+			_, err := n.socket.Warm(ctx, admin.WarmRequest{Portal: portal, Path: "/"})
 			noError(t, err)
 		}
 	}

@@ -79,7 +79,7 @@ func (n names) fields() map[string]any {
 		"grant": map[string]any{"namespace": n.namespace}, "password": "a long enough password", "ttl_ns": time.Hour, "bytes": 1 << 20, "mode": "700",
 		"secret": "a long enough secret", "secret_access_key": "a long enough secret", "force": true, "accept_loss": true, "source": "s3://none",
 	}
-	for _, name := range strings.Fields("tenant namespace portal spoke path name user group access snapshot") {
+	for name := range strings.FieldsSeq("tenant namespace portal spoke path name user group access snapshot") {
 		all[name] = n.of(name)
 	}
 	return all
@@ -202,7 +202,7 @@ func newBoundary(t *testing.T) *boundary {
 	}
 	for _, n := range []*fabricNode{hub, b.west} {
 		for _, portal := range []string{hiddenName, ownName} { // the jobs 1 and 2
-			got(n.socket.Warm(ctx, admin.WarmRequest{Subtree: admin.Subtree{Portal: portal, Path: "/"}, Pin: true})).must(t)
+			got(n.socket.Warm(ctx, admin.WarmRequest{Portal: portal, Path: "/", Pin: true})).must(t)
 			noError(t, n.socket.Read(ctx, portal, "/"+portal, &strings.Builder{}))
 		}
 		harness.Eventually(t, "the pins are complete", func() error {

@@ -166,7 +166,7 @@ func TestATenantPinsOnlyWithinItsShare(t *testing.T) {
 		want         string
 	}{{"large", "/a", 2 << 20, admin.WarmDone}, {"small", "/a", 500 << 10, admin.WarmDone}, {"small", "/b", 500 << 10, admin.WarmFailed}} {
 		noError(t, hub.Write(ctx, pin.portal, pin.path, io.LimitReader(rand.Reader, pin.bytes)))
-		id := got(hub.Warm(ctx, admin.WarmRequest{Subtree: admin.Subtree{Portal: pin.portal, Path: pin.path}, Pin: true})).must(t).ID
+		id := got(hub.Warm(ctx, admin.WarmRequest{Portal: pin.portal, Path: pin.path, Pin: true})).must(t).ID
 		harness.Eventually(t, fmt.Sprintf("%+v", pin), func() error {
 			jobs, err := hub.WarmJobs(ctx)
 			if !slices.ContainsFunc(jobs, func(j admin.WarmJob) bool { return j.ID == id && j.State == pin.want }) {

@@ -143,7 +143,7 @@ func jobsPinOnlyWhatTheirUsersMayRead(c *cluster) {
 	for path, want := range map[string]fabric.Code{
 		"mixed/closed/a": fabric.Denied, "mixed/closed/none": fabric.Denied, "mixed/link/a": fabric.NotDir, "mixed/link": fabric.Invalid,
 	} {
-		r := admin.WarmRequest{Subtree: admin.Subtree{Portal: "main", Path: path}, Holder: &admin.Holder{Name: "test", UID: alice, GID: alice}}
+		r := admin.WarmRequest{Portal: "main", Path: path, Holder: &admin.Holder{Name: "test", UID: alice, GID: alice}}
 		if _, err := c.spoke.Admin.Warm(c.Context(), r); fabric.CodeOf(err) != want {
 			c.Errorf("%s: got %v, want %v", path, err, want)
 		}

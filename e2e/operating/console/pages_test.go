@@ -168,7 +168,7 @@ func (f *testFabric) viewer(t *testing.T) {
 	// Each list has a row, beside which an admin would get buttons.
 	must(t, hub.TakeSnapshot(ctx, admin.Snapshot{Namespace: "main", Name: "kept", Path: "/"}))
 	must(t, hub.SetQuota(ctx, admin.Quota{Namespace: "main", Path: "/train", Bytes: 10 << 20}))
-	_, err := f.spokes["oregon"].Admin.Warm(ctx, admin.WarmRequest{Subtree: admin.Subtree{Portal: "main", Path: "/models"}, Pin: true})
+	_, err := f.spokes["oregon"].Admin.Warm(ctx, admin.WarmRequest{Portal: "main", Path: "/models", Pin: true})
 	must(t, err)
 	browse(t, f.url, "viewer", nil)
 }

@@ -164,7 +164,7 @@ func (w world) expectTraces(n *harness.Node, when, want string) {
 	w.t.Helper()
 	got := strings.Fields(w.traces(n))
 	var required []string
-	for _, kind := range strings.Fields(want) {
+	for kind := range strings.FieldsSeq(want) {
 		if optional := strings.Trim(kind, "[]"); optional != kind {
 			got = slices.DeleteFunc(got, func(k string) bool { return k == optional })
 		} else {

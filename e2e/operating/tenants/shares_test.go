@@ -171,7 +171,7 @@ func BenchmarkShares(b *testing.B) {
 // pin pins a file, and reports whether there was room for it.
 func (c *contest) pin(l *workload, file int) bool {
 	ctx := c.t.Context()
-	job, err := c.spoke.Admin.Warm(ctx, admin.WarmRequest{Subtree: admin.Subtree{Portal: l.name, Path: fmt.Sprint("/", file)}, Pin: true})
+	job, err := c.spoke.Admin.Warm(ctx, admin.WarmRequest{Portal: l.name, Path: fmt.Sprint("/", file), Pin: true})
 	must(c.t, err)
 	harness.Eventually(c.t, "the pin ends", func() error {
 		all, err := c.spoke.Admin.WarmJobs(ctx)

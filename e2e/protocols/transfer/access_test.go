@@ -54,7 +54,7 @@ func testNoEscape(t *testing.T, w *world) {
 		if got, err := c.Get("jail/named"); string(got) != "jail/inside" {
 			t.Errorf("%s: a link within the portal: %q, %v", protocol, got, err)
 		}
-		for _, path := range strings.Fields(`main/outer/secret jail/../secret jail/../main/outer/secret jail/up/secret jail/relative
+		for path := range strings.FieldsSeq(`main/outer/secret jail/../secret jail/../main/outer/secret jail/up/secret jail/relative
 			jail/absolute jail/host jail/round jail/.spokefs/secret jail/state/secret jail/loop`) {
 			if got, err := c.Get(path); err == nil {
 				t.Errorf("%s reads %s: %q", protocol, path, got)
@@ -75,7 +75,7 @@ func testNoEscape(t *testing.T, w *world) {
 		}
 	}
 	carol := webAs(t, w.hub, "carol")
-	for _, path := range strings.Fields("jail/../secret jail/%2e%2e/secret jail/sub%2f..%2f..%2fsecret jail/inside%00 jail/.snapshot/../../secret") {
+	for path := range strings.FieldsSeq("jail/../secret jail/%2e%2e/secret jail/sub%2f..%2f..%2fsecret jail/inside%00 jail/.snapshot/../../secret") {
 		carol.expect(400, "GET files/"+path)
 		carol.expect(400, "PUT files/"+path+"?parents x")
 		carol.expect(400, "PROPFIND /dav/"+path, "Depth", "0")

@@ -26,7 +26,7 @@ func Write(root namespace.Inode, list List, limit int, out [Sections]io.Writer) 
 	for s := range w.tables {
 		w.tables[s].out = out[s]
 	}
-	if err := w.addEntry(0, &Entry{Dirent: namespace.Dirent{Inode: root}, Dir: root.Parent}); err != nil {
+	if err := w.addEntry(0, &Entry{Inode: root, Dir: root.Parent}); err != nil {
 		return nil, err
 	}
 	for i := 0; i < len(w.dirs); i++ { // which grows meanwhile

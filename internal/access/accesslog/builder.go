@@ -56,7 +56,7 @@ type builder struct {
 }
 
 func newBuilder(run uint64, emit func([]byte, bool) bool) *builder {
-	return &builder{header: header{Run: run}, emit: emit, seed: maphash.MakeSeed(), repeats: map[uint64]int64{}}
+	return &builder{Run: run, emit: emit, seed: maphash.MakeSeed(), repeats: map[uint64]int64{}}
 }
 
 func (b *builder) add(e *event) {

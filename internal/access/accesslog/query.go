@@ -107,7 +107,7 @@ func (r *reading) confirmFilters(e *admin.AccessEntry) {
 
 func beginReading(ctx context.Context, stores []*Store, q admin.AccessQuery, now time.Time) (*reading, error) {
 	q.Path = path.Join("/", q.Path)
-	r := &reading{filter: filter{AccessQuery: q}, misspelling: findMisspelling(stores, q)}
+	r := &reading{AccessQuery: q, misspelling: findMisspelling(stores, q)}
 	if q.Path != "/" {
 		var err error
 		if r.trails, err = findTrails(ctx, stores, q, now); err != nil {

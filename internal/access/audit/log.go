@@ -125,7 +125,7 @@ func (l *Log) rotateLocked(class Class, now time.Time) (*activeSegment, error) {
 	if err := l.pruneLocked(dir); err != nil {
 		return nil, err
 	}
-	s := &activeSegment{segment: segment{Name: fmt.Sprintf("%s-%s.jsonl", class, newID(now))}}
+	s := &activeSegment{Name: fmt.Sprintf("%s-%s.jsonl", class, newID(now))}
 	if s.file, err = dir.Open(s.Name, disk.CreateNew); err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -133,13 +134,9 @@ func (t *tree) apply(e edits) {
 	for _, p := range e.remove {
 		gone[p] = true
 	}
-	for old, name := range e.rename {
-		moved[old] = name
-	}
+	maps.Copy(moved, e.rename)
 	written := map[string][]byte{}
-	for p, data := range e.write {
-		written[p] = data
-	}
+	maps.Copy(written, e.write)
 	var files []file
 	for _, f := range t.files {
 		if gone[f.path] {

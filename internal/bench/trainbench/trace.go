@@ -55,7 +55,7 @@ func ParseTrace(r io.Reader) (*Trace, error) {
 			break
 		}
 		line, err := in.ReadString('\n')
-		for _, field := range strings.Fields(line[1:]) {
+		for field := range strings.FieldsSeq(line[1:]) {
 			if value, ok := strings.CutPrefix(field, "lead="); ok && err == nil {
 				t.Lead, err = parseSeconds(value)
 			}

@@ -219,5 +219,5 @@ func (g *Gateway) Client(caller Caller, node string) *admin.Client {
 // OnBehalfOf returns a client for a further step of the call that ctx belongs to. The call's own rule must cover that step,
 // which is audited and forwarded, but not authorized again.
 func (g *Gateway) OnBehalfOf(ctx context.Context) *admin.Client {
-	return g.Client(Caller{Identity: admin.Identity{User: Origin(ctx).User}, From: "a step of another call", local: true}, "")
+	return g.Client(Caller{User: Origin(ctx).User, From: "a step of another call", local: true}, "")
 }

@@ -116,7 +116,7 @@ func sendError(w http.ResponseWriter, err error) {
 func (g *Gateway) Socket() http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		user, process, _ := strings.Cut(r.RemoteAddr, ", ")
-		g.serve(w, notice.ToResponse(w, r), Caller{Identity: admin.Identity{User: "local:" + user}, From: process, local: true})
+		g.serve(w, notice.ToResponse(w, r), Caller{User: "local:" + user, From: process, local: true})
 	})
 }
 

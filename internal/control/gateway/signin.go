@@ -113,7 +113,7 @@ func (g *Gateway) SignInWithPassword(ctx context.Context, from, user, password s
 	if !g.deps.Hub.HasUser(user) {
 		user = "" // it may be a password that was typed in the wrong place
 	}
-	return g.openSession(ctx, Caller{Identity: admin.Identity{User: user}, From: from}, "password", nil, ttl, err)
+	return g.openSession(ctx, Caller{User: user, From: from}, "password", nil, ttl, err)
 }
 
 // SignInWithOIDC opens a session for the name and the groups that verify returns. verify returns Denied for a bad token.
@@ -162,7 +162,7 @@ func (g *Gateway) SignInWithLink(
 		}
 		// The first user raises the cluster version, so it is created only when somebody wants it.
 		first := admin.User{Name: admin.FirstAdmin, Roles: system.Roles{{Role: system.Admin}}}
-		return g.Client(Caller{Identity: admin.Identity{User: "local:sign-in-link"}, From: from, local: true}, "").SetUser(ctx, first)
+		return g.Client(Caller{User: "local:sign-in-link", From: from, local: true}, "").SetUser(ctx, first)
 	})
 	return g.openSession(ctx, caller, "link", nil, ttl, err)
 }

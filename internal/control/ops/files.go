@@ -208,7 +208,7 @@ func entries(r *request, _ none) (page api.Page[api.Entry], err error) {
 }
 
 func addTotals(r *request, files []admin.File, items []api.Entry) error {
-	request := admin.TotalsRequest{Subtree: admin.Subtree{Portal: r.Portal()}}
+	request := admin.TotalsRequest{Portal: r.Portal()}
 	var places []int
 	for i, f := range files {
 		if f.Attr.Type == fabric.TypeDir {

@@ -17,7 +17,7 @@ func TestSelect(t *testing.T) {
 	store := memfs.New(0o755, nil)
 	whole := store.Show("whole", fabric.RootIno, fabric.Policy{})
 	dirs := map[string]fabric.Ino{".": fabric.RootIno}
-	for _, name := range strings.Fields("ours ours/planned ours/shared ours/foreign ours/plain ours/plain/cat " +
+	for name := range strings.FieldsSeq("ours ours/planned ours/shared ours/foreign ours/plain ours/plain/cat " +
 		"ours/mixed ours/mixed/private ours/private ours/private/open theirs") {
 		spec := fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o755}
 		if path.Base(name) == "private" {

@@ -110,7 +110,7 @@ func (s *Sampler) resolve(ctx context.Context, fs fabric.FS, root fabric.Ino, ou
 	}
 	for _, i := range randperm.Shard(randperm.Perm(uint32(s.Seed+s.Epoch), s.N), max(1, s.Replicas), s.Rank) {
 		f := &files[i]
-		t := target{File: File{Ino: f.Ino, Parent: f.Parent, Size: f.Size}}
+		t := target{Ino: f.Ino, Parent: f.Parent, Size: f.Size}
 		if !f.Readable {
 			t.problem = denied
 		}
@@ -240,7 +240,7 @@ func (r resolver) fill(ctx context.Context, dir fabric.Ino, a *fabric.Attr, t *t
 		return nil
 	}
 	readable, err := r.access.Readable(ctx, a)
-	if *t = (target{File: File{Ino: a.Ino, Parent: dir, Size: a.Size}}); !readable {
+	if *t = (target{Ino: a.Ino, Parent: dir, Size: a.Size}); !readable {
 		t.problem = denied
 	}
 	return err

@@ -180,7 +180,7 @@ func TestRangesGolden(t *testing.T) {
 	var places []Place
 	for i, p := range []Place{
 		{Pack: "b", Off: 26}, {Pack: "b", Off: 16}, {Pack: "b", Off: 37}, {Pack: "a", Off: 47}, {Pack: "b", Off: 16},
-		{Pack: "a", Off: 57, Blob: Blob{Len: 4<<20 - 10}},
+		{Pack: "a", Off: 57, Len: 4<<20 - 10},
 	} {
 		p.Blob = Blob{Index: i, Kind: storage.Chunk, Form: storage.Raw, Len: p.Len + 10}
 		places = append(places, p)

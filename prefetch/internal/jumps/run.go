@@ -52,7 +52,7 @@ func (all *Runs) Extend(a *prefetch.Access, now fabric.Instant, page int64) (r *
 	if a.Op == prefetch.Wait {
 		return nil, false
 	}
-	*oldest = Run{Range: extent.Range{Ino: a.Ino, Off: a.Off, Len: a.Len}, process: a.Process, last: now}
+	*oldest = Run{Ino: a.Ino, Off: a.Off, Len: a.Len, process: a.Process, last: now}
 	return oldest, true
 }
 

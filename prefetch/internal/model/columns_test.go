@@ -101,7 +101,7 @@ func TestOnlyWaitsOfAScanCountForTheRestOfSmallTables(t *testing.T) {
 }
 
 func TestCountingRowsGetsOnlyTheIndexesOfTheNextFiles(t *testing.T) {
-	b, listed := newBench(Format, 20, 1), Event{What: Listed, Access: prefetch.Access{Ino: 1}, Complete: true}
+	b, listed := newBench(Format, 20, 1), Event{What: Listed, Ino: 1, Complete: true}
 	for n := range int32(20) {
 		listed.Entries = append(listed.Entries, walk.Entry{Name: fmt.Sprintf("%02d.parquet", n), Ino: inoOf(n), Size: unitSize})
 	}

@@ -73,7 +73,7 @@ func (b *bench) File(n int32) File {
 }
 
 func (b *bench) Unit(u int32) Unit {
-	return Unit{Range: extent.Range{Ino: inoOf(u / b.units), Off: int64(u%b.units) * unitSize, Len: unitSize}}
+	return Unit{Ino: inoOf(u / b.units), Off: int64(u%b.units) * unitSize, Len: unitSize}
 }
 
 func inoOf(n int32) fabric.Ino { return 100 + fabric.Ino(n) }
@@ -117,7 +117,7 @@ func (b *bench) jump(count int, length int64, files ...int32) {
 	for i := range count {
 		f := b.File(files[i%len(files)])
 		a := &prefetch.Access{Ino: f.Ino, Size: f.Size, Off: f.Size - int64(i+1)*4*length, Len: length, Hit: prefetch.Miss}
-		run := &jumps.Run{Range: extent.Range{Ino: a.Ino, Off: a.Off, Len: a.Len}}
+		run := &jumps.Run{Ino: a.Ino, Off: a.Off, Len: a.Len}
 		if b.set.Jumps.Note(run, true, a).JudgeNow {
 			b.set.Jumps.Judge(extent.MinPage, false)
 		}
@@ -228,7 +228,7 @@ func TestRepeatedOrdersAreFollowed(t *testing.T) {
 }
 
 func TestWalkWantsTheRestOfADirectory(t *testing.T) {
-	b, listed := newBench(Walk, 10, 1), Event{What: Listed, Access: prefetch.Access{Ino: 1}, Complete: true}
+	b, listed := newBench(Walk, 10, 1), Event{What: Listed, Ino: 1, Complete: true}
 	b.set.ID = 0
 	for n := range int32(10) {
 		listed.Entries = append(listed.Entries, walk.Entry{Name: fmt.Sprint(n), Ino: inoOf(n), Size: unitSize})
@@ -320,7 +320,7 @@ func TestANarrowColumnIsFetchedAloneAlthoughItsOffsetsAreRounded(t *testing.T) {
 
 func TestAQueryInOrderGetsTheIndexesOfItsNextFiles(t *testing.T) {
 	for _, c := range []struct{ files, next []int32 }{{[]int32{0}, []int32{1, 2, 3}}, {[]int32{9, 0}, []int32{10, 11}}} {
-		b, listed := newBench(Format, 12, 200), Event{What: Listed, Access: prefetch.Access{Ino: 1}, Complete: true}
+		b, listed := newBench(Format, 12, 200), Event{What: Listed, Ino: 1, Complete: true}
 		for n := range int32(12) {
 			listed.Entries = append(listed.Entries, walk.Entry{Name: fmt.Sprintf("%02d.parquet", n), Ino: inoOf(n), Size: b.File(n).Size})
 		}

@@ -84,7 +84,7 @@ type stride struct {
 }
 
 func newStride(page int64) *stride {
-	return &stride{stripes: stripes{page: page}, credit: firstStripes}
+	return &stride{page: page, credit: firstStripes}
 }
 
 // seek looks for stripes in what was read. Those that are known move along with the reader, since the period is not exact.

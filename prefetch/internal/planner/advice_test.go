@@ -37,7 +37,7 @@ func TestAFewLongJumpsAreAdvisedToWarm(t *testing.T) {
 	s.addFile(firstIno, 200<<20, prefetch.NoSuffix)
 	s.scatter, s.stridedFor = &scatter{Tracker: jumps.New()}, 1
 	for i := range int64(jumps.JudgeEvery) {
-		r := &jumps.Run{Range: record{Ino: firstIno, Off: (190 - 4*i) << 20, Len: 1 << 20}}
+		r := &jumps.Run{Ino: firstIno, Off: (190 - 4*i) << 20, Len: 1 << 20}
 		s.scatter.Note(r, true, &prefetch.Access{Size: 200 << 20, Hit: prefetch.Miss})
 	}
 	s.scatter.Judge(w.page, false)

@@ -27,7 +27,7 @@ func TestAnInventoryHasTheOrdersOfLoaders(t *testing.T) {
 	var fill func(f *Folder, dir string)
 	fill = func(f *Folder, dir string) {
 		var entries []walk.Entry
-		for _, name := range strings.Fields(tree[dir]) {
+		for name := range strings.FieldsSeq(tree[dir]) {
 			e := walk.Entry{Ino: fabric.Ino(len(paths))}
 			e.Name, e.Dir = strings.CutSuffix(name, "/")
 			entries, paths = append(entries, e), append(paths, dir+name)

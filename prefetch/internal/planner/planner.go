@@ -183,12 +183,12 @@ func (p *Planner) tick() {
 
 // Listed takes the result of Effects.List.
 func (p *Planner) Listed(dir fabric.Ino, entries []walk.Entry, complete bool) {
-	p.observer.announce(model.Event{What: model.Listed, Access: prefetch.Access{Ino: dir}, Entries: entries, Complete: complete})
+	p.observer.announce(model.Event{What: model.Listed, Ino: dir, Entries: entries, Complete: complete})
 }
 
 // Parsed takes the result of Effects.Parse: the file's kind, and the members in the order of their offsets, or none.
 func (p *Planner) Parsed(ino fabric.Ino, kind prefetch.Kind, members []format.Member) {
-	p.observer.announce(model.Event{What: model.Parsed, Access: prefetch.Access{Ino: ino, Kind: kind}, Members: members})
+	p.observer.announce(model.Event{What: model.Parsed, Ino: ino, Kind: kind, Members: members})
 }
 
 // SetFileLimit sets the most files of all data sets together. Beyond it the least read set is forgotten.

@@ -135,8 +135,8 @@ func (rt *retainer) letGo(s *dataSet, u int32, how Retention) {
 }
 
 func (rt *retainer) unholdAll(s *dataSet) {
-	for i := len(s.held) - 1; i >= 0; i-- {
-		if u := s.held[i]; s.units[u].flags&inFlight == 0 {
+	for _, u := range slices.Backward(s.held) {
+		if s.units[u].flags&inFlight == 0 {
 			rt.letGo(s, u, Unhold)
 		}
 	}

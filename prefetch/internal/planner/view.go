@@ -47,7 +47,7 @@ func (v *view) File(n int32) model.File {
 
 func (v *view) Unit(u int32) model.Unit {
 	un, r := &v.units[u], v.rangeOf(u)
-	return model.Unit{Range: record{Ino: r.Ino, Off: r.Off, Len: r.Len},
+	return model.Unit{Ino: r.Ino, Off: r.Off, Len: r.Len,
 		Held: un.slot != 0, Read: un.visit == v.files[un.file].visits, Bulk: un.flags&bulk != 0}
 }
 

@@ -53,7 +53,7 @@ type Tree struct {
 // NewTree returns the tree of a protocol. meter may be nil.
 func NewTree(portals fabric.Portals, protocol string, meter *observe.Meter) *Tree {
 	t := &Tree{portals: portals, protocol: protocol, ops: map[string]*observe.Op{}, started: fabric.Time(time.Now().UnixNano())}
-	for _, name := range strings.Fields("stat list open read write sync create rename copy remove setattr") {
+	for name := range strings.FieldsSeq("stat list open read write sync create rename copy remove setattr") {
 		t.ops[name] = meter.Op(protocol, name)
 	}
 	return t

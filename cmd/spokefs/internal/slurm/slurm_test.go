@@ -145,9 +145,9 @@ func TestAJobStartsWhileItsDataIsFetched(t *testing.T) {
 }
 
 func TestAnEpilogReleasesOnlyJobsThatHaveEnded(t *testing.T) {
-	spoke := &stuckSpoke{jobs: []admin.WarmJob{{ID: 9, WarmRequest: admin.WarmRequest{Pin: true}}}}
+	spoke := &stuckSpoke{jobs: []admin.WarmJob{{ID: 9, Pin: true}}}
 	for i, name := range []string{"slurm:1", "slurm:11", "slurm:2", "2", "slurm:x"} {
-		spoke.jobs = append(spoke.jobs, admin.WarmJob{ID: i, WarmRequest: admin.WarmRequest{Holder: &admin.Holder{Name: name}}})
+		spoke.jobs = append(spoke.jobs, admin.WarmJob{ID: i, Holder: &admin.Holder{Name: name}})
 	}
 	h := Hooks{Spoke: spoke, StateDir: t.TempDir()}
 	if h.save(11, record{}) != nil || os.WriteFile(h.recordFile(1), []byte("{"), 0o600) != nil {

@@ -50,7 +50,7 @@ func (r *Redactor) Learn(secret string) {
 
 // LearnFile adds every word of a file of credentials or keys, whatever its format.
 func (r *Redactor) LearnFile(content string) {
-	for _, word := range strings.Fields(content) {
+	for word := range strings.FieldsSeq(content) {
 		r.Learn(word)
 	}
 	for _, word := range strings.FieldsFunc(content, func(c rune) bool { return strings.ContainsRune(" \t\r\n=,\"'", c) }) {

@@ -257,7 +257,7 @@ func (s *source) visitBatch(keys []string, use func(int, *entry) error) error {
 			dir, dirErr = s.openFolder(folder)
 			open = folder
 		}
-		e = entry{SourceObject: storage.SourceObject{Key: key}, err: dirErr, dir: dir, name: name}
+		e = entry{Key: key, err: dirErr, dir: dir, name: name}
 		if e.err == nil {
 			e.err = e.look()
 		}

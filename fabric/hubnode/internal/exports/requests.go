@@ -99,7 +99,7 @@ var exportStates = map[namespace.ExportState]string{
 func describeExport(e *namespace.Export) admin.Export {
 	out := admin.Export{
 		ID: fmt.Sprintf("%016x", e.ID()), State: exportStates[e.State], Error: e.Error, ExportProgress: e.ExportProgress,
-		ExportSpec: admin.ExportSpec{Path: e.Path, Target: e.Target, Snapshot: e.Snapshot, Verify: e.Verify},
+		Path: e.Path, Target: e.Target, Snapshot: e.Snapshot, Verify: e.Verify,
 	}
 	if e.Every != 0 {
 		out.Every = new(e.Every)

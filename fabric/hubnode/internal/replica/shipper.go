@@ -168,7 +168,7 @@ func (s *Shipper) beginAgain(ctx context.Context) error {
 	if err := s.copyPacks(ctx, 1, newPacks()); err != nil {
 		return err
 	}
-	seg := segment{Header: Header{Number: s.head.Load().Number + 1, AsOf: s.Now(), Swept: began}}
+	seg := segment{Number: s.head.Load().Number + 1, AsOf: s.Now(), Swept: began}
 	var err error
 	if seg.Last, err = s.Group.Newest(); err != nil {
 		return err

@@ -75,7 +75,7 @@ func (g *simGroup) tick() time.Time {
 
 // commit adds one entry.
 func (g *simGroup) commit(cmds ...[]byte) {
-	e := consensus.Entry{EntryID: consensus.EntryID{Index: uint64(len(g.log) + 1), Appended: g.tick().UnixNano()}, Commands: cmds}
+	e := consensus.Entry{Index: uint64(len(g.log) + 1), Appended: g.tick().UnixNano(), Commands: cmds}
 	g.log = append(g.log, e)
 	g.machine.Apply(slices.Repeat([]uint64{e.Index}, len(cmds)), cmds)
 	g.states[g.machine.Hash()] = true

@@ -127,7 +127,7 @@ func (s *Shipper) LeaveOut(ctx context.Context, why string) error {
 			return err
 		}
 	}
-	seg := segment{Header: Header{Number: s.head.Load().Number + 1, LeftOut: why}}
+	seg := segment{Number: s.head.Load().Number + 1, LeftOut: why}
 	if err := s.append(ctx, &seg); err != nil {
 		return err
 	}

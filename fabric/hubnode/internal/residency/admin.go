@@ -53,7 +53,7 @@ func addEffect(e *admin.ResidencyEffect, v kv.View, n *system.Namespace, s *syst
 
 // FindPurge returns the place of the purge that an operation names. It fails unless that purge is due.
 func FindPurge(v kv.View, op string, p admin.PurgeTarget) (at system.Place, err error) {
-	at = system.Place{Namespace: p.Namespace, NodeName: system.NodeName{Spoke: p.Spoke, Node: p.Node}}
+	at = system.Place{Namespace: p.Namespace, Spoke: p.Spoke, Node: p.Node}
 	if at.ID, err = namespaceID(v, p.Namespace); err != nil {
 		return at, err
 	}

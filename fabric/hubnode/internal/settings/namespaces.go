@@ -174,7 +174,7 @@ func (a Admin) discardEverywhere(ctx context.Context, op string, n *system.Names
 		if p.Barred == 0 {
 			continue
 		}
-		at := system.Place{Namespace: n.Info.Name, ID: n.Info.ID, NodeName: system.NodeName{Spoke: p.Spoke}}
+		at := system.Place{Namespace: n.Info.Name, ID: n.Info.ID, Spoke: p.Spoke}
 		if err := a.hub.Commit.ChangeResidency(ctx, op, system.ResidencyChange{Discard: &at}); err != nil {
 			return 0, err
 		}

@@ -13,11 +13,11 @@ const session = 7
 
 // newFile returns a file of ten bytes at version 3.
 func newFile() *File {
-	return New(2, &namespace.Inode{Attr: fabric.Attr{Ino: 2, Iver: 3, Size: 10}, Content: namespace.Content{Size: 10}}, 1<<20)
+	return New(2, &namespace.Inode{Ino: 2, Iver: 3, Size: 10, Content: namespace.Content{Size: 10}}, 1<<20)
 }
 
 func write(f *File, seq uint64, off int64, lockedIn uint32) {
-	f.Add(&Write{Record: journal.Record{Type: journal.Write, Seq: seq, Off: off, Len: 4, LockedIn: lockedIn}}, 1)
+	f.Add(&Write{Type: journal.Write, Seq: seq, Off: off, Len: 4, LockedIn: lockedIn}, 1)
 }
 
 func verdict(f *File, st Standing) Verdict { return f.BeginFlush(&Snapshot{}, st, func(error) {}) }
@@ -88,7 +88,7 @@ func TestARestoreDuringAReplayStillNeedsReconciling(t *testing.T) {
 	if v := verdict(f, Standing{HoldsW: true}); v != Undecided {
 		t.Fatalf("verdict %d, want Undecided", v)
 	}
-	there := namespace.Inode{Attr: fabric.Attr{Ino: 2, Iver: 3}, Content: namespace.Content{Size: 9}}
+	there := namespace.Inode{Ino: 2, Iver: 3, Content: namespace.Content{Size: 9}}
 	if f.Reconcile(nil, &there) {
 		t.Error("reconciled with other content")
 	}

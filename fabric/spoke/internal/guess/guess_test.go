@@ -44,7 +44,7 @@ func newBench(files int) *bench {
 	grant := func(ino fabric.Ino, typ fabric.Type, right rights.Right) namespace.Inode {
 		g := rights.Grant{Ino: ino, Right: right, Seq: uint64(ino), Epoch: 1, Term: 1}
 		ss.Rights.Step(0, rights.Granted{Grant: g}, nil)
-		state := namespace.Inode{Attr: fabric.Attr{Ino: ino, Type: typ, Nlink: 1, Iver: 1, Parent: fabric.RootIno}}
+		state := namespace.Inode{Ino: ino, Type: typ, Nlink: 1, Iver: 1, Parent: fabric.RootIno}
 		table.StoreAcquired(ss, &state, names.Acquired{Grant: g, Accepted: true})
 		return state
 	}

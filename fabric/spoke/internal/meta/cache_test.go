@@ -49,7 +49,7 @@ func (b *bench) grant(ino fabric.Ino, right rights.Right) {
 	b.seq++
 	q, _ := b.ss.BeginQuestion(b.ss.Ctx, nil)
 	q.StoreInodes([]rights.Want{{Ino: ino}}, []rights.Grant{{Ino: ino, Right: right, Seq: b.seq, Epoch: 1, Term: 1}},
-		[]namespace.Inode{{Attr: fabric.Attr{Ino: ino, Type: fabric.TypeFile, Nlink: 1, Iver: 1}}}, false)
+		[]namespace.Inode{{Ino: ino, Type: fabric.TypeFile, Nlink: 1, Iver: 1}}, false)
 }
 
 func (b *bench) serves(ino fabric.Ino) bool {

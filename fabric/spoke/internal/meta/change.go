@@ -63,7 +63,7 @@ const NeverDefer = -1
 // NewChange returns a change that has not begun. It is deferred only if its writer's closed files have at most window bytes left to
 // upload, because other sites may have to wait with it.
 func (c *Cache) NewChange(by Caller, op namespace.Op, window int64) *Change {
-	return &Change{Turn: Turn{Caller: by, c: c}, Op: op, window: window}
+	return &Change{Caller: by, c: c, Op: op, window: window}
 }
 
 // stages are the parts of Next, in their order.

@@ -85,7 +85,7 @@ func (fl *Flush) BeginPublish(ctx context.Context, hurry bool) *Publish {
 	c, ino := fl.c, fl.Op.Ino
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	p := &Publish{Publish: oplog.Publish{Session: fl.ss.state.Number, Op: &fl.Op, Seq: fl.Seq}, c: c}
+	p := &Publish{Session: fl.ss.state.Number, Op: &fl.Op, Seq: fl.Seq, c: c}
 	p.Err = c.mu.Await(ctx, c.env, func() bool { return !c.files.IsPromising(ino) })
 	switch {
 	case p.Err != nil:

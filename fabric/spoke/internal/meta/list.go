@@ -16,7 +16,7 @@ type Listing struct {
 
 // BeginListing starts a listing. With mayBeStale, it may come from what was cached at the end of the lease.
 func (c *Cache) BeginListing(dir fabric.Ino, from fabric.Pos, mayBeStale bool) *Listing {
-	l := &Listing{Listing: names.Listing{Dir: dir, Pos: from}, c: c}
+	l := &Listing{Dir: dir, Pos: from, c: c}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if mayBeStale {

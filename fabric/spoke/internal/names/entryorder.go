@@ -157,7 +157,7 @@ func (l *EntryList) From(pos fabric.Pos) iter.Seq2[string, Binding] {
 		case pos.ByName:
 			l.tree.AscendGreaterOrEqual(namedEntry{name: pos.At}, visit)
 		case pos.After < math.MaxUint64:
-			l.tree.AscendGreaterOrEqual(namedEntry{entry: entry{cookie: pos.After + 1}}, visit)
+			l.tree.AscendGreaterOrEqual(namedEntry{cookie: pos.After + 1}, visit)
 		}
 	}
 }

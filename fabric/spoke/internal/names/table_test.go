@@ -37,7 +37,7 @@ func (b *bench) grant(ino fabric.Ino, right rights.Right) {
 	if right != 0 {
 		b.sess.Rights.Step(b.clock, rights.Granted{Grant: g}, nil)
 	}
-	state := namespace.Inode{Attr: fabric.Attr{Ino: ino, Type: fabric.TypeFile, Nlink: 1, Iver: 1}}
+	state := namespace.Inode{Ino: ino, Type: fabric.TypeFile, Nlink: 1, Iver: 1}
 	b.StoreAcquired(b.sess, &state, Acquired{Grant: g, Accepted: right != 0})
 }
 

@@ -181,7 +181,7 @@ func TestWhatIsSkippedWithAnOp(t *testing.T) {
 	alice, bob, other := order.Rule{Queue: 1}, order.Rule{Queue: 2}, &jobs.Job{}
 	lost := add(q, dir, alice)
 	add(q, dir, bob)
-	push(q, Op{DeferredOp: namespace.DeferredOp{Op: &namespace.Make{Dir: dir, Name: "name"}}, Rule: alice, Job: other})
+	push(q, Op{Op: &namespace.Make{Dir: dir, Name: "name"}, Rule: alice, Job: other})
 	destroys := push(q, Op{DeferredOp: removal(file), Rule: alice, Job: other})
 	unknownJob := add(q, dir, alice)
 	inLostDir := add(q, q.queued(lost).Made(), bob)

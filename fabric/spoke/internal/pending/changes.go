@@ -112,7 +112,7 @@ func (cs *Changes) IsFull() bool { return cs.ops.Bytes() >= cs.cfg.Backlog }
 // MustLeaveBefore returns the queued ops that must reach the hub before a deferrable op may join them. The op has its
 // ExpectEntries.
 func (cs *Changes) MustLeaveBefore(req *Request) oplog.Point {
-	p := &oplog.Op{DeferredOp: namespace.DeferredOp{Op: req.Op}, Rule: req.Rule, Since: cs.env.Now()}
+	p := &oplog.Op{Op: req.Op, Rule: req.Rule, Since: cs.env.Now()}
 	target := cs.files.unpublished[p.Target()]
 	dropsWrites := p.Destroys() && target != nil && target.State().Nlink == 1
 	return cs.ops.MustLeaveBefore(p, dropsWrites)

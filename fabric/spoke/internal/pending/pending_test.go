@@ -66,7 +66,7 @@ func (b *bench) grant(ino fabric.Ino, typ fabric.Type, right rights.Right) {
 	b.seq++
 	g := rights.Grant{Ino: ino, Right: right, Seq: b.seq, Epoch: 1, Term: 1}
 	b.sess.Rights.Step(0, rights.Granted{Grant: g}, nil)
-	state := namespace.Inode{Attr: fabric.Attr{Ino: ino, Type: typ, Nlink: 2, Iver: 1, Parent: fabric.RootIno}}
+	state := namespace.Inode{Ino: ino, Type: typ, Nlink: 2, Iver: 1, Parent: fabric.RootIno}
 	b.names.StoreAcquired(b.sess.Session, &state, names.Acquired{Grant: g, Accepted: true})
 }
 
@@ -76,7 +76,7 @@ func (b *bench) closeShard(t *testing.T) {
 	if _, ok := b.Files.BeginWrite(f, 0); !ok {
 		t.Fatal("a write under W is refused")
 	}
-	b.Files.FinishWrite(f, &dirty.Write{Record: journal.Record{Type: journal.Write, Ino: shard, Len: 1, Seq: 1}})
+	b.Files.FinishWrite(f, &dirty.Write{Type: journal.Write, Ino: shard, Len: 1, Seq: 1})
 	b.Files.Close(alice, shard, NoWindow)
 }
 
@@ -147,7 +147,7 @@ func TestAFileBeyondTheWindowIsUploadedAfterTheClosedOnes(t *testing.T) {
 	b := newBench(t)
 	b.closed.Close(alice, order.Version{Ino: earlier, Seq: 1, Bytes: 1})
 	f := b.Files.Ensure(b.names.Known(shard))
-	b.Files.FinishWrite(f, &dirty.Write{Record: journal.Record{Type: journal.Write, Ino: shard, Len: 2 * window, Seq: 2}})
+	b.Files.FinishWrite(f, &dirty.Write{Type: journal.Write, Ino: shard, Len: 2 * window, Seq: 2})
 	for _, want := range []fabric.Ino{earlier, shard} {
 		first := b.Files.Close(alice, shard, window)
 		if len(first) != 1 || first[0].Ino != want {

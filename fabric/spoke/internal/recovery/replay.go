@@ -148,7 +148,7 @@ func (rv *Recoverer) readJournal() (ops []oplog.Op, todo []*recoveredFile, err e
 			return nil
 		}
 		if u == nil {
-			u = &recoveredFile{Recovered: dirty.Recovered{Ino: r.Ino, Note: dirty.DecodeNote(notes[r.Seq])}}
+			u = &recoveredFile{Ino: r.Ino, Note: dirty.DecodeNote(notes[r.Seq])}
 			u.afterLostOp = len(damaged) > 0
 			files[r.Ino] = u
 			todo = append(todo, u)

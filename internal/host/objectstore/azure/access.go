@@ -121,7 +121,7 @@ func (a access) usesIdentity() bool { return !a.anonymous && a.key+a.sas == "" }
 
 func (a access) open(web *http.Client) (*service.Client, error) {
 	target := strings.TrimSuffix(a.endpoint, "/") + "/"
-	options := &service.ClientOptions{ClientOptions: azcore.ClientOptions{Transport: web, Retry: policy.RetryOptions{MaxRetries: -1}}}
+	options := &service.ClientOptions{Transport: web, Retry: policy.RetryOptions{MaxRetries: -1}}
 	switch {
 	case a.anonymous:
 		return service.NewClientWithNoCredential(target, options)

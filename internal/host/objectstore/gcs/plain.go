@@ -13,7 +13,6 @@ import (
 	"strings"
 
 	"github.com/spokefs/spokefs/internal/export/plain"
-	"github.com/spokefs/spokefs/storage"
 )
 
 // Describe implements objectstore.PlainClient.
@@ -21,8 +20,8 @@ func (c *Client) Describe(ctx context.Context, key string) (plain.Object, error)
 	var got object
 	err := c.call(ctx, http.MethodGet, key, url.Values{"fields": {"size,generation,updated,metadata"}}, &got)
 	o := plain.Object{
-		SourceObject: storage.SourceObject{Key: key, ETag: got.Generation, Size: got.Size, Modified: got.Updated},
-		Metadata:     map[string]string{},
+		Key: key, ETag: got.Generation, Size: got.Size, Modified: got.Updated,
+		Metadata: map[string]string{},
 	}
 	for name, text := range got.Metadata {
 		o.Metadata[strings.ToLower(name)] = text

@@ -160,7 +160,7 @@ func (s *Set) Use(node uint64, v Version, src plaincopy.Source) (*Copy, error) {
 		pages := (v.Size + page - 1) / page
 		c = &Copy{
 			set: s, node: node, place: place,
-			content: content{version: v, missing: pages}, filled: make([]uint64, (pages+63)/64),
+			version: v, missing: pages, filled: make([]uint64, (pages+63)/64),
 		}
 		s.byNode[node] = c
 		s.bytes += v.Size

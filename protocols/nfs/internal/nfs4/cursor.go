@@ -24,7 +24,7 @@ type cursor struct {
 func (at *cursor) empty() bool { return !at.root && at.Portal == nil }
 
 func (at *cursor) file() state4.File {
-	return state4.File{FileID: state4.FileID{Namespace: at.FSID, Ino: at.Ino}, Portal: at.Portal.Name(), Handle: at.handle}
+	return state4.File{Namespace: at.FSID, Ino: at.Ino, Portal: at.Portal.Name(), Handle: at.handle}
 }
 
 // needHandle returns an error if the arguments were malformed, or there is no current handle.

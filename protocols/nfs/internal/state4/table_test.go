@@ -25,7 +25,7 @@ func machine(n int) Identity {
 }
 
 func fileOf(n int) File {
-	return File{FileID: FileID{Ino: fabric.Ino(n)}, Handle: fabric.Handle{byte(n)}}
+	return File{Ino: fabric.Ino(n), Handle: fabric.Handle{byte(n)}}
 }
 
 func connect(tb *Table, id Identity) (*Session, error) {
@@ -35,7 +35,7 @@ func connect(tb *Table, id Identity) (*Session, error) {
 	}
 	var name SessionID
 	copy(name[:], fmt.Sprint(uint32(got.ID), " ", got.Sequence))
-	return tb.CreateSession(SessionRequest{Addr: id.Addr, Client: got.ID, Sequence: got.Sequence, Terms: Terms{Fore: channel, Back: channel}}, name)
+	return tb.CreateSession(SessionRequest{Addr: id.Addr, Client: got.ID, Sequence: got.Sequence, Fore: channel, Back: channel}, name)
 }
 
 func ok[T any](v T, err error) T {
@@ -154,7 +154,7 @@ func TestVersionsAndShares(t *testing.T) {
 
 func TestOrphansAreForgotten(t *testing.T) {
 	var o Orphans
-	first, again := Request{RequestID: RequestID{Slot: 1}}, Request{RequestID: RequestID{Slot: 2}}
+	first, again := Request{Slot: 1}, Request{Slot: 2}
 	o.Add(first)
 	for _, want := range []Request{first, again} {
 		if o.Advance(orphanTime); o.FirstID(again) != want.RequestID {
