@@ -10,6 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/versity/versitygw/backend"
 	"github.com/versity/versitygw/s3api/utils"
+	"github.com/versity/versitygw/s3err"
 	"github.com/versity/versitygw/s3response"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -26,9 +27,14 @@ type objectAttributes struct {
 	ObjectSize   *int64
 }
 
+// objectParts has every field in the response. The gateway's type omits those that are zero.
 type objectParts struct {
-	PartsCount int
-	s3response.ObjectParts
+	PartsCount           int
+	PartNumberMarker     int
+	NextPartNumberMarker int
+	MaxParts             int
+	IsTruncated          bool
+	Parts                []types.ObjectPart `xml:"Part"`
 }
 
 func (s *store) getAttributes(ctx context.Context, r resource) (any, error) {
@@ -41,6 +47,9 @@ func (s *store) getAttributes(ctx context.Context, r resource) (any, error) {
 		return nil, err
 	}
 	o, err := v.stat(ctx, r.key)
+	if err == error(errDenied) && v.anonymous() {
+		return nil, s3err.GetAPIError(s3err.ErrAnonymousGetObjectAttributes)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -87,9 +96,7 @@ func (o *object) partsPage(marker, limit string) (*objectParts, error) {
 	if count == 0 {
 		return nil, nil
 	}
-	out := &objectParts{
-		count, s3response.ObjectParts{PartNumberMarker: int(after), MaxParts: int(most), IsTruncated: after+most < uint64(count)},
-	}
+	out := &objectParts{PartsCount: count, PartNumberMarker: int(after), MaxParts: int(most), IsTruncated: after+most < uint64(count)}
 	for n := after + 1; n <= min(after+most, uint64(count)); n++ {
 		_, size, _, _ := o.part(int32(n)) // n is in range
 		sum := o.content.ofPart(int32(n)).checksum()

@@ -101,7 +101,7 @@ func choose(u *upload, named []types.CompletedPart, stored []part) ([]part, erro
 			return nil, s3err.GetInvalidArgumentErr(s3err.InvalidArgCompleteMpPartNumber, fmt.Sprint(*n.PartNumber))
 		}
 		if i > 0 && *n.PartNumber <= *named[i-1].PartNumber {
-			return nil, s3err.GetAPIError(s3err.ErrInvalidPartOrder)
+			return nil, s3err.GetInvalidPartOrderErr(u.id)
 		}
 		p, ok := byNumber[*n.PartNumber]
 		if !ok || !backend.AreEtagsSame(*n.ETag, p.content.ETag) {

@@ -52,7 +52,7 @@ func (s *store) openSource(ctx context.Context, name string, conditions backend.
 		return nil, err
 	}
 	conditions.IfMatch = from.content.current(conditions.IfMatch)
-	if err := backend.EvaluatePreconditions(from.content.ETag, s3Time(from.attr.Mtime), conditions); err != nil {
+	if err := backend.EvaluateCopySourcePreconditions(from.content.ETag, s3Time(from.attr.Mtime), conditions); err != nil {
 		from.close(ctx)
 		return nil, err
 	}

@@ -23,7 +23,7 @@ import (
 // maxDeletes is how many keys one request can delete.
 const maxDeletes = 1000
 
-// deleteMany serves DeleteObjects. The gateway ignores Quiet, and cannot read the times in conditions.
+// deleteMany serves DeleteObjects. The gateway's route refuses conditions whose times are in RFC 3339.
 func (s *store) deleteMany(ctx context.Context, r resource) (any, error) {
 	var request struct {
 		Quiet   bool

@@ -1,61 +1,54 @@
 package s3
 
 import (
+	"bytes"
 	"context"
-	"net/http"
 	"net/url"
 	"strings"
 	"unicode/utf8"
 
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+	"github.com/gofiber/fiber/v3"
 	"github.com/valyala/fasthttp"
-	"github.com/versity/versitygw/s3err"
 )
 
-// File names are byte strings, and XML cannot hold all of them. A client asks for percent-encoded keys with
-// encoding-type=url. Positions in a listing must come back to us intact whether it does or not.
-
-// keyEncoding is how a listing shows keys: as they are if it is empty.
-type keyEncoding types.EncodingType
-
-// encodingOf returns the encoding that a request asks for. The gateway does not pass it on.
-func encodingOf(ctx context.Context) (keyEncoding, error) {
-	request, ok := ctx.(*fasthttp.RequestCtx)
-	if !ok {
-		return "", nil
-	}
-	switch e := types.EncodingType(strings.ToLower(string(request.QueryArgs().Peek("encoding-type")))); e {
-	case "", types.EncodingTypeUrl:
-		return keyEncoding(e), nil
-	}
-	return "", s3err.APIError{Code: "InvalidArgument", Description: "The encoding type must be url.", HTTPStatusCode: http.StatusBadRequest}
-}
+// File names are byte strings, and XML cannot hold all of them. The gateway percent-encodes the keys of a listing if the
+// client asks with encoding-type=url. Positions in a listing must come back to us intact whether the client asks or not.
 
 // percentForms turns a query's escapes into those that every URL decoder reads alike, and keeps slashes readable.
 var percentForms = strings.NewReplacer("+", "%20", "%2F", "/")
 
 func percentEncode(key string) string { return percentForms.Replace(url.QueryEscape(key)) }
 
-func (e keyEncoding) encode(key string) string {
-	if e == "" {
+// nextMarker returns the marker with which a client continues after key.
+func nextMarker(ctx context.Context, key string) string {
+	if request, ok := ctx.(*fasthttp.RequestCtx); ok && request.QueryArgs().Has("encoding-type") {
 		return key
 	}
-	return percentEncode(key)
+	return tokenAfter(key)
 }
 
-func (e keyEncoding) encodePtr(key *string) *string {
-	if key == nil {
-		return nil
+// keptMarkerKey is the user value with an escaped token that must reach the client as NextMarker.
+type keptMarkerKey struct{}
+
+// keepMarker notes an escaped token for restoreMarker. The gateway drops the NextMarker of a listing without a
+// delimiter, as S3 does. The client would then continue from the last key, which XML has changed.
+func keepMarker(ctx context.Context, marker string) {
+	if request, ok := ctx.(*fasthttp.RequestCtx); ok && strings.HasPrefix(marker, escapedToken) {
+		request.SetUserValue(keptMarkerKey{}, marker)
 	}
-	return new(e.encode(*key))
 }
 
-// nextMarker returns the marker with which a client continues after key.
-func (e keyEncoding) nextMarker(key string) *string {
-	if e == "" {
-		return new(tokenAfter(key))
+// restoreMarker runs next, and then adds the token that keepMarker has noted to the response.
+func restoreMarker(next fiber.Handler) fiber.Handler {
+	const end = "</ListBucketResult>"
+	return func(c fiber.Ctx) error {
+		err := next(c)
+		if marker, ok := c.Locals(keptMarkerKey{}).(string); ok {
+			element := "<NextMarker>" + marker + "</NextMarker>" // percent-encoding leaves nothing that XML must escape
+			c.Response().SetBody(bytes.Replace(c.Response().Body(), []byte(end), []byte(element+end), 1))
+		}
+		return err
 	}
-	return e.encodePtr(&key)
 }
 
 // escapedToken starts a token that holds a percent-encoded key. No key starts with a slash.

@@ -2,19 +2,14 @@ package s3
 
 import (
 	"context"
-	"encoding/xml"
 	"io"
 	"iter"
-	"net/url"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
-	"github.com/aws/aws-sdk-go-v2/service/s3/types"
-	"github.com/valyala/fasthttp"
 	"github.com/versity/versitygw/s3response"
 
 	"github.com/spokefs/spokefs/e2e/local"
@@ -159,70 +154,6 @@ func TestMetadataThatDescribesOldContentIsNotServed(t *testing.T) {
 	for _, key := range []string{"k", "copy"} {
 		if h := c.head(key); len(h.Metadata) != 0 || h.ContentEncoding != nil || str(h.ContentType) != "text/html" || h.TagCount == nil {
 			t.Errorf("%s has %+v", key, h)
-		}
-	}
-}
-
-// overXML returns what a client reads when it is sent in.
-func overXML(t *testing.T, in *string) (out *string) {
-	p, err := xml.Marshal(str(in))
-	if err == nil {
-		err = xml.Unmarshal(p, &out)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	return out
-}
-
-func TestEveryNameIsListedOnce(t *testing.T) {
-	c := newClient(t)
-	names := []string{"a b+c%41", "c\x01", "c\r", "c1", "caf\xe9", "caf\xe9s", "caf\xea", "caf\uc000", "z ", "\xfcber", "\xfcbrig"}
-	for _, name := range names {
-		c.create(name)
-	}
-	for _, encoding := range []string{"url", ""} {
-		var request fasthttp.RequestCtx
-		request.Init(parseRequest("GET /main?encoding-type="+encoding), nil, nil)
-		request.SetUserValue("account", c.Value("account"))
-		decode := func(s *string) string {
-			if encoding == "" {
-				return str(s)
-			}
-			plain, err := url.QueryUnescape(str(s))
-			c.must(err)
-			return plain
-		}
-		// Each takes a position, and returns the key after it and the next position.
-		for api, next := range map[string]func(string) (*string, string, error){
-			"v1": func(at string) (*string, string, error) {
-				out, err := c.s.ListObjects(&request, &s3.ListObjectsInput{Bucket: mainBucket, Marker: &at, MaxKeys: new(int32(1))})
-				return out.Contents[0].Key, decode(overXML(t, out.NextMarker)), err
-			},
-			"v2": func(at string) (*string, string, error) {
-				out, err := c.s.ListObjectsV2(&request, &s3.ListObjectsV2Input{Bucket: mainBucket, ContinuationToken: &at, MaxKeys: new(int32(1))})
-				if out.EncodingType != types.EncodingType(encoding) {
-					t.Errorf("the answer says that its encoding is %q", out.EncodingType)
-				}
-				return out.Contents[0].Key, str(overXML(t, out.NextContinuationToken)), err
-			},
-			"versions": func(at string) (*string, string, error) {
-				out, err := c.s.ListObjectVersions(&request, &s3.ListObjectVersionsInput{Bucket: mainBucket, KeyMarker: &at, MaxKeys: new(int32(1))})
-				return out.Versions[0].Key, decode(overXML(t, out.NextKeyMarker)), err
-			},
-		} {
-			var got []string
-			for at := ""; len(got) < len(names); {
-				key, after, err := next(at)
-				c.must(err)
-				if at = after; encoding != "" {
-					key = overXML(t, key)
-				}
-				got = append(got, decode(key))
-			}
-			if !slices.Equal(got, names) {
-				t.Errorf("%s with encoding %q: %q", api, encoding, got)
-			}
 		}
 	}
 }

@@ -160,10 +160,10 @@ type formFile struct {
 	read int64
 }
 
-// sizeBound returns a size that the file does not exceed. It is 0 only for an empty file, which a directory's key requires.
+// sizeBound returns a size that the file does not exceed. It is exact for a file that fits into the buffer.
 func (f *formFile) sizeBound(requestLength int) int64 {
-	if _, err := f.r.Peek(1); err == io.EOF {
-		return 0
+	if start, err := f.r.Peek(f.r.Size()); err == io.EOF {
+		return int64(len(start))
 	}
 	if requestLength < 0 {
 		return maxPut + 1

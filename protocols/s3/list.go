@@ -354,10 +354,9 @@ func (v *view) entry(ctx context.Context, i *item, out *s3response.Object) error
 	return nil
 }
 
-// listAnswer is a page in S3's form, with its keys and prefixes encoded.
+// listAnswer is a page in S3's form.
 type listAnswer struct {
 	page
-	encoding       keyEncoding
 	contents       []s3response.Object
 	commonPrefixes []types.CommonPrefix
 }
@@ -367,19 +366,16 @@ func (s *store) listed(ctx context.Context, bucket string, l listing) (a listAns
 	if err != nil {
 		return a, err
 	}
-	if a.encoding, err = encodingOf(ctx); err != nil {
-		return a, err
-	}
 	if a.page, err = v.list(ctx, l); err != nil {
 		return a, err
 	}
 	a.contents, err = v.contents(ctx, a.page)
 	owner := v.owner()
 	for i := range a.contents {
-		a.contents[i].Key, a.contents[i].Owner = a.encoding.encodePtr(a.contents[i].Key), owner
+		a.contents[i].Owner = owner
 	}
 	for _, p := range a.prefixes {
-		a.commonPrefixes = append(a.commonPrefixes, types.CommonPrefix{Prefix: a.encoding.encodePtr(&p)})
+		a.commonPrefixes = append(a.commonPrefixes, types.CommonPrefix{Prefix: &p})
 	}
 	return a, err
 }
@@ -388,14 +384,15 @@ func (s *store) listed(ctx context.Context, bucket string, l listing) (a listAns
 func (s *store) ListObjects(ctx context.Context, in *s3.ListObjectsInput) (s3response.ListObjectsResult, error) {
 	a, err := s.listed(ctx, str(in.Bucket),
 		listing{str(in.Prefix), str(in.Delimiter), keyOfToken(str(in.Marker)), int(aws.ToInt32(in.MaxKeys))})
-	encode := a.encoding.encodePtr
 	out := s3response.ListObjectsResult{
-		Name: in.Bucket, Prefix: encode(in.Prefix), Marker: encode(new(str(in.Marker))),
-		MaxKeys: in.MaxKeys, Delimiter: encode(ptr(str(in.Delimiter))),
-		EncodingType: types.EncodingType(a.encoding), Contents: a.contents, CommonPrefixes: a.commonPrefixes, IsTruncated: &a.more,
+		Name: in.Bucket, Prefix: in.Prefix, Marker: in.Marker, MaxKeys: in.MaxKeys, Delimiter: ptr(str(in.Delimiter)),
+		Contents: a.contents, CommonPrefixes: a.commonPrefixes, IsTruncated: &a.more,
 	}
 	if a.more {
-		out.NextMarker = a.encoding.nextMarker(a.last)
+		out.NextMarker = new(nextMarker(ctx, a.last))
+		if out.Delimiter == nil {
+			keepMarker(ctx, *out.NextMarker)
+		}
 	}
 	return out, err
 }
@@ -409,10 +406,9 @@ func (s *store) ListObjectsV2(ctx context.Context, in *s3.ListObjectsV2Input) (s
 			a.contents[i].Owner = nil
 		}
 	}
-	encode := a.encoding.encodePtr
 	out := s3response.ListObjectsV2Result{
-		Name: in.Bucket, Prefix: encode(in.Prefix), StartAfter: encode(ptr(str(in.StartAfter))), ContinuationToken: in.ContinuationToken,
-		MaxKeys: in.MaxKeys, Delimiter: encode(ptr(str(in.Delimiter))), EncodingType: types.EncodingType(a.encoding),
+		Name: in.Bucket, Prefix: in.Prefix, StartAfter: ptr(str(in.StartAfter)), ContinuationToken: in.ContinuationToken,
+		MaxKeys: in.MaxKeys, Delimiter: ptr(str(in.Delimiter)),
 		Contents: a.contents, CommonPrefixes: a.commonPrefixes, IsTruncated: &a.more,
 		KeyCount: new(int32(len(a.contents) + len(a.prefixes))),
 	}

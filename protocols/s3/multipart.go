@@ -406,19 +406,12 @@ func (s *store) ListMultipartUploads(ctx context.Context, in *s3.ListMultipartUp
 	if err != nil {
 		return out, err
 	}
-	e, err := encodingOf(ctx)
-	for i := range page.Uploads {
-		page.Uploads[i].Key = e.encode(page.Uploads[i].Key)
-	}
-	for i := range page.CommonPrefixes {
-		page.CommonPrefixes[i].Prefix = e.encode(page.CommonPrefixes[i].Prefix)
-	}
 	return s3response.ListMultipartUploadsResult{
-		Bucket: str(in.Bucket), KeyMarker: e.encode(str(in.KeyMarker)), UploadIDMarker: str(in.UploadIdMarker),
-		Prefix: e.encode(str(in.Prefix)), Delimiter: e.encode(str(in.Delimiter)), MaxUploads: n, EncodingType: string(e),
+		Bucket: str(in.Bucket), KeyMarker: str(in.KeyMarker), UploadIDMarker: str(in.UploadIdMarker),
+		Prefix: str(in.Prefix), Delimiter: str(in.Delimiter), MaxUploads: n,
 		Uploads: page.Uploads, CommonPrefixes: page.CommonPrefixes, IsTruncated: page.IsTruncated,
-		NextKeyMarker: e.encode(page.NextKeyMarker), NextUploadIDMarker: page.NextUploadIDMarker,
-	}, err
+		NextKeyMarker: page.NextKeyMarker, NextUploadIDMarker: page.NextUploadIDMarker,
+	}, nil
 }
 
 // AbortMultipartUpload implements backend.Backend.

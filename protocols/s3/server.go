@@ -228,7 +228,7 @@ func (s *Server) newGateway() (*s3api.S3ApiServer, *fasthttp.Server, error) {
 	gateway, err := s3api.New(s.store, root, s.cfg.Region, s.iam, nil, nil, nil, nil,
 		s3api.WithConcurrencyLimiter(fasthttp.DefaultConcurrency, s.cfg.MaxRequests), s3api.WithMpMaxParts(maxParts),
 		s3api.WithAdminServer(), s3api.WithQuiet(), s3api.WithKeepAlive(), s3api.WithHealth("/spokefs-health"),
-		s3api.WithMiddleware("/", crashOnPanic(measure(s.cfg.Meter, auditRefusals(s.store.portals, f.handle)))))
+		s3api.WithMiddleware("/", crashOnPanic(measure(s.cfg.Meter, auditRefusals(s.store.portals, restoreMarker(f.handle))))))
 	if err != nil {
 		return nil, nil, err
 	}

@@ -252,31 +252,27 @@ func (s *store) ListObjectVersions(ctx context.Context, in *s3.ListObjectVersion
 	if err != nil {
 		return out, err
 	}
-	e, err := encodingOf(ctx)
-	if err != nil {
-		return out, err
-	}
 	all, more, err := v.versionPage(ctx, l, str(in.VersionIdMarker))
 	if err != nil {
 		return out, err
 	}
 	out = s3response.ListVersionsResult{
-		Name: in.Bucket, Prefix: e.encodePtr(in.Prefix), KeyMarker: e.encodePtr(in.KeyMarker), VersionIdMarker: in.VersionIdMarker,
-		MaxKeys: in.MaxKeys, Delimiter: e.encodePtr(in.Delimiter), EncodingType: types.EncodingType(e), IsTruncated: &more,
+		Name: in.Bucket, Prefix: in.Prefix, KeyMarker: in.KeyMarker, VersionIdMarker: in.VersionIdMarker,
+		MaxKeys: in.MaxKeys, Delimiter: in.Delimiter, IsTruncated: &more,
 	}
 	if more {
 		last := all[len(all)-1]
-		out.NextKeyMarker, out.NextVersionIdMarker = e.nextMarker(last.key), ptr(last.id)
+		out.NextKeyMarker, out.NextVersionIdMarker = new(nextMarker(ctx, last.key)), ptr(last.id)
 	}
 	var files []item
 	var ids []string
 	for _, x := range all {
 		switch x.id {
 		case "":
-			out.CommonPrefixes = append(out.CommonPrefixes, types.CommonPrefix{Prefix: e.encodePtr(&x.key)})
+			out.CommonPrefixes = append(out.CommonPrefixes, types.CommonPrefix{Prefix: &x.key})
 		case deletedVersion: // when the key was deleted is not known, so it has the time of its last version
 			out.DeleteMarkers = append(out.DeleteMarkers, s3response.DeleteMarkerEntry{
-				Key: e.encodePtr(&x.key), VersionId: &x.id, IsLatest: new(true), LastModified: new(s3Time(x.attr.Mtime)), Owner: v.owner(),
+				Key: &x.key, VersionId: &x.id, IsLatest: new(true), LastModified: new(s3Time(x.attr.Mtime)), Owner: v.owner(),
 			})
 		default:
 			files, ids = append(files, x.item), append(ids, x.id)
@@ -286,7 +282,7 @@ func (s *store) ListObjectVersions(ctx context.Context, in *s3.ListObjectVersion
 	for i, c := range described {
 		if c.Key != nil {
 			out.Versions = append(out.Versions, s3response.ObjectVersion{
-				Key: e.encodePtr(c.Key), ETag: c.ETag, Size: c.Size, LastModified: c.LastModified, Owner: v.owner(),
+				Key: c.Key, ETag: c.ETag, Size: c.Size, LastModified: c.LastModified, Owner: v.owner(),
 				IsLatest: new(ids[i] == liveVersion), VersionId: &ids[i], StorageClass: types.ObjectVersionStorageClassStandard,
 			})
 		}
