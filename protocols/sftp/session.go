@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/bits"
 	"sync"
 
 	"github.com/pkg/sftp"
@@ -88,16 +89,24 @@ func (s *session) prepare(kind byte, r request) error {
 	return nil
 }
 
-// modeIn returns the permissions in encoded attributes.
+// These flags say which fields encoded attributes have. The fields come in this order.
+const (
+	attrSize        = 1 << iota // 8 bytes
+	attrOwner                   // 8 bytes
+	attrPermissions             // 4 bytes
+)
+
+// modeIn returns the permissions in encoded attributes. Package sftp does not pass on those of a new directory.
 func modeIn(attrs []byte) (mode uint16, ok bool) {
 	if len(attrs) < 4 {
 		return 0, false
 	}
-	r := sftp.Request{Flags: binary.BigEndian.Uint32(attrs), Attrs: attrs[4:]}
-	if a := r.Attributes(); a != nil && r.AttrFlags().Permissions {
-		return uint16(a.Mode) & fabric.ModePerm &^ userfs.Umask, true
+	flags := binary.BigEndian.Uint32(attrs)
+	at := 4 + 8*bits.OnesCount32(flags&(attrSize|attrOwner))
+	if flags&attrPermissions == 0 || len(attrs) < at+4 {
+		return 0, false
 	}
-	return 0, false
+	return uint16(binary.BigEndian.Uint32(attrs[at:])) & fabric.ModePerm &^ userfs.Umask, true
 }
 
 // newMode returns the permissions of what the current request creates.
