@@ -286,7 +286,7 @@ func TestGolden(t *testing.T) {
 	b.close(at.Add(2*time.Second), true)
 	want, wantLines, err := decodeBatch(golden.File(t, file, made))
 	must(t, err)
-	wantLines = bytes.ReplaceAll(wantLines, []byte(`\ufffd`), []byte("\ufffd")) // Go 1.27 writes this character without an escape
+	wantLines = bytes.ReplaceAll(wantLines, []byte(`\ufffd`), []byte("\ufffd"))                            // Go 1.27 writes this character without an escape
 	if got, lines, err := decodeBatch(made); err != nil || got != want || !bytes.Equal(lines, wantLines) { // compressors may differ
 		t.Errorf("the format has changed: %+v\n%s", got, lines)
 	}
