@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -100,6 +99,9 @@ func (v *view) existingUploads(ctx context.Context) (dir fabric.Ino, ok bool, er
 	return attrs[1].Ino, attrs[1].Type == fabric.TypeDir && attrs[1].UID == 0, nil
 }
 
+// uploadIDSize is the number of random bytes in the ID of an upload.
+const uploadIDSize = 16
+
 // upload finds an open upload of a key that the caller owns.
 func (v *view) upload(ctx context.Context, key, id string) (upload, error) {
 	u := upload{id: id}
@@ -167,7 +169,7 @@ func (s *store) CreateMultipartUpload(
 	if err != nil {
 		return out, err
 	}
-	var id [16]byte
+	var id [uploadIDSize]byte
 	rand.Read(id[:])
 	root := v.asRoot()
 	a, _, err := root.Make(ctx, dir, hex.EncodeToString(id[:]), fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o700})
@@ -356,62 +358,6 @@ func (s *store) ListParts(ctx context.Context, in *s3.ListPartsInput) (s3respons
 		out.NextPartNumberMarker = int(p.number)
 	}
 	return out, nil
-}
-
-// openUploads returns the uploads that the caller may see, sorted by key.
-func (v *view) openUploads(ctx context.Context) (all []s3response.Upload, err error) {
-	dir, ok, err := v.existingUploads(ctx)
-	if !ok {
-		return nil, err
-	}
-	root := v.asRoot()
-	for e, err := range root.ReadDir(ctx, dir, fabric.Pos{}) {
-		if err != nil {
-			return nil, failed(ctx, err)
-		}
-		var head uploadHead
-		ok, err := root.load(ctx, e.Attr.Ino, uploadXattr, &head)
-		if err != nil || !ok || !v.owns(ctx, &head) || !strings.HasPrefix(head.Key, v.key.Prefix) {
-			continue // being opened, just gone, or not the caller's
-		}
-		if len(all) == maxUploads {
-			break
-		}
-		all = append(all, s3response.Upload{
-			Key: head.Key, UploadID: e.Name, Initiated: s3Time(e.Attr.Btime), StorageClass: types.StorageClassStandard,
-			Owner:             s3response.Owner{ID: head.Owner, DisplayName: head.Owner},
-			Initiator:         s3response.Initiator{ID: head.Owner, DisplayName: head.Owner},
-			ChecksumAlgorithm: types.ChecksumAlgorithm(strings.ToUpper(head.By)), ChecksumType: head.Kind,
-		})
-	}
-	slices.SortFunc(all, func(a, b s3response.Upload) int {
-		return cmp.Or(cmp.Compare(a.Key, b.Key), a.Initiated.Compare(b.Initiated), cmp.Compare(a.UploadID, b.UploadID))
-	})
-	return all, nil
-}
-
-// ListMultipartUploads implements backend.Backend.
-func (s *store) ListMultipartUploads(ctx context.Context, in *s3.ListMultipartUploadsInput) (s3response.ListMultipartUploadsResult, error) {
-	var out s3response.ListMultipartUploadsResult
-	v, err := s.authorize(ctx, str(in.Bucket), need{action: policy.ListUploads, key: str(in.Prefix)})
-	if err != nil {
-		return out, err
-	}
-	all, err := v.openUploads(ctx)
-	if err != nil {
-		return out, err
-	}
-	n := int(aws.ToInt32(in.MaxUploads))
-	page, err := backend.ListMultipartUploads(all, str(in.Prefix), str(in.Delimiter), str(in.KeyMarker), str(in.UploadIdMarker), n)
-	if err != nil {
-		return out, err
-	}
-	return s3response.ListMultipartUploadsResult{
-		Bucket: str(in.Bucket), KeyMarker: str(in.KeyMarker), UploadIDMarker: str(in.UploadIdMarker),
-		Prefix: str(in.Prefix), Delimiter: str(in.Delimiter), MaxUploads: n,
-		Uploads: page.Uploads, CommonPrefixes: page.CommonPrefixes, IsTruncated: page.IsTruncated,
-		NextKeyMarker: page.NextKeyMarker, NextUploadIDMarker: page.NextUploadIDMarker,
-	}, nil
 }
 
 // AbortMultipartUpload implements backend.Backend.
