@@ -1,7 +1,6 @@
 package s3
 
 import (
-	"bufio"
 	"context"
 	"io"
 	"sync"
@@ -22,7 +21,8 @@ type body struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 	call   *measuredCall // may be nil
-	conn   *clientConn   // to which it is sent; nil if it cannot be spliced
+	conn   *clientConn   // to which it is sent past the HTTP server's buffer; nil if it is not spliced
+	next   *splice.Data  // the piece at off, if it has been read for splicing
 
 	recheck func() error // may be nil
 }
@@ -33,12 +33,18 @@ func newBody(f fabric.File, off, size int64) *body {
 	return b
 }
 
-// sentTo lets a body be spliced to the connection of a request, unless that has TLS.
+// sentTo lets a body be spliced to the connection of a request, if that has no TLS and the body's start is cached.
+//
+// The HTTP server must then send the header at once, since the body passes its buffer. Other bodies keep the header
+// back until their first read has succeeded, because clients repeat only a request that got no header.
 func (b *body) sentTo(ctx context.Context) *body {
-	if request, ok := ctx.(*fasthttp.RequestCtx); ok {
-		if c, ok := request.Conn().(*clientConn); ok && c.raw != nil {
-			b.conn = c
-		}
+	request, ok := ctx.(*fasthttp.RequestCtx)
+	if !ok {
+		return b
+	}
+	if c, ok := request.Conn().(*clientConn); ok && c.raw != nil && b.readSpliced() {
+		b.conn = c
+		request.Response.ImmediateHeaderFlush = true
 	}
 	return b
 }
@@ -76,8 +82,11 @@ func (b *body) WriteTo(w io.Writer) (sent int64, err error) {
 	defer crash.OnPanic()
 	buf := bodyPieces.Get().(*[bodyPiece]byte)
 	defer bodyPieces.Put(buf)
+	if b.conn != nil {
+		w = b.conn
+	}
 	for {
-		n, err := b.splice(w)
+		n, err := b.splice()
 		if sent += int64(n); err != nil {
 			return sent, err
 		}
@@ -101,23 +110,28 @@ func (b *body) WriteTo(w io.Writer) (sent int64, err error) {
 // splicedPiece is how much of a body is spliced at once. It fits into one pipe, although its pages are not all full.
 const splicedPiece = 512 << 10
 
-// splice sends the next piece past w, which is the HTTP server's buffer for the connection. It returns 0 if the piece
-// must be copied instead.
-func (b *body) splice(w io.Writer) (int, error) {
-	buffered, ok := w.(*bufio.Writer)
-	if !ok || b.conn == nil || b.checkAllowed() != nil {
+// readSpliced reads the next piece into b.next unless it is there, and reports whether the piece can be spliced.
+func (b *body) readSpliced() bool {
+	if b.next == nil {
+		b.next = splice.Read(b.f, b.off, int(min(b.end-b.off, splicedPiece)))
+	}
+	return b.next != nil
+}
+
+// splice sends the next piece. It returns 0 if the piece must be copied instead.
+func (b *body) splice() (int, error) {
+	if b.conn == nil || !b.readSpliced() {
 		return 0, nil
 	}
-	data := splice.Read(b.f, b.off, int(min(b.end-b.off, splicedPiece)))
-	if data == nil {
-		return 0, nil
+	if err := b.checkAllowed(); err != nil {
+		b.call.sent(0, err)
+		return 0, err
 	}
+	data := b.next
+	b.next = nil
 	defer data.Close()
 	b.off += int64(data.Len())
 	b.call.sent(data.Len(), nil)
-	if err := buffered.Flush(); err != nil {
-		return 0, err
-	}
 	return data.Len(), b.conn.send(data)
 }
 
@@ -125,5 +139,9 @@ func (b *body) splice(w io.Writer) (int, error) {
 func (b *body) Close() error {
 	defer crash.OnPanic()
 	b.cancel()
+	if b.next != nil {
+		b.next.Close()
+		b.next = nil
+	}
 	return b.f.Close(context.WithoutCancel(b.ctx))
 }
