@@ -175,6 +175,9 @@ func (f *formFile) sizeBound(requestLength int) int64 {
 func (f *formFile) Read(p []byte) (int, error) {
 	n, err := f.r.Read(p)
 	f.read += int64(n)
+	if err != nil && err != io.EOF {
+		err = s3err.GetAPIError(s3err.ErrIncompleteBody) // the gateway would report any other error as its own fault
+	}
 	return n, err
 }
 
