@@ -3,6 +3,7 @@ package ftp
 import (
 	"os"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -25,10 +26,13 @@ func (d *driver) Stat(name string) (os.FileInfo, error) {
 	return plain(info), d.reply(err)
 }
 
+// withOptions matches an argument such as "-la *.txt". The library takes off its options only if Stat fails for all of it.
+var withOptions = regexp.MustCompile(`(?i)^-[al]\w* `)
+
 // isPattern reports whether the path of a listing ends in wildcards. A file that has that very name comes first.
 func (d *driver) isPattern(name string, lookup error) bool {
-	lists := d.command() == "NLST" || d.command() == "LIST"
-	return lists && userfs.IsMissing(lookup) && path.IsAbs(name) && strings.ContainsAny(path.Base(name), "*?[")
+	lists, last := d.command() == "NLST" || d.command() == "LIST", path.Base(name)
+	return lists && userfs.IsMissing(lookup) && strings.ContainsAny(last, "*?[") && !withOptions.MatchString(last)
 }
 
 // ReadDir implements ftpserver.ClientDriverExtensionFileList. It leaves out names with line breaks, which would be taken

@@ -101,7 +101,7 @@ func TestNamesAndPatterns(t *testing.T) {
 		r.Must(r.put(name, name))
 	}
 	r.Must(errors.Join(c.Rename("old", "b.bin"), c.Delete("gone")))
-	for pattern, want := range map[string]string{"": ".hidden.txt a.txt b.bin", "*.txt": "a.txt", "[!a]*": "b.bin"} {
+	for pattern, want := range map[string]string{"": ".hidden.txt a.txt b.bin", "*.txt": "a.txt", "-la *.txt": "a.txt", "[!a]*": "b.bin"} {
 		names, err := c.NameList(pattern)
 		slices.Sort(names)
 		if err != nil || strings.Join(names, " ") != want {
