@@ -267,23 +267,25 @@ func (l *load) checkLog(path string) {
 	}
 }
 
-// judged leaves out the writes that failed and that no other site saw, and the reads of them: a site may show
-// its own unsynced data and then lose it.
+// judged leaves out a site's reads of its own failed writes, and those writes unless another site saw them. A site shows
+// its own unsynced data until it has parked the data, also if the hub has applied the write and only the reply was lost.
 func judged(ops []porcupine.Operation) []porcupine.Operation {
-	private := map[int64]int{} // value → site
+	failedAt := map[int64]int{} // value → site
 	for _, op := range ops {
 		if op.Return == unknown {
-			private[op.Input.(access).value] = op.ClientId
+			failedAt[op.Input.(access).value] = op.ClientId
 		}
 	}
+	seenElsewhere := map[int64]bool{}
 	for _, op := range ops {
-		if v := op.Input.(access).value; private[v] != op.ClientId {
-			delete(private, v)
+		if v := op.Input.(access).value; failedAt[v] != op.ClientId {
+			seenElsewhere[v] = true
 		}
 	}
 	return slices.DeleteFunc(ops, func(op porcupine.Operation) bool {
-		_, ok := private[op.Input.(access).value]
-		return ok
+		a := op.Input.(access)
+		site, failed := failedAt[a.value]
+		return failed && site == op.ClientId && !(a.write && seenElsewhere[a.value])
 	})
 }
 
@@ -313,6 +315,21 @@ func TestStaleReadIsFound(t *testing.T) {
 		}
 		if !porcupine.CheckOperations(registerModel, judged(ops[:2])) || porcupine.CheckOperations(registerModel, judged(ops)) {
 			t.Errorf("wrongly judged:\n%s", tell(ops))
+		}
+	}
+}
+
+// A write is applied, its reply is lost, and another site overwrites it. Only the writer's site may still show it.
+func TestOnlyItsOwnSiteMayShowAFailedWrite(t *testing.T) {
+	for reader, want := range []bool{true, false} {
+		ops := []porcupine.Operation{
+			{ClientId: 0, Call: 1, Return: unknown, Input: access{true, 7}},
+			{ClientId: 1, Call: 2, Return: 3, Input: access{false, 7}},
+			{ClientId: 1, Call: 4, Return: 5, Input: access{true, 8}},
+			{ClientId: reader, Call: 6, Return: 7, Input: access{false, 7}},
+		}
+		if porcupine.CheckOperations(registerModel, judged(ops)) != want {
+			t.Errorf("a late read at site %d is wrongly judged", reader)
 		}
 	}
 }
