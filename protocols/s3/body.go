@@ -35,8 +35,8 @@ func newBody(f fabric.File, off, size int64) *body {
 
 // sentTo lets a body be spliced to the connection of a request, if that has no TLS and the body's start is cached.
 //
-// The HTTP server must then send the header at once, since the body passes its buffer. Other bodies keep the header
-// back until their first read has succeeded, because clients repeat only a request that got no header.
+// The HTTP server must then send the header at once, since the body bypasses the server's buffer. Other bodies keep the
+// header back until their first read has succeeded, because clients repeat only a request that got no header.
 func (b *body) sentTo(ctx context.Context) *body {
 	request, ok := ctx.(*fasthttp.RequestCtx)
 	if !ok {

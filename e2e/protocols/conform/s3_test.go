@@ -237,7 +237,7 @@ func pages(t *testing.T, c *s3.Client) {
 // The cases of versitygw's suite that are listed in testdata must pass. docs/protocols/s3.md explains the others.
 func TestVersitygw(t *testing.T) {
 	if testing.Short() {
-		t.Skip("an outside suite of 900 cases")
+		t.Skip("it takes over a minute, so it does not run with -short; 'make faults' runs it")
 	}
 	bin := os.Getenv("SPOKEFS_VERSITYGW")
 	if bin == "" {
