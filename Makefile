@@ -145,10 +145,10 @@ image: build ## build the container image into dist/spokefs-image.tar, without D
 dist-all: ### also build an image for each architecture, the Helm chart and the Python wheel (needs micromamba)
 	GO=$(GO) deploy/packages/dist-all.sh dist $(ARCHES)
 
-release: build ### record this commit's API, commands, config keys, routes and a small store, for later commits to keep (as root)
+release: build ### record this commit's commands, config keys, routes and a small store, for later commits to keep (as root)
 	name=$$(deploy/packages/version.sh) && \
 		{ [[ $$name != *-* ]] || { echo "$$name is no release: set sourceVersion in cmd/spokefs/version.go"; exit 1; }; } && \
-		$(GO) test -count=1 ./e2e/compat ./cmd/spokefs -run 'TestAPI|TestReleasedInterface' -record $$name && \
+		$(GO) test -count=1 ./cmd/spokefs -run TestReleasedInterface -record $$name && \
 		e2e/compat/make-store.sh bin/spokefs encrypted e2e/compat/testdata/store-$$name-encrypted.tar.zst
 
 ##@ Other

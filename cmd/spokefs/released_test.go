@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"net/http"
@@ -20,9 +21,15 @@ import (
 	"github.com/spokefs/spokefs/fabric/config"
 )
 
-var record = flag.String("record", "", "record the commands, flags, config keys and admin routes under this release name")
+var record = flag.String("record", "", "replace the record with the present commands, flags, config keys and admin routes, under this release name")
 
-// TestReleasedInterface checks that every command, argument, flag, config key and admin route of each release
+// withdrawn lists the lines of the record that no longer hold. Each needs a line in the changelog.
+var withdrawn = []string{
+	"flag spokefs hub init --initial-cluster-version",
+	"flag spokefs up --initial-cluster-version",
+}
+
+// TestReleasedInterface checks that every command, argument, flag, config key and admin route of the last release
 // still exists. Additions are allowed, unless they are required.
 func TestReleasedInterface(t *testing.T) {
 	app, err := kong.New(&cli{}, grammar()...)
@@ -32,33 +39,37 @@ func TestReleasedInterface(t *testing.T) {
 	now := slices.Concat(commandLines(app.Model.Node, "spokefs"), keyLines(reflect.TypeFor[config.Config](), ""), routeLines(t))
 	slices.Sort(now)
 	now = slices.Compact(now)
-	if *record != "" {
-		if err := os.WriteFile("testdata/released-"+*record+".txt", []byte(strings.Join(now, "\n")+"\n"), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		return
-	}
 	records, _ := filepath.Glob("testdata/released-*.txt")
-	if len(records) == 0 {
-		t.Fatal("no release is recorded")
+	if len(records) != 1 {
+		t.Fatalf("want one record, of the last release: %q", records)
 	}
-	for _, file := range records {
-		text, err := os.ReadFile(file)
+	file := records[0]
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	released := strings.Split(strings.TrimSpace(string(text)), "\n")
+	for _, line := range withdrawn {
+		if !slices.Contains(released, line) {
+			t.Errorf("%s is listed as withdrawn, but %s does not have it", line, file)
+		}
+	}
+	for _, line := range released {
+		if !slices.Contains(now, line) && !slices.Contains(withdrawn, line) && !strings.HasPrefix(line, "required ") {
+			t.Errorf("%s: %s is gone", file, line)
+		}
+	}
+	for _, line := range now {
+		what, required := strings.CutPrefix(line, "required ")
+		command := what[:max(0, strings.LastIndexByte(what, ' '))]
+		if required && slices.Contains(released, "command "+command) && !slices.Contains(released, line) {
+			t.Errorf("%s: %s was not required", file, what)
+		}
+	}
+	if *record != "" && !t.Failed() {
+		err := errors.Join(os.Remove(file), os.WriteFile("testdata/released-"+*record+".txt", []byte(strings.Join(now, "\n")+"\n"), 0o644))
 		if err != nil {
 			t.Fatal(err)
-		}
-		released := strings.Split(strings.TrimSpace(string(text)), "\n")
-		for _, line := range released {
-			if !slices.Contains(now, line) && !strings.HasPrefix(line, "required ") {
-				t.Errorf("%s: %s is gone", file, line)
-			}
-		}
-		for _, line := range now {
-			what, required := strings.CutPrefix(line, "required ")
-			command := what[:max(0, strings.LastIndexByte(what, ' '))]
-			if required && slices.Contains(released, "command "+command) && !slices.Contains(released, line) {
-				t.Errorf("%s: %s was not required", file, what)
-			}
 		}
 	}
 }

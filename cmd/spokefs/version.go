@@ -9,7 +9,7 @@ import (
 
 // sourceVersion is the number of the release that this source is, or with "-dev" of the release that it leads to.
 // deploy/packages/version.sh reads this line, and 'make docs' copies the number to the chart and the Python package.
-const sourceVersion = "0.6.0-dev"
+const sourceVersion = "0.7.0-dev"
 
 // release is set by 'make dist', with the linker's -X flag.
 var release string

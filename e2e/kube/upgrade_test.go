@@ -10,11 +10,11 @@ import (
 	"github.com/spokefs/spokefs/e2e/harness"
 )
 
-// buildLastRelease returns the source tree of the commit that has recorded the last release, with its program as "spokefs".
+// buildLastRelease returns the source tree of the last release, with its program as "spokefs".
 func buildLastRelease(t *testing.T) string {
 	tree := t.TempDir()
 	cmd := exec.Command("bash", "-euo", "pipefail", "-c", `
-		commit=$(git log -1 --diff-filter=A --format=%H -- 'e2e/compat/testdata/api-*.txt')
+		commit=$(tail -1 e2e/operating/upgrade/releases.txt | cut -d ' ' -f 2)
 		git archive "$commit" | tar -x -C "$0"
 		CGO_ENABLED=0 go -C "$0" build -buildvcs=false -o spokefs ./cmd/spokefs`, tree)
 	cmd.Dir = "../.."

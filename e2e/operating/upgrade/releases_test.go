@@ -74,7 +74,7 @@ func currentProgram(t *testing.T) string {
 
 // A release that is in development must find all earlier ones in the list.
 func TestEveryRecordedReleaseIsListed(t *testing.T) {
-	records, err := filepath.Glob("../../compat/testdata/api-*.txt")
+	records, err := filepath.Glob("../../../cmd/spokefs/testdata/released-*.txt")
 	must(t, err)
 	source, err := os.ReadFile("../../../cmd/spokefs/version.go")
 	must(t, err)
@@ -83,7 +83,7 @@ func TestEveryRecordedReleaseIsListed(t *testing.T) {
 		listed[r.name] = true
 	}
 	for _, record := range records {
-		name := strings.TrimSuffix(strings.TrimPrefix(filepath.Base(record), "api-"), ".txt")
+		name := strings.TrimSuffix(strings.TrimPrefix(filepath.Base(record), "released-"), ".txt")
 		isThisCommit := bytes.Contains(source, fmt.Appendf(nil, "sourceVersion = %q", name))
 		if !listed[name] && !isThisCommit {
 			t.Errorf("releases.txt lacks release %s", name)
