@@ -87,9 +87,7 @@ type wired struct {
 }
 
 func (r *wired) dial() (err error) {
-	if r.client, err = r.dialer(); err == nil {
-		r.client.SetClusterVersion(fabric.Spoken().Max)
-	}
+	r.client, err = r.dialer()
 	return err
 }
 

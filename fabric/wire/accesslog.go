@@ -7,13 +7,12 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/identity"
 )
 
 const accessLogMethod = "/spokefs.v1.AccessLog/Store"
 
-// AccessLog is an optional interface of Deps.
+// AccessLog is the part of Deps that keeps the access audit.
 type AccessLog interface {
 	// StoreAccesses stores a batch of a node's access audit (docs/formats/access-audit.md), and returns once it is durable.
 	StoreAccesses(ctx context.Context, p identity.Peer, ns string, batch []byte) error
@@ -33,12 +32,8 @@ func storeAccesses(server any, ctx context.Context, decode func(any) error, inte
 	}
 	return intercept(ctx, &request, &grpc.UnaryServerInfo{Server: server, FullMethod: accessLogMethod},
 		func(ctx context.Context, _ any) (any, error) {
-			log, ok := server.(*Server).deps.(AccessLog)
-			if !ok {
-				return nil, fabric.Unsupported
-			}
 			ns, batch, _ := bytes.Cut(request.Value, []byte("\n"))
-			return &wrapperspb.BytesValue{}, log.StoreAccesses(ctx, callerOf(ctx).peer, string(ns), batch)
+			return &wrapperspb.BytesValue{}, server.(*Server).deps.StoreAccesses(ctx, callerOf(ctx).peer, string(ns), batch)
 		})
 }
 

@@ -15,7 +15,7 @@ import (
 // so a Put that is already sending cannot be kept waiting. It is refused instead, and the node then asks before it sends. See
 // "Memory for uploads" in docs/protocols/wire.md.
 
-// Keys of metadata, from cluster version 8 on.
+// Keys of metadata.
 const (
 	putSizeKey     = "spokefs-put-size"     // of a Put: the bytes of its blobs
 	putAsksKey     = "spokefs-put-asks"     // of a Put that sends nothing before the reply's headers
@@ -46,7 +46,8 @@ type putAdmission struct {
 	received int64
 }
 
-// leastGuess is the least size that is assumed for each blob of a Put that does not state its size.
+// leastGuess is the least size that is assumed for each blob of a Put that does not state its size. Release 0.6.0 sends
+// those until it has heard the cluster version.
 const leastGuess = 16 << 10
 
 // admitPut reserves the memory of a Put that states its size, and waits for it if the Put asks first.
@@ -124,7 +125,7 @@ func (a *putAdmission) reserve(size int64) (err error) {
 		a.memory, err = a.s.uploads.budgetFor(size).take(a.site(), a.who.key, a.reserved)
 	}
 	if err != nil {
-		uploadsWait(a.who.session) // a node below version 8 cannot say so itself
+		uploadsWait(a.who.session) // a node that states no size does not say so itself
 	}
 	return err
 }

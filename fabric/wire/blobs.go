@@ -46,7 +46,7 @@ func (b blobs) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) i
 			request := &pb.FetchRequest{
 				Class: uint32(c), Refs: putRefs(rest), Slices: putSlices(how.Slices, rest), Bases: how.Bases.Append(nil, rest),
 			}
-			return chunks.Fetch(ctx, request, grpc.CallContentSubtype(chunkCodec))
+			return chunks.Fetch(ctx, request)
 		})
 }
 
@@ -56,8 +56,7 @@ func (b blobs) FetchRange(ctx context.Context, c storage.Class, root storage.Ref
 	}
 	return b.fetch(ctx, c, nil,
 		func(ctx context.Context, chunks pb.ChunksClient, _ []storage.Ref, _ map[storage.Ref]bool) (frameStream, error) {
-			return chunks.FetchRange(ctx, &pb.FetchRangeRequest{Class: uint32(c), Root: root.Append(nil), Off: off, N: n},
-				grpc.CallContentSubtype(chunkCodec))
+			return chunks.FetchRange(ctx, &pb.FetchRangeRequest{Class: uint32(c), Root: root.Append(nil), Off: off, N: n})
 		})
 }
 
@@ -212,7 +211,7 @@ func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) er
 // putAdmitted makes the attempts of a Put that has its turn.
 func (b blobs) putAdmitted(ctx context.Context, c storage.Class, list []storage.Blob, sent func()) error {
 	// The leader must hear of any wait at another node, and it alone knows which lost blobs it has asked for.
-	spread := b.s.c.queuesUploads() && c != storage.Scrub
+	spread := c != storage.Scrub
 	for tries := 1; ; tries++ {
 		at := b.s.contentNode(spread)
 		l, release := b.s.c.takeLane(at.node, bulkOfPut(c, list))
@@ -221,7 +220,7 @@ func (b blobs) putAdmitted(ctx context.Context, c storage.Class, list []storage.
 		if err == nil {
 			return nil
 		}
-		if wasBusy(err) && b.s.c.queuesUploads() && tries <= b.s.c.cfg.Retries {
+		if wasBusy(err) && tries <= b.s.c.cfg.Retries {
 			at.node.crowding.note(time.Now())
 			continue
 		}
@@ -262,7 +261,7 @@ func (b blobs) put(ctx context.Context, at *destination, l *lane, c storage.Clas
 		return err
 	}
 	call, asks := b.s.c.announcePut(call, at.node, heldSize(list))
-	stream, err := l.chunks.Put(call, grpc.CallContentSubtype(chunkCodec))
+	stream, err := l.chunks.Put(call)
 	if err != nil {
 		return err
 	}

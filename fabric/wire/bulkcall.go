@@ -12,7 +12,7 @@ import (
 	"github.com/spokefs/spokefs/internal/base/bufpool"
 )
 
-// From cluster version 13 on, Fetch, FetchRange and Put run on the bulk protocol. Both ends present its streams as those of
+// Fetch, FetchRange and Put run on the bulk protocol. Both ends present its streams as those of
 // gRPC, so handlers, interceptors, metadata and errors are the same as for older nodes.
 
 func (c Config) bulk() bulk.Config {

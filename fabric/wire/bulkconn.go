@@ -16,7 +16,7 @@ import (
 	"github.com/spokefs/spokefs/internal/base/tlsbatch"
 )
 
-// bulkConn keeps a bulk connection to a hub node. It connects on demand, and again after a break. It implements contentConn.
+// bulkConn keeps a bulk connection to a hub node. It connects on demand, and again after a break.
 type bulkConn struct {
 	c            *Client
 	addr         string
@@ -65,24 +65,24 @@ func (b *bulkConn) retireLocked() {
 	b.conn = nil
 }
 
-// GetState implements contentConn.
+// GetState returns the state as gRPC would name it.
 func (b *bulkConn) GetState() connectivity.State {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.stateLocked()
 }
 
-// Connect implements contentConn.
+// Connect begins to connect, unless it is connected.
 func (b *bulkConn) Connect() { b.current() }
 
-// ResetConnectBackoff implements contentConn.
+// ResetConnectBackoff lets the next attempt begin at once.
 func (b *bulkConn) ResetConnectBackoff() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.pause, b.retryAt = 0, time.Time{}
 }
 
-// Close implements contentConn.
+// Close ends the connection for good.
 func (b *bulkConn) Close() error {
 	b.stop()
 	return nil
@@ -121,7 +121,7 @@ func (b *bulkConn) connected(ctx context.Context) (*bulk.Conn, error) {
 	}
 }
 
-// await implements contentConn.
+// await connects, and reports whether that has succeeded before ctx ends.
 func (b *bulkConn) await(ctx context.Context) bool {
 	for {
 		if _, err := b.connected(ctx); err == nil || b.ctx.Err() != nil {

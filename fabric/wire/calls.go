@@ -37,18 +37,10 @@ func (f fabricServer) Hello(_ context.Context, r *pb.HelloRequest) (*pb.HelloRep
 			Err: fmt.Errorf("the node speaks %v and the hub %v: upgrade the older one", theirs, ours),
 		}
 	}
-	if greeter, ok := f.s.deps.(greeter); ok {
-		if err := greeter.Greet(theirs); err != nil {
-			return nil, err
-		}
+	if err := f.s.deps.Greet(theirs); err != nil {
+		return nil, err
 	}
 	return &pb.HelloReply{Version: v}, nil
-}
-
-// greeter is an optional part of Deps.
-type greeter interface {
-	// Greet returns Unsupported if the cluster version is too new for a node, which then makes no further call.
-	Greet(speaks fabric.Versions) error
 }
 
 func (f fabricServer) Join(ctx context.Context, r *pb.JoinRequest) (*pb.JoinReply, error) {

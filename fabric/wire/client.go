@@ -44,7 +44,6 @@ type Client struct {
 
 	positions positions
 	latest    latestProof
-	version   atomic.Uint32 // the cluster version, or 0 if it is not known
 
 	mu    sync.Mutex // guards the fields below
 	nodes []*hubNode // at least one
@@ -176,7 +175,7 @@ func (n *hubNode) close() error {
 			errs = append(errs, cc.Close())
 		}
 	}
-	for _, l := range n.allLanesLocked() {
+	for _, l := range n.lanes {
 		errs = append(errs, l.conn.Close())
 	}
 	return errors.Join(errs...)

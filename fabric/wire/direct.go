@@ -18,8 +18,8 @@ import (
 
 const locateMethod = "/spokefs.v1.Bucket/Locate"
 
-// locator is an optional interface of Deps.
-type locator interface {
+// Locator is the part of Deps that lets spokes read the bucket.
+type Locator interface {
 	// Locate returns signed ranges for those of refs that the peer can read from the bucket, or Denied if its grant does not
 	// allow that.
 	Locate(ctx context.Context, p identity.Peer, ns string, refs []storage.Ref) ([]directread.Range, error)
@@ -38,16 +38,12 @@ func handleLocate(server any, ctx context.Context, decode func(any) error, inter
 	}
 	info := &grpc.UnaryServerInfo{Server: server, FullMethod: locateMethod}
 	return intercept(ctx, &request, info, func(ctx context.Context, _ any) (any, error) {
-		hub, ok := server.(*Server).deps.(locator)
-		if !ok {
-			return nil, fabric.Unsupported
-		}
 		refs, err := getRefs(request.Value)
 		if err != nil || len(refs) > directread.MaxRefs {
 			return nil, fabric.Invalid
 		}
 		who := callerOf(ctx)
-		ranges, err := hub.Locate(ctx, who.peer, who.ns, refs)
+		ranges, err := server.(*Server).deps.Locate(ctx, who.peer, who.ns, refs)
 		if err != nil {
 			return nil, err
 		}

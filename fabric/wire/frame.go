@@ -16,7 +16,8 @@ import (
 )
 
 // chunkCodec is the content subtype of transfers on gRPC: frames of blobs as they are, other messages as
-// protobuf. The bulk protocol has the same messages.
+// protobuf. The bulk protocol has the same messages. Only release 0.6.0 sends content on gRPC, until it has heard the cluster
+// version.
 //
 //	Frame     kind, form, error, 0: a byte each; ref: 36; the rest: data
 //	PutFrame  class, 0, 0, 0: a byte each; count: 4, little endian; Frame

@@ -6,39 +6,26 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
-	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/identity"
 )
 
 const (
-	raiseMethod     = "/spokefs.v1.FrontEnds/Raise"
 	snapshotsMethod = "/spokefs.v1.FrontEnds/Snapshots"
 	rootsMethod     = "/spokefs.v1.FrontEnds/SnapshotRoots"
 	quotaMethod     = "/spokefs.v1.FrontEnds/RestoreQuota"
 	keysUsedMethod  = "/spokefs.v1.FrontEnds/KeysUsed"
 )
 
-// FrontEndHelper is an optional interface of Deps, with what a spoke's front ends need outside of sessions.
+// FrontEndHelper is the part of Deps that a spoke's front ends need outside of sessions. Its requests and replies are JSON
+// (docs/protocols/wire.md).
 type FrontEndHelper interface {
-	// RaiseVersion raises the cluster version to at least the given one, if all nodes support it.
-	RaiseVersion(ctx context.Context, p identity.Peer, to uint32) error
-	// SnapshotTimes returns when a namespace's snapshots were taken, as JSON (docs/protocols/wire.md).
+	// SnapshotTimes returns when a namespace's snapshots were taken.
 	SnapshotTimes(ctx context.Context, p identity.Peer, ns string) ([]byte, error)
-}
-
-// snapshotLocator is an optional interface of Deps for a hub that says where its snapshots were taken.
-type snapshotLocator interface {
+	// SnapshotRoots returns where they were taken.
 	SnapshotRoots(ctx context.Context, p identity.Peer, ns string) ([]byte, error)
-}
-
-// quotaRestorer is an optional interface of Deps for a hub that gives restored directories their quotas back.
-type quotaRestorer interface {
+	// RestoreQuota gives a restored directory its quota back.
 	RestoreQuota(ctx context.Context, p identity.Peer, request []byte) error
-}
-
-// KeyUseRecorder is an optional interface of Deps for a hub that records when S3 keys were last used.
-type KeyUseRecorder interface {
-	// RecordKeyUses takes a report in JSON (docs/protocols/wire.md).
+	// RecordKeyUses records when S3 keys were last used.
 	RecordKeyUses(ctx context.Context, p identity.Peer, report []byte) error
 }
 
@@ -46,26 +33,25 @@ var frontEndsService = grpc.ServiceDesc{
 	ServiceName: "spokefs.v1.FrontEnds",
 	HandlerType: (*any)(nil),
 	Methods: []grpc.MethodDesc{
-		frontEndMethod("Raise", func(ctx context.Context, h FrontEndHelper, to *wrapperspb.UInt32Value) ([]byte, error) {
-			return nil, h.RaiseVersion(ctx, callerOf(ctx).peer, to.Value)
-		}),
+		// Release 0.6.0 asks for version 6 before it stores a bucket's setting at an attached hub.
+		frontEndMethod("Raise", func(context.Context, FrontEndHelper, *wrapperspb.UInt32Value) ([]byte, error) { return nil, nil }),
 		frontEndMethod("Snapshots", func(ctx context.Context, h FrontEndHelper, ns *wrapperspb.StringValue) ([]byte, error) {
 			return h.SnapshotTimes(ctx, callerOf(ctx).peer, ns.Value)
 		}),
-		frontEndMethod("SnapshotRoots", func(ctx context.Context, h snapshotLocator, ns *wrapperspb.StringValue) ([]byte, error) {
+		frontEndMethod("SnapshotRoots", func(ctx context.Context, h FrontEndHelper, ns *wrapperspb.StringValue) ([]byte, error) {
 			return h.SnapshotRoots(ctx, callerOf(ctx).peer, ns.Value)
 		}),
-		frontEndMethod("RestoreQuota", func(ctx context.Context, h quotaRestorer, request *wrapperspb.BytesValue) ([]byte, error) {
+		frontEndMethod("RestoreQuota", func(ctx context.Context, h FrontEndHelper, request *wrapperspb.BytesValue) ([]byte, error) {
 			return nil, h.RestoreQuota(ctx, callerOf(ctx).peer, request.Value)
 		}),
-		frontEndMethod("KeysUsed", func(ctx context.Context, h KeyUseRecorder, report *wrapperspb.BytesValue) ([]byte, error) {
+		frontEndMethod("KeysUsed", func(ctx context.Context, h FrontEndHelper, report *wrapperspb.BytesValue) ([]byte, error) {
 			return nil, h.RecordKeyUses(ctx, callerOf(ctx).peer, report.Value)
 		}),
 	},
 }
 
-// frontEndMethod describes a method that the server's Deps answer, if they implement Helper.
-func frontEndMethod[Helper, Request any](name string, answer func(context.Context, Helper, *Request) ([]byte, error)) grpc.MethodDesc {
+// frontEndMethod describes a method that the server's Deps answer.
+func frontEndMethod[Request any](name string, answer func(context.Context, FrontEndHelper, *Request) ([]byte, error)) grpc.MethodDesc {
 	handle := func(server any, ctx context.Context, decode func(any) error, intercept grpc.UnaryServerInterceptor) (any, error) {
 		request := new(Request)
 		if err := decode(request); err != nil {
@@ -73,23 +59,11 @@ func frontEndMethod[Helper, Request any](name string, answer func(context.Contex
 		}
 		info := &grpc.UnaryServerInfo{Server: server, FullMethod: "/spokefs.v1.FrontEnds/" + name}
 		return intercept(ctx, request, info, func(ctx context.Context, _ any) (any, error) {
-			helper, ok := server.(*Server).deps.(Helper)
-			if !ok {
-				return nil, fabric.Unsupported
-			}
-			reply, err := answer(ctx, helper, request)
+			reply, err := answer(ctx, server.(*Server).deps, request)
 			return wrapperspb.Bytes(reply), err
 		})
 	}
 	return grpc.MethodDesc{MethodName: name, Handler: handle}
-}
-
-// RaiseVersion asks the hub to raise the cluster version to at least the given one.
-func (c *Client) RaiseVersion(ctx context.Context, to uint32) error {
-	if err := (route{c, "", calls}).Invoke(ctx, raiseMethod, wrapperspb.UInt32(to), new(wrapperspb.BytesValue)); err != nil {
-		return fromStatus(ctx, "raise the cluster version", err)
-	}
-	return nil
 }
 
 // SnapshotTimes returns when a namespace's snapshots were taken, as JSON.

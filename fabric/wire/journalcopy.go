@@ -42,7 +42,7 @@ const (
 	CopyPermit = "permit"
 )
 
-// JournalCopies is an optional interface of Deps.
+// JournalCopies is the part of Deps that knows which nodes keep copies of journals.
 type JournalCopies interface {
 	JournalCopy(ctx context.Context, p identity.Peer, c JournalCopy) error
 	// OpenStandIn is Deps.Open for the keeper p of a copy, in the name of the copy's node. It fails as CopyCheck does.
@@ -63,25 +63,21 @@ var journalsService = grpc.ServiceDesc{
 			}
 			return intercept(ctx, &request, &grpc.UnaryServerInfo{Server: server, FullMethod: journalCopyMethod},
 				func(ctx context.Context, _ any) (any, error) {
-					copies, c, err := server.(*Server).journalCopy(request.Value)
+					c, err := decodeJournalCopy(request.Value)
 					if err != nil {
 						return nil, err
 					}
-					return &wrapperspb.BytesValue{}, copies.JournalCopy(ctx, callerOf(ctx).peer, c)
+					return &wrapperspb.BytesValue{}, server.(*Server).deps.JournalCopy(ctx, callerOf(ctx).peer, c)
 				})
 		},
 	}},
 }
 
-func (s *Server) journalCopy(text []byte) (copies JournalCopies, c JournalCopy, err error) {
-	copies, ok := s.deps.(JournalCopies)
-	switch {
-	case !ok:
-		err = fabric.Unsupported
-	case len(text) > maxJournalCopy || json.Unmarshal(text, &c) != nil || c.Node == "":
-		err = fabric.Invalid
+func decodeJournalCopy(text []byte) (c JournalCopy, err error) {
+	if len(text) > maxJournalCopy || json.Unmarshal(text, &c) != nil || c.Node == "" {
+		return c, fabric.Invalid
 	}
-	return copies, c, err
+	return c, nil
 }
 
 // sessionOwner returns the node whose session a call of p claims to belong to. The session's ticket is the proof.
@@ -90,7 +86,7 @@ func (s *Server) sessionOwner(ctx context.Context, p identity.Peer) (identity.Pe
 	if len(values) == 0 {
 		return p, nil
 	}
-	_, c, err := s.journalCopy([]byte(values[0]))
+	c, err := decodeJournalCopy([]byte(values[0]))
 	p.Node = c.Node
 	return p, err
 }
@@ -104,9 +100,9 @@ func (s *Server) open(
 		session, t, info, lease, err = s.deps.Open(ctx, p, speaks, ns, old)
 		return p, session, t, info, lease, err
 	}
-	copies, c, err := s.journalCopy([]byte(values[0]))
+	c, err := decodeJournalCopy([]byte(values[0]))
 	if c.Namespace = ns; err == nil {
-		session, t, info, lease, err = copies.OpenStandIn(ctx, p, speaks, c)
+		session, t, info, lease, err = s.deps.OpenStandIn(ctx, p, speaks, c)
 	}
 	p.Node = c.Node
 	return p, session, t, info, lease, err

@@ -8,60 +8,21 @@ import (
 	"sync/atomic"
 	"time"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
 
-	"github.com/spokefs/spokefs/internal/feature"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
 )
 
-// contentConn is a connection for content, which is opened on demand.
-type contentConn interface {
-	grpc.ClientConnInterface
-	GetState() connectivity.State
-	Connect()
-	ResetConnectBackoff()
-	Close() error
-	// await connects, and reports whether that has succeeded before ctx ends.
-	await(ctx context.Context) bool
-}
-
-// grpcConn is the contentConn of hubs below cluster version 13.
-type grpcConn struct{ *grpc.ClientConn }
-
-func (c grpcConn) await(ctx context.Context) bool {
-	for state := c.GetState(); state != connectivity.Ready; state = c.GetState() {
-		if c.Connect(); !c.WaitForStateChange(ctx, state) {
-			return false
-		}
-	}
-	return true
-}
-
-func awaitReady(ctx context.Context, conn contentConn, limit time.Duration) bool {
+func awaitReady(ctx context.Context, conn *bulkConn, limit time.Duration) bool {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	return conn.await(ctx)
 }
 
-// The transports of content.
-const (
-	overGRPC = iota
-	overBulk
-	transports
-)
-
-func (c *Client) transport() int {
-	if feature.Has(c.version.Load(), feature.Bulk) {
-		return overBulk
-	}
-	return overGRPC
-}
-
 // lane is a connection for content, and its load.
 type lane struct {
-	conn   contentConn
+	conn   *bulkConn
 	chunks pb.ChunksClient
 	busy   atomic.Int64 // transfers in progress
 	bulk   atomic.Int64 // bytes of those that are prefetches or large uploads
@@ -75,29 +36,19 @@ const spareIdle = time.Minute
 func (c *Client) lanesOf(n *hubNode, want int) []*lane {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	transport := c.transport()
-	lanes := &n.lanes[transport]
-	for len(*lanes) < want {
+	for len(n.lanes) < want {
 		var idle time.Duration
-		if len(*lanes) >= c.cfg.ContentConns {
+		if len(n.lanes) >= c.cfg.ContentConns {
 			idle = spareIdle
 		}
-		var conn contentConn
-		if transport == overBulk {
-			conn = c.newBulkConn(n, idle)
-		} else {
-			cc, _ := c.newConn(n.addr, idle) // the same address has worked for n.conns
-			conn = grpcConn{cc}
-		}
+		conn := c.newBulkConn(n, idle)
 		if n.closed {
 			conn.Close()
 		}
-		*lanes = append(*lanes, &lane{conn: conn, chunks: pb.NewChunksClient(conn)})
+		n.lanes = append(n.lanes, &lane{conn: conn, chunks: pb.NewChunksClient(conn)})
 	}
-	return (*lanes)[:want]
+	return n.lanes[:want]
 }
-
-func (n *hubNode) allLanesLocked() []*lane { return slices.Concat(n.lanes[:]...) }
 
 // resetBackoff lets all connections to a node be tried again at once.
 func (n *hubNode) resetBackoff() {
@@ -106,7 +57,7 @@ func (n *hubNode) resetBackoff() {
 	for _, cc := range n.conns {
 		cc.ResetConnectBackoff()
 	}
-	for _, l := range n.allLanesLocked() {
+	for _, l := range n.lanes {
 		l.conn.ResetConnectBackoff()
 	}
 }

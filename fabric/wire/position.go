@@ -18,7 +18,7 @@ type Position struct {
 	Index   uint64 `json:"index"`
 }
 
-// Positioner is a Deps that reports positions.
+// Positioner is the part of Deps that reports positions.
 type Positioner interface {
 	Position(ns string) (Position, bool)
 }
@@ -46,12 +46,11 @@ func SeenBy(ctx context.Context) (Position, bool) {
 
 // tellPosition adds the position to the reply of a call in a session.
 func (s *Server) tellPosition(ctx context.Context) {
-	from, ok := s.deps.(Positioner)
-	if !ok || callerOf(ctx).session == nil {
+	if callerOf(ctx).session == nil {
 		return
 	}
 	if ns := metadata.ValueFromIncomingContext(ctx, namespaceKey); len(ns) == 1 {
-		if p, ok := from.Position(ns[0]); ok {
+		if p, ok := s.deps.Position(ns[0]); ok {
 			grpc.SetTrailer(ctx, metadata.Pairs(positionKey, p.encode()))
 		}
 	}

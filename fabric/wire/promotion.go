@@ -18,7 +18,7 @@ const proofKey = "spokefs-promotion"
 // ErrNotServing is the error of a hub node that must not serve. A client takes it for a node that is down, and tries another.
 var ErrNotServing = errors.New("this hub node does not serve")
 
-// Fence is a Deps whose hub can be replaced.
+// Fence is the part of Deps that knows whether the hub was replaced.
 type Fence interface {
 	// Proof returns that of the hub's own promotion, or "".
 	Proof() string
@@ -27,20 +27,16 @@ type Fence interface {
 }
 
 func (s *Server) checkProof(ctx context.Context) error {
-	fence, ok := s.deps.(Fence)
-	if !ok {
-		return nil
-	}
 	if values := metadata.ValueFromIncomingContext(ctx, proofKey); len(values) == 1 {
-		return fence.CheckProof(values[0])
+		return s.deps.CheckProof(values[0])
 	}
-	return fence.CheckProof("")
+	return s.deps.CheckProof("")
 }
 
 // tellProof adds the proof to a reply to a node.
 func (s *Server) tellProof(ctx context.Context, method string) {
-	if fence, ok := s.deps.(Fence); ok && methods[method] != anyone && fence.Proof() != "" {
-		grpc.SetTrailer(ctx, metadata.Pairs(proofKey, fence.Proof()))
+	if proof := s.deps.Proof(); proof != "" && methods[method] != anyone {
+		grpc.SetTrailer(ctx, metadata.Pairs(proofKey, proof))
 	}
 }
 

@@ -10,16 +10,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
-
-	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // This file is the client's side of admission.go.
-
-// SetClusterVersion tells the client the hub's cluster version, which decides what its transfers may rely on.
-func (c *Client) SetClusterVersion(version uint32) { c.version.Store(version) }
-
-func (c *Client) queuesUploads() bool { return feature.Has(c.version.Load(), feature.UploadQueue) }
 
 // askFor is for how long Puts ask first after a hub node was short of memory. Asking costs a round trip.
 const askFor = 10 * time.Second
@@ -49,9 +42,6 @@ func wasBusy(err error) bool {
 
 // announcePut adds a Put's size to its call, and decides whether it asks first.
 func (c *Client) announcePut(call context.Context, n *hubNode, size int) (_ context.Context, asks bool) {
-	if !c.queuesUploads() {
-		return call, false
-	}
 	call = metadata.AppendToOutgoingContext(call, putSizeKey, strconv.Itoa(size))
 	if !n.crowding.lasts(time.Now()) {
 		return call, false

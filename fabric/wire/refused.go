@@ -37,14 +37,14 @@ func (c *Client) ContentProblem() string {
 
 func (n *hubNode) contentRefusal() (refusal error) {
 	n.mu.Lock()
-	lanes := slices.Clone(n.lanes[overBulk])
+	lanes := slices.Clone(n.lanes)
 	n.mu.Unlock()
 	works := func(l *lane) bool { return l.conn.GetState() == connectivity.Ready }
 	if !n.answersCalls() || slices.ContainsFunc(lanes, works) {
 		return nil
 	}
 	for _, l := range lanes {
-		b := l.conn.(*bulkConn)
+		b := l.conn
 		b.mu.Lock()
 		refusals, failure := b.refusals, b.failure
 		b.mu.Unlock()

@@ -21,21 +21,16 @@ const (
 // ErrBarred is the cause of a refusal by a residency rule.
 var ErrBarred = errors.New("its residency rule bars this spoke")
 
-// Guard is an optional interface of Deps, for access that must end at once and not with the next renewal.
+// Guard is the part of Deps for access that must end at once and not with the next renewal.
 type Guard interface {
 	// Refuses returns Denied if a node is shut out of a namespace, or with "" out of the hub. It is called for each call
 	// and for each message to the node, and must not block.
 	Refuses(p identity.Peer, ns string) error
 }
 
-func (s *Server) guard(c caller) error {
-	if g, ok := s.deps.(Guard); ok {
-		return g.Refuses(c.peer, c.ns)
-	}
-	return nil
-}
+func (s *Server) guard(c caller) error { return s.deps.Refuses(c.peer, c.ns) }
 
-// Disks is an optional interface of Deps, about what is on the disks of spoke nodes.
+// Disks is the part of Deps about what is on the disks of spoke nodes.
 type Disks interface {
 	// Purges records what a node says, and returns an order for each namespace that it is barred from and knows of.
 	Purges(ctx context.Context, p identity.Peer, r PurgeRequest) ([]PurgeOrder, error)
@@ -91,15 +86,11 @@ func disksMethod[Request, Reply any](
 		}
 		info := &grpc.UnaryServerInfo{Server: server, FullMethod: "/spokefs.v1.Disks/" + name}
 		return intercept(ctx, &text, info, func(ctx context.Context, _ any) (any, error) {
-			disks, ok := server.(*Server).deps.(Disks)
-			if !ok {
-				return nil, fabric.Unsupported
-			}
 			var request Request
 			if len(text.Value) > maxDiskRequest || json.Unmarshal(text.Value, &request) != nil {
 				return nil, fabric.Invalid
 			}
-			reply, err := answer(disks, ctx, callerOf(ctx).peer, request)
+			reply, err := answer(server.(*Server).deps, ctx, callerOf(ctx).peer, request)
 			if err != nil {
 				return nil, err
 			}

@@ -36,8 +36,8 @@ type hubNode struct {
 	crowding crowding
 	follower follower
 
-	mu     sync.Mutex          // guards the fields below
-	lanes  [transports][]*lane // the usual ones, and then those that the link has called for
+	mu     sync.Mutex // guards the fields below
+	lanes  []*lane    // the usual ones, and then those that the link has called for
 	closed bool
 }
 

@@ -53,6 +53,19 @@ type Session interface {
 // Denied otherwise. A node that does not lead the namespace returns Elsewhere, or Unavailable if it knows no leader. It
 // must be safe for concurrent use.
 type Deps interface {
+	AccessLog
+	Disks
+	Fence
+	FrontEndHelper
+	Guard
+	JournalCopies
+	Locator
+	Positioner
+	SignInChecker
+	TunnelAcceptor
+
+	// Greet returns Unsupported if the cluster version is too new for a node, which then makes no further call.
+	Greet(speaks fabric.Versions) error
 	// Join issues the certificate of a node whose token has this hash (identity.HashSecret). It returns Denied if the
 	// token is unknown, used up, expired or for another spoke.
 	Join(ctx context.Context, secretHash [32]byte, spoke, node string, csr []byte) (cert, ca []byte, err error)

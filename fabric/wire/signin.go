@@ -15,7 +15,7 @@ const (
 	maxSignIn    = 16 << 10 // bytes of a request
 )
 
-// SignInChecker is an optional interface of Deps for a hub that checks the passwords and tokens of its spokes' clients.
+// SignInChecker is the part of Deps that checks the passwords and tokens of spokes' clients.
 type SignInChecker interface {
 	// CheckSignIn answers a request. Both are JSON (docs/protocols/wire.md).
 	CheckSignIn(ctx context.Context, p identity.Peer, request []byte) ([]byte, error)
@@ -40,14 +40,10 @@ var usersService = grpc.ServiceDesc{
 }
 
 func (s *Server) checkSignIn(ctx context.Context, request []byte) (*wrapperspb.BytesValue, error) {
-	checker, ok := s.deps.(SignInChecker)
-	switch {
-	case !ok:
-		return nil, fabric.Unsupported
-	case len(request) > maxSignIn:
+	if len(request) > maxSignIn {
 		return nil, fabric.TooBig
 	}
-	answer, err := checker.CheckSignIn(ctx, callerOf(ctx).peer, request)
+	answer, err := s.deps.CheckSignIn(ctx, callerOf(ctx).peer, request)
 	return wrapperspb.Bytes(answer), err
 }
 

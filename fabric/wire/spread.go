@@ -70,7 +70,11 @@ func (s *Conn) contentNode(mayUseFollower bool) *destination {
 // otherwise Connecting or the state of one that has failed.
 func (c *Client) connectNode(n *hubNode) connectivity.State {
 	n.greeting.Do(func() { go n.greetEarly() })
-	conns := []contentConn{grpcConn{n.conns[calls]}}
+	type connection interface {
+		GetState() connectivity.State
+		Connect()
+	}
+	conns := []connection{n.conns[calls]}
 	for _, l := range c.lanesOf(n, c.cfg.ContentConns) {
 		conns = append(conns, l.conn)
 	}

@@ -24,7 +24,7 @@ const (
 	tunnelBuffer                    = 32 << 10
 )
 
-// TunnelAcceptor is an optional interface of Deps for a hub that calls its spokes.
+// TunnelAcceptor is the part of Deps through which a hub calls its spokes.
 type TunnelAcceptor interface {
 	// AcceptTunnel uses conn to call p. The tunnel is closed when it returns, and ctx ends when the tunnel breaks.
 	AcceptTunnel(ctx context.Context, p identity.Peer, conn net.Conn) error
@@ -40,15 +40,11 @@ var tunnelService = grpc.ServiceDesc{
 }
 
 func (s *Server) acceptTunnel(stream grpc.ServerStream) error {
-	acceptor, ok := s.deps.(TunnelAcceptor)
-	if !ok {
-		return fabric.Unsupported
-	}
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
 	conn := streamConn(stream, func(error) { cancel() })
 	defer conn.Close()
-	return acceptor.AcceptTunnel(ctx, callerOf(ctx).peer, conn)
+	return s.deps.AcceptTunnel(ctx, callerOf(ctx).peer, conn)
 }
 
 // streamConn returns a connection over a stream, and calls ended with the error that ends the stream.
