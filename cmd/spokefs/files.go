@@ -190,7 +190,7 @@ func (c *cpCmd) Run(ctx context.Context) error {
 		measure.Stop()
 	}
 	job := treecopy.Copy{
-		Node: n, Recursive: c.Recursive, Forwarded: c.Node != "", Progress: c,
+		Node: n, Recursive: c.Recursive, Progress: c,
 		Note: func(format string, args ...any) { noteTo(c.bar, format, args...) },
 	}
 	if in {

@@ -14,15 +14,9 @@ import (
 	"github.com/spokefs/spokefs/internal/base/testenv"
 )
 
-func TestStatusReportsALowClusterVersionAndFullQuotas(t *testing.T) {
+func TestStatusReportsFullQuotas(t *testing.T) {
 	sh := newShellAtHub(t)
 	sh.startSpoke("")
-	sh.fails("status --check", "a job can lose its last checkpoint")
-	sh.fails("status --check --socket spoke", "a job can lose its last checkpoint")
-	if out, _ := sh.try("status"); strings.Count(out, "SpokefsClusterVersionLow") != 1 {
-		t.Error(out)
-	}
-	sh.run("hub raise")
 	sh.prints("status --socket spoke", "no problems")
 	sh.prints("status", "no problems")
 

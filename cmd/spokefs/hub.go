@@ -190,16 +190,29 @@ join one with an empty data directory. The new node may have the same name.`
 func (c *hubRemove) Run(ctx context.Context) error { return c.done(c.node().RemoveMember(ctx, c.Name)) }
 
 type hubRaise struct {
+	Hold bool `help:"Do not raise it, and keep the hub from doing so by itself."`
 	target
 	output
 }
 
+// Help is shown by --help.
+func (hubRaise) Help() string {
+	return `The hub raises the version by itself once all its nodes, its connected spokes and its standby have run the new release for a
+day. Until then, each can go back to the last release. 'spokefs status' says when that ends.`
+}
+
 // Run implements the command.
 func (c *hubRaise) Run(ctx context.Context) error {
-	before, _ := c.node().Status(ctx) // only for the remark
-	err := c.node().Raise(ctx)
-	if err == nil && before.Level > 0 && before.Level == before.Speaks.Max && !c.JSON {
-		notef("the cluster version is %d already", before.Level)
+	node := c.node()
+	change, outcome := node.Raise, "the cluster version is %d"
+	if c.Hold {
+		change, outcome = node.HoldVersion, "the cluster version stays %d until you run 'spokefs hub raise'"
 	}
-	return c.done(err)
+	if err := change(ctx); err != nil {
+		return err
+	}
+	if s, err := node.Status(ctx); err == nil && !c.JSON {
+		notef(outcome, s.Level)
+	}
+	return c.done(nil)
 }

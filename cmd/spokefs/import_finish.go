@@ -10,7 +10,6 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // finishRuns bounds the runs of --finish: one migrates, one takes what has changed meanwhile, and one finds nothing new.
@@ -50,15 +49,7 @@ func (c *importCmd) finish(ctx context.Context, node *admin.Client, r admin.Impo
 
 // followRename moves the import whose files are now in the directory of a request, and returns it, or nil if there is none.
 func followRename(ctx context.Context, node *admin.Client, all []namespace.Import, r *admin.ImportRequest) (*namespace.Import, error) {
-	status, err := node.Status(ctx)
-	if err != nil {
-		return nil, err
-	}
 	for _, job := range all {
-		if !feature.Has(status.Level, feature.MovedImports) {
-			return nil, fmt.Errorf("the source was imported to /%s; if that was renamed, rename it back, or run 'spokefs hub raise' "+
-				"for cluster version %d", job.Dir(), feature.MovedImports.Version())
-		}
 		err := node.Import(ctx, admin.ImportRequest{Namespace: r.Namespace, Spec: job.ImportSpec, RenamedTo: r.Spec.Path})
 		if err == nil {
 			notef("the import follows its directory from /%s to /%s", job.Dir(), r.Spec.Path)
@@ -73,13 +64,6 @@ func followRename(ctx context.Context, node *admin.Client, all []namespace.Impor
 
 // catchUp runs and migrates the import until a run finds nothing to do.
 func (c *importCmd) catchUp(ctx context.Context, node *admin.Client, r admin.ImportRequest, migrates bool) error {
-	status, err := node.Status(ctx)
-	if err == nil && !feature.Has(status.Level, feature.ImportMerge) { // the older rules could bring removed files back
-		err = fmt.Errorf("--finish needs cluster version %d: run 'spokefs hub raise' first", feature.ImportMerge.Version())
-	}
-	if err != nil {
-		return err
-	}
 	c.Wait = true
 	if !migrates { // only until it migrates does an import remove all that the source has deleted
 		r.Spec.Migrate = false

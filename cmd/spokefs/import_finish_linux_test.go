@@ -17,7 +17,7 @@ func importShell(t *testing.T, files ...string) (sh shell, nas string) {
 	for _, name := range files {
 		sh.putAtSource(name)
 	}
-	sh.write("hub.toml", "[hub]\ndata = '~/hub'\nlisten = '%s'\nimport_dirs = ['%s']\ninitial_cluster_version = 'newest'\n", sh.addr(), nas)
+	sh.write("hub.toml", "[hub]\ndata = '~/hub'\nlisten = '%s'\nimport_dirs = ['%s']\n", sh.addr(), nas)
 	sh.start("hub hub.toml").await("ready\n")
 	sh.env = append(sh.env, "SPOKEFS_SOCKET=hub")
 	sh.run("namespace create data")

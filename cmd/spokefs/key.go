@@ -8,7 +8,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"os"
 	"reflect"
 	"slices"
 	"strings"
@@ -19,7 +18,6 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/feature"
 )
 
 type keyCmd struct {
@@ -123,13 +121,7 @@ func (c *keyList) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return c.show(each(ks, keyJSON), func() {
-		table(keyRows(ks, c.visibleUsers(ctx)))
-		if status, err := n.Status(ctx); err == nil && len(ks) > 0 && !feature.Has(status.Level, feature.Homes) {
-			fmt.Fprintf(os.Stderr, "The last use of keys is recorded from cluster version %d on; see 'spokefs hub raise --help'.\n",
-				feature.Homes.Version())
-		}
-	})
+	return c.show(each(ks, keyJSON), func() { table(keyRows(ks, c.visibleUsers(ctx))) })
 }
 
 // keyAccess says what a key allows now, given the limits of its owner if that is among users.

@@ -9,7 +9,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/feature"
 )
 
 type namespaceCmd struct {
@@ -94,7 +93,7 @@ func (c *namespaceList) Run(ctx context.Context) error {
 	if s.Role == "standby" {
 		return errors.New("this node is a standby: run the command at the hub")
 	}
-	addUsage(ctx, c.node(), &s)
+	addUsage(ctx, c.node())
 	rows := [][]string{{"NAMESPACE", "ID", "BYTES", "FILES"}}
 	for _, n := range s.Namespaces {
 		rows = append(rows, append([]string{n.Name, fmt.Sprintf("%#x", n.ID)}, usageCells(n.Usage)...))
@@ -115,10 +114,7 @@ func (c *namespaceList) Run(ctx context.Context) error {
 }
 
 // namespaceTenants returns the tenant of each namespace. It is empty at a spoke, and at a hub that has no quorum.
-func namespaceTenants(ctx context.Context, n *admin.Client, s *admin.Status) map[string]string {
-	if !feature.Has(s.Level, feature.Governance) {
-		return nil
-	}
+func namespaceTenants(ctx context.Context, n *admin.Client) map[string]string {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	all, _ := n.Namespaces(ctx)

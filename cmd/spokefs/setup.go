@@ -145,7 +145,6 @@ type hubInit struct {
 	newHubNode
 	Namespace string `default:"main" help:"The first namespace, which is created with a portal of the same name once the node runs. --no-start prints the command for that."`
 	Encrypt   bool   `help:"Encrypt the bucket with a new master key. This cannot be turned on later."`
-	initialVersion
 }
 
 // Help is shown by --help.
@@ -165,7 +164,6 @@ func (c *hubInit) Run(ctx context.Context) error {
 	}
 	o := c.options()
 	o.Encrypt = c.Encrypt
-	o.InitialClusterVersion = fmt.Sprint(c.InitialClusterVersion.Number)
 	r, err := setup.InitHub(ctx, o, node.Host(c.logger()))
 	if err != nil {
 		return err

@@ -130,7 +130,9 @@ func (s fullStatus) print() {
 // printVersions prints the cluster version and the state of the node's certificate.
 func printVersions(s *admin.Status) {
 	printf("cluster version %d; this node supports %v\n", s.Level, s.Speaks)
-	fmt.Print(raiseAdvice(s.Level, s.Speaks.Max))
+	if s.Raise != nil {
+		printf("  %s\n", describeRaise(s.Raise))
+	}
 	what := "certificate authority"
 	if s.Role == "spoke" {
 		what = "certificate"

@@ -2,20 +2,21 @@ package main
 
 import (
 	"fmt"
-	"strings"
+	"time"
 
-	"github.com/spokefs/spokefs/internal/feature"
+	"github.com/spokefs/spokefs/fabric/system"
 )
 
-// raiseAdvice returns lines that say what 'hub raise' would bring, or "" if it would bring nothing. current is 0 at a
-// spoke that has not reached its hub.
-func raiseAdvice(current, newest uint32) string {
-	var gains strings.Builder
-	for _, gain := range feature.Gains(current, newest) {
-		fmt.Fprintf(&gains, "    - %s\n", gain)
+// describeRaise says when the hub will raise its cluster version, or why it will not.
+func describeRaise(p *system.PendingRaise) string {
+	switch {
+	case p.Held:
+		return fmt.Sprintf("version %d is held back until you run 'spokefs hub raise'", p.To)
+	case p.Obstacle != "":
+		return fmt.Sprintf("version %d comes a day after the last node is upgraded; %s", p.To, p.Obstacle)
+	case p.At.IsZero():
+		return fmt.Sprintf("version %d comes a day after the last node is upgraded", p.To)
 	}
-	if current == 0 || gains.Len() == 0 {
-		return ""
-	}
-	return fmt.Sprintf("  Once all nodes support version %d, run 'spokefs hub raise' at the hub. Then:\n%s", newest, &gains)
+	return fmt.Sprintf("the hub raises it to %d at %s, which ends rollbacks; 'spokefs hub raise --hold' prevents that",
+		p.To, p.At.Local().Format(time.DateTime))
 }

@@ -39,7 +39,6 @@ type upCmd struct {
 	Debug bool   `help:"Log debug messages."`
 
 	Import []string `help:"Show a directory's files in place, under its name. It is never written, and stays imported at later starts. Can be repeated." sep:"none" type:"path" placeholder:"DIR"`
-	initialVersion
 }
 
 // Help is shown by --help.
@@ -67,7 +66,7 @@ func (c *upCmd) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	hc := &config.Hub{Data: c.hubData(), Listen: c.Hub, InitialClusterVersion: c.InitialClusterVersion, ImportDirs: imported}
+	hc := &config.Hub{Data: c.hubData(), Listen: c.Hub, ImportDirs: imported}
 	if host, port, err := net.SplitHostPort(c.Hub); err == nil && port != "0" && (host == "" || net.ParseIP(host).IsUnspecified()) {
 		hc.Advertise = net.JoinHostPort("127.0.0.1", port) // the only spoke runs here
 	}

@@ -3,8 +3,6 @@ package main
 import (
 	"regexp"
 	"runtime/debug"
-
-	"github.com/spokefs/spokefs/fabric/config"
 )
 
 // sourceVersion is the number of the release that this source is, or with "-dev" of the release that it leads to.
@@ -40,9 +38,4 @@ func versionOfBuild(info *debug.BuildInfo) string {
 		}
 	}
 	return "v" + sourceVersion
-}
-
-// initialVersion is the flag of the commands that make a new hub.
-type initialVersion struct {
-	InitialClusterVersion config.ClusterVersion `default:"newest" placeholder:"N" help:"The cluster version at which a new hub starts. Choose a lower one only if nodes of an older release must join: 3 for 0.1.0, 7 for 0.2.0, 11 for 0.3.0, 12 for 0.4.0."`
 }

@@ -6,8 +6,9 @@ import (
 	"runtime/debug"
 	"strings"
 	"testing"
+	"time"
 
-	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/base/golden"
 )
 
@@ -43,15 +44,15 @@ func TestPackagesHaveTheSourceVersion(t *testing.T) {
 	}
 }
 
-func TestAdviceOnRaising(t *testing.T) {
-	newest := fabric.Spoken().Max
-	if got := raiseAdvice(fabric.VersionBase, newest); !strings.Contains(got, "hub raise") || !strings.Contains(got, "model weights") {
-		t.Errorf("at the oldest version: %q", got)
-	}
-	if got := raiseAdvice(fabric.VersionPlanes, newest); !strings.Contains(got, "S3 key") || strings.Contains(got, "model weights") {
-		t.Errorf("at a later version: %q", got)
-	}
-	if got := raiseAdvice(newest, newest) + raiseAdvice(0, newest); got != "" {
-		t.Errorf("at the newest version, or an unknown one: %q", got)
+func TestTheStatusSaysWhenTheVersionRises(t *testing.T) {
+	at := time.Date(2030, 1, 2, 3, 4, 5, 0, time.Local)
+	for want, p := range map[string]system.PendingRaise{
+		"raises it to 15 at 2030-01-02 03:04:05":       {To: 15, At: at},
+		"held back until you run 'spokefs hub raise'":  {To: 15, Held: true, Obstacle: "west is old"},
+		"after the last node is upgraded; west is old": {To: 15, Obstacle: "west is old"},
+	} {
+		if got := describeRaise(&p); !strings.Contains(got, want) {
+			t.Errorf("%+v: %q", p, got)
+		}
 	}
 }

@@ -312,10 +312,10 @@ groups:
           runbook: docs/operate/runbook.md#spokefsquotafull
       - alert: SpokefsClusterVersionLow
         expr: max(spokefs_cluster_version_low) == 1
-        for: 45m
-        labels: {severity: warning}
+        for: 5m
+        labels: {severity: critical}
         annotations:
-          summary: "The cluster version is too low to keep checkpoints safe."
+          summary: "The hub serves no files until an old hub node is upgraded or removed."
           runbook: docs/operate/runbook.md#spokefsclusterversionlow
       - alert: SpokefsImportFailing
         expr: max by (namespace) (spokefs_hub_imports_failing) > 0

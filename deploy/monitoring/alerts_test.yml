@@ -422,9 +422,9 @@ tests:
       - alertname: SpokefsClusterVersionLow
         eval_time: 60m
         exp_alerts:
-          - exp_labels: {severity: warning}
+          - exp_labels: {severity: critical}
             exp_annotations:
-              summary: "The cluster version is too low to keep checkpoints safe."
+              summary: "The hub serves no files until an old hub node is upgraded or removed."
               runbook: docs/operate/runbook.md#spokefsclusterversionlow
   - interval: 1m
     input_series:

@@ -167,7 +167,10 @@ var table = map[string]rule{
 	"fabric/hubnode/internal/raftgroup": {imports: []string{"fabric", "fabric/consensus", "fabric/hub"}},
 	"fabric/hubnode/internal/systemgroup": {imports: []string{
 		"fabric", "fabric/config", "fabric/host", "fabric/hub", "fabric/hubnode/internal/raftgroup", "fabric/kv", "fabric/namespace",
-		"fabric/system", "storage"}},
+		"fabric/system"}},
+	"fabric/hubnode/internal/upgrade": {
+		imports: []string{"fabric", "fabric/host", "fabric/hubnode/internal/...", "fabric/system", "storage/disk"},
+	},
 	"fabric/hubnode/internal/allotment": {imports: []string{
 		"fabric", "fabric/hubnode/internal/raftgroup", "fabric/hubnode/internal/serving", "fabric/hubnode/internal/systemgroup",
 		"fabric/kv", "fabric/namespace", "fabric/system"}},

@@ -12,22 +12,20 @@ import (
 )
 
 var (
-	versionConstant = regexp.MustCompile(`^fabric\.Version[A-Z]`)
-	featureVersion  = regexp.MustCompile(`\bfeature\.\w+\.Version\(\)`)
-	clusterVersion  = regexp.MustCompile(`(?i)(\.Level$|^system\.Level\(|clusterVersion|^versionOf\(|\.versionOf\(|\.Version\(\)$)`)
-	comparisons     = []token.Token{token.LSS, token.LEQ, token.GTR, token.GEQ, token.EQL, token.NEQ}
+	featureVersion = regexp.MustCompile(`^uint32\(feature\.\w+\)$`)
+	clusterVersion = regexp.MustCompile(`(?i)(\.Level$|^system\.Level\(|clusterVersion|^versionOf\(|\.versionOf\(|\.Version\(\)$)`)
+	comparisons    = []token.Token{token.LSS, token.LEQ, token.GTR, token.GEQ, token.EQL, token.NEQ}
 )
 
 // TestOnlyTheTableKnowsWhatAVersionHas finds code that decides by a cluster version's number instead of asking
 // feature.Has. Comparing two nodes' versions, as the wire does when they connect, involves no such number.
 func TestOnlyTheTableKnowsWhatAVersionHas(t *testing.T) {
 	const sample = `package sample
-		var _ = status.Level < fabric.VersionHomes
 		var _ = h.clusterVersion() >= 13
-		var _ = feature.Bulk.Version() <= v
+		var _ = uint32(feature.Bulk) <= v
 		var _, _ = status.Level == 0, feature.Has(status.Level, feature.Bulk)`
-	if found := versionDecisions(t, "sample.go", sample); len(found) != 3 {
-		t.Errorf("found %d of the 3 decisions in the sample: %v", len(found), found)
+	if found := versionDecisions(t, "sample.go", sample); len(found) != 2 {
+		t.Errorf("found %d of the 2 decisions in the sample: %v", len(found), found)
 	}
 	for _, p := range packages(t) {
 		path, _ := ours(p.ImportPath)
@@ -36,7 +34,7 @@ func TestOnlyTheTableKnowsWhatAVersionHas(t *testing.T) {
 		}
 		for _, name := range p.GoFiles {
 			for _, at := range versionDecisions(t, filepath.Join(p.Dir, name), nil) {
-				t.Errorf("%s: use feature.Has or feature.Require instead of a cluster version's number", at)
+				t.Errorf("%s: use feature.Has instead of a cluster version's number", at)
 			}
 		}
 	}
@@ -49,14 +47,8 @@ func versionDecisions(t *testing.T, file string, source any) (found []string) {
 		t.Fatal(err)
 	}
 	ast.Inspect(f, func(n ast.Node) bool {
-		decides := false
-		switch n := n.(type) {
-		case *ast.SelectorExpr:
-			decides = versionConstant.MatchString(types.ExprString(n))
-		case *ast.BinaryExpr:
-			decides = slices.Contains(comparisons, n.Op) && (isNumberFor(n.X, n.Y) || isNumberFor(n.Y, n.X))
-		}
-		if decides {
+		b, ok := n.(*ast.BinaryExpr)
+		if ok && slices.Contains(comparisons, b.Op) && (isNumberFor(b.X, b.Y) || isNumberFor(b.Y, b.X)) {
 			found = append(found, fset.Position(n.Pos()).String())
 		}
 		return true

@@ -11,7 +11,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/bench/testbed"
 )
 
 // transfers is one run of a step such as "write" or "link": a hub on MinIO, and spokes that move large amounts of data.
@@ -55,7 +54,7 @@ func (b *bench) withHubOnMinIO(ctx context.Context, results *table, measure func
 	if t.store, err = t.startMinIO(ctx, os.Getenv("SPOKEFS_MINIO"), dir); err != nil {
 		return err
 	}
-	config := testbed.NewHub + fmt.Sprintf("data = %q\nlisten = \"127.0.0.1:0\"\n[hub.bucket]\n%s\n",
+	config := fmt.Sprintf("[hub]\ndata = %q\nlisten = \"127.0.0.1:0\"\n[hub.bucket]\n%s\n",
 		filepath.Join(dir, "hub"), t.store.hubBucket)
 	if t.hub, err = run(ctx, t.cfg.Binary, dir, "hub", nil, config, "hub"); err != nil {
 		return err

@@ -106,7 +106,7 @@ func (u unpacking) prepare(ctx context.Context, files int) error {
 	if err := u.sh(ctx, pack, "bench"); err != nil {
 		return err
 	}
-	if err := u.StartHub(ctx, harness.Spec{HubConfig: "initial_cluster_version = \"newest\"\n"}); err != nil {
+	if err := u.StartHub(ctx, harness.Spec{}); err != nil {
 		return err
 	}
 	if err := u.Hub.Mount(ctx, filepath.Join(u.Dir, "home-mnt")); err != nil {

@@ -125,7 +125,7 @@ func (c *cluster) survivors(ctx context.Context, writers *fsyncs) error {
 
 // open starts the nodes and the spoke.
 func (c *cluster) open(ctx context.Context) (fabric.Portal, error) {
-	if err := c.world.StartHub(ctx, harness.Spec{Cluster: true, HubConfig: "initial_cluster_version = \"newest\"\n"}); err != nil {
+	if err := c.world.StartHub(ctx, harness.Spec{Cluster: true}); err != nil {
 		return nil, err
 	}
 	for _, name := range []string{"hub-1", "hub-2"} {

@@ -13,7 +13,6 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/bench/testbed"
 )
 
 // Config says what to measure.
@@ -197,7 +196,7 @@ func (b *bench) startHub(ctx context.Context) error {
 	if b.home != nil {
 		listen = b.home.Addr + ":7070"
 	}
-	hub, err := run(ctx, b.cfg.Binary, b.dir, "hub", b.home, testbed.NewHub+fmt.Sprintf("data = %q\nlisten = %q\n[spoke]\ndata = %q\n",
+	hub, err := run(ctx, b.cfg.Binary, b.dir, "hub", b.home, fmt.Sprintf("[hub]\ndata = %q\nlisten = %q\n[spoke]\ndata = %q\n",
 		filepath.Join(b.dir, "hub"), listen, filepath.Join(b.dir, "home")), "hub")
 	if err != nil {
 		return err

@@ -175,8 +175,7 @@ func newHub(t testing.TB, writers int, memory *pack.Memory) *Hub {
 		namespace.AppendCommand(nil, &namespace.Command{Wall: 1, Ops: []namespace.Op{&namespace.Init{Info: info, Mode: 0o777}}}))
 	hasher := chunk.New(info.DigestKey)
 	packs := pack.New(pack.Config{Namespace: "main", Incarnation: "t", Cache: 1, Writers: writers, Readers: 8}, pack.Deps{
-		Memory: memory, Bucket: &h.Bucket, Index: hub.NewIndex(log, h.state, time.Now), Hasher: hasher, Wall: time.Now, Rand: rand.Reader,
-		NewestForm: func() storage.Form { return storage.Planes }})
+		Memory: memory, Bucket: &h.Bucket, Index: hub.NewIndex(log, h.state, time.Now), Hasher: hasher, Wall: time.Now, Rand: rand.Reader})
 	h.engine = hub.New(hub.Config{}, hub.Deps{Log: log, State: h.state, Packs: packs, Rand: rand.Reader,
 		Source: func(string) (storage.Source, error) { return h.source, nil }, Hasher: hasher, Version: h.Version.Load,
 		Boot: h.boot, Wall: time.Now, Slog: slog.New(slog.DiscardHandler)})
@@ -217,7 +216,7 @@ func (h *Hub) serveOn(l net.Listener) {
 	}
 	tls, err := identity.ServerTLS(h.ca, true)
 	h.must(err)
-	s, err := wire.NewServer(h.Wire, tls, gate{h})
+	s, err := wire.NewServer(h.Wire, tls, gate{Hub: h})
 	h.must(err)
 	h.done.Go(func() { _ = s.Serve(h.ctx, l) })
 }
@@ -232,8 +231,26 @@ func (h *Hub) must(err error) {
 	}
 }
 
-// gate lets every spoke in. It implements wire.Deps.
-type gate struct{ *Hub }
+// gate lets every spoke in. It implements wire.Deps as far as sessions need it.
+type gate struct {
+	*Hub
+	wire.Deps // nil
+}
+
+// Greet implements wire.Deps.
+func (gate) Greet(fabric.Versions) error { return nil }
+
+// Refuses implements wire.Deps.
+func (gate) Refuses(identity.Peer, string) error { return nil }
+
+// Proof implements wire.Deps.
+func (gate) Proof() string { return "" }
+
+// CheckProof implements wire.Deps.
+func (gate) CheckProof(string) error { return nil }
+
+// Position implements wire.Deps.
+func (gate) Position(string) (wire.Position, bool) { return wire.Position{}, false }
 
 // Join implements wire.Deps.
 func (g gate) Join(_ context.Context, _ [32]byte, spoke, node string, csr []byte) (cert, ca []byte, err error) {

@@ -42,6 +42,8 @@ type Status struct {
 	Renewal string          `json:"renewal,omitempty"` // spoke: why the last certificate renewal failed
 	Speaks  fabric.Versions `json:"speaks"`
 	Level   uint32          `json:"level"` // the cluster version
+	// Raise is nil at the hub's newest cluster version.
+	Raise *system.PendingRaise `json:"raise,omitempty"`
 
 	// Findings says what is wrong at this node and what to do. It includes all of Problems.
 	Findings       []Finding      `json:"findings"`

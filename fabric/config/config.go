@@ -37,9 +37,8 @@ type Hub struct {
 	// ClusterAdvertise is the address that the hub's other nodes are told to dial. A host name is looked up at each
 	// connection, which suits a node whose IP address changes, such as a pod. Default: the IP address and port of `cluster`.
 	ClusterAdvertise string `toml:"cluster_advertise" type:"address"`
-	// InitialClusterVersion is the cluster version at which a new hub starts: "newest", or a number if nodes of an older
-	// release must join. It has no effect on a hub that exists. Default 2, which every release supports.
-	InitialClusterVersion ClusterVersion `toml:"initial_cluster_version" type:"text or number"`
+	// InitialClusterVersion is ignored, because a new hub starts at the newest cluster version. Earlier releases wrote it.
+	InitialClusterVersion any `toml:"initial_cluster_version" type:"text or number"`
 	// Absence is how long after its certificate has expired a spoke node may still renew it without a token.
 	// Default 30d.
 	Absence Duration `toml:"absence"`

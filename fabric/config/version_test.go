@@ -1,14 +1,11 @@
 package config
 
-import (
-	"strings"
-	"testing"
-)
+import "testing"
 
-func TestBadClusterVersionsAreRefused(t *testing.T) {
-	for _, value := range []string{"1", "99", "-3", `"latest"`, `"0.3.0"`} {
-		_, err := Parse("test", []byte("[hub]\ndata = \"/data\"\ninitial_cluster_version = "+value))
-		if err == nil || !strings.Contains(err.Error(), `want "newest", or a number from 2`) {
+// 'hub init' of earlier releases wrote the key into users' files.
+func TestAnInitialClusterVersionStillLoads(t *testing.T) {
+	for _, value := range []string{"2", "13", `"7"`, `"newest"`} {
+		if _, err := Parse("test", []byte("[hub]\ndata = \"/data\"\ninitial_cluster_version = "+value)); err != nil {
 			t.Errorf("%s: %v", value, err)
 		}
 	}

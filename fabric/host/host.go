@@ -75,6 +75,8 @@ type DataDir struct {
 	// Mark, if not nil, durably makes all releases that lack a cluster version refuse the directory. A node calls it
 	// before it stores anything under that version. It is cheap if there is nothing to do.
 	Mark func(clusterVersion uint32) error
+	// AfterOlderRelease means that the directory's last process is not known to have supported this one's newest cluster version.
+	AfterOlderRelease bool
 }
 
 // HubDialer returns how a spoke connects to its hub.

@@ -13,7 +13,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/internal/access/accesslog"
 )
 
@@ -22,8 +21,6 @@ const (
 	defaultAccessAudit = 400 * 24 * time.Hour
 	expireAccessEvery  = 6 * time.Hour
 )
-
-var _ wire.AccessLog = rpcHandler{}
 
 // accessAudit keeps the access audit of each namespace in the bucket, below the namespace's prefix.
 type accessAudit struct {

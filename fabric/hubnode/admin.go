@@ -79,7 +79,8 @@ func (h *Hub) admin() Admin {
 			Leader: h.leaderClient, CheckKeys: h.keys.readProblem, FsckKeys: h.keys.fsck, Compare: h.cluster.compareReplicas,
 		}),
 		settingsAdmin: settings.NewAdmin(hub, &settings.Node{
-			Life: h.life.ctx, Bucket: h.bucket.stored, Rules: rules, Create: h.opener.create, Members: h.cluster.syncedMembers,
+			Life: h.life.ctx, Bucket: h.bucket.stored, Rules: rules, Raiser: h.raiser,
+			Create: h.opener.create, Members: h.cluster.syncedMembers,
 		}),
 		residencyAdmin: rules,
 		treeAdmin:      trees.NewAdmin(hub, h.allotter),

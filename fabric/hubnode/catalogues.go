@@ -10,7 +10,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/feature"
 )
 
 const (
@@ -71,9 +70,6 @@ func (c *cataloguer) round(ctx context.Context) error {
 func (c *cataloguer) snapshotPortals() (all []system.Portal) {
 	v, done := c.system.State.View()
 	defer done()
-	if !feature.Has(system.Level(v), feature.Snapshots) {
-		return nil
-	}
 	for p := range system.Portals(v) {
 		if p.Snapshot != "" && p.Namespace == c.n.Info.Name {
 			all = append(all, p)

@@ -38,7 +38,7 @@ type colocated struct {
 	hubs   []string
 }
 
-// setMembers updates the addresses of the hub's nodes and the cluster version, and renews the spoke's certificate when it is due.
+// setMembers updates the addresses of the hub's nodes, and renews the spoke's certificate when it is due.
 func (o *colocated) setMembers(all []system.Member) {
 	var hubs []string
 	for _, m := range all {
@@ -59,9 +59,6 @@ func (o *colocated) setMembers(all []system.Member) {
 		return
 	}
 	o.hubs = hubs
-	v, done := o.system.State.View()
-	defer done()
-	o.client.SetClusterVersion(system.Level(v))
 }
 
 // certify signs a certificate for the spoke if it has none, if half of its life has passed, or if the clock was set back.
@@ -174,6 +171,9 @@ func (h *Hub) Connector(ns string) spoke.Connector { return &colocatedConnector{
 
 // Site returns what the colocated spoke serves: all namespaces, portals, keys and users.
 func (h *Hub) Site(ctx context.Context) (system.Site, error) {
+	if err := h.system.EnsureVersion(ctx); err != nil {
+		return system.Site{}, err
+	}
 	v, done, err := h.system.Synced(ctx)
 	if err != nil {
 		return system.Site{}, err

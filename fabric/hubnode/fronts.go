@@ -3,7 +3,6 @@ package hubnode
 import (
 	"context"
 	"encoding/json"
-	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
@@ -12,34 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/fabric/wire"
-	"github.com/spokefs/spokefs/internal/feature"
 )
-
-var _ wire.FrontEndHelper = rpcHandler{}
-
-// RaiseVersion implements wire.FrontEndHelper. Only a spoke that could take an NFS lock, or store the setting of an S3
-// bucket, has a reason to ask.
-func (g rpcHandler) RaiseVersion(ctx context.Context, p identity.Peer, to uint32) error {
-	v, done, err := g.h.system.Synced(ctx)
-	if err != nil {
-		return g.redirect(g.h.system.Group, err)
-	}
-	s, ok := system.GetSpoke(v, p.Spoke)
-	done()
-	mayAsk := func(grant system.Grant) bool { return !grant.ReadOnly && (grant.Shows("nfs") || grant.Shows("s3")) }
-	beyondProtocols := feature.Has(to, feature.Governance)
-	if !ok || s.Revoked || beyondProtocols || !slices.ContainsFunc(s.Grants, mayAsk) {
-		return fabric.Denied
-	}
-	return g.redirect(g.h.system.Group, g.h.RaiseVersion(ctx, to))
-}
-
-// RaiseVersion raises the cluster version to at least the given one, if all nodes support it.
-func (h *Hub) RaiseVersion(ctx context.Context, to uint32) error {
-	return h.system.RaiseVersion(ctx, to)
-}
 
 // SnapshotTimes implements wire.FrontEndHelper.
 func (g rpcHandler) SnapshotTimes(ctx context.Context, p identity.Peer, ns string) ([]byte, error) {

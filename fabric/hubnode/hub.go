@@ -41,6 +41,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/shipping"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/upgrade"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/state"
@@ -77,6 +78,7 @@ type Hub struct {
 	allotter   *allotment.Allotter
 	opener     *namespaceOpener
 	backups    *backups.Scheduler
+	raiser     *upgrade.Raiser
 	colocated  *colocated
 
 	// The exported methods of these parts are the Hub's.
@@ -138,9 +140,7 @@ func newHub(e *env, dir host.DataDir) *Hub {
 	h.keys = &keyChecker{env: e, bucket: h.bucket}
 	h.cache = &bucketCache{env: e, stores: map[string]*cache.Store{}}
 	h.sources = e.newSources(h.life.ctx)
-	h.system = systemgroup.New(&e.cfg, e.deps.Host, dir.Mark, func(ctx context.Context, version uint32) error {
-		return h.namespaces.SessionsSupport(ctx, version)
-	})
+	h.system = systemgroup.New(&e.cfg, e.deps.Host, dir.Mark)
 	h.namespaces = serving.NewSet(h.system, e.cfg.Cluster != "", func(ctx context.Context) error { return h.opener.serveAll(ctx) })
 	h.cluster = &membership{env: e, system: h.system, namespaces: h.namespaces}
 	h.shipping = shipping.New(&e.cfg, e.dir, e.deps.Host, e.jobs)
@@ -159,6 +159,10 @@ func newHub(e *env, dir host.DataDir) *Hub {
 		audit: h.audit, allotter: h.allotter, shipping: h.shipping, rollback: h.rollback, cataloguing: make(chan struct{}, 1),
 	}
 	h.backups = backups.NewScheduler(backupNode, h.rollback)
+	h.raiser = upgrade.NewRaiser(upgrade.Node{
+		To: e.cfg.Versions().Max, Host: e.deps.Host, Dir: dir, Bucket: &h.bucket.Layers, System: h.system, Namespaces: h.namespaces,
+		Shipping: h.shipping,
+	})
 	h.directory = accounts.NewDirectory(h.system)
 	h.authenticator = accounts.NewAuthenticator(h.system, e.deps.Now)
 	h.nodeLinks = nodeLinks{env: e, system: h.system, cluster: h.cluster, residency: h.residency, namespaces: h.namespaces}
@@ -227,10 +231,7 @@ func (h *Hub) open(ctx context.Context) error {
 	if err := h.shipping.Fence.CheckSeal(); err != nil {
 		return err
 	}
-	if err := h.system.CheckVersion(ctx, h.cfg.Name, h.cfg.Versions()); err != nil {
-		return err
-	}
-	if err := h.system.ApplyInitialVersion(ctx); err != nil {
+	if err := h.system.CheckVersion(ctx, h.cfg.Name, systemgroup.MemberVersions(&h.cfg)); err != nil {
 		return err
 	}
 	return h.opener.serveAll(ctx)
@@ -303,6 +304,7 @@ func (h *Hub) Listen() (addr string, err error) {
 	h.life.run("serve spokes", func(ctx context.Context) error { return s.Serve(ctx, l) })
 	h.life.done.Go(func() { h.shipping.Run(h.life.ctx, h.system.Group) })
 	h.life.done.Go(func() { h.rollback.Watch(h.life.ctx) })
+	h.life.done.Go(func() { h.raiser.Run(h.life.ctx) })
 	if h.cluster.peers != nil {
 		h.Reconcile()
 		h.life.run("watch the other nodes", h.cluster.watchPeers)

@@ -11,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
@@ -87,9 +88,8 @@ func Join(ctx context.Context, cfg config.Hub, token string, h host.Host) error 
 		return err
 	}
 	defer remove()
-	member, err := json.Marshal(joinRequest{
-		system.Member{ID: s.ID, Name: cfg.Name, Addr: addrs.spokes, Cluster: addrs.cluster, Speaks: cfg.Versions()}, probe,
-	})
+	self := system.Member{ID: s.ID, Name: cfg.Name, Addr: addrs.spokes, Cluster: addrs.cluster, Speaks: systemgroup.MemberVersions(&cfg)}
+	member, err := json.Marshal(joinRequest{self, probe})
 	if err != nil {
 		return err
 	}

@@ -11,10 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
-	"github.com/spokefs/spokefs/internal/feature"
 )
-
-var _ wire.JournalCopies = rpcHandler{}
 
 func copyRecord(p identity.Peer, c wire.JournalCopy) *system.JournalCopy {
 	p.Node = c.Node
@@ -64,7 +61,7 @@ func (g rpcHandler) mayKeep(ctx context.Context, p identity.Peer, c wire.Journal
 	if node.Revoked != 0 {
 		return &fabric.Error{Op: "journal copy", Code: fabric.Precondition, Err: errors.New("that node is revoked")}
 	}
-	return g.redirect(g.h.system.Group, feature.Require(ctx, g.h.system.RaiseVersion, feature.Protocols))
+	return nil
 }
 
 // checkCurrent returns NotExist unless p keeps the current copy.

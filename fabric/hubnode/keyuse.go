@@ -9,14 +9,10 @@ import (
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/internal/access/keyuse"
-	"github.com/spokefs/spokefs/internal/feature"
 )
 
-var _ wire.KeyUseRecorder = rpcHandler{}
-
-// RecordKeyUses implements wire.KeyUseRecorder.
+// RecordKeyUses implements wire.FrontEndHelper.
 func (g rpcHandler) RecordKeyUses(ctx context.Context, p identity.Peer, report []byte) error {
 	return g.redirect(g.h.system.Group, g.h.recordKeyUses(ctx, p.Spoke, report))
 }
@@ -26,7 +22,6 @@ func (h *Hub) RecordKeyUses(ctx context.Context, report []byte) error {
 	return h.recordKeyUses(ctx, system.HomeSpoke, report)
 }
 
-// recordKeyUses never raises the cluster version, because no operator has asked for it.
 func (h *Hub) recordKeyUses(ctx context.Context, spoke string, message []byte) error {
 	const op = "record the use of keys"
 	var report keyuse.Report
@@ -37,13 +32,9 @@ func (h *Hub) recordKeyUses(ctx context.Context, spoke string, message []byte) e
 	if err != nil {
 		return err
 	}
-	level := system.Level(v)
 	uses := newUses(v, spoke, report, h.now())
 	done()
-	switch {
-	case !feature.Has(level, feature.Homes):
-		return &fabric.Error{Op: op, Code: fabric.Unsupported}
-	case len(uses) > 0:
+	if len(uses) > 0 {
 		_, err = h.system.Change(ctx, op, system.Command{UseKeys: &uses})
 	}
 	return err

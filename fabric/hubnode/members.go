@@ -39,7 +39,9 @@ type membership struct {
 
 // asMember returns this node's record for the system group.
 func (ms *membership) asMember() system.Member {
-	return system.Member{ID: ms.self.ID, Name: ms.cfg.Name, Addr: ms.peers.spokeAddr, Cluster: ms.peers.addr, Speaks: ms.cfg.Versions()}
+	return system.Member{
+		ID: ms.self.ID, Name: ms.cfg.Name, Addr: ms.peers.spokeAddr, Cluster: ms.peers.addr, Speaks: systemgroup.MemberVersions(&ms.cfg),
+	}
 }
 
 func voter(m system.Member) consensus.Voter { return consensus.Voter{ID: m.ID, Addr: m.Cluster} }
@@ -64,7 +66,7 @@ func (h *Hub) reconcileLoop(ctx context.Context) error {
 	rebalance := time.Now()
 	for {
 		all, self, known := h.cluster.members()
-		if err := h.system.CheckVersion(ctx, h.cfg.Name, h.cfg.Versions()); errors.Is(err, fabric.Unsupported) {
+		if err := h.system.CheckVersion(ctx, h.cfg.Name, systemgroup.MemberVersions(&h.cfg)); errors.Is(err, fabric.Unsupported) {
 			return err
 		}
 		switch {
@@ -77,7 +79,12 @@ func (h *Hub) reconcileLoop(ctx context.Context) error {
 				return err
 			})
 		case known:
-			job.Attempt(ctx, h.opener.serveAll)
+			job.Attempt(ctx, func(ctx context.Context) error {
+				if err := h.opener.serveAll(ctx); !h.AwaitsOldNode() { // which has a finding of its own
+					return err
+				}
+				return nil
+			})
 			now := time.Now()
 			due := now.Sub(rebalance) >= rebalanceEvery
 			if due {

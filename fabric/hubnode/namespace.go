@@ -108,7 +108,11 @@ func (o *namespaceOpener) create(ctx context.Context, n system.Namespace, p chun
 }
 
 // serveAll serves every namespace that the system group lists, and no other. One that fails does not hold back the rest.
+// It first raises a hub that an earlier release has stored, because no namespace runs below the floor of cluster versions.
 func (o *namespaceOpener) serveAll(ctx context.Context) error {
+	if err := o.system.EnsureVersion(ctx); err != nil {
+		return err
+	}
 	if err := o.dropRemoved(); err != nil {
 		return fmt.Errorf("stop a removed namespace: %w", err)
 	}
@@ -173,7 +177,7 @@ func (o *namespaceOpener) serve(ctx context.Context, n system.Namespace) error {
 		Preload: o.cfg.DiskCache().Size.Bytes / 2,
 	}, pack.Deps{
 		Bucket: o.bucket.Plain, Index: hub.NewIndex(anywhere, s.State, o.deps.Now), Memory: o.packMemory,
-		Hasher: hasher, Wall: o.deps.Now, Rand: o.deps.Rand("packs"), Cache: o.cache.storeOf(info.Name), NewestForm: o.system.NewestForm,
+		Hasher: hasher, Wall: o.deps.Now, Rand: o.deps.Rand("packs"), Cache: o.cache.storeOf(info.Name),
 	})
 	s.Engine = hub.New(hub.Config{Rights: rights.Config{Lease: o.cfg.Lease.Duration}}, hub.Deps{
 		Log: log, Anywhere: anywhere, State: s.State, Packs: packStore{s.Packs},

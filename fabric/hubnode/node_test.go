@@ -104,7 +104,7 @@ func (n *testNode) openHub(ctx context.Context) error {
 	if _, err := h.Listen(); err != nil {
 		return err
 	}
-	cfg := &config.Spoke{Data: filepath.Join(n.cfg.Hub.Data, system.HomeSpoke)}
+	cfg := &config.Spoke{Data: filepath.Join(n.cfg.Hub.Data, system.HomeSpoke), Speaks: n.cfg.Hub.Speaks}
 	if n.spoke, err = spokenode.Open(*cfg.WithDefaults(), h.Connector, spokenode.Deps{Host: thisMachine}); err != nil {
 		return err
 	}

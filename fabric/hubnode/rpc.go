@@ -42,6 +42,9 @@ func (g rpcHandler) Join(ctx context.Context, secretHash [32]byte, spokeName, no
 // Site returns, as JSON, what a spoke may serve: its usable grants, and the portals and credentials that go with them. It
 // includes every change that was committed before the call.
 func (g rpcHandler) Site(ctx context.Context, p identity.Peer) ([]byte, error) {
+	if g.h.system.EnsureVersion(ctx) != nil {
+		return nil, g.redirect(g.h.system.Group, fabric.Unavailable)
+	}
 	v, done, err := g.h.system.Synced(ctx)
 	if err != nil {
 		return nil, g.redirect(g.h.system.Group, err)
@@ -69,6 +72,7 @@ func (g rpcHandler) Site(ctx context.Context, p identity.Peer) ([]byte, error) {
 	}
 	doc.Standby = g.h.cfg.Standby.Address
 	doc.Proof = g.Proof()
+	doc.Raise = g.h.raiser.Pending()
 	siteNamespaces(v, &doc)
 	return json.Marshal(doc)
 }
@@ -162,11 +166,22 @@ func (g rpcHandler) Resume(ctx context.Context, p identity.Peer, ns string, t na
 	if err := g.checkRollback(ctx, n, p); err != nil {
 		return nil, g.redirect(n.Group, err)
 	}
+	if g.isOutdated(n, t) {
+		return nil, fabric.Fenced // the node asks for a new session, and is told to upgrade
+	}
 	s, err := n.Engine.Resume(ctx, p.SessionName(), t)
 	if err != nil {
 		return nil, g.redirect(n.Group, err)
 	}
 	return s, nil
+}
+
+// isOutdated reports whether a ticket's session was opened by a node that lacks the present cluster version.
+func (g rpcHandler) isOutdated(n *serving.Namespace, t namespace.Ticket) bool {
+	v, done := n.State.View()
+	defer done()
+	s, ok := namespace.GetSession(v, t.Session)
+	return ok && serving.VersionOf(&s) < g.h.system.ClusterVersion()
 }
 
 // Content returns a session's access to blobs at this node, which need not lead the namespace.

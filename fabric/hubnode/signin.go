@@ -9,11 +9,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/internal/access/login"
 )
-
-var _ wire.SignInChecker = rpcHandler{}
 
 // CheckSignIn implements wire.SignInChecker.
 func (g rpcHandler) CheckSignIn(ctx context.Context, p identity.Peer, request []byte) ([]byte, error) {

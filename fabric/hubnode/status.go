@@ -31,6 +31,7 @@ func (h *Hub) describeNode(s *admin.Status, listHeld bool) {
 	s.Node = h.cfg.Name
 	s.Speaks = h.cfg.Versions()
 	s.Level = h.system.ClusterVersion()
+	s.Raise = h.raiser.Pending()
 	s.Bucket = h.Requests()
 	for _, w := range h.bucket.stored.waits.List() {
 		s.Waiting = append(s.Waiting, admin.Waiting{For: w.For, Count: w.Count, Longest: w.Longest, Stalled: w.Stalled})
@@ -51,6 +52,11 @@ func (h *Hub) describeNode(s *admin.Status, listHeld bool) {
 
 // Problems describes the hub nodes that are down and the groups that have no leader.
 func (h *Hub) Problems() []string { return h.cluster.problems(h.cluster.describeMembers()) }
+
+// AwaitsOldNode reports whether the hub serves nothing until another of its nodes is upgraded or removed.
+func (h *Hub) AwaitsOldNode() bool {
+	return !h.system.Serves() && h.system.MembersSupport(h.cfg.Versions().Min) != nil
+}
 
 // describe adds what the hub knows of a namespace, and returns what the namespace's requests wait for.
 func (h *Hub) describe(n *admin.Namespace, listHeld bool) []admin.Waiting {

@@ -7,68 +7,151 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/feature"
+	"github.com/spokefs/spokefs/internal/monitor/health"
 )
 
-// Hub nodes and a spoke are upgraded one by one. They work together all along, and the level waits for the last.
-func TestRollingUpgrade(t *testing.T) {
+// The cluster versions of earlier releases, for which this one stands in.
+var (
+	lastRelease  = fabric.Versions{Min: feature.First, Max: feature.Floor}
+	olderRelease = fabric.Versions{Min: feature.First, Max: feature.Floor - 1}
+)
+
+// restartAs starts a node as a release with these versions.
+func (n *testNode) restartAs(t *testing.T, release fabric.Versions) {
+	t.Helper()
+	n.stop()
+	if n.cfg.Hub != nil {
+		n.cfg.Hub.Speaks = release
+	} else {
+		n.cfg.Spoke.Speaks = release
+	}
+	n.start(t)
+}
+
+// hubOfRelease starts a hub of some nodes as an earlier release, with the file "old" in its namespace.
+func hubOfRelease(t *testing.T, release fabric.Versions, nodes int) []*testNode {
+	t.Helper()
+	first, _ := twoRegions(t, "")
+	first.cfg.Hub.Standby, first.cfg.Hub.Speaks = config.Standby{}, release
+	if nodes > 1 {
+		first.cfg.Hub.Cluster = freePort(t)
+	}
+	first.startWithMain(t)
+	write(t, first.root(t), fabric.RootIno, "old", []byte("x"))
+	all := []*testNode{first.testNode}
+	if nodes > 1 {
+		all = append(all, first.addNodes(t, "hub-2", "hub-3")...)
+		voteThree(t, all)
+	}
+	return all
+}
+
+func awaitVersion(t *testing.T, version uint32, nodes ...*testNode) {
+	t.Helper()
+	for _, n := range nodes {
+		eventually(t, fmt.Sprint("the status shows version ", version), func() bool { return n.status().Level == version })
+	}
+}
+
+func markOf(dir string) string {
+	target, _ := os.Readlink(filepath.Join(dir, "LOCK"))
+	return strings.TrimPrefix(target, "LOCK.needs-cluster-version-")
+}
+
+func TestANewHubStartsAtTheNewestVersion(t *testing.T) {
 	t.Parallel()
-	old, now := fabric.Versions{Min: 1, Max: 2}, fabric.Versions{Min: 2, Max: 3}
-	dir := t.TempDir()
-	hubs := []*testNode{hubWithMain(t, dir)}
-	h, s := hubs[0], hubs[0].west(t)
-	for i := 2; i <= 3; i++ {
-		token, err := h.HubToken(t.Context(), time.Hour)
+	for _, settings := range []string{"", "initial_cluster_version = 7", fmt.Sprintf("cluster = %q", freePort(t))} {
+		cfg, err := config.Parse("test", fmt.Appendf(nil, "[hub]\ndata = %q\nlisten = %q\n%s", t.TempDir(), freePort(t), settings))
 		must(t, err)
-		hubs = append(hubs, startNode(t, dir, i, token))
-	}
-	voteThree(t, hubs)
-	last := hubs[2]
-	hubAt := func(v fabric.Versions) {
-		last.stop()
-		last.cfg.Hub.Speaks = v
-		last.start(t)
-		eventually(t, "the node announces itself", func() bool { _, self, _ := last.hub.cluster.members(); return self.Speaks == v })
-	}
-	spokeAt := func(v fabric.Versions) {
-		s.stop()
-		s.cfg.Spoke.Speaks = v
-		s.start(t)
-		write(t, s.root(t), fabric.RootIno, v.String(), []byte("x"))
-		expect(t, last.root(t), v.String(), "x")
-	}
-	limited := system.Grant{Namespace: "main", Protocols: []string{"nfs"}}
-	waitsFor := func(node string) {
-		err := h.SetGrant(t.Context(), admin.Grant{Spoke: "west", Grant: limited})
-		if !errors.Is(err, fabric.Unsupported) || !strings.Contains(err.Error(), node) {
-			t.Fatalf("while %s is old: %v", node, err)
-		}
-		if g, _, _ := h.hub.system.GrantOf("west", "main"); g.Protocols != nil || h.hub.system.ClusterVersion() != 2 {
-			t.Fatalf("level %d, %+v", h.hub.system.ClusterVersion(), g)
+		n := &testNode{cfg: cfg}
+		t.Cleanup(n.stop)
+		n.start(t)
+		must(t, n.CreateNamespace(t.Context(), "main"))
+		if s := n.status(); s.Level != feature.Newest || s.Raise != nil || markOf(cfg.Hub.Data) != fmt.Sprint(feature.Newest) {
+			t.Errorf("%q: version %d, mark %q, %+v", settings, s.Level, markOf(cfg.Hub.Data), s.Raise)
 		}
 	}
-	hubAt(old)
-	spokeAt(old)
-	waitsFor("west/")
-	spokeAt(now)
-	waitsFor("hub-3")
-	hubAt(now)
-	h.grant(t, limited)
-	for _, n := range append(hubs, s) {
-		eventually(t, "status shows the level", func() bool { st := n.status(); return st.Level == 3 })
+}
+
+func TestAnOldHubRaisesItselfBeforeItServes(t *testing.T) {
+	t.Parallel()
+	h := hubOfRelease(t, olderRelease, 1)[0]
+	s := h.west(t)
+	s.restartAs(t, olderRelease)
+	h.restartAs(t, fabric.Spoken())
+	if got := h.status().Level; got != feature.Floor || markOf(h.cfg.Hub.Data) != fmt.Sprint(feature.Floor) {
+		t.Fatalf("the hub serves at version %d, with the mark %q", got, markOf(h.cfg.Hub.Data))
 	}
-	s.stop()
-	last.stop()
-	last.cfg.Hub.Speaks = old
-	last.start(t)
-	if err := <-last.hub.Failed(); !errors.Is(err, fabric.Unsupported) {
-		t.Errorf("the old program again: %v", err)
+	expect(t, h.root(t), "old", "x")
+	eventually(t, "the old spoke loses its session", func() bool { return len(h.hub.system.RemoteSessions(h.hub.main().State)) == 0 })
+	s.restartAs(t, fabric.Spoken())
+	expect(t, s.root(t), "old", "x")
+}
+
+func TestThreeOldNodesRaiseTheirHub(t *testing.T) {
+	t.Parallel()
+	hubs := hubOfRelease(t, olderRelease, 3)
+	for _, n := range hubs {
+		n.stop()
+	}
+	for _, n := range hubs {
+		n.restartAs(t, fabric.Spoken())
+	}
+	awaitVersion(t, feature.Floor, hubs...)
+	expect(t, hubs[2].root(t), "old", "x")
+}
+
+func TestAnOldHubWaitsForItsMissingNode(t *testing.T) {
+	t.Parallel()
+	hubs := hubOfRelease(t, olderRelease, 3)
+	for _, n := range hubs {
+		n.stop()
+	}
+	for _, n := range hubs[:2] {
+		n.restartAs(t, fabric.Spoken())
+	}
+	h := hubs[0]
+	eventually(t, "the status names the node", func() bool {
+		s := h.status()
+		return health.AwaitsOldNode(&s) && strings.Contains(s.Raise.Obstacle, "hub-3")
+	})
+	if err := h.CreateNamespace(t.Context(), "new"); !errors.Is(err, fabric.Unsupported) || h.hub.main() != nil {
+		t.Fatalf("the hub works below its floor: %v", err)
+	}
+	must(t, h.RemoveMember(t.Context(), "hub-3"))
+	awaitVersion(t, feature.Floor, hubs[:2]...)
+	expect(t, h.root(t), "old", "x")
+}
+
+func TestAPromotedStandbyOfAnOldHubRaisesItself(t *testing.T) {
+	t.Parallel()
+	east, west := twoRegions(t, "")
+	east.cfg.Hub.Speaks = olderRelease
+	east.startWithMain(t)
+	write(t, east.root(t), fabric.RootIno, "old", []byte("x"))
+	awaitShipped(t, 2, east.testNode)
+	east.stop()
+	west.takeOver(t, 2)
+	if got := west.status().Level; got != feature.Floor {
+		t.Errorf("the new hub serves at version %d", got)
+	}
+	expect(t, west.root(t), "old", "x")
+}
+
+func TestASpokeLeavesItsDirectoryAloneAtAnOldHub(t *testing.T) {
+	t.Parallel()
+	h := hubOfRelease(t, olderRelease, 1)[0]
+	s := h.west(t)
+	h.stop()
+	h.cfg.Hub.Speaks = lastRelease // it supports the floor, but has never been raised to it
+	h.start(t)
+	s.refused(t, "upgrade the hub first")
+	if _, err := os.Stat(filepath.Join(s.cfg.Spoke.Data, "namespaces", "main")); err == nil || markOf(s.cfg.Spoke.Data) != "" {
+		t.Errorf("the spoke has touched its directory: %v, mark %q", err, markOf(s.cfg.Spoke.Data))
 	}
 }
 
@@ -78,13 +161,8 @@ func TestVersionsThatDoNotFit(t *testing.T) {
 	s := h.west(t)
 	s.cfg.Spoke.Speaks = fabric.Versions{Min: 98, Max: 99}
 	s.refused(t, "speaks versions 98 to 99 and the hub "+fabric.Spoken().String())
-	s.cfg.Spoke.Speaks = fabric.Versions{Min: 3, Max: fabric.Spoken().Max}
-	s.refused(t, "spokefs hub raise")
-	must(t, h.Raise(t.Context()))
-	s.start(t)
-	s.stop()
-	s.cfg.Spoke.Speaks = fabric.Versions{Min: 1, Max: 2}
-	s.refused(t, "upgrade the node")
+	s.cfg.Spoke.Speaks = olderRelease
+	s.refused(t, "upgrade the older one")
 }
 
 func TestAnOldSpokeIsRefusedBeforeItOpensAJournal(t *testing.T) {
@@ -92,87 +170,11 @@ func TestAnOldSpokeIsRefusedBeforeItOpensAJournal(t *testing.T) {
 	h := hubWithMain(t, t.TempDir())
 	s := h.west(t)
 	s.stop()
-	must(t, h.Raise(t.Context()))
 	namespace := filepath.Join(s.cfg.Spoke.Data, "namespaces", "main")
 	must(t, os.RemoveAll(namespace))
-	s.cfg.Spoke.Speaks = fabric.Versions{Min: feature.Oldest, Max: feature.Newest() - 1}
+	s.cfg.Spoke.Speaks = lastRelease
 	s.refused(t, "upgrade the node")
 	if _, err := os.Stat(filepath.Join(namespace, "journal")); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the journal's directory: %v", err)
-	}
-}
-
-func TestARaiseMarksTheDataDirectories(t *testing.T) {
-	t.Parallel()
-	h := hubWithMain(t, t.TempDir())
-	s := h.west(t)
-	markOf := func(dir string) string {
-		target, _ := os.Readlink(filepath.Join(dir, "LOCK"))
-		return target
-	}
-	eventually(t, "version 13", func() bool { return h.hub.RaiseVersion(t.Context(), feature.LastUnmarked) == nil })
-	s.start(t)
-	if mark := markOf(h.cfg.Hub.Data) + markOf(s.cfg.Spoke.Data); mark != "" {
-		t.Errorf("release 0.5.0 could not come back: %s", mark)
-	}
-	must(t, h.Raise(t.Context()))
-	want := fmt.Sprint("LOCK.needs-cluster-version-", feature.Newest())
-	if mark := markOf(h.cfg.Hub.Data); mark != want {
-		t.Errorf("the hub's mark is %q", mark)
-	}
-	eventually(t, "the spoke marks its directory", func() bool { return markOf(s.cfg.Spoke.Data) == want })
-	s.stop()
-	s.start(t) // this release opens a directory that it has marked
-}
-
-func TestDelegationsWaitForTheLastOldNode(t *testing.T) {
-	t.Parallel()
-	h := hubWithMain(t, t.TempDir())
-	s := h.west(t)
-	spokeAt := func(version uint32) {
-		s.stop()
-		s.cfg.Spoke.Speaks = fabric.Versions{Min: fabric.VersionBase, Max: version}
-		s.start(t)
-		write(t, s.root(t), fabric.RootIno, s.cfg.Spoke.Speaks.String(), []byte("x"))
-	}
-	portal := system.Portal{Name: "env", Namespace: "main", Path: "/"}
-	spokeAt(fabric.VersionDelegations - 1)
-	must(t, h.SetPortal(t.Context(), portal))
-	portal.Delegations = true
-	if err := h.SetPortal(t.Context(), portal); !errors.Is(err, fabric.Unsupported) || !strings.Contains(err.Error(), "west/") {
-		t.Fatalf("while the spoke is old: %v", err)
-	}
-	spokeAt(fabric.VersionDelegations)
-	must(t, h.SetPortal(t.Context(), portal))
-	if got := h.hub.system.ClusterVersion(); got != fabric.VersionDelegations {
-		t.Errorf("the cluster version is %d", got)
-	}
-}
-
-func TestOnlyANewHubGetsTheInitialVersion(t *testing.T) {
-	t.Parallel()
-	newest := fabric.Spoken().Max
-	for _, c := range []struct {
-		settings string
-		want     uint32
-	}{
-		{"", fabric.VersionBase},
-		{"initial_cluster_version = 7", 7},
-		{`initial_cluster_version = "Newest"`, newest},
-		{fmt.Sprintf("initial_cluster_version = \"newest\"\ncluster = %q", freePort(t)), newest},
-	} {
-		cfg, err := config.Parse("test", fmt.Appendf(nil, "[hub]\ndata = %q\nlisten = %q\n%s", t.TempDir(), freePort(t), c.settings))
-		must(t, err)
-		n := &testNode{cfg: cfg}
-		t.Cleanup(n.stop)
-		for _, name := range []string{"first", "second"} {
-			n.start(t)
-			must(t, n.CreateNamespace(t.Context(), name))
-			if got := n.status().Level; got != c.want {
-				t.Errorf("%q, %s start: the cluster version is %d, want %d", c.settings, name, got, c.want)
-			}
-			n.stop()
-			n.cfg.Hub.InitialClusterVersion.Number = newest
-		}
 	}
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/internal/base/retry"
-	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
@@ -128,9 +127,6 @@ func (r *Remote) awaitKey(ctx context.Context, request wire.DiskKeyRequest) (key
 				"the hub refuses the key of this disk, so what it holds cannot be read. "+
 					"Keep the data directory, which may have unpublished writes, "+
 					"and check at the hub with 'spokefs spoke nodes' whether this node is revoked or only unknown: %w", err)
-		case code == fabric.Unsupported:
-			return nil, fmt.Errorf("spoke.encrypt needs cluster version %d at the hub and all connected spokes: %w",
-				feature.Governance.Version(), err)
 		case code != fabric.Unavailable && code != fabric.Unknown && !timedOut:
 			return nil, err
 		}

@@ -8,11 +8,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/fsutil"
 )
 
-// RaiseVersion asks the hub to raise the cluster version to at least the given one.
-func (r *Remote) RaiseVersion(ctx context.Context, to uint32) error {
-	return r.client.RaiseVersion(ctx, to)
-}
-
 // SnapshotTimes returns when the snapshots of a namespace were taken, by name.
 func (r *Remote) SnapshotTimes(ctx context.Context, ns string) (times map[string]fabric.Time, err error) {
 	reply, err := r.client.SnapshotTimes(ctx, ns)
@@ -32,7 +27,7 @@ func (r *Remote) SnapshotRoots(ctx context.Context, ns string) (roots []fsutil.K
 }
 
 // RestoreQuota gives the directory at a path the quota that a directory of a snapshot had. It returns NotExist if the snapshot
-// has not saved one, Denied if the spoke's grant excludes root, and Unsupported for a hub of an earlier release.
+// has not saved one, and Denied if the spoke's grant excludes root.
 func (r *Remote) RestoreQuota(ctx context.Context, ns, path string, from fabric.Ino) error {
 	request, err := json.Marshal(map[string]any{"Namespace": ns, "Path": []byte(path), "From": from})
 	if err != nil {

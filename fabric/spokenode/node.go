@@ -66,8 +66,6 @@ type Node struct {
 
 	keys      atomic.Pointer[map[string]system.Key] // by access key ID
 	announced atomic.Pointer[system.Site]
-	// clusterVersion is set before a site is announced, because the replay of a journal depends on it.
-	clusterVersion atomic.Uint32
 
 	barred  atomic.Pointer[[]wire.PurgeOrder]
 	purges  map[string]wire.PurgeReport // the last one of each namespace; mu guards it
@@ -222,7 +220,7 @@ func (s *Node) attach(ctx context.Context, name string, generation uint64, conne
 	a.spoke, err = spoke.New(ctx, conf, spoke.Deps{
 		Connector: connector, Tickets: tickets{dir, s.dir.LockID}, Journal: a.journal, Mirror: copies, History: history,
 		PrefetchState: prefetchState{dir}, MayPrefetch: s.deps.mayPrefetch, Audit: a.accesses.Record,
-		DownloadLimits: s.deps.downloadLimits, ClusterVersion: s.clusterVersion.Load, Sending: s.sending, Fetching: s.fetching,
+		DownloadLimits: s.deps.downloadLimits, Sending: s.sending, Fetching: s.fetching,
 		Offer: s.offerFor(connector),
 		OpenCache: func(h *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error) {
 			deps := cache.Deps{Blobs: blobs, Verify: h.Verify, Slog: s.slog, CountShared: s.deps.CountShared, CPUFull: s.deps.CPUFull}

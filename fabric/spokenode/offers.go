@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -23,7 +22,7 @@ func (s *Node) offerFor(namespace *sameNamespace) func(runs [][]storage.Ref) {
 func (r *Remote) mayOffer(ctx context.Context) bool {
 	select {
 	case <-r.joined:
-		return feature.Has(r.Announced().Level, feature.Offers)
+		return true
 	case <-ctx.Done():
 		return false
 	}
@@ -31,7 +30,7 @@ func (r *Remote) mayOffer(ctx context.Context) bool {
 
 // offerLastWrites publishes while the node is still in its site. A job often saves just before its node goes away.
 func (r *Remote) offerLastWrites(ctx context.Context) {
-	if r.peers == nil || len(r.peers.Members()) < 2 || !feature.Has(r.Announced().Level, feature.Offers) {
+	if r.peers == nil || len(r.peers.Members()) < 2 {
 		return
 	}
 	flushed := make(chan struct{})

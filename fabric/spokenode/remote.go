@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"net/http"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -98,13 +97,12 @@ type Spoke = Node
 // Remote is a spoke node that reaches its hub over the network.
 type Remote struct {
 	*Spoke
-	name           string // of this node in its certificate
-	client         *wire.Client
-	link           hubLink
-	limiter        *wanlimit.Limiter
-	direct         *directread.Reader
-	traffic        traffic
-	clusterVersion atomic.Uint32 // as the hub last announced it
+	name    string // of this node in its certificate
+	client  *wire.Client
+	link    hubLink
+	limiter *wanlimit.Limiter
+	direct  *directread.Reader
+	traffic traffic
 
 	// refreshing is held during a refresh, so that an older list of portals cannot replace a newer one.
 	refreshing  chan struct{}
@@ -235,8 +233,6 @@ func (r *Remote) refresh(ctx context.Context) error {
 		return err
 	}
 	addressErr := r.setHubs(&doc)
-	r.clusterVersion.Store(doc.Level)
-	r.client.SetClusterVersion(doc.Level)
 	r.shareLink(&doc)
 	r.allowDirectReads(doc.Grants)
 	var ruleErr error // it must not keep the node from serving the other namespaces
@@ -287,7 +283,8 @@ func (r *Remote) Describe(s *admin.Status) {
 	s.SiteCache = r.describePeers()
 	w := r.client.Stats()
 	s.Wan.Sent, s.Wan.Received = w.Sent, w.Received
-	s.Node, s.Speaks, s.Level = r.name, r.cfg.Versions(), r.clusterVersion.Load()
+	s.Node, s.Speaks = r.name, r.cfg.Versions()
+	s.Level, s.Raise = r.Announced().Level, r.Announced().Raise
 	if problem := r.Problem(); problem != "" {
 		s.Problems = append(s.Problems, problem)
 	}

@@ -3,6 +3,7 @@ package spokenode
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -12,7 +13,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/base/retry"
-	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // Serve makes the node serve what the hub has assigned to it. It attaches new namespaces, and so may wait for the hub.
@@ -61,7 +61,9 @@ func (s *Node) announceAfter(ctx context.Context, site *system.Site, ask siteSou
 
 // attachAll detaches the namespaces that were removed, and attaches those that are granted.
 func (s *Node) attachAll(ctx context.Context, site *system.Site) error {
-	s.noteClusterVersion(site)
+	if err := s.acceptClusterVersion(site); err != nil {
+		return err
+	}
 	s.applyGrants(site.Grants) // also before attaching, which may take long
 	errs := []error{s.detachRemoved(site)}
 	for _, g := range site.Grants {
@@ -75,25 +77,28 @@ func (s *Node) announce(site *system.Site) {
 	s.applyGrants(site.Grants)
 	s.applyKeys(site)
 	s.shareCache(site)
-	s.noteClusterVersion(site)
 	s.announced.Store(site)
 	s.Show(site.Portals)
 }
 
-// noteClusterVersion ignores the empty site of a node that the hub refuses. The node uses a version only once its data
-// directory is marked for it. Until then it works as if it had not heard of the raise.
-func (s *Node) noteClusterVersion(site *system.Site) {
-	version := site.Level
-	if version == 0 {
-		return
+// acceptClusterVersion comes before a journal is opened. It refuses a hub that this release cannot serve, so that the node can
+// still go back to the hub's release, and otherwise keeps older releases away from the data directory.
+func (s *Node) acceptClusterVersion(site *system.Site) error {
+	if site.Level == 0 { // the empty site of a node that the hub refuses
+		return nil
 	}
-	if s.dir.Mark != nil {
-		if err := s.dir.Mark(version); err != nil {
-			s.slog.Warn("cannot use the hub's new cluster version yet; will retry", "err", err)
-			version = max(s.clusterVersion.Load(), feature.LastUnmarked)
+	if speaks := s.cfg.Versions(); site.Level < speaks.Min {
+		return &fabric.Error{
+			Op: "serve", Code: fabric.Unsupported,
+			Err: fmt.Errorf("the hub is at cluster version %d, and this node supports %v: upgrade the hub first", site.Level, speaks),
 		}
 	}
-	s.clusterVersion.Store(version)
+	if s.dir.Mark != nil {
+		if err := s.dir.Mark(site.Level); err != nil { // as on a full disk; the hub refuses older releases too
+			s.slog.Warn("cannot mark the data directory; will retry", "err", err)
+		}
+	}
+	return nil
 }
 
 // Announced returns what the hub last assigned to the node, which must not be changed. It is empty before the first Serve.

@@ -1,12 +1,14 @@
 package system
 
 import (
+	"errors"
 	"fmt"
 	"iter"
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/internal/base/invariant"
 )
 
 // Kinds of records: the first byte of a key; the name follows.
@@ -102,25 +104,30 @@ func GetSpoke(v kv.View, name string) (Spoke, bool) { return get[Spoke](v, kindS
 // GetKey reads one S3 key.
 func GetKey(v kv.View, access string) (Key, bool) { return get[Key](v, kindKey, access) }
 
-// Apply carries out an encoded command and returns the encoded result. A command that does not
-// decode changes nothing.
+// Apply carries out an encoded command and returns the encoded result. It panics if the command has a field or a version
+// that this release does not know, because skipping it would lose a change that the hub has acknowledged.
 func Apply(v kv.View, _ uint64, cmd []byte) []byte {
-	var c Command
-	if err := decode(cmd, &c); err != nil {
-		return encode(Result{Version: Version, Code: fabric.CodeOf(err), Why: err.Error()})
-	}
-	if c.Version != Version {
-		return encode(Result{Version: Version, Code: fabric.Unsupported, Why: fmt.Sprintf("command version %d", c.Version)})
-	}
-	var r Result
-	if c.For != "" {
-		r = confine(v, &c)
-	}
-	if r.Code == fabric.OK {
-		r = apply(v, &c)
-	}
+	r := applyEncoded(v, cmd)
 	r.Version = Version
 	return encode(r)
+}
+
+func applyEncoded(v kv.View, cmd []byte) Result {
+	var c Command
+	switch err := decode(cmd, &c); {
+	case errors.Is(err, fabric.TooBig): // every release refuses it
+		return Result{Code: fabric.TooBig, Why: err.Error()}
+	case err != nil:
+		invariant.Violated("the system group's log has a command that this release cannot read: %v", err)
+	case c.Version != Version:
+		invariant.Violated("the system group's log has a command of version %d, which this release cannot read", c.Version)
+	}
+	if c.For != "" {
+		if r := confine(v, &c); r.Code != fabric.OK {
+			return r
+		}
+	}
+	return apply(v, &c)
 }
 
 func apply(v kv.View, c *Command) Result {
@@ -316,7 +323,7 @@ func setMember(v kv.View, m *Member) Result {
 	if old, ok := GetMember(v, m.ID); ok && old.Removed {
 		return fail(fabric.Denied, "node %s was removed; start it with an empty data directory to join again", old.Name)
 	}
-	if r := Fits(v, m.Name, m.versions()); r.Code != fabric.OK {
+	if r := Fits(v, m.Name, m.Versions()); r.Code != fabric.OK {
 		return r
 	}
 	n := 0

@@ -84,7 +84,7 @@ func (k Key) ownedBy(u *User, now fabric.Time) (_ Key, ok bool) {
 // maxKeyPrefix is the length of the longest object key, in bytes.
 const maxKeyPrefix = 1024
 
-// Narrowed reports whether k has a limit that versions before fabric.VersionProtocols do not know.
+// Narrowed reports whether k has a limit or an expiry.
 func (k *Key) Narrowed() bool { return k.ReadOnly || k.Prefix != "" || k.Expires != 0 }
 
 // SplitKeys separates the keys that every spoke understands from those that an older one would serve with full rights.

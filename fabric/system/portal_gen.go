@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // Portal is a subtree that spokes serve under one policy.
@@ -87,27 +86,4 @@ func (p *Portal) Policy() fabric.Policy {
 		SnapshotRoot:    p.SnapshotRoot,
 		SnapshotTaken:   p.SnapshotTaken,
 	}
-}
-
-// optionsNeed returns the cluster version that knows all options that are set, or 0.
-func (p *Portal) optionsNeed() (version uint32) {
-	if p.PrivilegedPorts {
-		version = max(version, feature.PortalOptions.Version())
-	}
-	if p.Prefetch != "" {
-		version = max(version, feature.PortalOptions.Version())
-	}
-	if p.Audit {
-		version = max(version, feature.Governance.Version())
-	}
-	if p.Delegations {
-		version = max(version, feature.Delegations.Version())
-	}
-	if p.Umask != "" {
-		version = max(version, feature.Teams.Version())
-	}
-	if p.Snapshot != "" {
-		version = max(version, feature.Snapshots.Version())
-	}
-	return version
 }

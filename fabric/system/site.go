@@ -7,10 +7,11 @@ type Site struct {
 	Grants  []Grant  `json:"grants"`
 	Portals []Portal `json:"portals"`
 	Keys    []Key    `json:"keys"`
-	// SnapshotPortals travel apart from Portals, where an older spoke would serve the live tree in their place. A spoke
-	// adds them to Portals.
+	// Raise is nil at the hub's newest cluster version.
+	Raise *PendingRaise `json:"raise,omitempty"`
+	// SnapshotPortals are not among Portals on the wire. A spoke adds them.
 	SnapshotPortals []Portal `json:"snapshot_portals,omitempty"`
-	// NarrowedKeys are apart from Keys, where an older spoke would serve them with full rights.
+	// NarrowedKeys are not among Keys. Key.Narrowed says which they are.
 	NarrowedKeys []Key `json:"narrowed_keys,omitempty"`
 	// Users may sign in to SMB, SFTP, FTP and HTTP.
 	Users []FileUser `json:"users,omitempty"`

@@ -70,7 +70,7 @@ func (s *Spoke) Usable() []Grant {
 	return slices.DeleteFunc(slices.Clone(s.Grants), func(g Grant) bool { return g.Barred })
 }
 
-// Plain returns the spoke without what Apply sets, which hub nodes before fabric.VersionGovernance would refuse.
+// Plain returns the spoke without what Apply sets.
 func (s Spoke) Plain() *Spoke {
 	s.Labels, s.Grants = Labels{}, slices.Clone(s.Grants)
 	for i := range s.Grants {

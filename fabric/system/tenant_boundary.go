@@ -217,11 +217,6 @@ func admitSMBUser(v kv.View, u *User) Result {
 	return Result{}
 }
 
-// concernsTenants reports whether a command has a field that versions before fabric.VersionGovernance do not know.
-func (c *Command) concernsTenants() bool {
-	return c.For != "" || c.SetTenant != nil || c.RemoveTenant != "" || c.SetAllotment != nil
-}
-
 // NamedTenant returns the tenant of the namespace, user, group or key that the command sets, or "".
 func (c *Command) NamedTenant() string {
 	switch {

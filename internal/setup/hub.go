@@ -34,8 +34,6 @@ type HubOptions struct {
 	Listen, Advertise, Cluster string
 	// API is the address of the admin API, or "off".
 	API string
-	// InitialClusterVersion is the value of that config key. It is empty for a node that joins.
-	InitialClusterVersion string
 
 	// Bucket is a URL such as s3://BUCKET/PREFIX, or a directory.
 	Bucket, Endpoint, Region string
@@ -132,8 +130,7 @@ func prepareHub(ctx context.Context, o HubOptions, command string, h host.Host, 
 		cache = cacheSetting(freeSpace(o.Data) / hubCacheShare)
 	}
 	d := newDocument(command)
-	d.table("[hub]", "name", o.Name, "data", o.Data, "listen", o.Listen, "advertise", o.Advertise, "cluster", o.Cluster,
-		"initial_cluster_version", o.InitialClusterVersion, "cache", cache)
+	d.table("[hub]", "name", o.Name, "data", o.Data, "listen", o.Listen, "advertise", o.Advertise, "cluster", o.Cluster, "cache", cache)
 	d.table("[hub.bucket]", "kind", bucket.Kind, "path", bucket.Path, "endpoint", bucket.Endpoint, "region", bucket.Region,
 		"bucket", bucket.Bucket, "prefix", bucket.Prefix, "credentials", bucket.Credentials)
 	d.table("[hub.api]", "listen", o.API)

@@ -97,8 +97,6 @@ type GroupSource interface {
 
 // LockNode is what the lock manager needs from the node that runs it.
 type LockNode interface {
-	// EnableLocks makes sure that a portal's hub supports fabric.LockNFS. It is called before each lock.
-	EnableLocks(ctx context.Context, portal string) error
 	// LoadLockClients returns what SaveLockClients last stored, or nothing.
 	LoadLockClients() ([]byte, error)
 	// SaveLockClients atomically and durably stores the list of clients that have locks.

@@ -299,14 +299,6 @@ func TestAMountCannotGrantAccess(t *testing.T) {
 	root.as(anonymousUID).reads("k", "", "AccessDenied")
 }
 
-func TestSettingsWaitForTheClusterVersion(t *testing.T) {
-	root := newClient(t)
-	root.s.enable = func(context.Context, string) error { return fabric.Unsupported }
-	if err := root.setPolicy(publicRead); codeOf(err) != "InvalidBucketState" {
-		t.Errorf("got %v", err)
-	}
-}
-
 func TestStoredSettings(t *testing.T) {
 	golden, err := os.ReadFile("testdata/setting.json")
 	root := newClient(t)

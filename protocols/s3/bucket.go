@@ -83,8 +83,6 @@ func (s *store) CreateBucket(ctx context.Context, in *s3.CreateBucketInput, crea
 		err = s3err.GetBucketErr(s3err.ErrInvalidBucketName, name)
 	case acl != aclPrivate && ownership == string(types.ObjectOwnershipBucketOwnerEnforced):
 		err = s3err.GetAPIError(s3err.ErrInvalidBucketAclWithObjectOwnership)
-	case acl != aclPrivate:
-		err = s.enableSettings(ctx, name)
 	}
 	if err != nil {
 		return err
@@ -99,7 +97,6 @@ func (s *store) CreateBucket(ctx context.Context, in *s3.CreateBucketInput, crea
 	case created != nil || err != nil:
 		return cmp.Or(failed(ctx, created), err)
 	}
-	// Creating a private bucket does not raise the cluster version, so that the hub can still be rolled back.
 	err = cmp.Or(v.storeSetting(ctx, settingOwnership, ownership),
 		failed(ctx, v.asRoot().SetXattr(ctx, v.Root(), creatorXattr, creator, fabric.XattrAny)))
 	if err == nil && acl != aclPrivate {

@@ -88,8 +88,6 @@ type Config struct {
 	// UploadExpiry aborts a multipart upload that has had no new part for this long, unless a lifecycle rule
 	// applies to it. Default 7 days; negative: never.
 	UploadExpiry time.Duration
-	// Cluster, if set, is asked before a bucket's setting is stored.
-	Cluster Cluster
 	// Log receives what happens outside requests. Default: nothing is logged.
 	Log *slog.Logger
 	// MaxConnections and MaxRequests bound what is served at once. Default 4096 and 512. A quarter of the
@@ -143,17 +141,7 @@ type Server struct {
 func New(cfg Config, portals fabric.Portals, keys Keys, buckets Buckets) *Server {
 	s := &Server{cfg: cfg.WithDefaults(), iam: &iam{keys: keys}, store: &store{portals: portals, keys: keys, buckets: buckets}}
 	s.store.readers = cfg.Readers
-	if cfg.Cluster != nil {
-		s.store.enable = cfg.Cluster.EnableSettings
-	}
 	return s
-}
-
-// Cluster is the nodes that serve the buckets.
-type Cluster interface {
-	// EnableSettings raises the cluster version of a bucket's hub to fabric.VersionProtocols, so that no spoke ignores the
-	// bucket's settings.
-	EnableSettings(ctx context.Context, bucket string) error
 }
 
 // Run serves until ctx ends.
@@ -326,8 +314,7 @@ type store struct {
 	keys    Keys
 	buckets Buckets
 
-	enable   func(context.Context, string) error // Cluster.EnableSettings
-	readers  plan.Answerer                       // Config.Readers
+	readers  plan.Answerer // Config.Readers
 	policies policyCache
 }
 

@@ -82,26 +82,10 @@ func (v *view) document(ctx context.Context, kind settingKind, missing error) ([
 	return []byte(s.Document), err
 }
 
-// enableSettings makes sure that every site honours settings.
-func (s *store) enableSettings(ctx context.Context, bucket string) error {
-	if s.enable == nil {
-		return nil
-	}
-	err := s.enable(ctx, bucket)
-	if fabric.CodeOf(err) == fabric.Unsupported {
-		return s3err.APIError{Code: "InvalidBucketState", HTTPStatusCode: http.StatusConflict,
-			Description: "Some nodes would ignore this setting. The operator must upgrade them and run 'spokefs hub raise'."}
-	}
-	return failed(ctx, err)
-}
-
 // putSetting stores a setting that every site must honour.
 func (s *store) putSetting(ctx context.Context, v *view, kind settingKind, document []byte) error {
 	if len(document) > maxSetting {
 		return s3err.GetMaxMessageLengthExceeded(maxSetting)
-	}
-	if err := s.enableSettings(ctx, v.bucket); err != nil {
-		return err
 	}
 	return v.storeSetting(ctx, kind, string(document))
 }

@@ -8,7 +8,6 @@ import (
 	"io"
 	"math"
 	"regexp"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -64,10 +63,6 @@ func (s *Store) PutFor(ctx context.Context, c storage.Class, owner Owner, blobs 
 	if len(blobs) > storage.MaxBatch {
 		return fmt.Errorf("%d blobs: %w", len(blobs), storage.ErrInvalid)
 	}
-	blobs, err := s.inKnownForms(blobs)
-	if err != nil {
-		return err
-	}
 	entries, err := s.check(ctx, owner, blobs)
 	if err != nil {
 		return err
@@ -112,27 +107,6 @@ func (s *Store) PutFor(ctx context.Context, c storage.Class, owner Owner, blobs 
 		}
 	}
 	return s.wait(ctx, mine, blobs)
-}
-
-// inKnownForms returns the blobs in forms that all readers know. An uploader may be ahead of this node, or may not have
-// heard yet that a restore has lowered the cluster version.
-func (s *Store) inKnownForms(blobs []storage.Blob) ([]storage.Blob, error) {
-	isPlanes := func(b storage.Blob) bool { return b.Form == storage.Planes }
-	if !slices.ContainsFunc(blobs, isPlanes) || s.deps.NewestForm != nil && s.deps.NewestForm() >= storage.Planes {
-		return blobs, nil
-	}
-	blobs = slices.Clone(blobs)
-	for i, b := range blobs {
-		if !isPlanes(b) {
-			continue
-		}
-		raw, err := s.deps.Hasher.Verify(b, nil)
-		if err != nil {
-			return nil, fmt.Errorf("%v: %w", err, storage.ErrInvalid)
-		}
-		blobs[i] = s.deps.Hasher.Seal(b.Kind, raw, nil)
-	}
-	return blobs, nil
 }
 
 // fillsPack reports whether the blobs fit into one pack and take at least three quarters of it.

@@ -123,8 +123,6 @@ type Deps struct {
 	Cache  BlobCache        // optional
 	// Memory, if set, is shared with other Stores, and replaces Config.Cache and Config.Ahead.
 	Memory *Memory
-	// NewestForm returns the newest form that all readers of the packs know. If it is nil, that is storage.Zstd.
-	NewestForm func() storage.Form
 }
 
 // BlobCache keeps blobs on the hub node's own disk, so that the bucket is asked for them at most twice. It

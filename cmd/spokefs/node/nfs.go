@@ -22,7 +22,7 @@ import (
 // startNFS serves NFS, MOUNT and locks on one port, and makes that port known as configured.
 func (p *Process) startNFS(spoke config.Spoke) error {
 	cfg, f := spoke.NFS, p.frontEnds
-	locks := &lockNode{node: p.spoke, hub: p.frontEndHub()}
+	locks := &lockNode{node: p.spoke}
 	if cfg.Listen == "" {
 		f.run("NFS", locks.releaseAbandoned)
 		return nil

@@ -219,6 +219,10 @@ func (p *Process) openSpoke(ctx context.Context, cfg config.Spoke) error {
 // firstRefresh lets the node start if any namespace has opened, and refreshLoop will try the others again.
 func (p *Process) firstRefresh(ctx context.Context) error {
 	err := p.refresh(ctx)
+	if p.hub != nil && p.hub.AwaitsOldNode() { // the operator may need this node to remove that one
+		p.spoke.Site.SetAwaited("", []string{"*"})
+		return nil
+	}
 	if err == nil || ctx.Err() != nil || len(p.spoke.Namespaces()) == 0 || p.hub != nil && !p.hub.Replicated() {
 		return err
 	}

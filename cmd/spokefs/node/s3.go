@@ -14,7 +14,6 @@ import (
 	"github.com/spokefs/spokefs/internal/access/keyuse"
 	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/internal/base/tlsfiles"
-	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/protocols/s3"
 )
 
@@ -35,19 +34,6 @@ func (s s3Keys) Key(access string) (s3.Key, bool) {
 	return out, ok
 }
 
-// s3Cluster implements s3.Cluster.
-type s3Cluster struct{ p *Process }
-
-func (c s3Cluster) EnableSettings(ctx context.Context, bucket string) error {
-	if further := c.p.spoke.HubOf(bucket); further != nil {
-		return feature.Require(ctx, further.RaiseVersion, feature.Protocols)
-	}
-	if feature.Has(c.p.spoke.Announced().Level, feature.Protocols) {
-		return nil
-	}
-	return feature.Require(ctx, c.p.frontEndHub().RaiseVersion, feature.Protocols)
-}
-
 // startS3 serves S3 if it is configured.
 func (p *Process) startS3(spoke config.Spoke) error {
 	cfg, f := spoke.S3, p.frontEnds
@@ -65,7 +51,7 @@ func (p *Process) startS3(spoke config.Spoke) error {
 	if err != nil {
 		return err
 	}
-	server := s3.Config{Listen: addr, Region: cfg.Region, Domain: cfg.Domain, Cluster: s3Cluster{p}, Meter: f.meter, Log: p.log}
+	server := s3.Config{Listen: addr, Region: cfg.Region, Domain: cfg.Domain, Meter: f.meter, Log: p.log}
 	server.Readers = f.mountable
 	uses := keyuse.NewRecorder(time.Now)
 	scheme := "http://"
@@ -85,7 +71,7 @@ func (p *Process) startS3(spoke config.Spoke) error {
 	return nil
 }
 
-// reportKeyUses passes uses on to the hub until ctx ends. They wait while the hub is away, or its cluster version is too low.
+// reportKeyUses passes uses on to the hub until ctx ends. They wait while the hub is away.
 func (p *Process) reportKeyUses(ctx context.Context, uses *keyuse.Recorder) {
 	send := func(ctx context.Context, report keyuse.Report) error {
 		message, err := json.Marshal(report)
@@ -95,9 +81,6 @@ func (p *Process) reportKeyUses(ctx context.Context, uses *keyuse.Recorder) {
 		return p.frontEndHub().RecordKeyUses(ctx, message)
 	}
 	for retry.Sleep(ctx, refreshEvery) {
-		if !feature.Has(p.spoke.Announced().Level, feature.Homes) {
-			continue
-		}
 		if err := uses.Flush(ctx, send); err != nil {
 			p.log.Debug("cannot report the use of S3 keys", "err", err)
 		}

@@ -29,7 +29,7 @@ type testFabric struct {
 
 func newFabric(t *testing.T) *testFabric {
 	api := freeAddr(t)
-	hub := harness.Spec{HubConfig: "initial_cluster_version = \"newest\"\n", Config: fmt.Sprintf("[hub.api]\nlisten = %q\n", api)}
+	hub := harness.Spec{Config: fmt.Sprintf("[hub.api]\nlisten = %q\n", api)}
 	f := &testFabric{World: harness.Open(t, hub), url: "https://" + api, spokes: map[string]*harness.Node{}}
 	f.addUser(t, admin.User{Name: "alice", Roles: system.Roles{{Role: system.Admin}}})
 	return f

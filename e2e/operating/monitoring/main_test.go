@@ -34,7 +34,6 @@ func must(t testing.TB, err error) {
 func open(t *testing.T, hub harness.Spec) *harness.World {
 	t.Parallel()
 	hub.Config += "[hub.metrics]\nlisten = '127.0.0.1:0'\n"
-	hub.HubConfig += "initial_cluster_version = \"newest\"\n" // or no status would be free of problems
 	return harness.Open(t, hub)
 }
 

@@ -40,7 +40,7 @@ type site struct {
 
 func openSite(t *testing.T, lease time.Duration, nodes int, spec harness.Spec) *site {
 	s := &site{t: t, lan: harness.OpenNet(t)}
-	s.world = harness.Open(t, harness.Spec{Net: s.lan, Lease: lease, HubConfig: "initial_cluster_version = \"newest\"\n"})
+	s.world = harness.Open(t, harness.Spec{Net: s.lan, Lease: lease})
 	s.run(s.world.Hub, "portal create main --namespace main --no-root-squash --clients 10.81.0.0/24")
 	s.spec = spec
 	s.spec.Net = s.lan

@@ -173,7 +173,6 @@ const hubConfig = `[hub]
 name = "hub-%d"
 data = "/data"
 listen = "%s:7070"
-initial_cluster_version = "newest"
 collect = "1m"
 orphan = "1m"
 scrub = "1m"

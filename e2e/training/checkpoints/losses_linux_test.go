@@ -99,7 +99,7 @@ const hung = 10 * time.Minute
 
 func openCluster(t *testing.T, client string) *cluster {
 	c := &cluster{t: t, client: client, lan: harness.OpenNet(t)}
-	c.world = harness.Open(t, harness.Spec{Net: c.lan, Lease: 5 * time.Second, HubConfig: "initial_cluster_version = \"newest\"\n"})
+	c.world = harness.Open(t, harness.Spec{Net: c.lan, Lease: 5 * time.Second})
 	c.atHub("portal update main --clients 10.81.0.0/24")
 	var l *net.TCPListener
 	must(t, c.lan.Switch.Do(func() (err error) {

@@ -45,17 +45,11 @@ type Hub struct {
 	spokes int
 }
 
-// NewHub begins the config file of a hub with what 'hub init' gives a new user.
-const NewHub = "[hub]\ninitial_cluster_version = \"newest\"\n"
-
 func (cfg HubConfig) cacheDir() string { return filepath.Join(cfg.Dir, "hub-cache") }
 
 func (cfg HubConfig) start(ctx context.Context) (*node, error) {
 	data := filepath.Join(cfg.Dir, "hub")
-	config := NewHub
-	if cfg.Released {
-		config = "[hub]\n"
-	}
+	config := "[hub]\n"
 	if cfg.Bucket != "" {
 		config += fmt.Sprintf("cache_dirs = [%q]\n", cfg.cacheDir())
 	}

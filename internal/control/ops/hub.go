@@ -79,6 +79,20 @@ func hubOps() []Op {
 			},
 		},
 		{
+			Call: "HoldVersion()",
+			Doc:  "keeps the hub from raising its cluster version by itself, until Raise is called.",
+			Rule: gateway.Rule{
+				Route: "POST /v1/hold-version", Action: "hub.hold", Audit: change,
+				Role:  adminRole,
+				Parse: gateway.Body[struct{}](),
+			},
+			REST: []rest.Route{
+				rest.Handle("POST /hub/hold-upgrade", "HoldUpgrade()",
+					"Keep the hub at its cluster version until the upgrade is finalized.",
+					func(r *request, _ none) (none, error) { return none{}, r.Node.HoldVersion(r.Ctx) }),
+			},
+		},
+		{
 			Call: "Confirm()",
 			Doc:  "accepts a restore, and lets garbage collection delete packs again.",
 			Rule: gateway.Rule{

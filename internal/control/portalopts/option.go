@@ -22,7 +22,6 @@ const (
 type option struct {
 	name   string // of the Go fields; the flag and the JSON key follow from it
 	goType string
-	since  string // the row of package feature that a value other than zero needs
 	doc    string // the fields' comment, after the name
 	help   string // of the flag
 

@@ -19,9 +19,8 @@ type renderer struct {
 
 func (r renderer) sources() map[string]string {
 	return map[string]string{
-		"fabric/policy_gen.go": fmt.Sprintf(policyFile, r.each(inPolicy, r.policyField)),
-		"fabric/system/portal_gen.go": fmt.Sprintf(recordFile,
-			r.each(inRecord, r.recordField), r.each(inPolicy, toPolicy), r.each(inRecord, versionCheck)),
+		"fabric/policy_gen.go":                fmt.Sprintf(policyFile, r.each(inPolicy, r.policyField)),
+		"fabric/system/portal_gen.go":         fmt.Sprintf(recordFile, r.each(inRecord, r.recordField), r.each(inPolicy, toPolicy)),
 		"fabric/api/portal_gen.go":            fmt.Sprintf(apiFile, r.each(inAPI, r.apiField)),
 		"internal/control/ops/portals_gen.go": fmt.Sprintf(opsFile, r.each(inAPI, toAPI), r.each(inAPI, fromAPI)),
 		"cmd/spokefs/portal_gen.go": fmt.Sprintf(commandFile,
@@ -86,12 +85,6 @@ func (p *Portal) Policy() fabric.Policy {
 	return fabric.Policy{
 %s
 	}
-}
-
-// optionsNeed returns the cluster version that knows all options that are set, or 0.
-func (p *Portal) optionsNeed() (version uint32) {
-%s
-	return version
 }`
 
 func (r renderer) recordField(o option) string {
@@ -109,13 +102,6 @@ func toPolicy(o option) string {
 		return fmt.Sprintf("%s: p.%s(),", o.name, strings.ToLower(o.name))
 	}
 	return fmt.Sprintf("%s: p.%[1]s,", o.name)
-}
-
-func versionCheck(o option) string {
-	if o.since == "" {
-		return ""
-	}
-	return fmt.Sprintf("if %s {\nversion = max(version, feature.%s.Version())\n}", isSet(o), o.since)
 }
 
 const apiFile = `

@@ -7,13 +7,12 @@ import (
 )
 
 func TestOneRowAddsAnOptionAtTheEndOfEveryForm(t *testing.T) {
-	row := option{name: "IdleTTL", goType: "time.Duration", since: "Next", doc: "is new.", help: "New."}
+	row := option{name: "IdleTTL", goType: "time.Duration", doc: "is new.", help: "New."}
 	sources := renderer{append(slices.Clone(table), row), func(string) string { return "" }}.sources()
 	for file, parts := range map[string][]string{
 		"fabric/policy_gen.go": {"IdleTTL time.Duration\n}"},
 		"fabric/system/portal_gen.go": {
 			"IdleTTL time.Duration `json:\",omitempty\"`\n}", "IdleTTL: p.IdleTTL,",
-			"if p.IdleTTL != 0 {\nversion = max(version, feature.Next.Version())",
 		},
 		"fabric/api/portal_gen.go":            {"IdleTTL time.Duration `json:\"idle_ttl_ns,omitempty\"`\n}"},
 		"internal/control/ops/portals_gen.go": {"IdleTTL: p.IdleTTL,"},
@@ -23,16 +22,6 @@ func TestOneRowAddsAnOptionAtTheEndOfEveryForm(t *testing.T) {
 			if !strings.Contains(sources[file], part) {
 				t.Errorf("%s lacks %q", file, part)
 			}
-		}
-	}
-}
-
-// Without a cluster version, an older hub node would drop the option, and its state would differ from the others'.
-func TestNewOptionsNameTheirClusterVersion(t *testing.T) {
-	released := strings.Fields(releasedOrder[inPolicy] + " " + releasedOrder[inAPI])
-	for _, o := range optionsIn(inRecord, table) {
-		if o.since == "" && !slices.Contains(released, o.name) {
-			t.Errorf("the row of %s needs since", o.name)
 		}
 	}
 }

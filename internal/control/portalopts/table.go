@@ -5,7 +5,8 @@
 // are generated from the row. Only the generator imports this package.
 package portalopts
 
-// table is in the order of the stored record. A new row needs name, goType, since, doc and help.
+// table is in the order of the stored record. A new row needs name, goType, doc and help. A hub node of the last
+// release cannot read it, so it must not be set before the cluster version has it.
 var table = []option{
 	{
 		name: "Name", goType: "string", only: inRecord | inAPI, alwaysIn: inRecord | inAPI,
@@ -42,7 +43,7 @@ var table = []option{
 		help: "Treat user ID 0 of NFS clients as root.",
 	},
 	{
-		name: "PrivilegedPorts", goType: "bool", since: "PortalOptions",
+		name: "PrivilegedPorts", goType: "bool",
 		doc:  "admits NFS calls only from source ports below 1024, which only a client's root can use.",
 		help: "Accept NFS calls only from source ports below 1024, so that ordinary users of a client cannot claim another user ID.",
 	},
@@ -95,30 +96,30 @@ var table = []option{
 			"block until the hub is back, and S3 fails after 5s.",
 	},
 	{
-		name: "Prefetch", goType: "string", since: "PortalOptions",
+		name: "Prefetch", goType: "string",
 		doc:      "is the prefetch mode: off, frugal, balanced or eager. Empty leaves it to the node.",
 		help:     "How much spokes fetch ahead: off, frugal, balanced or eager. Default: each spoke's prefetch_mode.",
 		flagTags: `placeholder:"MODE"`,
 	},
 	{
-		name: "Audit", goType: "bool", since: "Governance",
+		name: "Audit", goType: "bool",
 		doc:  "records who opens, changes, deletes or is refused which path. A change of it also applies to portals in use.",
 		help: "Record who opens, changes, deletes or is refused which path, at every site. 'spokefs accesses' shows it.",
 	},
 	{
-		name: "Delegations", goType: "bool", since: "Delegations",
+		name: "Delegations", goType: "bool",
 		doc:  "lets NFS 4 clients have read delegations of live files, unless the node gives none at all.",
 		help: "Let NFS 4 clients open live files from their caches without asking. Not for databases.",
 	},
 	{
-		name: "Umask", goType: "string", policyType: "*uint16", since: "Teams",
+		name: "Umask", goType: "string", policyType: "*uint16",
 		doc: "replaces the clients' umask, if it is set (see Policy.NewMode). As text it is octal, such as 002.",
 		help: "Replace the clients' umask for what they create, in every protocol. With 002 or 007, a file's group can edit it. " +
 			"Default: each client's own, or 022.",
 		flagTags: `placeholder:"OCTAL"`,
 	},
 	{
-		name: "Snapshot", goType: "string", only: inRecord | inAPI | inFlags, since: "Snapshots",
+		name: "Snapshot", goType: "string", only: inRecord | inAPI | inFlags,
 		doc: "names the snapshot that is shown, read-only, in place of the live tree.",
 		help: "Show the subtree as it is in this snapshot, read-only. Best for a data set that many nodes read. Default: the live " +
 			"tree.",

@@ -31,6 +31,8 @@ type owner struct {
 	Started uint64       `json:"started"` // in clock ticks since boot, because PIDs are reused
 	Mounts  []fuse.Place `json:"mounts"`
 	Kept    []fuse.Place `json:"kept,omitempty"` // mounts that a keeper holds for the next process
+	// Newest is the highest cluster version that the process supports. Release 0.6.0 leaves it out.
+	Newest uint32 `json:"newest_cluster_version,omitempty"`
 }
 
 // runsElsewhere reports whether the owner is another process that still runs.
@@ -48,7 +50,7 @@ const takeOverTimeout = 30 * time.Second
 
 // claim checks a node's data directory and locks it, because two processes would corrupt each other's files.
 func claim(path string, log *slog.Logger) (host.DataDir, error) {
-	return claimUpTo(feature.Newest(), path, log)
+	return claimUpTo(feature.Newest, path, log)
 }
 
 // claimUpTo is claim for a program whose newest cluster version is given.
@@ -71,7 +73,8 @@ func claimUpTo(newest uint32, path string, log *slog.Logger) (host.DataDir, erro
 		return host.DataDir{}, errors.Join(err, lock.Close())
 	}
 	// The previous owner has exited, so its mounts are dead. If it runs all the same, this directory is a copy of its own.
-	if previous := readOwner(dir); !previous.runsElsewhere() {
+	previous := readOwner(dir)
+	if !previous.runsElsewhere() {
 		if err := abortMounts(previous, log); err != nil {
 			log.Warn("cannot remove a dead mount", "err", err)
 		}
@@ -80,7 +83,9 @@ func claimUpTo(newest uint32, path string, log *slog.Logger) (host.DataDir, erro
 	if err = cmp.Or(err, RecordMounts(dir, nil, nil)); err != nil {
 		return host.DataDir{}, errors.Join(err, lock.Close())
 	}
-	return host.DataDir{Dir: dir, LockID: id, Unlock: lock.Close, Mark: (&marker{dir: dir}).mark}, nil
+	return host.DataDir{
+		Dir: dir, LockID: id, Unlock: lock.Close, Mark: (&marker{dir: dir}).mark, AfterOlderRelease: previous.Newest < newest,
+	}, nil
 }
 
 // takeOver obtains the lock from a process that was killed but cannot exit.
@@ -153,7 +158,7 @@ func RecordMounts(dir disk.Dir, mounts, kept []fuse.Place) error {
 	if err != nil {
 		return err
 	}
-	p, err := json.Marshal(owner{PID: os.Getpid(), Started: self.started, Mounts: mounts, Kept: kept})
+	p, err := json.Marshal(owner{PID: os.Getpid(), Started: self.started, Mounts: mounts, Kept: kept, Newest: feature.Newest})
 	if err != nil {
 		return err
 	}

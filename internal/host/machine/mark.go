@@ -11,7 +11,6 @@ import (
 	"sync"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
@@ -20,6 +19,9 @@ import (
 // version. Releases before 0.6.0 fail to open it, and later ones compare the version. See docs/formats/lock.md.
 
 const markPrefix = lockFile + ".needs-cluster-version-"
+
+// lastUnmarked is the last cluster version without a mark. Release 0.5.0 supports it, and would refuse any mark.
+const lastUnmarked = 13
 
 // lockName returns the name of the file that is locked: the target of the mark, or lockFile if there is none.
 func lockName(dir disk.Dir) string {
@@ -58,7 +60,7 @@ type marker struct {
 func (m *marker) mark(version uint32) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if version <= max(m.durable, feature.LastUnmarked) {
+	if version <= max(m.durable, lastUnmarked) {
 		return nil
 	}
 	var err error

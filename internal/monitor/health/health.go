@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // Kind is one kind of problem.
@@ -91,13 +90,12 @@ var (
 		"See 'spokefs quota list NAMESPACE'. Remove files, or raise the limit with 'spokefs quota set'."}
 	contentRefused = Kind{"SpokefsContentRefused", admin.Critical,
 		"Let every proxy, load balancer and firewall on the way to the hub pass TLS whatever its ALPN name. The node retries by itself."}
-	versionLow = Kind{"SpokefsClusterVersionLow", admin.Warning,
-		"Upgrade all nodes, and run 'spokefs hub raise' at the hub. Until then, use --sync-on-close without --durable spoke."}
+	versionLow = Kind{"SpokefsClusterVersionLow", admin.Critical,
+		"Upgrade that node. If it is gone for good, run 'spokefs hub remove NAME'."}
 	joinStuck = Kind{"SpokefsJoinStuck", admin.Warning,
 		"See that node's log, its disk and its link, and the free space of the other hub nodes."}
 	clockWrong = Kind{"SpokefsClockWrong", admin.Warning,
-		"Run a time service on every node, for example with 'timedatectl set-ntp true'. " +
-			"Below cluster version 14, also run 'spokefs hub raise'."}
+		"Run a time service on every node, for example with 'timedatectl set-ntp true'."}
 	snapshotsStopped = Kind{"SpokefsSnapshotsStopped", admin.Warning,
 		"Fix the cause. A namespace has 1,024 snapshots at most. The hub retries by itself."}
 	duplicateNode = Kind{"SpokefsDuplicateNode", admin.Warning,
@@ -150,9 +148,8 @@ func Check(s *admin.Status) []admin.Finding {
 	f.checkClock(s)
 	f.checkCaches(s)
 	f.checkWaiting(s)
-	if CheckpointsUnsafe(s) {
-		f.add(versionLow, "", "at cluster version %d, a job can lose its last checkpoint with its node; version %d prevents that",
-			s.Level, feature.WriterQueues.Version())
+	if AwaitsOldNode(s) {
+		f.add(versionLow, "", "the hub serves no files below cluster version %d: %s", s.Speaks.Min, s.Raise.Obstacle)
 	}
 	if s.ReloadError != "" {
 		f.add(reloadFailed, "", "the last reload of the config file failed: %s", s.ReloadError)
@@ -169,10 +166,9 @@ func Check(s *admin.Status) []admin.Finding {
 	return sorted(f.all)
 }
 
-// CheckpointsUnsafe reports whether a spoke, or the node that leads the hub, works at a cluster version that is too low
-// for the promises about checkpoints.
-func CheckpointsUnsafe(s *admin.Status) bool {
-	return (s.Role == "spoke" || LeadsHub(s)) && s.Level != 0 && !feature.Has(s.Level, feature.WriterQueues)
+// AwaitsOldNode reports whether a hub node cannot raise its hub to a cluster version at which it serves.
+func AwaitsOldNode(s *admin.Status) bool {
+	return s.Level < s.Speaks.Min && s.Raise != nil && s.Raise.Obstacle != ""
 }
 
 func sorted(all []admin.Finding) []admin.Finding {

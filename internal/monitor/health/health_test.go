@@ -7,7 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/system"
 )
 
 var now = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -72,7 +74,9 @@ func TestEachProblemIsFound(t *testing.T) {
 		directReadsPaused:      func(s *admin.Status) { s.Link.DirectPaused = true },
 		quotaFull:              func(s *admin.Status) { s.Namespaces[0].Hub.FullQuotas++ },
 		contentRefused:         func(s *admin.Status) { s.Link.ContentError = "EOF" },
-		versionLow:             func(s *admin.Status) { s.Level = 13 },
+		versionLow: func(s *admin.Status) {
+			s.Level, s.Speaks, s.Raise = 13, fabric.Spoken(), &system.PendingRaise{Obstacle: "hub node hub-3 is old"}
+		},
 		joinStuck: func(s *admin.Status) {
 			s.Members[2].State, s.Members[2].Join = admin.MemberJoining, &admin.JoinProgress{Stalled: time.Hour}
 		},

@@ -49,8 +49,8 @@ var nodeMetrics = section{"Node", "Every node has these, and the standard `go_*`
 		}},
 	{"certificate_renewal_failing", gauge, "", "1 if the last renewal of a spoke's certificate failed.",
 		ofNode(func(s *Snapshot) float64 { return bit(s.Renewal != "") })},
-	{"cluster_version_low", gauge, "", "1 at a spoke or the hub's leader if the cluster version does not keep checkpoints safe.",
-		ofNode(func(s *Snapshot) float64 { return bit(health.CheckpointsUnsafe(&s.Status)) })},
+	{"cluster_version_low", gauge, "", "1 at a hub node that serves no files until another is upgraded or removed.",
+		ofNode(func(s *Snapshot) float64 { return bit(health.AwaitsOldNode(&s.Status)) })},
 	{"slow_operations_total", counter, "protocol", "Operations that took at least log.slow.",
 		func(s *Snapshot, out samples) {
 			slow := map[string]int64{}

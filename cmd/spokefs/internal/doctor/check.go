@@ -6,7 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/internal/traffic/congestion"
 )
 
@@ -72,7 +71,7 @@ func Check(f Facts) []Finding {
 			continue
 		}
 		all = append(all, Finding{"config", OK, n.File + " is valid", ""})
-		all = slices.Concat(all, checkNode(n), checkClusterVersion(n), checkPorts(n), checkDisks(n))
+		all = slices.Concat(all, checkNode(n), checkPorts(n), checkDisks(n))
 		if !n.IsHub {
 			all = append(all, checkHubLink(n, m.Now)...)
 		}
@@ -273,27 +272,13 @@ func checkHubLink(n Node, now time.Time) []Finding {
 				p.Address, p.Error)
 		}
 	}
-	level = Warning // the hub may be of a release without such connections
-	if feature.Has(n.Level, feature.Bulk) {
-		level = Error
-	}
 	for _, p := range n.Content {
 		if p.Error != "" {
-			r.add(level, "let every proxy, load balancer and firewall on the way pass TLS whatever its ALPN name",
-				"the hub node at %s takes no connection for content, which cluster version %d and later need: %s",
-				p.Address, feature.Bulk.Version(), p.Error)
+			r.add(Error, "let every proxy, load balancer and firewall on the way pass TLS whatever its ALPN name",
+				"the hub node at %s takes no connection for content: %s", p.Address, p.Error)
 		}
 	}
 	return r.orOK("joined, and every known hub node accepts connections, also for content")
-}
-
-func checkClusterVersion(n Node) []Finding {
-	r := report{check: "version"}
-	if n.Level != 0 && !feature.Has(n.Level, feature.WriterQueues) {
-		r.add(Warning, "upgrade all nodes, and run 'spokefs hub raise' at the hub",
-			"at cluster version %d, a job can lose its last checkpoint with its node", n.Level)
-	}
-	return r.findings
 }
 
 func checkBucket(b Bucket) []Finding {

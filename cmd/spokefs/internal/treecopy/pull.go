@@ -84,7 +84,7 @@ func (p *puller) entryOf(name string) (_ admin.File, ok bool) {
 		return admin.File{}, false
 	}
 	page, _ := p.Node.ListPage(p.work.ctx, p.portal, dir, base, 1)
-	for _, e := range page { // an older node returns all entries
+	for _, e := range page {
 		if e.Name == base && e.Attr.Type != fabric.TypeNone {
 			return e, true
 		}
@@ -172,12 +172,7 @@ func (p *puller) pullFile(ctx context.Context, from, to string, modified fabric.
 
 func (p *puller) pullLink(ctx context.Context, from, to string, modified fabric.Time) error {
 	var target strings.Builder
-	err := p.Node.ReadLink(ctx, p.portal, from, &target)
-	if errors.Is(err, fabric.Unsupported) {
-		p.Note("%s is a symbolic link, and the node is older than this program; skipped", from)
-		return nil
-	}
-	if err != nil {
+	if err := p.Node.ReadLink(ctx, p.portal, from, &target); err != nil {
 		return err
 	}
 	if err := replaceWithLink(to, target.String()); err != nil {

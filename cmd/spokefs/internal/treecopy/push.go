@@ -19,7 +19,6 @@ import (
 type pusher struct {
 	*Copy
 	portal string
-	plain  bool // only the content of files is kept
 	work   *transfers
 	dirs   map[string]*pushedDir // by local path
 }
@@ -32,16 +31,8 @@ type pushedDir struct {
 
 // Push copies a local file or tree to a path of a portal. It follows no symbolic link.
 func (c *Copy) Push(ctx context.Context, from, portal, to string) error {
-	p := pusher{Copy: c, portal: portal, plain: !c.Recursive, dirs: map[string]*pushedDir{}}
-	most := int64(maxTransfers)
-	if c.Recursive && c.nodeIsOld(ctx, portal) {
-		c.Note("the node is older than this program, so modification times and symbolic links are not copied")
-		p.plain = true
-	}
-	if p.plain && c.Forwarded {
-		most = oldNodeTransfers
-	}
-	p.work = newTransfers(ctx, most)
+	p := pusher{Copy: c, portal: portal, dirs: map[string]*pushedDir{}}
+	p.work = newTransfers(ctx, maxTransfers)
 	err := p.work.finish(filepath.WalkDir(from, func(name string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -52,15 +43,10 @@ func (c *Copy) Push(ctx context.Context, from, portal, to string) error {
 		}
 		return p.visit(name, path.Join(to, filepath.ToSlash(rel)), d)
 	}))
-	if err != nil || p.plain {
+	if err != nil || !p.Recursive {
 		return err
 	}
 	return p.setDirTimes(ctx)
-}
-
-// nodeIsOld reports whether the node lacks ReadLink and WriteEntry. Any other node answers that the root is no link.
-func (c *Copy) nodeIsOld(ctx context.Context, portal string) bool {
-	return errors.Is(c.Node.ReadLink(ctx, portal, "/", io.Discard), fabric.Unsupported)
 }
 
 // visit starts the copy of one entry, which waits until its directory exists.
@@ -80,7 +66,7 @@ func (p *pusher) visit(name, to string, d fs.DirEntry) error {
 		task = func(ctx context.Context) error { return p.makeDir(ctx, dir) }
 	case d.Type().IsRegular():
 		task = func(ctx context.Context) error { return p.pushFile(ctx, name, to, info.ModTime()) }
-	case d.Type() == fs.ModeSymlink && !p.plain:
+	case d.Type() == fs.ModeSymlink && p.Recursive:
 		task = func(ctx context.Context) error { return p.pushLink(ctx, name, to, info.ModTime()) }
 	case !p.Recursive && d.Type() == fs.ModeSymlink:
 		return fmt.Errorf("%s is a symbolic link: name its target, or use -r to copy the link", name)
@@ -118,7 +104,7 @@ func (p *pusher) pushFile(ctx context.Context, name, to string, modified time.Ti
 	defer f.Close()
 	p.files.Add(1)
 	content := io.TeeReader(f, p.Progress)
-	if p.plain {
+	if !p.Recursive {
 		return p.Node.Write(ctx, p.portal, to, content)
 	}
 	return p.writeEntry(ctx, to, "file", modified, content)

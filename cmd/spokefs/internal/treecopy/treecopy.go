@@ -30,8 +30,6 @@ type Copy struct {
 	Node Node
 	// Recursive copies directories and symbolic links too, and keeps modification times.
 	Recursive bool
-	// Forwarded says that a hub node passes the calls on to Node.
-	Forwarded bool
 	// Progress gets the bytes of the files.
 	Progress io.Writer
 	// Note reports what is left out.
@@ -55,8 +53,6 @@ const (
 	// maxTransfers is how many small files are copied at once. They share packs, and must fill several at a time, because one
 	// connection to a cloud's bucket takes a third of a second for a pack.
 	maxTransfers = 512
-	// oldNodeTransfers is how many are forwarded to an older node, whose tunnel deadlocks beyond 250 uploads.
-	oldNodeTransfers = 64
 	// largeTransfers is how many large files are. Each of them has many requests of its own.
 	largeTransfers = 8
 )

@@ -27,7 +27,6 @@ const treeFiles = 16 * 80
 
 // farNode takes a round trip for each call. Its files are empty.
 type farNode struct {
-	old     bool   // it lacks the calls for links and times
 	refuses string // a path
 
 	mu      sync.Mutex
@@ -71,9 +70,7 @@ func (n *farNode) Read(context.Context, string, string, io.Writer) error {
 }
 
 func (n *farNode) ReadLink(context.Context, string, string, io.Writer) error {
-	if time.Sleep(roundTrip); n.old {
-		return fabric.Unsupported
-	}
+	time.Sleep(roundTrip)
 	return fabric.Invalid
 }
 
@@ -86,9 +83,6 @@ func (n *farNode) MakeDir(_ context.Context, _, name string) error {
 }
 
 func (n *farNode) WriteEntry(_ context.Context, _, name, kind, _ string, _ io.Reader) error {
-	if n.old {
-		return fabric.Unsupported
-	}
 	return n.add(name, map[string]fabric.Type{"file": fabric.TypeFile, "directory": fabric.TypeDir}[kind])
 }
 
@@ -105,22 +99,20 @@ func newCopy(t *testing.T, n *farNode) (_ *Copy, tree string) {
 }
 
 func TestATreeTakesFewRoundTrips(t *testing.T) {
-	for _, old := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			n := &farNode{old: old}
-			c, tree := newCopy(t, n)
-			began := time.Now()
-			err := c.Push(t.Context(), tree+"/", "p", "/t")
-			if err != nil || len(n.entries) != 2+16+treeFiles || time.Since(began) > 10*roundTrip {
-				t.Errorf("pushed %d entries in %d round trips: %v", len(n.entries), time.Since(began)/roundTrip, err)
-			}
-			began = time.Now()
-			err = c.Pull(t.Context(), "p", "/t", t.TempDir())
-			if err != nil || c.Files() != 2*treeFiles || time.Since(began) > 6*roundTrip {
-				t.Errorf("%d files in all after %d round trips: %v", c.Files(), time.Since(began)/roundTrip, err)
-			}
-		})
-	}
+	synctest.Test(t, func(t *testing.T) {
+		n := &farNode{}
+		c, tree := newCopy(t, n)
+		began := time.Now()
+		err := c.Push(t.Context(), tree+"/", "p", "/t")
+		if err != nil || len(n.entries) != 2+16+treeFiles || time.Since(began) > 10*roundTrip {
+			t.Errorf("pushed %d entries in %d round trips: %v", len(n.entries), time.Since(began)/roundTrip, err)
+		}
+		began = time.Now()
+		err = c.Pull(t.Context(), "p", "/t", t.TempDir())
+		if err != nil || c.Files() != 2*treeFiles || time.Since(began) > 6*roundTrip {
+			t.Errorf("%d files in all after %d round trips: %v", c.Files(), time.Since(began)/roundTrip, err)
+		}
+	})
 }
 
 func TestTheFirstFailureEndsACopy(t *testing.T) {
@@ -156,17 +148,6 @@ func TestAFailureNamesItsEntry(t *testing.T) {
 		c, tree := newCopy(t, &farNode{refuses: "/t/0/1"})
 		if err := c.Push(t.Context(), tree, "p", "/t"); !strings.Contains(fmt.Sprint(err), tree+"/0/1") {
 			t.Errorf("the copy failed with: %v", err)
-		}
-	})
-}
-
-func TestFewUploadsAreForwardedToAnOlderNode(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c, tree := newCopy(t, &farNode{old: true})
-		c.Forwarded = true
-		began := time.Now()
-		if err := c.Push(t.Context(), tree, "p", "/t"); err != nil || time.Since(began) < treeFiles/oldNodeTransfers*roundTrip {
-			t.Errorf("the copy took only %d round trips: %v", time.Since(began)/roundTrip, err)
 		}
 	})
 }

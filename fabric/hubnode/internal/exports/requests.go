@@ -11,7 +11,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/internal/export"
-	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // Start begins a run of a new or existing export.
@@ -26,9 +25,6 @@ func (x *Exporter) Start(ctx context.Context, r admin.ExportSpec) (admin.Export,
 	}
 	if err != nil {
 		return admin.Export{}, &fabric.Error{Op: op, Code: fabric.Invalid, Err: err}
-	}
-	if err := feature.Require(ctx, x.deps.System.RaiseVersion, feature.Exports); err != nil {
-		return admin.Export{}, &fabric.Error{Op: op, Code: fabric.CodeOf(err), Err: err}
 	}
 	err = x.Change(ctx, job.ID(), func(e *namespace.Export) error {
 		beginRun(e)

@@ -20,7 +20,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/internal/base/notice"
-	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -57,9 +56,6 @@ func (a Admin) Import(ctx context.Context, r admin.ImportRequest) error {
 		// A restore of an older backup would need the source.
 		return adminop.WithOp("the import has ended, but keep its source until 'spokefs hub backup' succeeds", a.backups.SaveAndLog(ctx))
 	case r.RenamedTo != "":
-		if err := feature.Require(ctx, a.hub.RaiseVersion, feature.MovedImports); err != nil {
-			return err
-		}
 		return adminop.WithOp(what, s.Engine.MoveImport(ctx, r.Spec.ID(), r.RenamedTo))
 	case r.Pause:
 		return adminop.WithOp(what, s.Engine.PauseImport(ctx, r.Spec.ID()))
@@ -125,9 +121,6 @@ func (a Admin) startImport(ctx context.Context, s *serving.Namespace, r *admin.I
 	if none := (namespace.ImportOptions{}); options == none && old.ImportOptions == none {
 		return s.Engine.StartImport(ctx, r.Spec)
 	}
-	if err := feature.Require(ctx, a.hub.RaiseVersion, feature.Exports); err != nil {
-		return err
-	}
 	return s.Engine.StartImportWith(ctx, r.Spec, options)
 }
 
@@ -143,7 +136,7 @@ func isBlockedByFile(v kv.View, p string) bool {
 	return false
 }
 
-// admitDirectory checks a request to import a directory, and only then raises the cluster version.
+// admitDirectory checks a request to import a directory.
 func (a Admin) admitDirectory(ctx context.Context, s *serving.Namespace, r *admin.ImportRequest) error {
 	if s.Tenant != "" {
 		return &fabric.Error{Op: "import", Code: fabric.Denied, Err: errors.New("a tenant's namespace cannot import a directory")}
@@ -167,7 +160,7 @@ func (a Admin) admitDirectory(ctx context.Context, s *serving.Namespace, r *admi
 		return &fabric.Error{Op: "import", Code: fabric.Invalid, Err: err}
 	}
 	r.Metadata = new(true)
-	return feature.Require(ctx, a.hub.RaiseVersion, feature.DirectoryImports)
+	return nil
 }
 
 // overlaps reports whether an import would include the hub's own objects. Those include the backups, which hold the
@@ -216,9 +209,6 @@ func (a Admin) setExcludes(ctx context.Context, s *serving.Namespace, r *admin.I
 	if slices.Equal(old, patterns) {
 		return nil
 	}
-	if err := feature.Require(ctx, a.hub.RaiseVersion, feature.ImportMerge); err != nil {
-		return err
-	}
 	return s.Engine.SetImportExcludes(ctx, r.Spec.ID(), patterns)
 }
 
@@ -233,9 +223,6 @@ func (a Admin) finishImport(ctx context.Context, s *serving.Namespace, r *admin.
 				return err
 			}
 		}
-	}
-	if err := feature.Require(ctx, a.hub.RaiseVersion, feature.ImportMerge); err != nil {
-		return err
 	}
 	if err := s.Engine.FinishImport(ctx, r.Spec.ID(), r.Force); err != nil {
 		return err

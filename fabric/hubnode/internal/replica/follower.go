@@ -68,7 +68,7 @@ func (f *Follower) Sealed() bool {
 func (f *Follower) CatchUp(ctx context.Context) error {
 	first, last, err := f.Stream.span(ctx, f.at.Number)
 	emptied := err == nil && last == 0 && f.at.Number > 0
-	if err == nil && last == f.at.Number && f.at.Pulsed() { // a stream that has begun again may rest at the same number
+	if err == nil && last == f.at.Number { // a stream that has begun again may rest at the same number
 		seg, readErr := f.Stream.read(ctx, last)
 		if !IsDamage(readErr) {
 			emptied, err = readErr == nil && seg.Origin != f.at.Origin, readErr

@@ -8,7 +8,6 @@ import (
 	"hash/crc32"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -18,7 +17,7 @@ const (
 )
 
 // Pulse says where the streams end that one hub node ships. With it, an idle stream needs neither empty segments nor listings.
-// A pulse stays true for ever, and losing one costs only requests. It needs fabric.VersionPulses.
+// A pulse stays true for ever, and losing one costs only requests.
 type Pulse struct {
 	Version int                  `json:"version"`
 	At      time.Time            `json:"at"`
@@ -50,9 +49,6 @@ func decodePulse(body []byte) (p Pulse, _ error) {
 }
 
 func (r Replica) pulses() storage.Bucket { return prefixed{r.Plain, r.prefix() + "pulses/"} }
-
-// Pulsed reports whether the leader writes pulses in place of empty segments.
-func (l Leader) Pulsed() bool { return feature.Has(l.ClusterVersion, feature.Pulses) }
 
 // PulseWriter writes the pulses of one node. It is not safe for concurrent use.
 type PulseWriter struct {

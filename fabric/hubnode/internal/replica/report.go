@@ -27,6 +27,8 @@ type Report struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// ScrubError says why it cannot verify its packs. That does not bar a promotion.
 	ScrubError string `json:"scrub_error,omitempty"`
+	// NewestClusterVersion is the highest that the standby supports. Release 0.6.0 leaves it out.
+	NewestClusterVersion uint32 `json:"newest_cluster_version,omitempty"`
 }
 
 // GroupReport is one group of a Report.

@@ -8,7 +8,7 @@ import (
 // A planned switch seals each group with an entry of its own log. So no node can acknowledge a later change, whichever
 // leads and whatever it has heard. No command or record of a group's own begins with the byte 0xff.
 const (
-	// SealCommand seals a group. It needs fabric.VersionStandby.
+	// SealCommand seals a group.
 	SealCommand   = "\xffseal"
 	unsealCommand = "\xffunseal"
 )

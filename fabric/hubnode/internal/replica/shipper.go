@@ -255,10 +255,7 @@ func (s *Shipper) Ship(ctx context.Context) error {
 // must know the present leader, because that says how long a takeover waits.
 func (s *Shipper) needsEmptySegment(head *Header, last consensus.EntryID, now time.Time) bool {
 	due := now.Sub(head.AsOf).Abs() >= Heartbeat
-	if leader := s.Group.Leader(); leader.Pulsed() {
-		return leader != head.Leader || due && last.Index-s.shipped >= maxUnshipped
-	}
-	return due
+	return s.Group.Leader() != head.Leader || due && last.Index-s.shipped >= maxUnshipped
 }
 
 // after returns an empty segment that follows head.

@@ -16,7 +16,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
-	"github.com/spokefs/spokefs/internal/feature"
 )
 
 const (
@@ -40,8 +39,7 @@ type Deps struct {
 	Slog         *slog.Logger
 }
 
-// Guard decides which spoke nodes may have a namespace. From fabric.VersionGovernance on, it records a node as a holder
-// before the node gets a session.
+// Guard decides which spoke nodes may have a namespace. It records a node as a holder before the node gets a session.
 type Guard struct {
 	deps     Deps
 	verdicts verdicts
@@ -132,12 +130,11 @@ func (g *Guard) Record(ctx context.Context, op string, change system.ResidencyCh
 	return nil
 }
 
-// RecordHolder records that a node gets a namespace, unless that is known or the cluster version is too old for it.
+// RecordHolder records that a node gets a namespace, unless that is known.
 func (g *Guard) RecordHolder(ctx context.Context, info *namespace.Info, node system.NodeName) error {
 	v, done := g.deps.System.Local()
 	holder, known := system.GetHolder(v, info.ID, node)
-	needed := feature.Has(system.Level(v), feature.Governance) && node.Spoke != system.HomeSpoke &&
-		(!known || holder.Settled() || holder.Remains != system.Remains{})
+	needed := node.Spoke != system.HomeSpoke && (!known || holder.Settled() || holder.Remains != system.Remains{})
 	if done(); !needed {
 		return nil
 	}
@@ -150,11 +147,6 @@ func (g *Guard) RecordHolder(ctx context.Context, info *namespace.Info, node sys
 
 // RecordSessions records the nodes whose sessions are older than the records.
 func (g *Guard) RecordSessions(ctx context.Context, info *namespace.Info, sessions []namespace.Session) error {
-	v, done := g.deps.System.Local()
-	level := system.Level(v)
-	if done(); !feature.Has(level, feature.Governance) {
-		return nil
-	}
 	for _, s := range sessions {
 		v, done := g.deps.System.Local()
 		_, known := system.GetHolder(v, info.ID, ParseNodeName(s.Node))

@@ -12,7 +12,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/serving"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // Admin administers residency rules, purges and the revocation of single nodes.
@@ -88,9 +87,6 @@ func (a Admin) SetLabels(ctx context.Context, l admin.LabelSetting) (e admin.Res
 func (a Admin) applyEffect(
 	ctx context.Context, op string, e admin.ResidencyEffect, c system.ResidencyChange,
 ) (admin.ResidencyEffect, error) {
-	if err := feature.Require(ctx, a.hub.RaiseVersion, feature.Governance); err != nil {
-		return e, fmt.Errorf("%s: %w", op, err)
-	}
 	for _, b := range e.Barred {
 		if n, err := a.hub.Namespaces.Get(b.Namespace); err == nil {
 			if err := a.node.Guard.RecordSessions(ctx, &n.Info, a.hub.RemoteSessions(n.State)); err != nil {
@@ -180,8 +176,8 @@ func (a Admin) RevokeNode(ctx context.Context, name string) error {
 	return a.hub.Commit.ChangeResidency(ctx, op, system.ResidencyChange{RevokeNode: &node})
 }
 
-// hasSeenNode reports whether a spoke node has connected to this hub node, or has a session or held files. Below
-// fabric.VersionGovernance, these are the only records of a node.
+// hasSeenNode reports whether a spoke node has connected to this hub node, or has a session or held files. For a node
+// that is older than the residency records, these are the only traces.
 func (a Admin) hasSeenNode(name string) bool {
 	return a.node.HasConnected(name) || slices.ContainsFunc(a.hub.Namespaces.All(), func(n *serving.Namespace) bool {
 		if slices.ContainsFunc(a.hub.RemoteSessions(n.State), func(s namespace.Session) bool { return s.Node == name }) {

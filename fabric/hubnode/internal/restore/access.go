@@ -21,7 +21,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/state"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/backup"
 )
@@ -124,7 +123,7 @@ func (a Changes) Replay(m *state.Machine, log *slog.Logger) error {
 		commands, name := withinTenants(v, recorded)
 		done()
 		for _, c := range commands {
-			if err := cmp.Or(datadir.ApplyOffline(m, system.Command{Raise: c.Needs()}), datadir.ApplyOffline(m, c)); err != nil {
+			if err := datadir.ApplyOffline(m, c); err != nil {
 				return fmt.Errorf("repeat the change to %s: %w", name, err)
 			}
 		}
@@ -270,11 +269,6 @@ func fitToBackup(v kv.View, recorded system.Command) (c system.Command, name str
 
 // RecordRevokedKeys tells restores which nodes a spoke's revocation has hit: not those that join after its readmission.
 func (l *Log) RecordRevokedKeys(ctx context.Context, spoke string) error {
-	v, done := l.System.Local()
-	level := system.Level(v)
-	if done(); !feature.Has(level, feature.Governance) {
-		return nil
-	}
 	return l.RecordAccessChange(ctx, system.Command{
 		Wall: fabric.Time(l.Host.Now().UnixNano()), Residency: &system.ResidencyChange{RevokeNode: &system.NodeName{Spoke: spoke}},
 	})

@@ -115,24 +115,28 @@ func (set *Set) Synced(ctx context.Context, name string) (*Namespace, error) {
 	return s, s.WhileServed(ctx, s.Sync)
 }
 
-// SessionsSupport returns Unsupported if a session of any namespace does not support a cluster version.
+// SessionsSupport returns Unsupported if a session of any namespace does not support a cluster version. Such a session is
+// ended if its node has stopped answering, so that a later call succeeds.
 func (set *Set) SessionsSupport(ctx context.Context, to uint32) error {
 	if err := cmp.Or(set.system.Sync(ctx), set.ServeAll(ctx)); err != nil {
 		return err
 	}
+	var behind error
 	for _, n := range set.All() {
-		if err := n.Sync(ctx); err != nil {
+		if err := n.WhileServed(ctx, n.Sync); errors.Is(err, ErrRemoved) {
+			continue
+		} else if err != nil {
 			return err
 		}
 		for _, s := range set.system.RemoteSessions(n.State) {
 			if VersionOf(&s) < to {
-				n.Engine.ExpireIfSilent(s.ID) // so that the next attempt succeeds
-				return systemgroup.ErrBehind(s.Node, VersionOf(&s), to)
+				n.Engine.ExpireIfSilent(s.ID)
+				behind = cmp.Or(behind, systemgroup.ErrBehind("spoke node "+s.Node, VersionOf(&s)))
 			}
 		}
 	}
-	return nil
+	return behind
 }
 
 // VersionOf returns the highest cluster version that a session's node supports.
-func VersionOf(s *namespace.Session) uint32 { return max(s.Version, feature.Oldest) }
+func VersionOf(s *namespace.Session) uint32 { return max(s.Version, feature.First) }

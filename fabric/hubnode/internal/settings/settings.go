@@ -10,6 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/adminop"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/residency"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/upgrade"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
@@ -28,6 +29,7 @@ type Node struct {
 	Life   context.Context // ends when the node closes
 	Bucket storage.Bucket  // as stored
 	Rules  residency.Admin
+	Raiser *upgrade.Raiser
 	// Create creates a namespace of which n has the name, the tenant and the allotment.
 	Create  func(ctx context.Context, n system.Namespace, p chunk.Params) error
 	Members func(context.Context) []admin.Member
@@ -74,7 +76,15 @@ func (a Admin) Raise(ctx context.Context) error {
 	if err := a.hub.Only("raise"); err != nil {
 		return err
 	}
-	return a.hub.RaiseVersion(ctx, a.hub.Config.Versions().Max)
+	return a.node.Raiser.Raise(ctx)
+}
+
+// HoldVersion keeps the hub from raising its cluster version by itself.
+func (a Admin) HoldVersion(ctx context.Context) error {
+	if err := a.hub.Only("hold the cluster version"); err != nil {
+		return err
+	}
+	return a.node.Raiser.Hold(ctx)
 }
 
 // Portals implements ops.Node.

@@ -23,7 +23,7 @@ func (sh *Service) Pulse(ctx context.Context) error {
 		var r replica.Replica
 		p := replica.Pulse{At: sh.deps.Now(), Streams: map[string]replica.StreamEnd{}}
 		for _, s := range sh.Shipments() {
-			if shipper := cmp.Or(s.Running(), s.leftOut.Load()); shipper != nil && s.group.Leader().Pulsed() {
+			if shipper := cmp.Or(s.Running(), s.leftOut.Load()); shipper != nil {
 				r = shipper.Replica
 				p.Streams[shipper.Name] = shipper.End()
 			}

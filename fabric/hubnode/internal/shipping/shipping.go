@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"time"
 
@@ -19,7 +18,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/access/accesslog"
 	"github.com/spokefs/spokefs/internal/base/retry"
-	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // A leader ships its group's log every ShipEvery, and does the rest every TidyEvery unless the group is idle.
@@ -89,7 +87,7 @@ func (sh *Service) keepShipping(ctx context.Context, s *Shipment) {
 // resume gives a shipment a new shipper that has caught up, or deletes a barred namespace from the replica.
 func (sh *Service) resume(ctx context.Context, s *Shipment) error {
 	g := s.group
-	if err := sh.awaitVersion(ctx, g); err != nil {
+	if err := sh.awaitVersion(ctx); err != nil {
 		return err
 	}
 	if sh.Bars(g.Namespace) != s.Barred { // this node's replica was behind
@@ -160,15 +158,9 @@ func (sh *Service) ship(ctx context.Context, s *Shipment) {
 	tasks.Wait() // the trackers have the error
 }
 
-// awaitVersion returns once all nodes would follow a promotion. Only the system group's leader raises the version: that
-// may have to wait for a namespace to stop, and so for its shipper.
-func (sh *Service) awaitVersion(ctx context.Context, g *shippedGroup) error {
-	if g.Namespace == "" {
-		if err := feature.Require(ctx, sh.node.System.RaiseVersion, feature.Standby); err != nil {
-			return fmt.Errorf("a standby needs cluster version %d: %w", feature.Standby.Version(), err)
-		}
-	}
-	for !feature.Has(sh.node.System.ClusterVersion(), feature.Standby) {
+// awaitVersion returns once the hub serves, so that all nodes would follow a promotion.
+func (sh *Service) awaitVersion(ctx context.Context) error {
+	for !sh.node.System.Serves() {
 		if !retry.Sleep(ctx, ShipEvery) {
 			return ctx.Err()
 		}

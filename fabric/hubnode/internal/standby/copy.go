@@ -150,10 +150,8 @@ func (c *hubCopy) follow(ctx context.Context, skipIdle bool) error {
 		return err
 	}
 	now := c.now()
-	if at := sys.At(); at.Number == 0 || at.Pulsed() {
-		if err := c.pulses.Refresh(ctx, c.replica, now); err != nil {
-			return err
-		}
+	if err := c.pulses.Refresh(ctx, c.replica, now); err != nil {
+		return err
 	}
 	if err := sys.catchUp(ctx, &c.pulses, now, skipIdle); err != nil {
 		return err

@@ -232,7 +232,10 @@ func (s *Standby) checkConfig(ctx context.Context) error {
 // report tells the log and the status how a step has ended, and with write the bucket too.
 func (s *Standby) report(ctx context.Context, err error, write bool) {
 	s.reported = write
-	r := replica.Report{At: s.deps.Now(), Groups: s.copy.report(), Warnings: s.copy.warnings(), ScrubError: s.scrubError}
+	r := replica.Report{
+		At: s.deps.Now(), Groups: s.copy.report(), Warnings: s.copy.warnings(), ScrubError: s.scrubError,
+		NewestClusterVersion: s.copy.cfg.Versions().Max,
+	}
 	if err != nil {
 		r.Error = err.Error()
 	}

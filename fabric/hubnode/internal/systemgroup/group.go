@@ -18,24 +18,20 @@ import (
 // ErrHandover ends a node's service when the operator has asked for a planned switch.
 var ErrHandover = errors.New("the hub is handing over to its standby")
 
-// Group is the system group. Every command goes through Change, so none is committed below the cluster version that it needs.
-// Methods without a context read this node's replica, which may lag.
+// Group is the system group. Methods without a context read this node's replica, which may lag.
 type Group struct {
 	*raftgroup.Group        // nil until the node has opened it
 	Self             string // this node's ID, from then on
 
-	cfg     *config.Hub
-	host    host.Host
-	markDir func(uint32) error // as host.DataDir.Mark; may be nil
-	// sessionsSupport returns an error unless all live sessions support a cluster version.
-	sessionsSupport func(ctx context.Context, version uint32) error
-	proposals       proposals
+	cfg       *config.Hub
+	host      host.Host
+	markDir   func(uint32) error // as host.DataDir.Mark; may be nil
+	proposals proposals
 }
 
-// New returns a Group that is not open yet. mark is the data directory's, and sessionsSupport has the last word on raising the
-// cluster version.
-func New(cfg *config.Hub, h host.Host, mark func(uint32) error, sessionsSupport func(context.Context, uint32) error) *Group {
-	return &Group{cfg: cfg, host: h, markDir: mark, sessionsSupport: sessionsSupport}
+// New returns a Group that is not open yet. mark is the data directory's.
+func New(cfg *config.Hub, h host.Host, mark func(uint32) error) *Group {
+	return &Group{cfg: cfg, host: h, markDir: mark}
 }
 
 // Now returns the time for a command.
@@ -69,12 +65,13 @@ func (sg *Group) commit(ctx context.Context, cmd []byte) ([]byte, error) {
 	}
 }
 
-// Change commits a command in the system group, first raising the cluster version if the command needs that.
+// Change commits a command in the system group. Until the hub serves, it takes only those that get it there.
 func (sg *Group) Change(ctx context.Context, op string, c system.Command) (system.Result, error) {
-	if err := sg.ApplyInitialVersion(ctx); err != nil {
-		return system.Result{}, fmt.Errorf("%s: %w", op, err)
+	prepare := sg.EnsureVersion
+	if c.SetMember != nil || c.RemoveMember != "" || c.Raise != 0 { // every release can apply these
+		prepare = sg.startNewHub
 	}
-	if err := sg.RaiseVersion(ctx, c.Needs()); err != nil {
+	if err := prepare(ctx); err != nil {
 		return system.Result{}, fmt.Errorf("%s: %w", op, err)
 	}
 	if c.Wall == 0 {

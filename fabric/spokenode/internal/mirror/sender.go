@@ -181,8 +181,7 @@ func (s *Sender) withdraw(ctx context.Context) error {
 	if !s.recorded { // only this goroutine changes it
 		return nil
 	}
-	// Below the cluster version for copies, the hub has no record of any.
-	if err := s.record(ctx, s.serial+1, ""); err != nil && fabric.CodeOf(err) != fabric.Unsupported {
+	if err := s.record(ctx, s.serial+1, ""); err != nil {
 		if fabric.CodeOf(err) == fabric.Stale { // the data directory is older than the hub's record
 			s.serial = 2*s.serial + 2
 		}

@@ -30,7 +30,6 @@ type Config struct {
 
 // Node is nfs.LockNode.
 type Node interface {
-	EnableLocks(ctx context.Context, portal string) error
 	LoadLockClients() ([]byte, error)
 	SaveLockClients([]byte) error
 	KeepInheritedLocks() (kept map[uint64]bool)
@@ -167,12 +166,9 @@ func (m *Manager) State() uint32 {
 }
 
 // admit returns an error if no new lock can be granted now.
-func (m *Manager) admit(ctx context.Context, r *Request, reclaim bool) error {
-	switch {
-	case m.grace.Load() && !reclaim && !m.keptAtHub(r.Portal):
+func (m *Manager) admit(r *Request, reclaim bool) error {
+	if m.grace.Load() && !reclaim && !m.keptAtHub(r.Portal) {
 		return ErrGrace
-	case m.cfg.Node != nil:
-		return m.cfg.Node.EnableLocks(ctx, r.Portal.Name())
 	}
 	return nil
 }
@@ -188,7 +184,7 @@ func (m *Manager) keptAtHub(p fabric.Portal) bool {
 
 // Test returns a lock that is in the way of a request, if there is one.
 func (m *Manager) Test(ctx context.Context, r Request) (other fabric.Lock, free bool, err error) {
-	if err := m.admit(ctx, &r, false); err != nil {
+	if err := m.admit(&r, false); err != nil {
 		return other, false, err
 	}
 	return r.Portal.As(fabric.Cred{}).TestLock(ctx, r.Ino, r.lock())
@@ -215,7 +211,7 @@ func (m *Manager) Reclaim(ctx context.Context, r Request) error {
 
 // take tries to take a lock, and calls taken if somebody else has it.
 func (m *Manager) take(ctx context.Context, r Request, reclaim bool, taken func(*holder, error) error) error {
-	if err := m.admit(ctx, &r, reclaim); err != nil {
+	if err := m.admit(&r, reclaim); err != nil {
 		return err
 	}
 	h, err := m.enter(ctx, r, true)

@@ -57,7 +57,6 @@ func (r *rig) start() {
 }
 
 func (r *rig) Verifier() uint64                            { return r.verifier.Load() }
-func (r *rig) EnableLocks(context.Context, string) error   { return nil }
 func (r *rig) KeepInheritedLocks() map[uint64]bool         { return map[uint64]bool{r.ID(): r.hubKeeps} }
 func (r *rig) ReleaseInheritedLocks(context.Context) error { r.released.Add(1); return nil }
 func (r *rig) LoadLockClients() ([]byte, error)            { return r.list, nil }
