@@ -49,20 +49,8 @@ type dataFile struct {
 	records, durable int // how many heads refer to it; that count at its last fsync
 }
 
-// UseDataFiles lets large writes go to data files from now on. Releases before 0.5.0 cannot read such a journal.
-func (j *Journal) UseDataFiles() { j.usesDataFiles.Store(true) }
-
 func (j *Journal) belongsApart(r *Record) bool {
-	return r.Type == Write && r.Len >= minApart && r.Off >= minApartOffset && !isNote(r) && j.usesDataFiles.Load()
-}
-
-// guardFromOlderReleases follows a write to a data file. Releases before 0.5.0 take its head for a torn tail, and would cut
-// the segment there. A later Synced record makes them refuse the journal instead, so the first such write of a segment
-// is synced. If that fails, the next write tries again, or reports the failure.
-func (j *Journal) guardFromOlderReleases(s *segment) {
-	if !s.guarded.Load() && j.Sync() == nil {
-		s.guarded.Store(true)
-	}
+	return r.Type == Write && r.Len >= minApart && r.Off >= minApartOffset && !isNote(r)
 }
 
 // staged is data that is in a data file and has no head yet. The zero value means that the data goes into the log.

@@ -23,7 +23,6 @@ func openApart(t *testing.T, cfg Config, dir disk.Dir) *Journal {
 	t.Helper()
 	j, err := Open(cfg, dir, "node")
 	mustWork(t, err)
-	j.UseDataFiles()
 	return j
 }
 
@@ -176,14 +175,16 @@ func TestAFullJournalWritesNoData(t *testing.T) {
 	}
 }
 
-// An older release may keep the copy.
 func TestACopyHasTheBytesOfVersion3(t *testing.T) {
-	var copies [2][]byte
-	for i := range copies {
-		j, err := Open(Config{}, disk.NewMem(), "node")
-		if mustWork(t, err); i == 1 {
-			j.UseDataFiles()
+	withoutDataFiles := disk.Faulty(disk.NewMem(), func(op disk.Op, name string) error {
+		if op == disk.OpOpen && strings.HasSuffix(name, dataSuffix) {
+			return disk.ErrNoSpace
 		}
+		return nil
+	})
+	var copies [2][]byte
+	for i, dir := range []disk.Dir{withoutDataFiles, disk.NewMem()} {
+		j := openApart(t, Config{}, dir)
 		for n := range int64(4) {
 			_, err := appendLarge(j, fabric.Ino(2+n%2), n)
 			mustWork(t, errors.Join(err, j.Sync()))
@@ -272,11 +273,6 @@ func TestASealedDataFileKeepsItsBytes(t *testing.T) {
 func TestGoldenVersion4(t *testing.T) {
 	dir := disk.NewMem()
 	j := openApart(t, Config{}, dir)
-	j.end().Lock()
-	first, err := j.rollLocked()
-	j.end().Unlock()
-	mustWork(t, err)
-	first.guarded.Store(true) // the golden file is of release 0.5.0, which has no Synced record after the first write
 	for n := range int64(3) {
 		_, err := appendLarge(j, fabric.Ino(2+n%2), n)
 		mustWork(t, err)
@@ -285,27 +281,5 @@ func TestGoldenVersion4(t *testing.T) {
 	golden.Format(t, "testdata/segment-v4.golden", content(t, dir, segmentName(1)))
 	if n := replayLarge(t, dir); n != 3 || len(content(t, dir, "0000000000000001-01.data")) != 2*minApart {
 		t.Errorf("%d records, or another layout of the data files", n)
-	}
-}
-
-// Releases before 0.5.0 cut the last segment at a head of version 4, unless a Synced record follows it.
-func TestASyncedRecordFollowsTheFirstDataFileOfASegment(t *testing.T) {
-	dir := disk.NewMem()
-	j := openApart(t, apartConfig, dir)
-	defer j.Close()
-	for block := range int64(6) {
-		place, err := appendLarge(j, 7, block)
-		mustWork(t, err)
-		log, err := disk.ReadFile(dir, segmentName(place.segment))
-		mustWork(t, err)
-		if len(log) < 2*headLen || log[4] != versionApart {
-			t.Fatalf("after write %d, segment %d is %x", block, place.segment, log)
-		}
-		joinHead(log)
-		first, _, _ := decodeHead(log)
-		second, _, _ := decodeHead(log[headLen:])
-		if second.Type != synced || second.Seq != first.Seq {
-			t.Fatalf("after write %d, segment %d begins with %+v and %+v", block, place.segment, first, second)
-		}
 	}
 }

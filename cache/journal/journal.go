@@ -89,8 +89,7 @@ type segment struct {
 
 	sums blockSums // of all its records; only appended to
 
-	staging int         // writers that are writing to its data files
-	guarded atomic.Bool // see guardFromOlderReleases
+	staging int // writers that are writing to its data files
 
 	changes, durable uint64 // counts the changes of the file; that count at the last fsync
 	named            bool   // the directory has been synced since the file was created
@@ -109,8 +108,7 @@ type Journal struct {
 	durable uint64            // appended, as of the last fsync; syncMu guards it
 	trimMu  longlock.Mutex    // one segment is removed or compacted at a time; taken before syncMu
 
-	room          diskRoom
-	usesDataFiles atomic.Bool
+	room diskRoom
 
 	// These change under mu. A status reads them without it, because a frozen disk can keep it locked.
 	live  atomic.Int64
@@ -177,9 +175,6 @@ func (j *Journal) append(r Record, data []byte, mayOverflow bool) (Place, uint64
 	j.end().Unlock()
 	if f != nil {
 		disk.StartSync(f)
-	}
-	if err == nil && apart.segment != nil {
-		j.guardFromOlderReleases(apart.segment)
 	}
 	select {
 	case j.grown <- struct{}{}:

@@ -258,7 +258,7 @@ func (s *Spoke) start() error {
 	}
 	log := slog.New(slog.DiscardHandler)
 	s.Spoke, err = spoke.New(s.hub.ctx, s.cfg, spoke.Deps{
-		Connector: s.connector, Tickets: &s.tickets, Journal: s.journal, ClusterVersion: s.hub.Version.Load, Mirror: s.hub.Mirror,
+		Connector: s.connector, Tickets: &s.tickets, Journal: s.journal, Mirror: s.hub.Mirror,
 		OpenCache: func(hs *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error) {
 			return cache.Open(cache.Config{Capacity: s.cacheBytes},
 				cache.Deps{Disk: sub("cache"), Blobs: blobs, Verify: hs.Verify, Slog: log})

@@ -7,8 +7,6 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // clock is one machine's: its rate is within one in a thousand of true time, its wall time is anything.
@@ -66,9 +64,6 @@ func (w *world) jumpWall(c *clock, r *rand.Rand) {
 
 // checkTime checks that wrong clocks have not left the namespace's time in the future.
 func (w *world) checkTime() {
-	if !feature.Has(system.Level(&w.hubs.system.kv), feature.ClockCorrection) {
-		return
-	}
 	measure := func() time.Duration {
 		return time.Until(time.Unix(0, int64(namespace.GetClock(&w.hubs.nodes[0].state.kv).Now)))
 	}

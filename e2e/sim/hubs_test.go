@@ -107,9 +107,7 @@ func newHubs(w *world) *hubs {
 	h.system = &replica{machine: system.Apply}
 	h.systemLog = model.NewGroup(model.GroupConfig{Nodes: 1}, func(int) model.Apply { return h.system.apply }).Node(0)
 	h.system.apply(0, system.Command{CreateNamespace: &system.Namespace{Info: h.info}}.Encode())
-	if w.seed%7 != 6 && !slices.Contains(kept, w.seed) { // the others work as they do beside released nodes
-		h.system.apply(0, system.Command{Raise: fabric.Spoken().Max}.Encode())
-	}
+	h.system.apply(0, system.Command{Raise: fabric.Spoken().Max}.Encode())
 	portal := system.Portal{Name: "main", Namespace: h.info.Name, Path: "/", DurableAtSpoke: w.writeBack == durableAtSpoke}
 	h.system.apply(0, system.Command{SetPortal: &portal}.Encode())
 	return h

@@ -143,8 +143,6 @@ type Deps struct {
 	MayPrefetch func() error
 	// DownloadLimits, if set, returns how many bytes may come from the hub each second, and in the rest of the day.
 	DownloadLimits func() (rate, bytes int64)
-	// ClusterVersion, if set, returns the cluster version as the hub last announced it.
-	ClusterVersion func() uint32
 	// Offer, if set, takes the runs of blobs that this node has written and cached, for the site's cache. It must not wait.
 	Offer func(runs [][]storage.Ref)
 	// Audit, if set, takes the accesses through portals with Policy.Audit. It must not wait.

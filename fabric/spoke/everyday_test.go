@@ -173,24 +173,21 @@ func TestRightsThatWereTakenInVainGoBack(t *testing.T) {
 }
 
 func TestASafeSaveTakesOneRoundTrip(t *testing.T) {
-	for version, want := range map[uint32]int{fabric.VersionEarlyPublishes: 1, fabric.VersionEarlyPublishes - 1: 2} {
-		twoSites(t, fabric.Policy{}, func(t *testing.T, h *local.Hub, a, b *farSite) {
-			h.Version.Store(version)
-			a.mkdir("d")
-			for i := range 10 {
-				n := trips(func() {
-					a.sync(a.add("d/temp", fmt.Sprint(i)))
-					a.rename("d/temp", "d/state")
-				})
-				if i > 0 && n != want {
-					t.Errorf("cluster version %d: save %d took %d round trips, want %d", version, i, n, want)
-				}
+	twoSites(t, fabric.Policy{}, func(t *testing.T, _ *local.Hub, a, b *farSite) {
+		a.mkdir("d")
+		for i := range 10 {
+			n := trips(func() {
+				a.sync(a.add("d/temp", fmt.Sprint(i)))
+				a.rename("d/temp", "d/state")
+			})
+			if i > 0 && n != 1 {
+				t.Errorf("save %d took %d round trips, want 1", i, n)
 			}
-			a.sync(a.add("d/temp", "synced"))
-			a.Sever()
-			b.sees("d", "{state:9 temp:synced}")
-		})
-	}
+		}
+		a.sync(a.add("d/temp", "synced"))
+		a.Sever()
+		b.sees("d", "{state:9 temp:synced}")
+	})
 }
 
 // The hub has applied the command, but the node does not hear of it before its session ends.

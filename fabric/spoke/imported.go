@@ -11,7 +11,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
-	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -26,7 +25,7 @@ const refreshWait = 10 * time.Second
 // refreshed it. All other failures are left to the reads.
 func (h *handle) outdatedAtSource(ctx context.Context, opened *namespace.Inode) bool {
 	live := h.ino.Snapshot() == 0 && h.v.p.snapshot == nil
-	if !live || h.mode&fabric.OpenResumed != 0 || !h.s.env.ClusterHas(feature.DirectoryImports) {
+	if !live || h.mode&fabric.OpenResumed != 0 {
 		return false
 	}
 	v, _ := h.s.parts.Meta.Version(h.ino, opened)
@@ -81,7 +80,7 @@ func (s *Spoke) checkAtSource(ctx context.Context, file *namespace.Inode) error 
 }
 
 // checkSameObject refuses a second version of an imported object through one open file. That can happen where the file has
-// kept its inode: if it was renamed or linked, or before fabric.VersionDirectoryImports.
+// kept its inode: if it was renamed or linked.
 func (h *handle) checkSameObject(v *content.Version) error {
 	if !v.Base.Root.External() {
 		return nil

@@ -61,37 +61,34 @@ func segmentBytes(t *testing.T) (bytes int64) {
 }
 
 func TestLargeWritesAreCachedWithoutASecondCopy(t *testing.T) {
-	for version, copies := range map[uint32]bool{fabric.VersionDataFiles: false, fabric.VersionDataFiles - 1: true} {
-		synctest.Test(t, func(t *testing.T) {
-			const size = 16 << 20
-			h := local.NewHub(t)
-			h.Version.Store(version)
-			s := h.Shaped("gpu", spoke.Config{}, local.ParseShape(t, "20ms,1gbit"), 1<<30)
-			at, before := s.Portal("main").As(fabric.Root()), segmentBytes(t)
-			ranks := []*largeFile{newLargeFile(t, at, "a"), newLargeFile(t, at, "b")}
-			var saving sync.WaitGroup
-			for _, f := range ranks {
-				saving.Go(func() {
-					for off := 0; off < size; off += 1 << 20 {
-						f.write(t, off, 1<<20)
-					}
-					if err := f.Sync(t.Context()); err != nil {
-						t.Error(err)
-					}
-				})
-			}
-			saving.Wait()
-			if copied := segmentBytes(t) - before; copies != (copied > size/4) {
-				t.Errorf("at cluster version %d, the cache has copied %d of %d bytes", version, copied, 2*size)
-			}
-			s.Restart()
-			for _, f := range ranks {
-				if fetched := f.checkAt(t, s); fetched > 0 {
-					t.Errorf("the writer has fetched %d bytes of its own file", fetched)
+	synctest.Test(t, func(t *testing.T) {
+		const size = 16 << 20
+		h := local.NewHub(t)
+		s := h.Shaped("gpu", spoke.Config{}, local.ParseShape(t, "20ms,1gbit"), 1<<30)
+		at, before := s.Portal("main").As(fabric.Root()), segmentBytes(t)
+		ranks := []*largeFile{newLargeFile(t, at, "a"), newLargeFile(t, at, "b")}
+		var saving sync.WaitGroup
+		for _, f := range ranks {
+			saving.Go(func() {
+				for off := 0; off < size; off += 1 << 20 {
+					f.write(t, off, 1<<20)
 				}
+				if err := f.Sync(t.Context()); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		saving.Wait()
+		if copied := segmentBytes(t) - before; copied > size/4 {
+			t.Errorf("the cache has copied %d of %d bytes", copied, 2*size)
+		}
+		s.Restart()
+		for _, f := range ranks {
+			if fetched := f.checkAt(t, s); fetched > 0 {
+				t.Errorf("the writer has fetched %d bytes of its own file", fetched)
 			}
-		})
-	}
+		}
+	})
 }
 
 // A download in parallel parts spreads each data file of the journal over the whole file.

@@ -77,7 +77,6 @@ func (s *Spoke) KeepInheritedLocks() (kept bool) {
 }
 
 // ReleaseInheritedLocks frees the locks of NFS clients that an earlier process took and this one has not taken again.
-// It needs fabric.VersionProtocols.
 func (s *Spoke) ReleaseInheritedLocks(ctx context.Context) error {
 	if s.access.Load().readOnly { // the hub would refuse; such a session cannot have taken any
 		s.parts.Held.Table().SetInherited(false)

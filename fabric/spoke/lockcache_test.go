@@ -30,18 +30,15 @@ func (s *farSite) tries(ino fabric.Ino, l fabric.Lock, want fabric.Code) {
 
 func TestRoundTripsOfALockThatNobodyElseWants(t *testing.T) {
 	for name, c := range map[string]struct {
-		lock    fabric.Lock
-		version uint32
-		trips   int
+		lock  fabric.Lock
+		trips int
 	}{
-		"flock":          {fabric.Lock{Kind: fabric.LockFlock, Exclusive: true}, fabric.VersionCachedLocks, 0},
-		"shared flock":   {fabric.Lock{Kind: fabric.LockFlock}, fabric.VersionCachedLocks, 0},
-		"fcntl":          {posix(0, 7), fabric.VersionCachedLocks, 0},
-		"NFS":            {fabric.Lock{Kind: fabric.LockNFS}, fabric.VersionCachedLocks, 2},
-		"released nodes": {posix(0, 7), fabric.VersionCachedLocks - 1, 2},
+		"flock":        {fabric.Lock{Kind: fabric.LockFlock, Exclusive: true}, 0},
+		"shared flock": {fabric.Lock{Kind: fabric.LockFlock}, 0},
+		"fcntl":        {posix(0, 7), 0},
+		"NFS":          {fabric.Lock{Kind: fabric.LockNFS}, 2},
 	} {
 		twoSites(t, fabric.Policy{}, func(t *testing.T, h *local.Hub, a, b *farSite) {
-			h.Version.Store(c.version)
 			sites := []*farSite{a}
 			if !c.lock.Exclusive {
 				sites = append(sites, b)

@@ -116,7 +116,7 @@ func (h *handle) load(ctx context.Context, r resolver, st *namespace.Inode) (err
 	if err := v.mayOpen(&st.Attr, m); err != nil {
 		return err
 	}
-	if st.Nlink == 0 && m&fabric.OpenReclaimed != 0 && v.s.ClaimsClients() {
+	if st.Nlink == 0 && m&fabric.OpenReclaimed != 0 {
 		if err := v.s.parts.Orphans.ReclaimOrphan(ctx, ino); err != nil {
 			return err
 		}

@@ -20,7 +20,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/session"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/snapshot"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/writeback"
-	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
@@ -97,7 +96,6 @@ func (s *Spoke) connect(ctx context.Context, old namespace.Ticket) (session.Open
 func (s *Spoke) assemble(hasher *chunk.Hasher) {
 	cfg, deps := &s.cfg, &s.deps
 	s.env = env.New(deps.Boot, deps.Wall, deps.Slog)
-	s.env.ClusterVersion = deps.ClusterVersion
 	s.env.History.Store(s.info.History)
 	outside := parts.Deps{
 		Env: s.env, Hasher: hasher, Chunks: s.cache, Journal: deps.Journal, Connect: s.connect, MayPrefetch: s.mayPrefetch,
@@ -167,9 +165,6 @@ func (s *Spoke) FlushAll(ctx context.Context) error { return s.parts.Files.Flush
 func (s *Spoke) Usage(ctx context.Context) (fabric.Usage, error) {
 	return s.parts.Hub.Usage(ctx, fabric.RootIno)
 }
-
-// ClaimsClients reports whether the hub supports ClaimClient.
-func (s *Spoke) ClaimsClients() bool { return s.env.ClusterHas(feature.SiteClients) }
 
 // ClaimClient makes this node the one that serves an NFS client. It fails with Precondition if the client has gone on to
 // another node. ctx ends only the wait for a lease, since nobody would release a claim whose outcome is unknown.

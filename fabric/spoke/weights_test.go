@@ -6,7 +6,6 @@ import (
 	"testing/synctest"
 
 	"github.com/spokefs/spokefs/e2e/local"
-	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/internal/base/testenv"
 )
@@ -16,20 +15,16 @@ func TestWeightsShrinkWhileTheLinkIsTheLimit(t *testing.T) {
 	const slow, fast, size = "60ms,256mbit", "1ms,25gbit", 3 << 20
 	for _, c := range []struct {
 		link        string
-		version     uint32
 		width       int
 		least, most float64 // bytes on the link for each byte of the file
 	}{
-		{slow, fabric.VersionPlanes, 2, 0.6, 0.72},
-		{slow, fabric.VersionPlanes, 4, 0.8, 0.88},
-		{slow, fabric.VersionPlanes - 1, 2, 0.75, 0.81},
-		{slow, fabric.VersionPlanes - 1, 4, 0.9, 0.95},
-		{fast, fabric.VersionPlanes, 2, 0.97, 1.02},
+		{slow, 2, 0.6, 0.72},
+		{slow, 4, 0.8, 0.88},
+		{fast, 2, 0.97, 1.02},
 	} {
 		t.Run(fmt.Sprint(c), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				h, shape := local.NewHub(t), local.ParseShape(t, c.link)
-				h.Version.Store(c.version)
 				writer, reader := h.Shaped("writer", spoke.Config{}, shape, 64<<20), h.Shaped("reader", spoke.Config{}, shape, 64<<20)
 				m := newMirrored(t, writer)
 				var sent int64

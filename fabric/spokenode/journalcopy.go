@@ -147,7 +147,7 @@ func (r *Remote) replayCopy(ctx context.Context, source mirror.Source, named wir
 	connector.id.Store(source.ID)
 	sp, err := spoke.New(ctx, spokeConfig(r.cfg, r.deps.Memory), spoke.Deps{
 		Connector: connector, Tickets: noTickets{}, Journal: j, History: source.History, Boot: r.deps.Boot, Wall: r.deps.Wall, Slog: log,
-		ClusterVersion: r.clusterVersion.Load, Sending: r.sending,
+		Sending: r.sending,
 		OpenCache: func(h *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error) {
 			return r.cache.Open(r.qualified(source.Namespace)+standInSuffix, cache.Deps{Blobs: blobs, Verify: h.Verify, Slog: log})
 		},

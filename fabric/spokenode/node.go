@@ -222,7 +222,7 @@ func (s *Node) attach(ctx context.Context, name string, generation uint64, conne
 	a.spoke, err = spoke.New(ctx, conf, spoke.Deps{
 		Connector: connector, Tickets: tickets{dir, s.dir.LockID}, Journal: a.journal, Mirror: copies, History: history,
 		PrefetchState: prefetchState{dir}, MayPrefetch: s.deps.mayPrefetch, Audit: a.accesses.Record,
-		DownloadLimits: s.deps.downloadLimits, ClusterVersion: s.clusterVersion.Load, Sending: s.sending, Fetching: s.fetching,
+		DownloadLimits: s.deps.downloadLimits, Sending: s.sending, Fetching: s.fetching,
 		Offer: s.offerFor(connector),
 		OpenCache: func(h *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error) {
 			deps := cache.Deps{Blobs: blobs, Verify: h.Verify, Slog: s.slog, CountShared: s.deps.CountShared, CPUFull: s.deps.CPUFull}

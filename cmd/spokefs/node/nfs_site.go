@@ -46,8 +46,7 @@ func (n *nfsFront) describeRelief(s *admin.Status) {
 type clientHub struct{ node *spokenode.Node }
 
 func (h clientHub) ClaimsClients(portal string) bool {
-	s := h.node.Site.SpokeOf(portal)
-	return s != nil && s.ClaimsClients()
+	return h.node.Site.SpokeOf(portal) != nil
 }
 
 func (h clientHub) ClaimClient(ctx context.Context, portal string, c fabric.SiteClient) (fabric.ClientClaim, error) {

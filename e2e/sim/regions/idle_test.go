@@ -76,10 +76,10 @@ func (b countedBucket) List(ctx context.Context, prefix, after string) iter.Seq2
 }
 
 // withIdleHub runs a test with a hub whose namespaces have not changed for some minutes, and whose spoke renews its lease.
-func withIdleHub(t *testing.T, clusterVersion string, namespaces int, test func(w *world, s *site, promote func(planned bool))) {
+func withIdleHub(t *testing.T, namespaces int, test func(w *world, s *site, promote func(planned bool))) {
 	synctest.Test(t, func(t *testing.T) {
 		t.Cleanup(func() { time.Sleep(5 * time.Minute) }) // for the timers that are left
-		w := &world{t: t, clusterVersion: clusterVersion}
+		w := &world{t: t}
 		w.startHub(east, w.hubDisk(), true)
 		w.must(w.admin.CreateNamespace(t.Context(), "main"))
 		w.must(w.admin.SetPortal(t.Context(), system.Portal{Name: "main", Namespace: "main", Path: "/"}))
@@ -104,7 +104,7 @@ func (w *world) requestsIn(window time.Duration) map[string]int {
 
 func TestRequestsOfAnIdleHub(t *testing.T) {
 	testenv.Long(t)
-	withIdleHub(t, "newest", 20, func(w *world, _ *site, _ func(bool)) {
+	withIdleHub(t, 20, func(w *world, _ *site, _ func(bool)) {
 		counts := w.requestsIn(time.Hour) // which has one base of each group
 		total := 0
 		for _, kind := range slices.Sorted(maps.Keys(counts)) {
@@ -118,22 +118,10 @@ func TestRequestsOfAnIdleHub(t *testing.T) {
 	})
 }
 
-// A standby of release 0.4.0 knows no pulses, and follows up to cluster version 12.
-func TestEmptySegmentsGoOnForAnOlderStandby(t *testing.T) {
-	testenv.Long(t)
-	for version, want := range map[string]int{"12": 4, "newest": 0} {
-		withIdleHub(t, version, 1, func(w *world, _ *site, _ func(bool)) {
-			if got := w.requestsIn(2 * time.Minute)["PUT backup/standby/0/*/log*"]; got != want {
-				w.t.Errorf("at cluster version %s, %d segments in two minutes, want %d", version, got, want)
-			}
-		})
-	}
-}
-
 func TestAnIdleStandbyIsPromotedWithTheLastChange(t *testing.T) {
 	testenv.Long(t)
 	for _, planned := range []bool{false, true} {
-		withIdleHub(t, "newest", 2, func(w *world, s *site, promote func(bool)) {
+		withIdleHub(t, 2, func(w *world, s *site, promote func(bool)) {
 			ctx := w.t.Context()
 			machine, _ := w.machine(west, nil)
 			began := time.Now()
@@ -165,7 +153,7 @@ func TestAnIdleStandbyIsPromotedWithTheLastChange(t *testing.T) {
 
 func TestAnIdleHubRefillsAnEmptiedBucket(t *testing.T) {
 	testenv.Long(t)
-	withIdleHub(t, "newest", 2, func(w *world, _ *site, _ func(bool)) {
+	withIdleHub(t, 2, func(w *world, _ *site, _ func(bool)) {
 		ctx, far := w.t.Context(), &w.buckets[west]
 		for o, err := range far.List(ctx, "", "") {
 			w.must(errors.Join(err, far.Delete(ctx, o.Key)))

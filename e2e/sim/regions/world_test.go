@@ -1,7 +1,6 @@
 package regions
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,8 +36,6 @@ type world struct {
 	network simnet.Network
 	buckets [2]mem.Bucket
 	copyCut atomic.Bool // the hub cannot write to the standby's bucket
-
-	clusterVersion string // the newest by default
 
 	undeletable atomic.Value // the key of an object
 	requests    requestCounts
@@ -113,7 +110,7 @@ func (w *world) machineAt(region, number int, dir disk.Dir) (h host.Host, cut fu
 
 func (w *world) hubConfig(region int, withStandby bool) config.Hub {
 	text := fmt.Appendf(nil, "[hub]\ndata = \"/data\"\nlisten = \"10.%d.0.1:7070\"\nbucket.path = \"/bucket%[1]d\"\n", region)
-	text = fmt.Appendf(text, "initial_cluster_version = %q\n%s", cmp.Or(w.clusterVersion, "newest"), w.hubKeys)
+	text = fmt.Appendf(text, "initial_cluster_version = \"newest\"\n%s", w.hubKeys)
 	if withStandby {
 		text = append(text, "[hub.standby]\naddress = \"10.1.0.1:7070\"\nbucket.path = \"/bucket1\"\n"...)
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/internal/base/retry"
-	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -45,7 +44,7 @@ func (d *Sender) sendEarly(ctx context.Context, change *meta.Change) (r namespac
 // anything else.
 func (d *Sender) publishTinyFiles(ctx context.Context, t *meta.Turn) *namespace.Follows {
 	waitsForPublishes := t.InOrder && t.Rule.UndoLog == 0
-	if !waitsForPublishes || !d.ClusterHas(feature.WriterQueues) {
+	if !waitsForPublishes {
 		return nil
 	}
 	versions := t.Files()

@@ -12,7 +12,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/writeback"
-	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -89,7 +88,7 @@ func (d *Sender) AwaitTurn(ctx context.Context, by meta.Caller) error {
 // OrderTruncation must come before a file is made shorter. A program overwrites a marker such as "latest" in that way.
 func (d *Sender) OrderTruncation(ctx context.Context, by meta.Caller, a *fabric.Attr) error {
 	tooLargeToUndo := by.DurableAtSpoke && a.Size > fabric.MaxInline
-	if !d.Ordered() || tooLargeToUndo {
+	if tooLargeToUndo {
 		return nil
 	}
 	t := d.Meta.TurnOfTruncation(by, a.Ino)
@@ -161,10 +160,8 @@ func (d *Sender) sendPromises(promises *meta.Promises) (accepted bool) {
 	if ss == nil {
 		return false
 	}
-	ops := []namespace.Op{&namespace.Ordered{Promises: promises.List}}
-	if d.ClusterHas(feature.WriterQueues) {
-		ops = append(ops, &namespace.Queues{}) // so that an undo follows the rules of that version
-	}
+	// Without a Queues, the hub would undo by the rules for old logs.
+	ops := []namespace.Op{&namespace.Ordered{Promises: promises.List}, &namespace.Queues{}}
 	res, err := d.Hub.SendOnPublishSlot(ss, promises.List[0].Ino, ops...)
 	return err == nil && res.Code == fabric.OK
 }

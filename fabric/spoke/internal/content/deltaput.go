@@ -142,7 +142,6 @@ func (s *Store) recode(blobs []storage.Blob, places map[int]earlier.Place, delta
 	defer func() { <-s.sealers }()
 	scratch := bufpool.Get(2 * int(s.cfg.Chunking.Max))
 	defer bufpool.Put(scratch)
-	newest, _ := s.cfg.DenseForm()
 	blobs = slices.Clone(blobs)
 	for i, b := range blobs {
 		at, placed := places[i]
@@ -155,7 +154,7 @@ func (s *Store) recode(blobs []storage.Blob, places map[int]earlier.Place, delta
 		if len(blobs[i].Data) <= len(b.Data)/8 { // compression would hardly do better
 			continue
 		}
-		sealed := s.hasher.SealDense(b.Data, *scratch, newest)
+		sealed := s.hasher.SealDense(b.Data, *scratch, storage.Planes)
 		if len(sealed.Data) < len(blobs[i].Data) {
 			sealed.Data = bytes.Clone(sealed.Data)
 			blobs[i] = sealed

@@ -54,14 +54,14 @@ func (s *Store) seal(b *block) {
 	b.blobs = make([]storage.Blob, len(b.chunks))
 	var copied []storage.Blob
 	rawBytes := 0
-	newest, dense := s.cfg.DenseForm()
+	dense := s.cfg.DensePays()
 	filter := compressionFilter{dense: dense}
 	for i, raw := range b.chunks {
 		switch {
 		case b.match != nil || filter.isHopeless(raw):
 			b.blobs[i] = storage.Blob{Ref: s.hasher.Chunk(raw), Kind: storage.Chunk, Form: storage.Raw, Data: raw}
 		case dense:
-			b.blobs[i] = s.hasher.SealDense(raw, *scratch, newest)
+			b.blobs[i] = s.hasher.SealDense(raw, *scratch, storage.Planes)
 			filter.noteAttempt(raw, b.blobs[i].Form != storage.Raw)
 		default:
 			b.blobs[i] = s.hasher.Seal(storage.Chunk, raw, (*scratch)[:0])

@@ -30,8 +30,8 @@ type Config struct {
 	Sending *budget.Share
 	// Crowded, if set, is called before an upload waits for that memory.
 	Crowded func()
-	// DenseForm returns the newest form that the hub takes, and reports whether fewer bytes are worth CPU time now.
-	DenseForm func() (newest storage.Form, worthIt bool)
+	// DensePays reports whether fewer bytes are worth CPU time now.
+	DensePays func() bool
 	// DeltasPay reports for each direction whether chunks should cross the link as deltas. The default says no.
 	DeltasPay func() (up, down bool)
 	// Go runs a function in a goroutine that the owner ends and waits for when it stops. It is needed if deltas pay.

@@ -48,7 +48,7 @@ func newTestFile(t *testing.T) *testFile {
 		Chunking: chunk.Default(), UploadBatch: 1 << 20, Nodes: 1 << 20,
 		UploadWindow: func() int64 { return 4 << 20 },
 		HasBacklog:   func() bool { return false },
-		DenseForm:    func() (storage.Form, bool) { return storage.Raw, false },
+		DensePays:    func() bool { return false },
 	}
 	return &testFile{t: t, store: New(cfg, hasher, c, j), random: rand.NewChaCha8([32]byte{})}
 }

@@ -11,7 +11,6 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/internal/base/waits"
-	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // Env is the surroundings of one spoke. Only its atomic fields and Waits change after New.
@@ -21,8 +20,6 @@ type Env struct {
 	Now  func() fabric.Instant
 	Wall func() time.Time
 	Log  *slog.Logger
-	// ClusterVersion, if not nil, returns the cluster version as the hub last announced it.
-	ClusterVersion func() uint32
 
 	Waits     waits.Set
 	History   atomic.Uint64 // of the namespace; it changes when the hub is restored
@@ -43,11 +40,3 @@ func (e *Env) Go(f func()) { e.workers.Go(f) }
 
 // Wait returns once all goroutines of Go have ended.
 func (e *Env) Wait() { e.workers.Wait() }
-
-// ClusterHas reports whether the hub has announced a cluster version with f.
-func (e *Env) ClusterHas(f *feature.Feature) bool {
-	return e.ClusterVersion != nil && feature.Has(e.ClusterVersion(), f)
-}
-
-// Ordered reports whether the hub can keep a writer's changes in order.
-func (e *Env) Ordered() bool { return e.ClusterHas(feature.WriteOrder) }

@@ -13,7 +13,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
 	"github.com/spokefs/spokefs/internal/base/recent"
 	"github.com/spokefs/spokefs/internal/base/retry"
-	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // lockCache executes lock ops: at this node if a cached lock covers them, and otherwise at the hub. Callers get the same
@@ -164,7 +163,7 @@ func (lc *lockCache) worthCachingLocked(f *lockedFile, ops []namespace.Op) bool 
 	_, unlocks := ops[0].(*namespace.Unlock)
 	return unlocks && len(ops) == 1 && f.atHub == 0 && len(f.held) < namespace.MaxCovered &&
 		lc.count < maxCachedLocks && lc.stoppedIn != f.ss && lc.Now() >= lc.contended.Get(f.ino).Until &&
-		lc.hub.MayGrantLocks(f.ss, f.ino) && lc.ClusterHas(feature.CachedLocks)
+		lc.hub.MayGrantLocks(f.ss, f.ino)
 }
 
 // keep returns a cached lock once it has been given up, or has not been used for spoke.Config.Shared.

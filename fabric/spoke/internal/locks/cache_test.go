@@ -64,7 +64,6 @@ func withCachedLock(t *testing.T, test func(*testing.T, *lockCache, *grantingHub
 	synctest.Test(t, func(t *testing.T) {
 		began := time.Now()
 		e := env.New(func() fabric.Instant { return fabric.Instant(time.Since(began)) }, time.Now, slog.New(slog.DiscardHandler))
-		e.ClusterVersion = func() uint32 { return fabric.VersionCachedLocks }
 		defer e.Wait()
 		defer e.Stop()
 		h := &grantingHub{ss: &remote.Session{Session: &meta.Session{Ctx: e.Ctx}}}

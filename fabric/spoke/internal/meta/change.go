@@ -10,7 +10,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/pending"
-	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // Caller is who makes a change.
@@ -94,7 +93,7 @@ const changesPerRound = 32 << 10
 // orderLocked finds the files that the change follows.
 func (ch *Change) orderLocked(context.Context) (Step, error) {
 	c := ch.c
-	if !c.env.Ordered() || !order.Applies(ch.Op) {
+	if !order.Applies(ch.Op) {
 		return goOn, nil
 	}
 	victim := c.files.CloseFor(ch.Writer, ch.Op)
@@ -209,9 +208,7 @@ func (ch *Change) newRequest() pending.Request {
 		Op: ch.Op, Rule: ch.Rule, Writer: ch.Writer, Job: ch.Job, DurableAtSpoke: ch.DurableAtSpoke,
 		Retransmittable: ch.Who.Op != [16]byte{},
 	}
-	if ch.c.env.ClusterHas(feature.WriterQueues) {
-		req.Rule.Queue = ch.Writer.ID()
-	}
+	req.Rule.Queue = ch.Writer.ID()
 	if ch.InOrder {
 		req.Losses = &ch.losses
 	}

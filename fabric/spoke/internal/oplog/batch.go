@@ -37,9 +37,6 @@ func (l *Log) Stage(p *Publish) {
 	l.Wake()
 }
 
-// Staged returns the number of staged publishes.
-func (l *Log) Staged() int { return len(l.staged) }
-
 // Unstage fails a publish, unless it has been sent.
 func (l *Log) Unstage(p *Publish, err error) {
 	if l.staged[p.Op.Ino] == p {
@@ -104,7 +101,7 @@ func (b *Batch) addPublish(p *Publish) {
 
 // Files tells a batch about the files that its ops follow.
 type Files interface {
-	// Awaited reports whether a version is unpublished, and ops must keep behind it.
+	// Awaited reports whether a version is unpublished.
 	Awaited(order.Version) bool
 	// Promising reports whether a promise of a file is in flight.
 	Promising(fabric.Ino) bool
@@ -275,13 +272,13 @@ func (l *Log) Ops(b *Batch) (ops []*Op) {
 	return ops
 }
 
-// Command returns the ops of a batch as the session with a tag sends them. If the hub is ordered, group must follow them.
-func (l *Log) Command(b *Batch, session uint32, ordered bool) (ops []namespace.Op, group *namespace.Ordered) {
+// Command returns the ops of a batch as the session with a tag sends them. group must follow them.
+func (l *Log) Command(b *Batch, session uint32) (ops []namespace.Op, group *namespace.Ordered) {
 	group = &namespace.Ordered{Promises: b.Promises}
 	if len(b.Steps) > 0 {
 		op := &namespace.Reintegrate{}
 		for _, p := range l.Ops(b) {
-			op.Steps = append(op.Steps, p.inSession(session, ordered))
+			op.Steps = append(op.Steps, p.inSession(session))
 			group.Steps = append(group.Steps, namespace.StepOrder{Writer: p.Rule.UndoLog, Skip: p.Skip})
 		}
 		ops = append(ops, op)
@@ -293,10 +290,7 @@ func (l *Log) Command(b *Batch, session uint32, ordered bool) (ops []namespace.O
 	return ops, group
 }
 
-// HasQueues reports whether any op is in a writer's own queue, which needs cluster version 14.
-func (l *Log) HasQueues() bool { return len(l.queues) > 1 || len(l.queues) == 1 && l.queues[0] == nil }
-
-// Queues returns the op that must follow the group of a batch from cluster version 14 on.
+// Queues returns the op that must follow the group of a batch.
 func (l *Log) Queues(b *Batch) *namespace.Queues {
 	op := &namespace.Queues{Known: slices.Clone(l.known)}
 	if n := l.leavingInOrder(b.Steps); n > 0 {

@@ -130,34 +130,11 @@ func (p *Op) outlivedLock(session uint32) bool {
 	return p.LockedIn != 0 && p.LockedIn != session && !p.Marked
 }
 
-// inSession returns the op as a session sends it. A hub that is not ordered cannot be told to skip an op, so the op is made to
-// conflict instead.
-func (p *Op) inSession(session uint32, ordered bool) namespace.DeferredOp {
+// inSession returns the op as a session sends it.
+func (p *Op) inSession(session uint32) namespace.DeferredOp {
 	step := p.DeferredOp
 	if _, ok := step.Op.(*namespace.SetAttr); ok && p.outlivedLock(session) {
 		step.Base = 0 // no inode has this version
-	}
-	if !p.Skip || ordered {
-		return step
-	}
-	nowhere := fabric.Ino(step.Number) // no inode has this number before the op
-	switch op := step.Op.(type) {
-	case *namespace.Make:
-		changed := *op
-		changed.Dir = nowhere
-		step.Op = &changed
-	case *namespace.Link:
-		changed := *op
-		changed.Dir = nowhere
-		step.Op = &changed
-	case *namespace.Rename:
-		changed := *op
-		changed.From = nowhere
-		step.Op = &changed
-	case *namespace.Remove:
-		changed := *op
-		changed.Dir = nowhere
-		step.Op = &changed
 	}
 	return step
 }

@@ -54,7 +54,6 @@ func Run(t *testing.T, test func(*testing.T, *Node)) {
 func start(t *testing.T, hub *local.Hub, dir *disk.Mem, old namespace.Ticket) *Node {
 	began := time.Now()
 	e := env.New(func() fabric.Instant { return fabric.Instant(time.Since(began)) }, time.Now, slog.New(slog.DiscardHandler))
-	e.ClusterVersion = hub.Version.Load
 	n := &Node{Env: e, Server: hub, t: t, disk: dir}
 	opened, err := n.connect(e.Ctx, old)
 	for pause := time.Duration(0); fabric.CodeOf(err) == fabric.Unavailable && env.Backoff(e.Ctx, &pause); {

@@ -10,7 +10,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
-	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // Batch is the next command of deferred ops, with the changes of markers and reservations that are due.
@@ -23,8 +22,7 @@ type Batch struct {
 	// Linger is how much longer the oldest op waits for others to join it.
 	Linger time.Duration
 
-	ss     *Session
-	queued bool // the ops have Queues
+	ss *Session
 }
 
 // IsEmpty reports whether the node has no op, marker or reservation that a later batch may have to take.
@@ -47,7 +45,6 @@ func (cs *Changes) BeginBatch(ss *Session) Batch {
 		cs.files.BeginPublish(p)
 	}
 	b.Skips = slices.ContainsFunc(cs.ops.Ops(&b.Batch), func(p *oplog.Op) bool { return p.Skip })
-	b.queued = cs.env.ClusterHas(feature.WriterQueues) || cs.ops.HasQueues()
 	b.Ops = slices.Concat(cs.groupOf(&b), cs.markers.Requests(&ss.Markers), cs.quotas.requests(&cs.cfg, cs.env.Now()))
 	if ss.numbers.wanted {
 		b.Ops = append(b.Ops, &namespace.Allot{})
@@ -57,25 +54,18 @@ func (cs *Changes) BeginBatch(ss *Session) Batch {
 
 // groupOf returns the ops of a batch that the hub applies as a whole.
 func (cs *Changes) groupOf(b *Batch) []namespace.Op {
-	ordered := cs.env.Ordered() || len(b.Promises) > 0 || b.queued
-	ops, group := cs.ops.Command(&b.Batch, b.ss.Tag, ordered)
+	ops, group := cs.ops.Command(&b.Batch, b.ss.Tag)
 	// The hub watches over the ops of a node from its first Ordered on, and the first op needs a range.
-	if !ordered || len(ops) == 0 && !b.ss.numbers.wanted {
+	if len(ops) == 0 && !b.ss.numbers.wanted {
 		return ops
 	}
-	ops = append(ops, group)
-	if b.queued {
-		ops = append(ops, cs.ops.Queues(&b.Batch))
-	}
-	return ops
+	return append(ops, group, cs.ops.Queues(&b.Batch))
 }
 
 // followedFiles implements oplog.Files.
 type followedFiles struct{ files *Files }
 
-func (f followedFiles) Awaited(v order.Version) bool {
-	return f.files.env.Ordered() && f.files.hubLacks(v)
-}
+func (f followedFiles) Awaited(v order.Version) bool { return f.files.hubLacks(v) }
 
 func (f followedFiles) Promising(ino fabric.Ino) bool { return f.files.IsPromising(ino) }
 

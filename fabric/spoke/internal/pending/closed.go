@@ -40,7 +40,7 @@ func (fs *Files) Close(who order.Writer, ino fabric.Ino, window int64) (first []
 // orderedVersion returns the unpublished version of a file, unless no change needs to follow it.
 func (fs *Files) orderedVersion(ino fabric.Ino) (v order.Version, ok bool) {
 	n := fs.unpublished[ino]
-	if n == nil || !fs.env.Ordered() {
+	if n == nil {
 		return v, false
 	}
 	if n.State().Nlink == 0 || order.IsSQLiteJournal(n.LastName().Name) {

@@ -9,7 +9,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
-	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // Due returns the files that the background should flush now, and the number of all dirty files.
@@ -76,20 +75,9 @@ func (fs *Files) MayGrow(ss *Session, f *dirty.File, p *dirty.Snapshot) bool {
 	return heldThroughout && !standing.BaseChanged
 }
 
-// maxUnorderedPublishes keeps the result of a batch without an Ordered within namespace.MaxResult, so that a retry still gets it.
-const maxUnorderedPublishes = 3
-
 // TravelsWithOps reports whether a file's publish goes in a batch of deferred ops.
 func (fs *Files) TravelsWithOps(ino fabric.Ino) bool {
-	if fs.env.Ordered() {
-		return fs.hasOps(ino) || fs.ops.FirstFollower(ino) != 0
-	}
-	n := fs.unpublished[ino]
-	if n == nil || !fs.env.ClusterHas(feature.EarlyPublishes) {
-		return false
-	}
-	isNewAndTiny := n.IsPrivate() && fs.hasOps(ino) && n.File.Inline()
-	return isNewAndTiny && fs.ops.Staged() < maxUnorderedPublishes
+	return fs.hasOps(ino) || fs.ops.FirstFollower(ino) != 0
 }
 
 // IsReadyForBatch reports whether a file needs no upload, and can be published together with its deferred ops.

@@ -143,9 +143,6 @@ func (ls *Losses) NoteConflicts(b *Batch, results []namespace.OpResult) (count i
 	}
 	ls.conflicts += count
 	ls.verifier++
-	if !b.queued { // the hub does not say which ops have conflicted
-		ls.skipOps(func(*oplog.Op) bool { return true })
-	}
 	for p := range ls.ops.From(0) {
 		if p.Skip {
 			ls.failNextSync(p.Inodes())

@@ -37,7 +37,6 @@ type bench struct {
 
 func newBench(t *testing.T) *bench {
 	e := env.New(func() fabric.Instant { return 0 }, time.Now, slog.New(slog.DiscardHandler))
-	e.ClusterVersion = func() uint32 { return 14 }
 	t.Cleanup(e.Stop)
 	table := names.New(names.Config{Inodes: 100, Entries: 100, Page: 8}, e.Now, nil)
 	set := New(Config{Backlog: 1 << 20, UploadBatch: 1 << 20}, Deps{

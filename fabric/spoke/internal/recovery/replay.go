@@ -346,7 +346,7 @@ func (rv *replay) publishOrPark(ctx context.Context, u *recoveredFile) error {
 	}
 	if ours {
 		rv.confirmBase(f)
-		if v, _ := f.Newest(); state.Nlink > 0 && rv.Ordered() {
+		if v, _ := f.Newest(); state.Nlink > 0 {
 			rv.Closed.Recover(state.UID, v)
 		}
 		f.EndReplay()

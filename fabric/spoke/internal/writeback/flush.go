@@ -204,11 +204,7 @@ func (w *Writer) publish(ctx context.Context, ss *remote.Session, fl *flush) (na
 		fl.freeSlot()
 		w.awaitStaged(ctx, ss, p)
 	} else if p.Err == nil {
-		ops := []namespace.Op{p.Op}
-		if w.Ordered() {
-			ops = append(ops, &namespace.Ordered{Published: []uint64{p.Seq}})
-		}
-		p.Result, p.Err = w.Hub.SendOnPublishSlot(ss, p.Op.Ino, ops...)
+		p.Result, p.Err = w.Hub.SendOnPublishSlot(ss, p.Op.Ino, p.Op, &namespace.Ordered{Published: []uint64{p.Seq}})
 	}
 	if p.Err != nil {
 		fl.File.NoteUnanswered(fl.Snapshot)

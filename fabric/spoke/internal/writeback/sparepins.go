@@ -6,7 +6,6 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // An upload that is never published, as of a file that is removed meanwhile, leaves pins that keep its chunks alive. Other uploads
@@ -83,9 +82,6 @@ func (w *Writer) UsePins() (end func(failed bool)) {
 }
 
 func (w *Writer) releaseSparePins() {
-	if !w.ClusterHas(feature.EndPins) {
-		return
-	}
 	begun := w.pinUsers.beginRound(w.Now())
 	if !begun {
 		return

@@ -11,7 +11,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
-	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -43,20 +42,16 @@ func (w *Writer) uplink() uplink {
 	return link
 }
 
-// denseForm implements content.Config.DenseForm.
-func (w *Writer) denseForm() (newest storage.Form, worthIt bool) {
-	newest = storage.Zstd
-	if w.ClusterHas(feature.Planes) {
-		newest = storage.Planes
-	}
+// densePays implements content.Config.DensePays.
+func (w *Writer) densePays() bool {
 	link := w.uplink()
-	return newest, link != nil && link.LinkIsLimit()
+	return link != nil && link.LinkIsLimit()
 }
 
 // deltasPay implements content.Config.DeltasPay.
 func (w *Writer) deltasPay() (up, down bool) {
 	link, ok := w.Hub.Current().Blobs.(interface{ DeltasPay() (up, down bool) })
-	if !ok || !w.ClusterHas(feature.Deltas) {
+	if !ok {
 		return false, false
 	}
 	return link.DeltasPay()

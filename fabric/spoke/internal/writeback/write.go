@@ -13,7 +13,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/quota"
-	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // Change is a local change of a file's content.
@@ -184,9 +183,6 @@ func (w *Writer) finishWrite(basis *meta.Write, r *dirty.Write) fabric.Change {
 
 // appendRecord journals a change, and decides whether it may exceed the journal's quota.
 func (w *Writer) appendRecord(r journal.Record, c *Change) (journal.Place, uint64, error) {
-	if len(c.Data) > fabric.MaxInline && w.ClusterHas(feature.DataFiles) { // from then on, no node goes back to an older release
-		w.Journal.UseDataFiles()
-	}
 	if c.Overflows {
 		return w.Journal.AppendOrOverflow(r, c.Data)
 	}

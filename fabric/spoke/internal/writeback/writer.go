@@ -120,7 +120,7 @@ func New(cfg Config, d Deps, store content.Config) *Writer {
 	store.UploadBatch = cfg.UploadBatch
 	store.UploadWindow = w.uploadWindow
 	store.HasBacklog = w.hasBacklog
-	store.DenseForm = w.denseForm
+	store.DensePays = w.densePays
 	store.DeltasPay = w.deltasPay
 	store.Go = func(run func(context.Context)) { w.Go(func() { run(w.Ctx) }) }
 	store.Crowded = func() { w.batcher.Flush() }
