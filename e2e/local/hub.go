@@ -178,7 +178,7 @@ func newHub(t testing.TB, writers int, memory *pack.Memory) *Hub {
 		Memory: memory, Bucket: &h.Bucket, Index: hub.NewIndex(log, h.state, time.Now), Hasher: hasher, Wall: time.Now, Rand: rand.Reader,
 		NewestForm: func() storage.Form { return storage.Planes }})
 	h.engine = hub.New(hub.Config{}, hub.Deps{Log: log, State: h.state, Packs: packs, Rand: rand.Reader,
-		Source: func(string) (storage.Source, error) { return h.source, nil }, Hasher: hasher, Version: h.Version.Load,
+		Source: func(string) (storage.Source, error) { return h.source, nil }, Hasher: hasher,
 		Boot: h.boot, Wall: time.Now, Slog: slog.New(slog.DiscardHandler)})
 	h.done.Go(func() { _ = packs.Run(ctx) })
 	h.done.Go(func() { _ = h.engine.Run(ctx) })

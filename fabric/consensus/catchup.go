@@ -166,7 +166,7 @@ type Progress struct {
 	copyIndex uint64 // the last entry of that snapshot
 }
 
-// ProgressOf asks a member for its progress. It fails with Unsupported for a node of an earlier release.
+// ProgressOf asks a member for its progress.
 func (l *Log) ProgressOf(ctx context.Context, member Voter) (Progress, error) {
 	var a answer
 	switch {
@@ -177,11 +177,11 @@ func (l *Log) ProgressOf(ctx context.Context, member Voter) (Progress, error) {
 	default:
 		a = l.relay.call(ctx, member.Addr, askProgress, nil)
 	}
-	if fabric.CodeOf(a.err) == fabric.Invalid || a.err == nil && len(a.result) != 24 {
-		return Progress{}, fabric.Unsupported
-	}
 	if a.err != nil {
 		return Progress{}, a.err
+	}
+	if len(a.result) < 24 {
+		return Progress{}, fabric.Corrupt
 	}
 	return Progress{
 		Copied: int64(binary.LittleEndian.Uint64(a.result)), Size: int64(binary.LittleEndian.Uint64(a.result[8:])),

@@ -15,7 +15,7 @@ import (
 type Digest struct {
 	Voter
 	Sum string // equal for equal states
-	// Err is Unsupported for a node of an earlier release, and Corrupt for one that cannot read its state.
+	// Err is Corrupt for a node that cannot read its state.
 	Err error
 }
 
@@ -28,8 +28,7 @@ const (
 
 var errLagging = errors.New("it does not catch up with the log")
 
-// Digests returns a digest of each voter's state, all at one index. The group keeps working. It needs no new kind of
-// entry, so it works under a leader of any release. A group of one voter has no digests.
+// Digests returns a digest of each voter's state, all at one index. The group keeps working. A group of one voter has no digests.
 func (l *Log) Digests(ctx context.Context) ([]Digest, error) {
 	voters, err := l.Voters()
 	if err != nil || len(voters) < 2 || l.relay == nil {
@@ -135,9 +134,6 @@ func (l *Log) askAbout(ctx context.Context, v Voter, kind byte, index uint64) an
 	a := l.relay.call(ctx, v.Addr, kind, request)
 	if errors.Is(a.err, fabric.Unknown) { // the connection may have been idle since before a restart
 		a = l.relay.call(ctx, v.Addr, kind, request)
-	}
-	if errors.Is(a.err, fabric.Invalid) { // it does not know the request
-		a.err = fabric.Unsupported
 	}
 	return a
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 )
 
-// View implements viewer.
+// View implements Machine.
 func (m *tape) View() (kv.View, func()) {
 	v := &kv.Mem{}
 	for i, cmd := range m.all() {
@@ -69,17 +69,13 @@ func TestVotersAreComparedAtOneIndexUnderLoad(t *testing.T) {
 	}
 }
 
-// A node without a viewer answers as one of an earlier release does.
 func TestVotersThatCannotBeComparedAreNamed(t *testing.T) {
 	t.Parallel()
-	ms := startGroup(t, 4)
-	defer stopAll(ms[:3])
-	ms[3].stop()
-	ms[2].log.fsm.stops.mu.Lock()
-	ms[2].log.fsm.stops.machine = struct{ Machine }{ms[2].machine}
-	ms[2].log.fsm.stops.mu.Unlock()
+	ms := startGroup(t, 3)
+	defer stopAll(ms[:2])
+	ms[2].stop()
 	all := digests(t, ms[0])
-	if all[0].Sum == "" || all[0].Sum != all[1].Sum || !errors.Is(all[2].Err, fabric.Unsupported) || all[3].Err == nil {
+	if all[0].Sum == "" || all[0].Sum != all[1].Sum || all[2].Err == nil {
 		t.Errorf("%+q", all)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft-wal/metadb"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
@@ -25,6 +26,8 @@ type Machine interface {
 	Apply(indexes []uint64, cmds [][]byte) [][]byte
 	// Applied returns the index of the last applied command, whether or not it is flushed.
 	Applied() uint64
+	// View returns the applied state, for a comparison. done releases it.
+	View() (v kv.View, done func())
 	// Checkpoint makes the applied state durable and saves a copy of it under name.
 	Checkpoint(name string) error
 	// Checkpoints lists the existing checkpoints.

@@ -18,11 +18,6 @@ const (
 	stopTime = time.Minute // how long a stop outlasts the last question about it
 )
 
-// viewer is a Machine whose state can be compared.
-type viewer interface {
-	View() (v kv.View, done func())
-}
-
 // stops are the indexes at which this node takes a view of its state for a comparison. Taking a view costs the log no
 // time, and the digest is computed on another goroutine.
 type stops struct {
@@ -53,10 +48,7 @@ type stop struct {
 func (s *stops) add(index uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_, canView := s.machine.(viewer)
 	switch {
-	case !canView:
-		return fabric.Invalid
 	case index <= max(s.begun, s.machine.Applied()):
 		return fabric.Stale
 	case s.byIndex[index] != nil:
@@ -109,7 +101,7 @@ func (s *stops) take(p *stop) {
 		s.remove(p)
 		return
 	}
-	v, release := s.machine.(viewer).View()
+	v, release := s.machine.View()
 	s.running.Go(func() {
 		defer release()
 		select {

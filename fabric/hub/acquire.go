@@ -147,7 +147,6 @@ func (s *Session) confirmInterest(ctx context.Context, buckets []uint16) error {
 // submitWants submits all wants to the table in one critical section.
 func (s *Session) submitWants(wants []rights.Want) (*wait, error) {
 	w := newWait(len(wants))
-	takesReport := s.takesReports()
 	n := s.n
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -165,7 +164,7 @@ func (s *Session) submitWants(wants []rights.Want) (*wait, error) {
 			w.answerNoRight(i, x.Ino)
 			continue
 		}
-		n.stepLocked(rights.Wanted{ID: n.expectLocked(w, i), Session: s.id, Epoch: s.epoch, Want: x, TakesReport: takesReport})
+		n.stepLocked(rights.Wanted{ID: n.expectLocked(w, i), Session: s.id, Epoch: s.epoch, Want: x, TakesReport: true})
 	}
 	return w, nil
 }

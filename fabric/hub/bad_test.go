@@ -103,3 +103,27 @@ func TestBadAcks(t *testing.T) {
 		}
 	})
 }
+
+func TestABadCommandDoesNotReachTheLog(t *testing.T) {
+	run(t, model.Config{}, func(w *world) {
+		a := w.open("a", nil)
+		from := namespace.Origin{Session: a.ticket.Session, Epoch: a.epoch, Slot: 3, Seq: 1}
+		w.state.applying.Store(new(func(cmd []byte) {
+			if _, err := namespace.DecodeCommand(cmd); err != nil {
+				t.Errorf("the log has %x: %v", cmd, err)
+			}
+		}))
+		for what, op := range map[string]namespace.Op{
+			"an op of the hub":       &namespace.AcceptLoss{},
+			"a step that cannot be":  &namespace.Reintegrate{Steps: []namespace.DeferredOp{{Op: &namespace.Allot{}}}},
+			"a list beyond its size": &namespace.Make{Dir: fabric.RootIno, Name: "f", Who: fabric.Cred{Groups: make([]uint32, 100)}},
+		} {
+			if _, _, err := a.Apply(w.ctx, namespace.Command{From: from, Ops: []namespace.Op{op}}); !errors.Is(err, fabric.Invalid) {
+				t.Errorf("%s: %v", what, err)
+			}
+		}
+		if _, res, err := a.Apply(w.ctx, namespace.Command{From: from, Ops: fileNamed("f")}); err != nil || res.Ops[0].Code != fabric.OK {
+			t.Errorf("the next command: %+v, %v", res, err)
+		}
+	})
+}

@@ -12,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/internal/traffic/delta"
+	"github.com/spokefs/spokefs/internal/traffic/slicing"
 	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/pack"
@@ -151,7 +152,7 @@ func (b blobs) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) i
 		return failed(storage.ErrInvalid)
 	}
 	whole := func(refs []storage.Ref) iter.Seq2[storage.Blob, error] {
-		return b.n.inFormsFor(b.id, b.recovering(ctx, b.n.fetch(b.n.readingFor(ctx, b.id), c, refs)))
+		return b.recovering(ctx, b.n.fetch(pack.ReaderVerifies(ctx), c, refs))
 	}
 	how := transfer.Of(ctx)
 	if len(how.Bases) > 0 && b.n.deps.Hasher != nil {
@@ -167,7 +168,7 @@ func (b blobs) FetchRange(ctx context.Context, c storage.Class, root storage.Ref
 	if root.External() {
 		return b.n.fetchExternalRange(ctx, c, root, off, n)
 	}
-	return b.n.inFormsFor(b.id, b.recovering(ctx, b.n.deps.Packs.FetchRange(ctx, c, root, off, n)))
+	return b.recovering(ctx, b.n.deps.Packs.FetchRange(ctx, c, root, off, n))
 }
 
 func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) error {
@@ -255,4 +256,24 @@ func (b blobs) pin(ctx context.Context, refs, dst []storage.Ref) (missing []stor
 
 func failed(err error) iter.Seq2[storage.Blob, error] {
 	return func(yield func(storage.Blob, error) bool) { yield(storage.Blob{}, err) }
+}
+
+// inSlices cuts the wanted blocks out of fetched chunks. Those of an imported object are cut where it is read.
+func (n *Namespace) inSlices(wanted slicing.Wanted, fetch iter.Seq2[storage.Blob, error]) iter.Seq2[storage.Blob, error] {
+	if wanted == nil || n.deps.Hasher == nil {
+		return fetch
+	}
+	return func(yield func(storage.Blob, error) bool) {
+		var scratch []byte
+		for b, err := range fetch {
+			isPackedChunk := b.Kind == storage.Chunk && !b.Ref.External()
+			if err == nil && isPackedChunk && wanted[b.Ref] != 0 {
+				scratch = slices.Grow(scratch, int(b.Ref.Len))
+				b, err = n.deps.Hasher.Slice(b, wanted[b.Ref], scratch)
+			}
+			if !yield(b, err) {
+				return
+			}
+		}
+	}
 }

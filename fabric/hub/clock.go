@@ -7,14 +7,10 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // correctClock sets the log's time back if a clock that was ahead has left it in the future.
 func (n *Namespace) correctClock(ctx context.Context) error {
-	if !n.clusterHas(feature.ClockCorrection) {
-		return nil
-	}
 	var clock namespace.Clock
 	n.view(func(v kv.View) { clock = namespace.GetClock(v) })
 	now := fabric.Time(n.deps.Wall().UnixNano())

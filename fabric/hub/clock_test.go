@@ -9,7 +9,6 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/consensus/model"
 	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/internal/feature"
 )
 
 const year = 365 * 24 * time.Hour
@@ -32,7 +31,6 @@ func (w *world) snapshots() []namespace.Snapshot {
 func TestSnapshotsAndFileTimesFollowACorrectedClock(t *testing.T) {
 	for _, ahead := range []time.Duration{year, -year} {
 		run(t, model.Config{}, func(w *world) {
-			w.version.Store(feature.ClockCorrection.Version())
 			if err := w.hub.SetSchedule(w.ctx, []namespace.Tier{{Every: time.Minute, Keep: 3}}); err != nil {
 				t.Fatal(err)
 			}
@@ -51,23 +49,6 @@ func TestSnapshotsAndFileTimesFollowACorrectedClock(t *testing.T) {
 			}
 		})
 	}
-}
-
-// An older hub node could not apply the correction.
-func TestAnOlderClusterKeepsItsTimeAndTakesNoNeedlessSnapshots(t *testing.T) {
-	run(t, model.Config{}, func(w *world) {
-		w.version.Store(feature.ClockCorrection.Version() - 1)
-		if err := w.hub.SetSchedule(w.ctx, []namespace.Tier{{Every: time.Minute, Keep: 100}}); err != nil {
-			t.Fatal(err)
-		}
-		w.wrongFor(year, 25*time.Second)
-		time.Sleep(5 * time.Minute)
-		v, done := w.state.View()
-		defer done()
-		if clock := namespace.GetClock(v); clock.CorrectedBy != 0 || len(w.snapshots()) != 1 {
-			t.Errorf("%+v, and %d snapshots", clock, len(w.snapshots()))
-		}
-	})
 }
 
 func TestStatusSaysWhyScheduledSnapshotsHaveStopped(t *testing.T) {

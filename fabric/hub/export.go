@@ -12,7 +12,7 @@ import (
 )
 
 // ChangeExport commits what change makes of an export's record, which is zero if there is none. change is called again if
-// the record has changed meanwhile. The cluster version must be at least fabric.VersionExports.
+// the record has changed meanwhile.
 func (n *Namespace) ChangeExport(ctx context.Context, id uint64, change func(*namespace.Export) error) (err error) {
 	for range n.cfg.Races {
 		op := &namespace.SetExport{}

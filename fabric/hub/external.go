@@ -141,7 +141,7 @@ func (o *object) piece(ctx context.Context, c storage.Class, ref storage.Ref) (s
 func (o *object) node(ctx context.Context, c storage.Class, ref storage.Ref) ([]byte, error) {
 	cloning := c == storage.Upload
 	isRootAtSource := ref == o.tree.Root() && o.Root.IsZero()
-	checksAtOpen := o.Size > manifest.ExternalChunk && o.n.hasSourcePages()
+	checksAtOpen := o.Size > manifest.ExternalChunk
 	needsProbe := cloning || checksAtOpen
 	if isRootAtSource && needsProbe {
 		err := o.read(ctx, c, nil, 0)

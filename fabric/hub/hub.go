@@ -14,7 +14,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/internal/base/hedge"
 	"github.com/spokefs/spokefs/internal/base/retry"
-	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/pack"
@@ -50,8 +49,6 @@ type Config struct {
 	// Upkeep is the time between checks for scheduled snapshots, quotas that are still being counted, and failed
 	// imports. Default 10 s.
 	Upkeep time.Duration
-	// Deprecated: FlushWait has no effect, because a scheduled snapshot waits for no writer.
-	FlushWait time.Duration
 	// MaxLockWaits limits the locks that one node may wait for. Default 8192, twice a node's own limit.
 	MaxLockWaits int
 	// Turn is how long a free lock is reserved for its first waiter. Default 2 s, which is enough for a distant node to
@@ -119,8 +116,6 @@ type Deps struct {
 	Hasher *chunk.Hasher
 	// Cache, if set, keeps chunks of imported files, and deltas.
 	Cache pack.BlobCache
-	// Version, if set, returns the cluster version. Without it, the engine uses only the ops of fabric.VersionExports.
-	Version func() uint32
 	// Applied, if set, is called with each command of a session, and each removal of a snapshot, once it has been applied
 	// and before it is answered.
 	Applied func(*namespace.Command, *namespace.Result)
@@ -331,11 +326,6 @@ func (n *Namespace) Leads() bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.term != 0
-}
-
-// clusterHas reports whether the cluster version is known, and has f.
-func (n *Namespace) clusterHas(f *feature.Feature) bool {
-	return n.deps.Version != nil && feature.Has(n.deps.Version(), f)
 }
 
 // Counts are counters that only grow, also across terms.

@@ -30,11 +30,16 @@ type state struct {
 	kv kv.Mem
 	// reading, if set, is called at the end of each view, as if that waited for a disk.
 	reading atomic.Pointer[func(kv.View)]
+	// applying, if set, is called with each command of the log.
+	applying atomic.Pointer[func(cmd []byte)]
 }
 
 func (s *state) apply(index uint64, cmd []byte) []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if f := s.applying.Load(); f != nil {
+		(*f)(cmd)
+	}
 	c, err := namespace.DecodeCommand(cmd)
 	if err != nil {
 		return namespace.AppendResult(nil, &namespace.Result{Verdict: namespace.Refused})
@@ -69,8 +74,7 @@ type world struct {
 	hub    *hub.Namespace
 	space  atomic.Int32 // a hub.Space
 
-	clockAhead atomic.Int64  // a time.Duration
-	version    atomic.Uint32 // of the cluster
+	clockAhead atomic.Int64 // a time.Duration
 
 	bucket mem.Bucket
 	hasher *chunk.Hasher
@@ -94,7 +98,7 @@ func run(t *testing.T, cfg model.Config, f func(w *world)) {
 		w.hub = hub.New(hub.Config{}, hub.Deps{
 			Log: log, State: st, Packs: packs, Hasher: w.hasher, Rand: chance{rand.NewChaCha8([32]byte{byte(cfg.Seed)})},
 			Boot: func() fabric.Instant { return fabric.Instant(time.Since(start)) }, Wall: w.wall,
-			Version: func() uint32 { return w.version.Load() }, Slog: slog.New(slog.DiscardHandler), Space: func() hub.Space { return hub.Space(w.space.Load()) },
+			Slog: slog.New(slog.DiscardHandler), Space: func() hub.Space { return hub.Space(w.space.Load()) },
 			Source: func(string) (storage.Source, error) { return &w.source, nil },
 		})
 		st.apply(0, namespace.AppendCommand(nil, &namespace.Command{Wall: 1, Ops: []namespace.Op{

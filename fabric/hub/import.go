@@ -22,7 +22,7 @@ func (n *Namespace) StartImport(ctx context.Context, spec namespace.ImportSpec) 
 	return n.startImport(ctx, spec, &namespace.StartImport{Spec: spec})
 }
 
-// StartImportWith is StartImport, and also sets the options. The cluster version must be at least fabric.VersionExports.
+// StartImportWith is StartImport, and also sets the options.
 func (n *Namespace) StartImportWith(ctx context.Context, spec namespace.ImportSpec, options namespace.ImportOptions) error {
 	return n.startImport(ctx, spec, &namespace.StartImportWith{Spec: spec, Options: options, Began: fabric.Time(n.deps.Wall().UnixNano())})
 }
@@ -52,7 +52,7 @@ func (n *Namespace) PauseImport(ctx context.Context, id namespace.ImportID) erro
 	return n.administer(ctx, &namespace.HaltImport{ID: id, Pause: true})
 }
 
-// MoveImport lets an import follow its renamed directory. The cluster must have feature.MovedImports.
+// MoveImport lets an import follow its renamed directory.
 func (n *Namespace) MoveImport(ctx context.Context, id namespace.ImportID, to string) error {
 	return n.administer(ctx, &namespace.MoveImport{ID: id, Path: to})
 }
@@ -230,39 +230,27 @@ func (s *Session) importPage(ctx context.Context, job namespace.Import) error {
 	}
 }
 
-// commitPage adds the metadata to a planned page, and commits it as an op that the cluster version has.
-func (s *Session) commitPage(ctx context.Context, job *namespace.Import, op *namespace.SourcePage) (err error) {
-	var proposal namespace.Op = &op.Page
+// commitPage adds the metadata to a planned page, and commits it.
+func (s *Session) commitPage(ctx context.Context, job *namespace.Import, page *namespace.SourcePage) (err error) {
 	switch {
 	case job.OfDirectory():
-		err = s.n.inspectPage(ctx, job, op)
+		err = s.n.inspectPage(ctx, job, page)
 	case job.Metadata:
-		described := &namespace.DescribedPage{Page: op.Page}
-		described.Metadata, err = s.n.describeChanges(ctx, job, op.Page.Changes)
-		for _, m := range described.Metadata {
-			op.Entries = append(op.Entries, namespace.SourceEntry{ObjectMetadata: m})
-		}
-		proposal = described
+		page.Entries, err = s.n.describeChanges(ctx, job, page.Page.Changes)
 	}
 	if err != nil {
 		return err
 	}
-	marked := op.Page.Marked
-	if s.n.mergesImports() {
-		merge, err := s.prepareMerge(ctx, job, op)
-		if err != nil {
-			return err
-		}
-		proposal = merge
-		marked = merge.Source.Page.Marked
-	} else if job.OfDirectory() || s.n.hasSourcePages() {
-		proposal = op
+	op, err := s.prepareMerge(ctx, job, page)
+	if err != nil {
+		return err
 	}
+	marked := op.Source.Page.Marked
 	intents := make([]rights.Intent, len(marked))
 	victims := make([]unlinked, len(marked))
 	for i, m := range marked {
 		intents[i] = rights.Intent{Ino: m.Ino}
 		victims[i] = unlinked{m.Ino, &marked[i].Holders}
 	}
-	return s.commitExclusive(ctx, intents, proposal, victims...)
+	return s.commitExclusive(ctx, intents, op, victims...)
 }

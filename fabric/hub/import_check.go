@@ -158,8 +158,6 @@ func (n *Namespace) survey(ctx context.Context, v kv.View, always bool) []storag
 
 // FinishImport ends an import whose source may be deleted, and otherwise fails with Precondition and the reason. force gives
 // up what was not imported or is lost already, but never a file that can be read. It also keeps what the source has deleted.
-// The cluster version must be at least
-// fabric.VersionImportMerge.
 func (n *Namespace) FinishImport(ctx context.Context, id namespace.ImportID, force bool) error {
 	v, done := n.deps.State.View()
 	defer done()

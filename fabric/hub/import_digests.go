@@ -91,7 +91,7 @@ func (o *object) probeDirectory(ctx context.Context, src directorySource) error 
 	return nil
 }
 
-func (o *object) recordsDigests() bool { return o.Root.IsZero() && o.n.mergesImports() }
+func (o *object) recordsDigests() bool { return o.Root.IsZero() }
 
 // digestsOf returns the digest of each chunk in p. None is zero.
 func (o *object) digestsOf(p []byte) (digests []uint64) {

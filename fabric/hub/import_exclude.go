@@ -9,7 +9,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
 
-// SetImportExcludes replaces the patterns of an import. The cluster version must be at least fabric.VersionImportMerge.
+// SetImportExcludes replaces the patterns of an import.
 func (n *Namespace) SetImportExcludes(ctx context.Context, id namespace.ImportID, patterns []string) error {
 	return n.administer(ctx, &namespace.SetExcludes{ID: id, Patterns: patterns})
 }

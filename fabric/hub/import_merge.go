@@ -7,21 +7,12 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/storage"
 )
 
-func (n *Namespace) mergesImports() bool {
-	return n.clusterHas(feature.ImportMerge)
-}
-
 // planPage plans the next page of a run. What an earlier run has imported of excluded keys stays.
 func (n *Namespace) planPage(job *namespace.Import, objects []namespace.ObjectChange, last bool) (page namespace.ImportPage) {
-	plan := namespace.PlanPage
-	if n.mergesImports() {
-		plan = namespace.PlanMergePage
-	}
-	n.view(func(v kv.View) { page = *plan(v, job, objects, last) })
+	n.view(func(v kv.View) { page = *namespace.PlanMergePage(v, job, objects, last) })
 	page.Changes = slices.DeleteFunc(page.Changes, func(c namespace.ObjectChange) bool { return excludedPart(job.Exclude, c.Key) != "" })
 	return page
 }

@@ -48,23 +48,23 @@ func (n *Namespace) topObject(ctx context.Context, job *namespace.Import) ([]nam
 // describeChanges returns the metadata of a page's new and changed objects.
 func (n *Namespace) describeChanges(
 	ctx context.Context, job *namespace.Import, changes []namespace.ObjectChange,
-) ([]namespace.ObjectMetadata, error) {
+) ([]namespace.SourceEntry, error) {
 	src, err := n.describedSource(job.Bucket)
 	if err != nil {
 		return nil, err
 	}
-	metadata := make([]namespace.ObjectMetadata, len(changes))
+	entries := make([]namespace.SourceEntry, len(changes))
 	requests, ctx := errgroup.WithContext(ctx)
 	requests.SetLimit(n.cfg.SourceReads)
 	for i, c := range changes {
 		if !c.Gone {
 			requests.Go(func() (err error) {
-				metadata[i], err = describeObject(ctx, src, job.Prefix+c.Key)
+				entries[i].ObjectMetadata, err = describeObject(ctx, src, job.Prefix+c.Key)
 				return err
 			})
 		}
 	}
-	return metadata, requests.Wait()
+	return entries, requests.Wait()
 }
 
 // describeObject tolerates an object that has changed since the listing. The next run corrects its file.

@@ -7,7 +7,6 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -22,7 +21,7 @@ const (
 // reportOutdated asks for the refresh of an object's file. The fetch must not wait for it: the refresh recalls the file,
 // and a kernel holds up the recall until its read has ended.
 func (n *Namespace) reportOutdated(id storage.ObjectID, c storage.Class) {
-	if !n.hasSourcePages() || !n.Leads() {
+	if !n.Leads() {
 		return
 	}
 	if c != storage.Demand && len(n.outdated) >= maxOutdatedAhead { // the rest of the queue is for reads that clients wait for
@@ -32,10 +31,6 @@ func (n *Namespace) reportOutdated(id storage.ObjectID, c storage.Class) {
 	case n.outdated <- id:
 	default:
 	}
-}
-
-func (n *Namespace) hasSourcePages() bool {
-	return n.clusterHas(feature.DirectoryImports)
 }
 
 // refresher refreshes the files of outdated objects, for one term.

@@ -153,7 +153,7 @@ func (s *Session) attachFirstBytes(ctx context.Context, met []namespace.Found, w
 		n = min(n, 64<<10)
 	}
 	left := s.n.cfg.MaxFirst + storage.MaxRaw // the last chunk may extend beyond the range
-	for b, err := range s.n.inFormsFor(s.id, s.n.deps.Packs.FetchRange(ctx, storage.Demand, c.Root, 0, n)) {
+	for b, err := range s.n.deps.Packs.FetchRange(ctx, storage.Demand, c.Root, 0, n) {
 		left -= len(b.Data)
 		if err != nil || left < 0 {
 			break

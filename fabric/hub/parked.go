@@ -6,7 +6,6 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // notesPerCommand keeps a command with the longest paths within namespace.MaxCommand.
@@ -17,7 +16,7 @@ func (n *Namespace) noteParkedNames(leaderCtx context.Context, ops []namespace.O
 	for i := range min(len(ops), len(results)) {
 		op, ok := ops[i].(*namespace.Reintegrate)
 		hasConflicts := ok && results[i].Number > 0
-		if !hasConflicts || !n.clusterHas(feature.ParkedPaths) {
+		if !hasConflicts {
 			continue
 		}
 		var notes []namespace.Op

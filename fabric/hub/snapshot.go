@@ -12,7 +12,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/internal/base/retry"
-	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // maxSnapshotDirs limits the SnapshotDirs on which nodes may have rights, because all of them are recalled when a
@@ -65,7 +64,7 @@ func (s *Session) takeSnapshot(ctx context.Context, op *namespace.TakeSnapshot) 
 	n := s.n
 	due := false
 	n.view(func(v kv.View) { due = namespace.QuotasToSave(v) })
-	if !due || !n.clusterHas(feature.SavedQuotas) {
+	if !due {
 		return nil
 	}
 	if err := n.administer(ctx, &namespace.SaveQuotas{Snapshot: op.Name}); err != nil { // the snapshot is good without them

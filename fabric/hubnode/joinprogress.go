@@ -2,7 +2,6 @@ package hubnode
 
 import (
 	"context"
-	"errors"
 	"math"
 	"sync"
 	"time"
@@ -103,10 +102,9 @@ func (ms *membership) watchJoin(ctx context.Context, m system.Member) {
 		if err == nil {
 			p, err = log.ProgressOf(ctx, voter(m))
 		}
-		switch {
-		case err == nil:
+		if err == nil {
 			joining[name] = before[name].after(time.Now(), term, &p)
-		case !errors.Is(err, fabric.Unsupported):
+		} else {
 			joining[name] = before[name].after(time.Now(), term, nil)
 		}
 	}

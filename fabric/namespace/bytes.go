@@ -53,8 +53,9 @@ func (w *writer) refs(s []storage.Ref) {
 
 // reader fails at the first field that does not fit, and returns zeros from then on.
 type reader struct {
-	p   []byte
-	bad bool
+	p     []byte
+	bad   bool
+	cause error // of the failure, if more is known
 }
 
 func (r *reader) fail() {

@@ -42,7 +42,7 @@ func LockAskedBy(op Op, id fabric.SessionID) (ino fabric.Ino, h GrantedLock, ok 
 }
 
 // CacheLock replaces the session's flock or fcntl locks on an inode with a cached lock. It fails with Locked if another lock
-// is in the way. It needs fabric.VersionCachedLocks.
+// is in the way.
 type CacheLock struct {
 	Ino       fabric.Ino
 	Kind      fabric.LockKind

@@ -6,8 +6,6 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// The ops of this file need fabric.VersionSiteClients.
-
 // ClaimClient makes this session's node the one that serves a client; fabric.SiteClient describes the fields. It may be repeated.
 //
 // The result has the claim's Number, and Held if locks or pins are kept for the client. Its code is Locked while there are

@@ -1,6 +1,10 @@
 package namespace
 
-import "github.com/spokefs/spokefs/fabric"
+import (
+	"fmt"
+
+	"github.com/spokefs/spokefs/fabric"
+)
 
 // AppendCommand encodes a command.
 func AppendCommand(dst []byte, c *Command) []byte {
@@ -18,8 +22,8 @@ func AppendCommand(dst []byte, c *Command) []byte {
 	})
 }
 
-// DecodeCommand decodes a command. It returns TooBig above MaxCommand bytes, and Invalid if p is malformed, has an
-// unknown opcode or has more than MaxOps ops.
+// DecodeCommand decodes a command. It returns TooBig above MaxCommand bytes, and Invalid if p is malformed or has more
+// than MaxOps ops. For an opcode that this program lacks, that error wraps an UnknownOpcode.
 func DecodeCommand(p []byte) (Command, error) {
 	if len(p) > MaxCommand {
 		return Command{}, &fabric.Error{Op: "decode", Code: fabric.TooBig}
@@ -33,9 +37,8 @@ func DecodeCommand(p []byte) (Command, error) {
 			return c
 		}
 		for range n {
-			o := newOp(Opcode(r.u8()))
+			o := r.emptyOp()
 			if o == nil {
-				r.fail()
 				return c
 			}
 			o.get(r)
@@ -43,4 +46,24 @@ func DecodeCommand(p []byte) (Command, error) {
 		}
 		return c
 	})
+}
+
+// UnknownOpcode is the error for an op that this program cannot apply, although another release may.
+type UnknownOpcode Opcode
+
+// Error implements error.
+func (c UnknownOpcode) Error() string { return fmt.Sprintf("unknown opcode %d", c) }
+
+// emptyOp reads an opcode, and returns an op for its fields. It returns nil if the reader has failed.
+func (r *reader) emptyOp() Op {
+	code := Opcode(r.u8())
+	if r.bad {
+		return nil
+	}
+	o := newOp(code)
+	if o == nil {
+		r.fail()
+		r.cause = UnknownOpcode(code)
+	}
+	return o
 }

@@ -167,37 +167,6 @@ func (m *machine) allot(*Allot) OpResult {
 	return OpResult{Number: first}
 }
 
-func (m *machine) reintegrate(o *Reintegrate) OpResult {
-	return m.reintegrateInOrder(o, make([]StepOrder, len(o.Steps)))
-}
-
-// reintegrateInOrder applies deferred ops without Queues. In a group, all ops after the first conflict are conflicts too, unless
-// they are harmless.
-func (m *machine) reintegrateInOrder(o *Reintegrate, order []StepOrder) (res OpResult) {
-	l := getReplayCursor(m.v, m.sess.Node)
-	for i := range o.Steps {
-		s := &o.Steps[i]
-		skip := m.inGroup && (res.Number > 0 || m.mustSkip(s, order[i])) && !m.isHarmless(s)
-		switch {
-		case s.Number <= l.last:
-		case !l.has(s.Number): // reserved after the backup from which the hub was restored
-			l.conflict = s.Number
-			m.listSkipped(s)
-		case !skip && m.applyDeferred(s, order[i].Writer):
-			l.last = s.Number
-		default:
-			l.last, l.conflict = s.Number, s.Number
-			m.parkConflict(s)
-			m.listSkipped(s)
-		}
-		if s.Number == l.conflict {
-			res.Number++
-		}
-	}
-	m.putReplayCursor(&l)
-	return res
-}
-
 // applyDeferred applies a deferred op, unless another node has changed what it depends on. That can happen only after W
 // was lost.
 func (m *machine) applyDeferred(s *DeferredOp, writer uint64) bool {
@@ -380,12 +349,12 @@ func (w *writer) deferredOp(s *DeferredOp) {
 
 func (r *reader) deferredOp() DeferredOp {
 	s := DeferredOp{Number: r.uint(), At: fabric.Time(r.int()), Base: r.uint(), Open: r.bool(), Marked: r.bool()}
-	info := &opTable[r.u8()]
-	if !info.is(deferrable) {
+	o := r.emptyOp()
+	if o == nil || !infoOf(o).is(deferrable) {
 		r.fail()
 		return s
 	}
-	s.Op = info.new()
+	s.Op = o
 	s.Op.get(r)
 	return s
 }

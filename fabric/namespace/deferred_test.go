@@ -94,6 +94,20 @@ func (s *stepper) anyOp(r *rand.Rand) Op {
 
 // Whatever steps a node sends, the namespace stays whole, and sending them again changes nothing.
 func TestAnyStepsLeaveItWhole(t *testing.T) {
+	checkAnySteps(t, func(s *stepper, steps []DeferredOp) {
+		for _, step := range steps {
+			reserved := step.Number < s.first+Allotment // the hub keeps no record of others, and may list them twice
+			for _, skip := range []bool{false, reserved} { // as a node sends an op again after its conflict
+				order, queues := &Ordered{Steps: []StepOrder{{Skip: skip}}}, &Queues{Steps: []QueuedStep{{}}, Through: step.Number}
+				if s.group(&Reintegrate{Steps: []DeferredOp{step}}, order, queues)[2].Code == fabric.OK {
+					break
+				}
+			}
+		}
+	})
+}
+
+func checkAnySteps(t *testing.T, send func(*stepper, []DeferredOp)) {
 	for seed := range uint64(50) {
 		s, r := newStepper(), rand.New(rand.NewPCG(seed, 1))
 		s.do(&MarkDirty{Inos: []fabric.Ino{fabric.RootIno}})
@@ -104,10 +118,10 @@ func TestAnyStepsLeaveItWhole(t *testing.T) {
 				step.Number = s.first + Allotment + r.Uint64N(2) // another inode's, by now or later
 			}
 			all = append(all, step)
-			s.do(&Reintegrate{Steps: all[i:]})
+			send(s, all[i:])
 		}
 		before := s.records(keyInode, keyDentry)
-		if s.do(&Reintegrate{Steps: all}); s.records(keyInode, keyDentry) != before {
+		if send(s, all); s.records(keyInode, keyDentry) != before {
 			t.Errorf("seed %d: steps had a second effect", seed)
 		}
 		if problems := Check(s); len(problems) > 0 {

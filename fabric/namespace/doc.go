@@ -5,6 +5,7 @@
 // node believed.
 //
 // optable.go has one row for each op. The op's type, encoding and effect are in the file of its feature.
+// retired.go has the rules for commands that only old logs hold.
 //
 // # Invariants
 //   - A command of an expired or unknown epoch changes nothing, and a repeated command has one effect.

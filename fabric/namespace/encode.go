@@ -1,6 +1,7 @@
 package namespace
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -9,10 +10,6 @@ import (
 // formatVersion is the first byte of every encoding that leaves this package: commands, results,
 // records and the values of messages (docs/formats/command.md, docs/formats/records.md).
 const formatVersion = 1
-
-func invalid(what string) error {
-	return &fabric.Error{Op: "decode", Code: fabric.Invalid, Err: fmt.Errorf("malformed %s, or not format version %d", what, formatVersion)}
-}
 
 // encode appends the format version and a value.
 func encode(dst []byte, put func(w *writer)) []byte {
@@ -33,7 +30,8 @@ func decode[T any](p []byte, what string, get func(r *reader) T) (T, error) {
 	v := get(&r)
 	if r.bad || len(r.p) != 0 {
 		var zero T
-		return zero, invalid(what)
+		cause := cmp.Or(r.cause, fmt.Errorf("malformed %s, or not format version %d", what, formatVersion))
+		return zero, &fabric.Error{Op: "decode", Code: fabric.Invalid, Err: cause}
 	}
 	return v, nil
 }

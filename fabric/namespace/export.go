@@ -120,7 +120,7 @@ func Exports(v kv.View) iter.Seq[Export] {
 }
 
 // SetExport stores an export, or deletes it if its State is 0. It fails with Precondition unless Step is that of the
-// stored record, or 0 for a new one, and with TooBig if there are MaxExports others. It needs fabric.VersionExports.
+// stored record, or 0 for a new one, and with TooBig if there are MaxExports others.
 type SetExport struct{ Export Export }
 
 func (*SetExport) opcode() Opcode  { return opSetExport }

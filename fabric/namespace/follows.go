@@ -9,7 +9,7 @@ import (
 
 // Follows ends a command that may take effect only if some small files already have a given content. Otherwise all ops of the
 // command get Unavailable. A node can thus send a change right behind the publishes that it follows, without waiting for their
-// replies. It needs cluster version 14.
+// replies.
 type Follows struct {
 	Files []InlineSum
 }

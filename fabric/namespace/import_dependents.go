@@ -115,7 +115,7 @@ func pathsBelow(v kv.View, root fabric.Ino, shownAs string, inos map[fabric.Ino]
 	return slices.Sorted(maps.Keys(paths))
 }
 
-// ForgetObjects drops retired objects that no inode refers to. It needs fabric.VersionImportMerge.
+// ForgetObjects drops retired objects that no inode refers to.
 type ForgetObjects struct{ Objects []storage.ObjectID }
 
 func (*ForgetObjects) opcode() Opcode { return opForgetObjects }
@@ -145,7 +145,7 @@ func (m *machine) forgetObjects(op *ForgetObjects) OpResult {
 	return OpResult{}
 }
 
-// EndImport forgets an import, and leaves its files. It needs fabric.VersionImportMerge.
+// EndImport forgets an import, and leaves its files.
 type EndImport struct {
 	ID   ImportID
 	Step uint64

@@ -39,7 +39,7 @@ func ChunkDigests(v kv.View, id storage.ObjectID, first int64, count int) []uint
 }
 
 // RecordDigests fixes the bytes of consecutive chunks of an object that is not migrated. It changes nothing and fails with
-// Exist if one of them has another digest. It needs fabric.VersionImportMerge.
+// Exist if one of them has another digest.
 type RecordDigests struct {
 	Object  storage.ObjectID
 	First   int64

@@ -54,63 +54,6 @@ func ImportedFolders(v kv.View, spec *ImportSpec, changes []ObjectChange) (folde
 	return folders
 }
 
-// entryChange is change for an import of a directory.
-func (p *importing) entryChange(c *ObjectChange, e *SourceEntry) (code fabric.Code) {
-	if !nameable(c.Key) {
-		return fabric.Invalid
-	}
-	if code := checkXattrs(e.Xattrs); code != fabric.OK {
-		return code
-	}
-	folder, name := path.Split(p.job.Dir() + c.Key)
-	was, known := getListed(p.v, p.op.ID, c.Key)
-	switch {
-	case e.Skip != "":
-		p.job.skip(c.Key, e.Skip)
-		if n, ok := getNode(p.v, was.ino); ok && (n.Type == fabric.TypeDir || p.unwritten(n, was)) {
-			p.setAttributes(was.ino, &e.Attr) // what its owner has made private must not stay readable from caches
-		}
-		return fabric.OK
-	case c.Gone:
-		p.entryGone(c.Key, was)
-		return fabric.OK
-	case name == "":
-		code = p.changeFolder(c, folder, was)
-	case e.Link != "":
-		code = p.changeLink(c, folder, name, e.Link)
-	case !known:
-		return p.addFile(c, e, folder, name)
-	default:
-		if p.isLink(c.Key) && !p.withdraw(c.Key) {
-			p.forgetKey(c.Key, was)
-		}
-		code = p.change(c)
-	}
-	now, _ := getListed(p.v, p.op.ID, c.Key)
-	if n, ok := getNode(p.v, now.ino); ok && code == fabric.OK {
-		n.xattrs(p.v)
-		p.describe(n, e)
-		p.touch(n)
-		p.put(n)
-	}
-	return code
-}
-
-// addFile writes each record of a new file once, since a first run consists of little else.
-func (p *importing) addFile(c *ObjectChange, e *SourceEntry, folder, name string) fabric.Code {
-	dir, code := p.directory(folder)
-	if code != fabric.OK {
-		return code
-	}
-	n, code := p.create(dir, name, fabric.NodeSpec{Type: fabric.TypeFile}, c.Size)
-	if code == fabric.OK {
-		p.describe(n, e)
-		p.refer(n, c)
-		p.job.Added++
-	}
-	return code
-}
-
 // SourceXattr reports whether an extended attribute is one that a source decides. The others confer privileges, or hold
 // the settings of front ends.
 func SourceXattr(name string) bool {
@@ -130,17 +73,6 @@ func (p *importing) describe(n *node, e *SourceEntry) {
 		n.Xattrs = own
 	}
 	p.storeXattrs(n)
-}
-
-// changeFolder records a directory with its ETag, by which the hub notices that a file system is no longer mounted there.
-func (p *importing) changeFolder(c *ObjectChange, folder string, was listed) fabric.Code {
-	_, _, missing := descend(p.v, folder)
-	code := p.changeDirectory(c, folder, missing != "")
-	if code == fabric.OK {
-		p.v.Delete(objectKey(was.object))
-		p.putObject(p.op.ID.Object(c.Key, c.ETag, 0), &Object{Import: p.op.ID, Key: c.Key, ETag: c.ETag})
-	}
-	return code
 }
 
 // newFolderMode returns the mode of a directory that is about to be created. One of a source directory is private until

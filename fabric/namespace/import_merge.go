@@ -10,8 +10,9 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// MergePage takes the place of SourcePage from fabric.VersionImportMerge on, and applies the rules of decideImport. Its
-// lists have one item for each change. A refresh fails with Precondition unless the key's path still has the outdated object.
+// MergePage updates the tree from a page of the source's keys, by the rules of decideImport. Its lists have one item for each
+// change. It fails with Precondition if it would change an inode that is not marked, and a refresh does so unless the key's path
+// still has the outdated object. After Quota, only some of the changes were made and the cursor has not moved.
 type MergePage struct {
 	Source  SourcePage
 	Session fabric.SessionID // which has pinned the copies
@@ -38,11 +39,6 @@ func (o *MergePage) get(r *reader) {
 		o.Copies = append(o.Copies, r.ref())
 	}
 	o.Samples = r.texts()
-}
-
-// PlanMergePage is PlanPage for a MergePage.
-func PlanMergePage(v kv.View, i *Import, objects []ObjectChange, last bool) *ImportPage {
-	return planPage(v, i, objects, last, true)
 }
 
 // NewMergePage completes a page that has its entries. It also returns the indexes of the changes that need a copy. The caller

@@ -12,7 +12,7 @@ import (
 // Dir returns the directory in which the import keeps its files, in the form of ImportSpec.Path.
 func (i *Import) Dir() string { return cmp.Or(i.MovedTo, i.Path) }
 
-// MoveImport makes an import continue in the directory that its own was renamed to. It needs feature.MovedImports.
+// MoveImport makes an import continue in the directory that its own was renamed to.
 type MoveImport struct {
 	ID   ImportID
 	Path string // as ImportSpec.Path, but not empty

@@ -6,7 +6,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// ImportOptions are the settings of an import that need fabric.VersionExports.
+// ImportOptions are the settings of an import that StartImportWith adds to its ImportSpec.
 type ImportOptions struct {
 	// Every is the time from the start of one run to the next, or 0 if there is no schedule.
 	Every time.Duration `json:",omitempty"`

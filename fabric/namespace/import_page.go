@@ -14,8 +14,7 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// ImportPage updates the tree from the source's keys up to After. It fails with Precondition if it would change an
-// inode that is not in Marked. After Quota, only some of the changes were made and the cursor has not moved.
+// ImportPage is the part of a MergePage that lists what has changed among the source's keys up to After.
 type ImportPage struct {
 	ID      ImportID
 	Step    uint64
@@ -26,8 +25,6 @@ type ImportPage struct {
 	After   string
 	Last    bool // no key follows
 }
-
-func (*ImportPage) opcode() Opcode { return opImportPage }
 
 func (o *ImportPage) put(w *writer) {
 	w.uint(uint64(o.ID))
@@ -109,10 +106,6 @@ func (i *Import) listedValue(id ImportID, c *ObjectChange, ino fabric.Ino) []byt
 	return p
 }
 
-func (p *importing) putListed(c *ObjectChange, ino fabric.Ino) {
-	p.v.Set(listedKey(p.op.ID, c.Key), p.job.listedValue(p.op.ID, c, ino))
-}
-
 // nameable reports whether each component of a path is a valid name. A trailing '/' means a directory.
 func nameable(p string) bool {
 	if p == "" {
@@ -126,13 +119,9 @@ func nameable(p string) bool {
 	return true
 }
 
-// PlanPage compares the objects after an import's cursor, in key order, with what was imported before. last means that
-// the source has no more. The op covers the first Listed of them. The caller fills in the Holders.
-func PlanPage(v kv.View, i *Import, objects []ObjectChange, last bool) *ImportPage {
-	return planPage(v, i, objects, last, false)
-}
-
-func planPage(v kv.View, i *Import, objects []ObjectChange, last, merge bool) *ImportPage {
+// PlanMergePage compares the objects after an import's cursor, in key order, with what was imported before. last means that
+// the source has no more. The page covers the first Listed of them. The caller fills in the Holders.
+func PlanMergePage(v kv.View, i *Import, objects []ObjectChange, last bool) *ImportPage {
 	id := i.ID()
 	op := &ImportPage{ID: id, Step: i.Step, After: i.After}
 	base := importKey(keyListed, id)
@@ -158,12 +147,9 @@ func planPage(v kv.View, i *Import, objects []ObjectChange, last, merge bool) *I
 		if more && string(k[len(base):]) == o.Key {
 			ino := fabric.Ino(binary.BigEndian.Uint64(was[16:]))
 			entry, unchanged := bytes.CutPrefix(was, i.listedValue(id, &o, ino))
-			same = unchanged && (!merge || !i.Metadata || len(entry) > 0) // a merge adds missing attributes
-			// What went with a removed top comes back.
-			if same && ino != 0 && (merge || i.OfDirectory()) && (topMissing != "" || ino < top) {
-				_, exists := GetAttr(v, ino)
-				same = exists && !merge
-			}
+			lacksAttributes := i.Metadata && len(entry) == 0 // a retired op has recorded it
+			wentWithTop := ino != 0 && (topMissing != "" || ino < top)
+			same = unchanged && !lacksAttributes && !wentWithTop
 			k, was, more = next()
 		}
 		if !same {
@@ -239,12 +225,8 @@ type importing struct {
 	job  Import
 	dirs map[string]fabric.Ino // by path
 
-	newInodes bool // for changed files; see SourcePage
+	newInodes bool // for changed files; only retired rules ask
 	retires   bool // outdated objects keep their records; see retiredKey
-}
-
-func (m *machine) importPage(o *ImportPage) OpResult {
-	return m.applyPage(o, func(p *importing, i int) fabric.Code { return p.change(&o.Changes[i]) })
 }
 
 // applyPage checks a page, calls change for each index of its Changes, and moves the cursor.
@@ -328,35 +310,6 @@ func whySkipped(code fabric.Code) string {
 	return code.String()
 }
 
-// change applies one change, or returns why it cannot.
-func (p *importing) change(c *ObjectChange) fabric.Code {
-	if c.Gone {
-		p.gone(c.Key)
-		return fabric.OK
-	}
-	folder, name := path.Split(p.job.Dir() + c.Key)
-	if !nameable(c.Key) || name == "" && c.Size > 0 {
-		return fabric.Invalid
-	}
-	was, known := getListed(p.v, p.op.ID, c.Key)
-	if known {
-		if n, ok := getNode(p.v, was.ino); ok && n.Nlink > 0 {
-			return p.update(n, was, c)
-		}
-		p.forgetKey(c.Key, was)
-	}
-	dir, code := p.directory(folder)
-	if code != fabric.OK || name == "" {
-		return code
-	}
-	n, code := p.create(dir, name, fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o644}, c.Size)
-	if code == fabric.OK {
-		p.refer(n, c)
-		p.job.Added++
-	}
-	return code
-}
-
 // create creates and links an inode for size bytes, which the caller stores. It ignores mode bits, because an operator
 // asked.
 func (p *importing) create(in fabric.Ino, name string, spec fabric.NodeSpec, size int64) (*node, fabric.Code) {
@@ -406,26 +359,6 @@ func (p *importing) directory(folder string) (fabric.Ino, fabric.Code) {
 	return dir, fabric.OK
 }
 
-// update points a file at the new version of its object, wherever the file has been moved.
-func (p *importing) update(n *node, was listed, c *ObjectChange) fabric.Code {
-	if !p.unwritten(n, was) {
-		return fabric.Precondition
-	}
-	if code := p.room(n.Tree, c.Size-n.Used, 0); code != fabric.OK {
-		return code
-	}
-	p.forgetKey(c.Key, was)
-	if p.newInodes && was.object != p.op.ID.Object(c.Key, c.ETag, c.Size) {
-		n = p.successor(n, c.Key)
-	}
-	p.dropContentXattr(n)
-	killPriv(n)
-	p.touch(n)
-	p.refer(n, c)
-	p.job.Updated++
-	return fabric.OK
-}
-
 // unwritten reports whether a file still has the bytes that it was imported with.
 func (p *importing) unwritten(n *node, was listed) bool {
 	root := n.Content.Root
@@ -434,15 +367,6 @@ func (p *importing) unwritten(n *node, was listed) bool {
 	}
 	o, _ := GetObject(p.v, was.object)
 	return n.Size == o.Size && (n.Size == 0 || !root.IsZero() && root == o.Root)
-}
-
-// refer makes an object the content of a file, and stores the file.
-func (p *importing) refer(n *node, c *ObjectChange) {
-	id := p.op.ID.Object(c.Key, c.ETag, c.Size)
-	n.Mtime = c.Mtime
-	p.store(n, Content{Size: c.Size, Used: c.Size, Root: c.Root})
-	p.putObject(id, &Object{Import: p.op.ID, Key: c.Key, ETag: c.ETag, Size: c.Size})
-	p.putListed(c, n.Ino)
 }
 
 // forgetKey forgets a key. The record of a migrated object stays, because rights on snapshot files are never recalled

@@ -9,8 +9,7 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// SourcePage takes the place of ImportPage and DescribedPage from fabric.VersionDirectoryImports on. It gives a changed file
-// a new inode, so that no open file, NFS handle or page cache sees two versions.
+// SourcePage is the part of a MergePage that has the changes and their metadata.
 type SourcePage struct {
 	Page    ImportPage
 	Entries []SourceEntry // one for each change if the import has Metadata
@@ -37,8 +36,6 @@ func (r *reader) sourceEntry() SourceEntry {
 	return SourceEntry{ObjectMetadata{r.setAttr(), r.str()}, r.xattrs(), r.str()}
 }
 
-func (*SourcePage) opcode() Opcode { return opSourcePage }
-
 func (o *SourcePage) put(w *writer) {
 	o.Page.put(w)
 	w.uint(uint64(len(o.Entries)))
@@ -63,40 +60,9 @@ func PlanRefresh(v kv.View, i *Import, c ObjectChange) *ImportPage {
 	return op
 }
 
-func (m *machine) sourcePage(o *SourcePage) OpResult {
-	job, ok := GetImport(m.v, o.Page.ID)
-	changes := o.Page.Changes
-	refresh := o.Refresh != storage.ObjectID{}
-	if !ok || job.Metadata && len(o.Entries) != len(changes) || refresh && len(changes) != 1 {
-		return OpResult{Code: fabric.Invalid}
-	}
-	change := func(p *importing, i int) fabric.Code {
-		p.newInodes = true
-		switch {
-		case !job.Metadata:
-			return p.change(&changes[i])
-		case job.OfDirectory():
-			return p.entryChange(&changes[i], &o.Entries[i])
-		}
-		return p.describedChange(&changes[i], &o.Entries[i].ObjectMetadata)
-	}
-	if !refresh {
-		return m.applyPage(&o.Page, change)
-	}
-	// A file that was removed stays removed: the read may have been of a snapshot or a clone.
-	was, _ := getListed(m.v, o.Page.ID, changes[0].Key)
-	if a, _ := GetAttr(m.v, was.ino); was.object != o.Refresh || a.Nlink == 0 {
-		return OpResult{Code: fabric.Precondition}
-	}
-	p, code := m.beginPage(&o.Page, &job)
-	if code == fabric.OK {
-		code = change(p, 0)
-	}
-	return OpResult{Code: code}
-}
-
-// successor gives a file's name to a new, empty inode with the same attributes, which the caller stores. It returns the
-// file itself if that was renamed or linked, since an inode does not know its names.
+// successor gives a file's name to a new, empty inode with the same attributes, so that no open file, NFS handle or page cache
+// sees two versions. The caller stores it. It returns the file itself if that was renamed or linked, since an inode does not
+// know its names.
 func (p *importing) successor(old *node, key string) *node {
 	folder, name := path.Split(p.job.Dir() + key)
 	in, _, missing := descend(p.v, folder)

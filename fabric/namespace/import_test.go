@@ -39,21 +39,29 @@ func (s importState) plan(spec ImportSpec, keys ...string) *ImportPage {
 		objects = append(objects, ObjectChange{Key: key, ETag: "e", Size: 1, Root: at.Ref(56)})
 	}
 	job, _ := GetImport(s.v, spec.ID())
-	return PlanPage(s.v, &job, objects, true)
+	return PlanMergePage(s.v, &job, objects, true)
+}
+
+// mergeOf is plan, and returns the op.
+func (s importState) mergeOf(spec ImportSpec, keys ...string) *MergePage {
+	page := s.plan(spec, keys...)
+	job, _ := GetImport(s.v, spec.ID())
+	op, _ := NewMergePage(s.v, &job, &SourcePage{Page: *page})
+	return op
 }
 
 func TestOvertakenImportPageChangesNothing(t *testing.T) {
 	s, spec := newImportState(t), ImportSpec{Bucket: "b"}
-	page := s.plan(spec, "d/f")
-	s.expect(fabric.OK, s.plan(ImportSpec{Bucket: "other"}, "d/g"))
+	page := s.mergeOf(spec, "d/f")
+	s.expect(fabric.OK, s.mergeOf(ImportSpec{Bucket: "other"}, "d/g"))
 	s.expect(fabric.Precondition, page) // a node may hold D on d, which it has not marked
 
-	page = s.plan(spec, "d/f")
+	page = s.mergeOf(spec, "d/f")
 	s.expect(fabric.OK, &HaltImport{ID: spec.ID(), Pause: true})
 	s.expect(fabric.Precondition, page)
 
-	page = s.plan(spec, "d/f")
-	dir := page.Marked[0].Ino
+	page = s.mergeOf(spec, "d/f")
+	dir := page.Source.Page.Marked[0].Ino
 	(&machine{v: s.v}).putMarker(dir, "away", 0)
 	s.expect(fabric.Held, page)
 	s.expect(fabric.OK, &AcceptLoss{Inos: []fabric.Ino{dir}})
@@ -63,7 +71,7 @@ func TestOvertakenImportPageChangesNothing(t *testing.T) {
 
 func TestMigrationEndsBesideAnUnreadableObject(t *testing.T) {
 	s, spec := newImportState(t), ImportSpec{Bucket: "b", Migrate: true}
-	s.expect(fabric.OK, s.plan(spec, "f"))
+	s.expect(fabric.OK, s.mergeOf(spec, "f"))
 	job, _ := GetImport(s.v, spec.ID())
 	op := PlanMigration(s.v, &job)
 	s.expect(fabric.OK, op)

@@ -11,13 +11,6 @@ import (
 // A deferred op is late if its node has lost W before the op reaches the hub. This file decides which late ops are still
 // applied. See "Returning nodes" in docs/design/write-order.md.
 
-// mustSkip reports whether a deferred op of a group without Queues follows a loss that the node or the hub knows of.
-func (m *machine) mustSkip(s *DeferredOp, step StepOrder) bool {
-	order := getNodeOrder(m.v, m.sess.Node)
-	overtaken := s.Number < order.overtaken || slices.ContainsFunc(order.overtakes, func(o overtake) bool { return s.Number < o.next })
-	return step.Skip || m.useOfDirs(s) != unused || overtaken && m.isLate(s)
-}
-
 // dirUse is what other nodes have done in a directory since a node lost W on it.
 type dirUse uint8
 
@@ -143,7 +136,7 @@ func (m *machine) overtake(ino fabric.Ino, by string) {
 }
 
 // ReadDirs records that a node is about to read directories, which limits what late ops of another node may do there.
-// Only the hub sends it, and only if it is Needed, which implies fabric.VersionWriteOrder.
+// Only the hub sends it, and only if it is Needed.
 type ReadDirs struct {
 	Node string
 	Dirs []fabric.Ino

@@ -47,10 +47,9 @@ func init() {
 	register("unlock", bySession, (*machine).unlock)
 	register("testlock", bySession, (*machine).testLock)
 
-	// Deferred ops and dirty markers
+	// Deferred ops and dirty markers. Reintegrate is applied with its group; see tryGroup.
 	register("allot", bySession, (*machine).allot)
 	register("nextcookie", bySession, (*machine).nextCookie)
-	register("reintegrate", bySession, (*machine).reintegrate)
 	register("markdirty", bySession, (*machine).markDirty)
 	register("markclean", bySession, func(m *machine, o *MarkClean) OpResult { return m.clearMarkers(o) })
 	register("keepmarks", bySession, (*machine).keepMarks)
@@ -118,11 +117,8 @@ func init() {
 	// Imports and exports
 	register("startimport", byHub, (*machine).startImport)
 	register("haltimport", byHub, (*machine).haltImport)
-	register("importpage", byHub, (*machine).importPage)
 	register("migrate", byHub, (*machine).migrate)
 	register("startimportwith", byHub, (*machine).startImportWith)
-	register("describedpage", byHub, (*machine).describedPage)
-	register("sourcepage", byHub, (*machine).sourcePage)
 	register("mergepage", byHub, (*machine).mergePage)
 	register("forgetobjects", byHub, (*machine).forgetObjects)
 	register("endimport", byHub, (*machine).endImport)
@@ -137,6 +133,8 @@ func init() {
 	register("reborn", byHub, (*machine).beginHistory)
 	register("confirm", byHub, (*machine).confirm)
 	register("repair", byHub, (*machine).repair)
+
+	registerRetired()
 }
 
 // register adds the row of the op type that apply takes.

@@ -12,7 +12,7 @@ import (
 // maxParkedPath is how many bytes of a path are kept, counted from its end.
 const maxParkedPath = 4096
 
-// NoteParked records the path that a parked name was meant to have. It needs cluster version 12. The inode keeps its version,
+// NoteParked records the path that a parked name was meant to have. The inode keeps its version,
 // because its node counts on that for the ops and writes that follow.
 type NoteParked struct {
 	Ino  fabric.Ino

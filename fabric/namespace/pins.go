@@ -23,7 +23,7 @@ func Pins(v kv.View) iter.Seq2[fabric.SessionID, storage.Ref] {
 }
 
 // EndPins removes the pins of its session that have not been set again since its last EndPins. The node sends it only when the
-// uploads that were going on then have ended. It needs cluster version 14.
+// uploads that were going on then have ended.
 type EndPins struct{}
 
 func (*EndPins) opcode() Opcode { return opEndPins }

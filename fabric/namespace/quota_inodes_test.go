@@ -32,7 +32,7 @@ func TestPromiseIsKeptUnderALowerQuota(t *testing.T) {
 	Apply(s, 1, Command{Ops: []Op{&SetQuota{Dir: fabric.RootIno, Inodes: 1}}})
 	op := &Make{Dir: fabric.RootIno, Name: "f", Spec: fabric.NodeSpec{Type: fabric.TypeFile}}
 	direct := s.do(op).Code
-	conflicts := s.do(&Reintegrate{Steps: []DeferredOp{{Number: s.first, Op: op}}}).Number
+	conflicts := s.send(Queues{}, queued{op: op}).Number
 	if left := s.do(&ReserveInodes{Tree: fabric.RootIno, Inodes: 50}).Credit; direct != fabric.Quota || conflicts != 0 || left != 9 {
 		t.Errorf("at the hub: %v; as a step: %d conflicts, and %d inodes left", direct, conflicts, left)
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // SaveQuotas records the present limits of directories for a snapshot, since a quota goes with its directory. It also
-// deletes the records of snapshots that are gone. It needs feature.SavedQuotas.
+// deletes the records of snapshots that are gone.
 type SaveQuotas struct{ Snapshot string }
 
 func (*SaveQuotas) opcode() Opcode  { return opSaveQuotas }

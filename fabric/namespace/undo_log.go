@@ -11,7 +11,7 @@ import (
 // "Undo logs" in docs/design/write-order.md.
 
 // KeepContent adds the content of a small file to a writer's undo log, before the node overwrites the file. It does
-// nothing if the writer has no promise open. It needs fabric.VersionWriteOrder.
+// nothing if the writer has no promise open.
 type KeepContent struct {
 	Writer uint64
 	Ino    fabric.Ino

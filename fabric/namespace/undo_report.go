@@ -10,7 +10,7 @@ import (
 )
 
 // undoReport is what an undo leaves in the park directory besides the new files: the content that it has displaced, and a note
-// for each other change that it has taken back. It needs cluster version 14.
+// for each other change that it has taken back.
 type undoReport struct {
 	displaced []Inode
 	seen      map[fabric.Ino]bool // the files that displace was called for

@@ -187,47 +187,6 @@ func TestAWriteOverAChangedObjectIsParkedDespiteTheRefresh(t *testing.T) {
 	w.holds("f", "new", ".spokefs-parked/"+strings.Trim(w.list(".spokefs-parked"), "[]"), "mine"+strings.Repeat("\x00", 2<<20-4))
 }
 
-func TestImportedObjectChangesAtAnOlderClusterVersion(t *testing.T) {
-	old := objectBody(1, 3<<20)
-	w := newImported(t, "changed", old, "deleted", old)
-	w.hub.Version.Store(fabric.VersionDirectoryImports - 1)
-	w.run()
-	_, err := w.readAt("changed", 1<<20)
-	w.ok(err)
-	w.ok(w.hub.Engine().TakeSnapshot(t.Context(), &namespace.TakeSnapshot{Name: "s", Root: fabric.RootIno}, true))
-	w.upload("changed", objectBody(2, len(old)))
-	w.hub.Source.Delete("in/deleted")
-	fails := func(path string) {
-		t.Helper()
-		if _, err := w.readAt(path, 2<<20); fabric.CodeOf(err) != fabric.Corrupt || !errors.Is(err, storage.ErrChanged) {
-			t.Errorf("%s: %v", path, err)
-		}
-	}
-	fails("changed")
-	fails("deleted")
-	if got, err := w.readAt("changed", 1<<20); err != nil || got != old[1<<20:][:100] {
-		t.Errorf("what is cached of the imported version: %v", err)
-	}
-
-	// A write that has nothing left to lie on is parked, and its fsync fails.
-	f, err := w.Open(t.Context(), w.must("deleted").Ino, fabric.OpenWrite)
-	w.ok(err)
-	_, _, err = f.WriteAt(t.Context(), []byte("mine"), 0)
-	w.ok(err)
-	if err := f.Sync(t.Context()); !errors.Is(err, fabric.Fenced) {
-		t.Errorf("fsync: %v", err)
-	}
-	w.holds(".spokefs-parked/"+strings.Trim(w.list(".spokefs-parked"), "[]"), "mine"+strings.Repeat("\x00", len(old)-4))
-
-	// To replace all of it needs nothing of the source.
-	_, err = w.SetAttr(t.Context(), f.Ino(), fabric.SetAttr{Set: fabric.SetSize})
-	w.ok(err)
-	w.put("deleted", old[:50_000])
-	w.run()
-	w.join("second").holds("deleted", old[:50_000], "changed", objectBody(2, len(old)))
-	fails(".snapshot/s/changed")
-}
-
 func TestImportedBytesAreCopiedOnWrite(t *testing.T) {
 	body := objectBody(1, 2<<20+9)
 	w := newImported(t, "f", body)

@@ -81,19 +81,6 @@ func TestSizeDuringAnUploadIsTheWriters(t *testing.T) {
 	})
 }
 
-func TestSizeWaitsForTheUploadInAnOlderCluster(t *testing.T) {
-	eachStat(t, fabric.Policy{}, func(t *testing.T, h *local.Hub, a, b *farSite, stat statCall) {
-		h.Version.Store(fabric.VersionWriteOrder - 1)
-		want := a.startSlowUpload(h)
-		defer h.Bucket.SlowPuts.Store(false)
-		began := time.Now()
-		got, err := stat(b, want.Ino)
-		if took := time.Since(began); err != nil || got.Size != want.Size || took < 5*time.Second {
-			t.Errorf("got %d of %d bytes after %v, error %v", got.Size, want.Size, took, err)
-		}
-	})
-}
-
 func TestSizeWaitsForASilentWriter(t *testing.T) {
 	eachStat(t, fabric.Policy{}, func(t *testing.T, _ *local.Hub, a, b *farSite, stat statCall) {
 		a.sync(a.add("f", "old"))

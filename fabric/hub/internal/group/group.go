@@ -48,11 +48,11 @@ type Packs interface {
 const retryPause = 10 * time.Millisecond
 
 // Commit proposes a command until its outcome is known. If ctx ends first it returns Unavailable, and the command may
-// still be applied.
+// still be applied. A command that does not decode is not proposed, and gets TooBig or Invalid.
 func Commit(ctx context.Context, log Log, c *namespace.Command) (namespace.Result, error) {
 	cmd := namespace.AppendCommand(nil, c)
-	if len(cmd) > namespace.MaxCommand {
-		return namespace.Result{}, fabric.TooBig
+	if _, err := namespace.DecodeCommand(cmd); err != nil { // in the log, it could stop every node
+		return namespace.Result{}, fabric.CodeOf(err)
 	}
 	for {
 		p, err := log.Propose(ctx, cmd)

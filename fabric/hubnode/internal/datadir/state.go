@@ -3,6 +3,7 @@ package datadir
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"path"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -14,9 +15,13 @@ import (
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
-// ApplyNamespace applies one command of a namespace's log.
+// ApplyNamespace applies one command of a namespace's log. An unknown opcode stops the process, because other nodes may have
+// applied it. A command that is malformed for every release is refused.
 func ApplyNamespace(v kv.View, index uint64, cmd []byte) []byte {
 	c, err := namespace.DecodeCommand(cmd)
+	if unknown, ok := errors.AsType[namespace.UnknownOpcode](err); ok {
+		panic(fmt.Sprintf("entry %d of a namespace's log has the %v: a newer release has written it, so run that release", index, unknown))
+	}
 	if err != nil {
 		return namespace.AppendResult(nil, &namespace.Result{Verdict: namespace.Refused, Index: index})
 	}

@@ -45,10 +45,8 @@ func judge(all []Replica) (problems, warnings []string) {
 		switch {
 		case errors.Is(r.Err, fabric.Corrupt):
 			problems = append(problems, fmt.Sprintf("hub node %s cannot read its metadata; %s", r.Node, howToReplace(r.Node)))
-		case errors.Is(r.Err, fabric.Unsupported):
-			warnings = append(warnings, notCompared(r.Node, "it runs an earlier release"))
 		case r.Err != nil:
-			warnings = append(warnings, notCompared(r.Node, "it is down or lags"))
+			warnings = append(warnings, fmt.Sprintf("hub node %s was not compared with the others, because it is down or lags", r.Node))
 		default:
 			compared = append(compared, r)
 			agreeing[r.Digest] = append(agreeing[r.Digest], r.Node)
@@ -77,8 +75,4 @@ func judge(all []Replica) (problems, warnings []string) {
 
 func howToReplace(node string) string {
 	return fmt.Sprintf("replace it: run 'spokefs hub remove %s' at another node, and join it again with an empty data directory", node)
-}
-
-func notCompared(node, why string) string {
-	return fmt.Sprintf("hub node %s was not compared with the others, because %s", node, why)
 }

@@ -9,11 +9,11 @@ import (
 )
 
 func TestJudge(t *testing.T) {
-	failures := map[rune]error{'o': fabric.Unsupported, 'd': fabric.Unavailable, 'x': fabric.Corrupt}
+	failures := map[rune]error{'d': fabric.Unavailable, 'x': fabric.Corrupt}
 	for _, c := range []struct{ replicas, problem, warning string }{
 		{"AAA", "", ""},
 		{"BAA", "node n0 has other metadata than n1 and n2; replace it: run 'spokefs hub remove n0'", ""},
-		{"AAo", "", "n2 was not compared with the others, because it runs an earlier release"},
+		{"AAd", "", "n2 was not compared with the others, because it is down"},
 		{"ABd", "(n0; n1), and no majority", "n2 was not compared with the others, because it is down"},
 		{"AABB", "(n0 and n1; n2 and n3), and no majority", ""},
 		{"AxA", "n1 cannot read its metadata; replace it", ""},
