@@ -177,7 +177,7 @@ func newHub(t testing.TB, writers int, memory *pack.Memory) *Hub {
 	packs := pack.New(pack.Config{Namespace: "main", Incarnation: "t", Cache: 1, Writers: writers, Readers: 8}, pack.Deps{
 		Memory: memory, Bucket: &h.Bucket, Index: hub.NewIndex(log, h.state, time.Now), Hasher: hasher, Wall: time.Now, Rand: rand.Reader})
 	h.engine = hub.New(hub.Config{}, hub.Deps{Log: log, State: h.state, Packs: packs, Rand: rand.Reader,
-		Source: func(string) (storage.Source, error) { return h.source, nil }, Hasher: hasher, Version: h.Version.Load,
+		Source: func(string) (storage.Source, error) { return h.source, nil }, Hasher: hasher,
 		Boot: h.boot, Wall: time.Now, Slog: slog.New(slog.DiscardHandler)})
 	h.done.Go(func() { _ = packs.Run(ctx) })
 	h.done.Go(func() { _ = h.engine.Run(ctx) })
