@@ -202,13 +202,8 @@ func (s *Store) Fill(ctx context.Context, class storage.Class, refs []storage.Re
 	return err
 }
 
-// FillKeep is Fill combined with Keep: each blob has the score from the moment it is stored, and so do
-// those already cached or in flight. It returns the raw bytes that arrived because of this call.
-func (s *Store) FillKeep(ctx context.Context, class storage.Class, refs []storage.Ref, score uint32) (fetchedBytes int64, err error) {
-	return s.fill(ctx, class, refs, nil, func(ref storage.Ref) { s.keepLocked(ref, score) })
-}
-
-// FillRuns is FillKeep for blobs whose runs are known: runs is nil or as long as refs. Score 0 changes no scores.
+// FillRuns is Fill combined with Keep: each blob has the score from the moment it is stored, and so do those already cached or
+// in flight. Score 0 changes no scores. runs is nil or as long as refs. It returns the raw bytes that arrived because of this call.
 func (s *Store) FillRuns(
 	ctx context.Context, class storage.Class, refs []storage.Ref, runs []Run, score uint32,
 ) (fetchedBytes int64, err error) {
@@ -266,13 +261,10 @@ func (s *Store) fillBatch(
 // cached already, so n should be small. Chunks that fail to arrive are fetched when they are read.
 //
 // A store with peers fetches only the root, since each chunk has to come from its owner.
-func (s *Store) FillRange(ctx context.Context, class storage.Class, root storage.Ref, off, n int64) error {
-	return s.FillRangeFirst(ctx, class, root, off, n, func() {})
-}
-
-// FillRangeFirst is FillRange, and calls then before it waits. A fetch of the root that then causes joins this one. Otherwise
-// it could come first, and the chunks would take a second round trip.
-func (s *Store) FillRangeFirst(ctx context.Context, class storage.Class, root storage.Ref, off, n int64, then func()) error {
+//
+// It calls then before it waits. A fetch of the root that then causes joins this one. Otherwise it could come first, and the
+// chunks would take a second round trip.
+func (s *Store) FillRange(ctx context.Context, class storage.Class, root storage.Ref, off, n int64, then func()) error {
 	if s.HasPeers() {
 		then()
 		return s.Fill(ctx, class, []storage.Ref{root})

@@ -54,7 +54,7 @@ func (r *rig) holdChunks(from, to byte) (refs []storage.Ref) {
 		ref, _ := r.put(i, testChunk)
 		refs = append(refs, ref)
 	}
-	if _, err := r.store.FillKeep(r.t.Context(), storage.Prefetch, refs, 2); err != nil {
+	if _, err := r.store.FillRuns(r.t.Context(), storage.Prefetch, refs, nil, 2); err != nil {
 		r.t.Error(err)
 	}
 	return refs
@@ -89,7 +89,7 @@ func TestChunksThatAreReadOnceReachTheDiskOnlyIfPinned(t *testing.T) {
 			refs = append(refs, ref)
 			once[ref] = i < 7
 		}
-		if _, err := r.store.FillKeep(ReadOnce(t.Context(), once), storage.Prefetch, refs, 2); err != nil {
+		if _, err := r.store.FillRuns(ReadOnce(t.Context(), once), storage.Prefetch, refs, nil, 2); err != nil {
 			t.Fatal(err)
 		}
 		r.expectOnDisk(3)

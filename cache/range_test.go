@@ -66,7 +66,7 @@ func TestFillRangeIsOneCall(t *testing.T) {
 		defer s.Close()
 		errs := make(chan error, 3)
 		for range 3 {
-			go func() { errs <- s.FillRange(t.Context(), storage.Demand, node.Ref, 0, 5000) }()
+			go func() { errs <- s.FillRange(t.Context(), storage.Demand, node.Ref, 0, 5000, func() {}) }()
 		}
 		synctest.Wait()
 		if s.Has(node.Ref) {
@@ -85,7 +85,7 @@ func TestFillRangeIsOneCall(t *testing.T) {
 		if n, err := s.ReadAt(t.Context(), node.Ref, p, 0); err != nil || n != int(node.Ref.Len) {
 			t.Errorf("the node: %d, %v", n, err)
 		}
-		if err := s.FillRange(t.Context(), storage.Demand, node.Ref, 0, 5000); err != nil || w.calls.Load() != 1 {
+		if err := s.FillRange(t.Context(), storage.Demand, node.Ref, 0, 5000, func() {}); err != nil || w.calls.Load() != 1 {
 			t.Errorf("%d calls, %v", w.calls.Load(), err)
 		}
 	})
@@ -106,7 +106,7 @@ func TestFillRangeBreaksOff(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = s.FillRange(t.Context(), storage.Demand, node.Ref, 0, 1)
+		err = s.FillRange(t.Context(), storage.Demand, node.Ref, 0, 1, func() {})
 		if (blobs == nil) != errors.Is(err, storage.ErrUnavailable) || (blobs != nil) != s.Has(node.Ref) {
 			t.Errorf("%s the root: %v, here: %v", what, err, s.Has(node.Ref))
 		}

@@ -137,7 +137,6 @@ type Store struct {
 	hits, misses, late, hitBytes, fetchedRaw, fetched, unwritten, warmed, warmedUsed, fromPeers, toPeers atomic.Int64
 
 	warm      chan warming
-	warming   atomic.Int64 // bytes in warm, or being fetched from there
 	hubSlots  slots
 	peerSlots slots
 	ctx       context.Context

@@ -17,16 +17,12 @@ func (s *Store) Warm(refs []storage.Ref, class storage.Class) (taken int) {
 		}
 		select {
 		case s.warm <- warming{ref, class}:
-			s.warming.Add(int64(ref.Len))
 		default:
 			return i
 		}
 	}
 	return len(refs)
 }
-
-// Warming is the raw bytes that Warm has taken and that have not come yet.
-func (s *Store) Warming() int64 { return s.warming.Load() }
 
 // warmer turns queued blobs into batches. It takes no more from the queue than one blob before there
 // is a place for the batch, so that what waits is in the queue, whose length is bounded, and not in
@@ -62,9 +58,6 @@ func (s *Store) warmer() {
 		s.done.Go(func() {
 			for _, req := range toHub {
 				s.fetch(req)
-			}
-			for _, ref := range refs {
-				s.warming.Add(-int64(ref.Len))
 			}
 			<-s.hubSlots.ahead
 		})

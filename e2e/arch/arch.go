@@ -77,9 +77,6 @@ var table = map[string]rule{
 	"prefetch/internal/...": {imports: []string{
 		"fabric", "prefetch", "prefetch/internal/...", "internal/base/randperm", "internal/base/streaming", "internal/base/inflight",
 	}, pure: true},
-	"prefetch/stream":  {imports: []string{"fabric", "prefetch"}, pure: true},
-	"prefetch/listing": {imports: []string{"fabric", "prefetch"}, pure: true},
-	"prefetch/gate":    {imports: []string{"fabric", "prefetch"}, pure: true},
 
 	// Engines
 	"storage/mem":              {imports: []string{"storage", "storage/chunk", "fabric/manifest"}},
@@ -88,8 +85,6 @@ var table = map[string]rule{
 	"storage/pack":             {imports: []string{"storage", "storage/chunk", "fabric/manifest"}},
 	"storage/backup":           {imports: []string{"storage", "storage/disk"}},
 	"storage/crypt":            {imports: []string{"storage"}},
-	"storage/retry":            {imports: []string{"storage"}},
-	"storage/limit":            {imports: []string{"storage"}},
 	"cache":                    {imports: []string{"storage", "storage/disk", "storage/chunk", "cache/evict", "internal/base/caller"}},
 	"prefetch/engine":          {imports: []string{"fabric", "prefetch", "prefetch/internal/..."}, testImports: []string{"fabric/..."}},
 	"prefetch/replay":          {imports: []string{"fabric", "prefetch", "prefetch/internal/...", "internal/base/randperm"}},

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/internal/base/testenv"
+	"github.com/spokefs/spokefs/internal/bench/demo"
 )
 
 func TestMain(m *testing.M) { os.Exit(harness.Main(testenv.LongPackage(m))) }
@@ -48,11 +49,11 @@ func TestDemo(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
-	err = Run(t.Context(), Config{Dir: small(t), Wan: "10ms,500mbit", JSON: true, Out: &out, Progress: t.Output(), Binary: bin})
+	err = demo.Run(t.Context(), demo.Config{Dir: small(t), Wan: "10ms,500mbit", JSON: true, Out: &out, Progress: t.Output(), Binary: bin})
 	if err != nil {
 		t.Fatal(err)
 	}
-	var table Table
+	var table demo.Table
 	if err := json.Unmarshal(out.Bytes(), &table); err != nil {
 		t.Fatal(err)
 	}

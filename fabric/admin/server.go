@@ -150,19 +150,8 @@ func send(w http.ResponseWriter, v any, err error) {
 // SendError responds with err in the form that Client expects.
 func SendError(w http.ResponseWriter, err error) { send(w, nil, err) }
 
-// Serve answers on l until ctx ends.
-func Serve(ctx context.Context, l net.Listener, n Node) error {
-	return ServeHandler(ctx, l, Handler(n))
-}
-
-// ServeStarting is Serve for a node that is still starting. Until ready is closed it does not touch n, and fails
-// every request with Unavailable and the text that stage returns.
-func ServeStarting(ctx context.Context, l net.Listener, n Node, ready <-chan struct{}, stage func() string) error {
-	return ServeHandler(ctx, l, WhileStarting(ready, stage, func() http.Handler { return Handler(n) }))
-}
-
-// WhileStarting returns a handler that fails every request as ServeStarting does until ready is closed. It then calls
-// next once, and passes requests to its result.
+// WhileStarting returns a handler that fails every request with Unavailable and the text that stage returns, until ready is
+// closed. It then calls next once, and passes requests to its result.
 func WhileStarting(ready <-chan struct{}, stage func() string, next func() http.Handler) http.Handler {
 	handler := sync.OnceValue(next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -50,8 +50,6 @@ type Config struct {
 	// Upkeep is the time between checks for scheduled snapshots, quotas that are still being counted, and failed
 	// imports. Default 10 s.
 	Upkeep time.Duration
-	// Deprecated: FlushWait has no effect, because a scheduled snapshot waits for no writer.
-	FlushWait time.Duration
 	// MaxLockWaits limits the locks that one node may wait for. Default 8192, twice a node's own limit.
 	MaxLockWaits int
 	// Turn is how long a free lock is reserved for its first waiter. Default 2 s, which is enough for a distant node to

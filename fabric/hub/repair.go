@@ -6,23 +6,17 @@ import (
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/hub/internal/group"
 	"github.com/spokefs/spokefs/fabric/hub/maintenance"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 )
 
-// maxPasses bounds the passes of RepairTree. Each makes one kind of repair, which may uncover another.
+// maxPasses bounds the passes of RepairFound. Each makes one kind of repair, which may uncover another.
 const maxPasses = 32
 
-// RepairTree repairs what it can of maintenance.CheckTree's findings while clients keep working. It recalls the rights
-// on an inode before it repairs it. It returns the repairs that it made, even with an error.
-func (n *Namespace) RepairTree(ctx context.Context) (made []maintenance.Finding, err error) {
-	return n.RepairFound(ctx, func() ([]namespace.Problem, error) { return group.Problems(n.deps.State), nil })
-}
-
-// RepairFound is RepairTree with another check, such as maintenance.Collector.TreeProblems.
+// RepairFound repairs what it can of a check's findings, such as those of maintenance.Collector.TreeProblems, while clients
+// keep working. It recalls the rights on an inode before it repairs it. It returns the repairs that it made, even with an error.
 func (n *Namespace) RepairFound(ctx context.Context, check func() ([]namespace.Problem, error)) (made []maintenance.Finding, err error) {
 	err = n.withOwnSession(ctx, func(ctx context.Context, s *Session) error {
 		for range maxPasses {

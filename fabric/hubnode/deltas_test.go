@@ -220,7 +220,7 @@ func TestAnEarlierVersionThatArrivesAfterTheSearchIsFound(t *testing.T) {
 	// This searches while nothing is cached, as a read of the header does.
 	a, err := east.root(t).Lookup(t.Context(), fabric.RootIno, "second")
 	must(t, err)
-	_, err = east.spoke.Namespaces()["main"].FileBlobs(t.Context(), []fabric.Ino{a.Ino})
+	_, _, err = east.spoke.Namespaces()["main"].FileRuns(t.Context(), []fabric.Ino{a.Ino})
 	must(t, err)
 
 	east.warmModel(t, "first")

@@ -207,29 +207,8 @@ func TestSpliceAgainstBytes(t *testing.T) {
 				t.Fatalf("seed %d: %v", seed, err)
 			}
 			s.put(t, next)
-			old, oldModel := tree, m
 			tree, m = next, m.splice(size, cs)
 			check(t, s, tree, m, r)
-			checkDiff(t, s, old, oldModel, tree, m)
-		}
-	}
-}
-
-func checkDiff(t *testing.T, s *store, a Tree, am model, b Tree, bm model) {
-	t.Helper()
-	differs := make([]bool, max(len(am), len(bm)))
-	err := Diff(s.source, a.Root, a.Size, b.Root, b.Size, func(off, n int64) bool {
-		for i := range n {
-			differs[off+i] = true
-		}
-		return true
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i := range differs {
-		if same := i < len(am) && i < len(bm) && am[i] == bm[i]; same == differs[i] {
-			t.Fatalf("byte %d: differs %v", i, differs[i])
 		}
 	}
 }

@@ -152,9 +152,6 @@ func (l *replayCursor) has(number uint64) bool {
 	return slices.ContainsFunc(l.ranges, func(first fabric.Ino) bool { return number-uint64(first) < Allotment })
 }
 
-// LastStep returns the number up to which all deferred ops of a node are applied, or 0.
-func LastStep(v kv.View, node string) uint64 { return getReplayCursor(v, node).last }
-
 func (m *machine) allot(*Allot) OpResult {
 	first := m.c.nextIno
 	if fabric.Ino(2*first).Snapshot() != 0 { // the upper half of all numbers is for inodes that exist

@@ -70,12 +70,6 @@ func MinHold(waited, most time.Duration) (length, idle time.Duration) {
 	return length, length / 8
 }
 
-// CallTimeout returns the timeout of a call that waits for no other node.
-func CallTimeout(rtt time.Duration) time.Duration { return 3*rtt + 500*time.Millisecond }
-
-// FirstAnswer returns when the first answer to a recall is due.
-func FirstAnswer(rtt time.Duration) time.Duration { return max(4*rtt, time.Second) }
-
 // HubTime estimates the hub's wall clock at now, from a lease that was requested at sent and received at answered. The
 // error is at most half the round trip.
 func HubTime(l Lease, sent, answered, now fabric.Instant) fabric.Time {

@@ -300,7 +300,7 @@ func TestPlansAndWarmUpsUseTheCatalogue(t *testing.T) {
 				t.Fatal(err)
 			}
 			time.Sleep(time.Second)
-			blobs, err := node.FileBlobs(t.Context(), inos)
+			blobs, _, err := node.FileRuns(t.Context(), inos)
 			for i := range blobs {
 				if len(blobs[i]) == 0 || !node.Cache().Has(blobs[i][len(blobs[i])-1]) {
 					t.Errorf("the plan's file %d was not fetched", i)

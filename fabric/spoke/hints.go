@@ -11,15 +11,9 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// FileBlobs returns, for each file, the manifest nodes and chunks that must be cached to read its
-// published content. A file that is inline or gone has none. It fetches missing inodes and manifest
-// nodes in batches, fetches no chunks, and checks no permissions.
-func (s *Spoke) FileBlobs(ctx context.Context, files []fabric.Ino) ([][]storage.Ref, error) {
-	blobs, _, err := s.FileRuns(ctx, files)
-	return blobs, err
-}
-
-// FileRuns is FileBlobs, and also returns each file's runs for cache.Store.FillRuns.
+// FileRuns returns, for each file, the manifest nodes and chunks that must be cached to read its published content, and their
+// runs for cache.Store.FillRuns. A file that is inline or gone has none. It fetches missing inodes and manifest nodes in
+// batches, fetches no chunks, and checks no permissions.
 func (s *Spoke) FileRuns(ctx context.Context, files []fabric.Ino) ([][]storage.Ref, [][]cache.Run, error) {
 	contents, _, err := s.publishedContents(ctx, files)
 	if err != nil {

@@ -51,11 +51,6 @@ func (s *Node) BarredPortal(portal string) bool {
 	return slices.ContainsFunc(s.purgeOrders(), func(o wire.PurgeOrder) bool { return slices.Contains(o.Portals, portal) })
 }
 
-// HasErased reports whether the node is barred from a namespace whose portals are no longer known, as after its removal.
-func (s *Node) HasErased() bool {
-	return slices.ContainsFunc(s.purgeOrders(), func(o wire.PurgeOrder) bool { return len(o.Portals) == 0 })
-}
-
 func (s *Node) purgeOrders() []wire.PurgeOrder {
 	if all := s.barred.Load(); all != nil {
 		return *all

@@ -51,12 +51,7 @@ func CredentialID(hash string) string {
 	return base64.RawStdEncoding.EncodeToString(sum[:9])
 }
 
-// FileUsers returns the active users that have a uid and no tenant, as a spoke with these grants may know them.
-func FileUsers(v kv.View, grants []Grant, now fabric.Time) (all []FileUser) {
-	return fileUsers(v, map[string][]Grant{"": grants}, now)[""]
-}
-
-// fileUsers is FileUsers by tenant, given the spoke's grants by tenant.
+// fileUsers returns, by tenant, the active users that have a uid, as a spoke with these grants may know them.
 func fileUsers(v kv.View, grants map[string][]Grant, now fabric.Time) map[string][]FileUser {
 	all, index, tenantOf := map[string][]FileUser{}, map[string]int{}, map[string]string{}
 	for u := range Users(v) {

@@ -20,7 +20,6 @@ type openDir struct {
 	at     uint64        // the offset from which next continues
 	held   *fabric.Entry // did not fit into the last reply
 	asked  uint64        // kernelCache.drops when next began, since it keeps a page between requests
-	plan   dirPlan
 }
 
 // OpenDir implements fuse.RawFileSystem.
@@ -43,12 +42,7 @@ func (f *files) OpenDir(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenO
 
 // ReleaseDir implements fuse.RawFileSystem.
 func (f *files) ReleaseDir(in *fuse.ReleaseIn) {
-	d := f.handles.removeDir(in.Fh)
-	if d == nil {
-		return
-	}
-	d.plan.close()
-	if d.stop != nil {
+	if d := f.handles.removeDir(in.Fh); d != nil && d.stop != nil {
 		d.stop()
 	}
 }

@@ -48,7 +48,6 @@ const (
 	opRemoveXAttr
 	opStatFs
 	opTmpfile
-	opIoctl
 	operations
 )
 
@@ -60,7 +59,6 @@ var operationNames = [operations]string{
 	opMknod: "mknod", opMkdir: "mkdir", opSymlink: "symlink", opReadlink: "readlink", opLink: "link",
 	opUnlink: "unlink", opRmdir: "rmdir", opRename: "rename", opAccess: "access", opGetXAttr: "getxattr",
 	opListXAttr: "listxattr", opSetXAttr: "setxattr", opRemoveXAttr: "removexattr", opStatFs: "statfs", opTmpfile: "tmpfile",
-	opIoctl: "ioctl",
 }
 
 // measured is files with each request counted and timed. What it does not override goes to files unmeasured.
@@ -280,12 +278,4 @@ func (m *measured) StatFs(cancel <-chan struct{}, h *fuse.InHeader, out *fuse.St
 
 func (m *measured) Tmpfile(cancel <-chan struct{}, in *fuse.CreateIn, out *fuse.CreateOut) fuse.Status {
 	return m.finish(m.start(opTmpfile, cancel, in.NodeId, ""), 0, m.files.Tmpfile(cancel, in, out))
-}
-
-// Ioctl measures only those of plans. Python asks each file that it opens whether it is a terminal, which is no error.
-func (m *measured) Ioctl(cancel <-chan struct{}, in *fuse.IoctlIn, frame []byte, out *fuse.IoctlOut, reply []byte) fuse.Status {
-	if !isPlanIoctl(in) {
-		return m.files.Ioctl(cancel, in, frame, out, reply)
-	}
-	return m.finish(m.start(opIoctl, cancel, in.NodeId, ""), 0, m.files.Ioctl(cancel, in, frame, out, reply))
 }

@@ -1,10 +1,7 @@
 """Submits plans on a mount whose virtual directory cannot be written. e2e/training/train provides it, as root."""
 
-import errno
-import fcntl
 import json
 import os
-import struct
 import subprocess
 import sys
 import unittest
@@ -18,12 +15,7 @@ JOB = os.environ["SPOKEFS_TEST_JOB"]
 
 
 class RestrictedMountTest(unittest.TestCase):
-    def open(self, path):
-        descriptor = os.open(path, os.O_RDONLY)
-        self.addCleanup(os.close, descriptor)
-        return descriptor
-
-    def test_a_plan_and_a_result_of_several_frames(self):
+    def test_a_long_plan_and_a_long_result(self):
         result = spokefs.submit(JOB, [DIR / "a", DIR / "b"] * 5000 + [DIR / ("x" * 200)] * 20)
         self.assertEqual((result.files, result.bytes, len(result.examples)), (10_000, 15_000, 20))
 
@@ -50,22 +42,3 @@ class RestrictedMountTest(unittest.TestCase):
     def test_a_refusal_is_explained(self):
         with self.assertRaisesRegex(spokefs.PlanError, "job must be"):
             spokefs.submit("no spaces", [DIR / "a"])
-
-    def test_the_documented_frames(self):
-        directory = self.open(DIR)
-        fcntl.ioctl(directory, 0x7FF8F501, bytearray(b'\0\0\0\0\x19\0\0\0{"job":"j","files":["b"]}'.ljust(16376)))
-        frame = bytearray(b"\x01\0\0\0\xff\0\0\0".ljust(1024))
-        fcntl.ioctl(directory, 0xC400F502, frame)
-        self.assertEqual(frame, b'\x01\0\0\0\x2b\0\0\0"job":"j","files":1,"bytes":2,"skipped":0}\n'.ljust(1024))
-
-    def test_bad_calls(self):
-        for path, command, offset, length, want in (
-            (DIR, 0x7FF8F501, 0, 16369, errno.EINVAL),
-            (DIR, 0xC400F502, 0, 1017, errno.EINVAL),
-            (DIR, 0x7FF8F501, 128 << 20, 1, errno.EFBIG),
-            (DIR, 0x7FF8F503, 0, 1, errno.ENOTTY),
-            (DIR / "a", 0x7FF8F501, 0, 1, errno.EBADF),
-        ):
-            with self.assertRaises(OSError) as caught:
-                fcntl.ioctl(self.open(path), command, bytearray(struct.pack("<II16368x", offset, length)))
-            self.assertEqual(caught.exception.errno, want)

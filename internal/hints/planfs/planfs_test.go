@@ -200,27 +200,3 @@ func TestARealDirectoryIsNotShadowed(t *testing.T) {
 		}
 	})
 }
-
-func TestPlanOfADirectoryIsSubmittedOnceAndFreedByClose(t *testing.T) {
-	run(t, func(f *fixture) {
-		v := f.portal.As(alice).(*view)
-		_, err := v.OpenPlan(plansIno)
-		f.want(err, fabric.Invalid)
-		file, err := v.OpenPlan(fabric.RootIno)
-		f.want(err, nil)
-		f.want(f.write(file, `{"job":"j","files":["a"]}`, 0), nil)
-		impatient, cancel := context.WithTimeout(f.Context(), time.Second)
-		defer cancel()
-		result := make([]byte, 10)
-		_, err = file.ReadAt(impatient, result, 0)
-		f.want(err, context.DeadlineExceeded)
-		if _, err := file.ReadAt(f.Context(), result, 0); err != nil || string(result) != `{"job":"j"` {
-			f.Fatalf("result %q, %v", result, err)
-		}
-		f.wantSubmitted("j@1000")
-		f.want(file.Close(f.Context()), nil)
-		if left := v.entries(plansIno); len(left) > 0 {
-			f.Fatalf("%v is left", left)
-		}
-	})
-}

@@ -129,7 +129,7 @@ func (s *Store) fetchRoot(ctx context.Context, class storage.Class, c *namespace
 	if r != nil && r.WholeSmallFiles && c.Size <= SmallFile {
 		off, first = 0, c.Size
 	}
-	return s.cache.FillRangeFirst(ctx, class, c.Root, off, first, func() { missed(r, n) }) // the miss starts read-ahead
+	return s.cache.FillRange(ctx, class, c.Root, off, first, func() { missed(r, n) }) // the miss starts read-ahead
 }
 
 // FetchRoot fetches the root of a manifest, unless it is cached.

@@ -1,4 +1,4 @@
-package chunk
+package bytesample
 
 import (
 	"bytes"
@@ -8,12 +8,16 @@ import (
 	"testing"
 )
 
-func TestLooksRandom(t *testing.T) {
+func TestOnlyNoiseIsUniform(t *testing.T) {
+	looksRandom := func(p []byte) bool {
+		counts, ok := Of(p)
+		return ok && counts.IsUniform()
+	}
 	r := rand.New(rand.NewPCG(1, 1))
 	for seed := range byte(100) {
 		p := make([]byte, 16<<10+r.IntN(200<<10))
 		rand.NewChaCha8([32]byte{seed}).Read(p)
-		if !LooksRandom(p) {
+		if !looksRandom(p) {
 			t.Errorf("seed %d: noise does not look random", seed)
 		}
 		padded, labelled, weights := bytes.Clone(p), bytes.Clone(p), bytes.Clone(p)
@@ -23,7 +27,7 @@ func TestLooksRandom(t *testing.T) {
 			binary.LittleEndian.PutUint32(weights[i:], math.Float32bits(float32(r.NormFloat64())))
 		}
 		for name, p := range map[string][]byte{"4 % of zeros": padded, "10 % of text": labelled, "float32": weights} {
-			if LooksRandom(p) {
+			if looksRandom(p) {
 				t.Errorf("seed %d: %s looks random", seed, name)
 			}
 		}

@@ -1,0 +1,2 @@
+// Package demo tests `spokefs demo` on a small tree.
+package demo
