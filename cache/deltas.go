@@ -16,12 +16,6 @@ import (
 // A chunk may come from the hub as a delta against older chunks that the site has. The node that owns the chunk fetches the delta,
 // and borrows the older chunks that other nodes own.
 
-// lender is a Site whose nodes can be asked for what they have cached.
-type lender interface {
-	// Lender returns the owner of a run, or nil. Its Fetch never waits for the hub.
-	Lender(Run) Peer
-}
-
 // SetBases tells the store where to find the base of a chunk that it fetches. baseOf returns nil if it knows none.
 func (s *Store) SetBases(baseOf func(storage.Ref) delta.Base) {
 	s.pool.mu.Lock()
@@ -66,8 +60,7 @@ type loans map[storage.Ref][]byte
 
 // borrow asks the owners for the pieces that this node lacks, as far as they answer soon.
 func (s *Store) borrow(ctx context.Context, class storage.Class, pieces []delta.Piece) loans {
-	site, ok := s.deps.Site.(lender)
-	if !ok || !s.HasPeers() {
+	if !s.HasPeers() {
 		return nil
 	}
 	byOwner := map[Peer][]storage.Ref{}
@@ -77,7 +70,7 @@ func (s *Store) borrow(ctx context.Context, class storage.Class, pieces []delta.
 			continue
 		}
 		asked[piece.Ref] = true
-		if owner := site.Lender(Run(piece.Run)); owner != nil {
+		if owner := s.deps.Site.Lender(Run(piece.Run)); owner != nil {
 			byOwner[owner] = append(byOwner[owner], piece.Ref)
 		}
 	}

@@ -10,13 +10,6 @@ import (
 
 // A node that joins a site owns runs that other nodes still have. It asks those before the hub.
 
-// Heir is a Site that knows from whom this node has taken over its runs.
-type Heir interface {
-	// FormerOwner returns the node that may still have a run of this one, or nil. Its Fetch yields only what it has cached, so
-	// it never waits for a third node.
-	FormerOwner(Run) Peer
-}
-
 // RunPeer is a Peer that can be told the runs of the blobs, to find their former owners.
 type RunPeer interface {
 	// FetchRuns is Fetch with a run for each blob.
@@ -42,19 +35,18 @@ func (r *request) ask(
 
 // inherit ends those flights of a request for the hub whose former owners deliver them.
 func (s *Store) inherit(req *request) {
-	heir, ok := s.deps.Site.(Heir)
-	if !ok || req.peer != nil {
+	if s.deps.Site == nil || req.peer != nil {
 		return
 	}
 	var all sync.WaitGroup
-	for from, flights := range req.byFormerOwner(heir) {
+	for from, flights := range req.byFormerOwner(s.deps.Site) {
 		all.Go(func() { req.inheritFrom(from, flights) })
 	}
 	all.Wait()
 }
 
 // byFormerOwner leaves out the flights that have already lost time at a peer.
-func (r *request) byFormerOwner(heir Heir) map[Peer][]*flight {
+func (r *request) byFormerOwner(site Site) map[Peer][]*flight {
 	r.store.pool.mu.Lock()
 	defer r.store.pool.mu.Unlock()
 	groups := map[Peer][]*flight{}
@@ -62,7 +54,7 @@ func (r *request) byFormerOwner(heir Heir) map[Peer][]*flight {
 	var from Peer
 	for _, f := range r.flights {
 		if run := f.run.of(f.ref); run != last {
-			last, from = run, heir.FormerOwner(run)
+			last, from = run, site.FormerOwner(run)
 		}
 		lostTime := f.failures > 0 || f.late != nil
 		if from != nil && f.req == r && !lostTime {

@@ -14,9 +14,12 @@ import (
 // soleOwner is a site in which one other node owns everything.
 type soleOwner struct{ *counting }
 
-func (soleOwner) HasPeers() bool   { return true }
-func (o soleOwner) Owner(Run) Peer { return o }
-func (soleOwner) Avoid(error)      {}
+func (soleOwner) FormerOwner(Run) Peer { return nil }
+func (soleOwner) Lender(Run) Peer      { return nil }
+func (soleOwner) PeerBytes() int64     { return 0 }
+func (soleOwner) HasPeers() bool       { return true }
+func (o soleOwner) Owner(Run) Peer     { return o }
+func (soleOwner) Avoid(error)          {}
 
 const (
 	testMemory = 1 << 20

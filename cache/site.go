@@ -40,6 +40,13 @@ type Site interface {
 	HasPeers() bool
 	// Owner returns the node that fetches a run from the hub, or nil for this one. Equal nodes compare as equal.
 	Owner(Run) Peer
+	// FormerOwner returns the node that may still have a run of this one, or nil. Its Fetch yields only what it has cached, so
+	// it never waits for a third node.
+	FormerOwner(Run) Peer
+	// Lender returns the owner of a run, or nil. Its Fetch never waits for the hub.
+	Lender(Run) Peer
+	// PeerBytes returns the bytes that the other nodes can cache together.
+	PeerBytes() int64
 }
 
 // Peer is another node of the site.

@@ -47,8 +47,8 @@ func (s *Store) CountSliceRead(bytes int, waited bool) {
 // SiteLimit returns the bytes that this cache and those of its peers can hold together.
 func (s *Store) SiteLimit() int64 {
 	limit := s.Stats().Limit
-	if site, ok := s.deps.Site.(interface{ PeerBytes() int64 }); ok {
-		limit += site.PeerBytes()
+	if s.deps.Site != nil {
+		limit += s.deps.Site.PeerBytes()
 	}
 	return limit
 }

@@ -17,9 +17,12 @@ type writer struct{ blobs storage.Blobs }
 func (w *writer) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
 	return w.blobs.Fetch(ctx, c, refs)
 }
-func (*writer) Avoid(error)    {}
-func (*writer) HasPeers() bool { return true }
-func (*writer) Owner(Run) Peer { return nil }
+func (*writer) Avoid(error)          {}
+func (*writer) FormerOwner(Run) Peer { return nil }
+func (*writer) Lender(Run) Peer      { return nil }
+func (*writer) PeerBytes() int64     { return 0 }
+func (*writer) HasPeers() bool       { return true }
+func (*writer) Owner(Run) Peer       { return nil }
 
 const spareBlob = 100_000
 

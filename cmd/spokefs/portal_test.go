@@ -14,7 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
-// TestEveryViewOfAPortalHasEveryOption keeps the released types that repeat a portal's options in step.
+// TestEveryViewOfAPortalHasEveryOption keeps the types that repeat a portal's options in step.
 func TestEveryViewOfAPortalHasEveryOption(t *testing.T) {
 	fields := func(v any, more ...string) []string {
 		for f := range reflect.TypeOf(v).Fields() {

@@ -42,24 +42,18 @@ func (f *File) UnmarshalJSON(p []byte) error {
 	return err
 }
 
-// Pager is the part of a node that lists a page of a directory.
-type Pager interface {
-	ListPage(ctx context.Context, portal, path, from string, limit int) ([]File, error)
-}
-
 // list answers with a page if the request has a limit.
 func list(r *http.Request, n Node) ([]File, error) {
 	query := r.URL.Query()
 	portal, path := query.Get("portal"), query.Get("path")
-	pager, ok := n.(Pager)
-	if !ok || !query.Has("limit") {
+	if !query.Has("limit") {
 		return n.List(r.Context(), portal, path)
 	}
 	limit, err := strconv.Atoi(query.Get("limit"))
 	if err != nil || limit < 1 {
 		return nil, &fabric.Error{Op: "limit", Code: fabric.Invalid, Err: err}
 	}
-	return pager.ListPage(r.Context(), portal, path, query.Get("from"), limit)
+	return n.ListPage(r.Context(), portal, path, query.Get("from"), limit)
 }
 
 // List lists a directory of a portal, as root.

@@ -252,6 +252,8 @@ type Node interface {
 	Unmount(ctx context.Context, dir string) error
 	// List, Read, Write and MakeDir access a portal's files as root.
 	List(ctx context.Context, portal, path string) ([]File, error)
+	// ListPage returns at most limit entries in the order of their names, from the given name on.
+	ListPage(ctx context.Context, portal, path, from string, limit int) ([]File, error)
 	Read(ctx context.Context, portal, path string, w io.Writer) error
 	Write(ctx context.Context, portal, path string, r io.Reader) error
 	MakeDir(ctx context.Context, portal, path string) error

@@ -3,7 +3,6 @@ package engine
 import (
 	"context"
 	"io"
-	"math"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -50,12 +49,8 @@ func (e effects) Fetch(b *planner.Batch) {
 }
 
 func (e effects) Prepare(ranges []Range) {
-	source, ok := e.deps.Source.(Preparer)
-	if !ok {
-		return
-	}
 	e.start(requestTimeout, func(ctx context.Context) func() {
-		if err := source.Prepare(ctx, ranges); err != nil {
+		if err := e.deps.Source.Prepare(ctx, ranges); err != nil {
 			e.deps.Slog.Debug("fetching manifests ahead failed", "ranges", len(ranges), "err", err)
 		}
 		return func() {}
@@ -64,36 +59,15 @@ func (e effects) Prepare(ranges []Range) {
 
 func (e effects) Retain(r Range, how Retention) { e.deps.Source.Retain(r, how) }
 
-func (e effects) Cached(r Range) bool {
-	source, ok := e.deps.Source.(interface{ Cached(Range) bool })
-	return ok && source.Cached(r)
-}
+func (e effects) Cached(r Range) bool { return e.deps.Source.Cached(r) }
 
 func (e effects) Space(held int64) int64 { return e.deps.Source.Space(held) }
 
-// TransitRoom implements planner.Transit, if the Source does.
-func (e effects) TransitRoom() (bytes int64, peers bool) {
-	if source, ok := e.deps.Source.(planner.Transit); ok {
-		return source.TransitRoom()
-	}
-	return 0, false
-}
+func (e effects) TransitRoom() (bytes int64, peers bool) { return e.deps.Source.TransitRoom() }
 
-// DownloadLimits implements planner.Limited, if the Source does.
-func (e effects) DownloadLimits() (rate, bytes int64) {
-	if source, ok := e.deps.Source.(planner.Limited); ok {
-		return source.DownloadLimits()
-	}
-	return math.MaxInt64, math.MaxInt64
-}
+func (e effects) DownloadLimits() (rate, bytes int64) { return e.deps.Source.DownloadLimits() }
 
-// SliceLimits implements planner.Slicer, if the Source does.
-func (e effects) SliceLimits() (site, memory int64) {
-	if source, ok := e.deps.Source.(planner.Slicer); ok {
-		return source.SliceLimits()
-	}
-	return 0, 0
-}
+func (e effects) SliceLimits() (site, memory int64) { return e.deps.Source.SliceLimits() }
 
 func (e effects) List(dir fabric.Ino) {
 	e.start(requestTimeout, func(ctx context.Context) func() {

@@ -49,12 +49,13 @@ type Source interface {
 	ReadAt(ctx context.Context, ino fabric.Ino, p []byte, off int64) (int, error)
 	// Space returns the bytes that the engine may hold, given what it holds now.
 	Space(held int64) int64
-}
-
-// Preparer is a Source that can make a later Fetch faster.
-type Preparer interface {
 	// Prepare fetches what is needed to find the bytes of ranges, without those bytes, and holds nothing.
 	Prepare(ctx context.Context, ranges []Range) error
+	// Cached reports whether a range can be read without a fetch.
+	Cached(Range) bool
+	planner.Transit
+	planner.Limited
+	planner.Slicer
 }
 
 // Deps are the dependencies of an Engine.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -41,6 +42,16 @@ func (s *recordingSource) Fetch(_ context.Context, _ bool, ranges []Range) (resu
 }
 
 func (*recordingSource) Retain(Range, Retention) {}
+
+func (*recordingSource) Prepare(context.Context, []Range) error { return nil }
+
+func (*recordingSource) Cached(Range) bool { return false }
+
+func (*recordingSource) TransitRoom() (bytes int64, peers bool) { return 0, false }
+
+func (*recordingSource) DownloadLimits() (rate, bytes int64) { return math.MaxInt64, math.MaxInt64 }
+
+func (*recordingSource) SliceLimits() (site, memory int64) { return 0, 0 }
 
 func (*recordingSource) Space(int64) int64 { return 1 << 30 }
 

@@ -80,6 +80,10 @@ func (confined) Key(access string) (Key, bool) {
 	return Key{Access: access, Buckets: []string{"main"}}, true
 }
 
+func (confined) Used(string) {}
+
+func (confined) Tenant() string { return "" }
+
 func (c confined) CreateBucket(_ context.Context, name string, _ fabric.Cred) error {
 	c.t.Errorf("bucket %s was created", name)
 	return nil

@@ -19,8 +19,8 @@ func (s *store) markVerified(ctx context.Context) {
 	if request, ok := ctx.(*fasthttp.RequestCtx); ok {
 		request.SetUserValue(verifiedKey{}, true)
 	}
-	if keys, ok := s.keys.(UsedKeys); ok && account(ctx).Access != "" {
-		keys.Used(account(ctx).Access)
+	if access := account(ctx).Access; access != "" {
+		s.keys.Used(access)
 	}
 }
 

@@ -24,6 +24,8 @@ const anonymousUID = -1
 // oneKey gives every access key the same limits.
 type oneKey Key
 
+func (oneKey) Used(string) {}
+
 func (k oneKey) Key(access string) (Key, bool) {
 	k.Access = access
 	return Key(k), true

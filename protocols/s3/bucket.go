@@ -113,10 +113,7 @@ func (s *store) CreateBucket(ctx context.Context, in *s3.CreateBucketInput, crea
 
 // makesBucketsOf reports whether the store can make and remove the buckets of a tenant, or those without one.
 func (s *store) makesBucketsOf(tenant string) bool {
-	if b, ok := s.buckets.(TenantBuckets); ok {
-		return b.Tenant() == tenant
-	}
-	return s.buckets != nil && tenant == ""
+	return s.buckets != nil && s.buckets.Tenant() == tenant
 }
 
 // DeleteBucket implements backend.Backend.

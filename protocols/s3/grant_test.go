@@ -16,6 +16,8 @@ import (
 // anyKeys knows every access key, and limits none.
 type anyKeys struct{}
 
+func (anyKeys) Used(string) {}
+
 func (anyKeys) Key(access string) (Key, bool) { return Key{Access: access}, true }
 
 // The parts of an upload are root's, also at a spoke that is not granted root.

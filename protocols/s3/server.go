@@ -50,13 +50,10 @@ type Key struct {
 	Owner  string   // the user whose key it is, if any; a portal squashes such a key as it does the user
 }
 
-// Keys looks up access keys; it is asked on every request and answers from memory.
+// Keys looks up access keys, and learns which are used.
 type Keys interface {
+	// Key is called for every request, and answers from memory.
 	Key(access string) (Key, bool)
-}
-
-// UsedKeys is an optional interface of Keys that wants to know which are used.
-type UsedKeys interface {
 	// Used is called for each request whose signature is valid. It must not wait.
 	Used(access string)
 }
@@ -67,11 +64,7 @@ type Buckets interface {
 	CreateBucket(ctx context.Context, name string, who fabric.Cred) error
 	// DeleteBucket removes a portal that shows nothing; NotEmpty if it does.
 	DeleteBucket(ctx context.Context, name string) error
-}
-
-// TenantBuckets is an optional interface of Buckets whose portals may belong to a tenant. Only that tenant's keys can
-// then make and remove them.
-type TenantBuckets interface {
+	// Tenant returns the tenant that owns the portals, or "". Only its keys can make and remove them.
 	Tenant() string
 }
 

@@ -17,6 +17,8 @@ import (
 
 type siteKeys struct{}
 
+func (siteKeys) Used(string) {}
+
 func (siteKeys) Key(access string) (Key, bool) {
 	return Key{Access: access, Secret: fronttest.Password, UID: fronttest.UID}, access == fronttest.User
 }

@@ -31,7 +31,7 @@ func (b bucketsIn) root() (fabric.FS, error) {
 	return x.As(fabric.Root()), nil
 }
 
-// Tenant implements s3.TenantBuckets.
+// Tenant implements s3.Buckets.
 func (b bucketsIn) Tenant() string { return b.p.hub.NamespaceTenant(b.namespace) }
 
 // CreateBucket implements s3.Buckets.

@@ -88,9 +88,7 @@ func (p *Process) List(ctx context.Context, portal, path string) ([]admin.File, 
 	return p.list(ctx, portal, path, fabric.Pos{}, math.MaxInt)
 }
 
-var _ admin.Pager = (*Process)(nil)
-
-// ListPage implements admin.Pager.
+// ListPage implements admin.Node.
 func (p *Process) ListPage(ctx context.Context, portal, path, from string, limit int) ([]admin.File, error) {
 	return p.list(ctx, portal, path, fabric.Pos{ByName: true, At: from}, limit)
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/spokefs/spokefs/protocols/s3"
 )
 
-// s3Keys implements s3.Keys and s3.UsedKeys with the keys of a spoke node.
+// s3Keys implements s3.Keys with the keys of a spoke node.
 type s3Keys struct {
 	*keyuse.Recorder
 	node *spokenode.Node

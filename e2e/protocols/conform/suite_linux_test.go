@@ -64,6 +64,8 @@ func TestSuiteOverNFS(t *testing.T) {
 // rootKey is the one key of a server.
 type rootKey struct{}
 
+func (rootKey) Used(string) {}
+
 func (rootKey) Key(access string) (s3.Key, bool) {
 	return s3.Key{Access: "root", Secret: "secret"}, access == "root"
 }

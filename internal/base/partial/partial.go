@@ -1,5 +1,5 @@
 // Package partial lets the caller of a read use the start of its buffer while the rest is still arriving. The progress travels
-// in a context, because storage.Bucket is a released interface. A bucket that ignores it fills the buffer as a whole.
+// in a context, through the layers that wrap a storage.Bucket. A bucket that ignores it fills the buffer as a whole.
 package partial
 
 import (

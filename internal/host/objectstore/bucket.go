@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/traffic/directread"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -73,11 +72,7 @@ func (b *Bucket) SignGet(ctx context.Context, key string, off, n int64, lifetime
 	if err != nil {
 		return "", err
 	}
-	signer, ok := b.client.(directread.Signer)
-	if !ok {
-		return "", fmt.Errorf("%s: %w", b.client.Name(), directread.ErrCannotSign)
-	}
-	return signer.SignGet(ctx, k, off, n, lifetime)
+	return b.client.SignGet(ctx, k, off, n, lifetime)
 }
 
 // Size implements storage.Bucket.

@@ -14,6 +14,7 @@ import (
 	"github.com/spokefs/spokefs/internal/base/percore"
 	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/internal/base/stall"
+	"github.com/spokefs/spokefs/internal/traffic/directread"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -30,6 +31,7 @@ type Client interface {
 	// List returns one page of the objects below prefix, and the token of the next page or "". An object's ETag is its
 	// version. The client may leave out keys up to after.
 	List(ctx context.Context, prefix, after, token string) (page []storage.SourceObject, next string, err error)
+	directread.Signer
 }
 
 // Part is the answer to a ranged read.

@@ -59,6 +59,10 @@ func (s *store) Read(_ context.Context, key, _ string, off, n int64) (Part, erro
 	return Part{io.NopCloser(bytes.NewReader(body[off:end])), fmt.Sprintf("bytes %d-%d/%d", off, end-1, len(body)), end - off, string(body)}, nil
 }
 
+func (s *store) SignGet(context.Context, string, int64, int64, time.Duration) (string, error) {
+	return "", errors.ErrUnsupported
+}
+
 func (s *store) Size(_ context.Context, key string) (int64, error) {
 	body, err := s.get(key)
 	return int64(len(body)), err

@@ -18,7 +18,7 @@ const (
 	inheritTime = 24 * time.Hour
 )
 
-// FormerOwner implements cache.Heir. It returns the highest bidder among the nodes that were there before this one.
+// FormerOwner implements cache.Site. It returns the highest bidder among the nodes that were there before this one.
 func (n namespaceSite) FormerOwner(run cache.Run) cache.Peer {
 	s, now := n.site, time.Now()
 	if now.Sub(s.started) > inheritTime {

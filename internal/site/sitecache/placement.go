@@ -28,7 +28,7 @@ func (s share) bid(run uint64) float64 {
 	return -s.weight / math.Log(uniform)
 }
 
-// PeerBytes returns the sum of the other nodes' shares, for cache.Store.SiteLimit.
+// PeerBytes implements cache.Site with the sum of the other nodes' shares.
 func (n namespaceSite) PeerBytes() (bytes int64) {
 	for _, p := range *n.site.peers.Load() {
 		bytes += int64(p.share.weight)

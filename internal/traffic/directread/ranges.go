@@ -29,7 +29,7 @@ const (
 // ErrCannotSign means that a bucket has no signed URLs, or that its credentials cannot make any.
 var ErrCannotSign = errors.New("cannot sign URLs")
 
-// Signer is an optional interface of a storage.Bucket.
+// Signer is a storage.Bucket with signed URLs. One in a directory has none.
 type Signer interface {
 	// SignGet returns a URL with which anyone can read n bytes at off of an object for a limited time. Where the store
 	// allows it, the URL is valid only with that Range header. It makes no request of the store.

@@ -224,7 +224,7 @@ func split(refs []storage.Ref) [][]storage.Ref {
 	return slices.Collect(slices.Chunk(refs, max(1, (len(refs)+parts-1)/parts)))
 }
 
-// Prepare implements engine.Preparer: it fetches the manifests of the files whose inodes are cached.
+// Prepare implements engine.Source: it fetches the manifests of the files whose inodes are cached.
 func (s *Source) Prepare(ctx context.Context, ranges []engine.Range) error {
 	if _, _, err := s.Acquire(ctx, nil); err != nil { // it fails while nothing may be prefetched
 		return err
