@@ -25,10 +25,6 @@ func TestCachesFollowTheirDisks(t *testing.T) {
 		"hub.cache=0B,spoke.cache=2GiB":       {0, 2, 0},
 		"spoke.config.spoke.cache_percent=80": {12, 10, 80},
 		"spoke.config.spoke.cache_percent=0":  {12, 10, 0},
-		"spoke.imageTag=0.4.1":                {12, 10, 50},
-		"spoke.imageTag=samba":                {12, 10, 50},
-		"spoke.imageTag=0.3.0":                {12, 10, 0},
-		"images.spokefs.tag=0.3.0":            {12, 10, 0},
 		onVolume + "spoke.storage.size=600Gi": {12, 300, 0},
 		onVolume + "spoke.cache=1GiB":         {12, 1, 0},
 

@@ -308,21 +308,14 @@ func TestImportedVolumesAreReadOnlyAndAllowed(t *testing.T) {
 	}
 }
 
-func TestInitialClusterVersion(t *testing.T) {
+// Values files and stored releases of earlier charts have the key.
+func TestTheInitialClusterVersionIsAcceptedAndIgnored(t *testing.T) {
 	needHelm(t)
-	key := regexp.MustCompile(`initial_cluster_version = \W*(\w+)`)
-	for values, want := range map[string]string{
-		"hub.replicas=3": "newest", "hub.initialClusterVersion=7": "7", "hub.imageTag=older": "", "images.spokefs.tag=0.3.0": "",
-		"hub.imageTag=own,hub.initialClusterVersion=newest": "newest",
-	} {
-		out, err := Run("template", Dir, "-f", "testdata/minimal.yaml", "--set=registry=localhost,"+values)
+	for _, value := range []string{"7", "newest", ""} {
+		out, err := Run("template", Dir, "-f", "testdata/minimal.yaml", "--set=registry=localhost,hub.initialClusterVersion="+value)
 		must(t, err)
-		got := ""
-		if match := key.FindSubmatch(out); match != nil {
-			got = string(match[1])
-		}
-		if got != want {
-			t.Errorf("%s: the version is %q, want %q", values, got, want)
+		if strings.Contains(string(out), "initial_cluster_version") {
+			t.Errorf("the value %q reaches a config file", value)
 		}
 	}
 }
@@ -338,16 +331,12 @@ func TestABalancerKeepsTheAddressesOfClients(t *testing.T) {
 	}
 }
 
-func TestOnlyACurrentSpokeGetsTheShareOfFreeSpace(t *testing.T) {
+func TestASpokeLeavesAShareOfItsDisksFree(t *testing.T) {
 	needHelm(t)
-	for tag, want := range map[string]bool{
-		"spoke.imageTag=samba": true, "spoke.imageTag=0.2.0": false, "images.spokefs.tag=0.3.0": true, "images.spokefs.tag=0.2.0": false,
-	} {
-		out, err := Run("template", Dir, "-f", "testdata/minimal.yaml", "--set=registry=localhost,"+tag)
-		must(t, err)
-		if got := strings.Contains(string(out), "cache_min_free_percent = 20"); got != want {
-			t.Errorf("with the tag %q, the key is set: %v", tag, got)
-		}
+	out, err := Run("template", Dir, "-f", "testdata/minimal.yaml", "--set=registry=localhost")
+	must(t, err)
+	if !strings.Contains(string(out), "cache_min_free_percent = 20") {
+		t.Error("cache_min_free_percent is not set")
 	}
 }
 

@@ -51,9 +51,6 @@ func TestUpgradeFromTheLastRelease(t *testing.T) {
 		upgrade := []string{"helm", "upgrade", "fs", chart.Dir, "-n", "storage"}
 		c.run(append(upgrade, values("upgradeCheckSeconds=0,spoke.config.spoke.memroy=1GiB")...)...)
 		c.await("the new pod's failure", "sh", "-c", "kubectl -n storage logs fs-spoke-1 -c spoke | grep memroy")
-		if file := c.get("-n storage configmap fs-spoke").Get("data").Map()["spoke.toml"].String(); file == "" || strings.Contains(file, "memroy") {
-			c.t.Fatalf("the old pods' config file is %q", file)
-		}
 		c.kill(c.get("-n storage pod fs-spoke-0"), "spoke")
 		readAt("fs-spoke-0")
 	})

@@ -26,9 +26,6 @@ hub:
   enabled: true
   # 1, 3 or 5.
   replicas: 3
-  # The cluster version at which a new hub starts: newest, or a number if nodes of an older release must join.
-  # Default: newest, unless the hub's image tag is that of a release before 0.4.0 or is set in imageTag.
-  initialClusterVersion: ""
   bucket:
     # s3, gcs or azure. The last two use the workload identity that serviceAccountAnnotations names.
     kind: s3

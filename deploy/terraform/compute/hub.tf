@@ -92,8 +92,6 @@ module "hub_user_data" {
     name      = each.key
     cache_gib = local.caches["hub"].gib
     disks     = local.caches["hub"].disks
-
-    initial_cluster_version = var.initial_cluster_version
   }
 }
 

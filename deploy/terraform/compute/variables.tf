@@ -79,18 +79,6 @@ variable "namespace" {
   }
 }
 
-variable "initial_cluster_version" {
-  description = "The cluster version of a new hub: newest, or a number if older nodes must join. Empty for a package before 0.4.0."
-  type        = string
-  default     = "newest"
-  nullable    = false
-
-  validation {
-    condition     = can(regex("^(newest|[0-9]*)$", var.initial_cluster_version))
-    error_message = "initial_cluster_version must be newest, a number or empty."
-  }
-}
-
 variable "hub" {
   description = "The hub's nodes. They are spread over the subnets, which should be in different availability zones."
   type = object({

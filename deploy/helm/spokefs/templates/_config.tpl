@@ -53,12 +53,6 @@ change under the pods that an upgrade has not replaced yet.
 {{- toJson (dict "path" (last .) "fieldRef" (dict "fieldPath" (printf "metadata.annotations['spokefs.io/%s']" (first .)))) }}
 {{- end }}
 
-{{/* (root, name of a ConfigMap): its config files, as JSON. Pods of a chart before 0.5.0 need them until they are replaced. */}}
-{{- define "spokefs.earlierConfigs" -}}
-{{- $old := lookup "v1" "ConfigMap" (first .).Release.Namespace (last .) -}}
-{{- toJson (omit (dig "data" dict $old) "provision.toml") }}
-{{- end }}
-
 {{/* (a quantity of Kubernetes): the number of MiB, rounded. */}}
 {{- define "spokefs.mebibytes" -}}
 {{- $unit := regexFind "[A-Za-z]+" . -}}
@@ -74,12 +68,6 @@ change under the pods that an upgrade has not replaced yet.
 {{- define "spokefs.cacheOnVolume" -}}
 {{- $gib := div (include "spokefs.mebibytes" (first .).storage.size) (mul 1024 (last .)) | min 4096 | max 10 -}}
 {{- (first .).cache | default (printf "%dGiB" $gib) }}
-{{- end }}
-
-{{/* (root, the values of hub or spoke, N): not empty if its tag names a release before 0.N.0, which refuses newer keys. */}}
-{{- define "spokefs.isOlder" -}}
-{{- $older := printf `^v?0\.[1-%d]\.` (sub (last .) 1) -}}
-{{- if regexMatch $older ((index . 1).imageTag | default (first .).Values.images.spokefs.tag) }}true{{ end }}
 {{- end }}
 
 {{/* (root, ordinal): the config file of a hub node. */}}
@@ -100,8 +88,6 @@ change under the pods that an upgrade has not replaced yet.
   "bucket" (include "spokefs.bucket" $hub.bucket | fromJson)
   "api" (dict "listen" ":7443" "names" (prepend (default list $hub.external.hosts) (include "spokefs.host" (list $root "hub"))))
   "metrics" (dict "listen" ":9470") -}}
-{{- $version := or $hub.imageTag (include "spokefs.isOlder" (list $root $hub 4)) | empty | ternary "newest" "" -}}
-{{- $_ := set $own "initial_cluster_version" ($hub.initialClusterVersion | default $version) -}}
 {{- with dig "standby" "address" "" $hub }}
   {{- $bucket := include "spokefs.bucket" $hub.standby.bucket | fromJson }}
   {{- if $hub.standby.bucket.credentialsSecret }}{{ $_ := set $bucket "credentials" "/run/standby/credentials" }}{{ end }}
@@ -155,10 +141,10 @@ change under the pods that an upgrade has not replaced yet.
   {{- $own = merge $own (dict "mount_keeper" "/var/lib/spokefs/keeper.sock" "cache_dirs" $dirs) }}
   {{- if include "spokefs.sharedDir" $spoke }}{{ $_ := set $own "data" (print "/cache" (clean $spoke.hostPath) "/spoke") }}{{ end }}
   {{- $minFree := dig "spoke" "cache_min_free" "" $config }}
-  {{- if and $spoke.cacheMinFreePercent (not $minFree) (not (include "spokefs.isOlder" (list . $spoke 3))) }}
+  {{- if and $spoke.cacheMinFreePercent (not $minFree) }}
     {{- $_ := set $own "cache_min_free_percent" $spoke.cacheMinFreePercent }}
   {{- end }}
-  {{- if not (or $sized (include "spokefs.isOlder" (list . $spoke 4))) }}
+  {{- if not $sized }}
     {{- $_ := set $own "cache_percent" 50 }}
   {{- end }}
 {{- else }}

@@ -12,9 +12,6 @@ kind: ConfigMap
 metadata:
   {{- include "spokefs.metadata" (list . "hub" "hub") | nindent 2 }}
 data:
-  {{- range $file, $text := include "spokefs.earlierConfigs" (list . $name) | fromJson }}
-  {{ toJson $file }}: {{ toJson $text }}
-  {{- end }}
   provision.toml: {{ include "spokefs.toml" (list "" (include "spokefs.plan" . | fromJson)) | toYaml | indent 2 | trim }}
 ---
 apiVersion: apps/v1

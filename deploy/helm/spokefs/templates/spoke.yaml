@@ -8,14 +8,6 @@
 {{- /* 'helm upgrade --reuse-values' does not add the values that an older chart lacked. */}}
 {{- $drain := hasKey $spoke "drainSeconds" | ternary $spoke.drainSeconds 60 | int }}
 {{- if or $daemon (not $spoke.siteCache) }}{{ $drain = 0 }}{{ end }}
-{{- with include "spokefs.earlierConfigs" (list . $name) | fromJson }}
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  {{- include "spokefs.metadata" (list $ "spoke" "spoke") | nindent 2 }}
-data: {{ toJson . }}
----
-{{- end }}
 {{ include "spokefs.podsService" (list . "spoke") }}
 ---
 apiVersion: apps/v1

@@ -24,8 +24,6 @@ variable "node" {
     disks     = optional(number, 0) # of instance storage, for the cache
     nfs       = optional(bool, false)
     balanced  = optional(bool, false) # it is behind a load balancer for NFS
-
-    initial_cluster_version = optional(string, "newest")
   })
 }
 
