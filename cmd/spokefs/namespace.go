@@ -93,12 +93,12 @@ func (c *namespaceList) Run(ctx context.Context) error {
 	if s.Role == "standby" {
 		return errors.New("this node is a standby: run the command at the hub")
 	}
-	addUsage(ctx, c.node())
+	addUsage(ctx, c.node(), &s)
 	rows := [][]string{{"NAMESPACE", "ID", "BYTES", "FILES"}}
 	for _, n := range s.Namespaces {
 		rows = append(rows, append([]string{n.Name, fmt.Sprintf("%#x", n.ID)}, usageCells(n.Usage)...))
 	}
-	tenants, list := namespaceTenants(ctx, c.node(), &s), each(s.Namespaces, namespaceJSON)
+	tenants, list := namespaceTenants(ctx, c.node()), each(s.Namespaces, namespaceJSON)
 	for i, n := range s.Namespaces {
 		if tenant := tenants[n.Name]; tenant != "" {
 			list[i]["tenant"] = tenant

@@ -217,6 +217,11 @@ func (c *Client) Raise(ctx context.Context) error {
 	return c.do(ctx, "POST /v1/raise", nil, struct{}{}, nil)
 }
 
+// HoldVersion keeps the hub from raising its cluster version by itself, until Raise is called.
+func (c *Client) HoldVersion(ctx context.Context) error {
+	return c.do(ctx, "POST /v1/hold-version", nil, struct{}{}, nil)
+}
+
 // Confirm accepts a restore, and lets garbage collection delete packs again.
 func (c *Client) Confirm(ctx context.Context) error {
 	return c.do(ctx, "POST /v1/confirm", nil, struct{}{}, nil)

@@ -300,6 +300,13 @@ func addRoutes(mux *http.ServeMux, node Node) {
 		})
 	}
 	if n, ok := implementer[interface {
+		HoldVersion(ctx context.Context) error
+	}](node); ok {
+		post(mux, "POST /v1/hold-version", func(ctx context.Context, _ struct{}) (any, error) {
+			return nil, n.HoldVersion(ctx)
+		})
+	}
+	if n, ok := implementer[interface {
 		Confirm(ctx context.Context) error
 	}](node); ok {
 		post(mux, "POST /v1/confirm", func(ctx context.Context, _ struct{}) (any, error) {

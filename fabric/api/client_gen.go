@@ -271,6 +271,11 @@ func (c *Client) FinalizeUpgrade(ctx context.Context) error {
 	return c.do(ctx, http.MethodPost, at("/hub/finalize-upgrade"), nil)
 }
 
+// HoldUpgrade sends POST /hub/hold-upgrade. Keep the hub at its cluster version until the upgrade is finalized.
+func (c *Client) HoldUpgrade(ctx context.Context) error {
+	return c.do(ctx, http.MethodPost, at("/hub/hold-upgrade"), nil)
+}
+
 // ConfirmRestore sends POST /hub/confirm-restore. Confirm a restore, and let garbage collection delete packs again.
 func (c *Client) ConfirmRestore(ctx context.Context) error {
 	return c.do(ctx, http.MethodPost, at("/hub/confirm-restore"), nil)

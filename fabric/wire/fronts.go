@@ -10,6 +10,7 @@ import (
 )
 
 const (
+	raiseMethod     = "/spokefs.v1.FrontEnds/Raise"
 	snapshotsMethod = "/spokefs.v1.FrontEnds/Snapshots"
 	rootsMethod     = "/spokefs.v1.FrontEnds/SnapshotRoots"
 	quotaMethod     = "/spokefs.v1.FrontEnds/RestoreQuota"

@@ -101,6 +101,8 @@ type Node interface {
 	// Raise sets the cluster version to the highest that this node supports. An Unsupported error names a node that does
 	// not support it.
 	Raise(ctx context.Context) error
+	// HoldVersion keeps the hub from raising its cluster version by itself, until Raise is called.
+	HoldVersion(ctx context.Context) error
 	// Confirm accepts a restore, and lets garbage collection delete packs again.
 	Confirm(ctx context.Context) error
 	// ListBackups returns their names, oldest first. Each begins with its time in UTC.
