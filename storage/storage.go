@@ -67,7 +67,7 @@ type Form uint8
 const (
 	Raw    Form = 1
 	Zstd   Form = 2 // one zstd frame
-	Planes Form = 3 // the bytes of numbers, set apart and entropy-coded; needs cluster version 8
+	Planes Form = 3 // the bytes of numbers, set apart and entropy-coded
 )
 
 // Kind distinguishes chunks from manifest nodes. Their digests use different keys, so their Refs never collide. The

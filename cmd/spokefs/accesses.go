@@ -56,7 +56,7 @@ func (c *accessesCmd) Run(ctx context.Context) error {
 	if err := errors.Join(badSince, badUntil); err != nil {
 		return err
 	}
-	q, err := admin.ParseAccessQuery(q.Values()) // here too, since an older hub would answer that nobody did
+	q, err := admin.ParseAccessQuery(q.Values()) // here too, so that a mistake needs no hub
 	if err != nil {
 		return err
 	}

@@ -76,7 +76,6 @@ func relayByALPN(t *testing.T, addr string, all *atomic.Bool) string {
 func TestStatusAndDoctorNameRefusedContentConnections(t *testing.T) {
 	testenv.Long(t)
 	sh := newShellAtHub(t)
-	sh.run("hub raise")
 	sh.write("large", "%0100000d", 1)
 	sh.run("cp large data:/large")
 	config, err := os.ReadFile(sh.dir + "/hub.toml")

@@ -116,7 +116,6 @@ func TestASpokeReportsTroubleWithItsHub(t *testing.T) {
 	testenv.Long(t)
 	sh := newShell(t)
 	hub := sh.startHub()
-	sh.run("hub raise --socket hub")
 	spoke := sh.startSpoke("")
 	if status := sh.run("status --socket spoke"); strings.Contains(status, "PROBLEM") {
 		t.Errorf("a healthy spoke:\n%s", status)

@@ -17,7 +17,6 @@ func TestASpokeStartsWithoutItsBrokenPortals(t *testing.T) {
 	}
 	sh := newShell(t)
 	sh.startHub()
-	sh.run("hub raise --socket hub")
 	sh.run("portal create team --namespace data --path /team --socket hub")
 	sh.run("portal create set --namespace data --socket hub")
 	spoke := sh.startSpoke(`fuse = [{portal = 'gone', dir = '~/gone'}, {portal = 'team', dir = '~/team'},

@@ -17,7 +17,6 @@ func TestSIGHUPReloadsTheConfig(t *testing.T) {
 	}
 	sh := newShell(t)
 	sh.startHub()
-	sh.run("hub raise --socket hub")
 	spoke := sh.startSpoke("fuse = [{portal = 'data', dir = '~/old'}]")
 	sh.write("old/file", "content")
 	reload := func(text, wantLogged string) {

@@ -60,7 +60,7 @@ func (c *umountCmd) awaitPublished(ctx context.Context) error {
 		if err == unix.EIO || err == unix.ENOSPC || err == unix.EDQUOT {
 			return err
 		}
-		return nil // other errors are those of a mount that is dead, of an older release, or not ours
+		return nil // other errors are those of a mount that is dead, or not ours
 	case <-ctx.Done():
 		return fmt.Errorf("no answer within %v", c.Wait)
 	}

@@ -11,23 +11,12 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/e2e/harness"
-	"github.com/spokefs/spokefs/fabric"
 )
-
-// startOfferingSite starts a site without nodes, whose cluster version lets them offer what they write.
-func startOfferingSite(t *testing.T) *site {
-	s := startSite(t, 0, 0, 256)
-	run(t, s.world, s.world.Hub, true, "", "hub", "raise")
-	return s
-}
 
 // A checkpoint that one node has written is restored at the others.
 func TestSiteKeepsWhatItWrites(t *testing.T) {
-	s := startOfferingSite(t)
+	s := startSite(t, 0, 0, 256)
 	writer, readers := s.add("client_only = true"), []*harness.Node{s.add(""), s.add("")}
-	if level := s.status(writer).Level; level < fabric.VersionOffers {
-		t.Fatalf("cluster version %d", level)
-	}
 	random := rand.NewChaCha8([32]byte{30})
 	save := func(size int) *os.File {
 		name, data := fmt.Sprintf("f%05d", len(s.files)), make([]byte, size)
@@ -58,7 +47,7 @@ func TestSiteKeepsWhatItWrites(t *testing.T) {
 }
 
 func TestAStoppingNodeLeavesAnAttachedHubWhileItsOwnIsDown(t *testing.T) {
-	s := startOfferingSite(t)
+	s := startSite(t, 0, 0, 256)
 	s.add("")
 	node := s.add("")
 	t.Cleanup(node.Kill)

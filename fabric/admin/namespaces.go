@@ -49,7 +49,7 @@ type namespaceCreator interface {
 	CreateNamespaceWith(ctx context.Context, n NewNamespace) error
 }
 
-// CreateNamespaceWith is CreateNamespace with options. Without them it also works with nodes of earlier releases.
+// CreateNamespaceWith is CreateNamespace with options.
 func (c *Client) CreateNamespaceWith(ctx context.Context, n NewNamespace) error {
 	if n == (NewNamespace{Name: n.Name}) {
 		return c.CreateNamespace(ctx, n.Name)

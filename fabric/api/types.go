@@ -130,7 +130,7 @@ type Key struct {
 	Name  string `json:"name,omitempty"`  // says what it is for
 	Owner string `json:"owner,omitempty"` // the user whose IDs, groups and limits it has, in place of uid and gid
 
-	LastUsed time.Time `json:"last_used,omitzero"` // to within 20 minutes, from cluster version 9 on; ignored in requests
+	LastUsed time.Time `json:"last_used,omitzero"` // to within 20 minutes; ignored in requests
 }
 
 // Snapshot is a snapshot of a namespace, or of one directory.

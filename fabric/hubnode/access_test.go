@@ -6,7 +6,6 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/base/testenv"
@@ -46,9 +45,6 @@ func TestRestoreKeepsNarrowedAccess(t *testing.T) {
 	}
 	if portals, err := n.Portals(ctx); err != nil || !reflect.DeepEqual(portals, []system.Portal{readOnly}) {
 		t.Errorf("portals: %+v, %v", portals, err)
-	}
-	if status := n.status(); status.Level != fabric.VersionLimits {
-		t.Errorf("the restored hub has a limited grant at cluster version %d", status.Level)
 	}
 }
 

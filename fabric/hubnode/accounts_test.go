@@ -4,11 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"strings"
 	"testing"
 	"time"
 
-	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/access/audit"
@@ -71,22 +69,4 @@ func TestAccountsSurviveARestore(t *testing.T) {
 	if page, err := audit.New(h.hub.Dir(), "hub-1", time.Now).Query(admin.AuditQuery{}); len(page.Items) != 1 {
 		t.Errorf("audit log: %+v, %v", page, err)
 	}
-}
-
-func TestAccountsAndRemovalWaitForTheUpgrade(t *testing.T) {
-	t.Parallel()
-	h, ctx := hubWithMain(t, t.TempDir()), t.Context()
-	s := h.west(t)
-	s.stop()
-	s.cfg.Spoke.Speaks = fabric.Versions{Min: fabric.VersionBase, Max: fabric.VersionPortalOptions}
-	s.start(t)
-	_, removal := h.RemoveNamespace(ctx, admin.NamespaceRemoval{Name: "main", Force: true})
-	for _, err := range []error{removal, h.SetUser(ctx, admin.User{Name: "alice"})} {
-		if !errors.Is(err, fabric.Unsupported) || !strings.Contains(err.Error(), "west/") || h.hub.system.ClusterVersion() != fabric.VersionBase {
-			t.Errorf("with an old spoke: %v", err)
-		}
-	}
-	s.stop()
-	must(t, h.SetUser(ctx, admin.User{Name: "alice"}))
-	s.refused(t, "upgrade the node")
 }

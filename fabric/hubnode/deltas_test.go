@@ -81,7 +81,6 @@ func (n *testNode) linkUse(do func()) (crossed, saved float64) { return linkUse(
 func TestOnlyTheChangedWeightsCrossTheLink(t *testing.T) {
 	t.Parallel()
 	h := hubWithMain(t, t.TempDir())
-	must(t, h.Raise(t.Context()))
 	west, east := h.farSite(t, "west"), h.farSite(t, "east")
 	weights := local.Weights(1, modelSize, 2)
 	west.saveModel(t, "first", weights)
@@ -125,23 +124,6 @@ func TestOnlyTheChangedWeightsCrossTheLink(t *testing.T) {
 	}
 }
 
-func TestAnOlderClusterGetsWholeChunks(t *testing.T) {
-	t.Parallel()
-	h := hubWithMain(t, t.TempDir())
-	must(t, h.hub.RaiseVersion(t.Context(), 13))
-	sites := []*testNode{h.farSite(t, "west"), h.farSite(t, "east")}
-	weights := local.Weights(1, 5<<20, 2)
-	_, saved := linkUse(sites, func() {
-		for _, version := range [][]byte{weights, local.Step(1, weights, 0.01)} {
-			sites[0].saveModel(t, "model", version)
-			sites[1].loadModel(t, "model", version)
-		}
-	})
-	if saved != 0 {
-		t.Errorf("deltas saved %.3f", saved)
-	}
-}
-
 func TestTheHubKeepsTheWritersDeltasForReaders(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
@@ -149,7 +131,6 @@ func TestTheHubKeepsTheWritersDeltasForReaders(t *testing.T) {
 	h.stop()
 	h.cfg.Hub.Cache = &config.Size{Bytes: 1 << 30}
 	h.start(t)
-	must(t, h.Raise(t.Context()))
 	west, east := h.farSite(t, "west"), h.farSite(t, "east")
 	weights := local.Weights(1, modelSize, 2)
 	west.saveModel(t, "0", weights)
@@ -177,7 +158,6 @@ func TestTheEarlierVersionIsFoundInOtherLayouts(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()
 	h := hubWithMain(t, t.TempDir())
-	must(t, h.Raise(t.Context()))
 	west, east := h.farSite(t, "west"), h.farSite(t, "east")
 	const shards, shardSize = 20, 4 << 20
 	weights := local.Weights(1, shards*shardSize, 2)
@@ -210,7 +190,6 @@ func TestTheEarlierVersionIsFoundInOtherLayouts(t *testing.T) {
 func TestAnEarlierVersionThatArrivesAfterTheSearchIsFound(t *testing.T) {
 	t.Parallel()
 	h := hubWithMain(t, t.TempDir())
-	must(t, h.Raise(t.Context()))
 	east := h.farSite(t, "east")
 	first := local.Weights(1, modelSize, 2)
 	second := local.Step(1, first, 0.01)
@@ -234,7 +213,6 @@ func TestAnEarlierVersionThatArrivesAfterTheSearchIsFound(t *testing.T) {
 func TestAFileThatWasJoinedFromPartsIsAnEarlierVersion(t *testing.T) {
 	t.Parallel()
 	h := hubWithMain(t, t.TempDir())
-	must(t, h.Raise(t.Context()))
 	west := h.farSite(t, "west")
 	create := func(name string, data []byte) fabric.Ino {
 		west.saveModel(t, name, data)

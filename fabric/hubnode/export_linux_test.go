@@ -25,13 +25,12 @@ type exporting struct {
 	request admin.ExportRequest
 }
 
-func startExporting(t *testing.T, speaks fabric.Versions) *exporting {
+func startExporting(t *testing.T) *exporting {
 	t.Parallel()
 	x := &exporting{testNode: startSingle(t), t: t}
 	x.stop()
 	base := filepath.Dir(x.cfg.Hub.Data)
 	x.cfg.Hub.Exports = []config.Export{{To: base, Labels: []string{"country=de"}}}
-	x.cfg.Hub.Speaks = speaks
 	x.request = admin.ExportRequest{Namespace: "main", Target: base + "/out", Every: new(time.Hour)}
 	x.start(t)
 	return x
@@ -84,7 +83,7 @@ func (x *exporting) counts() *admin.HubCounts { return x.status().Namespaces[0].
 
 func TestAnExportsScheduleObeysResidency(t *testing.T) {
 	testenv.Long(t)
-	x := startExporting(t, fabric.Spoken())
+	x := startExporting(t)
 	x.run()
 	synced(t, x.root(t), "new", []byte("x"))
 	x.allowOnly(t, "fr")
@@ -116,7 +115,7 @@ func TestAnExportsScheduleObeysResidency(t *testing.T) {
 
 func TestARestoredHubLeavesNewerExportsUntilItIsConfirmed(t *testing.T) {
 	testenv.Long(t)
-	x := startExporting(t, fabric.Spoken())
+	x := startExporting(t)
 	x.run()
 	backup, err := x.Backup(t.Context())
 	must(t, err)
@@ -130,18 +129,6 @@ func TestARestoredHubLeavesNewerExportsUntilItIsConfirmed(t *testing.T) {
 	must(t, x.Confirm(t.Context()))
 	if x.await(""); x.has("newer") {
 		t.Error("the export no longer knows its file")
-	}
-}
-
-func TestExportsAndSchedulesWaitForTheUpgrade(t *testing.T) {
-	x := startExporting(t, fabric.Versions{Min: fabric.VersionBase, Max: fabric.VersionExports - 1})
-	x.refuses("upgrade it")
-	x.hub.sources.Use("b", &mem.Source{})
-	r := admin.ImportRequest{Namespace: "main", Spec: namespace.ImportSpec{Bucket: "b"}}
-	must(t, x.Import(t.Context(), r))
-	r.Every = new(time.Hour)
-	if err := x.Import(t.Context(), r); fabric.CodeOf(err) != fabric.Unsupported {
-		t.Errorf("an import with a schedule: %v", err)
 	}
 }
 
@@ -174,7 +161,7 @@ func TestAFailingImportScheduleShowsInTheStatus(t *testing.T) {
 }
 
 func TestAnUnreadableFileKeepsOlderObjects(t *testing.T) {
-	x, src := startExporting(t, fabric.Spoken()), &mem.Source{}
+	x, src := startExporting(t), &mem.Source{}
 	src.Put("old", "x", time.Now())
 	x.importFrom(src)
 	x.run()
@@ -209,7 +196,7 @@ func (s *slowSource) Get(ctx context.Context, key, etag string, off int64, p []b
 
 func TestAnExportThatIsDisturbedMidway(t *testing.T) {
 	testenv.Long(t)
-	x, ctx := startExporting(t, fabric.Spoken()), t.Context()
+	x, ctx := startExporting(t), t.Context()
 	src := &slowSource{asked: make(chan struct{}, 100), released: make(chan struct{})}
 	src.Put("f", "x", time.Now())
 	x.importFrom(src)
@@ -230,7 +217,7 @@ func TestAnExportThatIsDisturbedMidway(t *testing.T) {
 
 // The spoke would publish the open file by itself only after its writer has paused for a second.
 func TestAnExportWaitsForUnpublishedWrites(t *testing.T) {
-	x, ctx := startExporting(t, fabric.Spoken()), t.Context()
+	x, ctx := startExporting(t), t.Context()
 	fs := x.root(t)
 	f, err := fs.Open(ctx, synced(t, fs, "open", []byte("old")), fabric.OpenWrite)
 	must(t, err)

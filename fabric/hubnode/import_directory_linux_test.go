@@ -77,15 +77,8 @@ func (n *nas) reads(at *testNode, name, want string) {
 }
 
 func TestDirectoryImportFollowsItsSource(t *testing.T) {
-	for _, version := range []uint32{fabric.VersionDirectoryImports, fabric.VersionImportMerge} {
-		t.Run(fmt.Sprint("version ", version), func(t *testing.T) { followDirectory(t, version) })
-	}
-}
-
-func followDirectory(t *testing.T, version uint32) {
 	long := strings.Repeat(strings.Repeat("n", 250)+"/", 5) + "f"
 	n := startNAS(t, "d/e/f", "d/g", "to-dir", "to-link", "\xff", ".snapshot/old/f", ".snapshots/old/f", "d/.zfs/f", "tool", long)
-	must(t, n.hub.system.RaiseVersion(t.Context(), version))
 	then := time.Unix(1_700_000_000, 5)
 	must(t, errors.Join(os.Symlink("d", n.dir+"to-file"), os.Link(n.dir+"d/g", n.dir+"twin"), unix.Mkfifo(n.dir+"pipe", 0o644),
 		unix.Chmod(n.dir+"tool", 0o4750), os.Chmod(n.dir+"d", 0o710), os.Chtimes(n.dir+"d", then, then)))
@@ -172,8 +165,8 @@ func TestRefusedDirectoryImportsChangeNothing(t *testing.T) {
 			t.Errorf("%s: %v", dir, err)
 		}
 	}
-	if all, err := n.Imports(t.Context(), "main"); err != nil || len(all) != 0 || n.hub.system.ClusterVersion() != fabric.VersionBase {
-		t.Errorf("%+v at version %d: %v", all, n.hub.system.ClusterVersion(), err)
+	if all, err := n.Imports(t.Context(), "main"); err != nil || len(all) != 0 {
+		t.Errorf("%+v: %v", all, err)
 	}
 	must(t, n.SetTenant(t.Context(), admin.Tenant{Name: "acme"}))
 	must(t, n.CreateNamespaceWith(t.Context(), admin.NewNamespace{Name: "acme", Tenant: "acme"}))

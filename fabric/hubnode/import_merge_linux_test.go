@@ -20,7 +20,6 @@ import (
 
 func startMergingNAS(t *testing.T, files ...string) *nas {
 	n := startNAS(t, files...)
-	must(t, n.hub.system.RaiseVersion(t.Context(), fabric.VersionImportMerge))
 	return n
 }
 
@@ -110,13 +109,13 @@ func TestAScheduledSnapshotDoesNotKeepAnImportFromEnding(t *testing.T) {
 	}
 }
 
-func TestAnOlderImportKeepsUsersChangesAfterTheUpgrade(t *testing.T) {
+func TestAnImportKeepsUsersChanges(t *testing.T) {
 	n, ctx := startNAS(t, "f", "d/f"), t.Context()
 	must(t, errors.Join(os.Symlink("f", n.dir+"link"), os.Symlink("f", n.dir+"d/link")))
 	n.run()
 	fs := n.root(t)
 	_, err := fs.SetAttr(ctx, n.stat("f").Ino, fabric.SetAttr{Set: fabric.SetMode, Mode: 0o400})
-	must(t, errors.Join(err, fsutil.RemoveAll(ctx, fs, "/in/d"), n.hub.system.RaiseVersion(ctx, fabric.VersionImportMerge)))
+	must(t, errors.Join(err, fsutil.RemoveAll(ctx, fs, "/in/d")))
 	if job := n.run(); job.Added+job.Updated+job.Removed+job.Skipped != 0 {
 		t.Errorf("without a change: %+v", job)
 	}

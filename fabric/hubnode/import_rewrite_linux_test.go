@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -126,19 +125,6 @@ func TestAFileThatIsEditedWhileItIsScannedCountsAsChanged(t *testing.T) {
 	}
 	edit()
 	n.hub.sources.Use(n.spec.Bucket, editingSource{src.(importDirectory), edit})
-	if err := n.fetchChunk(root, 0); !errors.Is(err, storage.ErrChanged) {
-		t.Error(err)
-	}
-}
-
-func TestBelowVersion13ANewCtimeIsAChange(t *testing.T) {
-	n := startNAS(t, "f")
-	n.run()
-	if v := n.hub.system.ClusterVersion(); v >= fabric.VersionImportMerge {
-		t.Fatalf("the cluster version is %d", v)
-	}
-	root := n.contentOf("f")
-	must(t, os.Chmod(n.dir+"f", 0o600))
 	if err := n.fetchChunk(root, 0); !errors.Is(err, storage.ErrChanged) {
 		t.Error(err)
 	}

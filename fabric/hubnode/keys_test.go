@@ -10,22 +10,15 @@ import (
 	"github.com/spokefs/spokefs/internal/base/testenv"
 )
 
-func TestANarrowedKeyNeverReachesAnOlderSpoke(t *testing.T) {
+func TestANarrowedKeyTravelsApart(t *testing.T) {
 	t.Parallel()
 	h, narrowed := hubWithMain(t, t.TempDir()), system.Key{Access: "key", Secret: "a secret", Prefix: "team/"}
 	s := h.west(t)
-	s.cfg.Spoke.Speaks = fabric.Versions{Min: fabric.VersionBase, Max: fabric.VersionProtocols - 1}
-	s.start(t)
-	if err := h.SetKey(t.Context(), narrowed); fabric.CodeOf(err) != fabric.Unsupported {
-		t.Fatalf("beside an older spoke: %v", err)
-	}
-	s.stop()
-	s.cfg.Spoke.Speaks = fabric.Spoken()
 	s.start(t)
 	must(t, h.SetKey(t.Context(), narrowed))
 	eventually(t, "the spoke has the key", func() bool { k, _ := s.spoke.Key("key"); return k.Prefix == "team/" })
 	if plain := s.spoke.Announced().Keys; len(plain) > 0 {
-		t.Errorf("an older spoke would read %+v", plain)
+		t.Errorf("the keys with full rights are %+v", plain)
 	}
 }
 

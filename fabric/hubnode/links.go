@@ -93,7 +93,7 @@ func (p *peers) dialAdmin(ctx context.Context, addr string) (net.Conn, error) {
 	conn.SetReadDeadline(time.Now().Add(linkDialTimeout))
 	if _, err := io.ReadFull(conn, make([]byte, 1)); err != nil {
 		conn.Close()
-		return nil, fmt.Errorf("it takes no admin calls from other nodes; it may be starting, or run an older release: %w", err)
+		return nil, fmt.Errorf("it takes no admin calls from other nodes; it may be starting: %w", err)
 	}
 	return conn, conn.SetReadDeadline(time.Time{})
 }
@@ -250,7 +250,7 @@ func (nl *nodeLinks) LinkTo(name string) (*Link, error) {
 		}
 	case nl.system.Admitted(spoke):
 		return nil, &fabric.Error{
-			Op: op, Code: fabric.Unavailable, Err: fmt.Errorf("it is not connected to hub node %s, or runs an older release", nl.cfg.Name),
+			Op: op, Code: fabric.Unavailable, Err: fmt.Errorf("it is not connected to hub node %s", nl.cfg.Name),
 		}
 	}
 	return nil, &fabric.Error{Op: op, Code: fabric.NotExist, Err: errors.New("no hub node or admitted spoke has that name")}

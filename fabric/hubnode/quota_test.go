@@ -56,7 +56,6 @@ func TestUsageBeyondAQuotaIsListed(t *testing.T) {
 func TestASpokeGetsOnlyASavedQuotaBackAndOnlyAsRoot(t *testing.T) {
 	t.Parallel()
 	h, ctx := startSingle(t), t.Context()
-	must(t, h.hub.RaiseVersion(ctx, fabric.Spoken().Max))
 	fs, dirs := h.root(t), map[string]fabric.Ino{}
 	for _, name := range []string{"team", "plain", "restored"} {
 		a, _, err := fs.Make(ctx, fs.Root(), name, fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o755})

@@ -293,15 +293,11 @@ func TestPurgeOfWhatTheHubHasNoRecordOf(t *testing.T) {
 	}
 }
 
-// Below the version that records nodes, a node that is gone is known by its session.
 func TestANodeThatHasDiedCanBeRevoked(t *testing.T) {
 	t.Parallel()
 	h, ctx := hubWithMain(t, t.TempDir()), t.Context()
 	dead := h.west(t)
 	must(t, connectError(ctx, dialAs(t, dead, h), namespace.Ticket{}))
-	if version := h.hub.system.ClusterVersion(); version >= fabric.VersionGovernance {
-		t.Fatalf("the hub is at version %d, which has records of nodes", version)
-	}
 	id, _ := dead.stored(t)
 	must(t, h.RevokeNode(ctx, id.Peer().SessionName()))
 	if err := connectError(ctx, dialAs(t, dead, h), namespace.Ticket{}); fabric.CodeOf(err) != fabric.Denied {

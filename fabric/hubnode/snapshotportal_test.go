@@ -2,7 +2,6 @@ package hubnode
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"slices"
 	"strings"
@@ -13,7 +12,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/hub"
-	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/storage"
@@ -96,39 +94,6 @@ func TestAPortalStaysWithItsSnapshot(t *testing.T) {
 	shown = h.through(t, "set")
 	if got := read(t, shown, shown.Root(), "second"); string(got) != "2" {
 		t.Errorf("read %q from the new snapshot", got)
-	}
-}
-
-func TestAnOlderSpokeNeverGetsASnapshotsPortal(t *testing.T) {
-	t.Parallel()
-	h, ctx := hubWithMain(t, t.TempDir()), t.Context()
-	s := h.west(t)
-	synced(t, h.root(t), "file", []byte("x"))
-	must(t, h.TakeSnapshot(ctx, admin.Snapshot{Namespace: "main", Name: "v1", Path: "/"}))
-	restartAt := func(most uint32) {
-		s.stop()
-		s.cfg.Spoke.Speaks = fabric.Versions{Min: fabric.VersionBase, Max: most}
-		s.start(t)
-	}
-	p := system.Portal{Name: "set", Namespace: "main", Path: "/", Snapshot: "v1"}
-	restartAt(fabric.VersionSnapshots - 1)
-	if err := h.SetPortal(ctx, p); !errors.Is(err, fabric.Unsupported) {
-		t.Fatalf("while an older spoke is connected: %v", err)
-	}
-	restartAt(fabric.VersionSnapshots)
-	must(t, h.SetPortal(ctx, p))
-	shown := s.through(t, "set")
-	if got := read(t, shown, shown.Root(), "file"); string(got) != "x" {
-		t.Errorf("read %q", got)
-	}
-
-	// An older spoke that was away may still get the list, and ignores the fields that it does not know.
-	answer, err := rpcHandler{h.hub}.Site(ctx, identity.Peer{Spoke: "west"})
-	must(t, err)
-	var older struct{ Portals []struct{ Name string } }
-	must(t, json.Unmarshal(answer, &older))
-	if len(older.Portals) != 1 || older.Portals[0].Name != "main" {
-		t.Errorf("an older spoke would serve %v", older.Portals)
 	}
 }
 

@@ -110,18 +110,3 @@ func TestTenantsSurviveARestore(t *testing.T) {
 		t.Errorf("keys: %+v, %v", keys, err)
 	}
 }
-
-func TestTenantsWaitForTheUpgrade(t *testing.T) {
-	t.Parallel()
-	h, ctx := hubWithMain(t, t.TempDir()), t.Context()
-	s := h.west(t)
-	s.stop()
-	s.cfg.Spoke.Speaks = fabric.Versions{Min: fabric.VersionBase, Max: fabric.VersionProtocols}
-	s.start(t)
-	if err := h.SetTenant(ctx, admin.Tenant{Name: "acme"}); !errors.Is(err, fabric.Unsupported) || !strings.Contains(err.Error(), "west/") {
-		t.Errorf("with an old spoke: %v", err)
-	}
-	s.stop()
-	must(t, h.SetTenant(ctx, admin.Tenant{Name: "acme"}))
-	s.refused(t, "upgrade the node")
-}

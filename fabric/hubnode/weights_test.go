@@ -38,7 +38,6 @@ func TestPlanesAreStoredOnlyOnceTheVersionIsRaised(t *testing.T) {
 	if written, sent := storedForms("before"); written != storage.Zstd || sent != storage.Raw && sent != storage.Zstd {
 		t.Errorf("before the raise: forms %d and %d", written, sent)
 	}
-	must(t, h.Raise(t.Context()))
 	must(t, s.refresh(t.Context()))
 	if written, sent := storedForms("after"); written != storage.Planes || sent != storage.Planes {
 		t.Errorf("after the raise: forms %d and %d", written, sent)

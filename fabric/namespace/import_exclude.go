@@ -2,8 +2,7 @@ package namespace
 
 import "github.com/spokefs/spokefs/fabric/kv"
 
-// SetExcludes replaces the patterns of the keys that an import passes over. It may precede the import's first run, and
-// needs fabric.VersionImportMerge.
+// SetExcludes replaces the patterns of the keys that an import passes over. It may precede the import's first run.
 type SetExcludes struct {
 	ID       ImportID
 	Patterns []string

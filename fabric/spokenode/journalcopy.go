@@ -58,13 +58,9 @@ func (r *Remote) newSender(name string, a *attached) (*mirror.Sender, error) {
 			return r.peers.Open(ctx, node, sitecache.ServiceJournal)
 		},
 		Permit: func(ctx context.Context, receiver string) error {
-			err := r.client.JournalCopy(ctx, wire.JournalCopy{
+			return r.client.JournalCopy(ctx, wire.JournalCopy{
 				Action: wire.CopyPermit, Node: r.nodeName(), Namespace: name, Keeper: receiver,
 			})
-			if fabric.CodeOf(err) == fabric.Invalid { // an older hub
-				return nil
-			}
-			return err
 		},
 		Record: func(ctx context.Context, serial uint64, receiver string) error {
 			return r.client.JournalCopy(ctx, wire.JournalCopy{

@@ -35,12 +35,12 @@ func (a *accounts) createNamespace(name string, id uint64) Namespace {
 }
 
 func TestAccountsGolden(t *testing.T) {
-	checkAccountsGolden(t, "testdata/accounts-v1.golden", fabric.VersionAccounts)
-	checkAccountsGolden(t, "testdata/fileaccess-v1.golden", fabric.VersionProtocols)
+	checkAccountsGolden(t, "testdata/accounts-v1.golden")
+	checkAccountsGolden(t, "testdata/fileaccess-v1.golden")
 }
 
 // A golden file has one command a line. Its last line has the records that they leave.
-func checkAccountsGolden(t *testing.T, file string, needs uint32) {
+func checkAccountsGolden(t *testing.T, file string) {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -51,8 +51,8 @@ func checkAccountsGolden(t *testing.T, file string, needs uint32) {
 	lines := bytes.Split(bytes.TrimSpace(text), []byte("\n"))
 	for _, line := range lines[:len(lines)-1] {
 		var c Command
-		if err := decode(line, &c); err != nil || !bytes.Equal(c.Encode(), line) || c.Needs() != needs {
-			t.Errorf("%s is now %s, and needs version %d: %v", line, c.Encode(), c.Needs(), err)
+		if err := decode(line, &c); err != nil || !bytes.Equal(c.Encode(), line) {
+			t.Errorf("%s is now %s: %v", line, c.Encode(), err)
 		}
 		a.apply(fabric.OK, c)
 		a.apply(fabric.OK, c) // a command with an unknown outcome is repeated

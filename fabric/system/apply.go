@@ -1,6 +1,7 @@
 package system
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
@@ -115,10 +116,10 @@ func Apply(v kv.View, _ uint64, cmd []byte) []byte {
 func applyEncoded(v kv.View, cmd []byte) Result {
 	var c Command
 	switch err := decode(cmd, &c); {
-	case errors.Is(err, fabric.TooBig): // every release refuses it
-		return Result{Code: fabric.TooBig, Why: err.Error()}
-	case err != nil:
-		invariant.Violated("the system group's log has a command that this release cannot read: %v", err)
+	case errors.Is(err, fabric.Invalid) && json.Unmarshal(cmd, new(Command)) == nil:
+		invariant.Violated("the system group's log has a command with a field that this release does not know: %v", err)
+	case err != nil: // too large or malformed, so every release has refused it
+		return Result{Code: fabric.CodeOf(err), Why: err.Error()}
 	case c.Version != Version:
 		invariant.Violated("the system group's log has a command of version %d, which this release cannot read", c.Version)
 	}

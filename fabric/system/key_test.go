@@ -9,11 +9,11 @@ import (
 )
 
 func TestTeamsGolden(t *testing.T) {
-	checkAccountsGolden(t, "testdata/teams-v1.golden", fabric.VersionTeams)
+	checkAccountsGolden(t, "testdata/teams-v1.golden")
 }
 
 func TestHomesGolden(t *testing.T) {
-	checkAccountsGolden(t, "testdata/homes-v1.golden", fabric.VersionHomes)
+	checkAccountsGolden(t, "testdata/homes-v1.golden")
 }
 
 func TestAKeyHasNoMoreThanItsOwner(t *testing.T) {

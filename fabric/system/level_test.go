@@ -30,5 +30,5 @@ func TestLevelOnlyRises(t *testing.T) {
 }
 
 func TestDelegationsGolden(t *testing.T) {
-	checkAccountsGolden(t, "testdata/delegations-v1.golden", fabric.VersionDelegations)
+	checkAccountsGolden(t, "testdata/delegations-v1.golden")
 }

@@ -7,7 +7,7 @@ import (
 )
 
 func TestSnapshotPortalGolden(t *testing.T) {
-	checkAccountsGolden(t, "testdata/snapshot-portal-v1.golden", fabric.VersionSnapshots)
+	checkAccountsGolden(t, "testdata/snapshot-portal-v1.golden")
 }
 
 func TestAnIncompleteSnapshotPortalIsRefused(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 )
 
 func TestDirectReadsGolden(t *testing.T) {
-	checkAccountsGolden(t, "testdata/direct-reads-v1.golden", fabric.VersionDirectReads)
+	checkAccountsGolden(t, "testdata/direct-reads-v1.golden")
 }
 
 func TestAResidencyRuleExcludesDirectReads(t *testing.T) {

@@ -2,6 +2,7 @@ package system
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"testing"
@@ -188,6 +189,10 @@ func FuzzApply(f *testing.F) {
 	f.Add([]byte(`{"Version":1,"RemoveKey":"abc"}`))
 	f.Add(Command{CreateNamespace: data()}.Encode())
 	f.Fuzz(func(t *testing.T, p []byte) {
+		var c Command
+		if json.Unmarshal(p, &c) == nil {
+			p = c.Encode() // without what only a later release would write
+		}
 		if _, err := DecodeResult(Apply(&kv.Mem{}, 1, p)); err != nil {
 			t.Fatal(err)
 		}

@@ -9,7 +9,7 @@ import (
 )
 
 func TestTenantsGolden(t *testing.T) {
-	checkAccountsGolden(t, "testdata/tenants-v1.golden", fabric.VersionGovernance)
+	checkAccountsGolden(t, "testdata/tenants-v1.golden")
 }
 
 // twoTenants returns a state in which the tenants acme and zeta, and the hub itself as "hub", each have one thing of

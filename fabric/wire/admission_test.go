@@ -83,13 +83,12 @@ func newCrowdedHub(t *testing.T, w *world, memory int64) *crowdedHub {
 }
 
 // node returns the session of a node of its own.
-func (w *world) node(t *testing.T, number int, version uint32, hubs ...string) *Conn {
+func (w *world) node(t *testing.T, number int, hubs ...string) *Conn {
 	client, err := Dial(Config{ContentConns: 1, MaxContentConns: 1, Buffer: 32 << 10}, identity.ClientTLS(w.id), hubs...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { client.Close() })
-	client.SetClusterVersion(version)
 	return client.conn(testNamespace, namespace.Ticket{Session: fabric.SessionID{byte(number), byte(number >> 8)}, Epoch: 1})
 }
 
@@ -133,7 +132,7 @@ func TestManyUploadsIntoAPausedBucketStayWithinTheBudget(t *testing.T) {
 	size := int64(sentSize(large))
 	var sessions []*Conn
 	for n := range nodes {
-		sessions = append(sessions, w.node(t, n, fabric.VersionUploadQueue, hub.addr))
+		sessions = append(sessions, w.node(t, n, hub.addr))
 		if err := sessions[n].Blobs().Put(t.Context(), storage.Upload, small); err != nil {
 			t.Fatal(err)
 		}
@@ -179,21 +178,23 @@ func TestManyUploadsIntoAPausedBucketStayWithinTheBudget(t *testing.T) {
 	}
 }
 
-func TestBelowVersion8APutWithoutRoomIsRefused(t *testing.T) {
+func TestAPutOfUnknownSizeWithoutRoomIsRefused(t *testing.T) {
 	w := newWorld(t, Config{})
 	hub := newCrowdedHub(t, w, 4<<20)
 	large := w.batch(36, 60<<10)
 	first := make(chan error, 1)
-	a := w.node(t, 1, fabric.VersionGovernance, hub.addr)
-	b := w.node(t, 2, fabric.VersionGovernance, hub.addr)
+	a := w.node(t, 1, hub.addr)
+	b := w.node(t, 2, hub.addr)
+	a.c.sendContentAsLastRelease()
+	b.c.sendContentAsLastRelease()
 	go func() { first <- a.Blobs().Put(t.Context(), storage.Upload, large) }()
 	waitUntil(t, "the first Put is at the bucket", func() bool { return hub.bucket.held.Load() > 0 })
 
 	growing := append(w.batch(1, 10), large...) // its first blob suggests that it fits
 	for _, list := range [][]storage.Blob{large, growing} {
 		hub.waited.Store(0)
-		if err := b.Blobs().Put(t.Context(), storage.Upload, list); !errors.Is(err, storage.ErrUnavailable) || hub.waited.Load() != 1 {
-			t.Errorf("%v, and %d reports of the wait; want ErrUnavailable, which spokes retry, and one report", err, hub.waited.Load())
+		if err := b.Blobs().Put(t.Context(), storage.Upload, list); !errors.Is(err, storage.ErrUnavailable) || hub.waited.Load() == 0 {
+			t.Errorf("%v, and %d reports of the wait; want ErrUnavailable, which spokes retry, and a report", err, hub.waited.Load())
 		}
 	}
 	close(hub.bucket.resume)

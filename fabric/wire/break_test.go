@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/connectivity"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -155,7 +156,7 @@ func TestSessionsOutliveServers(t *testing.T) {
 	}
 	serve(t, Config{}, hub, addr)
 	for _, cc := range w.client.nodes[0].conns {
-		if !awaitReady(t.Context(), grpcConn{cc}, w.client.cfg.Patience) {
+		if !w.awaitReady(t, cc) {
 			t.Fatal("no connection")
 		}
 	}
@@ -215,4 +216,16 @@ func TestResumeOfAnEarlierProcess(t *testing.T) {
 	if _, err := other.Resume(t.Context(), testNamespace, namespace.Ticket{Epoch: 99}); !errors.Is(err, fabric.Fenced) {
 		t.Error(err)
 	}
+}
+
+// awaitReady connects, and reports whether that has succeeded in time.
+func (w *world) awaitReady(t *testing.T, cc *grpc.ClientConn) bool {
+	ctx, cancel := context.WithTimeout(t.Context(), w.client.cfg.Patience)
+	defer cancel()
+	for state := cc.GetState(); state != connectivity.Ready; state = cc.GetState() {
+		if cc.Connect(); !cc.WaitForStateChange(ctx, state) {
+			return false
+		}
+	}
+	return true
 }

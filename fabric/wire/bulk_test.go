@@ -1,6 +1,8 @@
 package wire
 
 import (
+	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
+
 	"context"
 	"crypto/tls"
 	"io"
@@ -9,9 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 
-	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/wire/internal/bulk"
 	"github.com/spokefs/spokefs/internal/base/golden"
@@ -21,9 +23,27 @@ import (
 	"github.com/spokefs/spokefs/storage/storagetest"
 )
 
+// sendContentAsLastRelease does as release 0.6.0 before it has heard the cluster version: it uses gRPC, and states no sizes.
+func (c *Client) sendContentAsLastRelease() {
+	for _, n := range c.nodes {
+		for _, l := range c.lanesOf(n, c.cfg.MaxContentConns) {
+			l.chunks = pb.NewChunksClient(lastReleaseConn{n.conns[calls]})
+		}
+	}
+}
+
+type lastReleaseConn struct{ *grpc.ClientConn }
+
+func (c lastReleaseConn) NewStream(ctx context.Context, d *grpc.StreamDesc, method string, _ ...grpc.CallOption) (grpc.ClientStream, error) {
+	md, _ := metadata.FromOutgoingContext(ctx)
+	md.Delete(putSizeKey)
+	md.Delete(putAsksKey)
+	return c.ClientConn.NewStream(metadata.NewOutgoingContext(ctx, md), d, method, grpc.CallContentSubtype(chunkCodec))
+}
+
 func TestBlobsOnGRPC(t *testing.T) {
 	w := newWorld(t, Config{MaxBatch: 4 << 10})
-	w.client.SetClusterVersion(fabric.VersionBulk - 1)
+	w.client.sendContentAsLastRelease()
 	c := w.connect(t)
 	storagetest.Blobs(t, func(t *testing.T, h *chunk.Hasher) storage.Blobs {
 		w.hub.session.setBlobs(mem.New(h))
@@ -42,19 +62,16 @@ func (s transportSpy) Fetch(ctx context.Context, c storage.Class, refs []storage
 	return s.Blobs.Fetch(ctx, c, refs)
 }
 
-func TestTheTransportFollowsTheClusterVersion(t *testing.T) {
+func TestContentUsesTheBulkProtocol(t *testing.T) {
 	w := newWorld(t, Config{})
 	spy := transportSpy{w.hub.session.blobs, make(chan bool, 1)}
 	w.hub.session.blobs = spy
 	c := w.connect(t)
 	refs := noise(t, w, c, 3, 1000)
-	for _, version := range []uint32{fabric.VersionBulk - 1, fabric.VersionBulk, fabric.VersionBulk - 1} { // a raise and a restore
-		w.client.SetClusterVersion(version)
-		if err := drain(c.Blobs().Fetch(t.Context(), storage.Demand, refs)); err != nil {
-			t.Fatal(err)
-		}
-		same(t, "over gRPC", <-spy.overGRPC, version < fabric.VersionBulk)
+	if err := drain(c.Blobs().Fetch(t.Context(), storage.Demand, refs)); err != nil {
+		t.Fatal(err)
 	}
+	same(t, "over gRPC", <-spy.overGRPC, false)
 }
 
 func TestTheBulkProtocolNeedsACertificate(t *testing.T) {
@@ -75,7 +92,7 @@ func TestAnOldBulkConnectionIsReplaced(t *testing.T) {
 	w := newWorld(t, Config{})
 	c := w.connect(t)
 	refs := noise(t, w, c, 1, 1000)
-	conn, dials := w.client.nodes[0].lanes[overBulk][0].conn.(*bulkConn), w.client.Stats().Dials
+	conn, dials := w.client.nodes[0].lanes[0].conn.(*bulkConn), w.client.Stats().Dials
 	conn.mu.Lock()
 	old := conn.conn
 	conn.born = time.Now().Add(-w.client.cfg.MaxAge)

@@ -13,7 +13,7 @@ import (
 )
 
 // Fetch, FetchRange and Put run on the bulk protocol. Both ends present its streams as those of
-// gRPC, so handlers, interceptors, metadata and errors are the same as for older nodes.
+// gRPC, so handlers, interceptors, metadata and errors are the same on both.
 
 func (c Config) bulk() bulk.Config {
 	return bulk.Config{Window: int64(c.Window), MaxMessage: maxMessage, Keepalive: c.Keepalive}

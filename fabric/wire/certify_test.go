@@ -43,7 +43,7 @@ func TestCertificateExpiresUnderAConnection(t *testing.T) {
 	}
 	id.Store(next)
 	for conn.Release(t.Context(), nil) != nil {
-		awaitReady(t.Context(), grpcConn{w.client.nodes[0].conns[calls]}, w.client.cfg.Patience)
+		w.awaitReady(t, w.client.nodes[0].conns[calls])
 	}
 }
 

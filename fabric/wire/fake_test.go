@@ -124,6 +124,7 @@ func (f *fakeSession) setBlobs(b storage.Blobs) {
 
 // fakeHub has one session, of one node.
 type fakeHub struct {
+	sessionsOnly
 	ca      *identity.CA
 	token   identity.Token
 	ticket  namespace.Ticket
@@ -283,7 +284,6 @@ func (w *world) dial(t testing.TB, cfg Config, id *identity.Identity) *Client {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	c.SetClusterVersion(fabric.VersionBulk)
 	return c
 }
 

@@ -12,7 +12,6 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/spokefs/spokefs/fabric"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -139,7 +138,7 @@ func (s seen) Put(ctx context.Context, c storage.Class, blobs []storage.Blob) er
 
 func TestTransfersOnGRPCAreRaw(t *testing.T) {
 	w := newWorld(t, Config{})
-	w.client.SetClusterVersion(fabric.VersionBulk - 1)
+	w.client.sendContentAsLastRelease()
 	s := seen{w.hub.session.blobs, make(chan []string, 2)}
 	w.hub.session.blobs = s
 	c := w.connect(t)

@@ -37,8 +37,7 @@ const (
 	CopyRecord = "record" // its node declares it the current one; without a Keeper, that there is none
 	CopyCheck  = "check"  // its keeper asks whether it may stand in: NotExist if the copy is old, Locked while the node has a session
 	CopyDone   = "done"   // its keeper has published it
-	// CopyPermit is its node's question whether Keeper may have a copy: Precondition if that is revoked, and Unsupported if
-	// the cluster version cannot be raised for it. An older hub answers Invalid.
+	// CopyPermit is its node's question whether Keeper may have a copy: Precondition if that is revoked.
 	CopyPermit = "permit"
 )
 
@@ -117,8 +116,7 @@ func (c *Client) JournalCopy(ctx context.Context, jc JournalCopy) error {
 	return nil
 }
 
-// StandIn is Connect in the name of the node whose journal this one keeps. Call it only after CopyCheck has succeeded:
-// an older hub would take it for Connect.
+// StandIn is Connect in the name of the node whose journal this one keeps.
 func (c *Client) StandIn(ctx context.Context, jc JournalCopy) (*Conn, namespace.Info, namespace.Ticket, rights.Lease, error) {
 	text, _ := json.Marshal(jc)
 	conn, info, t, lease, err := c.Connect(metadata.AppendToOutgoingContext(ctx, standInKey, string(text)),

@@ -131,7 +131,7 @@ func TestTransfersShareOut(t *testing.T) {
 	if n := w.client.Stats().Dials; n != dials+2 {
 		t.Errorf("%d connections more for four transfers at a time", n-dials)
 	}
-	for i, l := range w.client.nodes[0].lanes[overBulk] {
+	for i, l := range w.client.nodes[0].lanes {
 		if n := l.busy.Load(); n != 0 {
 			t.Errorf("connection %d has %d under way", i, n)
 		}
@@ -139,13 +139,13 @@ func TestTransfersShareOut(t *testing.T) {
 }
 
 func TestDemandNeverSharesAConnectionWithBulk(t *testing.T) {
-	c, n := &Client{cfg: Config{}.WithDefaults()}, &hubNode{lanes: [transports][]*lane{overGRPC: {{}, {}, {}}}}
+	c, n := &Client{cfg: Config{}.WithDefaults()}, &hubNode{lanes: []*lane{{}, {}, {}}}
 	for range 100 {
 		if l, _ := c.takeLane(n, 0); l.bulk.Load() > 0 {
 			t.Fatal("a demand read got a connection that carries a bulk transfer")
 		}
 		for range 2 {
-			if l, _ := c.takeLane(n, smallPut); l == n.lanes[overGRPC][0] {
+			if l, _ := c.takeLane(n, smallPut); l == n.lanes[0] {
 				t.Fatal("a bulk transfer got the connection that is kept for demand reads")
 			}
 		}

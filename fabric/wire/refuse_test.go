@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/types/known/wrapperspb"
+
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -85,9 +87,15 @@ var everyCall = map[string]func(ctx context.Context, c *Conn) error{
 		_, err := c.locate(ctx, nil)
 		return unlessUnsupported(err)
 	},
-	raiseMethod: func(ctx context.Context, c *Conn) error { return unlessUnsupported(c.c.RaiseVersion(ctx, 2)) },
+	raiseMethod: func(ctx context.Context, c *Conn) error {
+		err := route{c.c, "", calls}.Invoke(ctx, raiseMethod, wrapperspb.UInt32(6), new(wrapperspb.BytesValue))
+		if err != nil {
+			return fromStatus(ctx, "raise", err)
+		}
+		return nil
+	},
 	journalCopyMethod: func(ctx context.Context, c *Conn) error {
-		return unlessUnsupported(c.c.JournalCopy(ctx, JournalCopy{}))
+		return unlessUnsupported(c.c.JournalCopy(ctx, JournalCopy{Node: "n1"}))
 	},
 	pb.Fabric_Connect_FullMethodName: func(ctx context.Context, c *Conn) error {
 		_, err := c.fabric.Connect(ctx, &pb.ConnectRequest{Namespace: testNamespace})

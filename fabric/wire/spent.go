@@ -12,7 +12,7 @@ import (
 )
 
 // A fetch's trailer says how many microseconds its blobs have waited for the bucket and for the hub itself, and whether the
-// hub's CPU is full. Earlier releases neither send nor read it.
+// hub's CPU is full.
 const (
 	spentKey    = "spokefs-spent"
 	spentFormat = "%d %d %t"

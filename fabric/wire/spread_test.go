@@ -2,7 +2,6 @@ package wire
 
 import (
 	"context"
-	"fmt"
 	"iter"
 	"net"
 	"sync/atomic"
@@ -87,7 +86,7 @@ type spreadWorld struct {
 	refs     []storage.Ref
 }
 
-func newSpreadWorld(t *testing.T, version uint32) *spreadWorld {
+func newSpreadWorld(t *testing.T) *spreadWorld {
 	w := &spreadWorld{world: newWorld(t, Config{})}
 	w.refs = noise(t, w.world, w.connect(t), 3, 1000)
 	w.follower = &followerBlobs{Blobs: w.hub.session.blobs}
@@ -105,7 +104,6 @@ func newSpreadWorld(t *testing.T, version uint32) *spreadWorld {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { client.Close() })
-	client.SetClusterVersion(version)
 	w.conn = client.conn(testNamespace, w.hub.ticket)
 	for rankHubs(w.conn.id, client.nodes)[0].addr != addr {
 		w.conn.id[0]++
@@ -132,41 +130,39 @@ func (w *spreadWorld) transfer(t *testing.T, fetches, puts int64) {
 }
 
 func TestContentGoesToTheFavouriteNode(t *testing.T) {
-	for version, puts := range map[uint32]int64{fabric.VersionGovernance: 0, fabric.VersionUploadQueue: 1} {
-		t.Run(fmt.Sprint("version ", version), func(t *testing.T) { newSpreadWorld(t, version).transfer(t, 1, puts) })
-	}
+	newSpreadWorld(t).transfer(t, 1, 1)
 }
 
 func TestTheFavouriteNodeIsGreetedBeforeAnyTransfer(t *testing.T) {
-	w := newSpreadWorld(t, fabric.VersionUploadQueue)
+	w := newSpreadWorld(t)
 	waitUntil(t, "the version is negotiated", w.conn.contentNode(true).node.greeted.Load)
 }
 
 func TestTheLeaderStandsInForAFollower(t *testing.T) {
 	testenv.Long(t)
 	t.Run("that lacks a blob", func(t *testing.T) {
-		w := newSpreadWorld(t, fabric.VersionUploadQueue)
+		w := newSpreadWorld(t)
 		w.follower.lost.Store(&w.refs[1])
 		w.transfer(t, 1, 1)
 		w.transfer(t, 2, 2)
 	})
 	t.Run("that is cut off from it", func(t *testing.T) {
-		w := newSpreadWorld(t, fabric.VersionUploadQueue)
+		w := newSpreadWorld(t)
 		w.follower.cutOff.Store(true)
 		w.transfer(t, 1, 0)
 		w.transfer(t, 1, 0)
 	})
 	t.Run("that has stopped", func(t *testing.T) {
-		w := newSpreadWorld(t, fabric.VersionUploadQueue)
+		w := newSpreadWorld(t)
 		w.stop()
 		w.transfer(t, 0, 0)
 	})
 	t.Run("that is frozen", func(t *testing.T) {
-		w := newSpreadWorld(t, fabric.VersionUploadQueue)
+		w := newSpreadWorld(t)
 		node := w.conn.contentNode(true).node
 		w.frozen.Store(true)
 		w.transfer(t, 0, 0)
-		if state := node.lanes[w.conn.c.transport()][0].conn.GetState().String(); state != "READY" {
+		if state := node.lanes[0].conn.GetState().String(); state != "READY" {
 			t.Errorf("the fetch waited until its connection was %s", state)
 		}
 	})

@@ -129,7 +129,7 @@ func (l *tunnelListener) run(n *hubNode) {
 	<-ctx.Done()
 	conn.Close()
 	if code := codeOf(l.ctx, context.Cause(ctx)); code == fabric.Unsupported || code == fabric.Denied {
-		retry.Sleep(l.ctx, tunnelRetryRefused) // the hub is of an older release, or the spoke is revoked
+		retry.Sleep(l.ctx, tunnelRetryRefused) // the spoke is revoked
 	}
 }
 

@@ -86,7 +86,7 @@ func (p *Process) pastOfNamespace(ctx context.Context, portal string) (_ fsutil.
 	}
 	asking, cancel := context.WithTimeout(ctx, newPortalTime)
 	defer cancel()
-	known, _ := hub.SnapshotRoots(asking, p.spoke.Site.NamespaceOf(portal)) // a hub of an earlier release cannot tell
+	known, _ := hub.SnapshotRoots(asking, p.spoke.Site.NamespaceOf(portal)) // without them, the restore knows less
 	return fsutil.Past{FS: whole.As(fabric.Cred{Origin: gateway.Origin(ctx)}), Known: known}, dir, nil
 }
 
@@ -105,7 +105,7 @@ func (p *Process) quotaRestorer(fs fabric.FS, portal, top string) func(context.C
 		dir := below(top, name)
 		var why string
 		switch err := p.restoreQuota(ctx, portal, dir, was.Ino); fabric.CodeOf(err) {
-		case fabric.NotExist, fabric.Unsupported:
+		case fabric.NotExist:
 			why = "which only a snapshot of cluster version 14 or later brings back"
 		case fabric.Denied:
 			why = "which a spoke whose grant excludes root cannot bring back"

@@ -105,9 +105,6 @@ func TestATenantsAdminCannotWidenTheirRights(t *testing.T) {
 	f := newFabric(t, 1, withAPI)
 	ctx, hub := t.Context(), f.hubs[0].socket
 	failsWith(t, fabric.NotExist, "a mistyped tenant", hub.SetUser(ctx, admin.User{Name: "ann", Tenant: "acme"}))
-	if s := got(hub.Status(ctx)).must(t); s.Level >= fabric.VersionGovernance {
-		t.Errorf("it has raised the cluster version to %d", s.Level)
-	}
 	acme, zeta := f.tenant(admin.Tenant{Name: "acme"}), f.tenant(admin.Tenant{Name: "zeta"})
 	f.namespace("shared")
 	noError(t, hub.SetGroup(ctx, admin.UserGroup{Name: "operators", Roles: roles("admin"), OIDC: "ops"}))

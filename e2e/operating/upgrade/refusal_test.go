@@ -20,7 +20,7 @@ import (
 // TestEarlierReleasesLeaveAMarkedDirectoryAlone starts each release on the directories of a hub and a spoke.
 func TestEarlierReleasesLeaveAMarkedDirectoryAlone(t *testing.T) {
 	testenv.Long(t)
-	w := openHub(t, currentProgram(t), feature.Newest(), false)
+	w := openHub(t, currentProgram(t), false)
 	east := joinSite(t, w, "east")
 	killWithFullJournal(t, east)
 	w.Hub.Kill()
@@ -30,7 +30,7 @@ func TestEarlierReleasesLeaveAMarkedDirectoryAlone(t *testing.T) {
 		must(t, err)
 	}
 	config := filepath.Join(w.Dir, "old.toml")
-	for _, r := range lacking(t, feature.Newest()) {
+	for _, r := range lacking(t, feature.Newest) {
 		for table, command := range map[string][]string{"hub": {"hub", config}, "spoke": {"spoke", "run", config}} {
 			dir := map[string]string{"hub": w.Hub.Data(), "spoke": east.Data()}[table]
 			text := fmt.Sprintf("[%s]\ndata = %q\n", table, dir)
@@ -49,35 +49,31 @@ func TestEarlierReleasesLeaveAMarkedDirectoryAlone(t *testing.T) {
 	}
 }
 
-// TestEarlierReleasesLeaveAJournalOfVersion13Alone covers the last version without a mark. It is enough that either the
-// hub or the journal's writer is newer than release 0.5.0.
-func TestEarlierReleasesLeaveAJournalOfVersion13Alone(t *testing.T) {
+// TestSkippingARelease follows the changelog from release 0.5.0, with a hub of three nodes of which one is gone for good.
+func TestSkippingARelease(t *testing.T) {
 	testenv.Long(t)
-	released, current := program(t, "0.5.0"), currentProgram(t)
-	for name, c := range map[string]struct{ hub, writer, reader, reason string }{
-		"the hub refuses":     {hub: current, writer: released, reader: current, reason: "upgrade the node"},
-		"the journal refuses": {hub: released, writer: current, reader: released, reason: "which were synced"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			w := openHub(t, c.hub, feature.LastUnmarked, false)
-			east, west := joinSite(t, w, "east"), joinSite(t, w, "west")
-			restart(t, east.Node, c.writer)
-			job := killWithFullJournal(t, east)
-			journal := filepath.Join(east.Data(), "namespaces", "main", "journal")
-			dataFiles, err := filepath.Glob(filepath.Join(journal, "*.data"))
-			if len(dataFiles) == 0 {
-				t.Fatalf("the journal has no data file: %v", err)
-			}
-			before := describeTree(t, journal)
-			for _, r := range lacking(t, feature.LastUnmarked) {
-				expectRefusal(t, east.Node, program(t, r.name), c.reason)
-				expectTree(t, journal, before)
-			}
-			restart(t, east.Node, c.reader)
-			job.checkLocked(t, east)
-			job.checkLocked(t, west)
-		})
+	old, current := program(t, "0.5.0"), currentProgram(t)
+	f := &fleet{World: openHub(t, old, true), t: t}
+	f.joinHubNodes()
+	east := joinSite(t, f.World, "east")
+	job := killWithFullJournal(t, east)
+	journal := filepath.Join(east.Data(), "namespaces", "main", "journal")
+	before := describeTree(t, journal)
+	for _, n := range f.Hubs() {
+		must(t, n.Stop())
 	}
+	for _, n := range f.Hubs()[:2] {
+		restart(t, n, current)
+	}
+	f.awaitStatus(current, f.Hub, "serves no files below cluster version 14: hub node hub-3")
+	must(t, f.Hub.Admin.RemoveMember(bounded(t), "hub-3"))
+	awaitVersion(t, feature.Floor, f.Hubs()[:2]...)
+
+	expectRefusal(t, east.Node, old, "upgrade the older one")
+	expectTree(t, journal, before)
+	restart(t, east.Node, current)
+	job.checkLocked(t, east)
+	job.checkLocked(t, joinSite(t, f.World, "west"))
 }
 
 // killWithFullJournal writes a large file without a sync, and kills the spoke.

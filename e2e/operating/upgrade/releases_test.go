@@ -105,14 +105,14 @@ func bounded(t *testing.T) context.Context {
 	return ctx
 }
 
-// openHub starts a hub's first node at a cluster version.
-func openHub(t *testing.T, program string, version uint32, replicated bool) *harness.World {
+// openHub starts a hub's first node at the newest cluster version of its program.
+func openHub(t *testing.T, program string, replicated bool) *harness.World {
 	t.Helper()
 	harness.Root(t)
 	if _, err := os.Stat("/dev/fuse"); err != nil {
 		harness.Lacking(t, err)
 	}
-	config := fmt.Sprintf("initial_cluster_version = %d\n", version)
+	config := "initial_cluster_version = \"newest\"\n" // as 'hub init' of the earlier releases had it
 	return harness.Open(t, harness.Spec{Program: program, Cluster: replicated, HubConfig: config})
 }
 

@@ -16,25 +16,22 @@ import (
 	"github.com/spokefs/spokefs/internal/feature"
 )
 
-// TestUpgradeRollbackAndRaise follows the manual from the last release. Only a release that lacks the newest cluster
-// version can show that a feature is used too early, so the last of those is tested too.
+// TestUpgradeRollbackAndRaise follows the manual from the last release.
 func TestUpgradeRollbackAndRaise(t *testing.T) {
 	testenv.Long(t)
-	all, behind := releases(t), lacking(t, feature.Newest())
-	for _, from := range slices.Compact([]release{behind[len(behind)-1], all[len(all)-1]}) {
-		t.Run(from.name, func(t *testing.T) { upgradeFrom(t, from) })
-	}
-}
-
-func upgradeFrom(t *testing.T, from release) {
+	all := releases(t)
+	from := all[len(all)-1]
 	old, current := program(t, from.name), currentProgram(t)
-	raises := from.newest < feature.Newest()
-	f := startFleet(t, old, from.newest)
+	f := startFleet(t, old)
 
 	t.Log("upgrade, the hub first")
 	f.replaceHub(current)
 	f.replaceSpokes(current)
 	f.check(from.newest)
+	f.awaitStatus(current, f.east.Node, fmt.Sprintf("the hub raises it to %d at", feature.Newest))
+	if out, err := run(t, current, "hub", "raise", "--hold", "--socket", f.Hub.Socket()); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
 
 	t.Log("roll back, the hub first")
 	f.replaceHub(old)
@@ -45,28 +42,25 @@ func upgradeFrom(t *testing.T, from release) {
 	f.replaceSpoke(f.east, current)
 	for i, n := range f.Hubs() {
 		f.replaceHubNode(n, current)
-		if i == 1 && from.newest <= feature.LastUnmarked { // such releases cannot compare their states
-			f.fsckBesideOldNode(current, n, "hub-3")
+		if i == 1 {
+			f.fsck(current) // beside an old node
 		}
 	}
-	if raises {
-		err := f.Hub.Admin.Raise(bounded(t))
-		if !errors.Is(err, fabric.Unsupported) {
-			t.Fatalf("a raise while west is old: %v", err)
-		}
+	if err := f.Hub.Admin.Raise(bounded(t)); !errors.Is(err, fabric.Unsupported) {
+		t.Fatalf("a raise while west is old: %v", err)
 	}
 	f.replaceSpoke(f.west, current)
 
+	f.awaitStatus(current, f.west.Node, "is held back")
+
 	t.Log("raise")
 	harness.Eventually(t, "the raise succeeds", func() error { return f.Hub.Admin.Raise(bounded(t)) })
-	f.awaitVersion(feature.Newest())
+	f.awaitVersion(feature.Newest)
 	f.awaitClients()
-	if raises {
-		t.Log("try to roll back too late")
-		f.replaceSpoke(f.east, current, old)
-		f.replaceHubNode(f.Hubs()[1], current, old)
-	}
-	f.check(feature.Newest())
+	t.Log("try to roll back too late")
+	f.replaceSpoke(f.east, current, old)
+	f.replaceHubNode(f.Hubs()[1], current, old)
+	f.check(feature.Newest)
 	f.fsck(current)
 }
 
@@ -79,13 +73,9 @@ type fleet struct {
 	clients    []*client
 }
 
-func startFleet(t *testing.T, program string, version uint32) *fleet {
-	f := &fleet{World: openHub(t, program, version, true), t: t, jobs: map[*site]*client{}}
-	for _, name := range []string{"hub-2", "hub-3"} {
-		_, err := f.JoinHub(bounded(t), name)
-		must(t, err)
-	}
-	f.awaitHub(f.Hub)
+func startFleet(t *testing.T, program string) *fleet {
+	f := &fleet{World: openHub(t, program, true), t: t, jobs: map[*site]*client{}}
+	f.joinHubNodes()
 	f.east, f.west = joinSite(t, f.World, "east"), joinSite(t, f.World, "west")
 	for _, s := range []*site{f.east, f.west} {
 		f.jobs[s] = startJob(t, s)
@@ -93,6 +83,25 @@ func startFleet(t *testing.T, program string, version uint32) *fleet {
 	}
 	f.awaitClients()
 	return f
+}
+
+func (f *fleet) joinHubNodes() {
+	for _, name := range []string{"hub-2", "hub-3"} {
+		_, err := f.JoinHub(bounded(f.t), name)
+		must(f.t, err)
+	}
+	f.awaitHub(f.Hub)
+}
+
+// awaitStatus waits until a node's status has some words.
+func (f *fleet) awaitStatus(program string, at *harness.Node, words string) {
+	f.t.Helper()
+	harness.Eventually(f.t, "the status says: "+words, func() error {
+		if out, _ := run(f.t, program, "status", "--socket", at.Socket()); !strings.Contains(string(out), words) {
+			return errors.New(string(out))
+		}
+		return nil
+	})
 }
 
 func (f *fleet) awaitClients() {
@@ -120,9 +129,14 @@ func (f *fleet) awaitHub(restarted *harness.Node) {
 
 func (f *fleet) awaitVersion(version uint32) {
 	f.t.Helper()
-	for _, n := range append(f.Hubs(), f.east.Node, f.west.Node) {
-		harness.Eventually(f.t, fmt.Sprint("each node is at cluster version ", version), func() error {
-			s, err := n.Admin.Status(bounded(f.t))
+	awaitVersion(f.t, version, append(f.Hubs(), f.east.Node, f.west.Node)...)
+}
+
+func awaitVersion(t *testing.T, version uint32, nodes ...*harness.Node) {
+	t.Helper()
+	for _, n := range nodes {
+		harness.Eventually(t, fmt.Sprint("each node is at cluster version ", version), func() error {
+			s, err := n.Admin.Status(bounded(t))
 			if err == nil && s.Level != version {
 				err = fmt.Errorf("%s is at %d", s.Node, s.Level)
 			}
@@ -200,15 +214,5 @@ func (f *fleet) fsck(program string) {
 		if err != nil {
 			f.t.Fatalf("fsck at %s: %v: %s", n.Data(), err, out)
 		}
-	}
-}
-
-// fsckBesideOldNode checks at an upgraded node that fsck finds no difference, and names the one node that it cannot compare.
-func (f *fleet) fsckBesideOldNode(program string, at *harness.Node, old string) {
-	f.t.Helper()
-	out, err := run(f.t, program, "fsck", "--socket", at.Socket())
-	named := strings.Contains(string(out), old+" was not compared with the others, because it runs an earlier release")
-	if err != nil || !named || strings.Count(string(out), "not compared") != 1 {
-		f.t.Fatalf("fsck beside an old node: %v: %s", err, out)
 	}
 }

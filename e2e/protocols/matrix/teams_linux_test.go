@@ -127,7 +127,6 @@ func TestTheHubLearnsWhichKeysAreUsed(t *testing.T) {
 		t.Fatal("a wrong secret is accepted")
 	}
 	must(t, list(f.key.Access, f.key.Secret))
-	must(t, hub.Raise(ctx)) // the spoke has kept the use until now
 	harness.Eventually(t, "the use is recorded", func() error {
 		if len(used()) == 0 {
 			return errors.New("no key was used")

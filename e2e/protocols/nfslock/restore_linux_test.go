@@ -14,7 +14,6 @@ func TestRestoresUnderVersion4(t *testing.T) {
 	t.Parallel()
 	const options = "-o actimeo=3600"
 	s := openSites(t, "[spoke.nfs]\nlisten = \":2049\"\n")
-	s.admin(t, "hub raise") // so that the hub keeps the locks of clients between nodes
 	s.admin(t, "portal update main --delegations")
 	s.mount4(s.a, "main", options)
 	s.a.Run("mkdir set && echo saved >set/file && echo saved >locked")

@@ -123,7 +123,6 @@ func newWorld(t *testing.T) *world {
 	})
 	must(t, w.hubs[0].admin.CreateNamespace(t.Context(), "main"))
 	must(t, w.hubs[0].admin.SetPortal(t.Context(), system.Portal{Name: "main", Namespace: "main", Path: "/", NoRootSquash: true}))
-	must(t, w.hubs[0].admin.Raise(t.Context()))
 	w.leader()
 	return w
 }

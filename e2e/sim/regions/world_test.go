@@ -110,7 +110,7 @@ func (w *world) machineAt(region, number int, dir disk.Dir) (h host.Host, cut fu
 
 func (w *world) hubConfig(region int, withStandby bool) config.Hub {
 	text := fmt.Appendf(nil, "[hub]\ndata = \"/data\"\nlisten = \"10.%d.0.1:7070\"\nbucket.path = \"/bucket%[1]d\"\n", region)
-	text = fmt.Appendf(text, "initial_cluster_version = \"newest\"\n%s", w.hubKeys)
+	text = append(text, w.hubKeys...)
 	if withStandby {
 		text = append(text, "[hub.standby]\naddress = \"10.1.0.1:7070\"\nbucket.path = \"/bucket1\"\n"...)
 	}

@@ -36,7 +36,7 @@ func (g *Gateway) runHeld(w *heldResponse, c *call) {
 	find := func() (*hubnode.Link, string, error) { return g.deps.Hub.Leadership(c.request.Context(), c.namespace) }
 	followLeader(w, find, func(link *hubnode.Link) {
 		if link == nil || g.forward(w, c, link) != nil {
-			// If the leader runs an older release, the route works here after all or says where to run the command.
+			// If the leader cannot be reached, the route works here after all or says where to run the command.
 			g.runOn(w, c, nil)
 		}
 	})

@@ -81,8 +81,8 @@ type originKey struct{}
 // withOrigins puts the caller of each request into its context.
 func withOrigins(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		caller, _ := url.ParseQuery(r.Header.Get(callerHeader)) // an older hub node sends none
-		from, _ := netip.ParseAddrPort(caller.Get("from"))      // the socket's callers have no address
+		caller, _ := url.ParseQuery(r.Header.Get(callerHeader))
+		from, _ := netip.ParseAddrPort(caller.Get("from")) // the socket's callers have no address
 		origin := fabric.Origin{User: caller.Get("user"), Client: from.Addr()}
 		next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), originKey{}, origin)))
 	})

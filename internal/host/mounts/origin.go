@@ -21,7 +21,7 @@ type Origin struct {
 	Displaced bool
 }
 
-// ErrNoOrigin means that the mount's node is of an earlier release, or has not answered in time.
+// ErrNoOrigin means that the mount's node has not answered in time.
 var ErrNoOrigin = errors.New("the mount does not say which hub it belongs to")
 
 // AskOrigin asks the node that serves the mount. A request that hangs is left behind when ctx ends.

@@ -158,7 +158,7 @@ func (v *view) addSilentNodes(spoke string, sessions []string) {
 		if strings.HasPrefix(name, spoke+"/") &&
 			!slices.ContainsFunc(v.out.Spokes, func(n admin.FabricNode) bool { return n.Name == name }) {
 			v.out.Spokes = append(v.out.Spokes, admin.FabricNode{Name: name, State: admin.MemberUnknown,
-				Error: "it has a session but takes no admin calls: it is starting, has just stopped, or runs an older release"})
+				Error: "it has a session but takes no admin calls: it is starting, or has just stopped"})
 		}
 	}
 	if !slices.ContainsFunc(v.out.Spokes, func(n admin.FabricNode) bool { return strings.HasPrefix(n.Name, spoke+"/") }) {

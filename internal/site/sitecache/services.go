@@ -87,7 +87,7 @@ func (s *Site) Open(ctx context.Context, node string, service Service) (net.Conn
 		_, err = io.ReadFull(c, make([]byte, 1))
 	}
 	if errors.Is(err, io.EOF) {
-		err = errors.New("it is starting, or runs an older release")
+		err = errors.New("it is starting")
 	}
 	if !stop() {
 		err = ctx.Err()

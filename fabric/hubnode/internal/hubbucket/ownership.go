@@ -267,11 +267,8 @@ func OfferProbe(ctx context.Context, cfg config.Bucket, dir disk.Dir, h host.Hos
 	return key, func() { b.Delete(ctx, key) }, b.Put(ctx, key, []byte("join\n"))
 }
 
-// FindProbe checks the object of a node that wants to join. Nodes of older releases offer none.
+// FindProbe checks the object of a node that wants to join.
 func FindProbe(ctx context.Context, b storage.Bucket, key string) error {
-	if key == "" {
-		return nil
-	}
 	if !strings.HasPrefix(key, ProbePrefix) || strings.Count(key, "/") != 1 {
 		return &fabric.Error{Op: "join hub", Code: fabric.Invalid}
 	}

@@ -144,7 +144,7 @@ func TestAnEmptiedReplicaIsFilledAgain(t *testing.T) {
 func TestAnOlderStandbyAppliesNothing(t *testing.T) {
 	s := calmSim(t)
 	s.must((*Shipper).Ship)
-	s.standby.Speaks.Max = fabric.VersionStandby - 1
+	s.standby.Speaks.Max = fabric.Spoken().Min - 1
 	if err := s.standby.CatchUp(t.Context()); !errors.Is(err, fabric.Unsupported) || s.standby.State() != nil {
 		t.Errorf("got %v", err)
 	}

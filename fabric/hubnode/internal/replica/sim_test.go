@@ -116,7 +116,7 @@ func (g *simGroup) startFrom(entries int) {
 
 func (g *simGroup) Newest() (consensus.EntryID, error) { return g.log[len(g.log)-1].EntryID, nil }
 func (g *simGroup) Applied() uint64                    { return g.machine.Applied() }
-func (g *simGroup) Leader() Leader                     { return Leader{Term: 2, ClusterVersion: fabric.VersionStandby} }
+func (g *simGroup) Leader() Leader                     { return Leader{Term: 2, ClusterVersion: fabric.Spoken().Min} }
 func (g *simGroup) Needs(key string) bool              { return slices.Contains(packsOf(g.machine), key) }
 
 func (g *simGroup) Since(after consensus.EntryID) iter.Seq2[consensus.Entry, error] {

@@ -68,7 +68,7 @@ func (s *stream) send(frame byte, p journal.Piece) error {
 	return err
 }
 
-// sendPiece sends a result of Tail. A compacted segment gets a frame without data, which older releases ignore.
+// sendPiece sends a result of Tail. A compacted segment gets a frame without data.
 func (s *stream) sendPiece(p journal.Piece) error {
 	if p.Compacted != 0 {
 		if err := s.send(framePiece, journal.Piece{First: p.First, Segment: p.Compacted}); err != nil {
