@@ -279,10 +279,13 @@ func TestPurgeOfWhatTheHubHasNoRecordOf(t *testing.T) {
 	h, ctx := hubWithMain(t, t.TempDir()), t.Context()
 	synced(t, h.root(t), "file", noise(1, 100_000))
 	west := h.west(t)
-	west.startPurging(t)
-	has(t, west.root(t), "file", noise(1, 100_000))
-	west.stop()
 	must(t, h.SetGrant(ctx, admin.Grant{Spoke: "west", Grant: system.Grant{Namespace: "main"}, Withdraw: true}))
+	has(t, h.root(t), "file", noise(1, 100_000))
+	h.stop()
+	for _, dir := range []string{"cache", "namespaces"} { // the hub keeps no record of its own spoke
+		must(t, os.CopyFS(filepath.Join(west.cfg.Spoke.Data, dir), os.DirFS(filepath.Join(h.cfg.Hub.Data, system.HomeSpoke, dir))))
+	}
+	h.start(t)
 	h.allowOnly(t, "de")
 	if r, err := h.Residency(ctx, "main"); err != nil || len(r.Sites) > 0 {
 		t.Fatalf("%+v, %v", r, err)

@@ -80,6 +80,7 @@ func TestANewHubStartsAtTheNewestVersion(t *testing.T) {
 func TestAnOldHubRaisesItselfBeforeItServes(t *testing.T) {
 	t.Parallel()
 	h := hubOfRelease(t, olderRelease, 1)[0]
+	h.restartAs(t, lastRelease) // which does not raise it
 	s := h.west(t)
 	s.restartAs(t, olderRelease)
 	h.restartAs(t, fabric.Spoken())
@@ -145,10 +146,8 @@ func TestAPromotedStandbyOfAnOldHubRaisesItself(t *testing.T) {
 func TestASpokeLeavesItsDirectoryAloneAtAnOldHub(t *testing.T) {
 	t.Parallel()
 	h := hubOfRelease(t, olderRelease, 1)[0]
+	h.restartAs(t, lastRelease) // it supports the floor, but has never been raised to it
 	s := h.west(t)
-	h.stop()
-	h.cfg.Hub.Speaks = lastRelease // it supports the floor, but has never been raised to it
-	h.start(t)
 	s.refused(t, "upgrade the hub first")
 	if _, err := os.Stat(filepath.Join(s.cfg.Spoke.Data, "namespaces", "main")); err == nil || markOf(s.cfg.Spoke.Data) != "" {
 		t.Errorf("the spoke has touched its directory: %v, mark %q", err, markOf(s.cfg.Spoke.Data))

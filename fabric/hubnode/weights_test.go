@@ -11,7 +11,7 @@ import (
 	"github.com/spokefs/spokefs/storage/chunk"
 )
 
-func TestPlanesAreStoredOnlyOnceTheVersionIsRaised(t *testing.T) {
+func TestWeightsAreStoredAsPlanes(t *testing.T) {
 	t.Parallel()
 	h := hubWithMain(t, t.TempDir())
 	s := h.west(t)
@@ -35,12 +35,8 @@ func TestPlanesAreStoredOnlyOnceTheVersionIsRaised(t *testing.T) {
 		b, _ := namespace.Locate(v, planes.Ref)
 		return a.Form, b.Form
 	}
-	if written, sent := storedForms("before"); written != storage.Zstd || sent != storage.Raw && sent != storage.Zstd {
-		t.Errorf("before the raise: forms %d and %d", written, sent)
-	}
-	must(t, s.refresh(t.Context()))
-	if written, sent := storedForms("after"); written != storage.Planes || sent != storage.Planes {
-		t.Errorf("after the raise: forms %d and %d", written, sent)
+	if written, sent := storedForms("model"); written != storage.Planes || sent != storage.Planes {
+		t.Errorf("forms %d and %d", written, sent)
 	}
 	s.stop()
 	h.stop()

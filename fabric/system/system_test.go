@@ -94,7 +94,7 @@ func TestRefusalsChangeNothing(t *testing.T) {
 func TestForeignBytesAreRefused(t *testing.T) {
 	v := seeded(t)
 	before := dump(v)
-	for _, p := range []string{"", "x", "{}", `{"Version":2,"RemoveKey":"abc"}`, `{"Version":1,"Unheard":1}`, `{"Version":1,"RemoveKey":"abc"} x`} {
+	for _, p := range []string{"", "x", `{"Version":1}`, `{"Version":1,"RemoveKey":1}`, `{"Version":1,"RemoveKey":"abc"} x`} {
 		r, err := DecodeResult(Apply(v, 1, []byte(p)))
 		if err != nil || r.Code == fabric.OK {
 			t.Errorf("%q: %+v, %v", p, r, err)

@@ -92,7 +92,7 @@ func TestAnOldBulkConnectionIsReplaced(t *testing.T) {
 	w := newWorld(t, Config{})
 	c := w.connect(t)
 	refs := noise(t, w, c, 1, 1000)
-	conn, dials := w.client.nodes[0].lanes[0].conn.(*bulkConn), w.client.Stats().Dials
+	conn, dials := w.client.nodes[0].lanes[0].conn, w.client.Stats().Dials
 	conn.mu.Lock()
 	old := conn.conn
 	conn.born = time.Now().Add(-w.client.cfg.MaxAge)
