@@ -149,7 +149,7 @@ release: build ### record this commit's commands, config keys, routes and a smal
 	name=$$(deploy/packages/version.sh) && \
 		{ [[ $$name != *-* ]] || { echo "$$name is no release: set sourceVersion in cmd/spokefs/version.go"; exit 1; }; } && \
 		$(GO) test -count=1 ./cmd/spokefs -run TestReleasedInterface -record $$name && \
-		e2e/compat/make-store.sh bin/spokefs encrypted e2e/compat/testdata/store-$$name-encrypted.tar.zst
+		$(WITH_TOOLS) e2e/compat/make-store.sh bin/spokefs e2e/compat/testdata/store-$$name-encrypted-conflict-bucket-directory.tar.zst
 
 ##@ Other
 

@@ -1,68 +1,136 @@
 package compat
 
 import (
-	"archive/tar"
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
-	"log/slog"
 	"os"
+	"path"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
-
-	"github.com/klauspost/compress/zstd"
 
 	"github.com/spokefs/spokefs/cmd/spokefs/node"
 	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/fabric/hubnode"
-	"github.com/spokefs/spokefs/internal/base/testenv"
 )
 
-// TestUpgrade opens the stores that released binaries wrote with make-store.sh, and restores their backups.
+// TestUpgrade opens the stores that released binaries wrote with make-store.sh, restores their backups, and promotes
+// their standbys.
 func TestUpgrade(t *testing.T) {
-	stores, _ := filepath.Glob("testdata/store-*.tar.zst")
-	if len(stores) == 0 {
+	paths, _ := filepath.Glob("testdata/store-*.tar.zst")
+	if len(paths) == 0 {
 		t.Fatal("no store is recorded")
 	}
-	for _, archive := range stores {
-		t.Run(filepath.Base(archive)+"/start", func(t *testing.T) {
-			t.Parallel()
-			cfg := unpack(t, archive)
-			hub := start(t, config.Config{Hub: cfg.Hub})
-			checkHub(t, hub)
-			spoke := start(t, config.Config{Spoke: cfg.Spoke})
-			harness.Eventually(t, "the spoke publishes its journal", func() error { return hasJournal(t.Context(), hub) })
-			must(t, errors.Join(hasJournal(t.Context(), spoke), has(t.Context(), spoke, "/dir/large", lines("second", 2500))))
-			must(t, spoke.Write(t.Context(), "main", "/new", strings.NewReader(lines("new", 2500))))
-			must(t, has(t.Context(), hub, "/new", lines("new", 2500)))
-			checkFsck(t, hub)
-		})
-		t.Run(filepath.Base(archive)+"/restore", func(t *testing.T) {
-			cfg := unpack(t, archive)
-			must(t, os.RemoveAll(cfg.Hub.Data))
-			// A restore mostly waits for a running hub to answer, so all begin before the subtests take turns.
-			restored := make(chan error, 1)
-			go func() {
-				_, err := hubnode.Restore(t.Context(), *cfg.Hub, "", node.Host(slog.New(slog.DiscardHandler)))
-				restored <- err
-			}()
-			t.Parallel()
-			must(t, <-restored)
-			checkHub(t, start(t, config.Config{Hub: cfg.Hub}))
-		})
+	// The subtests mostly wait for leases and for dead hubs to answer, so more of them overlap than t.Parallel allows.
+	var all sync.WaitGroup
+	defer all.Wait()
+	for _, p := range paths {
+		a := archive(p)
+		run := func(name string, test func(*store)) {
+			all.Go(func() { t.Run(a.name()+"/"+name, func(t *testing.T) { test(a.unpack(t)) }) })
+		}
+		run("start", func(s *store) { s.checkWhole(s.hubConfigs()...) })
+		run("restore", func(s *store) { s.checkBackedUp(s.start(s.restore())[0]) })
+		if a.has("standby") {
+			run("promote", func(s *store) { s.checkWhole(s.promote()) })
+		}
 	}
 }
 
-// checkHub checks what the store had at the time of its backup.
-func checkHub(t *testing.T, hub *node.Process) {
+// checkWhole starts the hub and then the spoke, and checks everything that they had when they were killed.
+func (s *store) checkWhole(configs ...config.Config) {
+	t, ctx := s.t, s.context()
+	hubs := s.start(configs...)
+	for _, hub := range hubs {
+		s.checkTree(hub)
+		s.checkBackedUp(hub)
+	}
+	hub := hubs[0]
+	spoke := s.startSpoke(configs[0])
+	harness.Eventually(t, "the spoke publishes its journal", func() error { return hasJournal(ctx, hub) })
+	must(t, errors.Join(hasJournal(ctx, spoke), has(ctx, spoke, "/dir/large", lines("second", 2500))))
+	must(t, spoke.Write(ctx, "main", "/new", strings.NewReader(lines("new", 2500))))
+	for _, hub := range hubs {
+		must(t, has(ctx, hub, "/new", lines("new", 2500)))
+	}
+	s.checkTree(spoke)
+	s.checkParked(hub)
+	s.checkFsck(hub)
+}
+
+// checkTree compares the files with those that the released binary showed. The oldest stores have no such record.
+func (s *store) checkTree(n *node.Process) {
+	s.t.Helper()
+	recorded, err := os.ReadFile(s.dir + "/tree.txt")
+	if errors.Is(err, os.ErrNotExist) && !slices.ContainsFunc([]string{"conflict", "bucket", "directory"}, s.has) {
+		return
+	}
+	must(s.t, err)
+	var tops, found []string
+	for line := range strings.Lines(string(recorded)) {
+		tops = append(tops, "/"+strings.Split(line, "/")[1])
+	}
+	for _, top := range slices.Compact(tops) {
+		found = append(found, s.describeTree(n, top)...)
+	}
+	slices.Sort(found)
+	if got := strings.Join(found, ""); got != string(recorded) || got == "" {
+		s.t.Errorf("the files are\n%swant\n%s", got, recorded)
+	}
+}
+
+// describeTree returns the lines of tree.txt for all that is below a directory.
+func (s *store) describeTree(n *node.Process, dir string) (described []string) {
+	ctx := s.context()
+	entries, err := n.List(ctx, "main", dir)
+	must(s.t, err)
+	kinds := map[fabric.Type]string{fabric.TypeFile: "f", fabric.TypeDir: "d", fabric.TypeSymlink: "l"}
+	for _, e := range entries {
+		a, name := e.Attr, path.Join(dir, e.Name)
+		line := fmt.Sprintf("%s %d %s %o %d %d %d %d.%09d0", name, a.Ino, kinds[a.Type], a.Mode, a.UID, a.GID, a.Size, a.Mtime/1e9, a.Mtime%1e9)
+		switch a.Type {
+		case fabric.TypeDir:
+			described = append(described, s.describeTree(n, name)...)
+		case fabric.TypeFile:
+			sum := sha256.New()
+			must(s.t, n.Read(ctx, "main", name, sum))
+			line += fmt.Sprintf(" %x", sum.Sum(nil))
+		}
+		described = append(described, line+"\n")
+	}
+	return described
+}
+
+// checkParked checks that both versions of a conflict are there, and that nothing is parked without one.
+func (s *store) checkParked(hub *node.Process) {
+	s.t.Helper()
+	ctx := s.context()
+	parked, err := hub.ParkedFiles(ctx, "main")
+	must(s.t, err)
+	if !s.has("conflict") {
+		if len(parked) > 0 {
+			s.t.Errorf("parked: %+v", parked)
+		}
+		return
+	}
+	i := slices.IndexFunc(parked, func(p admin.ParkedFile) bool { return strings.HasSuffix(p.Path, "both") })
+	if i < 0 || parked[i].Incomplete {
+		s.t.Fatalf("the spoke's version is not parked whole: %+v", parked)
+	}
+	must(s.t, errors.Join(has(ctx, hub, parked[i].Path, lines("spoke", 2500)), has(ctx, hub, "/shared/both", lines("hub", 2500))))
+}
+
+// checkBackedUp checks what the store had at the time of its backup.
+func (s *store) checkBackedUp(hub *node.Process) {
+	t, ctx := s.t, s.context()
 	t.Helper()
-	ctx := t.Context()
 	must(t, errors.Join(
 		has(ctx, hub, "/dir/small", lines("small", 10)),
 		has(ctx, hub, "/dir/large", lines("second", 2500)),
@@ -85,13 +153,13 @@ func checkHub(t *testing.T, hub *node.Process) {
 	if portals, err := hub.Portals(ctx); err != nil || len(portals) != 1 || !portals[0].DurableAtSpoke {
 		t.Errorf("portals: %+v, %v", portals, err)
 	}
-	checkFsck(t, hub)
+	s.checkFsck(hub)
 }
 
-func checkFsck(t *testing.T, hub *node.Process) {
-	t.Helper()
-	if found, err := hub.Fsck(t.Context(), admin.Fsck{}); err != nil || len(found) > 0 {
-		t.Errorf("fsck: %+v, %v", found, err)
+func (s *store) checkFsck(hub *node.Process) {
+	s.t.Helper()
+	if found, err := hub.Fsck(s.context(), admin.Fsck{}); err != nil || len(found) > 0 {
+		s.t.Errorf("fsck: %+v, %v", found, err)
 	}
 }
 
@@ -125,47 +193,4 @@ func must(t *testing.T, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-}
-
-func start(t *testing.T, cfg config.Config) *node.Process {
-	t.Helper()
-	p, err := node.Start(t.Context(), cfg, "test", slog.New(slog.NewTextHandler(t.Output(), nil)))
-	must(t, err)
-	t.Cleanup(func() { must(t, p.Close(context.Background())) })
-	return p
-}
-
-// unpack extracts a store and returns the configuration of its hub and its spoke.
-func unpack(t *testing.T, archive string) config.Config {
-	dir := testenv.SocketDir(t)
-	compressed, err := os.ReadFile(archive)
-	must(t, err)
-	z, err := zstd.NewReader(bytes.NewReader(compressed))
-	must(t, err)
-	defer z.Close()
-	for r := tar.NewReader(z); ; {
-		h, err := r.Next()
-		if err == io.EOF {
-			break
-		}
-		must(t, err)
-		if h.Typeflag == tar.TypeDir {
-			must(t, os.MkdirAll(filepath.Join(dir, h.Name), 0o700))
-			continue
-		}
-		content, err := io.ReadAll(r)
-		must(t, errors.Join(err, os.WriteFile(filepath.Join(dir, h.Name), content, 0o600)))
-	}
-	addr, err := harness.FreeAddr()
-	must(t, err)
-	// The spoke's certificate expired a day after the store was made; absence lets it renew all the same.
-	text := fmt.Sprintf("[spoke]\ndata = %q\nhub = %q\n[hub]\ndata = %q\nlisten = %[2]q\nlease = \"5s\"\nabsence = \"175200h\"\n[hub.bucket]\npath = %[4]q\n",
-		dir+"/spoke", addr, dir+"/hub", dir+"/bucket")
-	if strings.Contains(archive, "encrypted") {
-		must(t, os.WriteFile(dir+"/master", []byte(strings.Repeat("1", 64)), 0o600))
-		text += fmt.Sprintf("[hub.encryption]\nkey_file = %q\n", dir+"/master")
-	}
-	cfg, err := config.Parse("test", []byte(text))
-	must(t, err)
-	return cfg
 }
