@@ -9,7 +9,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/feature"
 )
 
 type namespaceCmd struct {
@@ -99,7 +98,7 @@ func (c *namespaceList) Run(ctx context.Context) error {
 	for _, n := range s.Namespaces {
 		rows = append(rows, append([]string{n.Name, fmt.Sprintf("%#x", n.ID)}, usageCells(n.Usage)...))
 	}
-	tenants, list := namespaceTenants(ctx, c.node(), &s), each(s.Namespaces, namespaceJSON)
+	tenants, list := namespaceTenants(ctx, c.node()), each(s.Namespaces, namespaceJSON)
 	for i, n := range s.Namespaces {
 		if tenant := tenants[n.Name]; tenant != "" {
 			list[i]["tenant"] = tenant
@@ -115,10 +114,7 @@ func (c *namespaceList) Run(ctx context.Context) error {
 }
 
 // namespaceTenants returns the tenant of each namespace. It is empty at a spoke, and at a hub that has no quorum.
-func namespaceTenants(ctx context.Context, n *admin.Client, s *admin.Status) map[string]string {
-	if !feature.Has(s.Level, feature.Governance) {
-		return nil
-	}
+func namespaceTenants(ctx context.Context, n *admin.Client) map[string]string {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	all, _ := n.Namespaces(ctx)
