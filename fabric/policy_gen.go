@@ -23,9 +23,6 @@ type Policy struct {
 	SquashUID uint32
 	// SquashGID is the group of a squashed caller; 0 means 65534.
 	SquashGID uint32
-	// FailAfter is how long after the end of the lease calls keep waiting for the hub before they return Unavailable. If it
-	// is 0, Cred.FailAfter applies.
-	FailAfter time.Duration
 	// DurableAtSpoke lets Sync return once the changes are in the node's journal, without waiting for the hub.
 	DurableAtSpoke bool
 	// HoldMax is how long other sites are kept from a file that is durable only at a partitioned node; 0 means until it
@@ -38,15 +35,15 @@ type Policy struct {
 	// OrphanHold is how long NFS keeps a file open after a READ, so that readers can continue if it is unlinked. If it is
 	// 0, they get Stale.
 	OrphanHold time.Duration
-	// Delegations lets NFS 4 clients have read delegations of live files, unless the node gives none at all.
-	Delegations bool
+	// FailAfter is how long after the end of the lease calls keep waiting for the hub before they return Unavailable. If it
+	// is 0, Cred.FailAfter applies.
+	FailAfter time.Duration
 	// Prefetch is the prefetch mode: off, frugal, balanced or eager. Empty leaves it to the node.
 	Prefetch string
-	// Tenant owns the portal's namespace. Only its users and S3 keys reach the portal; if it is empty, only those without
-	// one.
-	Tenant string
 	// Audit records who opens, changes, deletes or is refused which path. A change of it also applies to portals in use.
 	Audit bool
+	// Delegations lets NFS 4 clients have read delegations of live files, unless the node gives none at all.
+	Delegations bool
 	// Umask replaces the clients' umask, if it is set (see Policy.NewMode). As text it is octal, such as 002.
 	Umask *uint16
 	// SnapshotRoot is the directory in a snapshot that the portal shows, or 0 for the live tree. The hub sets it. Once the
@@ -54,4 +51,7 @@ type Policy struct {
 	SnapshotRoot Ino
 	// SnapshotTaken tells that snapshot from a later one with the same name or number. The hub sets it.
 	SnapshotTaken Time
+	// Tenant owns the portal's namespace. Only its users and S3 keys reach the portal; if it is empty, only those without
+	// one.
+	Tenant string
 }

@@ -37,22 +37,22 @@ type Portal struct {
 	HoldMax time.Duration `json:"hold_max_ns,omitempty"`
 	// StaleOK is how long after the end of the lease cached data may still be read.
 	StaleOK time.Duration `json:"stale_ok_ns,omitempty"`
-	// FailAfter is how long after the end of the lease calls keep waiting for the hub before they return Unavailable. If it
-	// is 0, Cred.FailAfter applies.
-	FailAfter time.Duration `json:"fail_after_ns,omitempty"`
 	// SyncOnClose makes a FUSE close of a file that is open for writing wait like Sync and report its error.
 	SyncOnClose bool `json:"sync_on_close,omitempty"`
 	// OrphanHold is how long NFS keeps a file open after a READ, so that readers can continue if it is unlinked. If it is
 	// 0, they get Stale.
 	OrphanHold time.Duration `json:"orphan_hold_ns,omitempty"`
+	// FailAfter is how long after the end of the lease calls keep waiting for the hub before they return Unavailable. If it
+	// is 0, Cred.FailAfter applies.
+	FailAfter time.Duration `json:"fail_after_ns,omitempty"`
 	// Prefetch is the prefetch mode: off, frugal, balanced or eager. Empty leaves it to the node.
 	Prefetch string `json:"prefetch,omitempty"`
 	// Audit records who opens, changes, deletes or is refused which path. A change of it also applies to portals in use.
 	Audit bool `json:"audit,omitempty"`
+	// Delegations lets NFS 4 clients have read delegations of live files, unless the node gives none at all.
+	Delegations bool `json:"delegations,omitempty"`
 	// Umask replaces the clients' umask, if it is set (see Policy.NewMode). As text it is octal, such as 002.
 	Umask string `json:"umask,omitempty"`
 	// Snapshot names the snapshot that is shown, read-only, in place of the live tree.
 	Snapshot string `json:"snapshot,omitempty"`
-	// Delegations lets NFS 4 clients have read delegations of live files, unless the node gives none at all.
-	Delegations bool `json:"delegations,omitempty"`
 }

@@ -22,14 +22,14 @@ func portalToAPI(p system.Portal) api.Portal {
 		Durable:         map[bool]string{false: "hub", true: "spoke"}[p.DurableAtSpoke],
 		HoldMax:         p.HoldMax,
 		StaleOK:         p.StaleOK,
-		FailAfter:       p.FailAfter,
 		SyncOnClose:     p.SyncOnClose,
 		OrphanHold:      p.OrphanHold,
+		FailAfter:       p.FailAfter,
 		Prefetch:        p.Prefetch,
 		Audit:           p.Audit,
+		Delegations:     p.Delegations,
 		Umask:           p.Umask,
 		Snapshot:        p.Snapshot,
-		Delegations:     p.Delegations,
 	}
 }
 
@@ -48,13 +48,13 @@ func portalFromAPI(p api.Portal) system.Portal {
 		DurableAtSpoke:  p.Durable == "spoke",
 		HoldMax:         p.HoldMax,
 		StaleOK:         p.StaleOK,
-		FailAfter:       p.FailAfter,
 		SyncOnClose:     p.SyncOnClose,
 		OrphanHold:      p.OrphanHold,
+		FailAfter:       p.FailAfter,
 		Prefetch:        p.Prefetch,
 		Audit:           p.Audit,
+		Delegations:     p.Delegations,
 		Umask:           p.Umask,
 		Snapshot:        p.Snapshot,
-		Delegations:     p.Delegations,
 	}
 }

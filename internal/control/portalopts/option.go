@@ -1,7 +1,6 @@
 package portalopts
 
 import (
-	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -44,18 +43,9 @@ func (o option) in(f form) bool {
 	return o.only == 0 || o.only&f != 0
 }
 
-// optionsIn returns the options of one form, in that form's order.
+// optionsIn returns the options of one form.
 func optionsIn(f form, all []option) []option {
-	order := strings.Fields(releasedOrder[f])
-	rank := func(o option) int {
-		if i := slices.Index(order, o.name); i >= 0 {
-			return i
-		}
-		return len(order)
-	}
-	some := slices.DeleteFunc(slices.Clone(all), func(o option) bool { return !o.in(f) })
-	slices.SortStableFunc(some, func(a, b option) int { return cmp.Compare(rank(a), rank(b)) })
-	return some
+	return slices.DeleteFunc(slices.Clone(all), func(o option) bool { return !o.in(f) })
 }
 
 // publicName returns the Go name in the forms that users see.

@@ -139,14 +139,3 @@ var table = []option{
 		doc: "owns the portal's namespace. Only its users and S3 keys reach the portal; if it is empty, only those without one.",
 	},
 }
-
-// releasedOrder has the order in which each form was released. New options follow, and need no entry here.
-var releasedOrder = map[form]string{
-	inPolicy: `ReadOnly Protocols Clients NoRootSquash PrivilegedPorts SquashUID SquashGID FailAfter DurableAtSpoke HoldMax StaleOK
-		SyncOnClose OrphanHold Delegations Prefetch Tenant Audit Umask SnapshotRoot SnapshotTaken`,
-	inAPI: `Name Namespace Path ReadOnly Protocols Clients NoRootSquash PrivilegedPorts SquashUID SquashGID DurableAtSpoke HoldMax
-		StaleOK FailAfter SyncOnClose OrphanHold Prefetch Audit Umask Snapshot Delegations`,
-	inFlags: `Path Snapshot ReadOnly Protocols Clients NoRootSquash SquashUID SquashGID PrivilegedPorts DurableAtSpoke HoldMax StaleOK
-		FailAfter SyncOnClose OrphanHold Delegations Prefetch Audit Umask`,
-	inList: `Snapshot DurableAtSpoke HoldMax StaleOK FailAfter Prefetch Audit Umask PrivilegedPorts Delegations SyncOnClose OrphanHold`,
-}
