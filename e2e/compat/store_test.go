@@ -4,14 +4,11 @@ import (
 	"archive/tar"
 	"bytes"
 	"context"
-	"crypto/md5"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -78,21 +75,6 @@ func extract(dir string, h *tar.Header, r io.Reader) error {
 	}
 	content, err := io.ReadAll(r)
 	return errors.Join(err, os.WriteFile(path, content, 0o600))
-}
-
-// serveObjects answers reads of a directory's files as S3 does for the bucket "source", and returns the endpoint.
-func serveObjects(t *testing.T, dir string) string {
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		content, err := os.ReadFile(filepath.Join(dir, strings.TrimPrefix(r.URL.Path, "/source/")))
-		if err != nil {
-			http.NotFound(w, r)
-			return
-		}
-		w.Header().Set("ETag", fmt.Sprintf(`"%x"`, md5.Sum(content)))
-		http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(content))
-	}))
-	t.Cleanup(server.Close)
-	return server.URL
 }
 
 // hubConfig returns the configuration of the node with a data directory and a bucket. more has further keys of [hub].
@@ -182,17 +164,19 @@ func (s *store) restore() config.Config {
 func (s *store) promote() config.Config {
 	cfg := s.hubConfig("standby", "standby-bucket", "")
 	ctx, cancel := context.WithCancel(s.context())
+	var following sync.WaitGroup
+	defer following.Wait()
 	defer cancel()
-	followed := make(chan error, 1)
-	go func() { followed <- node.Follow(ctx, cfg, "test", s.log(), func() error { return nil }) }()
-	promotion, err := hubnode.PlanPromotion(ctx, *cfg.Hub, node.Host(s.log()))
-	if err == nil {
-		err = promotion.Run(ctx, false)
-	}
-	if err != nil {
-		cancel()
-	}
-	must(s.t, errors.Join(err, <-followed))
+	var followed error
+	following.Go(func() { followed = node.Follow(ctx, cfg, "test", s.log(), func() error { return nil }) })
+	var promotion *hubnode.Promotion
+	harness.Eventually(s.t, "the standby can be promoted", func() (err error) {
+		promotion, err = hubnode.PlanPromotion(ctx, *cfg.Hub, node.Host(s.log()))
+		return err
+	})
+	must(s.t, promotion.Run(ctx, false))
+	following.Wait()
+	must(s.t, followed)
 	return cfg
 }
 

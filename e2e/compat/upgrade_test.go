@@ -19,6 +19,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // TestUpgrade opens the stores that released binaries wrote with make-store.sh, restores their backups, and promotes
@@ -31,23 +32,44 @@ func TestUpgrade(t *testing.T) {
 	// The subtests mostly wait for leases and for dead hubs to answer, so more of them overlap than t.Parallel allows.
 	var all sync.WaitGroup
 	defer all.Wait()
+	slots := make(chan struct{}, 16) // each subtest takes about 50 MB
 	for _, p := range paths {
 		a := archive(p)
 		run := func(name string, test func(*store)) {
-			all.Go(func() { t.Run(a.name()+"/"+name, func(t *testing.T) { test(a.unpack(t)) }) })
+			slots <- struct{}{}
+			all.Go(func() {
+				defer func() { <-slots }()
+				t.Run(a.name()+"/"+name, func(t *testing.T) { test(a.unpack(t)) })
+			})
 		}
 		run("start", func(s *store) { s.checkWhole(s.hubConfigs()...) })
-		run("restore", func(s *store) { s.checkBackedUp(s.start(s.restore())[0]) })
+		run("restore", func(s *store) { s.checkBackedUp(s.startHub(s.restore())[0]) })
 		if a.has("standby") {
 			run("promote", func(s *store) { s.checkWhole(s.promote()) })
 		}
 	}
 }
 
+// startHub starts a hub's nodes, waits until they serve, and checks that the hub has raised itself by then.
+func (s *store) startHub(configs ...config.Config) []*node.Process {
+	s.t.Helper()
+	hubs, ctx := s.start(configs...), s.context()
+	for _, hub := range hubs {
+		harness.Eventually(s.t, "the hub serves", func() error {
+			_, err := hub.List(ctx, "main", "/dir")
+			return err
+		})
+		if status, err := hub.Status(ctx); err != nil || status.Level < feature.Floor {
+			s.t.Errorf("the hub serves at cluster version %d (error: %v)", status.Level, err)
+		}
+	}
+	return hubs
+}
+
 // checkWhole starts the hub and then the spoke, and checks everything that they had when they were killed.
 func (s *store) checkWhole(configs ...config.Config) {
 	t, ctx := s.t, s.context()
-	hubs := s.start(configs...)
+	hubs := s.startHub(configs...)
 	for _, hub := range hubs {
 		s.checkTree(hub)
 		s.checkBackedUp(hub)
