@@ -18,7 +18,7 @@ var ErrArchived = errors.New("the object is archived in its bucket")
 // concurrent use.
 type Source interface {
 	// List returns the next objects whose key starts with prefix and is greater than after, in byte
-	// order. more says that others may follow; then the page is not empty.
+	// order. more says that others may follow; then the page is not empty. It is false only at the end of a whole Listing.
 	List(ctx context.Context, prefix, after string) (page []SourceObject, more bool, err error)
 	// Get fills p from offset off of the object that has that ETag, or fails with ErrChanged.
 	Get(ctx context.Context, key, etag string, off int64, p []byte) error

@@ -192,7 +192,7 @@ func TestImportWithExpiredTokenAndArchivedObject(t *testing.T) {
 		const object = `<Contents><Key>%s</Key><LastModified>2024-01-02T03:04:05Z</LastModified><ETag>"e"</ETag><Size>1</Size><StorageClass>%s</StorageClass></Contents>`
 		switch {
 		case r.URL.Query().Has("list-type"):
-			fmt.Fprintf(w, "<ListBucketResult>"+object+object+"</ListBucketResult>", "cold", "GLACIER", "warm", "STANDARD")
+			fmt.Fprintf(w, "<ListBucketResult><IsTruncated>false</IsTruncated>"+object+object+"</ListBucketResult>", "cold", "GLACIER", "warm", "STANDARD")
 		case expired.Load():
 			http.Error(w, "<Error><Code>ExpiredToken</Code></Error>", http.StatusBadRequest)
 		case r.URL.Path == "/data/cold":

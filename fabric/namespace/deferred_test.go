@@ -96,7 +96,7 @@ func (s *stepper) anyOp(r *rand.Rand) Op {
 func TestAnyStepsLeaveItWhole(t *testing.T) {
 	checkAnySteps(t, func(s *stepper, steps []DeferredOp) {
 		for _, step := range steps {
-			reserved := step.Number < s.first+Allotment // the hub keeps no record of others, and may list them twice
+			reserved := step.Number < s.first+Allotment    // the hub keeps no record of others, and may list them twice
 			for _, skip := range []bool{false, reserved} { // as a node sends an op again after its conflict
 				order, queues := &Ordered{Steps: []StepOrder{{Skip: skip}}}, &Queues{Steps: []QueuedStep{{}}, Through: step.Number}
 				if s.group(&Reintegrate{Steps: []DeferredOp{step}}, order, queues)[2].Code == fabric.OK {

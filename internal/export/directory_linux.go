@@ -156,7 +156,7 @@ func (d *directory) list(ctx context.Context, found func(key, version string)) e
 // listDir reports directories without a version, because the run itself changes their times.
 func listDir(ctx context.Context, parent *os.File, name, key string, found func(key, version string)) error {
 	dir, err := openAt(parent, name, unix.O_DIRECTORY)
-	if err == unix.EACCES && key != "" { // another's, such as lost+found
+	if err == unix.EACCES && key != "" && isAnothers(parent, name) { // such as lost+found
 		return nil
 	} else if err != nil {
 		return err
@@ -183,6 +183,12 @@ func listDir(ctx context.Context, parent *os.File, name, key string, found func(
 		}
 	}
 	return ctx.Err()
+}
+
+// isAnothers reports whether a directory belongs to another user. One of the export's own may hold files that must go.
+func isAnothers(parent *os.File, name string) bool {
+	st, err := lstatAt(parent, name)
+	return err == nil && int(st.Uid) != os.Geteuid()
 }
 
 func (d *directory) remove(_ context.Context, key string, _ func() error) error {

@@ -191,28 +191,7 @@ func (b *Bucket) Delete(_ context.Context, key string) error {
 // List implements storage.Bucket. It reads all matching names before it yields any.
 func (b *Bucket) List(ctx context.Context, prefix, after string) iter.Seq2[storage.Object, error] {
 	return func(yield func(storage.Object, error) bool) {
-		var all []storage.Object
-		err := filepath.WalkDir(b.path, func(path string, d fs.DirEntry, err error) error {
-			if err != nil || path == b.path || strings.HasPrefix(d.Name(), temporary) {
-				return err
-			}
-			rel, err := filepath.Rel(b.path, path)
-			if err != nil {
-				return err
-			}
-			key, err := url.PathUnescape(filepath.ToSlash(rel))
-			if d.IsDir() && !strings.HasPrefix(key, prefix) && !strings.HasPrefix(prefix, key+"/") {
-				return fs.SkipDir
-			}
-			if err != nil || d.IsDir() || !strings.HasPrefix(key, prefix) || key <= after {
-				return nil // not ours, or not asked for
-			}
-			st, err := d.Info()
-			if err == nil {
-				all = append(all, storage.Object{Key: key, Size: st.Size()})
-			}
-			return ctx.Err()
-		})
+		all, err := listBelow(ctx, b.path, "", prefix, after)
 		if err != nil {
 			yield(storage.Object{}, fmt.Errorf("folder: list: %w", told(err)))
 			return
@@ -224,4 +203,40 @@ func (b *Bucket) List(ctx context.Context, prefix, after string) iter.Seq2[stora
 			}
 		}
 	}
+}
+
+// listBelow returns the objects in a directory whose keys begin with above. It follows symbolic links, as Get does, and
+// passes over only what has been deleted meanwhile.
+func listBelow(ctx context.Context, dir, above, prefix, after string) (all []storage.Object, _ error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range entries {
+		name, err := url.PathUnescape(e.Name())
+		key, path := above+name, filepath.Join(dir, e.Name())
+		isOurs := err == nil && !strings.HasPrefix(e.Name(), temporary)
+		isWanted := strings.HasPrefix(key, prefix) && key > after
+		leadsToWanted := !e.Type().IsRegular() && (strings.HasPrefix(key, prefix) || strings.HasPrefix(prefix, key+"/"))
+		if !isOurs || !isWanted && !leadsToWanted {
+			continue
+		}
+		st, err := os.Stat(path)
+		if err == nil && st.IsDir() {
+			var below []storage.Object
+			below, err = listBelow(ctx, path, key+"/", prefix, after)
+			all = append(all, below...)
+		} else if err == nil && isWanted {
+			all = append(all, storage.Object{Key: key, Size: st.Size()})
+		}
+		if err != nil && !isDeleted(path) {
+			return nil, err
+		}
+	}
+	return all, ctx.Err()
+}
+
+func isDeleted(path string) bool {
+	_, err := os.Lstat(path)
+	return errors.Is(err, fs.ErrNotExist)
 }

@@ -2,6 +2,7 @@ package folder
 
 import (
 	"errors"
+	"os"
 	"testing"
 
 	"github.com/spokefs/spokefs/storage"
@@ -43,5 +44,32 @@ func TestKeysStayInside(t *testing.T) {
 	}
 	if n != 1 {
 		t.Errorf("%d objects listed", n)
+	}
+}
+
+func TestAListingFollowsLinksAndFailsAtABrokenOne(t *testing.T) {
+	dir := t.TempDir()
+	b := &Bucket{dir + "/bucket"}
+	err := errors.Join(os.Mkdir(dir+"/top", 0o700), os.Mkdir(dir+"/disk", 0o700), os.Symlink("top", b.path),
+		os.Symlink("../disk", dir+"/top/packs"), b.Put(t.Context(), "packs/1", []byte("x")))
+	if err != nil {
+		t.Fatal(err)
+	}
+	list := func() (keys string, _ error) {
+		for o, err := range b.List(t.Context(), "packs/", "") {
+			if keys += o.Key; err != nil {
+				return keys, err
+			}
+		}
+		return keys, nil
+	}
+	if keys, err := list(); keys != "packs/1" || err != nil {
+		t.Errorf("listed %q, %v", keys, err)
+	}
+	if err := os.Rename(dir+"/disk", dir+"/unmounted"); err != nil {
+		t.Fatal(err)
+	}
+	if keys, err := list(); err == nil {
+		t.Errorf("without its disk, it lists %q", keys)
 	}
 }

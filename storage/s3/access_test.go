@@ -76,7 +76,7 @@ func mock(t *testing.T, cfg Config, env map[string]string, refuse func(http.Resp
 		case r.Method == http.MethodPut && string(body) != "x":
 			w.WriteHeader(http.StatusNotImplemented)
 		case r.URL.Query().Has("list-type"):
-			io.WriteString(w, `<ListBucketResult><Contents><Key>key</Key><ETag>"e"</ETag><Size>1</Size><StorageClass>DEEP_ARCHIVE</StorageClass></Contents></ListBucketResult>`)
+			io.WriteString(w, `<ListBucketResult><IsTruncated>false</IsTruncated><Contents><Key>key</Key><ETag>"e"</ETag><Size>1</Size><StorageClass>DEEP_ARCHIVE</StorageClass></Contents></ListBucketResult>`)
 		default:
 			w.Header().Set("ETag", `"e"`)
 			io.WriteString(w, "x")

@@ -12,7 +12,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"iter"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -248,28 +247,4 @@ func (b *Bucket) Delete(ctx context.Context, key string) error {
 		return nil
 	}
 	return err
-}
-
-// List implements storage.Bucket.
-func (b *Bucket) List(ctx context.Context, prefix, after string) iter.Seq2[storage.Object, error] {
-	return func(yield func(storage.Object, error) bool) {
-		in := &s3.ListObjectsV2Input{Bucket: &b.cfg.Bucket, Prefix: aws.String(b.cfg.Prefix + prefix)}
-		if after != "" {
-			in.StartAfter = aws.String(b.cfg.Prefix + after)
-		}
-		pages := s3.NewListObjectsV2Paginator(b.client, in)
-		for pages.HasMorePages() {
-			page, err := request(ctx, b, func(o option) (*s3.ListObjectsV2Output, error) { return pages.NextPage(ctx, o) })
-			if err != nil {
-				yield(storage.Object{}, b.wrap("list", prefix, err))
-				return
-			}
-			for _, o := range page.Contents {
-				key := strings.TrimPrefix(aws.ToString(o.Key), b.cfg.Prefix)
-				if !yield(storage.Object{Key: key, Size: aws.ToInt64(o.Size)}, nil) {
-					return
-				}
-			}
-		}
-	}
 }

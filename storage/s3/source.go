@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -22,36 +21,6 @@ type Source struct{ b *Bucket }
 
 // Source returns the bucket as a source of imports. Its Config must have no Prefix.
 func (b *Bucket) Source() Source { return Source{b} }
-
-// List implements storage.Source.
-func (s Source) List(ctx context.Context, prefix, after string) ([]storage.SourceObject, bool, error) {
-	// Keys may have characters that XML cannot carry.
-	in := &s3.ListObjectsV2Input{Bucket: &s.b.cfg.Bucket, Prefix: &prefix, EncodingType: types.EncodingTypeUrl, RequestPayer: s.payer()}
-	if after != "" {
-		in.StartAfter = &after
-	}
-	var page []storage.SourceObject
-	pages := s3.NewListObjectsV2Paginator(s.b.client, in)
-	for len(page) == 0 && pages.HasMorePages() { // a run of delete markers makes an empty page
-		out, err := read(ctx, s.b, func(o ...option) (*s3.ListObjectsV2Output, error) { return pages.NextPage(ctx, o...) })
-		if err != nil {
-			return nil, false, s.wrap("list", prefix, err)
-		}
-		for _, o := range out.Contents {
-			key := aws.ToString(o.Key)
-			if out.EncodingType == types.EncodingTypeUrl {
-				if key, err = url.QueryUnescape(key); err != nil {
-					return nil, false, s.wrap("list", prefix, err)
-				}
-			}
-			page = append(page, storage.SourceObject{
-				Key: key, ETag: unquoted(o.ETag), Size: aws.ToInt64(o.Size), Modified: aws.ToTime(o.LastModified),
-				Archived: o.StorageClass == types.ObjectStorageClassGlacier || o.StorageClass == types.ObjectStorageClassDeepArchive,
-			})
-		}
-	}
-	return page, pages.HasMorePages(), nil
-}
 
 func unquoted(etag *string) string { return strings.Trim(aws.ToString(etag), `"`) }
 

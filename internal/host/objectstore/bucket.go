@@ -112,8 +112,8 @@ func (b *Bucket) List(ctx context.Context, prefix, after string) iter.Seq2[stora
 		after = b.prefix + after
 	}
 	return func(yield func(storage.Object, error) bool) {
-		for at := (cursor{}); !at.done; {
-			page, err := list(ctx, b.client, b.prefix+prefix, after, &at)
+		for at := (cursor{After: after}); !at.Whole; {
+			page, err := list(ctx, b.client, b.prefix+prefix, &at)
 			if err != nil {
 				yield(storage.Object{}, err)
 				return

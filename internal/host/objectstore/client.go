@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/spokefs/spokefs/internal/base/partial"
@@ -27,9 +28,9 @@ type Client interface {
 	Read(ctx context.Context, key, version string, off, n int64) (Part, error)
 	Size(ctx context.Context, key string) (int64, error)
 	Delete(ctx context.Context, key string) error
-	// List returns one page of the objects below prefix, and the token of the next page or "". An object's ETag is its
-	// version. The client may leave out keys up to after.
-	List(ctx context.Context, prefix, after, token string) (page []storage.SourceObject, next string, err error)
+	// List returns one page of the objects below prefix, whose Ending is never Unstated. An object's ETag is its version.
+	// The client may leave out keys up to after.
+	List(ctx context.Context, prefix, after, token string) (storage.Page, error)
 }
 
 // Part is the answer to a ranged read.
@@ -161,28 +162,29 @@ var errUnordered = errors.New("the store does not list keys in byte order, as an
 
 // cursor is a position in a listing.
 type cursor struct {
-	token string
-	last  string // the last key that the store has listed
-	done  bool
+	storage.Listing
+	last string // the last key that the store has listed
 }
 
-// list returns the objects of the next page that come after a key, and moves the cursor.
-func list(ctx context.Context, c Client, prefix, after string, at *cursor) (out []storage.SourceObject, err error) {
+// list returns the objects of the next page that come after the cursor's After, and moves the cursor.
+func list(ctx context.Context, c Client, prefix string, at *cursor) (out []storage.SourceObject, err error) {
 	err = try(ctx, c, "list", prefix, 0, func(ctx context.Context) error {
-		page, next, err := c.List(ctx, prefix, after, at.token)
+		page, err := c.List(ctx, prefix, at.After, at.Token)
 		if err != nil {
 			return err
 		}
 		last := at.last
-		for _, o := range page {
+		for _, o := range page.Objects {
 			if o.Key <= last {
 				return errUnordered
 			}
-			if last = o.Key; o.Key > after {
-				out = append(out, o)
-			}
+			last = o.Key
 		}
-		*at = cursor{next, last, next == ""}
+		if err := at.Advance(page); err != nil {
+			return err
+		}
+		at.last = last
+		out = slices.DeleteFunc(page.Objects, func(o storage.SourceObject) bool { return o.Key <= at.After })
 		return nil
 	})
 	return out, err

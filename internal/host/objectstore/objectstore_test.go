@@ -72,7 +72,7 @@ func (s *store) Delete(_ context.Context, key string) error {
 	return err
 }
 
-func (s *store) List(_ context.Context, prefix, _, token string) (page []storage.SourceObject, next string, _ error) {
+func (s *store) List(_ context.Context, prefix, _, token string) (page storage.Page, _ error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.lists++
@@ -80,12 +80,14 @@ func (s *store) List(_ context.Context, prefix, _, token string) (page []storage
 		if !strings.HasPrefix(key, prefix) || token != "" && s.order(key, token) < 0 {
 			continue
 		}
-		if len(page) == 2 {
-			return page, key, nil
+		if len(page.Objects) == 2 {
+			page.Ending, page.Token = storage.Truncated, key
+			return page, nil
 		}
-		page = append(page, storage.SourceObject{Key: key, Size: int64(len(s.objects[key]))})
+		page.Objects = append(page.Objects, storage.SourceObject{Key: key, Size: int64(len(s.objects[key]))})
 	}
-	return page, "", nil
+	page.Ending = storage.LastPage
+	return page, nil
 }
 
 // shaky loses the answer to each first write, and in turn stalls a read, cuts one short and serves one.

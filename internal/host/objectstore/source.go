@@ -17,16 +17,11 @@ type Source struct {
 	mu sync.Mutex // guards listings
 	// listings has, by prefix, where an unfinished listing goes on. Azure cannot start one at a key, so each page would
 	// otherwise cost all the pages before it.
-	listings map[string]listing
-}
-
-type listing struct {
-	cursor
-	began string // the key after which it began; a token is valid only for the same request
+	listings map[string]cursor
 }
 
 // NewSource returns a client's bucket as a source of imports.
-func NewSource(c Client) *Source { return &Source{client: c, listings: map[string]listing{}} }
+func NewSource(c Client) *Source { return &Source{client: c, listings: map[string]cursor{}} }
 
 // List implements storage.Source.
 func (s *Source) List(ctx context.Context, prefix, after string) (page []storage.SourceObject, more bool, err error) {
@@ -35,19 +30,19 @@ func (s *Source) List(ctx context.Context, prefix, after string) (page []storage
 	delete(s.listings, prefix)
 	s.mu.Unlock()
 	if !ok || at.last != after {
-		at = listing{began: after}
+		at = cursor{After: after}
 	}
-	for len(page) == 0 && !at.done {
-		if page, err = list(ctx, s.client, prefix, at.began, &at.cursor); err != nil {
+	for len(page) == 0 && !at.Whole {
+		if page, err = list(ctx, s.client, prefix, &at); err != nil {
 			return nil, false, err
 		}
 	}
-	if !at.done {
+	if !at.Whole {
 		s.mu.Lock()
 		s.listings[prefix] = at
 		s.mu.Unlock()
 	}
-	return page, !at.done, nil
+	return page, !at.Whole, nil
 }
 
 // Get implements storage.Source.

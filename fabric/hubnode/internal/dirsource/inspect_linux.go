@@ -31,7 +31,7 @@ func (s *source) Inspect(ctx context.Context, changes []namespace.ObjectChange) 
 		}
 		found[i] = namespace.ObjectChange{Key: e.Key, Gone: absent(err)}
 		switch {
-		case denied(err):
+		case denied(err), err == nil && changes[i].ETag == unlistedETag:
 			entries[i].Skip = whyDenied
 		case err == unix.E2BIG:
 			entries[i].Skip = fmt.Sprintf("its extended attributes have more than %d bytes", fabric.MaxXattrs)

@@ -36,6 +36,7 @@ type level struct {
 	key      string
 	names    []string // the next ones, sorted; those of directories end in '/'
 	complete bool     // no others follow them
+	begun    bool     // the walk has read from it
 }
 
 // resume returns a walk that continues after a key.
@@ -88,35 +89,51 @@ func (s *source) PassedOver() []string {
 }
 
 // enter goes into a key if it is a directory that can be imported.
-func (w *walk) enter(key string) {
-	if isFolder(key) && len(key) <= namespace.MaxSourceKey {
+func (w *walk) enter(key string) (entered bool) {
+	if entered = isFolder(key) && len(key) <= namespace.MaxSourceKey; entered {
 		w.levels = append(w.levels, level{key: key})
 	}
+	return entered
 }
 
-// nextKeys advances a walk by a page. A directory that is gone or may not be read counts as empty.
-func (s *source) nextKeys(w *walk, progress func()) (keys []string, err error) {
+// unlistedETag is the ETag of a directory whose names the hub may not read. No import records it, so each run inspects the
+// directory, and reports it as skipped.
+const unlistedETag = "unlisted"
+
+// nextKeys advances a walk by a page. unlisted has the directories among the keys that may not be read.
+func (s *source) nextKeys(w *walk, progress func()) (keys []string, unlisted map[string]bool, _ error) {
+	unlisted = map[string]bool{}
 	for len(keys) < pageKeys && len(w.levels) > 0 {
+		var err error
 		switch l := &w.levels[len(w.levels)-1]; {
 		case len(l.names) > 0:
 			w.after, l.names = l.key+l.names[0], l.names[1:]
 			keys = append(keys, w.after)
-			w.enter(w.after)
+			if !w.enter(w.after) {
+				continue
+			}
+			if err = s.fill(&w.levels[len(w.levels)-1], "", progress); denied(err) {
+				unlisted[w.after], err = true, nil
+			}
 		case l.complete:
 			*l = level{}
 			w.levels = w.levels[:len(w.levels)-1]
 		default:
-			if err := s.fill(l, w.after[len(l.key):], progress); err != nil && !absent(err) && !denied(err) {
-				return nil, fmt.Errorf("list %q: %w", l.key, err)
+			wasReadable := l.begun
+			if err = s.fill(l, w.after[len(l.key):], progress); denied(err) && !wasReadable {
+				err = nil // the walk has resumed in a directory that an earlier page has reported
 			}
 		}
+		if err != nil && !absent(err) {
+			return nil, nil, fmt.Errorf("list %q: %w", w.levels[len(w.levels)-1].key, err)
+		}
 	}
-	return keys, nil
+	return keys, unlisted, nil
 }
 
 // fill reads the window of a directory's names that follows after.
 func (s *source) fill(l *level, after string, progress func()) error {
-	l.names, l.complete = nil, true
+	l.names, l.complete, l.begun = nil, true, true
 	var names []string
 	limit := "" // once names has been cut, the first name that it lacks
 	err := s.eachName(l.key, progress, func(name string) bool {
@@ -187,9 +204,10 @@ func (s *source) List(ctx context.Context, _, after string) (page []storage.Sour
 	w := s.resume(after)
 	for len(page) == 0 && len(w.levels) > 0 {
 		var keys []string
+		var unlisted map[string]bool
 		err := s.root.bounded(ctx, &s.overdue, func(progress func()) (err error) {
 			if err = cmp.Or(s.checkApart(), s.checkNotEmpty("")); err == nil {
-				keys, err = s.nextKeys(w, progress)
+				keys, unlisted, err = s.nextKeys(w, progress)
 			}
 			return err
 		})
@@ -200,6 +218,9 @@ func (s *source) List(ctx context.Context, _, after string) (page []storage.Sour
 		err = s.visit(ctx, keys, func(i int, e *entry) error {
 			if !absent(e.err) {
 				found[i] = e.SourceObject
+			}
+			if unlisted[e.Key] {
+				found[i].ETag = unlistedETag
 			}
 			return nil
 		})

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"testing"
 	"time"
 
@@ -135,4 +136,46 @@ func BenchmarkListing(b *testing.B) {
 	var u unix.Rusage
 	must(b, unix.Getrusage(unix.RUSAGE_SELF, &u))
 	b.ReportMetric(float64(u.Maxrss)/1024, "peak-MiB")
+}
+
+// dropRoot makes modes apply to the test, which must not be parallel.
+func dropRoot(t *testing.T) {
+	if os.Geteuid() == 0 {
+		must(t, syscall.Seteuid(65534))
+		t.Cleanup(func() { must(t, syscall.Seteuid(0)) })
+	}
+}
+
+// A file server can refuse a listing without any change to the directory, and allow the next call.
+func TestADirectoryThatCouldNotBeListedIsSkipped(t *testing.T) {
+	dropRoot(t)
+	s, dir := newSource(t, "closed/f", "open/f")
+	must(t, os.Chmod(dir+"/closed", 0))
+	page, _, err := s.List(t.Context(), "", "")
+	_, _, resumed := s.List(t.Context(), "", "closed/")
+	must(t, errors.Join(err, resumed, os.Chmod(dir+"/closed", 0o755)))
+	var changes []namespace.ObjectChange
+	for _, o := range page {
+		changes = append(changes, namespace.ObjectChange{Key: o.Key, ETag: o.ETag})
+	}
+	_, entries, err := s.Inspect(t.Context(), changes)
+	if err != nil || len(entries) != 3 || entries[0].Skip != whyDenied || entries[1].Skip != "" {
+		t.Errorf("%+v: %+v, %v", page, entries, err)
+	}
+}
+
+func TestAListingFailsIfADirectoryBecomesUnreadableOnTheWay(t *testing.T) {
+	dropRoot(t)
+	s, dir := newSource(t, "d/1", "d/2", "d/3", "d/4")
+	s.window = 1
+	w := s.resume("")
+	defer os.Chmod(dir+"/d", 0o755)
+	keys, _, err := s.nextKeys(w, func() {
+		if w.after == "d/1" {
+			must(t, os.Chmod(dir+"/d", 0))
+		}
+	})
+	if !errors.Is(err, unix.EACCES) {
+		t.Errorf("%q, %v", keys, err)
+	}
 }

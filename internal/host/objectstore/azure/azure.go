@@ -164,28 +164,43 @@ func (c *Client) Delete(ctx context.Context, key string) error {
 	return refusal(err)
 }
 
+// pageSize is the most objects that a page of a listing has.
+const pageSize = 1000
+
 // List implements objectstore.Client.
-func (c *Client) List(ctx context.Context, prefix, _, token string) (page []storage.SourceObject, next string, err error) {
+func (c *Client) List(ctx context.Context, prefix, _, token string) (page storage.Page, err error) {
 	sdk, err := c.container()
 	if err != nil {
-		return nil, "", err
+		return page, err
 	}
-	options := &container.ListBlobsFlatOptions{Prefix: &prefix, MaxResults: new(int32(1000))}
+	options := &container.ListBlobsFlatOptions{Prefix: &prefix, MaxResults: new(int32(pageSize))}
 	if token != "" {
 		options.Marker = &token
 	}
 	got, err := sdk.NewListBlobsFlatPager(options).NextPage(ctx)
 	if err != nil {
-		return nil, "", refusal(err)
+		return page, refusal(err)
 	}
 	for _, item := range value(got.Segment).BlobItems {
 		p := value(item.Properties)
-		page = append(page, storage.SourceObject{
+		page.Objects = append(page.Objects, storage.SourceObject{
 			Key: value(item.Name), ETag: unquoted(p.ETag), Size: value(p.ContentLength), Modified: value(p.LastModified),
 			Archived: value(p.AccessTier) == blob.AccessTierArchive,
 		})
 	}
-	return page, value(got.NextMarker), nil
+	page.Ending, page.Token = endingOf(&got), value(got.NextMarker)
+	return page, nil
+}
+
+// endingOf goes by NextMarker, which is empty on the last page. If a store leaves it out, only a short page can be the last.
+func endingOf(got *container.ListBlobsFlatResponse) storage.Ending {
+	switch {
+	case got.Segment == nil:
+		return storage.NoListing
+	case value(got.NextMarker) != "", got.NextMarker == nil && len(got.Segment.BlobItems) >= pageSize:
+		return storage.Truncated
+	}
+	return storage.LastPage
 }
 
 func value[T any](p *T) (v T) {

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/internal/host/objectstore"
+	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/storagetest"
 )
 
 func TestCredentialsAsPeopleSaveThem(t *testing.T) {
@@ -95,4 +97,26 @@ func TestMissingCredentialsGetOneLine(t *testing.T) {
 	if err == nil || !strings.HasSuffix(err.Error(), "a role on the bucket): no credentials found") {
 		t.Error(err)
 	}
+}
+
+func TestOnlyAWholeListingIsBelieved(t *testing.T) {
+	listing := func(end string, keys ...string) string {
+		var blobs strings.Builder
+		for _, key := range keys {
+			blobs.WriteString("<Blob><Name>" + key + "</Name></Blob>")
+		}
+		return `<EnumerationResults ContainerName="data"><Blobs>` + blobs.String() + "</Blobs>" + end + "</EnumerationResults>"
+	}
+	var fullPage []string
+	for i := range pageSize {
+		fullPage = append(fullPage, fmt.Sprintf("%04d", i))
+	}
+	storagetest.Listings(t, storagetest.Replies{
+		ContentType: "application/xml",
+		Whole:       map[string]string{listing("<NextMarker/>"): "", listing("<NextMarker/>", "a", "b"): "a b", listing("", "a"): "a"},
+		Cut:         []string{listing("<NextMarker>same</NextMarker>"), listing("", fullPage...), "<EnumerationResults/>"},
+	}, func(url string) (storage.Bucket, storage.Source) {
+		c := New(Config{Container: "data", Endpoint: url + "/account", Anonymous: true})
+		return objectstore.NewBucket(c, ""), objectstore.NewSource(c)
+	})
 }

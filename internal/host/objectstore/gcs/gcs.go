@@ -210,8 +210,8 @@ func (c *Client) Delete(ctx context.Context, key string) error {
 }
 
 // List implements objectstore.Client. Every storage class can be read at once, so no object counts as archived.
-func (c *Client) List(ctx context.Context, prefix, after, token string) (page []storage.SourceObject, next string, err error) {
-	query := url.Values{"prefix": {prefix}, "maxResults": {"1000"}, "fields": {"nextPageToken,items(name,size,generation,updated)"}}
+func (c *Client) List(ctx context.Context, prefix, after, token string) (page storage.Page, err error) {
+	query := url.Values{"prefix": {prefix}, "maxResults": {"1000"}, "fields": {"kind,nextPageToken,items(name,size,generation,updated)"}}
 	if after != "" {
 		query.Set("startOffset", after)
 	}
@@ -219,14 +219,21 @@ func (c *Client) List(ctx context.Context, prefix, after, token string) (page []
 		query.Set("pageToken", token)
 	}
 	var answer struct {
+		Kind          string
 		NextPageToken string
 		Items         []object
 	}
 	if err := c.call(ctx, http.MethodGet, "", query, &answer); err != nil {
-		return nil, "", err
+		return page, err
+	}
+	switch page.Token = answer.NextPageToken; {
+	case page.Token != "":
+		page.Ending = storage.Truncated
+	case answer.Kind == "storage#objects" || answer.Items != nil: // an empty listing has only its kind
+		page.Ending = storage.LastPage
 	}
 	for _, o := range answer.Items {
-		page = append(page, storage.SourceObject{Key: o.Name, ETag: o.Generation, Size: o.Size, Modified: o.Updated})
+		page.Objects = append(page.Objects, storage.SourceObject{Key: o.Name, ETag: o.Generation, Size: o.Size, Modified: o.Updated})
 	}
-	return page, answer.NextPageToken, nil
+	return page, nil
 }

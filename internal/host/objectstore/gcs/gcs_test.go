@@ -5,11 +5,13 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/spokefs/spokefs/internal/host/objectstore"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/storagetest"
 )
 
 func serve(t *testing.T, cfg Config, handler http.HandlerFunc) *objectstore.Bucket {
@@ -55,5 +57,30 @@ func TestAMissingBucketIsNotAMissingObject(t *testing.T) {
 		if err := b.Get(t.Context(), "k", 0, make([]byte, 1)); !errors.Is(err, want) {
 			t.Errorf("%s: got %v, want %v", body, err, want)
 		}
+	}
+}
+
+func TestOnlyAWholeListingIsBelieved(t *testing.T) {
+	storagetest.Listings(t, storagetest.Replies{
+		ContentType: "application/json",
+		Whole: map[string]string{
+			`{"kind":"storage#objects"}`: "", `{"items":[]}`: "", `{"kind":"storage#objects","items":[{"name":"a"},{"name":"b"}]}`: "a b",
+		},
+		Cut: []string{`{"kind":"storage#objects","nextPageToken":"same"}`, `{"kind":"storage#bucket"}`},
+	}, func(url string) (storage.Bucket, storage.Source) {
+		c := New(Config{Bucket: "data", Endpoint: url, Anonymous: true})
+		return objectstore.NewBucket(c, ""), objectstore.NewSource(c)
+	})
+}
+
+// Google sends only the fields that a request names, so an empty listing would be "{}".
+func TestAListingAsksForItsKind(t *testing.T) {
+	b := serve(t, Config{Anonymous: true}, func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasPrefix(r.FormValue("fields"), "kind,") {
+			fmt.Fprint(w, `{"kind":"storage#objects"}`)
+		}
+	})
+	for o, err := range b.List(t.Context(), "", "") {
+		t.Error(o, err)
 	}
 }
