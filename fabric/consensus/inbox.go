@@ -1,7 +1,6 @@
 package consensus
 
 import (
-	"context"
 	"sync"
 
 	"github.com/hashicorp/raft"
@@ -23,36 +22,6 @@ type inbox struct {
 
 func newInbox() *inbox {
 	return &inbox{toRaft: make(chan raft.RPC), heartbeat: make(chan raft.RPC, 1)}
-}
-
-// forward feeds raft until ctx ends.
-func (in *inbox) forward(ctx context.Context, network <-chan raft.RPC) {
-	for {
-		var rpc raft.RPC
-		select {
-		case rpc = <-network:
-		case rpc = <-in.heartbeat:
-		case <-ctx.Done():
-			return
-		}
-		switch req := rpc.Command.(type) {
-		case *raft.AppendEntriesRequest:
-			limitCommit(req)
-		case *raft.InstallSnapshotRequest:
-			rpc.Reader = in.copy.begin(req.LastLogIndex, req.Size, rpc.Reader)
-		}
-		select {
-		case in.toRaft <- rpc:
-		case <-ctx.Done():
-			return
-		}
-	}
-}
-
-// limitCommit lets a message commit only the entries that it proves equal to the leader's. raft would commit up to the
-// end of the follower's log, which may be an earlier leader's.
-func limitCommit(req *raft.AppendEntriesRequest) {
-	req.LeaderCommitIndex = min(req.LeaderCommitIndex, req.PrevLogEntry+uint64(len(req.Entries)))
 }
 
 // answerHeartbeat replies at once, so that a follower that waits for its disk does not make the leader step down. The

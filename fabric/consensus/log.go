@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"path/filepath"
 	"sync"
 	"time"
 
@@ -181,7 +180,7 @@ func New(cfg Config, m Machine, deps Deps) (*Log, error) {
 		meta.Close() // raft-wal leaves it open, and the next attempt would wait for its lock forever
 		return nil, fmt.Errorf("consensus: group %s: %w", cfg.Group, err)
 	}
-	snaps, err := raft.NewFileSnapshotStoreWithLogger(filepath.Join(deps.Disk.Path(), "snapshots"), 2, logger)
+	snaps, err := openSnapshots(deps.Disk.Path(), m, logger)
 	if err != nil {
 		w.Close()
 		return nil, fmt.Errorf("consensus: group %s: %w", cfg.Group, err)
@@ -197,7 +196,7 @@ func New(cfg Config, m Machine, deps Deps) (*Log, error) {
 		standing:  make(chan struct{}),
 	}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
-	if err := l.start(&durable{WAL: w, fatal: deps.Fatal, disk: l.disk, catchUps: l.catchUps}, &snapshots{snaps, m}, logger); err != nil {
+	if err := l.start(&durable{WAL: w, fatal: deps.Fatal, disk: l.disk, catchUps: l.catchUps}, snaps, logger); err != nil {
 		network.Close()
 		w.Close()
 		return nil, fmt.Errorf("consensus: group %s: %w", cfg.Group, err)
@@ -257,13 +256,14 @@ func (l *Log) start(store *durable, snaps *snapshots, logger hclogger) error {
 	if err != nil {
 		return err
 	}
-	r, err := raft.NewRaft(conf, l.fsm, recent, store, snaps, transport{l.transport, l.cfg, l.disk, l.inbox, l.catchUps})
+	log := &entries{LogCache: recent}
+	r, err := raft.NewRaft(conf, l.fsm, log, store, snaps, transport{l.transport, l.cfg, store, l.inbox, l.catchUps})
 	if err != nil {
 		return err
 	}
 	l.raft = r
 	l.transport.SetHeartbeatHandler(func(rpc raft.RPC) { l.inbox.answerHeartbeat(rpc, r.CurrentTerm()) })
-	l.done.Go(func() { l.inbox.forward(l.ctx, l.transport.Consumer()) })
+	l.done.Go(func() { follower{r, l.inbox, log}.run(l.ctx, l.transport.Consumer()) })
 	l.done.Go(l.propose)
 	l.done.Go(func() { l.watch(led, logger) })
 	return nil

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -18,6 +20,27 @@ import (
 type snapshots struct {
 	raft.SnapshotStore
 	machine Machine
+	dir     string // has a directory for each snapshot
+	syncDir func(path string) error
+}
+
+// openSnapshots opens the store in a log's directory.
+func openSnapshots(logDir string, m Machine, logger hclogger) (*snapshots, error) {
+	base := filepath.Join(logDir, "snapshots")
+	files, err := raft.NewFileSnapshotStoreWithLogger(base, 2, logger)
+	if err != nil {
+		return nil, err
+	}
+	// raft syncs neither of the directories that it creates.
+	return &snapshots{files, m, filepath.Join(base, "snapshots"), syncDir}, errors.Join(syncDir(base), syncDir(logDir))
+}
+
+func syncDir(path string) error {
+	dir, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
 }
 
 // maxHead bounds the line, in bytes.
@@ -157,10 +180,11 @@ func (l *Log) inherit(snaps *snapshots, first raft.Configuration) error {
 // sink receives a snapshot: just the line if it is local, or the line and files from a leader.
 type sink struct {
 	raft.SnapshotSink
-	store *snapshots
-	line  []byte
-	snap  snapshot
-	known bool // the line is complete
+	store  *snapshots
+	line   []byte
+	snap   snapshot
+	known  bool // the line is complete
+	closed bool // raft closes its own snapshots twice
 
 	files *io.PipeWriter // nil until the first byte after the line
 	done  chan error     // of the import
@@ -210,7 +234,13 @@ func (k *sink) Write(p []byte) (int, error) {
 
 // Close implements io.Closer. It makes the snapshot valid.
 func (k *sink) Close() error {
-	if err := k.end(nil); err != nil {
+	if k.closed {
+		return nil
+	}
+	k.closed = true
+	// raft renames the directory without syncing the names of its files, so a power loss could leave it empty after the log
+	// was cut (https://github.com/hashicorp/raft/pull/745).
+	if err := errors.Join(k.end(nil), k.store.syncDir(filepath.Join(k.store.dir, k.ID()+".tmp"))); err != nil {
 		return errors.Join(err, k.SnapshotSink.Cancel())
 	}
 	if err := k.SnapshotSink.Close(); err != nil {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 	wal "github.com/hashicorp/raft-wal"
@@ -17,7 +18,8 @@ type durable struct {
 	disk     *diskWatch
 	catchUps *catchUps
 
-	voteTerm uint64 // of the vote that raft's main loop is storing
+	voteTerm uint64        // of the vote that raft's main loop is storing
+	term     atomic.Uint64 // the last that raft has begun to store
 }
 
 // The keys under which raft stores its term and its last vote.
@@ -44,8 +46,26 @@ func (d *durable) SetUint64(key []byte, value uint64) error {
 		d.voteTerm = value
 		return nil
 	}
+	if bytes.Equal(key, termKey) {
+		d.term.Store(value)
+	}
 	defer d.disk.beginWrite().End()
 	return d.WAL.SetUint64(key, value)
+}
+
+var errDeposed = errors.New("a later term has begun")
+
+// maySend says why a leader must not send a message that it has read from this log. In a later term, its successor may have
+// replaced entries between two of those reads, and a member that has not seen that term would accept the mixture
+// (https://github.com/hashicorp/raft/pull/783).
+func (d *durable) maySend(term uint64) error {
+	switch {
+	case d.disk.stalled.Load():
+		return errStalled
+	case d.term.Load() > term:
+		return errDeposed
+	}
+	return nil
 }
 
 // Set implements raft.StableStore.

@@ -12,18 +12,22 @@ import (
 	wal "github.com/hashicorp/raft-wal"
 )
 
-func TestAHalfStoredVoteIsNoVoteOfItsTerm(t *testing.T) {
+func newStore(t *testing.T) *durable {
 	w, err := wal.Open(t.TempDir(), wal.WithSegmentSize(4096))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer w.Close()
-	d := &durable{WAL: w, disk: newDiskWatch()}
-	err = errors.Join(d.SetUint64(voteTermKey, 1), d.Set(voteCandidateKey, []byte("a")), d.SetUint64(voteTermKey, 2))
+	t.Cleanup(func() { w.Close() })
+	return &durable{WAL: w, disk: newDiskWatch()}
+}
+
+func TestAHalfStoredVoteIsNoVoteOfItsTerm(t *testing.T) {
+	d := newStore(t)
+	err := errors.Join(d.SetUint64(voteTermKey, 1), d.Set(voteCandidateKey, []byte("a")), d.SetUint64(voteTermKey, 2))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if term, err := w.GetUint64(voteTermKey); term != 1 {
+	if term, err := d.GetUint64(voteTermKey); term != 1 {
 		t.Errorf("the vote for a is one of term %d, %v", term, err)
 	}
 }
@@ -36,7 +40,8 @@ func TestAVoteIsStored(t *testing.T) {
 	awaitLeader(t, m)
 	term, _ := m.log.wal.GetUint64(voteTermKey)
 	candidate, _ := m.log.wal.Get(voteCandidateKey)
-	if term != m.log.raft.CurrentTerm() || string(candidate) != m.log.Leader().Addr {
+	stored, _ := m.log.wal.GetUint64(termKey)
+	if term != m.log.raft.CurrentTerm() || stored != term || string(candidate) != m.log.Leader().Addr {
 		t.Errorf("a vote for %q in term %d", candidate, term)
 	}
 }
@@ -91,7 +96,7 @@ func (p fullPipeline) Close() error {
 
 func TestAStuckPipelineIsClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := pipeline{AppendPipeline: fullPipeline{closed: make(chan struct{})}, disk: newDiskWatch()}
+		p := pipeline{AppendPipeline: fullPipeline{closed: make(chan struct{})}, store: &durable{disk: newDiskWatch()}}
 		if _, err := p.AppendEntries(&raft.AppendEntriesRequest{}, nil); !errors.Is(err, raft.ErrPipelineShutdown) {
 			t.Errorf("the send ends with %v", err)
 		}

@@ -17,11 +17,11 @@ const (
 
 // transport is raft's network with our corrections. It shortens replication messages to a number of bytes: raft reads
 // what it has sent from the request after the call, so it continues with the entries that were left out. It sends none
-// while the disk has stalled.
+// that durable.maySend refuses.
 type transport struct {
 	*raft.NetworkTransport
 	cfg      Config
-	disk     *diskWatch
+	store    *durable
 	inbox    *inbox
 	catchUps *catchUps
 }
@@ -36,8 +36,8 @@ func (transport) SetHeartbeatHandler(func(raft.RPC)) {}
 func (t transport) AppendEntries(
 	id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
-	if t.disk.stalled.Load() {
-		return errStalled
+	if err := t.store.maySend(req.Term); err != nil {
+		return err
 	}
 	req.Entries = entriesWithin(req.Entries, t.cfg.MaxMessage)
 	err := t.NetworkTransport.AppendEntries(id, to, req, resp)
@@ -73,7 +73,7 @@ func (t transport) AppendEntriesPipeline(id raft.ServerID, to raft.ServerAddress
 	if err != nil {
 		return nil, err
 	}
-	return pipeline{p, id, t.cfg.MaxMessage, t.disk, t.catchUps}, nil
+	return pipeline{p, id, t.cfg.MaxMessage, t.store, t.catchUps}, nil
 }
 
 // pipeline is transport's counterpart for a stream of replication messages.
@@ -81,15 +81,15 @@ type pipeline struct {
 	raft.AppendPipeline
 	to       raft.ServerID
 	limit    int
-	disk     *diskWatch
+	store    *durable
 	catchUps *catchUps
 }
 
 // AppendEntries implements raft.AppendPipeline. raft stops reading replies after a refusal, and a send that waits for
 // room would then wait for ever. Closing the pipeline makes raft open another.
 func (p pipeline) AppendEntries(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
-	if p.disk.stalled.Load() {
-		return nil, errStalled
+	if err := p.store.maySend(req.Term); err != nil {
+		return nil, err
 	}
 	req.Entries = entriesWithin(req.Entries, p.limit)
 	stuck := time.AfterFunc(messageTime, func() { p.Close() })
