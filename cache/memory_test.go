@@ -14,9 +14,12 @@ import (
 // soleOwner is a site in which one other node owns everything.
 type soleOwner struct{ *counting }
 
-func (soleOwner) HasPeers() bool   { return true }
-func (o soleOwner) Owner(Run) Peer { return o }
-func (soleOwner) Avoid(error)      {}
+func (soleOwner) FormerOwner(Run) Peer { return nil }
+func (soleOwner) Lender(Run) Peer      { return nil }
+func (soleOwner) PeerBytes() int64     { return 0 }
+func (soleOwner) HasPeers() bool       { return true }
+func (o soleOwner) Owner(Run) Peer     { return o }
+func (soleOwner) Avoid(error)          {}
 
 const (
 	testMemory = 1 << 20
@@ -54,7 +57,7 @@ func (r *rig) holdChunks(from, to byte) (refs []storage.Ref) {
 		ref, _ := r.put(i, testChunk)
 		refs = append(refs, ref)
 	}
-	if _, err := r.store.FillKeep(r.t.Context(), storage.Prefetch, refs, 2); err != nil {
+	if _, err := r.store.FillRuns(r.t.Context(), storage.Prefetch, refs, nil, 2); err != nil {
 		r.t.Error(err)
 	}
 	return refs
@@ -89,7 +92,7 @@ func TestChunksThatAreReadOnceReachTheDiskOnlyIfPinned(t *testing.T) {
 			refs = append(refs, ref)
 			once[ref] = i < 7
 		}
-		if _, err := r.store.FillKeep(ReadOnce(t.Context(), once), storage.Prefetch, refs, 2); err != nil {
+		if _, err := r.store.FillRuns(ReadOnce(t.Context(), once), storage.Prefetch, refs, nil, 2); err != nil {
 			t.Fatal(err)
 		}
 		r.expectOnDisk(3)

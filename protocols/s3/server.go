@@ -50,13 +50,10 @@ type Key struct {
 	Owner  string   // the user whose key it is, if any; a portal squashes such a key as it does the user
 }
 
-// Keys looks up access keys; it is asked on every request and answers from memory.
+// Keys looks up access keys, and learns which are used.
 type Keys interface {
+	// Key is called for every request, and answers from memory.
 	Key(access string) (Key, bool)
-}
-
-// UsedKeys is an optional interface of Keys that wants to know which are used.
-type UsedKeys interface {
 	// Used is called for each request whose signature is valid. It must not wait.
 	Used(access string)
 }
@@ -67,11 +64,7 @@ type Buckets interface {
 	CreateBucket(ctx context.Context, name string, who fabric.Cred) error
 	// DeleteBucket removes a portal that shows nothing; NotEmpty if it does.
 	DeleteBucket(ctx context.Context, name string) error
-}
-
-// TenantBuckets is an optional interface of Buckets whose portals may belong to a tenant. Only that tenant's keys can
-// then make and remove them.
-type TenantBuckets interface {
+	// Tenant returns the tenant that owns the portals, or "". Only its keys can make and remove them.
 	Tenant() string
 }
 
@@ -88,8 +81,6 @@ type Config struct {
 	// UploadExpiry aborts a multipart upload that has had no new part for this long, unless a lifecycle rule
 	// applies to it. Default 7 days; negative: never.
 	UploadExpiry time.Duration
-	// Cluster, if set, is asked before a bucket's setting is stored.
-	Cluster Cluster
 	// Log receives what happens outside requests. Default: nothing is logged.
 	Log *slog.Logger
 	// MaxConnections and MaxRequests bound what is served at once. Default 4096 and 512. A quarter of the
@@ -143,17 +134,7 @@ type Server struct {
 func New(cfg Config, portals fabric.Portals, keys Keys, buckets Buckets) *Server {
 	s := &Server{cfg: cfg.WithDefaults(), iam: &iam{keys: keys}, store: &store{portals: portals, keys: keys, buckets: buckets}}
 	s.store.readers = cfg.Readers
-	if cfg.Cluster != nil {
-		s.store.enable = cfg.Cluster.EnableSettings
-	}
 	return s
-}
-
-// Cluster is the nodes that serve the buckets.
-type Cluster interface {
-	// EnableSettings raises the cluster version of a bucket's hub to fabric.VersionProtocols, so that no spoke ignores the
-	// bucket's settings.
-	EnableSettings(ctx context.Context, bucket string) error
 }
 
 // Run serves until ctx ends.
@@ -326,8 +307,7 @@ type store struct {
 	keys    Keys
 	buckets Buckets
 
-	enable   func(context.Context, string) error // Cluster.EnableSettings
-	readers  plan.Answerer                       // Config.Readers
+	readers  plan.Answerer // Config.Readers
 	policies policyCache
 }
 

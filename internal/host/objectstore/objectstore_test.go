@@ -14,6 +14,7 @@ import (
 	"testing"
 	"testing/iotest"
 	"testing/synctest"
+	"time"
 
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/storagetest"
@@ -57,6 +58,10 @@ func (s *store) Read(_ context.Context, key, _ string, off, n int64) (Part, erro
 	}
 	end := min(off+n, int64(len(body)))
 	return Part{io.NopCloser(bytes.NewReader(body[off:end])), fmt.Sprintf("bytes %d-%d/%d", off, end-1, len(body)), end - off, string(body)}, nil
+}
+
+func (s *store) SignGet(context.Context, string, int64, int64, time.Duration) (string, error) {
+	return "", errors.ErrUnsupported
 }
 
 func (s *store) Size(_ context.Context, key string) (int64, error) {
