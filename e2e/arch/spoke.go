@@ -92,7 +92,7 @@ var spokeParts = map[string]rule{
 	part("parts"): {imports: []string{
 		part("changes"), part("commands"), part("content"), part("env"), part("jobs"), part("journaling"), part("locks"),
 		part("locktable"), part("meta"), part("observers"), part("order"), part("orphans"), part("quota"), part("recovery"),
-		part("remote"), part("session"), part("writeback"), "cache", "cache/journal", "storage/chunk",
+		part("remote"), part("session"), part("writeback"), "cache", "cache/journal", "fabric", "storage/chunk",
 	}},
 	part("parttest"): {imports: []string{ // only tests may import it
 		part("..."), "cache", "cache/journal", "e2e/local", "fabric", "fabric/namespace", "fabric/rights", "fabric/spoke",

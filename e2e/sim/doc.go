@@ -32,7 +32,8 @@
 //   - The replicas are equal, and namespace.Check finds nothing.
 //
 // checkpoint_test.go has seeds of its own, for programs with an invariant across files. So has writers_test.go, for jobs that
-// share a node while one of them is in trouble.
+// share a node while one of them is in trouble. In openfiles_test.go a file stays open and is written while its node crashes at
+// every step of a publish, or of its parking.
 //
 // # Replay
 //

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/spokefs/spokefs/cache/journal"
@@ -31,10 +32,14 @@ type node struct {
 	clock *clock
 
 	diskFull disk.Full
+	keeper   keeper
+	// atStep, if set, is called at each step of a live process.
+	atStep atomic.Pointer[func(step)]
 
 	mu      sync.Mutex // guards what follows
 	disk    *disk.Mem
-	process *process
+	process *process      // nil unless one serves
+	latest  *process      // which may still be starting; nil after a crash
 	started chan struct{} // closed when a process serves, replaced when it ends
 	crashes int
 }
@@ -63,7 +68,8 @@ func (n *node) begin() error {
 	ctx, die := context.WithCancel(n.w.ctx)
 	p := &process{node: n, ctx: ctx, die: die}
 	n.mu.Lock()
-	machine := n.w.host(n.name, n.clock, disk.Faulty(n.disk, n.diskFull.Plan), n.crashes)
+	n.latest = p
+	machine := n.w.host(n.name, n.clock, disk.Faulty(n.disk, p.planDisk), n.crashes)
 	n.mu.Unlock()
 	tune := func(s *spoke.Config, j *journal.Config) {
 		*s, j.Segment = n.w.config, 256<<10
@@ -74,7 +80,7 @@ func (n *node) begin() error {
 	}
 	connector := func(string) spoke.Connector { return &conn{l: n.link, node: n, life: ctx} }
 	var err error
-	if p.server, err = spokenode.Open(cfg, connector, spokenode.Deps{Host: machine, Tune: tune}); err != nil {
+	if p.server, err = spokenode.Open(cfg, connector, spokenode.Deps{Host: machine, Tune: tune, FailKeptOpens: p.failKeptOpens}); err != nil {
 		die()
 		return fmt.Errorf("%s: %w", n.name, err)
 	}
@@ -85,6 +91,10 @@ func (n *node) begin() error {
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	if n.latest != p { // it has crashed at its last step
+		n.w.bg.Go(func() { _ = p.server.Close(ctx) })
+		return fabric.Unavailable
+	}
 	n.process = p
 	close(n.started)
 	n.w.chance.happened(n.name, "serves")
@@ -148,13 +158,15 @@ func (n *node) crash(r *rand.Rand, power bool) {
 	}
 	n.w.chance.happened(n.name, "crash", keep)
 	n.mu.Lock()
-	p := n.process
-	p.die()
+	defer n.mu.Unlock()
+	n.latest.die()
+	n.latest = nil
 	n.disk = n.disk.Crash(r, keep)
-	n.process, n.started = nil, make(chan struct{})
 	n.crashes++
-	n.mu.Unlock()
-	n.w.bg.Go(func() { _ = p.server.Close(p.ctx) }) // what is left of it in our memory
+	if p := n.process; p != nil { // otherwise begin cleans up
+		n.process, n.started = nil, make(chan struct{})
+		n.w.bg.Go(func() { _ = p.server.Close(p.ctx) }) // what is left of it in our memory
+	}
 }
 
 // halt ends what still runs.

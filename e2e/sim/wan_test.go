@@ -362,12 +362,15 @@ func (c *conn) Apply(ctx context.Context, cmd namespace.Command) ([]rights.Grant
 		res []byte
 	}
 	p := namespace.AppendCommand(nil, &cmd)
+	c.node.pass(c.life, step{beforeCommand, cmd.Ops})
+	defer c.node.pass(c.life, step{afterReply, cmd.Ops})
 	a, err := session(ctx, c, "apply", essence(p), func(ctx context.Context, s wire.Session) (a answer, err error) {
 		cmd, err := namespace.DecodeCommand(p)
 		if err != nil {
 			return a, err
 		}
 		g, res, err := s.Apply(ctx, cmd)
+		c.node.pass(c.life, step{commandApplied, cmd.Ops})
 		return answer{g, namespace.AppendResult(nil, &res)}, err
 	})
 	if err != nil {
@@ -547,6 +550,8 @@ func (b blobs) Put(ctx context.Context, class storage.Class, list []storage.Blob
 	}
 	list = append([]storage.Blob(nil), list...)
 	b.c.l.w.deltas.strikePut(list)
+	b.c.node.pass(b.c.life, step{kind: beforePut})
+	defer b.c.node.pass(b.c.life, step{kind: afterPut})
 	_, err := session(ctx, b.c, "put", refs, func(ctx context.Context, s wire.Session) (struct{}, error) {
 		return struct{}{}, s.Blobs().Put(ctx, class, list)
 	})

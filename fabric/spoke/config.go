@@ -143,6 +143,9 @@ type Deps struct {
 	MayPrefetch func() error
 	// DownloadLimits, if set, returns how many bytes may come from the hub each second, and in the rest of the day.
 	DownloadLimits func() (rate, bytes int64)
+	// FailKeptOpens, if set, is told of each file of which something is parked, before the journal forgets that. It must make
+	// the file's opens for writing fail in later processes, if they can outlive this one. It must not call the spoke.
+	FailKeptOpens func(namespaceID uint64, ino fabric.Ino)
 	// Offer, if set, takes the runs of blobs that this node has written and cached, for the site's cache. It must not wait.
 	Offer func(runs [][]storage.Ref)
 	// Audit, if set, takes the accesses through portals with Policy.Audit. It must not wait.

@@ -169,8 +169,16 @@ func (h *handle) fenced() bool {
 	return h.lockLost.Load() || h.v.who.Commit == fabric.CommitSync && h.history != h.s.env.History.Load()
 }
 
+// lostWrites reports whether any of the file has been parked since it was opened for writing. Further writes would lie over other
+// content than their program believes. NFS is exempt: its clients share an open, and learn of the loss from the write verifier.
+func (h *handle) lostWrites() bool {
+	return h.mode&fabric.OpenWrite != 0 && h.v.who.Commit != fabric.CommitReply && h.open.IsFenced()
+}
+
 // WritesFenced reports whether an open file takes no more writes.
-func (h *handle) WritesFenced() bool { return h.fenced() || h.fence != nil && h.fence.Load() }
+func (h *handle) WritesFenced() bool {
+	return h.fenced() || h.fence != nil && h.fence.Load() || h.lostWrites()
+}
 
 // Finish implements fabric.Finisher.
 func (h *handle) Finish() {
@@ -191,6 +199,9 @@ func (h *handle) AwaitClose(ctx context.Context) (err error) {
 	}
 	if err == nil {
 		err = h.s.parts.Changes.Close(ctx, h.v.callerIn(h.job), h.ino)
+	}
+	if err == nil && h.lostWrites() {
+		err = fabric.Fenced
 	}
 	h.closeFailed.Store(err != nil)
 	return err

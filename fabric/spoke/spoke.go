@@ -100,6 +100,9 @@ func (s *Spoke) assemble(hasher *chunk.Hasher) {
 	outside := parts.Deps{
 		Env: s.env, Hasher: hasher, Chunks: s.cache, Journal: deps.Journal, Connect: s.connect, MayPrefetch: s.mayPrefetch,
 	}
+	if deps.FailKeptOpens != nil {
+		outside.FailKeptOpens = func(ino fabric.Ino) { deps.FailKeptOpens(s.info.ID, ino) }
+	}
 	if deps.Mirror != nil {
 		outside.SyncCopy = deps.Mirror.Sync
 	}

@@ -26,16 +26,17 @@ func (v *view) Sync(ctx context.Context, ino fabric.Ino) error {
 	return by.Job.Err()
 }
 
-// Sync implements fabric.File. If data has been parked since the last Sync, it returns Fenced once.
+// Sync implements fabric.File. If data has been parked since the last Sync, it returns Fenced: for good after lostWrites,
+// and otherwise once.
 func (h *handle) Sync(ctx context.Context) error {
-	if h.fenced() {
+	if h.fenced() || h.lostWrites() {
 		return fabric.Fenced
 	}
 	if err := h.v.Sync(ctx, h.ino); err != nil {
 		return err
 	}
 	parked := h.open.TakeParks()
-	if parked {
+	if parked || h.lostWrites() {
 		return fabric.Fenced
 	}
 	return nil

@@ -16,6 +16,7 @@ import (
 
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/cache/journal"
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -92,6 +93,8 @@ type Deps struct {
 	host.Host
 	// Tune, if set, adjusts the settings of each namespace that the config file has no keys for.
 	Tune func(*spoke.Config, *journal.Config)
+	// FailKeptOpens is as in spoke.Deps.
+	FailKeptOpens func(namespaceID uint64, ino fabric.Ino)
 	// CountShared makes the cache count what deduplication saves readers. OpenRemote sets it.
 	CountShared bool
 
@@ -223,7 +226,7 @@ func (s *Node) attach(ctx context.Context, name string, generation uint64, conne
 		Connector: connector, Tickets: tickets{dir, s.dir.LockID}, Journal: a.journal, Mirror: copies, History: history,
 		PrefetchState: prefetchState{dir}, MayPrefetch: s.deps.mayPrefetch, Audit: a.accesses.Record,
 		DownloadLimits: s.deps.downloadLimits, Sending: s.sending, Fetching: s.fetching,
-		Offer: s.offerFor(connector),
+		Offer: s.offerFor(connector), FailKeptOpens: s.deps.FailKeptOpens,
 		OpenCache: func(h *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error) {
 			deps := cache.Deps{Blobs: blobs, Verify: h.Verify, Slog: s.slog, CountShared: s.deps.CountShared, CPUFull: s.deps.CPUFull}
 			if s.peers != nil {

@@ -34,6 +34,12 @@ type openFile struct {
 	filling *copies.Copy // gets what is read; may be nil
 }
 
+// isFenced reports whether the file takes no more writes. Changes that do not go through o.file must ask.
+func (o *openFile) isFenced() bool {
+	file, ok := o.file.(interface{ WritesFenced() bool })
+	return ok && file.WritesFenced()
+}
+
 // openInode opens an inode with the flags of open(2) in addition to m, and fills the reply.
 func (f *files) openInode(
 	ctx context.Context, fs fabric.FS, who *fuse.Caller, a *fabric.Attr, flags uint32, m fabric.OpenMode, out *fuse.OpenOut,

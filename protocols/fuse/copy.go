@@ -19,6 +19,9 @@ func (f *files) CopyFileRange(cancel <-chan struct{}, in *fuse.CopyFileRangeIn) 
 	if from == nil || to == nil {
 		return 0, fuse.EBADF
 	}
+	if to.isFenced() {
+		return 0, f.status(fabric.Fenced)
+	}
 	a, err := from.file.Stat(ctx)
 	if err != nil {
 		return 0, f.status(err)

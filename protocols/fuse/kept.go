@@ -48,6 +48,14 @@ type description struct {
 	Stream     bool   `json:"stream,omitempty"`
 }
 
+// describe decodes the description of a mount that this release can take over.
+func (k Kept) describe() (d description, err error) {
+	if err := json.Unmarshal(k.Description, &d); err != nil || d.Version != descriptionVersion || len(k.Files) != 2 {
+		return d, fmt.Errorf("fuse: this release cannot take over a mount with a description of version %d", d.Version)
+	}
+	return d, nil
+}
+
 // handlesPerProcess keeps the numbers of open files and directories of successive processes apart.
 const handlesPerProcess = 1 << 44
 
@@ -56,6 +64,7 @@ type keptState struct {
 	device    *os.File // the connection
 	clone     *os.File // of device, through which this process serves
 	table     *opentable.Table
+	opens     *KeptOpens // has the table
 	id        string
 	takeovers uint64
 }
@@ -68,17 +77,18 @@ func (k *keptState) close() {
 	k.device.Close()
 	k.clone.Close()
 	if k.table != nil {
+		k.opens.remove(k.id)
 		k.table.File().Close()
 	}
 }
 
 // mountKept makes the mount itself, because go-fuse does not give out the connection.
 func (m *Mount) mountKept(cfg Config) (err error) {
-	k := &keptState{id: rand.Text()}
+	k := &keptState{id: rand.Text(), opens: cfg.KeptOpens}
 	if k.device, err = mountDevice(m.files.String(), m.dir, cfg.ReadOnly); err != nil {
 		return err
 	}
-	if k.table, err = opentable.New(); err == nil {
+	if k.table, err = k.opens.create(k.id, m.files.portal.ID()); err == nil {
 		err = m.serveKept(cfg, k, nil)
 	}
 	if err == nil && cfg.NoOpen {
@@ -128,9 +138,9 @@ var ErrGone = errors.New("the mount refuses all access")
 //
 // If the portal no longer shows the same tree, the mount refuses all requests.
 func Resume(ctx context.Context, cfg Config, portals fabric.Portals, k Kept, log *slog.Logger) (m *Mount, start func(), err error) {
-	var d description
-	if err := json.Unmarshal(k.Description, &d); err != nil || d.Version != descriptionVersion || len(k.Files) != 2 {
-		return nil, nil, fmt.Errorf("fuse: this release cannot take over a mount with a description of version %d", d.Version)
+	d, err := k.describe()
+	if err != nil {
+		return nil, nil, err
 	}
 	portal, err := d.findPortal(portals)
 	if errors.Is(err, ErrGone) {
@@ -145,8 +155,8 @@ func Resume(ctx context.Context, cfg Config, portals fabric.Portals, k Kept, log
 	cfg.Stream, cfg.Portals = d.Stream, portals
 	m = &Mount{dir: d.Dir, place: d.Place, files: newFiles(cfg, portal, log)}
 	m.files.cache.ownPages = map[uint64]bool{}
-	table, entries, err := opentable.Load(k.Files[1])
-	state := &keptState{device: k.Files[0], table: table, id: d.ID, takeovers: d.Takeovers + 1}
+	table, entries, err := cfg.KeptOpens.load(k, d.Namespace)
+	state := &keptState{device: k.Files[0], table: table, opens: cfg.KeptOpens, id: d.ID, takeovers: d.Takeovers + 1}
 	if err == nil {
 		err = m.serveKept(cfg, state, d.Init)
 	}

@@ -77,7 +77,7 @@ var errLocksEnded = errors.New("its locks ended with the previous process")
 
 // reclaimLocks takes over the locks of a file that has been opened again.
 func (k *keptFiles) reclaimLocks(ctx context.Context, o *openFile) error {
-	if o.record.Flags&opentable.Locked == 0 {
+	if !k.handover.table.Has(o.record, opentable.Locked) {
 		return nil
 	}
 	locks := k.handover.table.Locks(o.record)

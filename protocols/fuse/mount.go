@@ -52,6 +52,8 @@ type Config struct {
 	// Kept makes a mount that can outlive this process: see Mount.Kept. It needs root, and excludes Passthrough.
 	// With NoOpen it needs the portal of a snapshot.
 	Kept bool
+	// KeptOpens must be set for New with Kept, and for Resume.
+	KeptOpens *KeptOpens
 	// OthersOnly promises that this process opens no file in the mount. New then skips the request that would make that
 	// safe for Go's poller. A process that is killed during that request cannot exit until somebody aborts the mount.
 	OthersOnly bool

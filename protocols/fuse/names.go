@@ -120,7 +120,12 @@ func (f *files) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse.At
 		who.Groups = append(who.Groups, s.GID)
 	}
 	fs := f.portal.As(who)
-	if h := f.handles.file(in.Fh); in.Valid&fuse.FATTR_FH != 0 && h != nil && h.write && s.Set == fabric.SetSize {
+	h := f.handles.file(in.Fh)
+	isFtruncate := in.Valid&fuse.FATTR_FH != 0 && h != nil && h.write && s.Set&fabric.SetSize != 0
+	if isFtruncate && h.isFenced() {
+		return f.status(fabric.Fenced)
+	}
+	if isFtruncate && s.Set == fabric.SetSize {
 		// ftruncate is permitted by the open, whatever the mode bits are now. But it must follow the caller's closed files, so
 		// the owner stands in only where that is needed.
 		if a, err := fs.Stat(ctx, f.ino(in.NodeId)); err == nil && !mayWrite(ctx, fs, a.Ino) {

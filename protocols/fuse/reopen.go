@@ -13,7 +13,7 @@ import (
 )
 
 // A kept mount records its open files, and the next process opens them again. A file fails from then on if it was
-// unlinked, or depends on a lock that was not passed on.
+// unlinked, has lost writes, or depends on a lock that was not passed on.
 
 const (
 	// reopenWorkers is how many files are reopened or settled at once. Each may take a round trip to the hub.
@@ -93,10 +93,11 @@ func (k *keptFiles) reopen(ctx context.Context, entries []*opentable.Entry, rest
 	g.SetLimit(reopenWorkers)
 	all := make([]*openFile, len(entries))
 	errs := make([]error, len(entries))
+	table := k.handover.table
 	for i, e := range entries {
-		all[i] = &openFile{write: e.Flags&opentable.Write != 0, direct: e.Flags&opentable.Direct != 0, record: e}
+		all[i] = &openFile{write: table.Has(e, opentable.Write), direct: table.Has(e, opentable.Direct), record: e}
 		errs[i] = fabric.Fenced
-		if !restored && e.Flags&opentable.Lost == 0 {
+		if !restored && !table.Has(e, opentable.Lost) {
 			g.Go(func() error {
 				errs[i] = k.reopenFile(ctx, all[i])
 				return nil
@@ -106,7 +107,7 @@ func (k *keptFiles) reopen(ctx context.Context, entries []*opentable.Entry, rest
 	g.Wait()
 	lostLock := map[uint32]bool{} // by user, any of whose files may be what the lock stood for
 	for i, e := range entries {
-		if errs[i] != nil && e.Flags&opentable.Exclusive != 0 {
+		if errs[i] != nil && table.Has(e, opentable.Exclusive) {
 			lostLock[e.UID] = true
 		}
 	}
@@ -126,7 +127,7 @@ var errUserLostLock = errors.New("its user has lost an exclusive lock")
 // reopenFile opens one file again, with its locks.
 func (k *keptFiles) reopenFile(ctx context.Context, o *openFile) error {
 	e := o.record
-	mode := fabric.OpenResumed | flagIf(e.Flags&opentable.Read != 0, fabric.OpenRead) | flagIf(o.write, fabric.OpenWrite)
+	mode := fabric.OpenResumed | flagIf(k.handover.table.Has(e, opentable.Read), fabric.OpenRead) | flagIf(o.write, fabric.OpenWrite)
 	who := fabric.Cred{UID: e.UID, GID: e.GID, From: k.from, Commit: fabric.CommitSync}
 	file, err := k.portal.As(who).Open(ctx, fabric.Ino(e.Ino), mode)
 	if err != nil {
@@ -140,7 +141,7 @@ func (k *keptFiles) reopenFile(ctx context.Context, o *openFile) error {
 func (k *keptFiles) loseFile(ctx context.Context, o *openFile, why error) {
 	e := o.record
 	k.log.Warn("an open file did not survive the restart",
-		"portal", k.portal.Name(), "ino", e.Ino, "locked", e.Flags&opentable.Locked != 0, "err", why)
+		"portal", k.portal.Name(), "ino", e.Ino, "locked", k.handover.table.Has(e, opentable.Locked), "err", why)
 	if o.file != nil {
 		o.file.Close(ctx)
 	}
@@ -149,11 +150,13 @@ func (k *keptFiles) loseFile(ctx context.Context, o *openFile, why error) {
 	k.handover.table.Mark(e, opentable.Locked|opentable.Exclusive, false)
 }
 
-// lostFile is an open file that could not be continued. It can only be closed.
+// lostFile is an open file that could not be continued. It can only be released.
 type lostFile fabric.Ino
 
 func (l lostFile) Ino() fabric.Ino                                       { return fabric.Ino(l) }
 func (lostFile) Close(context.Context) error                             { return nil }
+func (lostFile) WritesFenced() bool                                      { return true }
+func (lostFile) AwaitClose(context.Context) error                        { return fabric.Fenced }
 func (lostFile) Sync(context.Context) error                              { return fabric.Fenced }
 func (lostFile) Stat(context.Context) (a fabric.Attr, err error)         { return a, fabric.Fenced }
 func (lostFile) ReadAt(context.Context, []byte, int64) (int, error)      { return 0, fabric.Fenced }

@@ -19,6 +19,7 @@ import (
 type keeper struct {
 	client    *mountkeeper.Client
 	log       *slog.Logger
+	opens     *fuse.KeptOpens
 	inherited []mountkeeper.Mount // from the previous process, and not yet taken over
 	following bool                // all inherited mounts have been dealt with
 
@@ -32,7 +33,7 @@ type keeper struct {
 }
 
 // connectKeeper fetches the mounts that the previous process has left. It must be called before sessions are opened.
-func connectKeeper(socket string, log *slog.Logger) (*keeper, error) {
+func connectKeeper(socket string, opens *fuse.KeptOpens, log *slog.Logger) (*keeper, error) {
 	if socket == "" {
 		return nil, nil
 	}
@@ -46,9 +47,16 @@ func connectKeeper(socket string, log *slog.Logger) (*keeper, error) {
 	if len(inherited) > 0 {
 		time.Sleep(fuse.KeptExpiry) // the previous process may have crashed just now
 	}
-	k := &keeper{client: client, log: log, inherited: inherited}
+	for _, m := range inherited {
+		opens.Inherit(keptOf(m))
+	}
+	k := &keeper{client: client, log: log, opens: opens, inherited: inherited}
 	k.retrying, k.stopRetries = context.WithCancel(context.Background())
 	return k, nil
+}
+
+func keptOf(m mountkeeper.Mount) fuse.Kept {
+	return fuse.Kept{ID: m.Key, Description: m.Description, Files: m.Files}
 }
 
 // resumeMounts takes over the inherited mounts. After an error, those that are left stay with the keeper.
@@ -120,8 +128,7 @@ func (k *keeper) endRetries() {
 
 // resume takes over one mount, or closes its files. After Unavailable it has done neither.
 func (f *frontEnds) resume(ctx context.Context, held mountkeeper.Mount) error {
-	m, start, err := fuse.Resume(ctx, fuse.Config{Meter: f.meter}, f.mountable,
-		fuse.Kept{ID: held.Key, Description: held.Description, Files: held.Files}, f.log)
+	m, start, err := fuse.Resume(ctx, fuse.Config{Meter: f.meter, KeptOpens: f.keeper.opens}, f.mountable, keptOf(held), f.log)
 	if fabric.CodeOf(err) == fabric.Unavailable {
 		return err
 	}

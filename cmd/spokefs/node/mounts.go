@@ -50,6 +50,9 @@ func (f *frontEnds) mount(c config.FUSEMount) error {
 		Portals: f.mountable,
 	}
 	cfg.Kept = f.keeper != nil && (!cfg.NoOpen || p.Policy().SnapshotRoot != 0) && cfg.Passthrough == 0
+	if cfg.Kept {
+		cfg.KeptOpens = f.keeper.opens
+	}
 	m, err := fuse.New(cfg, p, dir, f.log)
 	if errors.Is(err, fabric.Invalid) { // the options do not suit the portal
 		return portalError{err}

@@ -27,6 +27,7 @@ import (
 	"github.com/spokefs/spokefs/internal/hints/ownjobs"
 	"github.com/spokefs/spokefs/internal/hints/warmup"
 	"github.com/spokefs/spokefs/internal/host/machine"
+	"github.com/spokefs/spokefs/protocols/fuse"
 )
 
 // Process is everything that one spokefs process runs: a hub with its colocated spoke, or a spoke. It implements
@@ -45,6 +46,7 @@ type Process struct {
 	frontEnds *frontEnds
 	nfs       nfsFront
 	keeper    *keeper // nil unless mounts are kept
+	keptOpens fuse.KeptOpens
 	warmer    *warmup.Manager
 	gateway   *gateway.Gateway
 	audit     *audit.Log
@@ -197,7 +199,7 @@ func (p *Process) openHub(ctx context.Context, cfg config.Config) (config.Spoke,
 func (p *Process) openSpoke(ctx context.Context, cfg config.Spoke) error {
 	var err error
 	p.startup.enter("opening the data directory, which needs the hub if it is encrypted")
-	p.remote, err = spokenode.OpenRemoteContext(ctx, cfg, spokenode.Deps{Host: Host(p.log)})
+	p.remote, err = spokenode.OpenRemoteContext(ctx, cfg, spokenode.Deps{Host: Host(p.log), FailKeptOpens: p.keptOpens.Fail})
 	if err != nil {
 		return err
 	}
@@ -210,7 +212,7 @@ func (p *Process) openSpoke(ctx context.Context, cfg config.Spoke) error {
 	if err := p.openAdmin(cfg.Data); err != nil {
 		return err
 	}
-	if p.keeper, err = connectKeeper(cfg.MountKeeper, p.log); err != nil {
+	if p.keeper, err = connectKeeper(cfg.MountKeeper, &p.keptOpens, p.log); err != nil {
 		return err
 	}
 	return p.firstRefresh(ctx)

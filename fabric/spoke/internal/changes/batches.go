@@ -61,6 +61,9 @@ func (d *Sender) sendBatch(ss *remote.Session, b *meta.Batch) error {
 	if b.Skips { // a crash must not let the ops behind them through
 		d.Journal.NoteSkips()
 	}
+	for _, ino := range b.Parks {
+		d.Files.FailKeptOpens(ino)
+	}
 	began := d.Now()
 	reply, err := d.Hub.SendBatch(ss, b.Ops)
 	if err != nil {

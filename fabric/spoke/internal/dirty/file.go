@@ -97,6 +97,7 @@ const (
 type record struct {
 	Seq   uint64
 	Place journal.Place
+	At    fabric.Time
 }
 
 // New returns the write state of a file without unpublished writes. batch is the size of one upload, in bytes.
@@ -140,7 +141,7 @@ func (f *File) applyLocked(r *journal.Record, place journal.Place, now fabric.In
 	seq := r.Seq
 	f.noteLockTagLocked(r)
 	f.seq = seq
-	f.records = append(f.records, record{seq, place})
+	f.records = append(f.records, record{seq, place, r.At})
 	switch r.Type {
 	case journal.Write:
 		f.overlay.Put(content.Piece{Off: r.Off, Len: r.Len, Place: place, Seq: seq})

@@ -130,6 +130,23 @@ func (f *File) Applied(h *chunk.Hasher, there *namespace.Inode) *Snapshot {
 	return p
 }
 
+// HasUnanswered reports whether the hub may have applied a publish whose reply has not come. f may be nil.
+func (f *File) HasUnanswered() bool {
+	if f == nil {
+		return false
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.unanswered != nil
+}
+
+// IsUnwritten reports whether an inode of the hub has changed at most in its names and attributes since the oldest unpublished write.
+func (f *File) IsUnwritten(h *chunk.Hasher, there *namespace.Inode) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return len(f.records) > 0 && f.recovery == Publishable && isUnwritten(h, there, &f.base, f.records[0].At)
+}
+
 // FinishPublish makes the published content the file's base. a is what the hub has replied. It returns the places of the
 // records that were published.
 func (f *File) FinishPublish(p *Snapshot, a *fabric.Attr, now fabric.Instant) Released {

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -42,7 +43,8 @@ type noteHead struct {
 
 const noteVersion = 1
 
-func (n *Note) encode() []byte {
+// Encode returns the note as the journal keeps it.
+func (n *Note) Encode() []byte {
 	c := &n.Content
 	head := noteHead{noteVersion, n.History, n.Iver, c.Size, c.Used, c.Root, n.Access, -1}
 	if c.Inline != nil {
@@ -87,7 +89,17 @@ func (f *File) PrepareNote(history uint64) {
 	defer f.mu.Unlock()
 	if len(f.records) > 0 {
 		note := Note{History: history, Iver: f.hubIver, Content: f.base, Identity: f.identity}
-		f.unwrittenNote.Store(&encodedNote{f.records[0].Seq, note.encode()})
+		f.unwrittenNote.Store(&encodedNote{f.records[0].Seq, note.Encode()})
+	}
+}
+
+// PrepareNextNote is PrepareNote for the oldest record that a published snapshot leaves, if any. a is the hub's reply.
+func (f *File) PrepareNextNote(p *Snapshot, a *fabric.Attr, history uint64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if i := slices.IndexFunc(f.records, func(r record) bool { return r.Seq > p.Seq }); i >= 0 {
+		note := Note{History: history, Iver: max(f.hubIver, a.Iver), Content: p.Op.Content, Identity: f.identity}
+		f.unwrittenNote.Store(&encodedNote{f.records[i].Seq, note.Encode()})
 	}
 }
 

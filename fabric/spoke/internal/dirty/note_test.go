@@ -18,7 +18,7 @@ func TestBaseNoteFormat(t *testing.T) {
 		{Size: 1 << 20, Used: 1 << 19, Root: storage.Ref{Sum: [32]byte{1, 2}, Len: 70}},
 	} {
 		note := &Note{History: 5, Iver: 9, Content: content, Identity: Identity{"/d/f", Access{1000, 100, 0o640}}}
-		p := note.encode()
+		p := note.Encode()
 		if got := DecodeNote(p); !reflect.DeepEqual(got, note) {
 			t.Errorf("got %+v, want %+v", got, note)
 		}

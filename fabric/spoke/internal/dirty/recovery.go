@@ -3,7 +3,6 @@ package dirty
 import (
 	"bytes"
 
-	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -29,24 +28,6 @@ func (f *File) Recovery() Recovery {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.recovery
-}
-
-// Recovered is the writes to one file that an earlier process did not publish.
-type Recovered struct {
-	Ino       fabric.Ino
-	Base      uint64 // the file's version under the newest record
-	Note      *Note  // nil if an earlier release wrote the records, or the note did not reach the disk
-	Records   []journal.Record
-	Places    []journal.Place
-	SyncedSeq uint64 // the newest record that Sync acknowledged
-}
-
-// LastWritten returns the latest time of the records.
-func (u *Recovered) LastWritten() (at fabric.Time) {
-	for _, r := range u.Records {
-		at = max(at, r.At)
-	}
-	return at
 }
 
 // FromJournal returns a file whose whole state comes from the journal, for an inode that the hub may not have yet. u must

@@ -90,6 +90,18 @@ func (j *Journal) NoteVersions(versions []*fabric.Attr) {
 	}
 }
 
+// NotePublished records that the hub has the oldest count of some recovered writes in an inode, and removes them from u. Whichever
+// of its records a crash or a full disk lets through, the next replay comes to the same result.
+func (j *Journal) NotePublished(u *dirty.Recovered, count int, there *namespace.Inode) {
+	seq := u.Records[count-1].Seq
+	published := u.DropPublished(count, there, j.History.Load())
+	if len(u.Records) > 0 {
+		_ = j.Annotate(u.Records[0].Seq, u.Note.Encode())
+	}
+	j.Append(journal.Record{Type: journal.Published, Ino: u.Ino, Base: there.Iver, Seq: seq}, nil)
+	j.Free(published...)
+}
+
 // Discard drops a file's records up to seq, which will never be published.
 func (j *Journal) Discard(ino fabric.Ino, seq uint64, places dirty.Released) {
 	if len(places) == 0 {

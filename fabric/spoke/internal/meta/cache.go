@@ -110,10 +110,11 @@ type inflight struct {
 	closes        env.Counts[fabric.Ino] // reports that the file is no longer open here
 	invalidations env.Counts[fabric.Ino] // observer invalidations that an ack waits for
 	acks          env.Counts[fabric.Ino] // acks that give up all rights to a file that is open here
+	sent          map[*Command]bool      // changes that have had their turn
 	begun, ended  uint64                 // commands and publishes so far
 }
 
 func newInflight() inflight {
 	type counts = env.Counts[fabric.Ino]
-	return inflight{closes: counts{}, invalidations: counts{}, acks: counts{}}
+	return inflight{closes: counts{}, invalidations: counts{}, acks: counts{}, sent: map[*Command]bool{}}
 }

@@ -1,6 +1,9 @@
 package meta
 
 import (
+	"context"
+	"slices"
+
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
@@ -28,6 +31,7 @@ func (cmd *Command) AwaitTurn() error {
 	c := cmd.ss.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	defer func() { c.inflight.sent[cmd] = true }()
 	inos := c.names.Touched(cmd.flight, c.ops.Inodes())
 	for _, op := range cmd.ops {
 		more, known := dependencies(op)
@@ -76,8 +80,33 @@ func (cmd *Command) Finish(grants []rights.Grant, results []namespace.OpResult) 
 			c.guesses.NoteResult(cmd.ops[i], &results[i])
 		}
 	}
+	for i := range results {
+		c.noteRemovedLocked(&results[i]) // before AwaitRemovals returns
+	}
+	delete(c.inflight.sent, cmd)
 	c.inflight.ended++
 	c.mu.Broadcast()
+}
+
+// AwaitRemovals waits for the replies to the commands that have been sent, and may have taken a file's last name.
+func (c *Cache) AwaitRemovals(ctx context.Context, ino fabric.Ino) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var removals []*Command
+	for cmd := range c.inflight.sent {
+		if slices.Contains(c.names.Touched(cmd.flight, slices.Values([]fabric.Ino{ino})), ino) {
+			removals = append(removals, cmd)
+		}
+	}
+	return c.mu.Await(ctx, c.env, func() bool {
+		return !slices.ContainsFunc(removals, func(cmd *Command) bool { return c.inflight.sent[cmd] })
+	})
+}
+
+func (c *Cache) noteRemovedLocked(r *namespace.OpResult) {
+	if r.Lost.Ino != 0 && r.Lost.Nlink == 0 {
+		c.files.NoteRemoved(r.Lost.Ino)
+	}
 }
 
 // NeedsJournalSync reports whether the journal and its copy must be synced before the hub gets some ops.
@@ -115,9 +144,7 @@ func (c *Cache) Conclude(r *namespace.OpResult) (a Aftermath) {
 			a.Versions = append(a.Versions, attr)
 		}
 	}
-	if r.Lost.Ino != 0 && r.Lost.Nlink == 0 {
-		c.files.NoteRemoved(r.Lost.Ino)
-	}
+	c.noteRemovedLocked(r)
 	a.Orphan = c.forgetOrphanLocked(r.Lost.Ino)
 	return a
 }

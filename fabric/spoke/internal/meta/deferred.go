@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
@@ -31,6 +32,11 @@ func (ch *Change) Defer() *Deferred {
 	}
 	if _, ok := ch.Op.(*namespace.Make); ok {
 		ch.ss.stepLocked(rights.Made{Ino: d.Result.Attr.Ino})
+	}
+	for _, a := range []*fabric.Attr{&d.Result.Attr, &d.Result.Lost} {
+		if a.Ino == d.Op.Subject() && c.files.Has(a.Ino) {
+			d.Op.Version = a.Iver
+		}
 	}
 	c.changes.Apply(&d.Deferred)
 	for _, ino := range d.Op.Inodes() {

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 )
@@ -53,6 +54,22 @@ func (c *Cache) AppliedFlush(f *dirty.File) (*Flush, fabric.Attr) {
 	return &Flush{Snapshot: applied, File: f, c: c}, attr
 }
 
+// AppliedBefore is AppliedFlush for an inode that the hub has reported after it refused this flush.
+func (fl *Flush) AppliedBefore(there *namespace.Inode) *Flush {
+	applied := fl.c.files.AppliedIn(fl.File, there)
+	if applied == nil {
+		return nil
+	}
+	return &Flush{Snapshot: applied, File: fl.File, c: fl.c}
+}
+
+// AdoptVersion is pending.Files.AdoptVersion.
+func (fl *Flush) AdoptVersion(there *namespace.Inode) bool {
+	fl.c.mu.Lock()
+	defer fl.c.mu.Unlock()
+	return fl.c.files.AdoptVersion(fl.File, fl.Snapshot, there)
+}
+
 // Grow is dirty.File.Grow, provided that the node has held W since the flush began.
 func (fl *Flush) Grow(cut int64) (more bool) {
 	fl.c.mu.Lock()
@@ -63,11 +80,22 @@ func (fl *Flush) Grow(cut int64) (more bool) {
 	return fl.File.Grow(fl.Snapshot, cut)
 }
 
+// PrepareNextNote prepares the note of the writes that Finish will leave. The caller must write it before the journal says that the
+// version is published.
+func (fl *Flush) PrepareNextNote(a fabric.Attr) {
+	fl.c.mu.Lock()
+	defer fl.c.mu.Unlock()
+	fl.c.files.PrepareNextNote(fl.File, fl.Snapshot, &a)
+}
+
 // Finish makes the version the file's base, once the hub has accepted it with the reply a. The caller must release the returned
-// records, and write the file's note.
+// records.
 func (fl *Flush) Finish(a fabric.Attr) dirty.Released {
 	fl.c.mu.Lock()
 	defer fl.c.mu.Unlock()
+	if fl.ss == nil { // no Publish.End follows, and promises may be waiting
+		defer fl.c.mu.Broadcast()
+	}
 	return fl.c.files.FinishFlush(fl.File, fl.Snapshot, a)
 }
 

@@ -14,9 +14,10 @@ type Open struct {
 	Cached bool  // the file could be read without the hub when the open began
 	Size   int64 // as it was last known then
 
-	c     *Cache
-	ino   fabric.Ino
-	parks uint64 // names.Inode.Parks when TakeParks last looked
+	c      *Cache
+	ino    fabric.Ino
+	parks  uint64 // names.Inode.Parks when TakeParks last looked
+	fences uint64 // names.Inode.Fences when the file was opened
 }
 
 // BeginOpen counts an open. It must come before the request for a right, because an unlink elsewhere asks who has the file open.
@@ -59,14 +60,14 @@ func (o *Open) Abort() {
 }
 
 // Finish fills in where the file of an access lies, and returns the wait of the lookup that has led to the open, if any. began is
-// when the open began. If it resumes one of an earlier process, TakeParks also reports what was parked before.
+// when the open began. If it resumes one of an earlier process, what this process has parked before counts too.
 func (o *Open) Finish(a *prefetch.Access, began fabric.Instant, resumed bool) *names.OpenWait {
 	o.c.mu.Lock()
 	defer o.c.mu.Unlock()
 	n := o.c.names.Ensure(o.ino)
 	o.c.names.Describe(n, a)
 	if !resumed {
-		o.parks = n.Parks
+		o.parks, o.fences = n.Parks, n.Fences
 	}
 	return n.TakeLookupWait(began)
 }
@@ -78,6 +79,13 @@ func (o *Open) TakeParks() (parked bool) {
 	before := o.parks
 	o.parks = o.c.names.Ensure(o.ino).Parks
 	return o.parks != before
+}
+
+// IsFenced reports whether any of the file has been parked since it was opened.
+func (o *Open) IsFenced() bool {
+	o.c.mu.Lock()
+	defer o.c.mu.Unlock()
+	return o.c.names.Ensure(o.ino).Fences != o.fences
 }
 
 // Closing is what must follow a close.

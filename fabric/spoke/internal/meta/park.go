@@ -45,6 +45,14 @@ func (p Parking) set(parking bool) {
 	p.c.mu.Broadcast()
 }
 
+// Decide records that the file will be parked. Its jobs and its opens fail from now on.
+func (p Parking) Decide() {
+	p.c.mu.Lock()
+	defer p.c.mu.Unlock()
+	p.c.losses.LoseFile(p.f.Ino)
+	p.c.losses.FenceOpens(p.f.Ino)
+}
+
 // IsNeeded is pending.Files.MustPark.
 func (p Parking) IsNeeded() bool {
 	p.c.mu.Lock()

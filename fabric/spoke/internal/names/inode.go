@@ -19,6 +19,7 @@ type Inode struct {
 	Pin               Pin
 	Conflict          bool   // a directory in which a deferred op may have been parked or skipped; the next Sync reports it
 	Parks             uint64 // how often local writes were parked
+	Fences            uint64 // how often its opens have been made to fail for good
 	ReadsDuringRecall uint64 // counts the reads that began while a right was being given back
 
 	state     namespace.Inode // as the hub has it; if Partial, content or xattrs are missing

@@ -16,6 +16,7 @@ type Op struct {
 	Rule     order.Rule
 	LockedIn uint32 // as in journal.Record
 	History  uint64 // likewise
+	Version  uint64 // of its Subject afterwards, or 0
 	Bytes    int    // of its record's data
 	Since    fabric.Instant
 	Tree     fabric.Ino // the quota tree whose reservation its new inode came from, or 0
@@ -67,6 +68,15 @@ func (p *Op) Inodes() []fabric.Ino {
 	return all
 }
 
+// Subject returns the existing inode that the op changes, links, moves or removes, or 0.
+func (p *Op) Subject() fabric.Ino {
+	touched := namespace.FootprintOf(p.Op)
+	if len(touched.Entries) > 0 && touched.Entries[0].Expect != nil {
+		return touched.Entries[0].Expect.Ino
+	}
+	return touched.Inode
+}
+
 // Encode returns the op's journal record.
 func (p *Op) Encode() (journal.Record, []byte) {
 	step := namespace.AppendStep(nil, &p.DeferredOp)
@@ -74,6 +84,7 @@ func (p *Op) Encode() (journal.Record, []byte) {
 	head := journal.Record{Type: journal.Step, Len: int64(len(data)), LockedIn: p.LockedIn, History: p.History}
 	head.Off = int64(len(data) - len(step))
 	head.Base = p.Rule.Queue // see QueueOf
+	head.At = fabric.Time(p.Version)
 	return head, data
 }
 
@@ -82,7 +93,7 @@ func QueueOf(r *journal.Record) uint64 { return r.Base }
 
 // Decode returns an op of an earlier process.
 func Decode(r *journal.Record, place journal.Place, data []byte) (p Op, err error) {
-	p = Op{Record: Record{r.Seq, place}, Bytes: len(data), LockedIn: r.LockedIn, History: r.History}
+	p = Op{Record: Record{r.Seq, place}, Bytes: len(data), LockedIn: r.LockedIn, History: r.History, Version: uint64(r.At)}
 	ruleAt := r.Len - min(max(r.Off, 0), r.Len)
 	if p.DeferredOp, err = namespace.DecodeStep(data[:ruleAt]); err == nil {
 		p.Rule, err = order.DecodeRule(data[ruleAt:])

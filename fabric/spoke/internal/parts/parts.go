@@ -6,6 +6,7 @@ import (
 
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/cache/journal"
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/changes"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/commands"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
@@ -45,6 +46,8 @@ type Deps struct {
 	// SyncCopy is spoke.Mirror.Sync, or nil.
 	SyncCopy    func(context.Context) (enough bool, err error)
 	MayPrefetch func() error
+	// FailKeptOpens is as in spoke.Deps, and may be nil.
+	FailKeptOpens func(fabric.Ino)
 }
 
 // Parts lists the parts. Each uses only those before it.
@@ -69,6 +72,9 @@ type Parts struct {
 // Assemble connects the parts, without any I/O.
 func Assemble(cfg Config, d Deps) *Parts {
 	e := d.Env
+	if d.FailKeptOpens == nil {
+		d.FailKeptOpens = func(fabric.Ino) {}
+	}
 	p := &Parts{Closed: &order.Tracker{}, Jobs: jobs.New(e), Held: locktable.NewCurrent(), Observers: &observers.Set{Log: e.Log}}
 	p.Meta = meta.New(cfg.Meta, e, d.Hasher, p.Closed, p.Jobs, p.Held)
 	p.Journal = journaling.New(e, d.Journal, p.Meta, d.SyncCopy)
@@ -81,7 +87,7 @@ func Assemble(cfg Config, d Deps) *Parts {
 	p.Commands = &commands.Runner{Env: e, Meta: p.Meta, Journal: p.Journal, Observers: p.Observers, Hub: p.Hub, Orphans: p.Orphans}
 	p.Files = writeback.New(cfg.Writes, writeback.Deps{
 		Env: e, Meta: p.Meta, Journal: p.Journal, Chunks: d.Chunks, Observers: p.Observers, Closed: p.Closed, Jobs: p.Jobs, Locks: p.Held,
-		Hasher: d.Hasher, Hub: p.Hub, Quota: p.Quota, Orphans: p.Orphans, Commands: p.Commands,
+		Hasher: d.Hasher, Hub: p.Hub, Quota: p.Quota, Orphans: p.Orphans, Commands: p.Commands, FailKeptOpens: d.FailKeptOpens,
 	}, cfg.Content)
 	p.Changes = changes.New(changes.Deps{
 		Env: e, Meta: p.Meta, Journal: p.Journal, Closed: p.Closed, Jobs: p.Jobs, Locks: p.Held,

@@ -17,6 +17,7 @@ type Batch struct {
 	oplog.Batch
 	Ops   []namespace.Op // empty if there is nothing to send
 	Skips bool           // some of its deferred ops are skipped
+	Parks []fabric.Ino   // the inodes that those create, and that the hub will therefore park
 	// HeldUp means that somebody waits for deferred ops that wait for uploads.
 	HeldUp bool
 	// Linger is how much longer the oldest op waits for others to join it.
@@ -44,7 +45,13 @@ func (cs *Changes) BeginBatch(ss *Session) Batch {
 	for _, p := range b.Publishes {
 		cs.files.BeginPublish(p)
 	}
-	b.Skips = slices.ContainsFunc(cs.ops.Ops(&b.Batch), func(p *oplog.Op) bool { return p.Skip })
+	for _, p := range cs.ops.Ops(&b.Batch) {
+		b.Skips = b.Skips || p.Skip
+		if made := p.Made(); p.Skip && made != 0 {
+			b.Parks = append(b.Parks, made)
+			cs.losses.FenceOpens(made)
+		}
+	}
 	b.Ops = slices.Concat(cs.groupOf(&b), cs.markers.Requests(&ss.Markers), cs.quotas.requests(&cs.cfg, cs.env.Now()))
 	if ss.numbers.wanted {
 		b.Ops = append(b.Ops, &namespace.Allot{})

@@ -99,12 +99,24 @@ func (fs *Files) FinishWrite(f *dirty.File, w *dirty.Write) (after fabric.Attr, 
 
 // PrepareNote brings a file's identity up to date, and prepares the note that tells a replay about it and about its base.
 func (fs *Files) PrepareNote(f *dirty.File) {
+	fs.identify(f)
+	f.PrepareNote(fs.env.History.Load())
+}
+
+// PrepareNextNote is PrepareNote for the writes that a published snapshot leaves. a is the hub's reply.
+func (fs *Files) PrepareNextNote(f *dirty.File, p *dirty.Snapshot, a *fabric.Attr) {
+	if newest, _ := f.Newest(); newest.Seq > p.Seq {
+		fs.identify(f)
+		f.PrepareNextNote(p, a, fs.env.History.Load())
+	}
+}
+
+func (fs *Files) identify(f *dirty.File) {
 	id := dirty.Identity{Path: fs.names.LastPath(f.Ino)}
 	if n := fs.names.Known(f.Ino); n.IsValid() {
 		id.Access = dirty.Access{UID: n.State().UID, GID: n.State().GID, Mode: n.State().Mode}
 	}
 	f.Identify(id)
-	f.PrepareNote(fs.env.History.Load())
 }
 
 // Discard drops a file's unpublished changes. The caller must free their records.

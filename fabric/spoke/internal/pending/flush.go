@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
@@ -68,6 +69,22 @@ func (fs *Files) Applied(f *dirty.File) (*dirty.Snapshot, fabric.Attr) {
 	return f.Applied(fs.hasher, n.State()), n.State().Attr
 }
 
+// AppliedIn is Applied for an inode that the hub has just reported.
+func (fs *Files) AppliedIn(f *dirty.File, there *namespace.Inode) *dirty.Snapshot {
+	return f.Applied(fs.hasher, there)
+}
+
+// AdoptVersion makes the version of an inode the base of the next publish, if the refused snapshot has met nothing but changes of
+// names and attributes. It reports whether it has done so. Where deferred ops depend on the file, the hub's verdict stands,
+// because the change may be the undo of a promise.
+func (fs *Files) AdoptVersion(f *dirty.File, refused *dirty.Snapshot, there *namespace.Inode) bool {
+	if there.Iver <= refused.Op.Base || fs.TravelsWithOps(f.Ino) || !f.IsUnwritten(fs.hasher, there) {
+		return false
+	}
+	f.NoteHubChange(&there.Attr)
+	return true
+}
+
 // MayGrow reports whether a flush may take in further writes, which needs W without a break since it began.
 func (fs *Files) MayGrow(ss *Session, f *dirty.File, p *dirty.Snapshot) bool {
 	standing := fs.Standing(ss, f)
@@ -112,8 +129,6 @@ func (fs *Files) FinishFlush(f *dirty.File, p *dirty.Snapshot, a fabric.Attr) di
 	fs.closed.Settle(f.Ino, p.Seq)
 	if f.Clean() {
 		delete(fs.unpublished, f.Ino)
-	} else {
-		fs.PrepareNote(f)
 	}
 	if n := fs.names.Known(f.Ino); n.IsValid() && n.File == f {
 		fs.names.StorePublished(n, a, p.Op.Content)

@@ -118,6 +118,14 @@ func (ls *Losses) NoteParked(ino fabric.Ino) {
 		n.File = nil
 		n.Parks++
 	}
+	ls.FenceOpens(ino)
+}
+
+// FenceOpens makes the present opens of a file take no more writes.
+func (ls *Losses) FenceOpens(ino fabric.Ino) {
+	if n := ls.names.Known(ino); n != nil {
+		n.Fences++
+	}
 }
 
 // NoteConflicts records the changes of this node that the hub has parked, skipped or undone during a batch, and returns their

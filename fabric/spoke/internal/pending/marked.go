@@ -64,9 +64,11 @@ func (fs *Files) ClearIdleMarkers(ss *Session, idle time.Duration) (outstanding 
 // Under durable=spoke, a change does not wait for the files that it follows. The node promises them to the hub instead. A
 // promise and a publish of one file are never in flight together, or the hub could wait for a publish that it already has.
 
-// MayPromise reports whether no publish of a file and no change of its marker is in flight.
+// MayPromise reports whether no publish of a file and no change of its marker is in flight. Without a marker, a publish that
+// has lost its reply counts as in flight, because the hub would refuse a promise of the version before it.
 func (fs *Files) MayPromise(ino fabric.Ino) bool {
-	return !fs.IsPublishing(ino) && !fs.markers.IsChanging(&fs.sess.Markers, ino)
+	isVersionUnknown := fs.followed(ino).HasUnanswered() && !fs.markers.MayHave(ino)
+	return !fs.IsPublishing(ino) && !isVersionUnknown && !fs.markers.IsChanging(&fs.sess.Markers, ino)
 }
 
 // IsPromising reports whether a promise of a file is in flight.

@@ -38,7 +38,9 @@ func (rv *Recoverer) reusedVersion(u *dirty.Recovered, state *namespace.Inode) b
 func (rv *Recoverer) mayPublish(ctx context.Context, u *dirty.Recovered, state *namespace.Inode, outlivedLock bool) (bool, error) {
 	hasBase := rv.hasBase(u, state)
 	sameVersion := state.Iver == u.Base || u.Note != nil && state.Iver == u.Note.Iver
-	if hasBase && sameVersion && !rv.reusedVersion(u, state) && !outlivedLock {
+	// The node's own rename or chmod may have lost its reply.
+	unwritten := !rv.restoredSince(u) && u.IsUnwritten(rv.Hasher, state)
+	if (hasBase && sameVersion || unwritten) && !rv.reusedVersion(u, state) && !outlivedLock {
 		return true, nil
 	}
 	if rv.restoredSince(u) && !hasBase { // a marker keeps other nodes away, but does not keep the hub from going back
@@ -47,28 +49,34 @@ func (rv *Recoverer) mayPublish(ctx context.Context, u *dirty.Recovered, state *
 	return rv.Hub.HasMarker(ctx, u.Ino)
 }
 
-// alreadyPublished reports whether the hub's content already contains the dirty writes.
-func (rv *Recoverer) alreadyPublished(ctx context.Context, f *dirty.File, state *namespace.Inode) (bool, error) {
-	v := f.Content()
+// hasWrites reports whether an inode has the size of a version, and its bytes wherever those are unpublished writes.
+func (rv *Recoverer) hasWrites(ctx context.Context, v *content.Version, state *namespace.Inode) (bool, error) {
 	if v.Size != state.Size {
 		return false, nil
 	}
-	atHub := content.Version{Base: state.Content}
-	mine, theirs := make([]byte, 1<<20), make([]byte, 1<<20)
 	for i := range v.Over {
-		p := v.Over[i].Cut(v.Over[i].Off, v.Size)
-		for off := p.Off; off < p.End(); {
-			n := min(int64(len(mine)), p.End()-off)
-			if err := rv.Files.Content().Read(ctx, &v, mine[:n], off, storage.Demand, nil); err != nil {
-				return false, err
-			}
-			if err := rv.Files.Content().Read(ctx, &atHub, theirs[:n], off, storage.Demand, nil); err != nil {
-				return false, err
-			}
-			if !bytes.Equal(mine[:n], theirs[:n]) {
-				return false, nil
-			}
-			off += n
+		if same, err := rv.hasRange(ctx, v, state, v.Over[i].Off, min(v.Over[i].End(), v.Size)); !same {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// hasRange reports whether an inode has a version's bytes from off up to end.
+func (rv *Recoverer) hasRange(ctx context.Context, v *content.Version, state *namespace.Inode, off, end int64) (bool, error) {
+	atHub := content.Version{Base: state.Content}
+	step := min(max(end-off, 0), 1<<20)
+	mine, theirs := make([]byte, step), make([]byte, step)
+	for ; off < end; off += step {
+		n := min(step, end-off)
+		if err := rv.Files.Content().Read(ctx, v, mine[:n], off, storage.Demand, nil); err != nil {
+			return false, err
+		}
+		if err := rv.Files.Content().Read(ctx, &atHub, theirs[:n], off, storage.Demand, nil); err != nil {
+			return false, err
+		}
+		if !bytes.Equal(mine[:n], theirs[:n]) {
+			return false, nil
 		}
 	}
 	return true, nil

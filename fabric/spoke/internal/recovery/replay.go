@@ -98,6 +98,11 @@ func (rv *replay) run(ctx context.Context, sameSession bool, listen func()) erro
 	if err != nil {
 		return err
 	}
+	if len(ops) > 0 {
+		if todo, err = rv.catchUpBeforeOps(ctx, todo, sameSession); err != nil {
+			return err
+		}
+	}
 	todo, err = rv.replayOps(ctx, ops, todo)
 	if err != nil {
 		return err
@@ -136,9 +141,15 @@ func (rv *Recoverer) readJournal() (ops []oplog.Op, todo []*recoveredFile, err e
 				damaged[oplog.QueueOf(&r)] = true
 				return nil
 			}
+			if err != nil {
+				return err
+			}
 			op.Skip = damaged[0] || damaged[op.Rule.Queue]
 			ops = append(ops, op)
-			return err
+			if u := files[op.Subject()]; u != nil { // the process may have died before it noted the file's new version
+				u.Base = max(u.Base, op.Version)
+			}
+			return nil
 		}
 		u := files[r.Ino]
 		if r.Type == journal.Promised {
@@ -313,8 +324,8 @@ func (rv *replay) resolve(ctx context.Context, u *recoveredFile) error {
 	return err
 }
 
-// publishOrPark lets a file's recovered writes be flushed if the base is unchanged and they have not outlived a lock. It drops
-// them if the hub already has them, which means that the last process died right after publishing. Otherwise it parks them.
+// publishOrPark drops those of a file's recovered writes that the hub already has. It lets the others be flushed if their base is
+// unchanged and they have not outlived a lock. Otherwise it parks them.
 func (rv *replay) publishOrPark(ctx context.Context, u *recoveredFile) error {
 	restored := rv.restoredSince(&u.Recovered) // the restored hub may have lost the file
 	if u.file == nil {
@@ -337,6 +348,17 @@ func (rv *replay) publishOrPark(ctx context.Context, u *recoveredFile) error {
 	if restored && dirty.CreatedAfter(&state.Attr, u.LastWritten()) {
 		return rv.parkOverOwnBase(ctx, u, &state)
 	}
+	found, err := rv.dropPublished(ctx, &u.Recovered, &state)
+	if err != nil {
+		return err
+	}
+	if found {
+		rv.steps.Load(f, &u.Recovered) // again, without the records that the journal has freed
+	}
+	if len(u.Records) == 0 {
+		rv.Files.DiscardFile(f)
+		return nil
+	}
 	ours, err := rv.mayPublish(ctx, &u.Recovered, &state, f.OutlivedLock(rv.Hub.Current().Tag()))
 	if err != nil {
 		return err
@@ -353,8 +375,8 @@ func (rv *replay) publishOrPark(ctx context.Context, u *recoveredFile) error {
 		rv.Files.Wake()
 		return nil
 	}
-	same, err := rv.alreadyPublished(ctx, f, &state)
-	if err != nil && !errors.Is(err, storage.ErrChanged) && !errors.Is(err, storage.ErrCorrupt) {
+	same, err := rv.hasWrites(ctx, new(f.Content()), &state)
+	if err != nil && !isUnreadable(err) {
 		return err
 	}
 	if !same {
@@ -370,6 +392,13 @@ func (rv *replay) parkWithoutW(ctx context.Context, u *recoveredFile) error {
 	state, err := rv.Hub.Resolver().LoadInode(ctx, u.Ino, false)
 	if err != nil && fabric.CodeOf(err) != fabric.Stale {
 		return err
+	}
+	if _, err := rv.dropPublished(ctx, &u.Recovered, &state); err != nil {
+		return err
+	}
+	if len(u.Records) == 0 {
+		rv.steps.EndFile(u.Ino)
+		return nil
 	}
 	rv.load(u, rv.steps.FileToPark(u.Ino, &state))
 	return rv.parkOverOwnBase(ctx, u, &state)

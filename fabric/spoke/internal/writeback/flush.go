@@ -97,7 +97,7 @@ func (w *Writer) tryFlush(ctx context.Context, f *dirty.File, mode flushMode) (e
 			return err
 		}
 		if !ours {
-			return w.HandleRefusal(f, fabric.Fenced)
+			return w.checkRefusal(ss, fl, fabric.Fenced)
 		}
 	}
 
@@ -112,7 +112,7 @@ func (w *Writer) tryFlush(ctx context.Context, f *dirty.File, mode flushMode) (e
 		w.Log.Error("the journal's disk has damaged unpublished writes", "path", w.Meta.CheckedPath(f.Ino, "", 0, ""), "ino", f.Ino)
 		return w.HandleRefusal(f, fabric.Fenced)
 	case err == nil && res.Code != fabric.OK:
-		return w.HandleRefusal(f, res.Code)
+		return w.checkRefusal(ss, fl, res.Code)
 	}
 	return err
 }
@@ -206,9 +206,9 @@ func (w *Writer) publish(ctx context.Context, ss *remote.Session, fl *flush) (na
 	} else if p.Err == nil {
 		p.Result, p.Err = w.Hub.SendOnPublishSlot(ss, p.Op.Ino, p.Op, &namespace.Ordered{Published: []uint64{p.Seq}})
 	}
-	if p.Err != nil {
+	if p.Err != nil && p.Sent {
 		fl.File.NoteUnanswered(fl.Snapshot)
-	} else if p.Result.Code == fabric.OK {
+	} else if p.Err == nil && p.Result.Code == fabric.OK {
 		w.finishFlush(fl.Flush, p.Result.Attr)
 	}
 	return p.Result, p.Err
@@ -238,35 +238,17 @@ func (w *Writer) awaitStaged(ctx context.Context, ss *remote.Session, p *meta.Pu
 // finishFlush makes the published content the file's base, and frees its journal records. a is the hub's reply.
 func (w *Writer) finishFlush(fl *meta.Flush, a fabric.Attr) {
 	f := fl.File
+	// The oldest record that is left must have its note before a replay can find it as such, so no write may come in between.
+	f.Writing.Lock()
+	fl.PrepareNextNote(a)
+	w.Journal.WriteNote(f)
 	// This tells a replay that the records are published. If it is lost, the replay compares the content.
 	published := journal.Record{Type: journal.Published, Ino: f.Ino, Base: a.Iver, Seq: fl.Seq}
 	_, _, err := w.Journal.Append(published, nil)
 	w.Journal.Free(fl.Finish(a)...)
-	w.Journal.WriteNote(f)
+	f.Writing.Unlock()
 	if err != nil {
 		w.Journal.Append(published, nil) // a full disk may have room now
 	}
 	w.Quota.Settle(f, a.Used-fl.Version.Base.Used)
-}
-
-// HandleRefusal handles a publish that the hub will never accept, because the inode is gone or another node
-// changed it after we lost W. The dirty data is parked, unless the file is gone and no Sync has acknowledged the data.
-func (w *Writer) HandleRefusal(f *dirty.File, code fabric.Code) error {
-	isUnwanted := f.IsRemoved() && !w.Meta.FileState(f.Ino).IsOpen // this node has removed it
-	if code == fabric.Stale && isUnwanted {
-		w.DiscardFile(f)
-		return nil
-	}
-	if code == fabric.Stale && !f.HasSyncedData() {
-		w.Meta.LoseFile(f.Ino)
-		w.DiscardFile(f)
-		return nil
-	}
-	if code == fabric.Fenced || code == fabric.Stale {
-		if err := w.Park(w.Ctx, f); err != nil {
-			return err
-		}
-		return fabric.Fenced
-	}
-	return &fabric.Error{Op: "publish", Ino: f.Ino, Code: code}
 }

@@ -26,7 +26,7 @@ func (w *Writer) Park(ctx context.Context, f *dirty.File) (err error) {
 	defer func() { end(err != nil) }()
 	parking := w.Meta.BeginParking(f)
 	defer parking.End()
-	w.Meta.LoseFile(f.Ino)
+	parking.Decide()
 	f.WaitForWrites()
 	dir, dirName, err := w.parkDir(ctx)
 	if err != nil {
@@ -54,6 +54,7 @@ func (w *Writer) Park(ctx context.Context, f *dirty.File) (err error) {
 	}
 	w.restoreAccess(ss, res.Attr.Ino, was.Access)
 	parking.Parked(ss.Session, res.Attr.Ino)
+	w.FailKeptOpens(f.Ino) // before the journal forgets the writes
 	w.DiscardFile(f)
 	w.Log.Warn("parked unpublished writes: the file has changed at the hub, its lock was lost, or the journal is damaged",
 		"path", was.Path, "ino", f.Ino, "as", dirName+"/"+name, "whole", whole)

@@ -79,6 +79,8 @@ type Deps struct {
 	Quota     *quota.Bytes
 	Orphans   *orphans.Releaser
 	Commands  *commands.Runner
+	// FailKeptOpens is as in spoke.Deps, and never nil.
+	FailKeptOpens func(fabric.Ino)
 }
 
 // Writer writes and flushes the files of one namespace. It is safe for concurrent use.

@@ -4,6 +4,7 @@ package opentable
 
 import (
 	"encoding/binary"
+	"errors"
 	"io"
 	"math"
 	"os"
@@ -44,10 +45,11 @@ type Table struct {
 	locks     map[uint64][]Lock // by handle; see Locks
 	hadNoOpen bool
 
-	mu     sync.Mutex // guards the fields below, and the Flags of entries
-	slots  int64
-	free   []int64
-	groups map[uint64]bool // by first node
+	mu      sync.Mutex // guards the fields below, and the Flags of entries
+	slots   int64
+	writers map[*Entry]bool // the entries with Write
+	free    []int64
+	groups  map[uint64]bool // by first node
 }
 
 // New returns an empty table.
@@ -56,29 +58,66 @@ func New() (*Table, error) {
 	if err != nil {
 		return nil, os.NewSyscallError("memfd_create", err)
 	}
-	return &Table{file: os.NewFile(uintptr(fd), "open files"), groups: map[uint64]bool{}}, nil
+	return &Table{file: os.NewFile(uintptr(fd), "open files"), writers: map[*Entry]bool{}, groups: map[uint64]bool{}}, nil
 }
 
 // Load continues the table of an earlier process, and returns its entries.
 func Load(file *os.File) (*Table, []*Entry, error) {
-	p, err := io.ReadAll(io.NewSectionReader(file, 0, math.MaxInt64))
+	p, err := readAll(file)
 	if err != nil {
 		return nil, nil, err
 	}
-	t := &Table{file: file, groups: map[uint64]bool{}}
+	t := &Table{file: file, writers: map[*Entry]bool{}, groups: map[uint64]bool{}}
 	if err := t.takeLocks(p); err != nil {
 		return nil, nil, err
 	}
 	var entries []*Entry
-	for le := binary.LittleEndian; len(p) >= slotSize; p, t.slots = p[slotSize:], t.slots+1 {
-		if handle := le.Uint64(p); handle != 0 {
-			entries = append(entries,
-				&Entry{handle, le.Uint64(p[8:]), le.Uint32(p[16:]), le.Uint32(p[20:]), Flags(le.Uint32(p[24:])), t.slots})
-		} else {
+	for ; len(p) >= slotSize; p, t.slots = p[slotSize:], t.slots+1 {
+		e := decode(p, t.slots)
+		if e.Handle == 0 {
 			t.loadUnnumbered(p)
+			continue
+		}
+		entries = append(entries, e)
+		if e.Flags&Write != 0 {
+			t.writers[e] = true
 		}
 	}
 	return t, entries, nil
+}
+
+func readAll(file *os.File) ([]byte, error) {
+	return io.ReadAll(io.NewSectionReader(file, 0, math.MaxInt64))
+}
+
+func decode(p []byte, slot int64) *Entry {
+	le := binary.LittleEndian
+	return &Entry{le.Uint64(p), le.Uint64(p[8:]), le.Uint32(p[16:]), le.Uint32(p[20:]), Flags(le.Uint32(p[24:])), slot}
+}
+
+// LoseWritersIn is Table.LoseWriters for a table that has not been loaded. It changes nothing else.
+func LoseWritersIn(file *os.File, ino uint64) error {
+	p, err := readAll(file)
+	t := &Table{file: file, writers: map[*Entry]bool{}}
+	for slot := range int64(len(p) / slotSize) {
+		if e := decode(p[slot*slotSize:], slot); e.Handle != 0 && e.Flags&Write != 0 {
+			t.writers[e] = true
+		}
+	}
+	return errors.Join(err, t.LoseWriters(ino))
+}
+
+// LoseWriters marks the files that have an inode open for writing as Lost.
+func (t *Table) LoseWriters(ino uint64) (err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for e := range t.writers {
+		if e.Ino == ino {
+			e.Flags |= Lost
+			err = errors.Join(err, t.write(e))
+		}
+	}
+	return err
 }
 
 // File returns the shared memory.
@@ -93,7 +132,13 @@ func (t *Table) Add(e *Entry) error {
 		e.slot, t.slots = t.slots, t.slots+1
 	}
 	t.mu.Unlock()
-	return t.write(e)
+	err := t.write(e)
+	if err == nil && e.Flags&Write != 0 {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.writers[e] = true
+	}
+	return err
 }
 
 // Mark sets or clears flags of a recorded file.
@@ -119,6 +164,9 @@ func (t *Table) Has(e *Entry, flags Flags) bool {
 
 // Remove forgets a file.
 func (t *Table) Remove(e *Entry) error {
+	t.mu.Lock()
+	delete(t.writers, e)
+	t.mu.Unlock()
 	err := t.write(&Entry{slot: e.slot})
 	t.mu.Lock()
 	defer t.mu.Unlock()
