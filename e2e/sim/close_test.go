@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/base/caller"
 )
 
 // sizeAtHub returns the published size of one of a job's files.
@@ -38,6 +40,32 @@ func TestCloseWaitsForALargeFileHoweverLittleIsNew(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAnInheritedCloseWaitsOnlyAfterLargeWrites(t *testing.T) {
+	const large = 64 << 20
+	withJob(t, defaultPortal, 0, func(tr *training, j *job) {
+		tr.nodes[0].link.rate = 0
+		j.put("log", nil)
+		a, _ := fsutil.Lookup(j.ctx, j.fs, "run/log")
+		_, err := j.fs.SetAttr(j.ctx, a.Ino, fabric.SetAttr{Set: fabric.SetSize, Size: large})
+		tr.must(err)
+		tr.flush(0)
+		log, err := j.fs.Open(j.ctx, a.Ino, fabric.OpenWrite)
+		tr.must(err)
+		defer log.Close(j.ctx)
+		child := context.WithValue(j.ctx, caller.InheritedKey{}, true)
+		for _, c := range []struct{ writes, size, want int64 }{{1, 1, large}, {large >> 20, 1 << 20, 2*large + 1}, {1, 1, 2*large + 1}} {
+			for range c.writes {
+				_, _, err := log.Append(child, make([]byte, c.size))
+				tr.must(err)
+			}
+			tr.must(log.(awaitedFile).AwaitClose(child))
+			if got := tr.sizeAtHub(j, "log"); got != c.want {
+				t.Errorf("after %d writes of %d bytes, the hub has %d bytes, want %d", c.writes, c.size, got, c.want)
+			}
+		}
+	})
 }
 
 func TestCloseWaitsSoThatNoChangeOfNamesWaitsLong(t *testing.T) {

@@ -170,7 +170,8 @@ func newEditor(tr *training, dirName string) *editor {
 	return &editor{training: tr, ctx: j.ctx, end: func() { j.stop(nil) }, largest: largest, dirName: dirName, name: "file"}
 }
 
-// call makes a call that must succeed. It repeats one that was in flight at a crash, or whose outcome the node does not know.
+// call makes a call that must succeed. It repeats one that was in flight at a crash, and a change of names or attributes whose
+// outcome the node does not know.
 func (e *editor) call(what string, do func(ctx context.Context, p *process, again bool) error) {
 	e.calls = append(e.calls, what)
 	for again := false; !e.t.Failed(); again = true {
@@ -180,7 +181,8 @@ func (e *editor) call(what string, do func(ctx context.Context, p *process, agai
 		err := do(ctx, p, again)
 		stop()
 		cancel()
-		_, outcomeUnknown := errors.AsType[fabric.OpID](err)
+		id, _ := errors.AsType[fabric.OpID](err)
+		outcomeUnknown := id != "" && what != "fsync" && what != "close" && what != "write"
 		if p.ctx.Err() != nil || outcomeUnknown {
 			continue
 		}

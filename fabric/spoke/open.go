@@ -33,7 +33,8 @@ type handle struct {
 	fence      *atomic.Bool // see writerFence; nil unless it is a mount's and open for writing
 	job        *jobs.Job    // that has opened it for writing, or nil; the kernel does not say who makes each write
 	written    atomic.Bool
-	attr       fabric.Attr // of fixed
+	unawaited  atomic.Int64 // bytes written through it since a close last waited for the hub
+	attr       fabric.Attr  // of fixed
 
 	access      prefetch.Access // describes the file to the prefetch cache
 	closed      atomic.Bool
@@ -194,7 +195,9 @@ func (h *handle) AwaitClose(ctx context.Context) (err error) {
 	defer cancel()
 	state := h.s.parts.Meta.FileState(h.ino)
 	isLarge := state.IsNamedAndDirty() && state.Size >= order.LargeFile
-	if isLarge && !h.v.durableAtSpoke() {
+	// Each child of a script closes the script's log as it exits, and that does not finish the log.
+	if isLarge && !h.v.durableAtSpoke() && (h.unawaited.Load() >= order.LargeFile || !caller.Inherited(ctx)) {
+		h.unawaited.Store(0)
 		err = h.Sync(ctx)
 	}
 	if err == nil {

@@ -19,7 +19,8 @@ import (
 type openFile struct {
 	file   fabric.File
 	write  bool
-	direct bool // it bypasses the page cache
+	direct bool   // it bypasses the page cache
+	opener uint32 // the thread that opened it; 0 after a takeover
 	locks  fileLocks
 
 	appends appendOrder
@@ -52,7 +53,7 @@ func (f *files) openInode(
 	default:
 		m |= fabric.OpenRead | fabric.OpenWrite
 	}
-	o := &openFile{write: m&fabric.OpenWrite != 0}
+	o := &openFile{write: m&fabric.OpenWrite != 0, opener: who.Pid}
 	file, err := fs.Open(ctx, a.Ino, m)
 	if err != nil {
 		return err

@@ -2,6 +2,7 @@ package fuse
 
 import (
 	"bytes"
+	"fmt"
 	"math"
 	"os"
 	"strconv"
@@ -50,4 +51,15 @@ func ageOf(process uint32) (age time.Duration, ok bool) {
 		return 0, false
 	}
 	return time.Duration(now.Nano()) - time.Duration(started)*tick, true
+}
+
+// isOtherProcess reports whether two threads certainly belong to different processes.
+func isOtherProcess(thread, other uint32) bool {
+	if thread == 0 || other == 0 || thread == other {
+		return false
+	}
+	exists := func(process, thread uint32) bool {
+		return syscall.Access(fmt.Sprintf("/proc/%d/task/%d", process, thread), syscall.F_OK) == nil
+	}
+	return exists(thread, thread) && !exists(thread, other) && exists(other, other)
 }

@@ -119,7 +119,7 @@ func (f *files) Flush(cancel <-chan struct{}, in *fuse.FlushIn) fuse.Status {
 	}
 	written := fuse.OK
 	if o := f.handles.file(in.Fh); o != nil && o.write {
-		written = f.finishWrites(cancel, in.Pid, o.file)
+		written = f.finishWrites(cancel, in.Pid, o)
 	}
 	unlocked := f.locks.unlock(cancel, &in.InHeader, fabric.LockPosix, in.LockOwner) // a failed close still closes the descriptor
 	f.locks.noteClose(in, unlocked == fuse.OK)
@@ -133,9 +133,11 @@ type awaitedFile interface {
 }
 
 // finishWrites tells the portal of a close. That cannot be left to the release, because the program's next call may come first.
-func (f *files) finishWrites(cancel <-chan struct{}, thread uint32, file fabric.File) fuse.Status {
+func (f *files) finishWrites(cancel <-chan struct{}, thread uint32, o *openFile) fuse.Status {
 	ctx := f.beginChange(cancel, thread) // programs take EINTR from close for success
 	defer ctx.end()
+	ctx.opener = o.opener
+	file := o.file
 	var synced, closed error
 	if f.portal.Policy().SyncOnClose || fabric.IsControlFile(file) {
 		synced = file.Sync(ctx)

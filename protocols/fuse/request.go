@@ -20,6 +20,7 @@ type request struct {
 	abandoned <-chan struct{} // ends the request at once, because the mount is being handed over; may be nil
 	set       *requests       // nil: the interrupt ends the request at once
 	thread    uint32          // of the caller
+	opener    uint32          // in a close, the thread that opened the file, if that is known
 	changes   bool            // it must not be answered with EINTR while its caller lives
 	caches    bool            // it is a read into the page cache
 
@@ -123,6 +124,9 @@ func (r *request) Value(key any) any {
 	}
 	if key == (caller.JobKey{}) {
 		return r.job()
+	}
+	if key == (caller.InheritedKey{}) {
+		return isOtherProcess(r.thread, r.opener)
 	}
 	if key == (caller.CachesKey{}) {
 		return r.caches

@@ -33,6 +33,12 @@ type CachesKey struct{}
 // Caches reports whether the page cache will have what a call reads, so that a second copy there would be wasted.
 func Caches(ctx context.Context) bool { return ctx.Value(CachesKey{}) == true }
 
+// InheritedKey is the context key of a bool: the caller closes a file that another process has opened. Only FUSE knows it.
+type InheritedKey struct{}
+
+// Inherited reports whether the caller's descriptor is known to be another process's. It may take system calls.
+func Inherited(ctx context.Context) bool { return ctx.Value(InheritedKey{}) == true }
+
 // MachineKey is the context key of a string that tells the machines of a front end's clients apart. NFS sets it for locks.
 type MachineKey struct{}
 

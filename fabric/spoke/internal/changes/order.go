@@ -11,12 +11,22 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/writeback"
 	"github.com/spokefs/spokefs/storage"
 )
 
-// sendOp sends a change's op to the hub when its turn has come.
+// sendOp sends a change's op to the hub when its turn has come, in whichever session that is.
 func (d *Sender) sendOp(ctx context.Context, change *meta.Change) (namespace.OpResult, error) {
+	for {
+		r, err := d.trySendOp(ctx, change)
+		if !errors.Is(err, remote.ErrUnsent) || d.Ended() != nil {
+			return r, err
+		}
+	}
+}
+
+func (d *Sender) trySendOp(ctx context.Context, change *meta.Change) (namespace.OpResult, error) {
 	r, done, err := d.sendEarly(ctx, change)
 	if done {
 		return r, err

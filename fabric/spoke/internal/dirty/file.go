@@ -70,9 +70,10 @@ type File struct {
 	unanswered *Snapshot               // sent to the hub in a session that ended before the reply
 	endUpload  context.CancelCauseFunc // of the latest flush; may be nil
 
-	jobs    []*jobs.Job // that have made the unpublished writes
-	removed bool        // by this node
-	lost    bool        // see Lose
+	jobs      []*jobs.Job // that have made the unpublished writes
+	removed   bool        // by this node
+	lost      bool        // see Lose
+	discarded bool        // see Discard
 
 	lockLost  bool     // written under a lock that was lost
 	lockedSeq uint64   // the newest record that was written under a lock
@@ -290,6 +291,7 @@ func (f *File) Discard() Discarded {
 	f.overlay = nil
 	f.unanswered = nil
 	f.dirty = false
+	f.discarded = true
 	f.lockLost = false
 	f.recovery = Publishable
 	return Discarded{f, f.seq, f.takeRecordsLocked(f.seq)}

@@ -21,7 +21,7 @@ const maxJobs = 64
 func (f *File) noteJobLocked(j *jobs.Job) {
 	if len(f.records) == 1 {
 		f.jobs = nil
-		f.lost = false
+		f.lost, f.discarded = false, false
 	}
 	if j != nil && !slices.Contains(f.jobs, j) {
 		f.jobs = append(f.jobs[max(0, len(f.jobs)+1-maxJobs):], j)
@@ -39,4 +39,11 @@ func (f *File) Lose() (loss Loss, news bool) {
 	news = !f.lost
 	f.lost = true
 	return Loss{Jobs: slices.Clone(f.jobs), Owner: f.identity.Access.UID, Since: f.dirtySince}, news
+}
+
+// WasGivenUp reports whether the latest writes have been lost, and then parked or dropped.
+func (f *File) WasGivenUp() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.lost && f.discarded
 }

@@ -2,6 +2,7 @@ package remote
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -145,6 +146,9 @@ type Reply struct {
 	Results []namespace.OpResult
 }
 
+// ErrUnsent means that a command was still waiting for its turn when the session ended, so that it has had no effect.
+var ErrUnsent error = &fabric.Error{Op: "change", Code: fabric.Fenced, Err: errors.New("the session ended before the change was sent")}
+
 // send sends a command and applies its result to the cache. On a change slot it first waits for earlier deferred ops.
 func (cl *Client) send(ss *Session, by *Requester, slot uint16, ops []namespace.Op) ([]namespace.OpResult, error) {
 	if err := cl.Journal.SyncBefore(ops); err != nil {
@@ -162,7 +166,7 @@ func (cl *Client) send(ss *Session, by *Requester, slot uint16, ops []namespace.
 	if err == nil {
 		reply, err = cl.apply(ss, by, command(ss, slot, ops))
 	} else if ss.Ctx.Err() != nil {
-		err = fabric.Fenced
+		err = ErrUnsent
 	}
 	cmd.Finish(reply.Grants, reply.Results)
 	return reply.Results, err

@@ -8,6 +8,7 @@ import (
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/internal/base/invariant"
@@ -78,13 +79,31 @@ func (w *Writer) commitToHub(ctx context.Context, ino fabric.Ino, ops oplog.Poin
 	return w.Meta.AwaitOps(ctx, ops)
 }
 
-// Sync makes a file durable at the hub. The flush continues if the caller gives up, because a publish is retried
-// until its outcome is known, however long a partition lasts.
+// Sync makes a file durable at the hub. It waits through outages and lost sessions for as long as the writes can still be
+// published, and returns Fenced if they are parked meanwhile.
 func (w *Writer) Sync(ctx context.Context, ino fabric.Ino) error {
 	f := w.Meta.File(ino)
 	if f == nil {
 		return nil
 	}
+	for pause := time.Duration(0); ; {
+		err := w.syncOnce(ctx, f)
+		if err == nil && pause > 0 && f.WasGivenUp() {
+			return fabric.Fenced
+		}
+		isFinal := err == nil || isRefusedFlush(err) || f.WasGivenUp() || ctx.Err() != nil || w.Ended() != nil
+		if isFinal {
+			return err
+		}
+		if !env.Backoff(ctx, &pause) {
+			return env.ContextError(ctx)
+		}
+	}
+}
+
+// syncOnce runs one flush. That continues if the caller gives up, because a publish is retried until its outcome is known,
+// however long a partition lasts.
+func (w *Writer) syncOnce(ctx context.Context, f *dirty.File) error {
 	if err := w.lockFlush(ctx, f); err != nil {
 		return err
 	}
@@ -95,7 +114,7 @@ func (w *Writer) Sync(ctx context.Context, ino fabric.Ino) error {
 		err := w.flushVersion(flushing, f, w.awaitedFlush())
 		step.End(err)
 		if err == nil && f.Lacks(written) {
-			invariant.Violated("sync of inode %#x left a journal record up to %d unpublished", uint64(ino), written.Seq)
+			invariant.Violated("sync of inode %#x left a journal record up to %d unpublished", uint64(f.Ino), written.Seq)
 		}
 		f.Flush.Unlock()
 		done <- err

@@ -131,7 +131,8 @@ func (w *Writer) PutWith(ctx context.Context, put func(storage.Blobs) error) err
 		if outage || err == nil {
 			w.failures.note(w.Now(), outage)
 		}
-		if !outage || !env.Backoff(ctx, &pause) {
+		mayPass := outage || errors.Is(err, fabric.Fenced) // the next session may take it
+		if !mayPass || !env.Backoff(ctx, &pause) {
 			return err
 		}
 	}
