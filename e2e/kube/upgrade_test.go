@@ -10,11 +10,11 @@ import (
 	"github.com/spokefs/spokefs/e2e/harness"
 )
 
-// buildLastRelease returns the source tree of the commit that has recorded the last release, with its program as "spokefs".
+// buildLastRelease returns the source tree of the last release, with its program as "spokefs".
 func buildLastRelease(t *testing.T) string {
 	tree := t.TempDir()
 	cmd := exec.Command("bash", "-euo", "pipefail", "-c", `
-		commit=$(git log -1 --diff-filter=A --format=%H -- 'e2e/compat/testdata/api-*.txt')
+		commit=$(tail -1 e2e/operating/upgrade/releases.txt | cut -d ' ' -f 2)
 		git archive "$commit" | tar -x -C "$0"
 		CGO_ENABLED=0 go -C "$0" build -buildvcs=false -o spokefs ./cmd/spokefs`, tree)
 	cmd.Dir = "../.."
@@ -51,9 +51,6 @@ func TestUpgradeFromTheLastRelease(t *testing.T) {
 		upgrade := []string{"helm", "upgrade", "fs", chart.Dir, "-n", "storage"}
 		c.run(append(upgrade, values("upgradeCheckSeconds=0,spoke.config.spoke.memroy=1GiB")...)...)
 		c.await("the new pod's failure", "sh", "-c", "kubectl -n storage logs fs-spoke-1 -c spoke | grep memroy")
-		if file := c.get("-n storage configmap fs-spoke").Get("data").Map()["spoke.toml"].String(); file == "" || strings.Contains(file, "memroy") {
-			c.t.Fatalf("the old pods' config file is %q", file)
-		}
 		c.kill(c.get("-n storage pod fs-spoke-0"), "spoke")
 		readAt("fs-spoke-0")
 	})

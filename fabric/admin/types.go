@@ -42,6 +42,8 @@ type Status struct {
 	Renewal string          `json:"renewal,omitempty"` // spoke: why the last certificate renewal failed
 	Speaks  fabric.Versions `json:"speaks"`
 	Level   uint32          `json:"level"` // the cluster version
+	// Raise is nil at the hub's newest cluster version.
+	Raise *system.PendingRaise `json:"raise,omitempty"`
 
 	// Findings says what is wrong at this node and what to do. It includes all of Problems.
 	Findings       []Finding      `json:"findings"`
@@ -252,6 +254,8 @@ type Node interface {
 	Unmount(ctx context.Context, dir string) error
 	// List, Read, Write and MakeDir access a portal's files as root.
 	List(ctx context.Context, portal, path string) ([]File, error)
+	// ListPage returns at most limit entries in the order of their names, from the given name on.
+	ListPage(ctx context.Context, portal, path, from string, limit int) ([]File, error)
 	Read(ctx context.Context, portal, path string, w io.Writer) error
 	Write(ctx context.Context, portal, path string, r io.Reader) error
 	MakeDir(ctx context.Context, portal, path string) error

@@ -67,8 +67,6 @@ type Node struct {
 
 	keys      atomic.Pointer[map[string]system.Key] // by access key ID
 	announced atomic.Pointer[system.Site]
-	// clusterVersion is set before a site is announced, because the replay of a journal depends on it.
-	clusterVersion atomic.Uint32
 
 	barred  atomic.Pointer[[]wire.PurgeOrder]
 	purges  map[string]wire.PurgeReport // the last one of each namespace; mu guards it

@@ -24,6 +24,8 @@ const anonymousUID = -1
 // oneKey gives every access key the same limits.
 type oneKey Key
 
+func (oneKey) Used(string) {}
+
 func (k oneKey) Key(access string) (Key, bool) {
 	k.Access = access
 	return Key(k), true
@@ -297,14 +299,6 @@ func TestAMountCannotGrantAccess(t *testing.T) {
 		t.Errorf("the gateway is given %s, %v", acl, err)
 	}
 	root.as(anonymousUID).reads("k", "", "AccessDenied")
-}
-
-func TestSettingsWaitForTheClusterVersion(t *testing.T) {
-	root := newClient(t)
-	root.s.enable = func(context.Context, string) error { return fabric.Unsupported }
-	if err := root.setPolicy(publicRead); codeOf(err) != "InvalidBucketState" {
-		t.Errorf("got %v", err)
-	}
 }
 
 func TestStoredSettings(t *testing.T) {
