@@ -202,7 +202,7 @@ const (
 	// the file need not stay usable after it is unlinked.
 	OpenLazy
 	// OpenResumed continues a file that the node's previous process had open. The mode bits are not checked again, and
-	// Sync reports the writes that were parked when this process started.
+	// its writes fail if this process has parked any of the file.
 	OpenResumed
 	// OpenReclaimed continues a file that a SiteClient had open at another node, even if it has been unlinked.
 	OpenReclaimed

@@ -202,6 +202,28 @@ func TestKeptMountSurvivesItsSpoke(t *testing.T) {
 	}
 }
 
+// Once writes are parked, their open stays unusable in every later process, whichever has parked them.
+func TestKeptMountFailsTheOpensOfAParkedFile(t *testing.T) {
+	k := startKept(t, system.Portal{})
+	k.overwrite("f", "old")
+	p := startProgram(t, k.away)
+	p.expect(`old = os.open("f", os.O_RDWR); other = os.open("other", os.O_WRONLY | os.O_CREAT); os.fsync(other)`, "ok")
+	p.expect(fmt.Sprintf(`os.write(old, b"ours"); os.kill(%d, 9)`, k.spoke.PID()), "ok") // before the write has lingered
+	k.spoke.Kill()
+	k.overwrite("f", "theirs") // waits for the end of the lease
+	must(t, k.spoke.Start(t.Context()))
+	p.expect(`fresh = os.open("f", os.O_WRONLY | os.O_APPEND)`, "ok")
+	for range 2 {
+		for _, call := range []string{`os.write(old, b"x")`, `os.ftruncate(old, 1)`, `os.fsync(old)`, `os.close(os.dup(old))`} {
+			p.expect(call, "EIO")
+		}
+		p.expect(`os.write(fresh, b"!"); os.fsync(fresh); os.write(other, b"x"); os.fsync(other)`, "ok")
+		k.spoke.Kill()
+		must(t, k.spoke.Start(t.Context()))
+	}
+	k.expectAtHub("f", "theirs!!")
+}
+
 // busy starts threads that append, read, create and remove until stop is set, and collects their errors.
 const busy = `
 stop, errors, count = False, [], 0

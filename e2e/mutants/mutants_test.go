@@ -55,6 +55,11 @@ var sims = map[string]struct{ pkg, test, seeds string }{
 
 	"checkpoints": {"e2e/sim", "^TestCheckpoints$", "1000"},
 	"writers":     {"e2e/sim", "^TestSimWriters$", "200"},
+	"openfiles":   {"e2e/sim", "^TestSimOpenFiles$", "200"},
+	"fences":      {"e2e/sim", "^TestParking", ""},
+	"lookalikes":  {"e2e/sim", "^TestAWriteThatLooksLike", ""},
+	"overtaken":   {"e2e/sim", "^TestARefusalThatOvertakes", ""},
+	"inherited":   {"e2e/sim", "^TestAnInheritedClose", ""},
 	"closes":      {"e2e/sim", "^TestCloseWaits", ""},
 	"returns":     {"e2e/sim", "^TestAReturningSpokeDestroysNothing$", ""},
 }

@@ -1,7 +1,9 @@
 package fuse
 
 import (
+	"os"
 	"os/exec"
+	"strconv"
 	"syscall"
 	"testing"
 	"time"
@@ -23,5 +25,20 @@ func TestAProcessGroupRunsUntilItsLastProcessEnds(t *testing.T) {
 	job.Wait()
 	if group.Runs() {
 		t.Error("it runs after its end")
+	}
+}
+
+func TestOnlyALiveThreadOfAnotherProcessIsOne(t *testing.T) {
+	self, parent := uint32(os.Getpid()), uint32(os.Getppid())
+	threads, err := os.ReadDir("/proc/self/task")
+	if err != nil {
+		t.Fatal(err)
+	}
+	sibling, _ := strconv.Atoi(threads[1].Name())
+	const gone = 1 << 30
+	for other, want := range map[uint32]bool{parent: true, self: false, uint32(sibling): false, gone: false, 0: false} {
+		if got := isOtherProcess(self, other); got != want {
+			t.Errorf("thread %d: %v, want %v", other, got, want)
+		}
 	}
 }

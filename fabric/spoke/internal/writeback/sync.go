@@ -14,6 +14,7 @@ import (
 	"github.com/spokefs/spokefs/internal/base/invariant"
 	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/internal/traffic/observe"
+	"github.com/spokefs/spokefs/storage"
 )
 
 // Durability says what must be durable when Commit returns.
@@ -91,8 +92,8 @@ func (w *Writer) Sync(ctx context.Context, ino fabric.Ino) error {
 		if err == nil && pause > 0 && f.WasGivenUp() {
 			return fabric.Fenced
 		}
-		isFinal := err == nil || isRefusedFlush(err) || f.WasGivenUp() || ctx.Err() != nil || w.Ended() != nil
-		if isFinal {
+		isHopeless := isRefusedFlush(err) || errors.Is(err, storage.ErrNotExist) || f.WasGivenUp()
+		if err == nil || isHopeless || ctx.Err() != nil || w.Ended() != nil {
 			return err
 		}
 		if !env.Backoff(ctx, &pause) {
