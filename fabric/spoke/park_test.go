@@ -54,16 +54,27 @@ func TestWritesWhileAFileIsParkedAreKept(t *testing.T) {
 		a.Heal()
 		time.Sleep(10 * time.Second)
 		var writers sync.WaitGroup
-		for _, f := range files {
+		for _, old := range files {
 			writers.Go(func() {
+				f := old
 				for i := range writes {
-					if err := a.write(f, "#"); err != nil {
+					err := a.write(f, "#")
+					for tries := 0; fabric.CodeOf(err) == fabric.Fenced && tries < 2; tries++ { // an open during the parking fails too
+						if f, err = a.fs().Open(a.t.Context(), old.Ino(), fabric.OpenWrite); err == nil {
+							err = a.write(f, "#")
+						}
+					}
+					if err != nil {
 						a.t.Error(err)
+						return
 					}
 					if i == 0 {
-						writers.Go(func() { f.Sync(a.t.Context()) })
+						writers.Go(func() { old.Sync(a.t.Context()) })
 					}
 					time.Sleep(time.Second)
+				}
+				if f == old {
+					a.t.Error("the open of a parked file has taken all writes")
 				}
 			})
 		}

@@ -47,7 +47,9 @@ func (rv *Recoverer) catchUpBeforeOps(ctx context.Context, files []*recoveredFil
 }
 
 // catchUp is catchUpBeforeOps for one file, of which state is a peek.
-func (rv *Recoverer) catchUp(ctx context.Context, ss *remote.Session, u *dirty.Recovered, state namespace.Inode, sameSession bool) (err error) {
+func (rv *Recoverer) catchUp(
+	ctx context.Context, ss *remote.Session, u *dirty.Recovered, state namespace.Inode, sameSession bool,
+) (err error) {
 	if u.Note == nil || state.Iver <= u.Note.Iver || rv.restoredSince(u) {
 		return nil
 	}
@@ -90,7 +92,9 @@ func (rv *Recoverer) dropPublished(ctx context.Context, u *dirty.Recovered, stat
 const maxCompared = 1 << 30
 
 // isPublishOf reports whether an inode has the version that count recovered writes have made.
-func (rv *Recoverer) isPublishOf(ctx context.Context, u *dirty.Recovered, count int, v *content.Version, state *namespace.Inode) (bool, error) {
+func (rv *Recoverer) isPublishOf(
+	ctx context.Context, u *dirty.Recovered, count int, v *content.Version, state *namespace.Inode,
+) (bool, error) {
 	// A publish adds one to the change attribute for each record. Any further change may be a write that has kept the mtime.
 	onlyOwnChanges := state.Iver == u.Base+uint64(count) || state.Iver == u.Base
 	switch {
