@@ -19,7 +19,8 @@ import (
 type openFile struct {
 	file   fabric.File
 	write  bool
-	direct bool // it bypasses the page cache
+	direct bool   // it bypasses the page cache
+	opener uint32 // the thread that opened it; 0 after a takeover
 	locks  fileLocks
 
 	appends appendOrder
@@ -34,6 +35,12 @@ type openFile struct {
 	filling *copies.Copy // gets what is read; may be nil
 }
 
+// isFenced reports whether the file takes no more writes. Changes that do not go through o.file must ask.
+func (o *openFile) isFenced() bool {
+	file, ok := o.file.(interface{ WritesFenced() bool })
+	return ok && file.WritesFenced()
+}
+
 // openInode opens an inode with the flags of open(2) in addition to m, and fills the reply.
 func (f *files) openInode(
 	ctx context.Context, fs fabric.FS, who *fuse.Caller, a *fabric.Attr, flags uint32, m fabric.OpenMode, out *fuse.OpenOut,
@@ -46,7 +53,7 @@ func (f *files) openInode(
 	default:
 		m |= fabric.OpenRead | fabric.OpenWrite
 	}
-	o := &openFile{write: m&fabric.OpenWrite != 0}
+	o := &openFile{write: m&fabric.OpenWrite != 0, opener: who.Pid}
 	file, err := fs.Open(ctx, a.Ino, m)
 	if err != nil {
 		return err
