@@ -118,7 +118,6 @@ lint-console: ### run tsc and eslint on the web console
 docs: generate ## write the generated code, the reference pages, and the version of the chart and the Python package
 	$(GO) test -count=1 ./cmd/spokefs -run 'Test(CLI|Config)Reference|TestPackagesHaveTheSourceVersion' -update
 	$(GO) test -count=1 ./internal/monitor/metrics -run TestReference -update
-	$(GO) test -count=1 ./internal/feature -run TestManual -update
 
 console: ## build the web console into internal/control/console/dist, which is committed (needs Node.js)
 	e2e/operating/console/tools.sh npm && npm --prefix internal/control/console/web run --silent build

@@ -70,8 +70,10 @@ var table = map[string]rule{
 	"fabric/namespace": {imports: []string{
 		"fabric", "fabric/kv", "fabric/internal/parkname", "storage", "internal/base/invariant",
 	}, pure: true},
-	"fabric/collect":            {imports: []string{"fabric", "fabric/kv", "fabric/namespace", "storage"}, pure: true},
-	"fabric/system":             {imports: []string{"fabric", "fabric/kv", "fabric/namespace", "storage"}, pure: true},
+	"fabric/collect": {imports: []string{"fabric", "fabric/kv", "fabric/namespace", "storage"}, pure: true},
+	"fabric/system": {
+		imports: []string{"fabric", "fabric/kv", "fabric/namespace", "internal/base/invariant", "storage"}, pure: true,
+	},
 	"fabric/internal/catalogue": {imports: []string{"fabric", "fabric/namespace", "storage"}},
 	"prefetch/internal/format":  {imports: []string{"prefetch"}},
 	"prefetch/internal/...": {imports: []string{
@@ -283,7 +285,7 @@ var table = map[string]rule{
 	// Monitoring and WAN limits
 	"internal/traffic/observe":    {imports: []string{"fabric"}},
 	"internal/monitor/tracing":    {imports: []string{"internal/traffic/observe"}},
-	"internal/monitor/health":     {imports: []string{"fabric/admin", "internal/feature"}},
+	"internal/monitor/health":     {imports: []string{"fabric/admin"}, testImports: []string{"fabric", "fabric/system"}},
 	"internal/monitor/metrics":    {imports: []string{"fabric/admin", "internal/monitor/health"}},
 	"internal/traffic/congestion": {},
 	"internal/traffic/bottleneck": {},

@@ -38,8 +38,14 @@ func (c lastReleaseConn) NewStream(ctx context.Context, d *grpc.StreamDesc, meth
 	md, _ := metadata.FromOutgoingContext(ctx)
 	md.Delete(putSizeKey)
 	md.Delete(putAsksKey)
-	return c.ClientConn.NewStream(metadata.NewOutgoingContext(ctx, md), d, method, grpc.CallContentSubtype(chunkCodec))
+	stream, err := c.ClientConn.NewStream(metadata.NewOutgoingContext(ctx, md), d, method, grpc.CallContentSubtype(chunkCodec))
+	return neverAsks{stream}, err
 }
+
+// neverAsks does not wait for its turn.
+type neverAsks struct{ grpc.ClientStream }
+
+func (neverAsks) Header() (metadata.MD, error) { return nil, nil }
 
 func TestBlobsOnGRPC(t *testing.T) {
 	w := newWorld(t, Config{MaxBatch: 4 << 10})
