@@ -282,9 +282,8 @@ func TestPurgeOfWhatTheHubHasNoRecordOf(t *testing.T) {
 	must(t, h.SetGrant(ctx, admin.Grant{Spoke: "west", Grant: system.Grant{Namespace: "main"}, Withdraw: true}))
 	has(t, h.root(t), "file", noise(1, 100_000))
 	h.stop()
-	for _, dir := range []string{"cache", "namespaces"} { // the hub keeps no record of its own spoke
-		must(t, os.CopyFS(filepath.Join(west.cfg.Spoke.Data, dir), os.DirFS(filepath.Join(h.cfg.Hub.Data, system.HomeSpoke, dir))))
-	}
+	unrecorded := os.DirFS(filepath.Join(h.cfg.Hub.Data, system.HomeSpoke, "namespaces")) // the hub keeps no record of its own spoke
+	must(t, os.CopyFS(filepath.Join(west.cfg.Spoke.Data, "namespaces"), unrecorded))
 	h.start(t)
 	h.allowOnly(t, "de")
 	if r, err := h.Residency(ctx, "main"); err != nil || len(r.Sites) > 0 {

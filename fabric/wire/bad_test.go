@@ -350,7 +350,7 @@ func TestSlowHandshakes(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if got := w.raw(t).call(pb.Fabric_Hello_FullMethodName, mustMarshal(t, &pb.HelloRequest{Min: 1, Max: 9})); got != "grpc-status 0" {
+		if got := w.raw(t).call(pb.Fabric_Hello_FullMethodName, mustMarshal(t, &pb.HelloRequest{Min: 1, Max: 99})); got != "grpc-status 0" {
 			t.Errorf("another caller meanwhile: %q", got)
 		}
 	})
