@@ -31,17 +31,17 @@ type hubRestore struct {
 	logging
 	output
 	Config string `arg:"" type:"existingfile" help:"The hub's config file. Its data directory must be empty."`
-	Backup string `help:"The backup to use. Default: the newest." placeholder:"NAME"`
+	Backup string `help:"Go back to this backup. Default: the newest state in the bucket, which lacks only the last seconds." placeholder:"NAME"`
 	List   bool   `help:"Only list the backups. Each name begins with its time in UTC."`
 	Verify bool   `help:"Only test the backup: restore it into a temporary directory and check it. Safe while the hub runs."`
 }
 
 // Help is shown by --help.
 func (hubRestore) Help() string {
-	return `The restore is refused while a hub uses the bucket. Afterwards, the hub that made the backup can no longer
+	return `The restore is refused while a hub uses the bucket. Afterwards, the lost hub can no longer
 start. To practice, use --verify, which writes nothing to the bucket.
 
-Files return to their state at the backup. Writes that spokes have not published yet are applied to unchanged
+Files return to the restored state. Writes that spokes have not published yet are applied to unchanged
 files, and moved to .spokefs-parked otherwise. NFS clients must mount again.
 
 Then start the hub, check the files, and run 'spokefs hub confirm'.`
@@ -60,15 +60,15 @@ func (c *hubRestore) Run(ctx context.Context) error {
 		return c.verify(ctx, *cfg.Hub)
 	}
 	bar := startBar("restoring")
-	m, err := hubnode.Restore(ctx, *cfg.Hub, c.Backup, node.Host(c.logger()))
+	asOf, err := hubnode.Restore(ctx, *cfg.Hub, c.Backup, node.Host(c.logger()))
 	if bar.Stop(); err != nil {
 		return err
 	}
-	return c.show(object{"taken": m.Taken}, func() {
+	return c.show(object{"taken": asOf}, func() {
 		printf(`restored the hub as of %s
 Revocations, removed S3 keys and changes to its grants and portals were repeated. All other changes since then are
 lost. Start the hub, check 'spokefs spoke list', 'spokefs parked' and the files, then run 'spokefs hub confirm'.
-`, m.Taken.Local().Format(time.DateTime))
+`, asOf.Local().Format(time.DateTime))
 	})
 }
 

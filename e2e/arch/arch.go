@@ -201,7 +201,8 @@ var table = map[string]rule{
 		"fabric/namespace", "storage", "storage/backup", "storage/disk"}},
 	"fabric/hubnode/internal/restore": {imports: []string{
 		"fabric", "fabric/admin", "fabric/config", "fabric/fsutil", "fabric/host", "fabric/hubnode/internal/...", "fabric/kv",
-		"fabric/namespace", "fabric/state", "fabric/system", "storage", "storage/backup", "storage/disk", "storage/pack"}},
+		"fabric/namespace", "fabric/state", "fabric/system", "internal/access/audit",
+		"storage", "storage/backup", "storage/disk", "storage/pack"}},
 	"fabric/hubnode/internal/adminop": {imports: []string{
 		"fabric", "fabric/admin", "fabric/config", "fabric/hubnode/internal/serving", "fabric/hubnode/internal/systemgroup",
 		"fabric/kv", "fabric/system"}},

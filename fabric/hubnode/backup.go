@@ -63,9 +63,10 @@ func MisdatedBackups(ctx context.Context, cfg config.Hub, names []string, h host
 	return taken, ctx.Err()
 }
 
-// Restore fills an empty data directory from a backup in the bucket, the newest if name is "". It refuses if a hub
-// still uses the bucket, and locks out the hub that made the backup. Spokes then establish new sessions.
-func Restore(ctx context.Context, cfg config.Hub, name string, h host.Host) (m backup.Manifest, err error) {
+// Restore fills an empty data directory from a backup in the bucket, or with the name "" from the newest state that the bucket has.
+// It returns the time of that state. It refuses if a hub still uses the bucket, and locks out the lost hub. Spokes then establish
+// new sessions.
+func Restore(ctx context.Context, cfg config.Hub, name string, h host.Host) (asOf time.Time, _ error) {
 	return restore.Run(ctx, cfg, name, h)
 }
 

@@ -97,9 +97,9 @@ func PrepareHub(ctx context.Context, cfg config.Hub, e HubEntry, h host.Host) er
 		h.Log.Info("the bucket has no hub; this node will found one")
 		return nil
 	case e.Restore:
-		m, err := hubnode.Restore(ctx, cfg, "", h)
+		asOf, err := hubnode.Restore(ctx, cfg, "", h)
 		if err == nil {
-			h.Log.Warn("restored the hub; check its files and run 'spokefs hub confirm'", "backup", m.Taken)
+			h.Log.Warn("restored the hub; check its files and run 'spokefs hub confirm'", "as_of", asOf)
 		}
 		return err
 	}

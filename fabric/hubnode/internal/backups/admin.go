@@ -40,6 +40,9 @@ func (a Admin) Confirm(ctx context.Context) error {
 	if err := a.hub.Only("confirm"); err != nil {
 		return err
 	}
+	if err := a.shipping.CompareOwnLog(ctx); err != nil {
+		return err
+	}
 	if err := a.shipping.CompareStandby(ctx); err != nil {
 		notice.Send(ctx, "cannot read the standby's bucket; if it has later changes, you must confirm again: "+err.Error())
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/consensus"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/raftgroup"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/backup"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -50,14 +51,30 @@ func (p logPositions) source() (backup.Source, error) {
 // IsPositions reports whether a file of a backup is the positions of its logs, which a restore leaves out.
 func IsPositions(f backup.File) bool { return f.Path == positionsDir+"/"+positionsFile }
 
+// GenerationOf returns the generation of the hub that made a backup, or 0 if the backup does not say.
+func GenerationOf(ctx context.Context, b storage.Bucket, m backup.Manifest) (uint64, error) {
+	p, err := positionsIn(ctx, b, m)
+	if replica.IsDamage(err) {
+		return 0, nil
+	}
+	return p.Generation, err
+}
+
 // readPositions returns none for the backup of an earlier release.
 func readPositions(ctx context.Context, b storage.Bucket, name string) (p logPositions, _ error) {
 	m, err := backup.Read(ctx, b, name)
-	i := slices.IndexFunc(m.Files, IsPositions)
-	if err != nil || i < 0 {
+	if err != nil {
 		return p, err
 	}
-	m.Files = m.Files[i : i+1]
+	return positionsIn(ctx, b, m)
+}
+
+func positionsIn(ctx context.Context, b storage.Bucket, m backup.Manifest) (p logPositions, _ error) {
+	i := slices.IndexFunc(m.Files, IsPositions)
+	if i < 0 {
+		return p, nil
+	}
+	m.Files = []backup.File{m.Files[i]}
 	m.Files[0].Path = positionsFile
 	dir := disk.NewMem()
 	if err := backup.Restore(ctx, b, m, dir); err != nil {
@@ -65,7 +82,7 @@ func readPositions(ctx context.Context, b storage.Bucket, name string) (p logPos
 	}
 	text, err := disk.ReadFile(dir, positionsFile)
 	if err == nil && json.Unmarshal(text, &p) != nil {
-		err = fmt.Errorf("the log positions of backup %s: %w", name, storage.ErrCorrupt)
+		err = fmt.Errorf("the log positions of the backup of %v: %w", m.Taken, storage.ErrCorrupt)
 	}
 	return p, err
 }

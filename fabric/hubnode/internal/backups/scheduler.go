@@ -220,7 +220,7 @@ func (s *Scheduler) prune(ctx context.Context) (oldest time.Time, _ error) {
 	}
 	if !s.rollback.AnyUnconfirmed() {
 		oldest, err := backup.Prune(ctx, s.node.Bucket.Plain, s.node.Config.Keep)
-		return oldest, cmp.Or(err, leftover)
+		return oldest, cmp.Or(err, leftover, replica.DeleteOwnLogs(ctx, s.node.Bucket.Plain, s.node.Bucket.Owned.Generation))
 	}
 	names, err := backup.List(ctx, s.node.Bucket.Plain)
 	if len(names) > 0 {

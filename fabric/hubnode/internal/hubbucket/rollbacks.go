@@ -29,12 +29,19 @@ func NewerStandby(stream string, appended int64) Evidence {
 	return Evidence(fmt.Sprintf("standby-%s-%d", stream, appended))
 }
 
+// NewerLog is NewerStandby for a stream in the hub's own bucket.
+func NewerLog(stream string, appended int64) Evidence {
+	return Evidence(fmt.Sprintf("log-%s-%d", stream, appended))
+}
+
 func (e Evidence) describe() string {
 	switch kind, name, _ := strings.Cut(string(e), "-"); kind {
 	case "backup":
 		return "the backup " + name + " has changes that it lacks"
 	case "standby":
 		return "the standby is ahead of it"
+	case "log":
+		return "its log in the bucket has changes that it lacks"
 	}
 	return "it was restored from a backup"
 }

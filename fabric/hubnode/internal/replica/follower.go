@@ -82,7 +82,7 @@ func (f *Follower) CatchUp(ctx context.Context) error {
 		return err
 	}
 	if last == 0 {
-		return f.discard()
+		return f.Discard()
 	}
 	head, headErr := f.Stream.read(ctx, last)
 	for err = headErr; IsDamage(err) && last > first; {
@@ -102,7 +102,7 @@ func (f *Follower) CatchUp(ctx context.Context) error {
 func (f *Follower) reach(ctx context.Context, first uint64, head *segment) error {
 	switch {
 	case !head.Usable():
-		if err := f.discard(); err != nil {
+		if err := f.Discard(); err != nil {
 			return err
 		}
 		f.at = head.Header
@@ -145,7 +145,7 @@ func (f *Follower) rebuildFromOlder(ctx context.Context, head *segment, damage e
 	if err := f.rebuild(ctx, before.Base, head); !errors.Is(err, errBehind) {
 		return err
 	}
-	return cmp.Or(f.discard(), damage) // the hub may have deleted packs of so old a state
+	return cmp.Or(f.Discard(), damage) // the hub may have deleted packs of so old a state
 }
 
 // DamagedBase returns the name of the newest base if the Follower has had to do without it, or "".
@@ -227,11 +227,11 @@ func (f *Follower) replay(ctx context.Context, from uint64, head *segment) error
 
 // restore replaces the state with a base.
 func (f *Follower) restore(ctx context.Context, base Base, head *segment) error {
-	if err := f.discard(); err != nil {
+	if err := f.Discard(); err != nil {
 		return err
 	}
 	if err := f.Stream.unpack(ctx, base, StatePath, f.Dir, StatePath); IsDamage(err) {
-		return cmp.Or(f.discard(), error(&Damage{Base: head.Base.Name, Err: err}))
+		return cmp.Or(f.Discard(), error(&Damage{Base: head.Base.Name, Err: err}))
 	} else if err != nil {
 		return err
 	}
@@ -283,7 +283,8 @@ func (f *Follower) open() error {
 	return err
 }
 
-func (f *Follower) discard() error {
+// Discard removes the state.
+func (f *Follower) Discard() error {
 	if err := errors.Join(f.Close(), disk.WriteFile(f.Dir, originFile, nil)); err != nil {
 		return err
 	}

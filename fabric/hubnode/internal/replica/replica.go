@@ -7,6 +7,8 @@
 // Two rules keep it usable at every moment. A segment appears only after every object that it names. An object is deleted
 // only after a segment has appeared that no longer needs it, and only if no promotion had begun by then.
 //
+// A hub also keeps such streams in its own bucket, for restores ([OwnLog]).
+//
 // The objects are described in docs/formats/replica.md.
 package replica
 
@@ -27,10 +29,17 @@ type Replica struct {
 	Plain  storage.Bucket // decrypted
 	// Promotions is how many promotions led to that hub. Its successor has one more.
 	Promotions uint64
+
+	own bool // it is an OwnLog, whose buckets have nothing but its streams
 }
 
 // prefix begins the keys of the hub's streams. It lies among the backups, so that their data key encrypts it.
-func (r Replica) prefix() string { return fmt.Sprintf("%sstandby/%d/", backup.Prefix, r.Promotions) }
+func (r Replica) prefix() string {
+	if r.own {
+		return ""
+	}
+	return fmt.Sprintf("%sstandby/%d/", backup.Prefix, r.Promotions)
+}
 
 // Stream returns a group's stream, which may be empty.
 func (r Replica) Stream(name string) Stream {

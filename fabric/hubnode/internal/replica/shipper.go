@@ -113,7 +113,7 @@ func (s *Shipper) Resume(ctx context.Context) error {
 		return err
 	}
 	if s.head.Load().Usable() {
-		s.Log.Info("the standby's copy begins again from the present state", "why", err)
+		s.Log.Info("the copy of the log begins again from the present state", "why", err)
 	}
 	return s.beginAgain(ctx)
 }

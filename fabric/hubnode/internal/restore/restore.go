@@ -1,4 +1,4 @@
-// Package restore rebuilds a hub from a backup. A backup lacks later changes, and those that took access away must not be
+// Package restore rebuilds a hub from a backup and the log in its bucket. Those lack later changes, and those that took access away must not be
 // lost. So a running hub writes them to its bucket through a Log, and a restore repeats them.
 package restore
 
@@ -8,73 +8,77 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"slices"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/host"
-	"github.com/spokefs/spokefs/fabric/hubnode/internal/backups"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/datadir"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/fsck"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
-	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/fabric/state"
-	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/backup"
 	"github.com/spokefs/spokefs/storage/disk"
 	"github.com/spokefs/spokefs/storage/pack"
 )
 
-// Run fills an empty data directory from a backup, the newest if name is "", and locks out the hub that made it.
-func Run(ctx context.Context, cfg config.Hub, name string, h host.Host) (m backup.Manifest, err error) {
+// Run fills an empty data directory from a backup, and locks out the hub that made it. If name is "", it takes the newest
+// state that the bucket has. It returns the time of that state.
+func Run(ctx context.Context, cfg config.Hub, name string, h host.Host) (asOf time.Time, _ error) {
 	if name == "" && cfg.Standby.Enabled() {
-		return m, errors.New("the standby probably has later changes than any backup, and a restore would discard them: " +
+		return asOf, errors.New("the standby probably has later changes than any backup, and a restore would discard them: " +
 			"promote it; or, to restore anyway, name the backup with --backup or remove [hub.standby]")
 	}
 	data, err := h.Claim(cfg.Data)
 	if err != nil {
-		return m, err
+		return asOf, err
 	}
 	defer data.Unlock()
 	dir := data.Dir
 	if err := datadir.CheckEmpty(dir, cfg); err != nil {
-		return m, err
+		return asOf, err
 	}
 	stored, err := h.OpenBucket(ctx, cfg.Bucket)
 	if err != nil {
-		return m, err
+		return asOf, err
 	}
 	b, err := hubbucket.Unlock(ctx, cfg.Encryption, stored, h)
 	if err != nil {
-		return m, err
+		return asOf, err
 	}
-	if m, err = FindBackup(ctx, b, name); err != nil {
-		return m, err
+	from, err := findSource(ctx, b, name)
+	if err != nil {
+		return asOf, err
 	}
-	if err := pack.Own(ctx, stored, "", m.Cluster); err != nil {
-		return m, err
+	cluster := from.backup.Cluster
+	if cluster == "" { // the hub was lost before its first backup
+		if cluster, err = pack.OwnerOf(ctx, stored); err != nil {
+			return asOf, err
+		}
+	}
+	if err := pack.Own(ctx, stored, "", cluster); err != nil {
+		return asOf, err
 	}
 	h.Log.Info("checking that no hub uses the bucket", "wait", hubbucket.AnswerTime)
 	if err := hubbucket.CheckAbandoned(ctx, stored); err != nil {
-		return m, err
+		return asOf, err
 	}
-	if err := Unpack(ctx, b, m, dir, h); err != nil {
-		return m, err
+	if asOf, err = from.unpack(ctx, dir, h); err != nil {
+		return asOf, err
 	}
 	if err := hubbucket.BeginGeneration(ctx, stored, dir); err != nil {
-		return m, err
+		return asOf, err
 	}
 	rollbacks := hubbucket.Rollbacks{Bucket: stored}
 	if rollbacks.Generation, err = datadir.ReadNumber(dir, datadir.GenerationFile); err != nil {
-		return m, err
+		return asOf, err
 	}
 	if err := rollbacks.Record(ctx, hubbucket.Restored); err != nil {
-		return m, err
+		return asOf, err
 	}
 	// This comes last: without the cluster ID, a hub started on a partial restore cannot open the bucket.
-	return m, disk.WriteFile(dir, "cluster", []byte(m.Cluster))
+	return asOf, disk.WriteFile(dir, "cluster", []byte(cluster))
 }
 
 // Verify unpacks a backup into a temporary directory, and checks it there.
@@ -103,6 +107,8 @@ func Verify(ctx context.Context, cfg config.Hub, name string, h host.Host) (m ba
 	return m, found, err
 }
 
+var errNoBackup = &fabric.Error{Op: "find a backup in the bucket", Code: fabric.NotExist}
+
 // FindBackup reads the manifest of a backup, the newest if name is "".
 func FindBackup(ctx context.Context, b storage.Bucket, name string) (m backup.Manifest, err error) {
 	if name == "" {
@@ -111,7 +117,7 @@ func FindBackup(ctx context.Context, b storage.Bucket, name string) (m backup.Ma
 			return m, err
 		}
 		if len(names) == 0 {
-			return m, &fabric.Error{Op: "find a backup in the bucket", Code: fabric.NotExist}
+			return m, errNoBackup
 		}
 		name = names[len(names)-1]
 	}
@@ -120,59 +126,4 @@ func FindBackup(ctx context.Context, b storage.Bucket, name string) (m backup.Ma
 		err = fmt.Errorf("the bucket has no backup %q; 'spokefs hub restore --list' shows the names: %w", name, storage.ErrNotExist)
 	}
 	return m, err
-}
-
-// Unpack turns a backup into the state of a new hub in dir.
-func Unpack(ctx context.Context, b storage.Bucket, m backup.Manifest, dir disk.Dir, h host.Host) error {
-	later, err := ChangesSince(ctx, b, m.RecordsFrom())
-	if err != nil {
-		return err
-	}
-	m.Files = slices.DeleteFunc(slices.Clone(m.Files), backups.IsPositions)
-	if err := backup.Restore(ctx, b, m, dir); err != nil {
-		return err
-	}
-	return beginNewHistory(dir, later, h)
-}
-
-// beginNewHistory starts a new history in each restored namespace and forgets the lost hub's nodes. It also repeats the
-// access changes that came after the backup.
-func beginNewHistory(dir disk.Dir, later Changes, h host.Host) error {
-	now := fabric.Time(h.Now().UnixNano())
-	all, err := dir.Dir("namespaces")
-	if err != nil {
-		return err
-	}
-	list, err := all.List()
-	if err != nil {
-		return err
-	}
-	ids := map[string]uint64{}
-	err = datadir.EditState(dir, "system", state.Config{Apply: system.Apply}, func(m *state.Machine) error {
-		v, done := m.View()
-		for n := range system.Namespaces(v) {
-			ids[n.Info.Name] = n.Info.ID
-		}
-		done()
-		if err := datadir.ApplyOffline(m, system.Command{Reborn: true}); err != nil {
-			return err
-		}
-		return later.Replay(m, h.Log)
-	})
-	if err != nil {
-		return err
-	}
-	for _, e := range list {
-		err := datadir.EditState(all, e.Name, state.Config{Apply: datadir.ApplyNamespace}, func(m *state.Machine) error {
-			next := &namespace.Reborn{History: datadir.RandomID(h, "history")}
-			if _, err := datadir.ApplyOpOffline(m, now, namespace.Origin{}, next); err != nil {
-				return err
-			}
-			return later.ReplaySettings(m, ids[e.Name], h)
-		})
-		if err != nil {
-			return fmt.Errorf("namespace %s: %w", e.Name, err)
-		}
-	}
-	return nil
 }

@@ -26,6 +26,7 @@ type shippedGroup struct {
 	*env
 	*raftgroup.Group
 	raftgroup.LogReader
+	checkpoint string // the name of its checkpoints, which no other user of the group has
 }
 
 // Applied implements replica.Group.
@@ -43,7 +44,7 @@ func (g *shippedGroup) Leader() replica.Leader {
 
 // Checkpoint implements replica.Group. That of the system group comes with the hub's own files.
 func (g *shippedGroup) Checkpoint(use func([]backup.Source, map[string]any) error) (err error) {
-	const name = "standby"
+	name := g.checkpoint
 	var from []backup.Source
 	if g.Namespace == "" {
 		if from, err = datadir.OwnFiles(g.dir); err != nil {

@@ -1,5 +1,5 @@
-// Package shipping is a hub's side of having a standby. It copies the groups that a node leads to the standby's bucket, stops
-// a hub that was replaced (fence.go), and hands over in a planned switch (handover.go).
+// Package shipping copies the groups that a node leads to the hub's own bucket (ownlog.go) and to the standby's. It also stops
+// a hub that its standby has replaced (fence.go), and hands over in a planned switch (handover.go).
 package shipping
 
 import (
@@ -41,7 +41,7 @@ type env struct {
 	node Node
 }
 
-// Service copies the groups that this node leads to the standby's bucket. No change ever waits for it.
+// Service copies the groups that this node leads to the two buckets. No change ever waits for it.
 type Service struct {
 	*env
 	Fence *Fence

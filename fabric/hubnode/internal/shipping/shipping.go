@@ -33,12 +33,21 @@ const (
 	compareTime = time.Minute
 )
 
-// Run ships a group whenever this node leads it, until ctx ends.
+// Run ships a group to the hub's own bucket and to the standby's whenever this node leads it, until ctx ends.
 func (sh *Service) Run(ctx context.Context, group *raftgroup.Group) {
-	g := &shippedGroup{env: sh.env, Group: group}
-	g.LogReader, _ = g.Log.(raftgroup.LogReader)
-	if sh.cfg.Standby.Enabled() && g.LogReader != nil {
-		jobs.WhileLeading(ctx, g.Log, func(ctx context.Context) { sh.runTerm(ctx, g) })
+	log, ok := group.Log.(raftgroup.LogReader)
+	if !ok {
+		return
+	}
+	var running sync.WaitGroup
+	defer running.Wait()
+	whileLeading := func(checkpoint string, ship func(context.Context, *shippedGroup)) {
+		g := &shippedGroup{env: sh.env, Group: group, LogReader: log, checkpoint: checkpoint}
+		running.Go(func() { jobs.WhileLeading(ctx, g.Log, func(ctx context.Context) { ship(ctx, g) }) })
+	}
+	whileLeading("log", sh.keepOwnLog)
+	if sh.cfg.Standby.Enabled() {
+		whileLeading("standby", sh.runTerm)
 	}
 }
 
@@ -67,13 +76,23 @@ func (sh *Service) runTerm(ctx context.Context, g *shippedGroup) {
 
 // keepShipping replaces each shipper that fails. It returns early once a barred namespace is out of the replica.
 func (sh *Service) keepShipping(ctx context.Context, s *Shipment) {
+	sh.restartWithBackoff(ctx, func() (done bool) {
+		if s.copying.Attempt(ctx, func(ctx context.Context) error { return sh.resume(ctx, s) }) != nil {
+			return false
+		}
+		if s.Barred == "" {
+			sh.ship(ctx, s)
+		}
+		return s.Barred != ""
+	})
+}
+
+// restartWithBackoff calls run until it is done or ctx ends.
+func (sh *Service) restartWithBackoff(ctx context.Context, run func() (done bool)) {
 	for wait := time.Duration(0); ; {
 		began := sh.deps.Boot()
-		if s.copying.Attempt(ctx, func(ctx context.Context) error { return sh.resume(ctx, s) }) == nil {
-			if s.Barred != "" {
-				return
-			}
-			sh.ship(ctx, s)
+		if run() {
+			return
 		}
 		if sh.deps.Boot().Sub(began) > TidyEvery {
 			wait = 0
@@ -82,6 +101,19 @@ func (sh *Service) keepShipping(ctx context.Context, s *Shipment) {
 			return
 		}
 	}
+}
+
+// periodicTasks returns a function that starts a periodic task, and one that waits until any task has failed or ctx has ended.
+func periodicTasks(ctx context.Context) (repeat func(every time.Duration, task func(context.Context) error), wait func() error) {
+	tasks, ctx := errgroup.WithContext(ctx)
+	return func(every time.Duration, task func(context.Context) error) {
+		tasks.Go(func() (err error) {
+			for err == nil && retry.Sleep(ctx, every) {
+				err = task(ctx)
+			}
+			return cmp.Or(err, ctx.Err())
+		})
+	}, tasks.Wait
 }
 
 // resume gives a shipment a new shipper that has caught up, or deletes a barred namespace from the replica.
@@ -102,8 +134,11 @@ func (sh *Service) resume(ctx context.Context, s *Shipment) error {
 	}
 	shipper := &replica.Shipper{
 		Replica: r, Copier: sh.standby.copier, Name: g.Stream, Group: g, Now: sh.deps.Now, Log: sh.slog.With("stream", g.Stream),
-		Repair:     func(ctx context.Context, keys []string) error { return sh.repair(ctx, g.Group, keys) },
-		MayDiscard: func(ctx context.Context) error { return sh.mayDiscard(ctx, r, g.Group) },
+		Repair: func(ctx context.Context, keys []string) error { return sh.repair(ctx, g.Group, keys) },
+		MayDiscard: func(ctx context.Context) error {
+			return sh.mayDiscard(ctx, r, hubbucket.NewerStandby, g.Group,
+				"to keep the standby's newer changes, stop this hub and promote the standby")
+		},
 	}
 	if s.Barred != "" {
 		if err := shipper.LeaveOut(ctx, s.Barred); err != nil {
@@ -121,15 +156,7 @@ func (sh *Service) ship(ctx context.Context, s *Shipment) {
 	shipper := s.latest.Load()
 	s.running.Store(shipper)
 	defer s.running.Store(nil)
-	tasks, ctx := errgroup.WithContext(ctx)
-	repeat := func(every time.Duration, task func(context.Context) error) {
-		tasks.Go(func() (err error) {
-			for err == nil && retry.Sleep(ctx, every) {
-				err = task(ctx)
-			}
-			return cmp.Or(err, ctx.Err())
-		})
-	}
+	repeat, wait := periodicTasks(ctx)
 	repeat(ShipEvery, func(ctx context.Context) error { return s.copying.Attempt(ctx, shipper.Ship) })
 	var schedule tidySchedule
 	repeat(TidyEvery, func(ctx context.Context) error {
@@ -155,7 +182,7 @@ func (sh *Service) ship(ctx context.Context, s *Shipment) {
 			return nil
 		})
 	}
-	tasks.Wait() // the trackers have the error
+	wait() // the trackers have the error
 }
 
 // awaitVersion returns once the hub serves, so that all nodes would follow a promotion.
