@@ -48,13 +48,10 @@ func (d delegate) NotifyJoin(n *memberlist.Node) {
 
 // NotifyUpdate implements memberlist.EventDelegate.
 func (d delegate) NotifyUpdate(n *memberlist.Node) {
-	if n.Name != d.s.cfg.Name && len(n.Meta) >= 8 {
+	if n.Name != d.s.cfg.Name && len(n.Meta) >= 16 {
 		bytes := max(0, int64(binary.BigEndian.Uint64(n.Meta)))
-		p := &peer{site: d.s, name: n.Name, addr: n.Address(), share: shareOf(n.Name, bytes)}
-		if len(n.Meta) >= 16 {
-			p.started = time.Unix(int64(binary.BigEndian.Uint64(n.Meta[8:])), 0)
-		}
-		d.s.setPeer(n.Name, p)
+		started := time.Unix(int64(binary.BigEndian.Uint64(n.Meta[8:])), 0)
+		d.s.setPeer(n.Name, &peer{site: d.s, name: n.Name, addr: n.Address(), share: shareOf(n.Name, bytes), started: started})
 	}
 }
 

@@ -34,7 +34,7 @@ func (n namespaceSite) FormerOwner(run cache.Run) cache.Peer {
 			best, highest = p, bid
 		}
 	}
-	if best == nil || best.started.IsZero() || best.trouble(now) != nil || !s.Owns(run) {
+	if best == nil || best.trouble(now) != nil || !s.Owns(run) {
 		return nil
 	}
 	return formerOwner{best, n.id}
@@ -52,10 +52,7 @@ func (p formerOwner) Fetch(ctx context.Context, class storage.Class, refs []stor
 func (p namespacePeer) FetchRuns(
 	ctx context.Context, c storage.Class, refs []storage.Ref, runs []cache.Run,
 ) iter.Seq2[storage.Blob, error] {
-	if p.started.IsZero() {
-		return p.Fetch(ctx, c, refs)
-	}
-	if len(transfer.Of(ctx).Bases) > 0 { // they exist only at a cluster version that all nodes support
+	if len(transfer.Of(ctx).Bases) > 0 {
 		return p.fetch(ctx, opBases, c, refs, runs)
 	}
 	return p.fetch(ctx, opRuns, c, refs, runs)

@@ -39,14 +39,9 @@ func TestNewNodesTakeTheirSharesFromTheirNeighbours(t *testing.T) {
 }
 
 func TestTheHubStandsInForAFormerOwner(t *testing.T) {
-	for name, fail := range map[string]func(old, heir *node){
-		"freezes": func(old, _ *node) { old.host.delay.Store(int64(time.Hour)) },
-		"lies":    func(old, _ *node) { old.lies.Store(true) },
-		"runs an earlier release": func(old, heir *node) {
-			announced := *old.site.list.LocalNode()
-			announced.Meta = announced.Meta[:8]
-			delegate{heir.site}.NotifyUpdate(&announced)
-		},
+	for name, fail := range map[string]func(old *node){
+		"freezes": func(old *node) { old.host.delay.Store(int64(time.Hour)) },
+		"lies":    func(old *node) { old.lies.Store(true) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -54,7 +49,7 @@ func TestTheHubStandsInForAFormerOwner(t *testing.T) {
 				w.readAll(w.nodes[0])
 				time.Sleep(seniority)
 				heir := w.join(1 << 40) // it owns everything
-				fail(w.nodes[0], heir)
+				fail(w.nodes[0])
 				began := time.Now()
 				if copies := w.readAll(heir); copies != 1 || time.Since(began) >= 2*silence {
 					t.Errorf("%v copies in %v", copies, time.Since(began))

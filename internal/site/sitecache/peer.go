@@ -30,7 +30,7 @@ type peer struct {
 	site       *Site
 	name, addr string
 	share      share
-	started    time.Time // by its own clock; zero for a release that knows only opFetch
+	started    time.Time // by its own clock
 	avoided    atomic.Pointer[avoidance]
 }
 
