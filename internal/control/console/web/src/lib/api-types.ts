@@ -666,6 +666,13 @@ export interface PasswordChange {
   current?: string;
 }
 
+export interface PendingRaise {
+  to: number;
+  at?: string;
+  held?: boolean;
+  obstacle?: string;
+}
+
 export interface PlanResult {
   job: string;
   files: number;
@@ -688,14 +695,14 @@ export interface Portal {
   durable: string;
   hold_max_ns?: number;
   stale_ok_ns?: number;
-  fail_after_ns?: number;
   sync_on_close?: boolean;
   orphan_hold_ns?: number;
+  fail_after_ns?: number;
   prefetch?: string;
   audit?: boolean;
+  delegations?: boolean;
   umask?: string;
   snapshot?: string;
-  delegations?: boolean;
 }
 
 export interface PrefetchEpochReport {
@@ -1028,6 +1035,7 @@ export interface Status {
   renewal?: string;
   speaks: Versions;
   level: number;
+  raise?: PendingRaise;
   findings: Finding[];
   time?: string;
   refresh_error?: string;
