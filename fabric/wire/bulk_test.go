@@ -38,8 +38,14 @@ func (c lastReleaseConn) NewStream(ctx context.Context, d *grpc.StreamDesc, meth
 	md, _ := metadata.FromOutgoingContext(ctx)
 	md.Delete(putSizeKey)
 	md.Delete(putAsksKey)
-	return c.ClientConn.NewStream(metadata.NewOutgoingContext(ctx, md), d, method, grpc.CallContentSubtype(chunkCodec))
+	stream, err := c.ClientConn.NewStream(metadata.NewOutgoingContext(ctx, md), d, method, grpc.CallContentSubtype(chunkCodec))
+	return neverAsks{stream}, err
 }
+
+// neverAsks does not wait for its turn.
+type neverAsks struct{ grpc.ClientStream }
+
+func (neverAsks) Header() (metadata.MD, error) { return nil, nil }
 
 func TestBlobsOnGRPC(t *testing.T) {
 	w := newWorld(t, Config{MaxBatch: 4 << 10})
@@ -92,7 +98,7 @@ func TestAnOldBulkConnectionIsReplaced(t *testing.T) {
 	w := newWorld(t, Config{})
 	c := w.connect(t)
 	refs := noise(t, w, c, 1, 1000)
-	conn, dials := w.client.nodes[0].lanes[0].conn.(*bulkConn), w.client.Stats().Dials
+	conn, dials := w.client.nodes[0].lanes[0].conn, w.client.Stats().Dials
 	conn.mu.Lock()
 	old := conn.conn
 	conn.born = time.Now().Add(-w.client.cfg.MaxAge)
