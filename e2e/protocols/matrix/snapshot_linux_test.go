@@ -28,7 +28,7 @@ func TestEveryProtocolShowsASnapshotsPortal(t *testing.T) {
 	run("snapshot", "create", "main", "v1")
 	run("portal", "create", "set", "--namespace", "main", "--snapshot", "v1", "--path", "/set", "--audit")
 	must(t, errors.Join(w.Put("set/dir/"+foreign, random(200)), w.Remove("set/dir/"+large), w.Put("set/dir/later", nil)))
-	if out := run("portal", "list"); !strings.Contains(out, "ro,snapshot=v1") {
+	if out := run("portal", "list"); !strings.Contains(out, "ro,audit,snapshot=v1") {
 		t.Errorf("portal list:\n%s", out)
 	}
 	harness.Eventually(t, "the site has the portal", func() error { _, err := east.Admin.List(t.Context(), "set", "/"); return err })
