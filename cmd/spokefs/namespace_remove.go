@@ -14,9 +14,10 @@ import (
 type namespaceRemove struct {
 	target
 	output
-	Name  string `arg:"" help:"The namespace."`
-	Force bool   `help:"Also remove the portals that export it. Without this flag, the command refuses while there are any."`
-	Purge bool   `help:"Also delete its objects from the bucket, and have every spoke confirm that it has deleted its copies. No backup can bring it back then."`
+	Name      string `arg:"" help:"The namespace."`
+	Force     bool   `help:"Also remove the portals that export it. Without this flag, the command refuses while there are any."`
+	WithFiles bool   `help:"Also remove its files and snapshots. Without this flag or --purge, the command refuses if there are any files."`
+	Purge     bool   `help:"Also delete its objects from the bucket, and have every spoke confirm that it has deleted its copies. No backup can bring it back then."`
 }
 
 // Help is shown by --help.
@@ -30,12 +31,16 @@ backup brings the namespace back. Nothing deletes them later: once they are not 
 
 // Run implements the command.
 func (c *namespaceRemove) Run(ctx context.Context) error {
-	c.noteSnapshots(ctx)
-	r, err := c.node().RemoveNamespace(ctx, admin.NamespaceRemoval{Name: c.Name, Force: c.Force, Purge: c.Purge})
-	if errors.Is(err, fabric.NotEmpty) {
-		return fmt.Errorf("%w with --force", err)
+	if c.WithFiles || c.Purge {
+		c.noteSnapshots(ctx)
 	}
-	if err != nil {
+	r, err := c.node().RemoveNamespace(ctx, admin.NamespaceRemoval{Name: c.Name, Force: c.Force, WithFiles: c.WithFiles, Purge: c.Purge})
+	switch {
+	case errors.Is(err, fabric.NotEmpty):
+		return fmt.Errorf("%w with --force", err)
+	case errors.Is(err, fabric.Precondition):
+		return fmt.Errorf("%w; to remove them too, add --with-files", err)
+	case err != nil:
 		return err
 	}
 	fate := "stay in"

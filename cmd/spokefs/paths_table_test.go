@@ -280,7 +280,7 @@ func TestCommandsNameTheSnapshotsThatTheyRemove(t *testing.T) {
 	sh.says("snapshot schedule", "24000h")
 	sh.says(shorten, `the new schedule removes these snapshots: "2`)
 	sh.says("snapshot schedule --never", "until you remove them")
-	sh.says("namespace remove data --force", `removes these snapshots: "second" "2`)
+	sh.says("namespace remove data --force --with-files", `removes these snapshots: "second" "2`)
 }
 
 func TestConfirmSaysWhatItDeletes(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -89,6 +90,54 @@ func TestPortalsAndQuotasComeBackWithTheirDirectory(t *testing.T) {
 	if got := strings.Join(strings.Fields(sh.run("quota list")), " "); !strings.Contains(got, "/all/team 7 B 3.0 MiB 2 77") {
 		t.Error("after a restore at a spoke:", got)
 	}
+}
+
+func TestARestoreCanBeUndone(t *testing.T) {
+	sh := newShellAtHub(t)
+	sh.startSpoke("")
+	sh.write("edit", "an hour of work")
+	for _, line := range []string{"mkdir data:/team", "portal create team --path data:/team", "cp file team:/code", "cp file team:/labels"} {
+		sh.run(line)
+	}
+	undoCommand := regexp.MustCompile(`to undo the restore, run: spokefs (snapshot restore "\S+" undo-restore_\S+)`)
+	for i, c := range []struct{ restore, replaced string }{
+		{"data:/team %d --socket hub", `"/team" "/team/code"`},
+		{"team:/ %d --socket spoke", `"/" "/code"`},
+		{"team:/code %d --socket spoke", `"/code"`},
+	} {
+		for _, line := range []string{
+			"cp file team:/code", "cp file team:/labels", "set-access team:/ --owner 0 --mode 755", fmt.Sprint("snapshot create data ", i),
+			"cp edit team:/code", "rm team:/labels", "set-access team:/ --owner 0 --mode 700",
+		} {
+			sh.run(line)
+		}
+		out, err := sh.typing("", "snapshot restore "+fmt.Sprintf(c.restore, i))
+		undo := undoCommand.FindStringSubmatch(out)
+		if err != nil || undo == nil || !strings.Contains(out, "replaces newer versions of these: "+c.replaced+"\n") {
+			t.Fatalf("%s: %q, %v", c.restore, out, err)
+		}
+		sh.says("cat team:/code", "content")
+		sh.run(strings.ReplaceAll(undo[1], `"`, ""))
+		sh.says("cat team:/code", "an hour of work")
+	}
+	sh.says("snapshot restore team:/labels 0", "") // it replaces nothing
+	if list := sh.run("snapshot list"); strings.Count(list, " restore\n") != 6 {
+		t.Error(list)
+	}
+}
+
+func TestRemovingANamespaceWithFilesTakesAFlagOfItsOwn(t *testing.T) {
+	sh := newShellAtHub(t)
+	sh.fails("namespace remove data", "--force")
+	sh.fails("namespace remove data --force", "--with-files")
+	sh.run("snapshot create data last")
+	sh.run("rm data:/file")
+	sh.fails("namespace remove data --force", "snapshot last has files")
+	sh.says("cat data:/.snapshot/last/file", "content")
+	sh.says("namespace remove data --force --with-files", "stay in the bucket")
+	sh.run("namespace create empty")
+	sh.run("snapshot create empty nothing")
+	sh.says("namespace remove empty --force", "removed namespace empty")
 }
 
 func TestARestoreNeedsRoomOnlyForItsResult(t *testing.T) {

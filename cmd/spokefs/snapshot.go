@@ -12,6 +12,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/namespace"
 )
 
 type snapshotCmd struct {
@@ -70,6 +71,8 @@ func (c *snapshotList) Run(ctx context.Context) error {
 		by := "operator"
 		if s.Auto {
 			by = "schedule"
+		} else if namespace.IsUndoSnapshot(s.Name) {
+			by = "restore"
 		}
 		rows = append(rows, []string{s.Name, s.Path, time.Unix(0, int64(s.Taken)).Format(time.DateTime), by})
 	}

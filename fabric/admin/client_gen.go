@@ -406,7 +406,8 @@ func (c *Client) CreateNamespace(ctx context.Context, name string) error {
 }
 
 // RemoveNamespace ends the namespace's sessions, and deletes its metadata at every hub node. Without Force, it returns
-// NotEmpty while a portal exports the namespace.
+// NotEmpty while a portal exports the namespace. Without WithFiles or Purge, it returns Precondition if the namespace
+// has files.
 func (c *Client) RemoveNamespace(ctx context.Context, r NamespaceRemoval) (RemovedNamespace, error) {
 	return call[RemovedNamespace](ctx, c, "POST /v1/namespaces/remove", nil, r)
 }

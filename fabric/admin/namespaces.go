@@ -33,6 +33,8 @@ type NamespaceRemoval struct {
 	Name  string `json:"name"`
 	Force bool   `json:"force,omitempty"` // also remove its portals
 	Purge bool   `json:"purge,omitempty"` // also delete its objects from the bucket
+	// WithFiles allows the removal of a namespace that has files, now or in a snapshot. Purge implies it.
+	WithFiles bool `json:"with_files,omitempty"`
 }
 
 // RemovedNamespace says what became of the objects of a removed namespace.

@@ -19,3 +19,8 @@ func (c *Client) PutNamespaceWith(ctx context.Context, n NewNamespace) (Namespac
 	}
 	return call[Namespace](ctx, c, http.MethodPut, r, nil)
 }
+
+// RemoveNamespaceWithFiles is RemoveNamespace for a namespace that has files. Its objects stay in the bucket.
+func (c *Client) RemoveNamespaceWithFiles(ctx context.Context, namespace string, force bool) (Job, error) {
+	return call[Job](ctx, c, http.MethodDelete, at("/namespaces/%s", namespace).with("force", fmt.Sprint(force)).with("with_files", "true"), nil)
+}

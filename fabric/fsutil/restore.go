@@ -30,7 +30,7 @@ func (p Past) Restore(ctx context.Context, snapshot, from, to string) error {
 		return err
 	}
 	was := along[len(along)-1]
-	r := &restorer{fs: p.FS, linked: map[fabric.Ino]fabric.Ino{}}
+	r := &restorer{fs: p.FS, overwriting: p.Overwriting, linked: map[fabric.Ino]fabric.Ino{}}
 	inPlace := slices.Equal(Split(from), Split(to))
 	if inPlace {
 		r.recreated = p.Recreated
@@ -40,7 +40,11 @@ func (p Past) Restore(ctx context.Context, snapshot, from, to string) error {
 		if was.Type != fabric.TypeDir {
 			return withOp("restore "+from+" to /", fabric.IsDir)
 		}
-		if err := r.checkAll(ctx, was.Ino, p.FS.Root(), "/"); err != nil {
+		root, err := p.FS.Stat(ctx, p.FS.Root())
+		if err == nil {
+			err = r.prepare(ctx, was, root, to)
+		}
+		if err != nil {
 			return err
 		}
 		return cmp.Or(incomplete(r.finish(ctx, r.restoreAll(ctx, was.Ino, p.FS.Root(), "/"))), r.lostError())
@@ -55,7 +59,13 @@ func (p Past) Restore(ctx context.Context, snapshot, from, to string) error {
 	if err != nil {
 		return err
 	}
-	if err := r.check(ctx, was, dir.Ino, to); err != nil {
+	now, err := p.FS.Lookup(ctx, dir.Ino, path.Base(to))
+	if err == nil {
+		err = r.prepare(ctx, was, now, to)
+	} else if isMissing(err) {
+		err = nil
+	}
+	if err != nil {
 		return err
 	}
 	err = r.finish(ctx, r.restore(ctx, was, dir.Ino, to))
@@ -108,40 +118,22 @@ func incomplete(err error) error {
 	return withOp("the restore is incomplete, and may have replaced some files", err)
 }
 
-// check returns an error if something at or below the path to, which is in dir, is in the way of a snapshot's file or tree.
-func (r *restorer) check(ctx context.Context, was fabric.Attr, dir fabric.Ino, to string) error {
-	now, err := r.fs.Lookup(ctx, dir, path.Base(to))
-	switch {
-	case isMissing(err):
-		return nil
-	case err != nil:
-		return withOp("restore "+to, err)
-	case now.Type != was.Type && (was.Type != fabric.TypeFile || now.Type == fabric.TypeDir):
-		return withOp("restore "+to, fmt.Errorf("a file of another type has that name, so nothing was restored: %w", fabric.Exist))
-	case was.Type == fabric.TypeDir:
-		return r.checkAll(ctx, was.Ino, now.Ino, to)
-	}
-	return nil
-}
-
-func (r *restorer) checkAll(ctx context.Context, was, dir fabric.Ino, to string) error {
-	return forEachEntry(ctx, r.fs, was, func(a fabric.Attr) bool { return a.Type != fabric.TypeDir },
-		func(e fabric.Entry) error { return r.check(ctx, e.Attr, dir, path.Join(to, e.Name)) })
-}
-
 // maxLinked bounds the files with several names that a restore remembers. Beyond that, each name gets its own file.
 const maxLinked = 1 << 20
 
 type restorer struct {
-	fs        fabric.FS
-	linked    map[fabric.Ino]fabric.Ino                                          // the copies of files that have several names
-	recreated func(ctx context.Context, was, now fabric.Attr, path string) error // may be nil
-	pauses    int                                                                // for reservations
+	fs          fabric.FS
+	linked      map[fabric.Ino]fabric.Ino                                          // the copies of files that have several names
+	recreated   func(ctx context.Context, was, now fabric.Attr, path string) error // may be nil
+	overwriting func(context.Context) error                                        // may be nil
+	pauses      int                                                                // for reservations
 
-	mu        sync.Mutex // guards the fields below
-	postponed []postponedFile
-	lost      int // files whose content is lost
-	firstLost error
+	mu           sync.Mutex // guards the fields below
+	postponed    []postponedFile
+	lost         int // files whose content is lost
+	firstLost    error
+	changed      int      // paths that differ from the snapshot's
+	firstChanged []string // sorted
 }
 
 // passOverIfLost returns an error of a file's restore, unless it says that the file's content is lost.

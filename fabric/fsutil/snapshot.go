@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/notice"
 )
 
 // Version is one version of a file or directory.
@@ -24,6 +25,8 @@ type Past struct {
 	// Recreated, if not nil, is called for each directory that a restore in place has put where the snapshot has another inode.
 	// The call comes before the directory is filled.
 	Recreated func(ctx context.Context, was, now fabric.Attr, path string) error
+	// Overwriting, if not nil, is called before a restore to a path that exists has changed anything. An error ends it.
+	Overwriting func(context.Context) error
 }
 
 // KnownSnapshot leads to a snapshot whose directory may have been removed or renamed.
@@ -150,7 +153,7 @@ func statPath(ctx context.Context, fs fabric.FS, names []string) (fabric.Attr, e
 }
 
 // History lists the versions of a path, oldest first. It follows the path and not the inode, so versions may be
-// different files.
+// different files. A directory has a new version when anything below it has changed.
 func History(ctx context.Context, fs fabric.FS, path string) ([]Version, error) {
 	return Past{FS: fs}.History(ctx, path)
 }
@@ -174,8 +177,9 @@ func (p Past) History(ctx context.Context, path string) ([]Version, error) {
 		return cmp.Compare(age[a.Name], age[b.Name])
 	})
 	var out []Version
+	trees := comparison{fs: fs, left: maxCompared}
 	add := func(a fabric.Attr, names ...string) {
-		if n := len(out) - 1; n >= 0 && out[n].Attr.Ino.Live() == a.Ino.Live() && out[n].Attr.Iver == a.Iver {
+		if n := len(out) - 1; n >= 0 && trees.same(ctx, out[n].Attr, a) {
 			out[n].Snapshots = append(out[n].Snapshots, names...)
 			return
 		}
@@ -197,5 +201,8 @@ func (p Past) History(ctx context.Context, path string) ([]Version, error) {
 	if len(out) == 0 {
 		return nil, &fabric.Error{Op: path, Code: fabric.NotExist}
 	}
-	return out, nil
+	if trees.failure != nil {
+		notice.Send(ctx, fmt.Sprintf("some of these versions may be equal, because they could not be compared: %v", trees.failure))
+	}
+	return out, ctx.Err()
 }

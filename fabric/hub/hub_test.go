@@ -94,7 +94,7 @@ func run(t *testing.T, cfg model.Config, f func(w *world)) {
 		w.hasher = chunk.New([32]byte{1})
 		packs := pack.New(pack.Config{Namespace: "n", Incarnation: "t", Cache: 1}, pack.Deps{
 			Bucket: &w.bucket, Index: hub.NewIndex(log, st, time.Now), Hasher: w.hasher, Wall: time.Now,
-			Rand: chance{rand.NewChaCha8([32]byte{1, byte(cfg.Seed)})}, NewestForm: func() storage.Form { return storage.Planes }})
+			Rand: chance{rand.NewChaCha8([32]byte{1, byte(cfg.Seed)})}})
 		w.hub = hub.New(hub.Config{}, hub.Deps{
 			Log: log, State: st, Packs: packs, Hasher: w.hasher, Rand: chance{rand.NewChaCha8([32]byte{byte(cfg.Seed)})},
 			Boot: func() fabric.Instant { return fabric.Instant(time.Since(start)) }, Wall: w.wall,

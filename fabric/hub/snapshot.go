@@ -44,6 +44,9 @@ func (l *snapshotDirs) mayGrant(ino fabric.Ino) bool {
 // written anywhere before the call. Without, it contains what was published and does not wait.
 func (n *Namespace) TakeSnapshot(ctx context.Context, op *namespace.TakeSnapshot, flush bool) error {
 	return n.withOwnSession(ctx, func(ctx context.Context, s *Session) error {
+		if err := n.checkUndoRoom(op.Name); err != nil {
+			return err
+		}
 		if flush {
 			if err := s.awaitPublished(ctx); err != nil {
 				return err

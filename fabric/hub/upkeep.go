@@ -18,6 +18,7 @@ func (n *Namespace) runUpkeep(ctx context.Context) {
 	defer tick.Stop()
 	removed := removedSnapshots{}
 	holds := holdWatch{}
+	overdue := overdueSnapshots{}
 	for {
 		select {
 		case <-tick.C:
@@ -30,7 +31,7 @@ func (n *Namespace) runUpkeep(ctx context.Context) {
 		if !leads {
 			continue
 		}
-		err := errors.Join(n.correctClock(ctx), n.expireHolds(ctx, &holds), n.applySchedule(ctx),
+		err := errors.Join(n.correctClock(ctx), n.expireHolds(ctx, &holds), n.applySchedule(ctx), n.expireUndoSnapshots(ctx, &overdue),
 			n.recallRemovedSnapshots(ctx, removed), n.sweepSnapshots(ctx), n.recountQuotas(ctx))
 		if err != nil && ctx.Err() == nil {
 			n.deps.Slog.Warn("namespace maintenance failed; will retry", "err", err)

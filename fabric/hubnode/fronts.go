@@ -11,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/base/notice"
 )
 
 // SnapshotTimes implements wire.FrontEndHelper.
@@ -105,6 +106,28 @@ func (h *Hub) restoreQuota(ctx context.Context, n *serving.Namespace, path strin
 		return fabric.Exist
 	}
 	return h.admin().SetQuota(ctx, admin.Quota{Namespace: n.Info.Name, Path: path, Bytes: saved.Bytes, Inodes: saved.Inodes})
+}
+
+// TakeUndoSnapshot answers a spoke that is about to restore. Any spoke that may write is heard, since such snapshots are few
+// and expire.
+func (g rpcHandler) TakeUndoSnapshot(ctx context.Context, p identity.Peer, request []byte) ([]byte, error) {
+	var r struct{ Namespace, Name string }
+	if err := json.Unmarshal(request, &r); err != nil || !namespace.IsUndoSnapshot(r.Name) {
+		return nil, fabric.Invalid
+	}
+	n, readOnly, err := g.authorize(ctx, p, r.Namespace)
+	if err != nil {
+		return nil, err
+	}
+	if readOnly {
+		return nil, fabric.ReadOnly
+	}
+	var warnings []string
+	ctx = notice.To(ctx, func(text string) { warnings = append(warnings, text) })
+	if err := g.h.admin().TakeSnapshot(ctx, admin.Snapshot{Namespace: r.Namespace, Name: r.Name}); err != nil {
+		return nil, g.redirect(n.Group, err)
+	}
+	return json.Marshal(warnings)
 }
 
 // viewSynced shows read a namespace with all that was committed before the call.

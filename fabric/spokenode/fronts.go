@@ -6,6 +6,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/fsutil"
+	"github.com/spokefs/spokefs/internal/base/notice"
 )
 
 // SnapshotTimes returns when the snapshots of a namespace were taken, by name.
@@ -34,6 +35,22 @@ func (r *Remote) RestoreQuota(ctx context.Context, ns, path string, from fabric.
 		return err
 	}
 	return r.client.RestoreQuota(ctx, ns, request)
+}
+
+// TakeUndoSnapshot takes the snapshot that precedes a restore, and passes on the hub's warnings. It returns Unsupported for a hub
+// of release 0.6.0.
+func (r *Remote) TakeUndoSnapshot(ctx context.Context, ns, name string) error {
+	request, err := json.Marshal(map[string]any{"Namespace": ns, "Name": name})
+	if err != nil {
+		return err
+	}
+	reply, err := r.client.TakeUndoSnapshot(ctx, ns, request)
+	var warnings []string
+	if err == nil {
+		err = json.Unmarshal(reply, &warnings)
+	}
+	notice.Send(ctx, warnings...)
+	return err
 }
 
 // RecordKeyUses tells the hub when S3 keys were last used. The report is JSON (docs/protocols/wire.md).

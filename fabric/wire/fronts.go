@@ -14,6 +14,7 @@ const (
 	snapshotsMethod = "/spokefs.v1.FrontEnds/Snapshots"
 	rootsMethod     = "/spokefs.v1.FrontEnds/SnapshotRoots"
 	quotaMethod     = "/spokefs.v1.FrontEnds/RestoreQuota"
+	undoMethod      = "/spokefs.v1.FrontEnds/UndoSnapshot"
 	keysUsedMethod  = "/spokefs.v1.FrontEnds/KeysUsed"
 )
 
@@ -26,6 +27,8 @@ type FrontEndHelper interface {
 	SnapshotRoots(ctx context.Context, p identity.Peer, ns string) ([]byte, error)
 	// RestoreQuota gives a restored directory its quota back.
 	RestoreQuota(ctx context.Context, p identity.Peer, request []byte) error
+	// TakeUndoSnapshot keeps what a restore will replace, and returns warnings.
+	TakeUndoSnapshot(ctx context.Context, p identity.Peer, request []byte) ([]byte, error)
 	// RecordKeyUses records when S3 keys were last used.
 	RecordKeyUses(ctx context.Context, p identity.Peer, report []byte) error
 }
@@ -44,6 +47,9 @@ var frontEndsService = grpc.ServiceDesc{
 		}),
 		frontEndMethod("RestoreQuota", func(ctx context.Context, h FrontEndHelper, request *wrapperspb.BytesValue) ([]byte, error) {
 			return nil, h.RestoreQuota(ctx, callerOf(ctx).peer, request.Value)
+		}),
+		frontEndMethod("UndoSnapshot", func(ctx context.Context, h FrontEndHelper, request *wrapperspb.BytesValue) ([]byte, error) {
+			return h.TakeUndoSnapshot(ctx, callerOf(ctx).peer, request.Value)
 		}),
 		frontEndMethod("KeysUsed", func(ctx context.Context, h FrontEndHelper, report *wrapperspb.BytesValue) ([]byte, error) {
 			return nil, h.RecordKeyUses(ctx, callerOf(ctx).peer, report.Value)
@@ -92,6 +98,16 @@ func (c *Client) RestoreQuota(ctx context.Context, ns string, request []byte) er
 		return fromStatus(ctx, "restore a quota", err)
 	}
 	return nil
+}
+
+// TakeUndoSnapshot asks a namespace's leader for the snapshot that precedes a restore. The request and the reply are JSON
+// (docs/protocols/wire.md).
+func (c *Client) TakeUndoSnapshot(ctx context.Context, ns string, request []byte) ([]byte, error) {
+	var reply wrapperspb.BytesValue
+	if err := (route{c, ns, calls}).Invoke(ctx, undoMethod, wrapperspb.Bytes(request), &reply); err != nil {
+		return nil, fromStatus(ctx, "take a snapshot", err)
+	}
+	return reply.Value, nil
 }
 
 // RecordKeyUses tells the hub when S3 keys were last used. The report is JSON.

@@ -65,6 +65,10 @@ var everyCall = map[string]func(ctx context.Context, c *Conn) error{
 	quotaMethod: func(ctx context.Context, c *Conn) error {
 		return unlessUnsupported(c.c.RestoreQuota(ctx, testNamespace, nil))
 	},
+	undoMethod: func(ctx context.Context, c *Conn) error {
+		_, err := c.c.TakeUndoSnapshot(ctx, testNamespace, nil)
+		return unlessUnsupported(err)
+	},
 	rootsMethod: func(ctx context.Context, c *Conn) error {
 		_, err := c.c.SnapshotRoots(ctx, testNamespace)
 		return unlessUnsupported(err)

@@ -206,6 +206,7 @@ var methods = map[string]role{
 	accessLogMethod:                     node,
 	snapshotsMethod:                     node,
 	quotaMethod:                         node,
+	undoMethod:                          node,
 	rootsMethod:                         node,
 	keysUsedMethod:                      node,
 	purgesMethod:                        node,

@@ -113,7 +113,7 @@ func TestAnyOfThreeNodesAnswers(t *testing.T) {
 
 	// A namespace is removed and created again while a node is down, which must not bring the old one back.
 	old := got(failover.Namespace(ctx, "data")).must(t)
-	noError(t, failover.Wait(ctx, got(failover.RemoveNamespace(ctx, "data", true, false)).must(t), nil, nil))
+	noError(t, failover.Wait(ctx, got(failover.RemoveNamespaceWithFiles(ctx, "data", true)).must(t), nil, nil))
 	if again := got(clients[0].PutNamespace(ctx, "data")).must(t); again.ID == old.ID {
 		t.Errorf("the new namespace is %+v", again)
 	}

@@ -5,11 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"path"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/fsutil"
+	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/internal/base/notice"
 	"github.com/spokefs/spokefs/internal/control/gateway"
 )
@@ -60,10 +63,11 @@ func (p *Process) Restore(ctx context.Context, r admin.Restore) error {
 // paths that snapshots were taken of, which finds removed directories, and also the portal's own.
 func (p *Process) restore(ctx context.Context, r admin.Restore) error {
 	to := cmp.Or(r.To, r.Path)
+	keep := func(ctx context.Context) error { return p.keepForUndo(ctx, r) }
 	whole, dir, unavailable := p.pastOfNamespace(ctx, r.Portal)
 	fs, err := p.rootOf(ctx, r.Portal)
 	if err == nil {
-		past := fsutil.Past{FS: fs, Recreated: p.quotaRestorer(fs, r.Portal, dir)}
+		past := fsutil.Past{FS: fs, Recreated: p.quotaRestorer(fs, r.Portal, dir), Overwriting: keep}
 		err = past.Restore(ctx, r.Snapshot, r.Path, to)
 	}
 	notFound := errors.Is(err, fsutil.ErrNotInSnapshot) || errors.Is(err, errNoDirectory) || fabric.CodeOf(err) == fabric.Stale
@@ -71,6 +75,7 @@ func (p *Process) restore(ctx context.Context, r admin.Restore) error {
 		return err
 	}
 	whole.Recreated = p.quotaRestorer(whole.FS, r.Portal, "/")
+	whole.Overwriting = keep
 	return whole.Restore(ctx, r.Snapshot, below(dir, r.Path), below(dir, to))
 }
 
@@ -88,6 +93,31 @@ func (p *Process) pastOfNamespace(ctx context.Context, portal string) (_ fsutil.
 	defer cancel()
 	known, _ := hub.SnapshotRoots(asking, p.spoke.Site.NamespaceOf(portal)) // a hub of an earlier release cannot tell
 	return fsutil.Past{FS: whole.As(fabric.Cred{Origin: gateway.Origin(ctx)}), Known: known}, dir, nil
+}
+
+// keepForUndo takes the snapshot that can undo a restore, and says how to use it. One of the whole namespace costs no more
+// than one of a directory, and outlasts that directory's removal.
+func (p *Process) keepForUndo(ctx context.Context, r admin.Restore) error {
+	portal, _, err := p.spoke.Site.Widened(r.Portal)
+	if err != nil || portal.Policy().ReadOnly { // one that cannot be widened shows a snapshot
+		return fabric.ReadOnly
+	}
+	ns, name := p.spoke.Site.NamespaceOf(r.Portal), namespace.UndoSnapshotName(time.Now(), rand.Uint32())
+	if hub := cmp.Or(p.spoke.HubOf(r.Portal), p.remote); hub != nil {
+		err = hub.TakeUndoSnapshot(ctx, ns, name)
+	} else {
+		err = p.gateway.OnBehalfOf(ctx).TakeSnapshot(ctx, admin.Snapshot{Namespace: ns, Name: name})
+	}
+	switch {
+	case err == nil:
+		notice.Send(ctx, fmt.Sprintf("a snapshot keeps the present files for a day; to undo the restore, run: spokefs snapshot restore %+q %s",
+			r.Portal+":"+below("/", cmp.Or(r.To, r.Path)), name))
+	case errors.Is(err, fabric.Unsupported):
+		notice.Send(ctx, "this restore cannot be undone, because the hub runs release 0.6.0")
+	default:
+		return err
+	}
+	return nil
 }
 
 // quotaRestorer returns a function for fsutil.Past.Recreated that gives directories their quotas back. top is the

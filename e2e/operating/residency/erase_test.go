@@ -38,7 +38,7 @@ func TestRemovingANamespaceEmptiesTheCaches(t *testing.T) {
 	n := w.join("far", "running", "")
 	w.awaitFile(n, "scan", 1<<20)
 	w.expectTraces(n, "before", "[access] [audit] cache")
-	w.run("stay in the bucket", "namespace", "remove", "main", "--force")
+	w.run("stay in the bucket", "namespace", "remove", "main", "--force", "--with-files")
 	harness.Eventually(t, "the caches are empty", func() error {
 		if found := w.traces(n) + " " + w.traces(w.Hub); strings.Contains(found, "cache") {
 			return fmt.Errorf("there are traces in: %s", found)

@@ -75,7 +75,7 @@ func namespaceOps() []Op {
 		{
 			Call: "RemoveNamespace(r NamespaceRemoval) RemovedNamespace",
 			Doc: "ends the namespace's sessions, and deletes its metadata at every hub node. Without Force, it returns NotEmpty " +
-				"while a portal exports the namespace.",
+				"while a portal exports the namespace. Without WithFiles or Purge, it returns Precondition if the namespace has files.",
 			Rule: gateway.Rule{
 				Route: "POST /v1/namespaces/remove", Action: "namespace.remove", Audit: change,
 				Role: adminRole, PerTenant: true,
@@ -87,6 +87,9 @@ func namespaceOps() []Op {
 					removeNamespace).With(
 					rest.Parameter{
 						Name: "force", Type: "boolean", Help: "Also remove its portals. Otherwise the answer is 409 while there are any.",
+					},
+					rest.Parameter{
+						Name: "with_files", Type: "boolean", Help: "Also remove its files. Without this or purge, the job fails if there are any.",
 					},
 					rest.Parameter{Name: "purge", Type: "boolean", Help: "Also delete its objects from the bucket."}),
 			},
@@ -195,7 +198,7 @@ func renewRoles(r *request) {
 }
 
 func removeNamespace(r *request, _ none) (rest.Task, error) {
-	removal := admin.NamespaceRemoval{Name: r.Namespace(), Force: r.Flag("force"), Purge: r.Flag("purge")}
+	removal := admin.NamespaceRemoval{Name: r.Namespace(), Force: r.Flag("force"), WithFiles: r.Flag("with_files"), Purge: r.Flag("purge")}
 	if err := checkNamespace(r, ""); err != nil {
 		return rest.Task{}, err
 	}

@@ -183,7 +183,8 @@ type Node interface {
 	// CreateNamespaceWith is CreateNamespace with options.
 	CreateNamespaceWith(ctx context.Context, n admin.NewNamespace) error
 	// RemoveNamespace ends the namespace's sessions, and deletes its metadata at every hub node. Without Force, it returns
-	// NotEmpty while a portal exports the namespace.
+	// NotEmpty while a portal exports the namespace. Without WithFiles or Purge, it returns Precondition if the namespace
+	// has files.
 	RemoveNamespace(ctx context.Context, r admin.NamespaceRemoval) (admin.RemovedNamespace, error)
 	// Quotas lists a namespace's quotas and their usage.
 	Quotas(ctx context.Context, namespace string) ([]admin.Quota, error)

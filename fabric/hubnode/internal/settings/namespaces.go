@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strings"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -78,6 +80,9 @@ func (a Admin) RemoveNamespace(ctx context.Context, r admin.NamespaceRemoval) (o
 	if err != nil {
 		return out, err
 	}
+	if err := a.checkNoFilesAreLost(ctx, op, r); err != nil {
+		return out, err
+	}
 	barred := false
 	if r.Purge {
 		if barred, err = a.barAllSpokes(ctx, op, r); err != nil {
@@ -104,6 +109,61 @@ func (a Admin) RemoveNamespace(ctx context.Context, r admin.NamespaceRemoval) (o
 		return out, fmt.Errorf("namespace %s was removed, but objects may remain under %s in the bucket: %w", r.Name, out.Prefix, err)
 	}
 	return out, nil
+}
+
+// emptyCheckTime is how long a removal waits to learn whether a namespace has files.
+const emptyCheckTime = 10 * time.Second
+
+// checkNoFilesAreLost fails with Precondition unless a namespace is known to be empty, or the removal names its files.
+func (a Admin) checkNoFilesAreLost(ctx context.Context, op string, r admin.NamespaceRemoval) error {
+	if r.WithFiles || r.Purge {
+		return nil
+	}
+	v, done := a.hub.Local()
+	portals := portalsOf(v, r.Name)
+	done()
+	if len(portals) > 0 && !r.Force { // the refusal that the system group would give comes first
+		return &fabric.Error{Op: op, Code: fabric.NotEmpty, Err: fmt.Errorf(
+			"it is exported by portals (%.200s); remove them first, or force the removal", strings.Join(portals, ", "))}
+	}
+	ctx, cancel := context.WithTimeout(ctx, emptyCheckTime)
+	defer cancel()
+	s, err := a.hub.Namespace(ctx, op, r.Name)
+	if err != nil {
+		return &fabric.Error{Op: op, Code: fabric.Precondition, Err: fmt.Errorf("it does not answer, and may have files: %v", err)}
+	}
+	v, done = s.State.View()
+	defer done()
+	if err := checkEmpty(v); err != nil {
+		return &fabric.Error{Op: op, Code: fabric.Precondition, Err: err}
+	}
+	return nil
+}
+
+// checkEmpty says where a namespace has files.
+func checkEmpty(v kv.View) error {
+	hasEntries := func(dir fabric.Ino) bool {
+		entries, _ := namespace.ListByName(namespace.WithPast(v), dir, "", 1)
+		return len(entries) > 0
+	}
+	if _, inodes := namespace.Used(v); hasEntries(fabric.RootIno) {
+		return fmt.Errorf("it has %d files and directories", inodes-1)
+	}
+	for _, s := range namespace.SnapshotsByAge(v) {
+		if hasEntries(s.Root.In(s.Number)) {
+			return fmt.Errorf("its snapshot %s has files", s.Name)
+		}
+	}
+	return nil
+}
+
+func portalsOf(v kv.View, ns string) (names []string) {
+	for p := range system.Portals(v) {
+		if p.Namespace == ns {
+			names = append(names, p.Name)
+		}
+	}
+	return names
 }
 
 // namespaceRecord reads a namespace from the system group.
@@ -150,7 +210,7 @@ func (a Admin) barAllSpokes(ctx context.Context, op string, r admin.NamespaceRem
 	if err != nil {
 		return false, err
 	}
-	exported := slices.ContainsFunc(slices.Collect(system.Portals(v)), func(p system.Portal) bool { return p.Namespace == r.Name })
+	exported := len(portalsOf(v, r.Name)) > 0
 	spokes := slices.Collect(system.Spokes(v))
 	if done(); exported && !r.Force || len(spokes) == 0 {
 		return false, nil

@@ -47,7 +47,7 @@ func (a Admin) Snapshots(ctx context.Context, ns string) ([]admin.Snapshot, erro
 	return out, nil
 }
 
-// TakeSnapshot implements ops.Node.
+// TakeSnapshot implements ops.Node. It warns of what the snapshot lacks.
 func (a Admin) TakeSnapshot(ctx context.Context, x admin.Snapshot) error {
 	s, release, err := a.hub.Leading(ctx, "take snapshot", x.Namespace)
 	if err != nil {
@@ -60,7 +60,11 @@ func (a Admin) TakeSnapshot(ctx context.Context, x admin.Snapshot) error {
 		return err
 	}
 	op := &namespace.TakeSnapshot{Name: x.Name, Root: dir, Path: "/" + strings.Join(names, "/")}
-	if err = s.Engine.TakeSnapshot(ctx, op, !x.Crash); errors.Is(err, fabric.Invalid) {
+	before := writersOf(s)
+	switch err = s.Engine.TakeSnapshot(ctx, op, !x.Crash); {
+	case err == nil:
+		warnOfGaps(ctx, s, before, !x.Crash)
+	case errors.Is(err, fabric.Invalid):
 		err = fmt.Errorf("%w: its name must be a file name without '/', other than %s", err, fabric.SnapshotDir)
 	}
 	return adminop.WithOp("snapshot "+x.Name, err)

@@ -666,6 +666,13 @@ export interface PasswordChange {
   current?: string;
 }
 
+export interface PendingRaise {
+  to: number;
+  at?: string;
+  held?: boolean;
+  obstacle?: string;
+}
+
 export interface PlanResult {
   job: string;
   files: number;
@@ -1028,6 +1035,7 @@ export interface Status {
   renewal?: string;
   speaks: Versions;
   level: number;
+  raise?: PendingRaise;
   findings: Finding[];
   time?: string;
   refresh_error?: string;

@@ -1,0 +1,72 @@
+package fsutil
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/notice"
+)
+
+// namedChanges is how many of the paths that it replaces a restore names.
+const namedChanges = 20
+
+// prepare precedes a restore to a path that exists. It fails if something is in the way, and otherwise says what
+// will be replaced.
+func (r *restorer) prepare(ctx context.Context, was, now fabric.Attr, to string) error {
+	if err := r.check(ctx, was, now, to); err != nil {
+		return err
+	}
+	if r.overwriting != nil {
+		if err := r.overwriting(ctx); err != nil {
+			return withOp("nothing was restored", err)
+		}
+	}
+	what := "the restore replaces newer versions of these"
+	if r.changed > len(r.firstChanged) {
+		what = fmt.Sprintf("the restore replaces newer versions of %d paths, such as", r.changed)
+	}
+	notice.List(ctx, what, r.firstChanged)
+	return nil
+}
+
+// check compares a snapshot's file or tree with what is at its destination.
+func (r *restorer) check(ctx context.Context, was, now fabric.Attr, to string) error {
+	if now.Type != was.Type && (was.Type != fabric.TypeFile || now.Type == fabric.TypeDir) {
+		return withOp("restore "+to, fmt.Errorf("a file of another type has that name, so nothing was restored: %w", fabric.Exist))
+	}
+	if losesChanges(was, now) {
+		r.noteChanged(to)
+	}
+	if was.Type != fabric.TypeDir {
+		return nil
+	}
+	return forEachEntry(ctx, r.fs, was.Ino, func(a fabric.Attr) bool { return a.Type != fabric.TypeDir }, func(e fabric.Entry) error {
+		entry, err := r.fs.Lookup(ctx, now.Ino, e.Name)
+		switch {
+		case isMissing(err):
+			return nil
+		case err != nil:
+			return withOp("restore "+path.Join(to, e.Name), err)
+		}
+		return r.check(ctx, e.Attr, entry, path.Join(to, e.Name))
+	})
+}
+
+// losesChanges reports whether a restore of was takes anything from now. A directory keeps its newer entries.
+func losesChanges(was, now fabric.Attr) bool {
+	if was.Type == fabric.TypeDir {
+		return was.Mode != now.Mode || was.UID != now.UID || was.GID != now.GID
+	}
+	return !sameVersion(was, now)
+}
+
+func (r *restorer) noteChanged(to string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.changed++
+	at, _ := slices.BinarySearch(r.firstChanged, to)
+	r.firstChanged = slices.Insert(r.firstChanged, at, to)[:min(r.changed, namedChanges)]
+}
