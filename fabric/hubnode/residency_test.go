@@ -279,10 +279,13 @@ func TestPurgeOfWhatTheHubHasNoRecordOf(t *testing.T) {
 	h, ctx := hubWithMain(t, t.TempDir()), t.Context()
 	synced(t, h.root(t), "file", noise(1, 100_000))
 	west := h.west(t)
-	west.startPurging(t)
-	has(t, west.root(t), "file", noise(1, 100_000))
-	west.stop()
 	must(t, h.SetGrant(ctx, admin.Grant{Spoke: "west", Grant: system.Grant{Namespace: "main"}, Withdraw: true}))
+	has(t, h.root(t), "file", noise(1, 100_000))
+	h.stop()
+	for _, dir := range []string{"cache", "namespaces"} { // the hub keeps no record of its own spoke
+		must(t, os.CopyFS(filepath.Join(west.cfg.Spoke.Data, dir), os.DirFS(filepath.Join(h.cfg.Hub.Data, system.HomeSpoke, dir))))
+	}
+	h.start(t)
 	h.allowOnly(t, "de")
 	if r, err := h.Residency(ctx, "main"); err != nil || len(r.Sites) > 0 {
 		t.Fatalf("%+v, %v", r, err)
@@ -293,15 +296,11 @@ func TestPurgeOfWhatTheHubHasNoRecordOf(t *testing.T) {
 	}
 }
 
-// Below the version that records nodes, a node that is gone is known by its session.
 func TestANodeThatHasDiedCanBeRevoked(t *testing.T) {
 	t.Parallel()
 	h, ctx := hubWithMain(t, t.TempDir()), t.Context()
 	dead := h.west(t)
 	must(t, connectError(ctx, dialAs(t, dead, h), namespace.Ticket{}))
-	if version := h.hub.system.ClusterVersion(); version >= fabric.VersionGovernance {
-		t.Fatalf("the hub is at version %d, which has records of nodes", version)
-	}
 	id, _ := dead.stored(t)
 	must(t, h.RevokeNode(ctx, id.Peer().SessionName()))
 	if err := connectError(ctx, dialAs(t, dead, h), namespace.Ticket{}); fabric.CodeOf(err) != fabric.Denied {

@@ -33,7 +33,8 @@ type handle struct {
 	fence      *atomic.Bool // see writerFence; nil unless it is a mount's and open for writing
 	job        *jobs.Job    // that has opened it for writing, or nil; the kernel does not say who makes each write
 	written    atomic.Bool
-	attr       fabric.Attr // of fixed
+	unawaited  atomic.Int64 // bytes written through it since a close last waited for the hub
+	attr       fabric.Attr  // of fixed
 
 	access      prefetch.Access // describes the file to the prefetch cache
 	closed      atomic.Bool
@@ -169,8 +170,16 @@ func (h *handle) fenced() bool {
 	return h.lockLost.Load() || h.v.who.Commit == fabric.CommitSync && h.history != h.s.env.History.Load()
 }
 
+// lostWrites reports whether any of the file has been parked since it was opened for writing. Further writes would lie over other
+// content than their program believes. NFS is exempt: its clients share an open, and learn of the loss from the write verifier.
+func (h *handle) lostWrites() bool {
+	return h.mode&fabric.OpenWrite != 0 && h.v.who.Commit != fabric.CommitReply && h.open.IsFenced()
+}
+
 // WritesFenced reports whether an open file takes no more writes.
-func (h *handle) WritesFenced() bool { return h.fenced() || h.fence != nil && h.fence.Load() }
+func (h *handle) WritesFenced() bool {
+	return h.fenced() || h.fence != nil && h.fence.Load() || h.lostWrites()
+}
 
 // Finish implements fabric.Finisher.
 func (h *handle) Finish() {
@@ -186,11 +195,16 @@ func (h *handle) AwaitClose(ctx context.Context) (err error) {
 	defer cancel()
 	state := h.s.parts.Meta.FileState(h.ino)
 	isLarge := state.IsNamedAndDirty() && state.Size >= order.LargeFile
-	if isLarge && !h.v.durableAtSpoke() {
+	// Each child of a script closes the script's log as it exits, and that does not finish the log.
+	if isLarge && !h.v.durableAtSpoke() && (h.unawaited.Load() >= order.LargeFile || !caller.Inherited(ctx)) {
+		h.unawaited.Store(0)
 		err = h.Sync(ctx)
 	}
 	if err == nil {
 		err = h.s.parts.Changes.Close(ctx, h.v.callerIn(h.job), h.ino)
+	}
+	if err == nil && h.lostWrites() {
+		err = fabric.Fenced
 	}
 	h.closeFailed.Store(err != nil)
 	return err

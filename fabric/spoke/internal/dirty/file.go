@@ -70,9 +70,10 @@ type File struct {
 	unanswered *Snapshot               // sent to the hub in a session that ended before the reply
 	endUpload  context.CancelCauseFunc // of the latest flush; may be nil
 
-	jobs    []*jobs.Job // that have made the unpublished writes
-	removed bool        // by this node
-	lost    bool        // see Lose
+	jobs      []*jobs.Job // that have made the unpublished writes
+	removed   bool        // by this node
+	lost      bool        // see Lose
+	discarded bool        // see Discard
 
 	lockLost  bool     // written under a lock that was lost
 	lockedSeq uint64   // the newest record that was written under a lock
@@ -97,6 +98,7 @@ const (
 type record struct {
 	Seq   uint64
 	Place journal.Place
+	At    fabric.Time
 }
 
 // New returns the write state of a file without unpublished writes. batch is the size of one upload, in bytes.
@@ -140,7 +142,7 @@ func (f *File) applyLocked(r *journal.Record, place journal.Place, now fabric.In
 	seq := r.Seq
 	f.noteLockTagLocked(r)
 	f.seq = seq
-	f.records = append(f.records, record{seq, place})
+	f.records = append(f.records, record{seq, place, r.At})
 	switch r.Type {
 	case journal.Write:
 		f.overlay.Put(content.Piece{Off: r.Off, Len: r.Len, Place: place, Seq: seq})
@@ -289,6 +291,7 @@ func (f *File) Discard() Discarded {
 	f.overlay = nil
 	f.unanswered = nil
 	f.dirty = false
+	f.discarded = true
 	f.lockLost = false
 	f.recovery = Publishable
 	return Discarded{f, f.seq, f.takeRecordsLocked(f.seq)}
