@@ -121,7 +121,7 @@ func TestARestoreCanBeUndone(t *testing.T) {
 		sh.says("cat team:/code", "an hour of work")
 	}
 	sh.says("snapshot restore team:/labels 0", "") // it replaces nothing
-	if list := sh.run("snapshot list"); strings.Count(list, " restore\n") != 6 {
+	if list := sh.run("snapshot list"); strings.Count(list, "  restore") != 6 {
 		t.Error(list)
 	}
 }

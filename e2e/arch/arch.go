@@ -222,7 +222,7 @@ var table = map[string]rule{
 		"storage", "storage/chunk"}},
 	"fabric/hubnode/internal/trees": {imports: []string{
 		"fabric", "fabric/admin", "fabric/fsutil", "fabric/hubnode/internal/...", "fabric/internal/parkname", "fabric/kv",
-		"fabric/namespace", "fabric/system"}},
+		"fabric/namespace", "fabric/system", "storage"}},
 	"fabric/hubnode/internal/upkeep": {imports: []string{
 		"fabric", "fabric/admin", "fabric/collect", "fabric/hub/maintenance", "fabric/hubnode/internal/...", "fabric/kv",
 		"fabric/namespace", "fabric/system", "storage", "storage/crypt"}},

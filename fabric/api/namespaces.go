@@ -22,5 +22,6 @@ func (c *Client) PutNamespaceWith(ctx context.Context, n NewNamespace) (Namespac
 
 // RemoveNamespaceWithFiles is RemoveNamespace for a namespace that has files. Its objects stay in the bucket.
 func (c *Client) RemoveNamespaceWithFiles(ctx context.Context, namespace string, force bool) (Job, error) {
-	return call[Job](ctx, c, http.MethodDelete, at("/namespaces/%s", namespace).with("force", fmt.Sprint(force)).with("with_files", "true"), nil)
+	target := at("/namespaces/%s", namespace).with("force", fmt.Sprint(force)).with("with_files", "true")
+	return call[Job](ctx, c, http.MethodDelete, target, nil)
 }

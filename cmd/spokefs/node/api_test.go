@@ -360,7 +360,7 @@ func TestRemovingANamespace(t *testing.T) {
 	equal(t, "files in the new namespace", len(got(away.socket.List(ctx, "data", "/")).must(t)), 1)
 	equal(t, "problems", len(got(hub.Fsck(ctx, admin.Fsck{})).must(t)), 0)
 
-	kept := got(hub.RemoveNamespace(ctx, admin.NamespaceRemoval{Name: "kept", Force: true})).must(t)
+	kept := got(hub.RemoveNamespace(ctx, admin.NamespaceRemoval{Name: "kept", Force: true, WithFiles: true})).must(t)
 	if kept.Purged || kept.Objects == 0 || packs(kept.Prefix) != kept.Objects {
 		t.Errorf("%+v, and %d objects are left", kept, packs(kept.Prefix))
 	}

@@ -110,8 +110,8 @@ func (p *Process) keepForUndo(ctx context.Context, r admin.Restore) error {
 	}
 	switch {
 	case err == nil:
-		notice.Send(ctx, fmt.Sprintf("a snapshot keeps the present files for a day; to undo the restore, run: spokefs snapshot restore %+q %s",
-			r.Portal+":"+below("/", cmp.Or(r.To, r.Path)), name))
+		undo := fmt.Sprintf("spokefs snapshot restore %+q %s", r.Portal+":"+below("/", cmp.Or(r.To, r.Path)), name)
+		notice.Send(ctx, "a snapshot keeps the present files for a day; to undo the restore, run: "+undo)
 	case errors.Is(err, fabric.Unsupported):
 		notice.Send(ctx, "this restore cannot be undone, because the hub runs release 0.6.0")
 	default:

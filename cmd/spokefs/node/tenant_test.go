@@ -86,7 +86,7 @@ func TestATenantStaysWithinItsLimits(t *testing.T) {
 
 	failsWith(t, fabric.NotEmpty, "removing a tenant with namespaces", hub.RemoveTenant(ctx, "acme"))
 	for _, name := range []string{"one", "two"} {
-		job := got(acme.RemoveNamespace(ctx, name, true, false)).must(t)
+		job := got(acme.RemoveNamespaceWithFiles(ctx, name, true)).must(t)
 		harness.Eventually(t, "the tenant sees its job end", func() error {
 			if j, err := acme.Job(ctx, job.ID); j.State != api.JobDone {
 				return fmt.Errorf("%+v, %v", j, err)

@@ -89,7 +89,8 @@ func namespaceOps() []Op {
 						Name: "force", Type: "boolean", Help: "Also remove its portals. Otherwise the answer is 409 while there are any.",
 					},
 					rest.Parameter{
-						Name: "with_files", Type: "boolean", Help: "Also remove its files. Without this or purge, the job fails if there are any.",
+						Name: "with_files", Type: "boolean",
+						Help: "Also remove its files. Without this or purge, the job fails if there are any.",
 					},
 					rest.Parameter{Name: "purge", Type: "boolean", Help: "Also delete its objects from the bucket."}),
 			},

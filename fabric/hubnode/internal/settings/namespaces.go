@@ -146,8 +146,8 @@ func checkEmpty(v kv.View) error {
 		entries, _ := namespace.ListByName(namespace.WithPast(v), dir, "", 1)
 		return len(entries) > 0
 	}
-	if _, inodes := namespace.Used(v); hasEntries(fabric.RootIno) {
-		return fmt.Errorf("it has %d files and directories", inodes-1)
+	if hasEntries(fabric.RootIno) {
+		return errors.New("it has files")
 	}
 	for _, s := range namespace.SnapshotsByAge(v) {
 		if hasEntries(s.Root.In(s.Number)) {
