@@ -55,6 +55,10 @@ func (sessionsOnly) RestoreQuota(context.Context, identity.Peer, []byte) error {
 	return fabric.Unsupported
 }
 
+func (sessionsOnly) TakeUndoSnapshot(context.Context, identity.Peer, []byte) ([]byte, error) {
+	return nil, fabric.Unsupported
+}
+
 func (sessionsOnly) RecordKeyUses(context.Context, identity.Peer, []byte) error {
 	return fabric.Unsupported
 }
