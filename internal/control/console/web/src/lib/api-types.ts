@@ -695,14 +695,14 @@ export interface Portal {
   durable: string;
   hold_max_ns?: number;
   stale_ok_ns?: number;
-  fail_after_ns?: number;
   sync_on_close?: boolean;
   orphan_hold_ns?: number;
+  fail_after_ns?: number;
   prefetch?: string;
   audit?: boolean;
+  delegations?: boolean;
   umask?: string;
   snapshot?: string;
-  delegations?: boolean;
 }
 
 export interface PrefetchEpochReport {
