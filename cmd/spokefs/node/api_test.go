@@ -113,7 +113,7 @@ func TestAnyOfThreeNodesAnswers(t *testing.T) {
 
 	// A namespace is removed and created again while a node is down, which must not bring the old one back.
 	old := got(failover.Namespace(ctx, "data")).must(t)
-	noError(t, failover.Wait(ctx, got(failover.RemoveNamespace(ctx, "data", true, false)).must(t), nil, nil))
+	noError(t, failover.Wait(ctx, got(failover.RemoveNamespaceWithFiles(ctx, "data", true)).must(t), nil, nil))
 	if again := got(clients[0].PutNamespace(ctx, "data")).must(t); again.ID == old.ID {
 		t.Errorf("the new namespace is %+v", again)
 	}
@@ -360,7 +360,7 @@ func TestRemovingANamespace(t *testing.T) {
 	equal(t, "files in the new namespace", len(got(away.socket.List(ctx, "data", "/")).must(t)), 1)
 	equal(t, "problems", len(got(hub.Fsck(ctx, admin.Fsck{})).must(t)), 0)
 
-	kept := got(hub.RemoveNamespace(ctx, admin.NamespaceRemoval{Name: "kept", Force: true})).must(t)
+	kept := got(hub.RemoveNamespace(ctx, admin.NamespaceRemoval{Name: "kept", Force: true, WithFiles: true})).must(t)
 	if kept.Purged || kept.Objects == 0 || packs(kept.Prefix) != kept.Objects {
 		t.Errorf("%+v, and %d objects are left", kept, packs(kept.Prefix))
 	}
