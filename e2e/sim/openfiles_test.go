@@ -300,3 +300,25 @@ func (e *editor) finish() {
 	e.onFile("release", func(ctx context.Context, f fabric.File) error { return f.Close(ctx) })
 	e.rename()
 }
+
+// The seeds seldom send a chmod straight to the hub while the file has unpublished writes.
+func TestAChangeWhoseReplyIsLostParksNothing(t *testing.T) {
+	for what := range mishaps {
+		withTrainingAnd(t, defaultPortal, func(w *world) { w.config.Backlog = -1 }, func(tr *training) {
+			n, e := tr.nodes[0], newEditor(tr, "dir")
+			defer e.end()
+			e.create()
+			e.write(0, 10)
+			over := make(chan struct{})
+			isApplied := func(s step) bool { return s.kind == commandApplied && carries[*namespace.SetAttr](s) }
+			n.strikeAt(0, isApplied, func() { n.suffer(what, rand.New(rand.NewPCG(1, 1)), over) })
+			e.setAttr("chmod", fabric.SetAttr{Set: fabric.SetMode, Mode: 0o600})
+			e.write(10, 10)
+			e.finish()
+			<-over
+			tr.flush(0)
+			tr.wantText("dir/"+e.name, string(e.want))
+			tr.parkedAre()
+		})
+	}
+}
