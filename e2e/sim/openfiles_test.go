@@ -125,7 +125,7 @@ func (n *node) suffer(what mishap, r *rand.Rand, over chan<- struct{}) {
 			n.link.cut(true, true)
 		}
 		if what == lateRestart || what == lostReplies {
-			pause(n.w.ctx, 2*rights.DefaultLease)
+			n.w.expelFirstSite()
 		}
 		if what == lostReplies {
 			n.link.cut(false, false)
@@ -137,6 +137,15 @@ func (n *node) suffer(what mishap, r *rand.Rand, over chan<- struct{}) {
 		}
 		n.restart(r)
 	})
+}
+
+// expelFirstSite makes the second site need a right of the first, which does not answer and so loses its session.
+func (w *world) expelFirstSite() {
+	other := w.nodes[1].running(w.ctx).portal.As(fabric.Root())
+	if _, _, err := other.Make(w.ctx, fabric.RootIno, "unrelated", fabric.NodeSpec{Type: fabric.TypeFile}); err != nil {
+		w.fail("the second site: %v", err)
+	}
+	pause(w.ctx, rights.DefaultLease)
 }
 
 // beginAndCrash starts a process, and crashes it after some steps, or else once it serves. It reports whether it got that far.
@@ -218,6 +227,10 @@ func (e *editor) make(dir fabric.Ino, name string, typ fabric.Type) (ino fabric.
 
 func (e *editor) create() {
 	e.dir = e.make(fabric.RootIno, e.dirName, fabric.TypeDir)
+	e.call("look", func(ctx context.Context, p *process, _ bool) error { // see expelFirstSite
+		_, err := p.mount().Stat(ctx, fabric.RootIno)
+		return err
+	})
 	ino := e.make(e.dir, e.name, fabric.TypeFile)
 	e.call("open", func(ctx context.Context, p *process, _ bool) error {
 		file, err := p.mount().Open(ctx, ino, fabric.OpenWrite)

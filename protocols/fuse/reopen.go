@@ -146,17 +146,19 @@ func (k *keptFiles) loseFile(ctx context.Context, o *openFile, why error) {
 		o.file.Close(ctx)
 	}
 	o.file = lostFile(e.Ino)
+	if k.handover.table.Has(e, opentable.Parked) {
+		o.file = parkedFile{lostFile(e.Ino)}
+	}
 	k.handover.table.Mark(e, opentable.Lost, true)
 	k.handover.table.Mark(e, opentable.Locked|opentable.Exclusive, false)
 }
 
-// lostFile is an open file that could not be continued. It can only be released.
+// lostFile is an open file that could not be continued. It can only be closed.
 type lostFile fabric.Ino
 
 func (l lostFile) Ino() fabric.Ino                                       { return fabric.Ino(l) }
 func (lostFile) Close(context.Context) error                             { return nil }
 func (lostFile) WritesFenced() bool                                      { return true }
-func (lostFile) AwaitClose(context.Context) error                        { return fabric.Fenced }
 func (lostFile) Sync(context.Context) error                              { return fabric.Fenced }
 func (lostFile) Stat(context.Context) (a fabric.Attr, err error)         { return a, fabric.Fenced }
 func (lostFile) ReadAt(context.Context, []byte, int64) (int, error)      { return 0, fabric.Fenced }
@@ -173,3 +175,8 @@ func (lostFile) Append(context.Context, []byte) (off int64, c fabric.Change, err
 func (lostFile) Punch(context.Context, int64, int64) (c fabric.Change, err error) {
 	return c, fabric.Fenced
 }
+
+// parkedFile is a lostFile whose writes are not in their place, which its close must report too.
+type parkedFile struct{ lostFile }
+
+func (parkedFile) AwaitClose(context.Context) error { return fabric.Fenced }

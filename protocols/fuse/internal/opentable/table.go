@@ -24,6 +24,7 @@ const (
 	Locked          // it may hold a lock
 	Lost            // it cannot be continued
 	Exclusive       // it may hold an exclusive lock
+	Parked          // it is Lost because some of the file was parked
 )
 
 // Entry is one open file.
@@ -107,13 +108,13 @@ func LoseWritersIn(file *os.File, ino uint64) error {
 	return errors.Join(err, t.LoseWriters(ino))
 }
 
-// LoseWriters marks the files that have an inode open for writing as Lost.
+// LoseWriters marks the files that have an inode open for writing as Lost and Parked.
 func (t *Table) LoseWriters(ino uint64) (err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for e := range t.writers {
 		if e.Ino == ino {
-			e.Flags |= Lost
+			e.Flags |= Lost | Parked
 			err = errors.Join(err, t.write(e))
 		}
 	}
