@@ -335,3 +335,37 @@ func TestAChangeWhoseReplyIsLostParksNothing(t *testing.T) {
 		})
 	}
 }
+
+// The node has a change that follows newer writes than its unanswered publish, and its new session is slow to get W.
+func TestAPublishWhoseReplyIsLostCostsNoLaterChange(t *testing.T) {
+	for _, seed := range []uint64{defaultPortal, durablePortal} {
+		withTraining(t, seed, func(tr *training) {
+			n, e := tr.nodes[0], newEditor(tr, "dir")
+			defer e.end()
+			e.create()
+			tr.flush(0)
+			applied := make(chan struct{})
+			isApplied := func(s step) bool { return s.kind == commandApplied && carries[*namespace.Publish](s) }
+			n.strikeAt(0, isApplied, func() {
+				n.link.cut(true, true)
+				close(applied)
+			})
+			e.write(0, 10)
+			<-applied
+			e.write(10, 10)
+			e.closeCopy()
+			e.make(e.dir, "marker", fabric.TypeFile)
+			tr.expelFirstSite()
+			n.link.refused.Store(&[]string{"acquire"})
+			n.link.cut(false, false)
+			pause(tr.ctx, 10*time.Second)
+			n.link.refused.Store(nil)
+			e.finish()
+			tr.flush(0)
+			pause(tr.ctx, 10*time.Second)
+			tr.wantText("dir/"+e.name, string(e.want))
+			tr.wantText("dir/marker", "")
+			tr.parkedAre()
+		})
+	}
+}

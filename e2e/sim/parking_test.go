@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -171,26 +172,38 @@ func TestAWriteThatLooksLikeTheOwnPublishIsAConflict(t *testing.T) {
 	}
 }
 
-// The hub refuses the publish of a file that a rename has replaced, and that answer comes before the rename's.
+// In a new session, the hub keeps no file alive on which the node has yet to get a right. So it refuses the publish of a file that
+// a rename has replaced, and that answer may come before the rename's.
 func TestARefusalThatOvertakesItsRenameStopsNoJob(t *testing.T) {
 	withTrainingAnd(t, defaultPortal, func(w *world) { w.config.Backlog = -1 }, func(tr *training) {
-		j := tr.jobAt(0, 0)
+		n, j := tr.nodes[0], tr.jobAt(0, 0)
 		defer j.stop(nil)
 		tr.must(fsutil.MkdirAll(j.ctx, j.fs, "run"))
 		j.put("tmp", nil)
-		j.size = 100_000
-		j.write("last")
-		overtaken := false
-		tr.nodes[0].atStep.Store(new(func(s step) {
+		j.put("last", []byte("old"))
+		dir, _, _ := j.find("last")
+		tr.flush(0)
+		n.link.cut(true, true)
+		j.append("last", make([]byte, 100_000))
+		tr.expelFirstSite()
+		n.link.refused.Store(&[]string{"acquire", "missing", "put"})
+		n.link.cut(false, false)
+		_, err := j.fs.Lookup(j.ctx, dir, "tmp") // for the right on the directory
+		tr.must(err)
+		var unpublished atomic.Int64
+		n.atStep.Store(new(func(s step) {
 			if s.kind == commandApplied && carries[*namespace.Rename](s) {
-				pause(tr.ctx, 3*time.Second)
+				unpublished.Store(int64(n.running(tr.ctx).spoke.Status().Dirty))
+				n.link.refused.Store(nil)
+				pause(tr.ctx, 6*time.Second)
 			}
-			overtaken = overtaken || s.kind == afterReply && carries[*namespace.Publish](s)
 		}))
-		j.rename("tmp", "last")
-		if !overtaken {
-			t.Error("no publish was answered before the rename")
+		_, _, err = j.fs.Rename(j.ctx, dir, "tmp", dir, "last", fabric.RenameReplace)
+		tr.must(err)
+		if unpublished.Load() != 1 {
+			t.Error("the replaced file had no unpublished writes")
 		}
 		tr.within(10*time.Second, j, func() { j.write("next") })
+		tr.parkedAre()
 	})
 }

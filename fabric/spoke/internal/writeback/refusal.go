@@ -13,26 +13,22 @@ import (
 // oplog.ErrOutdated if the flush must start over.
 func (w *Writer) checkRefusal(ss *remote.Session, fl *flush, code fabric.Code) error {
 	f := fl.File
-	switch code {
-	case fabric.Stale:
-		if err := w.Meta.AwaitRemovals(w.Ctx, f.Ino); err != nil {
-			return err
-		}
-	case fabric.Fenced:
-		there, err := ss.PeekWhole(w.Ctx, f.Ino)
-		if fabric.CodeOf(err) == fabric.Denied { // the grant no longer covers the file
-			break
-		}
-		if err != nil {
-			return &fabric.Error{Op: "publish", Ino: f.Ino, Code: fabric.Unavailable, Err: err}
-		}
-		if applied := fl.AppliedBefore(&there); applied != nil {
-			w.finishFlush(applied, there.Attr)
-			return oplog.ErrOutdated
-		}
-		if fl.AdoptVersion(&there) {
-			return oplog.ErrOutdated
-		}
+	if code != fabric.Fenced {
+		return w.HandleRefusal(f, code)
+	}
+	there, err := ss.PeekWhole(w.Ctx, f.Ino)
+	if fabric.CodeOf(err) == fabric.Denied { // the grant no longer covers the file
+		return w.HandleRefusal(f, code)
+	}
+	if err != nil {
+		return &fabric.Error{Op: "publish", Ino: f.Ino, Code: fabric.Unavailable, Err: err}
+	}
+	if applied := fl.AppliedBefore(&there); applied != nil {
+		w.finishFlush(applied, there.Attr)
+		return oplog.ErrOutdated
+	}
+	if fl.AdoptVersion(&there) {
+		return oplog.ErrOutdated
 	}
 	return w.HandleRefusal(f, code)
 }
@@ -40,6 +36,11 @@ func (w *Writer) checkRefusal(ss *remote.Session, fl *flush, code fabric.Code) e
 // HandleRefusal handles a publish that the hub will never accept, because the inode is gone or another node
 // changed it after we lost W. The dirty data is parked, unless the file is gone and no Sync has acknowledged the data.
 func (w *Writer) HandleRefusal(f *dirty.File, code fabric.Code) error {
+	if code == fabric.Stale { // the answer may have overtaken that to the node's own rename or removal
+		if err := w.Meta.AwaitRemovals(w.Ctx, f.Ino); err != nil {
+			return err
+		}
+	}
 	isUnwanted := f.IsRemoved() && !w.Meta.FileState(f.Ino).IsOpen // this node has removed it
 	if code == fabric.Stale && isUnwanted {
 		w.DiscardFile(f)
