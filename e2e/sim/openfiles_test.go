@@ -125,7 +125,7 @@ func (n *node) suffer(what mishap, r *rand.Rand, over chan<- struct{}) {
 			n.link.cut(true, true)
 		}
 		if what == lateRestart || what == lostReplies {
-			pause(n.w.ctx, 2*rights.DefaultLease)
+			n.w.expelFirstSite()
 		}
 		if what == lostReplies {
 			n.link.cut(false, false)
@@ -137,6 +137,15 @@ func (n *node) suffer(what mishap, r *rand.Rand, over chan<- struct{}) {
 		}
 		n.restart(r)
 	})
+}
+
+// expelFirstSite makes the second site need a right of the first, which does not answer and so loses its session.
+func (w *world) expelFirstSite() {
+	other := w.nodes[1].running(w.ctx).portal.As(fabric.Root())
+	if _, _, err := other.Make(w.ctx, fabric.RootIno, "unrelated", fabric.NodeSpec{Type: fabric.TypeFile}); err != nil {
+		w.fail("the second site: %v", err)
+	}
+	pause(w.ctx, rights.DefaultLease)
 }
 
 // beginAndCrash starts a process, and crashes it after some steps, or else once it serves. It reports whether it got that far.
@@ -218,6 +227,10 @@ func (e *editor) make(dir fabric.Ino, name string, typ fabric.Type) (ino fabric.
 
 func (e *editor) create() {
 	e.dir = e.make(fabric.RootIno, e.dirName, fabric.TypeDir)
+	e.call("look", func(ctx context.Context, p *process, _ bool) error { // see expelFirstSite
+		_, err := p.mount().Stat(ctx, fabric.RootIno)
+		return err
+	})
 	ino := e.make(e.dir, e.name, fabric.TypeFile)
 	e.call("open", func(ctx context.Context, p *process, _ bool) error {
 		file, err := p.mount().Open(ctx, ino, fabric.OpenWrite)
@@ -299,4 +312,60 @@ func (e *editor) finish() {
 	e.closeCopy()
 	e.onFile("release", func(ctx context.Context, f fabric.File) error { return f.Close(ctx) })
 	e.rename()
+}
+
+// The seeds seldom send a chmod straight to the hub while the file has unpublished writes.
+func TestAChangeWhoseReplyIsLostParksNothing(t *testing.T) {
+	for what := range mishaps {
+		withTrainingAnd(t, defaultPortal, func(w *world) { w.config.Backlog = -1 }, func(tr *training) {
+			n, e := tr.nodes[0], newEditor(tr, "dir")
+			defer e.end()
+			e.create()
+			e.write(0, 10)
+			over := make(chan struct{})
+			isApplied := func(s step) bool { return s.kind == commandApplied && carries[*namespace.SetAttr](s) }
+			n.strikeAt(0, isApplied, func() { n.suffer(what, rand.New(rand.NewPCG(1, 1)), over) })
+			e.setAttr("chmod", fabric.SetAttr{Set: fabric.SetMode, Mode: 0o600})
+			e.write(10, 10)
+			e.finish()
+			<-over
+			tr.flush(0)
+			tr.wantText("dir/"+e.name, string(e.want))
+			tr.parkedAre()
+		})
+	}
+}
+
+// The node has a change that follows newer writes than its unanswered publish, and its new session is slow to get W.
+func TestAPublishWhoseReplyIsLostCostsNoLaterChange(t *testing.T) {
+	for _, seed := range []uint64{defaultPortal, durablePortal} {
+		withTraining(t, seed, func(tr *training) {
+			n, e := tr.nodes[0], newEditor(tr, "dir")
+			defer e.end()
+			e.create()
+			tr.flush(0)
+			applied := make(chan struct{})
+			isApplied := func(s step) bool { return s.kind == commandApplied && carries[*namespace.Publish](s) }
+			n.strikeAt(0, isApplied, func() {
+				n.link.cut(true, true)
+				close(applied)
+			})
+			e.write(0, 10)
+			<-applied
+			e.write(10, 10)
+			e.closeCopy()
+			e.make(e.dir, "marker", fabric.TypeFile)
+			tr.expelFirstSite()
+			n.link.refused.Store(&[]string{"acquire"})
+			n.link.cut(false, false)
+			pause(tr.ctx, 10*time.Second)
+			n.link.refused.Store(nil)
+			e.finish()
+			tr.flush(0)
+			pause(tr.ctx, 10*time.Second)
+			tr.wantText("dir/"+e.name, string(e.want))
+			tr.wantText("dir/marker", "")
+			tr.parkedAre()
+		})
+	}
 }
