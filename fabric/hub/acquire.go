@@ -164,7 +164,7 @@ func (s *Session) submitWants(wants []rights.Want) (*wait, error) {
 			w.answerNoRight(i, x.Ino)
 			continue
 		}
-		n.stepLocked(rights.Wanted{ID: n.expectLocked(w, i), Session: s.id, Epoch: s.epoch, Want: x, TakesReport: true})
+		n.stepLocked(rights.Wanted{ID: n.expectLocked(w, i), Session: s.id, Epoch: s.epoch, Want: x})
 	}
 	return w, nil
 }

@@ -103,8 +103,6 @@ type (
 		Session fabric.SessionID
 		Epoch   uint64
 		Want    Want
-		// TakesReport means that the node understands Grant.Report, so a writer need not publish for it.
-		TakesReport bool
 	}
 	// Withdrawn cancels a want that has not been answered.
 	Withdrawn struct{ ID uint64 }

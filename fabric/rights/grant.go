@@ -14,7 +14,7 @@ func (t *Table) wanted(now fabric.Instant, e Wanted, out []Effect) []Effect {
 		return append(out, GrantEffect{ID: e.ID, Session: e.Session, Grant: Grant{Ino: e.Want.Ino}, Code: fabric.Fenced})
 	}
 	i := t.inode(e.Want.Ino)
-	w := &want{id: e.ID, s: s, i: i, want: e.Want, takesReport: e.TakesReport}
+	w := &want{id: e.ID, s: s, i: i, want: e.Want}
 	if len(i.queue) >= t.cfg.MaxQueue {
 		return append(out, GrantEffect{ID: e.ID, Session: s.id, Grant: Grant{Ino: i.ino}, Code: fabric.Unavailable})
 	}

@@ -40,21 +40,17 @@ func (w *want) peeks() bool { return !w.want.Wait && w.want.Right&W == 0 }
 
 // peek answers w if the writer has answered a round that began after w arrived. Otherwise it begins one if it can.
 func (t *Table) peek(now fabric.Instant, w *want, writer *holder, out []Effect) (bool, []Effect) {
-	if w.writer == writer && w.round <= writer.published && (w.takesReport || *writer.report == Report{}) {
+	if w.writer == writer && w.round <= writer.published {
 		g := Grant{Ino: w.i.ino, Epoch: w.s.epoch, Term: t.term, Report: writer.report}
 		return true, append(out, GrantEffect{ID: w.id, Session: w.s.id, Grant: g})
 	}
 	w.peeking = true
-	if writer.publishing || writer.dropping || writer.recalled && !w.takesReport {
+	if writer.publishing || writer.dropping {
 		return false, out // what is in progress may have begun before w arrived
 	}
 	writer.publishing = true
 	writer.publishAsked = now
 	writer.repeatAfter = PublishWithin
-	writer.roundKind = RecallPublish
-	if w.takesReport {
-		writer.roundKind = RecallReport
-	}
 	writer.s.seq++ // distinguishes this round's ack from those of earlier rounds
 	writer.round = writer.s.seq
 	for _, x := range w.i.queue { // this round serves every request that has arrived so far
@@ -67,7 +63,7 @@ func (t *Table) peek(now fabric.Instant, w *want, writer *holder, out []Effect) 
 }
 
 func (t *Table) publishOf(h *holder) RecallEffect {
-	return RecallEffect{Session: h.s.id, Recall: Recall{Ino: h.i.ino, Kind: h.roundKind, Seq: h.round, Term: t.term}}
+	return RecallEffect{Session: h.s.id, Recall: Recall{Ino: h.i.ino, Kind: RecallReport, Seq: h.round, Term: t.term}}
 }
 
 // publishedBy handles the ack of a round. It returns false if the caller must process the ack further, because it

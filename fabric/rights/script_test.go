@@ -162,8 +162,7 @@ func (s *script) run(t *testing.T, line string) string {
 	case "tick":
 		return table(Ticked{Stalled: flagged("stalled")})
 	case "want":
-		return table(Wanted{ID: s.id(a["id"]), Session: sid(who), Epoch: 1, Want: Want{Ino: a.ino(), Right: parseRight(pos[1]), Wait: flagged("wait")},
-			TakesReport: flagged("report")})
+		return table(Wanted{ID: s.id(a["id"]), Session: sid(who), Epoch: 1, Want: Want{Ino: a.ino(), Right: parseRight(pos[1]), Wait: flagged("wait")}})
 	case "withdraw":
 		return table(Withdrawn{ID: s.id(a["id"])})
 	case "logged":

@@ -824,12 +824,11 @@ func (n *simNode) acquire(w Want) {
 		}
 		s.next++
 		term := s.term
-		takesReport := s.next%3 != 0
 		written, lost := s.written[w.Ino], s.lost[w.Ino]
 		s.grants[s.next] = func(e GrantEffect) {
 			reply := func() {
 				told := s.published[w.Ino]
-				if r := e.Grant.Report; r != nil && takesReport {
+				if r := e.Grant.Report; r != nil {
 					told = max(told, int(r.Attr.Size))
 				}
 				if e.Code == fabric.OK && lost == s.lost[w.Ino] && told < written && s.w[w.Ino] != id {
@@ -867,7 +866,7 @@ func (n *simNode) acquire(w Want) {
 				}
 			})
 		}
-		s.step(Wanted{ID: s.next, Session: id, Epoch: epoch, Want: w, TakesReport: takesReport})
+		s.step(Wanted{ID: s.next, Session: id, Epoch: epoch, Want: w})
 	})
 }
 

@@ -127,10 +127,9 @@ type holder struct {
 	listed   bool // in Table.recalls
 	overdue  bool
 
-	// publishing is set while a RecallPublish or RecallReport with the seq round is outstanding. published is the last
+	// publishing is set while a RecallReport with the seq round is outstanding. published is the last
 	// round that was answered, and report is that answer.
 	publishing       bool
-	roundKind        RecallKind
 	round, published uint64
 	publishAsked     fabric.Instant
 	repeatAfter      time.Duration
@@ -167,10 +166,9 @@ type want struct {
 	want     Want
 	notified bool // a WaitingEffect was produced
 
-	takesReport bool
-	peeking     bool    // it has met a writer, and holds up no later want
-	writer      *holder // it is answered once this holder has answered round or a later one
-	round       uint64
+	peeking bool    // it has met a writer, and holds up no later want
+	writer  *holder // it is answered once this holder has answered round or a later one
+	round   uint64
 }
 
 type change struct {

@@ -49,7 +49,6 @@ type dispatcher struct {
 
 	pieces      []*piece // that have not been read, by file and offset
 	slicedBytes int64    // of those pieces that are slices
-	unsliced    bool     // the hub cuts no slices
 	expiries    [2]fifo[expiry]
 }
 
@@ -168,8 +167,6 @@ type Result struct {
 	Setup time.Duration
 	// StoreTime is the longest that some of the bytes have waited for the bucket.
 	StoreTime time.Duration
-	// Unsliced means that the hub has not cut the slices, so they have not arrived.
-	Unsliced bool
 }
 
 // done settles the accounts of a batch that has ended, and lets go of the units that nobody needs any more.
@@ -178,7 +175,6 @@ func (dp *dispatcher) done(b *Batch, res Result) {
 	if b.short {
 		dp.shortBatches--
 	}
-	dp.unsliced = dp.unsliced || res.Unsliced
 	var total int64
 	for i, bu := range b.units {
 		var fetched int64
@@ -191,9 +187,6 @@ func (dp *dispatcher) done(b *Batch, res Result) {
 			continue
 		}
 		s, un := bu.set, &bu.set.units[bu.unit]
-		if res.Unsliced && s.sliced() {
-			dp.retainer.endSlicing(s)
-		}
 		length := b.Ranges[i].Len
 		if s.records != nil { // a record is charged with the chunks around it
 			length = s.rangeOf(bu.unit).Len

@@ -55,7 +55,7 @@ func (v *view) ExpectSlice(m gate.Model, context uint8, r record) {
 func (dp *dispatcher) maySlice(bytes int64) bool {
 	slicer, ok := dp.effects.(Slicer)
 	hasPeers := dp.retainer.siteTransit > 0
-	if !ok || dp.unsliced || hasPeers {
+	if !ok || hasPeers {
 		return false
 	}
 	_, memory := slicer.SliceLimits()

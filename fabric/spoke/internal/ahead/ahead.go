@@ -186,10 +186,7 @@ func (s *Source) fetch(ctx context.Context, urgent bool, ranges []engine.Range) 
 	}
 	var cutting errgroup.Group
 	if len(sliced) > 0 {
-		cutting.Go(func() (err error) {
-			res.Unsliced, err = s.content.FillSlices(ctx, class, sliced)
-			return err
-		})
+		cutting.Go(func() error { return s.content.FillSlices(ctx, class, sliced) })
 	}
 	bucketWait := &bottleneck.BucketWait{}
 	filling := transfer.With(ctx, transfer.Request{ReadOnce: readOnce, BucketWait: bucketWait})

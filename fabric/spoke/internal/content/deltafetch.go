@@ -133,7 +133,7 @@ func (s *Store) fetchSamples(ctx context.Context, class storage.Class, file earl
 	for _, r := range ranges {
 		s.WantSlices(wanted, r)
 	}
-	if _, err := s.FillSlices(ctx, class, wanted); err != nil {
+	if err := s.FillSlices(ctx, class, wanted); err != nil {
 		return nil
 	}
 	for _, r := range ranges {

@@ -2,7 +2,6 @@ package content
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -43,9 +42,8 @@ func (s *Store) WantSlices(wanted slicing.Wanted, r Range) (bytes int64) {
 	return bytes
 }
 
-// FillSlices fetches slices into memory. whole reports that the hub cannot cut them: older releases send whole chunks
-// instead, or know no pieces.
-func (s *Store) FillSlices(ctx context.Context, class storage.Class, wanted slicing.Wanted) (whole bool, _ error) {
+// FillSlices fetches slices into memory.
+func (s *Store) FillSlices(ctx context.Context, class storage.Class, wanted slicing.Wanted) error {
 	limit, key := s.SliceMemory(), s.hasher.SliceKey()
 	asked, open := slicing.Wanted{}, map[storage.Ref]*slice{}
 	for ref, blocks := range wanted {
@@ -61,25 +59,19 @@ func (s *Store) FillSlices(ctx context.Context, class storage.Class, wanted slic
 	}()
 	for b, err := range s.cache.FetchSlices(ctx, class, asked) {
 		if err != nil && b.Ref.IsZero() {
-			return false, err
-		}
-		if errors.Is(err, storage.ErrInvalid) && slicing.IsPiece(b.Ref) {
-			return true, nil
+			return err
 		}
 		awaited := open[b.Ref]
-		if err != nil || awaited == nil { // the reader's own fetch repairs or reports a bad chunk
+		if err != nil || awaited == nil || b.Form != slicing.Form { // the reader's own fetch repairs or reports a bad chunk
 			continue
 		}
-		if b.Form != slicing.Form {
-			return true, nil
-		}
 		if awaited.blocks, err = key.Verify(b, awaited.mask); err != nil {
-			return false, err
+			return err
 		}
 		close(awaited.arrived)
 		delete(open, b.Ref)
 	}
-	return false, nil
+	return nil
 }
 
 // readSlices fills the parts that slices have, and returns the others.

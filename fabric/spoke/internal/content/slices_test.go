@@ -25,16 +25,16 @@ func (h refusingHub) Fetch(_ context.Context, _ storage.Class, refs []storage.Re
 	}
 }
 
-func TestOnlyAHubThatKnowsNoPiecesEndsSlicing(t *testing.T) {
+func TestARefusedSliceIsLeftToTheReader(t *testing.T) {
 	wanted := slicing.Wanted{}
 	for span := range slicing.Spans(storage.Address{}.Ref(1<<20), 0, 1) {
 		wanted[span.Ref] = span.Mask()
 	}
-	for refusal, want := range map[error]bool{storage.ErrInvalid: true, storage.ErrChanged: false, storage.ErrUnavailable: false} {
+	for _, refusal := range []error{storage.ErrInvalid, storage.ErrChanged, storage.ErrUnavailable} {
 		s := newTestFile(t).store
 		s.cache.SetBlobs(refusingHub{err: refusal})
-		if whole, err := s.FillSlices(t.Context(), storage.Prefetch, wanted); whole != want || err != nil {
-			t.Errorf("%v: got %v, %v", refusal, whole, err)
+		if err := s.FillSlices(t.Context(), storage.Prefetch, wanted); err != nil {
+			t.Errorf("%v: %v", refusal, err)
 		}
 	}
 }
