@@ -21,7 +21,6 @@ func TestANewNamespaceHasAWayBack(t *testing.T) {
 	if got := sh.json("snapshot schedule fresh"); got != `[{"every_ns":3600000000000,"keep":24}]` {
 		t.Error(got)
 	}
-	sh.run("hub raise")
 	sh.says("status --check", "no snapshots are scheduled in data;")
 }
 
@@ -66,7 +65,7 @@ func TestARemovedDirectoryComesBackFromItsOwnSnapshot(t *testing.T) {
 func TestPortalsAndQuotasComeBackWithTheirDirectory(t *testing.T) {
 	sh := newShellAtHub(t)
 	for _, line := range []string{
-		"hub raise", "mkdir data:/all/team", "cp file data:/all/team/f", "portal create team --path data:/all/team",
+		"mkdir data:/all/team", "cp file data:/all/team/f", "portal create team --path data:/all/team",
 		"portal create view --path data:/all/team --read-only",
 		"quota set data:/all/team --bytes 3MiB --files 77", "quota set data:/all --bytes 5B", "snapshot create data good", "rm -r data:/all",
 	} {
@@ -121,6 +120,8 @@ func TestARestoreCanBeUndone(t *testing.T) {
 		sh.says("cat team:/code", "an hour of work")
 	}
 	sh.says("snapshot restore team:/labels 0", "") // it replaces nothing
+	sh.run("mkdir team:/volume")
+	sh.run("snapshot restore team:/ 0 --to team:/volume")
 	if list := sh.run("snapshot list"); strings.Count(list, "  restore") != 6 {
 		t.Error(list)
 	}
@@ -203,7 +204,6 @@ func TestAMountComesBackWithItsDirectory(t *testing.T) {
 	testenv.Long(t)
 	needsFUSE(t)
 	sh := newShellAtHub(t)
-	sh.run("hub raise")
 	sh.run("mkdir data:/team")
 	sh.run("cp file data:/team/f")
 	sh.run("portal create team --path data:/team")
@@ -261,7 +261,7 @@ func TestACopyOfADataDirectoryLeavesTheOriginalsMountAlone(t *testing.T) {
 // newShellWithNFS returns a shell whose spoke serves the portal team at an address, and has the snapshot good.
 func newShellWithNFS(t *testing.T) (_ shell, addr string) {
 	sh := newShellAtHub(t)
-	for _, line := range []string{"hub raise", "mkdir data:/team/sub", "portal create team --path data:/team", "snapshot create data good"} {
+	for _, line := range []string{"mkdir data:/team/sub", "portal create team --path data:/team", "snapshot create data good"} {
 		sh.run(line)
 	}
 	addr = sh.addr()

@@ -40,7 +40,10 @@ func TestHubRestored(t *testing.T) {
 	write("saved", long)
 	write("changed", "before")
 	hub := p.world.Hub
-	verb("hub", "backup", "--socket", hub.Socket())
+	backup, err := hub.Admin.Backup(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
 	write("changed", "after")
 	written := p.scribble("later", hub.Kill)
 
@@ -55,7 +58,7 @@ func TestHubRestored(t *testing.T) {
 			}
 		}
 	}
-	verb("hub", "restore", hub.Data()+".toml")
+	verb("hub", "restore", hub.Data()+".toml", "--backup", backup)
 	if out, err := p.world.Spokefs("hub", "restore", hub.Data()+".toml"); err == nil {
 		t.Errorf("restored over a hub: %s", out)
 	}

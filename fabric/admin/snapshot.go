@@ -53,7 +53,7 @@ type Snapshots interface {
 	SetSchedule(ctx context.Context, s Schedule) error
 	// History lists the versions of a path in a portal, oldest first.
 	History(ctx context.Context, portal, path string) ([]Version, error)
-	// Restore copies no data: the new files share the snapshot's content. If the destination exists, it first takes a
+	// Restore copies no data: the new files share the snapshot's content. If the destination has files, it first takes a
 	// snapshot that lasts a day, and names it in a warning.
 	Restore(ctx context.Context, r Restore) error
 }

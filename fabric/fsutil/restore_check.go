@@ -19,7 +19,7 @@ func (r *restorer) prepare(ctx context.Context, was, now fabric.Attr, to string)
 	if err := r.check(ctx, was, now, to); err != nil {
 		return err
 	}
-	if r.overwriting != nil {
+	if r.overwriting != nil && !r.isEmptyDir(ctx, now) {
 		if err := r.overwriting(ctx); err != nil {
 			return withOp("nothing was restored", err)
 		}
@@ -30,6 +30,17 @@ func (r *restorer) prepare(ctx context.Context, was, now fabric.Attr, to string)
 	}
 	notice.List(ctx, what, r.firstChanged)
 	return nil
+}
+
+// isEmptyDir reports whether there is nothing to overwrite, as in a volume that is made from a snapshot.
+func (r *restorer) isEmptyDir(ctx context.Context, a fabric.Attr) bool {
+	if a.Type != fabric.TypeDir {
+		return false
+	}
+	for range r.fs.ReadDir(ctx, a.Ino, fabric.Pos{}) {
+		return false
+	}
+	return true
 }
 
 // check compares a snapshot's file or tree with what is at its destination.

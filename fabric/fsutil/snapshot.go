@@ -25,7 +25,7 @@ type Past struct {
 	// Recreated, if not nil, is called for each directory that a restore in place has put where the snapshot has another inode.
 	// The call comes before the directory is filled.
 	Recreated func(ctx context.Context, was, now fabric.Attr, path string) error
-	// Overwriting, if not nil, is called before a restore to a path that exists has changed anything. An error ends it.
+	// Overwriting, if not nil, is called before a restore to a file or a directory with entries has changed anything. An error ends it.
 	Overwriting func(context.Context) error
 }
 

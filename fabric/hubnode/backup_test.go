@@ -27,7 +27,7 @@ func TestANodeJoinsARestoredHub(t *testing.T) {
 	must(t, first.CreateNamespace(t.Context(), "main"))
 	must(t, first.SetPortal(t.Context(), system.Portal{Name: "main", Namespace: "main", Path: "/"}))
 	synced(t, first.root(t), "saved", noise(1, 100_000))
-	other := &system.Member{ID: "lost", Name: "hub-2", Addr: freePort(t), Cluster: freePort(t)}
+	other := &system.Member{ID: "lost", Name: "hub-2", Addr: freePort(t), Cluster: freePort(t), Speaks: fabric.Spoken()}
 	_, err := first.hub.system.Change(t.Context(), "join", system.Command{SetMember: other})
 	must(t, err)
 	_, err = first.Backup(t.Context())
@@ -59,14 +59,14 @@ func TestConfirmRegistersLaterPacks(t *testing.T) {
 	t.Parallel()
 	bucket := t.TempDir()
 	o := operate(t, hubOn(t, "path = %q", bucket))
-	_, err := o.admin.Backup(t.Context())
+	backup, err := o.admin.Backup(t.Context())
 	must(t, err)
 	synced(t, o.cold(), "later", noise(1, 100_000))
 	packs := len(o.objects("main-"))
 	o.overwrite(hubbucket.PackPrefix(o.hub.main().Info)+"/README", []byte("somebody's"))
 	o.stop()
 	cfg := hubOn(t, "path = %q", bucket)
-	_, err = Restore(t.Context(), cfg, "", thisMachine)
+	_, err = Restore(t.Context(), cfg, backup, thisMachine)
 	must(t, err)
 	o = operate(t, cfg)
 	for _, registered := range []int{0, packs} {
@@ -83,7 +83,7 @@ func TestASpokeThatWasDownParksAfterARestore(t *testing.T) {
 	t.Parallel()
 	bucket := t.TempDir()
 	o := operate(t, hubOn(t, "path = %q", bucket))
-	_, err := o.admin.Backup(t.Context())
+	backup, err := o.admin.Backup(t.Context())
 	must(t, err)
 	obstacle := hubbucket.PackPrefix(o.hub.main().Info) // a file where the folder of packs would be
 	o.overwrite(obstacle, []byte("x"))
@@ -99,7 +99,7 @@ func TestASpokeThatWasDownParksAfterARestore(t *testing.T) {
 	o.stop()
 
 	cfg := hubOn(t, "path = %q", bucket)
-	_, err = Restore(t.Context(), cfg, "", thisMachine)
+	_, err = Restore(t.Context(), cfg, backup, thisMachine)
 	must(t, err)
 	next := operate(t, cfg)
 	next.dir = o.dir

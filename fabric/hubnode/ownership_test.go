@@ -94,8 +94,13 @@ func TestRestoreBesideALiveHub(t *testing.T) {
 	synced(t, o.cold(), "file", noise(1, 100_000))
 	_, err := o.admin.Backup(t.Context())
 	must(t, err)
-	drill, before := hubOn(t, "path = %q", live.Bucket.Path), o.objects("")
-	if _, found, err := VerifyBackup(t.Context(), drill, "", thisMachine); err != nil || len(found) > 0 || !maps.EqualFunc(before, o.objects(""), slices.Equal) {
+	apartFromLog := func() map[string][]byte { // which the live hub goes on writing
+		all := o.objects("")
+		maps.DeleteFunc(all, func(key string, _ []byte) bool { return strings.HasPrefix(key, "backup/log/") })
+		return all
+	}
+	drill, before := hubOn(t, "path = %q", live.Bucket.Path), apartFromLog()
+	if _, found, err := VerifyBackup(t.Context(), drill, "", thisMachine); err != nil || len(found) > 0 || !maps.EqualFunc(before, apartFromLog(), slices.Equal) {
 		t.Errorf("verifying found %v, %v, or changed the bucket", found, err)
 	}
 	usual := hubbucket.AnswerTime

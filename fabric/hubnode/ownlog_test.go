@@ -149,7 +149,7 @@ func TestTheLogOfARemovedNamespaceGoesAndItsPacksStay(t *testing.T) {
 	backup, err := n.Backup(ctx)
 	must(t, err)
 	n.awaitOwnLog(t)
-	_, err = n.RemoveNamespace(ctx, admin.NamespaceRemoval{Name: "main", Force: true})
+	_, err = n.RemoveNamespace(ctx, admin.NamespaceRemoval{Name: "main", Force: true, WithFiles: true})
 	must(t, err)
 	eventually(t, "only the system's stream is left", func() bool {
 		streams, err := n.ownLog().Streams(ctx)

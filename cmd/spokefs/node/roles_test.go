@@ -135,6 +135,7 @@ var permissions = [][2]string{
 	{"admin", `POST /v1/members/token 1`},
 	{"admin", `POST /v1/members/remove "nobody"`},
 	{"admin", `POST /v1/raise {}`},
+	{"admin", `POST /v1/hold-version {}`},
 	{"viewer", `GET /v1/backups`},
 	{"operator", `POST /v1/backup {}`},
 	{"admin", `POST /v1/confirm {}`},

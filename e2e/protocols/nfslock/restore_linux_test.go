@@ -51,9 +51,11 @@ func TestRestoresUnderVersion4(t *testing.T) {
 	s.a.Run("grep newest set/file")
 }
 
-// restoreHub loses the hub's disk, and restores the hub from its bucket.
+// restoreHub loses the hub's disk, and goes back to its last backup.
 func (s *sites) restoreHub(t *testing.T) {
 	hub := s.world.Hub
+	backups, err := hub.Admin.Backups(t.Context())
+	must(t, err)
 	hub.Kill()
 	entries, err := os.ReadDir(hub.Data())
 	must(t, err)
@@ -62,7 +64,7 @@ func (s *sites) restoreHub(t *testing.T) {
 			must(t, os.RemoveAll(filepath.Join(hub.Data(), e.Name())))
 		}
 	}
-	if out, err := s.world.Spokefs("hub", "restore", hub.Data()+".toml"); err != nil {
+	if out, err := s.world.Spokefs("hub", "restore", hub.Data()+".toml", "--backup", backups[len(backups)-1]); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	must(t, hub.Start(t.Context()))

@@ -1,5 +1,6 @@
-// Package restore rebuilds a hub from a backup and the log in its bucket. Those lack later changes, and those that took access away must not be
-// lost. So a running hub writes them to its bucket through a Log, and a restore repeats them.
+// Package restore rebuilds a hub from a backup and the log in its bucket. Those may lack later changes, and the ones
+// that took access away must not be lost. So a running hub writes them to its bucket through a Log, and a
+// restore repeats them.
 package restore
 
 import (

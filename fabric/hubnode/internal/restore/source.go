@@ -100,7 +100,8 @@ func (s source) unpack(ctx context.Context, dir disk.Dir, h host.Host) (newest t
 		if asOf.After(newest) {
 			newest = asOf
 		}
-		if err := datadir.EditState(dir, g.dir, state.Config{Apply: g.apply}, func(m *state.Machine) error { return edit(m, later) }); err != nil {
+		err = datadir.EditState(dir, g.dir, state.Config{Apply: g.apply}, func(m *state.Machine) error { return edit(m, later) })
+		if err != nil {
 			return fmt.Errorf("%s: %w", g.name, err)
 		}
 		return nil

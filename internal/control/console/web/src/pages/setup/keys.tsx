@@ -13,8 +13,6 @@ import { Table } from "../../ui/table";
 import type { Inventory } from "./inventory";
 import { isActive } from "./user-forms";
 
-const whenRecorded = " A key's last use is recorded from cluster version 9 on, which 'spokefs hub raise' sets.";
-
 export function Keys({ portals, namespaces }: Inventory) {
   const administers = useMe().canInTenant("admin");
   const create = administers && (
@@ -23,9 +21,8 @@ export function Keys({ portals, namespaces }: Inventory) {
     </Opens>
   );
   const keys = useQuery([], () => Promise.all([list<Key>("/keys"), administers ? list<User>("/users") : []]));
-  const recorded = keys.data?.[0].some((k) => k.last_used) ?? true;
   return (
-    <Card title="S3 keys" note={`Each portal is a bucket at the spokes that serve S3.${recorded ? "" : whenRecorded}`} actions={create}>
+    <Card title="S3 keys" note="Each portal is a bucket at the spokes that serve S3." actions={create}>
       <Load query={keys}>{([all, users]) => <KeyTable keys={all} users={users} />}</Load>
     </Card>
   );
