@@ -54,7 +54,7 @@ func TestRestoresUnderVersion4(t *testing.T) {
 // restoreHub loses the hub's disk, and goes back to its last backup.
 func (s *sites) restoreHub(t *testing.T) {
 	hub := s.world.Hub
-	backups, err := hub.Admin.Backups(t.Context())
+	backups, err := hub.Admin.ListBackups(t.Context())
 	must(t, err)
 	hub.Kill()
 	entries, err := os.ReadDir(hub.Data())
