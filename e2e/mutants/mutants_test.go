@@ -58,7 +58,7 @@ var sims = map[string]struct{ pkg, test, seeds string }{
 	"openfiles":   {"e2e/sim", "^TestSimOpenFiles$", "200"},
 	"fences":      {"e2e/sim", "^TestParking", ""},
 	"lookalikes":  {"e2e/sim", "^TestAWriteThatLooksLike", ""},
-	"unanswered":  {"e2e/sim", "WhoseReplyIsLost", ""},
+	"unanswered":  {"e2e/sim", "WhoseReplyIsLost|OutlastsTheSession", ""},
 	"overtaken":   {"e2e/sim", "^TestARefusalThatOvertakes", ""},
 	"inherited":   {"e2e/sim", "^TestAnInheritedClose", ""},
 	"closes":      {"e2e/sim", "^TestCloseWaits", ""},

@@ -343,6 +343,10 @@ func TestAPublishWhoseReplyIsLostCostsNoLaterChange(t *testing.T) {
 			n, e := tr.nodes[0], newEditor(tr, "dir")
 			defer e.end()
 			e.create()
+			for i := range 10 { // the node keeps the directory, while the file's dirty marker goes
+				pause(tr.ctx, time.Second)
+				e.make(e.dir, fmt.Sprint(i), fabric.TypeFile)
+			}
 			tr.flush(0)
 			applied := make(chan struct{})
 			isApplied := func(s step) bool { return s.kind == commandApplied && carries[*namespace.Publish](s) }
@@ -368,4 +372,21 @@ func TestAPublishWhoseReplyIsLostCostsNoLaterChange(t *testing.T) {
 			tr.parkedAre()
 		})
 	}
+}
+
+func TestAChangeThatWaitsItsTurnOutlastsTheSession(t *testing.T) {
+	withTraining(t, defaultPortal, func(tr *training) {
+		n, e := tr.nodes[0], newEditor(tr, "dir")
+		defer e.end()
+		e.create()
+		tr.flush(0)
+		n.link.cut(true, true)
+		deferred := e.make(e.dir, "new", fabric.TypeFile)
+		tr.bg.Go(func() {
+			tr.expelFirstSite()
+			n.link.cut(false, false)
+		})
+		tr.must(n.running(tr.ctx).mount().SetXattr(e.ctx, deferred, "user.a", []byte("b"), 0))
+		tr.parkedAre()
+	})
 }

@@ -6,6 +6,7 @@ package commands
 
 import (
 	"context"
+	"errors"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -45,7 +46,12 @@ func (rn *Runner) Run(
 	finishLate := func(res []namespace.OpResult) {
 		rn.FinishOp(rn.Ctx, op, &res[0], 0) // the caller's own front end has not seen the result either
 	}
-	res, pending, err := rn.Hub.Submit(ctx, rn.Hub.RequesterOf(ctx), append([]namespace.Op{op}, group...), finishLate)
+	ops := append([]namespace.Op{op}, group...)
+	res, pending, err := rn.Hub.Submit(ctx, rn.Hub.RequesterOf(ctx), ops, finishLate)
+	// A change of names must wait for its turn again, which is the caller's task.
+	for errors.Is(err, remote.ErrUnsent) && len(namespace.FootprintOf(op).Entries) == 0 && rn.Ended() == nil {
+		res, pending, err = rn.Hub.Submit(ctx, rn.Hub.RequesterOf(ctx), ops, finishLate)
+	}
 	if pending {
 		err = env.InDoubt(err)
 	}
