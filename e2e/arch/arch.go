@@ -70,8 +70,10 @@ var table = map[string]rule{
 	"fabric/namespace": {imports: []string{
 		"fabric", "fabric/kv", "fabric/internal/parkname", "storage", "internal/base/invariant",
 	}, pure: true},
-	"fabric/collect":            {imports: []string{"fabric", "fabric/kv", "fabric/namespace", "storage"}, pure: true},
-	"fabric/system":             {imports: []string{"fabric", "fabric/kv", "fabric/namespace", "storage"}, pure: true},
+	"fabric/collect": {imports: []string{"fabric", "fabric/kv", "fabric/namespace", "storage"}, pure: true},
+	"fabric/system": {
+		imports: []string{"fabric", "fabric/kv", "fabric/namespace", "internal/base/invariant", "storage"}, pure: true,
+	},
 	"fabric/internal/catalogue": {imports: []string{"fabric", "fabric/namespace", "storage"}},
 	"prefetch/internal/format":  {imports: []string{"prefetch"}},
 	"prefetch/internal/...": {imports: []string{
@@ -199,7 +201,8 @@ var table = map[string]rule{
 		"fabric/namespace", "storage", "storage/backup", "storage/disk"}},
 	"fabric/hubnode/internal/restore": {imports: []string{
 		"fabric", "fabric/admin", "fabric/config", "fabric/fsutil", "fabric/host", "fabric/hubnode/internal/...", "fabric/kv",
-		"fabric/namespace", "fabric/state", "fabric/system", "storage", "storage/backup", "storage/disk", "storage/pack"}},
+		"fabric/namespace", "fabric/state", "fabric/system", "internal/access/audit",
+		"storage", "storage/backup", "storage/disk", "storage/pack"}},
 	"fabric/hubnode/internal/adminop": {imports: []string{
 		"fabric", "fabric/admin", "fabric/config", "fabric/hubnode/internal/serving", "fabric/hubnode/internal/systemgroup",
 		"fabric/kv", "fabric/system"}},
@@ -222,7 +225,7 @@ var table = map[string]rule{
 		"storage", "storage/chunk"}},
 	"fabric/hubnode/internal/trees": {imports: []string{
 		"fabric", "fabric/admin", "fabric/fsutil", "fabric/hubnode/internal/...", "fabric/internal/parkname", "fabric/kv",
-		"fabric/namespace", "fabric/system"}},
+		"fabric/namespace", "fabric/system", "storage"}},
 	"fabric/hubnode/internal/upkeep": {imports: []string{
 		"fabric", "fabric/admin", "fabric/collect", "fabric/hub/maintenance", "fabric/hubnode/internal/...", "fabric/kv",
 		"fabric/namespace", "fabric/system", "storage", "storage/crypt"}},
@@ -283,7 +286,7 @@ var table = map[string]rule{
 	// Monitoring and WAN limits
 	"internal/traffic/observe":    {imports: []string{"fabric"}},
 	"internal/monitor/tracing":    {imports: []string{"internal/traffic/observe"}},
-	"internal/monitor/health":     {imports: []string{"fabric/admin", "internal/feature"}},
+	"internal/monitor/health":     {imports: []string{"fabric/admin"}, testImports: []string{"fabric", "fabric/system"}},
 	"internal/monitor/metrics":    {imports: []string{"fabric/admin", "internal/monitor/health"}},
 	"internal/traffic/congestion": {},
 	"internal/traffic/bottleneck": {},
