@@ -15,7 +15,7 @@ var spokeParts = map[string]rule{
 		"fabric", "fabric/namespace",
 	}},
 	part("jobs"):      {imports: []string{part("env"), part("order"), "fabric"}},
-	part("locktable"): {imports: []string{"fabric", "fabric/namespace"}},
+	part("locktable"): {imports: []string{part("jobs"), "fabric", "fabric/namespace"}},
 	part("earlier"):   {imports: []string{"storage"}},
 	part("content"): {imports: []string{
 		part("earlier"), "cache", "cache/journal", "fabric", "fabric/manifest", "fabric/namespace", "storage", "storage/chunk",

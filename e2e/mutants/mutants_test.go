@@ -61,6 +61,8 @@ var sims = map[string]struct{ pkg, test, seeds string }{
 	"unanswered":  {"e2e/sim", "WhoseReplyIsLost|OutlastsTheSession", ""},
 	"overtaken":   {"e2e/sim", "^TestARefusalThatOvertakes", ""},
 	"inherited":   {"e2e/sim", "^TestAnInheritedClose", ""},
+	"stops":       {"e2e/sim", "^TestALost(Note|Shard|Copy|Lock)", ""},
+	"sharers":     {"fabric/spoke/internal/jobs", "^TestWhoSharesALoss$", ""},
 	"closes":      {"e2e/sim", "^TestCloseWaits", ""},
 	"returns":     {"e2e/sim", "^TestAReturningSpokeDestroysNothing$", ""},
 }

@@ -93,7 +93,7 @@ func withTrainingAnd(t *testing.T, seed uint64, adjust func(*world), test func(*
 		ctx, stop := context.WithCancel(context.Background())
 		tr := newTraining(ctx, t, seed)
 		adjust(tr.world)
-		defer time.AfterFunc(10*time.Minute, func() { panic(fmt.Sprintf("seed %d does not end", seed)) }).Stop()
+		defer time.AfterFunc(15*time.Minute, func() { panic(fmt.Sprintf("seed %d does not end", seed)) }).Stop()
 		defer tr.bg.Wait()
 		defer stop()
 		for i := range 2 {

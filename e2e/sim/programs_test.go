@@ -204,14 +204,17 @@ type awaitedFile interface{ AwaitClose(context.Context) error }
 
 // processGroup implements caller.Job. It runs until its context ends.
 type processGroup struct {
-	id    uint32
-	ctx   context.Context
-	began time.Time
+	id        uint32
+	ctx       context.Context
+	began     time.Time
+	ancestors []uint32
 }
 
 func (g processGroup) ID() uint32         { return g.id }
 func (g processGroup) Runs() bool         { return g.ctx.Err() == nil }
 func (g processGroup) Age() time.Duration { return time.Since(g.began) }
+
+func (g processGroup) Ancestors() ([]uint32, bool) { return g.ancestors, true }
 
 var processGroups atomic.Uint32
 
@@ -219,13 +222,17 @@ var processGroups atomic.Uint32
 func (j *job) start(ctx context.Context) {
 	j.ctx, j.stop = context.WithCancelCause(ctx)
 	if j.commit == fabric.CommitSync {
-		j.ctx = context.WithValue(j.ctx, caller.JobKey{}, processGroup{processGroups.Add(1), j.ctx, time.Now()})
+		group := processGroup{id: processGroups.Add(1), ctx: j.ctx, began: time.Now()}
+		if parent, ok := caller.JobOf(ctx).(processGroup); ok {
+			group.ancestors = append([]uint32{parent.id}, parent.ancestors...)
+		}
+		j.ctx = context.WithValue(j.ctx, caller.JobKey{}, group)
 	}
 }
 
 func (j *job) mkdir(name string) {
-	if dir, _, ok := j.find(name); ok {
-		_, _, err := j.fs.Make(j.ctx, dir, name, fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o755})
+	if dir, last, ok := j.find(name); ok {
+		_, _, err := j.fs.Make(j.ctx, dir, last, fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o755})
 		j.ok(err)
 	}
 }

@@ -21,9 +21,11 @@ import (
 )
 
 // Three jobs work on one node, each in its own directory: a victim, a twin with the same uid, and a bystander with another. One
-// trouble strikes, and two rules must hold:
+// trouble strikes, and three rules must hold:
 //   - Each change that has returned success is in place at the end, unless the trouble excuses it. If one is not, no later change
 //     of that job is in place either, and the job's next change fails.
+//   - A job that has lost nothing gets no error and goes on, although the twin keeps a log in the common parent directory, and a
+//     fourth job of that uid holds a lock.
 //   - The bystander, whose files need no bucket, never waits for the others' content.
 
 // The first seeds run each trouble on both kinds of portal.
@@ -88,7 +90,6 @@ var troubles = []trouble{
 	{"an outage with a conflict", func(w *writers) {
 		w.duringOutage(func(other *job) {
 			w.victim.mayLose = true
-			w.twin.mayLose = w.twin.destroys
 			w.intrude(other, w.victim.newest())
 		})
 	}},
@@ -101,8 +102,6 @@ var troubles = []trouble{
 			w.t.Error(err)
 		}
 		w.victim.mayLose = true // what was written before the quota may be too much for it
-		w.twin.mayLose = w.twin.destroys
-		w.twin.mayFail = w.twin.destroys
 		w.wait(10 * time.Second)
 	}},
 	{"a clean stop", func(w *writers) {
@@ -126,6 +125,9 @@ var troubles = []trouble{
 		w.victim.mayLose = true
 		w.bystander.mayLose = true
 		w.twin.mayLose = w.writeBack == durableAtSpoke // it shares the victim's undo log
+		for _, l := range w.all() {
+			l.inDoubt = l.mayLose
+		}
 		w.restore(backup, w.rng.IntN(2) == 0)
 		pause(w.ctx, rights.DefaultLease) // until the node knows
 		idle()                            // otherwise the twin has lost nothing, and must go on
@@ -149,6 +151,8 @@ func newWriters(tr *training) *writers {
 	w.twin = w.newWorker("twin", 1, 1000, 20_000)
 	w.twin.destroys = tr.rng.IntN(2) == 0
 	w.bystander = w.newWorker("bystander", 2, 1000)
+	w.twin.put("twin.log", nil)
+	w.lock(w.jobAt(0, 1), "lock")
 	return w
 }
 
@@ -156,9 +160,6 @@ func (w *writers) all() []*worker { return []*worker{w.victim, w.twin, w.bystand
 
 func (w *writers) duringOutage(meanwhile func(other *job)) {
 	other := w.jobAt(1, 0)
-	for _, l := range w.all() {
-		l.mayFail = true // a call that is on its way to the hub gets an error
-	}
 	w.nodes[0].link.cut(true, true)
 	pause(w.ctx, 2*rights.DefaultLease)
 	meanwhile(other)
@@ -263,6 +264,7 @@ func (w *writers) check(l *worker) {
 		step--
 	}
 	lost := step < l.acknowledged
+	spared := !lost && !l.inDoubt && !w.hasParked(l.dir)
 	goesOn := l.try(func(j *job) { j.put(l.dir+"/later", nil) })
 	switch {
 	case step < 0:
@@ -271,11 +273,20 @@ func (w *writers) check(l *worker) {
 		w.t.Errorf("the hub has %d of the %s's %d changes", step, l.dir, l.acknowledged)
 	case lost && goesOn:
 		w.t.Errorf("the %s has lost the changes after %d of %d, and can still make another", l.dir, step, l.acknowledged)
-	case l.err != nil && !l.mayFail && !l.mayLose:
+	case !spared && !l.mayLose:
+		w.t.Errorf("the hub has parked a change of the %s", l.dir)
+	case l.err != nil && !l.mayFail && spared:
 		w.t.Errorf("the %s has lost nothing, and fails: %v", l.dir, l.err)
-	case !goesOn && !l.mayLose && l.ctx.Err() == nil && l.node == w.nodes[0].running(w.ctx):
+	case !goesOn && spared && l.ctx.Err() == nil && l.node == w.nodes[0].running(w.ctx):
 		w.t.Errorf("the %s has lost nothing, and is stopped", l.dir)
 	}
+}
+
+// hasParked reports whether the hub has parked or skipped anything in a directory.
+func (w *writers) hasParked(dir string) bool {
+	files, err := w.hubs.admin().ParkedFiles(w.ctx, w.hubs.info.Name)
+	w.must(err)
+	return slices.ContainsFunc(files, func(f admin.ParkedFile) bool { return strings.HasPrefix(f.OriginalPath, "/run/"+dir+"/") })
 }
 
 // worker is a job that records what its directory must have after each of its changes.
@@ -289,6 +300,7 @@ type worker struct {
 
 	// The trouble sets these.
 	mayLose, mayFail bool
+	inDoubt          bool   // its node cannot know whether it has lost anything
 	foreign          string // a name that another site has written
 
 	turn         chan struct{} // held during a round of changes
@@ -303,7 +315,9 @@ func (w *writers) newWorker(dir string, uid uint32, sizes ...int) *worker {
 	l := &worker{job: w.jobAt(0, uid), node: w.nodes[0].running(w.ctx), dir: dir, sizes: sizes, destroys: true}
 	l.states = []map[string]int64{{}}
 	l.turn = make(chan struct{}, 1)
-	l.mkdir(dir)
+	launcher := w.jobAt(0, uid) // if the job made its directory, it could be a rank with a marker in the parent
+	launcher.mkdir(dir)
+	launcher.stop(nil)
 	a, err := fsutil.Lookup(l.ctx, l.fs, "run/"+dir)
 	if !l.ok(err) {
 		w.t.Fatal(context.Cause(l.ctx))

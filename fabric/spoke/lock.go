@@ -2,7 +2,6 @@ package spoke
 
 import (
 	"context"
-	"sync/atomic"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
@@ -19,6 +18,9 @@ func (v *view) TryLock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error
 	}
 	through, _ := l.File.(*handle)
 	r := v.lockRequest(ino, l, through, caller.Group(ctx))
+	if through != nil {
+		r.Cover.Job = through.v.job(ctx)
+	}
 	r.Mount = locktable.Mount{Local: v.who.From, Machine: caller.Machine(ctx)}
 	r.Reclaims = caller.Reclaims(ctx)
 	ctx, cancel := v.withFailAfter(ctx)
@@ -29,19 +31,17 @@ func (v *view) TryLock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error
 // lockRequest describes a call for a lock. through may be nil, and group, the caller's process group, may be 0.
 func (v *view) lockRequest(ino fabric.Ino, l fabric.Lock, through *handle, group uint32) locks.Request {
 	// A lock on the root is a claim on the portal, which lasts as long as its mount.
-	r := locks.Request{Ino: ino, Lock: l, Guards: ino != v.p.root, User: v.who.UID}
+	r := locks.Request{Ino: ino, Lock: l, Guards: ino != v.p.root, Cover: locktable.Cover{User: v.who.UID}}
 	if through != nil {
-		r.User = through.v.who.UID // a mount takes all locks as root
+		r.Cover.User = through.v.who.UID // a mount takes all locks as root
 		r.FileLost = &through.lockLost
-		r.Holder = func() locktable.Holder {
-			return locktable.Holder{Writers: through.v.writerFence(), Closed: &through.closed, Group: group}
-		}
+		r.Holder = locktable.Holder{Writers: through.v.writerFences(), Closed: &through.closed, Group: group}
 	}
 	return r
 }
 
-// writerFence returns the flag that is set when the caller loses an exclusive lock.
-func (v *view) writerFence() *atomic.Bool { return v.s.parts.Locks.Fence(v.p.name, v.who.UID) }
+// writerFences returns the record of the exclusive locks that the caller's user loses.
+func (v *view) writerFences() *locktable.Fences { return v.s.parts.Locks.Fences(v.p.name, v.who.UID) }
 
 // Lock implements fabric.FS.
 func (v *view) Lock(ctx context.Context, ino fabric.Ino, l fabric.Lock) error {

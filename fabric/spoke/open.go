@@ -8,6 +8,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
@@ -29,9 +30,9 @@ type handle struct {
 	fixed   *content.Version // the version that OpenFixed reads
 	// inSnapshot is the content of a file of a snapshot's portal, once it is known.
 	inSnapshot atomic.Pointer[content.Version]
-	lockLost   atomic.Bool  // a lock taken through it was lost, so its reads and syncs fail
-	fence      *atomic.Bool // see writerFence; nil unless it is a mount's and open for writing
-	job        *jobs.Job    // that has opened it for writing, or nil; the kernel does not say who makes each write
+	lockLost   atomic.Bool      // a lock taken through it was lost, so its reads and syncs fail
+	fence      *locktable.Fence // nil unless it is a mount's and open for writing
+	job        *jobs.Job        // that has opened it for writing, or nil; the kernel does not say who makes each write
 	written    atomic.Bool
 	unawaited  atomic.Int64 // bytes written through it since a close last waited for the hub
 	attr       fabric.Attr  // of fixed
@@ -80,7 +81,7 @@ func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fab
 	}
 	h.history = s.env.History.Load()
 	if m&fabric.OpenWrite != 0 && v.who.Commit == fabric.CommitSync {
-		h.fence = v.writerFence()
+		h.fence = v.writerFences().FromNow()
 		h.job = v.job(ctx)
 	}
 	h.access = prefetch.Access{Op: prefetch.Open, Stream: s.streams.Add(1), Process: thread, Ino: ino, Size: st.Size, Mode: v.p.mode}
@@ -178,7 +179,7 @@ func (h *handle) lostWrites() bool {
 
 // WritesFenced reports whether an open file takes no more writes.
 func (h *handle) WritesFenced() bool {
-	return h.fenced() || h.fence != nil && h.fence.Load() || h.lostWrites()
+	return h.fenced() || h.fence.Stops(h.job) || h.lostWrites()
 }
 
 // Finish implements fabric.Finisher.

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
 	"github.com/spokefs/spokefs/internal/base/waits"
 )
 
@@ -20,6 +21,7 @@ type Status struct {
 	SingleCopy int           // inodes with synced data that only this journal may have
 	Lapsed     time.Duration // how long ago the lease ended, or 0
 
+	StoppedJobs  []jobs.Stopped
 	JournalError string // why the journal's disk has refused the last record, or ""
 }
 
@@ -30,7 +32,7 @@ func (s *Spoke) Status() Status {
 	return Status{
 		State: st.Lease.String(), Epoch: st.Epoch, Term: st.Term, Rights: st.Rights, Lapsed: max(0, -st.LeaseLeft),
 		Dirty: st.Dirty, Parked: st.Parked, Steps: st.Ops, SingleCopy: st.SingleCopy,
-		Journal: live, JournalError: s.parts.Files.JournalError(),
+		Journal: live, JournalError: s.parts.Files.JournalError(), StoppedJobs: s.parts.Jobs.Stopped(),
 	}
 }
 

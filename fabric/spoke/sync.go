@@ -23,7 +23,7 @@ func (v *view) Sync(ctx context.Context, ino fabric.Ino) error {
 	if conflicted {
 		return fabric.Fenced
 	}
-	return by.Job.Err()
+	return by.Job.WriteErr()
 }
 
 // Sync implements fabric.File. If data has been parked since the last Sync, it returns Fenced: for good after lostWrites,

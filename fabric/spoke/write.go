@@ -75,7 +75,7 @@ func (h *handle) write(ctx context.Context, c writeback.Change) (int64, fabric.C
 		c.KillPriv = h.v.dropsPrivileges(&a)
 	}
 	if h.job != nil && !h.written.Swap(true) {
-		_ = h.s.parts.Jobs.Enter(h.job, h.s.parts.Meta.Hint(h.ino).Dir) // the write checks the job
+		h.s.parts.Jobs.NoteWrite(h.job, h.ino)
 	}
 	h.unawaited.Add(int64(len(c.Data)))
 	c.Job = h.job

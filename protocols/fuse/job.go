@@ -53,6 +53,28 @@ func ageOf(process uint32) (age time.Duration, ok bool) {
 	return time.Duration(now.Nano()) - time.Duration(started)*tick, true
 }
 
+// Ancestors starts from the group's leader, or else from its member.
+func (g processGroup) Ancestors() (groups []uint32, ok bool) {
+	const maxDepth = 256 // numbers that are reused meanwhile could form a cycle
+	process, ok := parentOf(g.id)
+	if !ok {
+		process, ok = parentOf(g.member)
+	}
+	for ok && process > 1 && len(groups) < maxDepth {
+		groups = append(groups, groupOf(process))
+		process, ok = parentOf(process)
+	}
+	return groups, ok
+}
+
+// parentOf does not read /proc/PID/stat, which waits for an exec, and that may be closing a file on this mount.
+func parentOf(process uint32) (parent uint32, ok bool) {
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", process))
+	_, rest, _ := bytes.Cut(status, []byte("\nPPid:"))
+	_, err := fmt.Sscan(string(rest), &parent)
+	return parent, err == nil
+}
+
 // isOtherProcess reports whether two threads certainly belong to different processes.
 func isOtherProcess(thread, other uint32) bool {
 	if thread == 0 || other == 0 || thread == other {

@@ -3,6 +3,7 @@ package fuse
 import (
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"syscall"
 	"testing"
@@ -21,10 +22,13 @@ func TestAProcessGroupRunsUntilItsLastProcessEnds(t *testing.T) {
 	if age := group.Age(); !group.Runs() || age < 0 || age > time.Since(began)+2*tick {
 		t.Errorf("a new group: runs %v, age %v", group.Runs(), age)
 	}
+	if groups, ok := group.Ancestors(); !ok || os.Getpid() > 1 && slices.Index(groups, uint32(syscall.Getpgrp())) != 0 {
+		t.Errorf("its ancestors are %v, and known: %v", groups, ok)
+	}
 	job.Process.Kill()
 	job.Wait()
-	if group.Runs() {
-		t.Error("it runs after its end")
+	if _, known := group.Ancestors(); group.Runs() || known {
+		t.Error("it runs after its end, or has ancestors")
 	}
 }
 

@@ -70,6 +70,8 @@ type Job interface {
 	Runs() bool
 	// Age returns how long ago the group began. If that is unknown, it returns a long time.
 	Age() time.Duration
+	// Ancestors returns the groups of the processes that have started it, directly or not. ok is false if they are unknown.
+	Ancestors() (groups []uint32, ok bool)
 }
 
 // JobOf returns nil if the front end cannot tell its callers' jobs apart.

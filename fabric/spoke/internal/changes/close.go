@@ -17,12 +17,12 @@ import (
 func (d *Sender) Close(ctx context.Context, by meta.Caller, ino fabric.Ino) error {
 	if by.DurableAtSpoke {
 		d.Meta.CloseVersion(by.Writer, ino, pending.NoWindow)
-		return by.Job.Err()
+		return by.Job.WriteErr()
 	}
 	for {
 		first := d.Meta.CloseVersion(by.Writer, ino, d.Files.Window.Bytes())
 		if len(first) == 0 {
-			return by.Job.Err()
+			return by.Job.WriteErr()
 		}
 		err := d.Files.AwaitPublished(ctx, first)
 		refusal, refused := errors.AsType[*writeback.RefusedError](err)

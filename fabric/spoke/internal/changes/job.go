@@ -9,21 +9,20 @@ import (
 // EnterJobDirs records in which directories the caller's job is about to make a change, and refuses it if the job is stopped.
 func (d *Sender) EnterJobDirs(by meta.Caller, op namespace.Op) error {
 	if isMkdir(op) { // see NoteJobChange
-		return by.Job.Err()
+		return d.Jobs.Enter(by.Job)
 	}
+	dirs := make([]fabric.Ino, 0, 2)
 	for _, e := range namespace.FootprintOf(op).Entries {
-		if err := d.Jobs.Enter(by.Job, e.Dir); err != nil {
-			return err
-		}
+		dirs = append(dirs, e.Dir)
 	}
-	return by.Job.Err()
+	return d.Jobs.Enter(by.Job, dirs...)
 }
 
 // NoteJobChange records a change that the caller's job has made. Unrelated jobs often make their directories side by side, so a
 // job works in a directory that it makes, and not in its parent.
 func (d *Sender) NoteJobChange(by meta.Caller, op namespace.Op, r *namespace.OpResult) {
 	if isMkdir(op) {
-		_ = d.Jobs.Enter(by.Job, r.Attr.Ino) // nothing can be lost there yet
+		d.Jobs.Made(by.Job, r.Attr.Ino)
 	}
 	d.Jobs.Witness(by.Job, &r.Dir.After)
 	if r.Lost.Nlink == 0 { // also if the change has unlinked nothing; Removed ignores the inode 0

@@ -1,11 +1,12 @@
 // Package jobs stops the jobs that have lost a change, so that they can neither write a marker nor remove an older checkpoint.
 // See "Stopped jobs" in docs/design/write-order.md.
 //
-// The invariant: a job that was running at a loss, and has made the lost change or works in its directory as the same user,
-// stays stopped until it ends. A job that began later is not affected.
+// The invariant: a job that has lost a change stays stopped until it ends. A job that shares the Save of that change makes no
+// other before it has got an error. No other job is affected.
 package jobs
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -24,36 +25,69 @@ import (
 type Job struct {
 	Writer order.Writer
 
-	group   caller.Job
-	stopped atomic.Bool
+	group     caller.Job
+	ancestors func() ([]uint32, bool) // asks the group once
+	stopped   atomic.Bool             // it has lost a change of its own
+	wrote     atomic.Bool             // it has written a file
+	shares    atomic.Bool             // it shares a save that has lost one; changed under Table.mu
 
 	// Table.mu guards the fields below.
 	began      fabric.Instant // at the latest
 	beganKnown bool
-	dirs       []fabric.Ino // in which it has worked, the latest last
+	visits     []visit         // the latest last
+	files      []fabric.Ino    // that it has written
+	shared     fabric.Instant  // the time of the latest loss that it has shared
+	refused    *fabric.Instant // when a change has last failed for that
 	changed    fabric.Instant
 	last       [2]Witness // of its last change of names, and of its last write
 }
 
-// maxDirs limits the directories that the table remembers of a job, and maxLosses those in which something was lost.
+// maxRecent limits the directories and the files that the table remembers of a job, and maxLosses the directories in which
+// something was lost.
 const (
-	maxDirs   = 256
+	maxRecent = 256
 	maxLosses = 4096
 )
 
 // ErrStopped is the answer to the changes of a stopped job.
 var ErrStopped error = &fabric.Error{Op: "change", Code: fabric.Fenced, Err: errors.New("the job has lost an earlier change")}
 
-// Err returns ErrStopped or nil. It takes no lock.
+// Err returns ErrStopped if the job must make no change now. It takes no lock.
 func (j *Job) Err() error {
+	if j != nil && j.shares.Load() {
+		return ErrStopped
+	}
+	return j.WriteErr()
+}
+
+// WriteErr is Err for writes, syncs and closes. Those fail only for a job's own loss, so that its logs outlast another's.
+func (j *Job) WriteErr() error {
 	if j != nil && j.stopped.Load() {
 		return ErrStopped
 	}
 	return nil
 }
 
+// HasOwnFiles reports whether a job is known to have written a file. If it has not, as with rm after cp, what it destroys may
+// have been saved by any job of its writer.
+func (j *Job) HasOwnFiles() bool { return j != nil && j.wrote.Load() }
+
 // Runs reports whether the job is known to have a process.
 func (j *Job) Runs() bool { return j != nil && j.group.Runs() }
+
+// Covers reports whether a lock that j has taken may stand for another job's changes. A lock that outlives its job has been
+// handed on to an unknown one, as after "flock 9" in a shell.
+func (j *Job) Covers(other *Job) bool { return j.IsRelated(other) || !j.Runs() }
+
+// IsRelated reports whether two jobs are one process group, or one has started the other, or that is unknown.
+func (j *Job) IsRelated(other *Job) bool {
+	return j == nil || other == nil || j.group.ID() == other.group.ID() || other.mayDescendFrom(j) || j.mayDescendFrom(other)
+}
+
+func (j *Job) mayDescendFrom(other *Job) bool {
+	groups, known := j.ancestors()
+	return !known || slices.Contains(groups, other.group.ID())
+}
 
 // Table has the jobs that have changed one namespace at this node. It is safe for concurrent use.
 type Table struct {
@@ -89,7 +123,7 @@ func (t *Table) Of(group caller.Job, who order.Writer) *Job {
 	defer t.mu.Unlock()
 	k := key{who, group.ID()}
 	if t.jobs[k] == nil {
-		t.jobs[k] = &Job{Writer: who, group: group, began: t.env.Now()}
+		t.jobs[k] = &Job{Writer: who, group: group, ancestors: sync.OnceValues(group.Ancestors), began: t.env.Now()}
 	}
 	return t.jobs[k]
 }
@@ -116,36 +150,22 @@ func (t *Table) all() []*Job {
 	return slices.Collect(maps.Values(t.jobs))
 }
 
-// Enter records that a job is about to change something in a directory. It returns ErrStopped if the job must not.
-func (t *Table) Enter(j *Job, dir fabric.Ino) error {
-	if j == nil {
-		return nil
-	}
+// NoteWrite records that a job begins to write a file. That alone, as for a log, makes it part of no save.
+func (t *Table) NoteWrite(j *Job, file fabric.Ino) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	j.changed = t.env.Now()
-	latest := len(j.dirs) > 0 && j.dirs[len(j.dirs)-1] == dir
-	if dir != 0 && !latest {
-		j.dirs = append(slices.DeleteFunc(j.dirs, func(d fabric.Ino) bool { return d == dir }), dir)
-		j.dirs = j.dirs[max(0, len(j.dirs)-maxDirs):]
+	j.wrote.Store(true)
+	if !slices.Contains(j.files, file) {
+		j.files = append(j.files[max(0, len(j.files)+1-maxRecent):], file)
 	}
-	if t.ranAtLossLocked(j, dir) {
-		t.Stop(j)
-	}
-	return j.Err()
 }
 
-// ranAtLossLocked reports whether a job had begun when its user lost something in a directory.
-func (t *Table) ranAtLossLocked(j *Job, dir fabric.Ino) bool {
-	loss := t.losses.Get(place{j.Writer.UID, dir})
-	if loss == nil {
-		return false
-	}
-	if j.began > *loss && !j.beganKnown { // only now is it worth a system call
-		j.began = min(j.began, t.env.Now().Add(-j.group.Age()))
-		j.beganKnown = true
-	}
-	return j.began <= *loss
+// HasWritten reports whether a job, which may have ended or be nil, has lately written a file.
+func (t *Table) HasWritten(j *Job, file fabric.Ino) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return j != nil && slices.Contains(j.files, file)
 }
 
 // Stop makes a job's later changes fail.
@@ -158,29 +178,25 @@ func (t *Table) Stop(j *Job) {
 	}
 }
 
-// Lose stops a user's jobs that have worked in some directories, and those that are running now and work there later.
-func (t *Table) Lose(uid uint32, dirs []fabric.Ino) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, dir := range dirs {
-		t.losses.Put(place{uid, dir}, new(t.env.Now()))
-	}
-	for _, j := range t.jobs {
-		if j.Writer.UID == uid && j.worksIn(dirs) {
-			t.Stop(j)
+// Stopped describes a job whose changes fail.
+type Stopped struct {
+	Group  uint32
+	Writer order.Writer
+	Shares bool // it has lost nothing itself, and will go on
+}
+
+// Stopped returns the running jobs whose next change would fail, by process group.
+func (t *Table) Stopped() (all []Stopped) {
+	for _, j := range t.all() {
+		t.mu.Lock()
+		j.resumeIfDue(t.env.Now())
+		t.mu.Unlock()
+		if j.Err() != nil && j.Runs() {
+			all = append(all, Stopped{j.group.ID(), j.Writer, j.WriteErr() == nil})
 		}
 	}
-}
-
-// WorksIn reports whether a job, which may have ended, has worked in one of some directories.
-func (t *Table) WorksIn(j *Job, dirs []fabric.Ino) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return j != nil && j.worksIn(dirs)
-}
-
-func (j *Job) worksIn(dirs []fabric.Ino) bool {
-	return slices.ContainsFunc(j.dirs, func(dir fabric.Ino) bool { return slices.Contains(dirs, dir) })
+	slices.SortFunc(all, func(a, b Stopped) int { return cmp.Compare(a.Group, b.Group) })
+	return all
 }
 
 // Writers returns the writers that have a job.

@@ -2,6 +2,7 @@ package jobs
 
 import (
 	"log/slog"
+	"slices"
 	"testing"
 	"time"
 
@@ -14,11 +15,14 @@ type group struct {
 	id    uint32
 	age   time.Duration
 	ended bool
+	above []uint32 // nil if they are unknown
 }
 
 func (g *group) ID() uint32         { return g.id }
 func (g *group) Runs() bool         { return !g.ended }
 func (g *group) Age() time.Duration { return g.age }
+
+func (g *group) Ancestors() ([]uint32, bool) { return g.above, g.above != nil }
 
 func newTable(t *testing.T, now *fabric.Instant) *Table {
 	e := env.New(func() fabric.Instant { return *now }, time.Now, slog.New(slog.DiscardHandler))
@@ -26,30 +30,76 @@ func newTable(t *testing.T, now *fabric.Instant) *Table {
 	return New(e)
 }
 
-func TestWhomALossStops(t *testing.T) {
-	const lossy, other fabric.Ino = 2, 3
+const parent, lossy, elsewhere fabric.Ino = 2, 3, 4
+
+func TestWhoSharesALoss(t *testing.T) {
+	const loss = fabric.Instant(100 * time.Hour)
 	for name, c := range map[string]struct {
-		uid     uint32
-		age     time.Duration // a minute after the loss
-		dir     fabric.Ino
-		stopped bool
+		uid       uint32
+		dir       fabric.Ino
+		after     time.Duration // its change, from the loss
+		successor bool          // it has begun after the loss
+		ownDir    bool          // the loser has made its directory
+		writing   time.Duration // for how long the loser has written its file
+		shares    bool
 	}{
-		"a rank that has written nothing yet": {1, time.Hour, lossy, true},
-		"the job's successor":                 {1, time.Second, lossy, false},
-		"a job in another directory":          {1, time.Hour, other, false},
-		"another user":                        {2, time.Hour, lossy, false},
+		"a rank":                              {dir: lossy, after: -time.Minute, shares: true},
+		"a rank that has written nothing yet": {dir: lossy, after: time.Minute, shares: true},
+		"a rank of a long save":               {dir: lossy, after: -time.Hour, writing: time.Hour, shares: true},
+		"a rank above the loser's directory":  {dir: parent, after: time.Minute, ownDir: true, shares: true},
+		"a job in the parent directory":       {dir: parent, after: -time.Minute},
+		"a job in another directory":          {dir: elsewhere, after: time.Minute},
+		"a job that was there long before":    {dir: lossy, after: -time.Hour},
+		"a job that comes long after":         {dir: lossy, after: time.Hour},
+		"the job's successor":                 {dir: lossy, after: time.Minute, successor: true},
+		"another user":                        {uid: 2, dir: lossy, after: time.Minute},
 	} {
-		now := fabric.Instant(2 * time.Hour)
+		now := loss.Add(-c.writing)
 		table := newTable(t, &now)
-		table.Lose(1, []fabric.Ino{lossy})
-		now = now.Add(time.Minute)
-		j := table.Of(&group{id: 7, age: c.age}, order.Writer{UID: c.uid})
-		if err := table.Enter(j, c.dir); (err != nil) != c.stopped {
-			t.Errorf("%s: %v", name, err)
+		loser := table.Of(&group{id: 6}, order.Writer{})
+		if c.ownDir {
+			table.Made(loser, lossy)
 		}
-		if err := table.Enter(j, other); (err != nil) != c.stopped {
-			t.Errorf("%s, in another directory afterwards: %v", name, err)
+		table.Enter(loser, lossy)
+		lose := func() {
+			now = loss
+			table.Lose(Change{Job: loser, Dir: lossy, Parent: parent, At: loss})
 		}
+		if c.after > 0 {
+			lose()
+		}
+		now = loss.Add(c.after)
+		g := &group{id: 7, age: 10 * time.Hour}
+		if c.successor {
+			g.age = time.Second
+		}
+		j := table.Of(g, order.Writer{UID: c.uid})
+		table.Enter(j, c.dir)
+		if c.after < 0 {
+			lose()
+		}
+		if err := table.Enter(j, elsewhere); (err != nil) != c.shares || j.WriteErr() != nil || loser.WriteErr() == nil {
+			t.Errorf("%s: a change gets %v, a write %v, and the loser's write %v", name, err, j.WriteErr(), loser.WriteErr())
+		}
+	}
+}
+
+func TestASharedLossEndsOnceTheJobHasGivenUp(t *testing.T) {
+	now := fabric.Instant(time.Hour)
+	table, ended := newTable(t, &now), &group{id: 5, ended: true}
+	loser, rank := table.Of(&group{id: 6}, order.Writer{}), table.Of(&group{id: 7}, order.Writer{})
+	table.Enter(rank, lossy)
+	table.Stop(table.Of(ended, order.Writer{}))
+	table.Lose(Change{Job: loser, Dir: lossy, At: now})
+	for _, pause := range []time.Duration{time.Hour, givenUpAfter - 1, givenUpAfter - 1} {
+		now = now.Add(pause)
+		if got := table.Stopped(); !slices.Equal(got, []Stopped{{Group: 6}, {Group: 7, Shares: true}}) || table.Enter(rank) == nil {
+			t.Fatalf("after a pause of %v, the rank goes on; stopped: %v", pause, got)
+		}
+	}
+	now = now.Add(givenUpAfter)
+	if got := table.Stopped(); !slices.Equal(got, []Stopped{{Group: 6}}) || table.Enter(rank, lossy) != nil {
+		t.Errorf("the rank has given up, and cannot save again; stopped: %v", got)
 	}
 }
 
@@ -66,5 +116,26 @@ func TestANewGroupWithAStoppedOnesNumberStartsClean(t *testing.T) {
 	table.ForgetEnded()
 	if err := table.Of(&group{id: 7}, order.Writer{}).Err(); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestWhomALockCovers(t *testing.T) {
+	for name, c := range map[string]struct {
+		writer      group
+		holderEnded bool
+		covered     bool
+	}{
+		"its own group":                 {writer: group{id: 7, above: []uint32{6}}, covered: true},
+		"a rank that it has started":    {writer: group{id: 9, above: []uint32{8, 7, 6}}, covered: true},
+		"the script that started it":    {writer: group{id: 6, above: []uint32{5}}, covered: true},
+		"a group of unknown origin":     {writer: group{id: 8}, covered: true},
+		"another command of its shell":  {writer: group{id: 8, above: []uint32{6}}},
+		"the same, once flock has gone": {writer: group{id: 8, above: []uint32{6}}, holderEnded: true, covered: true},
+	} {
+		table := newTable(t, new(fabric.Instant))
+		holder := table.Of(&group{id: 7, above: []uint32{6}, ended: c.holderEnded}, order.Writer{})
+		if got := holder.Covers(table.Of(&c.writer, order.Writer{UID: 1})); got != c.covered {
+			t.Errorf("%s: covered: %v", name, got)
+		}
 	}
 }

@@ -64,12 +64,11 @@ type Request struct {
 	Mount locktable.Mount
 	// Reclaims means that the client has had the lock all along, so it must stay even if the caller gives up.
 	Reclaims bool
-	// Guards means that the lock, if it is exclusive, protects the changes of User, as locktable.Cover describes.
+	// Guards means that the lock, if it is exclusive, protects the changes of Cover.
 	Guards bool
-	User   uint32
-	// Holder returns the program that locks through an open file, and FileLost is set when that file loses a lock. Both may be nil.
-	// Holder is called only after the grant. A fence that is taken earlier may be set by the loss of an older lock.
-	Holder   func() locktable.Holder
+	Cover  locktable.Cover
+	// Holder is the program that locks through an open file, and FileLost is set when that file loses a lock. Both may be zero.
+	Holder   locktable.Holder
 	FileLost *atomic.Bool
 }
 
@@ -115,11 +114,8 @@ func (lm *Manager) take(ino fabric.Ino, l fabric.Lock) error {
 func (lm *Manager) record(o *locktable.Owner, r *Request, l fabric.Lock) (undo []namespace.Op) {
 	undo = o.Took(r.Ino, l, r.FileLost)
 	if l.Exclusive && r.Guards {
-		var holder locktable.Holder
-		if r.Holder != nil {
-			holder = r.Holder()
-		}
-		o.Guard(locktable.Cover{User: r.User, Since: lm.Now()}, holder)
+		r.Cover.Since = lm.Now()
+		o.Guard(r.Cover, r.Holder)
 	}
 	return undo
 }

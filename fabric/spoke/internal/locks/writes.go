@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -13,7 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
 )
 
-// A node cannot tell which files a lock stands for. So every change that a user makes while holding an exclusive lock counts
+// A node cannot tell which files a lock stands for. So every change that the holder of an exclusive lock may have made counts
 // as made under that lock. Such a change reaches the hub before the unlock, and never in a later session.
 
 // publishLockedWrites must be called before an owner gives up l's range of a file. If it has that exclusively, the call
@@ -102,28 +101,22 @@ type writer struct {
 	uid    uint32
 }
 
-// writerFences holds the present fence of each writer. A fence that was set is replaced, and never cleared.
+// writerFences holds the fences of each writer.
 type writerFences struct {
 	mu       sync.Mutex // guards byWriter; nothing is called under it
-	byWriter map[writer]*atomic.Bool
+	byWriter map[writer]*locktable.Fences
 }
 
-func (w *writerFences) of(who writer) *atomic.Bool {
+// Fences returns the record of the exclusive locks that a user of a portal loses.
+func (lm *Manager) Fences(portal string, uid uint32) *locktable.Fences {
+	w, who := &lm.fences, writer{portal, uid}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.byWriter == nil {
-		w.byWriter = map[writer]*atomic.Bool{}
+		w.byWriter = map[writer]*locktable.Fences{}
 	}
-	fence := w.byWriter[who]
-	if fence == nil || fence.Load() {
-		fence = new(atomic.Bool)
-		w.byWriter[who] = fence
+	if w.byWriter[who] == nil {
+		w.byWriter[who] = new(locktable.Fences)
 	}
-	return fence
-}
-
-// Fence returns the flag that is set when a user of a portal loses an exclusive lock. The files that the user then has open take
-// no more writes, since any of them may be what the lock stood for.
-func (lm *Manager) Fence(portal string, uid uint32) *atomic.Bool {
-	return lm.fences.of(writer{portal, uid})
+	return w.byWriter[who]
 }

@@ -7,11 +7,12 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
 )
 
 // Holder describes the program that has taken a lock through an open file. It is zero for other locks.
 type Holder struct {
-	Writers *atomic.Bool // Lose sets it
+	Writers *Fences      // of the file's user
 	Closed  *atomic.Bool // says whether that file has been closed
 	Group   uint32       // the process group, or 0 if it is not known
 }
@@ -22,16 +23,17 @@ type guard struct {
 	Cover
 }
 
-// Cover says which changes an exclusive lock protects: those that its user has made on this node. A lock of root protects every
-// user's changes, because root can become any user. The locks of NFS clients are taken as root.
+// Cover says which changes an exclusive lock protects: those that its user has made on this node, in the jobs that Job covers.
+// Root counts as every user, because it can become any. The locks of NFS clients are taken as root.
 type Cover struct {
 	User  uint32
+	Job   *jobs.Job      // nil if it is unknown
 	Since fabric.Instant // when the owner took its first exclusive lock
 }
 
 const root = 0
 
-// Includes reports whether the lock protects a user's changes.
+// Includes reports whether the lock may protect a user's changes.
 func (c Cover) Includes(uid uint32) bool { return c.User == uid || c.User == root }
 
 // Guard records that the exclusive lock which the owner has just taken protects writes.
@@ -44,22 +46,28 @@ func (o *Owner) Guard(c Cover, h Holder) {
 	}
 }
 
-func (t *Table) countGuardLocked(uid uint32, by int) {
+func (t *Table) countGuardLocked(c Cover, by int) {
+	c.Since = 0
 	t.guarding.Add(int32(by))
-	t.guardsOf[uid] += by
-	if t.guardsOf[uid] == 0 {
-		delete(t.guardsOf, uid)
+	t.guardsOf[c] += by
+	if t.guardsOf[c] == 0 {
+		delete(t.guardsOf, c)
 	}
 }
 
-// Guarding reports whether any lock protects a user's changes.
-func (t *Table) Guarding(uid uint32) bool {
+// Guarding reports whether any lock protects the changes that a user makes in a job, which may be nil.
+func (t *Table) Guarding(uid uint32, j *jobs.Job) bool {
 	if t.guarding.Load() == 0 { // most writes need no mutex
 		return false
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.guardsOf[uid] > 0 || t.guardsOf[root] > 0
+	for c := range t.guardsOf {
+		if c.Includes(uid) && c.Job.Covers(j) {
+			return true
+		}
+	}
+	return false
 }
 
 // Guards reports whether the owner has a lock in l's range that protects writes, and which writes.

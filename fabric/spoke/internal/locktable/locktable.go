@@ -22,22 +22,22 @@ type Table struct {
 	continued, inherited atomic.Bool
 	guarding             atomic.Int32 // owners whose locks guard writes; changed under mu
 
-	mu         sync.Mutex // guards the fields below; nothing is called under it
+	mu         sync.Mutex // guards the fields below; nothing that waits is called under it
 	owners     map[Key]*Owner
 	waits      map[fabric.Ino][]*Waiter
 	count      int                 // waiters in total
 	unreported map[fabric.Ino]bool // inodes whose waiters the hub must be told again
 	reporting  map[fabric.Ino]bool // inodes with a report in flight
 	kept       map[fabric.Ino][]fabric.Lock
-	lostInos   []fabric.Ino   // the result of Lose
-	guardsOf   map[uint32]int // the part of guarding for each user who has any
+	lostInos   []fabric.Ino  // the result of Lose
+	guardsOf   map[Cover]int // the part of guarding for each user and job that have any
 }
 
 // New returns an empty table.
 func New() *Table {
 	return &Table{lost: make(chan struct{}), owners: map[Key]*Owner{}, waits: map[fabric.Ino][]*Waiter{},
 		unreported: map[fabric.Ino]bool{}, reporting: map[fabric.Ino]bool{}, kept: map[fabric.Ino][]fabric.Lock{},
-		guardsOf: map[uint32]int{}}
+		guardsOf: map[Cover]int{}}
 }
 
 // Key identifies one owner's locks of one kind on one inode.
@@ -196,9 +196,9 @@ func (o *Owner) setLocked(granted namespace.Locks) {
 	guards := o.guard != nil && AnyExclusive(o.granted)
 	switch {
 	case guards && !o.guards:
-		o.t.countGuardLocked(o.guard.User, 1)
+		o.t.countGuardLocked(o.guard.Cover, 1)
 	case !guards && o.guards:
-		o.t.countGuardLocked(o.guard.User, -1)
+		o.t.countGuardLocked(o.guard.Cover, -1)
 	}
 	o.guards = guards
 	if len(granted) == 0 {
@@ -366,7 +366,7 @@ func (t *Table) Lose() (exclusive []fabric.Ino) {
 			lost.Store(true)
 		}
 		if o.guards && o.guard.Writers != nil {
-			o.guard.Writers.Store(true)
+			o.guard.Writers.raise(o.guard.Job)
 		}
 		if AnyExclusive(o.granted) {
 			exclusive = append(exclusive, o.key.Ino)

@@ -83,11 +83,11 @@ func TestWStaysUsableWhileKernelsWriteBack(t *testing.T) {
 	b.grant(2, rights.W)
 	f, _ := b.Writable(2)
 	r := b.recall(2)
-	if _, ok := b.BeginWrite(f, 0); !ok {
+	if _, ok := b.BeginWrite(f, 0, nil); !ok {
 		t.Error("a write that had begun is refused during the invalidation")
 	}
 	r.Invalidated()
-	if _, ok := b.BeginWrite(f, 0); ok || r.Stage != Flushing {
+	if _, ok := b.BeginWrite(f, 0, nil); ok || r.Stage != Flushing {
 		t.Errorf("stage %d, and a write is allowed: %v", r.Stage, ok)
 	}
 }

@@ -83,8 +83,7 @@ func (t *Turn) NotePromised() { t.c.closed.Follow(t.Writer, t.Rule.Follows, 0) }
 
 // CheckNoLoss returns Fenced if something that the call follows has been lost since it began.
 func (t *Turn) CheckNoLoss() error {
-	// A job that is not stopped has lost nothing itself. But like a queued op, it destroys nothing behind its writer's loss.
-	mayGoOn := t.Job != nil && t.addsOnly
+	mayGoOn := t.Job != nil && (t.addsOnly || t.Job.HasOwnFiles()) // as for a queued op; CheckJob knows whether it shares the loss
 	if t.InOrder && t.state().Losses != t.losses && !mayGoOn {
 		return fabric.Fenced
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/pending"
 )
@@ -99,10 +100,10 @@ type Write struct {
 
 // BeginWrite reports whether a file that was Writable may still be changed. The caller holds f.Writing, and W stays until it
 // releases that: a recall stops W and then waits for f.Writing, so it cannot miss a write.
-func (c *Cache) BeginWrite(f *dirty.File, uid uint32) (w Write, ok bool) {
+func (c *Cache) BeginWrite(f *dirty.File, uid uint32, j *jobs.Job) (w Write, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	basis, ok := c.files.BeginWrite(f, uid)
+	basis, ok := c.files.BeginWrite(f, uid, j)
 	return Write{basis, f, c}, ok
 }
 

@@ -182,11 +182,11 @@ func TestWhatIsSkippedWithAnOp(t *testing.T) {
 	lost := add(q, dir, alice)
 	add(q, dir, bob)
 	push(q, Op{Op: &namespace.Make{Dir: dir, Name: "name"}, Rule: alice, Job: other})
-	destroys := push(q, Op{DeferredOp: removal(file), Rule: alice, Job: other})
+	push(q, Op{DeferredOp: removal(file), Rule: alice, Job: other})
 	unknownJob := add(q, dir, alice)
 	inLostDir := add(q, q.queued(lost).Made(), bob)
 	skip(q, lost)
-	expect(t, "skipped", skipped(q), lost, destroys, unknownJob, inLostDir)
+	expect(t, "skipped", skipped(q), lost, unknownJob, inLostDir)
 }
 
 // published implements Files for files of which only one lacks its version.

@@ -22,7 +22,7 @@ type Loss struct {
 
 // Jobs tells a log about the jobs of its ops.
 type Jobs interface {
-	// Affected reports whether the losses so far concern the job of an op.
+	// Affected reports whether an op, which is behind a loss in its queue, may rely on the losses so far.
 	Affected(*Op) bool
 	// Skipped is called for each op that is skipped.
 	Skipped(*Op)
@@ -80,7 +80,7 @@ func (s *skipper) isBehind(p *Op, queue uint64) bool {
 	return ok && first <= p.seq
 }
 
-// reliesOnLoss decides which ops are lost with another. A writer's other jobs keep their new names, but destroy nothing.
+// reliesOnLoss decides which ops are lost with another.
 func (s *skipper) reliesOnLoss(p *Op) bool {
 	touchesMisplaced := slices.ContainsFunc(namespace.Subjects(p.Op), func(ino fabric.Ino) bool {
 		first, ok := s.misplaced[ino]
@@ -89,7 +89,7 @@ func (s *skipper) reliesOnLoss(p *Op) bool {
 	if touchesMisplaced || s.isBehind(p, 0) {
 		return true
 	}
-	return s.isBehind(p, p.Rule.Queue) && (p.Job == nil || p.Destroys() || s.jobs.Affected(p))
+	return s.isBehind(p, p.Rule.Queue) && (p.Job == nil || s.jobs.Affected(p))
 }
 
 func (s *skipper) skip(p *Op) {

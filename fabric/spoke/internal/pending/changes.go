@@ -174,7 +174,7 @@ func (cs *Changes) Enqueue(ss *Session, req *Request) (d Deferred, ok bool) {
 		return d, !req.Retransmittable
 	}
 	d.Op = &oplog.Op{DeferredOp: step, Rule: req.Rule, Job: req.Job, Since: cs.env.Now(), History: ss.History}
-	d.Op.LockedIn = cs.lockTag(req.Writer.UID)
+	d.Op.LockedIn = cs.lockTag(req.Writer.UID, req.Job)
 	ss.numbers.next++
 	ss.numbers.left--
 	if credit != nil {

@@ -63,7 +63,7 @@ func (ls *Losses) NoteRestore(restored namespace.Info) {
 // LoseUndoLog records that the hub has undone what a writer has changed after it wrote a file.
 func (ls *Losses) LoseUndoLog(who order.Writer, file PromisedFile) {
 	ls.jobs.LoseSince(who, file.Since)
-	ls.newSpread().add(who.UID, ls.names.LastDir(file.Ino))
+	ls.newSpread().add(ls.names.LastDir(file.Ino), who.UID, nil, file.Since)
 	ls.skipOps(func(p *oplog.Op) bool { return p.Rule.UndoLog == who.ID() })
 }
 
@@ -73,6 +73,5 @@ func (ls *Losses) LoseChange(j *jobs.Job, w jobs.Witness) {
 	if !w.IsDir {
 		dir = ls.names.LastDir(w.Ino)
 	}
-	ls.jobs.Stop(j)
-	ls.newSpread().add(j.Writer.UID, dir)
+	ls.newSpread().add(dir, j.Writer.UID, j, ls.env.Now())
 }

@@ -5,6 +5,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/storage/chunk"
@@ -71,13 +72,13 @@ type WriteBasis struct {
 }
 
 // BeginWrite reports whether a user may still change a file. Unlike a new writer, this one need not wait for a recall.
-func (fs *Files) BeginWrite(f *dirty.File, uid uint32) (b WriteBasis, ok bool) {
+func (fs *Files) BeginWrite(f *dirty.File, uid uint32, j *jobs.Job) (b WriteBasis, ok bool) {
 	n := fs.names.Known(f.Ino)
 	isHeld := n.IsValid() && n.File == f && fs.names.Valid(f.Ino, rights.W)
 	if !isHeld || f.Parking() || fs.UnjournaledOp(f.Ino) != nil {
 		return b, false
 	}
-	b = WriteBasis{Attr: n.State().Attr, Iver: n.State().Iver, LockedIn: fs.lockTag(uid)}
+	b = WriteBasis{Attr: n.State().Attr, Iver: n.State().Iver, LockedIn: fs.lockTag(uid, j)}
 	f.OverlayAttr(&b.Attr)
 	b.Now = max(fs.clock.Next(), b.Attr.Ctime+1)
 	return b, true

@@ -31,37 +31,42 @@ func (ls *Losses) Conflicts() int { return ls.conflicts }
 // spread implements oplog.Jobs for one loss.
 type spread struct {
 	losses *Losses
-	dirs   []fabric.Ino    // in which something is lost
+	saves  []jobs.Save     // that have lost something
 	queues map[uint64]bool // with a skipped op
 }
 
 func (ls *Losses) newSpread() *spread { return &spread{losses: ls, queues: map[uint64]bool{}} }
 
-// around returns a directory and its parent, where a job with a directory for each rank keeps its marker.
-func (ls *Losses) around(dir fabric.Ino) []fabric.Ino {
-	return slices.DeleteFunc([]fabric.Ino{dir, ls.names.LastDir(dir)}, func(ino fabric.Ino) bool { return ino == 0 })
+// changeIn describes a change that a user has made in a directory. j may be nil.
+func (ls *Losses) changeIn(dir fabric.Ino, uid uint32, j *jobs.Job, at fabric.Instant) jobs.Change {
+	return jobs.Change{Job: j, UID: uid, Dir: dir, Parent: ls.names.LastDir(dir), At: at}
 }
 
-// add records that a user has lost something in a directory.
-func (s *spread) add(uid uint32, dir fabric.Ino) {
-	dirs := s.losses.around(dir)
-	s.losses.jobs.Lose(uid, dirs)
-	for _, dir := range dirs {
-		if !slices.Contains(s.dirs, dir) {
-			s.dirs = append(s.dirs, dir)
-		}
+// add records that such a change is lost.
+func (s *spread) add(dir fabric.Ino, uid uint32, j *jobs.Job, at fabric.Instant) {
+	save := s.losses.jobs.Lose(s.losses.changeIn(dir, uid, j, at))
+	includes := func(known jobs.Save) bool {
+		return known.UID == save.UID && known.Since <= save.Since && slices.Equal(known.Dirs, save.Dirs)
+	}
+	if !slices.ContainsFunc(s.saves, includes) {
+		s.saves = append(s.saves, save)
 	}
 }
 
 func (s *spread) Affected(p *oplog.Op) bool {
-	return p.Job.Err() != nil || s.losses.jobs.WorksIn(p.Job, s.dirs)
+	return p.Job.Err() != nil || s.losses.mayRely(p, s.saves...)
+}
+
+// mayRely reports whether an op may rely on a change in one of some saves.
+func (ls *Losses) mayRely(p *oplog.Op, saves ...jobs.Save) bool {
+	return p.Job == nil || ls.jobs.IsPartOf(p.Job, saves...) || p.Destroys() && !p.Job.HasOwnFiles()
 }
 
 func (s *spread) Skipped(p *oplog.Op) {
 	s.losses.jobs.Stop(p.Job)
 	touched := namespace.FootprintOf(p.Op)
 	for _, e := range touched.Entries {
-		s.add(touched.Who.UID, e.Dir)
+		s.add(e.Dir, touched.Who.UID, p.Job, p.Since)
 	}
 	if !s.queues[p.Rule.Queue] {
 		s.queues[p.Rule.Queue] = true
@@ -89,14 +94,15 @@ func (ls *Losses) LoseFile(ino fabric.Ino) {
 	}
 	dir := ls.names.LastDir(ino)
 	for _, j := range loss.Jobs {
-		ls.jobs.Stop(j)
-		spread.add(j.Writer.UID, dir)
+		spread.add(dir, j.Writer.UID, j, loss.Since)
 	}
 	for _, who := range closers {
-		spread.add(who.UID, dir)
+		if !slices.ContainsFunc(loss.Jobs, func(j *jobs.Job) bool { return j.Writer == who }) {
+			spread.add(dir, who.UID, nil, loss.Since)
+		}
 	}
 	if len(loss.Jobs)+len(closers) == 0 {
-		spread.add(loss.Owner, dir)
+		spread.add(dir, loss.Owner, nil, loss.Since)
 	}
 	if ls.markers.IsPromised(ino) { // the hub will undo all that has followed the promise
 		for _, who := range closers {
@@ -181,12 +187,13 @@ func (ls *Losses) skipConflict(b *Batch, r *namespace.OpResult) {
 	}
 	// Another node has changed a file. It may be a shard of the checkpoint that its owner's late ops complete.
 	ls.ops.Know(r.Attr.Ino)
-	dirs := ls.around(ls.names.LastDir(r.Attr.Ino))
+	dir := ls.names.LastDir(r.Attr.Ino)
 	ls.skipOps(func(p *oplog.Op) bool {
-		isOwners := namespace.FootprintOf(p.Op).Who.UID == r.Attr.UID
-		placeUnknown := p.Job == nil || len(dirs) == 0
-		mayRely := placeUnknown || p.Destroys() || ls.jobs.WorksIn(p.Job, dirs)
-		return p.Late() && isOwners && mayRely
+		if !p.Late() || namespace.FootprintOf(p.Op).Who.UID != r.Attr.UID {
+			return false
+		}
+		save := ls.jobs.SaveOf(ls.changeIn(dir, r.Attr.UID, nil, p.Since))
+		return dir == 0 || ls.jobs.HasWritten(p.Job, r.Attr.Ino) || ls.mayRely(p, save)
 	})
 }
 

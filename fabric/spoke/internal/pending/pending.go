@@ -103,9 +103,9 @@ func (s *Set) SetSession(ss *Session) {
 
 func (n *node) hasOps(ino fabric.Ino) bool { return n.ops.LastOf(ino) != 0 }
 
-// lockTag returns the journal.Record.LockedIn of a change that a user makes now.
-func (n *node) lockTag(uid uint32) uint32 {
-	if n.locks.Table().Guarding(uid) {
+// lockTag returns the journal.Record.LockedIn of a change that a user makes now. j may be nil.
+func (n *node) lockTag(uid uint32, j *jobs.Job) uint32 {
+	if n.locks.Table().Guarding(uid, j) {
 		return n.sess.Tag
 	}
 	return 0

@@ -72,7 +72,7 @@ func (b *bench) grant(ino fabric.Ino, typ fabric.Type, right rights.Right) {
 // closeShard writes to the file, and closes it as alice.
 func (b *bench) closeShard(t *testing.T) {
 	f := b.Files.Ensure(b.names.Known(shard))
-	if _, ok := b.Files.BeginWrite(f, 0); !ok {
+	if _, ok := b.Files.BeginWrite(f, 0, nil); !ok {
 		t.Fatal("a write under W is refused")
 	}
 	b.Files.FinishWrite(f, &dirty.Write{Type: journal.Write, Ino: shard, Len: 1, Seq: 1})
@@ -97,7 +97,7 @@ func TestNothingIsDeferredOrWrittenWithoutW(t *testing.T) {
 	for _, ino := range []fabric.Ino{alicesDir, shard} {
 		b.sess.Rights.Step(0, rights.Downgraded{Ino: ino}, nil)
 	}
-	_, written := b.Files.BeginWrite(f, 0)
+	_, written := b.Files.BeginWrite(f, 0, nil)
 	if deferred := b.create(alice, alicesDir) != 0; deferred || written {
 		t.Errorf("without W, a create is deferred: %v; a write is allowed: %v", deferred, written)
 	}

@@ -26,7 +26,7 @@ func (w *Writer) TryClone(
 		f.Writing.Unlock()
 		f.Flush.Unlock()
 	}
-	basis, ready := w.Meta.BeginWrite(f, 0) // a clone is not journaled, so its user does not matter
+	basis, ready := w.Meta.BeginWrite(f, 0, nil) // a clone is not journaled, so its user does not matter
 	if !ready || !f.Clean() {
 		unlock()
 		return ch, false, nil

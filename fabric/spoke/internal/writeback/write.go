@@ -143,14 +143,14 @@ func (w *Writer) reserveQuota(ctx context.Context, f *dirty.File, tree fabric.In
 func (w *Writer) journalWrite(f *dirty.File, c *Change, paid int64) (off int64, ch fabric.Change, ok bool, err error) {
 	f.Writing.Lock()
 	defer f.Writing.Unlock()
-	basis, ok := w.Meta.BeginWrite(f, c.User)
+	basis, ok := w.Meta.BeginWrite(f, c.User, c.Job)
 	if !ok {
 		return 0, ch, false, nil
 	}
 	if c.Through != nil && c.Through.WritesFenced() { // checked after W, which may already be the next session's
 		return 0, ch, false, fabric.Fenced
 	}
-	if err := c.Job.Err(); err != nil {
+	if err := c.Job.WriteErr(); err != nil {
 		return 0, ch, false, err
 	}
 	r := dirty.Write{Record: c.Record, Ctime: basis.Now, KillPriv: c.KillPriv, Quota: paid, User: c.User, Job: c.Job}
@@ -209,7 +209,7 @@ func (w *Writer) SetTimes(ino fabric.Ino, set fabric.SetAttr) (ch fabric.Change,
 	}
 	f.Writing.Lock()
 	defer f.Writing.Unlock()
-	basis, ok := w.Meta.BeginWrite(f, 0) // times are under no lock
+	basis, ok := w.Meta.BeginWrite(f, 0, nil) // times are under no lock
 	if !ok || f.Clean() {
 		return ch, false, nil
 	}

@@ -1,0 +1,162 @@
+package jobs
+
+import (
+	"slices"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+)
+
+// Save is what one user's jobs change in one place at about the same time. Ranks may have process groups of their own, so one
+// job may write the marker for another's file.
+type Save struct {
+	UID   uint32
+	Dirs  []fabric.Ino
+	Since fabric.Instant
+}
+
+const (
+	// saveMargin is how long before a lost change, and after its loss, a change in the same place is part of its save.
+	saveMargin = 10 * time.Minute
+	// givenUpAfter is the pause after a refused change that ends a job's part in a save. Retries and clean-ups come sooner.
+	givenUpAfter = time.Minute
+)
+
+// Change is a write or a change of names that is lost.
+type Change struct {
+	Job         *Job // nil if it is unknown
+	UID         uint32
+	Dir, Parent fabric.Ino // 0 if they are unknown
+	At          fabric.Instant
+}
+
+// visit is a job's part in a directory.
+type visit struct {
+	dir          fabric.Ino
+	last         fabric.Instant
+	made, filled bool // the job has made the directory, and has changed something in it
+}
+
+// visitOf returns the zero value for a directory in which the job has changed nothing.
+func (j *Job) visitOf(dir fabric.Ino) visit {
+	if i := slices.IndexFunc(j.visits, func(v visit) bool { return v.dir == dir }); i >= 0 {
+		return j.visits[i]
+	}
+	return visit{}
+}
+
+func (j *Job) record(v visit) {
+	v.made = v.made || j.visitOf(v.dir).made
+	j.visits = append(slices.DeleteFunc(j.visits, func(old visit) bool { return old.dir == v.dir }), v)
+	j.visits = j.visits[max(0, len(j.visits)-maxRecent):]
+}
+
+func (j *Job) isPartOf(s Save) bool {
+	return j.Writer.UID == s.UID &&
+		slices.ContainsFunc(j.visits, func(v visit) bool { return v.last >= s.Since && slices.Contains(s.Dirs, v.dir) })
+}
+
+// IsPartOf reports whether a job, which may have ended or be nil, is part of one of some saves.
+func (t *Table) IsPartOf(j *Job, saves ...Save) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return j != nil && slices.ContainsFunc(saves, j.isPartOf)
+}
+
+// SaveOf returns the save that a change belongs to. A job that has made a directory for its files may be one of several ranks,
+// whose marker is in the parent.
+func (t *Table) SaveOf(c Change) Save {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var isOwnDir bool
+	if c.Job == nil {
+		for _, j := range t.jobs {
+			v := j.visitOf(c.Dir)
+			isOwnDir = isOwnDir || j.Writer.UID == c.UID && v.made && v.filled
+		}
+	} else if v := c.Job.visitOf(c.Dir); v.dir != 0 {
+		isOwnDir = v.made
+		c.At = min(c.At, v.last) // a large file was created long before its last write
+	}
+	s := Save{UID: c.UID, Dirs: []fabric.Ino{c.Dir}, Since: c.At.Add(-saveMargin)}
+	if isOwnDir {
+		s.Dirs = append(s.Dirs, c.Parent)
+	}
+	return s
+}
+
+// Lose stops the job of a lost change, and fails its save for the other jobs. It returns that save.
+func (t *Table) Lose(c Change) Save {
+	t.Stop(c.Job)
+	s, now := t.SaveOf(c), t.env.Now()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, dir := range s.Dirs {
+		t.losses.Put(place{s.UID, dir}, &now)
+	}
+	for _, j := range t.jobs {
+		if j.isPartOf(s) {
+			j.share(now)
+		}
+	}
+	return s
+}
+
+func (j *Job) share(loss fabric.Instant) {
+	j.shared, j.refused = loss, nil
+	j.shares.Store(true)
+}
+
+func (j *Job) resumeIfDue(now fabric.Instant) {
+	if j.refused != nil && now.Sub(*j.refused) >= givenUpAfter {
+		j.refused = nil
+		j.shares.Store(false)
+	}
+}
+
+// Made records that a job has made a directory.
+func (t *Table) Made(j *Job, dir fabric.Ino) {
+	if j == nil {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	j.changed = t.env.Now()
+	j.record(visit{dir: dir, last: j.changed, made: true})
+}
+
+// Enter records that a job is about to make a change in some directories. It returns ErrStopped if the job must not, and the
+// caller must then fail the change.
+func (t *Table) Enter(j *Job, dirs ...fabric.Ino) error {
+	if j == nil {
+		return nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	now := t.env.Now()
+	j.resumeIfDue(now)
+	for _, dir := range dirs {
+		j.changed = now
+		if dir == 0 {
+			continue
+		}
+		j.record(visit{dir: dir, last: now, filled: true})
+		loss := t.losses.Get(place{j.Writer.UID, dir})
+		if loss != nil && *loss > j.shared && now.Sub(*loss) <= saveMargin && j.ranAt(*loss, now) {
+			j.share(*loss)
+		}
+	}
+	if j.shares.Load() {
+		j.refused = new(now)
+	}
+	return j.Err()
+}
+
+// ranAt reports whether a job had begun at some time.
+func (j *Job) ranAt(then, now fabric.Instant) bool {
+	if j.began > then && !j.beganKnown { // only now is it worth a system call
+		j.began = min(j.began, now.Add(-j.group.Age()))
+		j.beganKnown = true
+	}
+	return j.began <= then
+}
