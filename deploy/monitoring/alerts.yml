@@ -199,6 +199,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has parked changes to {{ $labels.namespace }}."
           runbook: docs/operate/runbook.md#spokefsfilesparked
+      - alert: SpokefsJobStopped
+        expr: spokefs_stopped_jobs > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} refuses a job's changes to {{ $labels.namespace }}."
+          runbook: docs/operate/runbook.md#spokefsjobstopped
       - alert: SpokefsEgressBudgetLow
         expr: spokefs_wan_egress_stopped{traffic="prefetch"} == 1
         labels: {severity: warning}

@@ -512,6 +512,18 @@ tests:
               runbook: docs/operate/runbook.md#spokefsjournaldiskfailing
   - interval: 1m
     input_series:
+      - {series: 'spokefs_stopped_jobs{instance="bad",namespace="main"}', values: 1x60}
+      - {series: 'spokefs_stopped_jobs{instance="good",namespace="main"}', values: 0x60}
+    alert_rule_test:
+      - alertname: SpokefsJobStopped
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad, namespace: main}
+            exp_annotations:
+              summary: "bad refuses a job's changes to main."
+              runbook: docs/operate/runbook.md#spokefsjobstopped
+  - interval: 1m
+    input_series:
       - {series: 'spokefs_journal_copy_missing{instance="bad",namespace="main"}', values: 1x60}
       - {series: 'spokefs_journal_copy_missing{instance="good",namespace="main"}', values: 0x60}
     alert_rule_test:

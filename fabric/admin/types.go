@@ -91,6 +91,8 @@ type Namespace struct {
 
 	// JournalError says why the disk of a spoke's journal has refused the last write.
 	JournalError string `json:"journal_error,omitempty"`
+	// StoppedJobs run at a spoke, and their changes fail because of a loss.
+	StoppedJobs []StoppedJob `json:"stopped_jobs,omitempty"`
 	// ExpiredNodes have let their lease at this hub node run out within the last hour, and have not come back.
 	ExpiredNodes []string `json:"expired_nodes,omitempty"`
 
@@ -107,6 +109,15 @@ type Namespace struct {
 
 	Spoke *SpokeCounts `json:"spoke,omitempty"`
 	Hub   *HubCounts   `json:"hub,omitempty"` // hub
+}
+
+// StoppedJob is a process group whose changes through a portal fail.
+type StoppedJob struct {
+	Group  uint32 `json:"process_group"` // as the spoke's PID namespace numbers it
+	UID    uint32 `json:"uid"`
+	Portal string `json:"portal"`
+	// Shares means that another job has lost a change of the same save. This one goes on once it has given that save up.
+	Shares bool `json:"shares,omitempty"`
 }
 
 // Endpoint is where a protocol is served.

@@ -230,6 +230,10 @@ func (s *Node) describeNamespaces(status *admin.Status, prefix string) {
 			Dirty: st.Dirty, Bytes: st.Journal, Parked: st.Parked, Lapsed: st.Lapsed, Steps: st.Steps, SingleCopy: st.SingleCopy,
 			GrantWithdrawn: s.isWithdrawn(name), JournalError: st.JournalError,
 		}
+		for _, j := range st.StoppedJobs {
+			job := admin.StoppedJob{Group: j.Group, UID: j.Writer.UID, Portal: j.Writer.Portal, Shares: j.Shares}
+			n.StoppedJobs = append(n.StoppedJobs, job)
+		}
 		if n.CopyAt = s.receiverOf(name); n.CopyAt != "" {
 			n.Journal, n.SingleCopy = "two-copy", 0
 		} else if st.SingleCopy > 0 || s.Site.DurableAt(sp) {

@@ -100,6 +100,8 @@ var (
 		"Fix the cause. A namespace has 1,024 snapshots at most. The hub retries by itself."}
 	duplicateNode = Kind{"SpokefsDuplicateNode", admin.Warning,
 		"Stop one of the two machines, and join it with an empty data directory and a new token."}
+	jobStopped = Kind{"SpokefsJobStopped", admin.Warning,
+		"See what was lost with 'spokefs parked NAMESPACE'. End the process group, and start the job in a new one, as 'setsid' does."}
 	readsStopped = Kind{"SpokefsEgressBudgetSpent", admin.Critical, prefetchStopped.Action}
 )
 
@@ -112,7 +114,7 @@ var Kinds = []Kind{
 	mountRefuses, grantWithdrawn, purgeStuck, hubDiskLow, directReadsPaused,
 	quotaFull, contentRefused, versionLow,
 	joinStuck, duplicateNode, snapshotsStopped, clockWrong,
-	standbyBehind, standbyDown, hubPaused, jobStuck, requestsStalled, journalFailing,
+	standbyBehind, standbyDown, hubPaused, jobStuck, requestsStalled, journalFailing, jobStopped,
 }
 
 // The thresholds, which the alert rules repeat.
@@ -330,6 +332,13 @@ func OrphanedJournals(s *admin.Status) (orphaned []admin.KeptJournal) {
 func (f *findings) checkNamespace(n *admin.Namespace) {
 	if n.JournalError != "" {
 		f.add(journalFailing, n.Name, "the disk with the journal of %s is failing: %s", n.Name, n.JournalError)
+	}
+	for _, j := range n.StoppedJobs {
+		fate := "has lost a change in portal %s, and gets EIO from all changes there until it ends"
+		if j.Shares {
+			fate = "shares a save that has lost a change in portal %s: its next changes get EIO, until it makes none for a minute"
+		}
+		f.add(jobStopped, n.Name, "process group %d of uid %d "+fate, j.Group, j.UID, j.Portal)
 	}
 	if n.CopyMissing {
 		f.add(copyMissing, n.Name, "the journal of %s has no second copy, so fsync waits for the hub", n.Name)

@@ -64,6 +64,7 @@ func TestEachProblemIsFound(t *testing.T) {
 			s.SiteCache = &admin.SiteCache{Journals: []admin.KeptJournal{{}, {Orphaned: true}}}
 		},
 		journalFailing:         func(s *admin.Status) { s.Namespaces[0].JournalError = "I/O error" },
+		jobStopped:             func(s *admin.Status) { s.Namespaces[0].StoppedJobs = []admin.StoppedJob{{Group: 7}} },
 		copyMissing:            func(s *admin.Status) { s.Namespaces[0].CopyMissing = true },
 		attachedHubUnreachable: func(s *admin.Status) { s.Hubs = []admin.AttachedHub{{}, {Problem: "refused"}} },
 		reloadFailed:           func(s *admin.Status) { s.ReloadError = "unknown key" },

@@ -155,6 +155,8 @@ var leaseMetrics = section{"Leases and write-back", "A hub node has these for th
 		perSpokeNamespace(func(n *admin.Namespace) float64 { return bit(n.CopyMissing) })},
 	{"journal_copies_orphaned", gauge, "", "Copies of silent nodes' journals that wait here to be published.",
 		ofNode(func(s *Snapshot) float64 { return float64(len(health.OrphanedJournals(&s.Status))) })},
+	{"stopped_jobs", gauge, "namespace", "Running process groups whose changes fail because of a loss.",
+		perSpokeNamespace(func(n *admin.Namespace) float64 { return float64(len(n.StoppedJobs)) })},
 	{"parked_total", counter, "namespace", "Files and operations that conflicted with another site's, and were parked.",
 		perSpokeNamespace(func(n *admin.Namespace) float64 { return float64(n.Parked) })},
 }}

@@ -608,6 +608,7 @@ export interface NamespaceStatus {
   copy_at?: string;
   copy_missing?: boolean;
   journal_error?: string;
+  stopped_jobs?: StoppedJob[];
   expired_nodes?: string[];
   single_copy?: number;
   held?: Held[];
@@ -1051,6 +1052,13 @@ export interface Status {
   standby?: StandbyStatus;
   waiting?: Waiting[];
   background_jobs?: BackgroundJob[];
+}
+
+export interface StoppedJob {
+  process_group: number;
+  uid: number;
+  portal: string;
+  shares?: boolean;
 }
 
 export interface Subtree {
