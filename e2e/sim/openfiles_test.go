@@ -25,6 +25,9 @@ import (
 // The first seeds have each mishap on both kinds of portal.
 func TestFirstOpenFiles(t *testing.T) { runOpenFileSeeds(t, 0, 2*uint64(mishaps)) }
 
+// In seed 158, the node's own chmods in a new session come between a publish and the change that follows it.
+func TestOpenFilesThatOnceFailed(t *testing.T) { runOpenFileSeeds(t, 158, 1) }
+
 // TestSimOpenFiles takes the variables of TestSim.
 func TestSimOpenFiles(t *testing.T) {
 	testenv.Long(t)

@@ -231,6 +231,11 @@ func (b *Batch) follow(staged *Publish, session uint64, op *Op, v order.Version,
 	return ok
 }
 
+// MayHavePromised reports whether an op with an undo log follows a file.
+func (l *Log) MayHavePromised(ino fabric.Ino) bool {
+	return slices.ContainsFunc(l.Followers(ino), func(seq uint64) bool { return l.queued(seq).Rule.UndoLog != 0 })
+}
+
 // HeldUp reports whether somebody waits for an op that is left out of a batch, probably because of an upload.
 func (l *Log) HeldUp(b *Batch) bool {
 	for p := range l.From(0) {

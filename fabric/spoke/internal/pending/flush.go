@@ -75,10 +75,10 @@ func (fs *Files) AppliedIn(f *dirty.File, there *namespace.Inode) *dirty.Snapsho
 }
 
 // AdoptVersion makes the version of an inode the base of the next publish, if the refused snapshot has met nothing but changes of
-// names and attributes. It reports whether it has done so. Where deferred ops depend on the file, the hub's verdict stands,
-// because the change may be the undo of a promise.
+// names and attributes. It reports whether it has done so. Where a deferred op may have promised the file, the hub's
+// verdict stands, because the change may be an undo.
 func (fs *Files) AdoptVersion(f *dirty.File, refused *dirty.Snapshot, there *namespace.Inode) bool {
-	if there.Iver <= refused.Op.Base || fs.TravelsWithOps(f.Ino) || !f.IsUnwritten(fs.hasher, there) {
+	if there.Iver <= refused.Op.Base || fs.ops.MayHavePromised(f.Ino) || !f.IsUnwritten(fs.hasher, there) {
 		return false
 	}
 	f.NoteHubChange(&there.Attr)
