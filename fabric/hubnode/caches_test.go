@@ -160,6 +160,7 @@ func TestTheHubCacheSurvivesARestart(t *testing.T) {
 	}{{64 << 20, true}, {64 << 20, false}, {0, true}} {
 		cfg.Cache.Bytes = step.size
 		o = operate(t, cfg)
+		o.hub.awaitOwnLog(t, o.hub.main().Group) // which reads the end of its stream
 		before := o.hub.Requests().Gets
 		for range 2 { // the second read fills the cache
 			has(t, o.cold(), "f", content)

@@ -13,23 +13,30 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/raftgroup"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
 )
 
 // ownLog returns the streams of a hub's own log.
-func (n *testNode) ownLog() replica.Replica {
-	return replica.OwnLog(n.hub.bucket.Plain, n.hub.bucket.Owned.Generation)
+func (h *Hub) ownLog() replica.Replica {
+	return replica.OwnLog(h.bucket.Plain, h.bucket.Owned.Generation)
 }
 
-// awaitOwnLog waits until the bucket has all commands of every group.
+// awaitOwnLog waits until the present leader has written all commands of a group to the bucket.
+func (h *Hub) awaitOwnLog(t *testing.T, g *raftgroup.Group) {
+	t.Helper()
+	applied := g.State.Applied()
+	eventually(t, "the log is in the bucket", func() bool {
+		term, _, _ := g.Log.Leading()
+		head, err := h.ownLog().Stream(g.Stream).Head(t.Context())
+		return err == nil && head.Usable() && head.Reaches >= applied && head.Term == term
+	})
+}
+
 func (n *testNode) awaitOwnLog(t *testing.T) {
 	t.Helper()
 	for _, g := range n.hub.cluster.groups() {
-		applied := g.State.Applied()
-		eventually(t, "the log is in the bucket", func() bool {
-			head, err := n.ownLog().Stream(g.Stream).Head(t.Context())
-			return err == nil && head.Usable() && head.Reaches >= applied
-		})
+		n.hub.awaitOwnLog(t, g)
 	}
 }
 
@@ -152,7 +159,7 @@ func TestTheLogOfARemovedNamespaceGoesAndItsPacksStay(t *testing.T) {
 	_, err = n.RemoveNamespace(ctx, admin.NamespaceRemoval{Name: "main", Force: true, WithFiles: true})
 	must(t, err)
 	eventually(t, "only the system's stream is left", func() bool {
-		streams, err := n.ownLog().Streams(ctx)
+		streams, err := n.hub.ownLog().Streams(ctx)
 		return err == nil && slices.Equal(streams, []string{replica.System})
 	})
 	n.stop()

@@ -436,7 +436,7 @@ func (r *region) objects(t *testing.T, part string) (n int) {
 	b, err := thisMachine.OpenBucket(t.Context(), r.cfg.Hub.Bucket)
 	must(t, err)
 	for o, err := range b.List(t.Context(), "", "") {
-		if must(t, err); strings.Contains(o.Key, part) {
+		if must(t, err); strings.Contains(o.Key, part) && !strings.HasPrefix(o.Key, "backup/log/") {
 			n++
 		}
 	}

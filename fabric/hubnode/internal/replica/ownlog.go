@@ -3,8 +3,10 @@ package replica
 import (
 	"context"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/backup"
@@ -26,6 +28,27 @@ func OwnLog(plain storage.Bucket, generation uint64) Replica {
 func (s *Shipper) ForOwnLog(log Replica) *Shipper {
 	s.Replica, s.Group, s.Copier = log, withoutPacks{s.Group}, NewCopier(unlisted{}, unlisted{}, false, 0)
 	return s
+}
+
+// A quiet stream of an OwnLog gets a base only after so many segments, or after this time. Replaying those few costs less.
+const (
+	quietSegments = 32
+	quietTime     = 24 * time.Hour
+)
+
+// TidyOwnLog is Tidy for an OwnLog. It makes no request for a quiet stream.
+func (s *Shipper) TidyOwnLog(ctx context.Context) error {
+	if s.head.Load().isQuiet(s.Now()) {
+		return nil
+	}
+	const neverSweep = math.MaxInt64
+	return s.Tidy(ctx, neverSweep)
+}
+
+func (h *Header) isQuiet(now time.Time) bool {
+	saved, _ := backup.TimeOf(h.Base.Name)
+	isRecent := now.Sub(saved).Abs() < quietTime
+	return h.Number == h.Base.Next || h.Number < h.Base.Next+quietSegments && isRecent
 }
 
 type withoutPacks struct{ Group }

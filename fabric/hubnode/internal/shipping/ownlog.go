@@ -3,7 +3,6 @@ package shipping
 import (
 	"cmp"
 	"context"
-	"math"
 
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/jobs"
@@ -65,6 +64,5 @@ func (sh *Service) tidyOwnLog(ctx context.Context, s *replica.Shipper) error {
 			return err
 		}
 	}
-	const neverSweep = math.MaxInt64
-	return s.Tidy(ctx, neverSweep)
+	return s.TidyOwnLog(ctx)
 }
