@@ -55,7 +55,7 @@ func TestSkippingARelease(t *testing.T) {
 	old, current := program(t, "0.5.0"), currentProgram(t)
 	f := &fleet{World: openHub(t, old, true), t: t}
 	f.joinHubNodes()
-	east := joinSite(t, f.World, "east")
+	east, west := joinSite(t, f.World, "east"), joinSite(t, f.World, "west")
 	job := killWithFullJournal(t, east)
 	journal := filepath.Join(east.Data(), "namespaces", "main", "journal")
 	before := describeTree(t, journal)
@@ -73,7 +73,8 @@ func TestSkippingARelease(t *testing.T) {
 	expectTree(t, journal, before)
 	restart(t, east.Node, current)
 	job.checkLocked(t, east)
-	job.checkLocked(t, joinSite(t, f.World, "west"))
+	restart(t, west.Node, current) // which has run all along
+	job.checkLocked(t, west)
 }
 
 // killWithFullJournal writes a large file without a sync, and kills the spoke.
