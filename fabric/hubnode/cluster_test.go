@@ -42,13 +42,13 @@ func startNode(t *testing.T, dir string, i int, token string) *testNode {
 	return n
 }
 
-// eventually waits for a condition.
+// eventually waits for a condition. Its limit is far beyond what a busy machine needs, and names the wait of a test that hangs.
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for !ok() {
+	for hung := time.After(5 * time.Minute); !ok(); {
 		select {
 		case <-time.After(20 * time.Millisecond):
-		case <-t.Context().Done():
+		case <-hung:
 			t.Fatalf("never: %s", what)
 		}
 	}
