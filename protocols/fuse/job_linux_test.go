@@ -1,6 +1,8 @@
 package fuse
 
 import (
+	"context"
+	"log/slog"
 	"os"
 	"os/exec"
 	"slices"
@@ -8,6 +10,11 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/hanwen/go-fuse/v2/fuse"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/caller"
 )
 
 func TestAProcessGroupRunsUntilItsLastProcessEnds(t *testing.T) {
@@ -44,5 +51,34 @@ func TestOnlyALiveThreadOfAnotherProcessIsOne(t *testing.T) {
 		if got := isOtherProcess(self, other); got != want {
 			t.Errorf("thread %d: %v, want %v", other, got, want)
 		}
+	}
+}
+
+// lockWatcher is a portal that records the job of the last wait for a lock.
+type lockWatcher struct {
+	fabric.Portal
+	job *caller.Job
+}
+
+type lockWatcherFS struct {
+	fabric.FS
+	job *caller.Job
+}
+
+func (p lockWatcher) As(who fabric.Cred) fabric.FS { return lockWatcherFS{p.Portal.As(who), p.job} }
+
+func (fs lockWatcherFS) Lock(ctx context.Context, _ fabric.Ino, _ fabric.Lock) error {
+	*fs.job = caller.JobOf(ctx)
+	return nil
+}
+
+// Without its job, a lock would cover all jobs of its user.
+func TestAWaitForALockNamesItsJob(t *testing.T) {
+	var job caller.Job
+	f := newFiles(Config{}.WithDefaults(), lockWatcher{inMemory().portal, &job}, slog.Default())
+	in := &fuse.LkIn{InHeader: inRoot, Lk: fuse.FileLock{Typ: syscall.F_WRLCK}}
+	in.Pid = uint32(os.Getpid())
+	if st := f.SetLkw(nil, in); st != fuse.OK || job == nil || job.ID() != uint32(syscall.Getpgrp()) {
+		t.Errorf("%v, by the job %v", st, job)
 	}
 }

@@ -100,7 +100,7 @@ func (f *files) SetLkw(cancel <-chan struct{}, in *fuse.LkIn) fuse.Status {
 		return f.SetLk(cancel, in)
 	}
 	f.locks.noteLock(in)
-	ctx := &request{interrupt: cancel, thread: in.Pid} // no grace: a signal is how this wait is meant to be ended
+	ctx := &request{interrupt: cancel, thread: in.Pid, direct: f.relay == nil} // no grace: a signal is how this wait is meant to end
 	if f.handover != nil {
 		ctx.abandoned = f.handover.leaving
 	}

@@ -21,6 +21,7 @@ type request struct {
 	set       *requests       // nil: the interrupt ends the request at once
 	thread    uint32          // of the caller
 	opener    uint32          // in a close, the thread that opened the file, if that is known
+	direct    bool            // the caller is a program, and not a server that relays its clients' calls
 	changes   bool            // it must not be answered with EINTR while its caller lives
 	caches    bool            // it is a read into the page cache
 
@@ -43,13 +44,13 @@ type requests struct {
 // begin returns the context of a request that is safe to repeat. It must be ended.
 func (rs *requests) begin(interrupt <-chan struct{}, thread uint32) *request {
 	stack.Grow() // go-fuse starts a goroutine whenever all its others are busy
-	return &request{interrupt: interrupt, abandoned: rs.overdue(), set: rs, thread: thread}
+	return &request{interrupt: interrupt, abandoned: rs.overdue(), set: rs, thread: thread, direct: rs.relay == nil}
 }
 
 // beginChange returns the context of a request that changes something. It must be ended.
 func (rs *requests) beginChange(interrupt <-chan struct{}, thread uint32) *request {
 	stack.Grow()
-	return &request{interrupt: interrupt, abandoned: rs.overdue(), set: rs, thread: thread, changes: true}
+	return &request{interrupt: interrupt, abandoned: rs.overdue(), set: rs, thread: thread, direct: rs.relay == nil, changes: true}
 }
 
 // checkEvery is how often an interrupted request looks at its caller. The kernel interrupts only once, so
@@ -144,7 +145,7 @@ func (r *request) Value(key any) any {
 // job returns the caller's process group, or nil. A server that relays its clients' calls is none of their jobs.
 func (r *request) job() caller.Job {
 	group := groupOf(r.thread)
-	if group == 0 || r.set == nil || r.set.relay != nil {
+	if group == 0 || !r.direct {
 		return nil
 	}
 	return processGroup{group, r.thread}
