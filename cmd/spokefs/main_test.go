@@ -20,7 +20,7 @@ const asProgram = "SPOKEFS_TEST_AS_PROGRAM"
 
 func TestMain(m *testing.M) {
 	if os.Getenv(asProgram) == "" {
-		os.Exit(m.Run())
+		os.Exit(harness.Main(m))
 	}
 	main()
 }

@@ -28,6 +28,7 @@ const minProcs = 8
 
 // serve runs a configuration until ctx ends, and calls ready when it serves. SIGHUP reloads the file that the
 // configuration came from. If file is empty, SIGHUP stops the node cleanly instead, unless nohup has turned it off.
+// Nobody expects such a node back, so it also releases its mount points at the end.
 func serve(ctx context.Context, cfg config.Config, file string, log *slog.Logger, ready func(p *node.Process) error) error {
 	hangups := make(chan os.Signal, 1) // one that arrives during the start waits here
 	if file != "" {
@@ -41,6 +42,17 @@ func serve(ctx context.Context, cfg config.Config, file string, log *slog.Logger
 	if os.Getenv("GOMAXPROCS") == "" && runtime.GOMAXPROCS(0) < minProcs {
 		runtime.GOMAXPROCS(minProcs)
 	}
+	var mountPoints []string
+	if file == "" && cfg.Spoke != nil {
+		for _, m := range cfg.Spoke.FUSE {
+			mountPoints = append(mountPoints, m.Dir)
+		}
+	}
+	defer func() {
+		for _, dir := range mountPoints {
+			releaseOrWarn(dir)
+		}
+	}()
 	p, err := node.Start(ctx, cfg, version(), log)
 	if err != nil && ctx.Err() != nil { // a stop that was asked for is no failure
 		log.Info("stopped during the start", "err", err)
@@ -51,6 +63,9 @@ func serve(ctx context.Context, cfg config.Config, file string, log *slog.Logger
 	}
 	if err = ready(p); err == nil {
 		err = waitAndReload(ctx, p, file, hangups)
+	}
+	if file == "" {
+		mountPoints = append(mountPoints, p.MountPoints()...)
 	}
 	c, cancel := context.WithTimeout(context.Background(), closeTime)
 	defer cancel()

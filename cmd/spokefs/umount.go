@@ -26,6 +26,7 @@ type umountCmd struct {
 func (umountCmd) Help() string {
 	return `First waits until the hub has what the node has written to the portal's namespace. While the hub is unreachable, that
 waits even if nothing was written. Also removes a dead mount, which fails with "Transport endpoint is not connected".
+Makes the directory writable again, also if its mount has already ended.
 The node keeps running. A mount in its config file returns at the next reload or start.`
 }
 
@@ -34,35 +35,52 @@ func (c *umountCmd) Run(ctx context.Context) error {
 	if c.Wait < 0 {
 		return fmt.Errorf("--wait must not be negative, got %v", c.Wait)
 	}
+	if mounts.IsGuarded(c.Dir) {
+		return c.done(mounts.Release(c.Dir))
+	}
 	if c.Wait > 0 {
-		if err := c.awaitPublished(ctx); err != nil {
+		if err := awaitPublished(ctx, c.Wait, func() error { return askPublished(c.Dir) }); err != nil {
 			return fmt.Errorf("%s stays mounted, because written data may not have reached the hub: %w. "+
 				"Try again, or pass --wait=0 and keep the node running", c.Dir, err)
 		}
 	}
-	return c.done(mounts.Unmount(c.Dir, c.Lazy))
+	err := mounts.Unmount(c.Dir, c.Lazy)
+	if err == nil {
+		releaseOrWarn(c.Dir)
+	}
+	return c.done(err)
 }
 
-// awaitPublished asks the mount, so that it needs no access to the node's socket.
-func (c *umountCmd) awaitPublished(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, c.Wait)
+func releaseOrWarn(dir string) {
+	if err := mounts.Release(dir); err != nil {
+		notef("warning: %v", err)
+	}
+}
+
+// awaitPublished bounds the wait for a call of askPublished, which it runs in a goroutine of its own.
+func awaitPublished(ctx context.Context, wait time.Duration, ask func() error) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, wait, fmt.Errorf("no answer within %v", wait))
 	defer cancel()
 	answer := make(chan error, 1)
-	go func() {
-		_, err := unix.Getxattr(c.Dir, fabric.PublishedXattr, nil)
-		for err == unix.EINTR {
-			_, err = unix.Getxattr(c.Dir, fabric.PublishedXattr, nil)
-		}
-		answer <- err
-	}()
+	go func() { answer <- ask() }()
 	select {
 	case err := <-answer:
-		if err == unix.EIO || err == unix.ENOSPC || err == unix.EDQUOT {
-			return err
-		}
-		return nil // other errors are those of a mount that is dead, or not ours
+		return err
 	case <-ctx.Done():
-		return fmt.Errorf("no answer within %v", c.Wait)
+		return context.Cause(ctx)
+	}
+}
+
+// askPublished asks the mount, so that it needs no access to the node's socket.
+func askPublished(dir string) error {
+	for {
+		switch _, err := unix.Getxattr(dir, fabric.PublishedXattr, nil); err {
+		case unix.EINTR:
+		case unix.EIO, unix.ENOSPC, unix.EDQUOT:
+			return err
+		default:
+			return nil // other errors are those of a mount that is dead, or not ours
+		}
 	}
 }
 

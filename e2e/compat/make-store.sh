@@ -18,7 +18,7 @@ set -Eeuo pipefail
 bin=$(readlink -f "$1") out=$(readlink -f "$2")
 dir=$(mktemp -d)
 declare -A pids
-trap 'set +e; { kill -9 "${pids[@]}"; wait; umount -l "$dir/mnt"; } 2>/dev/null; rm -rf --one-file-system "$dir"' EXIT
+trap 'set +e; { kill -9 "${pids[@]}"; wait; umount -l "$dir/mnt"; chattr -i "$dir/mnt"; } 2>/dev/null; rm -rf --one-file-system "$dir"' EXIT
 trap 'tail -q -n 10 "$dir"/*.log >&2; echo "failed in line $LINENO" >&2' ERR
 cd "$dir"
 umask 077

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"syscall"
@@ -90,11 +91,30 @@ func Main(m interface{ Run() int }) int {
 		}
 		return 0
 	}
+	if err := denyImmutable(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
 	code := m.Run()
 	for dir := range built.Range {
 		os.RemoveAll(dir.(string))
 	}
 	return code
+}
+
+// denyImmutable is child.DenyImmutable for all threads, so it holds however a test starts its nodes. The setting belongs
+// to a thread, so that thread runs the test program anew.
+func denyImmutable() error {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	if !child.DenyImmutable() {
+		return nil
+	}
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	return syscall.Exec(self, os.Args, os.Environ())
 }
 
 // Process is a program that runs until it is killed or stopped, and can be started again. Its calls

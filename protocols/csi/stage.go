@@ -67,7 +67,7 @@ func (n *node) mount(ctx context.Context, w wantedMount) (*mounts.Bind, *os.File
 		err = n.claims.take(ctx, newClaimRecord(w.portal, w.volumeID, w.staging))
 	}
 	if err == nil {
-		err = n.spoke.Mount(ctx, admin.Mount{
+		err = n.mountUnguarded(ctx, admin.Mount{
 			Portal: w.portal, Dir: w.staging, NoOpen: w.noOpen, Passthrough: w.passthrough.Bytes, Stream: w.stream,
 		})
 	}
@@ -90,6 +90,21 @@ func (n *node) mount(ctx context.Context, w wantedMount) (*mounts.Bind, *os.File
 	}
 	dir, err := n.open(ctx, m, w)
 	return m, dir, err
+}
+
+// mountUnguarded takes the spoke's guard off the directory beneath the mount. No pod can reach that directory, and the
+// kubelet must be able to remove it whatever becomes of the driver.
+func (n *node) mountUnguarded(ctx context.Context, m admin.Mount) error {
+	os.Mkdir(m.Dir, 0o755) // the kubelet has normally done that
+	point, err := mounts.OpenPoint(m.Dir)
+	if err != nil { // the driver does not share the directory with the spoke, which its caller reports
+		return n.spoke.Mount(ctx, m)
+	}
+	defer point.Close()
+	if err := n.spoke.Mount(ctx, m); err != nil {
+		return err
+	}
+	return point.Release()
 }
 
 // explainMissing adds the likely causes to the error of a portal that the spoke cannot find.
@@ -142,6 +157,9 @@ func (n *node) warm(ctx context.Context, w wantedMount) error {
 
 func (n *node) unstage(ctx context.Context, staging string) error {
 	if err := detachAll(ctx, staging); err != nil {
+		return err
+	}
+	if err := mounts.Release(staging); err != nil {
 		return err
 	}
 	if err := n.claims.settle(ctx, staging); err != nil {

@@ -171,6 +171,12 @@ func New(cfg Config, portal fabric.Portal, dir string, log *slog.Logger) (*Mount
 	return m, nil
 }
 
+// DetachDead detaches the dead mounts on a directory, as New does.
+func DetachDead(dir string) error {
+	_, _, err := mountPoint(dir)
+	return err
+}
+
 // mountPoint detaches the dead mounts on a directory. It returns its absolute path, and that path without symbolic links.
 func mountPoint(dir string) (abs, real string, err error) {
 	if abs, err = filepath.Abs(dir); err != nil {

@@ -43,7 +43,13 @@ func (p *Process) Mount(ctx context.Context, m admin.Mount) error {
 }
 
 // Unmount implements ops.Node.
-func (p *Process) Unmount(_ context.Context, dir string) error { return p.frontEnds.unmount(dir) }
+func (p *Process) Unmount(_ context.Context, dir string) error {
+	err := p.frontEnds.unmount(dir)
+	if err == nil {
+		p.guards.release(dir)
+	}
+	return err
+}
 
 // SetClaim implements ops.Node. A claim is a lock on one byte of the portal's root, which no front end locks.
 func (p *Process) SetClaim(ctx context.Context, c admin.Claim) error {

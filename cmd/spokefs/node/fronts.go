@@ -36,6 +36,7 @@ type frontEnds struct {
 	smb       atomic.Pointer[smbFront] // nil unless SMB is served
 
 	configured *configuredMounts
+	guards     *guards
 
 	mu        sync.Mutex // guards the fields below
 	mounts    []*fuse.Mount
@@ -68,7 +69,7 @@ func (f *frontEnds) list() []admin.Endpoint {
 // After an error, p.frontEnds may still have to be closed.
 func (p *Process) startFrontEnds(ctx context.Context, cfg config.Spoke) error {
 	f := &frontEnds{log: p.log, meter: p.monitor.meter, keeper: p.keeper, dataDirs: []disk.Dir{p.spoke.Dir()}, failed: make(chan error, 1)}
-	f.configured = newConfiguredMounts(f)
+	f.configured, f.guards = newConfiguredMounts(f), p.guards
 	if p.hub != nil {
 		f.dataDirs = append(f.dataDirs, p.hub.Dir())
 	}

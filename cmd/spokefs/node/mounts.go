@@ -7,11 +7,13 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/internal/host/machine"
+	"github.com/spokefs/spokefs/internal/host/mounts"
 	"github.com/spokefs/spokefs/protocols/fuse"
 )
 
@@ -53,7 +55,7 @@ func (f *frontEnds) mount(c config.FUSEMount) error {
 	if cfg.Kept {
 		cfg.KeptOpens = f.keeper.opens
 	}
-	m, err := fuse.New(cfg, p, dir, f.log)
+	m, err := f.guards.mount(dir, func() (*fuse.Mount, error) { return fuse.New(cfg, p, dir, f.log) })
 	if errors.Is(err, fabric.Invalid) { // the options do not suit the portal
 		return portalError{err}
 	}
@@ -75,19 +77,40 @@ func (f *frontEnds) add(m *fuse.Mount) error {
 	return f.recordMountsLocked()
 }
 
-// forgetWhenUnmounted drops a mount once somebody else has unmounted it.
+// forgetWhenUnmounted drops a mount once somebody else has unmounted it, and releases its directory.
 func (f *frontEnds) forgetWhenUnmounted(m *fuse.Mount) {
 	m.Wait(f.ctx)
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if i := slices.Index(f.mounts, m); i >= 0 {
-		f.keeper.drop(m)
-		m.Forget()
-		f.mounts = slices.Delete(f.mounts, i, i+1)
-		if err := f.recordMountsLocked(); err != nil {
-			f.log.Warn("cannot record an unmount", "dir", m.Dir(), "err", err)
+	if !f.forget(m) || mounts.ShuttingDown() {
+		return
+	}
+	for range 20 { // a forced unmount ends the connection a moment before the mount leaves the table
+		if !isInTable(m.Place()) || !retry.Sleep(f.ctx, 50*time.Millisecond) {
+			break
 		}
 	}
+	f.guards.release(m.Dir())
+}
+
+func isInTable(p fuse.Place) bool {
+	stack, _ := mounts.Stack(p.Dir) // without the table, nothing is released either
+	return slices.ContainsFunc(stack, func(b mounts.Bind) bool { return b.Device == p.Dev })
+}
+
+// forget reports whether the mount was still listed, which it is not if the node itself has ended it.
+func (f *frontEnds) forget(m *fuse.Mount) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	i := slices.Index(f.mounts, m)
+	if i < 0 {
+		return false
+	}
+	f.keeper.drop(m)
+	m.Forget()
+	f.mounts = slices.Delete(f.mounts, i, i+1)
+	if err := f.recordMountsLocked(); err != nil {
+		f.log.Warn("cannot record an unmount", "dir", m.Dir(), "err", err)
+	}
+	return true
 }
 
 // recoverRoots lets the mounts whose roots were removed find their new ones, and tells the keeper of those.
@@ -175,7 +198,7 @@ func (f *frontEnds) recordMountsLocked() error {
 	return errors.Join(errs...)
 }
 
-// unmount removes a mount of this node.
+// unmount removes a mount of this node. Its directory stays guarded.
 func (f *frontEnds) unmount(dir string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()

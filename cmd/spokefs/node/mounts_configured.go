@@ -21,7 +21,7 @@ type portalError struct{ error }
 func (e portalError) Unwrap() error { return e.error }
 
 // configuredMounts makes the mounts of the config file. It tries each until it has worked once, so a mount that the
-// operator removes stays away.
+// operator removes stays away. One that the node itself had to remove comes back.
 type configuredMounts struct {
 	fronts  *frontEnds
 	ctx     context.Context // ends with stop
@@ -51,6 +51,7 @@ type pendingMount struct {
 func (c *configuredMounts) start(entries []config.FUSEMount) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.fronts.guards.expect(entries) // dead mounts may have covered the directories until now
 	if c.mountAllLocked(entries, c.fronts.keeper == nil) != nil {
 		for _, m := range c.missing() {
 			if !errors.As(m.err, new(portalError)) {
@@ -72,7 +73,11 @@ func (c *configuredMounts) set(entries []config.FUSEMount) error {
 		if dir, err := filepath.Abs(m.Dir); err == nil && !slices.Contains(entries, m) && c.fronts.isMounted(m.Portal, dir, true) {
 			errs = append(errs, c.fronts.unmount(dir))
 		}
+		if dir := absolute(m.Dir); !slices.ContainsFunc(entries, func(e config.FUSEMount) bool { return absolute(e.Dir) == dir }) {
+			c.fronts.guards.release(dir)
+		}
 	}
+	c.fronts.guards.expect(entries)
 	return errors.Join(append(errs, c.mountAllLocked(entries, false))...)
 }
 
@@ -82,7 +87,7 @@ func (c *configuredMounts) mountAllLocked(entries []config.FUSEMount, cover bool
 	var errs []error
 	var pending []pendingMount
 	for _, m := range entries {
-		if done, err := c.try(m, cover); !done {
+		if done, err := c.try(m, cover, pending); !done {
 			pending = append(pending, pendingMount{m, err})
 			errs = append(errs, err)
 		}
@@ -91,7 +96,25 @@ func (c *configuredMounts) mountAllLocked(entries []config.FUSEMount, cover bool
 	return errors.Join(errs...)
 }
 
-func (c *configuredMounts) try(m config.FUSEMount, cover bool) (done bool, err error) {
+// awaitAgain makes the entry of a mount pending, if it has one, after the node has unmounted it.
+func (c *configuredMounts) awaitAgain(portal, dir string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, m := range c.entries {
+		if m.Portal == portal && absolute(m.Dir) == dir {
+			pending := slices.DeleteFunc(slices.Clone(*c.pending.Load()), func(p pendingMount) bool { return p.FUSEMount == m })
+			c.pending.Store(new(append(pending, pendingMount{m, portalError{fmt.Errorf("portal %s is not served here", portal)}})))
+		}
+	}
+}
+
+// try attempts one entry. earlier are the pending entries before it.
+func (c *configuredMounts) try(m config.FUSEMount, cover bool, earlier []pendingMount) (done bool, err error) {
+	for _, outer := range earlier {
+		if outer.err != nil && liesIn(m, outer.FUSEMount) {
+			return false, portalError{fmt.Errorf("it waits for the mount on %q", outer.Dir)}
+		}
+	}
 	found := make(chan error, 1)
 	go func() { // this may wait for the hub, and a stop must not
 		_, err := c.fronts.portalToMount(m.Portal)
@@ -124,7 +147,7 @@ func (c *configuredMounts) retry() {
 	for _, m := range *c.pending.Load() {
 		if errors.Is(m.err, fabric.Unavailable) && c.fronts.keeper.hasWaiting() { // the keeper may have this very mount
 			pending = append(pending, m)
-		} else if done, err := c.try(m.FUSEMount, false); done {
+		} else if done, err := c.try(m.FUSEMount, false, pending); done {
 			c.fronts.log.Info("a missing mount is back", "portal", m.Portal, "dir", m.Dir)
 		} else {
 			pending = append(pending, pendingMount{m.FUSEMount, err})

@@ -44,6 +44,7 @@ type Process struct {
 	spoke     *spokenode.Node   // the hub's colocated spoke, or remote's
 	remote    *spokenode.Remote // nil at a hub
 	frontEnds *frontEnds
+	guards    *guards
 	nfs       nfsFront
 	keeper    *keeper // nil unless mounts are kept
 	keptOpens fuse.KeptOpens
@@ -94,6 +95,7 @@ func newProcess(cfg config.Config, version string, log *slog.Logger) *Process {
 	p := &Process{version: version, monitor: &monitor{}, started: time.Now(), reloader: reload.New(cfg)}
 	p.monitor.logLevel.Store(cfg.Log.LowestLevel())
 	p.log = slog.New(leveled{log.Handler(), &p.monitor.logLevel})
+	p.guards = &guards{log: p.log}
 	p.startup.done = make(chan struct{})
 	return p
 }
@@ -118,6 +120,9 @@ func Start(ctx context.Context, cfg config.Config, version string, log *slog.Log
 	}
 	if err := p.startMonitor(ctx, cfg); err != nil {
 		return p, err
+	}
+	if cfg.Spoke != nil {
+		p.guards.expect(cfg.Spoke.FUSE) // before any wait for the hub
 	}
 	var front config.Spoke
 	switch {

@@ -25,6 +25,7 @@ func (p *Process) purge(what spokenode.Purge) error {
 		if what.Gone(m.Portal()) {
 			p.log.Warn("unmounting a portal that is no longer served", "portal", m.Portal(), "dir", m.Dir())
 			errs = append(errs, f.unmount(m.Dir()))
+			go f.configured.awaitAgain(m.Portal(), m.Dir()) // an attempt to mount may be waiting for this refresh
 		}
 	}
 	return errors.Join(append(errs, p.warmer.Forget(what.Gone))...)

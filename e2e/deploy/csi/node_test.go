@@ -15,6 +15,7 @@ import (
 
 	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/host/mounts"
 )
 
 func wantErrno(t *testing.T, err error, want syscall.Errno) {
@@ -73,6 +74,9 @@ func TestPathOfAnotherVolume(t *testing.T) {
 
 	// A pod never gets the empty directory under a staging mount that is gone.
 	check(t, unix.Unmount(first.staging, unix.MNT_DETACH))
+	if mounts.IsGuarded(first.staging) {
+		t.Error("the kubelet could not remove the staging directory")
+	}
 	late := c.a.pod(t, first.volume, first.capability)
 	check(t, late.publish(ctx))
 	wantNames(t, late.dir, "first")

@@ -9,9 +9,12 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"runtime"
 	"strings"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 const (
@@ -64,10 +67,16 @@ func Start(spec Spec) (*Process, error) {
 	if err != nil {
 		return nil, err
 	}
+	start := func() error {
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		DenyImmutable()
+		return cmd.Start()
+	}
 	if spec.Within != nil {
-		err = spec.Within(cmd.Start)
+		err = spec.Within(start)
 	} else {
-		err = cmd.Start()
+		err = start()
 	}
 	if err != nil {
 		return nil, err
@@ -82,6 +91,13 @@ func Start(spec Spec) (*Process, error) {
 		close(p.ended)
 	}()
 	return p, nil
+}
+
+// DenyImmutable keeps the programs that the calling thread starts from making directories immutable, as a node does
+// with its mount points. Their temporary folders can then be removed however they end. It reports whether that is a change.
+func DenyImmutable() bool {
+	allowed, _ := unix.PrctlRetInt(unix.PR_CAPBSET_READ, unix.CAP_LINUX_IMMUTABLE, 0, 0, 0)
+	return allowed == 1 && unix.Prctl(unix.PR_CAPBSET_DROP, unix.CAP_LINUX_IMMUTABLE, 0, 0, 0) == nil // only root may, or needs to
 }
 
 // StartNode starts a spokefs node and waits until it is ready. It returns the addresses that the node has printed, by

@@ -1,5 +1,6 @@
-// Package mounts reads the kernel's table of mounts, unmounts portals, and parses the arguments that mount(8) gives to
-// a mount helper. Only NFSPortalAt and AskOrigin send requests to a mount, so a dead or hung one blocks nothing else.
+// Package mounts reads the kernel's table of mounts, unmounts portals, guards their mount points, and parses the
+// arguments that mount(8) and umount(8) give to their helpers. Only NFSPortalAt and AskOrigin send requests to a mount,
+// so a dead or hung one blocks nothing else.
 package mounts
 
 import (

@@ -5,7 +5,7 @@ set -euo pipefail
 cd "$1"
 export HOME=$PWD PATH=$PWD/bin:$PATH:/usr/sbin PYTHONPATH=$PWD/site
 ip link set lo up
-spokefs up --data state --mount mnt >log 2>&1 &
+setpriv --bounding-set -linux_immutable spokefs up --data state --mount mnt >log 2>&1 & # it is killed, and DIR must be removable
 until mountpoint -q mnt; do
 	kill -0 $! || { cat log; exit 1; }
 	sleep 0.2
