@@ -99,8 +99,11 @@ see 'spokefs hub init --help'.`
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if filepath.Base(os.Args[0]) == helperName {
+	switch filepath.Base(os.Args[0]) {
+	case helperName:
 		os.Exit(mountHelper(ctx, os.Args[1:]))
+	case umountHelperName:
+		os.Exit(umountHelper(ctx, os.Args[1:]))
 	}
 	if len(os.Args) > 1 && os.Args[1] == completion.Verb {
 		fmt.Println(completion.Complete(documentedGrammar(), os.Args[2:]))

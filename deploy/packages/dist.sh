@@ -30,6 +30,7 @@ native=$work/spokefs-$("$go" env GOHOSTARCH)
 tree=$work/tree
 mkdir -p "$tree"/{bin,sbin,lib/systemd/system,share/{doc/spokefs,bash-completion/completions,zsh/site-functions,fish/vendor_completions.d}}
 ln -s ../bin/spokefs "$tree/sbin/mount.fuse.spokefs"
+ln -s ../bin/spokefs "$tree/sbin/umount.fuse.spokefs"
 cp deploy/packages/*.service "$tree/lib/systemd/system"
 install -D -t "$tree/share/spokefs/slurm" deploy/slurm/spokefs-{prolog,epilog}
 cp -r README.md CHANGELOG.md SECURITY.md LICENSE docs "$tree/share/doc/spokefs"

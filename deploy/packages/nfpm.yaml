@@ -15,6 +15,7 @@ umask: 0o022
 contents:
   - {src: tree/bin/spokefs, dst: /usr/bin/spokefs}
   - {src: ../bin/spokefs, dst: /usr/sbin/mount.fuse.spokefs, type: symlink}
+  - {src: ../bin/spokefs, dst: /usr/sbin/umount.fuse.spokefs, type: symlink}
   - {src: tree/lib/systemd/system/*, dst: /usr/lib/systemd/system/}
   - {src: tree/share/man/man1/*, dst: /usr/share/man/man1/}
   - {src: tree/share/doc/spokefs, dst: /usr/share/doc/spokefs}

@@ -42,6 +42,7 @@ install_package() {
 	sha256sum --check --quiet <<<"$package_sha256  $tarball"
 	tar -C /usr/local --strip-components=1 -xf $tarball
 	rm $tarball
+	ln -sf /usr/local/sbin/{mount,umount}.fuse.spokefs /sbin # mount and umount look only there
 	systemctl daemon-reload
 	mkdir /var/lib/spokefs # last, because it says that the package is installed
 }

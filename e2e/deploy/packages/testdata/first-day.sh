@@ -41,7 +41,11 @@ done
 fails mount --fstab /tmp/fstab "/mnt/from fstab"
 [ "$(grep -c 'from.040fstab' /proc/self/mountinfo)" = 1 ]
 cmp "/mnt/from fstab/file" /usr/bin/dpkg
-umount "/mnt/from fstab"
+head -c 20M /dev/urandom >"/mnt/from fstab/closed"
+LIBMOUNT_DEBUG=cxt umount "/mnt/from fstab" 2>/tmp/umount.log
+grep -qE 'umount.fuse.spokefs +\.\.\. found' /tmp/umount.log
+rmdir "/mnt/from fstab"
+mkdir "/mnt/from fstab"
 mount --fstab /tmp/fstab "/mnt/from fstab"
 spokefs umount "/mnt/from fstab"
 fails mount -t fuse.spokefs spokefs:typo "/mnt/from fstab"
@@ -53,6 +57,7 @@ dpkg --install --no-triggers /tmp/spokefs.deb
 cmp /mnt/main/file /usr/bin/dpkg
 dpkg --purge --no-triggers spokefs
 fails mountpoint /mnt/main
+fails mkdir /mnt/main/lost
 fails test -e /usr/bin/spokefs
 ls /etc/spokefs/hub.toml /etc/spokefs/hub.master-key /var/lib/spokefs/hub/ca /srv/bucket/OWNER
 grep "config reloaded" /run/spokefs-hub.service.log
