@@ -53,7 +53,7 @@ func absolute(dir string) string {
 
 func (g *guards) guard(point mounts.Point, dir string) {
 	if err := point.Guard(); err != nil {
-		g.log.Warn("programs may write to a mount point while nothing is mounted on it", "dir", dir, "err", err)
+		g.log.Warn("programs may write to a mount point while its mount is away", "dir", dir, "err", err)
 	}
 }
 
