@@ -93,11 +93,11 @@ func TestPortalsAndQuotasComeBackWithTheirDirectory(t *testing.T) {
 
 func TestARestoreCanBeUndone(t *testing.T) {
 	sh := newShellAtHub(t)
-	sh.startSpoke("")
 	sh.write("edit", "an hour of work")
 	for _, line := range []string{"mkdir data:/team", "portal create team --path data:/team", "cp file team:/code", "cp file team:/labels"} {
 		sh.run(line)
 	}
+	sh.startSpoke("") // only now, so that it has the portal from its start
 	undoCommand := regexp.MustCompile(`to undo the restore, run: spokefs (snapshot restore "\S+" undo-restore_\S+)`)
 	for i, c := range []struct{ restore, replaced string }{
 		{"data:/team %d --socket hub", `"/team" "/team/code"`},
