@@ -105,8 +105,9 @@ type key struct {
 }
 
 type place struct {
-	uid uint32
-	dir fabric.Ino
+	uid   uint32
+	dir   fabric.Ino
+	below bool // the loss was in one of its subdirectories
 }
 
 // New returns an empty table.

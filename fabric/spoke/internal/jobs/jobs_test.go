@@ -40,6 +40,7 @@ func TestWhoSharesALoss(t *testing.T) {
 		after     time.Duration // its change, from the loss
 		successor bool          // it has begun after the loss
 		ownDir    bool          // the loser has made its directory
+		sibling   bool          // it has changed another subdirectory of the parent
 		writing   time.Duration // for how long the loser has written its file
 		shares    bool
 	}{
@@ -47,6 +48,10 @@ func TestWhoSharesALoss(t *testing.T) {
 		"a rank that has written nothing yet": {dir: lossy, after: time.Minute, shares: true},
 		"a rank of a long save":               {dir: lossy, after: -time.Hour, writing: time.Hour, shares: true},
 		"a rank above the loser's directory":  {dir: parent, after: time.Minute, ownDir: true, shares: true},
+		"a rank with a directory of its own":  {dir: parent, after: time.Minute, sibling: true, shares: true},
+		"such a rank with an early marker":    {dir: parent, after: -time.Second, writing: time.Minute, sibling: true, shares: true},
+		"a job with a log in the parent":      {dir: parent, after: -time.Minute, sibling: true},
+		"a job beside the lost directory":     {dir: elsewhere, after: time.Minute, sibling: true},
 		"a job in the parent directory":       {dir: parent, after: -time.Minute},
 		"a job in another directory":          {dir: elsewhere, after: time.Minute},
 		"a job that was there long before":    {dir: lossy, after: -time.Hour},
@@ -74,6 +79,10 @@ func TestWhoSharesALoss(t *testing.T) {
 			g.age = time.Second
 		}
 		j := table.Of(g, order.Writer{UID: c.uid})
+		if c.sibling {
+			table.Enter(j, elsewhere)
+			table.NoteParent(j, elsewhere, parent)
+		}
 		table.Enter(j, c.dir)
 		if c.after < 0 {
 			lose()

@@ -13,6 +13,9 @@ type Save struct {
 	UID   uint32
 	Dirs  []fabric.Ino
 	Since fabric.Instant
+	// Parent may be 0. It counts from the lost change on, for the jobs that have changed one of its subdirectories: ranks may have
+	// a directory each, and their marker in the parent.
+	Parent fabric.Ino
 }
 
 const (
@@ -32,7 +35,7 @@ type Change struct {
 
 // visit is a job's part in a directory.
 type visit struct {
-	dir          fabric.Ino
+	dir, parent  fabric.Ino // the parent is 0 until a change there has succeeded
 	last         fabric.Instant
 	made, filled bool // the job has made the directory, and has changed something in it
 }
@@ -46,14 +49,34 @@ func (j *Job) visitOf(dir fabric.Ino) visit {
 }
 
 func (j *Job) record(v visit) {
-	v.made = v.made || j.visitOf(v.dir).made
+	earlier := j.visitOf(v.dir)
+	v.made, v.parent = v.made || earlier.made, earlier.parent
 	j.visits = append(slices.DeleteFunc(j.visits, func(old visit) bool { return old.dir == v.dir }), v)
 	j.visits = j.visits[max(0, len(j.visits)-maxRecent):]
 }
 
 func (j *Job) isPartOf(s Save) bool {
-	return j.Writer.UID == s.UID &&
-		slices.ContainsFunc(j.visits, func(v visit) bool { return v.last >= s.Since && slices.Contains(s.Dirs, v.dir) })
+	isInside := slices.ContainsFunc(j.visits, func(v visit) bool { return v.last >= s.Since && slices.Contains(s.Dirs, v.dir) })
+	lostChange := s.Since.Add(saveMargin)
+	mayHaveMarked := j.hasChangedBelow(s.Parent, s.Since) && j.visitOf(s.Parent).last > lostChange
+	return j.Writer.UID == s.UID && (isInside || mayHaveMarked)
+}
+
+// hasChangedBelow reports whether a job has changed a subdirectory of a directory since some time.
+func (j *Job) hasChangedBelow(parent fabric.Ino, since fabric.Instant) bool {
+	return parent != 0 && slices.ContainsFunc(j.visits, func(v visit) bool { return v.parent == parent && v.last >= since })
+}
+
+// NoteParent records where a directory lies that a job has changed.
+func (t *Table) NoteParent(j *Job, dir, parent fabric.Ino) {
+	if j == nil || dir == parent {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if i := slices.IndexFunc(j.visits, func(v visit) bool { return v.dir == dir }); i >= 0 {
+		j.visits[i].parent = parent
+	}
 }
 
 // IsPartOf reports whether a job, which may have ended or be nil, is part of one of some saves.
@@ -78,7 +101,7 @@ func (t *Table) SaveOf(c Change) Save {
 		isOwnDir = v.made
 		c.At = min(c.At, v.last) // a large file was created long before its last write
 	}
-	s := Save{UID: c.UID, Dirs: []fabric.Ino{c.Dir}, Since: c.At.Add(-saveMargin)}
+	s := Save{UID: c.UID, Dirs: []fabric.Ino{c.Dir}, Since: c.At.Add(-saveMargin), Parent: c.Parent}
 	if isOwnDir {
 		s.Dirs = append(s.Dirs, c.Parent)
 	}
@@ -92,8 +115,9 @@ func (t *Table) Lose(c Change) Save {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, dir := range s.Dirs {
-		t.losses.Put(place{s.UID, dir}, &now)
+		t.losses.Put(place{uid: s.UID, dir: dir}, &now)
 	}
+	t.losses.Put(place{uid: s.UID, dir: s.Parent, below: true}, &now)
 	for _, j := range t.jobs {
 		if j.isPartOf(s) {
 			j.share(now)
@@ -141,9 +165,14 @@ func (t *Table) Enter(j *Job, dirs ...fabric.Ino) error {
 			continue
 		}
 		j.record(visit{dir: dir, last: now, filled: true})
-		loss := t.losses.Get(place{j.Writer.UID, dir})
-		if loss != nil && *loss > j.shared && now.Sub(*loss) <= saveMargin && j.ranAt(*loss, now) {
-			j.share(*loss)
+		for _, below := range []bool{false, true} {
+			loss := t.losses.Get(place{j.Writer.UID, dir, below})
+			if loss == nil || below && !j.hasChangedBelow(dir, loss.Add(-saveMargin)) {
+				continue
+			}
+			if *loss > j.shared && now.Sub(*loss) <= saveMargin && j.ranAt(*loss, now) {
+				j.share(*loss)
+			}
 		}
 	}
 	if j.shares.Load() {
