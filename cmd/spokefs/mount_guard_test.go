@@ -14,7 +14,6 @@ import (
 
 // newMountShell is newShell for a test that mounts on these directories, as root.
 func newMountShell(t *testing.T, dirs ...string) shell {
-	testenv.Long(t)
 	if err := fuse.Available(); err != nil {
 		harness.Lacking(t, err)
 	}
@@ -50,6 +49,7 @@ func (s shell) awaitState(what, dir string, holds func(dir string) bool) {
 func isReleased(dir string) bool { return !isMounted(dir) && !mounts.IsGuarded(dir) }
 
 func TestAMountPointIsGuardedWhileItsMountIsAway(t *testing.T) {
+	testenv.Long(t)
 	sh := newMountShell(t, "late/inner", "late", "mnt", "manual")
 	hub := sh.startHub()
 	spoke := sh.startSpoke(`fuse = [{portal = 'data', dir = '~/mnt'}, {portal = 'late', dir = '~/late'}, {portal = 'data', dir = '~/late/inner'}]`)
@@ -76,6 +76,7 @@ func TestAMountPointIsGuardedWhileItsMountIsAway(t *testing.T) {
 }
 
 func TestAMountPointStaysGuardedAfterACrash(t *testing.T) {
+	testenv.Long(t)
 	sh := newMountShell(t, "manual")
 	sh.startHub()
 	spoke := sh.startSpoke("")
@@ -86,6 +87,7 @@ func TestAMountPointStaysGuardedAfterACrash(t *testing.T) {
 }
 
 func TestAMountComesBackWhenAResidencyRuleIsLifted(t *testing.T) {
+	testenv.Long(t)
 	sh := newMountShell(t, "mnt")
 	sh.startHub()
 	sh.startSpoke(`fuse = [{portal = 'data', dir = '~/mnt'}]`)
@@ -98,6 +100,7 @@ func TestAMountComesBackWhenAResidencyRuleIsLifted(t *testing.T) {
 }
 
 func TestADeliberateUnmountReleasesTheMountPoint(t *testing.T) {
+	testenv.Long(t)
 	sh := newMountShell(t, "command", "syscall", "reload", "foreground")
 	sh.startHub()
 	spoke := sh.startSpoke(`fuse = [{portal = 'data', dir = '~/reload'}, {portal = 'typo', dir = '~/missing'}]`)

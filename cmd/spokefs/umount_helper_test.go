@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/internal/base/testenv"
 )
 
 // umountByHelper runs the helper as umount(8) would.
@@ -22,6 +23,7 @@ func (s shell) umountByHelper(dir string, flags ...string) {
 }
 
 func TestTheUmountHelperWaitsForTheUploadUnlessHurried(t *testing.T) {
+	testenv.Long(t)
 	sh := newMountShell(t, "mnt", "lazy", "forced", "ro", "dead")
 	hub := sh.startHub()
 	spoke := sh.startSpoke("wan = '20ms,16mbit'")

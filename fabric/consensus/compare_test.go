@@ -1,9 +1,11 @@
 package consensus
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"sync"
 	"testing"
@@ -76,6 +78,26 @@ func TestVotersThatCannotBeComparedAreNamed(t *testing.T) {
 	ms[2].stop()
 	all := digests(t, ms[0])
 	if all[0].Sum == "" || all[0].Sum != all[1].Sum || all[2].Err == nil {
+		t.Errorf("%+q", all)
+	}
+}
+
+func TestAVoterIsComparedAfterItsRestart(t *testing.T) {
+	t.Parallel()
+	ms := startGroup(t, 2)
+	defer stopAll(ms)
+	leader := awaitLeader(t, ms...)
+	voters, err := leader.log.Voters()
+	if err != nil {
+		t.Fatal(err)
+	}
+	other := voters[slices.IndexFunc(voters, func(v Voter) bool { return v.ID != leader.log.cfg.Node })]
+	for range 3 { // as its last process has left them
+		ours, theirs := net.Pipe()
+		theirs.Close()
+		leader.log.relay.put(&line{addr: other.Addr, Conn: ours, r: bufio.NewReader(ours)})
+	}
+	if all := digests(t, leader); all[0].Err != nil || all[1].Err != nil {
 		t.Errorf("%+q", all)
 	}
 }

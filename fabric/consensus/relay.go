@@ -142,6 +142,7 @@ func (r *relay) call(ctx context.Context, addr string, kind byte, cmd []byte) an
 	if err != nil || !stop() {
 		r.drop(c)
 		if err != nil {
+			r.closeIdle(addr)
 			return answer{err: &fabric.Error{Op: "relay", Code: fabric.Unknown, Err: err}}
 		}
 		return a
@@ -165,6 +166,19 @@ func readAnswer(r io.Reader, limit int) (a answer, err error) {
 	a.index, a.result = binary.LittleEndian.Uint64(head[1:]), make([]byte, n)
 	_, err = io.ReadFull(r, a.result)
 	return a, err
+}
+
+// closeIdle closes the idle connections to a node that may have restarted, so that the next call makes a new one.
+func (r *relay) closeIdle(addr string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.idle = slices.DeleteFunc(r.idle, func(c *line) bool {
+		if c.addr == addr {
+			delete(r.conns, c.Conn)
+			c.Close()
+		}
+		return c.addr == addr
+	})
 }
 
 // take returns a connection to a node, an idle one if there is one.

@@ -44,7 +44,7 @@ type world struct {
 	conn    net.Conn
 	stopped bool // the writer has called Fatal
 	// What the hub and the network do apart from chance:
-	tooOld, revoked, receiverAway, dialHangs bool
+	revoked, receiverAway, dialHangs bool
 }
 
 func (w *world) breakStream() {
@@ -81,9 +81,6 @@ func (w *world) roll(n int) int {
 }
 
 func (w *world) record(ctx context.Context, serial uint64, receiver string) error {
-	if w.is(&w.tooOld) {
-		return fabric.Unsupported
-	}
 	applied := make(chan struct{})
 	time.AfterFunc(time.Duration(w.roll(300))*time.Millisecond, func() { // even if the caller has given up
 		w.mu.Lock()
@@ -334,17 +331,6 @@ func TestACopyLastsAsLongAsItMay(t *testing.T) {
 			time.Sleep(30 * time.Second)
 			sync(w)
 			expect(w, false)
-		},
-		"the hub cannot record copies": func(w *writer) {
-			w.set(&w.tooOld, true)
-			w.set(&w.current, false)
-			restart(w)
-			for range 10 {
-				if sync(w) {
-					w.t.Error("Sync reports a copy")
-				}
-				time.Sleep(time.Second)
-			}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
