@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"runtime"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -28,6 +29,26 @@ func TestFirstCheckpoints(t *testing.T) { runCheckpointSeeds(t, 0, uint64(2*len(
 func TestCheckpointsThatOnceFailed(t *testing.T) {
 	for _, seed := range []uint64{408, 584, 827, 854} {
 		runCheckpointSeeds(t, seed, 1)
+	}
+}
+
+// A job that is killed while it overwrites its marker leaves that empty. The next save must still order the marker.
+func TestAnEmptiedMarkerFollowsItsCheckpoint(t *testing.T) {
+	overwrites := uint64(slices.IndexFunc(programs, func(p program) bool { return p.name == "overwrite a marker" }))
+	for _, seed := range []uint64{2 * overwrites, 2*overwrites + 1} {
+		withTraining(t, seed, func(tr *training) {
+			tr.size, tr.sync, tr.commit = 100_000, false, fabric.CommitSync
+			tr.saveFirst()
+			j := tr.newJob()
+			defer j.stop(nil)
+			j.put("latest", nil)
+			flush := func() { j.ok(tr.nodes[0].running(tr.ctx).spoke.FlushAll(j.ctx)) }
+			flush()
+			tr.save(j)
+			if flush(); !j.ok(nil) {
+				t.Error(context.Cause(j.ctx))
+			}
+		})
 	}
 }
 

@@ -94,7 +94,8 @@ func (v *view) truncate(ctx context.Context, a *fabric.Attr, size int64) (fabric
 	if err := v.s.parts.Jobs.Enter(by.Job, v.s.parts.Meta.Hint(a.Ino).Dir); err != nil {
 		return fabric.Change{}, err
 	}
-	if size < a.Size {
+	// A marker may be empty already, because its last writer was killed. A new file needs nothing, since its name is ordered.
+	if isNew := a.Iver == 1; size < a.Size || size == 0 && !isNew {
 		if err := v.s.parts.Changes.OrderTruncation(ctx, by, a); err != nil {
 			return fabric.Change{}, err
 		}

@@ -95,7 +95,7 @@ func (d *Sender) AwaitTurn(ctx context.Context, by meta.Caller) error {
 	return d.awaitTurn(ctx, d.Meta.TurnAtHub(by))
 }
 
-// OrderTruncation must come before a file is made shorter. A program overwrites a marker such as "latest" in that way.
+// OrderTruncation must come before a file is made shorter or empty. A program overwrites a marker such as "latest" in that way.
 func (d *Sender) OrderTruncation(ctx context.Context, by meta.Caller, a *fabric.Attr) error {
 	tooLargeToUndo := by.DurableAtSpoke && a.Size > fabric.MaxInline
 	if tooLargeToUndo {
