@@ -23,14 +23,17 @@ list() {
 }
 
 # one DIR TEST
+# The output goes to a file, because a pipe would wait for every process that a failed test has left behind.
 one() {
 	local output
-	if ! output=$(cd "$1" && "$built/${1##*/}.test" -test.v -test.paniconexit0 -test.timeout 30m -test.run "^$2\$" 2>&1); then
-		printf '%s\nFAIL\t%s\t%s\n' "$output" "$1" "$2"
-		grep -E '^ +\w+\.go:[0-9]+: ' <<<"$output" | tail -n 12 # again, since the nodes' logs bury the reason
+	output=$(mktemp -p "$built")
+	if ! (cd "$1" && "$built/${1##*/}.test" -test.v -test.paniconexit0 -test.timeout 30m -test.run "^$2\$") >>"$output" 2>&1; then
+		cat "$output"
+		printf 'FAIL\t%s\t%s\n' "$1" "$2"
+		grep -aE '^ +\w+\.go:[0-9]+: ' "$output" | tail -n 12 # again, since the nodes' logs bury the reason
 		return 1
 	fi
-	[[ $output != *"--- SKIP: "* ]] || grep -vE '^ *(=== |--- PASS|PASS)' <<<"$output" # the reason is logged
+	! grep -qF -- '--- SKIP: ' "$output" || grep -avE '^ *(=== |--- PASS|PASS)' "$output" # the reason is logged
 	printf 'ok  \t%s\t%s\t%ds\n' "$1" "$2" "$SECONDS"
 }
 export -f one
