@@ -55,10 +55,11 @@ func TestImport(t *testing.T) {
 	run(w.Hub, true, "done: 8 objects, 33.0 MiB, 7 added\n", "import", "s3://datasets/v1", "main:/data")
 	put("changed", "new")
 	remove("deleted")
-	run(far, false, "changed or deleted at its source", "cat", "main:/data/changed")
-	run(far, false, "changed or deleted at its source", "cat", "main:/data/deleted")
-	run(w.Hub, true, "1 updated, 1 removed", "import", "s3://datasets/v1", "main:/data")
-	objects["changed"] = "new"
+	run(far, true, "new", "cat", "main:/data/changed") // an open waits for the refresh of its file
+	run(far, false, "not exist", "cat", "main:/data/deleted")
+	put("changed", "newer")
+	run(w.Hub, true, "1 updated\n", "import", "s3://datasets/v1", "main:/data")
+	objects["changed"] = "newer"
 	for key, body := range objects {
 		run(far, true, body, "cat", "main:/data/"+key)
 	}

@@ -56,14 +56,18 @@ func TestHubAndImport(t *testing.T) {
 		run(w.Hub, false, "the hub's own objects", "import", c.scheme+"://packs", "main")
 		run(w.Hub, false, "nowhere", "import", c.scheme+"://nowhere", "main")
 		run(w.Hub, true, "done: 1105 objects", "import", from, "main:/data")
-		must(t, errors.Join(source.Delete(ctx, "v1/changed"), source.Create(ctx, "v1/changed", []byte("new"))))
-		run(far, false, "changed or deleted at its source", "cat", "main:/data/changed")
+		change := func(body string) {
+			must(t, errors.Join(source.Delete(ctx, "v1/changed"), source.Create(ctx, "v1/changed", []byte(body))))
+		}
+		change("new")
+		run(far, true, "new", "cat", "main:/data/changed") // an open waits for the refresh of its file
+		change("newer")
 		run(w.Hub, true, "1 updated", "import", from, "main:/data")
-		run(far, true, "new", "cat", "main:/data/changed")
+		run(far, true, "newer", "cat", "main:/data/changed")
 		run(w.Hub, true, "5 migrated", "import", from, "main:/data", "--migrate", "--wait")
 		run(w.Hub, true, from, "imports", "main")
 
-		objects["changed"] = "new"
+		objects["changed"] = "newer"
 		for key := range objects {
 			must(t, source.Delete(ctx, "v1/"+key))
 		}
