@@ -62,3 +62,17 @@ type Finisher interface {
 	// Finish makes the caller's later changes of names follow what has been written to the file. It does not wait.
 	Finish()
 }
+
+// WithdrawalReader is an optional interface of an FS whose snapshots follow the access that is withdrawn in the live tree.
+type WithdrawalReader interface {
+	// Withdrawn returns the permissions for a copy of a snapshot's inode, without the access that has been taken away since.
+	Withdrawn(ctx context.Context, then Attr) (Permissions, error)
+}
+
+// PermissionsOfCopy returns the widest permissions that a copy of an inode may have.
+func PermissionsOfCopy(ctx context.Context, fs FS, a Attr) (Permissions, error) {
+	if r, ok := fs.(WithdrawalReader); ok && a.Ino.Snapshot() != 0 {
+		return r.Withdrawn(ctx, a)
+	}
+	return a.Permissions(), nil
+}

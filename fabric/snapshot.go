@@ -1,5 +1,7 @@
 package fabric
 
+import "regexp"
+
 // SnapshotDir is the reserved name under which every directory shows its snapshots: .snapshot/NAME is the directory as
 // it was in the snapshot NAME. Listings omit it.
 const SnapshotDir = ".snapshot"
@@ -17,3 +19,11 @@ func (i Ino) In(snapshot uint16) Ino { return i.Live() | Ino(snapshot)<<snapshot
 
 // Live returns the number of the same inode in the live tree.
 func (i Ino) Live() Ino { return i & (1<<snapshotShift - 1) }
+
+// ScheduledSnapshotName is the layout of the time in UTC that names a scheduled snapshot.
+const ScheduledSnapshotName = "2006-01-02_15-04-05"
+
+var automaticSnapshotName = regexp.MustCompile(`^(\d{4}(-\d\d){2}_\d\d(-\d\d){2}|undo-restore_[-_0-9a-f]{28}|export-[0-9a-f]{16})$`)
+
+// IsAutomaticSnapshot reports whether a name is of the kind that a schedule, a restore or an export gives its snapshots.
+func IsAutomaticSnapshot(name string) bool { return automaticSnapshotName.MatchString(name) }

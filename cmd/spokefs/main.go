@@ -51,7 +51,7 @@ type cli struct {
 	Ls        lsCmd        `cmd:"" help:"List a directory of a portal."`
 	Cat       catCmd       `cmd:"" help:"Print a file of a portal."`
 	Rm        rmCmd        `cmd:"" help:"Remove a file or a large tree of a portal."`
-	Cp        cpCmd        `cmd:"" help:"Copy files and trees into or out of a portal."`
+	Cp        cpCmd        `cmd:"" help:"Copy files and trees into or out of a portal, with their modes."`
 	Mkdir     mkdirCmd     `cmd:"" help:"Create a directory of a portal, and its missing parents."`
 	SetAccess setAccessCmd `cmd:"" help:"Set the owner and the mode of a file or directory of a portal."`
 	Warm      warmCmd      `cmd:"" help:"Fetch a subtree into a spoke's cache, and manage such jobs."`

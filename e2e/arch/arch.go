@@ -113,7 +113,7 @@ var table = map[string]rule{
 	"fabric/hub": {imports: []string{
 		"fabric", "fabric/collect", "fabric/hub/internal/group", "fabric/hub/maintenance", "fabric/kv", "fabric/namespace",
 		"fabric/system", "fabric/rights", "fabric/manifest", "fabric/internal/catalogue", "storage", "storage/chunk", "storage/pack",
-		"internal/export/plain",
+		"internal/export/plain", "internal/feature",
 	}},
 	"fabric/spoke": {imports: []string{ // spoke.go has its parts
 		"fabric", "fabric/spoke/internal/...", "fabric/namespace", "fabric/rights", "fabric/manifest", "cache", "cache/journal",

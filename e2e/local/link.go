@@ -121,6 +121,12 @@ func (h farHub) Lookup(ctx context.Context, dir fabric.Ino, path []string, want 
 	return g, f, err
 }
 
+// Access implements spoke.Hub.
+func (h farHub) Access(ctx context.Context, q namespace.AccessQuery) (page namespace.AccessPage, err error) {
+	err = h.l.trip(func() error { page, err = h.Hub.Access(ctx, q); return err })
+	return page, err
+}
+
 // StatFS implements spoke.Hub.
 func (h farHub) StatFS(ctx context.Context, dir fabric.Ino) (u fabric.Usage, err error) {
 	err = h.l.trip(func() error { u, err = h.Hub.StatFS(ctx, dir); return err })

@@ -388,6 +388,11 @@ func (c *conn) Await(ctx context.Context, ino fabric.Ino, locks []fabric.Lock) e
 	return err
 }
 
+// Access implements spoke.Hub.
+func (c *conn) Access(ctx context.Context, q namespace.AccessQuery) (namespace.AccessPage, error) {
+	return session(ctx, c, "access", q, func(ctx context.Context, s wire.Session) (namespace.AccessPage, error) { return s.Access(ctx, q) })
+}
+
 // StatFS implements spoke.Hub.
 func (c *conn) StatFS(ctx context.Context, dir fabric.Ino) (fabric.Usage, error) {
 	return session(ctx, c, "statfs", dir, func(ctx context.Context, s wire.Session) (fabric.Usage, error) { return s.StatFS(ctx, dir) })

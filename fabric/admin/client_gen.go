@@ -171,9 +171,10 @@ func (c *Client) Write(ctx context.Context, portal string, path string, r io.Rea
 }
 
 // WriteEntry is Write for a "file", a "symlink" whose target is r, or a "directory". It also sets the modification
-// time, which is given as in RFC 3339.
-func (c *Client) WriteEntry(ctx context.Context, portal string, path string, kind string, modified string, r io.Reader) error {
-	return c.do(ctx, "PUT /v1/entry", url.Values{"portal": {portal}, "path": {path}, "kind": {kind}, "modified": {modified}}, r, nil)
+// time, which is given as in RFC 3339. Unless source is empty, it has the permissions of what is copied, as
+// UID:GID:MODE with an octal mode.
+func (c *Client) WriteEntry(ctx context.Context, portal string, path string, kind string, modified string, source string, r io.Reader) error {
+	return c.do(ctx, "PUT /v1/entry", url.Values{"portal": {portal}, "path": {path}, "kind": {kind}, "modified": {modified}, "source": {source}}, r, nil)
 }
 
 // ReadLink copies the target of a symbolic link to w, as root.

@@ -237,10 +237,10 @@ func addRoutes(mux *http.ServeMux, node Node) {
 		})
 	}
 	if n, ok := implementer[interface {
-		WriteEntry(ctx context.Context, portal string, path string, kind string, modified string, r io.Reader) error
+		WriteEntry(ctx context.Context, portal string, path string, kind string, modified string, source string, r io.Reader) error
 	}](node); ok {
 		answer(mux, "PUT /v1/entry", func(r *http.Request) (any, error) {
-			return nil, n.WriteEntry(r.Context(), r.URL.Query().Get("portal"), r.URL.Query().Get("path"), r.URL.Query().Get("kind"), r.URL.Query().Get("modified"), r.Body)
+			return nil, n.WriteEntry(r.Context(), r.URL.Query().Get("portal"), r.URL.Query().Get("path"), r.URL.Query().Get("kind"), r.URL.Query().Get("modified"), r.URL.Query().Get("source"), r.Body)
 		})
 	}
 	if n, ok := implementer[interface {

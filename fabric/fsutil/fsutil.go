@@ -82,6 +82,11 @@ func ReadFile(ctx context.Context, fs fabric.FS, path string, w io.Writer) error
 // ReplaceFile creates or replaces a file with the content of r. The file appears whole or not at all, and keeps the
 // owner and permissions of the one that it replaces.
 func ReplaceFile(ctx context.Context, fs fabric.FS, path string, r io.Reader) error {
+	return ReplaceWithCopy(ctx, fs, path, r, nil)
+}
+
+// ReplaceWithCopy is ReplaceFile for a copy of a file with the permissions source, which may be nil.
+func ReplaceWithCopy(ctx context.Context, fs fabric.FS, path string, r io.Reader, source *fabric.Permissions) error {
 	dir, name, err := lookupParent(ctx, fs, path)
 	if err != nil {
 		return err
@@ -107,23 +112,68 @@ func ReplaceFile(ctx context.Context, fs fabric.FS, path string, r io.Reader) er
 	if err := f.Sync(ctx); err != nil {
 		return err
 	}
-	if old, err := fs.Lookup(ctx, dir.Ino, name); err == nil && old.Type == fabric.TypeFile {
-		if err := keepAccess(ctx, fs, &a, &old); err != nil {
-			return err
-		}
+	old, err := fs.Lookup(ctx, dir.Ino, name)
+	switch replaces := err == nil && old.Type == fabric.TypeFile; {
+	case replaces && source != nil:
+		err = setPermissions(ctx, fs, &a, old.Permissions().Overwritten(*source))
+	case replaces:
+		old.Mode &= fabric.ModePerm
+		err = setPermissions(ctx, fs, &a, old.Permissions())
+	case source != nil:
+		err = setPermissionsOfCopy(ctx, fs, &a, *source)
+	default:
+		err = nil
+	}
+	if err != nil {
+		return err
 	}
 	_, _, err = fs.Replace(ctx, a.Ino, dir.Ino, name, fabric.Cond{})
 	return err
 }
 
-// keepAccess gives a file the owner and permissions of the one that it replaces.
-func keepAccess(ctx context.Context, fs fabric.FS, file, old *fabric.Attr) error {
-	if file.Mode == old.Mode && file.UID == old.UID && file.GID == old.GID {
+func setPermissions(ctx context.Context, fs fabric.FS, a *fabric.Attr, p fabric.Permissions) error {
+	if a.Permissions() == p {
 		return nil
 	}
-	_, err := fs.SetAttr(ctx, file.Ino, fabric.SetAttr{
-		Set: fabric.SetMode | fabric.SetUID | fabric.SetGID, Mode: old.Mode & fabric.ModePerm, UID: old.UID, GID: old.GID,
-	})
+	set := fabric.SetAttr{Set: fabric.SetMode, Mode: p.Mode, UID: p.UID, GID: p.GID}
+	if p.UID != a.UID || p.GID != a.GID {
+		set.Set |= fabric.SetUID | fabric.SetGID
+	}
+	_, err := fs.SetAttr(ctx, a.Ino, set)
+	return err
+}
+
+// setPermissionsOfCopy gives a new inode the mode of its source. If that depends on the owner or the group, it gets those
+// too, so that the same users can read it. A directory keeps the setgid bit that it has inherited.
+func setPermissionsOfCopy(ctx context.Context, fs fabric.FS, a *fabric.Attr, source fabric.Permissions) error {
+	source.Mode |= a.Mode & fabric.ModeSetgid
+	own := fabric.Permissions{UID: a.UID, GID: a.GID, Mode: source.Mode}
+	if source.Reading(a.Type).SameForAll() {
+		return setPermissions(ctx, fs, a, own)
+	}
+	err := setPermissions(ctx, fs, a, source)
+	if fabric.CodeOf(err) == fabric.Denied { // the spoke's grant lacks those IDs
+		return setPermissions(ctx, fs, a, own.NarrowedTo(a.Type, source))
+	}
+	return err
+}
+
+// MkdirAsCopy is MkdirAll for a copy of a directory with the permissions source. One that exists keeps its own.
+func MkdirAsCopy(ctx context.Context, fs fabric.FS, name string, source fabric.Permissions) error {
+	names := Split(name)
+	if len(names) == 0 {
+		return nil
+	}
+	dir, err := mkdirAll(ctx, fs, names[:len(names)-1])
+	if err != nil {
+		return err
+	}
+	a, _, err := fs.Make(ctx, dir, names[len(names)-1], fabric.NodeSpec{Type: fabric.TypeDir, Mode: source.Mode})
+	if fabric.CodeOf(err) == fabric.Exist {
+		_, err = mkdirAll(ctx, fs, names)
+	} else if err == nil {
+		err = setPermissionsOfCopy(ctx, fs, &a, source)
+	}
 	return err
 }
 
@@ -141,19 +191,24 @@ func (w fileWriter) WriteAt(p []byte, off int64) (int, error) {
 
 // MkdirAll creates a directory and its missing parents.
 func MkdirAll(ctx context.Context, fs fabric.FS, path string) error {
+	_, err := mkdirAll(ctx, fs, Split(path))
+	return err
+}
+
+func mkdirAll(ctx context.Context, fs fabric.FS, names []string) (fabric.Ino, error) {
 	dir := fs.Root()
-	for _, name := range Split(path) {
+	for _, name := range names {
 		a, _, err := fs.Make(ctx, dir, name, fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o755})
 		if fabric.CodeOf(err) == fabric.Exist {
 			a, err = fs.Lookup(ctx, dir, name)
 		}
 		if err != nil {
-			return err
+			return 0, err
 		}
 		if a.Type != fabric.TypeDir {
-			return withOp(name, fabric.NotDir)
+			return 0, withOp(name, fabric.NotDir)
 		}
 		dir = a.Ino
 	}
-	return nil
+	return dir, nil
 }

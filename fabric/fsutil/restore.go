@@ -35,6 +35,9 @@ func (p Past) Restore(ctx context.Context, snapshot, from, to string) error {
 	if inPlace {
 		r.recreated = p.Recreated
 	}
+	if err := r.noteLeftBehind(ctx, along, Split(from), Split(to)); err != nil {
+		return err
+	}
 	to = "/" + strings.Join(Split(to), "/")
 	if to == "/" {
 		if was.Type != fabric.TypeDir {
@@ -85,7 +88,10 @@ func (r *restorer) restoreParents(ctx context.Context, names []string, along []f
 		to = path.Join(to, name)
 		was := fabric.Attr{Mode: 0o755}
 		if at := len(along) - len(names) + i; at >= 0 {
-			was = along[at]
+			var err error
+			if was, err = r.narrowed(ctx, along[at], to); err != nil {
+				return dir, withOp("restore "+to, err)
+			}
 		}
 		next, _, err := r.fs.Make(ctx, dir.Ino, name, fabric.NodeSpec{Type: fabric.TypeDir, Mode: was.Mode})
 		switch {
@@ -127,6 +133,9 @@ type restorer struct {
 	recreated   func(ctx context.Context, was, now fabric.Attr, path string) error // may be nil
 	overwriting func(context.Context) error                                        // may be nil
 	pauses      int                                                                // for reservations
+	// leftBehind has the directories that limit the copies whose paths have topDepth names.
+	leftBehind []fabric.Permissions
+	topDepth   int
 
 	mu           sync.Mutex // guards the fields below
 	postponed    []postponedFile
@@ -158,6 +167,9 @@ func (r *restorer) lostError() error {
 
 // restore recreates a snapshot's file or tree at the path to, which is in dir.
 func (r *restorer) restore(ctx context.Context, was fabric.Attr, dir fabric.Ino, to string) (err error) {
+	if was, err = r.narrowed(ctx, was, to); err != nil {
+		return withOp("restore "+to, err)
+	}
 	name := path.Base(to)
 	spec := fabric.NodeSpec{Type: was.Type, Mode: was.Mode, Rdev: was.Rdev}
 	switch was.Type {
@@ -174,7 +186,11 @@ func (r *restorer) restore(ctx context.Context, was fabric.Attr, dir fabric.Ino,
 	}
 	made, err := r.makeOrReuse(ctx, was, dir, name, spec)
 	if err == nil && was.Type == fabric.TypeDir {
+		was = r.keptClosed(ctx, was, made)
 		err = r.noteDir(ctx, was, made, to)
+	}
+	if err == nil && was.Type == fabric.TypeDir && !made.Permissions().IsWithin(was.Permissions()) { // before it is filled
+		_, err = r.fs.SetAttr(ctx, made.Ino, fabric.SetAttr{Set: fabric.SetMode, Mode: made.Permissions().NarrowedTo(was.Type, was.Permissions()).Mode})
 	}
 	if err != nil {
 		return withOp("restore "+to, err)

@@ -48,7 +48,14 @@ func (r *restorer) check(ctx context.Context, was, now fabric.Attr, to string) e
 	if now.Type != was.Type && (was.Type != fabric.TypeFile || now.Type == fabric.TypeDir) {
 		return withOp("restore "+to, fmt.Errorf("a file of another type has that name, so nothing was restored: %w", fabric.Exist))
 	}
-	if losesChanges(was, now) {
+	restored := was
+	if was.Type == fabric.TypeDir {
+		var err error
+		if restored, err = r.narrowed(ctx, was, to); err != nil {
+			return withOp("restore "+to, err)
+		}
+	}
+	if losesChanges(r.keptClosed(ctx, restored, now), now) {
 		r.noteChanged(to)
 	}
 	if was.Type != fabric.TypeDir {

@@ -124,6 +124,8 @@ type Deps struct {
 	Applying func(kv.View, *namespace.Command) func(*namespace.Result)
 	// Space, if set, says how much room the node's disk has.
 	Space func() Space
+	// ClusterVersion returns the cluster's version. If it is nil, that is the newest.
+	ClusterVersion func() uint32
 
 	State State
 	Packs Packs

@@ -61,6 +61,9 @@ func (s *Session) takeSnapshot(ctx context.Context, op *namespace.TakeSnapshot) 
 	if err := s.freeNextNumbers(ctx); err != nil {
 		return err
 	}
+	if err := s.n.trackAccess(ctx, true); err != nil {
+		return err
+	}
 	if err := s.changeSnapshots(ctx, op); err != nil {
 		return err
 	}
@@ -80,7 +83,7 @@ func (s *Session) takeSnapshot(ctx context.Context, op *namespace.TakeSnapshot) 
 // then wait for its upload.
 func (n *Namespace) takeScheduled(ctx context.Context, now time.Time) error {
 	return n.withOwnSession(ctx, func(ctx context.Context, s *Session) error {
-		name := now.UTC().Format("2006-01-02_15-04-05")
+		name := now.UTC().Format(fabric.ScheduledSnapshotName)
 		return s.takeSnapshot(ctx, &namespace.TakeSnapshot{Name: name, Root: fabric.RootIno, Path: "/", Auto: true})
 	})
 }

@@ -32,7 +32,7 @@ func (n *Namespace) runUpkeep(ctx context.Context) {
 			continue
 		}
 		err := errors.Join(n.correctClock(ctx), n.expireHolds(ctx, &holds), n.applySchedule(ctx), n.expireUndoSnapshots(ctx, &overdue),
-			n.recallRemovedSnapshots(ctx, removed), n.sweepSnapshots(ctx), n.recountQuotas(ctx))
+			n.recallRemovedSnapshots(ctx, removed), n.sweepSnapshots(ctx), n.trackAccess(ctx, false), n.recountQuotas(ctx))
 		if err != nil && ctx.Err() == nil {
 			n.deps.Slog.Warn("namespace maintenance failed; will retry", "err", err)
 		}

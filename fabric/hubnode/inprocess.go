@@ -211,6 +211,11 @@ func (j *resumingSession) Await(ctx context.Context, ino fabric.Ino, locks []fab
 	return err
 }
 
+// Access implements spoke.Hub.
+func (j *resumingSession) Access(ctx context.Context, q namespace.AccessQuery) (namespace.AccessPage, error) {
+	return try(ctx, j, func(s wire.Session) (namespace.AccessPage, error) { return s.Access(ctx, q) })
+}
+
 // StatFS implements spoke.Hub.
 func (j *resumingSession) StatFS(ctx context.Context, dir fabric.Ino) (fabric.Usage, error) {
 	return try(ctx, j, func(s wire.Session) (fabric.Usage, error) { return s.StatFS(ctx, dir) })

@@ -182,7 +182,8 @@ func (o *namespaceOpener) serve(ctx context.Context, n system.Namespace) error {
 	s.Engine = hub.New(hub.Config{Rights: rights.Config{Lease: o.cfg.Lease.Duration}}, hub.Deps{
 		Log: log, Anywhere: anywhere, State: s.State, Packs: packStore{s.Packs},
 		Source: o.sources.Get, Hasher: hasher, Space: o.space.Space, Cache: o.cache.storeOf(info.Name),
-		Applied: func(c *namespace.Command, r *namespace.Result) { o.restores.RecordSettings(info, c, r) },
+		ClusterVersion: o.system.ClusterVersion,
+		Applied:        func(c *namespace.Command, r *namespace.Result) { o.restores.RecordSettings(info, c, r) },
 		Applying: func(v kv.View, c *namespace.Command) func(*namespace.Result) {
 			return o.restores.WatchLostNames(info, v, c)
 		},

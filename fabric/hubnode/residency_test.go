@@ -134,6 +134,7 @@ func TestHubRefusesABarredSpokeThatAsksAnyway(t *testing.T) {
 		{"Release", func() error { return conn.Release(ctx, nil) }},
 		{"Ack", func() error { return conn.Ack(ctx, nil) }},
 		{"Await", func() error { return conn.Await(ctx, ino, nil) }},
+		{"Access", func() error { return second(conn.Access(ctx, namespace.AccessQuery{})) }},
 		{"StatFS", func() error { return second(conn.StatFS(ctx, fabric.RootIno)) }},
 		{"Apply", func() error { _, _, err := conn.Apply(ctx, namespace.Command{}); return err }},
 		{"Events", func() error { return lastError(conn.Events(ctx)) }},

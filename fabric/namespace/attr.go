@@ -87,6 +87,7 @@ func (m *machine) setAttr(o *SetAttr) (res OpResult) {
 	applySetAttr(n, s, &o.Who, m.c.wall)
 	m.touch(n)
 	m.put(n)
+	m.notePermissions(n, res.Attr.Permissions())
 	res.Attr = n.Attr
 	return res
 }

@@ -48,6 +48,9 @@ func NewMergePage(v kv.View, i *Import, page *SourcePage) (op *MergePage, toCopy
 	op = &MergePage{Source: *page, Copies: make([]storage.Ref, len(changes)), Samples: make([]string, len(changes))}
 	if !i.Metadata {
 		op.Source.Entries = make([]SourceEntry, len(changes))
+	} else {
+		op.Source.Entries = slices.Clone(page.Entries)
+		narrowBelowTop(v, i, &op.Source)
 	}
 	marked := slices.Clone(page.Page.Marked)
 	for at := range changes {
@@ -248,6 +251,7 @@ func (k *keyMerge) updateAttributes(n *node) bool {
 	}
 	k.touch(n)
 	k.put(n)
+	k.notePermissions(n, before.Permissions())
 	return true
 }
 
@@ -327,7 +331,7 @@ func (k *keyMerge) replaceContent() fabric.Code {
 		k.removeName()
 		return k.add()
 	}
-	atime, mtime := n.Atime, n.Mtime
+	atime, mtime, old := n.Atime, n.Mtime, *n
 	n = k.successor(n, k.c.Key)
 	n.Atime, n.Mtime = atime, mtime
 	k.dropContentXattr(n)
@@ -335,6 +339,10 @@ func (k *keyMerge) replaceContent() fabric.Code {
 	k.mergeInto(n)
 	k.touch(n)
 	k.fill(n)
+	had := old.Permissions() // snapshots have the old inode, which follows the source's permissions too
+	old.SetPermissions(n.Permissions())
+	old.Iver++
+	k.notePermissions(&old, had)
 	k.job.Updated++
 	return fabric.OK
 }

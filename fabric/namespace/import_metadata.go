@@ -46,9 +46,11 @@ func (p *importing) setAttributes(ino fabric.Ino, a *fabric.SetAttr) {
 	if !ok || a.Set == 0 {
 		return
 	}
+	had := n.Permissions()
 	applyMetadata(n, a)
 	p.touch(n)
 	p.put(n)
+	p.notePermissions(n, had)
 }
 
 // applyMetadata gives files no setuid or setgid bit, because whoever can write to the source would then be root at every

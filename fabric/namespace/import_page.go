@@ -133,6 +133,7 @@ func PlanMergePage(v kv.View, i *Import, objects []ObjectChange, last bool) *Imp
 	if len(objects) > 0 && objects[0].Key == "" { // the object of the prefix itself
 		from = ""
 	}
+	topLimit, topChanged := limitOfTop(v, i, nil), false
 	next, stop := iter.Pull2(v.Scan(listedKey(id, from), after(base)))
 	defer stop()
 	k, was, more := next()
@@ -149,7 +150,9 @@ func PlanMergePage(v kv.View, i *Import, objects []ObjectChange, last bool) *Imp
 			entry, unchanged := bytes.CutPrefix(was, i.listedValue(id, &o, ino))
 			lacksAttributes := i.Metadata && len(entry) == 0 // a retired op has recorded it
 			wentWithTop := ino != 0 && (topMissing != "" || ino < top)
-			same = unchanged && !lacksAttributes && !wentWithTop
+			mayBeTooWide := topChanged && isBelowTop(o.Key) || topLimit.exceededBy(v, i, o.Key)
+			same = unchanged && !lacksAttributes && !wentWithTop && !mayBeTooWide
+			topChanged = topChanged || o.Key == "" && !same && ino == 0 // its new attributes are not known yet
 			k, was, more = next()
 		}
 		if !same {

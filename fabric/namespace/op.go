@@ -133,6 +133,7 @@ const (
 	opReadDirs        Opcode = 97
 	opMoveImport      Opcode = 110
 	opSaveQuotas      Opcode = 111
+	opTrackAccess     Opcode = 112
 	opCorrectClock    Opcode = 120
 )
 

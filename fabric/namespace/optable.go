@@ -104,6 +104,7 @@ func init() {
 	register("dropsnapshot", byHub, (*machine).dropSnapshot)
 	register("sweepsnapshot", byHub, (*machine).sweepSnapshot)
 	register("addcatalogue", byHub, (*machine).addCatalogue)
+	register("trackaccess", byHub, (*machine).trackAccess)
 	register("setschedule", byHub, (*machine).setSchedule)
 
 	// Quotas

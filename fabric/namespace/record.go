@@ -66,6 +66,10 @@ const (
 	keyEnded         byte = 'X' // -> first and next number; number -> when which epoch ended
 	keySavedResults  byte = 'Y' // session, epoch -> codes of its last commands
 	keyLimits        byte = 'Z' // spoke -> Allowance
+
+	keyAccess         byte = '%' // ino -> accessRecord
+	keyAccessOrder    byte = '&' // number of a change -> ino
+	keyAccessTracking byte = '#' // -> accessTracking
 )
 
 // newKey begins a key, with room for most to be completed in place.

@@ -231,4 +231,7 @@ func (m *machine) moved(n, from, to *node) {
 	}
 	m.touch(n)
 	m.put(n)
+	if from != to {
+		m.noteMove(n, to.Ino)
+	}
 }

@@ -164,6 +164,14 @@ func Snapshots(v kv.View) iter.Seq[Snapshot] {
 	}
 }
 
+// HasSnapshots reports whether a namespace has any.
+func HasSnapshots(v kv.View) bool {
+	for range Snapshots(v) {
+		return true
+	}
+	return false
+}
+
 // Unswept reports whether a dropped snapshot still has records, so that a SweepSnapshot is due.
 func Unswept(v kv.View) bool {
 	for s := range allSnapshots(v) {
@@ -287,6 +295,8 @@ func (m *machine) dropSnapshot(o *DropSnapshot) OpResult {
 		m.v.DeleteRange([]byte{keyKept}, []byte{keyKept + 1})
 		m.v.DeleteRange([]byte{keyKeptBy}, []byte{keyKeptBy + 1})
 		m.v.DeleteRange(snapshotKey(0), []byte{keySnapshot + 1})
+		m.v.DeleteRange([]byte{keyAccess}, []byte{keyAccess + 1})
+		m.v.DeleteRange([]byte{keyAccessOrder}, []byte{keyAccessOrder + 1})
 	}
 	sh, _ := load(m.v, []byte{keySnapshot}, (*reader).snapshotIndex)
 	m.noteSnapshotChange(&sh)

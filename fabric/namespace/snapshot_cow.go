@@ -144,6 +144,9 @@ func (m *machine) sweepSnapshot(o *SweepSnapshot) OpResult {
 		}
 		m.v.Delete(keptKey(key, it.seq))
 		m.v.Delete(keptByKey(it.seq, key))
+		if key[0] == keyInode {
+			m.dropUnusedAccess(fabric.Ino(number(key[1:])))
+		}
 	}
 	if len(keys) < int(o.Max) {
 		m.v.Delete(snapshotKey(it.Number))

@@ -238,5 +238,8 @@ func (u *undoer) reattach(dir *node, name string, n *node) {
 		n.Parent = dir.Ino
 	}
 	u.put(n)
+	if u.parks { // otherwise it is taken back within the command
+		u.noteMove(n, dir.Ino)
+	}
 	u.attach(dir, name, n)
 }

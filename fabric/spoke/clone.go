@@ -89,11 +89,13 @@ func (v *view) prepareCloneSource(ctx context.Context, p *fabric.Part) (st names
 	if p.Len == -1 {
 		p.Len = st.Size - p.Off
 	}
-	switch {
-	case st.Type != fabric.TypeFile:
+	if st.Type != fabric.TypeFile {
 		return st, fabric.Invalid
-	case v.who.May(&st.Attr, fabric.PermRead) == 0:
-		return st, fabric.Denied
+	}
+	if err := v.require(ctx, &st.Attr, fabric.PermRead); err != nil {
+		return st, err
+	}
+	switch {
 	case p.Cond.Iver != 0 && p.Cond.Iver != st.Iver:
 		return st, fabric.Precondition
 	case p.Off < 0 || p.Len < 0 || p.Off > st.Size-p.Len:

@@ -151,6 +151,10 @@ func (h *lateHub) Events(ctx context.Context) iter.Seq2[rights.Message, error] {
 	return func(func(rights.Message, error) bool) { <-ctx.Done() }
 }
 
+func (h *lateHub) Access(context.Context, namespace.AccessQuery) (page namespace.AccessPage, err error) {
+	return page, fabric.Unsupported
+}
+
 func (h *lateHub) Peek(context.Context, []fabric.Ino) ([]namespace.Inode, error)  { return nil, nil }
 func (h *lateHub) Release(context.Context, []rights.Grant) error                  { return nil }
 func (h *lateHub) Ack(context.Context, []rights.Ack) error                        { return nil }

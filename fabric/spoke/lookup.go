@@ -83,10 +83,7 @@ func (v *view) searchDir(ctx context.Context, r resolver, dir fabric.Ino) (fabri
 	if a.Type != fabric.TypeDir {
 		return a, fabric.NotDir
 	}
-	if v.who.May(&a, fabric.PermExec) == 0 {
-		return a, fabric.Denied
-	}
-	return a, nil
+	return a, v.require(ctx, &a, fabric.PermExec)
 }
 
 // parent returns the parent of a directory other than the portal's root. In a snapshot the directory may have been
@@ -123,9 +120,11 @@ func (v *view) ReadDir(ctx context.Context, dir fabric.Ino, from fabric.Pos) ite
 		case err != nil:
 		case a.Type != fabric.TypeDir:
 			err = fabric.NotDir
-		case v.who.May(&a, fabric.PermRead) == 0:
-			err = fabric.Denied
+		default:
+			err = v.require(ctx, &a, fabric.PermRead)
 		}
+		expected := v.expectFilesOf(dir)
+		defer expected.flush()
 		more := true
 		if err == nil {
 			err = r.EachEntry(ctx, dir, from, func(e *fabric.Entry) bool {
@@ -137,6 +136,7 @@ func (v *view) ReadDir(ctx context.Context, dir fabric.Ino, from fabric.Pos) ite
 				if !v.p.snapshot.Catalogued() {
 					v.s.observeEntry(dir, e, v.p.mode)
 				}
+				expected.add(e.Attr.Ino)
 				more = yield(*e, nil)
 				return more
 			})

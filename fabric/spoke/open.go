@@ -115,7 +115,7 @@ func (h *handle) load(ctx context.Context, r resolver, st *namespace.Inode) (err
 	if *st, err = r.LoadInode(ctx, ino, true); err != nil {
 		return err
 	}
-	if err := v.mayOpen(&st.Attr, m); err != nil {
+	if err := v.mayOpen(ctx, &st.Attr, m); err != nil {
 		return err
 	}
 	if st.Nlink == 0 && m&fabric.OpenReclaimed != 0 {
@@ -126,7 +126,7 @@ func (h *handle) load(ctx context.Context, r resolver, st *namespace.Inode) (err
 	return h.open.Confirm(&st.Attr)
 }
 
-func (v *view) mayOpen(a *fabric.Attr, m fabric.OpenMode) error {
+func (v *view) mayOpen(ctx context.Context, a *fabric.Attr, m fabric.OpenMode) error {
 	switch a.Type {
 	case fabric.TypeFile:
 	case fabric.TypeDir:
@@ -134,7 +134,7 @@ func (v *view) mayOpen(a *fabric.Attr, m fabric.OpenMode) error {
 	default:
 		return fabric.Invalid
 	}
-	if m&fabric.OpenResumed != 0 || m&fabric.OpenOwner != 0 && v.who.Owns(a) {
+	if m&fabric.OpenResumed != 0 || m&fabric.OpenOwner != 0 && v.who.Owns(a) && a.Ino.Snapshot() == 0 {
 		return nil
 	}
 	var want fabric.Perm
@@ -144,11 +144,7 @@ func (v *view) mayOpen(a *fabric.Attr, m fabric.OpenMode) error {
 	if m&fabric.OpenWrite != 0 {
 		want |= fabric.PermWrite
 	}
-	got := v.who.May(a, want)
-	if want&^got != 0 {
-		return fabric.Denied
-	}
-	return nil
+	return v.require(ctx, a, want)
 }
 
 // Ino implements fabric.File.

@@ -7,8 +7,8 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// What a kernel has cached of a snapshot never becomes wrong. So it may keep that through recalls, evictions and changes of
-// leader, and must drop it only when access ends.
+// Of what a kernel has cached of a snapshot, only permissions become wrong. So it may keep the rest through recalls, evictions and
+// changes of leader, and must drop it only when access ends.
 
 const (
 	// accessCheckEvery is the time between checks that a watched snapshot may still be used, and accessCheckTime bounds one.
@@ -30,11 +30,15 @@ type snapshotWatch struct {
 	p         *portal
 	o         fabric.Observer
 	withdrawn chan struct{} // capacity 1
+	// mark and markBefore say which changes of permissions the observer has been told of, once and twice.
+	mark, markBefore uint64
 }
 
 // watchSnapshot is Watch for the portal of a snapshot.
 func (p *portal) watchSnapshot(o fabric.Observer) (fabric.Watcher, func()) {
 	w := &snapshotWatch{p: p, o: o, withdrawn: make(chan struct{}, 1)}
+	_, w.mark, _ = p.snapshot.Changes(0)
+	w.markBefore = w.mark
 	from, leave := p.slot.observers.Add(w)
 	ctx, cancel := context.WithCancel(context.Background())
 	go w.run(ctx)
@@ -68,6 +72,7 @@ func (w *snapshotWatch) run(ctx context.Context) {
 			return
 		case <-w.withdrawn:
 		case <-tick.C:
+			w.dropChangedPermissions(ctx)
 			before := was
 			if was = w.check(ctx, was); was == before || was == accessAllowed {
 				continue
@@ -76,6 +81,25 @@ func (w *snapshotWatch) run(ctx context.Context) {
 		if err := w.o.InvalidateAll(ctx); err != nil && ctx.Err() == nil {
 			w.p.s.env.Log.Warn("full kernel cache invalidation failed", "portal", w.p.name, "err", err)
 		}
+	}
+}
+
+// dropChangedPermissions tells the observer of each change twice, because a reply with the old permissions may have been on its way
+// the first time.
+func (w *snapshotWatch) dropChangedPermissions(ctx context.Context) {
+	inos, mark, known := w.p.snapshot.Changes(w.markBefore)
+	keys := make([]fabric.Key, len(inos))
+	for i, ino := range inos {
+		keys[i] = fabric.Key{Kind: fabric.KeyAttr, Ino: ino}
+	}
+	var err error
+	if !known {
+		err = w.o.InvalidateAll(ctx)
+	} else if len(keys) > 0 {
+		err = w.o.Invalidate(ctx, keys)
+	}
+	if err == nil {
+		w.markBefore, w.mark = w.mark, mark
 	}
 }
 

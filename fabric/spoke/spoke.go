@@ -127,6 +127,7 @@ func (s *Spoke) assemble(hasher *chunk.Hasher) {
 	}
 	s.snapshots = snapshot.NewTrees(snapshot.Deps{
 		Env: s.env, Meta: s.parts.Meta, Page: cfg.Page, Read: catalogues.Read, Prefetch: catalogues.Prefetch,
+		Access: s.parts.Hub.Access, Records: cfg.Inodes,
 	})
 }
 

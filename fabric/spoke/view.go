@@ -59,11 +59,10 @@ func (v *view) Access(ctx context.Context, ino fabric.Ino, want fabric.Perm) (fa
 	if err != nil {
 		return 0, err
 	}
-	got := v.who.May(&a, want)
 	if v.checkWritable(ino) != nil {
-		got &^= fabric.PermWrite
+		want &^= fabric.PermWrite
 	}
-	return got, nil
+	return v.may(ctx, &a, want)
 }
 
 // ReadLink implements fabric.FS.

@@ -74,9 +74,36 @@ const bucketSettings = "trusted.spokefs.s3."
 // loadXattrsFor is loadXattrs for a caller who wants one name. A snapshot's portal takes its bucket's settings from the
 // live directory, because a policy in a snapshot could never be withdrawn.
 func (v *view) loadXattrsFor(ctx context.Context, ino fabric.Ino, name string) ([]namespace.Xattr, error) {
-	if t := v.p.snapshot; t == nil || ino != t.Root || !strings.HasPrefix(name, bucketSettings) {
+	t := v.p.snapshot
+	if t != nil && name == objectACL {
+		return v.loadACL(ctx, ino)
+	}
+	if t == nil || ino != t.Root || !strings.HasPrefix(name, bucketSettings) {
 		return v.loadXattrs(ctx, ino)
 	}
+	return v.loadLiveXattrs(ctx, ino)
+}
+
+// objectACL is the xattr that opens a file to the clients of an S3 bucket that is private otherwise.
+const objectACL = bucketSettings + "acl"
+
+// loadACL returns the xattrs of an inode in a snapshot's portal, or none unless the live inode still has the same objectACL.
+func (v *view) loadACL(ctx context.Context, ino fabric.Ino) ([]namespace.Xattr, error) {
+	then, err := v.loadXattrs(ctx, ino)
+	at := slices.IndexFunc(then, func(x namespace.Xattr) bool { return x.Name == objectACL })
+	if at < 0 {
+		return nil, err
+	}
+	live, err := v.resolver().Resolver.LoadInode(ctx, ino.Live(), false)
+	same := func(x namespace.Xattr) bool { return x.Name == objectACL && slices.Equal(x.Value, then[at].Value) }
+	if fabric.CodeOf(err) == fabric.Stale || slices.ContainsFunc(live.Xattrs, same) {
+		return then, nil
+	}
+	return nil, err
+}
+
+// loadLiveXattrs returns the xattrs that a snapshot's inode has in the live tree, if it still exists.
+func (v *view) loadLiveXattrs(ctx context.Context, ino fabric.Ino) ([]namespace.Xattr, error) {
 	live, err := v.resolver().Resolver.LoadInode(ctx, ino.Live(), false)
 	if fabric.CodeOf(err) == fabric.Stale {
 		return nil, nil
@@ -99,7 +126,18 @@ func (v *view) ListXattr(ctx context.Context, ino fabric.Ino) ([]string, error) 
 	for _, x := range all {
 		out = append(out, x.Name)
 	}
-	return out, nil
+	if t := v.p.snapshot; t == nil || ino != t.Root {
+		return out, nil
+	}
+	live, err := v.loadLiveXattrs(ctx, ino)
+	out = slices.DeleteFunc(out, func(name string) bool { return strings.HasPrefix(name, bucketSettings) })
+	for _, x := range live {
+		if strings.HasPrefix(x.Name, bucketSettings) {
+			out = append(out, x.Name)
+		}
+	}
+	slices.Sort(out)
+	return out, err
 }
 
 // SetXattr implements fabric.FS.

@@ -184,6 +184,17 @@ func (f fabricServer) Peek(ctx context.Context, r *pb.PeekRequest) (*pb.PeekRepl
 	return &pb.PeekReply{Inodes: encodeAll(n, namespace.AppendInode)}, nil
 }
 
+func (f fabricServer) Access(ctx context.Context, r *pb.AccessRequest) (*pb.AccessReply, error) {
+	if err := f.bounded(len(r.Inos)); err != nil {
+		return nil, err
+	}
+	page, err := callerOf(ctx).session.Access(ctx, namespace.AccessQuery{Inos: each(r.Inos, getIno), After: r.After})
+	if err != nil {
+		return nil, err
+	}
+	return &pb.AccessReply{Page: namespace.AppendAccessPage(nil, &page)}, nil
+}
+
 func (f fabricServer) Release(ctx context.Context, r *pb.ReleaseRequest) (*pb.Empty, error) {
 	if err := f.bounded(len(r.Grants)); err != nil {
 		return nil, err

@@ -220,6 +220,15 @@ func (s *Conn) Await(ctx context.Context, ino fabric.Ino, locks []fabric.Lock) e
 	return fromStatus(ctx, "await", err)
 }
 
+// Access implements spoke.Hub.
+func (s *Conn) Access(ctx context.Context, q namespace.AccessQuery) (namespace.AccessPage, error) {
+	r, err := s.fabric.Access(s.with(ctx), &pb.AccessRequest{Inos: each(q.Inos, putIno), After: q.After})
+	if err != nil {
+		return namespace.AccessPage{}, fromStatus(ctx, "access", err)
+	}
+	return namespace.DecodeAccessPage(r.Page)
+}
+
 // StatFS implements spoke.Hub.
 func (s *Conn) StatFS(ctx context.Context, dir fabric.Ino) (fabric.Usage, error) {
 	r, err := s.fabric.StatFS(s.with(ctx), &pb.StatFSRequest{Dir: uint64(dir)})

@@ -103,6 +103,10 @@ func (f *fakeSession) Await(_ context.Context, ino fabric.Ino, locks []fabric.Lo
 	return f.ask("await", ino, locks)
 }
 
+func (f *fakeSession) Access(_ context.Context, q namespace.AccessQuery) (namespace.AccessPage, error) {
+	return namespace.AccessPage{Records: []namespace.Access{{Ino: 8, Iver: 2}}, Last: q.After + 1}, f.ask("access", q)
+}
+
 func (f *fakeSession) StatFS(context.Context, fabric.Ino) (fabric.Usage, error) {
 	return f.usage, f.ask("statfs")
 }

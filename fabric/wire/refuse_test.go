@@ -146,6 +146,10 @@ var everyCall = map[string]func(ctx context.Context, c *Conn) error{
 		return fromStatus(ctx, "pipeline", err)
 	},
 	pb.Fabric_Await_FullMethodName: func(ctx context.Context, c *Conn) error { return c.Await(ctx, 1, nil) },
+	pb.Fabric_Access_FullMethodName: func(ctx context.Context, c *Conn) error {
+		_, err := c.Access(ctx, namespace.AccessQuery{})
+		return err
+	},
 	pb.Fabric_StatFS_FullMethodName: func(ctx context.Context, c *Conn) error {
 		_, err := c.StatFS(ctx, fabric.RootIno)
 		return err

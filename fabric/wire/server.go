@@ -37,6 +37,7 @@ type Session interface {
 	Acquire(ctx context.Context, w []rights.Want) ([]rights.Grant, []namespace.Inode, error)
 	Lookup(ctx context.Context, dir fabric.Ino, path []string, want int) ([]rights.Grant, []namespace.Found, error)
 	List(ctx context.Context, dir fabric.Ino, from fabric.Pos, n int) ([]rights.Grant, []namespace.Dirent, bool, error)
+	Access(ctx context.Context, q namespace.AccessQuery) (namespace.AccessPage, error)
 	Peek(ctx context.Context, inos []fabric.Ino) ([]namespace.Inode, error)
 	Release(ctx context.Context, g []rights.Grant) error
 	Events(ctx context.Context) iter.Seq2[rights.Message, error]
@@ -220,6 +221,7 @@ var methods = map[string]role{
 	pb.Fabric_Lookup_FullMethodName:     owner,
 	pb.Fabric_List_FullMethodName:       owner,
 	pb.Fabric_Peek_FullMethodName:       owner,
+	pb.Fabric_Access_FullMethodName:     owner,
 	pb.Fabric_Release_FullMethodName:    owner,
 	pb.Fabric_Events_FullMethodName:     owner,
 	pb.Fabric_Ack_FullMethodName:        owner,

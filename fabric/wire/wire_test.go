@@ -91,6 +91,10 @@ func TestCalls(t *testing.T) {
 	same(t, "Apply", []any{g, res, err, s.asked}, []any{s.grants, s.result, nil, []any{"apply", cmd}})
 	locks := []fabric.Lock{{Kind: fabric.LockPosix, Exclusive: true, Start: 5, End: fabric.LockEnd, Owner: 1 << 63}, {Owner: 2}}
 	same(t, "Await", []any{c.Await(ctx, 5, locks), s.asked}, []any{nil, []any{"await", fabric.Ino(5), locks}})
+	query := namespace.AccessQuery{Inos: []fabric.Ino{8}, After: 4}
+	access, err := c.Access(ctx, query)
+	same(t, "Access", []any{access, err, s.asked},
+		[]any{namespace.AccessPage{Records: []namespace.Access{{Ino: 8, Iver: 2}}, Last: 5}, nil, []any{"access", query}})
 	u, err := c.StatFS(ctx, fabric.RootIno)
 	same(t, "StatFS", []any{u, err}, []any{s.usage, nil})
 	same(t, "Close", []any{c.Close(ctx), s.asked}, []any{nil, []any{"close"}})

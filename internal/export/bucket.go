@@ -296,3 +296,5 @@ func md5Of(ctx context.Context, f *file) ([]byte, error) {
 	f.md5 = h.Sum(nil)
 	return f.md5, nil
 }
+
+func (*bucket) keeps(string) (_ fabric.Permissions, ok bool) { return fabric.Permissions{}, false }

@@ -144,6 +144,19 @@ func (d *directory) wrap(op, key string, err error) error {
 
 func (*directory) key(path string, _ *fabric.Attr) (string, error) { return path, nil }
 
+func (d *directory) keeps(key string) (_ fabric.Permissions, ok bool) {
+	dir, err := d.openDir(key, false)
+	if err != nil {
+		return fabric.Permissions{}, false
+	}
+	defer dir.Close()
+	st, _, err := d.examine(dir, ".", key)
+	if err == nil || st == nil {
+		return fabric.Permissions{}, false
+	}
+	return fabric.Permissions{UID: st.Uid, GID: st.Gid, Mode: uint16(st.Mode) & fabric.ModePerm}, true
+}
+
 func (d *directory) sync() error { return d.wrap("sync", "", unix.Syncfs(fd(d.top))) }
 
 // Close implements Target.

@@ -56,7 +56,8 @@ func (d *directory) modeOf(f *file) uint32 {
 		mode &^= fabric.ModeSetuid | fabric.ModeSetgid
 	}
 	if !d.asRoot {
-		mode |= needed
+		own := fabric.Permissions{UID: f.UID, GID: uint32(os.Getegid()), Mode: mode} // another group gets no more than others have
+		mode = own.Within(f.Permissions()).Mode | needed
 	}
 	return uint32(mode)
 }

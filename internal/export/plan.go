@@ -28,17 +28,32 @@ func (r *Run) plan(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return r.planKey(ctx, "", &root.Attr)
+	above, err := r.Tree.above(&root.Attr)
+	if err != nil {
+		return err
+	}
+	return r.planKey(ctx, "", &root.Attr, above)
 }
 
-func (r *Run) planDirectory(ctx context.Context, path string, dir fabric.Ino) error {
+// limitsBelow returns what limits the entries of a directory's copy: the directory, if a wider one stands in its place.
+func (r *Run) limitsBelow(key string, dir *fabric.Attr) []fabric.Permissions {
+	source := dir.Permissions().Entering()
+	if source.Mode != fabric.ModePerm {
+		if kept, ok := r.Target.keeps(key); ok && !kept.Entering().IsWithin(source) {
+			return []fabric.Permissions{source}
+		}
+	}
+	return nil
+}
+
+func (r *Run) planDirectory(ctx context.Context, path string, dir fabric.Ino, limits []fabric.Permissions) error {
 	for from := ""; ; {
 		page, last, err := r.Tree.page(dir, from)
 		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
 		for i := range page {
-			if err := r.planEntry(ctx, path, dir, &page[i]); err != nil {
+			if err := r.planEntry(ctx, path, dir, &page[i], limits); err != nil {
 				return err
 			}
 		}
@@ -50,7 +65,7 @@ func (r *Run) planDirectory(ctx context.Context, path string, dir fabric.Ino) er
 }
 
 // planEntry finds the key of a directory's entry, and plans for it.
-func (r *Run) planEntry(ctx context.Context, parent string, dir fabric.Ino, e *namespace.Dirent) error {
+func (r *Run) planEntry(ctx context.Context, parent string, dir fabric.Ino, e *namespace.Dirent, limits []fabric.Permissions) error {
 	path, a := parent+e.Name, &e.Inode.Attr
 	switch a.Type {
 	case fabric.TypeFile, fabric.TypeSymlink:
@@ -74,11 +89,19 @@ func (r *Run) planEntry(ctx context.Context, parent string, dir fabric.Ino, e *n
 			return err
 		}
 	}
-	return r.planKey(ctx, key, a)
+	return r.planKey(ctx, key, a, limits)
 }
 
-// planKey queues a key unless its object is known to be current, and descends into a directory.
-func (r *Run) planKey(ctx context.Context, key string, a *fabric.Attr) error {
+// planKey queues a key unless its object is known to be current, and descends into a directory. limits has the directories
+// that keep others from the file, but will not be above its copy.
+func (r *Run) planKey(ctx context.Context, key string, a *fabric.Attr, limits []fabric.Permissions) error {
+	mode := a.Mode
+	for _, l := range limits {
+		if a.Type != fabric.TypeSymlink {
+			a.SetPermissions(a.Permissions().NarrowedTo(a.Type, l))
+		}
+	}
+	markNarrowed(a, mode)
 	current := false
 	if version, listed := r.listed.get(key); listed {
 		r.listed.delete(key)
@@ -87,12 +110,12 @@ func (r *Run) planKey(ctx context.Context, key string, a *fabric.Attr) error {
 	} else if err := r.removeObstacle(ctx, key); err != nil {
 		return err
 	}
-	ino := string(binary.BigEndian.AppendUint64(nil, uint64(a.Ino)))
+	ino := string(binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint64(nil, uint64(a.Ino)), a.Mode))
 	if a.Type == fabric.TypeDir {
 		if !current {
 			r.dirs.set(deepestFirst(key), ino)
 		}
-		return r.planDirectory(ctx, key, a.Ino)
+		return r.planDirectory(ctx, key, a.Ino, r.limitsBelow(key, a))
 	}
 	r.count(&r.progress.Files, 1)
 	r.count(&r.progress.Bytes, a.Size)
@@ -103,6 +126,9 @@ func (r *Run) planKey(ctx context.Context, key string, a *fabric.Attr) error {
 	}
 	return nil
 }
+
+// markNarrowed makes a copy with a narrower mode than its file count as another version of it.
+func markNarrowed(a *fabric.Attr, own uint16) { a.Iver ^= uint64(a.Mode^own) << 48 }
 
 // removeObstacle removes the directory that a file has replaced, or the reverse. Some targets cannot have both.
 func (r *Run) removeObstacle(ctx context.Context, key string) error {

@@ -148,12 +148,15 @@ func inParallel(ctx context.Context, entries iter.Seq2[string, string], do task)
 	return cmp.Or(group.Wait(), ctx.Err())
 }
 
-// write brings one object up to date.
+// write brings one object up to date. ino has the inode's number and the mode of its copy.
 func (r *Run) write(ctx context.Context, key, ino string) error {
 	inode, err := r.Tree.inode(fabric.Ino(binary.BigEndian.Uint64([]byte(ino))))
 	if err != nil {
 		return err
 	}
+	own := inode.Mode
+	inode.Mode = binary.BigEndian.Uint16([]byte(ino[8:]))
+	markNarrowed(&inode.Attr, own)
 	if inode.Type == fabric.TypeDir {
 		inode.Size = 0
 	}

@@ -28,6 +28,8 @@ type Target interface {
 	// remove deletes an object, or fails with errForeign.
 	// A bucket, whose objects can be imported, first calls permit.
 	remove(ctx context.Context, key string, permit func() error) error
+	// keeps returns the permissions of the directory with a key, if it is one that the export has not made and will not change.
+	keeps(key string) (_ fabric.Permissions, ok bool)
 	// sync makes all changes durable.
 	sync() error
 	// Close releases the target.

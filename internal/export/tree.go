@@ -80,6 +80,18 @@ func (t *Tree) inode(ino fabric.Ino) (n namespace.Inode, err error) {
 	return n, err
 }
 
+// above returns the permissions of the directories above one, as limits on it.
+func (t *Tree) above(dir *fabric.Attr) (limits []fabric.Permissions, err error) {
+	err = t.read(func(v kv.View) error {
+		for a, ok := *dir, true; ok && a.Ino.Live() != fabric.RootIno && len(limits) < fabric.MaxDepth; {
+			a, ok = namespace.GetAttr(v, a.Parent)
+			limits = append(limits, a.Permissions().Entering())
+		}
+		return nil
+	})
+	return limits, err
+}
+
 // page returns entries of a directory from a name on, with their attributes.
 func (t *Tree) page(dir fabric.Ino, from string) (page []namespace.Dirent, last bool, err error) {
 	err = t.read(func(v kv.View) error {

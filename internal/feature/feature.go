@@ -16,5 +16,8 @@ const (
 // Feature is a row of the table: the first cluster version that has something.
 type Feature uint32
 
+// SnapshotAccess is the op TrackAccess, and the records of withdrawn access that a namespace keeps from then on.
+const SnapshotAccess Feature = 15
+
 // Has reports whether a cluster version has f.
 func Has(version uint32, f Feature) bool { return version >= uint32(f) }

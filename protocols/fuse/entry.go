@@ -44,6 +44,9 @@ func (kc *kernelCache) found(parent uint64, name string, a fabric.Attr, asked ui
 		out.SetEntryTimeout(frozenNameTime)
 		return
 	}
+	if a.Ino.Snapshot() != 0 { // its mode does not say who may use it, so each caller must look it up
+		return
+	}
 	if old, ok := kc.names[out.NodeId]; !kc.readOnly || a.Fresh <= 0 || ok && (old.parent != parent || old.name != name) {
 		return
 	}

@@ -26,6 +26,9 @@ func (f *files) Lookup(cancel <-chan struct{}, h *fuse.InHeader, name string, ou
 			out.SetEntryTimeout(frozenNameTime)
 			return fuse.OK
 		}
+		if err == nil {
+			err = f.checkUnseenOpen(ctx, fs, &a)
+		}
 		if err != nil {
 			return f.statusIn(ctx, err, h.NodeId)
 		}

@@ -102,3 +102,16 @@ func (set *readingFiles) closeIfUnused(key readingKey, r *readingFile) {
 		r.file.Close(context.Background())
 	}
 }
+
+// checkUnseenOpen refuses the lookup of a file below a fabric.SnapshotDir that the caller may not read. With no-open the kernel
+// would go by the file's mode, which does not show what access has been withdrawn since the snapshot.
+func (f *files) checkUnseenOpen(ctx context.Context, fs fabric.FS, a *fabric.Attr) error {
+	if !f.noOpen.Load() || a.Type != fabric.TypeFile || a.Ino.Snapshot() == 0 || f.frozen(a.Ino) {
+		return nil
+	}
+	may, err := fs.Access(ctx, a.Ino, fabric.PermRead)
+	if err == nil && may == 0 {
+		return fabric.Denied
+	}
+	return err
+}

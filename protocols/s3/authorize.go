@@ -99,6 +99,11 @@ func (s *store) authorize(ctx context.Context, bucket string, n need) (*view, er
 			return nil, err
 		}
 	}
+	if n.action.OnObject() || n.action == policy.ListBucket || n.action == policy.ListVersions {
+		if err := v.checkInner(ctx, v.Root(), n.key); err != nil { // other portals may show the same directory
+			return nil, failed(ctx, err)
+		}
+	}
 	p, err := s.policyOf(ctx, v)
 	if err != nil {
 		return nil, err

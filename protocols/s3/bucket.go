@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"net/http"
 	"strings"
 	"time"
 
@@ -218,6 +219,10 @@ func (s *store) PutBucketTagging(ctx context.Context, bucket string, tags map[st
 	v, err := s.authorize(ctx, bucket, need{action: policy.PutBucketTagging})
 	if err != nil {
 		return err
+	}
+	if shown, ok := tags[versionsTag]; ok && !shownSnapshots(shown).isValid() {
+		return s3err.APIError{Code: "InvalidTag", HTTPStatusCode: http.StatusBadRequest,
+			Description: "The tag " + versionsTag + " must be all, manual or none."}
 	}
 	if tags != nil {
 		return v.save(ctx, v.Root(), tagsXattr, tags)

@@ -75,6 +75,9 @@ func (s *store) complete(ctx context.Context, v *view, in *s3.CompleteMultipartU
 	if to.acl, err = s.aclForNew(ctx, v.bucket, u.head.Key, u.head.ACL); err != nil {
 		return none, err
 	}
+	if to.sources, err = root.limitsOf(ctx, chosen); err != nil {
+		return none, err
+	}
 	_, err = v.write(ctx, &to, u.head.Meta, func(ino fabric.Ino, ready func()) (content, error) {
 		ready()
 		_, err := root.Clone(ctx, ino, pieces) // the parts are the gateway's, so it is the gateway that reads them

@@ -96,6 +96,9 @@ func (s *store) copyObject(ctx context.Context, in s3response.CopyObjectInput) (
 		}
 		return s3response.CopyObjectOutput{CopyObjectResult: &s3response.CopyObjectResult{ETag: new(emptyETag)}}, v.putDir(ctx, &to, m)
 	}
+	if to.sources, err = from.limits(ctx); err != nil {
+		return none, err
+	}
 	var c content
 	a, err := v.write(ctx, &to, m, func(ino fabric.Ino, ready func()) (_ content, err error) {
 		ready()

@@ -226,6 +226,9 @@ func (w *walker) enterInode(ctx context.Context, e fabric.Entry, base string) er
 		}
 		return w.prefix(key)
 	}
+	if err := w.v.checkInner(ctx, e.Attr.Ino, w.l.prefix[min(len(key), len(w.l.prefix)):]); err != nil {
+		return err
+	}
 	if strings.HasPrefix(key, w.l.prefix) && key > w.l.after {
 		shown, err := w.shown(ctx, e.Attr.Ino)
 		if err != nil {

@@ -202,7 +202,7 @@ func (s *store) UploadPart(ctx context.Context, in *s3.UploadPartInput) (*s3.Upl
 	if want.value == "" && u.head.By != "" {
 		want.by = u.head.By
 	}
-	_, c, err := v.asRoot().storePart(ctx, &u, aws.ToInt32(in.PartNumber), in.Body, want)
+	_, c, err := v.asRoot().storePart(ctx, &u, aws.ToInt32(in.PartNumber), in.Body, want, nil)
 	if err != nil {
 		discardBody(in.Body)
 		return nil, err
@@ -215,8 +215,10 @@ func (s *store) UploadPart(ctx context.Context, in *s3.UploadPartInput) (*s3.Upl
 	}, nil
 }
 
-// storePart writes a part of an upload, in place of an earlier one of that number.
-func (v *view) storePart(ctx context.Context, u *upload, number int32, r io.Reader, want sum) (a fabric.Attr, c content, err error) {
+// storePart writes a part of an upload, in place of an earlier one of that number. source has at most one limit.
+func (v *view) storePart(
+	ctx context.Context, u *upload, number int32, r io.Reader, want sum, source []sourceLimit,
+) (a fabric.Attr, c content, err error) {
 	defer func() {
 		if errors.Is(err, errOvertaken) { // its directory has gone
 			err = s3err.GetNoSuchUploadErr(u.id)
@@ -230,6 +232,9 @@ func (v *view) storePart(ctx context.Context, u *upload, number int32, r io.Read
 	if err == nil && u.head.By != "" && c.By != u.head.By {
 		err = s3err.GetChecksumTypeMismatchErr(types.ChecksumAlgorithm(strings.ToUpper(u.head.By)),
 			types.ChecksumAlgorithm(strings.ToUpper(c.By)))
+	}
+	if err == nil && len(source) > 0 {
+		err = v.save(ctx, file.Ino, sourceXattr, source[0])
 	}
 	if err == nil {
 		err = v.save(ctx, file.Ino, fabric.ContentXattr, c)
@@ -266,8 +271,12 @@ func (s *store) UploadPartCopy(ctx context.Context, in *s3.UploadPartCopyInput) 
 	if err != nil {
 		return out, err
 	}
+	limits, err := from.limits(ctx)
+	if err != nil {
+		return out, err
+	}
 	a, c, err := v.asRoot().storePart(ctx, &u, aws.ToInt32(in.PartNumber),
-		from.reader(ctx, off, size), sum{by: cmp.Or(u.head.By, "crc64nvme")})
+		from.reader(ctx, off, size), sum{by: cmp.Or(u.head.By, "crc64nvme")}, limits)
 	if err != nil {
 		return out, err
 	}

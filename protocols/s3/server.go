@@ -339,7 +339,8 @@ type view struct {
 	portal fabric.Portal
 	bucket string
 	who    fabric.Cred
-	key    Key // zero if the caller is anonymous
+	caller fabric.Cred // who, unless a policy lets the request act as another user
+	key    Key         // zero if the caller is anonymous
 	// snapshot is the name of the snapshot in which objects are looked up, if any.
 	snapshot string
 	// byACL limits the view to objects whose ACL admits the caller, and hideMissing hides which others exist.
@@ -378,7 +379,7 @@ func (s *store) open(ctx context.Context, bucket string) (*view, error) {
 	if p.Policy().Audit {
 		who.Origin = new(originOf(ctx))
 	}
-	return &view{FS: p.As(who), portal: p, bucket: bucket, who: who, key: key, publishBy: time.Now().Add(publishWait)}, nil
+	return &view{FS: p.As(who), portal: p, bucket: bucket, who: who, caller: who, key: key, publishBy: time.Now().Add(publishWait)}, nil
 }
 
 // keyFor returns the caller's key, if it is valid for a bucket of that name. An anonymous caller has the zero Key.

@@ -31,6 +31,7 @@ const (
 )
 
 const (
+	settingPrefix  = "trusted.spokefs.s3."
 	settingVersion = 1
 	// maxSetting bounds a setting's document, in bytes. All attributes of a directory share fabric.MaxXattrs.
 	maxSetting = 20 << 10
@@ -54,7 +55,7 @@ func (s setting) encode() []byte {
 
 // settingXattr has the bucket's name, because several portals can show one directory.
 func (v *view) settingXattr(kind settingKind) string {
-	return "trusted.spokefs.s3." + string(kind) + "." + v.bucket
+	return settingPrefix + string(kind) + "." + v.bucket
 }
 
 // unreadable is the error of a setting that is damaged or was written by a later version. Ignoring it could admit
@@ -125,11 +126,11 @@ func (s *store) policyOf(ctx context.Context, v *view) (storedPolicy, error) {
 	if cached, ok := s.policies.byBucket.Load(v.bucket); ok && cached.(storedPolicy).author == stored {
 		return cached.(storedPolicy), nil
 	}
-	p, err := policy.Parse([]byte(stored.Document), v.portal.Name())
+	p, err := policy.Parse([]byte(stored.Document), v.bucket)
 	if err != nil {
 		return storedPolicy{}, unreadable(settingPolicy)
 	}
-	s.policies.byBucket.Store(v.portal.Name(), storedPolicy{p, stored})
+	s.policies.byBucket.Store(v.bucket, storedPolicy{p, stored})
 	return storedPolicy{p, stored}, nil
 }
 

@@ -20,7 +20,7 @@ import (
 	"github.com/spokefs/spokefs/protocols/s3/internal/policy"
 )
 
-// The versions of an object are the file as it is now, and what snapshots have at the same path.
+// The versions of an object are the file as it is now, and what the snapshots that its bucket shows have at the same path.
 
 // Version IDs.
 const (
@@ -78,10 +78,12 @@ func (s *store) authorizeObject(ctx context.Context, bucket string, action polic
 		return v, err
 	}
 	v.snapshot = snapshotOf(version)
-	switch {
+	switch shown, err := v.shownSnapshots(ctx); {
+	case err != nil:
+		return nil, err
 	case version == deletedVersion:
 		return nil, s3err.GetAPIError(s3err.ErrMethodNotAllowed)
-	case v.snapshot == "":
+	case v.snapshot == "" || !shown.includes(v.snapshot):
 		return nil, s3err.GetNoSuchVersionErr(key, version)
 	case action.Writes():
 		return nil, errPastIsFixed
@@ -93,7 +95,7 @@ func (s *store) authorizeObject(ctx context.Context, bucket string, action polic
 func (v *view) findPast(ctx context.Context, p path, key string) (fabric.Attr, error) {
 	for i := range p.segments {
 		top := slices.Concat(p.segments[:i], []string{fabric.SnapshotDir, v.snapshot})
-		_, err := v.Walk(ctx, v.Root(), top)
+		_, err := v.FS.Walk(ctx, v.Root(), top)
 		if errors.Is(err, fabric.NotExist) || errors.Is(err, fabric.NotDir) {
 			continue
 		}
@@ -113,6 +115,10 @@ type snapshot struct {
 
 // snapshots returns those of the directories on the way to a prefix, newest first.
 func (v *view) snapshots(ctx context.Context, prefix string) ([]snapshot, error) {
+	shown, err := v.shownSnapshots(ctx)
+	if err != nil || shown == showNone {
+		return nil, err
+	}
 	byName := map[string]snapshot{}
 	dir, base := v.Root(), ""
 	for name := range strings.SplitSeq(prefix, "/") {
@@ -122,7 +128,7 @@ func (v *view) snapshots(ctx context.Context, prefix string) ([]snapshot, error)
 				if err != nil {
 					return nil, failed(ctx, err)
 				}
-				if _, seen := byName[e.Name]; !seen {
+				if _, seen := byName[e.Name]; !seen && shown.includes(e.Name) {
 					byName[e.Name] = snapshot{e, base}
 				}
 			}
@@ -130,6 +136,11 @@ func (v *view) snapshots(ctx context.Context, prefix string) ([]snapshot, error)
 		var next fabric.Attr
 		if base += name + "/"; err == nil && strings.HasPrefix(prefix, base) && fabric.CheckName(name) == fabric.OK && name != hidden {
 			next, err = v.Lookup(ctx, dir, name)
+		}
+		if err == nil && next.Type == fabric.TypeDir {
+			if err = v.checkInner(ctx, next.Ino, prefix[len(base):]); err != nil {
+				next = fabric.Attr{}
+			}
 		}
 		if err != nil && !errors.Is(err, fabric.NotExist) && !errors.Is(err, fabric.Denied) {
 			return nil, failed(ctx, err)
@@ -196,7 +207,11 @@ func (v *view) versions(ctx context.Context, l listing, snapshots []snapshot) (a
 		end = p.last
 	}
 	for _, s := range snapshots {
-		switch p, err := v.listFrom(ctx, l, s.Attr.Ino, s.base); {
+		err := v.checkInner(ctx, s.Attr.Ino, l.prefix[min(len(s.base), len(l.prefix)):])
+		if err = failed(ctx, err); err == nil {
+			p, err = v.listFrom(ctx, l, s.Attr.Ino, s.base)
+		}
+		switch {
 		case hasCode(err, s3err.ErrAccessDenied), isNoSuchKey(err): // private then, or removed just now
 		case err != nil:
 			return nil, false, err

@@ -24,6 +24,8 @@ type target struct {
 	// only is the version that the key must still have, if it is not zero. Otherwise errSourceChanged.
 	only fabric.Cond
 	acl  string // empty: private
+	// sources has the permissions of what is copied.
+	sources []sourceLimit
 }
 
 // errSourceChanged ends a copy of an object onto itself that would undo another client's write.
@@ -123,6 +125,9 @@ func (v *view) bind(ctx context.Context, file *fabric.Attr, to *target) (a fabri
 		if err := v.inherit(ctx, file, &old); err != nil {
 			return a, err
 		}
+	}
+	if err := v.narrow(ctx, file, to.sources, old.Type != fabric.TypeFile); err != nil {
+		return a, err
 	}
 	a, _, err = v.Replace(ctx, file.Ino, dir, name, cond)
 	return a, overtakenIf(ctx, err, fabric.Precondition)

@@ -14,21 +14,27 @@ import (
 )
 
 // WriteEntry implements ops.Node.
-func (p *Process) WriteEntry(ctx context.Context, portal, path, kind, modified string, r io.Reader) error {
+func (p *Process) WriteEntry(ctx context.Context, portal, path, kind, modified, source string, r io.Reader) error {
 	when, err := time.Parse(time.RFC3339Nano, modified)
 	if err != nil || !time.Unix(0, when.UnixNano()).Equal(when) {
 		return &fabric.Error{Op: fmt.Sprintf("%s: the modification time %.80q", path, modified), Code: fabric.Invalid}
+	}
+	permissions, err := parsePermissions(source)
+	if err != nil {
+		return err
 	}
 	fs, err := p.rootOf(ctx, portal)
 	if err != nil {
 		return err
 	}
-	switch kind {
-	case "file":
-		err = fsutil.ReplaceFile(ctx, fs, path, r)
-	case "symlink":
+	switch {
+	case kind == "file":
+		err = fsutil.ReplaceWithCopy(ctx, fs, path, r, permissions)
+	case kind == "symlink":
 		err = replaceLink(ctx, fs, path, r)
-	case "directory":
+	case kind == "directory" && permissions != nil:
+		err = fsutil.MkdirAsCopy(ctx, fs, path, *permissions)
+	case kind == "directory":
 		err = fsutil.MkdirAll(ctx, fs, path)
 	default:
 		return &fabric.Error{Op: fmt.Sprintf("the kind %.80q", kind), Code: fabric.Invalid}
@@ -37,6 +43,17 @@ func (p *Process) WriteEntry(ctx context.Context, portal, path, kind, modified s
 		err = setModified(ctx, fs, path, when)
 	}
 	return explainRefusal(portal, path, err)
+}
+
+// parsePermissions reads UID:GID:MODE. It returns nil for an empty text.
+func parsePermissions(text string) (p *fabric.Permissions, _ error) {
+	if text != "" {
+		p = &fabric.Permissions{}
+		if _, err := fmt.Sscanf(text+"\n", "%d:%d:%o\n", &p.UID, &p.GID, &p.Mode); err != nil || p.Mode&^(fabric.ModePerm|fabric.ModeSticky) != 0 {
+			return nil, &fabric.Error{Op: fmt.Sprintf("the permissions %.80q", text), Code: fabric.Invalid}
+		}
+	}
+	return p, nil
 }
 
 func setModified(ctx context.Context, fs fabric.FS, path string, when time.Time) error {

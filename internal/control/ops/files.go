@@ -76,9 +76,10 @@ func fileOps() []Op {
 			},
 		},
 		{
-			Call: "WriteEntry(portal, path, kind, modified string, r io.Reader)",
+			Call: "WriteEntry(portal, path, kind, modified, source string, r io.Reader)",
 			Doc: `is Write for a "file", a "symlink" whose target is r, or a "directory". ` +
-				"It also sets the modification time, which is given as in RFC 3339.",
+				"It also sets the modification time, which is given as in RFC 3339. " +
+				"Unless source is empty, it has the permissions of what is copied, as UID:GID:MODE with an octal mode.",
 			Rule: gateway.Rule{
 				Route: "PUT /v1/entry", Action: "file.write", Audit: file,
 				Role: adminRole, PerNamespace: true, At: gateway.AnyNode,
@@ -88,7 +89,7 @@ func fileOps() []Op {
 				rest.Handle("PUT /portals/{portal}/entry", "PutEntry(portal, path, kind, modified string, content io.Reader)",
 					"Put a file, a symbolic link or a directory with its modification time, as root. A link's body is its target.",
 					func(r *request, _ rest.Stream) (none, error) {
-						return none{}, r.Node.WriteEntry(r.Ctx, r.Portal(), r.Path(), r.Param("kind"), r.Param("modified"), r.Body)
+						return none{}, r.Node.WriteEntry(r.Ctx, r.Portal(), r.Path(), r.Param("kind"), r.Param("modified"), "", r.Body)
 					}).With(pathParameter,
 					rest.Parameter{Name: "kind", Type: "string", Help: "`file`, `symlink` or `directory`."},
 					rest.Parameter{Name: "modified", Type: "string", Help: "The modification time, as in RFC 3339."}),

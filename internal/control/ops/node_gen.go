@@ -82,8 +82,9 @@ type Node interface {
 	// Write creates or replaces a file of a portal, as root.
 	Write(ctx context.Context, portal string, path string, r io.Reader) error
 	// WriteEntry is Write for a "file", a "symlink" whose target is r, or a "directory". It also sets the modification
-	// time, which is given as in RFC 3339.
-	WriteEntry(ctx context.Context, portal string, path string, kind string, modified string, r io.Reader) error
+	// time, which is given as in RFC 3339. Unless source is empty, it has the permissions of what is copied, as
+	// UID:GID:MODE with an octal mode.
+	WriteEntry(ctx context.Context, portal string, path string, kind string, modified string, source string, r io.Reader) error
 	// ReadLink copies the target of a symbolic link to w, as root.
 	ReadLink(ctx context.Context, portal string, path string, w io.Writer) error
 	// MakeDir creates a directory and its parents, as root.

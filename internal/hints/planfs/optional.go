@@ -28,3 +28,11 @@ func (v *view) NeedsOpens(ctx context.Context) bool {
 	judge, ok := v.FS.(interface{ NeedsOpens(context.Context) bool })
 	return !ok || judge.NeedsOpens(ctx)
 }
+
+// Withdrawn implements fabric.WithdrawalReader.
+func (v *view) Withdrawn(ctx context.Context, then fabric.Attr) (fabric.Permissions, error) {
+	if isVirtual(then.Ino) {
+		return then.Permissions(), nil
+	}
+	return fabric.PermissionsOfCopy(ctx, v.FS, then)
+}

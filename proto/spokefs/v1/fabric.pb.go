@@ -9,12 +9,11 @@
 package spokefsv1
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -1495,6 +1494,102 @@ func (x *PeekReply) GetInodes() [][]byte {
 	return nil
 }
 
+type AccessRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Inos          []uint64               `protobuf:"varint,1,rep,packed,name=inos,proto3" json:"inos,omitempty"`
+	After         uint64                 `protobuf:"varint,2,opt,name=after,proto3" json:"after,omitempty"` // without inos: the last change that the caller has
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AccessRequest) Reset() {
+	*x = AccessRequest{}
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AccessRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AccessRequest) ProtoMessage() {}
+
+func (x *AccessRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AccessRequest.ProtoReflect.Descriptor instead.
+func (*AccessRequest) Descriptor() ([]byte, []int) {
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *AccessRequest) GetInos() []uint64 {
+	if x != nil {
+		return x.Inos
+	}
+	return nil
+}
+
+func (x *AccessRequest) GetAfter() uint64 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+type AccessReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Page          []byte                 `protobuf:"bytes,1,opt,name=page,proto3" json:"page,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AccessReply) Reset() {
+	*x = AccessReply{}
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AccessReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AccessReply) ProtoMessage() {}
+
+func (x *AccessReply) ProtoReflect() protoreflect.Message {
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AccessReply.ProtoReflect.Descriptor instead.
+func (*AccessReply) Descriptor() ([]byte, []int) {
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *AccessReply) GetPage() []byte {
+	if x != nil {
+		return x.Page
+	}
+	return nil
+}
+
 type ReleaseRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Grants        []*Grant               `protobuf:"bytes,1,rep,name=grants,proto3" json:"grants,omitempty"`
@@ -1504,7 +1599,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[27]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1516,7 +1611,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[27]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1529,7 +1624,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{27}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ReleaseRequest) GetGrants() []*Grant {
@@ -1547,7 +1642,7 @@ type EventsRequest struct {
 
 func (x *EventsRequest) Reset() {
 	*x = EventsRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[28]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1559,7 +1654,7 @@ func (x *EventsRequest) String() string {
 func (*EventsRequest) ProtoMessage() {}
 
 func (x *EventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[28]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1572,7 +1667,7 @@ func (x *EventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsRequest.ProtoReflect.Descriptor instead.
 func (*EventsRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{28}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{30}
 }
 
 type Recall struct {
@@ -1588,7 +1683,7 @@ type Recall struct {
 
 func (x *Recall) Reset() {
 	*x = Recall{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[29]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1600,7 +1695,7 @@ func (x *Recall) String() string {
 func (*Recall) ProtoMessage() {}
 
 func (x *Recall) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[29]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1613,7 +1708,7 @@ func (x *Recall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recall.ProtoReflect.Descriptor instead.
 func (*Recall) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{29}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Recall) GetIno() uint64 {
@@ -1664,7 +1759,7 @@ type Invalidation struct {
 
 func (x *Invalidation) Reset() {
 	*x = Invalidation{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[30]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1676,7 +1771,7 @@ func (x *Invalidation) String() string {
 func (*Invalidation) ProtoMessage() {}
 
 func (x *Invalidation) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[30]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1689,7 +1784,7 @@ func (x *Invalidation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invalidation.ProtoReflect.Descriptor instead.
 func (*Invalidation) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{30}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Invalidation) GetIno() uint64 {
@@ -1738,7 +1833,7 @@ type Dentry struct {
 
 func (x *Dentry) Reset() {
 	*x = Dentry{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[31]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1750,7 +1845,7 @@ func (x *Dentry) String() string {
 func (*Dentry) ProtoMessage() {}
 
 func (x *Dentry) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[31]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1763,7 +1858,7 @@ func (x *Dentry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dentry.ProtoReflect.Descriptor instead.
 func (*Dentry) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{31}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Dentry) GetName() []byte {
@@ -1800,7 +1895,7 @@ type Push struct {
 
 func (x *Push) Reset() {
 	*x = Push{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[32]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1812,7 +1907,7 @@ func (x *Push) String() string {
 func (*Push) ProtoMessage() {}
 
 func (x *Push) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[32]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1825,7 +1920,7 @@ func (x *Push) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Push.ProtoReflect.Descriptor instead.
 func (*Push) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{32}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Push) GetIno() uint64 {
@@ -1881,7 +1976,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[33]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1893,7 +1988,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[33]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1906,7 +2001,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{33}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Event) GetMessage() isEvent_Message {
@@ -2038,7 +2133,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[34]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2050,7 +2145,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[34]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2063,7 +2158,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{34}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Lock) GetKind() uint32 {
@@ -2111,7 +2206,7 @@ type AwaitRequest struct {
 
 func (x *AwaitRequest) Reset() {
 	*x = AwaitRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[35]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2123,7 +2218,7 @@ func (x *AwaitRequest) String() string {
 func (*AwaitRequest) ProtoMessage() {}
 
 func (x *AwaitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[35]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2136,7 +2231,7 @@ func (x *AwaitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitRequest.ProtoReflect.Descriptor instead.
 func (*AwaitRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{35}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *AwaitRequest) GetIno() uint64 {
@@ -2164,7 +2259,7 @@ type Turn struct {
 
 func (x *Turn) Reset() {
 	*x = Turn{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[36]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2176,7 +2271,7 @@ func (x *Turn) String() string {
 func (*Turn) ProtoMessage() {}
 
 func (x *Turn) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[36]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2189,7 +2284,7 @@ func (x *Turn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Turn.ProtoReflect.Descriptor instead.
 func (*Turn) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{36}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Turn) GetIno() uint64 {
@@ -2228,7 +2323,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[37]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2240,7 +2335,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[37]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2253,7 +2348,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{37}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Ack) GetIno() uint64 {
@@ -2314,7 +2409,7 @@ type AckRequest struct {
 
 func (x *AckRequest) Reset() {
 	*x = AckRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[38]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2326,7 +2421,7 @@ func (x *AckRequest) String() string {
 func (*AckRequest) ProtoMessage() {}
 
 func (x *AckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[38]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2339,7 +2434,7 @@ func (x *AckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AckRequest.ProtoReflect.Descriptor instead.
 func (*AckRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{38}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *AckRequest) GetAcks() []*Ack {
@@ -2358,7 +2453,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[39]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2370,7 +2465,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[39]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2383,7 +2478,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{39}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ApplyRequest) GetCommand() []byte {
@@ -2403,7 +2498,7 @@ type ApplyReply struct {
 
 func (x *ApplyReply) Reset() {
 	*x = ApplyReply{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[40]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2415,7 +2510,7 @@ func (x *ApplyReply) String() string {
 func (*ApplyReply) ProtoMessage() {}
 
 func (x *ApplyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[40]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2428,7 +2523,7 @@ func (x *ApplyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyReply.ProtoReflect.Descriptor instead.
 func (*ApplyReply) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{40}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ApplyReply) GetGrants() []*Grant {
@@ -2455,7 +2550,7 @@ type Commands struct {
 
 func (x *Commands) Reset() {
 	*x = Commands{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[41]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2467,7 +2562,7 @@ func (x *Commands) String() string {
 func (*Commands) ProtoMessage() {}
 
 func (x *Commands) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[41]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2480,7 +2575,7 @@ func (x *Commands) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commands.ProtoReflect.Descriptor instead.
 func (*Commands) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{41}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Commands) GetCommands() [][]byte {
@@ -2500,7 +2595,7 @@ type Outcomes struct {
 
 func (x *Outcomes) Reset() {
 	*x = Outcomes{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[42]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2512,7 +2607,7 @@ func (x *Outcomes) String() string {
 func (*Outcomes) ProtoMessage() {}
 
 func (x *Outcomes) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[42]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2525,7 +2620,7 @@ func (x *Outcomes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcomes.ProtoReflect.Descriptor instead.
 func (*Outcomes) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{42}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Outcomes) GetOutcomes() []*Outcome {
@@ -2545,7 +2640,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[43]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2557,7 +2652,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[43]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2570,7 +2665,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{43}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Outcome) GetNumber() uint64 {
@@ -2596,7 +2691,7 @@ type StatFSRequest struct {
 
 func (x *StatFSRequest) Reset() {
 	*x = StatFSRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[44]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2608,7 +2703,7 @@ func (x *StatFSRequest) String() string {
 func (*StatFSRequest) ProtoMessage() {}
 
 func (x *StatFSRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[44]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2621,7 +2716,7 @@ func (x *StatFSRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatFSRequest.ProtoReflect.Descriptor instead.
 func (*StatFSRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{44}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *StatFSRequest) GetDir() uint64 {
@@ -2643,7 +2738,7 @@ type StatFSReply struct {
 
 func (x *StatFSReply) Reset() {
 	*x = StatFSReply{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[45]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2655,7 +2750,7 @@ func (x *StatFSReply) String() string {
 func (*StatFSReply) ProtoMessage() {}
 
 func (x *StatFSReply) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[45]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2668,7 +2763,7 @@ func (x *StatFSReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatFSReply.ProtoReflect.Descriptor instead.
 func (*StatFSReply) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{45}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *StatFSReply) GetBytes() int64 {
@@ -2707,7 +2802,7 @@ type CloseRequest struct {
 
 func (x *CloseRequest) Reset() {
 	*x = CloseRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[46]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2719,7 +2814,7 @@ func (x *CloseRequest) String() string {
 func (*CloseRequest) ProtoMessage() {}
 
 func (x *CloseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[46]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2732,7 +2827,7 @@ func (x *CloseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRequest.ProtoReflect.Descriptor instead.
 func (*CloseRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{46}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{48}
 }
 
 type FetchRequest struct {
@@ -2747,7 +2842,7 @@ type FetchRequest struct {
 
 func (x *FetchRequest) Reset() {
 	*x = FetchRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[47]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2759,7 +2854,7 @@ func (x *FetchRequest) String() string {
 func (*FetchRequest) ProtoMessage() {}
 
 func (x *FetchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[47]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2772,7 +2867,7 @@ func (x *FetchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchRequest.ProtoReflect.Descriptor instead.
 func (*FetchRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{47}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *FetchRequest) GetClass() uint32 {
@@ -2815,7 +2910,7 @@ type FetchRangeRequest struct {
 
 func (x *FetchRangeRequest) Reset() {
 	*x = FetchRangeRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[48]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2827,7 +2922,7 @@ func (x *FetchRangeRequest) String() string {
 func (*FetchRangeRequest) ProtoMessage() {}
 
 func (x *FetchRangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[48]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2840,7 +2935,7 @@ func (x *FetchRangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchRangeRequest.ProtoReflect.Descriptor instead.
 func (*FetchRangeRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{48}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *FetchRangeRequest) GetClass() uint32 {
@@ -2885,7 +2980,7 @@ type Frame struct {
 
 func (x *Frame) Reset() {
 	*x = Frame{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[49]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2897,7 +2992,7 @@ func (x *Frame) String() string {
 func (*Frame) ProtoMessage() {}
 
 func (x *Frame) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[49]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2910,7 +3005,7 @@ func (x *Frame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frame.ProtoReflect.Descriptor instead.
 func (*Frame) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{49}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Frame) GetRef() []byte {
@@ -2959,7 +3054,7 @@ type PutFrame struct {
 
 func (x *PutFrame) Reset() {
 	*x = PutFrame{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[50]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2971,7 +3066,7 @@ func (x *PutFrame) String() string {
 func (*PutFrame) ProtoMessage() {}
 
 func (x *PutFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[50]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2984,7 +3079,7 @@ func (x *PutFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFrame.ProtoReflect.Descriptor instead.
 func (*PutFrame) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{50}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *PutFrame) GetClass() uint32 {
@@ -3017,7 +3112,7 @@ type MissingRequest struct {
 
 func (x *MissingRequest) Reset() {
 	*x = MissingRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[51]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3029,7 +3124,7 @@ func (x *MissingRequest) String() string {
 func (*MissingRequest) ProtoMessage() {}
 
 func (x *MissingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[51]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3042,7 +3137,7 @@ func (x *MissingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingRequest.ProtoReflect.Descriptor instead.
 func (*MissingRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{51}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *MissingRequest) GetRefs() []byte {
@@ -3061,7 +3156,7 @@ type MissingReply struct {
 
 func (x *MissingReply) Reset() {
 	*x = MissingReply{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[52]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3073,7 +3168,7 @@ func (x *MissingReply) String() string {
 func (*MissingReply) ProtoMessage() {}
 
 func (x *MissingReply) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[52]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3086,7 +3181,7 @@ func (x *MissingReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingReply.ProtoReflect.Descriptor instead.
 func (*MissingReply) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{52}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *MissingReply) GetRefs() []byte {
@@ -3191,7 +3286,12 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\vPeekRequest\x12\x12\n" +
 	"\x04inos\x18\x01 \x03(\x04R\x04inos\"#\n" +
 	"\tPeekReply\x12\x16\n" +
-	"\x06inodes\x18\x01 \x03(\fR\x06inodes\";\n" +
+	"\x06inodes\x18\x01 \x03(\fR\x06inodes\"9\n" +
+	"\rAccessRequest\x12\x12\n" +
+	"\x04inos\x18\x01 \x03(\x04R\x04inos\x12\x14\n" +
+	"\x05after\x18\x02 \x01(\x04R\x05after\"!\n" +
+	"\vAccessReply\x12\x12\n" +
+	"\x04page\x18\x01 \x01(\fR\x04page\";\n" +
 	"\x0eReleaseRequest\x12)\n" +
 	"\x06grants\x18\x01 \x03(\v2\x11.spokefs.v1.GrantR\x06grants\"\x0f\n" +
 	"\rEventsRequest\"h\n" +
@@ -3296,7 +3396,7 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\x0eMissingRequest\x12\x12\n" +
 	"\x04refs\x18\x01 \x01(\fR\x04refs\"\"\n" +
 	"\fMissingReply\x12\x12\n" +
-	"\x04refs\x18\x01 \x01(\fR\x04refs2\x9a\t\n" +
+	"\x04refs\x18\x01 \x01(\fR\x04refs2\xd8\t\n" +
 	"\x06Fabric\x129\n" +
 	"\x05Hello\x12\x18.spokefs.v1.HelloRequest\x1a\x16.spokefs.v1.HelloReply\x126\n" +
 	"\x04Join\x12\x17.spokefs.v1.JoinRequest\x1a\x15.spokefs.v1.JoinReply\x12?\n" +
@@ -3309,7 +3409,8 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\aAcquire\x12\x1a.spokefs.v1.AcquireRequest\x1a\x18.spokefs.v1.AcquireReply\x12<\n" +
 	"\x06Lookup\x12\x19.spokefs.v1.LookupRequest\x1a\x17.spokefs.v1.LookupReply\x126\n" +
 	"\x04List\x12\x17.spokefs.v1.ListRequest\x1a\x15.spokefs.v1.ListReply\x126\n" +
-	"\x04Peek\x12\x17.spokefs.v1.PeekRequest\x1a\x15.spokefs.v1.PeekReply\x128\n" +
+	"\x04Peek\x12\x17.spokefs.v1.PeekRequest\x1a\x15.spokefs.v1.PeekReply\x12<\n" +
+	"\x06Access\x12\x19.spokefs.v1.AccessRequest\x1a\x17.spokefs.v1.AccessReply\x128\n" +
 	"\aRelease\x12\x1a.spokefs.v1.ReleaseRequest\x1a\x11.spokefs.v1.Empty\x128\n" +
 	"\x06Events\x12\x19.spokefs.v1.EventsRequest\x1a\x11.spokefs.v1.Event0\x01\x120\n" +
 	"\x03Ack\x12\x16.spokefs.v1.AckRequest\x1a\x11.spokefs.v1.Empty\x129\n" +
@@ -3337,7 +3438,7 @@ func file_spokefs_v1_fabric_proto_rawDescGZIP() []byte {
 	return file_spokefs_v1_fabric_proto_rawDescData
 }
 
-var file_spokefs_v1_fabric_proto_msgTypes = make([]protoimpl.MessageInfo, 53)
+var file_spokefs_v1_fabric_proto_msgTypes = make([]protoimpl.MessageInfo, 55)
 var file_spokefs_v1_fabric_proto_goTypes = []any{
 	(*Problem)(nil),           // 0: spokefs.v1.Problem
 	(*Empty)(nil),             // 1: spokefs.v1.Empty
@@ -3366,32 +3467,34 @@ var file_spokefs_v1_fabric_proto_goTypes = []any{
 	(*ListReply)(nil),         // 24: spokefs.v1.ListReply
 	(*PeekRequest)(nil),       // 25: spokefs.v1.PeekRequest
 	(*PeekReply)(nil),         // 26: spokefs.v1.PeekReply
-	(*ReleaseRequest)(nil),    // 27: spokefs.v1.ReleaseRequest
-	(*EventsRequest)(nil),     // 28: spokefs.v1.EventsRequest
-	(*Recall)(nil),            // 29: spokefs.v1.Recall
-	(*Invalidation)(nil),      // 30: spokefs.v1.Invalidation
-	(*Dentry)(nil),            // 31: spokefs.v1.Dentry
-	(*Push)(nil),              // 32: spokefs.v1.Push
-	(*Event)(nil),             // 33: spokefs.v1.Event
-	(*Lock)(nil),              // 34: spokefs.v1.Lock
-	(*AwaitRequest)(nil),      // 35: spokefs.v1.AwaitRequest
-	(*Turn)(nil),              // 36: spokefs.v1.Turn
-	(*Ack)(nil),               // 37: spokefs.v1.Ack
-	(*AckRequest)(nil),        // 38: spokefs.v1.AckRequest
-	(*ApplyRequest)(nil),      // 39: spokefs.v1.ApplyRequest
-	(*ApplyReply)(nil),        // 40: spokefs.v1.ApplyReply
-	(*Commands)(nil),          // 41: spokefs.v1.Commands
-	(*Outcomes)(nil),          // 42: spokefs.v1.Outcomes
-	(*Outcome)(nil),           // 43: spokefs.v1.Outcome
-	(*StatFSRequest)(nil),     // 44: spokefs.v1.StatFSRequest
-	(*StatFSReply)(nil),       // 45: spokefs.v1.StatFSReply
-	(*CloseRequest)(nil),      // 46: spokefs.v1.CloseRequest
-	(*FetchRequest)(nil),      // 47: spokefs.v1.FetchRequest
-	(*FetchRangeRequest)(nil), // 48: spokefs.v1.FetchRangeRequest
-	(*Frame)(nil),             // 49: spokefs.v1.Frame
-	(*PutFrame)(nil),          // 50: spokefs.v1.PutFrame
-	(*MissingRequest)(nil),    // 51: spokefs.v1.MissingRequest
-	(*MissingReply)(nil),      // 52: spokefs.v1.MissingReply
+	(*AccessRequest)(nil),     // 27: spokefs.v1.AccessRequest
+	(*AccessReply)(nil),       // 28: spokefs.v1.AccessReply
+	(*ReleaseRequest)(nil),    // 29: spokefs.v1.ReleaseRequest
+	(*EventsRequest)(nil),     // 30: spokefs.v1.EventsRequest
+	(*Recall)(nil),            // 31: spokefs.v1.Recall
+	(*Invalidation)(nil),      // 32: spokefs.v1.Invalidation
+	(*Dentry)(nil),            // 33: spokefs.v1.Dentry
+	(*Push)(nil),              // 34: spokefs.v1.Push
+	(*Event)(nil),             // 35: spokefs.v1.Event
+	(*Lock)(nil),              // 36: spokefs.v1.Lock
+	(*AwaitRequest)(nil),      // 37: spokefs.v1.AwaitRequest
+	(*Turn)(nil),              // 38: spokefs.v1.Turn
+	(*Ack)(nil),               // 39: spokefs.v1.Ack
+	(*AckRequest)(nil),        // 40: spokefs.v1.AckRequest
+	(*ApplyRequest)(nil),      // 41: spokefs.v1.ApplyRequest
+	(*ApplyReply)(nil),        // 42: spokefs.v1.ApplyReply
+	(*Commands)(nil),          // 43: spokefs.v1.Commands
+	(*Outcomes)(nil),          // 44: spokefs.v1.Outcomes
+	(*Outcome)(nil),           // 45: spokefs.v1.Outcome
+	(*StatFSRequest)(nil),     // 46: spokefs.v1.StatFSRequest
+	(*StatFSReply)(nil),       // 47: spokefs.v1.StatFSReply
+	(*CloseRequest)(nil),      // 48: spokefs.v1.CloseRequest
+	(*FetchRequest)(nil),      // 49: spokefs.v1.FetchRequest
+	(*FetchRangeRequest)(nil), // 50: spokefs.v1.FetchRangeRequest
+	(*Frame)(nil),             // 51: spokefs.v1.Frame
+	(*PutFrame)(nil),          // 52: spokefs.v1.PutFrame
+	(*MissingRequest)(nil),    // 53: spokefs.v1.MissingRequest
+	(*MissingReply)(nil),      // 54: spokefs.v1.MissingReply
 }
 var file_spokefs_v1_fabric_proto_depIdxs = []int32{
 	2,  // 0: spokefs.v1.ConnectRequest.speaks:type_name -> spokefs.v1.HelloRequest
@@ -3401,17 +3504,17 @@ var file_spokefs_v1_fabric_proto_depIdxs = []int32{
 	16, // 4: spokefs.v1.LookupReply.grants:type_name -> spokefs.v1.Grant
 	16, // 5: spokefs.v1.ListReply.grants:type_name -> spokefs.v1.Grant
 	16, // 6: spokefs.v1.ReleaseRequest.grants:type_name -> spokefs.v1.Grant
-	31, // 7: spokefs.v1.Push.entries:type_name -> spokefs.v1.Dentry
-	29, // 8: spokefs.v1.Event.recall:type_name -> spokefs.v1.Recall
-	36, // 9: spokefs.v1.Event.turn:type_name -> spokefs.v1.Turn
-	30, // 10: spokefs.v1.Event.invalidation:type_name -> spokefs.v1.Invalidation
-	32, // 11: spokefs.v1.Event.push:type_name -> spokefs.v1.Push
-	34, // 12: spokefs.v1.AwaitRequest.locks:type_name -> spokefs.v1.Lock
-	37, // 13: spokefs.v1.AckRequest.acks:type_name -> spokefs.v1.Ack
+	33, // 7: spokefs.v1.Push.entries:type_name -> spokefs.v1.Dentry
+	31, // 8: spokefs.v1.Event.recall:type_name -> spokefs.v1.Recall
+	38, // 9: spokefs.v1.Event.turn:type_name -> spokefs.v1.Turn
+	32, // 10: spokefs.v1.Event.invalidation:type_name -> spokefs.v1.Invalidation
+	34, // 11: spokefs.v1.Event.push:type_name -> spokefs.v1.Push
+	36, // 12: spokefs.v1.AwaitRequest.locks:type_name -> spokefs.v1.Lock
+	39, // 13: spokefs.v1.AckRequest.acks:type_name -> spokefs.v1.Ack
 	16, // 14: spokefs.v1.ApplyReply.grants:type_name -> spokefs.v1.Grant
-	43, // 15: spokefs.v1.Outcomes.outcomes:type_name -> spokefs.v1.Outcome
-	40, // 16: spokefs.v1.Outcome.reply:type_name -> spokefs.v1.ApplyReply
-	49, // 17: spokefs.v1.PutFrame.blob:type_name -> spokefs.v1.Frame
+	45, // 15: spokefs.v1.Outcomes.outcomes:type_name -> spokefs.v1.Outcome
+	42, // 16: spokefs.v1.Outcome.reply:type_name -> spokefs.v1.ApplyReply
+	51, // 17: spokefs.v1.PutFrame.blob:type_name -> spokefs.v1.Frame
 	2,  // 18: spokefs.v1.Fabric.Hello:input_type -> spokefs.v1.HelloRequest
 	4,  // 19: spokefs.v1.Fabric.Join:input_type -> spokefs.v1.JoinRequest
 	6,  // 20: spokefs.v1.Fabric.JoinHub:input_type -> spokefs.v1.JoinHubRequest
@@ -3424,44 +3527,46 @@ var file_spokefs_v1_fabric_proto_depIdxs = []int32{
 	21, // 27: spokefs.v1.Fabric.Lookup:input_type -> spokefs.v1.LookupRequest
 	23, // 28: spokefs.v1.Fabric.List:input_type -> spokefs.v1.ListRequest
 	25, // 29: spokefs.v1.Fabric.Peek:input_type -> spokefs.v1.PeekRequest
-	27, // 30: spokefs.v1.Fabric.Release:input_type -> spokefs.v1.ReleaseRequest
-	28, // 31: spokefs.v1.Fabric.Events:input_type -> spokefs.v1.EventsRequest
-	38, // 32: spokefs.v1.Fabric.Ack:input_type -> spokefs.v1.AckRequest
-	39, // 33: spokefs.v1.Fabric.Apply:input_type -> spokefs.v1.ApplyRequest
-	41, // 34: spokefs.v1.Fabric.Pipeline:input_type -> spokefs.v1.Commands
-	35, // 35: spokefs.v1.Fabric.Await:input_type -> spokefs.v1.AwaitRequest
-	44, // 36: spokefs.v1.Fabric.StatFS:input_type -> spokefs.v1.StatFSRequest
-	46, // 37: spokefs.v1.Fabric.Close:input_type -> spokefs.v1.CloseRequest
-	47, // 38: spokefs.v1.Chunks.Fetch:input_type -> spokefs.v1.FetchRequest
-	48, // 39: spokefs.v1.Chunks.FetchRange:input_type -> spokefs.v1.FetchRangeRequest
-	50, // 40: spokefs.v1.Chunks.Put:input_type -> spokefs.v1.PutFrame
-	51, // 41: spokefs.v1.Chunks.Missing:input_type -> spokefs.v1.MissingRequest
-	3,  // 42: spokefs.v1.Fabric.Hello:output_type -> spokefs.v1.HelloReply
-	5,  // 43: spokefs.v1.Fabric.Join:output_type -> spokefs.v1.JoinReply
-	7,  // 44: spokefs.v1.Fabric.JoinHub:output_type -> spokefs.v1.JoinHubReply
-	9,  // 45: spokefs.v1.Fabric.Certify:output_type -> spokefs.v1.CertifyReply
-	11, // 46: spokefs.v1.Fabric.Site:output_type -> spokefs.v1.SiteReply
-	13, // 47: spokefs.v1.Fabric.Connect:output_type -> spokefs.v1.ConnectReply
-	1,  // 48: spokefs.v1.Fabric.Resume:output_type -> spokefs.v1.Empty
-	15, // 49: spokefs.v1.Fabric.Renew:output_type -> spokefs.v1.Lease
-	20, // 50: spokefs.v1.Fabric.Acquire:output_type -> spokefs.v1.AcquireReply
-	22, // 51: spokefs.v1.Fabric.Lookup:output_type -> spokefs.v1.LookupReply
-	24, // 52: spokefs.v1.Fabric.List:output_type -> spokefs.v1.ListReply
-	26, // 53: spokefs.v1.Fabric.Peek:output_type -> spokefs.v1.PeekReply
-	1,  // 54: spokefs.v1.Fabric.Release:output_type -> spokefs.v1.Empty
-	33, // 55: spokefs.v1.Fabric.Events:output_type -> spokefs.v1.Event
-	1,  // 56: spokefs.v1.Fabric.Ack:output_type -> spokefs.v1.Empty
-	40, // 57: spokefs.v1.Fabric.Apply:output_type -> spokefs.v1.ApplyReply
-	42, // 58: spokefs.v1.Fabric.Pipeline:output_type -> spokefs.v1.Outcomes
-	1,  // 59: spokefs.v1.Fabric.Await:output_type -> spokefs.v1.Empty
-	45, // 60: spokefs.v1.Fabric.StatFS:output_type -> spokefs.v1.StatFSReply
-	1,  // 61: spokefs.v1.Fabric.Close:output_type -> spokefs.v1.Empty
-	49, // 62: spokefs.v1.Chunks.Fetch:output_type -> spokefs.v1.Frame
-	49, // 63: spokefs.v1.Chunks.FetchRange:output_type -> spokefs.v1.Frame
-	1,  // 64: spokefs.v1.Chunks.Put:output_type -> spokefs.v1.Empty
-	52, // 65: spokefs.v1.Chunks.Missing:output_type -> spokefs.v1.MissingReply
-	42, // [42:66] is the sub-list for method output_type
-	18, // [18:42] is the sub-list for method input_type
+	27, // 30: spokefs.v1.Fabric.Access:input_type -> spokefs.v1.AccessRequest
+	29, // 31: spokefs.v1.Fabric.Release:input_type -> spokefs.v1.ReleaseRequest
+	30, // 32: spokefs.v1.Fabric.Events:input_type -> spokefs.v1.EventsRequest
+	40, // 33: spokefs.v1.Fabric.Ack:input_type -> spokefs.v1.AckRequest
+	41, // 34: spokefs.v1.Fabric.Apply:input_type -> spokefs.v1.ApplyRequest
+	43, // 35: spokefs.v1.Fabric.Pipeline:input_type -> spokefs.v1.Commands
+	37, // 36: spokefs.v1.Fabric.Await:input_type -> spokefs.v1.AwaitRequest
+	46, // 37: spokefs.v1.Fabric.StatFS:input_type -> spokefs.v1.StatFSRequest
+	48, // 38: spokefs.v1.Fabric.Close:input_type -> spokefs.v1.CloseRequest
+	49, // 39: spokefs.v1.Chunks.Fetch:input_type -> spokefs.v1.FetchRequest
+	50, // 40: spokefs.v1.Chunks.FetchRange:input_type -> spokefs.v1.FetchRangeRequest
+	52, // 41: spokefs.v1.Chunks.Put:input_type -> spokefs.v1.PutFrame
+	53, // 42: spokefs.v1.Chunks.Missing:input_type -> spokefs.v1.MissingRequest
+	3,  // 43: spokefs.v1.Fabric.Hello:output_type -> spokefs.v1.HelloReply
+	5,  // 44: spokefs.v1.Fabric.Join:output_type -> spokefs.v1.JoinReply
+	7,  // 45: spokefs.v1.Fabric.JoinHub:output_type -> spokefs.v1.JoinHubReply
+	9,  // 46: spokefs.v1.Fabric.Certify:output_type -> spokefs.v1.CertifyReply
+	11, // 47: spokefs.v1.Fabric.Site:output_type -> spokefs.v1.SiteReply
+	13, // 48: spokefs.v1.Fabric.Connect:output_type -> spokefs.v1.ConnectReply
+	1,  // 49: spokefs.v1.Fabric.Resume:output_type -> spokefs.v1.Empty
+	15, // 50: spokefs.v1.Fabric.Renew:output_type -> spokefs.v1.Lease
+	20, // 51: spokefs.v1.Fabric.Acquire:output_type -> spokefs.v1.AcquireReply
+	22, // 52: spokefs.v1.Fabric.Lookup:output_type -> spokefs.v1.LookupReply
+	24, // 53: spokefs.v1.Fabric.List:output_type -> spokefs.v1.ListReply
+	26, // 54: spokefs.v1.Fabric.Peek:output_type -> spokefs.v1.PeekReply
+	28, // 55: spokefs.v1.Fabric.Access:output_type -> spokefs.v1.AccessReply
+	1,  // 56: spokefs.v1.Fabric.Release:output_type -> spokefs.v1.Empty
+	35, // 57: spokefs.v1.Fabric.Events:output_type -> spokefs.v1.Event
+	1,  // 58: spokefs.v1.Fabric.Ack:output_type -> spokefs.v1.Empty
+	42, // 59: spokefs.v1.Fabric.Apply:output_type -> spokefs.v1.ApplyReply
+	44, // 60: spokefs.v1.Fabric.Pipeline:output_type -> spokefs.v1.Outcomes
+	1,  // 61: spokefs.v1.Fabric.Await:output_type -> spokefs.v1.Empty
+	47, // 62: spokefs.v1.Fabric.StatFS:output_type -> spokefs.v1.StatFSReply
+	1,  // 63: spokefs.v1.Fabric.Close:output_type -> spokefs.v1.Empty
+	51, // 64: spokefs.v1.Chunks.Fetch:output_type -> spokefs.v1.Frame
+	51, // 65: spokefs.v1.Chunks.FetchRange:output_type -> spokefs.v1.Frame
+	1,  // 66: spokefs.v1.Chunks.Put:output_type -> spokefs.v1.Empty
+	54, // 67: spokefs.v1.Chunks.Missing:output_type -> spokefs.v1.MissingReply
+	43, // [43:68] is the sub-list for method output_type
+	18, // [18:43] is the sub-list for method input_type
 	18, // [18:18] is the sub-list for extension type_name
 	18, // [18:18] is the sub-list for extension extendee
 	0,  // [0:18] is the sub-list for field type_name
@@ -3472,7 +3577,7 @@ func file_spokefs_v1_fabric_proto_init() {
 	if File_spokefs_v1_fabric_proto != nil {
 		return
 	}
-	file_spokefs_v1_fabric_proto_msgTypes[33].OneofWrappers = []any{
+	file_spokefs_v1_fabric_proto_msgTypes[35].OneofWrappers = []any{
 		(*Event_Recall)(nil),
 		(*Event_Waiting)(nil),
 		(*Event_Turn)(nil),
@@ -3487,7 +3592,7 @@ func file_spokefs_v1_fabric_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_spokefs_v1_fabric_proto_rawDesc), len(file_spokefs_v1_fabric_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   53,
+			NumMessages:   55,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

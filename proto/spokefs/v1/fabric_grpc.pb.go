@@ -33,6 +33,7 @@ const (
 	Fabric_Lookup_FullMethodName   = "/spokefs.v1.Fabric/Lookup"
 	Fabric_List_FullMethodName     = "/spokefs.v1.Fabric/List"
 	Fabric_Peek_FullMethodName     = "/spokefs.v1.Fabric/Peek"
+	Fabric_Access_FullMethodName   = "/spokefs.v1.Fabric/Access"
 	Fabric_Release_FullMethodName  = "/spokefs.v1.Fabric/Release"
 	Fabric_Events_FullMethodName   = "/spokefs.v1.Fabric/Events"
 	Fabric_Ack_FullMethodName      = "/spokefs.v1.Fabric/Ack"
@@ -62,6 +63,7 @@ type FabricClient interface {
 	Lookup(ctx context.Context, in *LookupRequest, opts ...grpc.CallOption) (*LookupReply, error)
 	List(ctx context.Context, in *ListRequest, opts ...grpc.CallOption) (*ListReply, error)
 	Peek(ctx context.Context, in *PeekRequest, opts ...grpc.CallOption) (*PeekReply, error)
+	Access(ctx context.Context, in *AccessRequest, opts ...grpc.CallOption) (*AccessReply, error)
 	Release(ctx context.Context, in *ReleaseRequest, opts ...grpc.CallOption) (*Empty, error)
 	Events(ctx context.Context, in *EventsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Event], error)
 	Ack(ctx context.Context, in *AckRequest, opts ...grpc.CallOption) (*Empty, error)
@@ -200,6 +202,16 @@ func (c *fabricClient) Peek(ctx context.Context, in *PeekRequest, opts ...grpc.C
 	return out, nil
 }
 
+func (c *fabricClient) Access(ctx context.Context, in *AccessRequest, opts ...grpc.CallOption) (*AccessReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(AccessReply)
+	err := c.cc.Invoke(ctx, Fabric_Access_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *fabricClient) Release(ctx context.Context, in *ReleaseRequest, opts ...grpc.CallOption) (*Empty, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(Empty)
@@ -311,6 +323,7 @@ type FabricServer interface {
 	Lookup(context.Context, *LookupRequest) (*LookupReply, error)
 	List(context.Context, *ListRequest) (*ListReply, error)
 	Peek(context.Context, *PeekRequest) (*PeekReply, error)
+	Access(context.Context, *AccessRequest) (*AccessReply, error)
 	Release(context.Context, *ReleaseRequest) (*Empty, error)
 	Events(*EventsRequest, grpc.ServerStreamingServer[Event]) error
 	Ack(context.Context, *AckRequest) (*Empty, error)
@@ -364,6 +377,9 @@ func (UnimplementedFabricServer) List(context.Context, *ListRequest) (*ListReply
 }
 func (UnimplementedFabricServer) Peek(context.Context, *PeekRequest) (*PeekReply, error) {
 	return nil, status.Error(codes.Unimplemented, "method Peek not implemented")
+}
+func (UnimplementedFabricServer) Access(context.Context, *AccessRequest) (*AccessReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method Access not implemented")
 }
 func (UnimplementedFabricServer) Release(context.Context, *ReleaseRequest) (*Empty, error) {
 	return nil, status.Error(codes.Unimplemented, "method Release not implemented")
@@ -626,6 +642,24 @@ func _Fabric_Peek_Handler(srv interface{}, ctx context.Context, dec func(interfa
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Fabric_Access_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AccessRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(FabricServer).Access(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Fabric_Access_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(FabricServer).Access(ctx, req.(*AccessRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Fabric_Release_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ReleaseRequest)
 	if err := dec(in); err != nil {
@@ -806,6 +840,10 @@ var Fabric_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Peek",
 			Handler:    _Fabric_Peek_Handler,
+		},
+		{
+			MethodName: "Access",
+			Handler:    _Fabric_Access_Handler,
 		},
 		{
 			MethodName: "Release",

@@ -27,6 +27,7 @@ type pushedDir struct {
 	to       string
 	modified time.Time
 	made     chan struct{}
+	below    limit // set before made is closed
 }
 
 // Push copies a local file or tree to a path of a portal. It follows no symbolic link.
@@ -56,16 +57,24 @@ func (p *pusher) visit(name, to string, d fs.DirEntry) error {
 		return err
 	}
 	parent := p.dirs[filepath.Dir(filepath.Clean(name))]
+	source := func(t fabric.Type) fabric.Permissions { // once the parent is made
+		if parent == nil {
+			return limit{}.apply(t, permissionsOf(info))
+		}
+		return parent.below.apply(t, permissionsOf(info))
+	}
 	var task func(context.Context) error
 	switch {
 	case d.IsDir() && !p.Recursive:
 		return fmt.Errorf("%s is a directory: use -r", name)
 	case d.IsDir():
-		dir := &pushedDir{to, info.ModTime(), make(chan struct{})}
+		dir := &pushedDir{to: to, modified: info.ModTime(), made: make(chan struct{})}
 		p.dirs[filepath.Clean(name)] = dir
-		task = func(ctx context.Context) error { return p.makeDir(ctx, dir) }
+		task = func(ctx context.Context) error { return p.makeDir(ctx, dir, source(fabric.TypeDir)) }
 	case d.Type().IsRegular():
-		task = func(ctx context.Context) error { return p.pushFile(ctx, name, to, info.ModTime()) }
+		task = func(ctx context.Context) error {
+			return p.pushFile(ctx, name, to, info.ModTime(), source(fabric.TypeFile))
+		}
 	case d.Type() == fs.ModeSymlink && p.Recursive:
 		task = func(ctx context.Context) error { return p.pushLink(ctx, name, to, info.ModTime()) }
 	case !p.Recursive && d.Type() == fs.ModeSymlink:
@@ -88,15 +97,22 @@ func (p *pusher) visit(name, to string, d fs.DirEntry) error {
 	})
 }
 
-func (p *pusher) makeDir(ctx context.Context, dir *pushedDir) error {
-	err := p.Node.MakeDir(ctx, p.portal, dir.to)
+func (p *pusher) makeDir(ctx context.Context, dir *pushedDir, source fabric.Permissions) error {
+	if !source.Entering().SameForAll() {
+		if e, exists := p.entryOf(ctx, p.portal, dir.to); exists {
+			dir.below = limitBelow(source, e.Attr.Permissions())
+		} else if path.Clean("/"+dir.to) == "/" {
+			dir.below = limit{new(source.Entering())}
+		}
+	}
+	err := p.writeDir(ctx, dir, &source)
 	if err == nil {
 		close(dir.made)
 	}
 	return err
 }
 
-func (p *pusher) pushFile(ctx context.Context, name, to string, modified time.Time) error {
+func (p *pusher) pushFile(ctx context.Context, name, to string, modified time.Time, source fabric.Permissions) error {
 	f, err := os.Open(name)
 	if err != nil {
 		return err
@@ -105,9 +121,9 @@ func (p *pusher) pushFile(ctx context.Context, name, to string, modified time.Ti
 	p.files.Add(1)
 	content := io.TeeReader(f, p.Progress)
 	if !p.Recursive {
-		return p.Node.Write(ctx, p.portal, to, content)
+		modified = time.Now()
 	}
-	return p.writeEntry(ctx, to, "file", modified, content)
+	return p.writeEntry(ctx, to, "file", modified, &source, content)
 }
 
 func (p *pusher) pushLink(ctx context.Context, name, to string, modified time.Time) error {
@@ -115,18 +131,22 @@ func (p *pusher) pushLink(ctx context.Context, name, to string, modified time.Ti
 	if err != nil {
 		return err
 	}
-	return p.writeEntry(ctx, to, "symlink", modified, strings.NewReader(target))
+	return p.writeEntry(ctx, to, "symlink", modified, nil, strings.NewReader(target))
 }
 
-func (p *pusher) writeEntry(ctx context.Context, to, kind string, modified time.Time, content io.Reader) error {
-	return p.Node.WriteEntry(ctx, p.portal, to, kind, modified.UTC().Format(time.RFC3339Nano), content)
+func (p *pusher) writeEntry(ctx context.Context, to, kind string, modified time.Time, source *fabric.Permissions, content io.Reader) error {
+	permissions := ""
+	if source != nil {
+		permissions = fmt.Sprintf("%d:%d:%o", source.UID, source.GID, source.Mode)
+	}
+	return p.Node.WriteEntry(ctx, p.portal, to, kind, modified.UTC().Format(time.RFC3339Nano), permissions, content)
 }
 
 // setDirTimes comes last, because each new entry changes the time of its directory.
 func (p *pusher) setDirTimes(ctx context.Context) error {
 	work := newTransfers(ctx, maxTransfers)
 	for _, dir := range p.dirs {
-		err := work.start(0, func(ctx context.Context) error { return p.setDirTime(ctx, dir) })
+		err := work.start(0, func(ctx context.Context) error { return p.writeDir(ctx, dir, nil) })
 		if err != nil {
 			break
 		}
@@ -134,9 +154,9 @@ func (p *pusher) setDirTimes(ctx context.Context) error {
 	return work.finish(nil)
 }
 
-// setDirTime lets a directory of another owner keep its time. A spoke's grant may not include root.
-func (p *pusher) setDirTime(ctx context.Context, dir *pushedDir) error {
-	err := p.writeEntry(ctx, dir.to, "directory", dir.modified, strings.NewReader(""))
+// writeDir lets a directory of another owner keep its time. A spoke's grant may not include root.
+func (p *pusher) writeDir(ctx context.Context, dir *pushedDir, source *fabric.Permissions) error {
+	err := p.writeEntry(ctx, dir.to, "directory", dir.modified, source, strings.NewReader(""))
 	if errors.Is(err, fabric.NotOwner) {
 		return nil
 	}

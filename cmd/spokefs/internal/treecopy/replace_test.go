@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/spokefs/spokefs/fabric"
 )
 
 func TestAFailedCopyLeavesTheLocalFile(t *testing.T) {
@@ -18,7 +20,7 @@ func TestAFailedCopyLeavesTheLocalFile(t *testing.T) {
 		err  error
 		want string
 	}{{io.ErrUnexpectedEOF, "old"}, {nil, "new"}} {
-		err := replaceFile(path, func(w io.Writer) error {
+		err := replaceFile(path, fabric.Permissions{Mode: 0o644}, func(w io.Writer) error {
 			io.WriteString(w, "new")
 			return c.err
 		})

@@ -5,12 +5,14 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"path"
 	"sync"
 	"sync/atomic"
 
 	"golang.org/x/sync/semaphore"
 	"golang.org/x/sys/unix"
 
+	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 )
 
@@ -20,9 +22,7 @@ type Node interface {
 	ListPage(ctx context.Context, portal, path, from string, limit int) ([]admin.File, error)
 	Read(ctx context.Context, portal, path string, w io.Writer) error
 	ReadLink(ctx context.Context, portal, path string, w io.Writer) error
-	Write(ctx context.Context, portal, path string, r io.Reader) error
-	WriteEntry(ctx context.Context, portal, path, kind, modified string, r io.Reader) error
-	MakeDir(ctx context.Context, portal, path string) error
+	WriteEntry(ctx context.Context, portal, path, kind, modified, source string, r io.Reader) error
 }
 
 // Copy is one run of Push or Pull. Progress and Note are called concurrently.
@@ -40,6 +40,22 @@ type Copy struct {
 
 // Files returns how many regular files have been copied.
 func (c *Copy) Files() int64 { return c.files.Load() }
+
+// entryOf finds a path in the listing of its parent. The root and hidden directories are in none.
+// It ignores errors, which the use of the path itself will report.
+func (c *Copy) entryOf(ctx context.Context, portal, name string) (_ admin.File, ok bool) {
+	dir, base := path.Split(path.Clean(name))
+	if base == "" {
+		return admin.File{}, false
+	}
+	page, _ := c.Node.ListPage(ctx, portal, dir, base, 1)
+	for _, e := range page {
+		if e.Name == base && e.Attr.Type != fabric.TypeNone {
+			return e, true
+		}
+	}
+	return admin.File{}, false
+}
 
 // failureOf says which entry of a tree an error is about. The node's errors often name none.
 func (c *Copy) failureOf(name string, err error) error {

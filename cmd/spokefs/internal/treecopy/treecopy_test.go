@@ -54,7 +54,7 @@ func (n *farNode) List(_ context.Context, _, dir string) (files []admin.File, _ 
 	time.Sleep(roundTrip)
 	for name, kind := range n.entries {
 		if name != dir && path.Dir(name) == dir {
-			files = append(files, admin.File{Name: path.Base(name), Attr: fabric.Attr{Type: kind}})
+			files = append(files, admin.File{Name: path.Base(name), Attr: fabric.Attr{Type: kind, Mode: 0o755}})
 		}
 	}
 	return files, nil
@@ -74,15 +74,7 @@ func (n *farNode) ReadLink(context.Context, string, string, io.Writer) error {
 	return fabric.Invalid
 }
 
-func (n *farNode) Write(_ context.Context, _, name string, _ io.Reader) error {
-	return n.add(name, fabric.TypeFile)
-}
-
-func (n *farNode) MakeDir(_ context.Context, _, name string) error {
-	return n.add(name, fabric.TypeDir)
-}
-
-func (n *farNode) WriteEntry(_ context.Context, _, name, kind, _ string, _ io.Reader) error {
+func (n *farNode) WriteEntry(_ context.Context, _, name, kind, _, _ string, _ io.Reader) error {
 	return n.add(name, map[string]fabric.Type{"file": fabric.TypeFile, "directory": fabric.TypeDir}[kind])
 }
 

@@ -39,6 +39,8 @@ type Hub interface {
 	List(ctx context.Context, dir fabric.Ino, from fabric.Pos, n int) (grants []rights.Grant, page []namespace.Dirent, eof bool, err error)
 	// Peek returns attributes and content roots without granting a right.
 	Peek(ctx context.Context, inos []fabric.Ino) ([]namespace.Inode, error)
+	// Access returns the latest permissions and places of inodes, without granting a right. Release 0.6.0 returns Unsupported.
+	Access(ctx context.Context, q namespace.AccessQuery) (namespace.AccessPage, error)
 	// Release gives rights back without a recall. A grant with Right 0 reports that the file is no longer open here.
 	Release(ctx context.Context, g []rights.Grant) error
 	// Events streams recalls and notices until ctx or the session ends. If the stream breaks, the caller opens it again

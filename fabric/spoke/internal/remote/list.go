@@ -35,7 +35,7 @@ func (r Resolver) EachEntry(ctx context.Context, dir fabric.Ino, from fabric.Pos
 
 // list starts a listing. The caller has checked permissions.
 func (r Resolver) list(ctx context.Context, dir fabric.Ino, from fabric.Pos) (*listing, error) {
-	l := &listing{Listing: r.client.Meta.BeginListing(dir, from, r.mayBeStale()), r: r}
+	l := &listing{Listing: r.client.Meta.BeginListing(dir, from, r.MayBeStale()), r: r}
 	if l.EOF {
 		return l, nil
 	}

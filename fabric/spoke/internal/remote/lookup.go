@@ -49,7 +49,7 @@ func (r Resolver) Lookup(ctx context.Context, dir fabric.Ino, name string, want 
 // LookupAtHub follows a path at the hub in one call and caches the reply. The first Found is dir itself.
 func (r Resolver) LookupAtHub(ctx context.Context, dir fabric.Ino, path []string, want int) ([]namespace.Found, error) {
 	cl := r.client
-	if r.mayBeStale() {
+	if r.MayBeStale() {
 		if found := cl.Meta.PathAtLapse(dir, path); found != nil {
 			return found, nil
 		}

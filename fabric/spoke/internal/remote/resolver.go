@@ -21,8 +21,9 @@ type Resolver struct {
 	// ForRead is set for a read of content, which must not wait for observers because the kernel waits for it.
 	ForRead bool
 
-	client  *Client
-	forStat bool // acquired inodes are to have the attributes that their writer reports, rather than those of their content
+	client    *Client
+	unawaited bool // no client waits for the answer
+	forStat   bool // acquired inodes are to have the attributes that their writer reports, rather than those of their content
 }
 
 // Resolver returns a resolver that never gives stale answers.
@@ -34,8 +35,8 @@ func (r Resolver) Strict() Resolver {
 	return r
 }
 
-// mayBeStale reports whether the request is to be answered from the lapsed cache now.
-func (r Resolver) mayBeStale() bool {
+// MayBeStale reports whether the request is to be answered from the lapsed cache now.
+func (r Resolver) MayBeStale() bool {
 	if r.StaleOK == nil {
 		return false
 	}
@@ -139,7 +140,7 @@ func (r Resolver) Acquire(ctx context.Context, w rights.Want) (namespace.Inode, 
 // AcquireAll asks for several rights. The inodes are in the order of wants, with Ino 0 for those that are gone. If it
 // takes several calls and a later one fails, the earlier grants stay cached.
 func (r Resolver) AcquireAll(ctx context.Context, wants []rights.Want) (all []namespace.Inode, err error) {
-	if r.mayBeStale() {
+	if r.MayBeStale() {
 		all = r.client.Meta.InodesAtLapse(wants)
 	}
 	for len(all) < len(wants) {
@@ -183,9 +184,25 @@ func (cl *Client) Usage(ctx context.Context, dir fabric.Ino) (fabric.Usage, erro
 	})
 }
 
+// Access is Hub.Access, after the deferred ops on the inodes that it names.
+func (cl *Client) Access(ctx context.Context, q namespace.AccessQuery) (namespace.AccessPage, error) {
+	r := cl.Resolver()
+	r.unawaited = len(q.Inos) == 0
+	return call(ctx, r, func(ctx context.Context, ss *Session) (page namespace.AccessPage, err error) {
+		if len(q.Inos) > 0 {
+			if _, err := ss.BeginQuestion(ctx, q.Inos); err != nil {
+				return page, err
+			}
+		}
+		return ss.Hub.Access(ctx, q)
+	})
+}
+
 // call makes a hub call that changes nothing, and retries while the hub is unavailable.
 func call[T any](ctx context.Context, r Resolver, f func(ctx context.Context, ss *Session) (T, error)) (T, error) {
-	defer r.client.Waits.Begin("the hub to answer, or another site to give up a file").End()
+	if !r.unawaited {
+		defer r.client.Waits.Begin("the hub to answer, or another site to give up a file").End()
+	}
 	var zero T
 	var pause time.Duration
 	for {

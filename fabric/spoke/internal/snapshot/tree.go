@@ -1,11 +1,14 @@
 // Package snapshot reads the directory in a snapshot that a portal shows. Nothing in it changes, so it is read from its catalogue,
 // without a right for each inode. Whenever there is no catalogue or it cannot be read, a call goes the ordinary way.
 //
+// The package also decides what is left of the access to a snapshot, in such a portal (narrow.go) and through a SnapshotDir (Guard).
+//
 // The invariant: each call first checks that the snapshot still exists, by R on its header. See "Snapshot portals" in
 // docs/design/coherence.md.
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync/atomic"
@@ -22,6 +25,7 @@ type Live interface {
 	LoadInode(ctx context.Context, ino fabric.Ino, wait bool) (namespace.Inode, error)
 	Lookup(ctx context.Context, dir fabric.Ino, name string, want int) (fabric.Attr, error)
 	EachEntry(ctx context.Context, dir fabric.Ino, from fabric.Pos, yield func(*fabric.Entry) bool) error
+	MayBeStale() bool
 }
 
 // fresh is Attr.Fresh of what comes from a catalogue.
@@ -52,12 +56,16 @@ func (t *Tree) Header(ctx context.Context, r Live, ino fabric.Ino) (namespace.In
 	if ino.Snapshot() != t.Root.Snapshot() {
 		return namespace.Inode{}, fabric.Stale
 	}
+	t.set.withdrawals.follow() // first, so that the two round trips overlap
 	header, err := r.LoadInode(ctx, t.headerIno(), false)
 	if err == nil && header.Btime != t.taken {
 		err = fabric.Stale
 	}
 	if gone := fabric.CodeOf(err) == fabric.Stale; (gone || err == nil) && t.removed.Load() != gone {
 		t.removed.Store(gone)
+	}
+	if err == nil {
+		err = t.set.withdrawals.await(ctx, r.MayBeStale())
 	}
 	return header, err
 }
@@ -115,6 +123,14 @@ func cataloguedAttr(e *catalogue.Entry) fabric.Attr {
 
 // Stat is Live.Stat within the tree.
 func (t *Tree) Stat(ctx context.Context, r Live, ino fabric.Ino) (fabric.Attr, error) {
+	a, err := t.stat(ctx, r, ino)
+	if err == nil {
+		err = t.narrow(ctx, r, &a)
+	}
+	return a, err
+}
+
+func (t *Tree) stat(ctx context.Context, r Live, ino fabric.Ino) (fabric.Attr, error) {
 	n, err := t.find(ctx, r, ino)
 	if err != nil {
 		return fabric.Attr{}, err
@@ -127,6 +143,14 @@ func (t *Tree) Stat(ctx context.Context, r Live, ino fabric.Ino) (fabric.Attr, e
 
 // LoadInode is Live.LoadInode within the tree.
 func (t *Tree) LoadInode(ctx context.Context, r Live, ino fabric.Ino) (namespace.Inode, error) {
+	st, err := t.loadInode(ctx, r, ino)
+	if err == nil {
+		err = t.narrow(ctx, r, &st.Attr)
+	}
+	return st, err
+}
+
+func (t *Tree) loadInode(ctx context.Context, r Live, ino fabric.Ino) (namespace.Inode, error) {
 	n, err := t.find(ctx, r, ino)
 	if err != nil {
 		return namespace.Inode{}, err
@@ -142,6 +166,14 @@ func (t *Tree) LoadInode(ctx context.Context, r Live, ino fabric.Ino) (namespace
 
 // Lookup is Live.Lookup within the tree.
 func (t *Tree) Lookup(ctx context.Context, r Live, dir fabric.Ino, name string, want int) (fabric.Attr, error) {
+	a, err := t.lookup(ctx, r, dir, name, want)
+	if err == nil {
+		err = t.narrow(ctx, r, &a)
+	}
+	return a, err
+}
+
+func (t *Tree) lookup(ctx context.Context, r Live, dir fabric.Ino, name string, want int) (fabric.Attr, error) {
 	n, err := t.find(ctx, r, dir)
 	if err != nil {
 		return fabric.Attr{}, err
@@ -163,6 +195,15 @@ func (t *Tree) Lookup(ctx context.Context, r Live, dir fabric.Ino, name string, 
 
 // EachEntry lists a directory. Like a listing from the hub, it checks its right again after each page of entries.
 func (t *Tree) EachEntry(ctx context.Context, r Live, dir fabric.Ino, from fabric.Pos, yield func(*fabric.Entry) bool) error {
+	var failure error
+	err := t.eachEntry(ctx, r, dir, from, func(e *fabric.Entry) bool {
+		failure = t.narrow(ctx, r, &e.Attr)
+		return failure == nil && yield(e)
+	})
+	return cmp.Or(err, failure)
+}
+
+func (t *Tree) eachEntry(ctx context.Context, r Live, dir fabric.Ino, from fabric.Pos, yield func(*fabric.Entry) bool) error {
 	var entry fabric.Entry
 	for {
 		n, err := t.find(ctx, r, dir)

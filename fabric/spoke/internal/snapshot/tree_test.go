@@ -29,10 +29,21 @@ func (h *liveHub) Stat(_ context.Context, ino fabric.Ino) (fabric.Attr, error) {
 	return fabric.Attr{Ino: ino, Mode: 0o755}, nil
 }
 
-func newTrees() *Trees { return NewTrees(Deps{Env: env.New(nil, nil, slog.New(slog.DiscardHandler))}) }
+func (*liveHub) MayBeStale() bool { return false }
+
+func newTrees(t *testing.T) *Trees {
+	e := env.New(func() fabric.Instant { return 0 }, nil, slog.New(slog.DiscardHandler))
+	t.Cleanup(func() {
+		e.Stop()
+		e.Wait()
+	})
+	return NewTrees(Deps{Env: e, Access: func(context.Context, namespace.AccessQuery) (none namespace.AccessPage, _ error) {
+		return none, fabric.Unsupported
+	}})
+}
 
 func TestEachCallChecksThatTheSnapshotExists(t *testing.T) {
-	tree := newTrees().Get(&fabric.Policy{SnapshotRoot: root, SnapshotTaken: taken}, ".")
+	tree := newTrees(t).Get(&fabric.Policy{SnapshotRoot: root, SnapshotTaken: taken}, ".")
 	for _, c := range []struct {
 		name    string
 		ino     fabric.Ino
@@ -56,7 +67,7 @@ func TestEachCallChecksThatTheSnapshotExists(t *testing.T) {
 }
 
 func TestATreeOutlivesItsPortalButNotItsSnapshot(t *testing.T) {
-	trees := newTrees()
+	trees := newTrees(t)
 	get := func(taken fabric.Time) *Tree {
 		return trees.Get(&fabric.Policy{SnapshotRoot: root, SnapshotTaken: taken}, ".")
 	}

@@ -36,13 +36,18 @@ type Deps struct {
 	Read func(ctx context.Context, c *namespace.Content, p []byte, off int64) error
 	// Prefetch starts to bring parts of a catalogue's content into the cache. All of them lie before end.
 	Prefetch func(path string, c *namespace.Content, end int64, parts func(size int64) []content.Range)
+	// Access asks the hub for records of access, and Records is how many of them the node copies.
+	Access  func(context.Context, namespace.AccessQuery) (namespace.AccessPage, error)
+	Records int
 }
 
 // Trees has the trees that the portals of a namespace show. They outlive a portal, which is replaced whenever the node hears from
 // the hub. It is safe for concurrent use.
 type Trees struct {
 	Deps
-	pages *catalogue.Cache
+	Guard       *Guard
+	pages       *catalogue.Cache
+	withdrawals *withdrawals
 
 	mu       sync.Mutex // guards the fields below
 	byNumber map[uint16][]*Tree
@@ -50,7 +55,9 @@ type Trees struct {
 }
 
 // NewTrees returns an empty set.
-func NewTrees(deps Deps) *Trees { return &Trees{Deps: deps, pages: catalogue.NewCache(cataloguePages)} }
+func NewTrees(deps Deps) *Trees {
+	return &Trees{Deps: deps, Guard: NewGuard(deps), pages: catalogue.NewCache(cataloguePages), withdrawals: &withdrawals{Deps: deps}}
+}
 
 // Get returns the tree that a portal shows.
 func (set *Trees) Get(policy *fabric.Policy, path string) *Tree {
@@ -108,7 +115,7 @@ func (set *Trees) Contents(ctx context.Context, r Live, inos []fabric.Ino) map[i
 			if t == nil {
 				return nil
 			}
-			if st, err := t.LoadInode(ctx, r, ino); err == nil {
+			if st, err := t.loadInode(ctx, r, ino); err == nil {
 				mu.Lock()
 				defer mu.Unlock()
 				contents[i] = st.Content

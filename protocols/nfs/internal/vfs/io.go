@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -43,6 +44,12 @@ func (f *Files) Open(ctx context.Context, o *Object, mode fabric.OpenMode) (*Ope
 	case err != nil:
 	case mode == fabric.OpenWrite && o.Policy.ReadOnly && !fabric.IsControlFile(opened.File):
 		err = fabric.ReadOnly
+	case o.Ino.Snapshot() != 0: // its mode does not show what access has been withdrawn since
+		var may fabric.Perm
+		if may, err = o.FS.Access(ctx, o.Ino, fabric.PermRead|fabric.PermExec); may != 0 {
+			return opened, nil
+		}
+		err = cmp.Or[error](err, fabric.Denied)
 	case o.Who.Owns(&a) || o.Who.May(&a, want) != 0:
 		return opened, nil
 	case mode == fabric.OpenRead && o.Who.May(&a, fabric.PermExec) != 0:
