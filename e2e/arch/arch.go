@@ -66,7 +66,7 @@ var table = map[string]rule{
 	"cache/evict":              {imports: []string{"storage"}, pure: true},
 	"fabric/manifest":          {imports: []string{"storage", "storage/chunk"}},
 	"fabric/rights":            {imports: []string{"fabric", "internal/base/invariant"}, pure: true},
-	"fabric/internal/parkname": {pure: true},
+	"fabric/internal/parkname": {pure: true, imports: []string{"fabric"}},
 	"fabric/namespace": {imports: []string{
 		"fabric", "fabric/kv", "fabric/internal/parkname", "storage", "internal/base/invariant",
 	}, pure: true},
@@ -181,6 +181,8 @@ var table = map[string]rule{
 		"fabric", "fabric/admin", "fabric/config", "fabric/host", "fabric/hub", "fabric/hubnode/internal/...", "fabric/kv",
 		"fabric/namespace", "fabric/state", "fabric/system", "fabric/fsutil", "internal/export",
 		"storage", "storage/chunk", "storage/disk"}},
+	"fabric/hubnode/internal/rescue": {imports: []string{
+		"fabric", "fabric/internal/parkname", "fabric/kv", "fabric/manifest", "fabric/namespace", "fabric/wire", "storage", "storage/chunk"}},
 	"fabric/hubnode/internal/shipping": {imports: []string{
 		"fabric", "fabric/admin", "fabric/config", "fabric/consensus", "fabric/host", "fabric/hub/...", "fabric/hubnode/internal/...",
 		"fabric/identity", "fabric/namespace", "fabric/system", "fabric/wire", "internal/access/accesslog",

@@ -221,6 +221,10 @@ func TestTheHubsRegionIsLost(t *testing.T) {
 	before, err := r.spoke.Admin.Status(t.Context())
 	must(t, err)
 
+	lastFiles := []string{"d/last-1", "d/last-2", "d/last-3"} // the standby has no time to get all of them
+	for _, path := range lastFiles {
+		must(t, r.save(path, data[:100_000]))
+	}
 	r.loseRegion()
 	r.run("The hub does not answer", "hub", "promote", r.standby.ConfigFile(), "--yes")
 	harness.Eventually(t, "FUSE writes again", func() error { return r.save("d/by-fuse", []byte("fuse")) })
@@ -239,6 +243,12 @@ func TestTheHubsRegionIsLost(t *testing.T) {
 	r.awaitOldHubsEnd()
 	if !r.Hub.Logged("has replaced this hub") {
 		t.Error("the old hub does not say why it has stopped")
+	}
+	r.Spokefs("parked", "main:/d", "--put-back", "--socket", r.standby.Socket()) // it fails if the standby had all files
+	for _, path := range lastFiles {
+		if got, err := os.ReadFile(filepath.Join(r.mount, path)); !bytes.Equal(got, data[:100_000]) {
+			t.Errorf("%s was synced at the old hub, and has %d bytes: %v", path, len(got), err)
+		}
 	}
 	r.awaitOutput("clean", "fsck", "--socket", r.standby.Socket())
 	r.run("", "hub", "confirm", "--socket", r.standby.Socket())

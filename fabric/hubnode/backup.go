@@ -18,8 +18,8 @@ func (h *Hub) ScheduleBackups() {
 }
 
 // BackupAtStop makes a last backup of a hub with one node. In a larger hub the remaining nodes keep making backups. An
-// unconfirmed restore is not saved, because it may have used the wrong backup. A hub that was replaced is always saved,
-// even if ctx has ended.
+// unconfirmed restore is not saved, because it may have used the wrong backup. A hub that was replaced always saves
+// what its successor lacks, even if ctx has ended.
 func (h *Hub) BackupAtStop(ctx context.Context) {
 	if h.Replaced() {
 		h.shipping.SaveLostChanges(h.life.ctx)

@@ -66,19 +66,24 @@ func (o *colocated) certify(now time.Time) error {
 	if id := o.id.Load(); id != nil && !id.Due(now) && !now.Before(id.Cert.NotBefore) {
 		return nil
 	}
-	key, csr, err := identity.NewKeyAndCSR()
-	if err != nil {
-		return err
-	}
-	cert, err := o.ca.Sign(csr, system.HomeSpoke, o.cfg.Name)
-	if err != nil {
-		return err
-	}
-	id, err := identity.New(key, cert, o.ca.Cert())
+	id, err := signOwnSpoke(o.ca, o.cfg.Name)
 	if err == nil {
 		o.id.Store(id)
 	}
 	return err
+}
+
+// signOwnSpoke makes an identity for a node of the hub's own spoke, which needs no grant.
+func signOwnSpoke(ca *identity.CA, node string) (*identity.Identity, error) {
+	key, csr, err := identity.NewKeyAndCSR()
+	if err != nil {
+		return nil, err
+	}
+	cert, err := ca.Sign(csr, system.HomeSpoke, node)
+	if err != nil {
+		return nil, err
+	}
+	return identity.New(key, cert, ca.Cert())
 }
 
 // remote returns the client of the other nodes; Unavailable until they are known.

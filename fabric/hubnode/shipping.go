@@ -5,6 +5,8 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/shipping"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
+	"github.com/spokefs/spokefs/fabric/identity"
+	"github.com/spokefs/spokefs/fabric/wire"
 )
 
 // ErrHandover comes from Hub.Failed when the operator has asked for a planned switch. The caller closes the colocated
@@ -15,13 +17,22 @@ var ErrHandover = systemgroup.ErrHandover
 func (h *Hub) openShipping(ctx context.Context) error {
 	err := h.shipping.Open(ctx, shipping.Node{
 		System: h.system, Namespaces: h.namespaces, Bucket: &h.bucket.Layers, CA: h.ca, Joined: h.cluster.self.Joined,
-		Backup: h.backups.Save, Fail: h.life.fail,
+		Backup: h.backups.Save, Dial: h.dialSuccessor, Fail: h.life.fail,
 	})
 	if err == nil {
 		h.life.run("go on serving", h.shipping.Fence.Watch)
 		h.life.run("write to the standby", h.shipping.Pulse)
 	}
 	return err
+}
+
+// dialSuccessor uses a name of its own, because a node of the successor may have this node's.
+func (h *Hub) dialSuccessor(addr string) (*wire.Client, error) {
+	id, err := signOwnSpoke(h.ca, "replaced-hub")
+	if err != nil {
+		return nil, err
+	}
+	return wire.Dial(wire.Config{Speaks: h.cfg.Versions(), Dialer: h.deps.Dial}, identity.ClientTLS(id), addr)
 }
 
 // Replaced reports whether the node has learned that a standby has taken its hub's place.

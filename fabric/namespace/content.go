@@ -133,7 +133,7 @@ func (m *machine) dropContentXattr(n *node) {
 	n.xattrs(m.v)
 	had := len(n.Xattrs)
 	n.Xattrs = slices.DeleteFunc(n.Xattrs, func(x Xattr) bool {
-		return x.Name == fabric.ContentXattr || m.inGroup && x.Name == parkname.IncompleteXattr && string(x.Value) == noRanges
+		return x.Name == fabric.ContentXattr || m.inGroup && x.Name == parkname.IncompleteXattr && string(x.Value) == parkname.NoRanges
 	})
 	if len(n.Xattrs) < had {
 		m.storeXattrs(n)

@@ -52,6 +52,18 @@ func GetPartial(v kv.View, ino fabric.Ino) (Inode, bool) {
 	return n.Inode, true
 }
 
+// ListInodes returns up to n live inodes from a number on, as GetPartial reads them.
+func ListInodes(v kv.View, from fabric.Ino, n int) (page []Inode) {
+	for key := range v.Scan(inoKey(keyInode, from), after([]byte{keyInode})) {
+		if len(page) == n {
+			break
+		}
+		inode, _ := GetPartial(v, fabric.Ino(number(key[1:])))
+		page = append(page, inode)
+	}
+	return page
+}
+
 // GetAttr reads an inode's attributes.
 func GetAttr(v kv.View, ino fabric.Ino) (fabric.Attr, bool) {
 	n, ok := getNode(v, ino)

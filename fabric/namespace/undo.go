@@ -212,16 +212,13 @@ func (u *undoer) putBack(n *node, at place) {
 	u.reattach(dir, at.name, n)
 }
 
-// noRanges marks a parked file of which nothing was published. Its node may still return and publish it.
-const noRanges = "none"
-
 func (u *undoer) park(n *node, name string) {
 	if !u.parks {
 		return
 	}
 	_, marked := GetDirtyMark(u.v, n.Ino)
 	if i := getLoggedInode(u.v, n.Ino); n.Type == fabric.TypeFile && (i.promised > i.published || marked && i.published == 0) {
-		ranges := noRanges
+		ranges := parkname.NoRanges // its node may still return and publish it
 		if n.Size > 0 {
 			ranges = fmt.Sprintf("0-%d", n.Size-1)
 		}

@@ -3,8 +3,11 @@
 package parkname
 
 import (
+	"path"
 	"strconv"
 	"strings"
+
+	"github.com/spokefs/spokefs/fabric"
 )
 
 // First is the usual name.
@@ -16,6 +19,18 @@ const (
 	IncompleteXattr = "user.spokefs.parked.incomplete" // set if only some ranges of bytes are valid, and lists them
 	SkippedXattr    = "user.spokefs.parked.skipped"    // set if the file only stands for a change that was not applied, and names it
 )
+
+// NoRanges is the value of IncompleteXattr if no byte is valid.
+const NoRanges = "none"
+
+// Entry returns a name for the park directory: a unique prefix followed by the last name of a path, if that fits.
+func Entry(prefix, was string) string {
+	name := prefix + "-" + path.Base(was)
+	if was == "" || len(name) > fabric.MaxName {
+		return prefix
+	}
+	return name
+}
 
 // Candidate returns the name to try after i others.
 func Candidate(i int) string {

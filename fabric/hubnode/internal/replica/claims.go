@@ -18,8 +18,9 @@ const (
 	Handover Step = "handover"  // the operator asks the hub to seal its groups
 	Takeover Step = "takeover"  // the operator asks the standby to go on without the hub
 	Claimed  Step = "promotion" // the hub is replaced, for good
-	Finished Step = "promoted"  // the standby's data directory is that of a hub
-	Saved    Step = "saved"     // the old hub has no changes left to save; this one is in its own bucket
+	Finished Step = "promoted"  // the standby's data directory is that of a hub; the object has the Outcome
+	Saved    Step = "saved"     // the old hub needs no further backup; this one and the next are in its own bucket
+	Parked   Step = "parked"    // the old hub has parked at its successor what that one lacked
 )
 
 // ErrReplaced means that a standby has claimed the hub's place.

@@ -20,8 +20,7 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-var errReplaced = fmt.Errorf("%w; to make this machine the new standby, move the data directory away and run 'spokefs hub standby'",
-	replica.ErrReplaced)
+var errReplaced = fmt.Errorf("%w; the last lines of the log say whether the data directory is still needed", replica.ErrReplaced)
 
 // FenceEvery is the time between two looks for a promotion.
 var FenceEvery = 2 * time.Second

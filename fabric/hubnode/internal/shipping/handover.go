@@ -45,10 +45,12 @@ func (sh *Service) HandOver(ctx context.Context) error {
 		}
 	}
 	sh.slog.Info("the standby has taken over")
-	if sealed {
-		return sh.Fence.inOwnBucket().Record(ctx, replica.Saved)
+	err = nil
+	if sealed { // the standby has everything, unless the operator has forced a takeover meanwhile
+		err = sh.Fence.inOwnBucket().Record(ctx, replica.Saved)
 	}
-	return nil
+	sh.SaveLostChanges(ctx)
+	return err
 }
 
 // sealAll seals the system group first, so that no namespace is created meanwhile. It can be repeated.

@@ -1,5 +1,5 @@
-// Package shipping copies the groups that a node leads to the hub's own bucket (ownlog.go) and to the standby's. It also stops
-// a hub that its standby has replaced (fence.go), and hands over in a planned switch (handover.go).
+// Package shipping copies the groups that a node leads to the hub's own bucket (ownlog.go) and to the standby's. It also hands
+// over in a planned switch (handover.go), stops a hub that its standby has replaced (fence.go), and saves what that one lacks (replaced.go).
 package shipping
 
 import (
@@ -15,6 +15,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
@@ -28,6 +29,8 @@ type Node struct {
 
 	// Backup saves the metadata to the hub's own bucket.
 	Backup func(context.Context) (name string, _ error)
+	// Dial returns a client of another hub with the same authority, with the rights of a hub's own spoke.
+	Dial func(addr string) (*wire.Client, error)
 	// Fail ends the node.
 	Fail func(error)
 }

@@ -32,8 +32,17 @@ type promotionPlan struct {
 
 type plannedGroup struct {
 	Dir    string    `json:"dir"`
+	Stream string    `json:"stream,omitempty"`
 	AsOf   time.Time `json:"as_of"`
 	Sealed bool      `json:"sealed,omitempty"`
+}
+
+func (p *promotionPlan) outcome() replica.Outcome {
+	o := replica.Outcome{Streams: map[string]replica.Copied{}}
+	for _, g := range p.Groups {
+		o.Streams[g.Stream] = replica.Copied{AsOf: g.AsOf, Sealed: g.Sealed}
+	}
+	return o
 }
 
 // promote turns the data directory into a hub's. Each step can be repeated.
@@ -60,7 +69,7 @@ func (s *Standby) promote(ctx context.Context) error {
 		disk.WriteFile(dir, "cluster", []byte(cluster))); err != nil {
 		return err
 	}
-	if err := r.Next().Record(ctx, replica.Finished); err != nil {
+	if err := r.Next().Finish(ctx, s.record.Plan.outcome()); err != nil {
 		return err
 	}
 	if err := errors.Join(dir.RemoveAll(datadir.StandbyFile), dir.Sync()); err != nil {
@@ -129,7 +138,7 @@ func (c *hubCopy) plan() *promotionPlan {
 			p.Missing = append(p.Missing, g.namespace.Info.Name)
 			continue
 		}
-		p.Groups = append(p.Groups, plannedGroup{Dir: g.at, AsOf: g.At().AsOf, Sealed: g.Sealed()})
+		p.Groups = append(p.Groups, plannedGroup{Dir: g.at, Stream: g.stream, AsOf: g.At().AsOf, Sealed: g.Sealed()})
 		p.Term = max(p.Term, g.At().Term)
 	}
 	return p

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"strings"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -39,7 +38,7 @@ func (w *Writer) Park(ctx context.Context, f *dirty.File) (err error) {
 	}
 	was := parking.Identify()
 	remains := f.Remains()
-	name := parkedName(fmt.Sprintf("%x-%x-%d", uint64(f.Ino), remains.Iver, w.Wall().UnixNano()), was.Path)
+	name := parkname.Entry(fmt.Sprintf("%x-%x-%d", uint64(f.Ino), remains.Iver, w.Wall().UnixNano()), was.Path)
 	res, err := w.Commands.Run(ctx, &namespace.Make{
 		Dir: dir, Name: name, Spec: fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o600}, Who: fabric.Root(), WantW: true,
 		Xattrs: parkedXattrs(was.Path, whole, v.Over),
@@ -125,15 +124,6 @@ func covers(over content.Overlay, size int64) bool {
 	return end >= size
 }
 
-// parkedName returns a unique prefix followed by the last name of a path, if that fits.
-func parkedName(prefix, was string) string {
-	name := prefix + "-" + path.Base(was)
-	if was == "" || len(name) > fabric.MaxName {
-		return prefix
-	}
-	return name
-}
-
 // describeRanges lists the first ranges of bytes that an overlay has, as in "0-99,4096-8191".
 func describeRanges(over content.Overlay) string {
 	const most = 32
@@ -148,7 +138,7 @@ func describeRanges(over content.Overlay) string {
 		}
 		ranges = append(ranges, fmt.Sprintf("%d-%d", first, over[i].End()-1))
 	}
-	return cmp.Or(strings.Join(ranges, ","), "none")
+	return cmp.Or(strings.Join(ranges, ","), parkname.NoRanges)
 }
 
 // parkedXattrs returns the extended attributes of a parked file, sorted by name.

@@ -1,0 +1,46 @@
+package replica
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"time"
+
+	"github.com/spokefs/spokefs/storage"
+)
+
+// maxOutcome bounds the object of Finished, in bytes.
+const maxOutcome = 16 << 20
+
+// Outcome tells a replaced hub how much of each stream its successor has. Unlike the streams, it is never deleted.
+type Outcome struct {
+	Streams map[string]Copied `json:"streams"`
+}
+
+// Copied is how far a standby had got in a stream when it was promoted.
+type Copied struct {
+	AsOf   time.Time `json:"as_of"`
+	Sealed bool      `json:"sealed,omitempty"` // it has every change
+}
+
+// Finish records Finished. It can be repeated.
+func (p Promotion) Finish(ctx context.Context, o Outcome) error {
+	text, err := json.Marshal(o)
+	if err == nil {
+		err = p.Bucket.Put(ctx, p.key(Finished), append([]byte(Finished+"\n"), text...))
+	}
+	if errors.Is(err, storage.ErrExist) {
+		return nil
+	}
+	return err
+}
+
+// ReadOutcome returns ErrNotExist until the promotion has finished. An object of only one line has no streams.
+func (p Promotion) ReadOutcome(ctx context.Context) (o Outcome, _ error) {
+	object, err := readObject(ctx, p.Bucket, p.key(Finished), maxOutcome)
+	if _, text, _ := bytes.Cut(object, []byte("\n")); err == nil && len(text) > 0 {
+		err = json.Unmarshal(text, &o)
+	}
+	return o, err
+}
