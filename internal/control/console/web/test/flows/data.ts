@@ -59,7 +59,8 @@ export async function snapshotsAndQuotas(c: Console) {
 
   await c.follow("Snapshots");
   await c.submit("Remove snapshot monday", "Remove");
-  await shows(c.card("Snapshots"), "There is no snapshot");
+  await eventually(async () => assert.doesNotMatch(await c.card("Snapshots").innerText(), /monday/));
+  await shows(c.card("Snapshots"), /undo-restore[^]*undo-restore/);
 
   await c.follow("Quotas");
   await c.submit("Set a quota", "Save", { Directory: "/missing", "Size in GiB": "1" });
