@@ -33,7 +33,7 @@ type hubRestore struct {
 	Config string `arg:"" type:"existingfile" help:"The hub's config file. Its data directory must be empty."`
 	Backup string `help:"Go back to this backup. Default: the newest state in the bucket, which lacks only the last seconds." placeholder:"NAME"`
 	List   bool   `help:"Only list the backups. Each name begins with its time in UTC."`
-	Verify bool   `help:"Only test the backup: restore it into a temporary directory and check it. Safe while the hub runs."`
+	Verify bool   `help:"Only test the restore, in a temporary directory. Safe while the hub runs."`
 }
 
 // Help is shown by --help.
@@ -96,12 +96,12 @@ func (c *hubRestore) list(ctx context.Context, cfg config.Hub) error {
 
 func (c *hubRestore) verify(ctx context.Context, cfg config.Hub) error {
 	bar := startBar("verifying")
-	m, found, err := hubnode.VerifyBackup(ctx, cfg, c.Backup, node.Host(c.logger()))
+	made, found, err := hubnode.VerifyBackup(ctx, cfg, c.Backup, node.Host(c.logger()))
 	if bar.Stop(); err != nil {
 		return err
 	}
-	taken := m.Taken.Local().Format(time.DateTime)
-	err = c.show(object{"taken": m.Taken, "problems": orEmpty(found)}, func() {
+	taken := made.Local().Format(time.DateTime)
+	err = c.show(object{"taken": made, "problems": orEmpty(found)}, func() {
 		for _, p := range found {
 			printf("%s: %q\n", p.Namespace, p.What)
 		}

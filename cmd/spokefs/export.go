@@ -182,7 +182,7 @@ type hubExport struct {
 	logging
 	Config string `arg:"" type:"existingfile" help:"The hub's config file. Its node need not run, unless the directory is given as a path on a mount."`
 	exportArgs
-	Backup string `help:"The backup to use, or 'standby' for the copy in a standby's bucket. Default: that copy at a standby, else the newest backup." placeholder:"NAME"`
+	Backup string `help:"The backup to use, or 'standby' for the copy in a standby's bucket. Default: that copy at a standby, else the newest state in the bucket." placeholder:"NAME"`
 }
 
 // Help is shown by --help.

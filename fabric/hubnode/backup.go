@@ -70,8 +70,8 @@ func Restore(ctx context.Context, cfg config.Hub, name string, h host.Host) (asO
 	return restore.Run(ctx, cfg, name, h)
 }
 
-// VerifyBackup restores a backup into a temporary directory and checks it as fsck does. It only reads the bucket,
-// and leaves the data directory alone, so it is safe beside a running hub.
-func VerifyBackup(ctx context.Context, cfg config.Hub, name string, h host.Host) (m backup.Manifest, found []admin.Problem, err error) {
+// VerifyBackup restores a backup into a temporary directory and checks it as fsck does. With the name "" it checks the log
+// too. It only reads the bucket, and leaves the data directory alone, so it is safe beside a running hub.
+func VerifyBackup(ctx context.Context, cfg config.Hub, name string, h host.Host) (taken time.Time, found []admin.Problem, err error) {
 	return restore.Verify(ctx, cfg, name, h)
 }

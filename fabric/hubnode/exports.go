@@ -48,7 +48,7 @@ func statesOf(set *serving.Set) (all []hub.State) {
 	return all
 }
 
-// ExportBackup exports from a backup in the bucket, the newest if name is "". It unpacks the backup into a temporary
+// ExportBackup exports from a backup in the bucket, or from its newest state if name is "". It unpacks that into a temporary
 // directory and only reads the bucket, so it needs no hub and is safe beside one. report gets the progress.
 //
 // It reads a standby's copy instead if name is "standby", or if name is "" at a standby or in a bucket without backups.
@@ -79,16 +79,13 @@ func (s *savedHub) Unpack(ctx context.Context, dir disk.Dir, ns string) (taken t
 	if s.backup == standbyCopy || s.backup == "" && IsStandby(s.cfg) {
 		return s.unpackStandby(ctx, dir, ns, quiet)
 	}
-	manifest, err := restore.FindBackup(ctx, s.bucket, s.backup)
+	taken, err = restore.Unpack(ctx, s.bucket, s.backup, dir, s.deps.Host)
 	if s.backup == "" && errors.Is(err, fabric.NotExist) {
 		if taken, err := s.unpackStandby(ctx, dir, ns, quiet); !errors.Is(err, standby.ErrNothingShipped) {
 			return taken, err
 		}
 	}
-	if err != nil {
-		return taken, err
-	}
-	return manifest.Taken, restore.Unpack(ctx, s.bucket, manifest, dir, quiet)
+	return taken, err
 }
 
 func (s *savedHub) unpackStandby(ctx context.Context, dir disk.Dir, ns string, h host.Host) (asOf time.Time, _ error) {

@@ -67,3 +67,20 @@ func TestLostChangesCanBeExportedOnceTheOldHubReturns(t *testing.T) {
 		})
 	}
 }
+
+func TestAnExportWithoutAHubHasWhatARestoreWouldHave(t *testing.T) {
+	t.Parallel()
+	n := startSingle(t)
+	backup, err := n.Backup(t.Context())
+	must(t, err)
+	synced(t, n.root(t), "in log", noise(1, 100_000))
+	n.loseDisks(t)
+	for name, want := range map[string][]byte{"": noise(1, 100_000), backup: nil} {
+		request := admin.ExportRequest{Namespace: "main", Target: filepath.Join(t.TempDir(), "out")}
+		_, err := ExportBackup(t.Context(), *n.cfg.Hub, name, request, thisMachine, func(admin.Export) {})
+		must(t, err)
+		if got, _ := os.ReadFile(filepath.Join(request.Target, "in log")); !bytes.Equal(got, want) {
+			t.Errorf("the export of %q has %d bytes of the file", name, len(got))
+		}
+	}
+}

@@ -126,6 +126,9 @@ func TestADamagedLogFallsBackToTheBackup(t *testing.T) {
 	bases := filepath.Join(n.cfg.Hub.Bucket.Path, "backup/log/0000000000", stream, "backup")
 	_, err = os.Stat(bases)
 	must(t, errors.Join(err, os.RemoveAll(bases)))
+	if _, found, err := VerifyBackup(t.Context(), *n.cfg.Hub, "", thisMachine); err != nil || len(found) != 1 {
+		t.Errorf("a drill finds %v: %v", found, err)
+	}
 	n.restore(t, "")
 	n.expectNames(t, "in backup")
 }

@@ -7,16 +7,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
-	"os"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/datadir"
-	"github.com/spokefs/spokefs/fabric/hubnode/internal/fsck"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/backup"
@@ -48,7 +44,7 @@ func Run(ctx context.Context, cfg config.Hub, name string, h host.Host) (asOf ti
 	if err != nil {
 		return asOf, err
 	}
-	from, err := findSource(ctx, b, name)
+	from, err := findSource(ctx, b, name, h.Log)
 	if err != nil {
 		return asOf, err
 	}
@@ -82,36 +78,10 @@ func Run(ctx context.Context, cfg config.Hub, name string, h host.Host) (asOf ti
 	return asOf, disk.WriteFile(dir, "cluster", []byte(cluster))
 }
 
-// Verify unpacks a backup into a temporary directory, and checks it there.
-func Verify(ctx context.Context, cfg config.Hub, name string, h host.Host) (m backup.Manifest, found []admin.Problem, err error) {
-	b, err := hubbucket.OpenDecrypted(ctx, cfg, h)
-	if err != nil {
-		return m, nil, err
-	}
-	if m, err = FindBackup(ctx, b, name); err != nil {
-		return m, nil, err
-	}
-	if cfg.Data, err = os.MkdirTemp("", "spokefs-verify-"); err != nil {
-		return m, nil, err
-	}
-	defer os.RemoveAll(cfg.Data)
-	dir, err := h.OpenDir(cfg.Data)
-	if err != nil {
-		return m, nil, err
-	}
-	quiet := h
-	quiet.Log = slog.New(slog.DiscardHandler)
-	if err := Unpack(ctx, b, m, dir, quiet); err != nil {
-		return m, nil, err
-	}
-	found, err = fsck.Stopped(ctx, cfg, "", h)
-	return m, found, err
-}
-
 var errNoBackup = &fabric.Error{Op: "find a backup in the bucket", Code: fabric.NotExist}
 
-// FindBackup reads the manifest of a backup, the newest if name is "".
-func FindBackup(ctx context.Context, b storage.Bucket, name string) (m backup.Manifest, err error) {
+// findBackup reads the manifest of a backup, the newest if name is "".
+func findBackup(ctx context.Context, b storage.Bucket, name string) (m backup.Manifest, err error) {
 	if name == "" {
 		names, err := backup.List(ctx, b)
 		if err != nil {

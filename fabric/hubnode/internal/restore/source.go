@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"path"
 	"slices"
 	"strings"
@@ -30,12 +31,17 @@ type source struct {
 	bucket storage.Bucket
 	backup backup.Manifest   // zero if the hub has made none
 	logs   []replica.Replica // the newest generation first, and none that is older than the backup
+
+	onDamage func(of string, damage error) // hears of a log that ends early
 }
 
 // findSource returns a backup, or if name is "", the newest one and the logs that may go beyond it.
-func findSource(ctx context.Context, b storage.Bucket, name string) (s source, err error) {
+func findSource(ctx context.Context, b storage.Bucket, name string, log *slog.Logger) (s source, err error) {
 	s.bucket = b
-	s.backup, err = FindBackup(ctx, b, name)
+	s.onDamage = func(of string, damage error) {
+		log.Warn("the log in the bucket is damaged, and the changes after the damage are lost", "of", of, "err", damage)
+	}
+	s.backup, err = findBackup(ctx, b, name)
 	if name != "" || err != nil && !errors.Is(err, errNoBackup) {
 		return s, err
 	}
@@ -56,10 +62,15 @@ func findSource(ctx context.Context, b storage.Bucket, name string) (s source, e
 	return s, err
 }
 
-// Unpack turns a backup into the state of a new hub in dir.
-func Unpack(ctx context.Context, b storage.Bucket, m backup.Manifest, dir disk.Dir, h host.Host) error {
-	_, err := source{bucket: b, backup: m}.unpack(ctx, dir, h)
-	return err
+// Unpack lays out in dir the state that Run would restore, and returns its time. It only reads the bucket, and logs only damage.
+// It returns NotExist if the bucket has neither a backup nor a log.
+func Unpack(ctx context.Context, b storage.Bucket, name string, dir disk.Dir, h host.Host) (asOf time.Time, _ error) {
+	from, err := findSource(ctx, b, name, h.Log)
+	if err != nil {
+		return asOf, err
+	}
+	h.Log = slog.New(slog.DiscardHandler)
+	return from.unpack(ctx, dir, h)
 }
 
 // group is a Raft group that is being restored.
@@ -170,7 +181,7 @@ func (s source) followLog(ctx context.Context, log replica.Replica, g group, dir
 	f := replica.Follower{Stream: stream, Dir: at, Speaks: fabric.Spoken(), Config: state.Config{Apply: replica.Sealable(g.apply)}}
 	err = f.CatchUp(ctx)
 	if damage, ok := errors.AsType[*replica.Damage](err); ok {
-		h.Log.Warn("the log in the bucket is damaged, and the changes after the damage are lost", "of", g.name, "err", damage)
+		s.onDamage(g.name, damage)
 		err = nil
 	}
 	if err != nil || f.State() == nil || !f.At().AsOf.After(s.backup.Taken) {
