@@ -38,7 +38,7 @@ func Combine(hubs, spokes []Answer, admitted []string) admin.Fabric {
 	}
 	v.compareClocks(hubs)
 	for i := range spokes {
-		v.addSpoke(&spokes[i])
+		v.addSpoke(&spokes[i], hubs[0].Status.Level)
 	}
 	for _, name := range admitted {
 		v.addSilentNodes(name, sessions)
@@ -118,7 +118,7 @@ var leaseStates = []string{"live", "jeopardy", "lapsed"}
 
 // addSpoke judges a spoke by its figures. Its own findings are not used, so it cannot speak for the hub or tell the
 // operator what to do.
-func (v *view) addSpoke(a *Answer) {
+func (v *view) addSpoke(a *Answer, clusterVersion uint32) {
 	if a.Err != nil {
 		v.out.Spokes = append(v.out.Spokes, admin.FabricNode{Name: a.Name, State: admin.MemberDown, Error: a.Err.Error()})
 		v.addUnreachable(a.Name, "spoke node %s does not report its status: %v", a.Name, a.Err)
@@ -128,7 +128,7 @@ func (v *view) addSpoke(a *Answer) {
 	s.Node, s.Members, s.Groups, s.Bucket, s.Namespaces = a.Name, nil, nil, admin.Requests{}, slices.Clone(s.Namespaces)
 	s.Standby = nil
 	s.BackgroundJobs = nil
-	s.Level = 0 // the hub knows that itself
+	s.Raise = nil
 	node := admin.FabricNode{Name: a.Name, State: admin.MemberUp, Version: s.Version, Up: s.Up}
 	node.Machine = strings.ToValidUTF8(s.Machine[:min(len(s.Machine), maxMachine)], "")
 	for i := range s.Namespaces {
@@ -147,6 +147,11 @@ func (v *view) addSpoke(a *Answer) {
 		node.Download, node.Upload = &s.Link.Down, &s.Link.Up
 	}
 	found := Check(&s)
+	if newest := s.Speaks.Max; newest != 0 && newest < clusterVersion { // which is the cause of its other findings
+		f := findings{node: a.Name}
+		f.add(versionLow, "", "the hub refuses spoke node %s, which supports cluster version %d at most", a.Name, newest)
+		found = f.all
+	}
 	v.out.Spokes = append(v.out.Spokes, node)
 	v.out.Findings = append(v.out.Findings, found[:min(len(found), maxSpokeFindings)]...)
 }

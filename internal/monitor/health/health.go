@@ -91,7 +91,7 @@ var (
 	contentRefused = Kind{"SpokefsContentRefused", admin.Critical,
 		"Let every proxy, load balancer and firewall on the way to the hub pass TLS whatever its ALPN name. The node retries by itself."}
 	versionLow = Kind{"SpokefsClusterVersionLow", admin.Critical,
-		"Upgrade that node. If it is gone for good, run 'spokefs hub remove NAME'."}
+		"Upgrade that node. If a hub node is gone for good, run 'spokefs hub remove NAME'."}
 	joinStuck = Kind{"SpokefsJoinStuck", admin.Warning,
 		"See that node's log, its disk and its link, and the free space of the other hub nodes."}
 	clockWrong = Kind{"SpokefsClockWrong", admin.Warning,

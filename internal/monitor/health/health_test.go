@@ -134,6 +134,20 @@ func TestCombine(t *testing.T) {
 	}
 }
 
+func TestTheVersionsOfSpokesDuringAnUpgrade(t *testing.T) {
+	raise := &system.PendingRaise{To: 15, Obstacle: "spoke node east/a supports cluster version 14 at most: upgrade it"}
+	status := func(newest uint32) admin.Status {
+		return admin.Status{Level: 14, Speaks: fabric.Versions{Min: min(newest, 14), Max: newest}, Raise: raise}
+	}
+	refused := status(13)
+	refused.Namespaces = []admin.Namespace{{Name: "main", State: "lapsed"}}
+	f := Combine([]Answer{{"hub-1", status(15), nil}},
+		[]Answer{{"west/a", status(15), nil}, {"east/a", status(14), nil}, {"north/a", refused, nil}}, nil)
+	if len(f.Findings) != 1 || f.Findings[0].Node != "north/a" || f.Findings[0].Code != versionLow.Code {
+		t.Errorf("found %+v", f.Findings)
+	}
+}
+
 func TestHubNodesCompareTheirClocks(t *testing.T) {
 	first, near, far := healthy("hub-1"), healthy("hub-2"), healthy("hub-3")
 	near.Time = first.Time.Add(-30 * time.Second)
