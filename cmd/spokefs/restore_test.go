@@ -127,6 +127,29 @@ func TestARestoreCanBeUndone(t *testing.T) {
 	}
 }
 
+func TestRestoresOfSingleFilesShareAnUndoSnapshot(t *testing.T) {
+	sh := newShellAtHub(t)
+	sh.write("edit", "an hour of work")
+	sh.write("later", "more work")
+	for _, line := range []string{
+		"cp file data:/a", "cp file data:/b", "cp file data:/c", "snapshot create data good", "cp edit data:/a", "cp edit data:/b",
+		"snapshot restore data:/a good", "cp later data:/c",
+	} {
+		sh.run(line)
+	}
+	undoSnapshot := regexp.MustCompile(`undo-restore_\S+`)
+	for _, c := range []struct {
+		file, content string
+		snapshots     int
+	}{{"b", "an hour of work", 1}, {"c", "more work", 2}} {
+		out, err := sh.typing("", "snapshot restore data:/"+c.file+" good")
+		if list := sh.run("snapshot list"); err != nil || strings.Count(list, "  restore") != c.snapshots {
+			t.Fatalf("after the restore of %s: %v\n%s", c.file, err, list)
+		}
+		sh.says("cat data:/.snapshot/"+undoSnapshot.FindString(out)+"/"+c.file, c.content)
+	}
+}
+
 func TestRemovingANamespaceWithFilesTakesAFlagOfItsOwn(t *testing.T) {
 	sh := newShellAtHub(t)
 	sh.fails("namespace remove data", "--force")

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path"
+	"slices"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -102,11 +103,10 @@ func (p *Process) keepForUndo(ctx context.Context, r admin.Restore) error {
 	if err != nil || portal.Policy().ReadOnly { // one that cannot be widened shows a snapshot
 		return fabric.ReadOnly
 	}
-	ns, name := p.spoke.Site.NamespaceOf(r.Portal), namespace.UndoSnapshotName(time.Now(), rand.Uint32())
-	if hub := cmp.Or(p.spoke.HubOf(r.Portal), p.remote); hub != nil {
-		err = hub.TakeUndoSnapshot(ctx, ns, name)
-	} else {
-		err = p.gateway.OnBehalfOf(ctx).TakeSnapshot(ctx, admin.Snapshot{Namespace: ns, Name: name})
+	name := p.recentUndoSnapshot(ctx, r)
+	if name == "" {
+		name = namespace.UndoSnapshotName(time.Now(), rand.Uint32())
+		err = p.takeUndoSnapshot(ctx, r.Portal, name)
 	}
 	switch {
 	case err == nil:
@@ -118,6 +118,38 @@ func (p *Process) keepForUndo(ctx context.Context, r admin.Restore) error {
 		return err
 	}
 	return nil
+}
+
+func (p *Process) takeUndoSnapshot(ctx context.Context, portal, name string) error {
+	ns := p.spoke.Site.NamespaceOf(portal)
+	if hub := cmp.Or(p.spoke.HubOf(portal), p.remote); hub != nil {
+		return hub.TakeUndoSnapshot(ctx, ns, name)
+	}
+	return p.gateway.OnBehalfOf(ctx).TakeSnapshot(ctx, admin.Snapshot{Namespace: ns, Name: name})
+}
+
+// recentUndoSnapshot returns one of the last hour that has the file which a restore will replace, or "". A script that restores
+// many files one by one thus needs only one.
+func (p *Process) recentUndoSnapshot(ctx context.Context, r admin.Restore) string {
+	fs, err := p.rootOf(ctx, r.Portal)
+	if err != nil {
+		return ""
+	}
+	to := cmp.Or(r.To, r.Path)
+	if a, err := fsutil.Lookup(ctx, fs, to); err != nil || a.Type == fabric.TypeDir { // comparing trees costs more than a snapshot
+		return ""
+	}
+	versions, err := fsutil.History(ctx, fs, to)
+	if err != nil {
+		return ""
+	}
+	oldest := namespace.UndoSnapshotName(time.Now().Add(-time.Hour), 0)
+	for _, name := range slices.Backward(versions[len(versions)-1].Snapshots) {
+		if namespace.IsUndoSnapshot(name) && name >= oldest {
+			return name
+		}
+	}
+	return ""
 }
 
 // quotaRestorer returns a function for fsutil.Past.Recreated that gives directories their quotas back. top is the
