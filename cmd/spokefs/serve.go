@@ -17,6 +17,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/internal/base/budget"
 	"github.com/spokefs/spokefs/internal/base/bufpool"
+	"github.com/spokefs/spokefs/internal/host/mounts"
 )
 
 // closeTime is how long a stopping node may take to publish its dirty data, as long as that makes progress.
@@ -64,13 +65,19 @@ func serve(ctx context.Context, cfg config.Config, file string, log *slog.Logger
 	if err = ready(p); err == nil {
 		err = waitAndReload(ctx, p, file, hangups)
 	}
+	mounted := p.MountPoints()
 	if file == "" {
-		mountPoints = append(mountPoints, p.MountPoints()...)
+		mountPoints = append(mountPoints, mounted...)
 	}
 	c, cancel := context.WithTimeout(context.Background(), closeTime)
 	defer cancel()
 	if e := p.Close(c); err == nil {
 		err = e
+	}
+	for _, dir := range mounted {
+		if file != "" && mounts.IsGuarded(dir) {
+			log.Info("a mount point stays unwritable until its mount is back; 'spokefs umount DIR' releases it", "dir", dir)
+		}
 	}
 	return err
 }

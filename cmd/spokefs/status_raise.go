@@ -18,5 +18,5 @@ func describeRaise(p *system.PendingRaise) string {
 		return fmt.Sprintf("version %d comes a day after the last node is upgraded", p.To)
 	}
 	return fmt.Sprintf("the hub raises it to %d at %s, which ends rollbacks; 'spokefs hub raise --hold' prevents that",
-		p.To, p.At.Local().Format(time.DateTime))
+		p.To, p.At.Local().Format(time.DateTime+" MST"))
 }
