@@ -81,7 +81,7 @@ var subjects = []subject{
 	{"Quotas", "operate/quotas.md", "quota"},
 	{"Importing", "operate/import.md", "import imports"},
 	{"Exporting", "operate/export.md", "export exports"},
-	{"Held and parked files", "operate/write-back.md", "parked revoke"},
+	{"Held and parked files", "losses.md", "parked revoke"},
 	{"Signing in", "operate/admin-api.md", "console login logout context whoami"},
 	{"Users", "operate/users.md", "user group token"},
 	{"S3 keys", "clients/s3-access.md#s3-keys", "key"},

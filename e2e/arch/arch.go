@@ -182,7 +182,8 @@ var table = map[string]rule{
 		"fabric/namespace", "fabric/state", "fabric/system", "fabric/fsutil", "internal/export",
 		"storage", "storage/chunk", "storage/disk"}},
 	"fabric/hubnode/internal/rescue": {imports: []string{
-		"fabric", "fabric/internal/parkname", "fabric/kv", "fabric/manifest", "fabric/namespace", "fabric/wire", "storage", "storage/chunk"}},
+		"fabric", "fabric/internal/parkname", "fabric/kv", "fabric/manifest", "fabric/namespace", "fabric/wire",
+		"storage", "storage/chunk"}},
 	"fabric/hubnode/internal/shipping": {imports: []string{
 		"fabric", "fabric/admin", "fabric/config", "fabric/consensus", "fabric/host", "fabric/hub/...", "fabric/hubnode/internal/...",
 		"fabric/identity", "fabric/namespace", "fabric/system", "fabric/wire", "internal/access/accesslog",

@@ -1,5 +1,6 @@
 // Package shipping copies the groups that a node leads to the hub's own bucket (ownlog.go) and to the standby's. It also hands
-// over in a planned switch (handover.go), stops a hub that its standby has replaced (fence.go), and saves what that one lacks (replaced.go).
+// over in a planned switch (handover.go), stops a hub that its standby has replaced (fence.go), and saves what that one lacks
+// (replaced.go).
 package shipping
 
 import (
