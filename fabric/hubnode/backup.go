@@ -18,8 +18,8 @@ func (h *Hub) ScheduleBackups() {
 }
 
 // BackupAtStop makes a last backup of a hub with one node. In a larger hub the remaining nodes keep making backups. An
-// unconfirmed restore is not saved, because it may have used the wrong backup. A hub that was replaced is always saved,
-// even if ctx has ended.
+// unconfirmed restore is not saved, because it may have used the wrong backup. A hub that was replaced always saves
+// what its successor lacks, even if ctx has ended.
 func (h *Hub) BackupAtStop(ctx context.Context) {
 	if h.Replaced() {
 		h.shipping.SaveLostChanges(h.life.ctx)
@@ -70,8 +70,8 @@ func Restore(ctx context.Context, cfg config.Hub, name string, h host.Host) (asO
 	return restore.Run(ctx, cfg, name, h)
 }
 
-// VerifyBackup restores a backup into a temporary directory and checks it as fsck does. It only reads the bucket,
-// and leaves the data directory alone, so it is safe beside a running hub.
-func VerifyBackup(ctx context.Context, cfg config.Hub, name string, h host.Host) (m backup.Manifest, found []admin.Problem, err error) {
+// VerifyBackup restores a backup into a temporary directory and checks it as fsck does. With the name "" it checks the log
+// too. It only reads the bucket, and leaves the data directory alone, so it is safe beside a running hub.
+func VerifyBackup(ctx context.Context, cfg config.Hub, name string, h host.Host) (taken time.Time, found []admin.Problem, err error) {
 	return restore.Verify(ctx, cfg, name, h)
 }
