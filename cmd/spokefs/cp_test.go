@@ -79,3 +79,37 @@ func TestARecursiveCopyTakesASingleFileOrLink(t *testing.T) {
 		}
 	}
 }
+
+func TestACopyKeepsModes(t *testing.T) {
+	sh := newShell(t)
+	sh.startHub()
+	must(t, os.MkdirAll(sh.dir+"/in/private", 0o700))
+	must(t, os.Mkdir(sh.dir+"/shared", 0o755))
+	for _, name := range []string{"in/run", "in/key", "in/private/notes", "wide"} {
+		sh.write(name, "content")
+	}
+	modes := map[string]os.FileMode{"": 0o751, "/run": 0o775, "/key": 0o400, "/private": 0o700, "/private/notes": 0o644}
+	for name, mode := range modes {
+		must(t, os.Chmod(sh.dir+"/in"+name, mode))
+	}
+	must(t, os.Chmod(sh.dir+"/wide", 0o644))
+	must(t, os.Chmod(sh.dir+"/shared", 0o755))
+	for _, command := range []string{
+		"cp -r in data:/tree", "cp -r data:/tree out", "cp in/run data:/run", "cp data:/run single",
+		"cp data:/tree/key wide", "cp -r data:/tree/private shared",
+		"mkdir data:/shared", "cp -r in/private data:/shared", "cp data:/shared/notes notes",
+	} {
+		sh.run(command + " --socket hub")
+	}
+	want := map[string]os.FileMode{"single": 0o775, "wide": 0o600, "shared": 0o755, "shared/notes": 0o600, "notes": 0o600}
+	for name, mode := range modes {
+		want["out"+name] = mode
+	}
+	for name, mode := range want {
+		info, err := os.Stat(sh.dir + "/" + name)
+		must(t, err)
+		if info.Mode().Perm() != mode {
+			t.Errorf("%s has the mode %o, want %o", name, info.Mode().Perm(), mode)
+		}
+	}
+}

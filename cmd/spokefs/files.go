@@ -135,6 +135,12 @@ type cpCmd struct {
 	copied, total atomic.Int64 // bytes; the total is 0 until it is known
 }
 
+// Help is shown by --help.
+func (*cpCmd) Help() string {
+	return "A copy has its source's mode, without setuid and setgid. If not everybody can read it, it also has its owner and group, " +
+		"where that is permitted. A file that is replaced gains no readers."
+}
+
 // ends resolves the one argument that is in a portal. in says whether that is the destination.
 func (c *cpCmd) ends(ctx context.Context) (from, to portalPath, in bool, err error) {
 	source, destination := c.From, c.To

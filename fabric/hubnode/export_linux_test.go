@@ -12,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/internal/base/testenv"
 	"github.com/spokefs/spokefs/storage"
@@ -227,5 +228,27 @@ func TestAnExportWaitsForUnpublishedWrites(t *testing.T) {
 	x.run()
 	if got, err := os.ReadFile(filepath.Join(x.request.Target, "open")); string(got) != "not published" {
 		t.Errorf("exported %q, %v", got, err)
+	}
+}
+
+func TestAnExportIsNoWiderThanItsSource(t *testing.T) {
+	x := startExporting(t)
+	fs, ctx := x.root(t), t.Context()
+	must(t, fsutil.MkdirAll(ctx, fs, "/home/project/d"))
+	must(t, fsutil.ReplaceFile(ctx, fs, "/home/project/notes", strings.NewReader("notes")))
+	must(t, os.Mkdir(x.request.Target, 0o755))
+	x.request.Path = "/home/project"
+	home, err := fsutil.Lookup(ctx, fs, "/home")
+	must(t, err)
+	for _, c := range []struct{ home, dir, file os.FileMode }{{0o755, 0o755, 0o644}, {0o700, 0o700, 0o600}} {
+		must(t, second(fs.SetAttr(ctx, home.Ino, fabric.SetAttr{Set: fabric.SetMode, Mode: uint16(c.home)})))
+		x.run()
+		for name, want := range map[string]os.FileMode{".": 0o755, "d": c.dir, "notes": c.file} {
+			info, err := os.Stat(filepath.Join(x.request.Target, name))
+			must(t, err)
+			if info.Mode().Perm() != want {
+				t.Errorf("below a home of mode %o, %s has %o, want %o", c.home, name, info.Mode().Perm(), want)
+			}
+		}
 	}
 }

@@ -192,3 +192,28 @@ func TestImportedChunksAreCompressedAndCachedAtTheHub(t *testing.T) {
 		s.stop()
 	}
 }
+
+func TestAnImportIntoAWiderDirectoryStaysPrivate(t *testing.T) {
+	for _, privateAtFirst := range []bool{true, false} {
+		t.Run(fmt.Sprint("private at first: ", privateAtFirst), func(t *testing.T) {
+			n := startNAS(t, "notes", "d/f")
+			must(t, fsutil.MkdirAll(t.Context(), n.root(t), "/in"))
+			if !privateAtFirst {
+				if n.run(); n.stat("notes").Mode != 0o644 {
+					t.Errorf("a public file has the mode %o", n.stat("notes").Mode)
+				}
+			}
+			must(t, os.Chmod(n.dir, 0o700))
+			n.run()
+			for name, want := range map[string]uint16{"": 0o755, "notes": 0o600, "d": 0o700, "d/f": 0o644} {
+				if got := n.stat(name).Mode; got != want {
+					t.Errorf("%q has the mode %o, want %o", name, got, want)
+				}
+			}
+			before := n.stat("notes")
+			if n.run(); n.stat("notes").Iver != before.Iver {
+				t.Error("a run without changes has changed a file")
+			}
+		})
+	}
+}

@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"encoding/json"
 	"errors"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/golden"
 )
 
 // listsVersions checks a listing of versions with every page size. want has the versions as KEY@ID and the
@@ -80,4 +82,59 @@ func TestContentTypesOfFiles(t *testing.T) {
 			t.Errorf("%s has the type %s", key, got)
 		}
 	}
+}
+
+func TestABucketShowsOnlyTheSnapshotsThatItAsksFor(t *testing.T) {
+	const hourly = "2026-03-01_14-00-00"
+	c, snapshot := withSnapshots(t)
+	for _, name := range []string{hourly, "undo-restore_" + hourly + "_0000abcd", "export-00000000000000ab", "mine"} {
+		c.must(c.put("a", name))
+		snapshot(name, fabric.RootIno)
+	}
+	c.must(c.remove("a"))
+	show := func(value string) error {
+		return c.s.PutBucketTagging(c, "main", map[string]string{versionsTag: value})
+	}
+	c.listsVersions("", "", "a@deleted a@snapshot.mine")
+	c.reads("a", "snapshot."+hourly, "NoSuchVersion")
+	c.must(show("none"))
+	c.listsVersions("", "", "")
+	c.must(show("all"))
+	c.reads("a", "snapshot."+hourly, hourly)
+	if code := codeOf(show("All")); code != "InvalidTag" {
+		t.Errorf("a misspelt value: %q", code)
+	}
+
+	c.must(c.s.DeleteBucketTagging(c, "main"))
+	c.must(c.files().SetXattr(c, fabric.RootIno, creatorXattr, []byte(`{"Owner":"key0"}`), fabric.XattrAny))
+	c.listsVersions("", "", "")
+}
+
+func TestACopyIsNoWiderThanItsSource(t *testing.T) {
+	c := newClient(t)
+	c.must(errors.Join(c.put("private", "p"), c.put("team", "t"), c.put("public", "p"), c.put("existing", "e")))
+	c.chmod("private", 0o600, 1001, 1001)
+	c.chmod("team", 0o640, 1001, 100)
+	for _, x := range []struct {
+		from, to string
+		want     fabric.Permissions
+	}{
+		{"private", "a", fabric.Permissions{GID: 1001, Mode: 0o600}},
+		{"team", "b", fabric.Permissions{GID: 100, Mode: 0o640}},
+		{"public", "c", fabric.Permissions{Mode: 0o644}},
+		{"team", "existing", fabric.Permissions{Mode: 0o600}},
+	} {
+		c.must(c.copy(x.from, x.to))
+		if o, err := c.files().stat(c, x.to); err != nil || o.attr.Permissions() != x.want {
+			t.Errorf("%s to %s: %+v, %v", x.from, x.to, o.attr.Permissions(), err)
+		}
+	}
+}
+
+func TestTheLimitOfACopiedPartIsAsWritten(t *testing.T) {
+	p, err := json.Marshal(sourceLimit{1001, 100, 0o640})
+	if err != nil {
+		t.Fatal(err)
+	}
+	golden.Format(t, "testdata/source-limit.json", p)
 }
