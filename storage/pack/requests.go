@@ -5,6 +5,7 @@ import (
 
 	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/internal/base/partial"
+	"github.com/spokefs/spokefs/internal/base/throttle"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -52,7 +53,9 @@ func (s *Store) putObject(ctx context.Context, key string, body []byte) error {
 		if s.putGate.Limited() {
 			return put(ctx)
 		}
-		_, err := s.puts.Do(ctx, len(body), nil, put, func(ctx context.Context) bool { return put(ctx) == nil })
+		// R2 answers a second write of one key with "slow down".
+		again := func(ctx context.Context) bool { return put(throttle.Unreported(ctx)) == nil }
+		_, err := s.puts.Do(ctx, len(body), nil, put, again)
 		return err
 	})
 }

@@ -97,3 +97,37 @@ func TestASlowRequestIsHedged(t *testing.T) {
 		})
 	}
 }
+
+// exclusiveBucket throttles a write while another is in progress.
+type exclusiveBucket struct {
+	stallingBucket
+	writing atomic.Int64
+}
+
+func (b *exclusiveBucket) Put(ctx context.Context, key string, body []byte) error {
+	defer b.writing.Add(-1)
+	if b.writing.Add(1) > 1 {
+		time.Sleep(time.Minute - 5*time.Second)
+		throttle.Refused(ctx)
+		return storage.ErrUnavailable
+	}
+	return b.stallingBucket.Put(ctx, key, body)
+}
+
+func TestARefusedHedgeSlowsNoOtherWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &exclusiveBucket{}
+		s := New(Config{}, Deps{Bucket: b})
+		for i := range hedge.Cost + 1 {
+			if i == hedge.Cost {
+				b.stalls.Store(1)
+			}
+			if err := s.putObject(t.Context(), fmt.Sprint(i), []byte("a pack")); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if s.putGate.Limited() {
+			t.Error("the hub has cut its writes")
+		}
+	})
+}

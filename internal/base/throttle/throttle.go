@@ -48,6 +48,11 @@ func Refused(ctx context.Context) {
 	}
 }
 
+// Unreported returns a context for a request whose refusals say nothing about the store's load.
+func Unreported(ctx context.Context) context.Context {
+	return context.WithValue(ctx, requestKey{}, nil)
+}
+
 // Limited reports whether the store has recently refused a request.
 func (g *Gate) Limited() bool {
 	g.mu.Lock()

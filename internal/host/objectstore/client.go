@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"slices"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/spokefs/spokefs/internal/base/percore"
 	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/internal/base/stall"
+	"github.com/spokefs/spokefs/internal/base/throttle"
 	"github.com/spokefs/spokefs/internal/traffic/directread"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -107,6 +109,20 @@ const (
 	retryPause   = 250 * time.Millisecond
 )
 
+// isThrottled reports whether the store has answered "slow down".
+func isThrottled(err error) bool {
+	r, ok := errors.AsType[*Refusal](err)
+	return ok && (r.Status == http.StatusTooManyRequests || r.Status == http.StatusServiceUnavailable)
+}
+
+// pauseAfter returns the pause after a request's nth attempt. Throttled requests come back at random times, and ever later.
+func pauseAfter(n int, throttled bool) time.Duration {
+	if throttled {
+		return rand.N(time.Second << n)
+	}
+	return time.Duration(n-1) * retryPause
+}
+
 // try repeats a request that moves size bytes while the store is unavailable. Each attempt may stall twice as long as
 // the one before. The error names the operation and the object, and has a kind from package storage.
 func try(ctx context.Context, c Client, op, key string, size int, request func(context.Context) error) error {
@@ -119,10 +135,12 @@ func try(ctx context.Context, c Client, op, key string, size int, request func(c
 			return nil
 		}
 		advice, kind := classify(err)
-		if kind == storage.ErrUnavailable && n < attempts {
-			if retry.Sleep(ctx, time.Duration(n-1)*retryPause) {
-				continue
-			}
+		throttled := isThrottled(err)
+		if throttled {
+			throttle.Refused(ctx)
+		}
+		if kind == storage.ErrUnavailable && n < attempts && retry.Sleep(ctx, pauseAfter(n, throttled)) {
+			continue
 		}
 		if errors.Is(ctx.Err(), context.Canceled) {
 			return ctx.Err()
