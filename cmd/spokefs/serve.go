@@ -83,12 +83,12 @@ func serve(ctx context.Context, cfg config.Config, file string, log *slog.Logger
 }
 
 // limitMemory applies the shares that belong to the whole process, on a machine with so many bytes of memory or 0.
-func limitMemory(cfg config.Config, machine int64) {
-	shares := budget.Divide(machine)
+func limitMemory(cfg config.Config, memory int64) {
 	if cfg.Hub == nil && cfg.Spoke != nil && cfg.Spoke.Memory.Bytes > 0 {
-		shares = budget.Divide(cfg.Spoke.Memory.Bytes)
-		debug.SetMemoryLimit(shares.Heap)
-	} else if machine > 0 && os.Getenv("GOMEMLIMIT") == "" {
+		memory = cfg.Spoke.Memory.Bytes
+	}
+	shares := budget.Divide(memory)
+	if memory > 0 && os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(shares.Heap)
 	}
 	bufpool.LimitIdle(shares.Idle)

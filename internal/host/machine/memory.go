@@ -37,7 +37,7 @@ func withinCgroup(root fs.FS, bytes int64) int64 {
 	for line := range strings.Lines(string(groups)) {
 		group, ok := strings.CutPrefix(strings.TrimSpace(line), "0::")
 		for ; ok; group = path.Dir(group) {
-			limits = append(limits, path.Join("sys/fs/cgroup", group, "memory.max"))
+			limits = append(limits, path.Join("sys/fs/cgroup", group, "memory.max"), path.Join("sys/fs/cgroup", group, "memory.high"))
 			ok = group != path.Dir(group)
 		}
 	}

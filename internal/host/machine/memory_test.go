@@ -11,6 +11,7 @@ func TestMemoryIsTheLowestLimit(t *testing.T) {
 		1000: {groups: "0::/a\n", top + "a/memory.max": "max\n"},
 		100:  {groups: "0::/\n", top + "memory.max": "100\n"},
 		200:  {groups: "0::/a/b\n", top + "a/memory.max": "200\n", top + "a/b/memory.max": "5000\n"},
+		250:  {groups: "0::/a\n", top + "a/memory.max": "500\n", top + "a/memory.high": "250\n"},
 		300:  {groups: "4:memory:/docker/x\n", top + "memory/memory.limit_in_bytes": "300\n"},
 	} {
 		root := fstest.MapFS{}
