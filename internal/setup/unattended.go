@@ -57,7 +57,7 @@ func keepTrying(ctx context.Context, log *slog.Logger, attempt func(context.Cont
 type HubEntry struct {
 	// First lets the node found a hub if the bucket has none.
 	First bool
-	// Restore lets the node rebuild the bucket's hub from its newest backup if that hub is not running.
+	// Restore lets the node rebuild the bucket's hub if that hub is not running.
 	Restore bool
 	// Standby makes the node the standby of the hub that copies itself to the bucket.
 	Standby bool

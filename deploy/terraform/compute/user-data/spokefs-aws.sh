@@ -91,7 +91,7 @@ start_node() {
 	patiently spokefs status >/dev/null
 }
 
-# found_hub starts a hub of one node: from the newest backup, or an empty one if the bucket has none.
+# found_hub starts a hub of one node: restored from the bucket, or an empty one if that has no backup.
 found_hub() {
 	if [ ! -e "$data/cluster" ]; then
 		find "$data" -mindepth 1 -delete # what an interrupted restore has left
