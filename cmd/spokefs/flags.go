@@ -64,7 +64,15 @@ func trimmed(items []string) (out []string) {
 	return out
 }
 
+// isAll reports whether a list is the word that lifts a limit.
+func isAll(items []string) bool {
+	return len(items) == 1 && strings.EqualFold(strings.TrimSpace(items[0]), "all")
+}
+
 func parseProtocols(items []string) (out []string, err error) {
+	if isAll(items) {
+		return nil, nil
+	}
 	for _, item := range trimmed(items) {
 		name := strings.ToLower(item)
 		if !slices.Contains(fabric.Protocols(), name) {

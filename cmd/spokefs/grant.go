@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -16,45 +17,74 @@ import (
 type spokeGrant struct {
 	target
 	output
-	Spoke     string      `arg:"" help:"The spoke's name."`
-	Namespace string      `arg:"" optional:"" default:"/" help:"The namespace. It may be left out if there is only one."`
-	ReadOnly  bool        `help:"Allow no changes."`
-	UIDs      []string    `name:"uids" help:"User IDs that may make changes, such as 1000-1999,65534. Default: all."`
-	GIDs      []string    `name:"gids" help:"Group IDs that may make changes. Default: all."`
-	Bytes     config.Size `help:"How much the spoke may add to the namespace, such as 500GiB. Default: no limit."`
-	Protocols []string    `help:"Protocols over which the spoke may export the namespace: nfs, fuse, s3, smb, sftp, ftp, http. Default: all."`
+	Spoke     string       `arg:"" help:"The spoke's name."`
+	Namespace string       `arg:"" optional:"" default:"/" help:"The namespace. It may be left out if there is only one."`
+	ReadOnly  *bool        `negatable:"read-write" help:"Allow no changes."`
+	UIDs      []string     `name:"uids" help:"User IDs that may make changes, such as 1000-1999,65534, or all."`
+	GIDs      []string     `name:"gids" help:"Group IDs that may make changes, or all."`
+	Bytes     *config.Size `help:"How much the spoke may add to the namespace, such as 500GiB; 0B for no limit." placeholder:"SIZE"`
+	Protocols []string     `help:"Protocols over which the spoke may export the namespace: nfs, fuse, s3, smb, sftp, ftp, http, or all."`
 
-	DirectReads bool `help:"Let the spoke read large amounts straight from the bucket, with URLs that the hub signs."`
+	DirectReads *bool `help:"Let the spoke read large amounts straight from the bucket, with URLs that the hub signs."`
 }
 
 // Help is shown by --help.
 func (spokeGrant) Help() string {
-	return `The grant is replaced as a whole, so limits that are not given are removed. It also applies to running nodes.
+	return `A new grant has only the limits that you give, and an existing one keeps the others. The change also applies to running nodes.
 User and group IDs restrict changes, not reads: a spoke can read all of a namespace that it is granted.`
 }
 
 // Run implements the command.
-func (c *spokeGrant) Run(ctx context.Context) (err error) {
-	g := system.Grant{ReadOnly: c.ReadOnly, DirectReads: c.DirectReads}
-	if g.Protocols, err = parseProtocols(c.Protocols); err != nil {
+func (c *spokeGrant) Run(ctx context.Context) error {
+	name, err := c.wholeNamespace(ctx, c.Namespace)
+	if err != nil {
 		return err
 	}
-	g.Bytes = c.Bytes.Bytes
-	if g.UIDs, err = parseIDs("--uids", c.UIDs); err != nil {
+	known, err := c.node().Spokes(ctx)
+	if err != nil {
 		return err
 	}
-	if g.GIDs, err = parseIDs("--gids", c.GIDs); err != nil {
+	g := grantOf(known, c.Spoke, name)
+	if err := c.apply(&g); err != nil {
 		return err
 	}
-	if g.Namespace, err = c.wholeNamespace(ctx, c.Namespace); err != nil {
-		return err
-	}
-	known, listErr := c.node().Spokes(ctx) // only for the remark
 	err = c.node().SetGrant(ctx, admin.Grant{Spoke: c.Spoke, Grant: g})
-	if err == nil && listErr == nil && !slices.ContainsFunc(known, func(s system.Spoke) bool { return s.Name == c.Spoke }) {
+	if err == nil && !slices.ContainsFunc(known, func(s system.Spoke) bool { return s.Name == c.Spoke }) {
 		notef("no spoke was called %q, so the grant is for a new one; 'spokefs spoke list' shows all", c.Spoke)
 	}
 	return c.done(err)
+}
+
+// apply sets what the command line names.
+func (c *spokeGrant) apply(g *system.Grant) error {
+	g.ReadOnly = *cmp.Or(c.ReadOnly, &g.ReadOnly)
+	g.DirectReads = *cmp.Or(c.DirectReads, &g.DirectReads)
+	if c.Bytes != nil {
+		g.Bytes = c.Bytes.Bytes
+	}
+	var errProtocols, errUIDs, errGIDs error
+	if c.Protocols != nil {
+		g.Protocols, errProtocols = parseProtocols(c.Protocols)
+	}
+	if c.UIDs != nil {
+		g.UIDs, errUIDs = parseIDs("--uids", c.UIDs)
+	}
+	if c.GIDs != nil {
+		g.GIDs, errGIDs = parseIDs("--gids", c.GIDs)
+	}
+	return cmp.Or(errProtocols, errUIDs, errGIDs)
+}
+
+// grantOf returns a spoke's grant, or one without limits if it has none.
+func grantOf(all []system.Spoke, spoke, namespace string) system.Grant {
+	for _, s := range all {
+		for _, g := range s.Grants {
+			if s.Name == spoke && g.Namespace == namespace {
+				return g
+			}
+		}
+	}
+	return system.Grant{Namespace: namespace}
 }
 
 type spokeWithdraw struct {
@@ -74,6 +104,9 @@ func (c *spokeWithdraw) Run(ctx context.Context) error {
 }
 
 func parseIDs(flag string, ranges []string) (ids namespace.IDs, err error) {
+	if isAll(ranges) {
+		return nil, nil
+	}
 	for _, text := range ranges {
 		from, to, both := strings.Cut(text, "-")
 		if !both {

@@ -22,8 +22,8 @@ type groupFlags struct {
 	target
 	output
 	Name string    `arg:"" help:"1 to 63 characters from a-z, 0-9 and _.@+-."`
-	Role *[]string `placeholder:"ROLE[:NAMESPACE],..." help:"The group's roles: viewer, operator or admin, in the whole hub or tenant, or in one namespace."`
-	OIDC *string   `name:"oidc" placeholder:"NAME" help:"A group at the identity provider whose members belong to this one, even without a user."`
+	Role *[]string `clears:"create update" placeholder:"ROLE[:NAMESPACE],..." help:"The group's roles: viewer, operator or admin, in the whole hub or tenant, or in one namespace."`
+	OIDC *string   `clears:"create update" name:"oidc" placeholder:"NAME" help:"A group at the identity provider whose members belong to this one, even without a user."`
 }
 
 func (f *groupFlags) set(ctx context.Context, create bool, tenant string) error {
@@ -56,13 +56,7 @@ type (
 )
 
 // Run implements the command.
-func (c *groupCreate) Run(ctx context.Context) error {
-	tenant, err := c.tenant()
-	if err != nil {
-		return err
-	}
-	return c.set(ctx, true, tenant)
-}
+func (c *groupCreate) Run(ctx context.Context) error { return c.set(ctx, true, c.Tenant) }
 
 // Run implements the command.
 func (c *groupUpdate) Run(ctx context.Context) error { return c.set(ctx, false, "") }

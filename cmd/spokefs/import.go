@@ -28,7 +28,7 @@ type importCmd struct {
 	Every    *time.Duration `help:"Follow the source: run again at this interval, such as 5m. 0 ends the schedule." placeholder:"DURATION"`
 	Metadata *bool          `negatable:"" help:"Take owners, modes, times and links from metadata. Default: if 'spokefs export' wrote it."`
 
-	Exclude []string `help:"Pass over names or paths that match, such as '*.tmp'. Can be repeated. Later runs keep the list; '' clears it." sep:"none" placeholder:"PATTERN"`
+	Exclude []string `clears:"import" help:"Pass over names or paths that match, such as '*.tmp'. Can be repeated. Later runs keep the list; '' clears it." sep:"none" placeholder:"PATTERN"`
 	Finish  bool     `help:"Migrate what is left, check that no file or snapshot needs the source, and end the import."`
 	Force   bool     `help:"With --finish: start no run, give up what was not imported or is lost, and keep migrated files that the source has deleted."`
 }

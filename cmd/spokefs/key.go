@@ -8,7 +8,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -44,15 +43,13 @@ type keyCreate struct {
 }
 
 // Run implements the command.
-func (c *keyCreate) Run(ctx context.Context, line *kong.Context) (err error) {
-	if c.Owner != "" && (isGiven(line, reflect.ValueOf(&c.UID).Elem()) || isGiven(line, reflect.ValueOf(&c.GID).Elem())) {
+func (c *keyCreate) Run(ctx context.Context, line *kong.Context) error {
+	if c.Owner != "" && (isGiven(line, &c.UID) || isGiven(line, &c.GID)) {
 		return errors.New("a key with an --owner has that user's IDs: leave out --uid and --gid")
 	}
 	k := newKey()
 	k.Name, k.Owner = strings.TrimSpace(c.Name), c.Owner
-	if k.Tenant, err = c.tenant(); err != nil {
-		return err
-	}
+	k.Tenant = c.Tenant
 	k.UID, k.GID, k.Buckets = c.UID, c.GID, trimmed(c.Buckets)
 	k.ReadOnly, k.Prefix = c.ReadOnly, system.KeyPrefix(c.Prefix)
 	if c.TTL != nil {
@@ -181,8 +178,6 @@ func (c *keyRemove) Run(ctx context.Context) error {
 		return err
 	}
 	found := slices.ContainsFunc(keys, func(k system.Key) bool { return k.Access == c.Key })
-	if c.Key != "" {
-		err = c.node().RemoveKey(ctx, c.Key)
-	}
+	err = c.node().RemoveKey(ctx, c.Key)
 	return c.withdrawn(err, found, "no key has the ID %q; the first column of 'spokefs key list' shows the IDs", c.Key)
 }

@@ -112,7 +112,11 @@ func main() {
 	var c cli
 	ctx = notice.To(ctx, func(text string) { notef("warning: %s", text) })
 	k := kong.Parse(&c, append(grammar(), kong.BindTo(ctx, (*context.Context)(nil)))...)
-	if err := k.Run(); err != nil {
+	err := refuseEmpty(k)
+	if err == nil {
+		err = k.Run()
+	}
+	if err != nil {
 		printError(withRemedy(err, k.Selected().Path()))
 		os.Exit(1)
 	}

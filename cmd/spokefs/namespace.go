@@ -45,10 +45,6 @@ func (c *namespaceCreate) Run(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	tenant, err := c.tenant()
-	if err != nil {
-		return err
-	}
 	n := c.node()
 	if old, err := portalNamed(ctx, n, c.Name); err != nil {
 		return err
@@ -56,7 +52,7 @@ func (c *namespaceCreate) Run(ctx context.Context) (err error) {
 		return fmt.Errorf("portal %s already exports namespace %s: remove it or choose another name", c.Name, old.Namespace)
 	}
 	if err := n.CreateNamespaceWith(ctx,
-		admin.NewNamespace{Name: c.Name, ChunkSize: c.ChunkSize.Bytes, Tenant: tenant, Bytes: c.Bytes.Bytes}); err != nil {
+		admin.NewNamespace{Name: c.Name, ChunkSize: c.ChunkSize.Bytes, Tenant: c.Tenant, Bytes: c.Bytes.Bytes}); err != nil {
 		return err
 	}
 	if err := n.SetPortal(ctx, system.Portal{Name: c.Name, Namespace: c.Name, Path: "/"}); err != nil {

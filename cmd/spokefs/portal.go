@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -18,7 +17,7 @@ import (
 )
 
 type portalCmd struct {
-	Create portalCreate `cmd:"" help:"Create a portal, or replace its options."`
+	Create portalCreate `cmd:"" help:"Create a portal. One that exists keeps the options that are not given."`
 	Update portalUpdate `cmd:"" help:"Change some options of a portal, and keep the others."`
 	List   portalList   `cmd:"" help:"List the portals."`
 	Remove portalRemove `cmd:"" help:"Remove a portal; its files stay in the namespace."`
@@ -33,7 +32,24 @@ type portalCreate struct {
 }
 
 // Run implements the command.
-func (c *portalCreate) Run(ctx context.Context) error {
+func (c *portalCreate) Run(ctx context.Context, line *kong.Context) error {
+	old, err := portalNamed(ctx, c.node(), c.Name)
+	switch {
+	case err != nil:
+		return err
+	case old == nil:
+		return c.done(c.create(ctx))
+	case c.Namespace != "" && c.Namespace != old.Namespace:
+		return fmt.Errorf("portal %s already exports namespace %s: remove it or choose another name", c.Name, old.Namespace)
+	}
+	if err := c.change(ctx, c.target, *old, line); err != nil {
+		return err
+	}
+	notef("portal %s existed already, and keeps the options that were not given", c.Name)
+	return c.done(nil)
+}
+
+func (c *portalCreate) create(ctx context.Context) error {
 	if c.Namespace == "" {
 		at, err := c.resolve(ctx, c.Path, inNamespace)
 		if err != nil {
@@ -47,20 +63,11 @@ func (c *portalCreate) Run(ctx context.Context) error {
 	if err := c.apply(&p, nil); err != nil {
 		return err
 	}
-	old, err := portalNamed(ctx, c.node(), p.Name)
-	if err != nil {
-		return err
-	}
 	if err := c.node().SetPortal(ctx, p); err != nil {
 		return err
 	}
 	noteUnusablePath(ctx, c.node(), &p)
-	if old == nil {
-		return c.done(nil)
-	}
-	was, err := json.Marshal(old)
-	notef("portal %s was replaced, and options not given have their defaults; 'portal update' keeps them. It was: %s", p.Name, string(was))
-	return c.done(err)
+	return nil
 }
 
 type portalUpdate struct {
@@ -82,23 +89,28 @@ func (c *portalUpdate) Run(ctx context.Context, line *kong.Context) error {
 	if p == nil {
 		return cmp.Or(err, fmt.Errorf("no portal is called %q; 'spokefs portal create' makes one", c.Name))
 	}
-	old := *p
-	if err := c.resolvePath(ctx, c.target, p.Namespace); err != nil {
+	return c.done(c.change(ctx, c.target, *p, line))
+}
+
+// change gives an existing portal the options that the command line has.
+func (o *portalOptions) change(ctx context.Context, t target, old system.Portal, line *kong.Context) error {
+	p := old
+	if err := o.resolvePath(ctx, t, p.Namespace); err != nil {
 		return err
 	}
-	if err := c.apply(p, line); err != nil {
+	if err := o.apply(&p, line); err != nil {
 		return err
 	}
-	if err := c.node().SetPortal(ctx, *p); err != nil {
+	if err := t.node().SetPortal(ctx, p); err != nil {
 		return err
 	}
 	if p.Snapshot != "" && old.ReadOnly && !p.ReadOnly {
-		notef(`portal %s stays read-only while it shows a snapshot; add --snapshot "" for the live files`, p.Name)
+		notef(`portal %s stays read-only while it shows a snapshot; update it with --snapshot "" for the live files`, p.Name)
 	}
 	if p.Path != old.Path {
-		noteUnusablePath(ctx, c.node(), p)
+		noteUnusablePath(ctx, t.node(), &p)
 	}
-	return c.done(nil)
+	return nil
 }
 
 // pathCheckTime bounds noteUnusablePath, since the namespace may have no leader.

@@ -13,8 +13,8 @@ import (
 type portalOptions struct {
 	Path            string        `name:"path" help:"The subtree to export." default:"/"`
 	ReadOnly        bool          `name:"read-only" help:"Allow no changes."`
-	Protocols       []string      `name:"protocols" help:"Protocols that may serve it: nfs, fuse, s3, smb, sftp, ftp, http. Default: all."`
-	Clients         []string      `name:"clients" help:"Addresses or networks that may mount it over NFS, such as 10.0.0.5 or 10.0.0.0/8. Default: loopback only."`
+	Protocols       []string      `name:"protocols" help:"Protocols that may serve it: nfs, fuse, s3, smb, sftp, ftp, http, or all, which is the default."`
+	Clients         []string      `name:"clients" help:"Addresses or networks that may mount it over NFS, such as 10.0.0.5 or 10.0.0.0/8. Default: loopback only." clears:"create update"`
 	NoRootSquash    bool          `name:"no-root-squash" help:"Treat user ID 0 of NFS clients as root."`
 	PrivilegedPorts bool          `name:"privileged-ports" help:"Accept NFS calls only from source ports below 1024, so that ordinary users of a client cannot claim another user ID."`
 	SquashUID       uint32        `name:"squash-uid" help:"The user that root becomes. Default: 65534." placeholder:"ID"`
@@ -25,11 +25,11 @@ type portalOptions struct {
 	SyncOnClose     bool          `name:"sync-on-close" help:"Make close on a FUSE mount wait and report errors as fsync does."`
 	OrphanHold      time.Duration `name:"orphan-hold" help:"Let NFS clients keep reading a removed or replaced file until they pause for this long, such as 60s. Default: they get ESTALE."`
 	FailAfter       time.Duration `name:"fail-after" help:"Fail requests (EIO, or 503 for S3) this long after the spoke's lease expires, such as 1m. By default FUSE and NFS block until the hub is back, and S3 fails after 5s."`
-	Prefetch        string        `name:"prefetch" help:"How much spokes fetch ahead: off, frugal, balanced or eager. Default: each spoke's prefetch_mode." placeholder:"MODE"`
+	Prefetch        string        `name:"prefetch" help:"How much spokes fetch ahead: off, frugal, balanced or eager. Default: each spoke's prefetch_mode." clears:"update" placeholder:"MODE"`
 	Audit           bool          `name:"audit" help:"Record who opens, changes, deletes or is refused which path, at every site. 'spokefs accesses' shows it."`
 	Delegations     bool          `name:"delegations" help:"Let NFS 4 clients open live files from their caches without asking. Not for databases."`
-	Umask           string        `name:"umask" help:"Replace the clients' umask for what they create, in every protocol. With 002 or 007, a file's group can edit it. Default: each client's own, or 022." placeholder:"OCTAL"`
-	Snapshot        string        `name:"snapshot" help:"Show the subtree as it is in this snapshot, read-only. Best for a data set that many nodes read. Default: the live tree." placeholder:"NAME"`
+	Umask           string        `name:"umask" help:"Replace the clients' umask for what they create, in every protocol. With 002 or 007, a file's group can edit it. Default: each client's own, or 022." clears:"update" placeholder:"OCTAL"`
+	Snapshot        string        `name:"snapshot" help:"Show the subtree as it is in this snapshot, read-only. Best for a data set that many nodes read. Default: the live tree." clears:"update" placeholder:"NAME"`
 }
 
 func portalJSON(p system.Portal) object {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"path"
 	"reflect"
-	"slices"
 	"strings"
 
 	"github.com/alecthomas/kong"
@@ -28,7 +27,7 @@ func (o *portalOptions) apply(p *system.Portal, line *kong.Context) error {
 		"DurableAtSpoke": o.Durable == "spoke", "Prefetch": strings.ToLower(strings.TrimSpace(o.Prefetch)),
 	}
 	for field, value := range reflect.ValueOf(o).Elem().Fields() {
-		if line != nil && !isGiven(line, value) {
+		if line != nil && !isGiven(line, value.Addr().Interface()) {
 			continue
 		}
 		name := strings.Replace(field.Name, "Durable", "DurableAtSpoke", 1)
@@ -61,11 +60,4 @@ func (o *portalOptions) resolvePath(ctx context.Context, t target, namespace str
 	}
 	o.Path = at.path
 	return nil
-}
-
-// isGiven reports whether the command line has the flag that is stored in a field.
-func isGiven(line *kong.Context, field reflect.Value) bool {
-	return slices.ContainsFunc(line.Path, func(p *kong.Path) bool {
-		return p.Flag != nil && p.Flag.Target.Addr().Interface() == field.Addr().Interface()
-	})
 }

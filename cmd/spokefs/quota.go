@@ -1,9 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"path"
+	"slices"
 
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
@@ -29,9 +32,12 @@ func (l quotaPath) quota(ctx context.Context) (admin.Quota, error) {
 type quotaSet struct {
 	output
 	quotaPath
-	Bytes string `help:"Maximum size of the data, such as 500GiB."`
-	Files int64  `help:"Maximum number of files and directories."`
+	Bytes *config.Size `help:"Maximum size of the data, such as 500GiB; 0B for no limit." placeholder:"SIZE"`
+	Files *int64       `help:"Maximum number of files and directories; 0 for no limit." placeholder:"N"`
 }
+
+// Help is shown by --help.
+func (quotaSet) Help() string { return "A limit that is not given stays." }
 
 // Run implements the command.
 func (c *quotaSet) Run(ctx context.Context) error {
@@ -39,13 +45,17 @@ func (c *quotaSet) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var size config.Size
-	if c.Bytes != "" {
-		if err := size.UnmarshalText([]byte(c.Bytes)); err != nil {
-			return fmt.Errorf("--bytes: %w", err)
-		}
+	all, err := c.node().Quotas(ctx, q.Namespace)
+	if err != nil {
+		return err
 	}
-	if q.Bytes, q.Inodes = size.Bytes, c.Files; q.Bytes == 0 && q.Inodes == 0 {
+	if i := slices.IndexFunc(all, func(old admin.Quota) bool { return old.Path == path.Join("/", q.Path) }); i >= 0 {
+		q.Bytes, q.Inodes = all[i].Bytes, all[i].Inodes
+	}
+	if q.Inodes = *cmp.Or(c.Files, &q.Inodes); c.Bytes != nil {
+		q.Bytes = c.Bytes.Bytes
+	}
+	if c.Bytes == nil && c.Files == nil || q.Bytes == 0 && q.Inodes == 0 {
 		return errors.New("--bytes or --files is required, and must not be 0")
 	}
 	return c.done(c.node().SetQuota(ctx, q))

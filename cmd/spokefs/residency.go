@@ -28,6 +28,7 @@ type residencySet struct {
 	Allow   []string `sep:"none" placeholder:"LABEL=VALUE,..." help:"The label must have one of these values. LABEL is region, country or provider. May be repeated."`
 	Deny    []string `sep:"none" placeholder:"LABEL=VALUE,..." help:"The label must have none of these values. May be repeated."`
 	HubOnly bool     `help:"Bar all spokes."`
+	Replace bool     `help:"Drop the conditions of the present rule that are not given."`
 	DryRun  bool     `help:"Only show which spokes the rule would bar or admit."`
 }
 
@@ -35,7 +36,8 @@ type residencySet struct {
 func (residencySet) Help() string {
 	return `  spokefs residency set patients --allow country=de,fr --deny provider=acme --dry-run
 
-The rule is replaced as a whole. A spoke that lacks a label which the rule names is barred; see 'spokefs spoke label'.
+Each list that you give replaces the rule's list for that label. The rest of the rule stays, unless you pass --replace.
+A spoke that lacks a label which the rule names is barred; see 'spokefs spoke label'.
 
 Connected nodes get 10 s to publish their writes first. A node that still has unpublished writes purges all but its
 journal, and waits: admit it again and it publishes them, or give them up with 'spokefs residency discard'.`
@@ -56,11 +58,34 @@ func (c *residencySet) Run(ctx context.Context) (err error) {
 	if err := c.resolveNamespace(ctx); err != nil {
 		return err
 	}
+	if !c.Replace && !c.HubOnly {
+		old, err := c.node().Residency(ctx, c.Namespace)
+		if err != nil {
+			return err
+		}
+		if old.Rule.HubOnly {
+			return fmt.Errorf("the rule of %s bars all spokes; pass --replace to admit some", c.Namespace)
+		}
+		rule.Allow, rule.Deny = keepLabels(rule.Allow, old.Rule.Allow), keepLabels(rule.Deny, old.Rule.Deny)
+	}
 	e, err := c.node().SetResidency(ctx, admin.ResidencySetting{Namespace: c.Namespace, Rule: rule, DryRun: c.DryRun})
 	if err != nil {
 		return err
 	}
 	return c.show(e, func() { printEffect(e) })
+}
+
+// keepLabels returns given, with the lists of old for the labels that it does not name.
+func keepLabels(given, old system.LabelValues) system.LabelValues {
+	keep := func(given, old []string) []string {
+		if len(given) == 0 {
+			return old
+		}
+		return given
+	}
+	return system.LabelValues{
+		Region: keep(given.Region, old.Region), Country: keep(given.Country, old.Country), Provider: keep(given.Provider, old.Provider),
+	}
 }
 
 // parseLabelValues parses arguments such as "country=de,fr".

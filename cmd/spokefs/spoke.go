@@ -74,7 +74,7 @@ type spokeToken struct {
 	target
 	output
 	Spoke     string        `arg:"" help:"The spoke's name."`
-	Namespace []string      `help:"Namespaces to grant in addition to those it has; ro:NAME for read-only. A revoked spoke is readmitted with only these."`
+	Namespace []string      `help:"Namespaces to grant in addition to those it has; ro:NAME for read-only. An existing grant keeps its limits. A revoked spoke is readmitted with only these."`
 	TTL       time.Duration `help:"How long the token is valid; at most an hour for a single use." default:"1h"`
 	Uses      int           `help:"How many nodes may use it." default:"1"`
 }
@@ -84,6 +84,12 @@ func (c *spokeToken) Run(ctx context.Context) error {
 	t, err := tokenFor(ctx, c.node(), c.Spoke, c.Namespace, c.TTL, c.Uses)
 	if err != nil {
 		return err
+	}
+	all, _ := c.node().Spokes(ctx) // only for the remark
+	for _, name := range trimmed(c.Namespace) {
+		if grantOf(all, c.Spoke, name).ReadOnly {
+			notef("the grant for %s stays read-only; 'spokefs spoke grant %s %[1]s --read-write' changes that", name, c.Spoke)
+		}
 	}
 	return c.show(object{"token": t}, func() { printLine(t) })
 }

@@ -19,6 +19,9 @@ type target struct {
 	Node    string `help:"Have the hub run the command at this hub node, spoke or SPOKE/NODE." placeholder:"NAME"`
 }
 
+// talksToNode marks the commands that embed a target.
+func (target) talksToNode() {}
+
 const contextVariable = "SPOKEFS_CONTEXT"
 
 // remote returns a client of the hub that the user has logged in to, or nil if the command is for an admin socket.

@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -22,15 +21,7 @@ type tenantCmd struct {
 
 // tenantOption is the flag that puts something new into a tenant.
 type tenantOption struct {
-	Tenant *string `placeholder:"NAME" help:"The tenant that owns it, which cannot be changed later. Default: your own, if you have one."`
-}
-
-// tenant returns the flag's value, or "" if it is not given.
-func (o tenantOption) tenant() (string, error) {
-	if o.Tenant != nil && *o.Tenant == "" { // --tenant "$UNSET" must not make an admin of the whole hub
-		return "", errors.New("--tenant is empty; name a tenant, or leave the flag out")
-	}
-	return *cmp.Or(o.Tenant, new("")), nil
+	Tenant string `placeholder:"NAME" help:"The tenant that owns it, which cannot be changed later. Default: your own, if you have one."`
 }
 
 // withTenants adds a column with the tenant of each item to a table, unless none has a tenant.
@@ -114,9 +105,7 @@ func (tenantCreate) Help() string {
 	return `Give the tenant an administrator, who can then create its namespaces, users and keys:
 
   spokefs tenant create acme --bytes 10TiB --namespaces 5
-  spokefs user create ann --tenant acme --role admin --password
-
-The first tenant raises the cluster version to 7, which all hub nodes and connected spokes must support.`
+  spokefs user create ann --tenant acme --role admin --password`
 }
 
 // Run implements the command.
@@ -164,9 +153,6 @@ func (tenantRotate) Help() string {
 
 // Run implements the command.
 func (c *tenantRotate) Run(ctx context.Context) error {
-	if c.Name == "" { // it would stand for the key of the backups
-		return errors.New("the tenant's name is empty")
-	}
 	return c.done(c.node().Rotate(ctx, admin.Rotation{Tenant: c.Name}))
 }
 

@@ -53,14 +53,14 @@ func rolesText(roles system.Roles) string {
 // userFlags are the settings of a user. A flag that is not given is nil.
 type userFlags struct {
 	Name     string         `arg:"" help:"1 to 63 characters from a-z, 0-9 and _.@+-."`
-	Role     *[]string      `placeholder:"ROLE[:NAMESPACE],..." help:"The user's roles: viewer, operator or admin, in the whole hub or tenant, or in one namespace."`
-	Group    *[]string      `placeholder:"GROUP,..." help:"The user's groups."`
+	Role     *[]string      `clears:"update" placeholder:"ROLE[:NAMESPACE],..." help:"The user's roles: viewer, operator or admin, in the whole hub or tenant, or in one namespace."`
+	Group    *[]string      `clears:"update" placeholder:"GROUP,..." help:"The user's groups."`
 	UID      *uint32        `name:"uid" placeholder:"ID" help:"The user's POSIX user ID. Without one the user cannot use SMB, SFTP, FTP or HTTP."`
-	GIDs     *[]uint32      `name:"gids" placeholder:"ID,..." help:"The user's POSIX group IDs, the primary one first."`
+	GIDs     *[]uint32      `clears:"update" name:"gids" placeholder:"ID,..." help:"The user's POSIX group IDs, the primary one first."`
 	Portals  *[]string      `placeholder:"PORTAL,..." help:"Limit the user's access to files to these portals. Default: all."`
 	ReadOnly *bool          `negatable:"read-write" help:"Refuse the user's changes to files over SMB, SFTP, FTP and HTTP, and with the user's S3 keys."`
-	Home     *string        `placeholder:"PORTAL:/DIR" help:"The user's home directory, in which SFTP and FTP begin. If it is missing, it is created for the user alone."`
-	OIDC     *string        `name:"oidc" placeholder:"NAME" help:"The name under which the identity provider knows the user, usually an e-mail address."`
+	Home     *string        `clears:"update" placeholder:"PORTAL:/DIR" help:"The user's home directory, in which SFTP and FTP begin. If it is missing, it is created for the user alone."`
+	OIDC     *string        `clears:"update" name:"oidc" placeholder:"NAME" help:"The name under which the identity provider knows the user, usually an e-mail address."`
 	TTL      *time.Duration `placeholder:"DURATION" help:"Disable the user after this long, such as 90d; 0s for never."`
 	Disabled *bool          `negatable:"enabled" help:"Refuse the user's password, tokens and keys."`
 }
@@ -73,7 +73,7 @@ func (f *userFlags) apply(u *admin.User) (err error) {
 		u.Groups = nonEmpty(*f.Group)
 	}
 	if f.Portals != nil {
-		u.Portals = nonEmpty(*f.Portals)
+		u.Portals = trimmed(*f.Portals)
 	}
 	if f.Home != nil {
 		u.Home = homePath(*f.Home)
@@ -142,16 +142,13 @@ func (userCreate) Help() string {
 	return `Make the first admin on a hub node, through its admin socket:
 
   spokefs user create alice --role admin
-  spokefs token create laptop --user alice
-
-The first user raises the cluster version to 5, which all hub nodes and connected spokes must support.`
+  spokefs token create laptop --user alice`
 }
 
 // Run implements the command.
 func (c *userCreate) Run(ctx context.Context) error {
-	tenant, err := c.tenant()
-	n, u := c.node(), admin.User{Name: c.Name, Tenant: tenant}
-	if err := cmp.Or(err, c.resolveHome(ctx, c.target), c.apply(&u)); err != nil {
+	n, u := c.node(), admin.User{Name: c.Name, Tenant: c.Tenant}
+	if err := cmp.Or(c.resolveHome(ctx, c.target), c.apply(&u)); err != nil {
 		return err
 	}
 	old, err := userNamed(ctx, n, c.Name)
@@ -190,6 +187,7 @@ type userUpdate struct {
 	target
 	output
 	userFlags
+	ResetPortals bool `help:"Remove the user's list of portals."`
 }
 
 // Help is shown by --help.
@@ -203,6 +201,9 @@ func (c *userUpdate) Run(ctx context.Context) error {
 	u, err := userNamed(ctx, n, c.Name)
 	if u == nil {
 		return cmp.Or(err, fmt.Errorf("no user is called %q", c.Name))
+	}
+	if c.ResetPortals {
+		u.Portals = nil
 	}
 	if err := cmp.Or(c.resolveHome(ctx, c.target), c.apply(u)); err != nil {
 		return err

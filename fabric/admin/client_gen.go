@@ -523,7 +523,7 @@ func (c *Client) SetGrant(ctx context.Context, g Grant) error {
 }
 
 // Token creates a join token for a spoke, and adds the given grants to it. Without grants the spoke must already exist.
-// An existing grant keeps its limits and protocols. A revoked spoke is readmitted with only the given grants.
+// An existing grant keeps its limits, and stays read-only. A revoked spoke is readmitted with only the given grants.
 func (c *Client) Token(ctx context.Context, j Join) (string, error) {
 	return call[string](ctx, c, "POST /v1/tokens", nil, j)
 }

@@ -36,7 +36,7 @@ func (b bucketsIn) Tenant() string { return b.p.hub.NamespaceTenant(b.namespace)
 
 // CreateBucket implements s3.Buckets.
 func (b bucketsIn) CreateBucket(ctx context.Context, name string, who fabric.Cred) error {
-	if _, err := b.p.spoke.Site.Portal(name); err == nil {
+	if b.p.hub.PortalNamespace(name) != "" { // also one whose directory is missing
 		return fabric.Exist
 	}
 	fs, err := b.root()

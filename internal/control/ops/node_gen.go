@@ -231,7 +231,7 @@ type Node interface {
 	// SetGrant replaces or withdraws one grant of a spoke. It creates the spoke if necessary.
 	SetGrant(ctx context.Context, g admin.Grant) error
 	// Token creates a join token for a spoke, and adds the given grants to it. Without grants the spoke must already exist.
-	// An existing grant keeps its limits and protocols. A revoked spoke is readmitted with only the given grants.
+	// An existing grant keeps its limits, and stays read-only. A revoked spoke is readmitted with only the given grants.
 	Token(ctx context.Context, j admin.Join) (string, error)
 	// Revoke ends a spoke's sessions, and stops renewing its certificates.
 	Revoke(ctx context.Context, spoke string) error

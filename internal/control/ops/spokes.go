@@ -58,7 +58,7 @@ func spokeOps() []Op {
 		{
 			Call: "Token(j Join) string",
 			Doc: "creates a join token for a spoke, and adds the given grants to it. Without grants the spoke must already exist. " +
-				"An existing grant keeps its limits and protocols. A revoked spoke is readmitted with only the given grants.",
+				"An existing grant keeps its limits, and stays read-only. A revoked spoke is readmitted with only the given grants.",
 			Rule: gateway.Rule{
 				// A spoke gets the S3 keys of the whole hub or tenant, so no role in one namespace can admit one.
 				Route: "POST /v1/tokens", Action: "spoke.token", Audit: change,

@@ -30,12 +30,13 @@ var table = []option{
 	{
 		name: "Protocols", goType: "[]string", alwaysIn: inRecord, unlisted: true,
 		doc:  "lists the protocols that serve the portal: nfs, fuse, s3, smb, sftp, ftp, http. Empty means all.",
-		help: "Protocols that may serve it: nfs, fuse, s3, smb, sftp, ftp, http. Default: all.",
+		help: "Protocols that may serve it: nfs, fuse, s3, smb, sftp, ftp, http, or all, which is the default.",
 	},
 	{
 		name: "Clients", goType: "[]netip.Prefix", flagType: "[]string", unlisted: true,
-		doc:  "are the networks that may use the portal over NFS. Empty means loopback only.",
-		help: "Addresses or networks that may mount it over NFS, such as 10.0.0.5 or 10.0.0.0/8. Default: loopback only.",
+		doc:      "are the networks that may use the portal over NFS. Empty means loopback only.",
+		help:     "Addresses or networks that may mount it over NFS, such as 10.0.0.5 or 10.0.0.0/8. Default: loopback only.",
+		flagTags: `clears:"create update"`,
 	},
 	{
 		name: "NoRootSquash", goType: "bool", unlisted: true,
@@ -99,7 +100,7 @@ var table = []option{
 		name: "Prefetch", goType: "string",
 		doc:      "is the prefetch mode: off, frugal, balanced or eager. Empty leaves it to the node.",
 		help:     "How much spokes fetch ahead: off, frugal, balanced or eager. Default: each spoke's prefetch_mode.",
-		flagTags: `placeholder:"MODE"`,
+		flagTags: `clears:"update" placeholder:"MODE"`,
 	},
 	{
 		name: "Audit", goType: "bool",
@@ -116,14 +117,14 @@ var table = []option{
 		doc: "replaces the clients' umask, if it is set (see Policy.NewMode). As text it is octal, such as 002.",
 		help: "Replace the clients' umask for what they create, in every protocol. With 002 or 007, a file's group can edit it. " +
 			"Default: each client's own, or 022.",
-		flagTags: `placeholder:"OCTAL"`,
+		flagTags: `clears:"update" placeholder:"OCTAL"`,
 	},
 	{
 		name: "Snapshot", goType: "string", only: inRecord | inAPI | inFlags,
 		doc: "names the snapshot that is shown, read-only, in place of the live tree.",
 		help: "Show the subtree as it is in this snapshot, read-only. Best for a data set that many nodes read. Default: the live " +
 			"tree.",
-		flagTags: `placeholder:"NAME"`,
+		flagTags: `clears:"update" placeholder:"NAME"`,
 	},
 	{
 		name: "SnapshotRoot", goType: "fabric.Ino", only: inRecord | inPolicy,

@@ -181,14 +181,18 @@ func (a Admin) HubToken(ctx context.Context, ttl time.Duration) (string, error) 
 }
 
 // keepLimits returns a token's grants with the limits of the existing ones, because adding a node must not lift them.
+// A namespace that is named twice is read-only if either grant is.
 func keepLimits(grants, old []system.Grant) (out []system.Grant) {
 	for _, g := range grants {
-		if i := slices.IndexFunc(old, func(o system.Grant) bool { return o.Namespace == g.Namespace }); i >= 0 {
-			g.Limits = old[i].Limits
-			g.Protocols = old[i].Protocols
-			g.DirectReads = old[i].DirectReads
+		same := func(o system.Grant) bool { return o.Namespace == g.Namespace }
+		i := slices.IndexFunc(out, same)
+		if i < 0 {
+			i, out = len(out), append(out, g)
+			if j := slices.IndexFunc(old, same); j >= 0 {
+				out[i] = old[j]
+			}
 		}
-		out = append(out, g)
+		out[i].ReadOnly = out[i].ReadOnly || g.ReadOnly
 	}
 	return out
 }
