@@ -9,6 +9,8 @@ import (
 
 // Policy is what a portal allows its clients. Front ends enforce Clients and squashing, and the FS enforces ReadOnly.
 type Policy struct {
+	// Namespace has the subtree.
+	Namespace string
 	// ReadOnly allows no changes.
 	ReadOnly bool
 	// Protocols lists the protocols that serve the portal: nfs, fuse, s3, smb, sftp, ftp, http. Empty means all.

@@ -32,8 +32,8 @@ type keyCreate struct {
 	output
 	Name    string   `help:"What the key is for, such as laptop."`
 	Owner   string   `placeholder:"USER" help:"Give the key this user's IDs, groups and limits, in place of --uid and --gid. It works only while the user is active."`
-	UID     uint32   `help:"POSIX user ID for requests signed with this key." default:"65534"`
-	GID     uint32   `help:"POSIX group ID for requests signed with this key." default:"65534"`
+	UID     uint32   `help:"POSIX user ID for requests signed with this key." default:"65530"`
+	GID     uint32   `help:"POSIX group ID for requests signed with this key." default:"65530"`
 	Buckets []string `help:"Portals that the key may use. Default: all."`
 
 	ReadOnly bool           `help:"Refuse every change."`

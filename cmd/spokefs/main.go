@@ -97,6 +97,7 @@ Start with 'spokefs up', or 'spokefs demo' to see it work on a tree of yours. To
 see 'spokefs hub init --help'.`
 
 func main() {
+	hideTokens()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	switch filepath.Base(os.Args[0]) {

@@ -135,7 +135,7 @@ func noteUnknownPortals(ctx context.Context, n *admin.Client, names []string) {
 	}
 	all, err := n.Portals(ctx)
 	for _, name := range names {
-		if err == nil && !slices.ContainsFunc(all, func(p system.Portal) bool { return p.Name == name }) {
+		if err == nil && name != system.NoPortal && !slices.ContainsFunc(all, func(p system.Portal) bool { return p.Name == name }) {
 			notef("no portal is called %q yet", name)
 		}
 	}

@@ -16,7 +16,7 @@ type portalOptions struct {
 	Protocols       []string      `name:"protocols" help:"Protocols that may serve it: nfs, fuse, s3, smb, sftp, ftp, http, or all, which is the default."`
 	Clients         []string      `name:"clients" help:"Addresses or networks that may mount it over NFS, such as 10.0.0.5 or 10.0.0.0/8. Default: loopback only." clears:"create update"`
 	NoRootSquash    bool          `name:"no-root-squash" help:"Treat user ID 0 of NFS clients as root."`
-	PrivilegedPorts bool          `name:"privileged-ports" help:"Accept NFS calls only from source ports below 1024, so that ordinary users of a client cannot claim another user ID."`
+	PrivilegedPorts bool          `name:"privileged-ports" help:"Accept NFS calls only from source ports below 1024, also from a spoke's own machine and its unprivileged_clients."`
 	SquashUID       uint32        `name:"squash-uid" help:"The user that root becomes. Default: 65534." placeholder:"ID"`
 	SquashGID       uint32        `name:"squash-gid" help:"The group that root becomes. Default: 65534." placeholder:"ID"`
 	Durable         keyword       `name:"durable" help:"Where data is when fsync returns. hub: in the bucket. spoke: only on that spoke's disk; if the spoke then becomes unreachable, other sites cannot use the file." enum:"hub,spoke" default:"hub"`

@@ -57,7 +57,7 @@ type userFlags struct {
 	Group    *[]string      `clears:"update" placeholder:"GROUP,..." help:"The user's groups."`
 	UID      *uint32        `name:"uid" placeholder:"ID" help:"The user's POSIX user ID. Without one the user cannot use SMB, SFTP, FTP or HTTP."`
 	GIDs     *[]uint32      `clears:"update" name:"gids" placeholder:"ID,..." help:"The user's POSIX group IDs, the primary one first."`
-	Portals  *[]string      `placeholder:"PORTAL,..." help:"Limit the user's access to files to these portals. Default: all."`
+	Portals  *[]string      `placeholder:"PORTAL,..." help:"The portals whose files the user may use. Default: those of the namespaces in which the user has a role, or all for a user without roles."`
 	ReadOnly *bool          `negatable:"read-write" help:"Refuse the user's changes to files over SMB, SFTP, FTP and HTTP, and with the user's S3 keys."`
 	Home     *string        `clears:"update" placeholder:"PORTAL:/DIR" help:"The user's home directory, in which SFTP and FTP begin. If it is missing, it is created for the user alone."`
 	OIDC     *string        `clears:"update" name:"oidc" placeholder:"NAME" help:"The name under which the identity provider knows the user, usually an e-mail address."`
@@ -165,8 +165,11 @@ func (c *userCreate) Run(ctx context.Context) error {
 		}
 	}
 	noteUnknownPortals(ctx, n, u.Portals)
-	if err := n.SetUser(ctx, u); err != nil || !c.Password {
-		return c.done(err)
+	if err := n.SetUser(ctx, u); err != nil {
+		return err
+	}
+	if noteLostPortals(ctx, n, &u); !c.Password {
+		return c.done(nil)
 	}
 	return c.done(n.SetPassword(ctx, change))
 }
@@ -209,7 +212,11 @@ func (c *userUpdate) Run(ctx context.Context) error {
 		return err
 	}
 	noteUnknownPortals(ctx, n, u.Portals)
-	return c.done(n.SetUser(ctx, *u))
+	if err := n.SetUser(ctx, *u); err != nil {
+		return err
+	}
+	noteLostPortals(ctx, n, u)
+	return c.done(nil)
 }
 
 type userPassword struct {
@@ -268,9 +275,34 @@ func (c *userList) Run(ctx context.Context) error {
 		gids := strings.Join(each(u.GIDs, func(id uint32) string { return fmt.Sprint(id) }), ",")
 		rows = append(rows, []string{u.Name, rolesText(u.Roles), cmp.Or(strings.Join(u.Groups, ","), "-"),
 			uid, cmp.Or(gids, "-"), hasPassword, cmp.Or(u.OIDC, "-"),
-			cmp.Or(strings.Join(u.Portals, ","), "all"), userState(u)})
+			portalsText(u), userState(u)})
 	}
 	return c.show(all, func() { table(withTenants(rows, all, func(u admin.User) string { return u.Tenant })) })
+}
+
+func portalsText(u admin.User) string {
+	if len(u.Namespaces) > 0 {
+		return "those of " + strings.Join(u.Namespaces, ",")
+	}
+	return cmp.Or(strings.Join(u.Portals, ","), "all")
+}
+
+// noteLostPortals warns if a user's roles keep the user from all portals, or from that of the home directory.
+func noteLostPortals(ctx context.Context, n *admin.Client, wanted *admin.User) {
+	u, _ := userNamed(ctx, n, wanted.Name)
+	if u == nil || len(wanted.Portals) > 0 {
+		return
+	}
+	if len(u.Portals) > 0 {
+		notef("%s has no role left, and so reaches no files; 'spokefs user update' changes that with --portals or --reset-portals", u.Name)
+	}
+	name, _, _ := strings.Cut(strings.TrimPrefix(u.Home, "/"), "/")
+	if name == "" || len(u.Namespaces) == 0 {
+		return
+	}
+	if home, _ := portalNamed(ctx, n, name); home != nil && !slices.Contains(u.Namespaces, home.Namespace) {
+		notef("%s has no role in %s, and so cannot reach the home directory; add one, or use --portals", u.Name, home.Namespace)
+	}
 }
 
 func userState(u admin.User) string {

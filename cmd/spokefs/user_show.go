@@ -77,7 +77,8 @@ func portalsOf(u *admin.User, all []system.Portal, namespaces []admin.NamespaceI
 			return !policy.Allows(name)
 		})
 		p.ReadOnly = p.ReadOnly || u.ReadOnly
-		if inTenant && len(p.Protocols) > 0 && (len(u.Portals) == 0 || slices.Contains(u.Portals, p.Name)) {
+		listed := len(u.Portals) == 0 || slices.Contains(u.Portals, p.Name)
+		if inTenant && listed && len(p.Protocols) > 0 && (len(u.Namespaces) == 0 || slices.Contains(u.Namespaces, p.Namespace)) {
 			own = append(own, p)
 		}
 	}

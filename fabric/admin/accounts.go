@@ -16,12 +16,15 @@ type User struct {
 	Disabled bool         `json:"disabled,omitempty"`
 	Expires  time.Time    `json:"expires,omitzero"`
 	OIDC     string       `json:"oidc,omitempty"`      // the name under which the identity provider knows the user
-	Portals  []string     `json:"portals,omitempty"`   // the only ones in which the user may use files; empty means all
+	Portals  []string     `json:"portals,omitzero"`    // the only ones in which the user may use files; if nil, the roles decide
 	ReadOnly bool         `json:"read_only,omitempty"` // the user cannot change files over SMB, SFTP, FTP, HTTP or S3
 	// Home is where SFTP and FTP sessions begin, as /PORTAL/DIR. When it is set and missing, it is created for the user.
 	Home string `json:"home,omitempty"`
 	// Tenant confines the user: a role without a namespace is one in the whole tenant. It cannot be changed.
 	Tenant string `json:"tenant,omitempty"`
+
+	// Namespaces are those to which the user's roles limit the access to files, if they do. Requests ignore them.
+	Namespaces []string `json:"namespaces,omitempty"`
 
 	HasPassword    bool `json:"has_password,omitempty"`     // ignored in requests
 	HasSMBPassword bool `json:"has_smb_password,omitempty"` // ignored in requests

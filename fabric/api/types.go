@@ -117,9 +117,9 @@ type JoinToken struct {
 type Key struct {
 	ID      string   `json:"access_key_id"`
 	Secret  string   `json:"secret_access_key,omitempty"` // only in a request, and in the answer that generates it
-	UID     *uint32  `json:"uid,omitempty"`               // default 65534
-	GID     *uint32  `json:"gid,omitempty"`               // default 65534
-	Buckets []string `json:"buckets,omitempty"`           // the portals that it may use; empty: all
+	UID     *uint32  `json:"uid,omitempty"`               // default 65530
+	GID     *uint32  `json:"gid,omitempty"`               // default 65530
+	Buckets []string `json:"buckets,omitzero"`            // the portals that it may use; nil: all
 
 	ReadOnly bool      `json:"read_only,omitempty"`
 	Prefix   string    `json:"prefix,omitempty"` // the directory that it is limited to in each bucket, such as "team/results/"
@@ -331,5 +331,5 @@ type PasswordChange struct {
 type TokenRequest struct {
 	Name  string        `json:"name"`
 	TTL   time.Duration `json:"ttl_ns,omitempty"` // default 90 days, at most 366
-	Roles Roles         `json:"roles,omitempty"`  // if not empty, the token allows no more than these
+	Roles Roles         `json:"roles,omitzero"`   // unless nil, the token allows no more than these
 }

@@ -3,6 +3,7 @@ package config
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"time"
 )
@@ -20,6 +21,9 @@ type NFS struct {
 	// Groups says where a caller's supplementary groups come from: "client" takes the 16 at most that a call carries,
 	// and "server" looks the user up on this machine. Default: "client".
 	Groups string `toml:"groups"`
+	// UnprivilegedClients are the networks, such as "10.0.0.0/8", whose user IDs are believed from any source port. Every user
+	// there can then act as any other. Default: none.
+	UnprivilegedClients []netip.Prefix `toml:"unprivileged_clients" type:"list of networks"`
 	// LockGrace is how long clients have to reclaim their locks after a restart. Default: 45s.
 	LockGrace Duration `toml:"lock_grace"`
 	// MaxVersion is 4 to serve NFS 3, 4.1 and 4.2, or 3 to serve only NFS 3. Default: 4.

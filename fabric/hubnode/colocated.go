@@ -183,10 +183,7 @@ func (h *Hub) Site(ctx context.Context) (system.Site, error) {
 	for n := range system.Namespaces(v) {
 		site.Grants = append(site.Grants, system.Grant{Namespace: n.Info.Name})
 	}
-	site.AddTenants(v, h.now())
-	// The hub's own keys work without a namespace too, to list no buckets.
-	site.Keys = slices.DeleteFunc(system.ServedKeys(v, h.now()), func(k system.Key) bool { return k.Tenant != "" })
-	site.NarrowedKeys = nil
+	site.AddTenants(v, system.HomeSpoke, h.now())
 	siteNamespaces(v, &site)
 	return site, nil
 }

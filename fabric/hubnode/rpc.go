@@ -66,7 +66,7 @@ func (g rpcHandler) Site(ctx context.Context, p identity.Peer) ([]byte, error) {
 			}
 		}
 	}
-	doc.AddTenants(v, g.h.now())
+	doc.AddTenants(v, s.Name, g.h.now())
 	for m := range system.Members(v) {
 		doc.Hubs = append(doc.Hubs, m.Addr)
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// tokenPrefix identifies a token and its version (docs/formats/token.md).
-const tokenPrefix = "spokefs-join-v1."
+// TokenPrefix identifies a token and its version (docs/formats/token.md).
+const TokenPrefix = "spokefs-join-v1."
 
 // Limits of tokens, in bytes.
 const (
@@ -68,7 +68,7 @@ func (t Token) check() error {
 // Text returns the form in which a token is given to a node. It is a secret.
 func (t Token) Text() string {
 	p, _ := json.Marshal(tokenJSON{t.Hub, t.Spoke, t.Secret, t.Pin[:]}) // cannot fail
-	return tokenPrefix + base64.RawURLEncoding.EncodeToString(p)
+	return TokenPrefix + base64.RawURLEncoding.EncodeToString(p)
 }
 
 // String hides the secret, so that a token in a log does no harm.
@@ -79,9 +79,9 @@ func (t Token) String() string { return "join token of " + t.Spoke + " at " + t.
 func ParseToken(s string) (Token, error) {
 	bad := func(err error) (Token, error) { return Token{}, failed("parse token", fabric.Invalid, err) }
 	s = strings.TrimSpace(s)
-	body, ok := strings.CutPrefix(s, tokenPrefix)
+	body, ok := strings.CutPrefix(s, TokenPrefix)
 	if !ok || len(s) > maxToken {
-		return bad(errors.New("it does not start with " + tokenPrefix + " or is too long"))
+		return bad(errors.New("it does not start with " + TokenPrefix + " or is too long"))
 	}
 	p, err := base64.RawURLEncoding.Strict().DecodeString(body)
 	if err != nil {

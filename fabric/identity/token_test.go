@@ -43,17 +43,17 @@ func TestTokens(t *testing.T) {
 }
 
 func TestBadTokens(t *testing.T) {
-	token := func(json string) string { return tokenPrefix + base64.RawURLEncoding.EncodeToString([]byte(json)) }
+	token := func(json string) string { return TokenPrefix + base64.RawURLEncoding.EncodeToString([]byte(json)) }
 	pin := base64.StdEncoding.EncodeToString(make([]byte, 32))
 	good := `{"hub":"h:1","spoke":"s","secret":"AAAAAAAAAAAAAAAAAAAAAA==","ca":"` + pin + `"}`
 	if _, err := ParseToken(token(good)); err != nil {
 		t.Fatal(err)
 	}
 	for _, s := range []string{
-		"", "spokefs-join-v2." + token(good)[len(tokenPrefix):], tokenPrefix, token(""), token("{}"), token("null"), token(good + good),
+		"", "spokefs-join-v2." + token(good)[len(TokenPrefix):], TokenPrefix, token(""), token("{}"), token("null"), token(good + good),
 		token(good)[:40], token(good) + "=", token(good) + "!", token(strings.Replace(good, "hub", "hob", 1)),
 		token(strings.Replace(good, "AAAAAAAAAAAAAAAAAAAAAA==", "AAAA", 1)), token(strings.Replace(good, pin, "AAAA", 1)),
-		token(strings.Replace(good, "h:1", "h", 1)), tokenPrefix + strings.Repeat("A", maxToken),
+		token(strings.Replace(good, "h:1", "h", 1)), TokenPrefix + strings.Repeat("A", maxToken),
 	} {
 		if got, err := ParseToken(s); !errors.Is(err, fabric.Invalid) {
 			t.Errorf("%.60q: %+v, %v", s, got, err)
@@ -78,7 +78,7 @@ func TestGoldenToken(t *testing.T) {
 
 func FuzzParseToken(f *testing.F) {
 	f.Add(Token{Hub: "h:1", Spoke: "s", Secret: make([]byte, 16)}.Text())
-	f.Add(tokenPrefix + "e30")
+	f.Add(TokenPrefix + "e30")
 	f.Fuzz(func(t *testing.T, s string) {
 		token, err := ParseToken(s)
 		if err != nil {

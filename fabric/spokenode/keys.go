@@ -29,10 +29,11 @@ func (s *Node) Key(access string) (k system.Key, ok bool) {
 	return k, ok
 }
 
-// policyOf returns a portal's policy with its tenant. The tenants of a further hub get its name as a prefix, so that no
-// key or user of this node's own hub reaches them.
+// policyOf returns a portal's policy with its tenant. The tenants and namespaces of a further hub get its name as a prefix,
+// so that no key or user of this node's own hub reaches them.
 func (s *Node) policyOf(p *system.Portal) fabric.Policy {
 	policy := p.Policy()
+	policy.Namespace = s.qualified(p.Namespace)
 	if tenant := s.Announced().TenantOf(p.Namespace); tenant != "" {
 		policy.Tenant = s.qualified(tenant)
 	}

@@ -36,7 +36,7 @@ type User struct {
 	// Password is a salted hash, or empty. Only SetPassword changes it.
 	Password string `json:",omitempty"`
 
-	Portals  []string `json:",omitempty"` // the only ones in which the user may use files; empty means all
+	Portals  []string `json:",omitempty"` // the only ones in which the user may use files; if empty, see RoleNamespaces
 	ReadOnly bool     `json:",omitempty"` // the user cannot change files
 	Home     string   `json:",omitempty"` // where SFTP and FTP sessions begin, as /PORTAL/DIR
 	SSHKeys  []SSHKey `json:",omitempty"` // only AddSSHKey and RemoveSSHKey change them
@@ -130,11 +130,7 @@ func Identify(v kv.View, hash string, now fabric.Time) (b Bearer, ok bool) {
 		if !ok || !u.Active(now) {
 			return Bearer{}, false
 		}
-		b.Tenant, b.Roles = u.Tenant, u.Roles
-		for _, name := range u.Groups {
-			g, _ := GetGroup(v, name)
-			b.Roles = append(b.Roles, g.Roles...)
-		}
+		b.Tenant, b.Roles = u.Tenant, allRoles(v, &u)
 	}
 	for _, g := range groups {
 		if g.Tenant == b.Tenant {
@@ -246,6 +242,7 @@ func setUser(v kv.View, u *User) Result {
 	if old.OIDC != "" && old.OIDC != u.OIDC {
 		endSessions(v, u.Name)
 	}
+	KeepLimited(v, u)
 	v.Set(key(kindUser, u.Name), encode(u))
 	return Result{}
 }

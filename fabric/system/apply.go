@@ -164,7 +164,7 @@ func apply(v kv.View, c *Command) Result {
 	case c.Promote != nil:
 		return promote(v, c.Promote)
 	case c.RemoveNamespace != nil:
-		return removeNamespace(v, c.RemoveNamespace)
+		return keepingLimited(v, func() Result { return removeNamespace(v, c.RemoveNamespace) })
 	case c.SetUser != nil:
 		return setUser(v, c.SetUser)
 	case c.RemoveUser != "":
@@ -172,9 +172,9 @@ func apply(v kv.View, c *Command) Result {
 	case c.SetPassword != nil:
 		return setPassword(v, c.SetPassword)
 	case c.SetGroup != nil:
-		return setGroup(v, c.SetGroup)
+		return keepingLimited(v, func() Result { return setGroup(v, c.SetGroup) })
 	case c.RemoveGroup != "":
-		return removeGroup(v, c.RemoveGroup)
+		return keepingLimited(v, func() Result { return removeGroup(v, c.RemoveGroup) })
 	case c.CreateAPIToken != nil:
 		return createAPIToken(v, c.CreateAPIToken, c.Wall)
 	case c.RemoveAPIToken != "":
@@ -269,6 +269,9 @@ func setPortal(v kv.View, p *Portal) Result {
 	}
 	if r, ok := room(v, kindPortal, p.Name, MaxPortals); !ok {
 		return r
+	}
+	if old, ok := GetPortal(v, p.Name); ok && old.Namespace != p.Namespace { // it is another portal then
+		unlistPortals(v, TenantOf(v, old.Namespace), p.Name)
 	}
 	v.Set(key(kindPortal, p.Name), encode(p))
 	return Result{}

@@ -39,6 +39,8 @@ type FileUser struct {
 	ReadOnly bool        `json:"read_only,omitempty"`
 	Expires  fabric.Time `json:"expires,omitempty"`
 	Home     string      `json:"home,omitempty"`
+	// Namespaces, if there are any, have all portals that the user may use.
+	Namespaces []string `json:"namespaces,omitempty"`
 	// Credentials has the fingerprints of the SSH keys, and the CredentialID of the password and of each usable token.
 	Credentials []string `json:"credentials,omitempty"`
 	NTHash      string   `json:"nt_hash,omitempty"`
@@ -52,20 +54,21 @@ func CredentialID(hash string) string {
 }
 
 // fileUsers returns, by tenant, the active users that have a uid, as a spoke with these grants may know them.
-func fileUsers(v kv.View, grants map[string][]Grant, now fabric.Time) map[string][]FileUser {
+func fileUsers(v kv.View, grants map[string][]Grant, smb map[string]served, now fabric.Time) map[string][]FileUser {
 	all, index, tenantOf := map[string][]FileUser{}, map[string]int{}, map[string]string{}
 	for u := range Users(v) {
 		if u.UID == nil || !u.Active(now) || !GrantsSignIn(grants[u.Tenant]) {
 			continue
 		}
 		f := FileUser{Name: u.Name, UID: *u.UID, GIDs: u.GIDs, Portals: u.Portals, ReadOnly: u.ReadOnly, Expires: u.Expires, Home: u.Home}
+		f.Namespaces = RoleNamespaces(v, &u)
 		for _, k := range u.SSHKeys {
 			f.Credentials = append(f.Credentials, k.Fingerprint)
 		}
 		if u.Password != "" {
 			f.Credentials = append(f.Credentials, CredentialID(u.Password))
 		}
-		if slices.ContainsFunc(grants[u.Tenant], func(g Grant) bool { return g.Shows("smb") }) {
+		if smb[u.Tenant].isReachedBy(v, f.Portals, f.Namespaces) {
 			f.NTHash = u.NTHash
 		}
 		index[u.Name], tenantOf[u.Name], all[u.Tenant] = len(all[u.Tenant]), u.Tenant, append(all[u.Tenant], f)

@@ -30,17 +30,22 @@ type Key struct {
 	Owner  string   `json:",omitempty"` // the user whose identity and limits it has, in place of UID, GID and Groups
 	Groups []uint32 `json:",omitempty"` // supplementary
 
+	Namespaces []string `json:",omitempty"` // the owner's RoleNamespaces; only ServedKeys sets them
+
 	LastUsed fabric.Time `json:",omitempty"` // 0: no use is recorded; only UseKeys changes it
 }
 
 // MaxKeyName is the length of a key's name, in bytes.
 const MaxKeyName = 128
 
-// nobody is the user and the group of a key that has no identity of its own.
+// DefaultKeyID is the user and the group of a new key that names none. Squashed root is another user.
+const DefaultKeyID uint32 = 65530
+
+// nobody is stored as the user and the group of a key with an owner.
 const nobody = 65534
 
-// ServedKeys lists the keys as spokes get them. One with an owner has that user's identity and limits, and is left out
-// while the user may not use files.
+// ServedKeys lists the keys as spokes get them. One with an owner has that user's identity and limits. One that
+// reaches no portal, or whose owner may not use files, is left out.
 func ServedKeys(v kv.View, now fabric.Time) (served []Key) {
 	for k := range Keys(v) {
 		ok := true
@@ -48,8 +53,9 @@ func ServedKeys(v kv.View, now fabric.Time) (served []Key) {
 		if k.Owner != "" {
 			owner, _ := GetUser(v, k.Owner)
 			k, ok = k.ownedBy(&owner, now)
+			k.Namespaces = RoleNamespaces(v, &owner)
 		}
-		if ok {
+		if ok && !slices.Equal(k.Buckets, []string{NoPortal}) {
 			served = append(served, k)
 		}
 	}

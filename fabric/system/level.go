@@ -46,7 +46,11 @@ func raise(v kv.View, to uint32) Result {
 			return fail(fabric.Unsupported, "hub node %s speaks %v: upgrade it", m.Name, m.Versions())
 		}
 	}
+	bound := bindsAccess(v)
 	v.Set(key(kindLevel, ""), encode(level{to}))
+	if !bound {
+		unlistMissingPortals(v)
+	}
 	return Result{}
 }
 

@@ -66,6 +66,7 @@ type Portal struct {
 // Policy returns the portal's policy in the form that front ends use.
 func (p *Portal) Policy() fabric.Policy {
 	return fabric.Policy{
+		Namespace:       p.Namespace,
 		ReadOnly:        p.ReadOnly,
 		Protocols:       p.Protocols,
 		Clients:         p.Clients,

@@ -68,6 +68,7 @@ func removeNamespace(v kv.View, r *Removal) Result {
 			len(portals), strings.Join(portals, ", "))
 	}
 	reserveNames(v, TenantOf(v, r.Name), append(portals, r.Name)...)
+	unlistPortals(v, TenantOf(v, r.Name), portals...)
 	for _, name := range portals {
 		remove(v, kindPortal, name)
 	}

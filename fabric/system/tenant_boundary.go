@@ -43,6 +43,7 @@ func reservedForOthers(v kv.View, tenant, name string) bool {
 func removePortal(v kv.View, name string) Result {
 	if p, ok := GetPortal(v, name); ok {
 		reserveNames(v, TenantOf(v, p.Namespace), name)
+		unlistPortals(v, TenantOf(v, p.Namespace), name)
 	}
 	return remove(v, kindPortal, name)
 }

@@ -33,21 +33,21 @@ func (s *SiteTenants) TenantOf(namespace string) string {
 	return ""
 }
 
-// AddTenants adds the tenants, keys and users that the site's grants call for. The keys and users of a tenant, like
-// those of the hub itself, go only to a spoke that may serve one of its namespaces with a protocol that needs them.
-func (s *Site) AddTenants(v kv.View, now fabric.Time) {
+// AddTenants adds the tenants, keys and users that the site's grants and portals call for. A secret goes only to a spoke
+// that serves a portal which it opens. The hub's own spoke gets all keys, because they may create buckets there.
+func (s *Site) AddTenants(v kv.View, spoke string, now fabric.Time) {
 	grants := map[string][]Grant{} // by tenant
 	for _, g := range s.Grants {
 		tenant := TenantOf(v, g.Namespace)
 		grants[tenant] = append(grants[tenant], g)
 	}
-	keys := map[string][]Key{}
+	keys, buckets := map[string][]Key{}, s.servedWith(v, "s3")
 	for _, k := range ServedKeys(v, now) {
-		if slices.ContainsFunc(grants[k.Tenant], func(g Grant) bool { return g.Shows("s3") }) {
+		if spoke == HomeSpoke || buckets[k.Tenant].isReachedBy(v, k.Buckets, k.Namespaces) {
 			keys[k.Tenant] = append(keys[k.Tenant], k)
 		}
 	}
-	users := fileUsers(v, grants, now)
+	users := fileUsers(v, grants, s.servedWith(v, "smb"), now)
 	s.Keys, s.NarrowedKeys = SplitKeys(slices.Values(keys[""]))
 	s.Users = users[""]
 	for t := range Tenants(v) {

@@ -16,5 +16,8 @@ const (
 // Feature is a row of the table: the first cluster version that has something.
 type Feature uint32
 
+// BoundAccess ends the access of keys and users with its portal, and limits users to the namespaces of their roles.
+const BoundAccess Feature = 15
+
 // Has reports whether a cluster version has f.
 func Has(version uint32, f Feature) bool { return version >= uint32(f) }

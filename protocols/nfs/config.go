@@ -3,6 +3,7 @@ package nfs
 import (
 	"cmp"
 	"context"
+	"net/netip"
 	"time"
 
 	"github.com/spokefs/spokefs/internal/traffic/observe"
@@ -65,6 +66,10 @@ type Config struct {
 
 	// Groups, if set, has the supplementary groups of users, which then replace those in calls.
 	Groups GroupSource
+	// LocalGroups, if set, has all groups of this machine's users. Without it they are taken for unknown ones.
+	LocalGroups GroupSource
+	// UnprivilegedClients are the networks whose IDs are believed from any port.
+	UnprivilegedClients []netip.Prefix
 
 	// MaxVersion is the highest version of NFS that is served: 3 or 4. 4. The fields below are for version 4.
 	MaxVersion int

@@ -19,6 +19,9 @@ import (
 // maxPath is the longest path MNT takes, bytes (MNTPATHLEN).
 const maxPath = 1024
 
+// procedureMount is MNT.
+const procedureMount = 1
+
 const (
 	// mountWait is how long MNT waits for a hub. MOUNT has no temporary error: clients give up after any error, but try
 	// again after their own timeout, which is shorter.
@@ -64,7 +67,7 @@ func (s *Server) mount(ctx context.Context, r *vfs.Request) uint32 {
 	host := r.From.String()
 	switch r.Proc {
 	case 0: // NULL
-	case 1: // MNT
+	case procedureMount:
 		dir := string(r.In.Opaque(maxPath))
 		if r.In.Bad {
 			return rpc.AcceptGarbageArgs
@@ -118,8 +121,8 @@ func mountStatus(err error) nfsv3.Nfsstat3 {
 }
 
 // export finds the directory that a client mounts: "/portal", "/portal/sub", or "/" if there is
-// exactly one export. As with other servers the path is looked up as root; permissions apply
-// to the calls that follow.
+// exactly one export. As with other servers the path is looked up as root for a client's
+// root; permissions apply to the calls that follow.
 func (s *Server) export(ctx context.Context, r *vfs.Request, dir string) (h fabric.Handle, err error) {
 	ctx, cancel := context.WithTimeout(r.WithoutDeadline(ctx), mountWait)
 	defer cancel()
@@ -142,6 +145,13 @@ func (s *Server) export(ctx context.Context, r *vfs.Request, dir string) (h fabr
 	fs := p.As(fabric.Root())
 	ino := fs.Root()
 	if len(steps) > 1 {
+		if r.IsOrdinaryUser() { // or the mount would lead past a private directory
+			o, err := s.exports.Admit(r, p, ino)
+			if err != nil {
+				return h, err
+			}
+			fs = o.FS
+		}
 		attrs, err := fs.Walk(ctx, ino, steps[1:])
 		if err != nil {
 			return h, err

@@ -76,7 +76,7 @@ func (s *outageSite) removal(version int) []byte {
 		return callOf(1, rpc.ProgramNFS, 12, dir.Buf, name.Buf)
 	}
 	compound := func(count uint32, ops ...[]byte) []byte {
-		return append(pmap(rpc.ProgramNFS, 4, 1, 0, 1, count), slices.Concat(ops...)...)
+		return slices.Concat(be(9, 0, 2, rpc.ProgramNFS, 4, 1), sys(be(0, 0, 65534, 65534, 0)), be(0, 0, 0, 1, count), slices.Concat(ops...))
 	}
 	const firstResult = 20
 	client := s.send(compound(1, be(uint32(nfsv4.OP_EXCHANGE_ID), 0, 0), name.Buf, be(0, 0, 0)), time.Second)[firstResult:][:12]

@@ -21,7 +21,7 @@ type Server struct {
 	cfg       Config
 	log       *slog.Logger
 	rpc       *rpc.Server
-	forwarded *rpc.Server // for the connections of other nodes
+	forwarded *rpc.Server // for the connections of other nodes, which forward only what they believe
 	exports   *vfs.Exports
 	files     *vfs.Files
 	mounts    mounts
@@ -35,9 +35,11 @@ type Server struct {
 // New makes a server of the given portals.
 func New(cfg Config, portals fabric.Portals, log *slog.Logger) *Server {
 	cfg = cfg.WithDefaults()
+	clients := cfg.rpcConfig()
+	clients.Trust = newJudge(cfg).trust
 	s := &Server{
 		cfg: cfg, log: log, lockOps: lockOps(cfg.Meter), ops: procedureOps(cfg.Meter),
-		rpc:       rpc.NewServer(cfg.rpcConfig(), log),
+		rpc:       rpc.NewServer(clients, log),
 		forwarded: rpc.NewServer(cfg.rpcConfig(), log),
 		exports:   vfs.NewExports(portals, cfg.Groups, log),
 		files:     vfs.NewFiles(cfg.OpenFiles, cfg.IdleFile),
@@ -72,10 +74,16 @@ func (s *Server) serve(ctx context.Context, conns *rpc.Server, l net.Listener) e
 
 // answerer returns the answerer of the NFS port.
 func (s *Server) answerer() rpc.Answerer {
+	guard := func(p rpc.Program, guarded func(procedure uint32) bool) rpc.Program {
+		p.Guarded = guarded
+		return p
+	}
+	isNoPing := func(procedure uint32) bool { return procedure != 0 }
+	isMount := func(procedure uint32) bool { return procedure == procedureMount }
 	return rpc.Programs{
-		rpc.ProgramNFS:   vfs.NewProgram(3, uint32(s.cfg.MaxVersion), s.nfs),
-		rpc.ProgramMount: vfs.NewProgram(3, 3, s.mount),
-		rpc.ProgramNLM:   vfs.NewProgram(versionNLM, versionNLM, s.nlm),
+		rpc.ProgramNFS:   guard(vfs.NewProgram(3, uint32(s.cfg.MaxVersion), s.nfs), isNoPing),
+		rpc.ProgramMount: guard(vfs.NewProgram(3, 3, s.mount), isMount),
+		rpc.ProgramNLM:   guard(vfs.NewProgram(versionNLM, versionNLM, s.nlm), isNoPing),
 		rpc.ProgramNSM:   vfs.NewProgram(versionNSM, versionNSM, s.nsm),
 	}.Answer
 }

@@ -82,7 +82,8 @@ func (confined) Key(access string) (Key, bool) {
 
 func (confined) Used(string) {}
 
-func (confined) Tenant() string { return "" }
+func (confined) Tenant() string    { return "" }
+func (confined) Namespace() string { return "" }
 
 func (c confined) CreateBucket(_ context.Context, name string, _ fabric.Cred) error {
 	c.t.Errorf("bucket %s was created", name)

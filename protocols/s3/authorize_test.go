@@ -187,6 +187,13 @@ func TestAKeyWithAPrefixSeesNothingElse(t *testing.T) {
 	allDenied(t, "prefix", map[string]error{"delete a parent": c.remove("a/"), "a sibling": c.put("a/t/", "")})
 }
 
+func TestAKeyOfOtherNamespacesMakesNoBucket(t *testing.T) {
+	c := newClient(t).limited(Key{Namespaces: []string{"other"}})
+	if err := c.s.CreateBucket(c, &s3.CreateBucketInput{Bucket: new("new")}, nil); codeOf(err) != "AccessDenied" {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestAnExpiredKeyIsRefused(t *testing.T) {
 	for left, want := range map[time.Duration]string{time.Hour: "", -time.Second: "InvalidAccessKeyId"} {
 		if _, err := (&iam{oneKey{Expires: time.Now().Add(left)}}).GetUserAccount("k"); codeOf(err) != want {

@@ -76,7 +76,7 @@ func (s *store) CreateBucket(ctx context.Context, in *s3.CreateBucketInput, crea
 		tags, err = backend.ParseCreateBucketTags(c.Tags)
 	}
 	switch k, ok := s.keyFor(ctx, name); {
-	case !s.makesBucketsOf(k.Tenant) || !ok || k.Access == "" || k.narrowed():
+	case s.buckets == nil || !k.reaches(s.buckets.Tenant(), s.buckets.Namespace()) || !ok || k.Access == "" || k.narrowed():
 		return errDenied
 	case err != nil:
 	case strings.Contains(name, "."): // valid in S3, but not as the name of a portal

@@ -45,9 +45,16 @@ type Key struct {
 	Expires  time.Time // zero: never
 
 	Tenant string // it reaches only the portals that have this fabric.Policy.Tenant
+	// Namespaces, if there are any, have all portals that it may use.
+	Namespaces []string
 
 	Groups []uint32 // supplementary
 	Owner  string   // the user whose key it is, if any; a portal squashes such a key as it does the user
+}
+
+// reaches reports whether the key may use the portals of a tenant's namespace.
+func (k *Key) reaches(tenant, namespace string) bool {
+	return k.Tenant == tenant && (len(k.Namespaces) == 0 || slices.Contains(k.Namespaces, namespace))
 }
 
 // Keys looks up access keys, and learns which are used.
@@ -66,6 +73,8 @@ type Buckets interface {
 	DeleteBucket(ctx context.Context, name string) error
 	// Tenant returns the tenant that owns the portals, or "". Only its keys can make and remove them.
 	Tenant() string
+	// Namespace returns the namespace that has the portals.
+	Namespace() string
 }
 
 // Config of the front end. WithDefaults fills zero fields.
@@ -327,7 +336,7 @@ func account(ctx context.Context) auth.Account {
 func cred(ctx context.Context) fabric.Cred {
 	a := account(ctx)
 	if a.Access == "" { // anonymous
-		return fabric.Cred{UID: 65534, GID: 65534}
+		return fabric.Cred{UID: squash.Anonymous, GID: squash.Anonymous}
 	}
 	return fabric.Cred{UID: uint32(a.UserID), GID: uint32(a.GroupID)}
 }
@@ -363,7 +372,7 @@ func (s *store) open(ctx context.Context, bucket string) (*view, error) {
 	if fabric.CodeOf(err) == fabric.Unavailable { // the portal's directory could not be looked up
 		return nil, failed(ctx, err)
 	}
-	if err != nil || !p.Policy().Allows("s3") || key.Access != "" && key.Tenant != p.Policy().Tenant {
+	if err != nil || !p.Policy().Allows("s3") || key.Access != "" && !key.reaches(p.Policy().Tenant, p.Policy().Namespace) {
 		fabric.RecordAccess(p, originOf(ctx), fabric.ActionConnect, "/", "not allowed")
 		return nil, s3err.GetBucketErr(s3err.ErrNoSuchBucket, bucket)
 	}

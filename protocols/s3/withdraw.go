@@ -28,8 +28,8 @@ func (s *store) permit(key Key, bucket string) func(*fabric.Policy) bool {
 			return true
 		}
 		now, ok := s.keys.Key(key.Access)
-		return ok && now.Tenant == p.Tenant && now.covers(&key) && (len(now.Buckets) == 0 || slices.Contains(now.Buckets, bucket)) &&
-			(now.Expires.IsZero() || time.Now().Before(now.Expires))
+		return ok && now.reaches(p.Tenant, p.Namespace) && now.covers(&key) &&
+			(len(now.Buckets) == 0 || slices.Contains(now.Buckets, bucket)) && (now.Expires.IsZero() || time.Now().Before(now.Expires))
 	}
 }
 

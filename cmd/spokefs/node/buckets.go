@@ -34,6 +34,9 @@ func (b bucketsIn) root() (fabric.FS, error) {
 // Tenant implements s3.Buckets.
 func (b bucketsIn) Tenant() string { return b.p.hub.NamespaceTenant(b.namespace) }
 
+// Namespace implements s3.Buckets.
+func (b bucketsIn) Namespace() string { return b.namespace }
+
 // CreateBucket implements s3.Buckets.
 func (b bucketsIn) CreateBucket(ctx context.Context, name string, who fabric.Cred) error {
 	if b.p.hub.PortalNamespace(name) != "" { // also one whose directory is missing

@@ -33,7 +33,7 @@ func (h *loginHub) Users() map[string]*login.User {
 		for _, u := range users {
 			user := &login.User{
 				Name: u.Name, UID: u.UID, GIDs: u.GIDs, Portals: u.Portals, ReadOnly: u.ReadOnly, Home: u.Home,
-				Credentials: u.Credentials, NTHash: u.NTHash, Tenant: tenant,
+				Credentials: u.Credentials, NTHash: u.NTHash, Tenant: tenant, Namespaces: u.Namespaces,
 			}
 			if u.Expires != 0 {
 				user.Expires = time.Unix(0, int64(u.Expires))

@@ -34,6 +34,7 @@ func (p *Process) startNFS(spoke config.Spoke) error {
 	server := nfs.Config{
 		Meter: f.meter, RootNode: rootNode{p.spoke}, LockNode: locks, ClientHub: clientHub{p.spoke}, LockGrace: cfg.LockGrace.Duration,
 		MaxVersion: cfg.MaxVersion, Lease: cfg.Lease.Duration, Delegations: cfg.Delegations, Memory: budget.Divide(Host(p.log).Memory).NFS,
+		LocalGroups: systemGroups{}, UnprivilegedClients: cfg.UnprivilegedClients,
 	}
 	if cfg.Groups == "server" {
 		server.Groups = systemGroups{}

@@ -27,7 +27,7 @@ type s3Keys struct {
 func (s s3Keys) Key(access string) (s3.Key, bool) {
 	k, ok := s.node.Key(access)
 	out := s3.Key{Access: k.Access, Secret: k.Secret, UID: k.UID, GID: k.GID, Groups: k.Groups, Owner: k.Owner,
-		Buckets: k.Buckets, ReadOnly: k.ReadOnly, Prefix: k.Prefix, Tenant: k.Tenant}
+		Buckets: k.Buckets, ReadOnly: k.ReadOnly, Prefix: k.Prefix, Tenant: k.Tenant, Namespaces: k.Namespaces}
 	if k.Expires != 0 {
 		out.Expires = time.Unix(0, int64(k.Expires))
 	}

@@ -40,7 +40,8 @@ func openNFSBench(b *testing.B, options string) *nfsBench {
 	n := &nfsBench{B: b, Machine: lan.Machine(b), lan: lan, files: filepath.Join(w.Dir, "mnt")}
 	clients := []netip.Prefix{netip.MustParsePrefix(n.Addr + "/24").Masked()}
 	n.must(w.Hub.Admin.SetPortal(b.Context(), system.Portal{Name: "main", Namespace: "main", Path: "/", Clients: clients, Delegations: true}))
-	spoke, err := w.Join(b.Context(), "east", harness.Spec{Net: lan, Config: "[spoke.nfs]\nlisten = ':2049'\n"})
+	config := "[spoke.nfs]\nlisten = ':2049'\nunprivileged_clients = ['" + lan.Switch.Addr + "/32']\n" // for mountIdle's proxy
+	spoke, err := w.Join(b.Context(), "east", harness.Spec{Net: lan, Config: config})
 	n.must(err)
 	n.must(spoke.Mount(b.Context(), n.files))
 	n.must(n.Boot())

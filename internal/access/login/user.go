@@ -21,6 +21,8 @@ type User struct {
 	Portals []string  // the only ones that the user sees; empty means all
 	Expires time.Time // zero: never
 	Home    string    // where sessions begin, as /PORTAL/DIR; may be empty
+	// Namespaces, if there are any, have all portals that the user sees.
+	Namespaces []string
 	// ReadOnly users cannot change files.
 	ReadOnly bool
 	// Credentials has the fingerprints of the user's SSH keys, and the IDs of the password and the API tokens.
@@ -41,7 +43,7 @@ func (u *User) Sees(p fabric.Portal, protocol string) bool {
 }
 
 func (u *User) admittedBy(policy *fabric.Policy, protocol string) bool {
-	return policy.Tenant == u.Tenant && policy.Allows(protocol)
+	return policy.Tenant == u.Tenant && policy.Allows(protocol) && (len(u.Namespaces) == 0 || slices.Contains(u.Namespaces, policy.Namespace))
 }
 
 // Permit returns the fabric.Cred.Permit of a user who has entered a portal as who. It ends open files and transfers
@@ -68,7 +70,7 @@ func (u *User) Cred(p fabric.Policy) fabric.Cred {
 // SameRights reports whether two versions of a user may do the same.
 func (u *User) SameRights(v *User) bool {
 	return u.Tenant == v.Tenant && u.UID == v.UID && u.ReadOnly == v.ReadOnly &&
-		slices.Equal(u.GIDs, v.GIDs) && slices.Equal(u.Portals, v.Portals)
+		slices.Equal(u.GIDs, v.GIDs) && slices.Equal(u.Portals, v.Portals) && slices.Equal(u.Namespaces, v.Namespaces)
 }
 
 func expired(at, now time.Time) bool { return !at.IsZero() && !now.Before(at) }

@@ -3,13 +3,17 @@ package squash
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// Nobody is the user and the group of a caller without an identity.
+// Nobody is the user and the group that root becomes by default.
 const Nobody = 65534
+
+// Anonymous is the user and the group of a request without credentials. It is no valid ID, so it owns no file.
+const Anonymous = math.MaxUint32
 
 // Apply returns the identity with which a caller uses a portal. User 65534 becomes the policy's squash user, and keeps
 // its other groups. Unless the policy allows root, so does user 0, and group 0 becomes the squash group.

@@ -114,6 +114,9 @@ func credentialOps() []Op {
 				rest.Handle("POST /users/{user}/tokens", "CreateToken(user string, r TokenRequest) Token",
 					"Create an API token. Only this answer has its secret. Users may create their own.",
 					func(r *request, t api.TokenRequest) (api.Token, error) {
+						if err := refuseEmpty("roles", t.Roles); err != nil {
+							return api.Token{}, err
+						}
 						return r.Node.CreateAPIToken(r.Ctx, admin.TokenRequest{
 							User: r.PathValue("user"), Name: t.Name, TTL: cmp.Or(t.TTL, defaultTokenTTL), Roles: t.Roles,
 						})

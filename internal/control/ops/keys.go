@@ -71,9 +71,6 @@ func keyOps() []Op {
 	}
 }
 
-// nobody is the user and group of an S3 key that names none.
-const nobody uint32 = 65534
-
 func keys(r *request) ([]api.Key, error) {
 	all, err := r.Node.Keys(r.Ctx)
 	return convert(all, describeKey), err
@@ -101,8 +98,12 @@ func setKey(r *request, k api.Key) (api.Key, error) {
 	if k.Owner != "" && (k.UID != nil || k.GID != nil) {
 		return api.Key{}, rest.Invalid("a key with an owner has that user's IDs: leave out uid and gid")
 	}
+	if err := refuseEmpty("buckets", k.Buckets); err != nil {
+		return api.Key{}, err
+	}
 	record := system.Key{
-		Access: k.ID, Secret: k.Secret, UID: *cmp.Or(k.UID, new(nobody)), GID: *cmp.Or(k.GID, new(nobody)), Buckets: k.Buckets,
+		Access: k.ID, Secret: k.Secret, Buckets: k.Buckets,
+		UID: *cmp.Or(k.UID, new(system.DefaultKeyID)), GID: *cmp.Or(k.GID, new(system.DefaultKeyID)),
 		ReadOnly: k.ReadOnly, Prefix: system.KeyPrefix(k.Prefix), Tenant: cmp.Or(k.Tenant, r.Caller.Tenant),
 		Name: k.Name, Owner: k.Owner,
 	}

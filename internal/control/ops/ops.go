@@ -84,3 +84,11 @@ func convert[T, U any](all []T, f func(T) U) []U {
 	}
 	return out
 }
+
+// refuseEmpty returns an error for a limit that is given as an empty list, which would mean "all".
+func refuseEmpty[T any](field string, list []T) error {
+	if list != nil && len(list) == 0 {
+		return rest.Invalid("%s is empty: name at least one, or leave it out for all", field)
+	}
+	return nil
+}

@@ -71,7 +71,7 @@ func portals(r *request) ([]api.Portal, error) {
 func portalName(p api.Portal) string { return p.Name }
 
 func putPortal(r *request, p api.Portal) (api.Portal, error) {
-	if err := cmp.Or(r.Authorize(p.Namespace), r.Named("portal", &p.Name)); err != nil {
+	if err := cmp.Or(r.Authorize(p.Namespace), r.Named("portal", &p.Name), refuseEmpty("protocols", p.Protocols)); err != nil {
 		return p, err
 	}
 	if p.Durable != "" && p.Durable != "hub" && p.Durable != "spoke" {

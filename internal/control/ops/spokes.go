@@ -69,6 +69,9 @@ func spokeOps() []Op {
 				rest.Handle("POST /spokes/{spoke}/join-tokens", "CreateJoinToken(spoke string, r JoinRequest) JoinToken",
 					"Create a token with which nodes join the spoke.",
 					func(r *request, j api.JoinRequest) (t api.JoinToken, err error) {
+						if err := cmp.Or(convert(j.Grants, checkGrant)...); err != nil {
+							return t, err
+						}
 						t.Token, err = r.Node.Token(r.Ctx, admin.Join{
 							Spoke: r.PathValue("spoke"), Grants: convert(j.Grants, grantRecord),
 							TTL: cmp.Or(j.TTL, time.Hour), Uses: cmp.Or(j.Uses, 1),
@@ -216,8 +219,12 @@ func grantRecord(g api.Grant) system.Grant {
 	return system.Grant{Namespace: g.Namespace, ReadOnly: g.ReadOnly, Limits: limits, Protocols: g.Protocols, DirectReads: g.DirectReads}
 }
 
+func checkGrant(g api.Grant) error {
+	return cmp.Or(refuseEmpty("uids", g.UIDs), refuseEmpty("gids", g.GIDs), refuseEmpty("protocols", g.Protocols))
+}
+
 func putGrant(r *request, g api.Grant) (api.Grant, error) {
-	if err := cmp.Or(r.Authorize(""), r.Named("namespace", &g.Namespace)); err != nil {
+	if err := cmp.Or(r.Authorize(""), r.Named("namespace", &g.Namespace), checkGrant(g)); err != nil {
 		return g, err
 	}
 	grants := func(r *request) ([]api.Grant, error) {

@@ -13,7 +13,7 @@ var table = []option{
 		doc: "is also the name of its S3 bucket.",
 	},
 	{
-		name: "Namespace", goType: "string", only: inRecord | inAPI, alwaysIn: inRecord | inAPI,
+		name: "Namespace", goType: "string", only: inRecord | inAPI | inPolicy, alwaysIn: inRecord | inAPI,
 		doc: "has the subtree.",
 	},
 	{
@@ -46,7 +46,7 @@ var table = []option{
 	{
 		name: "PrivilegedPorts", goType: "bool",
 		doc:  "admits NFS calls only from source ports below 1024, which only a client's root can use.",
-		help: "Accept NFS calls only from source ports below 1024, so that ordinary users of a client cannot claim another user ID.",
+		help: "Accept NFS calls only from source ports below 1024, also from a spoke's own machine and its unprivileged_clients.",
 	},
 	{
 		name: "SquashUID", goType: "uint32", unlisted: true,

@@ -25,7 +25,7 @@ func (a Admin) SetKey(ctx context.Context, k system.Key) error {
 	if err != nil {
 		return err
 	}
-	k.LastUsed = 0 // a key from a list has it
+	k.LastUsed, k.Namespaces = 0, nil // only the hub sets them
 	k.Tenant = cmp.Or(k.Tenant, admin.TenantOf(ctx))
 	if k.Owner != "" {
 		if k.Tenant, err = a.tenantOfOwnedKey(ctx, op, &k); err != nil {

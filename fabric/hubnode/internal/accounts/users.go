@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/adminop"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/restore"
+	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/access/password"
 )
@@ -37,15 +39,21 @@ func NewAdmin(hub *adminop.Hub, authenticator *Authenticator, directory *Directo
 
 // Users implements ops.Node.
 func (a Admin) Users(ctx context.Context) ([]admin.User, error) {
-	all, err := adminop.List(ctx, a.hub, "list users", system.Users)
-	all = slices.DeleteFunc(all, func(u system.User) bool { return !adminop.Visible(ctx, u.Tenant) })
-	out := make([]admin.User, len(all))
-	for i, u := range all {
-		out[i] = admin.User{Name: u.Name, Roles: u.Roles, Groups: u.Groups, UID: u.UID, GIDs: u.GIDs, Disabled: u.Disabled,
-			Expires: adminop.TimeOf(u.Expires), OIDC: u.OIDC, Portals: u.Portals, ReadOnly: u.ReadOnly, Home: u.Home, Tenant: u.Tenant,
-			HasPassword: u.Password != "", HasSMBPassword: u.NTHash != ""}
-	}
-	return out, err
+	return adminop.List(ctx, a.hub, "list users", func(v kv.View) iter.Seq[admin.User] {
+		return func(yield func(admin.User) bool) {
+			for u := range system.Users(v) {
+				if adminop.Visible(ctx, u.Tenant) && !yield(describeUser(v, &u)) {
+					return
+				}
+			}
+		}
+	})
+}
+
+func describeUser(v kv.View, u *system.User) admin.User {
+	return admin.User{Name: u.Name, Roles: u.Roles, Groups: u.Groups, UID: u.UID, GIDs: u.GIDs, Disabled: u.Disabled,
+		Expires: adminop.TimeOf(u.Expires), OIDC: u.OIDC, Portals: u.Portals, ReadOnly: u.ReadOnly, Home: u.Home, Tenant: u.Tenant,
+		HasPassword: u.Password != "", HasSMBPassword: u.NTHash != "", Namespaces: system.RoleNamespaces(v, u)}
 }
 
 // SetUser implements ops.Node.
@@ -61,6 +69,17 @@ func (a Admin) SetUser(ctx context.Context, u admin.User) error {
 		}
 		record.Expires = fabric.Time(u.Expires.UnixNano())
 	}
+	if u.Portals != nil && len(u.Portals) == 0 {
+		return &fabric.Error{
+			Op: "set user", Code: fabric.Invalid, Err: fmt.Errorf("portals is empty: leave it out, or name %s for none", system.NoPortal),
+		}
+	}
+	v, done, err := a.hub.View(ctx, "set user")
+	if err != nil {
+		return err
+	}
+	system.KeepLimited(v, &record) // Apply does that too, but would undo it if the command were repeated
+	done()
 	return a.hub.SetAccount(ctx, "set user", system.Command{SetUser: &record}, false)
 }
 

@@ -94,6 +94,9 @@ func (a Admin) Portals(ctx context.Context) ([]system.Portal, error) {
 
 // SetPortal creates or replaces a portal. A portal of a snapshot becomes read-only.
 func (a Admin) SetPortal(ctx context.Context, x system.Portal) error {
+	if x.Name == system.NoPortal {
+		return &fabric.Error{Op: "set portal", Code: fabric.Invalid, Err: fmt.Errorf("the name %s is reserved", x.Name)}
+	}
 	if err := a.bindSnapshot(ctx, &x); err != nil {
 		return err
 	}

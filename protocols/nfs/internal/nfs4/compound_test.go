@@ -54,7 +54,7 @@ func runAfterOpen(t *testing.T, count uint8, ops []byte) answered {
 
 	const name = 'p' << 24
 	var call xdr.Encoder
-	call.Words(1, 0, 2, rpc.ProgramNFS, 4, 1, rpc.AuthNone, 0, rpc.AuthNone, 0)
+	call.Words(1, 0, 2, rpc.ProgramNFS, 4, 1, rpc.AuthSys, 20, 0, 0, 65534, 65534, 0, rpc.AuthNone, 0)
 	call.Words(0, 2, 7+uint32(count%16))
 	call.Words(uint32(v4.OP_SEQUENCE), 0, 0, 0, 0, 1, 0, 0, 0)
 	call.Words(uint32(v4.OP_RECLAIM_COMPLETE), 0)
@@ -122,7 +122,7 @@ func FuzzCompound(f *testing.F) {
 func TestPostponedReadOfVersion4(t *testing.T) {
 	const name = 'p' << 24
 	var call xdr.Encoder // a READ after a change is never postponed, so it needs a compound of its own
-	call.Words(2, 0, 2, rpc.ProgramNFS, 4, 1, rpc.AuthNone, 0, rpc.AuthNone, 0)
+	call.Words(2, 0, 2, rpc.ProgramNFS, 4, 1, rpc.AuthSys, 20, 0, 0, 65534, 65534, 0, rpc.AuthNone, 0)
 	call.Words(0, 2, 8)
 	call.Words(uint32(v4.OP_SEQUENCE), 0, 0, 0, 0, 2, 0, 0, 0)
 	call.Words(uint32(v4.OP_PUTROOTFH), uint32(v4.OP_LOOKUP), 1, name, uint32(v4.OP_LOOKUP), 1, name)

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/access/squash"
 )
 
 // The limits of RFC 5531 on credentials.
@@ -20,8 +21,8 @@ const (
 	AuthSys  = 1
 )
 
-// nobody is the user and group of a caller with AUTH_NONE.
-const nobody = 65534
+// errTooWeak refuses a call whose IDs are not believed.
+var errTooWeak = errors.New("nfs: credentials are not believed")
 
 // The errors of a malformed call. errRPCVersion is answered with RPC_MISMATCH and errBadCred with AUTH_BADCRED.
 // The others get no reply.
@@ -110,25 +111,25 @@ func authBody(w *words) (flavour uint32, body []byte, err error) {
 
 // parseCred reads AUTH_NONE or AUTH_SYS. A body must be read to its end.
 func parseCred(flavour uint32, body []byte) (fabric.Cred, error) {
+	anonymous := fabric.Cred{UID: squash.Anonymous, GID: squash.Anonymous}
 	switch flavour {
 	case AuthNone:
-		return fabric.Cred{UID: nobody, GID: nobody}, nil
+		return anonymous, nil
 	case AuthSys:
 	default:
-		return fabric.Cred{UID: nobody, GID: nobody}, errBadCred
+		return anonymous, errBadCred
 	}
-	bad := fabric.Cred{UID: nobody, GID: nobody}
 	w := words{b: body}
 	w.uint32() // a stamp
 	name := w.uint32()
 	if name > MaxMachineName {
-		return bad, errBadCred
+		return anonymous, errBadCred
 	}
 	w.opaque(name)
 	c := fabric.Cred{UID: w.uint32(), GID: w.uint32()}
 	n := w.uint32()
 	if w.short || n > MaxSysGroups || int(n)*4 != len(w.b) {
-		return bad, errBadCred
+		return anonymous, errBadCred
 	}
 	if n > 0 {
 		c.Groups = make([]uint32, n)

@@ -7,6 +7,8 @@ import (
 	"io"
 	"slices"
 	"testing"
+
+	"github.com/spokefs/spokefs/internal/access/squash"
 )
 
 func be(vs ...uint32) []byte {
@@ -101,16 +103,16 @@ func TestCalls(t *testing.T) {
 		uid  uint32
 		err  error
 	}{
-		{"none", header(2, be(0, 0)), nobody, nil},
+		{"none", header(2, be(0, 0)), squash.Anonymous, nil},
 		{"sys", header(2, sys(be(0, 0, 5, 6, 2, 7, 8))), 5, nil},
 		{"16 groups", header(2, sys(slices.Concat(be(0, 0, 5, 6, 16), be(gids[:16]...)))), 5, nil},
-		{"17 groups", header(2, sys(slices.Concat(be(0, 0, 5, 6, 17), be(gids...)))), nobody, errBadCred},
-		{"2^31 groups", header(2, sys(be(0, 0, 5, 6, 1<<31))), nobody, errBadCred},
-		{"2^30 groups", header(2, sys(be(0, 0, 5, 6, 1<<30))), nobody, errBadCred},
-		{"bytes after groups", header(2, sys(be(0, 0, 5, 6, 0, 1))), nobody, errBadCred},
-		{"machine name 2^32-1", header(2, sys(be(0, 0xffffffff, 5, 6, 0))), nobody, errBadCred},
-		{"machine name over body", header(2, sys(be(0, 200, 5, 6, 0))), nobody, errBadCred},
-		{"other flavour", header(2, be(6, 0)), nobody, errBadCred},
+		{"17 groups", header(2, sys(slices.Concat(be(0, 0, 5, 6, 17), be(gids...)))), squash.Anonymous, errBadCred},
+		{"2^31 groups", header(2, sys(be(0, 0, 5, 6, 1<<31))), squash.Anonymous, errBadCred},
+		{"2^30 groups", header(2, sys(be(0, 0, 5, 6, 1<<30))), squash.Anonymous, errBadCred},
+		{"bytes after groups", header(2, sys(be(0, 0, 5, 6, 0, 1))), squash.Anonymous, errBadCred},
+		{"machine name 2^32-1", header(2, sys(be(0, 0xffffffff, 5, 6, 0))), squash.Anonymous, errBadCred},
+		{"machine name over body", header(2, sys(be(0, 200, 5, 6, 0))), squash.Anonymous, errBadCred},
+		{"other flavour", header(2, be(6, 0)), squash.Anonymous, errBadCred},
 		{"auth body 404", header(2, sys(make([]byte, 404))), 0, errAuthBody},
 		{"auth body 2^32-1", be(9, 0, 2, 100003, 3, 1, 1, 0xffffffff), 0, errAuthBody},
 		{"auth body over record", be(9, 0, 2, 100003, 3, 1, 1, 400), 0, errShort},
@@ -145,7 +147,7 @@ func FuzzCall(f *testing.F) {
 			if len(c.cred.Groups) > MaxSysGroups || len(c.Args) > len(rec) {
 				t.Fatalf("%+v", c)
 			}
-			if err == errBadCred && c.cred.UID != nobody {
+			if err == errBadCred && c.cred.UID != squash.Anonymous {
 				t.Fatalf("bad credentials gave uid %d", c.cred.UID)
 			}
 		}

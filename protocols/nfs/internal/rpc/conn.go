@@ -25,6 +25,7 @@ type Conn struct {
 	socket syscall.RawConn // nil unless data can be spliced to it
 	from   netip.Addr
 	answer Answerer
+	trust  connTrust
 	// Ctx ends with the connection, and has no deadline.
 	Ctx context.Context
 	// Serving ends with the listener.
@@ -69,6 +70,9 @@ func (s *Server) Serve(serving context.Context, nc net.Conn, from netip.Addr, an
 		answer: answer, Ctx: ctx, Serving: serving, writer: make(chan struct{}, 1),
 		in: in, records: NewRecordReader(in, s.cfg.MaxRecord, s.cfg.MaxFragments),
 		readEnded: make(chan struct{}), slots: make(chan struct{}, s.cfg.Outstanding),
+	}
+	if s.cfg.Trust != nil {
+		c.trust.Trust = s.cfg.Trust(ctx, nc)
 	}
 	c.inline = inliner{read: c.read, cores: runtime.GOMAXPROCS(0)}
 	go c.read()

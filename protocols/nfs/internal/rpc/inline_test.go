@@ -15,7 +15,7 @@ import (
 // serveWith serves a connection whose calls run f. ended is closed when the server is done with it.
 func serveWith(t *testing.T, f func(ctx context.Context, r *Request)) (client net.Conn, ended chan struct{}) {
 	s := testServer()
-	all := Programs{ProgramNFS: {3, 3, func(ctx context.Context, r *Request) uint32 {
+	all := Programs{ProgramNFS: {Low: 3, High: 3, Call: func(ctx context.Context, r *Request) uint32 {
 		f(ctx, r)
 		r.Out.Uint32(0)
 		return AcceptSuccess

@@ -20,6 +20,8 @@ const (
 type Program struct {
 	Low, High uint32
 	Call      func(ctx context.Context, r *Request) uint32
+	// Guarded, if set, reports whether a procedure is open only to a connection whose IDs are believed.
+	Guarded func(procedure uint32) bool
 }
 
 // Programs has the programs of one port, by number.
@@ -41,6 +43,9 @@ func (all Programs) Answer(ctx context.Context, r *Request, record []byte) (ok b
 	case c.Version < p.Low || c.Version > p.High:
 		r.Out.Buf = AppendMismatch(buf, c.XID, p.Low, p.High)
 		return true
+	case p.Guarded != nil && p.Guarded(c.Procedure) && r.Conn != nil && !r.Conn.believes(&c.cred):
+		r.Out.Buf, ok = AppendRefused(buf, c.XID, errTooWeak)
+		return ok
 	}
 	r.XID, r.Proc, r.Args, r.Who, r.In.Buf = c.XID, c.Procedure, c.Args, c.cred, c.Args
 	r.Version = c.Version

@@ -31,6 +31,8 @@ func AppendRefused(b []byte, xid uint32, err error) (reply []byte, ok bool) {
 		return xdr.AppendWords(b, xid, 1, 1, 0, 2, 2), true // RPC_MISMATCH, versions 2 to 2
 	case errBadCred:
 		return xdr.AppendWords(b, xid, 1, 1, 1, 1), true // AUTH_ERROR, AUTH_BADCRED
+	case errTooWeak:
+		return xdr.AppendWords(b, xid, 1, 1, 1, 5), true // AUTH_ERROR, AUTH_TOOWEAK
 	}
 	return b, false
 }

@@ -13,12 +13,14 @@ import (
 	"github.com/spokefs/spokefs/protocols/nfs/internal/xdr"
 )
 
-// Config holds the limits of a Server. All must be set; nfs.Config describes them.
+// Config holds the limits of a Server. All but Trust must be set; nfs.Config describes them.
 type Config struct {
 	MaxRecord, MaxFragments             int
 	Outstanding, PerClient, Connections int
 	Memory                              int64
 	Stuck, RecordTime                   time.Duration
+	// Trust is called for each new connection. Without it all are believed.
+	Trust func(context.Context, net.Conn) Trust
 }
 
 // Server serves connections. All its listeners share one memory budget and one limit on connections.

@@ -1,11 +1,18 @@
 package vfs
 
 import (
+	"errors"
 	"net"
 	"net/netip"
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
+)
+
+// The reasons for which a portal refuses a client.
+var (
+	errNotAdmitted         = &fabric.Error{Op: "mount", Code: fabric.Denied, Err: errors.New("see the portal's --clients and --protocols")}
+	errNeedsPrivilegedPort = &fabric.Error{Op: "mount", Code: fabric.Denied, Err: errors.New("the portal has --privileged-ports")}
 )
 
 // Admits reports whether a portal may be used over NFS from an address.
@@ -35,7 +42,10 @@ func (r *Request) origin() fabric.Origin {
 // Refuse records that the client is not admitted to a portal, and returns the error for that.
 func (r *Request) Refuse(p fabric.Portal, path string) error {
 	fabric.RecordAccess(p, r.origin(), fabric.ActionConnect, path, "client not allowed")
-	return fabric.Denied
+	if Admits(new(p.Policy()), r.From) {
+		return errNeedsPrivilegedPort
+	}
+	return errNotAdmitted
 }
 
 // isPrivileged reports whether a port is one that only root can bind.

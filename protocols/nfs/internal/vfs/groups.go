@@ -96,6 +96,9 @@ func (c *groupCache) fill(ctx context.Context, uid uint32, u *userGroups) {
 // caller returns the credentials with which a request is carried out on an object.
 func (e *Exports) caller(r *Request, o *Object) (fabric.Cred, error) {
 	who := r.Who
+	if who.UID == squash.Anonymous { // a file of this user would be open to every anonymous request
+		return fabric.Cred{UID: squash.Anonymous, GID: squash.Anonymous, ReadOnly: true}, nil
+	}
 	if e.groups == nil || who.UID == 0 {
 		return squash.Apply(who, &o.Policy), nil
 	}

@@ -19,6 +19,7 @@ export function portalsOf(user: User, portals: Portal[], namespaces: Namespace[]
   if (user.uid === undefined) return [];
   return portals
     .filter((p) => namespaces.some((n) => n.name === p.namespace && n.tenant === user.tenant) && (user.portals?.includes(p.name) ?? true))
+    .filter((p) => user.namespaces?.includes(p.namespace) ?? true)
     .map((p) => ({
       ...p,
       read_only: p.read_only || user.read_only,
@@ -26,6 +27,9 @@ export function portalsOf(user: User, portals: Portal[], namespaces: Namespace[]
     }))
     .filter((p) => p.protocols.length > 0);
 }
+
+/** Leaves an empty limit out of a request, because the hub refuses it. */
+export const unlessEmpty = <T>(list: T[]) => (list.length > 0 ? list : undefined);
 
 const maxID = 4294967294;
 

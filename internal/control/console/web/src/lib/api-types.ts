@@ -1158,6 +1158,7 @@ export interface User {
   read_only?: boolean;
   home?: string;
   tenant?: string;
+  namespaces?: string[];
   has_password?: boolean;
   has_smb_password?: boolean;
 }

@@ -51,11 +51,11 @@ export const ProtocolFields = ({ initial }: { initial?: string[] }) => (
   </fieldset>
 );
 
-/** The API takes an empty list for all protocols. */
-export function protocolsIn(v: Values): string[] {
+/** Returns undefined for all protocols. */
+export function protocolsIn(v: Values): string[] | undefined {
   const chosen = v.all("protocols");
   if (chosen.length === 0) throw new Error("Choose at least one protocol.");
-  return chosen.length === protocols.length ? [] : chosen;
+  return chosen.length === protocols.length ? undefined : chosen;
 }
 
 const minPassword = 12;

@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import { parseRange, rangesText } from "../../lib/access";
+import { parseRange, rangesText, unlessEmpty } from "../../lib/access";
 import { at, get, put, remove } from "../../lib/api";
 import { edits } from "../../lib/edits";
 import { bytes, GiB } from "../../lib/format";
@@ -100,8 +100,8 @@ const fieldsOf = (v: Values): Partial<Grant> => ({
   read_only: v.checked("read_only"),
   direct_reads: v.checked("direct_reads"),
   protocols: protocolsIn(v),
-  uids: v.words("uids").map(parseRange),
-  gids: v.words("gids").map(parseRange),
+  uids: unlessEmpty(v.words("uids").map(parseRange)),
+  gids: unlessEmpty(v.words("gids").map(parseRange)),
   bytes: Math.ceil((v.number("size") ?? 0) * GiB) || undefined,
 });
 

@@ -1,4 +1,5 @@
 import { useState } from "preact/hooks";
+import { unlessEmpty } from "../../lib/access";
 import { at, list, post, remove } from "../../lib/api";
 import { s3Environment } from "../../lib/commands";
 import { time } from "../../lib/format";
@@ -82,7 +83,7 @@ function Create({ portals, namespaces }: Pick<Inventory, "portals" | "namespaces
       name: v.text("name"),
       owner: owner?.name,
       tenant: owner ? owner.tenant : tenantOf(bucket),
-      buckets: v.words("bucket"),
+      buckets: unlessEmpty(v.words("bucket")),
       read_only: v.checked("read_only"),
       uid: v.number("uid"),
       gid: v.number("gid"),
@@ -114,10 +115,10 @@ function Create({ portals, namespaces }: Pick<Inventory, "portals" | "namespaces
             min="0"
             max="4294967294"
             required
-            defaultValue="65534"
+            defaultValue="65530"
             hint="The key has this user's rights to files."
           />
-          <Field label="Group ID" name="gid" type="number" min="0" max="4294967294" required defaultValue="65534" />
+          <Field label="Group ID" name="gid" type="number" min="0" max="4294967294" required defaultValue="65530" />
         </div>
       )}
       <Field label="Expires after so many days" name="days" type="number" min="1" max="36500" hint="Empty means never." />

@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import { homePath, parseID } from "../../lib/access";
+import { homePath, parseID, unlessEmpty } from "../../lib/access";
 import { at, checkUnused, put, remove, update } from "../../lib/api";
 import { edits } from "../../lib/edits";
 import { time } from "../../lib/format";
@@ -110,7 +110,7 @@ function UserFields({ user, choices }: Props) {
         label="Only these portals"
         name="portals"
         defaultValue={user.portals?.join(", ")}
-        hint="For access to files. Empty means all."
+        hint="For access to files. Empty means those of the roles, or all for a user without roles."
       />
       <Field
         label="Home directory"
@@ -134,7 +134,7 @@ function fieldsOf(v: Values, old?: User): Partial<User> {
     groups: v.all("groups"),
     uid: v.number("uid"),
     gids: v.words("gids").map(parseID),
-    portals: v.words("portals"),
+    portals: unlessEmpty(v.words("portals")),
     home: homePath(v.exact("home")),
     read_only: v.checked("read_only"),
     ...(expires !== localTime(old?.expires) && { expires: expires ? new Date(expires).toISOString() : undefined }),
