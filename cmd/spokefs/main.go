@@ -97,6 +97,7 @@ Start with 'spokefs up', or 'spokefs demo' to see it work on a tree of yours. To
 see 'spokefs hub init --help'.`
 
 func main() {
+	hideTokens()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	switch filepath.Base(os.Args[0]) {
@@ -112,7 +113,11 @@ func main() {
 	var c cli
 	ctx = notice.To(ctx, func(text string) { notef("warning: %s", text) })
 	k := kong.Parse(&c, append(grammar(), kong.BindTo(ctx, (*context.Context)(nil)))...)
-	if err := k.Run(); err != nil {
+	err := refuseEmpty(k)
+	if err == nil {
+		err = k.Run()
+	}
+	if err != nil {
 		printError(withRemedy(err, k.Selected().Path()))
 		os.Exit(1)
 	}
