@@ -30,6 +30,7 @@ func (c *hubBackup) Run(ctx context.Context) error {
 type hubRestore struct {
 	logging
 	output
+	recoveryKeyFlag
 	Config string `arg:"" type:"existingfile" help:"The hub's config file. Its data directory must be empty."`
 	Backup string `help:"Go back to this backup. Default: the newest state in the bucket, which lacks only the last seconds." placeholder:"NAME"`
 	List   bool   `help:"Only list the backups. Each name begins with its time in UTC."`
@@ -53,6 +54,7 @@ func (c *hubRestore) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	c.applyTo(cfg.Hub)
 	if c.List {
 		return c.list(ctx, *cfg.Hub)
 	}
@@ -60,15 +62,22 @@ func (c *hubRestore) Run(ctx context.Context) error {
 		return c.verify(ctx, *cfg.Hub)
 	}
 	bar := startBar("restoring")
-	asOf, err := hubnode.Restore(ctx, *cfg.Hub, c.Backup, node.Host(c.logger()))
+	r, err := hubnode.Restore(ctx, *cfg.Hub, c.Backup, node.Host(c.logger()))
 	if bar.Stop(); err != nil {
 		return err
 	}
-	return c.show(object{"taken": asOf}, func() {
+	return c.show(object{"taken": r.AsOf, "new_authority": r.NewAuthority}, func() {
 		printf(`restored the hub as of %s
 Revocations, removed S3 keys and changes to its grants and portals were repeated. All other changes since then are
 lost. Start the hub, check 'spokefs spoke list', 'spokefs parked' and the files, then run 'spokefs hub confirm'.
-`, asOf.Local().Format(time.DateTime))
+`, r.AsOf.Local().Format(time.DateTime))
+		if r.NewAuthority {
+			printf(`
+There was no recovery key in %s, so the hub has a new authority. All files are there, but
+spokes must join again, and S3 keys and passwords must be set again. If you have the key, empty the data directory
+and repeat this command with --recovery-key FILE.
+`, cfg.Hub.RecoveryKeyFile)
+		}
 	})
 }
 

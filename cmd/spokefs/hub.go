@@ -47,10 +47,11 @@ type hubCmd struct {
 
 	Prepare hubPrepare `cmd:"" help:"Make a node part of its hub without an operator, before 'hub run' starts it."`
 
-	Backup  hubBackup  `cmd:"" help:"Back up the metadata to the bucket now. A hub also does this every hour."`
-	Export  hubExport  `cmd:"" help:"Export files from a hub's bucket and its backup, with no hub running."`
-	Restore hubRestore `cmd:"" help:"Rebuild a hub from the metadata backups in its bucket."`
-	Confirm hubConfirm `cmd:"" help:"Confirm a restore or a rollback, and let the hub discard the later backups, packs and standby copy."`
+	Backup      hubBackup      `cmd:"" help:"Back up the metadata to the bucket now. A hub also does this every hour."`
+	Export      hubExport      `cmd:"" help:"Export files from a hub's bucket and its backup, with no hub running."`
+	Restore     hubRestore     `cmd:"" help:"Rebuild a hub from the metadata backups in its bucket."`
+	RecoveryKey hubRecoveryKey `cmd:"" help:"Print the key with which a restore keeps the hub's secrets."`
+	Confirm     hubConfirm     `cmd:"" help:"Confirm a restore or a rollback, and let the hub discard the later backups, packs and standby copy."`
 
 	Standby hubStandby `cmd:"" help:"Run a standby that follows the hub from another region."`
 	Promote hubPromote `cmd:"" help:"Make the standby the hub. It first says what would be lost."`

@@ -17,6 +17,7 @@ import (
 type hubPrepare struct {
 	logging
 	output
+	recoveryKeyFlag
 	Config    string `arg:"" type:"existingfile" help:"The node's config file."`
 	API       string `name:"api" required:"" placeholder:"URL" help:"The admin API of the hub's running nodes."`
 	TokenFile string `required:"" type:"path" placeholder:"FILE" help:"A file with the API token of an admin of the whole hub. It may appear later."`
@@ -39,6 +40,7 @@ func (c *hubPrepare) Run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	c.applyTo(cfg.Hub)
 	first := c.First == cfg.Hub.Name
 	entry := setup.HubEntry{
 		First: first, Restore: first && c.Restore, Standby: first && c.Standby, API: c.API, TokenFile: c.TokenFile, CAFile: c.CAFile,
@@ -70,7 +72,7 @@ func (c *hubRun) serveProvisioned(ctx context.Context, cfg config.Config, log *s
 		if err != nil {
 			return err
 		}
-		ca, err := identity.OpenCA(dir, cfg.Hub.Domain)
+		ca, err := identity.ReadCA(dir)
 		if err != nil {
 			return err
 		}

@@ -60,6 +60,9 @@ func (c *newNode) start(ctx context.Context, r *setup.Result, firstRun func() er
 		if err := firstRun(); err != nil {
 			return err
 		}
+		if err := handOverRecoveryKey(r.Settings.Hub); err != nil {
+			return err
+		}
 		s, err := admin.Dial(socketOf(r.Data)).Status(ctx)
 		if err != nil {
 			return err

@@ -103,6 +103,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot renew its certificate."
           runbook: docs/operate/runbook.md#spokefscertificaterenewalfailing
+      - alert: SpokefsSecretsAtRisk
+        expr: spokefs_secret_problems > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has not saved its recovery key, or has S3 keys without secrets."
+          runbook: docs/operate/runbook.md#spokefssecretsatrisk
       - alert: SpokefsAuthorityExpiring
         expr: spokefs_certificate_expiry_timestamp_seconds{certificate="authority"} - time() < 90 * 86400
         for: 15m

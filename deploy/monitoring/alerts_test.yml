@@ -91,6 +91,18 @@ tests:
               runbook: docs/operate/runbook.md#spokefssmbincomplete
   - interval: 1m
     input_series:
+      - {series: 'spokefs_secret_problems{instance="bad"}', values: 1x60}
+      - {series: 'spokefs_secret_problems{instance="good"}', values: 0x60}
+    alert_rule_test:
+      - alertname: SpokefsSecretsAtRisk
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad}
+            exp_annotations:
+              summary: "bad has not saved its recovery key, or has S3 keys without secrets."
+              runbook: docs/operate/runbook.md#spokefssecretsatrisk
+  - interval: 1m
+    input_series:
       - {series: 'spokefs_certificate_renewal_failing{instance="bad"}', values: 1x60}
       - {series: 'spokefs_certificate_renewal_failing{instance="good"}', values: 0x60}
       - {series: 'spokefs_certificate_expiry_timestamp_seconds{instance="good",certificate="spoke"}', values: 43200x60}

@@ -173,7 +173,8 @@ var table = map[string]rule{
 		"fabric/kv", "fabric/namespace", "fabric/system"}},
 	"fabric/hubnode/internal/datadir": {imports: []string{
 		"fabric", "fabric/config", "fabric/fsutil", "fabric/host", "fabric/hubnode/internal/replica", "fabric/kv", "fabric/namespace",
-		"fabric/state", "fabric/system", "internal/access/audit", "storage/backup", "storage/disk"}},
+		"fabric/identity", "fabric/state", "fabric/system", "internal/access/audit", "storage/backup", "storage/disk"}},
+	"fabric/hubnode/internal/recoverykey": {imports: []string{"fabric/identity"}},
 	"fabric/hubnode/internal/hubbucket": {imports: []string{
 		"fabric", "fabric/config", "fabric/host", "fabric/hubnode/internal/...", "fabric/namespace",
 		"storage", "storage/backup", "storage/chunk", "storage/crypt", "storage/disk", "storage/pack"}},
@@ -204,7 +205,7 @@ var table = map[string]rule{
 		"fabric/namespace", "storage", "storage/backup", "storage/disk"}},
 	"fabric/hubnode/internal/restore": {imports: []string{
 		"fabric", "fabric/admin", "fabric/config", "fabric/fsutil", "fabric/host", "fabric/hubnode/internal/...", "fabric/kv",
-		"fabric/namespace", "fabric/state", "fabric/system", "internal/access/audit",
+		"fabric/identity", "fabric/namespace", "fabric/state", "fabric/system", "internal/access/audit",
 		"storage", "storage/backup", "storage/disk", "storage/pack"}},
 	"fabric/hubnode/internal/adminop": {imports: []string{
 		"fabric", "fabric/admin", "fabric/config", "fabric/hubnode/internal/serving", "fabric/hubnode/internal/systemgroup",

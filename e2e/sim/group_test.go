@@ -64,6 +64,7 @@ func (s *replica) Applied() uint64 {
 }
 
 func (s *replica) Checkpoint(string) error { return errors.ErrUnsupported }
+func (s *replica) Compact() error          { return errors.ErrUnsupported }
 func (s *replica) Forget(string) error     { return errors.ErrUnsupported }
 func (s *replica) Close() error            { return nil } // it outlives the process
 

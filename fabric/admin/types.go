@@ -54,6 +54,7 @@ type Status struct {
 	RefusingMounts []string       `json:"refusing_mounts,omitempty"` // describes each mount that refuses access or is missing
 	PurgeProblems  []string       `json:"purge_problems,omitempty"`  // what keeps the node from purging barred namespaces
 	DiskProblem    string         `json:"disk_problem,omitempty"`    // hub: the metadata's disk is low on space
+	SecretProblems []string       `json:"secret_problems,omitempty"` // hub: an unsaved recovery key, and secrets that were lost with one
 	JournalLimit   int64          `json:"journal_limit,omitempty"`
 	Link           *Link          `json:"link,omitempty"`    // spoke
 	Groups         []Group        `json:"groups,omitempty"`  // hub

@@ -93,6 +93,8 @@ type Hub struct {
 	// API serves the admin API over TLS, for `spokefs login` and other clients.
 	API API `toml:"api"`
 
+	// RecoveryKeyFile is where the node keeps the recovery key, and where a restore looks for it. Load puts it beside the config file.
+	RecoveryKeyFile string `toml:"-"`
 	// Speaks overrides the supported cluster versions, so that tests can stand in for other releases.
 	Speaks fabric.Versions `toml:"-"`
 }

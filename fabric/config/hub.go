@@ -73,6 +73,9 @@ func (c *Hub) Source(bucket string) Source {
 	return Source{Bucket: bucket, Endpoint: own.Endpoint, Region: own.Region, Credentials: own.Credentials, Addressing: own.Addressing}
 }
 
+// Enabled reports whether the bucket is encrypted.
+func (c Encryption) Enabled() bool { return c != Encryption{} }
+
 // MasterKeys returns the text of the master keys.
 func (c Encryption) MasterKeys() (string, error) {
 	if c.KeyEnv != "" {

@@ -21,7 +21,16 @@ func Load(path string) (Config, error) {
 	if err != nil {
 		return Config{}, err
 	}
-	return parse(path, text, filepath.Dir(path))
+	c, err := parse(path, text, filepath.Dir(path))
+	if c.Hub != nil {
+		c.Hub.RecoveryKeyFile = RecoveryKeyFile(path)
+	}
+	return c, err
+}
+
+// RecoveryKeyFile returns the file with the recovery key that belongs to a hub node's config file.
+func RecoveryKeyFile(config string) string {
+	return strings.TrimSuffix(config, ".toml") + ".recovery-key"
 }
 
 // Parse is Load for text that is not in a file, so relative paths stay as they are. name is used in errors.

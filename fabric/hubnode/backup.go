@@ -63,10 +63,12 @@ func MisdatedBackups(ctx context.Context, cfg config.Hub, names []string, h host
 	return taken, ctx.Err()
 }
 
+// Restored says what a restore has made.
+type Restored = restore.Result
+
 // Restore fills an empty data directory from a backup in the bucket, or with the name "" from the newest state that the bucket has.
-// It returns the time of that state. It refuses if a hub still uses the bucket, and locks out the lost hub. Spokes then establish
-// new sessions.
-func Restore(ctx context.Context, cfg config.Hub, name string, h host.Host) (asOf time.Time, _ error) {
+// It refuses if a hub still uses the bucket, and locks out the lost hub. Spokes then establish new sessions.
+func Restore(ctx context.Context, cfg config.Hub, name string, h host.Host) (Restored, error) {
 	return restore.Run(ctx, cfg, name, h)
 }
 

@@ -61,25 +61,26 @@ type Hub struct {
 	unlock       func() error // releases the data directory
 	releaseClaim func()       // nil unless claimBucket has left a claim
 
-	life       *lifetime
-	ca         *identity.CA
-	bucket     *hubBucket
-	keys       *keyChecker
-	cache      *bucketCache
-	sources    *imports.Sources
-	system     *systemgroup.Group
-	namespaces *serving.Set
-	cluster    *membership
-	shipping   *shipping.Service
-	rollback   *backups.Guard
-	restores   *restore.Log
-	residency  *residency.Guard
-	audit      *accessAudit
-	allotter   *allotment.Allotter
-	opener     *namespaceOpener
-	backups    *backups.Scheduler
-	raiser     *upgrade.Raiser
-	colocated  *colocated
+	life        *lifetime
+	ca          *identity.CA
+	recoveryKey *recoveryKeyFile
+	bucket      *hubBucket
+	keys        *keyChecker
+	cache       *bucketCache
+	sources     *imports.Sources
+	system      *systemgroup.Group
+	namespaces  *serving.Set
+	cluster     *membership
+	shipping    *shipping.Service
+	rollback    *backups.Guard
+	restores    *restore.Log
+	residency   *residency.Guard
+	audit       *accessAudit
+	allotter    *allotment.Allotter
+	opener      *namespaceOpener
+	backups     *backups.Scheduler
+	raiser      *upgrade.Raiser
+	colocated   *colocated
 
 	// The exported methods of these parts are the Hub's.
 	directory
@@ -139,6 +140,7 @@ func newHub(e *env, dir host.DataDir) *Hub {
 	h.bucket = &hubBucket{env: e}
 	h.keys = &keyChecker{env: e, bucket: h.bucket}
 	h.cache = &bucketCache{env: e, stores: map[string]*cache.Store{}}
+	h.recoveryKey = &recoveryKeyFile{env: e}
 	h.sources = e.newSources(h.life.ctx)
 	h.system = systemgroup.New(&e.cfg, e.deps.Host, dir.Mark)
 	h.namespaces = serving.NewSet(h.system, e.cfg.Cluster != "", func(ctx context.Context) error { return h.opener.serveAll(ctx) })
@@ -189,13 +191,15 @@ func (h *Hub) open(ctx context.Context) error {
 	if err := h.claimBucket(ctx); err != nil { // before this process answers through the bucket itself
 		return err
 	}
-	caDir, err := h.dir.Dir("ca")
+	caDir, err := h.dir.Dir(datadir.AuthorityDir)
 	if err != nil {
 		return err
 	}
 	if h.ca, err = identity.OpenCA(caDir, h.cfg.Domain); err != nil {
 		return err
 	}
+	h.system.Vault = h.ca.Vault()
+	_ = h.recoveryKey.keep(h.ca) // the status tries again, and reports a failure
 	h.life.run("use the bucket", func(ctx context.Context) error { return h.bucket.Owned.Watch(ctx, h.jobs) })
 	h.life.done.Go(func() { h.keys.watch(h.life.ctx) })
 	h.colocated = &colocated{

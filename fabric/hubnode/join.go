@@ -10,6 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/host"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/datadir"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/systemgroup"
 	"github.com/spokefs/spokefs/fabric/identity"
@@ -100,7 +101,7 @@ func Join(ctx context.Context, cfg config.Hub, token string, h host.Host) error 
 	if err != nil {
 		return fmt.Errorf("join the hub at %s: %w", t.Hub, err)
 	}
-	ca, err := dir.Dir("ca")
+	ca, err := dir.Dir(datadir.AuthorityDir)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package hubnode
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"path/filepath"
@@ -71,6 +72,7 @@ func (n *testNode) open(ctx context.Context) (err error) {
 }
 
 func (n *testNode) openHub(ctx context.Context) error {
+	n.cfg.Hub.RecoveryKeyFile = cmp.Or(n.cfg.Hub.RecoveryKeyFile, n.cfg.Hub.Data+".recovery-key")
 	deps := Deps{Host: thisMachine}
 	deps.OpenBucket = func(ctx context.Context, c config.Bucket) (storage.Bucket, error) {
 		b, err := thisMachine.OpenBucket(ctx, c)

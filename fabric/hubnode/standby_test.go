@@ -89,6 +89,7 @@ func twoRegions(t *testing.T, more string) (east, west *region) {
 			"[hub]\ndata = %q\nlisten = %q\nlease = \"5s\"\nbucket.path = %q\n[hub.standby]\naddress = %q\nbucket.path = %q\n%s",
 			filepath.Join(dir, own), addrs[own], filepath.Join(dir, own+"-bucket"), addrs[other], filepath.Join(dir, other+"-bucket"), more))
 		must(t, err)
+		cfg.Hub.RecoveryKeyFile = filepath.Join(dir, "hub.recovery-key") // as if the operator had copied it
 		r := &region{testNode: &testNode{cfg: cfg}}
 		r.wrapFar = func(b storage.Bucket) storage.Bucket { return farBucket{b, &r.link} }
 		t.Cleanup(r.stop)

@@ -40,6 +40,7 @@ func (h *Hub) describeNode(s *admin.Status, listHeld bool) {
 	s.Expires = h.ca.Expires()
 	s.Members = h.cluster.describeMembers()
 	s.Problems = append(s.Problems, h.cluster.problems(s.Members)...)
+	s.SecretProblems = h.secretProblems()
 	if h.cache.disks != nil {
 		c, disks := h.cache.disks.Status()
 		s.HubCache = &c

@@ -21,8 +21,10 @@ import (
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
+// KeyFile is the file of an authority's directory that has its private key.
+const KeyFile = "ca.pem"
+
 const (
-	caFile = "ca.pem"
 	// caLife is the lifetime of the certificate authority. There is no rollover yet.
 	caLife = 20 * 365 * 24 * time.Hour
 	// CertLife is how long the certificate of a spoke node lives.
@@ -69,10 +71,28 @@ func OpenCA(dir disk.Dir, domain string) (*CA, error) {
 	if !validDomain(domain) {
 		return nil, failed("open ca", fabric.Invalid, fmt.Errorf("domain %q", domain))
 	}
-	p, err := read(dir, caFile)
+	ca, err := ReadCA(dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		return makeCA(dir, domain)
+		if _, absent := dir.Stat(sealedFile); absent == nil { // a new one would lock out all nodes
+			return nil, failed("open ca", fabric.Invalid, fmt.Errorf("%s is missing: restore the hub", KeyFile))
+		}
+		ca, err = makeCA(dir, domain, "")
 	}
+	if err == nil {
+		err = checkDomain(ca.cert, domain)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := ca.saveSealed(dir); err != nil {
+		return nil, failed("seal ca", fabric.Internal, err)
+	}
+	return ca, nil
+}
+
+// ReadCA reads the authority in a directory, and writes nothing.
+func ReadCA(dir disk.Dir) (*CA, error) {
+	p, err := read(dir, KeyFile)
 	if err != nil {
 		return nil, failed("open ca", fabric.Internal, err)
 	}
@@ -80,14 +100,25 @@ func OpenCA(dir disk.Dir, domain string) (*CA, error) {
 	if err != nil {
 		return nil, failed("open ca", fabric.Corrupt, err)
 	}
-	ca := &CA{domain: domain, key: key, cert: certs[0]}
-	if u := certs[0].URIs; len(u) != 1 || u[0].Host != domain {
-		return nil, failed("open ca", fabric.Invalid, fmt.Errorf("the authority was not created for domain %s", domain))
-	}
-	return ca, nil
+	return &CA{domain: domainOf(certs[0]), key: key, cert: certs[0]}, nil
 }
 
-func makeCA(dir disk.Dir, domain string) (*CA, error) {
+func domainOf(authority *x509.Certificate) string {
+	if len(authority.URIs) != 1 {
+		return ""
+	}
+	return authority.URIs[0].Host
+}
+
+func checkDomain(authority *x509.Certificate, domain string) error {
+	if domainOf(authority) != domain {
+		return failed("open ca", fabric.Invalid, fmt.Errorf("the authority was not created for domain %s", domain))
+	}
+	return nil
+}
+
+// makeCA creates an authority. replaces is the lineage of the one that it replaces, or "".
+func makeCA(dir disk.Dir, domain, replaces string) (*CA, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, failed("make ca", fabric.Internal, err)
@@ -101,13 +132,16 @@ func makeCA(dir disk.Dir, domain string) (*CA, error) {
 		URIs: []*url.URL{{Scheme: "spiffe", Host: domain}}, IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true,
 		KeyUsage: x509.KeyUsageCertSign,
 	}
+	if replaces != "" {
+		t.Subject.OrganizationalUnit = []string{replaces}
+	}
 	der, err := sign(t, t, key.Public(), key)
 	if err != nil {
 		return nil, failed("make ca", fabric.Internal, err)
 	}
 	p, err := encode(key, der)
 	if err == nil {
-		err = replace(dir, caFile, p)
+		err = replace(dir, KeyFile, p)
 	}
 	if err != nil {
 		return nil, failed("make ca", fabric.Internal, err)
@@ -127,7 +161,7 @@ func ImportCA(dir disk.Dir, p []byte) error {
 	if _, _, err := decode(p, 1); err != nil {
 		return failed("import ca", fabric.Corrupt, err)
 	}
-	if err := replace(dir, caFile, p); err != nil {
+	if err := replace(dir, KeyFile, p); err != nil {
 		return failed("import ca", fabric.Internal, err)
 	}
 	return nil

@@ -9,6 +9,6 @@
 //
 // # Files
 //
-// The authority is stored in ca.pem. An identity is stored in identity.pem, with its key, its certificate and the
-// authority's certificate. Both have mode 0600 and are replaced atomically.
+// The authority is stored in ca.pem, and for backups also in sealed.pem. An identity is stored in identity.pem, with its key,
+// its certificate and the authority's certificate. All have mode 0600 and are replaced atomically.
 package identity

@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -257,6 +258,19 @@ func verifyPinned(chain []*x509.Certificate, pin [32]byte) error {
 		return hubRole(chain[0])
 	}
 	return errors.New("the hub is not the one the token is for")
+}
+
+// RejoinTLS is JoinTLS for a node that has this identity. It also refuses another hub, but not one whose authority was replaced.
+func (id *Identity) RejoinTLS(pin [32]byte) *tls.Config {
+	cfg := JoinTLS(pin)
+	cfg.VerifyConnection = func(s tls.ConnectionState) error {
+		isOwn := func(c *x509.Certificate) bool { return sha256.Sum256(c.Raw) == pin && lineage(c) == lineage(id.CA) }
+		if err := verifyPinned(s.PeerCertificates, pin); err != nil || slices.ContainsFunc(s.PeerCertificates, isOwn) {
+			return err
+		}
+		return fmt.Errorf("the node has already joined as %s: the token is for another spoke or hub", id.Peer())
+	}
+	return cfg
 }
 
 // Fits returns Invalid unless this is the identity that token should give node: signed by the pinned authority, with

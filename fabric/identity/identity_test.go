@@ -300,7 +300,7 @@ func TestFiles(t *testing.T) {
 	if err != nil || got.Peer() != (Peer{"example.org", "branch", "n2"}) || !got.Key.Equal(id.Key) {
 		t.Errorf("%+v, %v", got, err)
 	}
-	for _, name := range []string{caFile, identityFile} {
+	for _, name := range []string{KeyFile, identityFile} {
 		st, err := os.Stat(filepath.Join(path, name))
 		if err != nil || st.Mode().Perm() != 0o600 {
 			t.Errorf("%s: %v, %v", name, st.Mode(), err)
@@ -310,7 +310,7 @@ func TestFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, p := range map[string][]byte{"empty": nil, "cut": p[:len(p)/2], "the authority's": mustRead(t, dir, caFile)} {
+	for name, p := range map[string][]byte{"empty": nil, "cut": p[:len(p)/2], "the authority's": mustRead(t, dir, KeyFile)} {
 		if err := replace(dir, identityFile, p); err != nil {
 			t.Fatal(err)
 		}

@@ -61,7 +61,7 @@ func dialer(wan string, dial host.Dialer) (host.Dialer, error) {
 
 // Join redeems a token at the hub and stores the resulting certificate in a data directory. A directory that is already
 // a node of that spoke keeps its node name, under which the hub knows its deferred operations and dirty markers. A
-// directory of another spoke is refused, and the token stays valid.
+// directory of another spoke or hub is refused, and the token stays valid.
 func Join(ctx context.Context, data, token string, h host.Host) error {
 	t, err := identity.ParseToken(token)
 	if err != nil {
@@ -73,15 +73,17 @@ func Join(ctx context.Context, data, token string, h host.Host) error {
 	}
 	defer claimed.Unlock()
 	dir := claimed.Dir
-	node := "n" + hex.EncodeToString(h.RandomBytes("node name", 4))
-	if old, err := identity.Load(dir); err == nil {
-		if node = old.Peer().Node; old.Fits(t, node) != nil {
-			return fmt.Errorf("%s has already joined as %s: the token is for another spoke or hub", data, old.Peer())
-		}
-	} else if fabric.CodeOf(err) != fabric.NotExist {
-		return err
+	var id *identity.Identity
+	switch old, loadErr := identity.Load(dir); {
+	case fabric.CodeOf(loadErr) == fabric.NotExist:
+		id, err = wire.Join(ctx, wire.Config{Dialer: h.HubDialer()}, t, "n"+hex.EncodeToString(h.RandomBytes("node name", 4)))
+	case loadErr != nil:
+		return loadErr
+	case old.Peer().Spoke != t.Spoke:
+		return fmt.Errorf("%s has already joined as %s: the token is for another spoke or hub", data, old.Peer())
+	default:
+		id, err = wire.Rejoin(ctx, wire.Config{Dialer: h.HubDialer()}, t, old)
 	}
-	id, err := wire.Join(ctx, wire.Config{Dialer: h.HubDialer()}, t, node)
 	if err != nil {
 		return fmt.Errorf("join the hub at %s: %w", t.Hub, err)
 	}

@@ -2,6 +2,8 @@ package state
 
 import (
 	"bufio"
+	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -87,6 +89,20 @@ func (m *Machine) Checkpoint(name string) error {
 		return fmt.Errorf("state: checkpoint: %w", err)
 	}
 	return m.dir.Sync()
+}
+
+// Compact rewrites the database's files, so that they keep no value that was replaced or deleted. It is for small states.
+func (m *Machine) Compact() error {
+	m.writing.Lock()
+	m.commitRecent()
+	db := m.store.db
+	_, done := m.View() // so that no Restore closes the database; an earlier view would keep the old values
+	defer done()
+	m.writing.Unlock()
+	if err := db.Compact(context.Background(), []byte{0}, bytes.Repeat([]byte{0xff}, 8), false); err != nil {
+		return fmt.Errorf("state: compact: %w", err)
+	}
+	return nil
 }
 
 // Database returns a comparable value that identifies the database in use. It changes with Restore.

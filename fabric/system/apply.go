@@ -40,6 +40,7 @@ func get[T any](v kv.View, kind byte, name string) (r T, ok bool) {
 	if err := decode(p, &r); err != nil {
 		panic(fmt.Sprintf("system: record %c %q: %v", kind, name, err))
 	}
+	openSecrets(v, &r)
 	return r, true
 }
 
@@ -50,7 +51,7 @@ func list[T any](v kv.View, kind byte) iter.Seq[T] {
 			if err := decode(p, &r); err != nil {
 				panic(fmt.Sprintf("system: record of kind %c: %v", kind, err))
 			}
-			if !yield(r) {
+			if openSecrets(v, &r); !yield(r) {
 				return
 			}
 		}
@@ -137,6 +138,8 @@ func apply(v kv.View, c *Command) Result {
 		return createNamespace(v, c.CreateNamespace)
 	case c.SetPortal != nil:
 		return setPortal(v, c.SetPortal)
+	case c.SealSecret != nil:
+		return sealSecret(v, c.SealSecret)
 	case c.RemovePortal != "":
 		return removePortal(v, c.RemovePortal)
 	case c.SetSpoke != nil:

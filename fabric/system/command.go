@@ -61,6 +61,8 @@ type Command struct {
 
 	RemoveSpoke string `json:",omitempty"` // one that is revoked
 
+	SealSecret *Sealing `json:",omitempty"`
+
 	// For confines the command to what belongs to a tenant.
 	For string `json:",omitempty"`
 	// Was makes SetSpoke conditional. It fails with Stale unless the stored spoke equals Was.

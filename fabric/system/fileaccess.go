@@ -158,7 +158,7 @@ func removeSSHKey(v kv.View, c *UserKey) Result {
 }
 
 func setSMBPassword(v kv.View, p *Password) Result {
-	if p.Hash != "" && (len(p.Hash) != 32 || strings.Trim(p.Hash, "0123456789ABCDEF") != "") {
+	if p.Hash != "" && !isSealed(p.Hash) && (len(p.Hash) != 32 || strings.Trim(p.Hash, "0123456789ABCDEF") != "") {
 		return fail(fabric.Invalid, "an NT hash must be 32 upper-case hexadecimal digits")
 	}
 	return changeUser(v, p.User, func(u *User) Result {

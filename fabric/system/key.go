@@ -45,10 +45,13 @@ const DefaultKeyID uint32 = 65530
 const nobody = 65534
 
 // ServedKeys lists the keys as spokes get them. One with an owner has that user's identity and limits. One that
-// reaches no portal, or whose owner may not use files, is left out.
+// reaches no portal, whose owner may not use files, or whose secret is lost, is left out. v must be Opened.
 func ServedKeys(v kv.View, now fabric.Time) (served []Key) {
 	for k := range Keys(v) {
 		ok := true
+		if k.Secret == "" || isSealed(k.Secret) { // anybody who has read the bucket could sign with that
+			continue
+		}
 		k.LastUsed = 0 // spokes have no need of it
 		if k.Owner != "" {
 			owner, _ := GetUser(v, k.Owner)
@@ -131,7 +134,7 @@ func validKeyPrefix(prefix string) bool {
 }
 
 func setKey(v kv.View, k *Key) Result {
-	if len(k.Access) < 3 || len(k.Access) > 128 || len(k.Secret) < 8 || len(k.Secret) > 128 {
+	if len(k.Access) < 3 || len(k.Access) > 128 || secretLen(k.Secret) < 8 || secretLen(k.Secret) > 128 {
 		return fail(fabric.Invalid, "an access key must be 3 to 128 bytes long, and its secret 8 to 128")
 	}
 	if k.Prefix != "" && !validKeyPrefix(k.Prefix) {

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"time"
@@ -20,11 +21,20 @@ const joinAttempts = 4
 // authority against the token's pin. The private key never leaves this process. Denied means that the token is invalid
 // or used up. Unavailable means that the hub cannot be reached or does not match the pin.
 func Join(ctx context.Context, cfg Config, token identity.Token, node string) (*identity.Identity, error) {
+	return join(ctx, cfg, identity.JoinTLS(token.Pin), token, node)
+}
+
+// Rejoin is Join for a node that has an identity. It keeps its name, and does not use the token at another hub.
+func Rejoin(ctx context.Context, cfg Config, token identity.Token, old *identity.Identity) (*identity.Identity, error) {
+	return join(ctx, cfg, old.RejoinTLS(token.Pin), token, old.Peer().Node)
+}
+
+func join(ctx context.Context, cfg Config, trust *tls.Config, token identity.Token, node string) (*identity.Identity, error) {
 	key, csr, err := identity.NewKeyAndCSR()
 	if err != nil {
 		return nil, err
 	}
-	c, err := dialToJoin(ctx, cfg, token)
+	c, err := dialToJoin(ctx, cfg, trust, token)
 	if err != nil {
 		return nil, err
 	}
@@ -46,7 +56,7 @@ func Join(ctx context.Context, cfg Config, token identity.Token, node string) (*
 // JoinHub makes this machine a node of the hub named in the token. It returns the hub's certificate authority,
 // including its key, and the name under which the hub owns its bucket. Its errors are those of Join.
 func JoinHub(ctx context.Context, cfg Config, token identity.Token, member []byte) (authority []byte, cluster string, err error) {
-	c, err := dialToJoin(ctx, cfg, token)
+	c, err := dialToJoin(ctx, cfg, identity.JoinTLS(token.Pin), token)
 	if err != nil {
 		return nil, "", err
 	}
@@ -59,9 +69,9 @@ func JoinHub(ctx context.Context, cfg Config, token identity.Token, member []byt
 }
 
 // dialToJoin connects to a token's hub. Only this step is repeated, because a join whose answer is lost may have used up the token.
-func dialToJoin(ctx context.Context, cfg Config, token identity.Token) (*Client, error) {
+func dialToJoin(ctx context.Context, cfg Config, trust *tls.Config, token identity.Token) (*Client, error) {
 	for attempt := 1; ; attempt++ {
-		c, err := Dial(cfg, identity.JoinTLS(token.Pin), token.Hub)
+		c, err := Dial(cfg, trust, token.Hub)
 		if err != nil {
 			return nil, err
 		}

@@ -22,5 +22,8 @@ const SnapshotAccess Feature = 15
 // BoundAccess ends the access of keys and users with its portal, and limits users to the namespaces of their roles.
 const BoundAccess Feature = 15
 
+// SealedSecrets keeps the authority's key, S3 secrets and the hashes of passwords from those who can read the bucket.
+const SealedSecrets Feature = 15
+
 // Has reports whether a cluster version has f.
 func Has(version uint32, f Feature) bool { return version >= uint32(f) }

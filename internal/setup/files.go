@@ -54,6 +54,9 @@ func (r *Result) createConfig(text string) (err error) {
 	if r.Settings, err = config.Parse(r.Config, []byte(text)); err != nil {
 		return err
 	}
+	if hub := r.Settings.Hub; hub != nil {
+		hub.RecoveryKeyFile = config.RecoveryKeyFile(r.Config)
+	}
 	return r.create(r.Config, text, 0o644)
 }
 

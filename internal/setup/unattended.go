@@ -97,9 +97,13 @@ func PrepareHub(ctx context.Context, cfg config.Hub, e HubEntry, h host.Host) er
 		h.Log.Info("the bucket has no hub; this node will found one")
 		return nil
 	case e.Restore:
-		asOf, err := hubnode.Restore(ctx, cfg, "", h)
+		r, err := hubnode.Restore(ctx, cfg, "", h)
 		if err == nil {
-			h.Log.Warn("restored the hub; check its files and run 'spokefs hub confirm'", "as_of", asOf)
+			h.Log.Warn("restored the hub; check its files and run 'spokefs hub confirm'", "as_of", r.AsOf)
+		}
+		if r.NewAuthority {
+			h.Log.Warn("there was no recovery key, so spokes must join again, and S3 keys and passwords must be set again",
+				"file", cfg.RecoveryKeyFile)
 		}
 		return err
 	}
@@ -223,15 +227,18 @@ func checkJoined(ctx context.Context, id *identity.Identity, data, tokenFile str
 	} else if err != nil {
 		return err
 	}
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
 	if id.Fits(t, id.Peer().Node) != nil {
-		return fmt.Errorf("%s has joined as %s, but the token is for another spoke or hub: choose another directory, "+
-			"or delete this one, which loses the writes that it has not published", data, id.Peer())
+		if err := spokenode.Join(ctx, data, t.Text(), h); err != nil { // it succeeds if the hub has replaced its authority
+			return fmt.Errorf("%s has joined as %s, but the token is for another spoke or hub (%w): choose another directory, "+
+				"or delete this one, which loses the writes that it has not published", data, id.Peer(), err)
+		}
+		return nil
 	}
 	if err := addHubAddress(data, t.Hub); err != nil || h.Now().Before(id.Cert.NotAfter) {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
 	if err := spokenode.Join(ctx, data, t.Text(), h); err != nil { // the node may still be allowed to renew it by itself
 		h.Log.Warn("the node's certificate has expired, and the token did not replace it", "err", err)
 	}

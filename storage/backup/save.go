@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"strings"
 	"sync"
 	"time"
 
@@ -18,8 +19,9 @@ import (
 
 // Source is a directory whose plain files are saved, under a path. Files do not change meanwhile.
 type Source struct {
-	Path string
-	Dir  disk.Dir
+	Path   string
+	Dir    disk.Dir
+	Except string // begins the names of files that are left out, unless it is empty
 }
 
 // Saver makes backups, and remembers the checksums of tables so that each is read only once. The zero value is ready for use.
@@ -111,7 +113,7 @@ func listItems(backup string, from []Source, databases map[string]any) (items []
 			return nil, fmt.Errorf("backup: %s: %w", s.Path, err)
 		}
 		for _, e := range list {
-			if !e.Plain {
+			if !e.Plain || s.Except != "" && strings.HasPrefix(e.Name, s.Except) {
 				continue
 			}
 			it := &item{dir: s.Dir, name: e.Name}

@@ -31,6 +31,8 @@ import (
 const east, west = 0, 1
 
 type world struct {
+	recoveryKeyFile string
+
 	t       *testing.T
 	hubKeys string // more of [hub]
 	network simnet.Network
@@ -116,6 +118,10 @@ func (w *world) hubConfig(region int, withStandby bool) config.Hub {
 	}
 	cfg, err := config.Parse("hub", text)
 	w.must(err)
+	if w.recoveryKeyFile == "" { // the operator has copied it to the other region
+		w.recoveryKeyFile = w.t.TempDir() + "/hub.recovery-key"
+	}
+	cfg.Hub.RecoveryKeyFile = w.recoveryKeyFile
 	return *cfg.Hub
 }
 

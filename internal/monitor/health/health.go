@@ -49,6 +49,8 @@ var (
 		"Check that the hub is reachable, that this spoke is not revoked, and that both clocks are right."}
 	authorityExpiring = Kind{"SpokefsAuthorityExpiring", admin.Warning,
 		"No node can connect once it has expired. Plan the move to a new hub, as the runbook describes."}
+	secretsAtRisk = Kind{"SpokefsSecretsAtRisk", admin.Warning,
+		"Save the key with 'spokefs hub recovery-key CONFIG', and keep a copy elsewhere. Add or remove S3 keys that have lost their secrets."}
 	cacheDiskFailed = Kind{"SpokefsCacheDiskFailed", admin.Warning,
 		"Repair or replace the disk. The node then uses it again. If spoke.data is on it, keep that: it may have unpublished writes."}
 	cacheDiskFull = Kind{"SpokefsCacheDiskFull", admin.Warning,
@@ -108,7 +110,7 @@ var (
 // Kinds lists every kind of finding.
 var Kinds = []Kind{
 	nodeUnreachable, hubNodeDown, noLeader, hubUnreachable, leaseLapsed, portalsStale, unsyncedData, journalFull, filesHeld, bucketFailing,
-	dataLost, restoreUnconfirmed, backupOld, renewalFailing, authorityExpiring, exportFailing, importFailing,
+	dataLost, restoreUnconfirmed, backupOld, renewalFailing, authorityExpiring, secretsAtRisk, exportFailing, importFailing,
 	cacheDiskFailed, cacheDiskFull, cacheDamaged, smbIncomplete, prefetchStopped, readsStopped,
 	locksStalled, journalOrphaned, copyMissing, attachedHubUnreachable, reloadFailed, hubOfTwo,
 	mountRefuses, grantWithdrawn, purgeStuck, hubDiskLow, directReadsPaused,
@@ -214,6 +216,9 @@ func (f *findings) checkHub(s *admin.Status) {
 			f.add(joinStuck, "", "hub node %s is joining, and has got no further for over %v", m.Name, maxJoinStall)
 			f.all[len(f.all)-1].Node = m.Name
 		}
+	}
+	for _, problem := range s.SecretProblems {
+		f.add(secretsAtRisk, "", "%s", problem)
 	}
 	if s.DiskProblem != "" {
 		f.add(hubDiskLow, "", "%s", s.DiskProblem)

@@ -37,6 +37,7 @@ func TestEachProblemIsFound(t *testing.T) {
 		noLeader:           func(s *admin.Status) { s.Groups[0].Leader = "" },
 		hubUnreachable:     func(s *admin.Status) { s.Link.Error = "refused" },
 		leaseLapsed:        func(s *admin.Status) { s.Namespaces[0].State = "lapsed" },
+		secretsAtRisk:      func(s *admin.Status) { s.SecretProblems = []string{"the recovery key is not saved"} },
 		smbIncomplete:      func(s *admin.Status) { s.SMBProblems = []string{"Samba is down"} },
 		portalsStale:       func(s *admin.Status) { s.RefreshError = "no space" },
 		unsyncedData:       func(s *admin.Status) { s.Namespaces[0].Spoke.Lag++ },

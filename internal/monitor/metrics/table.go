@@ -38,6 +38,8 @@ var nodeMetrics = section{"Node", "Every node has these, and the standard `go_*`
 		})},
 	{"smb_problems", gauge, "", "How many problems keep Samba from serving all users and portals.",
 		ofNode(func(s *Snapshot) float64 { return float64(len(s.SMBProblems)) })},
+	{"secret_problems", gauge, "", "How many problems a hub node has with its recovery key and the secrets that need it.",
+		ofNode(func(s *Snapshot) float64 { return float64(len(s.SecretProblems)) })},
 	{"certificate_expiry_timestamp_seconds", gauge,
 		"certificate", "When a spoke's certificate (spoke) or a hub's certificate authority (authority) expires.",
 		func(s *Snapshot, out samples) {

@@ -115,7 +115,14 @@ func (s *Scheduler) Save(ctx context.Context) (name string, err error) {
 	if err != nil {
 		return "", err
 	}
-	from, err := datadir.OwnFiles(s.node.Dir)
+	system := s.node.System.Group
+	if err := system.Sync(ctx); err != nil { // another node may lead it, and be ahead
+		return "", err
+	}
+	if err := s.node.System.SealEarlierSecrets(ctx); err != nil {
+		return "", err
+	}
+	from, err := datadir.OwnFiles(s.node.Dir, s.node.System.SealsAuthority())
 	if err != nil {
 		return "", err
 	}
@@ -129,10 +136,6 @@ func (s *Scheduler) Save(ctx context.Context) (name string, err error) {
 		dir, err := datadir.Sub(s.node.Dir, path.Join(g.Dir, "state", checkpointName))
 		from = append(from, backup.Source{Path: as, Dir: dir})
 		return err
-	}
-	system := s.node.System.Group
-	if err := system.Sync(ctx); err != nil { // another node may lead it, and be ahead
-		return "", err
 	}
 	if err := checkpoint(system); err != nil {
 		return "", err

@@ -10,6 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/host"
+	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/internal/access/audit"
 	"github.com/spokefs/spokefs/storage/backup"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -17,6 +18,9 @@ import (
 
 // CacheDir is where in its data directory a hub node caches blobs from the bucket.
 const CacheDir = "bucket-cache"
+
+// AuthorityDir has the hub's certificate authority.
+const AuthorityDir = "ca"
 
 // TermFile has the highest Raft term of the hub that a standby has replaced. Sessions that go on expect higher ones.
 const TermFile = "term"
@@ -52,13 +56,16 @@ func Sub(dir disk.Dir, at string) (disk.Dir, error) {
 	return dir, nil
 }
 
-// OwnFiles returns what a hub has beside its groups.
-func OwnFiles(data disk.Dir) ([]backup.Source, error) {
-	ca, err := data.Dir("ca")
+// OwnFiles returns what a hub has beside its groups. With sealed, that has the authority only in sealed form.
+func OwnFiles(data disk.Dir, sealed bool) ([]backup.Source, error) {
+	ca, err := data.Dir(AuthorityDir)
 	if err != nil {
 		return nil, err
 	}
-	from := []backup.Source{{Path: "ca", Dir: ca}}
+	from := []backup.Source{{Path: AuthorityDir, Dir: ca}}
+	if sealed {
+		from[0].Except = identity.KeyFile
+	}
 	if _, err := data.Stat(audit.DirName); err != nil {
 		return from, nil
 	}

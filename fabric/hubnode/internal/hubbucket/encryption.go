@@ -34,7 +34,7 @@ func masterKeys(ctx context.Context, c config.Encryption, h host.Host) (keys cry
 // InitEncryption creates the first data key of an unused bucket if c asks for encryption. That marks the bucket as
 // encrypted.
 func InitEncryption(ctx context.Context, c config.Encryption, stored storage.Bucket, h host.Host) error {
-	if c == (config.Encryption{}) {
+	if !c.Enabled() {
 		return nil
 	}
 	if _, err := stored.Size(ctx, pack.OwnerKey); !errors.Is(err, storage.ErrNotExist) {
@@ -54,7 +54,7 @@ func InitEncryption(ctx context.Context, c config.Encryption, stored storage.Buc
 // missing from the config file never causes plaintext to be written.
 func Unlock(ctx context.Context, c config.Encryption, stored storage.Bucket, h host.Host) (storage.Bucket, error) {
 	keys, err := crypt.Keys(ctx, stored)
-	switch wanted := c != (config.Encryption{}); {
+	switch wanted := c.Enabled(); {
 	case err != nil:
 		return nil, err
 	case !wanted && len(keys) == 0:

@@ -32,6 +32,7 @@ type State interface {
 	hub.State
 	Applied() uint64
 	Checkpoint(name string) error
+	Compact() error
 	Forget(name string) error
 	Close() error
 }
@@ -62,6 +63,11 @@ func (g *Group) database() any {
 // Checkpoint saves the state under a name. It returns the database that the files are of, or nil if that is not known.
 func (g *Group) Checkpoint(name string) (database any, _ error) {
 	database = g.database()
+	if g.Namespace == "" { // the system group's files could still have a secret that was sealed or removed
+		if err := g.State.Compact(); err != nil {
+			return nil, err
+		}
+	}
 	err := g.State.Checkpoint(name)
 	if database != g.database() { // a snapshot from another node has replaced it meanwhile
 		return nil, err

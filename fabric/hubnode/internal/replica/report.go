@@ -29,6 +29,8 @@ type Report struct {
 	ScrubError string `json:"scrub_error,omitempty"`
 	// NewestClusterVersion is the highest that the standby supports. Release 0.6.0 leaves it out.
 	NewestClusterVersion uint32 `json:"newest_cluster_version,omitempty"`
+	// KeyRequest asks the hub for the recovery key, which the standby lacks. See Courier.
+	KeyRequest []byte `json:"key_request,omitempty"`
 }
 
 // GroupReport is one group of a Report.
@@ -53,7 +55,15 @@ func (r *Report) Problem() string {
 	for _, g := range r.Groups {
 		problem = cmp.Or(problem, g.Damage, g.PackProblem())
 	}
-	return cmp.Or(problem, r.ScrubError)
+	return cmp.Or(problem, r.ScrubError, r.KeyProblem())
+}
+
+// KeyProblem describes KeyRequest, or returns "".
+func (r *Report) KeyProblem() string {
+	if r.KeyRequest == nil {
+		return ""
+	}
+	return "the standby has not got the hub's recovery key yet, without which all spokes must join again after a promotion"
 }
 
 // PackProblem describes BadPacks, or returns "".

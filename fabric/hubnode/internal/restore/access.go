@@ -53,15 +53,14 @@ func (l *Log) RecordRevocation(ctx context.Context, r backup.Revocation) error {
 	return notRecorded(errors.Join(err, backup.Revoke(ctx, l.Shipping.Records(), at, r)))
 }
 
-// RecordAccessChange writes a command that has taken effect to the bucket. It must not hold a secret, other
-// than that of an S3 key, which is left out.
+// RecordAccessChange writes a command that has taken effect to the bucket. The secret of an S3 key is left out.
 func (l *Log) RecordAccessChange(ctx context.Context, c system.Command) error {
 	if c.Was = nil; c.SetKey != nil {
 		c.SetKey = new(*c.SetKey)
 		c.SetKey.Secret = ""
 	}
 	at, err := backup.NextTime(ctx, l.Shipping.Records(), l.Host.Now())
-	return notRecorded(errors.Join(err, backup.RecordAccessChange(ctx, l.Shipping.Records(), at, c.Encode())))
+	return notRecorded(errors.Join(err, backup.RecordAccessChange(ctx, l.Shipping.Records(), at, l.System.Sealed(c).Encode())))
 }
 
 func notRecorded(err error) error {

@@ -187,8 +187,13 @@ func (s source) followLog(ctx context.Context, log replica.Replica, g group, dir
 	if err != nil || f.State() == nil || !f.At().AsOf.After(s.backup.Taken) {
 		return asOf, errors.Join(err, f.Discard())
 	}
-	if g.stream == replica.System && len(s.backup.Files) == 0 {
-		err = cmp.Or(f.UnpackNewest(ctx, "ca", dir), f.UnpackNewest(ctx, audit.DirName, dir))
+	if g.stream == replica.System { // a restore since the backup may have replaced the authority
+		err = f.UnpackNewest(ctx, datadir.AuthorityDir, dir)
+		if len(s.backup.Files) == 0 {
+			err = cmp.Or(err, f.UnpackNewest(ctx, audit.DirName, dir))
+		} else if replica.IsDamage(err) {
+			err = nil
+		}
 	}
 	asOf = f.At().AsOf
 	return asOf, errors.Join(err, f.Close())

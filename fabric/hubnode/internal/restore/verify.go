@@ -12,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/host"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/fsck"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
+	"github.com/spokefs/spokefs/fabric/hubnode/internal/recoverykey"
 )
 
 // Verify checks a backup, and returns its time. If name is "", it checks the newest one, and then the later state that a restore
@@ -55,6 +56,16 @@ func (s source) check(ctx context.Context, cfg config.Hub, h host.Host) (asOf ti
 	quiet.Log = slog.New(slog.DiscardHandler)
 	if asOf, err = s.unpack(ctx, dir, quiet); err != nil {
 		return asOf, nil, err
+	}
+	keys, err := recoverykey.Read(cfg.RecoveryKeyFile)
+	if err != nil {
+		return asOf, nil, err
+	}
+	switch replaced, err := openAuthority(dir, keys); {
+	case err != nil:
+		found = append(found, admin.Problem{What: err.Error()})
+	case replaced:
+		h.Log.Warn("there is no recovery key to test; a restore without it would make all spokes join again", "file", cfg.RecoveryKeyFile)
 	}
 	inState, err := fsck.Stopped(ctx, cfg, "", h)
 	return asOf, append(found, inState...), err

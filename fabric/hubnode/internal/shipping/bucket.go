@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
 	"github.com/spokefs/spokefs/internal/base/notice"
@@ -45,7 +44,7 @@ func (b *standbyBucket) open(ctx context.Context) (err error) {
 	return nil
 }
 
-func (b *standbyBucket) encrypted() bool { return b.cfg.Encryption != config.Encryption{} }
+func (b *standbyBucket) encrypted() bool { return b.cfg.Encryption.Enabled() }
 
 // checkOwner returns ErrNotExist for a bucket that no hub has claimed, and ErrDenied for another hub's.
 func (b *standbyBucket) checkOwner(ctx context.Context) error {

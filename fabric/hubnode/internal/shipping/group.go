@@ -47,7 +47,7 @@ func (g *shippedGroup) Checkpoint(use func([]backup.Source, map[string]any) erro
 	name := g.checkpoint
 	var from []backup.Source
 	if g.Namespace == "" {
-		if from, err = datadir.OwnFiles(g.dir); err != nil {
+		if from, err = datadir.OwnFiles(g.dir, g.node.System.SealsAuthority()); err != nil {
 			return err
 		}
 	}

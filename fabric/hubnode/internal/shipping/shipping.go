@@ -178,11 +178,22 @@ func (sh *Service) ship(ctx context.Context, s *Shipment) {
 		repeat(replica.FollowEvery, func(ctx context.Context) error {
 			if report, err := sh.readReport(ctx, shipper.Replica, replica.PulseEvery()); err == nil { // else the last one grows old
 				s.report.Store(&report)
+				sh.deliverRecoveryKey(ctx, shipper.Replica, report.KeyRequest)
 			}
 			return nil
 		})
 	}
 	wait() // the trackers have the error
+}
+
+// deliverRecoveryKey answers a standby's request, if there is one. The status shows a standby that goes on asking.
+func (sh *Service) deliverRecoveryKey(ctx context.Context, r replica.Replica, request []byte) {
+	if request == nil {
+		return
+	}
+	if err := r.Deliver(ctx, request, []byte(sh.node.CA.RecoveryKey().Text())); err != nil && ctx.Err() == nil {
+		sh.slog.Warn("cannot send the recovery key to the standby; will retry", "err", err)
+	}
 }
 
 // awaitVersion returns once the hub serves, so that all nodes would follow a promotion.

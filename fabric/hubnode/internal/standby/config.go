@@ -2,7 +2,6 @@ package standby
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"net"
 	"slices"
@@ -10,29 +9,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
-	"github.com/spokefs/spokefs/fabric/identity"
-	"github.com/spokefs/spokefs/storage/disk"
 )
-
-// checkAuthority refuses a hub.domain with which the copy could not start. It is for after a catchUp.
-func (c *hubCopy) checkAuthority(ctx context.Context) error {
-	if err := c.unpackAuthority(ctx); err != nil {
-		return err
-	}
-	return CheckDomain(c.dir, c.cfg.Domain)
-}
-
-// CheckDomain refuses a hub.domain that does not fit the authority in a data directory.
-func CheckDomain(data disk.Dir, domain string) error {
-	dir, err := data.Dir("ca")
-	if err != nil {
-		return err
-	}
-	if _, err := identity.OpenCA(dir, domain); err != nil {
-		return &fatalError{fmt.Errorf("hub.domain must be that of the hub: %w", err)}
-	}
-	return nil
-}
 
 func (c *hubCopy) warnings() []string {
 	if len(c.groups) == 0 || c.groups[0].At().Number == 0 {

@@ -228,15 +228,6 @@ func (c *hubCopy) report() (all []replica.GroupReport) {
 	return all
 }
 
-// unpackAuthority takes the hub's authority from a base. It never changes, so one that was unpacked earlier does as well.
-func (c *hubCopy) unpackAuthority(ctx context.Context) error {
-	err := c.groups[0].UnpackNewest(ctx, "ca", c.dir)
-	if _, absent := c.dir.Stat("ca"); replica.IsDamage(err) && absent == nil {
-		return nil
-	}
-	return err
-}
-
 // close flushes and closes all state. catchUp opens it again.
 func (c *hubCopy) close() error {
 	var errs []error

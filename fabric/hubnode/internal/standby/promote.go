@@ -104,8 +104,10 @@ func (s *Standby) claim(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := s.copy.unpackAuthority(ctx); err != nil {
+	if replaced, err := s.authority.forPromotion(ctx); err != nil {
 		return err
+	} else if replaced {
+		s.deps.Log.Warn("promoting without the recovery key, so spokes must join again, and S3 keys and passwords must be set again")
 	}
 	if err := s.copy.groups[0].UnpackNewest(ctx, audit.DirName, s.copy.dir); replica.IsDamage(err) {
 		s.deps.Log.Error("the copy of the admin audit is damaged; promoting without it", "err", err)

@@ -33,10 +33,11 @@ type Promotion struct {
 	// Warnings say where the standby's config differs from what the hub expects, and what is damaged in its bucket.
 	Warnings []string `json:"warnings,omitempty"`
 
-	replica  replica.Replica
-	now      func() time.Time
-	obstacle string    // why the hub cannot hand over
-	reported time.Time // by the standby's clock
+	replica             replica.Replica
+	now                 func() time.Time
+	obstacle            string    // why the hub cannot hand over
+	keyProblem, keyFile string    // about the recovery key
+	reported            time.Time // by the standby's clock
 }
 
 // Group says how much a standby has of the hub's settings or of one namespace.
@@ -78,7 +79,7 @@ func PlanPromotion(ctx context.Context, cfg config.Hub, h host.Host) (*Promotion
 	} else if len(streams) == 0 {
 		return nil, errors.New("no hub copies itself to this bucket: this is a hub's own config file, or the standby is promoted already")
 	}
-	p := &Promotion{replica: r, now: h.Now}
+	p := &Promotion{replica: r, now: h.Now, keyFile: cfg.RecoveryKeyFile}
 	if err := p.readReport(ctx); err != nil {
 		return nil, err
 	}
@@ -115,14 +116,17 @@ func (p *Promotion) readReport(ctx context.Context) error {
 	if report.ScrubError != "" {
 		p.Warnings = append(p.Warnings, report.ScrubError)
 	}
+	if p.keyProblem = report.KeyProblem(); p.keyProblem != "" {
+		p.Warnings = append(p.Warnings, p.keyProblem+"; put it into "+p.keyFile+" at the standby")
+	}
 	p.reported = report.At
 	return nil
 }
 
 // CheckHandover returns why a hub that answers should not hand over now, or nil.
 func (p *Promotion) CheckHandover() error {
-	if p.obstacle != "" {
-		return errors.New(p.obstacle)
+	if obstacle := cmp.Or(p.obstacle, p.keyProblem); obstacle != "" {
+		return errors.New(obstacle)
 	}
 	for _, g := range p.Groups {
 		if g.Damage != "" {

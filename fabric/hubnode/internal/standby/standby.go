@@ -34,10 +34,11 @@ type standbyRecord struct {
 
 // Standby follows a hub through its own bucket, until it is promoted. Its config is that of the hub that it will become.
 type Standby struct {
-	deps   Deps
-	unlock func() error
-	record standbyRecord // zero if the directory is a hub's by now
-	copy   hubCopy
+	deps      Deps
+	unlock    func() error
+	record    standbyRecord // zero if the directory is a hub's by now
+	copy      hubCopy
+	authority authority
 
 	unlocked      []crypt.Key // the bucket's keys when the replica was opened
 	configChecked bool
@@ -60,6 +61,7 @@ func Open(cfg config.Hub, deps Deps) (*Standby, error) {
 	s := &Standby{
 		deps: deps, unlock: data.Unlock, opened: deps.Now(), copy: hubCopy{cfg: cfg, dir: data.Dir, now: deps.Now, memory: deps.Memory},
 	}
+	s.authority.copy = &s.copy
 	if err := s.load(); err != nil {
 		return nil, errors.Join(err, data.Unlock())
 	}
@@ -121,6 +123,7 @@ func (s *Standby) Close() error { return errors.Join(s.copy.close(), s.unlock())
 // Run follows the hub, and returns nil once the standby is promoted. It retries every failure but that of a wrong config.
 func (s *Standby) Run(ctx context.Context) error {
 	for !s.promoted() {
+		asked := s.authority.sealed
 		err := s.step(ctx)
 		var fatal *fatalError
 		switch {
@@ -131,7 +134,7 @@ func (s *Standby) Run(ctx context.Context) error {
 		case errors.As(err, &fatal):
 			return fatal.error
 		}
-		idle := err == nil && !s.failing && s.copy.idle()
+		idle := err == nil && !s.failing && s.copy.idle() && !s.authority.sealed && !asked
 		s.report(ctx, err, !idle || !s.reported)
 		s.rest(ctx, idle)
 	}
@@ -215,10 +218,7 @@ func sameKey(a, b crypt.Key) bool {
 
 // checkConfig finds a wrong config long before a promotion would.
 func (s *Standby) checkConfig(ctx context.Context) error {
-	if s.configChecked {
-		return nil
-	}
-	if err := s.copy.checkAuthority(ctx); err != nil {
+	if err := s.authority.update(ctx); err != nil || s.configChecked {
 		return err
 	}
 	for _, warning := range s.copy.warnings() {
@@ -234,7 +234,7 @@ func (s *Standby) report(ctx context.Context, err error, write bool) {
 	s.reported = write
 	r := replica.Report{
 		At: s.deps.Now(), Groups: s.copy.report(), Warnings: s.copy.warnings(), ScrubError: s.scrubError,
-		NewestClusterVersion: s.copy.cfg.Versions().Max,
+		NewestClusterVersion: s.copy.cfg.Versions().Max, KeyRequest: s.authority.request(),
 	}
 	if err != nil {
 		r.Error = err.Error()

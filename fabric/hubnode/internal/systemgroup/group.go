@@ -20,8 +20,9 @@ var ErrHandover = errors.New("the hub is handing over to its standby")
 
 // Group is the system group. Methods without a context read this node's replica, which may lag.
 type Group struct {
-	*raftgroup.Group        // nil until the node has opened it
-	Self             string // this node's ID, from then on
+	*raftgroup.Group              // nil until the node has opened it
+	Self             string       // this node's ID, from then on
+	Vault            system.Vault // likewise
 
 	cfg       *config.Hub
 	host      host.Host
@@ -80,7 +81,7 @@ func (sg *Group) Change(ctx context.Context, op string, c system.Command) (syste
 	if c.SetSpoke != nil {
 		c.SetSpoke = c.SetSpoke.Plain()
 	}
-	p, err := sg.commit(ctx, c.Encode())
+	p, err := sg.commit(ctx, sg.Sealed(c).Encode())
 	if err != nil {
 		return system.Result{}, err
 	}
@@ -103,5 +104,8 @@ func (sg *Group) Synced(ctx context.Context) (kv.View, func(), error) {
 	return v, done, nil
 }
 
-// Local returns this node's replica.
-func (sg *Group) Local() (kv.View, func()) { return sg.State.View() }
+// Local returns this node's replica, with its secrets opened.
+func (sg *Group) Local() (kv.View, func()) {
+	v, done := sg.State.View()
+	return system.Opened(v, sg.Vault), done
+}
