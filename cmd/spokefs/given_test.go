@@ -52,7 +52,7 @@ func TestOnlyResetsAcceptAnEmptyValue(t *testing.T) {
 	}
 	visit(documentedGrammar())
 	want := []string{
-		"group create oidc", "group create role", "group update oidc", "group update role", "import exclude", "portal create clients",
+		"group update oidc", "group update role", "import exclude", "portal create clients",
 		"portal update clients", "portal update prefetch", "portal update snapshot", "portal update umask",
 		"user update gids", "user update group", "user update home", "user update oidc", "user update role",
 	}

@@ -22,8 +22,8 @@ type groupFlags struct {
 	target
 	output
 	Name string    `arg:"" help:"1 to 63 characters from a-z, 0-9 and _.@+-."`
-	Role *[]string `clears:"create update" placeholder:"ROLE[:NAMESPACE],..." help:"The group's roles: viewer, operator or admin, in the whole hub or tenant, or in one namespace."`
-	OIDC *string   `clears:"create update" name:"oidc" placeholder:"NAME" help:"A group at the identity provider whose members belong to this one, even without a user."`
+	Role *[]string `clears:"update" placeholder:"ROLE[:NAMESPACE],..." help:"The group's roles: viewer, operator or admin, in the whole hub or tenant, or in one namespace."`
+	OIDC *string   `clears:"update" name:"oidc" placeholder:"NAME" help:"A group at the identity provider whose members belong to this one, even without a user."`
 }
 
 func (f *groupFlags) set(ctx context.Context, create bool, tenant string) error {

@@ -72,7 +72,7 @@ func (j *judge) trustUser(ctx context.Context, uid uint32) rpc.Trust {
 			return rpc.Trust{Limit: fmt.Sprintf("its port is not privileged, and the groups of its user %d are unknown: %v", uid, err)}
 		}
 	}
-	return rpc.Trust{User: user, Limit: fmt.Sprintf("its port is not privileged, so it can only be user %d in the groups %v", uid, user.Groups)}
+	return rpc.Trust{User: user, Limit: fmt.Sprintf("its port is not privileged, so it must be user %d, in %v", uid, user.Groups)}
 }
 
 // plainAddr returns an address without a zone, and one of IPv4 in that form.

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/memfs"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/rpc"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/xdr"
@@ -51,9 +50,14 @@ func mountFrom(t *testing.T, client, path string, ids ...uint32) (outcome, log s
 	store := memfs.New(0o755, time.Now)
 	p := store.Show("data", fabric.RootIno, fabric.Policy{Clients: []netip.Prefix{netip.MustParsePrefix("0.0.0.0/0")}})
 	root := p.As(fabric.Root())
-	_, _, err := root.Make(t.Context(), root.Root(), "private", fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o700})
-	if err = errors.Join(err, fsutil.MkdirAll(t.Context(), root, "/private/sub"), fsutil.MkdirAll(t.Context(), root, "/open/sub")); err != nil {
-		t.Fatal(err)
+	for name, mode := range map[string]uint16{"private": 0o700, "open": 0o755} {
+		dir, _, err := root.Make(t.Context(), root.Root(), name, fabric.NodeSpec{Type: fabric.TypeDir, Mode: mode})
+		if err == nil {
+			_, _, err = root.Make(t.Context(), dir.Ino, "sub", fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o755})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
 	}
 	j := newJudge(Config{LocalGroups: machineGroups{}, UnprivilegedClients: []netip.Prefix{netip.MustParsePrefix("10.9.0.0/16")}})
 	j.self, j.firstLocalPort = 5000, 800

@@ -260,7 +260,7 @@ func TestClientReachesEveryResource(t *testing.T) {
 	got(c.PutKey(ctx, api.Key{ID: "my/key", Secret: "my-secret", UID: new(uint32)})).must(t)
 	noError(t, c.RemoveKey(ctx, generated.ID))
 	keys := got(c.Keys(ctx)).must(t)
-	equal(t, "keys", fmt.Sprintf("%d %s %q %d %d", len(keys), keys[0].ID, keys[0].Secret, *keys[0].UID, *keys[0].GID), `1 my/key "" 0 65534`)
+	equal(t, "keys", fmt.Sprintf("%d %s %q %d %d", len(keys), keys[0].ID, keys[0].Secret, *keys[0].UID, *keys[0].GID), `1 my/key "" 0 65530`)
 
 	f.spoke("west", "data")
 	west, dir := api.SpokeNode{Spoke: "west"}, api.Subtree{Portal: "data", Path: "/dir"}

@@ -59,7 +59,7 @@ func (w world) awaitPublished(n *harness.Node) {
 // time and of the node's CPU time, and the medians of their ratios within a turn.
 func BenchmarkEncryption(b *testing.B) {
 	w := open(b)
-	w.run("", "portal", "create", "main", "--namespace=main", "--no-root-squash", "--durable=spoke") // without the access audit
+	w.run("", "portal", "create", "main", "--namespace=main", "--no-root-squash", "--durable=spoke", "--audit=false")
 	nodes := []*harness.Node{w.join("clear", "clear", ""), w.join("encrypted", "encrypted", encrypt)}
 	readSmall := func(n *harness.Node) {
 		for i := range smallFiles {

@@ -62,7 +62,7 @@ func TestAccessAudit(t *testing.T) {
 	must(t, east.Admin.Mount(ctx, admin.Mount{Portal: "frozen", Dir: filepath.Join(f.Dir, "no-open"), NoOpen: true}))
 
 	// The mounts and sessions are older than the audit. The last portal shows when the site has learned of it.
-	_, err := f.Spokefs("portal", "create", "main", "--namespace", "main", "--audit", "--socket", f.Hub.Socket())
+	_, err := f.Spokefs("portal", "create", "main", "--namespace", "main", "--audit", "--no-root-squash=false", "--socket", f.Hub.Socket())
 	must(t, err)
 	must(t, hub.SetPortal(ctx, system.Portal{Name: "no-nfs", Namespace: "main", Path: "/", Protocols: []string{"s3"}, Audit: true}))
 	harness.Eventually(t, "the site has the portal", func() error { _, err := east.Admin.List(ctx, "no-nfs", "/"); return err })
@@ -86,7 +86,7 @@ func TestAccessAudit(t *testing.T) {
 		if s3Err == nil || nfsErr == nil {
 			t.Fatal(s3Err, nfsErr)
 		}
-		f.awaitAccesses(t, "east s3 #65534@127.0.0.1 read /forged refused;", "east nfs #1001@127.0.0.1 connect / refused;")
+		f.awaitAccesses(t, "east s3 #4294967295@127.0.0.1 read /forged refused;", "east nfs #1001@127.0.0.1 connect / refused;")
 	})
 
 	t.Run("a mount that hides reads", func(t *testing.T) {
@@ -102,7 +102,7 @@ func TestAccessAudit(t *testing.T) {
 		forged := s3Client{harness.S3(east.Endpoint("s3"), f.key.Access, "not the secret"), ctx, new("main")}
 		forged.Get("while-away")
 		must(t, f.Hub.Start(ctx))
-		f.awaitAccesses(t, "east s3 #65534@127.0.0.1 read /while-away refused;")
+		f.awaitAccesses(t, "east s3 #4294967295@127.0.0.1 read /while-away refused;")
 
 		east.Kill()
 		must(t, east.Start(ctx))

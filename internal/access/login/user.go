@@ -43,7 +43,8 @@ func (u *User) Sees(p fabric.Portal, protocol string) bool {
 }
 
 func (u *User) admittedBy(policy *fabric.Policy, protocol string) bool {
-	return policy.Tenant == u.Tenant && policy.Allows(protocol) && (len(u.Namespaces) == 0 || slices.Contains(u.Namespaces, policy.Namespace))
+	hasRole := len(u.Namespaces) == 0 || slices.Contains(u.Namespaces, policy.Namespace)
+	return hasRole && policy.Tenant == u.Tenant && policy.Allows(protocol)
 }
 
 // Permit returns the fabric.Cred.Permit of a user who has entered a portal as who. It ends open files and transfers
