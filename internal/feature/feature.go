@@ -16,6 +16,9 @@ const (
 // Feature is a row of the table: the first cluster version that has something.
 type Feature uint32
 
+// SnapshotAccess is the op TrackAccess, and the records of withdrawn access that a namespace keeps from then on.
+const SnapshotAccess Feature = 15
+
 // BoundAccess ends the access of keys and users with its portal, and limits users to the namespaces of their roles.
 const BoundAccess Feature = 15
 
