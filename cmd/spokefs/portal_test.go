@@ -22,7 +22,7 @@ func TestEveryViewOfAPortalHasEveryOption(t *testing.T) {
 		}
 		return slices.Sorted(slices.Values(more))
 	}
-	want, policy := fields(system.Portal{}), fields(fabric.Policy{}, "Name", "Namespace", "Path", "Snapshot")
+	want, policy := fields(system.Portal{}), fields(fabric.Policy{}, "Name", "Path", "Snapshot")
 	for view, got := range map[string][]string{
 		"the flags":  fields(portalOptions{}, "Name", "Namespace", "SnapshotRoot", "SnapshotTaken"), // the hub sets the last two
 		"REST":       fields(api.Portal{}, "SnapshotRoot", "SnapshotTaken"),

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric/admin"
@@ -73,5 +74,36 @@ func TestRestoreGivesNoKeyBackWhoseOwnerHasLostIt(t *testing.T) {
 	n.start(t)
 	if keys, err := n.Keys(ctx); err != nil || len(keys) != 1 || keys[0].Access != "KEPT" {
 		t.Errorf("keys: %+v, %v", keys, err)
+	}
+}
+
+func TestRestoreGivesNoPortalBackToAKeyOrUser(t *testing.T) {
+	t.Parallel()
+	n, ctx := startSingle(t), t.Context()
+	setRole := func(namespace string) {
+		roles := system.Roles{{Role: system.Viewer, Namespace: namespace}}
+		must(t, n.SetUser(ctx, admin.User{Name: "ann", UID: new(uint32(7)), Roles: roles}))
+	}
+	must(t, n.CreateNamespace(ctx, "early"))
+	must(t, n.SetPortal(ctx, system.Portal{Name: "view", Namespace: "early", Path: "/"}))
+	must(t, n.SetKey(ctx, system.Key{Access: "KEY", Secret: "a long secret", Buckets: []string{"view"}}))
+	setRole("early")
+	name, err := n.Backup(ctx)
+	must(t, err)
+
+	must(t, n.RemovePortal(ctx, "view"))
+	must(t, n.CreateNamespace(ctx, "late"))
+	setRole("late") // which the backup lacks
+	n.stop()
+	must(t, os.RemoveAll(n.cfg.Hub.Data))
+	_, err = Restore(ctx, *n.cfg.Hub, name, thisMachine)
+	must(t, err)
+	n.start(t)
+	none := []string{system.NoPortal}
+	if keys, err := n.Keys(ctx); err != nil || len(keys) != 1 || !slices.Equal(keys[0].Buckets, none) {
+		t.Errorf("keys: %+v, %v", keys, err)
+	}
+	if users, err := n.Users(ctx); err != nil || len(users) != 1 || !slices.Equal(users[0].Portals, none) {
+		t.Errorf("users: %+v, %v", users, err)
 	}
 }
