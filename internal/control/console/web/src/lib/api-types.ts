@@ -1045,6 +1045,7 @@ export interface Status {
   refusing_mounts?: string[];
   purge_problems?: string[];
   disk_problem?: string;
+  secret_problems?: string[];
   journal_limit?: number;
   link?: Link;
   groups?: RaftGroup[];
