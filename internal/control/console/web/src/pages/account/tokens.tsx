@@ -1,4 +1,5 @@
 import { roleText } from "../../lib/access";
+import { unlessEmpty } from "../../lib/access";
 import { at, list, post, remove } from "../../lib/api";
 import { time } from "../../lib/format";
 import { useQuery } from "../../lib/query";
@@ -76,7 +77,7 @@ function Create({ user, tenant }: Owner) {
     const token = await post<Token>(at`/users/${user}/tokens`, {
       name: v.text("name"),
       ttl_ns: v.number("days")! * 86_400e9,
-      roles: rolesIn(v),
+      roles: unlessEmpty(rolesIn(v)),
     });
     return (
       <Dialog title={`The token ${token.name}`}>
