@@ -89,7 +89,7 @@ var withdrawals = []withdrawal{
 		g.key.Buckets = []string{"frozen"}
 		return g.hub.SetKey(g.ctx, g.key)
 	}},
-	{name: "denied by the bucket's policy", ends: through("s3"), apply: func(g *guest) error {
+	{name: "denied by the bucket's policy", namespace: "denied", ends: through("s3"), apply: func(g *guest) error {
 		policy := fmt.Sprintf(`{"Version": "2012-10-17", "Statement": [{"Effect": "Deny", "Principal": "*",
 			"Action": ["s3:GetObject", "s3:PutObject"], "Resource": "arn:aws:s3:::%s/*"}]}`, g.name)
 		owner := harness.S3(g.site.Endpoint("s3"), g.Key.Access, g.Key.Secret)

@@ -1,5 +1,4 @@
-import { roleText } from "../../lib/access";
-import { unlessEmpty } from "../../lib/access";
+import { roleText, unlessEmpty } from "../../lib/access";
 import { at, list, post, remove } from "../../lib/api";
 import { time } from "../../lib/format";
 import { useQuery } from "../../lib/query";
