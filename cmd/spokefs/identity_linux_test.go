@@ -17,6 +17,13 @@ import (
 	"github.com/spokefs/spokefs/e2e/nfsclient"
 )
 
+// newShellWithPublicFile is newShellAtHub with a file that all users may read.
+func newShellWithPublicFile(t *testing.T) shell {
+	sh := newShellAtHub(t)
+	sh.run("set-access data:/file --owner 0 --mode 644")
+	return sh
+}
+
 // s3Client makes a key with some flags, and returns a client of it.
 func (s shell) s3Client(addr, flags string) *s3.Client {
 	var access, secret string
@@ -51,10 +58,11 @@ func statusOf(t *testing.T, url, token string) int {
 }
 
 func TestUsersAndKeysReachOnlyWhatWasNamed(t *testing.T) {
-	sh := newShellAtHub(t)
+	sh := newShellWithPublicFile(t)
 	objects, files := sh.addr(), sh.addr()
 	for _, line := range []string{
-		"namespace create other", "cp file other:/file", "spoke grant west other", "portal create view --namespace data",
+		"namespace create other", "cp file other:/file", "set-access other:/file --owner 0 --mode 644",
+		"spoke grant west other", "portal create view --namespace data",
 		"user create ann --uid 7 --role viewer:data", "user create bob --uid 8",
 	} {
 		sh.run(line)
@@ -93,7 +101,7 @@ func TestUsersAndKeysReachOnlyWhatWasNamed(t *testing.T) {
 }
 
 func TestSquashedRootDefaultKeysAndAnonymousRequestsDiffer(t *testing.T) {
-	sh := newShellAtHub(t)
+	sh := newShellWithPublicFile(t)
 	objects, mounts := sh.addr(), sh.addr()
 	plain, root := sh.s3Client(objects, ""), sh.s3Client(objects, " --uid 0 --gid 0")
 	sh.startSpoke(fmt.Sprintf("s3.listen = %q\nnfs.listen = %q", objects, mounts))
@@ -124,7 +132,7 @@ func TestALocalUserIsNobodyElseOverNFS(t *testing.T) {
 	if os.Geteuid() != 0 {
 		harness.Lacking(t, errors.New("only root can open a socket as another user"))
 	}
-	sh := newShellAtHub(t)
+	sh := newShellWithPublicFile(t)
 	mounts := sh.addr()
 	spoke := sh.startSpoke(fmt.Sprintf("nfs.listen = %q", mounts))
 	const bob = 52002

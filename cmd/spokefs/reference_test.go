@@ -40,7 +40,7 @@ The exit status is 0 on success, 80 for an invalid command line, and 1 for any o
 Commands marked *admin* talk to a running node. ` + "`--socket PATH` or `SPOKEFS_SOCKET`" + ` selects it by its admin socket or its data
 directory; the default is the node that ` + "`spokefs up`" + ` runs, or else the one that was set up on this machine.
 After [` + "`spokefs login`" + `](../operate/admin-api.md#commands-from-another-machine) they talk to that hub instead. ` + "`--context NAME` chooses among hubs, and `--node NAME`" + ` runs the command at another hub node or at a spoke.
-Control characters in file names are printed as escapes. These commands refuse an empty value, unless their help says that it clears a setting.
+Control characters in file names are printed as escapes. Empty values are refused, unless they clear a setting.
 
 Every command takes ` + "`--json`" + `, which prints its result as [one JSON document](../operate/admin-api.md#scripting).
 
