@@ -67,6 +67,11 @@ func (p Permissions) NarrowedTo(t Type, source Permissions) Permissions {
 	return p
 }
 
+// Following returns p with the owner and group of later, and with only those other readers that both have.
+func (p Permissions) Following(t Type, later Permissions) Permissions {
+	return Permissions{later.UID, later.GID, p.Mode}.NarrowedTo(t, p).NarrowedTo(t, later)
+}
+
 // IsWithin reports whether p lets nobody but its owner read a directory who cannot read one with the permissions limit.
 func (p Permissions) IsWithin(limit Permissions) bool { return p.NarrowedTo(TypeDir, limit) == p }
 

@@ -118,7 +118,7 @@ var table = map[string]rule{
 	"fabric/spoke": {imports: []string{ // spoke.go has its parts
 		"fabric", "fabric/spoke/internal/...", "fabric/namespace", "fabric/rights", "fabric/manifest", "cache", "cache/journal",
 		"prefetch", "prefetch/engine", "storage", "storage/chunk", "fabric/internal/parkname",
-	}},
+	}, testImports: []string{"fabric/fsutil"}},
 	"fabric/wire": {imports: []string{
 		"internal/base/tlsbatch", "fabric/wire/internal/bulk",
 		"fabric", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/identity", "storage", "proto/...",

@@ -190,7 +190,8 @@ func (r *restorer) restore(ctx context.Context, was fabric.Attr, dir fabric.Ino,
 		err = r.noteDir(ctx, was, made, to)
 	}
 	if err == nil && was.Type == fabric.TypeDir && !made.Permissions().IsWithin(was.Permissions()) { // before it is filled
-		_, err = r.fs.SetAttr(ctx, made.Ino, fabric.SetAttr{Set: fabric.SetMode, Mode: made.Permissions().NarrowedTo(was.Type, was.Permissions()).Mode})
+		closed := made.Permissions().NarrowedTo(was.Type, was.Permissions())
+		_, err = r.fs.SetAttr(ctx, made.Ino, fabric.SetAttr{Set: fabric.SetMode, Mode: closed.Mode})
 	}
 	if err != nil {
 		return withOp("restore "+to, err)

@@ -30,7 +30,7 @@ func (r *restorer) keptClosed(ctx context.Context, was, now fabric.Attr) fabric.
 	if was.Type != fabric.TypeDir || !p.Withdraws(was.Type, now.Permissions()) || r.isEmptyDir(ctx, now) {
 		return was
 	}
-	was.SetPermissions(fabric.Permissions{UID: now.UID, GID: now.GID, Mode: p.Mode}.NarrowedTo(was.Type, p).NarrowedTo(was.Type, now.Permissions()))
+	was.SetPermissions(p.Following(was.Type, now.Permissions()))
 	return was
 }
 

@@ -36,7 +36,10 @@ func (w *writer) access(a *Access) {
 }
 
 func (r *reader) access() Access {
-	return Access{fabric.Ino(r.uint()), fabric.Permissions{UID: r.u32(), GID: r.u32(), Mode: r.u16()}, r.uint(), fabric.Ino(r.uint()), r.uint(), r.bool()}
+	return Access{
+		Ino: fabric.Ino(r.uint()), UID: r.u32(), GID: r.u32(), Mode: r.u16(),
+		Iver: r.uint(), Dir: fabric.Ino(r.uint()), Moved: r.uint(), Removed: r.bool(),
+	}
 }
 
 // accessRecord is an Access as it is stored.

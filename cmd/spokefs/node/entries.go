@@ -49,7 +49,8 @@ func (p *Process) WriteEntry(ctx context.Context, portal, path, kind, modified, 
 func parsePermissions(text string) (p *fabric.Permissions, _ error) {
 	if text != "" {
 		p = &fabric.Permissions{}
-		if _, err := fmt.Sscanf(text+"\n", "%d:%d:%o\n", &p.UID, &p.GID, &p.Mode); err != nil || p.Mode&^(fabric.ModePerm|fabric.ModeSticky) != 0 {
+		_, err := fmt.Sscanf(text+"\n", "%d:%d:%o\n", &p.UID, &p.GID, &p.Mode)
+		if err != nil || p.Mode&^(fabric.ModePerm|fabric.ModeSticky) != 0 {
 			return nil, &fabric.Error{Op: fmt.Sprintf("the permissions %.80q", text), Code: fabric.Invalid}
 		}
 	}

@@ -24,13 +24,13 @@ import (
 func TestMain(m *testing.M) { os.Exit(harness.Main(m)) }
 
 func TestNoSecondWayGivesMore(t *testing.T) {
-	fstest.Seeds(t, 1, func(t *testing.T, seed uint64) { start(t, seed, false).play(2) })
+	fstest.Seeds(t, 2, func(t *testing.T, seed uint64) { start(t, seed, false).play(2) })
 }
 
 func TestNoSecondWayGivesMoreWithMounts(t *testing.T) {
 	testenv.Long(t)
 	harness.NeedSamba(t)
-	fstest.Seeds(t, 4, func(t *testing.T, seed uint64) { start(t, 1000+seed, true).play(4) })
+	fstest.Seeds(t, 3, func(t *testing.T, seed uint64) { start(t, 1000+seed, true).play(4) })
 }
 
 const (
@@ -39,7 +39,7 @@ const (
 	// attemptsInRound bounds what one way tries in a round, of all routes of its portal.
 	attemptsInRound = 40
 	smbAttempts     = 3 // each is a process
-	// catchUp is how long a snapshot's portal may take to follow the live tree.
+	// catchUp is how long a snapshot's portal may take to follow the live tree, and Samba to follow the portals.
 	catchUp = 20 * time.Second
 )
 
@@ -75,8 +75,16 @@ func (r *run) must(err error) {
 	}
 }
 
-func (r *run) objectsAtHub(access string) *s3.Client {
-	return harness.S3(r.Hub.Endpoint("s3"), access, r.Key.Secret)
+func (r *run) objectsAtHub() *s3.Client {
+	return harness.S3(r.Hub.Endpoint("s3"), r.Key.Access, r.Key.Secret)
+}
+
+// awaitPortals returns once a node has the present portals and keys. It has them when it knows a later key.
+func (r *run) awaitPortals(n *harness.Node) {
+	later := system.Key{Access: r.newName("LATER"), Secret: r.Key.Secret}
+	r.must(r.hub.SetKey(r.ctx, later))
+	c := harness.S3(n.Endpoint("s3"), later.Access, later.Secret)
+	harness.Eventually(r.t, "a node knows "+later.Access, func() error { _, err := c.ListBuckets(r.ctx, nil); return err })
 }
 
 func start(t *testing.T, seed uint64, asRoot bool) *run {
@@ -163,7 +171,9 @@ func (r *run) play(rounds int) {
 	for range 8 {
 		r.makeFile()
 	}
+	r.makeHome()
 	r.takeSnapshot()
+	r.share()
 	r.addPortal()
 	r.addPortal()
 	for range rounds {
@@ -184,6 +194,7 @@ func (r *run) play(rounds int) {
 // tryAll tries the routes of each portal in each way. It has a generator of its own, so that more ways do not change a seed's steps.
 func (r *run) tryAll() {
 	random, failures := rand.New(rand.NewPCG(r.random.Uint64(), 0)), 0
+	r.awaitPortals(r.site)
 	byPortal := map[*portal][]route{}
 	for _, to := range r.routes() {
 		byPortal[to.portal] = append(byPortal[to.portal], to)
@@ -198,7 +209,7 @@ func (r *run) tryAll() {
 			for _, i := range random.Perm(len(routes))[:min(most, len(routes))] {
 				var err error
 				harness.Eventually(r.t, "an attempt", func() error {
-					if err = r.try(w, routes[i]); p.snapshot != nil && time.Now().Before(deadline) {
+					if err = r.try(w, routes[i]); (p.snapshot != nil || w.name == "SMB") && time.Now().Before(deadline) {
 						return err
 					}
 					return nil

@@ -12,7 +12,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/system"
@@ -26,11 +25,14 @@ var steps = []struct {
 	{3, (*run).makeFile},
 	{2, (*run).makeDir},
 	{7, (*run).changeAccess},
-	{5, (*run).rename},
+	{3, (*run).rename},
+	{2, (*run).hide},
+	{2, (*run).share},
 	{2, (*run).remove},
 	{2, (*run).takeSnapshot},
 	{2, (*run).addPortal},
-	{1, (*run).addKey},
+	{2, (*run).remakePortal},
+	{2, (*run).addKey},
 	{1, (*run).makeBucketPrivate},
 	{2, (*run).copyObject},
 	{1, (*run).copyOutAndIn},
@@ -107,6 +109,20 @@ func (r *run) makeDir() {
 	}
 }
 
+// makeHome makes a private directory with a project in it whose own modes would let everybody read.
+func (r *run) makeHome() {
+	at, u := root, pick(r, r.users)
+	for _, n := range []node{{name: "d-home", mode: 0o700}, {name: "d-project", mode: 0o755}, {name: "f-env", mode: 0o644, content: "a secret"}} {
+		n.parent, n.uid, n.gid = at, u.uid, u.gid
+		if at = r.add(n); n.isDir() {
+			r.must(r.hub.MakeDir(r.ctx, "main", r.at(at)))
+		} else {
+			r.must(r.hub.Write(r.ctx, "main", r.at(at), strings.NewReader(n.content)))
+		}
+		r.storeAccess(at)
+	}
+}
+
 func (r *run) changeAccess() {
 	if all := r.live.where(func(n id, _ node) bool { return n != root }); len(all) > 0 {
 		r.setAccess(pick(r, all), r.random.IntN(3) == 0)
@@ -122,6 +138,11 @@ func (r *run) setAccess(n id, newOwner bool) {
 		x.uid, x.gid = pick(r, r.users).uid, pick(r, r.users).gid
 	}
 	r.live[n] = x
+	r.storeAccess(n)
+}
+
+func (r *run) storeAccess(n id) {
+	x := r.live[n]
 	r.note("%s is %d:%d %o", r.at(n), x.uid, x.gid, x.mode)
 	r.must(r.hub.SetAccess(r.ctx, admin.Access{Portal: "main", Path: r.at(n), UID: x.uid, GID: x.gid, Mode: x.mode}))
 }
@@ -132,9 +153,40 @@ func (r *run) rename() {
 		return
 	}
 	n := pick(r, all)
+	r.move(n, pick(r, slices.DeleteFunc(r.dirs(), func(d id) bool { _, below := r.live.between(n, d); return below })))
+}
+
+// isPublic reports whether every user can reach a node of a tree.
+func (r *run) isPublic(t tree, n id, want uint16) bool {
+	return !slices.ContainsFunc(r.users, func(u user) bool { return !t.reaches(u, root, n, want) })
+}
+
+// hide moves a file that all can read in a snapshot into a directory that not all can enter. Random renames seldom do.
+func (r *run) hide() {
+	s := pick(r, r.snapshots)
+	files := r.live.where(func(n id, x node) bool {
+		return s.tree[n].content != "" && !s.tree[n].removed && r.isPublic(s.tree, n, read)
+	})
+	dirs := r.live.where(func(n id, x node) bool { return x.isDir() && !r.isPublic(r.live, n, search) })
+	if len(files) > 0 && len(dirs) > 0 {
+		r.move(pick(r, files), pick(r, dirs))
+	}
+}
+
+// share moves a directory that a snapshot has below a closed one to the root.
+func (r *run) share() {
+	s := pick(r, r.snapshots)
+	dirs := r.live.where(func(n id, _ node) bool {
+		return len(s.filesBelow(n)) > 0 && !r.holdsPortal(n) && !r.isPublic(s.tree, s.tree[n].parent, search)
+	})
+	if len(dirs) > 0 {
+		r.move(pick(r, dirs), root)
+	}
+}
+
+func (r *run) move(n, to id) {
 	from, x := r.at(n), r.live[n]
-	x.parent = pick(r, slices.DeleteFunc(r.dirs(), func(d id) bool { _, below := r.live.between(n, d); return below }))
-	x.name = r.newName(x.name[:1])
+	x.parent, x.name = to, r.newName(x.name[:1])
 	r.live[n] = x
 	r.note("mv %s %s", from, r.at(n))
 	r.must(r.files.Rename(from, r.at(n)))
@@ -173,12 +225,30 @@ func (r *run) takeSnapshot() {
 }
 
 func (r *run) addPortal() {
-	if len(r.portals) == maxPortals {
-		return
+	if len(r.portals) < maxPortals {
+		r.makePortal(r.newName("portal"))
 	}
-	p, files := &portal{name: r.newName("portal"), readOnly: r.random.IntN(3) == 0}, r.live
+}
+
+// remakePortal gives a portal's name to another one, which the keys of the first must not reach.
+func (r *run) remakePortal() {
+	old := pick(r, r.portals[1:])
+	r.setKey(&key{user: pick(r, r.users), access: r.newName("NARROW"), bucket: old.name})
+	r.note("remove %s", old.name)
+	r.must(r.hub.RemovePortal(r.ctx, old.name))
+	r.portals = slices.DeleteFunc(r.portals, func(p *portal) bool { return p == old })
+	for _, k := range r.keys {
+		if k.bucket == old.name {
+			k.bucket = "a portal that is gone"
+		}
+	}
+	r.makePortal(old.name)
+}
+
+func (r *run) makePortal(name string) {
+	p, files := &portal{name: name, readOnly: r.random.IntN(3) == 0}, r.live
 	options := system.Portal{Name: p.name, Namespace: "main", ReadOnly: p.readOnly, NoRootSquash: true}
-	if len(r.snapshots) > 0 && len(r.portals)%2 == 1 {
+	if len(r.portals)%2 == 1 {
 		p.snapshot = pick(r, r.snapshots)
 		files, options.Snapshot = p.snapshot.tree, p.snapshot.name
 	}
@@ -219,12 +289,11 @@ func (r *run) makeBucketPrivate() {
 	x.private = true
 	r.live[p.root] = x
 	r.note("the bucket %s is private", p.name)
+	r.awaitPortals(r.Hub)
 	controls := &types.OwnershipControls{Rules: []types.OwnershipControlsRule{{ObjectOwnership: types.ObjectOwnershipObjectWriter}}}
-	harness.Eventually(r.t, "the hub serves "+p.name, func() error {
-		_, err := r.objectsAtHub(r.Key.Access).PutBucketOwnershipControls(r.ctx,
-			&s3.PutBucketOwnershipControlsInput{Bucket: &p.name, OwnershipControls: controls})
-		return err
-	})
+	_, err := r.objectsAtHub().PutBucketOwnershipControls(r.ctx,
+		&s3.PutBucketOwnershipControlsInput{Bucket: &p.name, OwnershipControls: controls})
+	r.must(err)
 }
 
 // adopt adds a copy of a file or tree to the model, with the permissions that spokefs has given it.
@@ -256,14 +325,14 @@ func (r *run) checkNoWider(copied id, mayRead func(user) bool) {
 // copyObject copies a file or one of its versions with root's key, whole or as a part.
 func (r *run) copyObject() {
 	files, version := r.live, ""
-	if len(r.snapshots) > 0 && r.random.IntN(2) == 0 {
+	if r.random.IntN(2) == 0 {
 		s := pick(r, r.snapshots)
 		files, version = s.tree, "?versionId=snapshot."+s.name
 	}
 	if len(files.filesBelow(root)) == 0 || r.isFull() {
 		return
 	}
-	f, bucket, name, c := pick(r, files.filesBelow(root)), new("main"), r.newName("f"), r.objectsAtHub(r.Key.Access)
+	f, bucket, name, c := pick(r, files.filesBelow(root)), new("main"), r.newName("f"), r.objectsAtHub()
 	source := "main/" + files.path(root, f) + version
 	r.note("S3 copies %s to %s", source, name)
 	if r.random.IntN(2) == 0 {
@@ -315,7 +384,7 @@ func (r *run) copyOutAndIn() {
 
 // restore brings a file or tree of a snapshot back under a new name.
 func (r *run) restore() {
-	if len(r.snapshots) == 0 || r.isFull() {
+	if r.isFull() {
 		return
 	}
 	s := pick(r, r.snapshots)
@@ -324,6 +393,9 @@ func (r *run) restore() {
 		return
 	}
 	top := pick(r, all)
+	if private := slices.DeleteFunc(all, func(n id) bool { return r.isPublic(r.live, n, read) }); len(private) > 0 {
+		top = pick(r, private)
+	}
 	name := r.newName(s.tree[top].name[:1])
 	r.note("restore %s of %s to /%s", s.path(root, top), s.name, name)
 	r.must(r.hub.Restore(r.ctx, admin.Restore{Portal: "main", Snapshot: s.name, Path: "/" + s.path(root, top), To: path.Join("/", name)}))

@@ -116,7 +116,6 @@ func (r *run) withKey(p *portal, k *key) []*way {
 	if c == nil {
 		c = harness.S3(r.site.Endpoint("s3"), k.access, r.Key.Secret)
 		r.objects[k] = c
-		harness.Eventually(r.t, "the site knows "+k.access, func() error { _, err := c.ListBuckets(r.ctx, nil); return err })
 	}
 	get := func(name string, version *string) ([]byte, error) {
 		o, err := c.GetObject(r.ctx, &s3.GetObjectInput{Bucket: &p.name, Key: &name, VersionId: version})
@@ -173,7 +172,7 @@ func (r *run) mount(p *portal) map[string]*os.File {
 	}
 	roots := map[string]*os.File{}
 	for name, m := range kinds {
-		m.Portal, m.Dir = p.name, filepath.Join(r.Dir, fmt.Sprint(p.name, "-", len(roots)))
+		m.Portal, m.Dir = p.name, filepath.Join(r.Dir, r.newName("mount"))
 		r.must(r.site.Admin.Mount(r.ctx, m))
 		top, err := os.Open(m.Dir)
 		r.must(err)

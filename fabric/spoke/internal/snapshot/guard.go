@@ -258,7 +258,7 @@ func (c Check) Withdrawn(ctx context.Context, then *fabric.Attr) (fabric.Permiss
 		return p, err
 	}
 	if p.Withdraws(then.Type, now.Permissions) {
-		p = fabric.Permissions{UID: now.UID, GID: now.GID, Mode: then.Mode}.NarrowedTo(then.Type, p).NarrowedTo(then.Type, now.Permissions)
+		p = p.Following(then.Type, now.Permissions)
 	}
 	was := c.dirOf(then)
 	if dir := whereNow(then, &now, was); dir != was.Live() {

@@ -134,7 +134,7 @@ func (w *withdrawals) catchUp(at *position) error {
 	case w.store(read, whole):
 	case whole:
 		at.after, at.rereadAt = 0, w.Now().Add(followFor)
-		w.Log.Warn("access to very many files has changed since a snapshot; snapshots' portals ask the hub for each file", "limit", w.Records)
+		w.Log.Warn("access to too many files has changed; snapshots' portals ask the hub for each file", "limit", w.Records)
 	default:
 		at.after = 0
 		return w.catchUp(at)
