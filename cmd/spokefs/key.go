@@ -8,7 +8,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -33,8 +32,8 @@ type keyCreate struct {
 	output
 	Name    string   `help:"What the key is for, such as laptop."`
 	Owner   string   `placeholder:"USER" help:"Give the key this user's IDs, groups and limits, in place of --uid and --gid. It works only while the user is active."`
-	UID     uint32   `help:"POSIX user ID for requests signed with this key." default:"65534"`
-	GID     uint32   `help:"POSIX group ID for requests signed with this key." default:"65534"`
+	UID     uint32   `help:"POSIX user ID for requests signed with this key." default:"65530"`
+	GID     uint32   `help:"POSIX group ID for requests signed with this key." default:"65530"`
 	Buckets []string `help:"Portals that the key may use. Default: all."`
 
 	ReadOnly bool           `help:"Refuse every change."`
@@ -44,15 +43,13 @@ type keyCreate struct {
 }
 
 // Run implements the command.
-func (c *keyCreate) Run(ctx context.Context, line *kong.Context) (err error) {
-	if c.Owner != "" && (isGiven(line, reflect.ValueOf(&c.UID).Elem()) || isGiven(line, reflect.ValueOf(&c.GID).Elem())) {
+func (c *keyCreate) Run(ctx context.Context, line *kong.Context) error {
+	if c.Owner != "" && (isGiven(line, &c.UID) || isGiven(line, &c.GID)) {
 		return errors.New("a key with an --owner has that user's IDs: leave out --uid and --gid")
 	}
 	k := newKey()
 	k.Name, k.Owner = strings.TrimSpace(c.Name), c.Owner
-	if k.Tenant, err = c.tenant(); err != nil {
-		return err
-	}
+	k.Tenant = c.Tenant
 	k.UID, k.GID, k.Buckets = c.UID, c.GID, trimmed(c.Buckets)
 	k.ReadOnly, k.Prefix = c.ReadOnly, system.KeyPrefix(c.Prefix)
 	if c.TTL != nil {
@@ -181,8 +178,6 @@ func (c *keyRemove) Run(ctx context.Context) error {
 		return err
 	}
 	found := slices.ContainsFunc(keys, func(k system.Key) bool { return k.Access == c.Key })
-	if c.Key != "" {
-		err = c.node().RemoveKey(ctx, c.Key)
-	}
+	err = c.node().RemoveKey(ctx, c.Key)
 	return c.withdrawn(err, found, "no key has the ID %q; the first column of 'spokefs key list' shows the IDs", c.Key)
 }

@@ -40,6 +40,7 @@ func get[T any](v kv.View, kind byte, name string) (r T, ok bool) {
 	if err := decode(p, &r); err != nil {
 		panic(fmt.Sprintf("system: record %c %q: %v", kind, name, err))
 	}
+	openSecrets(v, &r)
 	return r, true
 }
 
@@ -50,7 +51,7 @@ func list[T any](v kv.View, kind byte) iter.Seq[T] {
 			if err := decode(p, &r); err != nil {
 				panic(fmt.Sprintf("system: record of kind %c: %v", kind, err))
 			}
-			if !yield(r) {
+			if openSecrets(v, &r); !yield(r) {
 				return
 			}
 		}
@@ -137,6 +138,8 @@ func apply(v kv.View, c *Command) Result {
 		return createNamespace(v, c.CreateNamespace)
 	case c.SetPortal != nil:
 		return setPortal(v, c.SetPortal)
+	case c.SealSecret != nil:
+		return sealSecret(v, c.SealSecret)
 	case c.RemovePortal != "":
 		return removePortal(v, c.RemovePortal)
 	case c.SetSpoke != nil:
@@ -164,7 +167,7 @@ func apply(v kv.View, c *Command) Result {
 	case c.Promote != nil:
 		return promote(v, c.Promote)
 	case c.RemoveNamespace != nil:
-		return removeNamespace(v, c.RemoveNamespace)
+		return keepingLimited(v, func() Result { return removeNamespace(v, c.RemoveNamespace) })
 	case c.SetUser != nil:
 		return setUser(v, c.SetUser)
 	case c.RemoveUser != "":
@@ -172,9 +175,9 @@ func apply(v kv.View, c *Command) Result {
 	case c.SetPassword != nil:
 		return setPassword(v, c.SetPassword)
 	case c.SetGroup != nil:
-		return setGroup(v, c.SetGroup)
+		return keepingLimited(v, func() Result { return setGroup(v, c.SetGroup) })
 	case c.RemoveGroup != "":
-		return removeGroup(v, c.RemoveGroup)
+		return keepingLimited(v, func() Result { return removeGroup(v, c.RemoveGroup) })
 	case c.CreateAPIToken != nil:
 		return createAPIToken(v, c.CreateAPIToken, c.Wall)
 	case c.RemoveAPIToken != "":
@@ -269,6 +272,9 @@ func setPortal(v kv.View, p *Portal) Result {
 	}
 	if r, ok := room(v, kindPortal, p.Name, MaxPortals); !ok {
 		return r
+	}
+	if old, ok := GetPortal(v, p.Name); ok && old.Namespace != p.Namespace { // it is another portal then
+		unlistPortals(v, TenantOf(v, old.Namespace), p.Name)
 	}
 	v.Set(key(kindPortal, p.Name), encode(p))
 	return Result{}

@@ -30,26 +30,35 @@ type Key struct {
 	Owner  string   `json:",omitempty"` // the user whose identity and limits it has, in place of UID, GID and Groups
 	Groups []uint32 `json:",omitempty"` // supplementary
 
+	Namespaces []string `json:",omitempty"` // the owner's RoleNamespaces; only ServedKeys sets them
+
 	LastUsed fabric.Time `json:",omitempty"` // 0: no use is recorded; only UseKeys changes it
 }
 
 // MaxKeyName is the length of a key's name, in bytes.
 const MaxKeyName = 128
 
-// nobody is the user and the group of a key that has no identity of its own.
+// DefaultKeyID is the user and the group of a new key that names none. Squashed root is another user.
+const DefaultKeyID uint32 = 65530
+
+// nobody is stored as the user and the group of a key with an owner.
 const nobody = 65534
 
-// ServedKeys lists the keys as spokes get them. One with an owner has that user's identity and limits, and is left out
-// while the user may not use files.
+// ServedKeys lists the keys as spokes get them. One with an owner has that user's identity and limits. One that
+// reaches no portal, whose owner may not use files, or whose secret is lost, is left out. v must be Opened.
 func ServedKeys(v kv.View, now fabric.Time) (served []Key) {
 	for k := range Keys(v) {
 		ok := true
+		if k.Secret == "" || isSealed(k.Secret) { // anybody who has read the bucket could sign with that
+			continue
+		}
 		k.LastUsed = 0 // spokes have no need of it
 		if k.Owner != "" {
 			owner, _ := GetUser(v, k.Owner)
 			k, ok = k.ownedBy(&owner, now)
+			k.Namespaces = RoleNamespaces(v, &owner)
 		}
-		if ok {
+		if ok && !slices.Equal(k.Buckets, []string{NoPortal}) {
 			served = append(served, k)
 		}
 	}
@@ -125,7 +134,7 @@ func validKeyPrefix(prefix string) bool {
 }
 
 func setKey(v kv.View, k *Key) Result {
-	if len(k.Access) < 3 || len(k.Access) > 128 || len(k.Secret) < 8 || len(k.Secret) > 128 {
+	if len(k.Access) < 3 || len(k.Access) > 128 || secretLen(k.Secret) < 8 || secretLen(k.Secret) > 128 {
 		return fail(fabric.Invalid, "an access key must be 3 to 128 bytes long, and its secret 8 to 128")
 	}
 	if k.Prefix != "" && !validKeyPrefix(k.Prefix) {

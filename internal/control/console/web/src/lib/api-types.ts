@@ -1045,6 +1045,7 @@ export interface Status {
   refusing_mounts?: string[];
   purge_problems?: string[];
   disk_problem?: string;
+  secret_problems?: string[];
   journal_limit?: number;
   link?: Link;
   groups?: RaftGroup[];
@@ -1158,6 +1159,7 @@ export interface User {
   read_only?: boolean;
   home?: string;
   tenant?: string;
+  namespaces?: string[];
   has_password?: boolean;
   has_smb_password?: boolean;
 }
