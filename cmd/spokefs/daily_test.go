@@ -29,6 +29,7 @@ func newShellAtHub(t *testing.T) shell {
 	sh.startHub()
 	sh.env = append(sh.env, "SPOKEFS_SOCKET=hub")
 	sh.write("file", "content")
+	must(t, os.Chmod(sh.dir+"/file", 0o644)) // the copy keeps its mode
 	sh.run("cp file data:/file")
 	return sh
 }

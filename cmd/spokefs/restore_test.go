@@ -100,8 +100,8 @@ func TestARestoreCanBeUndone(t *testing.T) {
 	sh.startSpoke("") // only now, so that it has the portal from its start
 	undoCommand := regexp.MustCompile(`to undo the restore, run: spokefs (snapshot restore "\S+" undo-restore_\S+)`)
 	for i, c := range []struct{ restore, replaced string }{
-		{"data:/team %d --socket hub", `"/team" "/team/code"`},
-		{"team:/ %d --socket spoke", `"/" "/code"`},
+		{"data:/team %d --socket hub", `"/team/code"`},
+		{"team:/ %d --socket spoke", `"/code"`},
 		{"team:/code %d --socket spoke", `"/code"`},
 	} {
 		for _, line := range []string{
@@ -116,6 +116,7 @@ func TestARestoreCanBeUndone(t *testing.T) {
 			t.Fatalf("%s: %q, %v", c.restore, out, err)
 		}
 		sh.says("cat team:/code", "content")
+		sh.says("ls -l data:/", "drwx------") // a restore gives no access back
 		sh.run(strings.ReplaceAll(undo[1], `"`, ""))
 		sh.says("cat team:/code", "an hour of work")
 	}
