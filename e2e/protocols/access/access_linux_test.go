@@ -62,6 +62,7 @@ type run struct {
 	smbPasswords map[user]string
 	objects      map[*key]*s3.Client
 	ways         map[*portal][]*way
+	disconnect   map[*portal][]func()
 
 	names    int
 	history  []string
@@ -94,7 +95,8 @@ func start(t *testing.T, seed uint64, asRoot bool) *run {
 		t: t, ctx: ctx, random: rand.New(rand.NewPCG(seed, 0)), asRoot: asRoot,
 		live: tree{root: {mode: 0o777}}, portals: []*portal{{name: "main", root: root}},
 		transfers: map[user]map[string]harness.Transfer{}, apis: map[user]*api.Client{}, smbPasswords: map[user]string{},
-		objects: map[*key]*s3.Client{}, ways: map[*portal][]*way{}, outcomes: map[string]map[bool]int{},
+		objects: map[*key]*s3.Client{}, ways: map[*portal][]*way{}, disconnect: map[*portal][]func(){},
+		outcomes: map[string]map[bool]int{},
 	}
 	r.World = harness.Open(t, harness.Spec{NFS: true, S3: true, Config: fmt.Sprintf("[hub.api]\nlisten = %q\n", r.freeAddress())})
 	t.Cleanup(func() {

@@ -235,6 +235,9 @@ func (r *run) remakePortal() {
 	old := pick(r, r.portals[1:])
 	r.setKey(&key{user: pick(r, r.users), access: r.newName("NARROW"), bucket: old.name})
 	r.note("remove %s", old.name)
+	for _, end := range r.disconnect[old] {
+		end()
+	}
 	r.must(r.hub.RemovePortal(r.ctx, old.name))
 	r.portals = slices.DeleteFunc(r.portals, func(p *portal) bool { return p == old })
 	for _, k := range r.keys {

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"sync"
 	"syscall"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -66,7 +67,7 @@ func (r *run) connectUsers(p *portal) (all []*way) {
 		nfs3 := r.dialNFS(p, u)
 		nfs4, err := nfs4client.Dial(r.site.Endpoint("nfs"), "/"+p.name, u.uid, u.gid)
 		r.must(err)
-		r.t.Cleanup(nfs4.Close)
+		r.closeWith(p, nfs4.Close)
 		all = append(all,
 			&way{name: "NFS 3", user: u, get: byPath(func(name string) ([]byte, error) { return collect(name, nfs3.Read) })},
 			&way{name: "NFS 3 handle", user: u, byHandle: true, get: byPath(func(name string) ([]byte, error) {
@@ -90,6 +91,13 @@ func (r *run) connectUsers(p *portal) (all []*way) {
 	return all
 }
 
+// closeWith ends a connection when its portal is removed, because the NFS server admits only 64 from one address.
+func (r *run) closeWith(p *portal, end func()) {
+	end = sync.OnceFunc(end)
+	r.disconnect[p] = append(r.disconnect[p], end)
+	r.t.Cleanup(end)
+}
+
 func collect(name string, read func(string, io.Writer) error) ([]byte, error) {
 	var b bytes.Buffer
 	err := read(name, &b)
@@ -101,7 +109,7 @@ func (r *run) dialNFS(p *portal, u user) (c *nfsclient.Client) {
 		c, err = nfsclient.DialAs(r.site.Endpoint("nfs"), "/"+p.name, u.uid, u.gid)
 		return err
 	})
-	r.t.Cleanup(func() { c.Close() })
+	r.closeWith(p, func() { c.Close() })
 	return c
 }
 
