@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"sync"
 	"syscall"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -66,7 +67,7 @@ func (r *run) connectUsers(p *portal) (all []*way) {
 		nfs3 := r.dialNFS(p, u)
 		nfs4, err := nfs4client.Dial(r.site.Endpoint("nfs"), "/"+p.name, u.uid, u.gid)
 		r.must(err)
-		r.t.Cleanup(nfs4.Close)
+		r.closeWith(p, nfs4.Close)
 		all = append(all,
 			&way{name: "NFS 3", user: u, get: byPath(func(name string) ([]byte, error) { return collect(name, nfs3.Read) })},
 			&way{name: "NFS 3 handle", user: u, byHandle: true, get: byPath(func(name string) ([]byte, error) {
@@ -90,6 +91,13 @@ func (r *run) connectUsers(p *portal) (all []*way) {
 	return all
 }
 
+// closeWith ends a connection when its portal is removed, because the NFS server admits only 64 from one address.
+func (r *run) closeWith(p *portal, end func()) {
+	end = sync.OnceFunc(end)
+	r.disconnect[p] = append(r.disconnect[p], end)
+	r.t.Cleanup(end)
+}
+
 func collect(name string, read func(string, io.Writer) error) ([]byte, error) {
 	var b bytes.Buffer
 	err := read(name, &b)
@@ -101,7 +109,7 @@ func (r *run) dialNFS(p *portal, u user) (c *nfsclient.Client) {
 		c, err = nfsclient.DialAs(r.site.Endpoint("nfs"), "/"+p.name, u.uid, u.gid)
 		return err
 	})
-	r.t.Cleanup(func() { c.Close() })
+	r.closeWith(p, func() { c.Close() })
 	return c
 }
 
@@ -116,7 +124,6 @@ func (r *run) withKey(p *portal, k *key) []*way {
 	if c == nil {
 		c = harness.S3(r.site.Endpoint("s3"), k.access, r.Key.Secret)
 		r.objects[k] = c
-		harness.Eventually(r.t, "the site knows "+k.access, func() error { _, err := c.ListBuckets(r.ctx, nil); return err })
 	}
 	get := func(name string, version *string) ([]byte, error) {
 		o, err := c.GetObject(r.ctx, &s3.GetObjectInput{Bucket: &p.name, Key: &name, VersionId: version})
@@ -173,7 +180,7 @@ func (r *run) mount(p *portal) map[string]*os.File {
 	}
 	roots := map[string]*os.File{}
 	for name, m := range kinds {
-		m.Portal, m.Dir = p.name, filepath.Join(r.Dir, fmt.Sprint(p.name, "-", len(roots)))
+		m.Portal, m.Dir = p.name, filepath.Join(r.Dir, r.newName("mount"))
 		r.must(r.site.Admin.Mount(r.ctx, m))
 		top, err := os.Open(m.Dir)
 		r.must(err)
