@@ -9,7 +9,7 @@ func init() { maps.Copy(table, spokeParts) }
 // spokeParts has the parts of a spoke, from the bottom up. Those up to meta hold state under its lock, so they must never import
 // a part that has a disk or the hub: cache, journaling, remote or one after those. They use only the types of content and journal.
 var spokeParts = map[string]rule{
-	part("env"):        {imports: []string{"fabric"}},
+	part("env"):        {imports: []string{"fabric", "internal/feature"}},
 	part("contention"): {imports: []string{"fabric"}},
 	part("order"): {imports: []string{
 		"fabric", "fabric/namespace",
@@ -86,7 +86,8 @@ var spokeParts = map[string]rule{
 		part("remote"), part("writeback"), "cache/journal", "fabric", "fabric/namespace", "fabric/rights", "storage", "storage/chunk",
 	}},
 	part("session"): {imports: []string{
-		part("dirty"), part("env"), part("locks"), part("meta"), part("observers"), part("quota"), part("recovery"), part("remote"),
+		part("dirty"), part("env"), part("locks"), part("meta"), part("observers"), part("quota"), part("recovery"), part("oplog"), part("order"),
+		part("remote"),
 		part("writeback"), "cache", "fabric", "fabric/namespace", "fabric/rights", "storage", "storage/chunk",
 	}},
 	part("parts"): {imports: []string{

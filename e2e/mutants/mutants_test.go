@@ -54,6 +54,9 @@ var sims = map[string]struct{ pkg, test, seeds string }{
 	"fronts":    {"e2e/cluster", "^TestFrontEndsAreLinearizable$", "10"},
 
 	"checkpoints": {"e2e/sim", "^TestCheckpoints$", "1000"},
+	"ranks":       {"e2e/sim", "^TestRanks$", "360"},
+	"lostranks":   {"e2e/sim", "^Test(ALostRank|ANewLeaderOrders)", ""},
+	"alone":       {"e2e/sim", "^Test(WorkAlone|BulkLoads)", ""},
 	"writers":     {"e2e/sim", "^TestSimWriters$", "200"},
 	"openfiles":   {"e2e/sim", "^TestSimOpenFiles$", "200"},
 	"fences":      {"e2e/sim", "^TestParking", ""},

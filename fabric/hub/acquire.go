@@ -52,7 +52,9 @@ func (s *Session) Acquire(ctx context.Context, wants []rights.Want) ([]rights.Gr
 		}
 		if current {
 			s.confirmUnshared(grants, upgraded)
-			return s.releaseMissing(grants, inodes), inodes, nil
+			grants = s.releaseMissing(grants, inodes)
+			s.arriveByWants(ctx, wants, grants, inodes)
+			return grants, inodes, nil
 		}
 		if err := s.awaitCreations(ctx); err != nil {
 			return nil, nil, err

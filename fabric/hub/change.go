@@ -1,6 +1,7 @@
 package hub
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -29,6 +30,15 @@ func (s *Session) Apply(ctx context.Context, c namespace.Command) ([]rights.Gran
 	if err := s.expireBlockers(ctx, c.Ops); err != nil {
 		return nil, none, err
 	}
+	refused, err := s.followNeighbours(ctx, c.Ops)
+	if err != nil {
+		return nil, none, err
+	}
+	if refused {
+		c.Wall = fabric.Time(s.n.deps.Wall().UnixNano())
+		res, err := s.n.refuse(ctx, &c, fabric.Fenced)
+		return nil, res, cmp.Or(err, verdictError(res))
+	}
 	for range s.n.cfg.Races {
 		if err := s.awaitCachedLocks(ctx, c.Ops); err != nil { // before it takes the room that their return needs
 			return nil, none, err
@@ -42,6 +52,9 @@ func (s *Session) Apply(ctx context.Context, c namespace.Command) ([]rights.Gran
 		}
 		grants, res, raced, err := s.attempt(ctx, &c)
 		<-s.n.changes
+		if err == nil && !raced {
+			s.arriveByCommand(ctx, c.Ops, res.Ops, grants)
+		}
 		if err != nil || !raced {
 			return grants, res, err
 		}

@@ -261,6 +261,10 @@ func (n *Namespace) removeSession(id fabric.SessionID, epoch uint64) {
 		return
 	}
 	delete(n.sessions, id)
+	if n.byNode[s.node] == s {
+		delete(n.byNode, s.node)
+		n.neighbours.Expire(s.node, s.lastRenewal)
+	}
 	delete(n.pending.expiring, id)
 	n.stepLocked(rights.Expired{Session: id, Epoch: epoch})
 	n.dropLockWaitsLocked(id)

@@ -79,6 +79,9 @@ func (s *Session) openStream(ctx context.Context) (int, error) {
 	s.overflow = false
 	s.n.stepLocked(rights.Reconnected{Session: s.id, Epoch: s.epoch})
 	s.n.renotifyLocked(s.id)
+	for _, poll := range s.n.neighbours.Unanswered(s.node) {
+		s.sendLocked(poll)
+	}
 	select {
 	case s.newMessages <- struct{}{}: // wakes an older stream so that it ends
 	default:

@@ -159,6 +159,7 @@ type Namespace struct {
 	table     *rights.Table
 	effects   []rights.Effect
 	sessions  map[fabric.SessionID]*Session
+	byNode    map[string]*Session
 	next      uint64
 	waits     map[uint64]*wait
 	lease     rights.LeaseEffect // produced by the last step of the table
@@ -178,6 +179,8 @@ type Namespace struct {
 	ended        endedSessions
 	unanswering  refusalRuns // of renewals, for an overdue recall
 	overQuota    refusalRuns // of changes
+	neighbours   *rights.Neighbours
+	pollNews     chan struct{} // see wakePollersLocked; may be nil
 }
 
 // pendingEffects holds the table's effects that need I/O, which cannot be done under Namespace.mu.
@@ -209,6 +212,8 @@ func New(cfg Config, deps Deps) *Namespace {
 
 func (n *Namespace) resetLocked() {
 	n.sessions = map[fabric.SessionID]*Session{}
+	n.byNode = map[string]*Session{}
+	n.neighbours = rights.NewNeighbours(0, 0, nil)
 	n.waits = map[uint64]*wait{}
 	n.pending = pendingEffects{expiring: map[fabric.SessionID]bool{}}
 	n.creations = nil
@@ -272,10 +277,19 @@ func (n *Namespace) serve(ctx context.Context, term fabric.Term, changed <-chan 
 		case <-leaderCtx.Done():
 			return
 		case <-tick.C:
-			n.step(rights.Ticked{Stalled: n.uploads.stalled(n.deps.Boot())})
+			n.tick()
 			n.wakeEffects()
 		}
 	}
+}
+
+func (n *Namespace) tick() {
+	stalled := n.uploads.stalled(n.deps.Boot())
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.stepLocked(rights.Ticked{Stalled: stalled})
+	n.neighbours.Prune(n.deps.Boot())
+	n.wakePollersLocked()
 }
 
 // takeOver commits an entry of this term and then loads the table from the state. It reports whether it succeeded.
@@ -293,6 +307,7 @@ func (n *Namespace) takeOver(leaderCtx context.Context, term fabric.Term) bool {
 	n.term = term
 	n.leaderCtx = leaderCtx
 	n.stepLocked(led.event)
+	n.neighbours = rights.NewNeighbours(n.deps.Boot(), term, led.writingNodes())
 	for _, s := range led.sessions {
 		n.sessions[s.ID] = n.newSessionLocked(s)
 	}

@@ -134,7 +134,9 @@ func (n *Namespace) reopen(
 		return nil, fabric.Unavailable
 	}
 	was.fenceLocked()
-	s := n.newSessionLocked(namespace.Session{ID: was.id, Epoch: e.Next, Node: node, SecretHash: was.secretHash, ReadOnly: readOnly})
+	s := n.newSessionLocked(namespace.Session{
+		ID: was.id, Epoch: e.Next, Node: node, SecretHash: was.secretHash, ReadOnly: readOnly, Version: version,
+	})
 	n.sessions[s.id] = s
 	delete(n.pending.expiring, s.id)
 	n.stepLocked(e)
@@ -205,7 +207,9 @@ func (n *Namespace) startSession(
 		return nil, t, fabric.Unavailable
 	}
 	n.stepLocked(rights.Opened{Session: t.Session, Epoch: t.Epoch})
-	s := n.newSessionLocked(namespace.Session{ID: t.Session, Epoch: t.Epoch, Node: node, SecretHash: hash, ReadOnly: readOnly})
+	s := n.newSessionLocked(namespace.Session{
+		ID: t.Session, Epoch: t.Epoch, Node: node, SecretHash: hash, ReadOnly: readOnly, Version: version,
+	})
 	n.sessions[s.id] = s
 	return s, t, nil
 }

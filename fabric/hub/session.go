@@ -13,14 +13,15 @@ import (
 // Session is one node's session during one term of this leader. It implements spoke.Hub and is safe for concurrent use.
 // After the term it returns Unavailable, and Resume returns its successor.
 type Session struct {
-	n          *Namespace
-	id         fabric.SessionID
-	epoch      uint64
-	node       string
-	readOnly   bool
-	secretHash [32]byte // SHA-256 of the secret
-	term       fabric.Term
-	calls      chan struct{} // semaphore for calls in progress
+	n            *Namespace
+	id           fabric.SessionID
+	epoch        uint64
+	node         string
+	readOnly     bool
+	answersPolls bool
+	secretHash   [32]byte // SHA-256 of the secret
+	term         fabric.Term
+	calls        chan struct{} // semaphore for calls in progress
 
 	// done is closed when the session ends (code is Fenced) or the term does (code is Unavailable). Namespace.mu guards
 	// code and the fields below.
@@ -44,10 +45,15 @@ type Session struct {
 // newSessionLocked returns the object for a session that is in the log.
 func (n *Namespace) newSessionLocked(s namespace.Session) *Session {
 	delete(n.ended, s.Node)
-	return &Session{n: n, lastRenewal: n.deps.Boot(), id: s.ID, epoch: s.Epoch,
+	n.neighbours.Return(s.Node)
+	if !answersPolls(s) { // it has been rolled back
+		n.neighbours.Forget(s.Node)
+	}
+	n.byNode[s.Node] = &Session{n: n, answersPolls: answersPolls(s), lastRenewal: n.deps.Boot(), id: s.ID, epoch: s.Epoch,
 		node: s.Node, readOnly: s.ReadOnly, secretHash: s.SecretHash,
 		term: n.term, calls: make(chan struct{}, n.cfg.MaxCalls), done: make(chan struct{}),
 		newMessages: make(chan struct{}, 1), slots: slots{running: map[uint16][]*slotCommand{}}}
+	return n.byNode[s.Node]
 }
 
 func sessionName(id fabric.SessionID) string { return hex.EncodeToString(id[:6]) }
@@ -141,6 +147,11 @@ func (s *Session) Ack(_ context.Context, a []rights.Ack) error {
 		return s.code
 	}
 	for _, a := range a {
+		if a.Ino == 0 {
+			s.n.neighbours.Answer(s.n.deps.Boot(), s.node, a)
+			s.n.wakePollersLocked()
+			continue
+		}
 		s.n.stepLocked(rights.Acked{Session: s.id, Epoch: s.epoch, Ack: a})
 	}
 	return nil
@@ -171,6 +182,9 @@ func (s *Session) Close(context.Context) error {
 	if _, err := s.n.propose(leaderCtx, &namespace.CloseSession{ID: s.id, Epoch: s.epoch}); err != nil {
 		return err
 	}
+	s.n.mu.Lock()
+	s.n.neighbours.Forget(s.node) // it has published everything
+	s.n.mu.Unlock()
 	s.n.removeSession(s.id, s.epoch)
 	return nil
 }

@@ -48,11 +48,14 @@ func needsSpace(op namespace.Op) bool {
 
 // refusable reports whether a command is one change that adds a record, for which a client still waits.
 func refusable(ops []namespace.Op) bool {
-	switch ops[len(ops)-1].(type) {
-	case *namespace.Ordered, *namespace.Follows:
-		ops = ops[:len(ops)-1]
+	for _, op := range ops[1:] {
+		switch op.(type) {
+		case *namespace.Ordered, *namespace.Follows, *namespace.Nearby:
+		default:
+			return false
+		}
 	}
-	return len(ops) == 1 && adds(ops[0])
+	return adds(ops[0])
 }
 
 // waitsForSpace reports whether the spoke must send a command again later.
@@ -60,16 +63,20 @@ func (n *Namespace) waitsForSpace(ops []namespace.Op) bool {
 	return n.space() == SpaceExhausted && !refusable(ops) && slices.ContainsFunc(ops, needsSpace)
 }
 
-// commitOrRefuse commits a session's command, or fails its op with NoSpace. Another attempt at the same command may have
-// been applied, or may still arrive. So a refusal goes through the log too, as an op that always fails, and whichever comes
-// first takes the sequence number.
+// commitOrRefuse commits a session's command, or fails its op with NoSpace.
 func (n *Namespace) commitOrRefuse(ctx context.Context, c *namespace.Command) (namespace.Result, error) {
 	if n.space() == SpaceEnough || !refusable(c.Ops) {
 		return group.Commit(ctx, n.deps.Log, c)
 	}
+	return n.refuse(ctx, c, fabric.NoSpace)
+}
+
+// refuse fails a command's first op. Another attempt at the same command may have been applied, or may still arrive. So a refusal
+// goes through the log too, as an op that always fails, and whichever comes first takes the sequence number.
+func (n *Namespace) refuse(ctx context.Context, c *namespace.Command, code fabric.Code) (namespace.Result, error) {
 	res, err := group.Commit(ctx, n.deps.Log, &namespace.Command{From: c.From, Wall: c.Wall, Ops: []namespace.Op{&namespace.NextCookie{}}})
 	if len(res.Ops) == 1 && res.Ops[0].Code != fabric.OK {
-		res.Ops[0] = namespace.OpResult{Code: fabric.NoSpace}
+		res.Ops[0] = namespace.OpResult{Code: code}
 	}
 	return res, err
 }

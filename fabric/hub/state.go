@@ -16,6 +16,20 @@ type termState struct {
 	sessions []namespace.Session
 }
 
+// writingNodes returns the nodes that have W, and can be asked about it.
+func (l *termState) writingNodes() (nodes []string) {
+	writes := map[fabric.SessionID]bool{}
+	for _, w := range l.event.W {
+		writes[w.Session] = true
+	}
+	for _, s := range l.sessions {
+		if writes[s.ID] && answersPolls(s) {
+			nodes = append(nodes, s.Node)
+		}
+	}
+	return nodes
+}
+
 // view runs read with a view of the committed state, snapshots included. It may wait for a disk, so n.mu must not be held.
 func (n *Namespace) view(read func(v kv.View)) {
 	v, done := n.deps.State.View()

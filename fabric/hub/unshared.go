@@ -37,7 +37,7 @@ func (s *Session) upgradeUnshared(wants []rights.Want) (resolved []rights.Want, 
 			if othersNeedIt {
 				continue
 			}
-			resolved[i] = rights.Want{Ino: w.Ino, Right: rights.R | rights.W}
+			resolved[i] = rights.Want{Ino: w.Ino, Right: rights.R | rights.W, UID: w.UID}
 			if a.Type == fabric.TypeDir {
 				resolved[i].Right |= rights.D
 			}

@@ -66,6 +66,7 @@ func (s *Session) takeGainsLocked(w *writeChanges) []fabric.Ino {
 // noteDroppedLocked must follow each return of W that the log has applied.
 func (n *Namespace) noteDroppedLocked(id fabric.SessionID, ino fabric.Ino) {
 	if s := n.sessions[id]; s != nil {
+		n.neighbours.Drop(s.node, ino)
 		for _, w := range s.finishing {
 			w.returned = append(w.returned, ino)
 		}

@@ -58,6 +58,7 @@ func init() {
 	register("ordered", bySession, func(*machine, *Ordered) OpResult { return OpResult{Code: fabric.Invalid} }) // see applyGroup
 	register("follows", bySession, func(*machine, *Follows) OpResult { return OpResult{} })                     // see refuseIfEarly
 	register("queues", bySession, func(*machine, *Queues) OpResult { return OpResult{Code: fabric.Invalid} })   // likewise
+	register("nearby", bySession, func(*machine, *Nearby) OpResult { return OpResult{} })
 	register("readdirs", byHub, (*machine).readDirs)
 	register("keepcontent", bySession, (*machine).keepContent)
 

@@ -30,6 +30,9 @@ type Want struct {
 	// Urgent means that the node's own ack may be waiting for this reply. During a recall of its W on Ino, the node
 	// gets the committed state without a grant and applies its unpublished writes to it.
 	Urgent bool
+	// With W, Dir is where the node has found a file, or 0, and UID is the user who will change a directory.
+	Dir fabric.Ino
+	UID uint32
 }
 
 // Grant gives Right on Ino. If Right is 0, the state that came with it may be used once but not cached. Seq grows with
@@ -44,6 +47,9 @@ type Grant struct {
 	Report *Report
 	// Held means that the file is held, so nobody knows its size and times. Right is then 0.
 	Held bool
+	// Company comes with W, and holds until a Poll with a number above Polls. If Polls is 0, the grant says nothing about it.
+	Company Company
+	Polls   uint64
 }
 
 // RecallKind says what a recall asks for.
@@ -58,7 +64,7 @@ const (
 )
 
 // Message is an event from the hub to a spoke node: *Recall, *Invalidation, *Push, *Waiting, *LockAvailable,
-// *ClientMoved or *BlobRequest.
+// *ClientMoved, *Poll or *BlobRequest.
 type Message interface{ message() }
 
 // Recall asks for rights back. Seq is the newest grant on Ino that it revokes. A grant up to Seq that arrives later is
@@ -122,6 +128,8 @@ type Ack struct {
 	Change uint64
 	// Report answers a RecallReport. It is nil if the hub has all changes of the inode.
 	Report *Report
+	// UID is that of the Poll which it answers, if Ino is 0.
+	UID uint32
 }
 
 // Lease is the answer to a renewal.

@@ -152,6 +152,8 @@ type Deps struct {
 	Audit func(fabric.Access)
 	// Sending and Fetching, if set, are the memory that all namespaces share for uploads and for prefetch.
 	Sending, Fetching *budget.Share
+	// ClusterVersion returns the cluster's version, and must not wait. If it is nil, the cluster has the newest.
+	ClusterVersion func() uint32
 	// Mirror, if not nil, keeps a copy of the journal at another node.
 	Mirror  Mirror
 	Journal *journal.Journal

@@ -20,6 +20,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/session"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/snapshot"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/writeback"
+	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
@@ -96,6 +97,9 @@ func (s *Spoke) connect(ctx context.Context, old namespace.Ticket) (session.Open
 func (s *Spoke) assemble(hasher *chunk.Hasher) {
 	cfg, deps := &s.cfg, &s.deps
 	s.env = env.New(deps.Boot, deps.Wall, deps.Slog)
+	if deps.ClusterVersion != nil {
+		s.env.Has = func(f feature.Feature) bool { return feature.Has(deps.ClusterVersion(), f) }
+	}
 	s.env.History.Store(s.info.History)
 	outside := parts.Deps{
 		Env: s.env, Hasher: hasher, Chunks: s.cache, Journal: deps.Journal, Connect: s.connect, MayPrefetch: s.mayPrefetch,

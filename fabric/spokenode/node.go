@@ -225,6 +225,7 @@ func (s *Node) attach(ctx context.Context, name string, generation uint64, conne
 		PrefetchState: prefetchState{dir}, MayPrefetch: s.deps.mayPrefetch, Audit: a.accesses.Record,
 		DownloadLimits: s.deps.downloadLimits, Sending: s.sending, Fetching: s.fetching,
 		Offer: s.offerFor(connector), FailKeptOpens: s.deps.FailKeptOpens,
+		ClusterVersion: func() uint32 { return s.Announced().Level },
 		OpenCache: func(h *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error) {
 			deps := cache.Deps{Blobs: blobs, Verify: h.Verify, Slog: s.slog, CountShared: s.deps.CountShared, CPUFull: s.deps.CPUFull}
 			if s.peers != nil {

@@ -49,14 +49,15 @@ func decodeAll[T any](list [][]byte, f func([]byte) (T, error)) ([]T, error) {
 
 func putGrant(g rights.Grant) *pb.Grant {
 	return &pb.Grant{Ino: uint64(g.Ino), Right: uint32(g.Right), Seq: g.Seq, Epoch: g.Epoch, Term: uint64(g.Term),
-		Report: putReport(g.Report), Held: g.Held}
+		Report: putReport(g.Report), Held: g.Held, Company: uint32(g.Company), Polls: g.Polls}
 }
 
 // getGrant decodes a grant. A malformed report leaves the size unknown.
 func getGrant(g *pb.Grant) rights.Grant {
 	report, ok := getReport(g.GetReport(), g.GetIno())
 	return rights.Grant{Ino: fabric.Ino(g.GetIno()), Right: getRightOrSole(g.GetRight()), Seq: g.GetSeq(),
-		Epoch: g.GetEpoch(), Term: fabric.Term(g.GetTerm()), Report: report, Held: g.GetHeld() || !ok}
+		Epoch: g.GetEpoch(), Term: fabric.Term(g.GetTerm()), Report: report, Held: g.GetHeld() || !ok,
+		Company: rights.Company(min(g.GetCompany(), uint32(rights.Together))), Polls: g.GetPolls()}
 }
 
 func putReport(r *rights.Report) []byte {
@@ -88,16 +89,17 @@ func getRight(r uint32) rights.Right { return rights.Right(r) & (rights.R | righ
 func getRightOrSole(r uint32) rights.Right { return getRight(r) | rights.Right(r)&rights.Sole }
 
 func putWant(w rights.Want) *pb.Want {
-	return &pb.Want{Ino: uint64(w.Ino), Right: uint32(w.Right), Wait: w.Wait, Urgent: w.Urgent}
+	return &pb.Want{Ino: uint64(w.Ino), Right: uint32(w.Right), Wait: w.Wait, Urgent: w.Urgent, Dir: uint64(w.Dir), Uid: w.UID}
 }
 
 func getWant(w *pb.Want) rights.Want {
-	return rights.Want{Ino: fabric.Ino(w.GetIno()), Right: getRightOrSole(w.GetRight()), Wait: w.GetWait(), Urgent: w.GetUrgent()}
+	return rights.Want{Ino: fabric.Ino(w.GetIno()), Right: getRightOrSole(w.GetRight()), Wait: w.GetWait(), Urgent: w.GetUrgent(),
+		Dir: fabric.Ino(w.GetDir()), UID: w.GetUid()}
 }
 
 func putAck(a rights.Ack) *pb.Ack {
 	return &pb.Ack{Ino: uint64(a.Ino), Seq: a.Seq, Kept: uint32(a.Kept), Open: a.Open, Left: a.Left, Change: a.Change,
-		Report: putReport(a.Report)}
+		Report: putReport(a.Report), Uid: a.UID}
 }
 
 // getAck decodes an ack. One with a malformed report answers nothing.
@@ -108,7 +110,7 @@ func getAck(a *pb.Ack) rights.Ack {
 	}
 	return rights.Ack{
 		Ino: fabric.Ino(a.GetIno()), Seq: a.GetSeq(), Kept: getRight(a.GetKept()),
-		Open: a.GetOpen(), Left: a.GetLeft(), Change: a.GetChange(), Report: report,
+		Open: a.GetOpen(), Left: a.GetLeft(), Change: a.GetChange(), Report: report, UID: a.GetUid(),
 	}
 }
 
@@ -139,6 +141,8 @@ func putMessage(m rights.Message) *pb.Event {
 		return &pb.Event{Message: &pb.Event_Plea{Plea: m.Refs}}
 	case *rights.ClientMoved:
 		return &pb.Event{Message: &pb.Event_ClientMoved{ClientMoved: m.Number}}
+	case *rights.Poll:
+		return &pb.Event{Message: &pb.Event_Poll{Poll: &pb.Poll{Uid: m.UID, Number: m.Number}}}
 	case *rights.LockAvailable:
 		return &pb.Event{Message: &pb.Event_Turn{Turn: &pb.Turn{Ino: uint64(m.Ino), Kind: uint32(m.Kind), Owner: m.Owner}}}
 	}
@@ -166,6 +170,8 @@ func getMessage(e *pb.Event) rights.Message {
 		return &rights.BlobRequest{Refs: m.Plea}
 	case *pb.Event_ClientMoved:
 		return &rights.ClientMoved{Number: m.ClientMoved}
+	case *pb.Event_Poll:
+		return &rights.Poll{UID: m.Poll.GetUid(), Number: m.Poll.GetNumber()}
 	case *pb.Event_Turn:
 		return &rights.LockAvailable{Ino: fabric.Ino(m.Turn.GetIno()), Kind: getLockKind(m.Turn.GetKind()), Owner: m.Turn.GetOwner()}
 	}

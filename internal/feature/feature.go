@@ -16,5 +16,8 @@ const (
 // Feature is a row of the table: the first cluster version that has something.
 type Feature uint32
 
+// Neighbours orders a change after the files that its user has closed nearby at other nodes: the op Nearby, and polls.
+const Neighbours Feature = 15
+
 // Has reports whether a cluster version has f.
 func Has(version uint32, f Feature) bool { return version >= uint32(f) }

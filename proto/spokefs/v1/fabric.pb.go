@@ -9,12 +9,11 @@
 package spokefsv1
 
 import (
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
-
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 )
 
 const (
@@ -860,6 +859,8 @@ type Grant struct {
 	Term          uint64                 `protobuf:"varint,5,opt,name=term,proto3" json:"term,omitempty"`
 	Report        []byte                 `protobuf:"bytes,6,opt,name=report,proto3" json:"report,omitempty"` // as in Ack
 	Held          bool                   `protobuf:"varint,7,opt,name=held,proto3" json:"held,omitempty"`
+	Company       uint32                 `protobuf:"varint,8,opt,name=company,proto3" json:"company,omitempty"`
+	Polls         uint64                 `protobuf:"varint,9,opt,name=polls,proto3" json:"polls,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -943,12 +944,28 @@ func (x *Grant) GetHeld() bool {
 	return false
 }
 
+func (x *Grant) GetCompany() uint32 {
+	if x != nil {
+		return x.Company
+	}
+	return 0
+}
+
+func (x *Grant) GetPolls() uint64 {
+	if x != nil {
+		return x.Polls
+	}
+	return 0
+}
+
 type Want struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Ino           uint64                 `protobuf:"varint,1,opt,name=ino,proto3" json:"ino,omitempty"`
 	Right         uint32                 `protobuf:"varint,2,opt,name=right,proto3" json:"right,omitempty"`
 	Wait          bool                   `protobuf:"varint,3,opt,name=wait,proto3" json:"wait,omitempty"`
 	Urgent        bool                   `protobuf:"varint,4,opt,name=urgent,proto3" json:"urgent,omitempty"`
+	Dir           uint64                 `protobuf:"varint,5,opt,name=dir,proto3" json:"dir,omitempty"`
+	Uid           uint32                 `protobuf:"varint,6,opt,name=uid,proto3" json:"uid,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1009,6 +1026,20 @@ func (x *Want) GetUrgent() bool {
 		return x.Urgent
 	}
 	return false
+}
+
+func (x *Want) GetDir() uint64 {
+	if x != nil {
+		return x.Dir
+	}
+	return 0
+}
+
+func (x *Want) GetUid() uint32 {
+	if x != nil {
+		return x.Uid
+	}
+	return 0
 }
 
 type RenewRequest struct {
@@ -1863,6 +1894,58 @@ func (x *Push) GetEntries() []*Dentry {
 	return nil
 }
 
+type Poll struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Uid           uint32                 `protobuf:"varint,1,opt,name=uid,proto3" json:"uid,omitempty"`
+	Number        uint64                 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Poll) Reset() {
+	*x = Poll{}
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Poll) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Poll) ProtoMessage() {}
+
+func (x *Poll) ProtoReflect() protoreflect.Message {
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Poll.ProtoReflect.Descriptor instead.
+func (*Poll) Descriptor() ([]byte, []int) {
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *Poll) GetUid() uint32 {
+	if x != nil {
+		return x.Uid
+	}
+	return 0
+}
+
+func (x *Poll) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
 type Event struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Message:
@@ -1874,6 +1957,7 @@ type Event struct {
 	//	*Event_Push
 	//	*Event_Plea
 	//	*Event_ClientMoved
+	//	*Event_Poll
 	Message       isEvent_Message `protobuf_oneof:"message"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1881,7 +1965,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[33]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1893,7 +1977,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[33]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1906,7 +1990,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{33}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Event) GetMessage() isEvent_Message {
@@ -1979,6 +2063,15 @@ func (x *Event) GetClientMoved() uint32 {
 	return 0
 }
 
+func (x *Event) GetPoll() *Poll {
+	if x != nil {
+		if x, ok := x.Message.(*Event_Poll); ok {
+			return x.Poll
+		}
+	}
+	return nil
+}
+
 type isEvent_Message interface {
 	isEvent_Message()
 }
@@ -2011,6 +2104,10 @@ type Event_ClientMoved struct {
 	ClientMoved uint32 `protobuf:"varint,12,opt,name=client_moved,json=clientMoved,proto3,oneof"` // number of a claim
 }
 
+type Event_Poll struct {
+	Poll *Poll `protobuf:"bytes,13,opt,name=poll,proto3,oneof"`
+}
+
 func (*Event_Recall) isEvent_Message() {}
 
 func (*Event_Waiting) isEvent_Message() {}
@@ -2025,6 +2122,8 @@ func (*Event_Plea) isEvent_Message() {}
 
 func (*Event_ClientMoved) isEvent_Message() {}
 
+func (*Event_Poll) isEvent_Message() {}
+
 type Lock struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Kind          uint32                 `protobuf:"varint,1,opt,name=kind,proto3" json:"kind,omitempty"`
@@ -2038,7 +2137,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[34]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2050,7 +2149,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[34]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2063,7 +2162,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{34}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Lock) GetKind() uint32 {
@@ -2111,7 +2210,7 @@ type AwaitRequest struct {
 
 func (x *AwaitRequest) Reset() {
 	*x = AwaitRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[35]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2123,7 +2222,7 @@ func (x *AwaitRequest) String() string {
 func (*AwaitRequest) ProtoMessage() {}
 
 func (x *AwaitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[35]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2136,7 +2235,7 @@ func (x *AwaitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitRequest.ProtoReflect.Descriptor instead.
 func (*AwaitRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{35}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *AwaitRequest) GetIno() uint64 {
@@ -2164,7 +2263,7 @@ type Turn struct {
 
 func (x *Turn) Reset() {
 	*x = Turn{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[36]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2176,7 +2275,7 @@ func (x *Turn) String() string {
 func (*Turn) ProtoMessage() {}
 
 func (x *Turn) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[36]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2189,7 +2288,7 @@ func (x *Turn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Turn.ProtoReflect.Descriptor instead.
 func (*Turn) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{36}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Turn) GetIno() uint64 {
@@ -2222,13 +2321,14 @@ type Ack struct {
 	Left          int64                  `protobuf:"varint,5,opt,name=left,proto3" json:"left,omitempty"`
 	Change        uint64                 `protobuf:"varint,6,opt,name=change,proto3" json:"change,omitempty"` // of the Invalidation that it answers
 	Report        []byte                 `protobuf:"bytes,7,opt,name=report,proto3" json:"report,omitempty"`  // its base as a varint, and an inode with only its attributes
+	Uid           uint32                 `protobuf:"varint,8,opt,name=uid,proto3" json:"uid,omitempty"`       // of the Poll that it answers
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[37]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2240,7 +2340,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[37]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2253,7 +2353,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{37}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Ack) GetIno() uint64 {
@@ -2305,6 +2405,13 @@ func (x *Ack) GetReport() []byte {
 	return nil
 }
 
+func (x *Ack) GetUid() uint32 {
+	if x != nil {
+		return x.Uid
+	}
+	return 0
+}
+
 type AckRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Acks          []*Ack                 `protobuf:"bytes,1,rep,name=acks,proto3" json:"acks,omitempty"`
@@ -2314,7 +2421,7 @@ type AckRequest struct {
 
 func (x *AckRequest) Reset() {
 	*x = AckRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[38]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2326,7 +2433,7 @@ func (x *AckRequest) String() string {
 func (*AckRequest) ProtoMessage() {}
 
 func (x *AckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[38]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2339,7 +2446,7 @@ func (x *AckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AckRequest.ProtoReflect.Descriptor instead.
 func (*AckRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{38}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *AckRequest) GetAcks() []*Ack {
@@ -2358,7 +2465,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[39]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2370,7 +2477,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[39]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2383,7 +2490,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{39}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ApplyRequest) GetCommand() []byte {
@@ -2403,7 +2510,7 @@ type ApplyReply struct {
 
 func (x *ApplyReply) Reset() {
 	*x = ApplyReply{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[40]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2415,7 +2522,7 @@ func (x *ApplyReply) String() string {
 func (*ApplyReply) ProtoMessage() {}
 
 func (x *ApplyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[40]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2428,7 +2535,7 @@ func (x *ApplyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyReply.ProtoReflect.Descriptor instead.
 func (*ApplyReply) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{40}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ApplyReply) GetGrants() []*Grant {
@@ -2455,7 +2562,7 @@ type Commands struct {
 
 func (x *Commands) Reset() {
 	*x = Commands{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[41]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2467,7 +2574,7 @@ func (x *Commands) String() string {
 func (*Commands) ProtoMessage() {}
 
 func (x *Commands) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[41]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2480,7 +2587,7 @@ func (x *Commands) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commands.ProtoReflect.Descriptor instead.
 func (*Commands) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{41}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Commands) GetCommands() [][]byte {
@@ -2500,7 +2607,7 @@ type Outcomes struct {
 
 func (x *Outcomes) Reset() {
 	*x = Outcomes{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[42]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2512,7 +2619,7 @@ func (x *Outcomes) String() string {
 func (*Outcomes) ProtoMessage() {}
 
 func (x *Outcomes) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[42]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2525,7 +2632,7 @@ func (x *Outcomes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcomes.ProtoReflect.Descriptor instead.
 func (*Outcomes) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{42}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Outcomes) GetOutcomes() []*Outcome {
@@ -2545,7 +2652,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[43]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2557,7 +2664,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[43]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2570,7 +2677,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{43}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Outcome) GetNumber() uint64 {
@@ -2596,7 +2703,7 @@ type StatFSRequest struct {
 
 func (x *StatFSRequest) Reset() {
 	*x = StatFSRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[44]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2608,7 +2715,7 @@ func (x *StatFSRequest) String() string {
 func (*StatFSRequest) ProtoMessage() {}
 
 func (x *StatFSRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[44]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2621,7 +2728,7 @@ func (x *StatFSRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatFSRequest.ProtoReflect.Descriptor instead.
 func (*StatFSRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{44}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *StatFSRequest) GetDir() uint64 {
@@ -2643,7 +2750,7 @@ type StatFSReply struct {
 
 func (x *StatFSReply) Reset() {
 	*x = StatFSReply{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[45]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2655,7 +2762,7 @@ func (x *StatFSReply) String() string {
 func (*StatFSReply) ProtoMessage() {}
 
 func (x *StatFSReply) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[45]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2668,7 +2775,7 @@ func (x *StatFSReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatFSReply.ProtoReflect.Descriptor instead.
 func (*StatFSReply) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{45}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *StatFSReply) GetBytes() int64 {
@@ -2707,7 +2814,7 @@ type CloseRequest struct {
 
 func (x *CloseRequest) Reset() {
 	*x = CloseRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[46]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2719,7 +2826,7 @@ func (x *CloseRequest) String() string {
 func (*CloseRequest) ProtoMessage() {}
 
 func (x *CloseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[46]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2732,7 +2839,7 @@ func (x *CloseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRequest.ProtoReflect.Descriptor instead.
 func (*CloseRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{46}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{47}
 }
 
 type FetchRequest struct {
@@ -2747,7 +2854,7 @@ type FetchRequest struct {
 
 func (x *FetchRequest) Reset() {
 	*x = FetchRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[47]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2759,7 +2866,7 @@ func (x *FetchRequest) String() string {
 func (*FetchRequest) ProtoMessage() {}
 
 func (x *FetchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[47]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2772,7 +2879,7 @@ func (x *FetchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchRequest.ProtoReflect.Descriptor instead.
 func (*FetchRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{47}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *FetchRequest) GetClass() uint32 {
@@ -2815,7 +2922,7 @@ type FetchRangeRequest struct {
 
 func (x *FetchRangeRequest) Reset() {
 	*x = FetchRangeRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[48]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2827,7 +2934,7 @@ func (x *FetchRangeRequest) String() string {
 func (*FetchRangeRequest) ProtoMessage() {}
 
 func (x *FetchRangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[48]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2840,7 +2947,7 @@ func (x *FetchRangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchRangeRequest.ProtoReflect.Descriptor instead.
 func (*FetchRangeRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{48}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *FetchRangeRequest) GetClass() uint32 {
@@ -2885,7 +2992,7 @@ type Frame struct {
 
 func (x *Frame) Reset() {
 	*x = Frame{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[49]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2897,7 +3004,7 @@ func (x *Frame) String() string {
 func (*Frame) ProtoMessage() {}
 
 func (x *Frame) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[49]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2910,7 +3017,7 @@ func (x *Frame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frame.ProtoReflect.Descriptor instead.
 func (*Frame) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{49}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Frame) GetRef() []byte {
@@ -2959,7 +3066,7 @@ type PutFrame struct {
 
 func (x *PutFrame) Reset() {
 	*x = PutFrame{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[50]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2971,7 +3078,7 @@ func (x *PutFrame) String() string {
 func (*PutFrame) ProtoMessage() {}
 
 func (x *PutFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[50]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2984,7 +3091,7 @@ func (x *PutFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFrame.ProtoReflect.Descriptor instead.
 func (*PutFrame) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{50}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *PutFrame) GetClass() uint32 {
@@ -3017,7 +3124,7 @@ type MissingRequest struct {
 
 func (x *MissingRequest) Reset() {
 	*x = MissingRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[51]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3029,7 +3136,7 @@ func (x *MissingRequest) String() string {
 func (*MissingRequest) ProtoMessage() {}
 
 func (x *MissingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[51]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3042,7 +3149,7 @@ func (x *MissingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingRequest.ProtoReflect.Descriptor instead.
 func (*MissingRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{51}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *MissingRequest) GetRefs() []byte {
@@ -3061,7 +3168,7 @@ type MissingReply struct {
 
 func (x *MissingReply) Reset() {
 	*x = MissingReply{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[52]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3073,7 +3180,7 @@ func (x *MissingReply) String() string {
 func (*MissingReply) ProtoMessage() {}
 
 func (x *MissingReply) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[52]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3086,7 +3193,7 @@ func (x *MissingReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingReply.ProtoReflect.Descriptor instead.
 func (*MissingReply) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{52}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *MissingReply) GetRefs() []byte {
@@ -3149,7 +3256,7 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x16\n" +
 	"\x06length\x18\x03 \x01(\x03R\x06length\x12\x12\n" +
-	"\x04wall\x18\x04 \x01(\x03R\x04wall\"\x97\x01\n" +
+	"\x04wall\x18\x04 \x01(\x03R\x04wall\"\xc7\x01\n" +
 	"\x05Grant\x12\x10\n" +
 	"\x03ino\x18\x01 \x01(\x04R\x03ino\x12\x14\n" +
 	"\x05right\x18\x02 \x01(\rR\x05right\x12\x10\n" +
@@ -3157,12 +3264,16 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04term\x18\x05 \x01(\x04R\x04term\x12\x16\n" +
 	"\x06report\x18\x06 \x01(\fR\x06report\x12\x12\n" +
-	"\x04held\x18\a \x01(\bR\x04held\"Z\n" +
+	"\x04held\x18\a \x01(\bR\x04held\x12\x18\n" +
+	"\acompany\x18\b \x01(\rR\acompany\x12\x14\n" +
+	"\x05polls\x18\t \x01(\x04R\x05polls\"~\n" +
 	"\x04Want\x12\x10\n" +
 	"\x03ino\x18\x01 \x01(\x04R\x03ino\x12\x14\n" +
 	"\x05right\x18\x02 \x01(\rR\x05right\x12\x12\n" +
 	"\x04wait\x18\x03 \x01(\bR\x04wait\x12\x16\n" +
-	"\x06urgent\x18\x04 \x01(\bR\x06urgent\"<\n" +
+	"\x06urgent\x18\x04 \x01(\bR\x06urgent\x12\x10\n" +
+	"\x03dir\x18\x05 \x01(\x04R\x03dir\x12\x10\n" +
+	"\x03uid\x18\x06 \x01(\rR\x03uid\"<\n" +
 	"\fRenewRequest\x12\x18\n" +
 	"\adropped\x18\x01 \x01(\x04R\adropped\x12\x12\n" +
 	"\x04open\x18\x02 \x03(\x04R\x04open\"8\n" +
@@ -3216,7 +3327,10 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\x06change\x18\x02 \x01(\x04R\x06change\x12\x12\n" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\x12\x10\n" +
 	"\x03dir\x18\x04 \x01(\fR\x03dir\x12,\n" +
-	"\aentries\x18\x05 \x03(\v2\x12.spokefs.v1.DentryR\aentries\"\xad\x02\n" +
+	"\aentries\x18\x05 \x03(\v2\x12.spokefs.v1.DentryR\aentries\"0\n" +
+	"\x04Poll\x12\x10\n" +
+	"\x03uid\x18\x01 \x01(\rR\x03uid\x12\x16\n" +
+	"\x06number\x18\x02 \x01(\x04R\x06number\"\xd5\x02\n" +
 	"\x05Event\x12,\n" +
 	"\x06recall\x18\x01 \x01(\v2\x12.spokefs.v1.RecallH\x00R\x06recall\x12\x1a\n" +
 	"\awaiting\x18\x02 \x01(\x04H\x00R\awaiting\x12&\n" +
@@ -3224,7 +3338,8 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\finvalidation\x18\x05 \x01(\v2\x18.spokefs.v1.InvalidationH\x00R\finvalidation\x12&\n" +
 	"\x04push\x18\x06 \x01(\v2\x10.spokefs.v1.PushH\x00R\x04push\x12\x14\n" +
 	"\x04plea\x18\t \x01(\fH\x00R\x04plea\x12#\n" +
-	"\fclient_moved\x18\f \x01(\rH\x00R\vclientMovedB\t\n" +
+	"\fclient_moved\x18\f \x01(\rH\x00R\vclientMoved\x12&\n" +
+	"\x04poll\x18\r \x01(\v2\x10.spokefs.v1.PollH\x00R\x04pollB\t\n" +
 	"\amessageJ\x04\b\x03\x10\x04\"v\n" +
 	"\x04Lock\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x1c\n" +
@@ -3238,7 +3353,7 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\x04Turn\x12\x10\n" +
 	"\x03ino\x18\x01 \x01(\x04R\x03ino\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\x12\x14\n" +
-	"\x05owner\x18\x03 \x01(\x04R\x05owner\"\x95\x01\n" +
+	"\x05owner\x18\x03 \x01(\x04R\x05owner\"\xa7\x01\n" +
 	"\x03Ack\x12\x10\n" +
 	"\x03ino\x18\x01 \x01(\x04R\x03ino\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x12\n" +
@@ -3246,7 +3361,8 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\x04open\x18\x04 \x01(\bR\x04open\x12\x12\n" +
 	"\x04left\x18\x05 \x01(\x03R\x04left\x12\x16\n" +
 	"\x06change\x18\x06 \x01(\x04R\x06change\x12\x16\n" +
-	"\x06report\x18\a \x01(\fR\x06report\"1\n" +
+	"\x06report\x18\a \x01(\fR\x06report\x12\x10\n" +
+	"\x03uid\x18\b \x01(\rR\x03uid\"1\n" +
 	"\n" +
 	"AckRequest\x12#\n" +
 	"\x04acks\x18\x01 \x03(\v2\x0f.spokefs.v1.AckR\x04acks\"(\n" +
@@ -3337,7 +3453,7 @@ func file_spokefs_v1_fabric_proto_rawDescGZIP() []byte {
 	return file_spokefs_v1_fabric_proto_rawDescData
 }
 
-var file_spokefs_v1_fabric_proto_msgTypes = make([]protoimpl.MessageInfo, 53)
+var file_spokefs_v1_fabric_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
 var file_spokefs_v1_fabric_proto_goTypes = []any{
 	(*Problem)(nil),           // 0: spokefs.v1.Problem
 	(*Empty)(nil),             // 1: spokefs.v1.Empty
@@ -3372,26 +3488,27 @@ var file_spokefs_v1_fabric_proto_goTypes = []any{
 	(*Invalidation)(nil),      // 30: spokefs.v1.Invalidation
 	(*Dentry)(nil),            // 31: spokefs.v1.Dentry
 	(*Push)(nil),              // 32: spokefs.v1.Push
-	(*Event)(nil),             // 33: spokefs.v1.Event
-	(*Lock)(nil),              // 34: spokefs.v1.Lock
-	(*AwaitRequest)(nil),      // 35: spokefs.v1.AwaitRequest
-	(*Turn)(nil),              // 36: spokefs.v1.Turn
-	(*Ack)(nil),               // 37: spokefs.v1.Ack
-	(*AckRequest)(nil),        // 38: spokefs.v1.AckRequest
-	(*ApplyRequest)(nil),      // 39: spokefs.v1.ApplyRequest
-	(*ApplyReply)(nil),        // 40: spokefs.v1.ApplyReply
-	(*Commands)(nil),          // 41: spokefs.v1.Commands
-	(*Outcomes)(nil),          // 42: spokefs.v1.Outcomes
-	(*Outcome)(nil),           // 43: spokefs.v1.Outcome
-	(*StatFSRequest)(nil),     // 44: spokefs.v1.StatFSRequest
-	(*StatFSReply)(nil),       // 45: spokefs.v1.StatFSReply
-	(*CloseRequest)(nil),      // 46: spokefs.v1.CloseRequest
-	(*FetchRequest)(nil),      // 47: spokefs.v1.FetchRequest
-	(*FetchRangeRequest)(nil), // 48: spokefs.v1.FetchRangeRequest
-	(*Frame)(nil),             // 49: spokefs.v1.Frame
-	(*PutFrame)(nil),          // 50: spokefs.v1.PutFrame
-	(*MissingRequest)(nil),    // 51: spokefs.v1.MissingRequest
-	(*MissingReply)(nil),      // 52: spokefs.v1.MissingReply
+	(*Poll)(nil),              // 33: spokefs.v1.Poll
+	(*Event)(nil),             // 34: spokefs.v1.Event
+	(*Lock)(nil),              // 35: spokefs.v1.Lock
+	(*AwaitRequest)(nil),      // 36: spokefs.v1.AwaitRequest
+	(*Turn)(nil),              // 37: spokefs.v1.Turn
+	(*Ack)(nil),               // 38: spokefs.v1.Ack
+	(*AckRequest)(nil),        // 39: spokefs.v1.AckRequest
+	(*ApplyRequest)(nil),      // 40: spokefs.v1.ApplyRequest
+	(*ApplyReply)(nil),        // 41: spokefs.v1.ApplyReply
+	(*Commands)(nil),          // 42: spokefs.v1.Commands
+	(*Outcomes)(nil),          // 43: spokefs.v1.Outcomes
+	(*Outcome)(nil),           // 44: spokefs.v1.Outcome
+	(*StatFSRequest)(nil),     // 45: spokefs.v1.StatFSRequest
+	(*StatFSReply)(nil),       // 46: spokefs.v1.StatFSReply
+	(*CloseRequest)(nil),      // 47: spokefs.v1.CloseRequest
+	(*FetchRequest)(nil),      // 48: spokefs.v1.FetchRequest
+	(*FetchRangeRequest)(nil), // 49: spokefs.v1.FetchRangeRequest
+	(*Frame)(nil),             // 50: spokefs.v1.Frame
+	(*PutFrame)(nil),          // 51: spokefs.v1.PutFrame
+	(*MissingRequest)(nil),    // 52: spokefs.v1.MissingRequest
+	(*MissingReply)(nil),      // 53: spokefs.v1.MissingReply
 }
 var file_spokefs_v1_fabric_proto_depIdxs = []int32{
 	2,  // 0: spokefs.v1.ConnectRequest.speaks:type_name -> spokefs.v1.HelloRequest
@@ -3403,68 +3520,69 @@ var file_spokefs_v1_fabric_proto_depIdxs = []int32{
 	16, // 6: spokefs.v1.ReleaseRequest.grants:type_name -> spokefs.v1.Grant
 	31, // 7: spokefs.v1.Push.entries:type_name -> spokefs.v1.Dentry
 	29, // 8: spokefs.v1.Event.recall:type_name -> spokefs.v1.Recall
-	36, // 9: spokefs.v1.Event.turn:type_name -> spokefs.v1.Turn
+	37, // 9: spokefs.v1.Event.turn:type_name -> spokefs.v1.Turn
 	30, // 10: spokefs.v1.Event.invalidation:type_name -> spokefs.v1.Invalidation
 	32, // 11: spokefs.v1.Event.push:type_name -> spokefs.v1.Push
-	34, // 12: spokefs.v1.AwaitRequest.locks:type_name -> spokefs.v1.Lock
-	37, // 13: spokefs.v1.AckRequest.acks:type_name -> spokefs.v1.Ack
-	16, // 14: spokefs.v1.ApplyReply.grants:type_name -> spokefs.v1.Grant
-	43, // 15: spokefs.v1.Outcomes.outcomes:type_name -> spokefs.v1.Outcome
-	40, // 16: spokefs.v1.Outcome.reply:type_name -> spokefs.v1.ApplyReply
-	49, // 17: spokefs.v1.PutFrame.blob:type_name -> spokefs.v1.Frame
-	2,  // 18: spokefs.v1.Fabric.Hello:input_type -> spokefs.v1.HelloRequest
-	4,  // 19: spokefs.v1.Fabric.Join:input_type -> spokefs.v1.JoinRequest
-	6,  // 20: spokefs.v1.Fabric.JoinHub:input_type -> spokefs.v1.JoinHubRequest
-	8,  // 21: spokefs.v1.Fabric.Certify:input_type -> spokefs.v1.CertifyRequest
-	10, // 22: spokefs.v1.Fabric.Site:input_type -> spokefs.v1.SiteRequest
-	12, // 23: spokefs.v1.Fabric.Connect:input_type -> spokefs.v1.ConnectRequest
-	14, // 24: spokefs.v1.Fabric.Resume:input_type -> spokefs.v1.ResumeRequest
-	18, // 25: spokefs.v1.Fabric.Renew:input_type -> spokefs.v1.RenewRequest
-	19, // 26: spokefs.v1.Fabric.Acquire:input_type -> spokefs.v1.AcquireRequest
-	21, // 27: spokefs.v1.Fabric.Lookup:input_type -> spokefs.v1.LookupRequest
-	23, // 28: spokefs.v1.Fabric.List:input_type -> spokefs.v1.ListRequest
-	25, // 29: spokefs.v1.Fabric.Peek:input_type -> spokefs.v1.PeekRequest
-	27, // 30: spokefs.v1.Fabric.Release:input_type -> spokefs.v1.ReleaseRequest
-	28, // 31: spokefs.v1.Fabric.Events:input_type -> spokefs.v1.EventsRequest
-	38, // 32: spokefs.v1.Fabric.Ack:input_type -> spokefs.v1.AckRequest
-	39, // 33: spokefs.v1.Fabric.Apply:input_type -> spokefs.v1.ApplyRequest
-	41, // 34: spokefs.v1.Fabric.Pipeline:input_type -> spokefs.v1.Commands
-	35, // 35: spokefs.v1.Fabric.Await:input_type -> spokefs.v1.AwaitRequest
-	44, // 36: spokefs.v1.Fabric.StatFS:input_type -> spokefs.v1.StatFSRequest
-	46, // 37: spokefs.v1.Fabric.Close:input_type -> spokefs.v1.CloseRequest
-	47, // 38: spokefs.v1.Chunks.Fetch:input_type -> spokefs.v1.FetchRequest
-	48, // 39: spokefs.v1.Chunks.FetchRange:input_type -> spokefs.v1.FetchRangeRequest
-	50, // 40: spokefs.v1.Chunks.Put:input_type -> spokefs.v1.PutFrame
-	51, // 41: spokefs.v1.Chunks.Missing:input_type -> spokefs.v1.MissingRequest
-	3,  // 42: spokefs.v1.Fabric.Hello:output_type -> spokefs.v1.HelloReply
-	5,  // 43: spokefs.v1.Fabric.Join:output_type -> spokefs.v1.JoinReply
-	7,  // 44: spokefs.v1.Fabric.JoinHub:output_type -> spokefs.v1.JoinHubReply
-	9,  // 45: spokefs.v1.Fabric.Certify:output_type -> spokefs.v1.CertifyReply
-	11, // 46: spokefs.v1.Fabric.Site:output_type -> spokefs.v1.SiteReply
-	13, // 47: spokefs.v1.Fabric.Connect:output_type -> spokefs.v1.ConnectReply
-	1,  // 48: spokefs.v1.Fabric.Resume:output_type -> spokefs.v1.Empty
-	15, // 49: spokefs.v1.Fabric.Renew:output_type -> spokefs.v1.Lease
-	20, // 50: spokefs.v1.Fabric.Acquire:output_type -> spokefs.v1.AcquireReply
-	22, // 51: spokefs.v1.Fabric.Lookup:output_type -> spokefs.v1.LookupReply
-	24, // 52: spokefs.v1.Fabric.List:output_type -> spokefs.v1.ListReply
-	26, // 53: spokefs.v1.Fabric.Peek:output_type -> spokefs.v1.PeekReply
-	1,  // 54: spokefs.v1.Fabric.Release:output_type -> spokefs.v1.Empty
-	33, // 55: spokefs.v1.Fabric.Events:output_type -> spokefs.v1.Event
-	1,  // 56: spokefs.v1.Fabric.Ack:output_type -> spokefs.v1.Empty
-	40, // 57: spokefs.v1.Fabric.Apply:output_type -> spokefs.v1.ApplyReply
-	42, // 58: spokefs.v1.Fabric.Pipeline:output_type -> spokefs.v1.Outcomes
-	1,  // 59: spokefs.v1.Fabric.Await:output_type -> spokefs.v1.Empty
-	45, // 60: spokefs.v1.Fabric.StatFS:output_type -> spokefs.v1.StatFSReply
-	1,  // 61: spokefs.v1.Fabric.Close:output_type -> spokefs.v1.Empty
-	49, // 62: spokefs.v1.Chunks.Fetch:output_type -> spokefs.v1.Frame
-	49, // 63: spokefs.v1.Chunks.FetchRange:output_type -> spokefs.v1.Frame
-	1,  // 64: spokefs.v1.Chunks.Put:output_type -> spokefs.v1.Empty
-	52, // 65: spokefs.v1.Chunks.Missing:output_type -> spokefs.v1.MissingReply
-	42, // [42:66] is the sub-list for method output_type
-	18, // [18:42] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	33, // 12: spokefs.v1.Event.poll:type_name -> spokefs.v1.Poll
+	35, // 13: spokefs.v1.AwaitRequest.locks:type_name -> spokefs.v1.Lock
+	38, // 14: spokefs.v1.AckRequest.acks:type_name -> spokefs.v1.Ack
+	16, // 15: spokefs.v1.ApplyReply.grants:type_name -> spokefs.v1.Grant
+	44, // 16: spokefs.v1.Outcomes.outcomes:type_name -> spokefs.v1.Outcome
+	41, // 17: spokefs.v1.Outcome.reply:type_name -> spokefs.v1.ApplyReply
+	50, // 18: spokefs.v1.PutFrame.blob:type_name -> spokefs.v1.Frame
+	2,  // 19: spokefs.v1.Fabric.Hello:input_type -> spokefs.v1.HelloRequest
+	4,  // 20: spokefs.v1.Fabric.Join:input_type -> spokefs.v1.JoinRequest
+	6,  // 21: spokefs.v1.Fabric.JoinHub:input_type -> spokefs.v1.JoinHubRequest
+	8,  // 22: spokefs.v1.Fabric.Certify:input_type -> spokefs.v1.CertifyRequest
+	10, // 23: spokefs.v1.Fabric.Site:input_type -> spokefs.v1.SiteRequest
+	12, // 24: spokefs.v1.Fabric.Connect:input_type -> spokefs.v1.ConnectRequest
+	14, // 25: spokefs.v1.Fabric.Resume:input_type -> spokefs.v1.ResumeRequest
+	18, // 26: spokefs.v1.Fabric.Renew:input_type -> spokefs.v1.RenewRequest
+	19, // 27: spokefs.v1.Fabric.Acquire:input_type -> spokefs.v1.AcquireRequest
+	21, // 28: spokefs.v1.Fabric.Lookup:input_type -> spokefs.v1.LookupRequest
+	23, // 29: spokefs.v1.Fabric.List:input_type -> spokefs.v1.ListRequest
+	25, // 30: spokefs.v1.Fabric.Peek:input_type -> spokefs.v1.PeekRequest
+	27, // 31: spokefs.v1.Fabric.Release:input_type -> spokefs.v1.ReleaseRequest
+	28, // 32: spokefs.v1.Fabric.Events:input_type -> spokefs.v1.EventsRequest
+	39, // 33: spokefs.v1.Fabric.Ack:input_type -> spokefs.v1.AckRequest
+	40, // 34: spokefs.v1.Fabric.Apply:input_type -> spokefs.v1.ApplyRequest
+	42, // 35: spokefs.v1.Fabric.Pipeline:input_type -> spokefs.v1.Commands
+	36, // 36: spokefs.v1.Fabric.Await:input_type -> spokefs.v1.AwaitRequest
+	45, // 37: spokefs.v1.Fabric.StatFS:input_type -> spokefs.v1.StatFSRequest
+	47, // 38: spokefs.v1.Fabric.Close:input_type -> spokefs.v1.CloseRequest
+	48, // 39: spokefs.v1.Chunks.Fetch:input_type -> spokefs.v1.FetchRequest
+	49, // 40: spokefs.v1.Chunks.FetchRange:input_type -> spokefs.v1.FetchRangeRequest
+	51, // 41: spokefs.v1.Chunks.Put:input_type -> spokefs.v1.PutFrame
+	52, // 42: spokefs.v1.Chunks.Missing:input_type -> spokefs.v1.MissingRequest
+	3,  // 43: spokefs.v1.Fabric.Hello:output_type -> spokefs.v1.HelloReply
+	5,  // 44: spokefs.v1.Fabric.Join:output_type -> spokefs.v1.JoinReply
+	7,  // 45: spokefs.v1.Fabric.JoinHub:output_type -> spokefs.v1.JoinHubReply
+	9,  // 46: spokefs.v1.Fabric.Certify:output_type -> spokefs.v1.CertifyReply
+	11, // 47: spokefs.v1.Fabric.Site:output_type -> spokefs.v1.SiteReply
+	13, // 48: spokefs.v1.Fabric.Connect:output_type -> spokefs.v1.ConnectReply
+	1,  // 49: spokefs.v1.Fabric.Resume:output_type -> spokefs.v1.Empty
+	15, // 50: spokefs.v1.Fabric.Renew:output_type -> spokefs.v1.Lease
+	20, // 51: spokefs.v1.Fabric.Acquire:output_type -> spokefs.v1.AcquireReply
+	22, // 52: spokefs.v1.Fabric.Lookup:output_type -> spokefs.v1.LookupReply
+	24, // 53: spokefs.v1.Fabric.List:output_type -> spokefs.v1.ListReply
+	26, // 54: spokefs.v1.Fabric.Peek:output_type -> spokefs.v1.PeekReply
+	1,  // 55: spokefs.v1.Fabric.Release:output_type -> spokefs.v1.Empty
+	34, // 56: spokefs.v1.Fabric.Events:output_type -> spokefs.v1.Event
+	1,  // 57: spokefs.v1.Fabric.Ack:output_type -> spokefs.v1.Empty
+	41, // 58: spokefs.v1.Fabric.Apply:output_type -> spokefs.v1.ApplyReply
+	43, // 59: spokefs.v1.Fabric.Pipeline:output_type -> spokefs.v1.Outcomes
+	1,  // 60: spokefs.v1.Fabric.Await:output_type -> spokefs.v1.Empty
+	46, // 61: spokefs.v1.Fabric.StatFS:output_type -> spokefs.v1.StatFSReply
+	1,  // 62: spokefs.v1.Fabric.Close:output_type -> spokefs.v1.Empty
+	50, // 63: spokefs.v1.Chunks.Fetch:output_type -> spokefs.v1.Frame
+	50, // 64: spokefs.v1.Chunks.FetchRange:output_type -> spokefs.v1.Frame
+	1,  // 65: spokefs.v1.Chunks.Put:output_type -> spokefs.v1.Empty
+	53, // 66: spokefs.v1.Chunks.Missing:output_type -> spokefs.v1.MissingReply
+	43, // [43:67] is the sub-list for method output_type
+	19, // [19:43] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_spokefs_v1_fabric_proto_init() }
@@ -3472,7 +3590,7 @@ func file_spokefs_v1_fabric_proto_init() {
 	if File_spokefs_v1_fabric_proto != nil {
 		return
 	}
-	file_spokefs_v1_fabric_proto_msgTypes[33].OneofWrappers = []any{
+	file_spokefs_v1_fabric_proto_msgTypes[34].OneofWrappers = []any{
 		(*Event_Recall)(nil),
 		(*Event_Waiting)(nil),
 		(*Event_Turn)(nil),
@@ -3480,6 +3598,7 @@ func file_spokefs_v1_fabric_proto_init() {
 		(*Event_Push)(nil),
 		(*Event_Plea)(nil),
 		(*Event_ClientMoved)(nil),
+		(*Event_Poll)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -3487,7 +3606,7 @@ func file_spokefs_v1_fabric_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_spokefs_v1_fabric_proto_rawDesc), len(file_spokefs_v1_fabric_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   53,
+			NumMessages:   54,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -43,7 +43,7 @@ type Hub interface {
 	SendBatch(*remote.Session, []namespace.Op) (remote.Reply, error)
 	CheckWanted(context.Context) error
 	Resolver() remote.Resolver
-	AcquireWrite(context.Context, fabric.Ino, rights.Right) (namespace.Inode, error)
+	AcquireWrite(context.Context, rights.Want) (namespace.Inode, error)
 	ListAll(ctx context.Context, dir fabric.Ino, pages int) error
 }
 

@@ -1,6 +1,7 @@
 package changes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/pending"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/writeback"
+	"github.com/spokefs/spokefs/internal/base/caller"
 )
 
 // A writer that is ahead of its link waits in close. The kernel holds no directory's lock then, and the call belongs to the
@@ -22,7 +24,7 @@ func (d *Sender) Close(ctx context.Context, by meta.Caller, ino fabric.Ino) erro
 	for {
 		first := d.Meta.CloseVersion(by.Writer, ino, d.Files.Window.Bytes())
 		if len(first) == 0 {
-			return by.Job.WriteErr()
+			return cmp.Or(d.publishForOthers(ctx, by, ino), by.Job.WriteErr())
 		}
 		err := d.Files.AwaitPublished(ctx, first)
 		refusal, refused := errors.AsType[*writeback.RefusedError](err)
@@ -31,4 +33,13 @@ func (d *Sender) Close(ctx context.Context, by meta.Caller, ino fabric.Ino) erro
 			return err
 		}
 	}
+}
+
+// publishForOthers waits for the publish of a closed file on which a job at another node may rely.
+func (d *Sender) publishForOthers(ctx context.Context, by meta.Caller, ino fabric.Ino) error {
+	own := d.Meta.MustPublish(by, ino)
+	if own == nil || caller.Inherited(ctx) { // a script's child that exits does not finish the script's log
+		return nil
+	}
+	return d.Files.AwaitPublished(ctx, own)
 }

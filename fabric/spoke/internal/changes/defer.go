@@ -82,7 +82,7 @@ func (d *Sender) acquireDir(ctx context.Context, who *fabric.Cred, a *meta.Acqui
 	}
 	missingW := a.Listed(&attr)
 	if missingW {
-		if _, err := d.Hub.AcquireWrite(ctx, a.Dir, rights.R|rights.D|rights.W); err != nil {
+		if _, err := d.Hub.AcquireWrite(ctx, rights.Want{Ino: a.Dir, Right: rights.R | rights.D | rights.W, UID: who.UID}); err != nil {
 			return err
 		}
 	}

@@ -24,6 +24,9 @@ func (d *Sender) NoteJobChange(by meta.Caller, op namespace.Op, r *namespace.OpR
 	if isMkdir(op) {
 		d.Jobs.Made(by.Job, r.Attr.Ino)
 	}
+	if _, removes := op.(*namespace.Remove); !removes {
+		by.Job.NoteNewName()
+	}
 	d.Jobs.NoteParent(by.Job, r.Dir.After.Ino, r.Dir.After.Parent)
 	d.Jobs.Witness(by.Job, &r.Dir.After)
 	if r.Lost.Nlink == 0 { // also if the change has unlinked nothing; Removed ignores the inode 0

@@ -37,7 +37,19 @@ func (d *Sender) trySendOp(ctx context.Context, change *meta.Change) (namespace.
 	if log := change.Rule.UndoLog; log != 0 {
 		return d.Commands.Run(ctx, change.Op, change.Who.From, &namespace.Ordered{Writer: log})
 	}
-	return d.Commands.Run(ctx, change.Op, change.Who.From)
+	return d.Commands.Run(ctx, change.Op, change.Who.From, d.Nearby(change.Caller, change.Op)...)
+}
+
+// Nearby returns what a command needs besides op, so that it follows the files that the caller's user has closed at other nodes.
+func (d *Sender) Nearby(by meta.Caller, op namespace.Op) []namespace.Op {
+	change := d.Meta.Nearby(by, op)
+	if change == nil {
+		return nil
+	}
+	if _, removes := op.(*namespace.Remove); removes {
+		change.JobAge = d.Jobs.AgeIfSaving(by.Job)
+	}
+	return []namespace.Op{change}
 }
 
 // awaitTurn returns once the hub has what a call follows: the writer's deferred ops, and its closed files or promises of
@@ -101,6 +113,9 @@ func (d *Sender) OrderTruncation(ctx context.Context, by meta.Caller, a *fabric.
 	if tooLargeToUndo {
 		return nil
 	}
+	if err := d.followOtherNodes(ctx, by, a.Ino); err != nil {
+		return err
+	}
 	t := d.Meta.TurnOfTruncation(by, a.Ino)
 	if t == nil {
 		return nil
@@ -110,6 +125,21 @@ func (d *Sender) OrderTruncation(ctx context.Context, by meta.Caller, a *fabric.
 		return err
 	}
 	return d.keepContent(ctx, t)
+}
+
+// followOtherNodes returns once the hub has the files at other nodes that the truncation of a file follows.
+func (d *Sender) followOtherNodes(ctx context.Context, by meta.Caller, ino fabric.Ino) error {
+	if by.DurableAtSpoke {
+		return nil
+	}
+	if _, _, err := d.Files.OpenForWrite(ctx, ino); err != nil { // only W says whether there are any
+		return err
+	}
+	change := d.Meta.NearbyOfTruncation(by, ino)
+	if change == nil {
+		return nil
+	}
+	return d.Hub.Resolver().Follow(ctx, change)
 }
 
 // keepContent adds the content of a call's victim to the undo log.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/internal/base/waits"
+	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // Env is the surroundings of one spoke. Only its atomic fields and Waits change after New.
@@ -20,6 +21,8 @@ type Env struct {
 	Now  func() fabric.Instant
 	Wall func() time.Time
 	Log  *slog.Logger
+	// Has reports whether the cluster has a feature. It must not wait. It may be replaced before any part is used.
+	Has func(feature.Feature) bool
 
 	Waits     waits.Set
 	History   atomic.Uint64 // of the namespace; it changes when the hub is restored
@@ -30,7 +33,7 @@ type Env struct {
 
 // New returns the surroundings of a spoke that has just started.
 func New(now func() fabric.Instant, wall func() time.Time, log *slog.Logger) *Env {
-	e := &Env{Now: now, Wall: wall, Log: log}
+	e := &Env{Now: now, Wall: wall, Log: log, Has: func(feature.Feature) bool { return true }}
 	e.Ctx, e.Stop = context.WithCancel(context.Background())
 	return e
 }

@@ -159,3 +159,11 @@ func (g *Runs) NoteTooLarge(dir fabric.Ino) {
 }
 
 func isPowerOfTwo(n int) bool { return n&(n-1) == 0 }
+
+// closesOfASave is how many files a node may close for one save. More suggest a bulk load, which must not wait for each file.
+const closesOfASave = 8
+
+// NoteBusyClose counts the close of a new file while another node writes nearby, and reports whether it is part of a long run.
+func (g *Runs) NoteBusyClose() (inRun bool) {
+	return g.busyCloses.add(g.now(), g.cfg.Idle, 1) > closesOfASave
+}

@@ -60,10 +60,11 @@ type Runs struct {
 	owned Ownership
 	sort  func(*names.EntryList)
 
-	notes    map[fabric.Ino]*notes         // only of cached inodes
-	lastUse  map[fabric.Ino]fabric.Instant // of W, for each directory that may be under it
-	removals removalRun
-	scans    scanTracker
+	notes      map[fabric.Ino]*notes         // only of cached inodes
+	lastUse    map[fabric.Ino]fabric.Instant // of W, for each directory that may be under it
+	removals   removalRun
+	scans      scanTracker
+	busyCloses streak
 }
 
 // notes is what the node has seen of the use of one inode.

@@ -29,6 +29,7 @@ type Job struct {
 	ancestors func() ([]uint32, bool) // asks the group once
 	stopped   atomic.Bool             // it has lost a change of its own
 	wrote     atomic.Bool             // it has written a file
+	named     atomic.Bool             // it has added a name
 	shares    atomic.Bool             // it shares a save that has lost one; changed under Table.mu
 
 	// Table.mu guards the fields below.
@@ -71,6 +72,13 @@ func (j *Job) WriteErr() error {
 // HasOwnFiles reports whether a job is known to have written a file. If it has not, as with rm after cp, what it destroys may
 // have been saved by any job of its writer.
 func (j *Job) HasOwnFiles() bool { return j != nil && j.wrote.Load() }
+
+// NoteNewName records that a job, which may be nil, has added a name.
+func (j *Job) NoteNewName() {
+	if j != nil {
+		j.named.Store(true)
+	}
+}
 
 // Runs reports whether the job is known to have a process.
 func (j *Job) Runs() bool { return j != nil && j.group.Runs() }

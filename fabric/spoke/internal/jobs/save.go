@@ -183,9 +183,25 @@ func (t *Table) Enter(j *Job, dirs ...fabric.Ino) error {
 
 // ranAt reports whether a job had begun at some time.
 func (j *Job) ranAt(then, now fabric.Instant) bool {
-	if j.began > then && !j.beganKnown { // only now is it worth a system call
+	return j.began <= then || j.exactBeginning(now) <= then
+}
+
+// exactBeginning takes a system call, once.
+func (j *Job) exactBeginning(now fabric.Instant) fabric.Instant {
+	if !j.beganKnown {
 		j.began = min(j.began, now.Add(-j.group.Age()))
 		j.beganKnown = true
 	}
-	return j.began <= then
+	return j.began
+}
+
+// AgeIfSaving returns how long a job has run, if it has written or named anything. It returns 0 for one that only cleans up, or is nil.
+func (t *Table) AgeIfSaving(j *Job) time.Duration {
+	if j == nil || !j.wrote.Load() && !j.named.Load() {
+		return 0
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	now := t.env.Now()
+	return now.Sub(j.exactBeginning(now))
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 )
 
@@ -26,12 +27,14 @@ type bench struct {
 	released atomic.Int64
 }
 
-func (b *bench) InvalidateAll()                            {}
-func (b *bench) BeginTerm(*Term)                           {}
-func (b *bench) Acknowledge([]fabric.Key, rights.Ack)      {}
-func (b *bench) PublishForStat(rights.Recall, *dirty.File) {}
-func (b *bench) GiveBack(r *Return)                        { b.returns <- r }
-func (b *bench) Release(r *Release)                        { b.released.Add(int64(len(r.Grants))) }
+func (b *bench) InvalidateAll()                                          {}
+func (b *bench) BeginTerm(*Term)                                         {}
+func (b *bench) PublishClosed(rights.Poll, []order.Version, oplog.Point) {}
+func (b *bench) Reacquire(rights.Want)                                   {}
+func (b *bench) Acknowledge([]fabric.Key, rights.Ack)                    {}
+func (b *bench) PublishForStat(rights.Recall, *dirty.File)               {}
+func (b *bench) GiveBack(r *Return)                                      { b.returns <- r }
+func (b *bench) Release(r *Release)                                      { b.released.Add(int64(len(r.Grants))) }
 
 func newBench(t *testing.T, inodes int) *bench {
 	b := &bench{returns: make(chan *Return, 1)}

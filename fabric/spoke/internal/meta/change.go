@@ -108,7 +108,7 @@ func (ch *Change) orderLocked(context.Context) (Step, error) {
 
 // admitLocked sends a change to the hub if it must not be deferred, whatever the node has cached.
 func (ch *Change) admitLocked(context.Context) (Step, error) {
-	if ch.window == NeverDefer {
+	if ch.window == NeverDefer || ch.needsHubOrderLocked() {
 		return SendToHub, nil
 	}
 	// A close keeps its writer within the window, except for files that are renamed while they are open, or that an earlier process
@@ -178,7 +178,7 @@ func (ch *Change) prepareRemovalLocked(context.Context) (Step, error) {
 	if run == nil {
 		return goOn, nil
 	}
-	ch.Removal = &Removal{run, ch.c}
+	ch.Removal = &Removal{run, ch.c, ch.Writer.UID}
 	return AcquireForRemovals, nil
 }
 

@@ -22,6 +22,9 @@ func (ch *Change) Defer() *Deferred {
 	c := ch.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if ch.needsHubOrderLocked() {
+		return nil
+	}
 	queued, ok := c.changes.Enqueue(ch.ss.state, &ch.request)
 	if !ok {
 		return nil
@@ -39,6 +42,9 @@ func (ch *Change) Defer() *Deferred {
 		}
 	}
 	c.changes.Apply(&d.Deferred)
+	if create, ok := ch.Op.(*namespace.Make); ok {
+		c.inheritCompanyLocked(ch.Writer.UID, create.Dir, d.Result.Attr.Ino)
+	}
 	for _, ino := range d.Op.Inodes() {
 		c.noteUseLocked(ino)
 	}

@@ -66,7 +66,8 @@ func (a *Acquisition) End(code fabric.Code) {
 // and calls End. The removal itself meets any error again, at the hub.
 type Removal struct {
 	*guess.Removal
-	c *Cache
+	c   *Cache
+	uid uint32
 }
 
 // Wants returns the rights to ask for.
@@ -74,6 +75,9 @@ func (r *Removal) Wants() []rights.Want {
 	r.c.mu.Lock()
 	defer r.c.mu.Unlock()
 	wants := r.c.guesses.WantsAhead(r.Removal)
+	for i := range wants {
+		wants[i].UID = r.uid
+	}
 	if wants != nil {
 		r.c.changes.RefillNumbers()
 	}

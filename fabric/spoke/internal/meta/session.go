@@ -13,6 +13,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/markers"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/pending"
 )
 
@@ -36,6 +38,7 @@ type Session struct {
 	clearedTerm   fabric.Term
 	confirmedTerm fabric.Term
 	lastIdleCheck fabric.Instant
+	polled        map[uint32]uint64 // the number of each user's newest poll
 }
 
 // Handler carries out those effects of a session that no caller waits for. Each call has a goroutine of its own.
@@ -51,6 +54,10 @@ type Handler interface {
 	GiveBack(*Return)
 	// PublishForStat publishes a file for another node that wants its attributes, and keeps W.
 	PublishForStat(rights.Recall, *dirty.File)
+	// PublishClosed answers a poll once the hub has some versions and deferred ops.
+	PublishClosed(rights.Poll, []order.Version, oplog.Point)
+	// Reacquire asks for a W that the node has, to learn its present company.
+	Reacquire(rights.Want)
 	// Release gives rights back without a recall.
 	Release(*Release)
 }
@@ -58,6 +65,7 @@ type Handler interface {
 // NewSession returns a session that the hub has opened with a lease. It is of no use before Start.
 func (c *Cache) NewSession(ticket namespace.Ticket, history uint64, lease rights.Lease) *Session {
 	ss := &Session{Ticket: ticket, History: history, Lease: lease.Length, c: c, leaseChanged: make(chan struct{})}
+	ss.polled = map[uint32]uint64{}
 	ss.Ctx, ss.end = context.WithCancel(c.env.Ctx)
 	ss.state = &pending.Session{
 		Session: names.NewSession(ss.Ctx, lease.Epoch), Markers: markers.Session{History: history}, History: history, Tag: ss.Tag(),
@@ -135,6 +143,9 @@ func (ss *Session) acceptLocked(grants ...rights.Grant) (accepted []rights.Grant
 			continue
 		}
 		accepted = append(accepted, g)
+		if g.Polls != 0 {
+			c.names.Ensure(g.Ino).Company = names.Company{Level: g.Company, Polls: g.Polls}
+		}
 		c.guesses.NoteGrant(g)
 		if c.guesses.WritersWait(g.Ino) {
 			c.mu.Broadcast() // a recall may be waiting for this grant

@@ -3,6 +3,7 @@ package names
 import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/prefetch"
@@ -21,6 +22,7 @@ type Inode struct {
 	Parks             uint64 // how often local writes were parked
 	Fences            uint64 // how often its opens have been made to fail for good
 	ReadsDuringRecall uint64 // counts the reads that began while a right was being given back
+	Company           Company
 
 	state     namespace.Inode // as the hub has it; if Partial, content or xattrs are missing
 	validity  validity
@@ -36,6 +38,13 @@ type Inode struct {
 	namedAt    uint64     // state.Iver then
 	kind       prefetch.Kind
 	lookupWait *OpenWait // nil once the file has been opened
+}
+
+// Company is what the hub has said about other nodes with the newest grant of W, as in rights.Grant.
+type Company struct {
+	Level   rights.Company
+	Polls   uint64
+	Noticed *fabric.Instant // since when it has cost round trips without a new check
 }
 
 // validity says what an inode's cached state may be used for.

@@ -245,6 +245,34 @@ func (t *Tracker) PendingOfOthers(who Writer) (versions []Version) {
 	return versions
 }
 
+// PendingOfUser returns the pending versions of a user's writers, oldest first, and the newest deferred op of each. It leaves out
+// the writers that do not wait for uploads.
+func (t *Tracker) PendingOfUser(uid uint32) (versions []Version, lastOps []uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	all := map[fabric.Ino]Version{}
+	for ino, file := range t.recovered {
+		if file.uid == uid {
+			all[ino] = file.Version
+		}
+	}
+	for who, w := range t.writers {
+		if who.UID != uid || w.undoable {
+			continue
+		}
+		if w.lastOp != 0 {
+			lastOps = append(lastOps, w.lastOp)
+		}
+		for ino, v := range w.pending {
+			if v.Seq > all[ino].Seq {
+				all[ino] = v
+			}
+		}
+	}
+	slices.Sort(lastOps)
+	return sorted(all, 0), lastOps
+}
+
 // Unfollowed is Pending without the versions that an earlier change has followed. Changes keep their order, so a later one
 // follows those anyway.
 func (t *Tracker) Unfollowed(who Writer, except fabric.Ino) []Version {

@@ -20,7 +20,7 @@ const NoWindow = math.MaxInt64
 // Close makes a writer's later changes follow a file's present content, if the writer's closed files then have at most window
 // bytes left to upload. Otherwise it returns the versions that must be published before the next call, which may be the file's own.
 func (fs *Files) Close(who order.Writer, ino fabric.Ino, window int64) (first []order.Version) {
-	v, ok := fs.orderedVersion(ino)
+	v, ok := fs.OrderedVersion(ino)
 	switch {
 	case !ok:
 		return nil
@@ -37,8 +37,8 @@ func (fs *Files) Close(who order.Writer, ino fabric.Ino, window int64) (first []
 	return nil
 }
 
-// orderedVersion returns the unpublished version of a file, unless no change needs to follow it.
-func (fs *Files) orderedVersion(ino fabric.Ino) (v order.Version, ok bool) {
+// OrderedVersion returns the unpublished version of a file, unless no change needs to follow it.
+func (fs *Files) OrderedVersion(ino fabric.Ino) (v order.Version, ok bool) {
 	n := fs.unpublished[ino]
 	if n == nil {
 		return v, false

@@ -110,9 +110,10 @@ func (r Resolver) LoadForRead(ctx context.Context, ino fabric.Ino) (st namespace
 }
 
 // AcquireWrite asks for rights that include W, on behalf of a writer that is then given the minimum hold time.
-func (cl *Client) AcquireWrite(ctx context.Context, ino fabric.Ino, right rights.Right) (namespace.Inode, error) {
-	defer cl.Meta.WaitForWrite(ino)()
-	return cl.Resolver().Acquire(ctx, rights.Want{Ino: ino, Right: right, Wait: true})
+func (cl *Client) AcquireWrite(ctx context.Context, w rights.Want) (namespace.Inode, error) {
+	defer cl.Meta.WaitForWrite(w.Ino)()
+	w.Wait = true
+	return cl.Resolver().Acquire(ctx, w)
 }
 
 // acquireFull is Acquire for a caller that needs the complete inode.
@@ -181,6 +182,14 @@ func (cl *Client) Usage(ctx context.Context, dir fabric.Ino) (fabric.Usage, erro
 	return call(ctx, cl.Resolver(), func(ctx context.Context, ss *Session) (fabric.Usage, error) {
 		return ss.Hub.StatFS(ctx, dir)
 	})
+}
+
+// Follow returns once the hub has the files at other nodes that a change follows.
+func (r Resolver) Follow(ctx context.Context, change *namespace.Nearby) error {
+	_, err := call(ctx, r, func(ctx context.Context, ss *Session) ([]namespace.OpResult, error) {
+		return r.client.SendIn(ctx, ss, change)
+	})
+	return err
 }
 
 // call makes a hub call that changes nothing, and retries while the hub is unavailable.

@@ -27,6 +27,8 @@ func (k *Keeper) runEvents(ss *remote.Session) {
 			case *rights.Recall:
 				k.recalls.Add(1)
 				ss.Recall(*m)
+			case *rights.Poll:
+				ss.Poll(*m)
 			case *rights.Invalidation:
 				ss.Invalidate(m)
 			case *rights.Push:

@@ -2,6 +2,8 @@ package session
 
 import (
 	"context"
+	"errors"
+	"slices"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -9,7 +11,10 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/writeback"
 )
 
 // handler implements meta.Handler for one session.
@@ -132,6 +137,31 @@ func (h handler) PublishForStat(r rights.Recall, f *dirty.File) {
 		}
 	}
 	h.sendAck(rights.Ack{Ino: r.Ino, Seq: r.Seq, Kept: rights.W | rights.R})
+}
+
+// PublishClosed implements meta.Handler.
+func (h handler) PublishClosed(p rights.Poll, versions []order.Version, ops oplog.Point) {
+	k, ctx := h.k, h.ss.Ctx
+	if len(versions)+len(ops) > 0 {
+		k.Go(func() { h.sendAck(rights.Ack{UID: p.UID, Seq: p.Number, Left: 1}) })
+	}
+	for {
+		err := k.Files.AwaitPublished(ctx, versions)
+		refusal, refused := errors.AsType[*writeback.RefusedError](err)
+		if !refused {
+			break
+		}
+		versions = slices.DeleteFunc(versions, func(v order.Version) bool { return v.Ino == refusal.Ino })
+	}
+	_ = k.Meta.AwaitOps(ctx, ops) // like a refused file, refused ops must not keep other nodes from making room
+	if ctx.Err() == nil {
+		h.sendAck(rights.Ack{UID: p.UID, Seq: p.Number})
+	}
+}
+
+// Reacquire implements meta.Handler.
+func (h handler) Reacquire(w rights.Want) {
+	_, _ = h.k.Hub.Resolver().Acquire(h.ss.Ctx, w) // if it fails, the old company stays
 }
 
 // InvalidateAll implements meta.Handler.

@@ -104,7 +104,7 @@ func (w *Writer) requestWrite(ctx context.Context, ino fabric.Ino) error {
 	if tryAgain {
 		return err
 	}
-	st, err := w.Hub.AcquireWrite(ctx, ino, rights.W)
+	st, err := w.Hub.AcquireWrite(ctx, rights.Want{Ino: ino, Right: rights.W, Dir: w.Meta.Hint(ino).Dir})
 	if err == nil && st.Type != fabric.TypeFile {
 		return fabric.Invalid
 	}

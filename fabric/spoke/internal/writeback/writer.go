@@ -59,7 +59,7 @@ type Hub interface {
 	RequesterOf(context.Context) *remote.Requester
 	CheckWanted(context.Context) error
 	Resolver() remote.Resolver
-	AcquireWrite(context.Context, fabric.Ino, rights.Right) (namespace.Inode, error)
+	AcquireWrite(context.Context, rights.Want) (namespace.Inode, error)
 	HasMarker(context.Context, fabric.Ino) (bool, error)
 	Refetch(ctx context.Context, limit time.Duration, call func() error) error
 }

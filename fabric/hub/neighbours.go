@@ -1,0 +1,315 @@
+package hub
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/kv"
+	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/internal/feature"
+)
+
+// This file carries out rights.Neighbours. See "Several nodes" in docs/design/write-order.md.
+
+const (
+	// pollPatience is how long a node may ignore a poll before those go on who can do without its answer.
+	pollPatience = time.Second
+	// arrivalPatience limits how long a grant waits for other nodes' uploads. It outlasts a writer's window.
+	arrivalPatience = 4 * time.Second
+)
+
+// siteOf returns a user's site in a directory. Its Path is empty if there is no such directory.
+func siteOf(v kv.View, uid uint32, dir fabric.Ino) rights.Site {
+	at := rights.Site{UID: uid}
+	for len(at.Path) < rights.SiteDepth && !slices.Contains(at.Path, dir) {
+		a, ok := namespace.GetAttr(v, dir)
+		if !ok || a.Type != fabric.TypeDir {
+			break
+		}
+		at.Path = append(at.Path, dir)
+		dir = a.Parent
+	}
+	return at
+}
+
+// answersPolls reports whether a session's release knows them.
+func answersPolls(s namespace.Session) bool { return feature.Has(s.Version, feature.Neighbours) }
+
+// othersRound is one request's wait for the nodes near its site.
+type othersRound struct {
+	at    rights.Site
+	nodes []string
+	after uint64 // only answers to later polls count
+}
+
+// pollLocked asks the other nodes within reach of a site to publish its user's closed files.
+func (s *Session) pollLocked(at rights.Site, reach rights.Reach) othersRound {
+	n, now := s.n, s.n.deps.Boot()
+	r := othersRound{at, n.neighbours.Others(now, s.node, at, reach), n.neighbours.Polls()}
+	for _, node := range r.nodes {
+		poll := n.neighbours.Ask(now, node, at.UID, r.after)
+		if other := n.byNode[node]; other != nil && poll != nil {
+			other.sendLocked(poll)
+		}
+	}
+	return r
+}
+
+// isOutLocked reports whether a node certainly has no lease, and so changes nothing.
+func (n *Namespace) isOutLocked(node string) bool {
+	return n.byNode[node] == nil || n.silentLocked(n.byNode[node])
+}
+
+func (n *Namespace) unfinishedLocked(node string, at rights.Site, reach rights.Reach, file fabric.Ino) (rights.Unfinished, bool) {
+	var heard fabric.Instant
+	if other := n.byNode[node]; other != nil {
+		heard = other.lastRenewal
+	}
+	return n.neighbours.Unfinished(n.deps.Boot(), heard, node, at, reach, file)
+}
+
+// awaitAnswersLocked waits until each node of a round has answered, is out, or is not worth the wait. It returns those that have not
+// answered, and releases the lock meanwhile.
+func (s *Session) awaitAnswersLocked(
+	ctx context.Context, r othersRound, isWorthWaiting func(node string, unheard time.Duration) bool,
+) (unanswered []string, err error) {
+	n := s.n
+	for s.code == fabric.OK {
+		unanswered = unanswered[:0]
+		waits := false
+		for _, node := range r.nodes {
+			if answered, unheard := n.neighbours.Progress(n.deps.Boot(), node, r.at.UID, r.after); !answered {
+				unanswered = append(unanswered, node)
+				waits = waits || !n.isOutLocked(node) && isWorthWaiting(node, unheard)
+			}
+		}
+		if !waits {
+			return unanswered, nil
+		}
+		if ctx.Err() != nil {
+			return nil, fabric.Canceled
+		}
+		if n.pollNews == nil {
+			n.pollNews = make(chan struct{})
+		}
+		news := n.pollNews
+		n.mu.Unlock()
+		select {
+		case <-news:
+		case <-s.done:
+		case <-ctx.Done():
+		}
+		n.mu.Lock()
+	}
+	return nil, s.code
+}
+
+// wakePollersLocked must follow each answer, and each tick.
+func (n *Namespace) wakePollersLocked() {
+	if n.pollNews != nil {
+		close(n.pollNews)
+		n.pollNews = nil
+	}
+}
+
+// followNeighbours waits until the hub has the files at other nodes that a command's Nearby follows. refused means that the command
+// must fail, because it would remove a file whose successor may be lost with another node.
+func (s *Session) followNeighbours(ctx context.Context, ops []namespace.Op) (refused bool, err error) {
+	i := slices.IndexFunc(ops, isNearby)
+	if i < 0 {
+		return false, nil
+	}
+	n, change := s.n, ops[i].(*namespace.Nearby)
+	jobBegan := n.deps.Boot().Add(-change.JobAge)
+	reach := rights.Below
+	if change.Destroys {
+		reach = rights.Around
+	}
+	var at rights.Site
+	var victim fabric.Attr
+	n.view(func(v kv.View) {
+		at = siteOf(v, change.UID, change.Dir)
+		if removal, ok := ops[0].(*namespace.Remove); ok && change.JobAge > 0 {
+			ino, _, _ := namespace.GetDentry(v, removal.Dir, removal.Name)
+			victim, _ = namespace.GetAttr(v, ino)
+		}
+	})
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if s.code != fabric.OK {
+		return false, s.code
+	}
+	lost, err := s.awaitAnswersLocked(ctx, s.pollLocked(at, reach), func(node string, unheard time.Duration) bool {
+		if unheard < pollPatience {
+			return true
+		}
+		_, isUnfinished := n.unfinishedLocked(node, at, reach, 0)
+		return isUnfinished
+	})
+	if victim.Type != fabric.TypeFile {
+		return false, err
+	}
+	born := n.deps.Boot().Add(time.Duration(victim.Btime) - time.Duration(n.deps.Wall().UnixNano()))
+	for _, node := range lost {
+		u, ok := n.unfinishedLocked(node, at, reach, victim.Ino)
+		if ok && !u.Empty && jobBegan < u.Since && born < u.Heard.Add(n.cfg.Rights.Lease) {
+			n.deps.Slog.Warn("refused a removal: a silent node may have unpublished files of the same job",
+				"node", s.node, "silent_node", node, "uid", at.UID, "ino", victim.Ino)
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+func isNearby(op namespace.Op) bool {
+	_, ok := op.(*namespace.Nearby)
+	return ok
+}
+
+// arrival is a new grant of W, and the site of its writer.
+type arrival struct {
+	grant *rights.Grant
+	at    rights.Site
+}
+
+// arrive sets the Company of new grants. A node is told less than Together only once the others nearby know of it.
+func (s *Session) arrive(ctx context.Context, arrivals []arrival) {
+	arrivals = slices.DeleteFunc(arrivals, func(a arrival) bool { return len(a.at.Path) == 0 })
+	if len(arrivals) == 0 || !s.answersPolls {
+		return
+	}
+	n := s.n
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	began := n.deps.Boot()
+	for _, a := range arrivals {
+		a.grant.Company = rights.Together
+		if s.code == fabric.OK && n.table.Has(s.id, a.grant.Ino)&rights.W != 0 {
+			a.grant.Polls = n.neighbours.Polls()
+			a.grant.Company = s.joinLocked(ctx, a, began)
+		}
+	}
+}
+
+func (s *Session) joinLocked(ctx context.Context, a arrival, began fabric.Instant) rights.Company {
+	n, ino := s.n, a.grant.Ino
+	isFile, isBusy := ino != a.at.Path[0], n.neighbours.IsBusy(began, s.node, a.at)
+	if isFile {
+		n.neighbours.NoteBegun(began, s.node, a.at)
+	}
+	round := s.pollLocked(a.at, rights.Above)
+	if isFile && isBusy {
+		return rights.Together
+	}
+	n.neighbours.Add(began, s.node, ino, a.at)
+	unanswered, err := s.awaitAnswersLocked(ctx, round, func(_ string, unheard time.Duration) bool {
+		return unheard < pollPatience && n.deps.Boot().Sub(began) < arrivalPatience
+	})
+	if err != nil || slices.ContainsFunc(unanswered, func(node string) bool { return !n.isOutLocked(node) }) {
+		return rights.Together
+	}
+	if isBusy {
+		return rights.Busy
+	}
+	for _, node := range n.neighbours.Others(n.deps.Boot(), s.node, a.at, rights.Above) {
+		if !n.isOutLocked(node) {
+			return rights.Near
+		}
+		if _, isUnfinished := n.unfinishedLocked(node, a.at, rights.Above, 0); isUnfinished {
+			return rights.Near
+		}
+	}
+	return rights.Alone
+}
+
+// arriveByWants is arrive for the grants of an Acquire.
+func (s *Session) arriveByWants(ctx context.Context, wants []rights.Want, grants []rights.Grant, inodes []namespace.Inode) {
+	if !slices.ContainsFunc(grants, func(g rights.Grant) bool { return g.Right&rights.W != 0 }) {
+		return
+	}
+	var arrivals []arrival
+	s.n.view(func(v kv.View) {
+		for i, w := range wants {
+			switch {
+			case grants[i].Right&rights.W == 0:
+			case inodes[i].Type == fabric.TypeDir:
+				arrivals = append(arrivals, arrival{&grants[i], siteOf(v, w.UID, w.Ino)})
+			case w.Dir != 0:
+				arrivals = append(arrivals, arrival{&grants[i], siteOf(v, inodes[i].UID, w.Dir)})
+			}
+		}
+	})
+	s.arrive(ctx, arrivals)
+}
+
+// arriveByCommand is arrive for the files that an applied command has created. It also records what its deferred ops have created,
+// and its publishes.
+func (s *Session) arriveByCommand(ctx context.Context, ops []namespace.Op, results []namespace.OpResult, grants []rights.Grant) {
+	n := s.n
+	var arrivals []arrival
+	for i, op := range ops[:min(len(ops), len(results))] {
+		switch op := op.(type) {
+		case *namespace.Make:
+			at := slices.IndexFunc(grants, func(g rights.Grant) bool { return g.Ino == results[i].Attr.Ino })
+			if at >= 0 && op.Name != "" {
+				n.view(func(v kv.View) { arrivals = append(arrivals, arrival{&grants[at], siteOf(v, op.Who.UID, op.Dir)}) })
+			}
+		case *namespace.Reintegrate:
+			s.addDeferredPlaces(op)
+		case *namespace.Publish:
+			n.mu.Lock()
+			if s.code == fabric.OK && results[i].Code == fabric.OK {
+				n.neighbours.NotePublish(n.deps.Boot(), s.node, op.Ino)
+			}
+			n.mu.Unlock()
+		}
+	}
+	s.arrive(ctx, arrivals)
+}
+
+// addDeferredPlaces records the inodes that deferred ops have created. They have their directory's Company, so nobody is asked.
+func (s *Session) addDeferredPlaces(op *namespace.Reintegrate) {
+	if !s.answersPolls {
+		return
+	}
+	type made struct {
+		ino fabric.Ino
+		at  rights.Site
+	}
+	var all []made
+	var last rights.Site
+	n := s.n
+	n.view(func(v kv.View) {
+		for i := range op.Steps {
+			create, ok := op.Steps[i].Op.(*namespace.Make)
+			if !ok {
+				continue
+			}
+			if len(last.Path) == 0 || last.Path[0] != create.Dir || last.UID != create.Who.UID {
+				last = siteOf(v, create.Who.UID, create.Dir)
+				all = append(all, made{create.Dir, last})
+			}
+			switch ino := op.Steps[i].Made(); create.Spec.Type {
+			case fabric.TypeFile:
+				all = append(all, made{ino, last})
+			case fabric.TypeDir:
+				all = append(all, made{ino, siteOf(v, create.Who.UID, ino)})
+			}
+		}
+	})
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	now := n.deps.Boot()
+	for _, m := range all {
+		if s.code != fabric.OK || len(m.at.Path) == 0 || n.table.Has(s.id, m.ino)&rights.W == 0 {
+			continue
+		}
+		n.neighbours.Add(now, s.node, m.ino, m.at)
+		if m.ino != m.at.Path[0] {
+			n.neighbours.NoteBegun(now, s.node, m.at)
+		}
+	}
+}
