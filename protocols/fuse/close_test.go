@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 
@@ -27,5 +29,58 @@ func TestSyncOnClose(t *testing.T) {
 		if got := f.Flush(nil, &fuse.FlushIn{InHeader: inRoot, Fh: 1}); got != c.want {
 			t.Errorf("%+v: %v", c, got)
 		}
+	}
+}
+
+// stalledFile is a file whose close waits for the hub.
+type stalledFile struct {
+	fabric.File
+	finished bool
+}
+
+func (f *stalledFile) Finish() { f.finished = true }
+
+func (*stalledFile) AwaitClose(ctx context.Context) error {
+	select {
+	case <-ctx.Done():
+		return fabric.Canceled
+	case <-time.After(time.Hour):
+		return nil
+	}
+}
+
+// uploading is a portal that finishes an upload each second until some time.
+type uploading struct {
+	fabric.Portal
+	until time.Time
+}
+
+func (p uploading) Uploads() uint64 { return uint64(min(time.Now().Unix(), p.until.Unix())) }
+
+func TestTheClosesOfAnExitingProcessEndByThemselves(t *testing.T) {
+	for name, c := range map[string]struct {
+		exits, killed, finished bool
+		uploads, want           time.Duration
+	}{
+		"it lives":             {want: 2 * time.Hour},
+		"it was killed":        {exits: true, killed: true},
+		"it exits":             {exits: true, finished: true, want: exitPatience},
+		"its upload is moving": {exits: true, finished: true, uploads: time.Minute, want: time.Minute + exitPatience},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			portal := uploading{memfs.New(0o777, nil).Show("main", fabric.RootIno, fabric.Policy{}), began.Add(c.uploads)}
+			f := newFiles(Config{}.WithDefaults(), portal, slog.Default())
+			f.exiting = func(uint32) bool { return c.exits }
+			f.dying = func(uint32) (bool, bool) { return c.killed, true }
+			file := &stalledFile{}
+			f.handles.open[1] = &openFile{file: file, write: true}
+			for range 2 {
+				f.Flush(nil, &fuse.FlushIn{InHeader: inRoot, Fh: 1})
+			}
+			if took := time.Since(began); took < c.want || took > c.want+time.Second || file.finished != c.finished {
+				t.Errorf("%s: two closes took %v, want %v; the file counts as closed: %v", name, took, c.want, file.finished)
+			}
+		})
 	}
 }

@@ -40,7 +40,7 @@ func newFiles(cfg Config, p fabric.Portal, log *slog.Logger) *files {
 		RawFileSystem: fuse.NewDefaultRawFileSystem(),
 		connection:    c,
 		callers:       &callers{connection: c, groups: map[fuse.Caller]groups{}},
-		requests:      &requests{connection: c, grace: cfg.Grace, dying: threadIsDying},
+		requests:      &requests{connection: c, grace: cfg.Grace, dying: threadIsDying, exiting: threadIsExiting},
 		handles:       &handleTable{open: map[uint64]*openFile{}, dirs: map[uint64]*openDir{}},
 		tmpfiles:      &tmpfiles{connection: c, unnamed: map[uint64]tmpfile{}},
 		reading:       readingFiles{byKey: map[readingKey]*readingFile{}},

@@ -117,11 +117,13 @@ func (f *files) Flush(cancel <-chan struct{}, in *fuse.FlushIn) fuse.Status {
 	if f.noOpen.Load() {
 		return fuse.ENOSYS // the kernel does not ask again
 	}
+	ctx := f.beginClose(cancel, in.Pid) // programs take EINTR from close for success
+	defer ctx.end()
 	written := fuse.OK
 	if o := f.handles.file(in.Fh); o != nil && o.write {
-		written = f.finishWrites(cancel, in.Pid, o)
+		written = f.finishWrites(ctx, o)
 	}
-	unlocked := f.locks.unlock(cancel, &in.InHeader, fabric.LockPosix, in.LockOwner) // a failed close still closes the descriptor
+	unlocked := f.locks.unlockIn(ctx, in.NodeId, fabric.LockPosix, in.LockOwner) // a failed close still closes the descriptor
 	f.locks.noteClose(in, unlocked == fuse.OK)
 	f.kept.recordUnlock(f.handles.file(in.Fh))
 	return cmp.Or(written, unlocked)
@@ -133,19 +135,18 @@ type awaitedFile interface {
 }
 
 // finishWrites tells the portal of a close. That cannot be left to the release, because the program's next call may come first.
-func (f *files) finishWrites(cancel <-chan struct{}, thread uint32, o *openFile) fuse.Status {
-	ctx := f.beginChange(cancel, thread) // programs take EINTR from close for success
-	defer ctx.end()
+func (f *files) finishWrites(ctx *request, o *openFile) fuse.Status {
 	ctx.opener = o.opener
 	file := o.file
 	var synced, closed error
 	if f.portal.Policy().SyncOnClose || fabric.IsControlFile(file) {
 		synced = file.Sync(ctx)
 	}
-	switch file := file.(type) {
-	case awaitedFile:
-		closed = file.AwaitClose(ctx)
-	case fabric.Finisher:
+	awaited, waits := file.(awaitedFile)
+	if waits {
+		closed = awaited.AwaitClose(ctx)
+	}
+	if file, ok := file.(fabric.Finisher); ok && (!waits || ctx.exited.Load()) { // the job's next command may rely on the file
 		file.Finish()
 	}
 	return f.status(cmp.Or(synced, closed))

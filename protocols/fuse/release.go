@@ -147,8 +147,13 @@ func (lt *lockTracker) awaitReleases(ctx context.Context, closed []*openFile, pa
 func (lt *lockTracker) unlock(cancel <-chan struct{}, h *fuse.InHeader, kind fabric.LockKind, owner uint64) fuse.Status {
 	ctx := lt.beginChange(cancel, h.Pid)
 	defer ctx.end()
+	return lt.unlockIn(ctx, h.NodeId, kind, owner)
+}
+
+// unlockIn is unlock within a request that has begun.
+func (lt *lockTracker) unlockIn(ctx *request, node uint64, kind fabric.LockKind, owner uint64) fuse.Status {
 	if lt.readOnly {
 		return fuse.OK // the kernel keeps the locks of such a mount
 	}
-	return lt.lockStatus(lt.locker().Unlock(ctx, lt.ino(h.NodeId), fabric.Lock{Kind: kind, End: fabric.LockEnd, Owner: owner}))
+	return lt.lockStatus(lt.locker().Unlock(ctx, lt.ino(node), fabric.Lock{Kind: kind, End: fabric.LockEnd, Owner: owner}))
 }

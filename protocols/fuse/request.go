@@ -3,6 +3,7 @@ package fuse
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/spokefs/spokefs/internal/base/caller"
@@ -24,6 +25,9 @@ type request struct {
 	direct    bool            // the caller is a program, and not a server that relays its clients' calls
 	changes   bool            // it must not be answered with EINTR while its caller lives
 	caches    bool            // it is a read into the page cache
+	closes    bool            // it may come from a process that exits
+	gaveUp    atomic.Bool     // it has ended without an interrupt
+	exited    atomic.Bool     // it has ended so that a process which nobody had killed can exit
 
 	watch    sync.Once     // creates the two channels below on first use, since most requests never wait
 	done     chan struct{} // the context has ended
@@ -33,9 +37,11 @@ type request struct {
 // requests gives each request its context, and turns its error into the kernel's status.
 type requests struct {
 	*connection
-	grace time.Duration
-	dying func(thread uint32) (dying, known bool)
-	spans *sync.Map // of traced requests, by their interrupt channel; nil if traces are off
+	grace   time.Duration
+	dying   func(thread uint32) (dying, known bool)
+	exiting func(thread uint32) bool
+	stall   stall
+	spans   *sync.Map // of traced requests, by their interrupt channel; nil if traces are off
 
 	mu         sync.Mutex // guards lastEIOLog
 	lastEIOLog time.Time
@@ -88,11 +94,23 @@ func (r *request) Done() <-chan struct{} {
 }
 
 func (r *request) await() {
-	select {
-	case <-r.answered:
-		return
-	case <-r.interrupt:
-	case <-r.abandoned:
+	var tick <-chan time.Time
+	if r.closes {
+		tick = time.Tick(checkEvery)
+	}
+	for !closed(r.interrupt) && !closed(r.abandoned) {
+		select {
+		case <-r.answered:
+			return
+		case <-r.interrupt:
+		case <-r.abandoned:
+		case <-tick:
+			if r.letsExit() {
+				r.gaveUp.Store(true)
+				close(r.done)
+				return
+			}
+		}
 	}
 	for began := time.Now(); r.set != nil && !closed(r.abandoned) && !r.giveUp(time.Since(began)); {
 		select {
@@ -106,7 +124,7 @@ func (r *request) await() {
 
 // Err implements context.Context.
 func (r *request) Err() error {
-	if (closed(r.interrupt) || closed(r.abandoned)) && closed(r.Done()) {
+	if (closed(r.interrupt) || closed(r.abandoned) || r.gaveUp.Load()) && closed(r.Done()) {
 		return context.Canceled
 	}
 	return nil
