@@ -66,6 +66,7 @@ var sims = map[string]struct{ pkg, test, seeds string }{
 	"inherited":   {"e2e/sim", "^TestAnInheritedClose", ""},
 	"stops":       {"e2e/sim", "^TestALost(Note|Shard|Copy|Lock)", ""},
 	"sharers":     {"fabric/spoke/internal/jobs", "^TestWhoSharesALoss$", ""},
+	"markers":     {"e2e/sim", "^TestAnEmptiedMarker", ""},
 	"closes":      {"e2e/sim", "^TestCloseWaits", ""},
 	"returns":     {"e2e/sim", "^TestAReturningSpokeDestroysNothing$", ""},
 }

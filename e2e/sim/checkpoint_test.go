@@ -32,15 +32,19 @@ func TestCheckpointsThatOnceFailed(t *testing.T) {
 	}
 }
 
-// A job that is killed while it overwrites its marker leaves that empty. The next save must still order the marker.
+// A marker is empty if it was never written, or if its job was killed while it overwrote it. The next save must still order the marker.
 func TestAnEmptiedMarkerFollowsItsCheckpoint(t *testing.T) {
 	overwrites := uint64(slices.IndexFunc(programs, func(p program) bool { return p.name == "overwrite a marker" }))
-	for _, seed := range []uint64{2 * overwrites, 2*overwrites + 1} {
-		withTraining(t, seed, func(tr *training) {
+	for i := range uint64(4) {
+		neverWritten := i >= 2
+		withTraining(t, 2*overwrites+i%2, func(tr *training) {
 			tr.size, tr.sync, tr.commit = 100_000, false, fabric.CommitSync
 			tr.saveFirst()
 			j := tr.newJob()
 			defer j.stop(nil)
+			if neverWritten {
+				j.remove("latest")
+			}
 			j.put("latest", nil)
 			flush := func() { j.ok(tr.nodes[0].running(tr.ctx).spoke.FlushAll(j.ctx)) }
 			flush()

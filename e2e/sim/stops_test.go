@@ -102,6 +102,36 @@ func TestALostNoteStopsOnlyItsEditor(t *testing.T) {
 	})
 }
 
+func TestALostNoteDoesNotEndItsServersSaves(t *testing.T) {
+	withJob(t, defaultPortal, 9, func(tr *training, setup *job) {
+		setup.mkdir("notes")
+		setup.mkdir("notebooks")
+		setup.stop(nil)
+		server := tr.jobAt(0, 0)
+		save := func(dir string) func(*job) {
+			return func(j *job) { // as Jupyter does
+				j.write(dir + "/.~a")
+				j.write(dir + "/a")
+				j.remove(dir + "/.~a")
+			}
+		}
+		save("notebooks")(server)
+		save("notes")(server)
+		tr.loseFile(server, "notes/a", func() {})
+		if server.succeeds(save("notebooks")) {
+			t.Error("the loss is silent")
+		}
+		tr.within(5*time.Second, server, func() { save("notebooks")(server) })
+		if server.succeeds(save("notes")) || server.succeeds(func(j *job) { j.remove("notebooks/a") }) {
+			t.Error("the server finishes the save that has lost a file")
+		}
+		tr.stoppedAre(server)
+		pause(tr.ctx, time.Minute)
+		tr.within(5*time.Second, server, func() { save("notes")(server) })
+		tr.stoppedAre()
+	})
+}
+
 func TestALostShardFailsItsSaveForTheOtherRanks(t *testing.T) {
 	for name, c := range map[string]struct{ first, marker string }{
 		"a rank with a shard":     {"2/rank0", "latest"},

@@ -23,7 +23,7 @@ import (
 // Three jobs work on one node, each in its own directory: a victim, a twin with the same uid, and a bystander with another. One
 // trouble strikes, and three rules must hold:
 //   - Each change that has returned success is in place at the end, unless the trouble excuses it. If one is not, no later change
-//     of that job is in place either, and the job's next change fails.
+//     of that job is in place either, and the job gets an error before it can go on.
 //   - A job that has lost nothing gets no error and goes on, although the twin keeps a log in the common parent directory, and a
 //     fourth job of that uid holds a lock.
 //   - The bystander, whose files need no bucket, never waits for the others' content.
@@ -271,8 +271,8 @@ func (w *writers) check(l *worker) {
 		w.t.Errorf("the %s's directory never had these files: %s; it last had %s", l.dir, atHub, l.describe(l.states[l.acknowledged]))
 	case lost && !l.mayLose:
 		w.t.Errorf("the hub has %d of the %s's %d changes", step, l.dir, l.acknowledged)
-	case lost && goesOn:
-		w.t.Errorf("the %s has lost the changes after %d of %d, and can still make another", l.dir, step, l.acknowledged)
+	case lost && goesOn && l.err == nil:
+		w.t.Errorf("the %s has lost the changes after %d of %d, and goes on without an error", l.dir, step, l.acknowledged)
 	case !spared && !l.mayLose:
 		w.t.Errorf("the hub has parked a change of the %s", l.dir)
 	case l.err != nil && !l.mayFail && spared:

@@ -116,7 +116,7 @@ type StoppedJob struct {
 	Group  uint32 `json:"process_group"` // as the spoke's PID namespace numbers it
 	UID    uint32 `json:"uid"`
 	Portal string `json:"portal"`
-	// Shares means that another job has lost a change of the same save. This one goes on once it has given that save up.
+	// Shares means that another job has lost a change of the same save. This one has lost nothing itself.
 	Shares bool `json:"shares,omitempty"`
 }
 

@@ -155,7 +155,7 @@ func (s *Session) followNeighbours(ctx context.Context, ops []namespace.Op) (ref
 	born := n.deps.Boot().Add(time.Duration(victim.Btime) - time.Duration(n.deps.Wall().UnixNano()))
 	for _, node := range lost {
 		u, ok := n.unfinishedLocked(node, at, reach, victim.Ino)
-		if ok && !u.Empty && jobBegan < u.Since && born < u.Heard.Add(n.cfg.Rights.Lease) {
+		if ok && !u.Named && jobBegan < u.Since && born < u.Heard.Add(n.cfg.Rights.Lease) {
 			n.deps.Slog.Warn("refused a removal: a silent node may have unpublished files of the same job",
 				"node", s.node, "silent_node", node, "uid", at.UID, "ino", victim.Ino)
 			return true, nil

@@ -18,7 +18,7 @@ type Company uint8
 const (
 	Alone    Company = iota
 	Near             // the hub must order whatever destroys a file
-	Busy             // a close waits for its publish, except in a long run of new files
+	Busy             // a close waits briefly for its publish, except in a long run of new files
 	Together         // the hub must order all changes, and every close waits
 )
 
@@ -102,8 +102,7 @@ type place struct {
 	polls     uint64 // the number of the newest poll when it was added
 	since     fabric.Instant
 	lacksTill fabric.Instant // see unfinishedAfterGrant
-	published bool
-	isDir     bool // under W in the node's present session, so it can get new files after a poll
+	isDir     bool           // under W in the node's present session, so it can get new files after a poll
 }
 
 // worker is one user at one node.
@@ -193,7 +192,7 @@ func (t *Neighbours) Drop(node string, ino fabric.Ino) {
 func (t *Neighbours) NotePublish(now fabric.Instant, node string, ino fabric.Ino) {
 	for _, w := range t.workers[node] { // order does not matter
 		if p := w.places[ino]; p != nil {
-			p.published, p.lacksTill = true, now.Add(unfinishedAfterPublish)
+			p.lacksTill = now.Add(unfinishedAfterPublish)
 		}
 	}
 }
@@ -292,7 +291,7 @@ func (t *Neighbours) Progress(now fabric.Instant, node string, uid uint32, after
 type Unfinished struct {
 	Since fabric.Instant // when the node began the newest
 	Heard fabric.Instant
-	Empty bool // the file that the caller has named is one of them, and the hub has none of it
+	Named bool // the file that the caller has named is one of them
 }
 
 // Unfinished reports whether a node may have left such files within reach of a site. heard is the last renewal of its session, if
@@ -311,7 +310,7 @@ func (t *Neighbours) Unfinished(now, heard fabric.Instant, node string, at Site,
 		mayLack := p.isDir || heard < p.lacksTill
 		if mayLack && slices.ContainsFunc(p.spots, func(s spot) bool { return slices.Contains(reach, s) }) {
 			u.Since, ok = max(u.Since, p.since), true
-			u.Empty = u.Empty || ino == file && !p.published
+			u.Named = u.Named || ino == file
 		}
 	}
 	return u, ok

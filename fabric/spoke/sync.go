@@ -8,7 +8,7 @@ import (
 )
 
 // Sync returns once an inode's writes and its and the caller's deferred ops are durable: at the hub, or under durable=spoke in
-// the journal. For a directory in which a deferred op has met a conflict, it returns Fenced once. It always fails for a stopped job.
+// the journal. For a directory in which a deferred op has met a conflict, it returns Fenced once. It fails for a job with an untold loss.
 func (v *view) Sync(ctx context.Context, ino fabric.Ino) error {
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()

@@ -94,8 +94,7 @@ func (v *view) truncate(ctx context.Context, a *fabric.Attr, size int64) (fabric
 	if err := v.s.parts.Jobs.Enter(by.Job, v.s.parts.Meta.Hint(a.Ino).Dir); err != nil {
 		return fabric.Change{}, err
 	}
-	// A marker may be empty already, because its last writer was killed. A new file needs nothing, since its name is ordered.
-	if isNew := a.Iver == 1; size < a.Size || size == 0 && !isNew {
+	if size < a.Size || size == 0 { // a marker may be empty already
 		if err := v.s.parts.Changes.OrderTruncation(ctx, by, a); err != nil {
 			return fabric.Change{}, err
 		}

@@ -101,7 +101,7 @@ var (
 	duplicateNode = Kind{"SpokefsDuplicateNode", admin.Warning,
 		"Stop one of the two machines, and join it with an empty data directory and a new token."}
 	jobStopped = Kind{"SpokefsJobStopped", admin.Warning,
-		"See what was lost with 'spokefs parked NAMESPACE'. End the process group, and start the job in a new one, as 'setsid' does."}
+		"See what was lost with 'spokefs parked NAMESPACE'. Let the job save anew after a minute, or start it in a new process group."}
 	readsStopped = Kind{"SpokefsEgressBudgetSpent", admin.Critical, prefetchStopped.Action}
 )
 
@@ -334,11 +334,12 @@ func (f *findings) checkNamespace(n *admin.Namespace) {
 		f.add(journalFailing, n.Name, "the disk with the journal of %s is failing: %s", n.Name, n.JournalError)
 	}
 	for _, j := range n.StoppedJobs {
-		fate := "has lost a change in portal %s, and gets EIO from all changes there until it ends"
+		fate := "has lost a change"
 		if j.Shares {
-			fate = "shares a save that has lost a change in portal %s: its next changes get EIO, until it makes none for a minute"
+			fate = "shares a save that has lost a change"
 		}
-		f.add(jobStopped, n.Name, "process group %d of uid %d "+fate, j.Group, j.UID, j.Portal)
+		f.add(jobStopped, n.Name, "process group %d of uid %d %s in portal %s: that save gets EIO, until the job has not tried it for a minute",
+			j.Group, j.UID, fate, j.Portal)
 	}
 	if n.CopyMissing {
 		f.add(copyMissing, n.Name, "the journal of %s has no second copy, so fsync waits for the hub", n.Name)

@@ -86,8 +86,18 @@ func (d *Sender) Do(ctx context.Context, by meta.Caller, op namespace.Op) (names
 	r, err := d.deferOrSend(ctx, by, op)
 	if err == nil {
 		d.NoteJobChange(by, op, &r)
+		d.noteWriterChange(by.Writer, op, &r)
 	}
 	return r, err
+}
+
+func (d *Sender) noteWriterChange(who order.Writer, op namespace.Op, r *namespace.OpResult) {
+	switch op.(type) {
+	case *namespace.Make:
+		d.Closed.NoteChange(who, r.Attr.Ino)
+	case *namespace.Rename, *namespace.Link:
+		d.Closed.NoteChange(who, 0)
+	}
 }
 
 // deferOrSend does the I/O that a change asks for between its steps, because the cache can do none under its lock.

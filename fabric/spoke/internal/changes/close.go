@@ -7,6 +7,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/pending"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/writeback"
 	"github.com/spokefs/spokefs/internal/base/caller"
@@ -37,9 +38,18 @@ func (d *Sender) Close(ctx context.Context, by meta.Caller, ino fabric.Ino) erro
 
 // publishForOthers waits for the publish of a closed file on which a job at another node may rely.
 func (d *Sender) publishForOthers(ctx context.Context, by meta.Caller, ino fabric.Ino) error {
-	own := d.Meta.MustPublish(by, ino)
+	own, hubAsks := d.Meta.MustPublish(by, ino)
 	if own == nil || caller.Inherited(ctx) { // a script's child that exits does not finish the script's log
 		return nil
 	}
-	return d.Files.AwaitPublished(ctx, own)
+	if !hubAsks {
+		return d.Files.AwaitPublished(ctx, own)
+	}
+	patience, stop := context.WithTimeout(ctx, order.Lag)
+	defer stop()
+	err := d.Files.AwaitPublished(patience, own)
+	if patience.Err() != nil && ctx.Err() == nil {
+		return nil
+	}
+	return err
 }

@@ -3,6 +3,7 @@ package changes
 import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 )
 
@@ -15,7 +16,13 @@ func (d *Sender) EnterJobDirs(by meta.Caller, op namespace.Op) error {
 	for _, e := range namespace.FootprintOf(op).Entries {
 		dirs = append(dirs, e.Dir)
 	}
-	return d.Jobs.Enter(by.Job, dirs...)
+	if err := d.Jobs.Enter(by.Job, dirs...); err != nil {
+		return err
+	}
+	if removal, ok := op.(*namespace.Remove); ok {
+		return d.Jobs.CheckRemoval(by.Job, jobs.Name{Dir: removal.Dir, Name: removal.Name})
+	}
+	return nil
 }
 
 // NoteJobChange records a change that the caller's job has made. Unrelated jobs often make their directories side by side, so a
@@ -24,8 +31,11 @@ func (d *Sender) NoteJobChange(by meta.Caller, op namespace.Op, r *namespace.OpR
 	if isMkdir(op) {
 		d.Jobs.Made(by.Job, r.Attr.Ino)
 	}
-	if _, removes := op.(*namespace.Remove); !removes {
-		by.Job.NoteNewName()
+	_, creates := op.(*namespace.Make)
+	_, removes := op.(*namespace.Remove)
+	if entries := namespace.FootprintOf(op).Entries; len(entries) > 0 && !removes {
+		added := entries[len(entries)-1]
+		d.Jobs.NoteNewName(by.Job, jobs.Name{Dir: added.Dir, Name: added.Name}, creates)
 	}
 	d.Jobs.NoteParent(by.Job, r.Dir.After.Ino, r.Dir.After.Parent)
 	d.Jobs.Witness(by.Job, &r.Dir.After)

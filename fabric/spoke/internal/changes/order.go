@@ -116,6 +116,9 @@ func (d *Sender) OrderTruncation(ctx context.Context, by meta.Caller, a *fabric.
 	if err := d.followOtherNodes(ctx, by, a.Ino); err != nil {
 		return err
 	}
+	if a.Size == 0 && d.Closed.IsFresh(by.Writer, a.Ino) {
+		return nil
+	}
 	t := d.Meta.TurnOfTruncation(by, a.Ino)
 	if t == nil {
 		return nil

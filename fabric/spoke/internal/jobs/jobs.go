@@ -1,8 +1,8 @@
 // Package jobs stops the jobs that have lost a change, so that they can neither write a marker nor remove an older checkpoint.
 // See "Stopped jobs" in docs/design/write-order.md.
 //
-// The invariant: a job that has lost a change stays stopped until it ends. A job that shares the Save of that change makes no
-// other before it has got an error. No other job is affected.
+// The invariant: a job that has lost a change, or shares its Save, makes no other before it has got an error. From then on it is
+// kept only from finishing that save. No other job is affected.
 package jobs
 
 import (
@@ -29,18 +29,20 @@ type Job struct {
 	ancestors func() ([]uint32, bool) // asks the group once
 	stopped   atomic.Bool             // it has lost a change of its own
 	wrote     atomic.Bool             // it has written a file
-	named     atomic.Bool             // it has added a name
 	shares    atomic.Bool             // it shares a save that has lost one; changed under Table.mu
+	next      atomic.Pointer[Job]     // set under Table.mu once it has got an error for that
 
 	// Table.mu guards the fields below.
 	began      fabric.Instant // at the latest
 	beganKnown bool
-	visits     []visit         // the latest last
-	files      []fabric.Ino    // that it has written
-	shared     fabric.Instant  // the time of the latest loss that it has shared
-	refused    *fabric.Instant // when a change has last failed for that
+	visits     []visit        // the latest last
+	files      []fabric.Ino   // that it has written
+	shared     fabric.Instant // the time of the latest loss that it has shared
+	lostIn     area
+	ban        *ban // from an earlier loss
 	changed    fabric.Instant
-	last       [2]Witness // of its last change of names, and of its last write
+	added      *fabric.Instant // when it has last written a file or added a name
+	last       [2]Witness      // of its last change of names, and of its last write
 }
 
 // maxRecent limits the directories and the files that the table remembers of a job, and maxLosses the directories in which
@@ -55,15 +57,15 @@ var ErrStopped error = &fabric.Error{Op: "change", Code: fabric.Fenced, Err: err
 
 // Err returns ErrStopped if the job must make no change now. It takes no lock.
 func (j *Job) Err() error {
-	if j != nil && j.shares.Load() {
+	if j != nil && (j.shares.Load() || j.stopped.Load()) {
 		return ErrStopped
 	}
-	return j.WriteErr()
+	return nil
 }
 
 // WriteErr is Err for writes, syncs and closes. Those fail only for a job's own loss, so that its logs outlast another's.
 func (j *Job) WriteErr() error {
-	if j != nil && j.stopped.Load() {
+	if j != nil && j.current().stopped.Load() {
 		return ErrStopped
 	}
 	return nil
@@ -72,13 +74,6 @@ func (j *Job) WriteErr() error {
 // HasOwnFiles reports whether a job is known to have written a file. If it has not, as with rm after cp, what it destroys may
 // have been saved by any job of its writer.
 func (j *Job) HasOwnFiles() bool { return j != nil && j.wrote.Load() }
-
-// NoteNewName records that a job, which may be nil, has added a name.
-func (j *Job) NoteNewName() {
-	if j != nil {
-		j.named.Store(true)
-	}
-}
 
 // Runs reports whether the job is known to have a process.
 func (j *Job) Runs() bool { return j != nil && j.group.Runs() }
@@ -104,7 +99,12 @@ type Table struct {
 
 	mu     sync.Mutex // guards the fields below, and those of the jobs
 	jobs   map[key]*Job
-	losses recent.Map[place, *fabric.Instant] // when a user has last lost something in a directory
+	losses recent.Map[place, *loss] // a user's latest in each directory
+}
+
+type loss struct {
+	at fabric.Instant
+	area
 }
 
 type key struct {
@@ -120,7 +120,7 @@ type place struct {
 
 // New returns an empty table.
 func New(e *env.Env) *Table {
-	return &Table{env: e, jobs: map[key]*Job{}, losses: recent.Map[place, *fabric.Instant]{Limit: maxLosses}}
+	return &Table{env: e, jobs: map[key]*Job{}, losses: recent.Map[place, *loss]{Limit: maxLosses}}
 }
 
 // Of returns the job of a process group, or nil if group is nil.
@@ -163,7 +163,9 @@ func (t *Table) all() []*Job {
 func (t *Table) NoteWrite(j *Job, file fabric.Ino) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	j = j.current()
 	j.changed = t.env.Now()
+	j.added = new(j.changed)
 	j.wrote.Store(true)
 	if !slices.Contains(j.files, file) {
 		j.files = append(j.files[max(0, len(j.files)+1-maxRecent):], file)
@@ -179,9 +181,27 @@ func (t *Table) HasWritten(j *Job, file fabric.Ino) bool {
 
 // Stop makes a job's later changes fail.
 func (t *Table) Stop(j *Job) {
-	if j != nil && !j.stopped.Swap(true) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.stop(j, area{})
+}
+
+// StopEverywhere is Stop for a job that may have lost changes in any directory.
+func (t *Table) StopEverywhere(j *Job) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.stop(j, area{everywhere: true})
+}
+
+func (t *Table) stop(j *Job, in area) {
+	j = j.current()
+	if j == nil {
+		return
+	}
+	j.lostIn = j.lostIn.with(in)
+	if !j.stopped.Swap(true) {
 		t.env.Go(func() { // callers hold locks
-			t.env.Log.Warn("a job has lost a change; its later changes fail until it ends",
+			t.env.Log.Warn("a job has lost a change; it cannot finish that save",
 				"process_group", j.group.ID(), "uid", j.Writer.UID, "portal", j.Writer.Portal)
 		})
 	}
@@ -191,17 +211,18 @@ func (t *Table) Stop(j *Job) {
 type Stopped struct {
 	Group  uint32
 	Writer order.Writer
-	Shares bool // it has lost nothing itself, and will go on
+	Shares bool // it has lost nothing itself
 }
 
-// Stopped returns the running jobs whose next change would fail, by process group.
+// Stopped returns the running jobs that a loss keeps from some changes, by process group.
 func (t *Table) Stopped() (all []Stopped) {
 	for _, j := range t.all() {
 		t.mu.Lock()
-		j.resumeIfDue(t.env.Now())
+		j.liftBanIfDue(t.env.Now())
+		isBanned, isOwn := j.ban != nil, j.ban != nil && j.ban.isOwn || j.stopped.Load()
 		t.mu.Unlock()
-		if j.Err() != nil && j.Runs() {
-			all = append(all, Stopped{j.group.ID(), j.Writer, j.WriteErr() == nil})
+		if (isBanned || j.Err() != nil) && j.Runs() {
+			all = append(all, Stopped{j.group.ID(), j.Writer, !isOwn})
 		}
 	}
 	slices.SortFunc(all, func(a, b Stopped) int { return cmp.Compare(a.Group, b.Group) })
@@ -223,7 +244,7 @@ func (t *Table) LoseSince(who order.Writer, since fabric.Instant) {
 	defer t.mu.Unlock()
 	for _, j := range t.jobs {
 		if j.Writer == who && j.changed >= since {
-			t.Stop(j)
+			t.stop(j, area{everywhere: true})
 		}
 	}
 }

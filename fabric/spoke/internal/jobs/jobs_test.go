@@ -93,22 +93,58 @@ func TestWhoSharesALoss(t *testing.T) {
 	}
 }
 
-func TestASharedLossEndsOnceTheJobHasGivenUp(t *testing.T) {
+// stoppedPair returns a table in which the groups 6 and 7 have lost a change and share its save.
+func stoppedPair(t *testing.T, now *fabric.Instant) (table *Table, job func(id uint32) *Job) {
+	table = newTable(t, now)
+	job = func(id uint32) *Job { return table.Of(&group{id: id}, order.Writer{}) }
+	table.Enter(job(7), lossy)
+	table.Stop(table.Of(&group{id: 5, ended: true}, order.Writer{}))
+	table.Lose(Change{Job: job(6), Dir: lossy, Parent: parent, At: *now})
+	return table, job
+}
+
+func TestALossEndsOnceItsJobsHaveGivenTheSaveUp(t *testing.T) {
 	now := fabric.Instant(time.Hour)
-	table, ended := newTable(t, &now), &group{id: 5, ended: true}
-	loser, rank := table.Of(&group{id: 6}, order.Writer{}), table.Of(&group{id: 7}, order.Writer{})
-	table.Enter(rank, lossy)
-	table.Stop(table.Of(ended, order.Writer{}))
-	table.Lose(Change{Job: loser, Dir: lossy, At: now})
+	table, job := stoppedPair(t, &now)
 	for _, pause := range []time.Duration{time.Hour, givenUpAfter - 1, givenUpAfter - 1} {
 		now = now.Add(pause)
-		if got := table.Stopped(); !slices.Equal(got, []Stopped{{Group: 6}, {Group: 7, Shares: true}}) || table.Enter(rank) == nil {
-			t.Fatalf("after a pause of %v, the rank goes on; stopped: %v", pause, got)
+		got := table.Stopped()
+		if !slices.Equal(got, []Stopped{{Group: 6}, {Group: 7, Shares: true}}) || table.Enter(job(6), lossy) == nil || table.Enter(job(7), parent) == nil {
+			t.Fatalf("after a pause of %v, the save goes on; stopped: %v", pause, got)
 		}
 	}
 	now = now.Add(givenUpAfter)
-	if got := table.Stopped(); !slices.Equal(got, []Stopped{{Group: 6}}) || table.Enter(rank, lossy) != nil {
-		t.Errorf("the rank has given up, and cannot save again; stopped: %v", got)
+	if got := table.Stopped(); got != nil || table.Enter(job(6), lossy) != nil || table.Enter(job(7), lossy) != nil {
+		t.Errorf("the jobs have given up, and cannot save again; stopped: %v", got)
+	}
+}
+
+func TestALossEndsForAJobThatNeverPauses(t *testing.T) {
+	now := fabric.Instant(time.Hour)
+	table, job := stoppedPair(t, &now)
+	began := now
+	for table.Enter(job(6), lossy) != nil && now.Sub(began) < time.Hour {
+		now = now.Add(time.Second)
+	}
+	if took := now.Sub(began); took != saveMargin {
+		t.Errorf("the job can save again after %v", took)
+	}
+}
+
+func TestALossOutlastsAnErrorElsewhere(t *testing.T) {
+	now := fabric.Instant(time.Hour)
+	table, job := stoppedPair(t, &now)
+	inFlight := job(6)
+	if table.Enter(job(6), elsewhere) == nil || table.Enter(job(6), elsewhere) != nil || inFlight.Err() == nil {
+		t.Error("not only the first change elsewhere fails, and the calls in flight")
+	}
+	table.NoteNewName(job(6), Name{elsewhere, "new"}, true)
+	if table.CheckRemoval(job(6), Name{elsewhere, "old"}) == nil || table.CheckRemoval(job(6), Name{elsewhere, "new"}) != nil {
+		t.Error("the job can remove an old file, or no new one")
+	}
+	now = now.Add(time.Hour)
+	if table.Enter(job(6), parent) == nil {
+		t.Error("the job finishes its save")
 	}
 }
 

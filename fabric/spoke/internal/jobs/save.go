@@ -29,7 +29,8 @@ const (
 type Change struct {
 	Job         *Job // nil if it is unknown
 	UID         uint32
-	Dir, Parent fabric.Ino // 0 if they are unknown
+	Dir, Parent fabric.Ino   // 0 if they are unknown
+	Above       []fabric.Ino // all ancestors of Dir that are known
 	At          fabric.Instant
 }
 
@@ -110,32 +111,26 @@ func (t *Table) SaveOf(c Change) Save {
 
 // Lose stops the job of a lost change, and fails its save for the other jobs. It returns that save.
 func (t *Table) Lose(c Change) Save {
-	t.Stop(c.Job)
 	s, now := t.SaveOf(c), t.env.Now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	l := &loss{now, area{dirs: append([]fabric.Ino{c.Dir, c.Parent}, c.Above...), everywhere: c.Dir == 0}}
+	t.stop(c.Job, l.area)
 	for _, dir := range s.Dirs {
-		t.losses.Put(place{uid: s.UID, dir: dir}, &now)
+		t.losses.Put(place{uid: s.UID, dir: dir}, l)
 	}
-	t.losses.Put(place{uid: s.UID, dir: s.Parent, below: true}, &now)
+	t.losses.Put(place{uid: s.UID, dir: s.Parent, below: true}, l)
 	for _, j := range t.jobs {
 		if j.isPartOf(s) {
-			j.share(now)
+			j.share(l)
 		}
 	}
 	return s
 }
 
-func (j *Job) share(loss fabric.Instant) {
-	j.shared, j.refused = loss, nil
+func (j *Job) share(l *loss) {
+	j.shared, j.lostIn = l.at, j.lostIn.with(l.area)
 	j.shares.Store(true)
-}
-
-func (j *Job) resumeIfDue(now fabric.Instant) {
-	if j.refused != nil && now.Sub(*j.refused) >= givenUpAfter {
-		j.refused = nil
-		j.shares.Store(false)
-	}
 }
 
 // Made records that a job has made a directory.
@@ -158,7 +153,10 @@ func (t *Table) Enter(j *Job, dirs ...fabric.Ino) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := t.env.Now()
-	j.resumeIfDue(now)
+	if j.next.Load() != nil { // the call began before another one got the error
+		return ErrStopped
+	}
+	j.liftBanIfDue(now)
 	for _, dir := range dirs {
 		j.changed = now
 		if dir == 0 {
@@ -166,19 +164,23 @@ func (t *Table) Enter(j *Job, dirs ...fabric.Ino) error {
 		}
 		j.record(visit{dir: dir, last: now, filled: true})
 		for _, below := range []bool{false, true} {
-			loss := t.losses.Get(place{j.Writer.UID, dir, below})
-			if loss == nil || below && !j.hasChangedBelow(dir, loss.Add(-saveMargin)) {
+			l := t.losses.Get(place{j.Writer.UID, dir, below})
+			if l == nil || below && !j.hasChangedBelow(dir, l.at.Add(-saveMargin)) {
 				continue
 			}
-			if *loss > j.shared && now.Sub(*loss) <= saveMargin && j.ranAt(*loss, now) {
-				j.share(*loss)
+			if l.at > j.shared && now.Sub(l.at) <= saveMargin && j.ranAt(l.at, now) {
+				j.share(l)
 			}
 		}
 	}
-	if j.shares.Load() {
-		j.refused = new(now)
+	if j.Err() != nil {
+		t.tell(j, now).ban.refuses(now, dirs)
+		return ErrStopped
 	}
-	return j.Err()
+	if j.ban.refuses(now, dirs) {
+		return ErrStopped
+	}
+	return nil
 }
 
 // ranAt reports whether a job had begun at some time.
@@ -195,13 +197,16 @@ func (j *Job) exactBeginning(now fabric.Instant) fabric.Instant {
 	return j.began
 }
 
-// AgeIfSaving returns how long a job has run, if it has written or named anything. It returns 0 for one that only cleans up, or is nil.
+// AgeIfSaving returns how long a job has run, if it has lately written or named anything. Otherwise it returns 0.
 func (t *Table) AgeIfSaving(j *Job) time.Duration {
-	if j == nil || !j.wrote.Load() && !j.named.Load() {
+	if j == nil {
 		return 0
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := t.env.Now()
+	if j.added == nil || now.Sub(*j.added) > saveMargin {
+		return 0
+	}
 	return now.Sub(j.exactBeginning(now))
 }

@@ -19,6 +19,7 @@ func (t *Table) Witness(j *Job, a *fabric.Attr) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	j = j.current()
 	if a.Type == fabric.TypeDir {
 		j.last[0] = Witness{a.Ino, a.Ctime, true}
 	} else {

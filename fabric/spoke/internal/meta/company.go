@@ -90,20 +90,20 @@ func (c *Cache) inheritCompanyLocked(uid uint32, dir, ino fabric.Ino) {
 	}
 }
 
-// MustPublish returns the version of a file that a close must wait for, or nil. The file must count as closed already, so that a
-// later poll finds it.
-func (c *Cache) MustPublish(by Caller, ino fabric.Ino) []order.Version {
+// MustPublish returns the version of a file that a close must wait for, or nil. The wait may end early if the hub still asks about
+// the file. The file must count as closed already, so that a later poll finds it.
+func (c *Cache) MustPublish(by Caller, ino fabric.Ino) (own []order.Version, hubAsks bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	v, unpublished := c.files.OrderedVersion(ino)
 	if !unpublished || !c.followsOthers(&by) {
-		return nil
+		return nil, true
 	}
 	level := c.companyLocked(by.Writer.UID, ino)
 	if level == rights.Together || level == rights.Busy && !c.guesses.NoteBusyClose() {
-		return []order.Version{v}
+		return []order.Version{v}, level == rights.Busy
 	}
-	return nil
+	return nil, true
 }
 
 // NearbyOfTruncation returns the op that must reach the hub before a file under W is made shorter, or nil.

@@ -50,6 +50,7 @@ type writer struct {
 	bytes      int64                  // of pending
 	losses     int
 	lastOp     uint64
+	fresh      []fabric.Ino // see IsFresh
 
 	// round has the versions that were followed at one moment. They are uploaded even if they are removed, so that the hub gets a
 	// whole state of a writer that saves faster than its link.
@@ -114,6 +115,7 @@ func (t *Tracker) RecoverOp(queue, op uint64) {
 
 func (t *Tracker) add(w *writer, v Version) {
 	if old := w.pending[v.Ino]; v.Seq > old.Seq {
+		w.fresh = nil
 		w.bytes += v.Bytes - old.Bytes
 		w.pending[v.Ino] = v
 		w.unfollowed[v.Ino] = v
@@ -132,6 +134,29 @@ func (t *Tracker) drop(w *writer, ino fabric.Ino) {
 	for ino := range w.round { // the hub has the writer's present state, and needs no older one
 		t.leaveRound(w, ino)
 	}
+}
+
+// maxFresh limits the files for which IsFresh is true.
+const maxFresh = 256
+
+// NoteChange records a writer's change of names. created is the inode that it has created, or 0.
+func (t *Tracker) NoteChange(who Writer, created fabric.Ino) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	w := t.writer(who)
+	if created == 0 {
+		w.fresh = nil
+		return
+	}
+	w.fresh = append(w.fresh[max(0, len(w.fresh)+1-maxFresh):], created)
+}
+
+// IsFresh reports whether a writer has created a file, and since then has closed nothing and only created others. The file's name
+// then follows all that its content could stand for.
+func (t *Tracker) IsFresh(who Writer, ino fabric.Ino) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Contains(t.writer(who).fresh, ino)
 }
 
 // Settle records that a file's records up to seq are published or discarded.

@@ -73,5 +73,6 @@ func (ls *Losses) LoseChange(j *jobs.Job, w jobs.Witness) {
 	if !w.IsDir {
 		dir = ls.names.LastDir(w.Ino)
 	}
+	ls.jobs.StopEverywhere(j) // it may have lost earlier changes too
 	ls.newSpread().add(dir, j.Writer.UID, j, ls.env.Now())
 }

@@ -39,7 +39,11 @@ func (ls *Losses) newSpread() *spread { return &spread{losses: ls, queues: map[u
 
 // changeIn describes a change that a user has made in a directory. j may be nil.
 func (ls *Losses) changeIn(dir fabric.Ino, uid uint32, j *jobs.Job, at fabric.Instant) jobs.Change {
-	return jobs.Change{Job: j, UID: uid, Dir: dir, Parent: ls.names.LastDir(dir), At: at}
+	c := jobs.Change{Job: j, UID: uid, Dir: dir, Parent: ls.names.LastDir(dir), At: at}
+	for up := c.Parent; up != 0 && !slices.Contains(c.Above, up); up = ls.names.LastDir(up) {
+		c.Above = append(c.Above, up)
+	}
+	return c
 }
 
 // add records that such a change is lost.
