@@ -218,7 +218,7 @@ var errKilled = errors.New("the job was killed")
 
 // resume runs the job at the present site. As a scheduler does, it starts the job again after an error.
 func (tr *training) resume() {
-	template := tr.newJob()
+	template, p := tr.newJob(), tr.nodes[tr.site].running(tr.ctx)
 	ended := make(chan struct{})
 	tr.killJob = func() {
 		template.stop(errKilled)
@@ -229,7 +229,11 @@ func (tr *training) resume() {
 		for pause(template.ctx, between(template.rng, time.Millisecond, tr.pace)) {
 			j := *template
 			j.start(template.ctx)
+			before := p.node.loss()
 			tr.save(&j)
+			if template.ctx.Err() == nil {
+				tr.checkError(p, before, "save", context.Cause(j.ctx))
+			}
 			j.stop(nil)
 		}
 	}()

@@ -66,6 +66,8 @@ type client struct {
 	next   uint32 // version
 	kernel *kernel
 	ctimes map[fabric.Ino]seenTime
+
+	lossBefore loss // when its present operation began
 }
 
 type seenTime struct {
@@ -134,6 +136,7 @@ func (c *client) at() (*process, fabric.FS) {
 	if p == nil {
 		return nil, nil
 	}
+	c.lossBefore = c.node.loss()
 	who := fabric.Cred{Commit: c.commit()}
 	if c.manner == likeFUSE {
 		if c.kernel == nil || c.kernel.p != p {

@@ -46,7 +46,12 @@ func (c origin) begin(name string, ino fabric.Ino) (end func(*error)) {
 		cs.pending, cs.failures = map[*callKind]time.Time{}, map[callKind]failureRun{}
 	}
 	cs.pending[call] = time.Now()
-	return func(err *error) { cs.end(call, *err) }
+	return func(err *error) {
+		cs.end(call, *err)
+		if *err != nil {
+			c.client.w.checkError(c.process, c.client.lossBefore, name, *err)
+		}
+	}
 }
 
 func (cs *complaints) end(call *callKind, err error) {

@@ -29,11 +29,12 @@
 //   - ctime never goes back for one client.
 //   - If a client's calls have failed or hung for a minute, some finding names the cause (findings_test.go). lasting_test.go
 //     has faults that last so long.
+//   - A client whose node has lost nothing gets no error (errors_test.go). The same holds for the jobs of the other seeds.
 //   - The replicas are equal, and namespace.Check finds nothing.
 //
-// checkpoint_test.go has seeds of its own, for programs with an invariant across files. So has writers_test.go, for jobs that
-// share a node while one of them is in trouble. In openfiles_test.go a file stays open and is written while its node crashes at
-// every step of a publish, or of its parking.
+// checkpoint_test.go has seeds of its own, for programs with an invariant across files, and ranks_test.go for a job on two nodes.
+// So has writers_test.go, for jobs that share a node while one of them is in trouble. In openfiles_test.go a file stays open
+// and is written while its node crashes at every step of a publish, or of its parking.
 //
 // # Replay
 //

@@ -66,18 +66,25 @@ func (w *world) ledgerPause(r *rand.Rand) time.Duration {
 // last.
 func (w *world) addRecord(p *process, r *rand.Rand, record uint32) (promised bool) {
 	fs := p.portal.As(fabric.Cred{Commit: fabric.CommitSync})
+	atStart, hasLostSession := p.node.loss(), w.watchSession(p.node)
+	succeeds := func(what string, err error) bool {
+		if err != nil && !hasLostSession() {
+			w.checkError(p, atStart, what, err)
+		}
+		return err == nil
+	}
 	data, err := fs.Open(p.ctx, w.ledger.ino, fabric.OpenRead|fabric.OpenWrite)
-	if err != nil {
+	if !succeeds("open", err) {
 		return false
 	}
 	defer data.Close(p.ctx)
 	lock := fabric.Lock{Kind: fabric.LockFlock, Exclusive: true, Owner: uint64(record)}
-	if lock.File, err = fs.Open(p.ctx, w.ledger.lock, fabric.OpenRead); err != nil {
+	if lock.File, err = fs.Open(p.ctx, w.ledger.lock, fabric.OpenRead); !succeeds("open", err) {
 		return false
 	}
 	defer lock.File.Close(p.ctx)
 	before := p.node.loss()
-	if fs.Lock(p.ctx, w.ledger.lock, lock) != nil {
+	if !succeeds("lock", fs.Lock(p.ctx, w.ledger.lock, lock)) {
 		return false
 	}
 	old, err := readLedger(p, data)
@@ -86,11 +93,11 @@ func (w *world) addRecord(p *process, r *rand.Rand, record uint32) (promised boo
 	if err == nil {
 		_, _, err = data.WriteAt(p.ctx, mine[len(old):], int64(len(old)))
 	}
-	written := err == nil
+	written := succeeds("write", err)
 	pause(p.ctx, between(r, time.Millisecond, time.Second))
-	synced := written && r.IntN(2) == 0 && data.Sync(p.ctx) == nil && p.ctx.Err() == nil
+	synced := written && r.IntN(2) == 0 && succeeds("fsync", data.Sync(p.ctx)) && p.ctx.Err() == nil
 	seen, err := readLedger(p, data)
-	heldThroughout := fs.Unlock(p.ctx, w.ledger.lock, lock) == nil && p.ctx.Err() == nil && p.node.loss() == before
+	heldThroughout := succeeds("unlock", fs.Unlock(p.ctx, w.ledger.lock, lock)) && p.ctx.Err() == nil && p.node.loss() == before
 	if heldThroughout && written && err == nil && !bytes.Equal(seen, mine) {
 		w.fail("the ledger changed under the lock of %s: it is %x, and should be %x", p.node.name, seen, mine)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/identity"
+	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/spokenode"
@@ -34,6 +35,7 @@ type node struct {
 	diskFull disk.Full
 	keeper   keeper
 	// atStep, if set, is called at each step of a live process.
+	ticket atomic.Pointer[namespace.Ticket] // of its newest session
 	atStep atomic.Pointer[func(step)]
 
 	mu      sync.Mutex // guards what follows

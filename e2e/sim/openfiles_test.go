@@ -3,7 +3,6 @@ package sim
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"runtime"
@@ -183,7 +182,7 @@ func newEditor(tr *training, dirName string) *editor {
 }
 
 // call makes a call that must succeed. It repeats one that was in flight at a crash, and a change of names or attributes whose
-// outcome the node does not know.
+// result has been lost.
 func (e *editor) call(what string, do func(ctx context.Context, p *process, again bool) error) {
 	e.calls = append(e.calls, what)
 	for again := false; !e.t.Failed(); again = true {
@@ -193,8 +192,7 @@ func (e *editor) call(what string, do func(ctx context.Context, p *process, agai
 		err := do(ctx, p, again)
 		stop()
 		cancel()
-		id, _ := errors.AsType[fabric.OpID](err)
-		outcomeUnknown := id != "" && what != "fsync" && what != "close" && what != "write"
+		outcomeUnknown := e.hasLostReply(err) && what != "fsync" && what != "close" && what != "write"
 		if p.ctx.Err() != nil || outcomeUnknown {
 			continue
 		}

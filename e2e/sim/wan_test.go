@@ -248,6 +248,7 @@ func (c *conn) Connect(ctx context.Context, old namespace.Ticket) (spoke.Link, e
 	if err != nil {
 		return spoke.Link{}, err
 	}
+	c.node.ticket.Store(&o.t)
 	s := &conn{l: c.l, node: c.node, life: c.life, ticket: o.t}
 	return spoke.Link{Hub: s, Blobs: blobs{s}, Info: o.info, Ticket: o.t, Lease: o.lease}, nil
 }

@@ -101,6 +101,7 @@ const (
 	opDropPacks      Opcode = 60
 	opSetPacks       Opcode = 61
 	opDrain          Opcode = 62
+	opWasDropped     Opcode = 63
 	opInit           Opcode = 64
 	opTakeSnapshot   Opcode = 65
 	opDropSnapshot   Opcode = 66

@@ -69,6 +69,7 @@ func init() {
 	register("expiresession", byHub, (*machine).expireSession)
 	register("reopen", byHub, (*machine).reopen)
 	register("announce", byHub, (*machine).announce)
+	register("wasdropped", bySession, (*machine).wasDropped)
 	register("setlimits", byHub, (*machine).setLimits)
 	register("addinterest", byHub, (*machine).addInterest)
 	register("dropinterest", byHub, (*machine).dropInterest)

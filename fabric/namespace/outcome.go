@@ -9,8 +9,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 )
 
-// A node that loses its session cannot ask what became of its last commands. So when an epoch ends, the result codes in
-// its slots are saved in one record, for operators to look up. This costs the commands themselves nothing.
+// A node that loses its session also loses the results of its last commands. So when an epoch ends, the result codes in
+// its slots are saved in one record, for the node and operators to look up. This costs the commands themselves nothing.
 
 const (
 	// savedResultsTime is the least time for which the results of an ended epoch are kept, in log time.
@@ -145,4 +145,27 @@ func OutcomeOf(v kv.View, from Origin) Outcome {
 		}
 	}
 	return o
+}
+
+// WasDropped succeeds if a command has not been applied and never will be. Otherwise it fails with Precondition.
+type WasDropped struct{ From Origin }
+
+func (*WasDropped) opcode() Opcode { return opWasDropped }
+
+func (o *WasDropped) put(w *writer) {
+	w.session(o.From.Session)
+	w.uint(o.From.Epoch)
+	w.uint(uint64(o.From.Slot))
+	w.uint(uint64(o.From.Seq))
+}
+
+func (o *WasDropped) get(r *reader) {
+	o.From = Origin{Session: r.session(), Epoch: r.uint(), Slot: r.u16(), Seq: r.u32()}
+}
+
+func (m *machine) wasDropped(o *WasDropped) OpResult {
+	if OutcomeOf(m.v, o.From).Fate != Never {
+		return OpResult{Code: fabric.Precondition}
+	}
+	return OpResult{}
 }

@@ -24,6 +24,12 @@ func TestUnknownOutcomeCanBeAsked(t *testing.T) {
 				b.Heal()
 			}()
 			_, _, err := b.fs().Make(t.Context(), fabric.RootIno, "d", fabric.NodeSpec{Type: fabric.TypeDir})
+			if want == namespace.Never { // the spoke has asked, and made the change again
+				b.must(err)
+				_, err = a.find("d")
+				a.must(err)
+				return
+			}
 			var id fabric.OpID
 			if !errors.As(err, &id) {
 				t.Fatalf("no id in %v", err)
@@ -31,7 +37,7 @@ func TestUnknownOutcomeCanBeAsked(t *testing.T) {
 			_, from, err := namespace.ParseOpID(id)
 			b.must(err)
 			_, err = b.find("d")
-			if got := namespace.OutcomeOf(h.State(), from); got.Fate != want || (err == nil) != (want == namespace.CarriedOut) {
+			if got := namespace.OutcomeOf(h.State(), from); got.Fate != want || err != nil {
 				t.Errorf("%s: %v, want %v; the name: %v", id, got, want, err)
 			}
 		})

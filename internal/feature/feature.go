@@ -19,5 +19,8 @@ type Feature uint32
 // Neighbours orders a change after the files that its user has closed nearby at other nodes: the op Nearby, and polls.
 const Neighbours Feature = 15
 
+// Dropped lets a node ask whether a command has ended with its session, so that it can send the change again: the op WasDropped.
+const Dropped Feature = 15
+
 // Has reports whether a cluster version has f.
 func Has(version uint32, f Feature) bool { return version >= uint32(f) }

@@ -185,6 +185,9 @@ func (s *story) finish() {
 	}
 	for _, w := range s.writers {
 		s.checkContent(ctx, w, parked)
+		if len(w.errors) > 1 || len(w.errors) > 0 && s.lossFrom.IsZero() { // the loss of a hub ends the files that are open
+			s.t.Errorf("the writer of %s has got more errors than the hub has had losses: %v", w.name, w.errors)
+		}
 		for _, site := range s.sites {
 			f, err := open(ctx, site.mount("hub"), w.name)
 			s.must(err)

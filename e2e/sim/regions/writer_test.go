@@ -19,6 +19,7 @@ type writer struct {
 	size         int
 	chance       *rand.ChaCha8
 	records      []record
+	errors       []error // that it has got from a living spoke
 }
 
 type record struct {
@@ -37,14 +38,26 @@ func (w *writer) start(stop context.Context) {
 	life := w.site.life
 	w.site.busy.Go(func() {
 		for stop.Err() == nil && retry.Sleep(life, time.Second) {
-			if f, err := open(life, fs, w.name); err == nil {
-				for stop.Err() == nil && w.append(life, f) == nil {
-					retry.Sleep(life, time.Duration(w.chance.Uint64()%uint64(2*time.Second)))
-				}
-				f.Close(life)
+			if err := w.appendUntil(stop, life, fs); err != nil && life.Err() == nil {
+				w.errors = append(w.errors, err)
 			}
 		}
 	})
+}
+
+func (w *writer) appendUntil(stop, life context.Context, fs fabric.FS) error {
+	f, err := open(life, fs, w.name)
+	if err != nil {
+		return err
+	}
+	defer f.Close(life)
+	for stop.Err() == nil {
+		if err := w.append(life, f); err != nil {
+			return err
+		}
+		retry.Sleep(life, time.Duration(w.chance.Uint64()%uint64(2*time.Second)))
+	}
+	return nil
 }
 
 func open(ctx context.Context, fs fabric.FS, name string) (fabric.File, error) {

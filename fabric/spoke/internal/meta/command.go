@@ -62,7 +62,7 @@ func dependencies(op namespace.Op) (inos []fabric.Ino, ok bool) {
 		return []fabric.Ino{op.Ino}, true
 	case *namespace.DropHold:
 		return op.Inos, true
-	case *namespace.Ordered, *namespace.Follows, *namespace.Nearby, *namespace.Reserve:
+	case *namespace.Ordered, *namespace.Follows, *namespace.Nearby, *namespace.WasDropped, *namespace.Reserve:
 		return nil, true
 	}
 	return nil, len(namespace.Subjects(op)) > 0

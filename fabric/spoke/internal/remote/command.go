@@ -9,6 +9,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
+	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // A session's slots are divided between namespace changes, deferred ops and publishes, so that a publish never waits
@@ -62,7 +63,35 @@ func (cl *Client) Submit(
 	if err != nil {
 		return nil, false, err
 	}
-	return cl.submitIn(ctx, ss, by, ops, late)
+	res, pending, err = cl.submitIn(ctx, ss, by, ops, late)
+	if by != nil && !pending && cl.wasDropped(ctx, ss, err) {
+		err = ErrUnsent
+	}
+	return res, pending, err
+}
+
+// wasDropped reports whether an error names a command that has ended with its session, without any effect. It asks in the next
+// session.
+func (cl *Client) wasDropped(ctx context.Context, old *Session, failure error) bool {
+	id, inDoubt := errors.AsType[fabric.OpID](failure)
+	if !inDoubt || !cl.Has(feature.Dropped) {
+		return false
+	}
+	_, from, err := namespace.ParseOpID(id)
+	if err != nil {
+		return false
+	}
+	dropped, _ := call(ctx, cl.Resolver(), func(ctx context.Context, ss *Session) (bool, error) {
+		if ss.History != old.History { // the command may have been applied in the lost history
+			return false, nil
+		}
+		res, err := cl.SendIn(ctx, ss, &namespace.WasDropped{From: from})
+		return err == nil && res[0].Code == fabric.OK, err
+	})
+	if dropped {
+		cl.Log.Info("the change has had no effect, and is made again", "op", string(id))
+	}
+	return dropped
 }
 
 // submitIn is Submit for a given session.
@@ -146,7 +175,7 @@ type Reply struct {
 	Results []namespace.OpResult
 }
 
-// ErrUnsent means that a command was still waiting for its turn when the session ended, so that it has had no effect.
+// ErrUnsent means that a command had not reached the hub when the session ended, so that it has had no effect.
 var ErrUnsent error = &fabric.Error{Op: "change", Code: fabric.Fenced, Err: errors.New("the session ended before the change was sent")}
 
 // send sends a command and applies its result to the cache. On a change slot it first waits for earlier deferred ops.
