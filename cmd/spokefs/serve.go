@@ -17,6 +17,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/internal/base/budget"
 	"github.com/spokefs/spokefs/internal/base/bufpool"
+	"github.com/spokefs/spokefs/internal/host/mounts"
 )
 
 // closeTime is how long a stopping node may take to publish its dirty data, as long as that makes progress.
@@ -64,24 +65,30 @@ func serve(ctx context.Context, cfg config.Config, file string, log *slog.Logger
 	if err = ready(p); err == nil {
 		err = waitAndReload(ctx, p, file, hangups)
 	}
+	mounted := p.MountPoints()
 	if file == "" {
-		mountPoints = append(mountPoints, p.MountPoints()...)
+		mountPoints = append(mountPoints, mounted...)
 	}
 	c, cancel := context.WithTimeout(context.Background(), closeTime)
 	defer cancel()
 	if e := p.Close(c); err == nil {
 		err = e
 	}
+	for _, dir := range mounted {
+		if file != "" && mounts.IsGuarded(dir) {
+			log.Info("a mount point stays unwritable until its mount is back; 'spokefs umount DIR' releases it", "dir", dir)
+		}
+	}
 	return err
 }
 
 // limitMemory applies the shares that belong to the whole process, on a machine with so many bytes of memory or 0.
-func limitMemory(cfg config.Config, machine int64) {
-	shares := budget.Divide(machine)
+func limitMemory(cfg config.Config, memory int64) {
 	if cfg.Hub == nil && cfg.Spoke != nil && cfg.Spoke.Memory.Bytes > 0 {
-		shares = budget.Divide(cfg.Spoke.Memory.Bytes)
-		debug.SetMemoryLimit(shares.Heap)
-	} else if machine > 0 && os.Getenv("GOMEMLIMIT") == "" {
+		memory = cfg.Spoke.Memory.Bytes
+	}
+	shares := budget.Divide(memory)
+	if memory > 0 && os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(shares.Heap)
 	}
 	bufpool.LimitIdle(shares.Idle)

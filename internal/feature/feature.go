@@ -22,5 +22,11 @@ const Neighbours Feature = 15
 // Dropped lets a node ask whether a command has ended with its session, so that it can send the change again: the op WasDropped.
 const Dropped Feature = 15
 
+// SnapshotAccess is the op TrackAccess, and the records of withdrawn access that a namespace keeps from then on.
+const SnapshotAccess Feature = 15
+
+// BoundAccess ends the access of keys and users with its portal, and limits users to the namespaces of their roles.
+const BoundAccess Feature = 15
+
 // Has reports whether a cluster version has f.
 func Has(version uint32, f Feature) bool { return version >= uint32(f) }

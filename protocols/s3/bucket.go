@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"net/http"
 	"strings"
 	"time"
 
@@ -76,7 +77,7 @@ func (s *store) CreateBucket(ctx context.Context, in *s3.CreateBucketInput, crea
 		tags, err = backend.ParseCreateBucketTags(c.Tags)
 	}
 	switch k, ok := s.keyFor(ctx, name); {
-	case !s.makesBucketsOf(k.Tenant) || !ok || k.Access == "" || k.narrowed():
+	case s.buckets == nil || !k.reaches(s.buckets.Tenant(), s.buckets.Namespace()) || !ok || k.Access == "" || k.narrowed():
 		return errDenied
 	case err != nil:
 	case strings.Contains(name, "."): // valid in S3, but not as the name of a portal
@@ -218,6 +219,10 @@ func (s *store) PutBucketTagging(ctx context.Context, bucket string, tags map[st
 	v, err := s.authorize(ctx, bucket, need{action: policy.PutBucketTagging})
 	if err != nil {
 		return err
+	}
+	if shown, ok := tags[versionsTag]; ok && !shownSnapshots(shown).isValid() {
+		return s3err.APIError{Code: "InvalidTag", HTTPStatusCode: http.StatusBadRequest,
+			Description: "The tag " + versionsTag + " must be all, manual or none."}
 	}
 	if tags != nil {
 		return v.save(ctx, v.Root(), tagsXattr, tags)

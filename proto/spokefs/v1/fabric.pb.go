@@ -1526,6 +1526,102 @@ func (x *PeekReply) GetInodes() [][]byte {
 	return nil
 }
 
+type AccessRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Inos          []uint64               `protobuf:"varint,1,rep,packed,name=inos,proto3" json:"inos,omitempty"`
+	After         uint64                 `protobuf:"varint,2,opt,name=after,proto3" json:"after,omitempty"` // without inos: the last change that the caller has
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AccessRequest) Reset() {
+	*x = AccessRequest{}
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AccessRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AccessRequest) ProtoMessage() {}
+
+func (x *AccessRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AccessRequest.ProtoReflect.Descriptor instead.
+func (*AccessRequest) Descriptor() ([]byte, []int) {
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *AccessRequest) GetInos() []uint64 {
+	if x != nil {
+		return x.Inos
+	}
+	return nil
+}
+
+func (x *AccessRequest) GetAfter() uint64 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+type AccessReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Page          []byte                 `protobuf:"bytes,1,opt,name=page,proto3" json:"page,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AccessReply) Reset() {
+	*x = AccessReply{}
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AccessReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AccessReply) ProtoMessage() {}
+
+func (x *AccessReply) ProtoReflect() protoreflect.Message {
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AccessReply.ProtoReflect.Descriptor instead.
+func (*AccessReply) Descriptor() ([]byte, []int) {
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *AccessReply) GetPage() []byte {
+	if x != nil {
+		return x.Page
+	}
+	return nil
+}
+
 type ReleaseRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Grants        []*Grant               `protobuf:"bytes,1,rep,name=grants,proto3" json:"grants,omitempty"`
@@ -1535,7 +1631,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[27]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1547,7 +1643,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[27]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1560,7 +1656,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{27}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ReleaseRequest) GetGrants() []*Grant {
@@ -1578,7 +1674,7 @@ type EventsRequest struct {
 
 func (x *EventsRequest) Reset() {
 	*x = EventsRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[28]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1590,7 +1686,7 @@ func (x *EventsRequest) String() string {
 func (*EventsRequest) ProtoMessage() {}
 
 func (x *EventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[28]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1603,7 +1699,7 @@ func (x *EventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsRequest.ProtoReflect.Descriptor instead.
 func (*EventsRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{28}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{30}
 }
 
 type Recall struct {
@@ -1619,7 +1715,7 @@ type Recall struct {
 
 func (x *Recall) Reset() {
 	*x = Recall{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[29]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1631,7 +1727,7 @@ func (x *Recall) String() string {
 func (*Recall) ProtoMessage() {}
 
 func (x *Recall) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[29]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1644,7 +1740,7 @@ func (x *Recall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recall.ProtoReflect.Descriptor instead.
 func (*Recall) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{29}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Recall) GetIno() uint64 {
@@ -1695,7 +1791,7 @@ type Invalidation struct {
 
 func (x *Invalidation) Reset() {
 	*x = Invalidation{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[30]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1707,7 +1803,7 @@ func (x *Invalidation) String() string {
 func (*Invalidation) ProtoMessage() {}
 
 func (x *Invalidation) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[30]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1720,7 +1816,7 @@ func (x *Invalidation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invalidation.ProtoReflect.Descriptor instead.
 func (*Invalidation) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{30}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Invalidation) GetIno() uint64 {
@@ -1769,7 +1865,7 @@ type Dentry struct {
 
 func (x *Dentry) Reset() {
 	*x = Dentry{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[31]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1781,7 +1877,7 @@ func (x *Dentry) String() string {
 func (*Dentry) ProtoMessage() {}
 
 func (x *Dentry) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[31]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1794,7 +1890,7 @@ func (x *Dentry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dentry.ProtoReflect.Descriptor instead.
 func (*Dentry) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{31}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *Dentry) GetName() []byte {
@@ -1831,7 +1927,7 @@ type Push struct {
 
 func (x *Push) Reset() {
 	*x = Push{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[32]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1843,7 +1939,7 @@ func (x *Push) String() string {
 func (*Push) ProtoMessage() {}
 
 func (x *Push) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[32]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1856,7 +1952,7 @@ func (x *Push) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Push.ProtoReflect.Descriptor instead.
 func (*Push) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{32}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Push) GetIno() uint64 {
@@ -1904,7 +2000,7 @@ type Poll struct {
 
 func (x *Poll) Reset() {
 	*x = Poll{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[33]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1916,7 +2012,7 @@ func (x *Poll) String() string {
 func (*Poll) ProtoMessage() {}
 
 func (x *Poll) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[33]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1929,7 +2025,7 @@ func (x *Poll) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Poll.ProtoReflect.Descriptor instead.
 func (*Poll) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{33}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Poll) GetUid() uint32 {
@@ -1965,7 +2061,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[34]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1977,7 +2073,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[34]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1990,7 +2086,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{34}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Event) GetMessage() isEvent_Message {
@@ -2137,7 +2233,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[35]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2149,7 +2245,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[35]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2162,7 +2258,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{35}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Lock) GetKind() uint32 {
@@ -2210,7 +2306,7 @@ type AwaitRequest struct {
 
 func (x *AwaitRequest) Reset() {
 	*x = AwaitRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[36]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2222,7 +2318,7 @@ func (x *AwaitRequest) String() string {
 func (*AwaitRequest) ProtoMessage() {}
 
 func (x *AwaitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[36]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2235,7 +2331,7 @@ func (x *AwaitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitRequest.ProtoReflect.Descriptor instead.
 func (*AwaitRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{36}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *AwaitRequest) GetIno() uint64 {
@@ -2263,7 +2359,7 @@ type Turn struct {
 
 func (x *Turn) Reset() {
 	*x = Turn{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[37]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2275,7 +2371,7 @@ func (x *Turn) String() string {
 func (*Turn) ProtoMessage() {}
 
 func (x *Turn) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[37]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2288,7 +2384,7 @@ func (x *Turn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Turn.ProtoReflect.Descriptor instead.
 func (*Turn) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{37}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Turn) GetIno() uint64 {
@@ -2328,7 +2424,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[38]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2340,7 +2436,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[38]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2353,7 +2449,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{38}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Ack) GetIno() uint64 {
@@ -2421,7 +2517,7 @@ type AckRequest struct {
 
 func (x *AckRequest) Reset() {
 	*x = AckRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[39]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2433,7 +2529,7 @@ func (x *AckRequest) String() string {
 func (*AckRequest) ProtoMessage() {}
 
 func (x *AckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[39]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2446,7 +2542,7 @@ func (x *AckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AckRequest.ProtoReflect.Descriptor instead.
 func (*AckRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{39}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *AckRequest) GetAcks() []*Ack {
@@ -2465,7 +2561,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[40]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2477,7 +2573,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[40]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2490,7 +2586,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{40}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ApplyRequest) GetCommand() []byte {
@@ -2510,7 +2606,7 @@ type ApplyReply struct {
 
 func (x *ApplyReply) Reset() {
 	*x = ApplyReply{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[41]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2522,7 +2618,7 @@ func (x *ApplyReply) String() string {
 func (*ApplyReply) ProtoMessage() {}
 
 func (x *ApplyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[41]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2535,7 +2631,7 @@ func (x *ApplyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyReply.ProtoReflect.Descriptor instead.
 func (*ApplyReply) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{41}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ApplyReply) GetGrants() []*Grant {
@@ -2562,7 +2658,7 @@ type Commands struct {
 
 func (x *Commands) Reset() {
 	*x = Commands{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[42]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2574,7 +2670,7 @@ func (x *Commands) String() string {
 func (*Commands) ProtoMessage() {}
 
 func (x *Commands) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[42]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2587,7 +2683,7 @@ func (x *Commands) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commands.ProtoReflect.Descriptor instead.
 func (*Commands) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{42}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Commands) GetCommands() [][]byte {
@@ -2607,7 +2703,7 @@ type Outcomes struct {
 
 func (x *Outcomes) Reset() {
 	*x = Outcomes{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[43]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2619,7 +2715,7 @@ func (x *Outcomes) String() string {
 func (*Outcomes) ProtoMessage() {}
 
 func (x *Outcomes) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[43]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2632,7 +2728,7 @@ func (x *Outcomes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcomes.ProtoReflect.Descriptor instead.
 func (*Outcomes) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{43}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Outcomes) GetOutcomes() []*Outcome {
@@ -2652,7 +2748,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[44]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2664,7 +2760,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[44]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2677,7 +2773,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{44}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Outcome) GetNumber() uint64 {
@@ -2703,7 +2799,7 @@ type StatFSRequest struct {
 
 func (x *StatFSRequest) Reset() {
 	*x = StatFSRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[45]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2715,7 +2811,7 @@ func (x *StatFSRequest) String() string {
 func (*StatFSRequest) ProtoMessage() {}
 
 func (x *StatFSRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[45]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2728,7 +2824,7 @@ func (x *StatFSRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatFSRequest.ProtoReflect.Descriptor instead.
 func (*StatFSRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{45}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *StatFSRequest) GetDir() uint64 {
@@ -2750,7 +2846,7 @@ type StatFSReply struct {
 
 func (x *StatFSReply) Reset() {
 	*x = StatFSReply{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[46]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2762,7 +2858,7 @@ func (x *StatFSReply) String() string {
 func (*StatFSReply) ProtoMessage() {}
 
 func (x *StatFSReply) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[46]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2775,7 +2871,7 @@ func (x *StatFSReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatFSReply.ProtoReflect.Descriptor instead.
 func (*StatFSReply) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{46}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *StatFSReply) GetBytes() int64 {
@@ -2814,7 +2910,7 @@ type CloseRequest struct {
 
 func (x *CloseRequest) Reset() {
 	*x = CloseRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[47]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2826,7 +2922,7 @@ func (x *CloseRequest) String() string {
 func (*CloseRequest) ProtoMessage() {}
 
 func (x *CloseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[47]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2839,7 +2935,7 @@ func (x *CloseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRequest.ProtoReflect.Descriptor instead.
 func (*CloseRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{47}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{49}
 }
 
 type FetchRequest struct {
@@ -2854,7 +2950,7 @@ type FetchRequest struct {
 
 func (x *FetchRequest) Reset() {
 	*x = FetchRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[48]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2866,7 +2962,7 @@ func (x *FetchRequest) String() string {
 func (*FetchRequest) ProtoMessage() {}
 
 func (x *FetchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[48]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2879,7 +2975,7 @@ func (x *FetchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchRequest.ProtoReflect.Descriptor instead.
 func (*FetchRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{48}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *FetchRequest) GetClass() uint32 {
@@ -2922,7 +3018,7 @@ type FetchRangeRequest struct {
 
 func (x *FetchRangeRequest) Reset() {
 	*x = FetchRangeRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[49]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2934,7 +3030,7 @@ func (x *FetchRangeRequest) String() string {
 func (*FetchRangeRequest) ProtoMessage() {}
 
 func (x *FetchRangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[49]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2947,7 +3043,7 @@ func (x *FetchRangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchRangeRequest.ProtoReflect.Descriptor instead.
 func (*FetchRangeRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{49}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *FetchRangeRequest) GetClass() uint32 {
@@ -2992,7 +3088,7 @@ type Frame struct {
 
 func (x *Frame) Reset() {
 	*x = Frame{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[50]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3004,7 +3100,7 @@ func (x *Frame) String() string {
 func (*Frame) ProtoMessage() {}
 
 func (x *Frame) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[50]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3017,7 +3113,7 @@ func (x *Frame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frame.ProtoReflect.Descriptor instead.
 func (*Frame) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{50}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Frame) GetRef() []byte {
@@ -3066,7 +3162,7 @@ type PutFrame struct {
 
 func (x *PutFrame) Reset() {
 	*x = PutFrame{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[51]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3078,7 +3174,7 @@ func (x *PutFrame) String() string {
 func (*PutFrame) ProtoMessage() {}
 
 func (x *PutFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[51]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3091,7 +3187,7 @@ func (x *PutFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFrame.ProtoReflect.Descriptor instead.
 func (*PutFrame) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{51}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *PutFrame) GetClass() uint32 {
@@ -3124,7 +3220,7 @@ type MissingRequest struct {
 
 func (x *MissingRequest) Reset() {
 	*x = MissingRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[52]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3136,7 +3232,7 @@ func (x *MissingRequest) String() string {
 func (*MissingRequest) ProtoMessage() {}
 
 func (x *MissingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[52]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3149,7 +3245,7 @@ func (x *MissingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingRequest.ProtoReflect.Descriptor instead.
 func (*MissingRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{52}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *MissingRequest) GetRefs() []byte {
@@ -3168,7 +3264,7 @@ type MissingReply struct {
 
 func (x *MissingReply) Reset() {
 	*x = MissingReply{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[53]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3180,7 +3276,7 @@ func (x *MissingReply) String() string {
 func (*MissingReply) ProtoMessage() {}
 
 func (x *MissingReply) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[53]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3193,7 +3289,7 @@ func (x *MissingReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingReply.ProtoReflect.Descriptor instead.
 func (*MissingReply) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{53}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *MissingReply) GetRefs() []byte {
@@ -3302,7 +3398,12 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\vPeekRequest\x12\x12\n" +
 	"\x04inos\x18\x01 \x03(\x04R\x04inos\"#\n" +
 	"\tPeekReply\x12\x16\n" +
-	"\x06inodes\x18\x01 \x03(\fR\x06inodes\";\n" +
+	"\x06inodes\x18\x01 \x03(\fR\x06inodes\"9\n" +
+	"\rAccessRequest\x12\x12\n" +
+	"\x04inos\x18\x01 \x03(\x04R\x04inos\x12\x14\n" +
+	"\x05after\x18\x02 \x01(\x04R\x05after\"!\n" +
+	"\vAccessReply\x12\x12\n" +
+	"\x04page\x18\x01 \x01(\fR\x04page\";\n" +
 	"\x0eReleaseRequest\x12)\n" +
 	"\x06grants\x18\x01 \x03(\v2\x11.spokefs.v1.GrantR\x06grants\"\x0f\n" +
 	"\rEventsRequest\"h\n" +
@@ -3412,7 +3513,7 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\x0eMissingRequest\x12\x12\n" +
 	"\x04refs\x18\x01 \x01(\fR\x04refs\"\"\n" +
 	"\fMissingReply\x12\x12\n" +
-	"\x04refs\x18\x01 \x01(\fR\x04refs2\x9a\t\n" +
+	"\x04refs\x18\x01 \x01(\fR\x04refs2\xd8\t\n" +
 	"\x06Fabric\x129\n" +
 	"\x05Hello\x12\x18.spokefs.v1.HelloRequest\x1a\x16.spokefs.v1.HelloReply\x126\n" +
 	"\x04Join\x12\x17.spokefs.v1.JoinRequest\x1a\x15.spokefs.v1.JoinReply\x12?\n" +
@@ -3425,7 +3526,8 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\aAcquire\x12\x1a.spokefs.v1.AcquireRequest\x1a\x18.spokefs.v1.AcquireReply\x12<\n" +
 	"\x06Lookup\x12\x19.spokefs.v1.LookupRequest\x1a\x17.spokefs.v1.LookupReply\x126\n" +
 	"\x04List\x12\x17.spokefs.v1.ListRequest\x1a\x15.spokefs.v1.ListReply\x126\n" +
-	"\x04Peek\x12\x17.spokefs.v1.PeekRequest\x1a\x15.spokefs.v1.PeekReply\x128\n" +
+	"\x04Peek\x12\x17.spokefs.v1.PeekRequest\x1a\x15.spokefs.v1.PeekReply\x12<\n" +
+	"\x06Access\x12\x19.spokefs.v1.AccessRequest\x1a\x17.spokefs.v1.AccessReply\x128\n" +
 	"\aRelease\x12\x1a.spokefs.v1.ReleaseRequest\x1a\x11.spokefs.v1.Empty\x128\n" +
 	"\x06Events\x12\x19.spokefs.v1.EventsRequest\x1a\x11.spokefs.v1.Event0\x01\x120\n" +
 	"\x03Ack\x12\x16.spokefs.v1.AckRequest\x1a\x11.spokefs.v1.Empty\x129\n" +
@@ -3453,7 +3555,7 @@ func file_spokefs_v1_fabric_proto_rawDescGZIP() []byte {
 	return file_spokefs_v1_fabric_proto_rawDescData
 }
 
-var file_spokefs_v1_fabric_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
+var file_spokefs_v1_fabric_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
 var file_spokefs_v1_fabric_proto_goTypes = []any{
 	(*Problem)(nil),           // 0: spokefs.v1.Problem
 	(*Empty)(nil),             // 1: spokefs.v1.Empty
@@ -3482,33 +3584,35 @@ var file_spokefs_v1_fabric_proto_goTypes = []any{
 	(*ListReply)(nil),         // 24: spokefs.v1.ListReply
 	(*PeekRequest)(nil),       // 25: spokefs.v1.PeekRequest
 	(*PeekReply)(nil),         // 26: spokefs.v1.PeekReply
-	(*ReleaseRequest)(nil),    // 27: spokefs.v1.ReleaseRequest
-	(*EventsRequest)(nil),     // 28: spokefs.v1.EventsRequest
-	(*Recall)(nil),            // 29: spokefs.v1.Recall
-	(*Invalidation)(nil),      // 30: spokefs.v1.Invalidation
-	(*Dentry)(nil),            // 31: spokefs.v1.Dentry
-	(*Push)(nil),              // 32: spokefs.v1.Push
-	(*Poll)(nil),              // 33: spokefs.v1.Poll
-	(*Event)(nil),             // 34: spokefs.v1.Event
-	(*Lock)(nil),              // 35: spokefs.v1.Lock
-	(*AwaitRequest)(nil),      // 36: spokefs.v1.AwaitRequest
-	(*Turn)(nil),              // 37: spokefs.v1.Turn
-	(*Ack)(nil),               // 38: spokefs.v1.Ack
-	(*AckRequest)(nil),        // 39: spokefs.v1.AckRequest
-	(*ApplyRequest)(nil),      // 40: spokefs.v1.ApplyRequest
-	(*ApplyReply)(nil),        // 41: spokefs.v1.ApplyReply
-	(*Commands)(nil),          // 42: spokefs.v1.Commands
-	(*Outcomes)(nil),          // 43: spokefs.v1.Outcomes
-	(*Outcome)(nil),           // 44: spokefs.v1.Outcome
-	(*StatFSRequest)(nil),     // 45: spokefs.v1.StatFSRequest
-	(*StatFSReply)(nil),       // 46: spokefs.v1.StatFSReply
-	(*CloseRequest)(nil),      // 47: spokefs.v1.CloseRequest
-	(*FetchRequest)(nil),      // 48: spokefs.v1.FetchRequest
-	(*FetchRangeRequest)(nil), // 49: spokefs.v1.FetchRangeRequest
-	(*Frame)(nil),             // 50: spokefs.v1.Frame
-	(*PutFrame)(nil),          // 51: spokefs.v1.PutFrame
-	(*MissingRequest)(nil),    // 52: spokefs.v1.MissingRequest
-	(*MissingReply)(nil),      // 53: spokefs.v1.MissingReply
+	(*AccessRequest)(nil),     // 27: spokefs.v1.AccessRequest
+	(*AccessReply)(nil),       // 28: spokefs.v1.AccessReply
+	(*ReleaseRequest)(nil),    // 29: spokefs.v1.ReleaseRequest
+	(*EventsRequest)(nil),     // 30: spokefs.v1.EventsRequest
+	(*Recall)(nil),            // 31: spokefs.v1.Recall
+	(*Invalidation)(nil),      // 32: spokefs.v1.Invalidation
+	(*Dentry)(nil),            // 33: spokefs.v1.Dentry
+	(*Push)(nil),              // 34: spokefs.v1.Push
+	(*Poll)(nil),              // 35: spokefs.v1.Poll
+	(*Event)(nil),             // 36: spokefs.v1.Event
+	(*Lock)(nil),              // 37: spokefs.v1.Lock
+	(*AwaitRequest)(nil),      // 38: spokefs.v1.AwaitRequest
+	(*Turn)(nil),              // 39: spokefs.v1.Turn
+	(*Ack)(nil),               // 40: spokefs.v1.Ack
+	(*AckRequest)(nil),        // 41: spokefs.v1.AckRequest
+	(*ApplyRequest)(nil),      // 42: spokefs.v1.ApplyRequest
+	(*ApplyReply)(nil),        // 43: spokefs.v1.ApplyReply
+	(*Commands)(nil),          // 44: spokefs.v1.Commands
+	(*Outcomes)(nil),          // 45: spokefs.v1.Outcomes
+	(*Outcome)(nil),           // 46: spokefs.v1.Outcome
+	(*StatFSRequest)(nil),     // 47: spokefs.v1.StatFSRequest
+	(*StatFSReply)(nil),       // 48: spokefs.v1.StatFSReply
+	(*CloseRequest)(nil),      // 49: spokefs.v1.CloseRequest
+	(*FetchRequest)(nil),      // 50: spokefs.v1.FetchRequest
+	(*FetchRangeRequest)(nil), // 51: spokefs.v1.FetchRangeRequest
+	(*Frame)(nil),             // 52: spokefs.v1.Frame
+	(*PutFrame)(nil),          // 53: spokefs.v1.PutFrame
+	(*MissingRequest)(nil),    // 54: spokefs.v1.MissingRequest
+	(*MissingReply)(nil),      // 55: spokefs.v1.MissingReply
 }
 var file_spokefs_v1_fabric_proto_depIdxs = []int32{
 	2,  // 0: spokefs.v1.ConnectRequest.speaks:type_name -> spokefs.v1.HelloRequest
@@ -3518,18 +3622,18 @@ var file_spokefs_v1_fabric_proto_depIdxs = []int32{
 	16, // 4: spokefs.v1.LookupReply.grants:type_name -> spokefs.v1.Grant
 	16, // 5: spokefs.v1.ListReply.grants:type_name -> spokefs.v1.Grant
 	16, // 6: spokefs.v1.ReleaseRequest.grants:type_name -> spokefs.v1.Grant
-	31, // 7: spokefs.v1.Push.entries:type_name -> spokefs.v1.Dentry
-	29, // 8: spokefs.v1.Event.recall:type_name -> spokefs.v1.Recall
-	37, // 9: spokefs.v1.Event.turn:type_name -> spokefs.v1.Turn
-	30, // 10: spokefs.v1.Event.invalidation:type_name -> spokefs.v1.Invalidation
-	32, // 11: spokefs.v1.Event.push:type_name -> spokefs.v1.Push
-	33, // 12: spokefs.v1.Event.poll:type_name -> spokefs.v1.Poll
-	35, // 13: spokefs.v1.AwaitRequest.locks:type_name -> spokefs.v1.Lock
-	38, // 14: spokefs.v1.AckRequest.acks:type_name -> spokefs.v1.Ack
+	33, // 7: spokefs.v1.Push.entries:type_name -> spokefs.v1.Dentry
+	31, // 8: spokefs.v1.Event.recall:type_name -> spokefs.v1.Recall
+	39, // 9: spokefs.v1.Event.turn:type_name -> spokefs.v1.Turn
+	32, // 10: spokefs.v1.Event.invalidation:type_name -> spokefs.v1.Invalidation
+	34, // 11: spokefs.v1.Event.push:type_name -> spokefs.v1.Push
+	35, // 12: spokefs.v1.Event.poll:type_name -> spokefs.v1.Poll
+	37, // 13: spokefs.v1.AwaitRequest.locks:type_name -> spokefs.v1.Lock
+	40, // 14: spokefs.v1.AckRequest.acks:type_name -> spokefs.v1.Ack
 	16, // 15: spokefs.v1.ApplyReply.grants:type_name -> spokefs.v1.Grant
-	44, // 16: spokefs.v1.Outcomes.outcomes:type_name -> spokefs.v1.Outcome
-	41, // 17: spokefs.v1.Outcome.reply:type_name -> spokefs.v1.ApplyReply
-	50, // 18: spokefs.v1.PutFrame.blob:type_name -> spokefs.v1.Frame
+	46, // 16: spokefs.v1.Outcomes.outcomes:type_name -> spokefs.v1.Outcome
+	43, // 17: spokefs.v1.Outcome.reply:type_name -> spokefs.v1.ApplyReply
+	52, // 18: spokefs.v1.PutFrame.blob:type_name -> spokefs.v1.Frame
 	2,  // 19: spokefs.v1.Fabric.Hello:input_type -> spokefs.v1.HelloRequest
 	4,  // 20: spokefs.v1.Fabric.Join:input_type -> spokefs.v1.JoinRequest
 	6,  // 21: spokefs.v1.Fabric.JoinHub:input_type -> spokefs.v1.JoinHubRequest
@@ -3542,44 +3646,46 @@ var file_spokefs_v1_fabric_proto_depIdxs = []int32{
 	21, // 28: spokefs.v1.Fabric.Lookup:input_type -> spokefs.v1.LookupRequest
 	23, // 29: spokefs.v1.Fabric.List:input_type -> spokefs.v1.ListRequest
 	25, // 30: spokefs.v1.Fabric.Peek:input_type -> spokefs.v1.PeekRequest
-	27, // 31: spokefs.v1.Fabric.Release:input_type -> spokefs.v1.ReleaseRequest
-	28, // 32: spokefs.v1.Fabric.Events:input_type -> spokefs.v1.EventsRequest
-	39, // 33: spokefs.v1.Fabric.Ack:input_type -> spokefs.v1.AckRequest
-	40, // 34: spokefs.v1.Fabric.Apply:input_type -> spokefs.v1.ApplyRequest
-	42, // 35: spokefs.v1.Fabric.Pipeline:input_type -> spokefs.v1.Commands
-	36, // 36: spokefs.v1.Fabric.Await:input_type -> spokefs.v1.AwaitRequest
-	45, // 37: spokefs.v1.Fabric.StatFS:input_type -> spokefs.v1.StatFSRequest
-	47, // 38: spokefs.v1.Fabric.Close:input_type -> spokefs.v1.CloseRequest
-	48, // 39: spokefs.v1.Chunks.Fetch:input_type -> spokefs.v1.FetchRequest
-	49, // 40: spokefs.v1.Chunks.FetchRange:input_type -> spokefs.v1.FetchRangeRequest
-	51, // 41: spokefs.v1.Chunks.Put:input_type -> spokefs.v1.PutFrame
-	52, // 42: spokefs.v1.Chunks.Missing:input_type -> spokefs.v1.MissingRequest
-	3,  // 43: spokefs.v1.Fabric.Hello:output_type -> spokefs.v1.HelloReply
-	5,  // 44: spokefs.v1.Fabric.Join:output_type -> spokefs.v1.JoinReply
-	7,  // 45: spokefs.v1.Fabric.JoinHub:output_type -> spokefs.v1.JoinHubReply
-	9,  // 46: spokefs.v1.Fabric.Certify:output_type -> spokefs.v1.CertifyReply
-	11, // 47: spokefs.v1.Fabric.Site:output_type -> spokefs.v1.SiteReply
-	13, // 48: spokefs.v1.Fabric.Connect:output_type -> spokefs.v1.ConnectReply
-	1,  // 49: spokefs.v1.Fabric.Resume:output_type -> spokefs.v1.Empty
-	15, // 50: spokefs.v1.Fabric.Renew:output_type -> spokefs.v1.Lease
-	20, // 51: spokefs.v1.Fabric.Acquire:output_type -> spokefs.v1.AcquireReply
-	22, // 52: spokefs.v1.Fabric.Lookup:output_type -> spokefs.v1.LookupReply
-	24, // 53: spokefs.v1.Fabric.List:output_type -> spokefs.v1.ListReply
-	26, // 54: spokefs.v1.Fabric.Peek:output_type -> spokefs.v1.PeekReply
-	1,  // 55: spokefs.v1.Fabric.Release:output_type -> spokefs.v1.Empty
-	34, // 56: spokefs.v1.Fabric.Events:output_type -> spokefs.v1.Event
-	1,  // 57: spokefs.v1.Fabric.Ack:output_type -> spokefs.v1.Empty
-	41, // 58: spokefs.v1.Fabric.Apply:output_type -> spokefs.v1.ApplyReply
-	43, // 59: spokefs.v1.Fabric.Pipeline:output_type -> spokefs.v1.Outcomes
-	1,  // 60: spokefs.v1.Fabric.Await:output_type -> spokefs.v1.Empty
-	46, // 61: spokefs.v1.Fabric.StatFS:output_type -> spokefs.v1.StatFSReply
-	1,  // 62: spokefs.v1.Fabric.Close:output_type -> spokefs.v1.Empty
-	50, // 63: spokefs.v1.Chunks.Fetch:output_type -> spokefs.v1.Frame
-	50, // 64: spokefs.v1.Chunks.FetchRange:output_type -> spokefs.v1.Frame
-	1,  // 65: spokefs.v1.Chunks.Put:output_type -> spokefs.v1.Empty
-	53, // 66: spokefs.v1.Chunks.Missing:output_type -> spokefs.v1.MissingReply
-	43, // [43:67] is the sub-list for method output_type
-	19, // [19:43] is the sub-list for method input_type
+	27, // 31: spokefs.v1.Fabric.Access:input_type -> spokefs.v1.AccessRequest
+	29, // 32: spokefs.v1.Fabric.Release:input_type -> spokefs.v1.ReleaseRequest
+	30, // 33: spokefs.v1.Fabric.Events:input_type -> spokefs.v1.EventsRequest
+	41, // 34: spokefs.v1.Fabric.Ack:input_type -> spokefs.v1.AckRequest
+	42, // 35: spokefs.v1.Fabric.Apply:input_type -> spokefs.v1.ApplyRequest
+	44, // 36: spokefs.v1.Fabric.Pipeline:input_type -> spokefs.v1.Commands
+	38, // 37: spokefs.v1.Fabric.Await:input_type -> spokefs.v1.AwaitRequest
+	47, // 38: spokefs.v1.Fabric.StatFS:input_type -> spokefs.v1.StatFSRequest
+	49, // 39: spokefs.v1.Fabric.Close:input_type -> spokefs.v1.CloseRequest
+	50, // 40: spokefs.v1.Chunks.Fetch:input_type -> spokefs.v1.FetchRequest
+	51, // 41: spokefs.v1.Chunks.FetchRange:input_type -> spokefs.v1.FetchRangeRequest
+	53, // 42: spokefs.v1.Chunks.Put:input_type -> spokefs.v1.PutFrame
+	54, // 43: spokefs.v1.Chunks.Missing:input_type -> spokefs.v1.MissingRequest
+	3,  // 44: spokefs.v1.Fabric.Hello:output_type -> spokefs.v1.HelloReply
+	5,  // 45: spokefs.v1.Fabric.Join:output_type -> spokefs.v1.JoinReply
+	7,  // 46: spokefs.v1.Fabric.JoinHub:output_type -> spokefs.v1.JoinHubReply
+	9,  // 47: spokefs.v1.Fabric.Certify:output_type -> spokefs.v1.CertifyReply
+	11, // 48: spokefs.v1.Fabric.Site:output_type -> spokefs.v1.SiteReply
+	13, // 49: spokefs.v1.Fabric.Connect:output_type -> spokefs.v1.ConnectReply
+	1,  // 50: spokefs.v1.Fabric.Resume:output_type -> spokefs.v1.Empty
+	15, // 51: spokefs.v1.Fabric.Renew:output_type -> spokefs.v1.Lease
+	20, // 52: spokefs.v1.Fabric.Acquire:output_type -> spokefs.v1.AcquireReply
+	22, // 53: spokefs.v1.Fabric.Lookup:output_type -> spokefs.v1.LookupReply
+	24, // 54: spokefs.v1.Fabric.List:output_type -> spokefs.v1.ListReply
+	26, // 55: spokefs.v1.Fabric.Peek:output_type -> spokefs.v1.PeekReply
+	28, // 56: spokefs.v1.Fabric.Access:output_type -> spokefs.v1.AccessReply
+	1,  // 57: spokefs.v1.Fabric.Release:output_type -> spokefs.v1.Empty
+	36, // 58: spokefs.v1.Fabric.Events:output_type -> spokefs.v1.Event
+	1,  // 59: spokefs.v1.Fabric.Ack:output_type -> spokefs.v1.Empty
+	43, // 60: spokefs.v1.Fabric.Apply:output_type -> spokefs.v1.ApplyReply
+	45, // 61: spokefs.v1.Fabric.Pipeline:output_type -> spokefs.v1.Outcomes
+	1,  // 62: spokefs.v1.Fabric.Await:output_type -> spokefs.v1.Empty
+	48, // 63: spokefs.v1.Fabric.StatFS:output_type -> spokefs.v1.StatFSReply
+	1,  // 64: spokefs.v1.Fabric.Close:output_type -> spokefs.v1.Empty
+	52, // 65: spokefs.v1.Chunks.Fetch:output_type -> spokefs.v1.Frame
+	52, // 66: spokefs.v1.Chunks.FetchRange:output_type -> spokefs.v1.Frame
+	1,  // 67: spokefs.v1.Chunks.Put:output_type -> spokefs.v1.Empty
+	55, // 68: spokefs.v1.Chunks.Missing:output_type -> spokefs.v1.MissingReply
+	44, // [44:69] is the sub-list for method output_type
+	19, // [19:44] is the sub-list for method input_type
 	19, // [19:19] is the sub-list for extension type_name
 	19, // [19:19] is the sub-list for extension extendee
 	0,  // [0:19] is the sub-list for field type_name
@@ -3590,7 +3696,7 @@ func file_spokefs_v1_fabric_proto_init() {
 	if File_spokefs_v1_fabric_proto != nil {
 		return
 	}
-	file_spokefs_v1_fabric_proto_msgTypes[34].OneofWrappers = []any{
+	file_spokefs_v1_fabric_proto_msgTypes[36].OneofWrappers = []any{
 		(*Event_Recall)(nil),
 		(*Event_Waiting)(nil),
 		(*Event_Turn)(nil),
@@ -3606,7 +3712,7 @@ func file_spokefs_v1_fabric_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_spokefs_v1_fabric_proto_rawDesc), len(file_spokefs_v1_fabric_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   54,
+			NumMessages:   56,
 			NumExtensions: 0,
 			NumServices:   2,
 		},
