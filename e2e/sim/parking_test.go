@@ -207,3 +207,26 @@ func TestARefusalThatOvertakesItsRenameStopsNoJob(t *testing.T) {
 		tr.parkedAre()
 	})
 }
+
+// The journal keeps only the first of two writes that the hub has.
+func TestAPowerLossParksNoStartOfAPublishedFile(t *testing.T) {
+	withJob(t, defaultPortal, 0, func(tr *training, j *job) {
+		n := tr.nodes[0]
+		j.put("log", nil)
+		tr.flush(0)
+		log := tr.openFile(j, "log")
+		j.log(log)
+		n.mu.Lock()
+		early := n.disk.Crash(tr.rng, 100)
+		n.mu.Unlock()
+		pause(tr.ctx, time.Millisecond)
+		j.log(log)
+		tr.flush(0)
+		n.crash(tr.rng, false)
+		n.disk = early
+		n.restart(tr.rng)
+		tr.flush(0)
+		tr.wantText("run/log", "line\nline\n")
+		tr.parkedAre()
+	})
+}
