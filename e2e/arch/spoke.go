@@ -86,8 +86,8 @@ var spokeParts = map[string]rule{
 		part("remote"), part("writeback"), "cache/journal", "fabric", "fabric/namespace", "fabric/rights", "storage", "storage/chunk",
 	}},
 	part("session"): {imports: []string{
-		part("dirty"), part("env"), part("locks"), part("meta"), part("observers"), part("quota"), part("recovery"), part("oplog"), part("order"),
-		part("remote"),
+		part("dirty"), part("env"), part("locks"), part("meta"), part("observers"), part("quota"), part("recovery"),
+		part("oplog"), part("order"), part("remote"),
 		part("writeback"), "cache", "fabric", "fabric/namespace", "fabric/rights", "storage", "storage/chunk",
 	}},
 	part("parts"): {imports: []string{

@@ -1,7 +1,6 @@
 """Saves and loads distributed checkpoints, each in a directory named step-NNNNNNNN."""
 
 import hashlib
-import io
 import os
 import re
 from collections.abc import Callable
@@ -12,29 +11,7 @@ from typing import Any
 import torch.distributed as dist
 import torch.distributed.checkpoint as dcp
 from torch import nn, optim
-from torch.distributed.checkpoint.filesystem import FileSystem
 from torch.distributed.checkpoint.state_dict import get_state_dict, set_state_dict
-
-
-class SyncedFile(io.BufferedWriter):
-    def close(self) -> None:
-        try:
-            if not self.closed:
-                self.flush()
-                os.fsync(self.fileno())
-        finally:
-            super().close()
-
-
-class SyncedFiles(FileSystem):
-    """Makes each file durable as it is closed.
-
-    PyTorch's own sync_files calls fsync without flushing Python's buffer. If the machine is lost soon afterwards, the
-    checkpoint looks complete, but its .metadata is empty or its files lack their ends.
-    """
-
-    def create_stream(self, path: Path, mode: str) -> SyncedFile:
-        return SyncedFile(io.FileIO(path, mode))
 
 
 class Checkpoints:
@@ -77,8 +54,7 @@ class Checkpoints:
 
     def save(self, step: int, on_durable: Callable[[], None]) -> None:
         """Copies the state, and writes it in the background. Call wait() first."""
-        writer = dcp.FileSystemWriter(self._path(step), sync_files=False)
-        writer.fs = SyncedFiles()
+        writer = dcp.FileSystemWriter(self._path(step))
         written = dcp.async_save(self._state(), storage_writer=writer, process_group=self._group)
 
         def finish() -> None:

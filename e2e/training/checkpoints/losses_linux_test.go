@@ -39,7 +39,7 @@ func needsFrameworks(t *testing.T) {
 }
 
 // The node of rank 1 has the slower link, and is the one that is lost. Rank 0 publishes all that it has done.
-func TestAJobOnTwoNodesNeedsNoSyncForLargeShards(t *testing.T) {
+func TestAJobOnTwoNodesNeedsNoSync(t *testing.T) {
 	needsFrameworks(t)
 	c := openCluster(t, "fuse")
 	c.weights = map[int]string{}

@@ -338,7 +338,7 @@ func (f *findings) checkNamespace(n *admin.Namespace) {
 		if j.Shares {
 			fate = "shares a save that has lost a change"
 		}
-		f.add(jobStopped, n.Name, "process group %d of uid %d %s in portal %s: that save gets EIO, until the job has not tried it for a minute",
+		f.add(jobStopped, n.Name, "process group %d of uid %d %s in portal %s: that save gets EIO until it rests for a minute",
 			j.Group, j.UID, fate, j.Portal)
 	}
 	if n.CopyMissing {

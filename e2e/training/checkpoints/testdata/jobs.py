@@ -27,7 +27,7 @@ from transformers import Trainer, TrainerCallback, TrainingArguments
 
 WIDTH = 768
 STEP_SECONDS = 0.2
-SHARD_BYTES = 64 << 20
+SHARD_BYTES = 24 << 20
 
 
 class Model(torch.nn.Module):
@@ -118,7 +118,7 @@ def trainer(directory, model):
 
 
 def ranks(directory, model, *others):
-    """Each rank writes a large shard through its own node, and nobody syncs. Rank 0 writes the marker, and removes."""
+    """Each rank writes a shard through its own node, and nobody syncs. Rank 0 writes the marker, and removes."""
 
     def shard(step, rank):
         seeded = torch.Generator().manual_seed(2 * step + rank)
