@@ -164,6 +164,12 @@ func TestClientReachesEveryResource(t *testing.T) {
 		{`PUT portals/data {"namespace":"data"}{}`, 400, `one JSON object`},
 		{`PUT portals/data {"namespace":"data","name":"other"}`, 400, `other`},
 		{`PUT portals/data {"namespace":"` + strings.Repeat("x", 64<<10) + `"}`, 413, `65536`},
+		{`PUT portals/data {"namespace":"data","protocols":[]}`, 400, `protocols is empty`},
+		{`PUT spokes/west/grants/data {"uids":[]}`, 400, `uids is empty`},
+		{`POST spokes/west/join-tokens {"grants":[{"namespace":"data","protocols":[]}]}`, 400, `protocols is empty`},
+		{`POST keys {"buckets":[]}`, 400, `buckets is empty`},
+		{`PUT users/ann {"uid":7,"portals":[]}`, 400, `portals is empty`},
+		{`POST users/root/tokens {"name":"narrow","roles":[]}`, 400, `roles is empty`},
 		{`DELETE portals/none`, 404, `none`},
 		{`PUT portals/data/entry?path=/link&kind=symlink&modified=2020-01-01T00:00:00Z dir`, 204, ``},
 		{`PUT portals/data/entry?path=/link&kind=pipe&modified=2020-01-01T00:00:00Z`, 400, `pipe`},
@@ -260,7 +266,7 @@ func TestClientReachesEveryResource(t *testing.T) {
 	got(c.PutKey(ctx, api.Key{ID: "my/key", Secret: "my-secret", UID: new(uint32)})).must(t)
 	noError(t, c.RemoveKey(ctx, generated.ID))
 	keys := got(c.Keys(ctx)).must(t)
-	equal(t, "keys", fmt.Sprintf("%d %s %q %d %d", len(keys), keys[0].ID, keys[0].Secret, *keys[0].UID, *keys[0].GID), `1 my/key "" 0 65534`)
+	equal(t, "keys", fmt.Sprintf("%d %s %q %d %d", len(keys), keys[0].ID, keys[0].Secret, *keys[0].UID, *keys[0].GID), `1 my/key "" 0 65530`)
 
 	f.spoke("west", "data")
 	west, dir := api.SpokeNode{Spoke: "west"}, api.Subtree{Portal: "data", Path: "/dir"}
