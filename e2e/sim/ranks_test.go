@@ -47,6 +47,9 @@ const savesOfRanks = 5
 // The first seeds run each layout with ranks that write at once, and with rank 1 ahead.
 func TestFirstRanks(t *testing.T) { runRankSeeds(t, 0, uint64(2*len(layouts))) }
 
+// In seed 35, the old shards lie too deep to be near the lost one.
+func TestRanksThatOnceFailed(t *testing.T) { runRankSeeds(t, 35, 1) }
+
 // TestRanks takes the variables of TestSim.
 func TestRanks(t *testing.T) {
 	testenv.Long(t)

@@ -149,19 +149,49 @@ func (s *Session) followNeighbours(ctx context.Context, ops []namespace.Op) (ref
 		_, isUnfinished := n.unfinishedLocked(node, at, reach, 0)
 		return isUnfinished
 	})
-	if victim.Type != fabric.TypeFile {
+	for _, node := range lost {
+		s.noteOvertakenLocked(node, at)
+	}
+	if err != nil || victim.Type != fabric.TypeFile {
 		return false, err
 	}
 	born := n.deps.Boot().Add(time.Duration(victim.Btime) - time.Duration(n.deps.Wall().UnixNano()))
-	for _, node := range lost {
-		u, ok := n.unfinishedLocked(node, at, reach, victim.Ino)
-		if ok && !u.Named && jobBegan < u.Since && born < u.Heard.Add(n.cfg.Rights.Lease) {
-			n.deps.Slog.Warn("refused a removal: a silent node may have unpublished files of the same job",
-				"node", s.node, "silent_node", node, "uid", at.UID, "ino", victim.Ino)
-			return true, nil
-		}
+	mayRelyOn := func(node string, from rights.Site, reach rights.Reach) bool {
+		u, ok := n.unfinishedLocked(node, from, reach, victim.Ino)
+		return ok && !u.Named && jobBegan < u.Since && born < u.Heard.Add(n.cfg.Rights.Lease)
 	}
-	return false, nil
+	refused = slices.ContainsFunc(lost, func(node string) bool { return mayRelyOn(node, at, reach) }) ||
+		slices.ContainsFunc(s.overtaken, func(o overtaken) bool {
+			return o.covers(at) && n.isOutLocked(o.node) && mayRelyOn(o.node, o.at, rights.Below)
+		})
+	if refused {
+		n.deps.Slog.Warn("refused a removal: a silent node may have unpublished files of the same job",
+			"node", s.node, "uid", at.UID, "ino", victim.Ino)
+	}
+	return refused, nil
+}
+
+// overtaken is a change that has gone ahead of a silent node's unfinished files below it. It may be a marker, whose older
+// checkpoints lie too deep to be near those files.
+type overtaken struct {
+	node string
+	at   rights.Site
+}
+
+const maxOvertaken = 64
+
+// covers reports whether a site lies below the change's directory, or below the parent of that.
+func (o overtaken) covers(at rights.Site) bool {
+	return at.UID == o.at.UID && slices.Contains(at.Path, o.at.Path[min(1, len(o.at.Path)-1)])
+}
+
+func (s *Session) noteOvertakenLocked(node string, at rights.Site) {
+	isKnown := func(o overtaken) bool {
+		return o.node == node && o.at.UID == at.UID && slices.Equal(o.at.Path, at.Path)
+	}
+	if _, ok := s.n.unfinishedLocked(node, at, rights.Below, 0); ok && !slices.ContainsFunc(s.overtaken, isKnown) {
+		s.overtaken = append(s.overtaken[max(0, len(s.overtaken)+1-maxOvertaken):], overtaken{node, at})
+	}
 }
 
 func isNearby(op namespace.Op) bool {

@@ -38,6 +38,7 @@ type Session struct {
 	overflow    bool            // messages were lost, so the stream must end
 	lockWaits   int             // locks it waits for
 	finishing   []*writeChanges // of the commands that are reading the state
+	overtaken   []overtaken
 
 	slots slots
 }
