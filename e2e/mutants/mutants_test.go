@@ -67,7 +67,6 @@ var sims = map[string]struct{ pkg, test, seeds string }{
 	"stops":       {"e2e/sim", "^TestALost(Note|Shard|Copy|Lock)", ""},
 	"sharers":     {"fabric/spoke/internal/jobs", "^TestWhoSharesALoss$", ""},
 	"markers":     {"e2e/sim", "^TestAnEmptiedMarker", ""},
-	"power":       {"e2e/sim", "^TestAPowerLoss", ""},
 	"closes":      {"e2e/sim", "^TestCloseWaits", ""},
 	"returns":     {"e2e/sim", "^TestAReturningSpokeDestroysNothing$", ""},
 }

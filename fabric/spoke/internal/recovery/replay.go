@@ -375,21 +375,12 @@ func (rv *replay) publishOrPark(ctx context.Context, u *recoveredFile) error {
 		rv.Files.Wake()
 		return nil
 	}
-	version := f.Content()
-	hasGrown := state.Size > version.Size && !f.Truncates() // a power loss may have taken later records, which the hub has
-	start := state
-	if hasGrown {
-		start.Size = version.Size
-	}
-	same, err := rv.hasWrites(ctx, &version, &start)
+	same, err := rv.hasWrites(ctx, new(f.Content()), &state)
 	if err != nil && !isUnreadable(err) {
 		return err
 	}
 	if !same {
 		return rv.parkOverOwnBase(ctx, u, &state)
-	}
-	if hasGrown { // if an open has outlived the process, the power was on, and the rest is another site's
-		rv.Files.FailKeptOpens(u.Ino)
 	}
 	rv.Files.DiscardFile(f)
 	return nil
