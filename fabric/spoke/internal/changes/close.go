@@ -38,7 +38,7 @@ func (d *Sender) Close(ctx context.Context, by meta.Caller, ino fabric.Ino) erro
 
 // publishForOthers waits for the publish of a closed file on which a job at another node may rely.
 func (d *Sender) publishForOthers(ctx context.Context, by meta.Caller, ino fabric.Ino) error {
-	own, hubAsks := d.Meta.MustPublish(by, ino)
+	own, hubAsks := meta.CompanyOf(d.Meta, by).MustPublish(ino)
 	if own == nil || caller.Inherited(ctx) { // a script's child that exits does not finish the script's log
 		return nil
 	}

@@ -42,7 +42,7 @@ func (d *Sender) trySendOp(ctx context.Context, change *meta.Change) (namespace.
 
 // Nearby returns what a command needs besides op, so that it follows the files that the caller's user has closed at other nodes.
 func (d *Sender) Nearby(by meta.Caller, op namespace.Op) []namespace.Op {
-	change := d.Meta.Nearby(by, op)
+	change := meta.CompanyOf(d.Meta, by).Nearby(op)
 	if change == nil {
 		return nil
 	}
@@ -138,7 +138,7 @@ func (d *Sender) followOtherNodes(ctx context.Context, by meta.Caller, ino fabri
 	if _, _, err := d.Files.OpenForWrite(ctx, ino); err != nil { // only W says whether there are any
 		return err
 	}
-	change := d.Meta.NearbyOfTruncation(by, ino)
+	change := meta.CompanyOf(d.Meta, by).NearbyOfTruncation(ino)
 	if change == nil {
 		return nil
 	}

@@ -90,9 +90,19 @@ func (c *Cache) inheritCompanyLocked(uid uint32, dir, ino fabric.Ino) {
 	}
 }
 
+// Company answers one caller's questions about its user's work at other nodes.
+type Company struct {
+	c  *Cache
+	by Caller
+}
+
+// CompanyOf returns a caller's Company.
+func CompanyOf(c *Cache, by Caller) Company { return Company{c, by} }
+
 // MustPublish returns the version of a file that a close must wait for, or nil. The wait may end early if the hub still asks about
 // the file. The file must count as closed already, so that a later poll finds it.
-func (c *Cache) MustPublish(by Caller, ino fabric.Ino) (own []order.Version, hubAsks bool) {
+func (co Company) MustPublish(ino fabric.Ino) (own []order.Version, hubAsks bool) {
+	c, by := co.c, co.by
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	v, unpublished := c.files.OrderedVersion(ino)
@@ -107,7 +117,8 @@ func (c *Cache) MustPublish(by Caller, ino fabric.Ino) (own []order.Version, hub
 }
 
 // NearbyOfTruncation returns the op that must reach the hub before a file under W is made shorter, or nil.
-func (c *Cache) NearbyOfTruncation(by Caller, ino fabric.Ino) *namespace.Nearby {
+func (co Company) NearbyOfTruncation(ino fabric.Ino) *namespace.Nearby {
+	c, by := co.c, co.by
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	isAlone := !c.followsOthers(&by) || c.companyLocked(by.Writer.UID, ino) == rights.Alone
@@ -118,7 +129,8 @@ func (c *Cache) NearbyOfTruncation(by Caller, ino fabric.Ino) *namespace.Nearby 
 }
 
 // Nearby returns what the hub needs to order an op after other nodes' files, or nil if it follows none.
-func (c *Cache) Nearby(by Caller, op namespace.Op) *namespace.Nearby {
+func (co Company) Nearby(op namespace.Op) *namespace.Nearby {
+	c, by := co.c, co.by
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.nearbyLocked(&by, op)
