@@ -54,6 +54,9 @@ var sims = map[string]struct{ pkg, test, seeds string }{
 	"fronts":    {"e2e/cluster", "^TestFrontEndsAreLinearizable$", "10"},
 
 	"checkpoints": {"e2e/sim", "^TestCheckpoints$", "1000"},
+	"ranks":       {"e2e/sim", "^TestRanks$", "360"},
+	"lostranks":   {"e2e/sim", "^Test(ALostRank|ANewLeaderOrders)", ""},
+	"alone":       {"e2e/sim", "^Test(WorkAlone|BulkLoads)", ""},
 	"writers":     {"e2e/sim", "^TestSimWriters$", "200"},
 	"openfiles":   {"e2e/sim", "^TestSimOpenFiles$", "200"},
 	"fences":      {"e2e/sim", "^TestParking", ""},
@@ -63,6 +66,7 @@ var sims = map[string]struct{ pkg, test, seeds string }{
 	"inherited":   {"e2e/sim", "^TestAnInheritedClose", ""},
 	"stops":       {"e2e/sim", "^TestALost(Note|Shard|Copy|Lock)", ""},
 	"sharers":     {"fabric/spoke/internal/jobs", "^TestWhoSharesALoss$", ""},
+	"markers":     {"e2e/sim", "^TestAnEmptiedMarker", ""},
 	"closes":      {"e2e/sim", "^TestCloseWaits", ""},
 	"returns":     {"e2e/sim", "^TestAReturningSpokeDestroysNothing$", ""},
 }

@@ -85,6 +85,7 @@ const (
 	opExpireClient   Opcode = 43
 	opEndPins        Opcode = 44
 	opFollows        Opcode = 45
+	opNearby         Opcode = 47
 	opPackBegin      Opcode = 48
 	opPackEnd        Opcode = 49
 	opPin            Opcode = 50
@@ -100,6 +101,7 @@ const (
 	opDropPacks      Opcode = 60
 	opSetPacks       Opcode = 61
 	opDrain          Opcode = 62
+	opWasDropped     Opcode = 63
 	opInit           Opcode = 64
 	opTakeSnapshot   Opcode = 65
 	opDropSnapshot   Opcode = 66

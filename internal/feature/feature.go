@@ -16,6 +16,12 @@ const (
 // Feature is a row of the table: the first cluster version that has something.
 type Feature uint32
 
+// Neighbours orders a change after the files that its user has closed nearby at other nodes: the op Nearby, and polls.
+const Neighbours Feature = 15
+
+// Dropped lets a node ask whether a command has ended with its session, so that it can send the change again: the op WasDropped.
+const Dropped Feature = 15
+
 // SnapshotAccess is the op TrackAccess, and the records of withdrawn access that a namespace keeps from then on.
 const SnapshotAccess Feature = 15
 

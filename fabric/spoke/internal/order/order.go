@@ -50,6 +50,7 @@ type writer struct {
 	bytes      int64                  // of pending
 	losses     int
 	lastOp     uint64
+	fresh      []fabric.Ino // see IsFresh
 
 	// round has the versions that were followed at one moment. They are uploaded even if they are removed, so that the hub gets a
 	// whole state of a writer that saves faster than its link.
@@ -114,6 +115,7 @@ func (t *Tracker) RecoverOp(queue, op uint64) {
 
 func (t *Tracker) add(w *writer, v Version) {
 	if old := w.pending[v.Ino]; v.Seq > old.Seq {
+		w.fresh = nil
 		w.bytes += v.Bytes - old.Bytes
 		w.pending[v.Ino] = v
 		w.unfollowed[v.Ino] = v
@@ -132,6 +134,29 @@ func (t *Tracker) drop(w *writer, ino fabric.Ino) {
 	for ino := range w.round { // the hub has the writer's present state, and needs no older one
 		t.leaveRound(w, ino)
 	}
+}
+
+// maxFresh limits the files for which IsFresh is true.
+const maxFresh = 256
+
+// NoteChange records a writer's change of names. created is the inode that it has created, or 0.
+func (t *Tracker) NoteChange(who Writer, created fabric.Ino) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	w := t.writer(who)
+	if created == 0 {
+		w.fresh = nil
+		return
+	}
+	w.fresh = append(w.fresh[max(0, len(w.fresh)+1-maxFresh):], created)
+}
+
+// IsFresh reports whether a writer has created a file, and since then has closed nothing and only created others. The file's name
+// then follows all that its content could stand for.
+func (t *Tracker) IsFresh(who Writer, ino fabric.Ino) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return slices.Contains(t.writer(who).fresh, ino)
 }
 
 // Settle records that a file's records up to seq are published or discarded.
@@ -243,6 +268,34 @@ func (t *Tracker) PendingOfOthers(who Writer) (versions []Version) {
 		}
 	}
 	return versions
+}
+
+// PendingOfUser returns the pending versions of a user's writers, oldest first, and the newest deferred op of each. It leaves out
+// the writers that do not wait for uploads.
+func (t *Tracker) PendingOfUser(uid uint32) (versions []Version, lastOps []uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	all := map[fabric.Ino]Version{}
+	for ino, file := range t.recovered {
+		if file.uid == uid {
+			all[ino] = file.Version
+		}
+	}
+	for who, w := range t.writers {
+		if who.UID != uid || w.undoable {
+			continue
+		}
+		if w.lastOp != 0 {
+			lastOps = append(lastOps, w.lastOp)
+		}
+		for ino, v := range w.pending {
+			if v.Seq > all[ino].Seq {
+				all[ino] = v
+			}
+		}
+	}
+	slices.Sort(lastOps)
+	return sorted(all, 0), lastOps
 }
 
 // Unfollowed is Pending without the versions that an earlier change has followed. Changes keep their order, so a later one
