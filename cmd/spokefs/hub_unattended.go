@@ -65,6 +65,9 @@ func (c *hubRun) serveProvisioned(ctx context.Context, cfg config.Config, log *s
 			return err
 		}
 	}
+	if plan.RecoveryKeySecret != "" { // in place of the file
+		cfg.Hub.RecoveryKeyFile = ""
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	return serve(ctx, cfg, c.Config, log, func(started *node.Process) error {
@@ -76,7 +79,9 @@ func (c *hubRun) serveProvisioned(ctx context.Context, cfg config.Config, log *s
 		if err != nil {
 			return err
 		}
-		p.Authority = ca.Cert()
+		if p.Authority = ca.Cert(); !cfg.Hub.Encryption.Enabled() {
+			p.RecoveryKey = ca.RecoveryKey().Text()
+		}
 		go p.Run(ctx)
 		return c.announce(started)
 	})

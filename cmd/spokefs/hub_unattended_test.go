@@ -82,6 +82,7 @@ func TestProvisioning(t *testing.T) {
 	sh.startHub()
 	plan := func(namespaces string) {
 		sh.write("plan.toml", `directory = '/unused'
+			recovery_key_secret = 'recovery'
 			namespace = [{name = 'data'}, {name = 'more', nfs_clients = ['10.0.0.0/8']}]
 			join_token = [{secret = 'join', spoke = 'west', namespaces = [%s], ttl = '10d'}]
 			api_token = [{secret = 'csi', user = 'csi', namespaces = [%[1]s], ttl = '10d'}]`, namespaces)
@@ -119,7 +120,13 @@ func TestProvisioning(t *testing.T) {
 		}
 	}
 	p.Store = store
+	must(t, store.Write(t.Context(), "recovery", setup.Secret{"recovery-key": []byte("earlier")}))
+	p.RecoveryKey = "present"
 	round("at first", [2]bool{true, true})
+	must(t, p.Round(t.Context()))
+	if s, err := store.Read(t.Context(), "recovery"); string(s["recovery-key"]) != "earlier\npresent\n" {
+		t.Errorf("the recovery keys: %q, %v", s, err)
+	}
 	portals, err := hub.Portals(t.Context())
 	if err != nil || len(portals) != 2 || !portals[0].ReadOnly || fmt.Sprint(portals[1].Clients) != "[10.0.0.0/8]" {
 		t.Errorf("want the old portal unchanged, and a new one: %+v, %v", portals, err)

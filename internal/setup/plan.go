@@ -27,6 +27,9 @@ type Plan struct {
 	Directory  string `toml:"directory"`
 	Kubernetes bool   `toml:"kubernetes"`
 
+	// RecoveryKeySecret, if set, names the Secret that gets the hub's recovery key.
+	RecoveryKeySecret string `toml:"recovery_key_secret"`
+
 	Namespaces []PlannedNamespace `toml:"namespace"`
 	JoinTokens []PlannedJoinToken `toml:"join_token"`
 	APITokens  []PlannedAPIToken  `toml:"api_token"`
@@ -120,6 +123,11 @@ func (p Plan) validate() error {
 		errs = append(errs, CheckName("namespace.name", n.Name))
 	}
 	var secrets []string
+	if name := p.RecoveryKeySecret; name != "" {
+		if secrets = append(secrets, name); !validSecret.MatchString(name) {
+			errs = append(errs, fmt.Errorf("recovery_key_secret must be a name from a-z, 0-9 and -, got %q", name))
+		}
+	}
 	checkToken := func(table, secret string, ttl time.Duration, namespaces []string) {
 		if !validSecret.MatchString(secret) || slices.Contains(secrets, secret) {
 			errs = append(errs, fmt.Errorf("%s.secret must be a name from a-z, 0-9 and - that no other token has, got %q", table, secret))

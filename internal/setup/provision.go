@@ -29,12 +29,13 @@ const (
 
 // Provisioner carries out a provisioning file at a hub node. It only adds and renews: what leaves the file stays in the hub.
 type Provisioner struct {
-	File      string // read again in each round
-	Hub       *admin.Client
-	Authority []byte // the hub's certificate authority, in DER
-	Store     SecretStore
-	Log       *slog.Logger
-	Now       func() time.Time
+	File        string // read again in each round
+	Hub         *admin.Client
+	Authority   []byte // the hub's certificate authority, in DER
+	RecoveryKey string // as text; empty if the bucket is encrypted
+	Store       SecretStore
+	Log         *slog.Logger
+	Now         func() time.Time
 
 	// What a failed round has left half done.
 	unfinished map[string]bool   // namespaces
@@ -82,6 +83,9 @@ func (p *Provisioner) Round(ctx context.Context) error {
 	}
 	if !leading {
 		return errors.Join(errs...)
+	}
+	if name := plan.RecoveryKeySecret; name != "" && p.RecoveryKey != "" {
+		errs = append(errs, about("secret "+name, p.ensureRecoveryKey(ctx, name)))
 	}
 	for _, t := range plan.JoinTokens {
 		errs = append(errs, about("secret "+t.Secret, p.ensureJoinToken(ctx, t)))
@@ -134,6 +138,16 @@ func (p *Provisioner) ensureNamespace(ctx context.Context, n PlannedNamespace) e
 	delete(p.unfinished, n.Name)
 	p.Log.Info("created a namespace and its portal, with hourly snapshots for a day", "namespace", n.Name)
 	return nil
+}
+
+// ensureRecoveryKey adds the key to those in a Secret, which may have the only copy of an earlier hub's.
+func (p *Provisioner) ensureRecoveryKey(ctx context.Context, name string) error {
+	s, err := p.Store.Read(ctx, name)
+	keys := strings.Fields(string(s[keyRecovery]))
+	if err != nil || slices.Contains(keys, p.RecoveryKey) {
+		return err
+	}
+	return p.Store.Write(ctx, name, Secret{keyRecovery: []byte(strings.Join(append(keys, p.RecoveryKey), "\n") + "\n")})
 }
 
 func (p *Provisioner) ensureJoinToken(ctx context.Context, t PlannedJoinToken) error {

@@ -21,10 +21,11 @@ const (
 	keyName      = "name"    // of an API token
 	keyExpires   = "expires" // RFC 3339
 	keyRequest   = "request" // a digest of what the token was created for
+	keyRecovery  = "recovery-key"
 )
 
 // secretKeys is in the order of writing: a Secret counts as current only once its last keys are there.
-var secretKeys = []string{keyAuthority, keyToken, keyName, keyExpires, keyRequest}
+var secretKeys = []string{keyRecovery, keyAuthority, keyToken, keyName, keyExpires, keyRequest}
 
 // SecretStore is where a hub leaves tokens for other programs.
 type SecretStore interface {

@@ -81,6 +81,8 @@ hub:
   isStandby: false
   # Lets node 0 restore the hub from its bucket. Turn it off again afterwards.
   restore: false
+  # For a restore in another cluster: a Secret of yours whose key "recovery-key" has the hub's recovery key.
+  recoveryKeySecret: ""
   # Allows fewer replicas than before, once 'spokefs hub remove' has removed the others.
   allowShrink: false
   # More tables for the config file, such as {hub: {backup: {every: 15m}}, log: {json: true}}.

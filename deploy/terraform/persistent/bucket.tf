@@ -76,6 +76,13 @@ resource "aws_s3_bucket_policy" "tls_only" {
       Action    = "s3:*"
       Resource  = [local.bucket_arn, "${local.bucket_arn}/*"]
       Condition = { Bool = { "aws:SecureTransport" = "false" } }
+      }, {
+      # Whoever else may read the bucket must get neither a join token nor the recovery key.
+      Effect    = "Deny"
+      Principal = "*"
+      Action    = "s3:GetObject*"
+      Resource  = ["${local.bucket_arn}/join/*"]
+      Condition = { ArnNotEquals = { "aws:PrincipalArn" = [for role in aws_iam_role.node : role.arn] } }
     }]
   })
 }

@@ -126,7 +126,7 @@ change under the pods that an upgrade has not replaced yet.
     {{- $api = append $api (merge (dict "secret" (print $release "-csi-" .name) "user" (print "csi-" .name)) $common) }}
   {{- end }}
 {{- end }}
-{{- toJson (dict "kubernetes" true "namespace" $namespaces "join_token" $join "api_token" $api) }}
+{{- toJson (dict "kubernetes" true "recovery_key_secret" (print $release "-hub-recovery") "namespace" $namespaces "join_token" $join "api_token" $api) }}
 {{- end }}
 
 {{- define "spokefs.spokeConfig" -}}

@@ -1,6 +1,14 @@
 {{- if .Values.hub.enabled }}
 {{- $plan := include "spokefs.plan" . | fromJson }}
-{{- $secrets := list }}
+{{- $secrets := list $plan.recovery_key_secret }}
+# The hub writes its recovery key here. A restore needs it, so it outlasts the release.
+apiVersion: v1
+kind: Secret
+metadata:
+  {{- include "spokefs.metadata" (list . "hub" "hub-recovery") | nindent 2 }}
+  annotations: {helm.sh/resource-policy: keep}
+type: Opaque
+---
 {{- range concat $plan.join_token $plan.api_token }}
 {{- $secrets = append $secrets .secret }}
 # The hub fills this Secret and renews its token.

@@ -95,6 +95,12 @@ spec:
           projected:
             sources:
               - configMap: {name: {{ $name }}, items: [{key: provision.toml, path: provision.toml}]}
+              {{- if or $hub.restore $hub.isStandby }}
+              - secret:
+                  name: {{ $hub.recoveryKeySecret | default (print $name "-recovery") | quote }}
+                  optional: {{ not $hub.recoveryKeySecret }}
+                  items: [{key: recovery-key, path: {{ $name }}-0.recovery-key}]
+              {{- end }}
               - downwardAPI:
                   items:
                     {{- range $ordinals }}

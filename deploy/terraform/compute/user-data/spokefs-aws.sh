@@ -3,8 +3,9 @@
 # other nodes. systemd runs it again if it fails, so every step can be repeated.
 # spokefs-aws.sh disks: mounts the instance storage, at every boot.
 #
-# Tokens pass through the bucket, below join/:
+# Secrets pass through the bucket, below join/, which its policy lets only the nodes' roles read:
 #   generation           the apply of the compute phase whose hub has been created or restored
+#   recovery-key         for a restore
 #   requests/NODE        written by a hub node that wants to join
 #   hub-tokens/NODE      the answer, for one use
 #   spoke-tokens/SPOKE   for all nodes of that spoke, renewed every 20 minutes
@@ -13,6 +14,7 @@ shopt -s inherit_errexit
 . /etc/spokefs/aws.settings
 export PATH=/usr/local/bin:$PATH:/usr/sbin AWS_REGION=$region AWS_PAGER=
 config=/etc/spokefs/$role.toml data=/var/lib/spokefs/$role done=/var/lib/spokefs/$role.set-up
+recovery_key=/etc/spokefs/hub.recovery-key
 export SPOKEFS_SOCKET=$data/admin.sock
 cd /
 
@@ -91,15 +93,32 @@ start_node() {
 	patiently spokefs status >/dev/null
 }
 
+# fetch_recovery_key fails if the bucket cannot be asked, so that no restore goes without a key that is there.
+fetch_recovery_key() {
+	local stored
+	stored=$(list join/recovery-key)
+	install -o spokefs -m 600 /dev/null $recovery_key
+	[ -z "$stored" ] || get join/recovery-key >$recovery_key
+}
+
+save_recovery_key() {
+	fetch_recovery_key
+	spokefs hub recovery-key "$config" >/dev/null
+	put join/recovery-key "$(<$recovery_key)"
+	touch /run/spokefs-aws.key-saved
+}
+
 # found_hub starts a hub of one node: restored from the bucket, or an empty one if that has no backup.
 found_hub() {
 	if [ ! -e "$data/cluster" ]; then
 		find "$data" -mindepth 1 -delete # what an interrupted restore has left
 		local backups
 		backups=$(as_hub spokefs hub restore "$config" --list)
+		fetch_recovery_key
 		[ -z "$backups" ] || as_hub spokefs hub restore "$config"
 	fi
 	start_node
+	save_recovery_key
 	local namespaces
 	namespaces=$(spokefs namespace list | awk 'NR > 1 { print $1 }')
 	grep -qxF "$namespace" <<<"$namespaces" || spokefs namespace create "$namespace"
@@ -119,6 +138,7 @@ join_hub() {
 		rm -rf "$scratch"
 	fi
 	start_node
+	save_recovery_key
 }
 
 set_up_hub() {
@@ -191,6 +211,7 @@ admit() {
 	local published=/run/spokefs-aws
 	mkdir -p $published
 	while sleep 15; do
+		[ -e "$data/standby" ] || [ -e /run/spokefs-aws.key-saved ] || save_recovery_key # as after a promotion
 		if [ ! -e "$data/standby" ] && spokefs hub nodes | awk -v node="$name" '$1 == node && $NF ~ /(^|,)system(,|$)/ { leads = 1 } END { exit !leads }'; then
 			admit_hub_nodes
 			admit_spokes
