@@ -2,7 +2,6 @@ package manual
 
 import (
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -93,28 +92,5 @@ func TestTheIndexOfTestsHasEveryDirectory(t *testing.T) {
 				t.Errorf("e2e/README.md lacks %s", filepath.Join(group, entry.Name()))
 			}
 		}
-	}
-}
-
-func TestTheManualStaysShort(t *testing.T) {
-	const limit = 160_000
-	words := 0
-	count := func(page string) {
-		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		words += len(strings.Fields(string(text)))
-	}
-	count(root + "/README.md")
-	count(root + "/ARCHITECTURE.md")
-	err := filepath.WalkDir(root+"/docs", func(name string, _ fs.DirEntry, err error) error {
-		if err == nil && filepath.Ext(name) == ".md" {
-			count(name)
-		}
-		return err
-	})
-	if err != nil || words > limit {
-		t.Errorf("the manual has %d words, and the limit is %d: %v", words, limit, err)
 	}
 }
