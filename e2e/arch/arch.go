@@ -174,7 +174,7 @@ var table = map[string]rule{
 	"fabric/hubnode/internal/datadir": {imports: []string{
 		"fabric", "fabric/config", "fabric/fsutil", "fabric/host", "fabric/hubnode/internal/replica", "fabric/kv", "fabric/namespace",
 		"fabric/identity", "fabric/state", "fabric/system", "internal/access/audit", "storage/backup", "storage/disk"}},
-	"fabric/hubnode/internal/recoverykey": {imports: []string{"fabric/identity"}},
+	"fabric/hubnode/internal/recoverykey": {imports: []string{"fabric/identity", "internal/base/textfile"}},
 	"fabric/hubnode/internal/hubbucket": {imports: []string{
 		"fabric", "fabric/config", "fabric/host", "fabric/hubnode/internal/...", "fabric/namespace",
 		"storage", "storage/backup", "storage/chunk", "storage/crypt", "storage/disk", "storage/pack"}},

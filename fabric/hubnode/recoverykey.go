@@ -71,7 +71,7 @@ func (h *Hub) secretProblems() (all []string) {
 	v, done := h.system.Local()
 	defer done()
 	if lost := system.KeysWithoutSecret(v); len(lost) > 0 {
-		all = append(all, fmt.Sprintf("a restore without the recovery key has lost the secrets of S3 keys: %.200s", strings.Join(lost, ", ")))
+		all = append(all, fmt.Sprintf("these S3 keys have lost their secrets in a restore: %.200s", strings.Join(lost, ", ")))
 	}
 	return all
 }

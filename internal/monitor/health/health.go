@@ -50,7 +50,7 @@ var (
 	authorityExpiring = Kind{"SpokefsAuthorityExpiring", admin.Warning,
 		"No node can connect once it has expired. Plan the move to a new hub, as the runbook describes."}
 	secretsAtRisk = Kind{"SpokefsSecretsAtRisk", admin.Warning,
-		"Save the key with 'spokefs hub recovery-key CONFIG', and keep a copy elsewhere. Add or remove S3 keys that have lost their secrets."}
+		"Save the key with 'spokefs hub recovery-key CONFIG', and keep a copy elsewhere. Add S3 keys without secrets again."}
 	cacheDiskFailed = Kind{"SpokefsCacheDiskFailed", admin.Warning,
 		"Repair or replace the disk. The node then uses it again. If spoke.data is on it, keep that: it may have unpublished writes."}
 	cacheDiskFull = Kind{"SpokefsCacheDiskFull", admin.Warning,
