@@ -287,6 +287,11 @@ func (f *files) GetXAttr(cancel <-chan struct{}, h *fuse.InHeader, name string, 
 	if strings.HasPrefix(name, system) {
 		return 0, fuse.Status(syscall.EOPNOTSUPP)
 	}
+	if ino := f.ino(h.NodeId); strings.HasPrefix(name, "user.") && ino.Snapshot() != 0 && !f.frozen(ino) { // the kernel checks an old mode
+		if err := requireRead(ctx, f.as(ctx, h), ino); err != nil {
+			return 0, f.status(err)
+		}
+	}
 	if len(dest) == 0 {
 		dest = nil
 	}

@@ -109,7 +109,11 @@ func (f *files) checkUnseenOpen(ctx context.Context, fs fabric.FS, a *fabric.Att
 	if !f.noOpen.Load() || a.Type != fabric.TypeFile || a.Ino.Snapshot() == 0 || f.frozen(a.Ino) {
 		return nil
 	}
-	may, err := fs.Access(ctx, a.Ino, fabric.PermRead)
+	return requireRead(ctx, fs, a.Ino)
+}
+
+func requireRead(ctx context.Context, fs fabric.FS, ino fabric.Ino) error {
+	may, err := fs.Access(ctx, ino, fabric.PermRead)
 	if err == nil && may == 0 {
 		return fabric.Denied
 	}
