@@ -137,9 +137,12 @@ type job struct {
 	unflushed bool
 	// first means that the job starts from nothing.
 	first bool
+	// thinks is a pause after each call. Without one, the scheduler decides how many of its changes go into one batch.
+	thinks time.Duration
 }
 
 func (j *job) ok(err error) bool {
+	time.Sleep(j.thinks)
 	if err != nil {
 		j.stop(err)
 	}
