@@ -106,11 +106,13 @@ func TestAnEncryptedBucketShowsNothing(t *testing.T) {
 		for _, p := range o.objects("") {
 			all = append(all, p...)
 		}
-		for what, p := range map[string][]byte{"content": large[:16], "inline content": small[40:56],
-			"an S3 secret": []byte(secret[8:20]), "the authority's key": []byte("PRIVATE KEY")} {
+		for what, p := range map[string][]byte{"content": large[:16], "inline content": small[40:56]} {
 			if bytes.Contains(all, p) != shown {
 				t.Errorf("with %q the bucket shows %s: %v", table, what, !shown)
 			}
+		}
+		if bytes.Contains(all, []byte(secret[8:20])) || bytes.Contains(all, []byte("PRIVATE KEY")) {
+			t.Errorf("with %q the bucket shows a secret", table)
 		}
 	}
 }
