@@ -138,7 +138,7 @@ type cpCmd struct {
 // Help is shown by --help.
 func (*cpCmd) Help() string {
 	return "A copy has its source's mode, without setuid and setgid. If not everybody can read it, it also has its owner and group, " +
-		"where that is permitted. A file that is replaced gains no readers."
+		"where that is permitted. Otherwise a portal's umask applies. A file that is replaced gains no readers."
 }
 
 // ends resolves the one argument that is in a portal. in says whether that is the destination.

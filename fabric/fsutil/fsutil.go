@@ -91,12 +91,16 @@ func ReplaceWithCopy(ctx context.Context, fs fabric.FS, path string, r io.Reader
 	if err != nil {
 		return err
 	}
-	a, _, err := fs.Make(ctx, dir.Ino, "", fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o644})
+	spec := fabric.NodeSpec{Type: fabric.TypeFile, Mode: 0o644}
+	if source != nil {
+		spec.Mode = source.Mode
+	}
+	a, _, err := fs.Make(ctx, dir.Ino, "", spec)
 	if err != nil {
 		return err
 	}
 	defer fs.Discard(context.WithoutCancel(ctx), a.Ino) // no effect once it has a name
-	f, err := fs.Open(ctx, a.Ino, fabric.OpenWrite)
+	f, err := fs.Open(ctx, a.Ino, fabric.OpenWrite|fabric.OpenOwner)
 	if err != nil {
 		return err
 	}
@@ -143,14 +147,15 @@ func setPermissions(ctx context.Context, fs fabric.FS, a *fabric.Attr, p fabric.
 	return err
 }
 
-// setPermissionsOfCopy gives a new inode the mode of its source. If that depends on the owner or the group, it gets those
-// too, so that the same users can read it. A directory keeps the setgid bit that it has inherited.
+// setPermissionsOfCopy follows the creation of an inode with its source's mode. If everybody can read the source, the portal's
+// umask has decided. Otherwise the inode gets the source's mode, owner and group, so that the same users can read it.
+// A directory keeps the setgid bit that it has inherited.
 func setPermissionsOfCopy(ctx context.Context, fs fabric.FS, a *fabric.Attr, source fabric.Permissions) error {
+	if source.Reading(a.Type).SameForAll() {
+		return nil
+	}
 	source.Mode |= a.Mode & fabric.ModeSetgid
 	own := fabric.Permissions{UID: a.UID, GID: a.GID, Mode: source.Mode}
-	if source.Reading(a.Type).SameForAll() {
-		return setPermissions(ctx, fs, a, own)
-	}
 	err := setPermissions(ctx, fs, a, source)
 	if fabric.CodeOf(err) == fabric.Denied { // the spoke's grant lacks those IDs
 		return setPermissions(ctx, fs, a, own.NarrowedTo(a.Type, source))
