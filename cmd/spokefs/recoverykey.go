@@ -17,7 +17,8 @@ type hubRecoveryKey struct {
 // Help is shown by --help.
 func (hubRecoveryKey) Help() string {
 	return `The hub's secrets are sealed in the bucket, and this key opens them. Keep a copy away from the hub's machines.
-A restore without it loses no file, but all spokes must join again, and S3 keys and passwords must be set again.
+A restore without it gets all published files back. But spokes must then join again, those with encrypted disks as new nodes,
+and S3 keys and passwords must be set again.
 
 The command also saves the key beside the config file, where 'spokefs hub restore' looks for it.`
 }

@@ -37,7 +37,7 @@ func RecoveryKey(cfg config.Hub, h host.Host) (key identity.RecoveryKey, _ error
 
 // KeepRecoveryKey adds the key to cfg.RecoveryKeyFile, unless that has it.
 func KeepRecoveryKey(cfg config.Hub, key identity.RecoveryKey) error {
-	_, err := recoverykey.Keep(cfg.RecoveryKeyFile, key)
+	_, err := recoverykey.Keep(cfg.RecoveryKeyFile, cfg.Data, key)
 	return err
 }
 
@@ -56,7 +56,7 @@ func (f *recoveryKeyFile) keep(ca *identity.CA) error {
 	if f.kept || f.cfg.RecoveryKeyFile == "" || f.cfg.Encryption.Enabled() {
 		return nil
 	}
-	added, err := recoverykey.Keep(f.cfg.RecoveryKeyFile, ca.RecoveryKey())
+	added, err := recoverykey.Keep(f.cfg.RecoveryKeyFile, f.cfg.Data, ca.RecoveryKey())
 	if f.kept = err == nil; added {
 		f.slog.Info("wrote the recovery key; keep a copy away from this machine", "file", f.cfg.RecoveryKeyFile)
 	}

@@ -62,3 +62,13 @@ fails test -e /usr/bin/spokefs
 ls /etc/spokefs/hub.toml /etc/spokefs/hub.master-key /var/lib/spokefs/hub/ca /srv/bucket/OWNER
 grep "config reloaded" /run/spokefs-hub.service.log
 grep "config reloaded" /run/spokefs-spoke.service.log
+
+# A hub without a master key hands over its recovery key, which a restore as the hub's user can read.
+rm -rf /etc/spokefs /var/lib/spokefs/hub
+dpkg --install --no-triggers /tmp/spokefs.deb
+spokefs hub init --bucket /srv/second --address 127.0.0.1
+spokefs status
+spokefs hub backup
+setpriv --reuid spokefs --regid spokefs --clear-groups spokefs hub restore /etc/spokefs/hub.toml --verify 2>/tmp/verify.log
+fails grep 'recovery key' /tmp/verify.log
+systemctl stop spokefs-hub

@@ -10,7 +10,7 @@ import (
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
-var errWrongKey = errors.New("the recovery key is of another hub, or of an earlier authority")
+var errWrongKey = errors.New("the recovery key is of another hub")
 
 // openAuthority makes the authority in a restored data directory usable. Without any key it creates a new one, and reports that.
 func openAuthority(data disk.Dir, keys []identity.RecoveryKey) (replaced bool, _ error) {

@@ -70,11 +70,9 @@ func (a *authority) unseal(ctx context.Context, dir disk.Dir) error {
 	if err != nil {
 		return err
 	}
-	keys, _ := identity.ParseRecoveryKeys(string(saved)) // the hub replaces a damaged one
-	given, err := recoverykey.Read(a.copy.cfg.RecoveryKeyFile)
-	if err != nil {
-		return err
-	}
+	// A bad file must not stop the copy. The standby then asks the hub, and its report says so.
+	keys, _ := identity.ParseRecoveryKeys(string(saved))
+	given, _ := recoverykey.Read(a.copy.cfg.RecoveryKeyFile)
 	if err := identity.Unseal(dir, slices.Concat(keys, given)); !errors.Is(err, identity.ErrSealed) {
 		return err
 	}

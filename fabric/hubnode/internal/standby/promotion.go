@@ -33,11 +33,11 @@ type Promotion struct {
 	// Warnings say where the standby's config differs from what the hub expects, and what is damaged in its bucket.
 	Warnings []string `json:"warnings,omitempty"`
 
-	replica             replica.Replica
-	now                 func() time.Time
-	obstacle            string    // why the hub cannot hand over
-	keyProblem, keyFile string    // about the recovery key
-	reported            time.Time // by the standby's clock
+	replica    replica.Replica
+	now        func() time.Time
+	obstacle   string // why the hub cannot hand over
+	keyProblem string
+	reported   time.Time // by the standby's clock
 }
 
 // Group says how much a standby has of the hub's settings or of one namespace.
@@ -79,7 +79,7 @@ func PlanPromotion(ctx context.Context, cfg config.Hub, h host.Host) (*Promotion
 	} else if len(streams) == 0 {
 		return nil, errors.New("no hub copies itself to this bucket: this is a hub's own config file, or the standby is promoted already")
 	}
-	p := &Promotion{replica: r, now: h.Now, keyFile: cfg.RecoveryKeyFile}
+	p := &Promotion{replica: r, now: h.Now}
 	if err := p.readReport(ctx); err != nil {
 		return nil, err
 	}
@@ -117,7 +117,7 @@ func (p *Promotion) readReport(ctx context.Context) error {
 		p.Warnings = append(p.Warnings, report.ScrubError)
 	}
 	if p.keyProblem = report.KeyProblem(); p.keyProblem != "" {
-		p.Warnings = append(p.Warnings, p.keyProblem+"; put it into "+p.keyFile+" at the standby")
+		p.Warnings = append(p.Warnings, p.keyProblem+"; put your copy beside the standby's config file, readable by its user")
 	}
 	p.reported = report.At
 	return nil
