@@ -67,6 +67,24 @@ func (tr *training) stoppedAre(want ...*job) {
 	}
 }
 
+func TestAWaitForThePublishFailsOnlyForTheLoser(t *testing.T) {
+	withJob(t, defaultPortal, 9, func(tr *training, editor *job) {
+		editor.write("note")
+		ask := func(j *job, answer chan<- error) {
+			_, err := j.fs.Xattr(j.ctx, fabric.RootIno, fabric.PublishedXattr, nil)
+			answer <- err
+		}
+		own, others := make(chan error, 1), make(chan error, 1)
+		tr.loseFile(editor, "note", func() {
+			go ask(editor, own)
+			go ask(tr.jobAt(0, 7), others)
+		})
+		if own, others := <-own, <-others; own == nil || others != nil {
+			t.Errorf("the editor gets %v, and another user %v", own, others)
+		}
+	})
+}
+
 func TestALostNoteStopsOnlyItsEditor(t *testing.T) {
 	withJob(t, defaultPortal, 9, func(tr *training, setup *job) {
 		setup.mkdir("home")

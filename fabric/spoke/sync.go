@@ -1,7 +1,9 @@
 package spoke
 
 import (
+	"cmp"
 	"context"
+	"errors"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/pending"
@@ -40,4 +42,14 @@ func (h *handle) Sync(ctx context.Context) error {
 		return fabric.Fenced
 	}
 	return nil
+}
+
+// awaitPublished waits until the hub has all that the node has written. A file that is parked meanwhile is at the hub too, and is an
+// error only for the job that has lost it.
+func (v *view) awaitPublished(ctx context.Context) error {
+	err := v.s.FlushAll(ctx)
+	if errors.Is(err, fabric.Fenced) {
+		return cmp.Or(v.s.FlushAll(ctx), v.caller(ctx).Job.WriteErr())
+	}
+	return err
 }

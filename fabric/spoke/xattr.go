@@ -27,7 +27,7 @@ func (v *view) Xattr(ctx context.Context, ino fabric.Ino, name string, p []byte)
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
 	if name == fabric.PublishedXattr {
-		if err := v.s.FlushAll(ctx); err != nil {
+		if err := v.awaitPublished(ctx); err != nil {
 			return 0, err
 		}
 		return copyValue(p, []byte("1"))
