@@ -76,20 +76,25 @@ func chosenSeeds(usual uint64) (first, count uint64) {
 	return first, count
 }
 
-func runCheckpointSeeds(t *testing.T, first, count uint64) {
+// eachSeed runs a subtest for each seed, on one thread so that it can be repeated.
+func eachSeed(t *testing.T, first, count uint64, test func(t *testing.T, seed uint64)) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	for seed := first; seed < first+count; seed++ {
-		t.Run(fmt.Sprint("seed_", seed), func(t *testing.T) {
-			withTraining(t, seed, func(tr *training) {
-				tr.saveFirst()
-				tr.resume()
-				for range 4 {
-					tr.suffer()
-				}
-				tr.finish()
-			})
-		})
+		t.Run(fmt.Sprint("seed_", seed), func(t *testing.T) { test(t, seed) })
 	}
+}
+
+func runCheckpointSeeds(t *testing.T, first, count uint64) {
+	eachSeed(t, first, count, func(t *testing.T, seed uint64) {
+		withTraining(t, seed, func(tr *training) {
+			tr.saveFirst()
+			tr.resume()
+			for range 4 {
+				tr.suffer()
+			}
+			tr.finish()
+		})
+	})
 }
 
 // training is a program that moves between two sites. Its invariant is checked in every state that the hub commits.

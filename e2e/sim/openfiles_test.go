@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"runtime"
 	"slices"
 	"sync"
 	"testing"
@@ -49,19 +48,16 @@ const (
 const publishSteps = 20
 
 func runOpenFileSeeds(t *testing.T, first, count uint64) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	for seed := first; seed < first+count; seed++ {
-		t.Run(fmt.Sprint("seed_", seed), func(t *testing.T) {
-			for steps := 0; steps < publishSteps && !t.Failed(); steps++ {
-				withTraining(t, seed+uint64(steps)<<32, func(tr *training) {
-					tr.writeThrough(mishap(seed/2%uint64(mishaps)), steps)
-					for _, wrong := range tr.wrong {
-						t.Error(wrong)
-					}
-				})
-			}
-		})
-	}
+	eachSeed(t, first, count, func(t *testing.T, seed uint64) {
+		for steps := 0; steps < publishSteps && !t.Failed(); steps++ {
+			withTraining(t, seed+uint64(steps)<<32, func(tr *training) {
+				tr.writeThrough(mishap(seed/2%uint64(mishaps)), steps)
+				for _, wrong := range tr.wrong {
+					t.Error(wrong)
+				}
+			})
+		}
+	})
 }
 
 // writeThrough writes one file, with a mishap so many steps into one of its publishes.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"path"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -59,24 +58,21 @@ func TestRanks(t *testing.T) {
 
 // In each seed the job saves without fsync, and loses rank 1's node in its last save.
 func runRankSeeds(t *testing.T, first, count uint64) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	for seed := first; seed < first+count; seed++ {
-		t.Run(fmt.Sprint("seed_", seed), func(t *testing.T) {
-			withRanks(t, seed, func(rs *ranks) {
-				for range savesOfRanks - 1 {
-					rs.save(func() {})
-					pause(rs.ctx, []time.Duration{1, time.Second, 7 * time.Second, 70 * time.Second}[rs.rng.IntN(4)])
+	eachSeed(t, first, count, func(t *testing.T, seed uint64) {
+		withRanks(t, seed, func(rs *ranks) {
+			for range savesOfRanks - 1 {
+				rs.save(func() {})
+				pause(rs.ctx, []time.Duration{1, time.Second, 7 * time.Second, 70 * time.Second}[rs.rng.IntN(4)])
+			}
+			for r, j := range rs.jobs {
+				if !j.ok(nil) {
+					t.Fatalf("rank %d has lost nothing, and got %v", r, context.Cause(j.ctx))
 				}
-				for r, j := range rs.jobs {
-					if !j.ok(nil) {
-						t.Fatalf("rank %d has lost nothing, and got %v", r, context.Cause(j.ctx))
-					}
-				}
-				rs.save(rs.loseRank1)
-				rs.flush(0)
-			})
+			}
+			rs.save(rs.loseRank1)
+			rs.flush(0)
 		})
-	}
+	})
 }
 
 // ranks is a job on both nodes of a training. Each state that the hub commits must have a whole checkpoint.

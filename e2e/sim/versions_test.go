@@ -7,7 +7,6 @@ import (
 	"iter"
 	"maps"
 	"math/rand/v2"
-	"runtime"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -34,17 +33,14 @@ func TestSimVersions(t *testing.T) {
 }
 
 func runVersionSeeds(t *testing.T, first, count uint64) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	for seed := first; seed < first+count; seed++ {
-		t.Run(fmt.Sprint("seed_", seed), func(t *testing.T) {
-			faults := &deltaFaults{}
-			adjust := func(w *world) { w.deltas, faults.chance = faults, w.chance }
-			withTrainingAnd(t, seed, adjust, func(tr *training) { tr.exchangeVersions(seed) })
-			if faults.up.Load() == 0 || faults.down.Load() == 0 || faults.struck.Load() == 0 {
-				t.Errorf("%d deltas went up and %d down, with %d faults", faults.up.Load(), faults.down.Load(), faults.struck.Load())
-			}
-		})
-	}
+	eachSeed(t, first, count, func(t *testing.T, seed uint64) {
+		faults := &deltaFaults{}
+		adjust := func(w *world) { w.deltas, faults.chance = faults, w.chance }
+		withTrainingAnd(t, seed, adjust, func(tr *training) { tr.exchangeVersions(seed) })
+		if faults.up.Load() == 0 || faults.down.Load() == 0 || faults.struck.Load() == 0 {
+			t.Errorf("%d deltas went up and %d down, with %d faults", faults.up.Load(), faults.down.Load(), faults.struck.Load())
+		}
+	})
 }
 
 func (tr *training) exchangeVersions(seed uint64) {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"path"
-	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -54,12 +53,9 @@ func TestSimCrashesWithoutABucket(t *testing.T) {
 func runWriterSeeds(t *testing.T, first, count uint64) { runTroubles(t, first, count, troubles) }
 
 func runTroubles(t *testing.T, first, count uint64, troubles []trouble) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	for seed := first; seed < first+count; seed++ {
-		t.Run(fmt.Sprint("seed_", seed), func(t *testing.T) {
-			withJob(t, seed, 0, func(tr *training, _ *job) { newWriters(tr).suffer(troubles[seed/2%uint64(len(troubles))]) })
-		})
-	}
+	eachSeed(t, first, count, func(t *testing.T, seed uint64) {
+		withJob(t, seed, 0, func(tr *training, _ *job) { newWriters(tr).suffer(troubles[seed/2%uint64(len(troubles))]) })
+	})
 }
 
 // writers is the three jobs.
