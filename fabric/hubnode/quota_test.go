@@ -12,7 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/system"
 )
 
-// A quota goes with its directory. That of a renamed one can be removed by the path under which it is still listed.
+// A quota goes with its directory. That of a renamed one can still be removed by its former path.
 func TestAQuotaOutlivesItsPath(t *testing.T) {
 	t.Parallel()
 	h, ctx := startSingle(t), t.Context()
@@ -35,6 +35,27 @@ func TestAQuotaOutlivesItsPath(t *testing.T) {
 	defer done()
 	for q := range namespace.Quotas(v) {
 		t.Errorf("left: %+v", q)
+	}
+}
+
+func TestAQuotaIsListedAtItsPresentPath(t *testing.T) {
+	t.Parallel()
+	h, ctx := startSingle(t), t.Context()
+	fs := h.root(t)
+	mkdir := func(path string) {
+		must(t, errors.Join(fsutil.MkdirAll(ctx, fs, path), fs.Sync(ctx, fs.Root())))
+	}
+	mkdir("/teams/q")
+	must(t, h.SetQuota(ctx, admin.Quota{Namespace: "main", Path: "/teams/q", Bytes: 1 << 20}))
+	_, _, err := fs.Rename(ctx, fs.Root(), "teams", fs.Root(), "groups", 0)
+	must(t, err)
+	mkdir("/teams/q")
+	if err := h.RemoveQuota(ctx, admin.Quota{Namespace: "main", Path: "/teams/q"}); !errors.Is(err, fabric.NotExist) {
+		t.Errorf("removing the quota of a new directory at the former path: %v", err)
+	}
+	quotas, err := h.Quotas(ctx, "main")
+	if err != nil || len(quotas) != 1 || quotas[0].Path != "/groups/q" {
+		t.Errorf("got %+v, %v", quotas, err)
 	}
 }
 

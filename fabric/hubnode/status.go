@@ -181,10 +181,10 @@ func countFullQuotas(v kv.View, counts *admin.HubCounts) {
 		case q.Gone:
 		case isFull(q.Used, q.Bytes):
 			counts.FullQuotas++
-			counts.QuotaProblem = fmt.Sprintf("%q has %d of %d bytes", q.Path, q.Used, q.Bytes)
+			counts.QuotaProblem = fmt.Sprintf("%q has %d of %d bytes", trees.QuotaPath(v, q), q.Used, q.Bytes)
 		case isFull(q.UsedInodes, q.Inodes):
 			counts.FullQuotas++
-			counts.QuotaProblem = fmt.Sprintf("%q has %d of %d files", q.Path, q.UsedInodes, q.Inodes)
+			counts.QuotaProblem = fmt.Sprintf("%q has %d of %d files", trees.QuotaPath(v, q), q.UsedInodes, q.Inodes)
 		}
 	}
 }

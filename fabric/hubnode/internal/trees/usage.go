@@ -30,7 +30,8 @@ func (a Admin) Quotas(ctx context.Context, ns string) ([]admin.Quota, error) {
 			continue
 		}
 		quota := admin.Quota{
-			Namespace: ns, Path: q.Path, Bytes: q.Bytes, Inodes: q.Inodes, Used: q.Used, UsedInodes: q.UsedInodes, Counting: q.Counting,
+			Namespace: ns, Path: QuotaPath(v, q), Bytes: q.Bytes, Inodes: q.Inodes,
+			Used: q.Used, UsedInodes: q.UsedInodes, Counting: q.Counting,
 		}
 		if q.Tree == fabric.RootIno { // the root's quota also counts the trees that have their own
 			quota.Used, quota.UsedInodes = namespace.Used(v)
@@ -58,7 +59,7 @@ func (a Admin) SetQuota(ctx context.Context, q admin.Quota) error {
 	})
 }
 
-// RemoveQuota implements ops.Node.
+// RemoveQuota implements ops.Node. A path that leads to no directory names the quota that was set at it.
 func (a Admin) RemoveQuota(ctx context.Context, q admin.Quota) error {
 	s, release, err := a.hub.Leading(ctx, "remove quota", q.Namespace)
 	if err != nil {
@@ -66,31 +67,26 @@ func (a Admin) RemoveQuota(ctx context.Context, q admin.Quota) error {
 	}
 	defer release()
 	dir, err := s.Directory(q.Path)
-	if tree, ok := quotaTree(s, dir, cleanPath(q.Path)); ok {
-		dir = tree
-	} else if err != nil {
-		return err
+	if err != nil {
+		if dir = quotaSetAt(s, cleanPath(q.Path)); dir == 0 {
+			return err
+		}
 	}
 	return a.allotter.ChangeQuota(ctx, s, dir, 0, func() error { return adminop.WithOp("quota of "+q.Path, s.Engine.DropQuota(ctx, dir)) })
 }
 
 func cleanPath(path string) string { return "/" + strings.Join(fsutil.Split(path), "/") }
 
-// quotaTree finds the quota of a directory, or else the one that is listed under its path. That one's directory has been
-// renamed.
-func quotaTree(s *serving.Namespace, dir fabric.Ino, path string) (tree fabric.Ino, ok bool) {
+// quotaSetAt returns the directory of the quota that was set at a path, or 0.
+func quotaSetAt(s *serving.Namespace, path string) fabric.Ino {
 	v, done := s.State.View()
 	defer done()
 	for q := range namespace.Quotas(v) {
-		switch {
-		case q.Gone:
-		case q.Tree == dir:
-			return dir, true
-		case q.Path == path:
-			tree, ok = q.Tree, true
+		if !q.Gone && q.Path == path {
+			return q.Tree
 		}
 	}
-	return tree, ok
+	return 0
 }
 
 // counted is a directory with the latest count of its namespace.
