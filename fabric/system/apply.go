@@ -218,7 +218,7 @@ func room(v kv.View, kind byte, name string, limit int) (Result, bool) {
 
 func createNamespace(v kv.View, n *Namespace) Result {
 	if code := checkName(n.Info.Name); code != fabric.OK {
-		return fail(code, "a namespace name must be 3 to %d characters from a-z, 0-9 and -", MaxName)
+		return fail(code, "a namespace name must be 3 to %d characters from a-z, 0-9 and -, with no - at either end", MaxName)
 	}
 	if n.Info.ID == 0 || n.Info.History == 0 || n.Info.Chunking.Algorithm == 0 {
 		return fail(fabric.Invalid, "a namespace needs an ID, a history and chunking parameters")
@@ -247,7 +247,7 @@ func createNamespace(v kv.View, n *Namespace) Result {
 
 func setPortal(v kv.View, p *Portal) Result {
 	if code := checkName(p.Name); code != fabric.OK {
-		return fail(code, "portal %q: a name must be 3 to %d characters from a-z, 0-9 and -", p.Name, MaxName)
+		return fail(code, "portal %q: a name must be 3 to %d characters from a-z, 0-9 and -, with no - at either end", p.Name, MaxName)
 	}
 	if code := p.check(); code != fabric.OK {
 		return fail(code, "portal %q: its path must be absolute and clean, and its protocols among %v", p.Name, fabric.Protocols())

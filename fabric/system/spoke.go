@@ -93,7 +93,7 @@ func setSpoke(v kv.View, s, was *Spoke, wall fabric.Time) Result {
 		return fail(fabric.Stale, "spoke %s was changed concurrently; check it and try again", s.Name)
 	}
 	if code := checkName(s.Name); code != fabric.OK {
-		return fail(code, "a spoke name must be 3 to %d characters from a-z, 0-9 and -", MaxName)
+		return fail(code, "a spoke name must be 3 to %d characters from a-z, 0-9 and -, with no - at either end", MaxName)
 	}
 	if s.Name == HomeSpoke || s.Name == HubRole {
 		return fail(fabric.Invalid, "the name %q is reserved for the hub", s.Name)

@@ -76,7 +76,8 @@ func noTenant(name string) Result { return fail(fabric.NotExist, "tenant %.80q d
 
 func setTenant(v kv.View, t *Tenant, now fabric.Time) Result {
 	if code := checkName(t.Name); code != fabric.OK {
-		return fail(code, "a tenant's name must be 3 to %d characters from a-z, 0-9 and -, got %.80q", MaxName, t.Name)
+		return fail(code, "a tenant's name must be 3 to %d characters from a-z, 0-9 and -, with no - at either end; got %.80q",
+			MaxName, t.Name)
 	}
 	if t.MaxBytes < 0 || t.MaxNamespaces < 0 {
 		return fail(fabric.Invalid, "a tenant's limits cannot be negative")
