@@ -13,6 +13,7 @@ type NamespaceHistory struct {
 	Name    string        `json:"name"`
 	Removed bool          `json:"removed,omitempty"` // another namespace may have its name now
 	Days    []CapacityDay `json:"days"`              // oldest first
+	Before  int64         `json:"bytes_before"`      // its size before the first of the days, or when recording began
 }
 
 // CapacityDay is the last sample of a day.

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -57,7 +58,8 @@ type nodeLinks struct {
 	residency  *residency.Guard
 	namespaces *serving.Set
 
-	tunnels tunnels
+	tunnels     tunnels
+	lastTraffic atomic.Pointer[func(admin.FabricNode)]
 }
 
 // PeerLinks returns links to the hub's other nodes, whether or not they are up.

@@ -105,6 +105,7 @@ type Remote struct {
 	limiter *wanlimit.Limiter
 	direct  *directread.Reader
 	traffic traffic
+	started time.Time // zero unless Close reports the traffic
 
 	// refreshing is held during a refresh, so that an older list of portals cannot replace a newer one.
 	refreshing  chan struct{}
@@ -306,7 +307,9 @@ func (r *Remote) Close(ctx context.Context) error {
 	if r.receiver != nil {
 		r.receiver.Close()
 	}
-	return errors.Join(r.closeWith(ctx, r.leave), r.client.Close())
+	err := r.closeWith(ctx, r.leave)
+	r.reportLastTraffic(ctx)
+	return errors.Join(err, r.client.Close())
 }
 
 // leave takes the node out of its site, and ends its sessions.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
@@ -139,4 +140,20 @@ func (c countedConn) Apply(ctx context.Context, cmd namespace.Command) ([]rights
 		}
 	}
 	return grants, result, nil
+}
+
+// lastReportTime is how long the report of the traffic may delay a stop.
+const lastReportTime = 2 * time.Second
+
+// ReportTrafficAtClose makes Close send the hub the last counters of the link, for its history. started is when they began.
+func (r *Remote) ReportTrafficAtClose(started time.Time) { r.started = started }
+
+func (r *Remote) reportLastTraffic(ctx context.Context) {
+	if r.started.IsZero() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, lastReportTime)
+	defer cancel()
+	counted := r.client.Stats()
+	r.client.ReportLastTraffic(ctx, wire.LastTraffic{Running: time.Since(r.started), Down: counted.Received, Up: counted.Sent})
 }

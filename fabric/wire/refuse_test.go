@@ -87,6 +87,13 @@ var everyCall = map[string]func(ctx context.Context, c *Conn) error{
 		return unlessUnsupported(err)
 	},
 	keysUsedMethod: func(ctx context.Context, c *Conn) error { return unlessUnsupported(c.c.RecordKeyUses(ctx, nil)) },
+	lastTrafficMethod: func(ctx context.Context, c *Conn) error {
+		err := route{c.c, "", calls}.Invoke(ctx, lastTrafficMethod, wrapperspb.Bytes([]byte("{}")), new(wrapperspb.BytesValue))
+		if err != nil {
+			return fromStatus(ctx, "report traffic", err)
+		}
+		return nil
+	},
 	locateMethod: func(ctx context.Context, c *Conn) error {
 		_, err := c.locate(ctx, nil)
 		return unlessUnsupported(err)

@@ -60,6 +60,7 @@ type Deps interface {
 	Locator
 	Positioner
 	SignInChecker
+	TrafficRecorder
 	TunnelAcceptor
 
 	// Greet returns Unsupported if the cluster version is too new for a node, which then makes no further call.
@@ -136,6 +137,7 @@ func NewServer(cfg Config, tlsConfig *tls.Config, deps Deps) (*Server, error) {
 	pb.RegisterFabricServer(s.grpc, fabricServer{s: s})
 	pb.RegisterChunksServer(s.grpc, chunksServer{s: s})
 	s.grpc.RegisterService(&tunnelService, s)
+	s.grpc.RegisterService(&trafficService, s)
 	s.grpc.RegisterService(&journalsService, s)
 	s.grpc.RegisterService(&usersService, s)
 	s.grpc.RegisterService(&frontEndsService, s)
@@ -190,6 +192,7 @@ var methods = map[string]role{
 	undoMethod:                          node,
 	rootsMethod:                         node,
 	keysUsedMethod:                      node,
+	lastTrafficMethod:                   node,
 	purgesMethod:                        node,
 	diskKeyMethod:                       node,
 	journalCopyMethod:                   node,

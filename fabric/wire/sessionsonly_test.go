@@ -75,6 +75,8 @@ func (sessionsOnly) CheckSignIn(context.Context, identity.Peer, []byte) ([]byte,
 	return nil, fabric.Unsupported
 }
 
+func (sessionsOnly) RecordLastTraffic(identity.Peer, LastTraffic) {}
+
 func (sessionsOnly) AcceptTunnel(context.Context, identity.Peer, net.Conn) error {
 	return fabric.Unsupported
 }

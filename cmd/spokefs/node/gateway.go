@@ -36,6 +36,7 @@ func (p *Process) startGateway(cfg config.Config) error {
 		p.startUsageHistory()
 		return p.startAPI(cfg.Hub.API)
 	}
+	p.remote.ReportTrafficAtClose(p.started)
 	p.frontEnds.run("admin calls from the hub", func(ctx context.Context) error { return p.remote.ServeHub(ctx, p.gateway.Fabric()) })
 	return nil
 }

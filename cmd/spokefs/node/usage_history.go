@@ -15,6 +15,7 @@ func (p *Process) startUsageHistory() {
 	p.usage = usage.Open(usage.Deps{
 		Dir: p.hub.Dir(), Namespaces: p.Namespaces, Fabric: p.Fabric, Now: time.Now, Log: p.log,
 	})
+	p.hub.OnLastTraffic(p.usage.AddLast)
 	p.frontEnds.run("usage history", func(ctx context.Context) error {
 		select {
 		case <-p.startup.done:

@@ -33,11 +33,15 @@ type history struct {
 	Namespaces map[string]*capacity  `json:"namespaces"` // by ID, because a name can pass to another tenant
 	Spokes     map[string]trafficLog `json:"spokes"`
 	Nodes      map[string]counters   `json:"nodes"`
+
+	older map[string]bool // the namespaces of the first sample; all others began empty
 }
 
 type capacity struct {
 	Name string          `json:"name"`
 	Days map[string]size `json:"days"`
+	// Before is the size in bytes before the first of Days. Release 0.6.0 does not store it.
+	Before *int64 `json:"before,omitempty"`
 }
 
 type size struct {
@@ -60,7 +64,9 @@ type counters struct {
 }
 
 func newHistory() *history {
-	return &history{Namespaces: map[string]*capacity{}, Spokes: map[string]trafficLog{}, Nodes: map[string]counters{}}
+	return &history{
+		Namespaces: map[string]*capacity{}, Spokes: map[string]trafficLog{}, Nodes: map[string]counters{}, older: map[string]bool{},
+	}
 }
 
 func dayOf(t time.Time) string { return t.UTC().Format(time.DateOnly) }
@@ -70,6 +76,9 @@ func (h *history) add(s Sample) {
 	h.forget(s.Time)
 	day := dayOf(s.Time)
 	for _, n := range s.Namespaces {
+		if h.Sampled.IsZero() {
+			h.older[n.ID] = true
+		}
 		h.addCapacity(day, n)
 	}
 	for _, n := range s.Nodes {
@@ -86,7 +95,10 @@ func (h *history) addCapacity(day string, n admin.NamespaceInfo) {
 		if len(h.Namespaces) >= maxSeries {
 			return
 		}
-		h.Namespaces[n.ID] = &capacity{Name: n.Name, Days: map[string]size{}}
+		h.Namespaces[n.ID] = &capacity{Name: n.Name, Days: map[string]size{}, Before: new(int64)}
+		if h.older[n.ID] {
+			h.Namespaces[n.ID].Before = new(n.Bytes)
+		}
 	}
 	h.Namespaces[n.ID].Days[day] = size{n.Bytes, n.Files}
 }
@@ -104,7 +116,7 @@ func (h *history) addTraffic(now time.Time, n admin.FabricNode) {
 	started := now.Add(-n.Up)
 	var moved traffic
 	switch {
-	case !known && (h.Sampled.IsZero() || started.Before(h.Sampled)):
+	case !known && dayOf(started) != dayOf(now) && (h.Sampled.IsZero() || started.Before(h.Sampled)):
 		// Its counters include traffic of earlier days.
 	case !known, started.After(last.Seen), current.Down < last.Down, current.Up < last.Up:
 		moved = current
@@ -127,6 +139,9 @@ func (h *history) forget(now time.Time) {
 	first, last := dayOf(now.UTC().AddDate(0, 0, 1-keptDays)), dayOf(now.UTC().AddDate(0, 0, keptDays))
 	outside := func(day string) bool { return day < first || day > last }
 	maps.DeleteFunc(h.Namespaces, func(_ string, c *capacity) bool {
+		if past := daysUpTo(dayOf(now.UTC().AddDate(0, 0, -keptDays)), c.Days); len(past) > 0 {
+			c.Before = new(c.Days[past[len(past)-1]].Bytes)
+		}
 		maps.DeleteFunc(c.Days, func(day string, _ size) bool { return outside(day) })
 		return len(c.Days) == 0
 	})
@@ -149,6 +164,11 @@ func (h *history) report(existing []admin.NamespaceInfo) admin.UsageHistory {
 		n := admin.NamespaceHistory{Name: c.Name, Removed: !exists[id]}
 		for _, day := range daysUpTo(out.Today, c.Days) {
 			n.Days = append(n.Days, admin.CapacityDay{Day: day, Bytes: c.Days[day].Bytes, Files: c.Days[day].Files})
+		}
+		if c.Before != nil {
+			n.Before = *c.Before
+		} else if len(n.Days) > 0 {
+			n.Before = n.Days[0].Bytes
 		}
 		out.Namespaces = append(out.Namespaces, n)
 	}

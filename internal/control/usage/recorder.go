@@ -18,6 +18,8 @@ const (
 	fresh = 2 * time.Second
 	// sampleTimeout bounds the wait for a hub without a leader.
 	sampleTimeout = 30 * time.Second
+	// stopTimeout is how long the last sample may delay a stop.
+	stopTimeout = time.Second
 )
 
 // Deps are the dependencies of a Recorder.
@@ -64,6 +66,7 @@ func (r *Recorder) Run(ctx context.Context) {
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
+			r.sampleAtStop(ctx)
 			r.storeOrLog()
 		}
 	}
@@ -87,6 +90,27 @@ func (r *Recorder) Report(ctx context.Context) (admin.UsageHistory, error) {
 		r.history.add(Sample{Time: r.deps.Now(), Namespaces: namespaces, Nodes: nodes.Spokes})
 	}
 	return r.history.report(namespaces), nil
+}
+
+// sampleAtStop samples the traffic, because a spoke that stops while this node is down cannot report it. It leaves out the
+// namespaces, which need a leader.
+func (r *Recorder) sampleAtStop(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
+	defer cancel()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	nodes, _ := r.deps.Fabric(ctx) // the next start asks again
+	for _, n := range nodes.Spokes {
+		r.history.addTraffic(r.deps.Now(), n)
+	}
+}
+
+// AddLast records the counters with which a spoke node has stopped.
+func (r *Recorder) AddLast(n admin.FabricNode) {
+	now := r.deps.Now() // n.Up is as of now, and the lock may take a while
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.history.addTraffic(now, n)
 }
 
 func (r *Recorder) storeOrLog() {

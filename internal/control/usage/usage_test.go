@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"os"
 	"reflect"
 	"testing"
 	"time"
@@ -64,7 +65,7 @@ func TestHistoryIsBounded(t *testing.T) {
 	}
 	r := h.report(nil)
 	days := r.Namespaces[len(r.Namespaces)-1].Days
-	if len(days) != keptDays || days[0].Bytes != 70 || days[keptDays-1].Day != r.Today {
+	if len(days) != keptDays || days[0].Bytes != 70 || r.Namespaces[len(r.Namespaces)-1].Before != 69 || days[keptDays-1].Day != r.Today {
 		t.Errorf("the days up to %s are %v", r.Today, days)
 	}
 	if len(h.Namespaces) != keptDays+1 || len(h.Spokes) != keptDays || len(h.Nodes) != keptDays {
@@ -87,7 +88,7 @@ func TestAReusedNameHasItsOwnHistory(t *testing.T) {
 	h.add(Sample{Time: noon, Namespaces: []admin.NamespaceInfo{namespace("1", "data", 900)}})
 	h.add(Sample{Time: noon.Add(day), Namespaces: now})
 	want := []admin.NamespaceHistory{
-		{Name: "data", Removed: true, Days: []admin.CapacityDay{{Day: "2026-03-01", Bytes: 900, Files: 1}}},
+		{Name: "data", Removed: true, Before: 900, Days: []admin.CapacityDay{{Day: "2026-03-01", Bytes: 900, Files: 1}}},
 		{Name: "data", Days: []admin.CapacityDay{{Day: "2026-03-02", Bytes: 5, Files: 1}}},
 	}
 	if got := h.report(now).Namespaces; !reflect.DeepEqual(got, want) {
@@ -144,7 +145,7 @@ func TestRestartsAndTheStoredFormat(t *testing.T) {
 	hub.after(t, r, 200)
 	must(t, r.store())
 	want := stored()
-	golden.Format(t, "testdata/usage-history-v1", want)
+	golden.Format(t, "testdata/usage-history-v1-before", want)
 
 	hub.after(t, r, 30) // the node crashes before it stores this sample
 	if got := hub.after(t, hub.open(), 4); got != 234 {
@@ -157,6 +158,28 @@ func TestRestartsAndTheStoredFormat(t *testing.T) {
 	}
 	_, err := hub.dir.Stat(fileName + ".damaged")
 	must(t, err)
+}
+
+func TestTheFileOfRelease060Opens(t *testing.T) {
+	file, err := os.ReadFile("testdata/usage-history-v1")
+	must(t, err)
+	h, err := decode(file)
+	must(t, err)
+	if r := h.report(nil); r.Namespaces[0].Before != 4096 || r.Spokes[0].Days[0].Down != 200 {
+		t.Errorf("got %+v", r)
+	}
+}
+
+func TestACleanStopLosesNoTraffic(t *testing.T) {
+	hub := &testHub{dir: disk.NewMem(), now: noon}
+	r := hub.open()
+	hub.after(t, r, 1000)
+	r.AddLast(node("west/a", day+time.Hour, 1250))
+	hub.down = 1300
+	r.sampleAtStop(t.Context())
+	if got := r.history.Spokes["west"]["2026-03-01"].Down; got != 300 {
+		t.Errorf("the traffic is %d, want 300", got)
+	}
 }
 
 func TestReadersShareASample(t *testing.T) {
