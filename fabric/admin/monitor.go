@@ -15,6 +15,8 @@ type Finding struct {
 	Namespace string `json:"namespace,omitempty"`
 	Summary   string `json:"summary"`
 	Action    string `json:"action"`
+	// Cause is the code of the finding in the same Fabric that explains this one, if there is one.
+	Cause string `json:"cause,omitempty"`
 }
 
 // The severities of a Finding.

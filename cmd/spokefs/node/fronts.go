@@ -37,6 +37,7 @@ type frontEnds struct {
 
 	configured *configuredMounts
 	guards     *guards
+	barred     func(portal string) bool // by a residency rule
 
 	mu        sync.Mutex // guards the fields below
 	mounts    []*fuse.Mount
@@ -69,7 +70,7 @@ func (f *frontEnds) list() []admin.Endpoint {
 // After an error, p.frontEnds may still have to be closed.
 func (p *Process) startFrontEnds(ctx context.Context, cfg config.Spoke) error {
 	f := &frontEnds{log: p.log, meter: p.monitor.meter, keeper: p.keeper, dataDirs: []disk.Dir{p.spoke.Dir()}, failed: make(chan error, 1)}
-	f.configured, f.guards = newConfiguredMounts(f), p.guards
+	f.configured, f.guards, f.barred = newConfiguredMounts(f), p.guards, p.spoke.BarredPortal
 	if p.hub != nil {
 		f.dataDirs = append(f.dataDirs, p.hub.Dir())
 	}

@@ -20,6 +20,9 @@ import (
 // portalToMount returns a portal that allows FUSE, or a portalError.
 func (f *frontEnds) portalToMount(portal string) (fabric.Portal, error) {
 	p, err := f.mountable.Portal(portal)
+	if err != nil && f.barred(portal) {
+		err = &fabric.Error{Op: "the residency rule of its namespace bars this spoke", Code: fabric.Denied}
+	}
 	if err != nil {
 		return nil, portalError{fmt.Errorf("portal %s: %w", portal, err)}
 	}

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"net/http"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -17,8 +16,8 @@ import (
 const (
 	// askTimeout is how long all nodes together may take to report their status.
 	askTimeout = 5 * time.Second
-	// maxAsking bounds the spoke nodes that are asked at once, and maxSpokeStatus the bytes of each answer.
-	maxAsking, maxSpokeStatus = 128, 2 << 20
+	// maxAsking bounds the spoke nodes that are asked at once.
+	maxAsking = 128
 )
 
 // Fabric implements ops.Node. It needs no leader, since it is wanted most when there is none.
@@ -41,7 +40,7 @@ func (p *Process) askFabric(ctx context.Context) admin.Fabric {
 		answers := make([]health.Answer, len(links))
 		for i, link := range links {
 			asking.Go(func() error {
-				answers[i] = askStatus(ctx, link)
+				answers[i] = p.statusCalls.ask(ctx, link)
 				return nil
 			})
 		}
@@ -53,26 +52,4 @@ func (p *Process) askFabric(ctx context.Context) admin.Fabric {
 	view := health.Combine(append([]health.Answer{{Name: own.Node, Status: own}}, peers...), spokes, p.hub.AdmittedSpokes())
 	p.machines.update(&view)
 	return view
-}
-
-func askStatus(ctx context.Context, link hubnode.Link) health.Answer {
-	if link.Spoke != "" {
-		link.Transport = boundedAnswers{link.Transport}
-	}
-	s, err := link.Client().Status(ctx)
-	if errors.Is(err, context.DeadlineExceeded) {
-		err = errors.New("no answer within " + askTimeout.String())
-	}
-	return health.Answer{Name: link.Name, Status: s, Err: err}
-}
-
-// boundedAnswers fails a response that is larger than maxSpokeStatus.
-type boundedAnswers struct{ http.RoundTripper }
-
-func (b boundedAnswers) RoundTrip(r *http.Request) (*http.Response, error) {
-	resp, err := b.RoundTripper.RoundTrip(r)
-	if err == nil {
-		resp.Body = http.MaxBytesReader(nil, resp.Body, maxSpokeStatus)
-	}
-	return resp, err
 }

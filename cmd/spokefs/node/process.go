@@ -57,6 +57,7 @@ type Process struct {
 	signInLinks *console.Links  // nil unless the node serves the admin API
 	usage       *usage.Recorder // nil at a spoke
 	machines    machineNames
+	statusCalls statusCalls
 	planDirs    ownjobs.Dirs
 
 	startup startup

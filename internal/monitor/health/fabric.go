@@ -50,7 +50,7 @@ func Combine(hubs, spokes []Answer, admitted []string) admin.Fabric {
 	slices.SortFunc(v.out.Space, func(a, b admin.BucketSpace) int { return cmp.Compare(a.Namespace, b.Namespace) })
 	// Two nodes may answer as leaders during an election.
 	v.out.Space = slices.CompactFunc(v.out.Space, func(a, b admin.BucketSpace) bool { return a.Namespace == b.Namespace })
-	sorted(v.out.Findings)
+	markEffects(sorted(v.out.Findings))
 	return v.out
 }
 
@@ -71,7 +71,10 @@ func (v *view) addHub(a *Answer, members []admin.Member) {
 		v.out.Hubs = append(v.out.Hubs, node)
 		return
 	}
-	s, bucket := &a.Status, &v.out.Bucket
+	s, bucket := new(a.Status), &v.out.Bucket
+	if slices.ContainsFunc(StalledRequests(s), func(w admin.Waiting) bool { return strings.HasPrefix(w.For, "the bucket") }) {
+		s.Bucket.Fault = cmp.Or(s.Bucket.Fault, "it does not answer")
+	}
 	node.Machine = s.Machine
 	if node.Version, node.Up = s.Version, s.Up; node.State != admin.MemberJoining {
 		node.State = admin.MemberUp // it has answered, perhaps before the next probe
@@ -85,9 +88,6 @@ func (v *view) addHub(a *Answer, members []admin.Member) {
 	*bucket = admin.Requests{
 		Puts: bucket.Puts + s.Bucket.Puts, Gets: bucket.Gets + s.Bucket.Gets, Heads: bucket.Heads + s.Bucket.Heads,
 		Deletes: bucket.Deletes + s.Bucket.Deletes, Lists: bucket.Lists + s.Bucket.Lists, Fault: cmp.Or(bucket.Fault, s.Bucket.Fault),
-	}
-	if slices.ContainsFunc(StalledRequests(s), func(w admin.Waiting) bool { return strings.HasPrefix(w.For, "the bucket") }) {
-		bucket.Fault = cmp.Or(bucket.Fault, "it does not answer")
 	}
 	if s.Backup != nil && s.Backup.Last.After(v.out.LastBackup) {
 		v.out.LastBackup = s.Backup.Last

@@ -78,7 +78,8 @@ var (
 	hubOfTwo = Kind{"SpokefsHubOfTwoNodes", admin.Warning,
 		"Join a third node with 'spokefs hub token' and 'spokefs hub join'."}
 	mountRefuses = Kind{"SpokefsMountRefuses", admin.Warning,
-		"Restore the portal, its directory and the node's grant. Or run 'spokefs umount', and remove the mount from the config file."}
+		"Restore the portal, its directory and the node's grant, or lift the rule that 'spokefs residency show' names. " +
+			"Or remove the mount from the config file, and unmount it if it is there."}
 	grantWithdrawn = Kind{"SpokefsGrantWithdrawn", admin.Warning,
 		"Run 'spokefs spoke grant' at the hub, or restart this node if that was meant. " +
 			"Keep its data directory if it has unpublished files."}
