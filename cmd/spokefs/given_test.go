@@ -116,7 +116,7 @@ const otherChanges = `user.password ssh-key.add ssh-key.remove session.link key.
 	spoke.attach spoke.detach mount unmount nfs.end warm.start warm.cancel warm.resume warm.unpin warm.evict export.start export.pause
 	export.remove import.start file.remove file.access hub.remove hub.token hub.raise hub.hold hub.confirm backup.create
 	encryption.rotate encryption.rewrap fsck gc.collect gc.undelete scrub.heal parked.put-back held.release price.set
-	residency.discard residency.write-off schedule.set snapshot.restore`
+	residency.discard residency.write-off schedule.set snapshot.restore file.rename`
 
 func TestEveryChangeIsClassified(t *testing.T) {
 	listed := strings.Fields(otherChanges)

@@ -247,7 +247,7 @@ const historyKeepers = `user.set user.remove user.password user.smb-password gro
 	warm.start warm.cancel warm.resume warm.unpin warm.evict mount unmount nfs.end
 	file.write file.mkdir file.remove file.access snapshot.create snapshot.restore import.start export.start export.pause export.remove
 	hub.remove hub.token hub.raise hub.hold backup.create encryption.rotate encryption.rewrap fsck gc.collect gc.undelete scrub.heal held.release
-	parked.put-back
+	parked.put-back file.rename
 	namespace.create quota.set quota.remove portal.set portal.remove residency.set residency.discard residency.write-off
 	spoke.attach spoke.detach spoke.label spoke.revoke-node spoke.grant spoke.token spoke.remove spoke.revoke spoke.drain`
 

@@ -248,6 +248,7 @@ var table = map[string]rule{
 	"internal/access/audit":    {imports: []string{"fabric", "fabric/admin", "internal/base/keylimit", "storage/disk"}},
 	"internal/control/gateway": {imports: []string{
 		"fabric", "fabric/admin", "fabric/hubnode", "fabric/namespace", "fabric/system", "internal/access/audit", "internal/base/keylimit",
+		"internal/control/console",
 	}},
 	"fabric/api": {imports: []string{"fabric", "fabric/admin", "fabric/system", "prefetch"}},
 	"internal/control/rest": {imports: []string{"fabric", "fabric/admin", "fabric/api", "fabric/config", "fabric/hubnode", "fabric/system",
@@ -255,7 +256,8 @@ var table = map[string]rule{
 		testImports: []string{"internal/access/audit"}},
 	"internal/control/ops": {imports: []string{"fabric", "fabric/admin",
 		"fabric/api", "fabric/namespace", "fabric/system", "internal/access/audit",
-		"internal/control/gateway", "internal/control/rest", "prefetch", "storage", "storage/backup"}},
+		"internal/control/gateway", "internal/control/rest", "prefetch", "storage", "storage/backup"},
+		testImports: []string{"fabric/config"}},
 	"internal/control/ops/generate": {imports: []string{"internal/control/portalopts"}},
 	"internal/control/portalopts":   {},
 	"internal/control/usage":        {imports: []string{"fabric/admin", "storage/disk"}},

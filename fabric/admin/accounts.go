@@ -80,6 +80,10 @@ type Identity struct {
 	Session  bool         `json:"session,omitempty"`
 	Expires  time.Time    `json:"expires"`
 
+	// Invited means that the user has no password, and may set one because an admin's link has opened this session.
+	Invited        bool `json:"invited,omitempty"`
+	HasSMBPassword bool `json:"has_smb_password,omitempty"`
+
 	// A tenant's user has Roles only in the tenant's namespaces. TenantRole is the role in the whole tenant, if any.
 	Tenant     string      `json:"tenant,omitempty"`
 	TenantRole system.Role `json:"tenant_role,omitempty"`

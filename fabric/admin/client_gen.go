@@ -192,6 +192,11 @@ func (c *Client) RemoveTree(ctx context.Context, r TreeRemoval) error {
 	return c.do(ctx, "POST /v1/tree/remove", nil, r, nil)
 }
 
+// Rename renames or moves a file or directory as root. It replaces nothing, and returns Exist instead.
+func (c *Client) Rename(ctx context.Context, r Renaming) error {
+	return c.do(ctx, "POST /v1/rename", nil, r, nil)
+}
+
 // SetAccess sets the owner and the mode of a file, as root.
 func (c *Client) SetAccess(ctx context.Context, a Access) error {
 	return c.do(ctx, "POST /v1/access", nil, a, nil)
@@ -483,6 +488,11 @@ func (c *Client) Snapshots(ctx context.Context, namespace string) ([]Snapshot, e
 	return call[[]Snapshot](ctx, c, "GET /v1/snapshots", url.Values{"namespace": {namespace}}, nil)
 }
 
+// ListSnapshot lists a directory of a portal as a snapshot has it, also if it was removed since.
+func (c *Client) ListSnapshot(ctx context.Context, l SnapshotListing) ([]File, error) {
+	return call[[]File](ctx, c, "POST /v1/snapshots/list", nil, l)
+}
+
 // TakeSnapshot takes a snapshot of a directory.
 func (c *Client) TakeSnapshot(ctx context.Context, s Snapshot) error {
 	return c.do(ctx, "POST /v1/snapshots", nil, s, nil)
@@ -511,6 +521,11 @@ func (c *Client) History(ctx context.Context, portal string, path string) ([]Ver
 // Restore copies a file or tree out of a snapshot. No data moves: the new files share the snapshot's content.
 func (c *Client) Restore(ctx context.Context, r Restore) error {
 	return c.do(ctx, "POST /v1/restore", nil, r, nil)
+}
+
+// PreviewRestore returns what a restore would replace, and changes nothing.
+func (c *Client) PreviewRestore(ctx context.Context, r Restore) (RestorePreview, error) {
+	return call[RestorePreview](ctx, c, "POST /v1/restore/preview", nil, r)
 }
 
 // Spokes lists the spokes and their grants.

@@ -66,3 +66,10 @@ func (c *Client) ListPage(ctx context.Context, portal, path, from string, limit 
 	query := url.Values{"portal": {portal}, "path": {path}, "from": {from}, "limit": {strconv.Itoa(limit)}}
 	return call[[]File](ctx, c, "GET /v1/list", query, nil)
 }
+
+// Renaming gives a file or directory of a portal another path in that portal.
+type Renaming struct {
+	Portal string `json:"portal"`
+	Path   string `json:"path"`
+	To     string `json:"to"`
+}

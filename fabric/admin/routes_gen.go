@@ -265,6 +265,13 @@ func addRoutes(mux *http.ServeMux, node Node) {
 		})
 	}
 	if n, ok := implementer[interface {
+		Rename(ctx context.Context, r Renaming) error
+	}](node); ok {
+		post(mux, "POST /v1/rename", func(ctx context.Context, arg Renaming) (any, error) {
+			return nil, n.Rename(ctx, arg)
+		})
+	}
+	if n, ok := implementer[interface {
 		SetAccess(ctx context.Context, a Access) error
 	}](node); ok {
 		post(mux, "POST /v1/access", func(ctx context.Context, arg Access) (any, error) {
@@ -676,6 +683,13 @@ func addRoutes(mux *http.ServeMux, node Node) {
 		})
 	}
 	if n, ok := implementer[interface {
+		ListSnapshot(ctx context.Context, l SnapshotListing) ([]File, error)
+	}](node); ok {
+		post(mux, "POST /v1/snapshots/list", func(ctx context.Context, arg SnapshotListing) (any, error) {
+			return n.ListSnapshot(ctx, arg)
+		})
+	}
+	if n, ok := implementer[interface {
 		TakeSnapshot(ctx context.Context, s Snapshot) error
 	}](node); ok {
 		post(mux, "POST /v1/snapshots", func(ctx context.Context, arg Snapshot) (any, error) {
@@ -715,6 +729,13 @@ func addRoutes(mux *http.ServeMux, node Node) {
 	}](node); ok {
 		post(mux, "POST /v1/restore", func(ctx context.Context, arg Restore) (any, error) {
 			return nil, n.Restore(ctx, arg)
+		})
+	}
+	if n, ok := implementer[interface {
+		PreviewRestore(ctx context.Context, r Restore) (RestorePreview, error)
+	}](node); ok {
+		post(mux, "POST /v1/restore/preview", func(ctx context.Context, arg Restore) (any, error) {
+			return n.PreviewRestore(ctx, arg)
 		})
 	}
 	if n, ok := implementer[interface {

@@ -44,6 +44,22 @@ type Restore struct {
 	To       string `json:"to"` // path in the portal; existing files are replaced one by one
 }
 
+// RestorePreview is what a Restore would replace.
+type RestorePreview struct {
+	Exists   bool     `json:"exists"`          // the destination does
+	Replaced int      `json:"replaced"`        // paths that differ from the snapshot's
+	Paths    []string `json:"paths,omitempty"` // the first few of those, in the portal
+}
+
+// SnapshotListing asks for a page of a directory as a snapshot has it.
+type SnapshotListing struct {
+	Portal   string `json:"portal"`
+	Path     string `json:"path"`
+	Snapshot string `json:"snapshot"`
+	From     []byte `json:"from,omitempty"` // the first name, which need not be UTF-8
+	Limit    int    `json:"limit"`
+}
+
 // Snapshots has the operations on snapshots. A spoke supports only History and Restore.
 type Snapshots interface {
 	Snapshots(ctx context.Context, ns string) ([]Snapshot, error)

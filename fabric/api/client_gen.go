@@ -246,6 +246,12 @@ func (c *Client) RemoveTree(ctx context.Context, portal string, path string) err
 	return c.do(ctx, http.MethodDelete, at("/portals/%s/tree", portal).with("path", path), nil)
 }
 
+// Rename sends POST /portals/{portal}/renames. Rename or move a file or directory, as root. The answer is 409 if the
+// new path exists.
+func (c *Client) Rename(ctx context.Context, portal string, r RenameRequest) error {
+	return c.do(ctx, http.MethodPost, at("/portals/%s/renames", portal), r)
+}
+
 // PutAccess sends PUT /portals/{portal}/access. Set the owner and the mode of a file or directory.
 func (c *Client) PutAccess(ctx context.Context, portal string, path string, a Access) error {
 	return c.do(ctx, http.MethodPut, at("/portals/%s/access", portal).with("path", path), a)
@@ -405,7 +411,8 @@ func (c *Client) SpokeStatus(ctx context.Context, node SpokeNode) (Status, error
 	return call[Status](ctx, c, http.MethodGet, at("/spokes/%s/status", node.Spoke).with("node", node.Node), nil)
 }
 
-// Fabric sends GET /fabric. Get the state of all hub and spoke nodes, and what to do about each problem.
+// Fabric sends GET /fabric. Get the state of the hub and spoke nodes, and what to do about each problem. Traffic needs
+// the role in the whole hub.
 func (c *Client) Fabric(ctx context.Context) (Fabric, error) {
 	return call[Fabric](ctx, c, http.MethodGet, at("/fabric"), nil)
 }
@@ -541,6 +548,18 @@ func (c *Client) Snapshot(ctx context.Context, namespace string, snapshot string
 	return call[Snapshot](ctx, c, http.MethodGet, at("/namespaces/%s/snapshots/%s", namespace, snapshot), nil)
 }
 
+// PreviewSchedule sends POST /namespaces/{namespace}/snapshot-schedule/previews. Get the snapshots that a schedule
+// would remove now. This changes nothing.
+func (c *Client) PreviewSchedule(ctx context.Context, namespace string, s Schedule) (SchedulePreview, error) {
+	return call[SchedulePreview](ctx, c, http.MethodPost, at("/namespaces/%s/snapshot-schedule/previews", namespace), s)
+}
+
+// SnapshotEntries sends GET /portals/{portal}/snapshots/{snapshot}/entries. List a directory as a snapshot has it, by
+// name. It may have been removed since.
+func (c *Client) SnapshotEntries(ctx context.Context, portal string, snapshot string, path string) ([]Entry, error) {
+	return list[Entry](ctx, c, at("/portals/%s/snapshots/%s/entries", portal, snapshot).with("path", path))
+}
+
 // PutSnapshot sends PUT /namespaces/{namespace}/snapshots/{snapshot}. Take a snapshot, unless one of that name and path
 // exists.
 func (c *Client) PutSnapshot(ctx context.Context, namespace string, snapshot string, r SnapshotRequest) (Snapshot, error) {
@@ -571,6 +590,12 @@ func (c *Client) History(ctx context.Context, portal string, path string) ([]Ent
 // Restore sends POST /portals/{portal}/restores. Copy a file or tree out of a snapshot.
 func (c *Client) Restore(ctx context.Context, portal string, r RestoreRequest) (Job, error) {
 	return call[Job](ctx, c, http.MethodPost, at("/portals/%s/restores", portal), r)
+}
+
+// PreviewRestore sends POST /portals/{portal}/restores/previews. Get what a restore would replace. This changes
+// nothing.
+func (c *Client) PreviewRestore(ctx context.Context, portal string, r RestoreRequest) (admin.RestorePreview, error) {
+	return call[admin.RestorePreview](ctx, c, http.MethodPost, at("/portals/%s/restores/previews", portal), r)
 }
 
 // Spokes sends GET /spokes. List the spokes.

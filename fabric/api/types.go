@@ -165,6 +165,17 @@ type RestoreRequest struct {
 	To       string `json:"to,omitempty"` // default: Path
 }
 
+// SchedulePreview is what a schedule would do now.
+type SchedulePreview struct {
+	Removed []string `json:"removed,omitempty"` // snapshots, oldest first
+}
+
+// RenameRequest asks to give a file or directory another path in its portal.
+type RenameRequest struct {
+	Path string `json:"path"`
+	To   string `json:"to"`
+}
+
 // QuotaLimits limits a directory tree. At least one limit is required.
 type QuotaLimits struct {
 	Bytes  int64 `json:"bytes,omitempty"`
@@ -283,6 +294,7 @@ type Job struct {
 	Started   time.Time `json:"started"`
 	Finished  time.Time `json:"finished,omitzero"`
 	Error     *Error    `json:"error,omitempty"`
+	Warnings  []string  `json:"warnings,omitempty"` // that the command would print
 	// Result is a CheckResult, Garbage, ScrubResult, Backup or RemovedNamespace, by kind. Lists leave it out.
 	Result json.RawMessage `json:"result,omitempty"`
 }

@@ -13,6 +13,31 @@ import (
 // namedChanges is how many of the paths that it replaces a restore names.
 const namedChanges = 20
 
+// Preview is what a restore would replace.
+type Preview struct {
+	Exists   bool     // the destination does
+	Replaced int      // paths that differ from the snapshot's
+	Paths    []string // the first few of those
+}
+
+// Preview makes the checks of Restore, and changes nothing.
+func (p Past) Preview(ctx context.Context, snapshot, from, to string) (Preview, error) {
+	along, err := p.find(ctx, snapshot, from)
+	if err != nil {
+		return Preview{}, err
+	}
+	r := &restorer{fs: p.FS}
+	if err := r.noteLeftBehind(ctx, along, Split(from), Split(to)); err != nil {
+		return Preview{}, err
+	}
+	now, err := Lookup(ctx, p.FS, to)
+	if err != nil {
+		return Preview{}, ignoreMissing(err)
+	}
+	err = r.check(ctx, along[len(along)-1], now, path.Join("/", to))
+	return Preview{Exists: true, Replaced: r.changed, Paths: r.firstChanged}, err
+}
+
 // prepare precedes a restore to a path that exists. It fails if something is in the way, and otherwise says what
 // will be replaced.
 func (r *restorer) prepare(ctx context.Context, was, now fabric.Attr, to string) error {

@@ -39,6 +39,15 @@ type KnownSnapshot struct {
 // ErrNotInSnapshot is the cause of an error of Restore if it has found nothing to restore, and so has changed nothing.
 var ErrNotInSnapshot = errors.New("'spokefs history' shows the snapshots that have a path")
 
+// Lookup returns what a snapshot has at a path, which is what Restore would copy.
+func (p Past) Lookup(ctx context.Context, snapshot, path string) (fabric.Attr, error) {
+	along, err := p.find(ctx, snapshot, path)
+	if err != nil {
+		return fabric.Attr{}, err
+	}
+	return along[len(along)-1], nil
+}
+
 // find returns what a snapshot has at a path, after the directories above it that the snapshot has.
 func (p Past) find(ctx context.Context, snapshot, path string) ([]fabric.Attr, error) {
 	all, err := p.covering(ctx, Split(path))

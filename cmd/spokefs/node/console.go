@@ -11,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/internal/control/console"
+	"github.com/spokefs/spokefs/internal/control/gateway"
 )
 
 // CreateSignInLink implements ops.Node.
@@ -25,7 +26,7 @@ func (p *Process) CreateSignInLink(ctx context.Context, r admin.SignInLinkReques
 	if err := p.hub.Sync(ctx); err != nil {
 		return admin.SignInLink{}, err
 	}
-	holder := console.Holder{User: r.User, Tenant: p.hub.UserTenant(r.User)}
+	holder := console.Holder{User: r.User, Tenant: p.hub.UserTenant(r.User), Invited: gateway.Origin(ctx).User != r.User}
 	if user := cmp.Or(r.User, admin.FirstAdmin); p.hub.HasUser(user) {
 		var err error
 		if holder.Token, err = p.hub.RecordLink(ctx, user, console.LinkLifetime); err != nil {

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"path"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/fsutil"
+	"github.com/spokefs/spokefs/internal/base/notice"
 	"github.com/spokefs/spokefs/internal/control/gateway"
 )
 
@@ -104,9 +106,14 @@ func (p *Process) list(ctx context.Context, portal, path string, from fabric.Pos
 	if err != nil {
 		return nil, err
 	}
+	return listFrom(ctx, fs, a, path, from, limit)
+}
+
+// listFrom lists the directory that was found at a path. Any other file is its own list.
+func listFrom(ctx context.Context, fs fabric.FS, a fabric.Attr, path string, from fabric.Pos, limit int) ([]admin.File, error) {
 	if a.Type != fabric.TypeDir {
-		names := fsutil.Split(path)
-		return []admin.File{{Name: names[len(names)-1], Attr: a}}, nil
+		_, name := splitPath(path)
+		return []admin.File{{Name: name, Attr: a}}, nil
 	}
 	out := []admin.File{}
 	for e, err := range fs.ReadDir(ctx, a.Ino, from) {
@@ -164,6 +171,8 @@ func (p *Process) Read(ctx context.Context, portal, path string, w io.Writer) er
 var refusals = map[fabric.Code]string{
 	fabric.Quota:    "it would exceed the limit of a directory above it, or of the spoke's grant",
 	fabric.ReadOnly: "the portal, the snapshot or the spoke's grant allows no changes",
+
+	fabric.CrossDevice: "a directory, or a file with several names, cannot move from one quota to another",
 }
 
 func explainRefusal(portal, path string, err error) error {
@@ -198,12 +207,40 @@ func (p *Process) RemoveTree(ctx context.Context, r admin.TreeRemoval) error {
 	if err != nil {
 		return err
 	}
-	remove, warn := fsutil.RemoveAll, p.beforeRemoval(ctx, r)
+	remove, lost := fsutil.RemoveAll, p.dependentsOf(ctx, r.Portal, r.Path, !r.KeepDir)
 	if r.KeepDir {
 		remove = fsutil.RemoveContents
 	}
-	if err = remove(ctx, fs, r.Path); err == nil {
-		warn()
+	if err := remove(ctx, fs, r.Path); err != nil {
+		return err
 	}
-	return err
+	notice.List(ctx, "these portals no longer work", lost.portals)
+	notice.List(ctx, "these quotas were removed too", lost.quotas)
+	return nil
 }
+
+// Rename implements ops.Node.
+func (p *Process) Rename(ctx context.Context, r admin.Renaming) error {
+	fromDir, fromName := splitPath(r.Path)
+	toDir, toName := splitPath(r.To)
+	op := fmt.Sprintf("rename %s:%s to %s", r.Portal, r.Path, r.To)
+	if fromName == "" || toName == "" {
+		return &fabric.Error{Op: op, Code: fabric.Invalid, Err: errors.New("neither may be the portal's root")}
+	}
+	fs, from, err := p.lookup(ctx, r.Portal, fromDir)
+	if err != nil {
+		return err
+	}
+	to, err := fsutil.Lookup(ctx, fs, toDir)
+	if err != nil {
+		return err
+	}
+	left := p.dependentsOf(ctx, r.Portal, r.Path, true)
+	if _, _, err := fs.Rename(ctx, from.Ino, fromName, to.Ino, toName, fabric.RenameNoReplace); err != nil {
+		return explainRefusal(r.Portal, r.To, &fabric.Error{Op: op, Code: fabric.CodeOf(err)})
+	}
+	notice.List(ctx, "these portals no longer work", left.portals)
+	return fs.Sync(ctx, to.Ino)
+}
+
+func splitPath(name string) (dir, last string) { return path.Split(path.Join("/", name)) }

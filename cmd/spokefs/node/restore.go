@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -49,9 +50,42 @@ func countSnapshots(versions []fsutil.Version) (n int) {
 // below returns the path in a namespace of one in the portal of a directory.
 func below(dir, name string) string { return path.Join(dir, path.Join("/", name)) }
 
+// ListSnapshot implements ops.Node.
+func (p *Process) ListSnapshot(ctx context.Context, l admin.SnapshotListing) (files []admin.File, err error) {
+	if l.Limit < 1 {
+		return nil, &fabric.Error{Op: "limit", Code: fabric.Invalid}
+	}
+	err = p.searchPast(ctx, l.Portal, func(past portalPast) error {
+		a, err := past.Lookup(ctx, l.Snapshot, below(past.portalDir, l.Path))
+		if err == nil {
+			files, err = listFrom(ctx, past.FS, a, l.Path, fabric.Pos{ByName: true, At: string(l.From)}, l.Limit)
+		}
+		return err
+	})
+	return files, err
+}
+
+// PreviewRestore implements ops.Node.
+func (p *Process) PreviewRestore(ctx context.Context, r admin.Restore) (preview admin.RestorePreview, err error) {
+	err = p.searchPast(ctx, r.Portal, func(past portalPast) error {
+		found, err := past.Preview(ctx, r.Snapshot, below(past.portalDir, r.Path), below(past.portalDir, cmp.Or(r.To, r.Path)))
+		for i, name := range found.Paths {
+			found.Paths[i] = path.Join("/", strings.TrimPrefix(name, past.portalDir))
+		}
+		preview = admin.RestorePreview(found)
+		return err
+	})
+	return preview, err
+}
+
 // Restore implements ops.Node.
 func (p *Process) Restore(ctx context.Context, r admin.Restore) error {
-	if err := p.restore(ctx, r); err != nil {
+	err := p.searchPast(ctx, r.Portal, func(past portalPast) error {
+		past.Recreated = p.quotaRestorer(past.FS, r.Portal, past.top)
+		past.Overwriting = func(ctx context.Context) error { return p.keepForUndo(ctx, r) }
+		return past.Restore(ctx, r.Snapshot, below(past.portalDir, r.Path), below(past.portalDir, cmp.Or(r.To, r.Path)))
+	})
+	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, newPortalTime)
@@ -60,24 +94,26 @@ func (p *Process) Restore(ctx context.Context, r admin.Restore) error {
 	return nil
 }
 
-// restore looks for the snapshot through the portal's directories first, which follows their renames. Then it goes by the
-// paths that snapshots were taken of, which finds removed directories, and also the portal's own.
-func (p *Process) restore(ctx context.Context, r admin.Restore) error {
-	to := cmp.Or(r.To, r.Path)
-	keep := func(ctx context.Context) error { return p.keepForUndo(ctx, r) }
-	whole, dir, unavailable := p.pastOfNamespace(ctx, r.Portal)
-	fs, err := p.rootOf(ctx, r.Portal)
+// portalPast is a way to the snapshots of a portal's files.
+type portalPast struct {
+	fsutil.Past
+	top       string // the directory of the namespace that FS shows
+	portalDir string // the portal's directory in FS
+}
+
+// searchPast has use look for a snapshot through the portal's directories first, which follows their renames. Then it goes by
+// the paths that snapshots were taken of, which finds removed directories, and also the portal's own.
+func (p *Process) searchPast(ctx context.Context, portal string, use func(portalPast) error) error {
+	whole, dir, unavailable := p.pastOfNamespace(ctx, portal)
+	fs, err := p.rootOf(ctx, portal)
 	if err == nil {
-		past := fsutil.Past{FS: fs, Recreated: p.quotaRestorer(fs, r.Portal, dir), Overwriting: keep}
-		err = past.Restore(ctx, r.Snapshot, r.Path, to)
+		err = use(portalPast{Past: fsutil.Past{FS: fs}, top: dir, portalDir: "/"})
 	}
 	notFound := errors.Is(err, fsutil.ErrNotInSnapshot) || errors.Is(err, errNoDirectory) || fabric.CodeOf(err) == fabric.Stale
 	if !notFound || unavailable != nil {
 		return err
 	}
-	whole.Recreated = p.quotaRestorer(whole.FS, r.Portal, "/")
-	whole.Overwriting = keep
-	return whole.Restore(ctx, r.Snapshot, below(dir, r.Path), below(dir, to))
+	return use(portalPast{Past: whole, top: "/", portalDir: dir})
 }
 
 // pastOfNamespace returns the snapshots of a live portal's whole namespace, and the portal's directory in it.

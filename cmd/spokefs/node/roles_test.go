@@ -96,7 +96,7 @@ func (c rawClient) do(token, request string, headers ...string) (status int, ans
 // namespace aaa, or ("*") in any namespace. The requests that pass fail or change nothing that matters.
 var permissions = [][2]string{
 	{"viewer:*", `GET /v1/status`},
-	{"viewer", `GET /v1/fabric`},
+	{"viewer:*", `GET /v1/fabric`},
 	{"viewer:*", `GET /v1/usage-history`},
 	{"viewer", `GET /v1/egress-price`},
 	{"operator", `POST /v1/egress-price {}`},
@@ -152,6 +152,9 @@ var permissions = [][2]string{
 	{"viewer:aaa", `GET /v1/schedule?namespace=aaa`},
 	{"operator:aaa", `POST /v1/schedule {"namespace":"aaa"}`},
 	{"admin:aaa", `POST /v1/restore {"portal":"aaa","path":"/none","snapshot":"none"}`},
+	{"admin:aaa", `POST /v1/restore/preview {"portal":"aaa","path":"/none","snapshot":"none"}`},
+	{"operator:aaa", `POST /v1/snapshots/list {"portal":"aaa","path":"/","snapshot":"none","limit":1}`},
+	{"admin:aaa", `POST /v1/rename {"portal":"aaa","path":"/none","to":"/other"}`},
 	{"admin", `POST /v1/imports {"namespace":"aaa","pause":true}`},
 	{"viewer:aaa", `POST /v1/imports/list "aaa"`},
 	{"viewer:aaa", `GET /v1/exports?namespace=aaa`},
@@ -365,6 +368,14 @@ func TestRoles(t *testing.T) {
 			if status, answer, _ := c.do(scoped.token, strings.Replace(request, " ", " /api/v1/", 1)); status != want {
 				t.Errorf("%s: got %d %s, want %d", request, status, answer, want)
 			}
+		}
+	})
+
+	t.Run("the fabric shows only the caller's spokes", func(t *testing.T) {
+		scoped := callers[len(callers)-2]
+		view := got(f.client(scoped.token, hub).Fabric(ctx)).must(t)
+		if len(view.Spokes) != 1 || !strings.HasPrefix(view.Spokes[0].Name, "west/") || view.Spokes[0].Download != nil || view.Space != nil {
+			t.Errorf("got %+v", view)
 		}
 	})
 

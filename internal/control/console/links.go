@@ -25,6 +25,8 @@ type Holder struct {
 	User, Tenant string
 	// Token names the token that stands for the link at the hub. It is empty if the user does not exist yet.
 	Token string
+	// Invited means that an admin has made the link, and not its user.
+	Invited bool
 }
 
 type link struct {

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"encoding/json"
 	"net/http"
 	"slices"
@@ -28,6 +29,7 @@ type call struct {
 
 	body    []byte // the argument, encoded again so that the route reads exactly what was authorized; nil for a stream
 	details any    // the argument without secrets
+	action  string // replaces the rule's in the audit log
 }
 
 // usePortal makes the call concern a portal's namespace. An unknown portal has none, and so needs the role in the whole
@@ -56,7 +58,7 @@ func (c *call) authorize() error {
 		return nil
 	case c.rule.Role == "":
 		return forbidden("%s is available only on the admin socket of the node itself", c.rule.Action)
-	case c.target != "" && !c.seesTarget():
+	case c.target != "" && !c.seesSpokeOf(c.target):
 		return forbidden("%s: no spoke called %.140q is granted a namespace in which you have the role %s", c.rule.Action, c.target, c.role)
 	case c.admitsTenant():
 		return nil
@@ -97,14 +99,14 @@ func (g *Gateway) Require(caller Caller, action string, role system.Role, namesp
 	return g.refuse(caller, admin.AuditEntry{Action: action, Namespace: namespace}, lacksRole(action, role, namespace))
 }
 
-// seesTarget reports whether the caller may name the target. A role in one namespace reaches only its spokes.
-func (c *call) seesTarget() bool {
-	spoke, _, _ := strings.Cut(c.target, "/")
+// seesSpokeOf reports whether the caller may name a node. A role in one namespace reaches only its spokes.
+func (c *call) seesSpokeOf(node string) bool {
+	spoke, _, _ := strings.Cut(node, "/")
 	return c.sees("") || slices.ContainsFunc(c.g.deps.Hub.SpokeNamespaces(spoke), c.sees)
 }
 
 func (c *call) entry() admin.AuditEntry {
-	e := admin.AuditEntry{Action: c.rule.Action, Namespace: c.namespace, Tenant: c.tenant, Target: c.target}
+	e := admin.AuditEntry{Action: cmp.Or(c.action, c.rule.Action), Namespace: c.namespace, Tenant: c.tenant, Target: c.target}
 	if details, err := json.Marshal(c.details); err == nil && !slices.Contains([]string{"null", "{}"}, string(details)) {
 		e.Details = details
 	}

@@ -64,25 +64,55 @@ var WarmJob = body(func(c *call, id *int) {
 	}
 })
 
-// VisibleStatus lists the fields that it keeps, so that a new field is hidden until somebody has decided about it.
-var VisibleStatus = filter(func(c *call, s admin.Status) admin.Status {
-	findings := []admin.Finding{}
-	for _, f := range s.Findings {
-		if f.Namespace == "" { // it concerns the caller too, but its text may name other namespaces
+// visibleFindings keeps the findings in the caller's namespaces. One without a namespace concerns the caller too, but its text
+// may name those of others.
+func visibleFindings(c *call, all []admin.Finding) []admin.Finding {
+	visible := []admin.Finding{}
+	for _, f := range all {
+		if f.Namespace == "" {
 			f.Summary = "the node has the problem " + f.Code
 			f.Action = "Ask somebody with a role in the whole hub."
 		}
 		if f.Namespace == "" || c.sees(f.Namespace) {
-			findings = append(findings, f)
+			visible = append(visible, f)
 		}
 	}
+	return visible
+}
+
+// VisibleFabric keeps the hub's nodes and those of the caller's spokes, without the figures that cover other namespaces.
+// Like VisibleStatus, it lists the fields that it keeps.
+var VisibleFabric = filter(func(c *call, f admin.Fabric) admin.Fabric {
+	out := admin.Fabric{Hubs: []admin.FabricNode{}, Spokes: []admin.FabricNode{}}
+	if f.Bucket.Fault != "" {
+		out.Bucket.Fault = "it is failing"
+	}
+	shown := map[string]bool{}
+	for _, n := range f.Hubs {
+		shown[n.Name] = true
+		out.Hubs = append(out.Hubs, admin.FabricNode{Name: n.Name, State: n.State, Version: n.Version, Up: n.Up})
+	}
+	for _, n := range f.Spokes {
+		if c.seesSpokeOf(n.Name) {
+			shown[n.Name] = true
+			out.Spokes = append(out.Spokes, admin.FabricNode{
+				Name: n.Name, State: n.State, Error: n.Error, Machine: n.Machine, Version: n.Version, Up: n.Up, RoundTrip: n.RoundTrip,
+			})
+		}
+	}
+	out.Findings = visibleFindings(c, slices.DeleteFunc(f.Findings, func(f admin.Finding) bool { return !shown[f.Node] }))
+	return out
+})
+
+// VisibleStatus lists the fields that it keeps, so that a new field is hidden until somebody has decided about it.
+var VisibleStatus = filter(func(c *call, s admin.Status) admin.Status {
 	if s.Link == nil { // clients connect to the machines of spokes, and not to the hub's
 		s.Machine = ""
 	}
 	return admin.Status{
-		Findings: findings, Time: s.Time, Machine: s.Machine,
+		Findings: visibleFindings(c, s.Findings), Time: s.Time, Machine: s.Machine,
 		Node: s.Node, Role: s.Role, Version: s.Version, Up: s.Up, Expires: s.Expires, Speaks: s.Speaks, Level: s.Level,
-		Endpoints:  clientEndpoints(s.Endpoints),
+		Endpoints:  clientEndpoints(c, s.Endpoints),
 		Namespaces: slices.DeleteFunc(s.Namespaces, func(n admin.Namespace) bool { return !c.sees(n.Name) }),
 		Tenants:    slices.DeleteFunc(s.Tenants, func(t admin.TenantShare) bool { return t.Name == "" || t.Name != c.caller.Tenant }),
 		Portals:    slices.DeleteFunc(s.Portals, func(portal string) bool { return !c.sees(c.g.namespaceOf(portal)) }),
@@ -98,10 +128,14 @@ var VisibleHistory = filter(func(c *call, h admin.UsageHistory) admin.UsageHisto
 	}
 })
 
-// clientEndpoints returns the addresses that clients connect to. It leaves out mounts, which may name the portals of
-// others.
-func clientEndpoints(all []admin.Endpoint) (visible []admin.Endpoint) {
+// clientEndpoints returns the addresses that clients connect to. The directory of a mount may name the portals of others, so it
+// keeps only the mounts of the caller's portals at /mnt/PORTAL.
+func clientEndpoints(c *call, all []admin.Endpoint) (visible []admin.Endpoint) {
 	for _, e := range all {
+		portal := strings.TrimPrefix(e.Note, "portal ")
+		if e.Protocol == "fuse" && e.Address == "/mnt/"+portal && c.sees(c.g.namespaceOf(portal)) {
+			visible = append(visible, e)
+		}
 		if e.Protocol == "portmap" || e.Protocol != "fuse" && slices.Contains(fabric.Protocols(), e.Protocol) {
 			visible = append(visible, admin.Endpoint{Protocol: e.Protocol, Address: e.Address, Note: clientNote(e.Note)})
 		}
@@ -181,12 +215,25 @@ var RemoveToken = body(func(c *call, t *admin.TokenName) {
 	}
 })
 
-// SetPassword asks users for their current password, so that a stolen token does not yield a lasting one.
+// SetSMBPassword is OfUser, and audits a removal as one.
+var SetSMBPassword = body(func(c *call, r *admin.SMBPasswordRequest) {
+	if r.Remove {
+		c.action = "user.remove-smb-password"
+	}
+	c.concernsUser(r.User)
+	c.check = func() error { return c.ownAccount(r.User) }
+})
+
+// SetPassword asks users for their current password, so that a stolen token does not yield a lasting one. An admin's
+// invitation stands in for it.
 var SetPassword = body(func(c *call, p *admin.PasswordChange) {
 	c.details = map[string]any{"user": p.User, "removed": p.Password == ""}
+	if p.Password == "" {
+		c.action = "user.remove-password"
+	}
 	c.concernsUser(p.User)
 	c.check = func() error {
-		if err := c.ownAccount(p.User); err != nil || c.sees("") {
+		if err := c.ownAccount(p.User); err != nil || c.sees("") || c.caller.Invited {
 			return err
 		}
 		return c.g.checkPassword(c.request.Context(), c.caller.From, p.User, p.Current)

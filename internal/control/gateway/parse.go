@@ -52,6 +52,8 @@ func Body[T any]() Parser { return body[T](nil) }
 type Scope struct {
 	Namespace, Tenant, User string
 	NoDetails               bool // leave the argument out of the audit log
+	// Action replaces the rule's in the audit log, if the argument makes the call a preview or a removal.
+	Action string
 }
 
 // Scoped parses a JSON argument. scope gets the copy that goes to the audit log, and may erase secrets from it.
@@ -60,6 +62,7 @@ func Scoped[T any](scope func(*T) Scope) Parser {
 		s := scope(arg)
 		c.namespace = s.Namespace
 		c.tenant = s.Tenant
+		c.action = s.Action
 		if s.User != "" {
 			c.concernsUser(s.User)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/base/keylimit"
+	"github.com/spokefs/spokefs/internal/control/console"
 )
 
 // quorumPatience is how long a route that works without a quorum waits for one.
@@ -135,23 +136,24 @@ func (g *Gateway) SignInWithOIDC(
 // SignInWithLink opens a session for the user of a one-time link, which redeem uses up. A link without a user is for
 // admin.FirstAdmin.
 func (g *Gateway) SignInWithLink(
-	ctx context.Context, from string, ttl time.Duration, redeem func() (user, tenant, token string, ok bool),
+	ctx context.Context, from string, ttl time.Duration, redeem func() (link console.Holder, ok bool),
 ) (admin.APIToken, error) {
 	caller := Caller{From: from}
 	err := g.attempt(ctx, &g.perAddress, keylimit.Network(from), func() error {
 		if err := g.deps.Hub.Sync(ctx); err != nil { // first, so that a hub without a leader does not use up the link
 			return err
 		}
-		user, tenant, token, ok := redeem()
+		link, ok := redeem()
 		if !ok {
 			return unauthorized("the link was used before, has expired, or is for another hub node; 'spokefs console' prints a new one")
 		}
-		if caller.User = cmp.Or(user, admin.FirstAdmin); g.deps.Hub.UserTenant(caller.User) != tenant {
+		caller.User, caller.Invited = cmp.Or(link.User, admin.FirstAdmin), link.Invited
+		if g.deps.Hub.UserTenant(caller.User) != link.Tenant {
 			return unauthorized("the user " + caller.User +
 				" belongs to another tenant than the link; make one with 'spokefs console --user NAME'")
 		}
-		if token != "" {
-			err := g.deps.Hub.UseLink(ctx, caller.User, token)
+		if link.Token != "" {
+			err := g.deps.Hub.UseLink(ctx, caller.User, link.Token)
 			if errors.Is(err, fabric.NotExist) {
 				return unauthorized("the link has ended with its user, its token or a change of the password")
 			}
@@ -180,7 +182,11 @@ func (g *Gateway) openSession(
 		return t, failed
 	}
 	err = g.Audited(caller, &e, func() (err error) {
-		t, err = g.deps.Hub.OpenSession(ctx, caller.User, groups, ttl)
+		if caller.Invited {
+			t, err = g.deps.Hub.OpenInvitedSession(ctx, caller.User, ttl)
+		} else {
+			t, err = g.deps.Hub.OpenSession(ctx, caller.User, groups, ttl)
+		}
 		e.Token = t.Name
 		return err
 	})

@@ -20,7 +20,7 @@ func credentialOps() []Op {
 			Rule: gateway.Rule{
 				Route: "POST /v1/users/smb-password", Action: "user.smb-password", Audit: change,
 				Role: adminRole, PerTenant: true,
-				Parse: gateway.OfUser(func(r *admin.SMBPasswordRequest) string { return r.User }),
+				Parse: gateway.SetSMBPassword,
 			},
 			REST: []rest.Route{
 				rest.Handle("POST /users/{user}/smb-password", "CreateSMBPassword(user string) SMBPassword",

@@ -31,10 +31,7 @@ func fileOps() []Op {
 			REST: []rest.Route{
 				rest.Handle("GET /portals/{portal}/entries", "Entries(portal, path string) []Entry",
 					"List a directory, by name.",
-					entries).
-					With(rest.LimitParameter, rest.AfterParameter, pathParameter, rest.Parameter{
-						Name: "from", Type: "string", Help: "Leave out the names that sort before this one.",
-					}),
+					entries).With(listingParameters...),
 			},
 		},
 		{
@@ -144,6 +141,22 @@ func fileOps() []Op {
 			},
 		},
 		{
+			Call: "Rename(r Renaming)",
+			Doc:  "renames or moves a file or directory as root. It replaces nothing, and returns Exist instead.",
+			Rule: gateway.Rule{
+				Route: "POST /v1/rename", Action: "file.rename", Audit: change,
+				Role: adminRole, PerNamespace: true, At: gateway.AnyNode,
+				Parse: gateway.InPortal(func(r *admin.Renaming) string { return r.Portal }),
+			},
+			REST: []rest.Route{
+				rest.Handle("POST /portals/{portal}/renames", "Rename(portal string, r RenameRequest)",
+					"Rename or move a file or directory, as root. The answer is 409 if the new path exists.",
+					func(r *request, what api.RenameRequest) (none, error) {
+						return none{}, r.Node.Rename(r.Ctx, admin.Renaming{Portal: r.Portal(), Path: what.Path, To: what.To})
+					}),
+			},
+		},
+		{
 			Call: "SetAccess(a Access)",
 			Doc:  "sets the owner and the mode of a file, as root.",
 			Rule: gateway.Rule{
@@ -161,6 +174,11 @@ func fileOps() []Op {
 }
 
 var pathParameter = rest.Parameter{Name: "path", Type: "string", Help: "A path in the portal. Default: its root."}
+
+var listingParameters = []rest.Parameter{
+	rest.LimitParameter, rest.AfterParameter, pathParameter,
+	{Name: "from", Type: "string", Help: "Leave out the names that sort before this one."},
+}
 
 var typeNames = map[fabric.Type]string{
 	fabric.TypeFile: "file", fabric.TypeDir: "directory", fabric.TypeSymlink: "symlink", fabric.TypeFifo: "fifo",
@@ -187,25 +205,31 @@ func putAccess(r *request, a api.Access) (none, error) {
 	return none{}, r.Node.SetAccess(r.Ctx, admin.Access{Portal: r.Portal(), Path: r.Path(), UID: a.UID, GID: a.GID, Mode: uint16(mode)})
 }
 
-// entries reads only the page that was asked for, however large the directory is.
-func entries(r *request, _ none) (page api.Page[api.Entry], err error) {
-	after, limit, err := r.Paging()
+func entries(r *request, _ none) (api.Page[api.Entry], error) {
+	files, next, err := pageOfFiles(r, func(from string, limit int) ([]admin.File, error) {
+		return r.Node.ListPage(r.Ctx, r.Portal(), r.Path(), from, limit)
+	})
+	page := api.Page[api.Entry]{Items: convert(files, describeEntry), Next: next}
 	if err != nil {
 		return page, err
+	}
+	return page, addTotals(r, files, page.Items)
+}
+
+// pageOfFiles reads only the page that was asked for, however large the directory is.
+func pageOfFiles(r *request, list func(from string, limit int) ([]admin.File, error)) (files []admin.File, next string, err error) {
+	after, limit, err := r.Paging()
+	if err != nil {
+		return nil, "", err
 	}
 	from := r.Param("from")
 	if after != "" {
 		from = max(from, after+"\x00")
 	}
-	files, err := r.Node.ListPage(r.Ctx, r.Portal(), r.Path(), from, limit+1)
-	if err != nil {
-		return page, err
+	if files, err = list(from, limit+1); len(files) > limit {
+		files, next = files[:limit], base64.RawURLEncoding.EncodeToString([]byte(files[limit-1].Name))
 	}
-	if len(files) > limit {
-		files, page.Next = files[:limit], base64.RawURLEncoding.EncodeToString([]byte(files[limit-1].Name))
-	}
-	page.Items = convert(files, describeEntry)
-	return page, addTotals(r, files, page.Items)
+	return files, next, err
 }
 
 func addTotals(r *request, files []admin.File, items []api.Entry) error {

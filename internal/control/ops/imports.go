@@ -41,7 +41,7 @@ func importOps() []Op {
 				// An import reads any bucket that the hub's credentials can read.
 				Route: "POST /v1/imports", Action: "import.start", Audit: change,
 				Role: adminRole, At: gateway.Leader,
-				Parse: gateway.InNamespace(func(r *admin.ImportRequest) string { return r.Namespace }),
+				Parse: gateway.Scoped(importScope),
 			},
 			REST: []rest.Route{
 				rest.Handle("POST /namespaces/{namespace}/imports", "StartImport(namespace string, r ImportRequest) Import",
@@ -108,4 +108,14 @@ func runImport(r *request, i api.ImportRequest, pause bool) (api.Import, error) 
 	r.SetPathValue("import", fmt.Sprintf("%016x", uint64(spec.ID())))
 	r.SetLocation("/namespaces/" + r.Namespace() + "/imports/" + r.PathValue("import"))
 	return rest.Find(r, "import", imports, importID)
+}
+
+func importScope(r *admin.ImportRequest) gateway.Scope {
+	s := gateway.Scope{Namespace: r.Namespace}
+	if r.Finish {
+		s.Action = "import.finish"
+	} else if r.Pause {
+		s.Action = "import.pause"
+	}
+	return s
 }

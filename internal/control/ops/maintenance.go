@@ -164,7 +164,11 @@ func check(r *request, c api.CheckRequest) (rest.Task, error) {
 	return rest.Task{Kind: "check", Namespace: c.Namespace, Role: role,
 		Run: func(ctx context.Context, report func(api.Progress)) (any, error) {
 			result := api.CheckResult{Problems: []admin.Problem{}}
-			ctx = notice.To(ctx, func(text string) { result.Warnings = append(result.Warnings, text) })
+			job := ctx
+			ctx = notice.To(job, func(text string) {
+				result.Warnings = append(result.Warnings, text)
+				notice.Send(job, text)
+			})
 			for i, n := range all {
 				report(api.Progress{Stage: "checking " + n.Name, Done: int64(i), Total: int64(len(all)), Unit: "namespaces"})
 				found, err := r.Node.Fsck(ctx, admin.Fsck{Namespace: n.Name, Repair: c.Repair})

@@ -43,11 +43,12 @@ func monitorOps() []Op {
 			Doc:  "asks every node for its status. Only a hub node can.",
 			Rule: gateway.Rule{
 				Route: "GET /v1/fabric", Action: "status.fabric",
-				Role: viewer, WithoutQuorum: true,
+				Role: viewer, PerNamespace: true, WithoutQuorum: true,
+				Filter: gateway.VisibleFabric,
 			},
 			REST: []rest.Route{
 				rest.Handle("GET /fabric", "Fabric() Fabric",
-					"Get the state of all hub and spoke nodes, and what to do about each problem.",
+					"Get the state of the hub and spoke nodes, and what to do about each problem. Traffic needs the role in the whole hub.",
 					func(r *request, _ none) (api.Fabric, error) { return r.Node.Fabric(r.Ctx) }),
 			},
 		},

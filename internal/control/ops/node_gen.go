@@ -91,6 +91,8 @@ type Node interface {
 	MakeDir(ctx context.Context, portal string, path string) error
 	// RemoveTree removes a file or a tree as root, and follows no symbolic link. A missing path is no error.
 	RemoveTree(ctx context.Context, r admin.TreeRemoval) error
+	// Rename renames or moves a file or directory as root. It replaces nothing, and returns Exist instead.
+	Rename(ctx context.Context, r admin.Renaming) error
 	// SetAccess sets the owner and the mode of a file, as root.
 	SetAccess(ctx context.Context, a admin.Access) error
 	// Members lists the hub's nodes. A hub of one node may list none.
@@ -215,6 +217,8 @@ type Node interface {
 	RevokeNode(ctx context.Context, name string) error
 	// Snapshots lists a namespace's snapshots.
 	Snapshots(ctx context.Context, namespace string) ([]admin.Snapshot, error)
+	// ListSnapshot lists a directory of a portal as a snapshot has it, also if it was removed since.
+	ListSnapshot(ctx context.Context, l admin.SnapshotListing) ([]admin.File, error)
 	// TakeSnapshot takes a snapshot of a directory.
 	TakeSnapshot(ctx context.Context, s admin.Snapshot) error
 	// DropSnapshot removes a snapshot.
@@ -227,6 +231,8 @@ type Node interface {
 	History(ctx context.Context, portal string, path string) ([]admin.Version, error)
 	// Restore copies a file or tree out of a snapshot. No data moves: the new files share the snapshot's content.
 	Restore(ctx context.Context, r admin.Restore) error
+	// PreviewRestore returns what a restore would replace, and changes nothing.
+	PreviewRestore(ctx context.Context, r admin.Restore) (admin.RestorePreview, error)
 	// Spokes lists the spokes and their grants.
 	Spokes(ctx context.Context) ([]system.Spoke, error)
 	// SetGrant replaces or withdraws one grant of a spoke. It creates the spoke if necessary.

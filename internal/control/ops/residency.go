@@ -5,6 +5,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/api"
+	"github.com/spokefs/spokefs/internal/base/notice"
 	"github.com/spokefs/spokefs/internal/control/gateway"
 	"github.com/spokefs/spokefs/internal/control/rest"
 )
@@ -32,7 +33,7 @@ func residencyOps() []Op {
 			Rule: gateway.Rule{
 				Route: "POST /v1/residency", Action: "residency.set", Audit: change,
 				Role: adminRole, PerNamespace: true,
-				Parse: gateway.InNamespace(func(r *admin.ResidencySetting) string { return r.Namespace }),
+				Parse: gateway.Scoped(residencyScope),
 			},
 			REST: []rest.Route{
 				rest.Handle("PUT /namespaces/{namespace}/residency",
@@ -45,14 +46,12 @@ func residencyOps() []Op {
 							}
 							return api.ResidencyEffect{}, rest.Invalid("a rule needs allow, deny or hub_only; use DELETE to remove it")
 						}
-						return r.Node.SetResidency(r.Ctx, admin.ResidencySetting{
-							Namespace: r.Namespace(), Rule: rule, DryRun: r.Flag("dry_run"),
-						})
+						return setResidency(r, rule)
 					}).With(dryRunParameter),
 				rest.Handle("DELETE /namespaces/{namespace}/residency", "RemoveResidency(namespace string)",
 					"Remove the residency rule. The records stay.",
 					func(r *request, _ none) (none, error) {
-						_, err := r.Node.SetResidency(r.Ctx, admin.ResidencySetting{Namespace: r.Namespace()})
+						_, err := setResidency(r, api.ResidencyRule{})
 						return none{}, err
 					}),
 			},
@@ -92,15 +91,16 @@ func residencyOps() []Op {
 				// Labels decide about the namespaces of everybody.
 				Route: "POST /v1/spokes/labels", Action: "spoke.label", Audit: change,
 				Role:  adminRole,
-				Parse: gateway.Body[admin.LabelSetting](),
+				Parse: gateway.Scoped(labelScope),
 			},
 			REST: []rest.Route{
 				rest.Handle("PUT /spokes/{spoke}/labels", "PutLabels(spoke string, l Labels, dryRun bool) ResidencyEffect",
 					"Replace the spoke's labels.",
 					func(r *request, l api.Labels) (api.ResidencyEffect, error) {
-						return r.Node.SetLabels(r.Ctx, admin.LabelSetting{
+						e, err := r.Node.SetLabels(r.Ctx, admin.LabelSetting{
 							Spoke: r.PathValue("spoke"), Labels: l, DryRun: r.Flag("dry_run"),
 						})
+						return withWarningsSent(r, e), err
 					}).With(dryRunParameter),
 			},
 		},
@@ -138,6 +138,36 @@ func residencyOps() []Op {
 }
 
 var dryRunParameter = rest.Parameter{Name: "dry_run", Type: "boolean", Help: "Only report which spokes the change would bar or admit."}
+
+func residencyScope(r *admin.ResidencySetting) gateway.Scope {
+	s := gateway.Scope{Namespace: r.Namespace}
+	if r.DryRun {
+		s.Action = "residency.preview"
+	} else if r.Rule.IsZero() {
+		s.Action = "residency.remove"
+	}
+	return s
+}
+
+func labelScope(l *admin.LabelSetting) (s gateway.Scope) {
+	if l.DryRun {
+		s.Action = "spoke.preview-labels"
+	}
+	return s
+}
+
+func setResidency(r *request, rule api.ResidencyRule) (api.ResidencyEffect, error) {
+	e, err := r.Node.SetResidency(r.Ctx, admin.ResidencySetting{Namespace: r.Namespace(), Rule: rule, DryRun: r.Flag("dry_run")})
+	return withWarningsSent(r, e), err
+}
+
+// withWarningsSent also sends the warnings of an applied change the way that those of all other operations take.
+func withWarningsSent(r *request, e api.ResidencyEffect) api.ResidencyEffect {
+	if e.Applied {
+		notice.Send(r.Ctx, e.Warnings...)
+	}
+	return e
+}
 
 func changePurge(r *request, p api.PurgeTarget, change func(context.Context, admin.PurgeTarget) error) (none, error) {
 	if err := r.Named("namespace", &p.Namespace); err != nil {

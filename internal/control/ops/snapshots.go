@@ -36,6 +36,24 @@ func snapshotOps() []Op {
 				rest.Item("GET /namespaces/{namespace}/snapshots/{snapshot}", "Snapshot(namespace, snapshot string) Snapshot",
 					"Get a snapshot.",
 					snapshots, snapshotName),
+				rest.Handle("POST /namespaces/{namespace}/snapshot-schedule/previews",
+					"PreviewSchedule(namespace string, s Schedule) SchedulePreview",
+					"Get the snapshots that a schedule would remove now. This changes nothing.",
+					previewSchedule),
+			},
+		},
+		{
+			Call: "ListSnapshot(l SnapshotListing) []File",
+			Doc:  "lists a directory of a portal as a snapshot has it, also if it was removed since.",
+			Rule: gateway.Rule{
+				Route: "POST /v1/snapshots/list", Action: "snapshot.browse",
+				Role: operator, PerNamespace: true, At: gateway.AnyNode,
+				Parse: gateway.InPortal(func(l *admin.SnapshotListing) string { return l.Portal }),
+			},
+			REST: []rest.Route{
+				rest.Handle("GET /portals/{portal}/snapshots/{snapshot}/entries", "SnapshotEntries(portal, snapshot, path string) []Entry",
+					"List a directory as a snapshot has it, by name. It may have been removed since.",
+					snapshotEntries).With(listingParameters...),
 			},
 		},
 		{
@@ -95,8 +113,7 @@ func snapshotOps() []Op {
 				rest.Handle("PUT /namespaces/{namespace}/snapshot-schedule", "PutSchedule(namespace string, s Schedule) Schedule",
 					"Replace the schedule of snapshots. One without tiers turns it off.",
 					func(r *request, s api.Schedule) (api.Schedule, error) {
-						tiers := convert(s.Tiers, func(t api.Tier) namespace.Tier { return namespace.Tier(t) })
-						if err := r.Node.SetSchedule(r.Ctx, admin.Schedule{Namespace: r.Namespace(), Tiers: tiers}); err != nil {
+						if err := r.Node.SetSchedule(r.Ctx, admin.Schedule{Namespace: r.Namespace(), Tiers: tiersOf(s)}); err != nil {
 							return s, err
 						}
 						return schedule(r, none{})
@@ -129,6 +146,23 @@ func snapshotOps() []Op {
 				rest.Job("POST /portals/{portal}/restores", "Restore(portal string, r RestoreRequest) Job",
 					"Copy a file or tree out of a snapshot.",
 					restore),
+			},
+		},
+		{
+			Call: "PreviewRestore(r Restore) RestorePreview",
+			Doc:  "returns what a restore would replace, and changes nothing.",
+			Rule: gateway.Rule{
+				Route: "POST /v1/restore/preview", Action: "snapshot.preview-restore",
+				Role: adminRole, PerNamespace: true, At: gateway.AnyNode,
+				Parse: gateway.InPortal(func(r *admin.Restore) string { return r.Portal }),
+			},
+			REST: []rest.Route{
+				rest.Handle("POST /portals/{portal}/restores/previews",
+					"PreviewRestore(portal string, r RestoreRequest) admin.RestorePreview",
+					"Get what a restore would replace. This changes nothing.",
+					func(r *request, what api.RestoreRequest) (admin.RestorePreview, error) {
+						return r.Node.PreviewRestore(r.Ctx, restoreOf(r.Portal(), what))
+					}),
 			},
 		},
 	}
@@ -166,6 +200,27 @@ func schedule(r *request, _ none) (api.Schedule, error) {
 	return api.Schedule{Tiers: convert(s.Tiers, func(t namespace.Tier) api.Tier { return api.Tier(t) })}, err
 }
 
+func tiersOf(s api.Schedule) []namespace.Tier {
+	return convert(s.Tiers, func(t api.Tier) namespace.Tier { return namespace.Tier(t) })
+}
+
+func previewSchedule(r *request, s api.Schedule) (api.SchedulePreview, error) {
+	all, err := r.Node.Snapshots(r.Ctx, r.Namespace())
+	stored := convert(all, func(s admin.Snapshot) namespace.Snapshot {
+		return namespace.Snapshot{Name: s.Name, Taken: s.Taken, Auto: s.Auto}
+	})
+	return api.SchedulePreview{Removed: namespace.Unkept(tiersOf(s), stored, fabric.Time(time.Now().UnixNano()))}, err
+}
+
+func snapshotEntries(r *request, _ none) (api.Page[api.Entry], error) {
+	files, next, err := pageOfFiles(r, func(from string, limit int) ([]admin.File, error) {
+		return r.Node.ListSnapshot(r.Ctx, admin.SnapshotListing{
+			Portal: r.Portal(), Path: r.Path(), Snapshot: r.PathValue("snapshot"), From: []byte(from), Limit: limit,
+		})
+	})
+	return api.Page[api.Entry]{Items: convert(files, describeEntry), Next: next}, err
+}
+
 func history(r *request) ([]api.Entry, error) {
 	all, err := r.Node.History(r.Ctx, r.Portal(), r.Path())
 	return convert(all, func(v admin.Version) api.Entry {
@@ -173,6 +228,10 @@ func history(r *request) ([]api.Entry, error) {
 		e.Snapshots = v.Snapshots
 		return e
 	}), err
+}
+
+func restoreOf(portal string, what api.RestoreRequest) admin.Restore {
+	return admin.Restore{Portal: portal, Path: what.Path, Snapshot: what.Snapshot, To: what.To}
 }
 
 func restore(r *request, what api.RestoreRequest) (rest.Task, error) {
@@ -185,6 +244,6 @@ func restore(r *request, what api.RestoreRequest) (rest.Task, error) {
 	}
 	return rest.Task{Kind: "restore", Namespace: p.Namespace, Run: func(ctx context.Context, report func(api.Progress)) (any, error) {
 		report(rest.Step("restoring", 0, 1))
-		return nil, r.Node.Restore(ctx, admin.Restore{Portal: p.Name, Path: what.Path, Snapshot: what.Snapshot, To: what.To})
+		return nil, r.Node.Restore(ctx, restoreOf(p.Name, what))
 	}}, nil
 }

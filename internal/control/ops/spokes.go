@@ -40,7 +40,7 @@ func spokeOps() []Op {
 			Rule: gateway.Rule{
 				Route: "POST /v1/spokes/grant", Action: "spoke.grant", Audit: change,
 				Role:  adminRole,
-				Parse: gateway.InNamespace(func(g *admin.Grant) string { return g.Grant.Namespace }),
+				Parse: gateway.Scoped(grantScope),
 			},
 			REST: []rest.Route{
 				rest.Handle("PUT /spokes/{spoke}/grants/{namespace}", "PutGrant(spoke string, g Grant) Grant; namespace=g.Namespace",
@@ -201,6 +201,14 @@ func spokes(r *request) ([]api.Spoke, error) {
 		}
 		return out
 	}), nil
+}
+
+func grantScope(g *admin.Grant) gateway.Scope {
+	s := gateway.Scope{Namespace: g.Grant.Namespace}
+	if g.Withdraw {
+		s.Action = "spoke.withdraw"
+	}
+	return s
 }
 
 func spokeName(s api.Spoke) string { return s.Name }

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/api"
 	"github.com/spokefs/spokefs/internal/control/gateway"
 )
@@ -64,6 +65,22 @@ func checkOrigin(r *http.Request) error {
 		return &gateway.Refusal{Status: http.StatusForbidden, Reason: "the request comes from a page of another origin"}
 	}
 	return nil
+}
+
+// endReplacedSession ends the session that a browser still has when it signs in, because nobody could sign out of it afterwards.
+func (s *Server) endReplacedSession(r *Request) {
+	cookie, err := r.Cookie(cookieName(r.Request))
+	if err != nil {
+		return
+	}
+	earlier, ok := s.hub.Identify(joinToken(cookie.Value, r.Header.Get(api.CSRFHeader)))
+	if !ok || !earlier.Session {
+		return
+	}
+	node := s.gateway.Client(gateway.Caller{Identity: earlier, From: r.RemoteAddr}, "")
+	if err := node.RemoveAPIToken(r.Ctx, admin.TokenName{User: earlier.User, Name: earlier.Token}); err != nil {
+		s.log.Warn("cannot end a browser's earlier session", "user", earlier.User, "err", err)
+	}
 }
 
 // authenticate returns the caller of a request that has a bearer token, or both halves of a browser's session.

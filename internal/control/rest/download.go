@@ -2,7 +2,6 @@ package rest
 
 import (
 	"io"
-	"mime"
 	"net/http"
 	"net/url"
 	"strings"
@@ -28,8 +27,9 @@ func formToken(r *http.Request) string {
 	return form.Get(csrfField)
 }
 
-// SaveAs tells a browser to save the answer under a name, unless the request fails.
+// SaveAs tells a browser to save the answer under a name, unless the request fails. The name is always in the encoded form
+// of RFC 8187, because browsers also decode what looks encoded in the plain one.
 func (r *Request) SaveAs(name string) {
-	parameters := map[string]string{"filename": strings.ToValidUTF8(name, "_")}
-	r.w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", parameters))
+	encoded := strings.ReplaceAll(url.QueryEscape(strings.ToValidUTF8(name, "_")), "+", "%20")
+	r.w.Header().Set("Content-Disposition", "attachment; filename*=utf-8''"+encoded)
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/api"
 	"github.com/spokefs/spokefs/fabric/hubnode"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/base/notice"
 )
 
 // JobsPath is where a hub node shows its jobs to the others.
@@ -101,6 +102,11 @@ func (js *jobs) start(j *jobRecord, t Task) (api.Job, error) {
 	j.cancel, js.all = cancel, append(js.all, j)
 	js.running.Go(func() {
 		defer cancel()
+		ctx := notice.To(ctx, func(text string) {
+			js.mu.Lock()
+			defer js.mu.Unlock()
+			j.Job.Warnings = append(j.Job.Warnings, text)
+		})
 		result, err := t.Run(ctx, func(p api.Progress) {
 			js.mu.Lock()
 			defer js.mu.Unlock()

@@ -23,7 +23,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/hubnode"
 	"github.com/spokefs/spokefs/internal/base/crash"
-	"github.com/spokefs/spokefs/internal/base/notice"
 	"github.com/spokefs/spokefs/internal/control/console"
 	"github.com/spokefs/spokefs/internal/control/gateway"
 )
@@ -115,7 +114,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) serve(w http.ResponseWriter, req *http.Request, route *Route) {
-	req = notice.ToResponse(w, req)
+	req = warningsToResponse(w, req)
 	r := &Request{Request: req, Ctx: req.Context(), Hub: s.hub, Gateway: s.gateway, Status: route.Status[0], w: w, server: s, route: route}
 	var err error
 	if !route.Public {

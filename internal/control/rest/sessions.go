@@ -8,6 +8,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/api"
+	"github.com/spokefs/spokefs/internal/control/console"
 )
 
 // sessionRoutes need no role, and so have no operation.
@@ -83,9 +84,8 @@ func browserSignIn(r *Request, c api.BrowserCredentials) (session api.BrowserSes
 	case c.OIDC == nil && c.Link == "" && c.User != "":
 		token, err = s.gateway.SignInWithPassword(r.Ctx, r.RemoteAddr, c.User, c.Password, lifetime)
 	case c.OIDC == nil && c.Link != "" && c.User+c.Password == "":
-		token, err = s.gateway.SignInWithLink(r.Ctx, r.RemoteAddr, lifetime, func() (user, tenant, token string, ok bool) {
-			holder, ok := s.links.Redeem(c.Link, time.Now())
-			return holder.User, holder.Tenant, holder.Token, ok
+		token, err = s.gateway.SignInWithLink(r.Ctx, r.RemoteAddr, lifetime, func() (console.Holder, bool) {
+			return s.links.Redeem(c.Link, time.Now())
 		})
 	default:
 		err = Invalid("give either user and password, or link, or oidc")
@@ -93,6 +93,7 @@ func browserSignIn(r *Request, c api.BrowserCredentials) (session api.BrowserSes
 	if err != nil {
 		return session, err
 	}
+	s.endReplacedSession(r)
 	cookie, csrf := splitToken(token.Secret)
 	setCookie(r.w, r.Request, cookie, lifetime)
 	return api.BrowserSession{CSRFToken: csrf, Expires: token.Expires}, nil

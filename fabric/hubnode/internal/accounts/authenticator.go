@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -64,8 +65,10 @@ func (au *Authenticator) Identify(token string) (admin.Identity, bool) {
 	defer done()
 	b, ok := system.Identify(v, hashAPIToken(token), au.system.Now())
 	t := b.Token
+	u, _ := system.GetUser(v, t.User)
 	return admin.Identity{User: t.User, Token: t.Name, Roles: append(system.Roles{}, b.Roles...), Narrowed: len(t.Roles) > 0,
-		Session: t.Session, Expires: adminop.TimeOf(t.Expires), Tenant: b.Tenant, TenantRole: b.TenantRole}, ok
+		Session: t.Session, Expires: adminop.TimeOf(t.Expires), Tenant: b.Tenant, TenantRole: b.TenantRole,
+		Invited: t.Session && strings.HasPrefix(t.Name, invitedPrefix) && u.Password == "", HasSMBPassword: u.NTHash != ""}, ok
 }
 
 // CheckPassword returns Denied unless the user may sign in with that password. An unknown user takes as long as a wrong
@@ -88,6 +91,15 @@ func (au *Authenticator) CheckPassword(ctx context.Context, user, text string) e
 func (au *Authenticator) OpenSession(ctx context.Context, user string, oidcGroups []string, ttl time.Duration) (admin.APIToken, error) {
 	name := "session-" + hex.EncodeToString(au.system.RandomBytes("session name", 4))
 	return au.issue(ctx, system.APIToken{User: user, Name: name, Groups: oidcGroups, Session: true}, ttl)
+}
+
+// invitedPrefix begins the names of the sessions of OpenInvitedSession. Only the hub names sessions.
+const invitedPrefix = "invited-"
+
+// OpenInvitedSession is OpenSession for a user who has come by a link that an admin has made.
+func (au *Authenticator) OpenInvitedSession(ctx context.Context, user string, ttl time.Duration) (admin.APIToken, error) {
+	name := invitedPrefix + hex.EncodeToString(au.system.RandomBytes("session name", 4))
+	return au.issue(ctx, system.APIToken{User: user, Name: name, Session: true}, ttl)
 }
 
 // RecordLink stores a session that stands for a sign-in link, and returns its name. Nobody gets its secret. Like any

@@ -295,6 +295,7 @@ export interface Finding {
   namespace?: string;
   summary: string;
   action: string;
+  cause?: string;
 }
 
 export interface Flow {
@@ -415,6 +416,8 @@ export interface Identity {
   narrowed?: boolean;
   session?: boolean;
   expires: string;
+  invited?: boolean;
+  has_smb_password?: boolean;
   tenant?: string;
   tenant_role?: "viewer" | "operator" | "admin";
 }
@@ -466,6 +469,7 @@ export interface Job {
   started: string;
   finished?: string;
   error?: Error;
+  warnings?: string[];
   result?: unknown;
 }
 
@@ -583,6 +587,7 @@ export interface NamespaceHistory {
   name: string;
   removed?: boolean;
   days: CapacityDay[];
+  bytes_before: number;
 }
 
 export interface NamespaceStatus {
@@ -824,6 +829,11 @@ export interface Released {
   files: Held[];
 }
 
+export interface RenameRequest {
+  path: string;
+  to: string;
+}
+
 export interface Requests {
   puts: number;
   gets: number;
@@ -882,6 +892,12 @@ export interface ResidencySite {
   nodes: ResidencyNode[];
 }
 
+export interface RestorePreview {
+  exists: boolean;
+  replaced: number;
+  paths?: string[];
+}
+
 export interface RestoreRequest {
   snapshot: string;
   path: string;
@@ -911,6 +927,10 @@ export interface SSHKey {
 
 export interface Schedule {
   tiers: Tier[];
+}
+
+export interface SchedulePreview {
+  removed?: string[];
 }
 
 export interface ScrubRequest {
