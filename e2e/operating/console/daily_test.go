@@ -187,15 +187,8 @@ func (f *testFabric) settings(t *testing.T) {
 
 func (f *testFabric) changes(t *testing.T) {
 	f.write(t, "/plain", nil)
-	cookie, csrf := f.browserSession(t, "alice")
 	browse(t, f.url, "changes", actions{
-		"request": func(line string) string {
-			resp, body := f.request(t, strings.Replace(line, " ", " "+api.Prefix, 1), "Cookie", cookie, api.CSRFHeader, csrf)
-			if resp.StatusCode/100 != 2 {
-				t.Fatalf("%s: %s", line, body)
-			}
-			return body
-		},
+		"request": f.requests(t),
 		"add a node": func(string) string {
 			second, err := f.JoinSpoke(t.Context(), "west", "west-2", harness.Spec{})
 			must(t, err)

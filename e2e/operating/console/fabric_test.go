@@ -7,10 +7,12 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/api"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/base/randperm"
 	"github.com/spokefs/spokefs/protocols/fuse"
@@ -27,9 +29,11 @@ type testFabric struct {
 	mount  string // of main at the hub, once files has been called
 }
 
-func newFabric(t *testing.T) *testFabric {
+func newFabric(t *testing.T) *testFabric { return newFabricOn(t, harness.Spec{}) }
+
+func newFabricOn(t *testing.T, hub harness.Spec) *testFabric {
 	api := freeAddr(t)
-	hub := harness.Spec{Config: fmt.Sprintf("[hub.api]\nlisten = %q\n", api)}
+	hub.Config = fmt.Sprintf("[hub.api]\nlisten = %q\n", api)
 	f := &testFabric{World: harness.Open(t, hub), url: "https://" + api, spokes: map[string]*harness.Node{}}
 	f.addUser(t, admin.User{Name: "alice", Roles: system.Roles{{Role: system.Admin}}})
 	return f
@@ -50,6 +54,18 @@ func (f *testFabric) addSpoke(t *testing.T, name string, spec harness.Spec) *har
 func (f *testFabric) write(t *testing.T, path string, content []byte) {
 	must(t, f.Hub.Admin.MakeDir(t.Context(), "main", filepath.Dir(path)))
 	must(t, f.Hub.Admin.Write(t.Context(), "main", path, bytes.NewReader(content)))
+}
+
+// requests is the action with which a flow calls the API as alice, in another session. Its argument is as for request.
+func (f *testFabric) requests(t *testing.T) func(string) string {
+	cookie, csrf := f.browserSession(t, "alice")
+	return func(line string) string {
+		resp, body := f.request(t, strings.Replace(line, " ", " "+api.Prefix, 1), "Cookie", cookie, api.CSRFHeader, csrf)
+		if resp.StatusCode/100 != 2 {
+			t.Fatalf("%s: %s", line, body)
+		}
+		return body
+	}
 }
 
 // files fills a directory with files whose names are numbers, and of whose bytes a third are zero.

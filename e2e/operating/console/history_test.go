@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -31,7 +30,7 @@ func (f *testFabric) history(t *testing.T) {
 	}
 	_, before := read()
 	const size = 2 << 20
-	must(t, f.Hub.Admin.Write(ctx, "main", "/traffic", io.LimitReader(rand.NewChaCha8([32]byte{}), size)))
+	must(t, f.Hub.Admin.Write(ctx, "main", "/traffic", randomBytes(size)))
 	must(t, f.spokes["west"].Admin.Read(ctx, "main", "/traffic", io.Discard))
 	harness.Eventually(t, "the read is counted", func() error {
 		if _, down := read(); down < before+size {

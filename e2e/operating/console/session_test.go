@@ -116,6 +116,36 @@ func TestSignInLinks(t *testing.T) {
 	expect(401, `POST /api/v1/browser-sessions {"link":"`+code+`"}`)
 }
 
+// Anybody who has a user's token can make a link for that user, so such a link must not yield a password.
+func TestOnlyAnAdminsLinkLetsAUserSetAFirstPassword(t *testing.T) {
+	f := newFabric(t)
+	must(t, f.Hub.Admin.SetUser(t.Context(), admin.User{Name: "nina"}))
+	token, err := f.Hub.Admin.CreateAPIToken(t.Context(), admin.TokenRequest{User: "nina", Name: "invited-1", TTL: time.Hour})
+	must(t, err)
+	expect, bearer := f.expecter(t), "Bearer "+token.Secret
+	setPassword := func(user string) string { return "PUT /api/v1/users/" + user + `/password {"password":"` + password + `"}` }
+	follow := func(link admin.SignInLink) []string {
+		_, code, _ := strings.Cut(link.URL, "link=")
+		resp, body := f.request(t, `POST /api/v1/browser-sessions {"link":"`+code+`"}`)
+		var session api.BrowserSession
+		must(t, json.Unmarshal([]byte(body), &session))
+		return []string{"Cookie", resp.Cookies()[0].Name + "=" + resp.Cookies()[0].Value, api.CSRFHeader, session.CSRFToken}
+	}
+	invite := func() []string {
+		link, err := f.Hub.Admin.CreateSignInLink(t.Context(), admin.SignInLinkRequest{User: "nina"})
+		must(t, err)
+		return follow(link)
+	}
+	expect(403, setPassword("nina"), "Authorization", bearer)
+	var own admin.SignInLink
+	_, body := f.request(t, `POST /v1/sign-in-links {"user":"nina"}`, "Authorization", bearer)
+	must(t, json.Unmarshal([]byte(body), &own))
+	expect(403, setPassword("nina"), follow(own)...)
+	expect(403, setPassword("alice"), invite()...)
+	expect(204, setPassword("nina"), invite()...)
+	expect(403, setPassword("nina"), invite()...)
+}
+
 func TestStaticFiles(t *testing.T) {
 	f := newFabric(t)
 	expect := f.expecter(t)

@@ -3,6 +3,7 @@
 #
 #   e2e/operating/console/tools.sh        the npm packages and Chromium
 #   e2e/operating/console/tools.sh npm    the npm packages alone
+#   e2e/operating/console/tools.sh nginx  prints the path of nginx, which comes from conda-forge unless it is on the PATH
 set -euo pipefail
 web=$(cd "$(dirname "$0")/../../../internal/control/console/web" && pwd)
 
@@ -27,6 +28,18 @@ browser() {
 	log=$(install) || { apt-get -qq update >&2 && log=$(install); } || { tail -n 20 <<<"$log" >&2; return 1; }
 }
 
+proxy() (
+	command -v nginx && exit 0
+	local version=1.31.1
+	local d=${XDG_CACHE_HOME:-$HOME/.cache}/spokefs-tools/nginx@$version
+	mkdir -p "$(dirname "$d")"
+	exec 9>"$d.lock"
+	flock 9
+	[ -x "$d/bin/nginx" ] || micromamba create -q -y -p "$d" -c conda-forge --override-channels "nginx=$version" >&2
+	echo "$d/bin/nginx"
+)
+
+[ "${1:-all}" != nginx ] || { proxy; exit; }
 packages &
 installing=$!
 [ "${1:-all}" = npm ] || browser

@@ -12,4 +12,10 @@ export default defineConfig(js.configs.recommended, {
     eqeqeq: "error",
     "no-restricted-syntax": ["error", { selector: `:matches(Identifier, JSXIdentifier)[name=${parsesHTML}]`, message: "Users' text must stay text." }],
   },
+}, {
+  files: ["src/**"],
+  ignores: ["src/lib/api.ts", "src/lib/transfer.ts"],
+  rules: {
+    "no-restricted-globals": ["error", ...["fetch", "XMLHttpRequest"].map((name) => ({ name, message: "lib/api.ts shows the hub's warnings." }))],
+  },
 });

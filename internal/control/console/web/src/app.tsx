@@ -5,10 +5,12 @@ import { useQuery } from "./lib/query";
 import { href, route } from "./lib/router";
 import { Me, MeContext, useMe } from "./lib/session";
 import type { Identity } from "./lib/types";
+import { uploads } from "./lib/uploads";
 import { AccountPage } from "./pages/account";
 import { AuditPage } from "./pages/audit";
 import { ClientsPage } from "./pages/clients";
 import { DataPage } from "./pages/data";
+import { Uploads } from "./pages/data/upload";
 import { FabricPage } from "./pages/fabric";
 import { HistoryPage } from "./pages/history";
 import { JobsPage } from "./pages/jobs";
@@ -16,9 +18,10 @@ import { ResidencyPage } from "./pages/residency";
 import { SavingsPage } from "./pages/savings";
 import { SetupPage } from "./pages/setup";
 import { Brand, providerAnswer, SignIn } from "./pages/signin";
-import { act, Overlays } from "./ui/dialog";
+import { act, FormDialog, Overlays, showDialog } from "./ui/dialog";
 import { Icon, type IconName } from "./ui/icon";
 import { type Children, Empty, Forbidden, Load, Name, Notice } from "./ui/layout";
+import { Warnings } from "./ui/warnings";
 
 const pages: [id: IconName, title: string, ComponentType][] = [
   ["fabric", "Fabric", FabricPage],
@@ -71,6 +74,7 @@ function Shell() {
         <Account />
       </aside>
       <main ref={main} tabIndex={-1}>
+        <div class="pinned"><Uploads /><Warnings /></div>
         <Boundary key={current}>
           {me.canSomewhere("viewer") || current === "account" ? <Page /> : <NoRole />}
         </Boundary>
@@ -98,12 +102,21 @@ function Account() {
   const [theme, setTheme] = useState(document.documentElement.dataset.theme);
   useLayoutEffect(() => localStorage.setItem(themeKey, (document.documentElement.dataset.theme = theme ?? "system")), [theme]);
   const signOut = async () => {
+    for (const upload of uploads.value) upload.stop.abort();
     // Without the page's half the session is useless, so this works while the hub is down.
     await remove("/session", undefined, AbortSignal.timeout(signOutMs)).catch((error) => {
       if (!hasStatus(error, 401)) endSession("You are signed out here. The hub did not confirm it, and lists the session until it ends.");
     });
     setCSRFToken(null);
     return "";
+  };
+  const leave = () => {
+    if (uploads.value.length === 0) return act(signOut);
+    showDialog(
+      <FormDialog title="Sign out during an upload?" submit="Stop it and sign out" danger onSubmit={signOut}>
+        <p>The files that have arrived stay. The others are not uploaded.</p>
+      </FormDialog>,
+    );
   };
   const role = tenant ? `${tenant_role ?? "user"} of ${tenant}` : roles.map((b) => b.role + (b.namespace ? ` of ${b.namespace}` : "")).join(", ");
   return (
@@ -114,7 +127,7 @@ function Account() {
         <option value="light">Light</option>
         <option value="dark">Dark</option>
       </select>
-      <button onClick={() => act(signOut)}>Sign out</button>
+      <button onClick={leave}>Sign out</button>
     </div>
   );
 }

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Locator, Page } from "playwright-core";
+import type { CDPSession, Locator, Page } from "playwright-core";
 
 /** A wait that takes this long is a hang, however slow the machine. */
 export const hung = 120_000;
@@ -17,6 +17,10 @@ export async function host(action: string, argument = ""): Promise<string> {
   console.log(JSON.stringify({ action, argument }));
   return JSON.parse((await replies.next()).value as string) as string;
 }
+
+/** Makes a request as another admin, and returns the answer's text. */
+export const other = (request: string, body?: object | string) =>
+  host("request", body === undefined ? request : `${request} ${typeof body === "string" ? body : JSON.stringify(body)}`);
 
 /** Repeats check until it stops throwing. */
 export async function eventually(check: () => Promise<void>) {
@@ -46,6 +50,7 @@ export class Console {
   readonly otherAddresses: string[] = [];
   readonly dialog: Locator;
   readonly main: Locator;
+  private network?: CDPSession;
 
   constructor(readonly page: Page, readonly url: string) {
     this.dialog = page.getByRole("dialog");
@@ -72,6 +77,8 @@ export class Console {
   row = (text: string, within: Locator = this.main) => within.getByRole("row").filter({ hasText: text });
   follow = (name: string) => this.page.getByRole("link", { name, exact: true }).click();
   announces = (text: string | RegExp) => shows(this.page.locator(".toasts"), text);
+  warns = (text: string | RegExp) => shows(this.page.getByRole("log", { name: "Warnings" }), text);
+  refuses = (text: string | RegExp) => shows(this.dialog.getByRole("alert"), text);
 
   async signIn(user: string, withPassword = password) {
     if (!this.page.url().startsWith(this.url)) await this.page.goto(this.url);
@@ -118,6 +125,18 @@ export class Console {
     await this.button(opener).click();
     await this.fill(this.dialog, fields);
     await this.button(submit, this.dialog).click();
+  }
+
+  /** Opens a dialog for a restore, and confirms its preview. */
+  async restore(opener: string, fields: Record<string, string> = {}) {
+    await this.submit(opener, "Review", fields);
+    await this.button("Restore", this.dialog).click();
+  }
+
+  /** Limits the browser's uploads to so many bytes per second, or with -1 lifts the limit. */
+  async limitUploads(uploadThroughput: number) {
+    this.network ??= await this.page.context().newCDPSession(this.page);
+    await this.network.send("Network.emulateNetworkConditions", { offline: false, latency: 0, downloadThroughput: -1, uploadThroughput });
   }
 
   /** Presses a Copy button, and returns what is then on the clipboard. */

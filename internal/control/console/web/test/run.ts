@@ -6,15 +6,20 @@ import * as access from "./flows/access";
 import * as changes from "./flows/changes";
 import * as daily from "./flows/daily";
 import * as data from "./flows/data";
+import * as deadEnds from "./flows/dead-ends";
+import * as health from "./flows/health";
 import * as monitor from "./flows/monitor";
 import * as oidc from "./flows/oidc";
 import * as people from "./flows/people";
 import * as residency from "./flows/residency";
+import * as restores from "./flows/restores";
 import * as setup from "./flows/setup";
 import * as usability from "./flows/usability";
 
-const flows: Record<string, (c: Console) => Promise<void>> =
-  { ...access, ...changes, ...daily, ...data, ...monitor, ...oidc, ...people, ...residency, ...setup, ...usability };
+const flows: Record<string, (c: Console) => Promise<void>> = {
+  ...access, ...changes, ...daily, ...data, ...deadEnds, ...health, ...monitor, ...oidc, ...people, ...residency, ...restores, ...setup,
+  ...usability,
+};
 
 async function run(executablePath = "", url = "", name = "") {
   const browser = await chromium.launch({ executablePath, timeout: hung, args: ["--disable-gpu", "--disable-quic", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"] });

@@ -2,12 +2,13 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
-import { connectionLines, parseAddress, shellWord } from "../src/lib/commands";
+import { admitsLoopback } from "../src/lib/access";
+import { connectionLines, listenAddress, parseAddress, shellWord } from "../src/lib/commands";
 import { csv } from "../src/lib/csv";
 import { edits } from "../src/lib/edits";
 import { daysUpTo, totalsByDay } from "../src/lib/history";
 import { sorted } from "../src/lib/rows";
-import { bytes, joinPath, percent, relativeTo, visible } from "../src/lib/format";
+import { beside, bytes, duration, joinPath, percent, relativeTo, sizeOf, sizeParts, unitPrice, visible } from "../src/lib/format";
 import { inStricterPortal } from "../src/lib/portals";
 
 void test("a shell gets each word as it was", () => {
@@ -61,11 +62,14 @@ void test("paths", () => {
   assert.equal(joinPath("/a/", "./b/../../..", " c"), "/ c");
   assert.deepEqual(["/a", "/a/b", "/ab", "/"].map((path) => relativeTo("/a", path)), ["/", "/b", undefined, undefined]);
   assert.equal(relativeTo("/", "/a"), "/a");
+  assert.deepEqual(["c", "../c", "/c"].map((typed) => beside("/x/a/b", typed)), ["/x/a/c", "/x/c", "/c"]);
 });
 
 void test("figures and names", () => {
   assert.deepEqual([0, 999, 1536, 150 << 20, 2 ** 40].map(bytes), ["0 B", "999 B", "1.5 KiB", "150 MiB", "1.0 TiB"]);
   assert.deepEqual([percent(999, 1000), percent(0, 0)], ["99%", "–"]);
+  assert.deepEqual([119e9, 120e9].map(duration), ["1 min 59 s", "2 min"]);
+  assert.deepEqual([0.125, 2].map((price) => unitPrice(price, "USD")), ["$0.125", "$2.00"]);
   assert.equal(visible("a\nb\u202ec é"), "a\\u000ab\\u202ec é");
 });
 
@@ -92,6 +96,24 @@ void test("rows without a value come last in both directions", () => {
 
 void test("a day without a sample is a gap, not zero", () => {
   assert.equal(daysUpTo("2026-03-01")[0], "2026-01-31");
-  const series = (bytes: number) => ({ name: "data", days: [{ day: "2026-03-01", bytes, files: 1 }] });
+  const series = (bytes: number) => ({ name: "data", bytes_before: 0, days: [{ day: "2026-03-01", bytes, files: 1 }] });
   assert.deepEqual(totalsByDay("2026-03-01", [series(1), series(2)], []).slice(-2).map((d) => d.bytes), [null, 3]);
+});
+
+void test("a size reopens as it was typed", () => {
+  for (const [number, unit] of [["0.1", "GiB"], ["1.5", "TiB"], ["500", "MiB"], ["1000001", "B"]] as const) {
+    assert.deepEqual(sizeParts(sizeOf(Number(number), unit)), { number, unit });
+  }
+});
+
+void test("a join command gets only addresses to listen on", () => {
+  assert.deepEqual(["", "2049", ":2049", "[::1]:9000"].map(listenAddress), ["", ":2049", ":2049", "[::1]:9000"]);
+  for (const bad of ["host", "0", "70000", "http://host:9000"]) assert.throws(() => listenAddress(bad), /neither a port/, bad);
+});
+
+void test("a portal with a list of NFS clients admits loopback only if the list does", () => {
+  const admits = (host: string, ...clients: string[]) => admitsLoopback({ name: "a", namespace: "a", path: "/", durable: "hub", clients }, host);
+  const networks = ["10.0.0.0/8", "127.0.0.0/8", "127.0.0.2/32", "0.0.0.0/0", "::/0"];
+  assert.deepEqual(networks.map((n) => admits("127.0.0.1", n)), [false, true, false, true, false]);
+  assert.deepEqual(["::1/128", "0.0.0.0/0"].map((n) => admits("[::1]", n)), [true, false]);
 });

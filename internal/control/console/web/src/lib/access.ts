@@ -1,10 +1,25 @@
 // What users and spokes may reach, as text and from text.
-import type { Group, IDRange, Namespace, Portal, RoleBinding, User } from "./types";
+import type { Grant, Group, IDRange, Namespace, Portal, Role, RoleBinding, User } from "./types";
 
 export const protocols = ["nfs", "fuse", "s3", "smb", "sftp", "ftp", "http"];
 
 /** Those in which a user signs in. NFS and FUSE know only IDs. */
 const userProtocols = protocols.filter((name) => name !== "nfs" && name !== "fuse");
+
+/** The only name in a list of portals that reaches none. */
+export const noPortal = "no-portal";
+
+export const roles: Role[] = ["viewer", "operator", "admin"];
+
+export const includes = (has: Role | undefined, needed: Role) => has !== undefined && roles.indexOf(has) >= roles.indexOf(needed);
+
+/** Whether some roles include one in a namespace or, without a namespace, in the whole hub. */
+export const allow = (held: RoleBinding[], { role, namespace }: RoleBinding) =>
+  held.some((b) => includes(b.role, role) && (!b.namespace || b.namespace === namespace));
+
+/** Whether both a portal and a spoke's grant for it allow a protocol. */
+export const allowsProtocol = (protocol: string, portal: Portal, grant?: Grant) =>
+  [portal.protocols, grant?.protocols].every((list) => list?.includes(protocol) ?? true);
 
 export const roleText = (b: RoleBinding, tenant?: string) => `${b.role} of ${b.namespace ?? (tenant ? "the tenant" : "the hub")}`;
 
@@ -13,6 +28,9 @@ export function rolesOf(user: User, groups: Group[]): (RoleBinding & { group?: s
   const own = groups.filter((g) => user.groups?.includes(g.name));
   return [...(user.roles ?? []), ...own.flatMap((g) => (g.roles ?? []).map((b) => ({ ...b, group: g.name })))];
 }
+
+export const lostRoles = (before: User, after: User, groups: Group[]) =>
+  rolesOf(before, groups).filter((b) => !allow(rolesOf(after, groups), b));
 
 /** Returns the portals that admit a user, each with the protocols that do, and read-only if the user is. */
 export function portalsOf(user: User, portals: Portal[], namespaces: Namespace[]): Portal[] {
@@ -51,6 +69,17 @@ export const rangesText = (ranges: IDRange[] = []) =>
 /** Accepts PORTAL:/DIR, as the commands do, and the API's /PORTAL/DIR. */
 export const homePath = (text: string) =>
   text.trim() && "/" + text.trimStart().replace(/^([^/:]+):/, "$1/").split("/").filter(Boolean).join("/");
+
+/** Whether a portal admits NFS clients from the loopback address of host's kind. */
+export function admitsLoopback({ clients }: Portal, host: string): boolean {
+  const covers = (network: string) => {
+    const [address = "", bits] = network.split("/");
+    if (host === "[::1]") return address === "::1" || (address === "::" && Number(bits) < 128);
+    const prefix = (ip: string) => Math.floor(ip.split(".").reduce((n, part) => n * 256 + Number(part), 0) / 2 ** (32 - Number(bits)));
+    return prefix(address) === prefix("127.0.0.1");
+  };
+  return clients?.some(covers) ?? true;
+}
 
 /** Turns an address into a network. It leaves anything else as it was typed, for the hub's error. */
 export function asNetwork(text: string): string {

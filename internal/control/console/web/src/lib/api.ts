@@ -1,7 +1,9 @@
 // The console's only way to the hub: the public admin API.
 import { base, storageKey } from "./base";
+import { sentence } from "./format";
 import { Store } from "./store";
 import type { Job, Page } from "./types";
+import { takeWarnings, warn, warnings } from "./warnings";
 
 export class APIError extends Error {
   /** status is 0 if the hub did not answer. */
@@ -12,10 +14,7 @@ export class APIError extends Error {
 
 export const hasStatus = (error: unknown, ...statuses: number[]) => error instanceof APIError && statuses.includes(error.status);
 
-export function messageOf(error: unknown): string {
-  const text = error instanceof Error ? error.message : String(error);
-  return text.charAt(0).toUpperCase() + text.slice(1);
-}
+export const messageOf = (error: unknown) => sentence(error instanceof Error ? error.message : String(error));
 
 const csrfKey = storageKey("csrf");
 
@@ -26,6 +25,7 @@ addEventListener("storage", () => csrfToken.set(localStorage.getItem(csrfKey)));
 export function setCSRFToken(token: string | null) {
   if (token) localStorage.setItem(csrfKey, token);
   else localStorage.removeItem(csrfKey);
+  warnings.set([]); // they were for the earlier user
   csrfToken.set(token);
 }
 
@@ -83,6 +83,7 @@ async function send(method: string, path: string, query?: Query, body?: object, 
   }).catch(() => {
     throw noAnswer();
   });
+  takeWarnings((name) => response.headers.get(name));
   if (response.ok) return response;
   throw failureOf(path, token, response.status, await response.text().catch(() => ""));
 }
@@ -134,6 +135,7 @@ export async function finished(job: Job) {
     await new Promise((resolve) => setTimeout(resolve, 300));
     job = await get<Job>(at`/jobs/${job.id}`);
   }
+  warn(job.warnings ?? []);
   if (job.error) throw new Error(job.error.message);
 }
 

@@ -84,6 +84,14 @@ export function connectionLines(endpoint: Endpoint, client: Client): Line[] {
 export const s3Environment = (key: Key) =>
   command("export", `AWS_ACCESS_KEY_ID=${key.access_key_id}`, `AWS_SECRET_ACCESS_KEY=${key.secret_access_key ?? ""}`);
 
+/** Returns what was typed as an address to listen on. A port alone stands for all addresses. */
+export function listenAddress(typed: string): string {
+  const address = /^\d+$/.test(typed) ? `:${typed}` : typed;
+  const port = Number(!address.includes("/") && parseAddress(address)?.port);
+  if (typed && !(port >= 1 && port <= 65535)) throw new Error(`"${typed}" is neither a port nor HOST:PORT.`);
+  return address;
+}
+
 export interface JoinOptions { mount?: string; nfs?: string; s3?: string }
 
 export function spokeJoin(token: string, options: JoinOptions): string {

@@ -33,8 +33,4 @@ export function totalsByDay(today: string, namespaces: NamespaceHistory[], spoke
 
 export const sizeNow = (n: NamespaceHistory) => (n.removed ? 0 : (n.days.at(-1)?.bytes ?? 0));
 
-/** Returns a function that gives a namespace's change since the end of the first recorded day. One that is newer began at zero. */
-export function growthAmong(all: NamespaceHistory[]) {
-  const first = all.flatMap((n) => n.days[0]?.day ?? []).sort()[0];
-  return (n: NamespaceHistory) => sizeNow(n) - (n.days.find((d) => d.day === first)?.bytes ?? 0);
-}
+export const growth = (n: NamespaceHistory) => sizeNow(n) - n.bytes_before;

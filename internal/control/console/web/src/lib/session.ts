@@ -1,18 +1,15 @@
 // What the signed-in user may do. This only decides what to show: the hub checks every request.
 import { createContext } from "preact";
 import { useContext } from "preact/hooks";
+import { allow, includes } from "./access";
 import type { Identity, Role } from "./types";
-
-export const roles: Role[] = ["viewer", "operator", "admin"];
-
-const includes = (has: Role | undefined, needed: Role) => has !== undefined && roles.indexOf(has) >= roles.indexOf(needed);
 
 export class Me {
   constructor(readonly identity: Identity) {}
 
   /** Whether the user has a role in a namespace or, without one, in the whole hub. */
   can(role: Role, namespace?: string): boolean {
-    return this.identity.roles.some((b) => includes(b.role, role) && (!b.namespace || b.namespace === namespace));
+    return allow(this.identity.roles, { role, namespace });
   }
 
   canSomewhere(role: Role): boolean {

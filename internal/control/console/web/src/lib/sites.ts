@@ -1,4 +1,4 @@
-import { at, list, messageOf } from "./api";
+import { at, list } from "./api";
 import { visible } from "./format";
 import type { Spoke } from "./types";
 
@@ -33,23 +33,3 @@ function nodesOf(spokes: Spoke[], namespace?: string): SpokeNode[] {
 
 /** Lists the connected nodes, or those whose spoke may serve a namespace. */
 export const listNodes = async (namespace?: string) => nodesOf(await list<Spoke>("/spokes"), namespace);
-
-export interface Answers<N, T> { answers: [N, T][]; failures: string[] }
-
-/** Asks each node, so that one that fails does not hide the others. It leaves connections free for the user's own requests. */
-export async function askAll<N extends { label: string }, T>(nodes: N[], ask: (node: N) => Promise<T>): Promise<Answers<N, T>> {
-  const answers: [N, T][] = [];
-  const failures: string[] = [];
-  const queue = nodes.entries();
-  const work = async () => {
-    for (const [i, node] of queue) {
-      try {
-        answers[i] = [node, await ask(node)];
-      } catch (error) {
-        failures.push(`${node.label}: ${messageOf(error)}`);
-      }
-    }
-  };
-  await Promise.all(Array.from({ length: 4 }, work));
-  return { answers: answers.filter(Boolean), failures: failures.sort() };
-}

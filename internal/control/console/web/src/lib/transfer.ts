@@ -1,5 +1,6 @@
 // Files go between the disk and the hub as streams, so their size does not matter. The page never reads their content.
 import { csrfToken, failureOf, noAnswer, type Query, urlOf } from "./api";
+import { takeWarnings } from "./warnings";
 
 /** Has the browser save a file. An error is shown in a new tab, so that the console stays open. */
 export function saveFile(path: string, query: Query) {
@@ -20,7 +21,11 @@ export function sendFile(path: string, query: Query, file: File, progress: (sent
     request.setRequestHeader("Spokefs-CSRF", token ?? "");
     request.setRequestHeader("Content-Type", "application/octet-stream");
     request.upload.onprogress = (event) => progress(event.loaded);
-    request.onload = () => (request.status === 204 ? resolve() : reject(failureOf(path, token, request.status, request.responseText)));
+    request.onload = () => {
+      takeWarnings((name) => request.getResponseHeader(name));
+      if (request.status === 204) resolve();
+      else reject(failureOf(path, token, request.status, request.responseText));
+    };
     request.onerror = () => reject(noAnswer());
     request.onabort = () => reject(new Error("The upload was stopped."));
     signal.addEventListener("abort", () => request.abort());

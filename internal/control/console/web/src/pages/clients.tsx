@@ -1,19 +1,14 @@
+import { useAnswers } from "../lib/answers";
 import { list, post } from "../lib/api";
 import { bytes, count } from "../lib/format";
-import { useQuery } from "../lib/query";
 import { useMe } from "../lib/session";
-import { askAll, listNodes, type SpokeNode } from "../lib/sites";
+import { listNodes, type SpokeNode } from "../lib/sites";
 import type { NFSClient } from "../lib/types";
 import { Confirm } from "../ui/dialog";
 import { Card, Empty, Failures, Forbidden, Load, Name, PageHeader } from "../ui/layout";
 import { Table } from "../ui/table";
 
 interface Row extends NFSClient { at: SpokeNode }
-
-async function loadClients() {
-  const { answers, failures } = await askAll(await listNodes(), (n) => list<NFSClient>(`${n.path}/nfs-clients`, n.query));
-  return { rows: answers.flatMap(([at, clients]) => clients.map((client): Row => ({ ...client, at }))), failures };
-}
 
 export function ClientsPage() {
   return (
@@ -26,13 +21,14 @@ export function ClientsPage() {
 
 function Clients() {
   const mayEnd = useMe().can("operator");
-  const clients = useQuery([], loadClients, 5000);
+  const clients = useAnswers([], listNodes, (n) => list<NFSClient>(`${n.path}/nfs-clients`, n.query), 5000);
+  const rowsOf = ([at, all]: [SpokeNode, NFSClient[]]) => all.map((client): Row => ({ ...client, at }));
   return (
     <Load query={clients}>
-      {({ rows, failures }) => (
+      {({ answers, failures }) => (
         <Card title="All clients" note="The counts begin when a client comes to its node.">
           <Failures failures={failures} />
-          <Table rows={rows} rowKey={(r) => `${r.at.label} ${r.address} ${r.name ?? ""}`} empty={<Empty title="No spoke has an NFS client" />} columns={[
+          <Table rows={answers.flatMap(rowsOf)} rowKey={(r) => `${r.at.label} ${r.address} ${r.name ?? ""}`} empty={<Empty title="No spoke has an NFS client" />} columns={[
             { title: "Address", cell: (r) => <Name>{r.address}</Name> },
             { title: "Name", cell: (r) => <Name>{r.name ?? "–"}</Name> },
             { title: "Node", cell: (r) => <Name>{r.at.label}</Name> },

@@ -2,7 +2,7 @@ import { useState } from "preact/hooks";
 import { get } from "../lib/api";
 import { csv, download } from "../lib/csv";
 import { bytes, count, sum } from "../lib/format";
-import { type Day, growthAmong, secondsOf, sizeNow, totalsByDay } from "../lib/history";
+import { type Day, growth, secondsOf, sizeNow, totalsByDay } from "../lib/history";
 import { useQuery } from "../lib/query";
 import { useMe } from "../lib/session";
 import type { NamespaceHistory, SpokeHistory, UsageHistory } from "../lib/types";
@@ -40,7 +40,7 @@ export function HistoryPage() {
           <>
             <Stats>
               <Stat label="Size of all files">{bytes(sum(h.namespaces, sizeNow))}</Stat>
-              <Stat label="Growth">{change(sum(h.namespaces, growthAmong(h.namespaces)))}</Stat>
+              <Stat label="Growth">{change(sum(h.namespaces, growth))}</Stat>
               {seesLinks && <Stat label="Hub to spokes">{bytes(sum(h.spokes, down))}</Stat>}
               {seesLinks && <Stat label="Spokes to hub">{bytes(sum(h.spokes, up))}</Stat>}
             </Stats>
@@ -80,7 +80,6 @@ function useChoice<T extends { name: string }>(label: string, all: T[]) {
 
 function Capacity({ today, namespaces }: UsageHistory) {
   const [chosen, control] = useChoice("Namespace", namespaces);
-  const growth = growthAmong(namespaces);
   const files = (n: NamespaceHistory) => (n.removed ? 0 : (n.days.at(-1)?.files ?? 0));
   return (
     <Card title="Capacity" note="The size of the files, before deduplication and compression." actions={control}>

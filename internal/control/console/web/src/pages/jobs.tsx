@@ -1,34 +1,38 @@
+import { useAnswers } from "../lib/answers";
 import { at, get, list } from "../lib/api";
-import { bytes, count, duration, percent, plural, sum } from "../lib/format";
+import { bytes, count, duration, percent, plural, sentence, sum } from "../lib/format";
 import { useQuery } from "../lib/query";
 import { href, route } from "../lib/router";
 import { type Me, useMe } from "../lib/session";
-import { askAll, listNodes } from "../lib/sites";
-import type { Epoch, Fabric, PrefetchReport, Reads, TrainingJob } from "../lib/types";
+import { listNodes } from "../lib/sites";
+import type { Epoch, Fabric, HubNode, PrefetchReport, Reads, TrainingJob } from "../lib/types";
 import { Chart } from "../ui/chart";
 import { Badge, Card, Empty, Failures, Load, Meter, Name, Notice, PageHeader, Stat, Stats } from "../ui/layout";
 import { Table } from "../ui/table";
 
-interface Row { id: string; site: string; title: string; job: TrainingJob }
+interface Row { id: string; site: string; title: string; job: TrainingJob; report: PrefetchReport }
 
 /** A job counts as reading if it has opened a file within this time. */
 const activeNs = 30e9;
 
-async function loadJobs(me: Me) {
-  const hubs = me.can("viewer") ? (await get<Fabric>("/fabric")).hub_nodes.filter((n) => n.state === "up") : [];
-  const nodes = [...(await listNodes()), ...hubs.map((n) => ({ label: `hub node ${n.name}`, path: at`/hub/nodes/${n.name}`, query: {} }))];
-  const { answers, failures } = await askAll(nodes, (n) => list<PrefetchReport>(`${n.path}/prefetch`, n.query));
+async function listReaders(me: Me) {
+  const hubs = me.can("viewer") ? (await list<HubNode>("/hub/nodes")).filter((n) => n.state === "up") : [];
+  return [...(await listNodes()), ...hubs.map((n) => ({ label: `hub node ${n.name}`, path: at`/hub/nodes/${n.name}`, query: {} }))];
+}
+
+function rowsOf(answers: [{ label: string }, PrefetchReport[]][]): Row[] {
   const rows = answers.flatMap(([node, reports]) =>
-    reports.flatMap(({ namespace, jobs }) =>
-      (jobs ?? []).map((job): Row => ({
-        id: `${node.label}:${namespace}:${job.id}`,
+    reports.flatMap((report) =>
+      (report.jobs ?? []).map((job): Row => ({
+        id: `${node.label}:${report.namespace}:${job.id}`,
         site: node.label,
-        title: job.id === 0 ? `Other reads of ${namespace}` : `${namespace}:${job.path ?? ""}`,
+        title: job.id === 0 ? `Other reads of ${report.namespace}` : `${report.namespace}:${job.path ?? ""}`,
         job,
+        report,
       })),
     ),
   );
-  return { rows: rows.sort((a, b) => Number(a.job.id === 0) - Number(b.job.id === 0)), failures };
+  return rows.sort((a, b) => Number(a.job.id === 0) - Number(b.job.id === 0));
 }
 
 const hits = (r: Reads) => Math.max(0, Math.min(r.hits, r.opens));
@@ -36,17 +40,20 @@ const wasted = (job: TrainingJob) => sum(job.models ?? [], (m) => m.wasted_bytes
 
 export function JobsPage() {
   const me = useMe();
-  const jobs = useQuery([], () => loadJobs(me), 3000);
+  const jobs = useAnswers([], () => listReaders(me), (n) => list<PrefetchReport>(`${n.path}/prefetch`, n.query), 3000);
+  const fabric = useQuery([], () => get<Fabric>("/fabric"), 5000).data;
+  const away = (fabric?.spoke_nodes ?? []).filter((n) => n.state !== "up").map((n) => `The jobs of ${n.name} are missing: ${n.error}.`);
   const chosen = route.use().params.job;
   return (
     <>
       <PageHeader title="Jobs" lead="How long each training job waits for data, and what prefetch does for it." />
       <Load query={jobs}>
-        {({ rows, failures }) => {
+        {({ answers, failures }) => {
+          const rows = rowsOf(answers);
           const current = rows.find((r) => r.id === chosen) ?? rows[0];
           return (
             <>
-              <Failures failures={failures} />
+              <Failures failures={[...away, ...failures]} />
               <JobList rows={rows} current={current} />
               {current && <JobDetails key={current.id} {...current} />}
             </>
@@ -81,18 +88,34 @@ function JobList({ rows, current }: { rows: Row[]; current?: Row }) {
   );
 }
 
-function JobDetails({ title, site, job }: Row) {
+const parts: Record<string, string> = {
+  hub: "the hub", bucket: "the bucket", link: "the link's rate", distance: "the link's delay",
+  peers: "the site's other nodes", cpu: "the spoke's CPU", disk: "the spoke's disk",
+};
+
+/** Says where the time of the latest reads in the job's namespace went, as 'spokefs jobs' does. */
+function SlowestPart({ limit, spent_lately_ns = {} }: PrefetchReport) {
+  const spent = Object.entries(spent_lately_ns).sort(([, a], [, b]) => b - a);
+  const total = sum(spent, ([, ns]) => ns);
+  const shares = spent.filter(([, ns]) => ns > total / 100).map(([part, ns]) => `${parts[part] ?? part} ${percent(ns, total)}`);
+  return limit ? <Notice><span>Slowest part: <strong>{parts[limit] ?? limit}</strong>. The time went to {shares.join(", ")}.</span></Notice> : null;
+}
+
+function JobDetails({ title, site, job, report }: Row) {
   const models = job.models ?? [];
   const fetched = sum(models, (m) => m.fetched_bytes);
   return (
     <>
       <h2 class="section"><Name>{title}</Name> <span class="muted">at <Name>{site}</Name></span></h2>
+      {job.clients && <p class="muted">Clients: <Name>{job.clients.join(", ")}</Name></p>}
       <Stats>
         <Stat label="Waited for data" note="all readers together">{duration(job.waited_ns)}</Stat>
         <Stat label="Hit ratio" note={`of ${plural(job.opens, "open")}`}>{percent(hits(job), job.opens)}</Stat>
         <Stat label="Read" note={job.id !== 0 && `data set: ${plural(job.files, "file")}, ${bytes(job.bytes)}`}>{bytes(job.read_bytes)}</Stat>
         <Stat label="Prefetch wasted" note={`of ${bytes(fetched)} fetched ahead`}>{bytes(wasted(job))}</Stat>
       </Stats>
+      {job.advice?.map((text) => <Notice key={text} tone="warn"><Name>{sentence(text)}</Name></Notice>)}
+      <SlowestPart {...report} />
       {job.cache_needed_bytes > 0 && <Notice>At the job's fastest pace, this link keeps up only if the cache holds {bytes(job.cache_needed_bytes)} of the data set.</Notice>}
       {job.epochs && <Epochs epochs={job.epochs} />}
       <Card title="Prefetch" note={<>Recognized: <strong><Name>{job.pattern}</Name></strong>{job.plans && <>, with plans from <Name>{job.plans.join(", ")}</Name></>}</>}>

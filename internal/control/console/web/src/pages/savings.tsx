@@ -1,6 +1,6 @@
 import { get, put } from "../lib/api";
 import { csv, download } from "../lib/csv";
-import { bytes, duration, GiB, money, percent, sum } from "../lib/format";
+import { bytes, duration, GiB, money, percent, sum, unitPrice } from "../lib/format";
 import { useQuery } from "../lib/query";
 import { href } from "../lib/router";
 import { useMe } from "../lib/session";
@@ -64,7 +64,7 @@ function Report({ nodes, price }: { nodes: FabricNode[]; price: EgressPrice }) {
       <Stats>
         <Stat label="Read by clients" note="at all spokes">{bytes(down.logical)}</Stat>
         <Stat label="Sent by the hub" note={down.logical > 0 && `${percent(down.socket, down.logical)} of what was read`}>{bytes(down.socket)}</Stat>
-        <Stat label="Egress cost" note={price.currency ? `at ${money(price.per_gib, price.currency)} per GiB` : "no price is set"}>{cost(down.socket, price)}</Stat>
+        <Stat label="Egress cost" note={price.currency ? `at ${unitPrice(price.per_gib, price.currency)} per GiB` : "no price is set"}>{cost(down.socket, price)}</Stat>
         <Stat label="Egress avoided" tone={saved > 0 ? "good" : "plain"} note={price.currency && bytes(saved)}>{price.currency ? cost(saved, price) : bytes(saved)}</Stat>
       </Stats>
       <Card title="Reads, by cause" note="From the hub to the spokes."><Waterfall flow={down} asked="Read by clients" /></Card>

@@ -1,10 +1,11 @@
 import { useEffect, useState } from "preact/hooks";
-import { get, messageOf, post, sessionEnded, setCSRFToken } from "../lib/api";
+import { csrfToken, get, messageOf, post, sessionEnded, setCSRFToken } from "../lib/api";
 import { goToProvider, takeProviderAnswer } from "../lib/oidc";
 import { useQuery } from "../lib/query";
 import { redirect, route } from "../lib/router";
 import { Store } from "../lib/store";
 import type { BrowserCredentials, BrowserSession, SignInOptions } from "../lib/types";
+import { warn } from "../lib/warnings";
 import { Field, Form } from "../ui/form";
 import { Loading, Name, Notice } from "../ui/layout";
 
@@ -30,7 +31,8 @@ export function SignIn() {
   const ended = sessionEnded.use();
   const options = useQuery([], () => get<SignInOptions>("/sign-in"));
   const [refusal, setRefusal] = useState("");
-  const refuse = (error: unknown) => setRefusal(messageOf(error));
+  // A browser that is signed in goes back to its session, and does not show this page.
+  const refuse = (error: unknown) => (csrfToken.value ? warn([messageOf(error)]) : setRefusal(messageOf(error)));
   useEffect(() => {
     document.title = "Sign in · spokefs";
     if (link)

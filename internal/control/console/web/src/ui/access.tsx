@@ -1,31 +1,35 @@
 // The fields with which several forms give access.
-import { protocols } from "../lib/access";
-import { roles } from "../lib/session";
+import { protocols, roles } from "../lib/access";
 import type { Role, RoleBinding } from "../lib/types";
-import { Check, Field, Select, type Values } from "./form";
+import { Check, Field, type Option, Select, type Values } from "./form";
 import { Rows } from "./rows";
 
-/** whole names what a role without a namespace applies to. */
-export function RoleFields({
-  initial,
-  namespaces,
-  whole,
-  hint,
-}: {
-  initial: RoleBinding[];
+/** The value of "Applies to" for a role without a namespace. */
+const everywhere = "*";
+
+/** A new role applies to nothing until the user chooses, so that no default gives more than was meant. */
+const newRole = { role: "viewer", scope: "" };
+
+interface RoleProps {
+  /** Without it, the form begins with one new role. */
+  initial?: RoleBinding[];
   namespaces: string[];
+  /** What a role without a namespace applies to. */
   whole: string;
   hint?: string;
-}) {
-  // A scope that is not offered would turn into the first option, which is the widest.
-  const scopes = [...new Set([...namespaces, ...initial.flatMap((b) => b.namespace ?? [])])];
+}
+
+export function RoleFields({ initial, namespaces, whole, hint }: RoleProps) {
+  const rows = initial?.map((b) => ({ role: b.role, scope: b.namespace ?? everywhere })) ?? [newRole];
+  const scopes = new Set([...namespaces, ...(initial ?? []).flatMap((b) => b.namespace ?? [])]);
+  const options: Option[] = [["", "Choose…"], ...scopes, [everywhere, whole]];
   return (
     <div class="field">
-      <Rows<RoleBinding> noun="role" legend="Roles" initial={initial} added={{ role: "viewer" }}>
-        {(b, suffix) => (
+      <Rows noun="role" legend="Roles" initial={rows} added={newRole}>
+        {(row, suffix) => (
           <>
-            <Select label="Role" suffix={suffix} name="role" options={roles} initial={b.role} />
-            <Select label="Applies to" suffix={suffix} name="scope" options={[["", whole], ...scopes]} initial={b.namespace ?? ""} />
+            <Select label="Role" suffix={suffix} name="role" options={roles} initial={row.role} />
+            <Select label="Applies to" suffix={suffix} name="scope" options={options} initial={row.scope} required />
           </>
         )}
       </Rows>
@@ -38,7 +42,7 @@ export function RoleFields({
 }
 
 export const rolesIn = (v: Values): RoleBinding[] =>
-  v.all("role").map((role, i) => ({ role: role as Role, namespace: v.all("scope")[i] || undefined }));
+  v.all("scope").map((scope, i) => ({ role: v.all("role")[i] as Role, namespace: scope === everywhere ? undefined : scope }));
 
 export const wholeOf = (tenant?: string) => (tenant ? "The whole tenant" : "The whole hub");
 

@@ -1,6 +1,7 @@
 import type { ComponentChildren, InputHTMLAttributes } from "preact";
 import { useId, useState } from "preact/hooks";
 import { messageOf } from "../lib/api";
+import { sizeOf, sizeParts, sizeUnits } from "../lib/format";
 import { type Children, Notice } from "./layout";
 
 /** The values of a submitted form. */
@@ -18,6 +19,13 @@ export class Values {
 
   number(name: string): number | undefined {
     return this.text(name) === "" ? undefined : Number(this.text(name));
+  }
+
+  /** Returns the bytes in a SizeField, or 0 if it is empty. */
+  size(): number {
+    const bytes = sizeOf(this.number("size") ?? 0, this.text("unit"));
+    if (!Number.isSafeInteger(bytes)) throw new Error("The size must be below 8 PiB.");
+    return bytes;
   }
 
   checked(name: string): boolean {
@@ -44,7 +52,7 @@ export class Values {
 }
 
 /** An input drops line breaks, which a path may have. So a field that was not edited yields the value that it was given. */
-function valuesOf(form: HTMLFormElement): Values {
+export function valuesOf(form: HTMLFormElement): Values {
   const data = new FormData(form);
   for (const input of form.querySelectorAll("input")) {
     if (input.type === "text" && input.value === input.defaultValue.replace(/[\r\n]/g, "")) data.set(input.name, input.defaultValue);
@@ -103,14 +111,33 @@ export function Field({ label, suffix, hint, ...input }: Labelled & InputHTMLAtt
 
 /** The name of a namespace, portal or spoke. */
 export const NameField = ({ label = "Name" }: { label?: string }) => (
-  <Field label={label} name="name" required pattern="[a-z0-9\-]{3,63}" hint="3 to 63 lower-case letters, digits and hyphens." />
+  <Field label={label} name="name" required pattern="[a-z0-9][a-z0-9\-]{1,61}[a-z0-9]"
+    hint="3 to 63 lower-case letters, digits and hyphens, with no hyphen at either end." />
 );
+
+/** A limit in bytes, which Values.size reads. */
+export function SizeField({ bytes, hint = "" }: { bytes?: number; hint?: string }) {
+  const { number, unit } = bytes ? sizeParts(bytes) : { number: "", unit: "GiB" };
+  return (
+    <div class="size">
+      <Field label="Size" name="size" type="number" min="0" step="any" defaultValue={number} hint={`${hint} Empty means no limit.`} />
+      <Select label="Unit" name="unit" options={sizeUnits} initial={unit} />
+    </div>
+  );
+}
 
 export type Option = string | [value: string, title: string];
 
-interface SelectProps extends Labelled { name?: string; options: Option[]; initial?: string; onChange?: (value: string) => void }
+interface SelectProps extends Labelled {
+  name?: string;
+  options: Option[];
+  initial?: string;
+  /** The form is not submitted while the first option is chosen, whose value must be "". */
+  required?: boolean;
+  onChange?: (value: string) => void;
+}
 
-export function Select({ label, suffix, hint, name, options, initial, onChange }: SelectProps) {
+export function Select({ label, suffix, hint, name, options, initial, required, onChange }: SelectProps) {
   const pairs = options.map((o) => (typeof o === "string" ? [o, o] : o));
   const [chosen, setChosen] = useState(initial);
   const value = pairs.some(([v]) => v === chosen) ? chosen : pairs[0]?.[0];
@@ -120,17 +147,19 @@ export function Select({ label, suffix, hint, name, options, initial, onChange }
   };
   return (
     <Labels label={label} suffix={suffix} hint={hint} control={(ids) => (
-      <select {...ids} name={name} value={value} onChange={(event) => change(event.currentTarget.value)}>
+      <select {...ids} name={name} value={value} required={required} onChange={(event) => change(event.currentTarget.value)}>
         {pairs.map(([v, title]) => <option key={v} value={v}>{title}</option>)}
       </select>
     )} />
   );
 }
 
-export function Check({ label, hint, name, value, initial }: Labelled & { name: string; value?: string; initial?: boolean }) {
+interface CheckProps extends Labelled { name: string; value?: string; initial?: boolean; required?: boolean }
+
+export function Check({ label, hint, name, value, initial, required }: CheckProps) {
   return (
     <label class="check">
-      <input type="checkbox" name={name} value={value ?? "on"} defaultChecked={initial} />
+      <input type="checkbox" name={name} value={value ?? "on"} defaultChecked={initial} required={required} />
       <span>{label}{hint && <small>{hint}</small>}</span>
     </label>
   );

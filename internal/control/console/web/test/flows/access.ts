@@ -52,7 +52,7 @@ export async function tenant(c: Console) {
   await c.submit("Add a tenant", "Add", { Name: "acme" });
   await c.announces("acme");
   await c.follow("Users");
-  await c.submit("Add a user", "Add", { Name: "tess", Password: password, Tenant: "acme", Role: "admin" });
+  await c.submit("Add a user", "Add", { Name: "tess", Password: password, Tenant: "acme", Role: "admin", "Applies to": "The whole tenant" });
   await shows(c.row("tess"), "admin of the tenant");
   await c.button("Sign out").click();
 
@@ -64,7 +64,7 @@ export async function tenant(c: Console) {
   await c.open("data/files");
   await shows(c.card("Contents"), "This directory is empty");
   await c.open("setup/users");
-  await c.submit("Add a user", "Add", { Name: "tom", Password: password });
+  await c.submit("Add a user", "Add", { Name: "tom", Password: password, "Applies to": "The whole tenant" });
   await shows(c.row("tom"), /viewer of the tenant\s+set/);
   await seesOnlyOwnPart(c);
 }

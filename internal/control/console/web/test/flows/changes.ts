@@ -1,8 +1,5 @@
 import assert from "node:assert/strict";
-import { type Console, host, shows } from "../browser";
-
-/** Makes a request as another admin, and returns the answer's text. */
-const other = (request: string, body?: object) => host("request", body ? `${request} ${JSON.stringify(body)}` : request);
+import { type Console, host, other, shows } from "../browser";
 
 export async function changes(c: Console) {
   await c.signIn("alice");
@@ -37,7 +34,7 @@ async function teamFolder(c: Console) {
   await c.submit("New directory", "Create", { Name: "drafts" });
   await c.button("Access to drafts").waitFor();
   await c.picture("team-files");
-  await c.submit("Remove directory drafts", "Remove");
+  await c.submit("Remove directory drafts", "Remove", { "Remove all that is in it": true });
   await c.announces("Removed drafts");
   assert.doesNotMatch(await other("GET /portals/crew/entries"), /drafts/);
   await c.open("data/files?export=main");
@@ -63,10 +60,10 @@ const overlaps: Overlap[] = [
   { place: "setup/groups", opener: "Change group crew", typed: { "OIDC group": "Crew" },
     meanwhile: ["/groups/crew", { roles: [{ role: "viewer" }] }],
     result: ["/groups/crew", '"viewer"', '"Crew"'] },
-  { place: "setup/spokes", opener: "Change main at depot", typed: { "Size in GiB": "1" },
+  { place: "setup/spokes", opener: "Change main at depot", typed: { Size: "1" },
     meanwhile: ["/spokes/depot/grants/main", { read_only: true }],
     result: ["/spokes/depot", '"read_only":true', "1073741824"] },
-  { place: "data/quotas", opener: "Change the quota of /crew", typed: { "Size in GiB": "1" },
+  { place: "data/quotas", opener: "Change the quota of /crew", typed: { Size: "1" },
     meanwhile: ["/namespaces/main/quota?path=/crew", { inodes: 77 }],
     result: ["/namespaces/main/quotas", '"inodes":77', "1073741824"] },
   { place: "data/files?export=crew", opener: "Access to plan", typed: { "User ID": "1001" },
@@ -99,7 +96,7 @@ async function dialogsKeepWhatOthersChange(c: Console) {
 
 async function keysFollowTheirOwner(c: Console) {
   await c.open("setup/users");
-  await c.submit("Add a user", "Add", { Name: "hana", "User ID": "1700", "Home directory": "crew:/hana/" });
+  await c.submit("Add a user", "Add", { Name: "hana", "Applies to": "main", "User ID": "1700", "Home directory": "crew:/hana/" });
   await c.follow("hana");
   await shows(c.card("hana"), "/crew/hana");
   await other("POST /keys", { owner: "hana" });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { createHash, randomBytes } from "node:crypto";
-import { type Console, eventually, host, shows } from "../browser";
+import { type Console, eventually, host, other, shows } from "../browser";
 
 const digest = (content: string | Buffer) => createHash("sha256").update(content).digest("hex");
 
@@ -15,11 +15,12 @@ export async function transfers(c: Console) {
   const files = {
     "page.html": page,
     "é; a=b&c #1%41.svg": `<svg xmlns="http://www.w3.org/2000/svg">${page}</svg>`,
+    "plain%41": "the name looks encoded",
     empty: "",
     "big.bin": randomBytes(5 << 20),
   };
   await c.upload(files);
-  await c.announces("Uploaded 4 files");
+  await c.announces("Uploaded 5 files");
   for (const [name, content] of Object.entries(files)) {
     assert.equal(await host("digest", `/in box/${name}`), digest(content), name);
     const saved = await c.save(`Download ${name}`);
@@ -36,16 +37,13 @@ export async function transfers(c: Console) {
   assert.equal(await host("digest", "/in box/page.html"), digest("2"));
 
   // An upload that is stopped midway leaves the old file.
-  const network = await c.page.context().newCDPSession(c.page);
-  const limitUpload = (uploadThroughput: number) =>
-    network.send("Network.emulateNetworkConditions", { offline: false, latency: 0, downloadThroughput: -1, uploadThroughput });
-  await limitUpload(40_000);
+  await c.limitUploads(40_000);
   await c.upload({ "page.html": files["big.bin"] }, true);
   await shows(c.dialog, /KiB of 5\.0 MiB/);
   await c.picture("upload");
   await c.button("Stop").click();
   await shows(c.dialog.getByRole("alert"), /Uploaded 0 of 1 file.*stopped/);
-  await limitUpload(-1);
+  await c.limitUploads(-1);
   assert.equal(await host("digest", "/in box/page.html"), digest("2"));
 
   await host("set quota", "/in box");
@@ -79,6 +77,26 @@ export async function transfers(c: Console) {
   assert.equal(await offered(), "");
 }
 
+/** Files beyond nginx's default limit pass, and so does a long warning. */
+export async function behindNginx(c: Console) {
+  await c.signIn("alice");
+  await c.open("data/files");
+  const big = randomBytes(5 << 20);
+  await c.upload({ big });
+  await c.announces("Uploaded 1 file");
+  assert.equal(digest((await c.save("Download big")).content), digest(big));
+
+  for (let i = 0; i < 20; i++) {
+    const path = `/teams/${i}${"x".repeat(200)}`;
+    await other(`PUT /portals/main/directory?path=${path}`);
+    await other(`PUT /namespaces/main/quota?path=${path}`, { inodes: 9 });
+  }
+  await c.page.reload();
+  await c.submit("Remove directory teams", "Remove", { "Remove all that is in it": true });
+  await c.announces("Removed teams");
+  await c.warns("These quotas were removed too");
+}
+
 export async function settings(c: Console) {
   await c.signIn("alice");
   await grants(c);
@@ -91,7 +109,7 @@ async function grants(c: Console) {
   await c.open("setup/spokes");
   await c.submit("Grant a namespace to lab", "Grant", { Namespace: "vision", "User IDs": "1999-1000" });
   await shows(c.dialog.getByRole("alert"), "is not an ID or a range");
-  await c.fill(c.dialog, { "User IDs": "7, 1000-1999", "Size in GiB": "1.5", FTP: false, SMB: false });
+  await c.fill(c.dialog, { "User IDs": "7, 1000-1999", Size: "1.5", FTP: false, SMB: false });
   await c.picture("grant");
   await c.button("Grant", c.dialog).click();
   await c.submit("Change vision at lab", "Save", { "Read-only": true });
@@ -106,10 +124,10 @@ async function schedule(c: Console) {
   await c.open("data/snapshots");
   await c.button("Change the schedule").click();
   await c.button("Add a period").click();
-  await c.fill(c.dialog, { "Every 2": "30", "Unit 2": "second", "Keep 2": "24" });
+  await c.fill(c.dialog, { "Every 2": "30", "Unit 2": "minute", "Keep 2": "512" });
   await c.button("Save").click();
-  await shows(c.dialog.getByRole("alert"), "at least a minute");
-  await c.fill(c.dialog, { "Every 2": "6", "Unit 2": "hour" });
+  await shows(c.dialog.getByRole("alert"), "at most 512 together");
+  await c.fill(c.dialog, { "Every 2": "6", "Unit 2": "hour", "Keep 2": "24" });
   await c.picture("schedule");
   await c.button("Save").click();
   await shows(c.card("Schedule"), "One every 6 hours, of which the last 24 are kept.");

@@ -45,7 +45,7 @@ export async function snapshotsAndQuotas(c: Console) {
   await c.follow("Files");
   await c.main.getByRole("button", { name: /^Versions of notes\.txt/ }).first().click();
   await shows(c.dialog, /In no snapshot yet[^]*9 B[^]*monday[^]*11 B/);
-  await c.submit("Restore from monday", "Restore");
+  await c.restore("Restore from monday");
   await c.announces("Restored to /notes.txt");
   assert.equal(await host("read"), "first draft");
 
@@ -53,7 +53,7 @@ export async function snapshotsAndQuotas(c: Console) {
   await host("write", "second draft");
   await c.open("data/files");
   await c.main.getByRole("button", { name: /^Versions of notes\.txt/ }).last().click();
-  await c.submit("Restore from monday", "Restore");
+  await c.restore("Restore from monday");
   await eventually(async () => assert.equal(await host("read twin"), "first draft"));
   assert.equal(await host("read"), "second draft");
 
@@ -63,7 +63,7 @@ export async function snapshotsAndQuotas(c: Console) {
   await shows(c.card("Snapshots"), /undo-restore[^]*undo-restore/);
 
   await c.follow("Quotas");
-  await c.submit("Set a quota", "Save", { Directory: "/missing", "Size in GiB": "1" });
+  await c.submit("Set a quota", "Save", { Directory: "/missing", Size: "1" });
   await shows(c.dialog.getByRole("alert"), "missing");
   await c.fill(c.dialog, { Directory: "/models" });
   await c.button("Save").click();

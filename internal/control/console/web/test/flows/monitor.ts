@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { bytes, duration } from "../../src/lib/format";
+import { bytes, duration, sentence } from "../../src/lib/format";
 import type { TrainingJob } from "../../src/lib/types";
 import { type Console, eventually, host, shows } from "../browser";
 
@@ -41,6 +41,8 @@ export async function jobsAndSavings(c: Console) {
     const expected = [
       `Waited for data ${duration(job.waited_ns)}`,
       `Recognized: ${job.pattern}`,
+      "Slowest part: the",
+      ...(job.advice ?? []).map(sentence),
       ...(job.models ?? []).map((m) => [m.name, ...[m.fetched_bytes, m.used_bytes, m.late_bytes, m.wasted_bytes].map(bytes)].join(" ")),
       ...job.epochs!.map((e) => `${e.number} ${e.opens} ${Math.floor((100 * e.hits) / e.opens)}%`),
     ];

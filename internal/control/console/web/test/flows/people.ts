@@ -10,7 +10,8 @@ export async function people(c: Console) {
   await shows(c.row("ml-team"), "operator of main");
 
   await c.follow("Users");
-  await c.submit("Add a user", "Add", { Name: "bob", Password: password, "User ID": "1001", "Group IDs": "100, x" });
+  await c.submit("Add a user", "Add",
+    { Name: "bob", Password: password, "Applies to": "The whole hub", "User ID": "1001", "Group IDs": "100, x" });
   await shows(c.dialog.getByRole("alert"), '"x" is not an ID');
   await c.fill(c.dialog, { "Group IDs": "100, 2000", Expires: "2099-01-02T03:04" });
   await c.button("Add", c.dialog).click();

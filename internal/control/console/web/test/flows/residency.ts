@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { type Console, host, shows } from "../browser";
 
 /** Labels the spokes, bars one that is away, and watches it confirm the purge when it is back. */
@@ -30,4 +31,8 @@ export async function residency(c: Console) {
 
   await c.submit("Remove the rule of main", "Remove");
   await shows(site("oregon"), "Allowed");
+
+  await c.follow("Audit");
+  await shows(c.main, /residency\.remove[^]*residency\.set[^]*residency\.preview[^]*residency\.preview/);
+  assert.equal(await c.row("residency.set").count(), 1);
 }

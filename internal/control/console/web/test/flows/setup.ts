@@ -9,6 +9,7 @@ export async function newUser(c: Console) {
   assert.equal(c.page.url(), `${c.url}/#/fabric`, "the link's code stays in the address bar");
 
   await c.follow("Mount a portal");
+  await shows(c.page.getByRole("list", { name: "First steps" }), /Done\s*Add a spoke[^]*Step 3/);
   await c.submit("Create a portal", "Create", { Name: "main" });
   await shows(c.dialog, "exists already");
   await c.fill(c.dialog, { Name: "team", Directory: "/teams/vision" });
@@ -34,7 +35,7 @@ export async function newUser(c: Console) {
   await c.button("Close").click();
 
   await c.follow("Users");
-  await c.submit("Add a user", "Add", { Name: "dana@example.com", Password: password, Role: "operator" });
+  await c.submit("Add a user", "Add", { Name: "dana@example.com", Password: password, Role: "operator", "Applies to": "The whole hub" });
   await shows(c.row("dana@example.com"), "operator of the hub");
   await c.button("Sign out").click();
   await c.button("Sign in").waitFor();
@@ -60,4 +61,5 @@ export async function emptyHub(c: Console) {
   await shows(c.page.getByRole("list", { name: "First steps" }), /Done\s*Create a namespace/);
   await c.follow("first");
   await shows(c.card("Contents"), "This directory is empty");
+  await c.warns("keeps hourly snapshots for a day");
 }

@@ -3,7 +3,7 @@ import type { Locator } from "playwright-core";
 import { type Console, eventually, host, password, shows } from "../browser";
 import { places } from "../places";
 
-/** Signs in, creates a portal and removes it again without a mouse. */
+/** Signs in, creates a portal, removes it again, and restores from a snapshot without a mouse. */
 export async function keyboard(c: Console) {
   const keys = c.page.keyboard;
   const focused = (element: Locator) => element.evaluate((e) => e === document.activeElement);
@@ -40,6 +40,15 @@ export async function keyboard(c: Console) {
   await keys.press("Enter");
   await activate(c.button("Remove", c.dialog));
   await remove.waitFor({ state: "detached" });
+
+  await activate(c.page.getByRole("link", { name: "Data", exact: true }), "Shift+Tab");
+  await activate(c.page.getByRole("link", { name: "Snapshots", exact: true }));
+  await activate(c.page.getByRole("link", { name: "Browse kept" }));
+  await activate(c.button("Restore models"));
+  await c.dialog.waitFor();
+  await keys.type("models-old\n");
+  await activate(c.button("Restore", c.dialog));
+  await c.announces("Restored to /models-old");
 }
 
 /** No page is wider than a phone or a laptop, and the colors follow the system unless the user chooses. */

@@ -8,7 +8,7 @@ import { Card, Empty, Load, Name } from "../../ui/layout";
 import { Table } from "../../ui/table";
 
 /** The credentials that only spokes check. */
-export function FileCredentials({ user }: { user: string }) {
+export function FileCredentials({ user, hasSMBPassword }: { user: string; hasSMBPassword?: boolean }) {
   const keys = useQuery([user], () => list<SSHKey>(at`/users/${user}/ssh-keys`));
   const actions = (k: SSHKey) => (
     <Confirm
@@ -22,13 +22,15 @@ export function FileCredentials({ user }: { user: string }) {
   const smb = (
     <>
       <Opens dialog={<GenerateSMBPassword user={user} />}>Generate an SMB password</Opens>
-      <Confirm
-        verb="Remove"
-        about="the SMB password"
-        run={() => remove(at`/users/${user}/smb-password`).then(() => "Removed the SMB password.")}
-      >
-        The user's SMB sessions end.
-      </Confirm>
+      {hasSMBPassword && (
+        <Confirm
+          verb="Remove"
+          about="the SMB password"
+          run={() => remove(at`/users/${user}/smb-password`).then(() => "Removed the SMB password.")}
+        >
+          The user's SMB sessions end.
+        </Confirm>
+      )}
     </>
   );
   return (

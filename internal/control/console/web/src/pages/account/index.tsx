@@ -10,7 +10,7 @@ import { Tokens } from "./tokens";
 
 /** It needs no role, so that people who only use files can manage their own credentials. */
 export function AccountPage() {
-  const { user, roles, tenant, tenant_role } = useMe().identity;
+  const { user, roles, tenant, tenant_role, invited, has_smb_password } = useMe().identity;
   const external = user.startsWith("oidc:");
   const held = tenant_role ? [{ role: tenant_role }, ...roles.filter((b) => b.role !== tenant_role)] : roles;
   return (
@@ -18,7 +18,7 @@ export function AccountPage() {
       <PageHeader title="Your account" lead="Your password, and what your programs sign in with.">
         {!external && (
           <Opens primary dialog={<ChangePassword />}>
-            Change your password
+            {invited ? "Set your password" : "Change your password"}
           </Opens>
         )}
       </PageHeader>
@@ -33,29 +33,30 @@ export function AccountPage() {
         <Notice>You have no user at this hub, only groups at the identity provider. Passwords, tokens and keys need a user.</Notice>
       )}
       <Tokens user={user} tenant={tenant} creates={!external} />
-      {!external && <FileCredentials user={user} />}
+      {!external && <FileCredentials user={user} hasSMBPassword={has_smb_password} />}
     </>
   );
 }
 
 function ChangePassword() {
   const me = useMe();
+  const { invited } = me.identity;
   const save = async (v: Values) => {
     if (v.exact("password") !== v.exact("again")) throw new Error("The two new passwords differ.");
     await put(at`/users/${me.identity.user}/password`, { password: v.exact("password"), current: v.exact("current") });
-    endSession("Your password is changed. Sign in with the new one.");
+    endSession(invited ? "Your password is set. Sign in with it." : "Your password is changed. Sign in with the new one.");
     return "";
   };
   return (
-    <FormDialog title="Change your password" submit="Change" onSubmit={save}>
-      {!me.canInTenant("admin") && (
+    <FormDialog title={invited ? "Set your password" : "Change your password"} submit={invited ? "Set" : "Change"} onSubmit={save}>
+      {!invited && !me.canInTenant("admin") && (
         <Field
           label="Current password"
           name="current"
           type="password"
           autocomplete="current-password"
           required
-          hint="If you have none, ask an admin to set one."
+          hint="If you have none, ask an admin to set one, or for a sign-in link."
         />
       )}
       <NewPasswordField label="New password" />

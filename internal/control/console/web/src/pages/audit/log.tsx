@@ -1,12 +1,12 @@
 // Searching and exporting, for any log that the API serves in pages.
-import { useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 import type { Query } from "../../lib/api";
 import { type Cell, csv, download } from "../../lib/csv";
 import { count } from "../../lib/format";
 import { refresh, useQuery } from "../../lib/query";
 import type { Page } from "../../lib/types";
 import { act } from "../../ui/dialog";
-import { Form, type Values } from "../../ui/form";
+import { Form, type Values, valuesOf } from "../../ui/form";
 import { Card, type Children, Empty, Load, Notice } from "../../ui/layout";
 import { type Column, Table } from "../../ui/table";
 
@@ -83,10 +83,13 @@ interface Props<T> extends Children { log: Log<T>; initial: Search; parse: (v: V
 export function LogView<T extends object>({ log, initial, parse, children }: Props<T>) {
   const [search, setSearch] = useState(initial);
   const [exporting, setExporting] = useState(false);
+  const filters = useRef<HTMLDivElement>(null);
   const exportAs = (format: "csv" | "jsonl") => () => {
     if (exporting) return;
+    const typed = parse(valuesOf(filters.current!.querySelector("form")!));
+    setSearch(typed); // so that the page shows what is exported
     setExporting(true);
-    act(() => exportAll(log, search, format).finally(() => setExporting(false)));
+    act(() => exportAll(log, typed, format).finally(() => setExporting(false)));
   };
   const exports = (
     <>
@@ -101,7 +104,9 @@ export function LogView<T extends object>({ log, initial, parse, children }: Pro
   };
   return (
     <Card title={log.title} note={log.note} actions={exports}>
-      <Form class="filters" onSubmit={submit} buttons={() => <button class="primary">Search</button>}>{children}</Form>
+      <div ref={filters}>
+        <Form class="filters" onSubmit={submit} buttons={() => <button class="primary">Search</button>}>{children}</Form>
+      </div>
       <Results key={JSON.stringify(search)} log={log} search={search} />
     </Card>
   );

@@ -1,10 +1,11 @@
 import { useEffect } from "preact/hooks";
+import { useAnswers } from "../../lib/answers";
 import { at, get, list, messageOf, post, remove } from "../../lib/api";
 import { bytes, percent, plural } from "../../lib/format";
 import { type Loaded, refresh, useQuery } from "../../lib/query";
 import { href } from "../../lib/router";
 import { useMe } from "../../lib/session";
-import { type Answers, askAll, listNodes, type SpokeNode } from "../../lib/sites";
+import { listNodes, type SpokeNode } from "../../lib/sites";
 import type { Cached, Portal, WarmJob } from "../../lib/types";
 import { act, Confirm, FormDialog, Opens } from "../../ui/dialog";
 import { Check, Field, type Values } from "../../ui/form";
@@ -15,10 +16,9 @@ import { type Place, placeName } from "./place";
 const isActive = (j: WarmJob) => j.state === "queued" || j.state === "scanning" || j.state === "fetching";
 const jobName = (j: WarmJob) => `${j.portal}:${j.path}`;
 
-function useWarmJobs(namespace: string) {
-  const load = async () => askAll(await listNodes(namespace), (n) => list<WarmJob>(`${n.path}/warm-jobs`, n.query));
-  return useQuery([namespace], load, (all?: Answers<SpokeNode, WarmJob[]>) => (all?.answers.some(([, jobs]) => jobs.some(isActive)) ? 700 : 5000));
-}
+const useWarmJobs = (namespace: string) =>
+  useAnswers([namespace], () => listNodes(namespace), (n) => list<WarmJob>(`${n.path}/warm-jobs`, n.query),
+    (all) => (all?.answers.some(([, jobs]) => jobs.some(isActive)) ? 700 : 5000));
 
 function Progress({ job }: { job: WarmJob }) {
   if (job.state === "failed") return <><Badge tone="bad">Failed</Badge><small><Name>{job.error}</Name></small></>;

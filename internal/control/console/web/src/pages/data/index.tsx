@@ -1,5 +1,4 @@
 import { list } from "../../lib/api";
-import { bytes, joinPath } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { go, href, route } from "../../lib/router";
 import { useMe } from "../../lib/session";
@@ -8,7 +7,7 @@ import { Select } from "../../ui/form";
 import { Empty, Forbidden, Load, PageHeader, Tabs } from "../../ui/layout";
 import { WarmJobs } from "./cache";
 import { Files } from "./files";
-import { widestFirst } from "./place";
+import { placeAt, widestFirst } from "./place";
 import { Quotas } from "./quotas";
 import { SnapshotSchedule } from "./schedule";
 import { Snapshots } from "./snapshots";
@@ -20,11 +19,10 @@ export function DataPage() {
   const { params } = route.use();
   const namespaces = all.data?.[0] ?? [];
   const namespace = params.namespace ? namespaces.find((n) => n.name === params.namespace) : namespaces[0];
-  const describe = (n: Namespace): [string, string] => [n.name, `${n.name} (${bytes(n.bytes)})`];
   return (
     <>
       <PageHeader title="Data" lead="Browse a namespace, move data close to the jobs, and get files back.">
-        {namespace && <Select key={namespace.name} label="Namespace" options={namespaces.map(describe)} initial={namespace.name} onChange={(name) => go(`data/${route.value.tab}`, { namespace: name })} />}
+        {namespace && <Select key={namespace.name} label="Namespace" options={namespaces.map((n) => n.name)} initial={namespace.name} onChange={(name) => go(`data/${route.value.tab}`, { namespace: name })} />}
       </PageHeader>
       <Load query={all}>
         {([, portals]) => {
@@ -41,8 +39,9 @@ function Sections({ namespace, portals }: { namespace: string; portals: Portal[]
   const me = useMe();
   const { tab, params } = route.use();
   const portal = portals.find((p) => p.name === params.export) ?? portals[0];
-  const place = portal && { portal, path: joinPath(params.path ?? "") };
-  const current = tabs.find(([id]) => id === tab)?.[0] ?? (me.can("operator", namespace) ? "files" : "cache");
+  const place = portal && placeAt(portal, params.path ?? "", params.snapshot);
+  const chosen = tabs.find(([id]) => id === tab)?.[0] ?? (me.can("operator", namespace) ? "files" : "cache");
+  const current = chosen === "files" && place?.snapshot === "" ? "snapshots" : chosen;
   const files = () => {
     if (!me.can("operator", namespace)) return <Forbidden>Seeing the names of files needs the role operator in this namespace.</Forbidden>;
     if (!place) return <Empty title="This namespace has no portal">Its files are reached through one. <a href={href("setup/exports")}>Create a portal</a></Empty>;
@@ -50,7 +49,7 @@ function Sections({ namespace, portals }: { namespace: string; portals: Portal[]
   };
   return (
     <>
-      <Tabs page="data" tabs={tabs} current={current} query={{ ...params, namespace }} />
+      <Tabs page="data" tabs={tabs} current={current} query={{ namespace, export: params.export, path: params.path && place?.path }} />
       {current === "files" && files()}
       {current === "cache" && <WarmJobs namespace={namespace} portals={portals} />}
       {current === "snapshots" && <SnapshotSchedule namespace={namespace} />}

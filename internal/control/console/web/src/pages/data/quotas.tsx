@@ -1,11 +1,11 @@
 import { at, list, put, remove } from "../../lib/api";
 import { edits } from "../../lib/edits";
-import { bytes, count, GiB, joinPath } from "../../lib/format";
+import { bytes, count, joinPath } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { useMe } from "../../lib/session";
-import type { Quota } from "../../lib/types";
+import type { Quota, QuotaLimits } from "../../lib/types";
 import { Confirm, FormDialog, Opens } from "../../ui/dialog";
-import { Field, type Values } from "../../ui/form";
+import { Field, SizeField, type Values } from "../../ui/form";
 import { Badge, Card, Empty, Load, Meter, Name } from "../../ui/layout";
 import { Table } from "../../ui/table";
 import { pathInNamespace, type Place } from "./place";
@@ -21,13 +21,13 @@ export function Quotas({ namespace, place }: { namespace: string; place?: Place 
   const all = useQuery([namespace], () => list<Quota>(at`/namespaces/${namespace}/quotas`), 10_000);
   const actions = (q: Quota) => (
     <>
-      <Opens about={`the quota of ${q.path}`} dialog={<SetQuota namespace={namespace} quota={q} />}>Change</Opens>
+      <Opens about={`the quota of ${q.path}`} dialog={<Change quota={q} />}>Change</Opens>
       <Confirm verb="Remove" about={`the quota of ${q.path}`} run={() => remove(at`/namespaces/${namespace}/quota`, { path: q.path }).then(() => "Removed the quota.")}>
         The directory can then grow without this limit.
       </Confirm>
     </>
   );
-  const add = operates && <Opens primary dialog={<SetQuota namespace={namespace} quota={{ namespace, path: place ? pathInNamespace(place) : "/" }} />}>Set a quota</Opens>;
+  const add = operates && <Opens primary dialog={<Add namespace={namespace} path={place ? pathInNamespace(place) : "/"} />}>Set a quota</Opens>;
   return (
     <Card title="Quotas" note="A quota limits a directory and everything below it." actions={add}>
       <Load query={all}>
@@ -45,22 +45,44 @@ export function Quotas({ namespace, place }: { namespace: string; place?: Place 
   );
 }
 
-const limitsOf = (q?: Quota) => ({ bytes: q?.bytes ?? 0, inodes: q?.inodes ?? 0 });
+const limitsOf = (q: Quota) => ({ bytes: q.bytes ?? 0, inodes: q.inodes ?? 0 });
+const limitsIn = (v: Values) => ({ bytes: v.size(), inodes: v.number("entries") ?? 0 });
+const quotaAt = async (namespace: string, path: string) =>
+  (await list<Quota>(at`/namespaces/${namespace}/quotas`)).find((q) => q.path === path);
 
-function SetQuota({ namespace, quota }: { namespace: string; quota: Quota }) {
-  const save = async (v: Values) => {
-    const present = (await list<Quota>(at`/namespaces/${namespace}/quotas`)).find((q) => q.path === joinPath(v.exact("path")));
-    const typed = { bytes: Math.ceil((v.number("size") ?? 0) * GiB), inodes: v.number("entries") ?? 0 };
-    const limits = { ...limitsOf(present), ...edits(limitsOf(quota), typed) };
-    if (limits.bytes + limits.inodes === 0) throw new Error("Give a size, a number of entries, or both.");
-    await put(at`/namespaces/${namespace}/quota`, limits, { path: v.exact("path") });
-    return "The quota is set.";
+async function save(namespace: string, path: string, limits: QuotaLimits) {
+  if (!limits.bytes && !limits.inodes) throw new Error("Give a size, a number of entries, or both. To lift both, remove the quota.");
+  await put(at`/namespaces/${namespace}/quota`, limits, { path });
+  return "The quota is set.";
+}
+
+const LimitFields = ({ quota }: { quota?: Quota }) => (
+  <>
+    <SizeField bytes={quota?.bytes} />
+    <Field label="Entries" name="entries" type="number" min="0" max="1000000000000" defaultValue={String(quota?.inodes ?? "")}
+      hint="Files and directories. Empty means no limit." />
+  </>
+);
+
+function Add({ namespace, path }: { namespace: string; path: string }) {
+  const add = async (v: Values) => {
+    const dir = joinPath(v.exact("path"));
+    if (await quotaAt(namespace, dir)) throw new Error(`${dir} has a quota already. Change that one in the list.`);
+    return save(namespace, dir, limitsIn(v));
   };
   return (
-    <FormDialog title="Set a quota" submit="Save" onSubmit={save}>
-      <Field label="Directory" name="path" required defaultValue={quota.path} readOnly={!!(quota.bytes || quota.inodes)} hint="In the namespace." />
-      <Field label="Size in GiB" name="size" type="number" min="0" max="8000000" step="any" defaultValue={quota.bytes ? String(quota.bytes / GiB) : ""} hint="Empty means no limit." />
-      <Field label="Entries" name="entries" type="number" min="0" max="1000000000000" defaultValue={String(quota.inodes ?? "")} hint="Files and directories. Empty means no limit." />
+    <FormDialog title="Set a quota" submit="Save" onSubmit={add}>
+      <Field label="Directory" name="path" required defaultValue={path} hint="In the namespace." />
+      <LimitFields />
     </FormDialog>
   );
+}
+
+function Change({ quota }: { quota: Quota }) {
+  const change = async (v: Values) => {
+    const present = await quotaAt(quota.namespace, quota.path);
+    if (!present) throw new Error("The quota has been removed meanwhile, or its directory was renamed.");
+    return save(quota.namespace, quota.path, { ...limitsOf(present), ...edits(limitsOf(quota), limitsIn(v)) });
+  };
+  return <FormDialog title={`Change the quota of ${quota.path}`} submit="Save" onSubmit={change}><LimitFields quota={quota} /></FormDialog>;
 }

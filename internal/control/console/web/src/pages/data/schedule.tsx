@@ -1,18 +1,17 @@
-import { at, get, put } from "../../lib/api";
+import { at, get, post, put } from "../../lib/api";
 import { plural } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { useMe } from "../../lib/session";
-import type { Schedule, Tier } from "../../lib/types";
+import type { Schedule, SchedulePreview, Tier } from "../../lib/types";
 import { FormDialog, Opens } from "../../ui/dialog";
 import { Field, Select, type Values } from "../../ui/form";
-import { Card, Load } from "../../ui/layout";
+import { Card, Load, Name } from "../../ui/layout";
 import { Rows } from "../../ui/rows";
 
 const units: [name: string, ns: number][] = [
   ["day", 86_400e9],
   ["hour", 3600e9],
   ["minute", 60e9],
-  ["second", 1e9],
 ];
 
 /** Returns a period in the largest unit of which it is a whole number. */
@@ -54,8 +53,18 @@ function Change({ namespace, tiers }: { namespace: string; tiers: Tier[] }) {
     const chosen = v
       .all("every")
       .map((every, i) => ({ every_ns: Math.round(Number(every) * nsOf.get(v.all("unit")[i]!)!), keep: Number(v.all("keep")[i]) }));
-    await put(at`/namespaces/${namespace}/snapshot-schedule`, { tiers: chosen });
-    return chosen.length > 0 ? "The schedule is set." : "The schedule is off. The snapshots that it took stay.";
+    const resource = at`/namespaces/${namespace}/snapshot-schedule`;
+    const apply = async () => {
+      await put(resource, { tiers: chosen });
+      return chosen.length > 0 ? "The schedule is set." : "The schedule is off. The snapshots that it took stay.";
+    };
+    const { removed } = await post<SchedulePreview>(`${resource}/previews`, { tiers: chosen });
+    if (!removed) return apply();
+    return (
+      <FormDialog title={`Remove ${plural(removed.length, "snapshot")}?`} submit="Save and remove" danger onSubmit={apply}>
+        <p>The new schedule does not keep these, and versions that only they have are lost for good: <Name>{removed.join(", ")}</Name>.</p>
+      </FormDialog>
+    );
   };
   const daily = { every_ns: 86_400e9, keep: 7 };
   return (
@@ -86,7 +95,7 @@ function Change({ namespace, tiers }: { namespace: string; tiers: Tier[] }) {
         )}
       </Rows>
       <p class="muted">
-        Scheduled snapshots that no period keeps any longer are removed for good. Without any period, none is taken and none is removed.
+        Scheduled snapshots that no period keeps are removed. Without any period, none is taken and none is removed.
       </p>
     </FormDialog>
   );

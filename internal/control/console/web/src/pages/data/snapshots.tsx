@@ -1,34 +1,33 @@
-import { at, checkUnused, finished, list, post, put, remove } from "../../lib/api";
-import { bytes, joinPath, relativeTo, time } from "../../lib/format";
+import { at, checkUnused, list, put, remove } from "../../lib/api";
+import { relativeTo, time } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { useMe } from "../../lib/session";
-import type { Entry, Job, Portal, Snapshot } from "../../lib/types";
-import { Confirm, Dialog, FormDialog, Opens } from "../../ui/dialog";
+import type { Portal, Snapshot } from "../../lib/types";
+import { Confirm, FormDialog, Opens } from "../../ui/dialog";
 import { Field, type Values } from "../../ui/form";
 import { Badge, Card, Empty, Load, Name } from "../../ui/layout";
 import { Table } from "../../ui/table";
 import { CreateSnapshotPortal } from "../setup/portals";
-import { pathInNamespace, type Place, placeName } from "./place";
+import { browseHref, pathInNamespace, type Place } from "./place";
 
-/** Finds a path of the namespace in the first writable portal that shows it. */
-function writablePlace(portals: Portal[], pathInNamespace: string): Place | undefined {
-  for (const portal of portals) {
-    const path = relativeTo(portal.path, pathInNamespace);
-    if (path && !portal.read_only) return { portal, path };
-  }
+/** Returns where to begin in a snapshot: at the browsed place if the snapshot covers it, and otherwise as high as a portal reaches. */
+function entrance({ name, path }: Snapshot, portals: Portal[], browsed?: Place): Place | undefined {
+  const tops = portals.map((portal) => ({ portal, path: relativeTo(portal.path, path) ?? "/" }));
+  const found = [...(browsed ? [browsed] : []), ...tops].find((p) => !p.portal.snapshot && relativeTo(path, pathInNamespace(p)));
+  return found && { ...found, snapshot: name };
 }
 
 export function Snapshots({ namespace, portals, place }: { namespace: string; portals: Portal[]; place?: Place }) {
   const me = useMe();
-  const all = useQuery([namespace], () => list<Snapshot>(at`/namespaces/${namespace}/snapshots`));
+  const all = useQuery([namespace], () => list<Snapshot>(at`/namespaces/${namespace}/snapshots`), 3000);
   const operates = me.can("operator", namespace);
   const shownBy = (s: Snapshot) => portals.filter((p) => p.snapshot === s.name).map((p) => p.name);
   const actions = (s: Snapshot) => {
-    const target = me.can("admin", namespace) && writablePlace(portals, s.path);
+    const start = entrance(s, portals, place);
     const drop = () => remove(at`/namespaces/${namespace}/snapshots/${s.name}`).then(() => `Removed the snapshot ${s.name}.`);
     return (
       <>
-        {target && <Opens about={`from ${s.name}`} dialog={<Restore place={target} snapshot={s.name} />}>Restore</Opens>}
+        {start && <a class="button" aria-label={`Browse ${s.name}`} href={browseHref(start)}>Browse</a>}
         {me.can("admin", namespace) &&
           <Opens about={`from ${s.name}`} dialog={<CreateSnapshotPortal namespace={namespace} snapshot={s} />}>Make a portal</Opens>}
         <Confirm verb="Remove" about={`snapshot ${s.name}`} run={drop}>
@@ -40,7 +39,7 @@ export function Snapshots({ namespace, portals, place }: { namespace: string; po
   };
   const take = operates && <Opens primary dialog={<Take namespace={namespace} path={place ? pathInNamespace(place) : "/"} />}>Take a snapshot</Opens>;
   return (
-    <Card title="Snapshots" note="A snapshot copies no data. Clients find it in the hidden directory .snapshot." actions={take}>
+    <Card title="Snapshots" note="A snapshot copies no data. Browse one to restore from it. Clients find it in the hidden directory .snapshot." actions={take}>
       <Load query={all}>
         {(snapshots) => (
           <Table rows={snapshots.toReversed()} rowKey={(s) => s.name} empty={<Empty title="There is no snapshot" />} columns={[
@@ -67,47 +66,6 @@ function Take({ namespace, path }: { namespace: string; path: string }) {
     <FormDialog title="Take a snapshot" submit="Take the snapshot" onSubmit={take}>
       <Field label="Name" name="name" required />
       <Field label="Directory" name="path" required defaultValue={path} hint="In the namespace. The hub first waits until all spokes have published their writes." />
-    </FormDialog>
-  );
-}
-
-export function Versions({ place }: { place: Place }) {
-  const restores = useMe().can("admin", place.portal.namespace) && !place.portal.read_only;
-  const history = useQuery([], () => list<Entry>(at`/portals/${place.portal.name}/history`, { path: place.path }));
-  const restore = ({ snapshots }: Entry) => {
-    const latest = snapshots?.at(-1);
-    return latest && <Opens about={`from ${latest}`} dialog={<Restore place={place} snapshot={latest} />}>Restore</Opens>;
-  };
-  const where = ({ snapshots = [] }: Entry) =>
-    snapshots.length === 0 ? <Badge tone="info">In no snapshot yet</Badge> : <Name>{snapshots.length > 3 ? `${snapshots[0]} to ${snapshots.at(-1)}` : snapshots.join(", ")}</Name>;
-  return (
-    <Dialog title={`Versions of ${placeName(place)}`}>
-      <Load query={history}>
-        {(versions) => (
-          <Table rows={versions.toReversed()} rowKey={(v) => v.snapshots?.[0] ?? ""} empty={<Empty title="There is no version" />} columns={[
-            { title: "Snapshots", cell: where },
-            { title: "Modified", kind: "time", cell: (v) => time(v.modified) },
-            { title: "Size", kind: "number", cell: (v) => (v.type === "file" ? bytes(v.size) : v.type), value: (v) => v.size },
-            restores && { title: "Actions", kind: "actions", cell: restore },
-          ]} />
-        )}
-      </Load>
-    </Dialog>
-  );
-}
-
-function Restore({ place, snapshot }: { place: Place; snapshot: string }) {
-  const restore = async (v: Values) => {
-    const path = joinPath(v.exact("path"));
-    const to = joinPath(v.exact("to") || path);
-    await finished(await post<Job>(at`/portals/${place.portal.name}/restores`, { snapshot, path, to }));
-    return `Restored to ${to}.`;
-  };
-  return (
-    <FormDialog title={`Restore from the snapshot ${snapshot}?`} submit="Restore" danger onSubmit={restore}>
-      <p>Files of the same name at the destination are replaced, and their present content is lost unless a snapshot has it. Other files stay.</p>
-      <Field label="File or directory" name="path" required defaultValue={place.path} hint={`In the portal ${place.portal.name}. It may have been deleted since.`} />
-      <Field label="Restore to" name="to" hint="Empty means in place. Choose another path to keep both versions." />
     </FormDialog>
   );
 }

@@ -1,56 +1,59 @@
 import { useState } from "preact/hooks";
-import { at, exists, messageOf, put } from "../../lib/api";
+import { at, messageOf, put } from "../../lib/api";
 import { bytes, plural, sum } from "../../lib/format";
 import { sendFile } from "../../lib/transfer";
+import { track, type Upload, uploads } from "../../lib/uploads";
 import { FormDialog } from "../../ui/dialog";
 import { Check, Field, type Values } from "../../ui/form";
-import { Meter, Name } from "../../ui/layout";
-import { child, type Place, placeName } from "./place";
+import { Meter, Name, Notice } from "../../ui/layout";
+import { child, isTaken, type Place, placeName } from "./place";
 
-const isTaken = ({ portal, path }: Place) => exists(at`/portals/${portal.name}/entries`, { path, limit: 1 });
-
-/** Makes the browser ask before it leaves the page, until the returned function is called. */
-function warnBeforeLeaving() {
-  const warn = (event: Event) => event.preventDefault();
-  addEventListener("beforeunload", warn);
-  return () => removeEventListener("beforeunload", warn);
+function Progress({ upload: { name, sent, total, stop }, label }: { upload: Upload; label?: string }) {
+  return (
+    <div class="toolbar">
+      <p><Name>{name}</Name><small>{bytes(sent)} of {bytes(total)}</small></p>
+      <Meter label="Uploaded" part={sent} whole={total} />
+      <button type="button" aria-label={label} onClick={() => stop.abort()}>Stop</button>
+    </div>
+  );
 }
 
-interface Progress {
-  name: string;
-  sent: number;
-  total: number;
-  stop: AbortController;
-}
+export const Uploads = () => (
+  <div role="group" aria-label="Uploads">
+    {uploads.use().map((u, i) => <Notice key={i}><Progress upload={u} label={`Stop uploading ${u.name}`} /></Notice>)}
+  </div>
+);
 
-/** Sends files one after the other. Each appears whole or not at all. */
-async function uploadAll(place: Place, files: File[], report: (progress: Progress) => void) {
-  const stop = new AbortController();
-  const total = sum(files, (f) => f.size);
-  let done = 0;
-  for (const [i, file] of files.entries()) {
-    const progress = (sent: number) => report({ name: file.name, sent: done + sent, total, stop });
-    progress(0);
-    await sendFile(at`/portals/${place.portal.name}/file`, { path: child(place, file.name).path }, file, progress, stop.signal).catch(
-      (error) => {
-        throw new Error(`Uploaded ${i} of ${plural(files.length, "file")}. ${file.name}: ${messageOf(error)}`);
-      },
-    );
-    done += file.size;
-  }
-}
+const identityOf = (f: File) => JSON.stringify([f.name, f.size, f.lastModified]);
 
-export function Upload({ place }: { place: Place }) {
-  const [progress, setProgress] = useState<Progress>();
+/** Sends files one after the other. Each appears whole or not at all, and a second try begins with the one that has failed. */
+export function UploadFiles({ place }: { place: Place }) {
+  const [arrived] = useState(new Set<string>());
+  const [stop, setStop] = useState<AbortController>();
+  const progress = uploads.use().find((u) => u.stop === stop);
   const upload = async (v: Values) => {
-    const files = v.files("files");
+    const chosen = v.files("files");
+    const missing = () => chosen.filter((f) => !arrived.has(identityOf(f)));
+    const files = missing();
     for (const file of v.checked("replace") ? [] : files) {
       if (await isTaken(child(place, file.name))) throw new Error(`Nothing was uploaded, because ${file.name} exists already.`);
     }
-    await uploadAll(place, files, setProgress)
-      .finally(warnBeforeLeaving())
-      .finally(() => setProgress(undefined));
-    return `Uploaded ${plural(files.length, "file")}.`;
+    const stop = new AbortController();
+    setStop(stop);
+    await track(stop, sum(files, (f) => f.size), async (report) => {
+      let done = 0;
+      for (const file of files) {
+        report(file.name, done);
+        const query = { path: child(place, file.name).path };
+        await sendFile(at`/portals/${place.portal.name}/file`, query, file, (sent) => report(file.name, done + sent), stop.signal)
+          .catch((error) => {
+            throw new Error(`Uploaded ${chosen.length - missing().length} of ${plural(chosen.length, "file")}. ${file.name}: ${messageOf(error)}`);
+          });
+        arrived.add(identityOf(file));
+        done += file.size;
+      }
+    });
+    return `Uploaded ${plural(chosen.length, "file")}.`;
   };
   return (
     <FormDialog title={`Upload to ${placeName(place)}`} submit="Upload" onSubmit={upload}>
@@ -63,20 +66,7 @@ export function Upload({ place }: { place: Place }) {
         hint="New files belong to root. A replaced file keeps its owner and mode."
       />
       <Check label="Replace files of the same name" name="replace" />
-      {progress && (
-        <div class="toolbar">
-          <p>
-            <Name>{progress.name}</Name>
-            <small>
-              {bytes(progress.sent)} of {bytes(progress.total)}
-            </small>
-          </p>
-          <Meter label="Uploaded" part={progress.sent} whole={progress.total} />
-          <button type="button" onClick={() => progress.stop.abort()}>
-            Stop
-          </button>
-        </div>
-      )}
+      {progress && <Progress upload={progress} />}
     </FormDialog>
   );
 }

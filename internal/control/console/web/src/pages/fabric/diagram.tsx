@@ -33,7 +33,7 @@ export function Diagram({ fabric, rates }: Props) {
 }
 
 function Hub({ fabric }: { fabric: Fabric }) {
-  const failing = fabric.findings.some((f) => f.code === "SpokefsBucketFailing");
+  const failing = fabric.bucket.fault !== undefined;
   return (
     <div class="hub box" role="group" aria-label="Hub">
       <h3>Hub</h3>
@@ -47,13 +47,11 @@ function Hub({ fabric }: { fabric: Fabric }) {
           </div>
         );
       })}
-      {fabric.bucket && (
-        <div class="member">
-          <Icon name="bucket" />
-          <p>Bucket<small>{fabric.last_backup ? `backup ${ago(fabric.last_backup)}` : "last backup not known"}</small></p>
-          <Badge tone={failing ? "bad" : "good"}>{failing ? "Failing" : "Healthy"}</Badge>
-        </div>
-      )}
+      <div class="member">
+        <Icon name="bucket" />
+        <p>Bucket<small>{fabric.last_backup ? `backup ${ago(fabric.last_backup)}` : "last backup not known"}</small></p>
+        <Badge tone={failing ? "bad" : "good"}>{failing ? "Failing" : "Healthy"}</Badge>
+      </div>
       <Standby fabric={fabric} />
     </div>
   );

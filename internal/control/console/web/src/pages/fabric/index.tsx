@@ -1,14 +1,16 @@
 import { useRef } from "preact/hooks";
+import { get } from "../../lib/api";
 import { ago, bytes, count, duration, plural, rate, sum, time } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { href } from "../../lib/router";
 import { useMe } from "../../lib/session";
-import type { Fabric, FabricNode, Finding } from "../../lib/types";
+import type { Fabric, FabricNode } from "../../lib/types";
 import { binarySteps, Chart } from "../../ui/chart";
-import { Badge, Card, Empty, Load, Name, PageHeader, Stat, Stats, useFirst } from "../../ui/layout";
+import { Badge, Card, Empty, Load, Name, PageHeader, Stat, Stats } from "../../ui/layout";
 import { Table } from "../../ui/table";
 import { Diagram } from "./diagram";
-import { healthOf, loadFabric, type Rate, ratesBetween, sitesOf, totalRate } from "./model";
+import { healthOf, problemsOf, type Rate, ratesBetween, sitesOf, totalRate } from "./model";
+import { Problems } from "./problems";
 
 /** An answer of the hub, and the rates since the page was opened. */
 interface View { fabric: Fabric; rates: Map<string, Rate>; history: (Rate & { at: number })[] }
@@ -19,7 +21,7 @@ export function FabricPage() {
   const me = useMe();
   const last = useRef<View | null>(null);
   const load = async () => {
-    const fabric = await loadFabric(me);
+    const fabric = await get<Fabric>("/fabric");
     const rates = ratesBetween(last.current?.fabric.spoke_nodes ?? [], fabric.spoke_nodes);
     const samples = rates.size > 0 ? [{ at: Date.now() / 1000, ...totalRate([...rates.values()]) }] : [];
     return (last.current = { fabric, rates, history: [...(last.current?.history ?? []), ...samples].slice(-maxSamples) });
@@ -35,7 +37,7 @@ export function FabricPage() {
         {(v) => (
           <>
             <Summary {...v} />
-            {v.fabric.findings.length > 0 && <Problems findings={v.fabric.findings} />}
+            {v.fabric.findings.length > 0 && <Problems problems={problemsOf(v.fabric.findings)} />}
             <Card title="Topology"><Diagram fabric={v.fabric} rates={v.rates} /></Card>
             {me.can("viewer") && <Throughput {...v} />}
             <Nodes {...v} />
@@ -47,42 +49,27 @@ export function FabricPage() {
   );
 }
 
+function Verdict({ fabric }: { fabric: Fabric }) {
+  const problems = problemsOf(fabric.findings);
+  const critical = problems.filter((p) => p.severity === "critical").length;
+  if (problems.length > 0) return <Stat label="Problems" tone={critical ? "bad" : "warn"} note={`${count(critical)} critical`}>{problems.length}</Stat>;
+  // A node that has just stopped answering is a problem only once its lease has expired.
+  const silent = [...fabric.hub_nodes, ...fabric.spoke_nodes].filter((n) => n.state !== "up" && n.state !== "joining").length;
+  if (silent > 0) return <Stat label="Problems" tone="warn" note={`no answer from ${plural(silent, "node")}`}>Unknown</Stat>;
+  return <Stat label="Problems" tone="good" note="nothing needs attention">None</Stat>;
+}
+
 function Summary({ fabric, rates }: View) {
   const up = (nodes: FabricNode[]) => `${count(nodes.filter((n) => n.state === "up").length)} of ${count(nodes.length)}`;
-  const problems = fabric.findings.length;
-  const critical = fabric.findings.filter((f) => f.severity === "critical").length;
   const flow = totalRate([...rates.values()]);
   const unsynced = sum(fabric.spoke_nodes, (n) => n.unsynced_bytes);
   return (
     <Stats>
-      <Stat label="Problems" tone={critical ? "bad" : problems ? "warn" : "good"} note={problems ? `${count(critical)} critical` : "nothing needs attention"}>{problems || "None"}</Stat>
+      <Verdict fabric={fabric} />
       <Stat label="Hub nodes up" note={fabric.hub_nodes[0]?.version}>{up(fabric.hub_nodes)}</Stat>
       <Stat label="Spoke nodes up" note={unsynced > 0 ? `${bytes(unsynced)} not yet at the hub` : plural(sitesOf(fabric.spoke_nodes).length, "site")}>{up(fabric.spoke_nodes)}</Stat>
       <Stat label="Hub to spokes" note={rates.size > 0 && `${rate(flow.up)} back`}>{rates.size > 0 ? rate(flow.down) : "–"}</Stat>
     </Stats>
-  );
-}
-
-/** Shows the quoted commands in the hub's advice as code. */
-const withCommands = (text: string) => text.split(/'(spokefs [^']*)'/).map((part, i) => (i % 2 ? <code key={i}>{part}</code> : part));
-
-function Problems({ findings }: { findings: Finding[] }) {
-  const [shown, more] = useFirst(findings, 10);
-  return (
-    <Card title="Problems to fix">
-      <ul class="problems">
-        {shown.map((f, i) => (
-          <li key={i}>
-            <Badge tone={f.severity === "critical" ? "bad" : "warn"}>{f.severity === "critical" ? "Critical" : "Warning"}</Badge>
-            <div>
-              <strong><Name>{f.node}</Name>: <Name>{f.summary}</Name></strong>
-              <p>{withCommands(f.action)}</p>
-            </div>
-          </li>
-        ))}
-      </ul>
-      {more}
-    </Card>
   );
 }
 

@@ -1,28 +1,13 @@
 // What the Fabric page shows, from the hub's answers.
-import { get } from "../../lib/api";
 import { sum } from "../../lib/format";
-import type { Me } from "../../lib/session";
-import { askAll, listNodes } from "../../lib/sites";
-import type { Fabric, FabricNode, Finding, Status } from "../../lib/types";
+import type { FabricNode, Finding } from "../../lib/types";
 import type { Tone } from "../../ui/layout";
 
-/** A user who has roles in only some namespaces gets the nodes that serve those, without traffic. */
-export async function loadFabric(me: Me): Promise<Fabric> {
-  if (me.can("viewer")) return get<Fabric>("/fabric");
-  const [hub, nodes] = await Promise.all([get<Status>("/status"), listNodes()]);
-  const statuses = new Map((await askAll(nodes, (n) => get<Status>(`${n.path}/status`, n.query))).answers);
-  const describe = (name: string, s?: Status): FabricNode =>
-    s
-      ? { name, state: "up", machine: s.machine, version: s.version, up_ns: s.up_ns,
-          round_trip_ns: Math.max(0, ...(s.namespaces ?? []).map((n) => n.spoke?.round_trip_ns ?? 0)) }
-      : { name, state: "down", error: "it does not report its status" };
-  return {
-    bucket: hub.bucket,
-    hub_nodes: [describe(hub.node, hub)],
-    spoke_nodes: nodes.map((n) => describe(`${n.spoke.name}/${n.node}`, statuses.get(n))),
-    findings: hub.findings ?? [], // a spoke's own findings are not trusted to tell the user what to do
-  };
-}
+/** A finding, and those that follow from it. */
+export interface Problem extends Finding { effects: Finding[] }
+
+export const problemsOf = (findings: Finding[]): Problem[] =>
+  findings.filter((f) => !f.cause).map((f) => ({ ...f, effects: findings.filter((effect) => effect.cause === f.code) }));
 
 /** Bytes per second from and to the hub. */
 export interface Rate { down: number; up: number }

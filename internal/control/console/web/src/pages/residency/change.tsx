@@ -39,6 +39,9 @@ export function SetRule({ namespace, rule }: { namespace: string; rule?: Rule })
       allow: { ...present?.allow, ...edits(rule?.allow ?? {}, selector("allow")) },
       deny: { ...present?.deny, ...edits(rule?.deny ?? {}, selector("deny")) },
     };
+    if (!body.hub_only && [body.allow, body.deny].flatMap(Object.values).flat().length === 0) {
+      throw new Error(`Fill in at least one field.${rule ? " To lift the rule, cancel this and press Remove." : ""}`);
+    }
     return review(`Apply the rule to ${namespace}?`, at`/namespaces/${namespace}/residency`, body, "The rule is set.");
   };
   return (

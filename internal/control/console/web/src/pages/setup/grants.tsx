@@ -2,12 +2,12 @@ import { useState } from "preact/hooks";
 import { parseRange, rangesText, unlessEmpty } from "../../lib/access";
 import { at, get, put, remove } from "../../lib/api";
 import { edits } from "../../lib/edits";
-import { bytes, GiB } from "../../lib/format";
+import { bytes } from "../../lib/format";
 import { useMe } from "../../lib/session";
 import type { Grant, Namespace, Spoke } from "../../lib/types";
 import { ProtocolFields, protocolsIn } from "../../ui/access";
 import { Confirm, FormDialog, Opens } from "../../ui/dialog";
-import { Check, Field, Select, type Values } from "../../ui/form";
+import { Check, Field, Select, SizeField, type Values } from "../../ui/form";
 import { Badge, Card } from "../../ui/layout";
 import { Table } from "../../ui/table";
 
@@ -82,16 +82,7 @@ function GrantFields({ grant }: { grant?: Grant }) {
         />
         <Field label="Group IDs" name="gids" defaultValue={rangesText(grant?.gids)} hint="Such as 100, 1000-1999. Empty means all." />
       </div>
-      <Field
-        label="Size in GiB"
-        name="size"
-        type="number"
-        min="0"
-        max="8000000"
-        step="any"
-        defaultValue={grant?.bytes ? String(grant.bytes / GiB) : ""}
-        hint="How much the spoke may add. Empty means no limit."
-      />
+      <SizeField bytes={grant?.bytes} hint="How much the spoke may add." />
     </>
   );
 }
@@ -102,7 +93,7 @@ const fieldsOf = (v: Values): Partial<Grant> => ({
   protocols: protocolsIn(v),
   uids: unlessEmpty(v.words("uids").map(parseRange)),
   gids: unlessEmpty(v.words("gids").map(parseRange)),
-  bytes: Math.ceil((v.number("size") ?? 0) * GiB) || undefined,
+  bytes: v.size() || undefined,
 });
 
 const putGrant = (spoke: string, namespace: string, grant: Partial<Grant>) => put(at`/spokes/${spoke}/grants/${namespace}`, grant);

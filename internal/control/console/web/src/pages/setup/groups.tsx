@@ -81,7 +81,8 @@ export function Groups({ namespaces }: Inventory) {
 function GroupFields({ group, namespaces }: { group: Group; namespaces: Namespace[] }) {
   return (
     <>
-      <RoleFields initial={group.roles ?? []} namespaces={scopesOf(namespaces, group.tenant)} whole={wholeOf(group.tenant)} />
+      <RoleFields initial={group.name ? (group.roles ?? []) : undefined}
+        namespaces={scopesOf(namespaces, group.tenant)} whole={wholeOf(group.tenant)} />
       {useMe().can("admin") && (
         <Field
           label="OIDC group"
@@ -108,7 +109,7 @@ function AddGroup({ namespaces }: { namespaces: Namespace[] }) {
     <FormDialog title="Add a group" submit="Add" onSubmit={add}>
       <Field label="Name" name="name" required pattern="[a-z0-9_][a-z0-9_.@+\-]{0,62}" hint="Lower-case letters, digits and _ . @ + -" />
       <TenantSelect onChange={setTenant} />
-      <GroupFields group={{ name: "", tenant, roles: [{ role: "viewer" }] }} namespaces={namespaces} />
+      <GroupFields group={{ name: "", tenant }} namespaces={namespaces} />
     </FormDialog>
   );
 }

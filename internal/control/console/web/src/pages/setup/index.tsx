@@ -45,14 +45,15 @@ export function SetupPage() {
   );
 }
 
-/** Leads a new hub to its first mount, and then disappears. */
-function FirstSteps({ namespaces, portals, spokes }: Inventory) {
+/** Leads a new hub to its first file, and then disappears. */
+function FirstSteps({ namespaces, spokes }: Inventory) {
   const steps = [
     { tab: "namespaces", done: namespaces.length > 0, title: "Create a namespace", text: "It holds one tree of files." },
     { tab: "spokes", done: spokes.some((s) => s.nodes.length > 0), title: "Add a spoke", text: "It caches and serves the files at a site." },
-    { tab: "exports", done: false, title: "Mount a portal", text: "Copy the line for your protocol, or for Kubernetes." },
+    { tab: "exports", done: namespaces.some((n) => n.bytes > 0), title: "Mount a portal",
+      text: "Copy the line for your protocol or for Kubernetes, and write a first file." },
   ];
-  if (portals.length > 0 && steps.slice(0, -1).every((s) => s.done)) return null;
+  if (steps.every((s) => s.done)) return null;
   return (
     <ol class="steps" aria-label="First steps">
       {steps.map((s, i) => (

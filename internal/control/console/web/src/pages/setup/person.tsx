@@ -59,7 +59,7 @@ export function Person({ user, choices }: { user: User; choices: Choices }) {
         <Load query={keys}>{(all) => <KeyTable keys={all.filter((k) => k.owner === user.name)} users={[user]} />}</Load>
       </Card>
       <Tokens user={user.name} tenant={user.tenant} />
-      <FileCredentials user={user.name} />
+      <FileCredentials user={user.name} hasSMBPassword={user.has_smb_password} />
     </>
   );
 }

@@ -1,16 +1,15 @@
-import { at, checkUnused, get, post, put } from "../../lib/api";
-import { type JoinOptions, spokeJoin } from "../../lib/commands";
-import { plural } from "../../lib/format";
+import { at, get, list, put, remove } from "../../lib/api";
+import { plural, visible } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { useMe } from "../../lib/session";
-import type { Grant, Namespace, Portal, Spoke } from "../../lib/types";
-import { Copy } from "../../ui/copy";
-import { Confirm, Dialog, FormDialog, Opens } from "../../ui/dialog";
-import { Check, Field, NameField, Select, type Values } from "../../ui/form";
-import { Badge, Card, Empty, Load, Notice } from "../../ui/layout";
+import type { Fabric, Residency, Spoke, SpokeNode } from "../../lib/types";
+import { Confirm, FormDialog, Opens } from "../../ui/dialog";
+import { type Option, Select, type Values } from "../../ui/form";
+import { Badge, Card, Empty, Load } from "../../ui/layout";
 import { Table } from "../../ui/table";
 import { AddGrant, Grants } from "./grants";
 import type { Inventory } from "./inventory";
+import { AddNode, AddSpoke, Readmit } from "./join";
 
 function State({ spoke }: { spoke: Spoke }) {
   if (spoke.revoked) return <Badge tone="bad">Revoked</Badge>;
@@ -24,12 +23,23 @@ function SpokeList({ namespaces, portals, spokes }: Inventory) {
   const add = administers && namespaces.length > 0 && <Opens primary dialog={<AddSpoke namespaces={namespaces} portals={portals} />}>Add a spoke</Opens>;
   const actions = (s: Spoke) => {
     const missing = namespaces.filter((n) => !s.grants.some((g) => g.namespace === n.name));
-    return !s.revoked && (
+    if (s.revoked) {
+      return (
+        <>
+          <Opens about={s.name} dialog={<Readmit spoke={s} namespaces={namespaces} portals={portals} />}>Readmit</Opens>
+          <Confirm verb="Remove" about={`spoke ${s.name}`} run={() => remove(at`/spokes/${s.name}`).then(() => `Removed the spoke ${s.name}.`)}>
+            The hub forgets its grants and labels. What its nodes have cached stays on their disks, and a new spoke of that name admits them again.
+          </Confirm>
+        </>
+      );
+    }
+    return (
       <>
         <Opens about={`to ${s.name}`} dialog={<AddNode spoke={s} portals={portals} />}>Add a node</Opens>
         {missing.length > 0 && <Opens about={`to ${s.name}`} dialog={<AddGrant spoke={s} namespaces={missing} />}>Grant a namespace</Opens>}
+        <Opens about={`of ${s.name}`} dialog={<RevokeNode spoke={s} />}>Revoke a node</Opens>
         <Confirm verb="Revoke" about={`spoke ${s.name}`} run={() => put(at`/spokes/${s.name}/revocation`).then(() => `Revoked the spoke ${s.name}.`)}>
-          Its sessions end at once, its clients lose their files, and writes that it has not published do not reach the hub.
+          Its sessions end at once, its clients lose their files, and writes that it has not published do not reach the hub unless you readmit it.
         </Confirm>
       </>
     );
@@ -46,70 +56,36 @@ function SpokeList({ namespaces, portals, spokes }: Inventory) {
   );
 }
 
-function NodeOptions({ portals }: { portals: Portal[] }) {
-  return (
-    <>
-      <div class="columns">
-        <Select label="Portal to mount" name="export" options={[...portals.map((p) => p.name), ["", "None"]]} />
-        <Field label="Mount point" name="dir" pattern="/.*" placeholder="/mnt/PORTAL" />
-      </div>
-      <div class="columns">
-        <Field label="Serve NFS at" name="nfs" hint="Optional, such as :2049." />
-        <Field label="Serve S3 at" name="s3" hint="Optional, such as :9000." />
-      </div>
-    </>
-  );
+interface KnownNode { node: string; connected: boolean; machine?: string }
+
+/** Lists a spoke's nodes that are not revoked, those that are away first. The hub knows those from sessions and residency records. */
+async function knownNodes(spoke: Spoke): Promise<KnownNode[]> {
+  const [fabric, records, residencies] = await Promise.all([
+    get<Fabric>("/fabric"),
+    list<SpokeNode>("/spoke-nodes"),
+    Promise.all(spoke.grants.map((g) => get<Residency>(at`/namespaces/${g.namespace}/residency`))),
+  ]);
+  const recent = new Map(fabric.spoke_nodes.filter((n) => n.name.startsWith(`${spoke.name}/`)).map((n) => [n.name.split("/")[1]!, n]));
+  const own = records.filter((n) => n.spoke === spoke.name);
+  const holders = residencies.flatMap((r) => r.sites.find((s) => s.spoke === spoke.name)?.nodes ?? []);
+  return [...new Set([...recent.keys(), ...[...own, ...holders].map((n) => n.node)])]
+    .filter((node) => !own.some((n) => n.node === node && n.revoked))
+    .map((node) => ({ node, connected: recent.get(node)?.state === "up", machine: recent.get(node)?.machine }))
+    .sort((a, b) => Number(a.connected) - Number(b.connected));
 }
 
-/** Creates a token, and returns the dialog with its command. */
-async function invite(spoke: string, connected: number, v: Values, grants?: Grant[]) {
-  const portal = v.text("export");
-  const options: JoinOptions = { mount: portal && `${portal}=${v.exact("dir") || `/mnt/${portal}`}`, nfs: v.text("nfs"), s3: v.text("s3") };
-  const { token } = await post<{ token: string }>(at`/spokes/${spoke}/join-tokens`, { grants });
-  return <JoinCommand spoke={spoke} connected={connected} command={spokeJoin(token, options)} />;
-}
-
-function AddSpoke({ namespaces, portals }: { namespaces: Namespace[]; portals: Portal[] }) {
-  const add = async (v: Values) => {
-    const granted = v.all("namespaces");
-    const mounted = portals.find((p) => p.name === v.text("export"));
-    if (granted.length === 0) throw new Error("Choose at least one namespace.");
-    if (mounted && !granted.includes(mounted.namespace)) throw new Error(`To mount ${mounted.name}, the spoke needs the namespace ${mounted.namespace}.`);
-    await checkUnused(at`/spokes/${v.text("name")}`, `The spoke ${v.text("name")}`);
-    return invite(v.text("name"), 0, v, granted.map((namespace) => ({ namespace, read_only: v.checked("read_only") })));
+function RevokeNode({ spoke }: { spoke: Spoke }) {
+  const nodes = useQuery([], () => knownNodes(spoke));
+  const revoke = async (v: Values) => {
+    await put(at`/spokes/${spoke.name}/nodes/${v.text("node")}/revocation`);
+    return `Revoked the node ${spoke.name}/${v.text("node")}.`;
   };
+  const option = ({ node, connected, machine }: KnownNode): Option =>
+    [node, `${node}${machine ? ` on ${visible(machine)}` : ""} (${connected ? "connected" : "away"})`];
   return (
-    <FormDialog title="Add a spoke" submit="Create the join command" onSubmit={add}>
-      <NameField />
-      <fieldset>
-        <legend>Namespaces</legend>
-        {namespaces.map((n) => <Check key={n.name} label={n.name} name="namespaces" value={n.name} initial={namespaces.length === 1} />)}
-      </fieldset>
-      <Check label="Read-only" name="read_only" />
-      <NodeOptions portals={portals} />
+    <FormDialog title={`Revoke a node of ${spoke.name}?`} submit="Revoke" danger onSubmit={revoke}>
+      <p>The hub refuses the node for good, and writes that it has not published are lost. The spoke's other nodes go on.</p>
+      <Load query={nodes}>{(all) => <Select label="Node" name="node" required options={[["", "Choose…"], ...all.map(option)]} />}</Load>
     </FormDialog>
-  );
-}
-
-function AddNode({ spoke, portals }: { spoke: Spoke; portals: Portal[] }) {
-  return (
-    <FormDialog title={`Add a node to ${spoke.name}`} submit="Create the join command" onSubmit={(v) => invite(spoke.name, spoke.nodes.length, v)}>
-      <NodeOptions portals={portals.filter((p) => spoke.grants.some((g) => g.namespace === p.namespace))} />
-    </FormDialog>
-  );
-}
-
-function JoinCommand({ spoke, connected, command }: { spoke: string; connected: number; command: string }) {
-  const now = useQuery([], () => get<Spoke>(at`/spokes/${spoke}`), 1000);
-  return (
-    <Dialog title={`Join a node to ${spoke}`}>
-      <p>Run this on the new machine, with spokefs installed. It works once, for an hour, and is not shown again.</p>
-      <Copy label="Join command" text={command} />
-      <div role="status">
-        <Load query={now}>
-          {({ nodes }) => (nodes.length > connected ? <Notice tone="good">The node has joined.</Notice> : <Notice><span><span class="spinner" />Waiting for the node…</span></Notice>)}
-        </Load>
-      </div>
-    </Dialog>
   );
 }

@@ -1,10 +1,10 @@
 import { at, checkUnused, list, put } from "../../lib/api";
-import { bytes, GiB } from "../../lib/format";
+import { bytes } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { useMe } from "../../lib/session";
 import type { Tenant } from "../../lib/types";
 import { FormDialog, Opens } from "../../ui/dialog";
-import { Field, NameField, Select, type Values } from "../../ui/form";
+import { Field, NameField, Select, SizeField, type Values } from "../../ui/form";
 import { Card, Empty, Load } from "../../ui/layout";
 import { Table } from "../../ui/table";
 
@@ -32,13 +32,13 @@ function AddTenant() {
   const add = async (v: Values) => {
     const name = v.text("name");
     await checkUnused(at`/tenants/${name}`, `The tenant ${name}`);
-    await put(at`/tenants/${name}`, { max_bytes: Math.ceil((v.number("size") ?? 0) * GiB), weight: v.number("weight") });
+    await put(at`/tenants/${name}`, { max_bytes: v.size(), weight: v.number("weight") });
     return `Added the tenant ${name}. Give it an admin under Users.`;
   };
   return (
     <FormDialog title="Add a tenant" submit="Add" onSubmit={add}>
       <NameField />
-      <Field label="Size in GiB" name="size" type="number" min="0" max="8000000" step="any" hint="Of all its namespaces together. Empty means no limit." />
+      <SizeField hint="Of all its namespaces together." />
       <Field label="Weight" name="weight" type="number" min="1" required defaultValue="100" hint="Tenants share a spoke's cache and link in proportion to their weights." />
     </FormDialog>
   );

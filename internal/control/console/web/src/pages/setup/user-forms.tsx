@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import { homePath, parseID, unlessEmpty } from "../../lib/access";
+import { homePath, lostRoles, noPortal, parseID, roleText, unlessEmpty } from "../../lib/access";
 import { at, checkUnused, put, remove, update } from "../../lib/api";
 import { edits } from "../../lib/edits";
 import { time } from "../../lib/format";
@@ -80,7 +80,8 @@ function UserFields({ user, choices }: Props) {
   const groups = [...new Set([...own, ...(user.groups ?? [])])];
   return (
     <>
-      <RoleFields initial={user.roles ?? []} namespaces={scopesOf(choices.namespaces, user.tenant)} whole={wholeOf(user.tenant)} />
+      <RoleFields initial={user.name ? (user.roles ?? []) : undefined}
+        namespaces={scopesOf(choices.namespaces, user.tenant)} whole={wholeOf(user.tenant)} />
       {groups.length > 0 && (
         <fieldset>
           <legend>Groups</legend>
@@ -127,7 +128,10 @@ function UserFields({ user, choices }: Props) {
   );
 }
 
-function fieldsOf(v: Values, old?: User): Partial<User> {
+function fieldsOf(v: Values, { portals }: Choices, old?: User): Partial<User> {
+  const known = [...portals.map((p) => p.name), ...(old?.portals ?? []), noPortal];
+  const unknown = v.words("portals").find((name) => !known.includes(name));
+  if (unknown) throw new Error(`No portal is called ${unknown}.`);
   const expires = v.text("expires");
   return {
     roles: rolesIn(v),
@@ -145,7 +149,7 @@ function fieldsOf(v: Values, old?: User): Partial<User> {
 export function AddUser({ choices }: { choices: Choices }) {
   const [tenant, setTenant] = useState(useMe().identity.tenant ?? "");
   const add = async (v: Values) => {
-    const [name, password, fields] = [v.text("name"), v.exact("password"), fieldsOf(v)];
+    const [name, password, fields] = [v.text("name"), v.exact("password"), fieldsOf(v, choices)];
     if (fields.uid !== undefined && !fields.gids?.length) fields.gids = [fields.uid];
     await checkUnused(at`/users/${name}`, `The user ${name}`);
     await put(at`/users/${name}`, { tenant, ...fields });
@@ -161,18 +165,33 @@ export function AddUser({ choices }: { choices: Choices }) {
       <Field label="Name" name="name" required pattern="[a-z0-9_][a-z0-9_.@+\-]{0,62}" hint="Lower-case letters, digits and _ . @ + -" />
       <NewPasswordField required={false} />
       <TenantSelect onChange={setTenant} />
-      <UserFields user={{ name: "", tenant, roles: [{ role: "viewer" }] }} choices={choices} />
+      <UserFields user={{ name: "", tenant }} choices={choices} />
     </FormDialog>
   );
 }
 
 function ChangeUser({ user, choices }: Props) {
   const [shown] = useState(user);
-  const save = (v: Values) =>
-    update<User>(at`/users/${user.name}`, edits(shown, fieldsOf(v, shown))).then(() => `Changed the user ${user.name}.`);
+  const me = useMe().identity.user;
+  const save = async (changed: Partial<User>) => {
+    const { portals } = await update<User>(at`/users/${user.name}`, changed);
+    return `Changed the user ${user.name}${portals?.includes(noPortal) ? ", who reaches no portal" : ""}.`;
+  };
+  const review = async (v: Values) => {
+    const changed = edits(shown, fieldsOf(v, choices, shown));
+    const lost = user.name === me ? lostRoles(shown, { ...shown, ...changed }, choices.groups) : [];
+    if (lost.length === 0) return save(changed);
+    return (
+      <FormDialog title="Give up your own role?" submit="Give it up" danger onSubmit={() => save(changed)}>
+        <p>
+          You will no longer be {lost.map((b) => roleText(b, user.tenant)).join(" or ")}. Only another admin can give that back,
+          or <code>spokefs user update</code> on a hub node.
+        </p>
+      </FormDialog>
+    );
+  };
   return (
-    <FormDialog title={`Change the user ${user.name}`} submit="Save" onSubmit={save}>
-      {user.name === useMe().identity.user && <p class="muted">This is you. Only another admin can give back a role that you remove.</p>}
+    <FormDialog title={`Change the user ${user.name}`} submit="Save" onSubmit={review}>
       <UserFields user={user} choices={choices} />
     </FormDialog>
   );
