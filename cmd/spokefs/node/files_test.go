@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/api"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/base/testenv"
 )
 
 func TestASnapshotIsBrowsedWithinItsPortal(t *testing.T) {
@@ -41,6 +43,15 @@ func TestASnapshotIsBrowsedWithinItsPortal(t *testing.T) {
 	preview := got(c.PreviewRestore(ctx, "team", api.RestoreRequest{Snapshot: "all", Path: "/"})).must(t)
 	equal(t, "the preview", fmt.Sprint(preview), "{true 1 [/notes]}")
 	equal(t, "entries after the preview", len(got(c.Entries(ctx, "team", "/")).must(t)), 1)
+}
+
+func TestAShellGetsThePathOfAnUndoCommandAsItWas(t *testing.T) {
+	testenv.Long(t)
+	for _, word := range []string{"data:/a b", "$(echo x)", "`echo x`", `it's "1\2"!`, "é\n1\xff"} {
+		out, err := exec.CommandContext(t.Context(), "bash", "-c", "printf %s "+shellQuoted(word)).Output()
+		noError(t, err)
+		equal(t, "the word", string(out), word)
+	}
 }
 
 func TestASchedulesPreviewNamesWhatItWouldRemove(t *testing.T) {

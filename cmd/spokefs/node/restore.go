@@ -146,7 +146,7 @@ func (p *Process) keepForUndo(ctx context.Context, r admin.Restore) error {
 	}
 	switch {
 	case err == nil:
-		undo := fmt.Sprintf("spokefs snapshot restore %+q %s", r.Portal+":"+below("/", cmp.Or(r.To, r.Path)), name)
+		undo := fmt.Sprintf("spokefs snapshot restore %s %s", shellQuoted(r.Portal+":"+below("/", cmp.Or(r.To, r.Path))), name)
 		notice.Send(ctx, "a snapshot keeps the present files for a day; to undo the restore, run: "+undo)
 	case errors.Is(err, fabric.Unsupported):
 		notice.Send(ctx, "this restore cannot be undone, because the hub runs release 0.6.0")
@@ -154,6 +154,22 @@ func (p *Process) keepForUndo(ctx context.Context, r admin.Restore) error {
 		return err
 	}
 	return nil
+}
+
+// shellQuoted quotes a word so that a shell expands nothing in it. The result is ASCII, which a header can carry.
+func shellQuoted(word string) string {
+	var escaped []byte
+	for _, b := range []byte(word) {
+		if b < ' ' || b > '~' || strings.IndexByte("\"'\\$`!", b) >= 0 {
+			escaped = fmt.Appendf(escaped, `\%03o`, b)
+		} else {
+			escaped = append(escaped, b)
+		}
+	}
+	if string(escaped) == word {
+		return `"` + word + `"`
+	}
+	return "$'" + string(escaped) + "'"
 }
 
 func (p *Process) takeUndoSnapshot(ctx context.Context, portal, name string) error {
