@@ -101,13 +101,17 @@ function Account() {
   const { user, tenant, tenant_role, roles } = useMe().identity;
   const [theme, setTheme] = useState(document.documentElement.dataset.theme);
   useLayoutEffect(() => localStorage.setItem(themeKey, (document.documentElement.dataset.theme = theme ?? "system")), [theme]);
+  // The hub ends a session at once, but answers only when its bucket does. A late answer must not end the next session.
+  const [over] = useState(new AbortController());
+  useLayoutEffect(() => () => over.abort(), []);
   const signOut = async () => {
     for (const upload of uploads.value) upload.stop.abort();
     // Without the page's half the session is useless, so this works while the hub is down.
-    await remove("/session", undefined, AbortSignal.timeout(signOutMs)).catch((error) => {
-      if (!hasStatus(error, 401)) endSession("You are signed out here. The hub did not confirm it, and lists the session until it ends.");
+    await remove("/session", undefined, AbortSignal.any([over.signal, AbortSignal.timeout(signOutMs)])).catch((error) => {
+      if (over.signal.aborted || hasStatus(error, 401)) return;
+      endSession("You are signed out here. The hub did not confirm it, and lists the session until it ends.");
     });
-    setCSRFToken(null);
+    if (!over.signal.aborted) setCSRFToken(null);
     return "";
   };
   const leave = () => {
