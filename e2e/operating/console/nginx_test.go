@@ -53,7 +53,7 @@ func TestBehindNginx(t *testing.T) {
 	browse(t, "https://"+addr+"/spokefs", "behindNginx", actions{"request": f.requests(t)})
 }
 
-const nginxConfig = `daemon off; master_process off; pid nginx.pid;
+const nginxConfig = `daemon off; master_process off; user root; pid nginx.pid;
 events {}
 http {
 	access_log off;

@@ -123,7 +123,9 @@ func TestOnlyAnAdminsLinkLetsAUserSetAFirstPassword(t *testing.T) {
 	token, err := f.Hub.Admin.CreateAPIToken(t.Context(), admin.TokenRequest{User: "nina", Name: "invited-1", TTL: time.Hour})
 	must(t, err)
 	expect, bearer := f.expecter(t), "Bearer "+token.Secret
-	setPassword := func(user string) string { return "PUT /api/v1/users/" + user + `/password {"password":"` + password + `"}` }
+	setPassword := func(user string) string {
+		return "PUT /api/v1/users/" + user + `/password {"password":"` + password + `"}`
+	}
 	follow := func(link admin.SignInLink) []string {
 		_, code, _ := strings.Cut(link.URL, "link=")
 		resp, body := f.request(t, `POST /api/v1/browser-sessions {"link":"`+code+`"}`)

@@ -26,8 +26,9 @@ export async function singleSignOn(c: Console) {
   await c.upload({ proxied: "through the proxy" });
   assert.equal((await c.save("Download proxied")).content.toString(), "through the proxy");
 
+  await c.page.goto("about:blank"); // or a request of the open page might learn of the end first
   await host("disable", "olga");
-  await c.page.reload();
+  await c.page.goto(`${c.url}/#/data/files`);
   await shows(c.main, "Your session has ended");
   await c.page.goto(answer);
   await shows(c.main, "This sign-in was not started in this tab");
