@@ -76,14 +76,14 @@ variable "export_keys" {
 }
 
 variable "old_version_days" {
-  description = "How long the bucket keeps deleted and replaced objects."
+  description = "How long the bucket keeps deleted objects. Each removed file is paid for so many days longer."
   type        = number
-  default     = 14
+  default     = 2
   nullable    = false
 
   validation {
-    condition     = var.old_version_days >= 7 && floor(var.old_version_days) == var.old_version_days
-    error_message = "old_version_days must be a whole number of at least 7."
+    condition     = var.old_version_days >= 1 && floor(var.old_version_days) == var.old_version_days
+    error_message = "old_version_days must be a whole number of at least 1."
   }
 }
 

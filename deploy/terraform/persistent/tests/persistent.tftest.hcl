@@ -72,7 +72,7 @@ run "refuses_bad_values" {
     deployment_id    = "a/*"
     region           = "Virginia"
     import_buckets   = ["*"]
-    old_version_days = 1
+    old_version_days = 0
   }
 
   expect_failures = [var.deployment_id, var.region, var.import_buckets, var.old_version_days]
