@@ -79,6 +79,7 @@ export async function transfers(c: Console) {
 
 /** Files beyond nginx's default limit pass, and so does a long warning. */
 export async function behindNginx(c: Console) {
+  await c.page.goto(`${c.url}/`);
   await c.signIn("alice");
   await c.open("data/files");
   const big = randomBytes(5 << 20);
