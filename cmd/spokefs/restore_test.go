@@ -98,7 +98,7 @@ func TestARestoreCanBeUndone(t *testing.T) {
 		sh.run(line)
 	}
 	sh.startSpoke("") // only now, so that it has the portal from its start
-	undoCommand := regexp.MustCompile(`to undo the restore, run: spokefs (snapshot restore "\S+" undo-restore_\S+)`)
+	undoCommand := regexp.MustCompile(`to undo the restore, run: spokefs (snapshot restore \S+ undo-restore_\S+)`)
 	for i, c := range []struct{ restore, replaced string }{
 		{"data:/team %d --socket hub", `"/team/code"`},
 		{"team:/ %d --socket spoke", `"/code"`},
@@ -117,7 +117,7 @@ func TestARestoreCanBeUndone(t *testing.T) {
 		}
 		sh.says("cat team:/code", "content")
 		sh.says("ls -l data:/", "drwx------") // a restore gives no access back
-		sh.run(strings.ReplaceAll(undo[1], `"`, ""))
+		sh.run(undo[1])
 		sh.says("cat team:/code", "an hour of work")
 	}
 	sh.says("snapshot restore team:/labels 0", "") // it replaces nothing

@@ -109,6 +109,8 @@ type snapshotRestore struct {
 	Path     string `arg:"" help:"What to restore, as PORTAL:/PATH or a path on a mount, at the time of the snapshot."`
 	Snapshot string `arg:"" help:"The snapshot's name."`
 	To       string `help:"Destination in the same portal. Default: the original path. Files of the same name are replaced; others stay." placeholder:"PATH"`
+
+	WithAccess bool `help:"Also bring back access that was taken away since, as after a mistaken chmod or chown."`
 }
 
 // Run implements the command.
@@ -122,7 +124,7 @@ func (c *snapshotRestore) Run(ctx context.Context) error {
 		return err
 	}
 	return c.done(withBar("restoring", func() error {
-		return c.node().Restore(ctx, admin.Restore{Portal: p.portal, Path: p.path, Snapshot: c.Snapshot, To: to})
+		return c.node().Restore(ctx, admin.Restore{Portal: p.portal, Path: p.path, Snapshot: c.Snapshot, To: to, WithAccess: c.WithAccess})
 	}))
 }
 

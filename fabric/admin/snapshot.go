@@ -42,6 +42,8 @@ type Restore struct {
 	Path     string `json:"path"`
 	Snapshot string `json:"snapshot"`
 	To       string `json:"to"` // path in the portal; existing files are replaced one by one
+	// WithAccess also brings back owners and modes that let in somebody who has been shut out since.
+	WithAccess bool `json:"with_access,omitempty"`
 }
 
 // Snapshots has the operations on snapshots. A spoke supports only History and Restore.

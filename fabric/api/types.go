@@ -163,6 +163,8 @@ type RestoreRequest struct {
 	Snapshot string `json:"snapshot"`
 	Path     string `json:"path"`
 	To       string `json:"to,omitempty"` // default: Path
+	// WithAccess also brings back owners and modes that let in somebody who has been shut out since.
+	WithAccess bool `json:"with_access,omitempty"`
 }
 
 // QuotaLimits limits a directory tree. At least one limit is required.

@@ -30,7 +30,8 @@ func (p Past) Restore(ctx context.Context, snapshot, from, to string) error {
 		return err
 	}
 	was := along[len(along)-1]
-	r := &restorer{fs: p.FS, overwriting: p.Overwriting, linked: map[fabric.Ino]fabric.Ino{}}
+	r := &restorer{fs: p.FS, overwriting: p.Overwriting, withAccess: p.WithAccess, linked: map[fabric.Ino]fabric.Ino{}}
+	defer r.reportNarrowed(ctx)
 	inPlace := slices.Equal(Split(from), Split(to))
 	if inPlace {
 		r.recreated = p.Recreated
@@ -136,13 +137,15 @@ type restorer struct {
 	// leftBehind has the directories that limit the copies whose paths have topDepth names.
 	leftBehind []fabric.Permissions
 	topDepth   int
+	withAccess bool // as in Past
 
-	mu           sync.Mutex // guards the fields below
-	postponed    []postponedFile
-	lost         int // files whose content is lost
-	firstLost    error
-	changed      int      // paths that differ from the snapshot's
-	firstChanged []string // sorted
+	mu               sync.Mutex // guards the fields below
+	postponed        []postponedFile
+	lost             int // files whose content is lost
+	firstLost        error
+	changed          int      // paths that differ from the snapshot's
+	firstChanged     []string // sorted
+	withheld, closed tally    // paths without some of their access; those that were a bucket's directory
 }
 
 // passOverIfLost returns an error of a file's restore, unless it says that the file's content is lost.
@@ -167,9 +170,11 @@ func (r *restorer) lostError() error {
 
 // restore recreates a snapshot's file or tree at the path to, which is in dir.
 func (r *restorer) restore(ctx context.Context, was fabric.Attr, dir fabric.Ino, to string) (err error) {
+	had := was.Permissions()
 	if was, err = r.narrowed(ctx, was, to); err != nil {
 		return withOp("restore "+to, err)
 	}
+	defer func() { r.noteNarrowed(ctx, was, had, to) }()
 	name := path.Base(to)
 	spec := fabric.NodeSpec{Type: was.Type, Mode: was.Mode, Rdev: was.Rdev}
 	switch was.Type {

@@ -27,6 +27,8 @@ type Past struct {
 	Recreated func(ctx context.Context, was, now fabric.Attr, path string) error
 	// Overwriting, if not nil, is called before a restore to a file or a directory with entries has changed anything. An error ends it.
 	Overwriting func(context.Context) error
+	// WithAccess makes a restore bring back owners and modes even if they let in somebody who has been shut out since.
+	WithAccess bool
 }
 
 // KnownSnapshot leads to a snapshot whose directory may have been removed or renamed.

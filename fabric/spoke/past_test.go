@@ -138,6 +138,76 @@ func TestARestoreGivesNoAccessBack(t *testing.T) {
 	}
 }
 
+func TestAChmodReachesTheFileThatASaveHasReplaced(t *testing.T) {
+	for name, c := range map[string]struct {
+		removed, closed string
+		mode            uint16
+	}{
+		"a saved file":                 {"set/d/f", "set/d/f", 0o600},
+		"a file in a new directory":    {"set/d", "set/d/f", 0o600},
+		"a new directory":              {"set/d", "set/d", 0o700},
+		"a saved file that stays open": {"set/d/f", "set/d/f", 0o644},
+	} {
+		h := local.NewHub(t)
+		live, _ := furnish(t, h)
+		if live.rm(c.removed); c.removed == "set/d" {
+			live.mkdir(live.must("set").Ino, "d", 0o755)
+		}
+		live.put("set/d/f", "newer")
+		live.chmod(c.closed, c.mode)
+		p := h.Default("reader").Portal("main")
+		check := func(path string) {
+			if !canRead(t, p, owner, path) || canRead(t, p, stranger, path) != (c.mode == 0o644) {
+				t.Errorf("%s: the wrong users read %s", name, path)
+			}
+		}
+		check(".snapshot/v1/set/d/f")
+		if err := fsutil.Restore(t.Context(), live.FS, "v1", "/set", "/set"); err != nil {
+			t.Fatal(err)
+		}
+		check("set/d/f")
+	}
+}
+
+func TestARestoreWithAccessRepairsAChmod(t *testing.T) {
+	h := local.NewHub(t)
+	live, _ := furnish(t, h)
+	live.chmod("set/d/f", 0o600)
+	live.chmod("set/d", 0o700)
+	if err := (fsutil.Past{FS: live.FS, WithAccess: true}).Restore(t.Context(), "v1", "/set", "/set"); err != nil {
+		t.Fatal(err)
+	}
+	if dir, file := live.must("set/d").Mode, live.must("set/d/f").Mode; dir != 0o755 || file != 0o644 {
+		t.Errorf("the modes are %o and %o", dir, file)
+	}
+}
+
+func TestARestoreKeepsAPrivateBucketClosed(t *testing.T) {
+	h := local.NewHub(t)
+	live, _ := furnish(t, h)
+	dir := live.must("set/d").Ino
+	live.chmod("set/d", 0o755)
+	if err := live.SetXattr(t.Context(), dir, "trusted.spokefs.s3.ownership.private", []byte("{}"), fabric.XattrAny); err != nil {
+		t.Fatal(err)
+	}
+	h.Snapshot(t.Context(), "v2", fabric.RootIno)
+	p := h.Default("reader").Portal("main")
+	restore := func(from, to, file string, open bool) {
+		t.Helper()
+		if err := fsutil.Restore(t.Context(), live.FS, "v2", from, to); err != nil {
+			t.Fatal(err)
+		}
+		if !canRead(t, p, owner, file) || canRead(t, p, stranger, file) != open {
+			t.Errorf("%s: want the owner to read, and others: %v", file, open)
+		}
+	}
+	restore("/set", "/set", "set/d/f", true) // the bucket still has its settings
+	restore("/set/d", "/other", "other/f", false)
+	restore("/set/d/f", "/single", "single", false)
+	live.rm("set/d")
+	restore("/set", "/set", "set/d/f", false)
+}
+
 func TestSharingADirectoryDoesNotShareItsPast(t *testing.T) {
 	for name, share := range map[string]func(site) string{
 		"mv":    func(s site) string { s.mv("set/closed/d", "set/open"); return "set/open/d" },

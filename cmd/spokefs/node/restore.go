@@ -16,6 +16,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/internal/base/notice"
 	"github.com/spokefs/spokefs/internal/control/gateway"
+	"github.com/spokefs/spokefs/internal/setup"
 )
 
 // History implements ops.Node.
@@ -65,10 +66,11 @@ func (p *Process) Restore(ctx context.Context, r admin.Restore) error {
 func (p *Process) restore(ctx context.Context, r admin.Restore) error {
 	to := cmp.Or(r.To, r.Path)
 	keep := func(ctx context.Context) error { return p.keepForUndo(ctx, r) }
+	withAccess := r.WithAccess || namespace.IsUndoSnapshot(r.Snapshot) // it was the restore that took the access away
 	whole, dir, unavailable := p.pastOfNamespace(ctx, r.Portal)
 	fs, err := p.rootOf(ctx, r.Portal)
 	if err == nil {
-		past := fsutil.Past{FS: fs, Recreated: p.quotaRestorer(fs, r.Portal, dir), Overwriting: keep}
+		past := fsutil.Past{FS: fs, Recreated: p.quotaRestorer(fs, r.Portal, dir), Overwriting: keep, WithAccess: withAccess}
 		err = past.Restore(ctx, r.Snapshot, r.Path, to)
 	}
 	notFound := errors.Is(err, fsutil.ErrNotInSnapshot) || errors.Is(err, errNoDirectory) || fabric.CodeOf(err) == fabric.Stale
@@ -76,7 +78,7 @@ func (p *Process) restore(ctx context.Context, r admin.Restore) error {
 		return err
 	}
 	whole.Recreated = p.quotaRestorer(whole.FS, r.Portal, "/")
-	whole.Overwriting = keep
+	whole.Overwriting, whole.WithAccess = keep, withAccess
 	return whole.Restore(ctx, r.Snapshot, below(dir, r.Path), below(dir, to))
 }
 
@@ -110,7 +112,7 @@ func (p *Process) keepForUndo(ctx context.Context, r admin.Restore) error {
 	}
 	switch {
 	case err == nil:
-		undo := fmt.Sprintf("spokefs snapshot restore %+q %s", r.Portal+":"+below("/", cmp.Or(r.To, r.Path)), name)
+		undo := setup.Command("snapshot", "restore", r.Portal+":"+below("/", cmp.Or(r.To, r.Path)), name)
 		notice.Send(ctx, "a snapshot keeps the present files for a day; to undo the restore, run: "+undo)
 	case errors.Is(err, fabric.Unsupported):
 		notice.Send(ctx, "this restore cannot be undone, because the hub runs release 0.6.0")

@@ -185,6 +185,8 @@ func restore(r *request, what api.RestoreRequest) (rest.Task, error) {
 	}
 	return rest.Task{Kind: "restore", Namespace: p.Namespace, Run: func(ctx context.Context, report func(api.Progress)) (any, error) {
 		report(rest.Step("restoring", 0, 1))
-		return nil, r.Node.Restore(ctx, admin.Restore{Portal: p.Name, Path: what.Path, Snapshot: what.Snapshot, To: what.To})
+		return nil, r.Node.Restore(ctx, admin.Restore{
+			Portal: p.Name, Path: what.Path, Snapshot: what.Snapshot, To: what.To, WithAccess: what.WithAccess,
+		})
 	}}, nil
 }

@@ -54,6 +54,11 @@ func (c Check) May(ctx context.Context, then *fabric.Attr, want fabric.Perm) (fa
 		return 0, err
 	}
 	want = c.may(now.Reading(then.Type), want)
+	if successor, ok, err := c.successor(ctx, then); err != nil {
+		return 0, err
+	} else if ok && !c.Who.Owns(then) { // the next file of that name may be somebody else's
+		want = c.may(successor.Reading(then.Type), want)
+	}
 	dir := c.dirOf(then)
 	open, err := c.wasReachable(ctx, then.Ino, dir)
 	if open && then.Ino.Live() != c.Root {
@@ -259,6 +264,11 @@ func (c Check) Withdrawn(ctx context.Context, then *fabric.Attr) (fabric.Permiss
 	}
 	if p.Withdraws(then.Type, now.Permissions) {
 		p = p.Following(then.Type, now.Permissions)
+	}
+	if successor, ok, err := c.successor(ctx, then); err != nil {
+		return p, err
+	} else if ok {
+		p = p.NarrowedTo(then.Type, successor)
 	}
 	was := c.dirOf(then)
 	if dir := whereNow(then, &now, was); dir != was.Live() {

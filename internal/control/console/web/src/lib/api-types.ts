@@ -886,6 +886,7 @@ export interface RestoreRequest {
   snapshot: string;
   path: string;
   to?: string;
+  with_access?: boolean;
 }
 
 export interface RoleBinding {
