@@ -149,13 +149,15 @@ func setPermissions(ctx context.Context, fs fabric.FS, a *fabric.Attr, p fabric.
 
 // setPermissionsOfCopy follows the creation of an inode with its source's mode. If everybody can read the source, the portal's
 // umask has decided. Otherwise the inode gets the source's mode, owner and group, so that the same users can read it.
-// A directory keeps the setgid bit that it has inherited.
+// A directory keeps the setgid bit that it has inherited, unless it gets another group.
 func setPermissionsOfCopy(ctx context.Context, fs fabric.FS, a *fabric.Attr, source fabric.Permissions) error {
 	if source.Reading(a.Type).SameForAll() {
 		return nil
 	}
-	source.Mode |= a.Mode & fabric.ModeSetgid
-	own := fabric.Permissions{UID: a.UID, GID: a.GID, Mode: source.Mode}
+	own := fabric.Permissions{UID: a.UID, GID: a.GID, Mode: source.Mode | a.Mode&fabric.ModeSetgid}
+	if source.GID == a.GID {
+		source.Mode = own.Mode
+	}
 	err := setPermissions(ctx, fs, a, source)
 	if fabric.CodeOf(err) == fabric.Denied { // the spoke's grant lacks those IDs
 		return setPermissions(ctx, fs, a, own.NarrowedTo(a.Type, source))

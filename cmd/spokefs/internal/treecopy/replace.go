@@ -19,7 +19,7 @@ func replaceFile(path string, source fabric.Permissions, fill func(io.Writer) er
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if old != nil {
+	if old != nil && (!old.Mode().IsRegular() || source.Mode&0o222 != 0) { // an earlier copy of a read-only file is read-only too
 		f, err := os.OpenFile(path, os.O_WRONLY, 0) // a file that may not be written is not replaced either
 		if err != nil {
 			return err
@@ -28,6 +28,8 @@ func replaceFile(path string, source fabric.Permissions, fill func(io.Writer) er
 			return errors.Join(fill(f), f.Close())
 		}
 		f.Close()
+	}
+	if old != nil {
 		if path, err = filepath.EvalSymlinks(path); err != nil {
 			return err
 		}
