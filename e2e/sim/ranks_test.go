@@ -255,6 +255,47 @@ func TestALostRankKeepsOnlyItsOwnJobFromRemoving(t *testing.T) {
 	})
 }
 
+func TestALostRankKeepsItsJobFromReplacingShards(t *testing.T) {
+	withRanks(t, 0, func(rs *ranks) {
+		rs.size = 500 << 10
+		first, second := rs.jobAt(0, 0), rs.jobAt(1, 0)
+		first.write("shard0", "shard1", "shard0.tmp")
+		rs.flush(0)
+		pause(rs.ctx, time.Minute)
+		second.write("shard1.tmp")
+		rs.nodes[1].link.cut(true, true)
+		for _, name := range []string{"shard0", "shard1"} {
+			if first.succeeds(func(j *job) { j.rename(name+".tmp", name) }) {
+				t.Errorf("%s is replaced, although the other rank's new shard is lost", name)
+			}
+		}
+		rs.nodes[1].link.cut(false, false)
+	})
+}
+
+// The directories' names differ in more than numbers.
+func TestUnrelatedJobsOfOneUserDoNotMeet(t *testing.T) {
+	withRanks(t, 0, func(rs *ranks) {
+		rs.size = 500 << 10
+		trainer, other := rs.jobAt(0, 0), rs.jobAt(1, 0)
+		rs.mkdirAll(0, "bert/step1")
+		rs.mkdirAll(1, "gpt/step1")
+		for i := range 40 {
+			trainer.put(fmt.Sprint("bert/step1/", i), nil)
+		}
+		rs.flush(0)
+		pause(rs.ctx, time.Minute)
+		other.write("gpt/a", "gpt/step1/b")
+		rs.nodes[1].link.cut(true, true)
+		rs.within(2*time.Second, trainer, func() {
+			trainer.put("bert/state", nil)
+			trainer.remove("bert/step1")
+			trainer.remove("bert/state")
+		})
+		rs.nodes[1].link.cut(false, false)
+	})
+}
+
 func TestANewLeaderOrdersARemovalAfterAnotherNodesShard(t *testing.T) {
 	withRanks(t, 6, func(rs *ranks) {
 		first, second := rs.jobAt(0, 0), rs.jobAt(1, 0)

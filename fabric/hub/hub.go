@@ -182,6 +182,7 @@ type Namespace struct {
 	unanswering  refusalRuns // of renewals, for an overdue recall
 	overQuota    refusalRuns // of changes
 	neighbours   *rights.Neighbours
+	sites        siteFinder    // has its own lock
 	pollNews     chan struct{} // see wakePollersLocked; may be nil
 }
 

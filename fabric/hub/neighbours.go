@@ -21,20 +21,6 @@ const (
 	arrivalPatience = 4 * time.Second
 )
 
-// siteOf returns a user's site in a directory. Its Path is empty if there is no such directory.
-func siteOf(v kv.View, uid uint32, dir fabric.Ino) rights.Site {
-	at := rights.Site{UID: uid}
-	for len(at.Path) < rights.SiteDepth && !slices.Contains(at.Path, dir) {
-		a, ok := namespace.GetAttr(v, dir)
-		if !ok || a.Type != fabric.TypeDir {
-			break
-		}
-		at.Path = append(at.Path, dir)
-		dir = a.Parent
-	}
-	return at
-}
-
 // answersPolls reports whether a session's release knows them.
 func answersPolls(s namespace.Session) bool { return feature.Has(s.Version, feature.Neighbours) }
 
@@ -116,7 +102,7 @@ func (n *Namespace) wakePollersLocked() {
 }
 
 // followNeighbours waits until the hub has the files at other nodes that a command's Nearby follows. refused means that the command
-// must fail, because it would remove a file whose successor may be lost with another node.
+// must fail, because it would destroy a file whose successor may be lost with another node.
 func (s *Session) followNeighbours(ctx context.Context, ops []namespace.Op) (refused bool, err error) {
 	i := slices.IndexFunc(ops, isNearby)
 	if i < 0 {
@@ -131,10 +117,8 @@ func (s *Session) followNeighbours(ctx context.Context, ops []namespace.Op) (ref
 	var at rights.Site
 	var victim fabric.Attr
 	n.view(func(v kv.View) {
-		at = siteOf(v, change.UID, change.Dir)
-		if removal, ok := ops[0].(*namespace.Remove); ok && change.JobAge > 0 {
-			ino, _, _ := namespace.GetDentry(v, removal.Dir, removal.Name)
-			victim, _ = namespace.GetAttr(v, ino)
+		if at = n.sites.of(v, change.UID, change.Dir); change.JobAge > 0 {
+			victim = victimOf(v, ops[0])
 		}
 	})
 	n.mu.Lock()
@@ -165,10 +149,23 @@ func (s *Session) followNeighbours(ctx context.Context, ops []namespace.Op) (ref
 			return o.covers(at) && n.isOutLocked(o.node) && mayRelyOn(o.node, o.at, rights.Below)
 		})
 	if refused {
-		n.deps.Slog.Warn("refused a removal: a silent node may have unpublished files of the same job",
+		n.deps.Slog.Warn("refused to remove or replace a file: a silent node may have unpublished files of the same job",
 			"node", s.node, "uid", at.UID, "ino", victim.Ino)
 	}
 	return refused, nil
+}
+
+// victimOf returns the inode that an op removes or replaces, if there is one.
+func victimOf(v kv.View, op namespace.Op) fabric.Attr {
+	var ino fabric.Ino
+	switch op := op.(type) {
+	case *namespace.Remove:
+		ino, _, _ = namespace.GetDentry(v, op.Dir, op.Name)
+	case *namespace.Rename:
+		ino, _, _ = namespace.GetDentry(v, op.To, op.Name)
+	}
+	a, _ := namespace.GetAttr(v, ino)
+	return a
 }
 
 // overtaken is a change that has gone ahead of a silent node's unfinished files below it. It may be a marker, whose older
@@ -244,11 +241,11 @@ func (s *Session) joinLocked(ctx context.Context, a arrival, began fabric.Instan
 	if isBusy {
 		return rights.Busy
 	}
-	for _, node := range n.neighbours.Others(n.deps.Boot(), s.node, a.at, rights.Above) {
+	for _, node := range n.neighbours.Others(n.deps.Boot(), s.node, a.at, rights.Around) {
 		if !n.isOutLocked(node) {
 			return rights.Near
 		}
-		if _, isUnfinished := n.unfinishedLocked(node, a.at, rights.Above, 0); isUnfinished {
+		if _, isUnfinished := n.unfinishedLocked(node, a.at, rights.Around, 0); isUnfinished {
 			return rights.Near
 		}
 	}
@@ -260,15 +257,16 @@ func (s *Session) arriveByWants(ctx context.Context, wants []rights.Want, grants
 	if !slices.ContainsFunc(grants, func(g rights.Grant) bool { return g.Right&rights.W != 0 }) {
 		return
 	}
+	n := s.n
 	var arrivals []arrival
-	s.n.view(func(v kv.View) {
+	n.view(func(v kv.View) {
 		for i, w := range wants {
 			switch {
 			case grants[i].Right&rights.W == 0:
 			case inodes[i].Type == fabric.TypeDir:
-				arrivals = append(arrivals, arrival{&grants[i], siteOf(v, w.UID, w.Ino)})
+				arrivals = append(arrivals, arrival{&grants[i], n.sites.of(v, w.UID, w.Ino)})
 			case w.Dir != 0:
-				arrivals = append(arrivals, arrival{&grants[i], siteOf(v, inodes[i].UID, w.Dir)})
+				arrivals = append(arrivals, arrival{&grants[i], n.sites.of(v, inodes[i].UID, w.Dir)})
 			}
 		}
 	})
@@ -283,9 +281,12 @@ func (s *Session) arriveByCommand(ctx context.Context, ops []namespace.Op, resul
 	for i, op := range ops[:min(len(ops), len(results))] {
 		switch op := op.(type) {
 		case *namespace.Make:
+			if results[i].Code == fabric.OK && op.Spec.Type == fabric.TypeDir {
+				n.sites.note(results[i].Attr.Ino, op.Name)
+			}
 			at := slices.IndexFunc(grants, func(g rights.Grant) bool { return g.Ino == results[i].Attr.Ino })
 			if at >= 0 && op.Name != "" {
-				n.view(func(v kv.View) { arrivals = append(arrivals, arrival{&grants[at], siteOf(v, op.Who.UID, op.Dir)}) })
+				n.view(func(v kv.View) { arrivals = append(arrivals, arrival{&grants[at], n.sites.of(v, op.Who.UID, op.Dir)}) })
 			}
 		case *namespace.Reintegrate:
 			s.addDeferredPlaces(op)
@@ -319,14 +320,15 @@ func (s *Session) addDeferredPlaces(op *namespace.Reintegrate) {
 				continue
 			}
 			if len(last.Path) == 0 || last.Path[0] != create.Dir || last.UID != create.Who.UID {
-				last = siteOf(v, create.Who.UID, create.Dir)
+				last = n.sites.of(v, create.Who.UID, create.Dir)
 				all = append(all, made{create.Dir, last})
 			}
 			switch ino := op.Steps[i].Made(); create.Spec.Type {
 			case fabric.TypeFile:
 				all = append(all, made{ino, last})
 			case fabric.TypeDir:
-				all = append(all, made{ino, siteOf(v, create.Who.UID, ino)})
+				n.sites.note(ino, create.Name)
+				all = append(all, made{ino, n.sites.of(v, create.Who.UID, ino)})
 			}
 		}
 	})

@@ -1,6 +1,9 @@
 package namespace
 
 import (
+	"cmp"
+	"math"
+
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
 )
@@ -38,14 +41,7 @@ func dirPath(v kv.View, dir fabric.Ino, dirs map[fabric.Ino]string) string {
 			break
 		}
 		a, _ := GetAttr(v, at)
-		name := "?"
-		for k, p := range v.Scan(inoKey(keyDentry, a.Parent), after(inoKey(keyDentry, a.Parent))) {
-			if fabric.Ino(number(p)) == at {
-				name = string(k[9:])
-				break
-			}
-		}
-		names, at = append(names, name), a.Parent
+		names, at = append(names, cmp.Or(NameIn(v, a.Parent, at, math.MaxInt), "?")), a.Parent
 	}
 	path := dirs[at]
 	for i := len(names) - 1; i >= 0; i-- {
@@ -53,4 +49,17 @@ func dirPath(v kv.View, dir fabric.Ino, dirs map[fabric.Ino]string) string {
 	}
 	dirs[dir] = path
 	return path
+}
+
+// NameIn returns an inode's name in a directory, or "" if none of the first limit entries has it.
+func NameIn(v kv.View, dir, ino fabric.Ino, limit int) string {
+	for k, p := range v.Scan(inoKey(keyDentry, dir), after(inoKey(keyDentry, dir))) {
+		if fabric.Ino(number(p)) == ino {
+			return string(k[9:])
+		}
+		if limit--; limit == 0 {
+			break
+		}
+	}
+	return ""
 }

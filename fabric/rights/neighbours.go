@@ -3,7 +3,9 @@ package rights
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
+	"unicode"
 
 	"github.com/spokefs/spokefs/fabric"
 )
@@ -35,12 +37,25 @@ func (*Poll) message() {}
 type Site struct {
 	UID  uint32
 	Path []fabric.Ino
+	// Names has those of the first directories of Path.
+	Names [levels]string
+}
+
+// branch returns the name of the site's directory that lies directly below the ancestor so many levels up, without its digits.
+// The directories of a job's ranks and saves differ only in numbers, and those of unrelated jobs seldom do.
+func (s Site) branch(up int) string {
+	return "/" + strings.Map(func(r rune) rune {
+		if unicode.IsDigit(r) {
+			return -1
+		}
+		return r
+	}, s.Names[up-1])
 }
 
 const (
 	// SiteDepth limits how far above its files a job's marker is recognized.
 	SiteDepth = 8
-	// levels is how far below a common ancestor two directories are near each other. A save has a level for its step, and one
+	// levels is how far below a common ancestor two directories can be near each other. A save has a level for its step, and one
 	// for its ranks.
 	levels = 2
 
@@ -66,31 +81,36 @@ const (
 
 // spot is a key of the index: a user works so many levels below a directory. levels+1 stands for all that are deeper.
 type spot struct {
-	uid   uint32
-	dir   fabric.Ino
-	depth int
+	uid    uint32
+	dir    fabric.Ino
+	depth  int
+	branch string // if it is set, the spot has only the sites with that Site.branch
 }
 
 func (s Site) spots() (all []spot) {
 	for depth, dir := range s.Path {
-		all = append(all, spot{s.UID, dir, min(depth, levels+1)})
+		all = append(all, spot{s.UID, dir, min(depth, levels+1), ""})
+		if depth > 0 && depth <= levels {
+			all = append(all, spot{s.UID, dir, depth, s.branch(depth)})
+		}
 	}
 	return all
 }
 
-func (s Site) reach(r Reach) (all []spot) {
+// region has the sites of one spot, without those of another. The zero spot has none.
+type region struct{ spot, without spot }
+
+func (s Site) reach(r Reach) (all []region) {
 	for up, dir := range s.Path {
-		deepest := -1
-		switch {
-		case up == 0:
-			deepest = levels + 1
-		case up <= levels && r >= Around:
-			deepest = levels
-		case r == Above:
-			deepest = 0
+		if up == 0 || r == Above {
+			all = append(all, region{spot: spot{s.UID, dir, 0, ""}})
 		}
-		for depth := range deepest + 1 {
-			all = append(all, spot{s.UID, dir, depth})
+		for depth := 1; depth <= levels+1; depth++ {
+			if up == 0 {
+				all = append(all, region{spot: spot{s.UID, dir, depth, ""}})
+			} else if r >= Around && up <= levels && depth <= levels { // branches with a name like that of the site's own
+				all = append(all, region{spot{s.UID, dir, depth, s.branch(up)}, spot{s.UID, s.Path[up-1], depth - 1, ""}})
+			}
 		}
 	}
 	return all
@@ -209,9 +229,9 @@ func (t *Neighbours) NoteBegun(now fabric.Instant, node string, at Site) {
 
 // IsBusy reports whether another node has just begun a file near a site.
 func (t *Neighbours) IsBusy(now fabric.Instant, node string, at Site) bool {
-	for _, s := range at.reach(Above) {
-		for other, then := range t.begun[s] { // order does not matter
-			if other != node && now.Sub(then) < busyFor {
+	for _, in := range at.reach(Above) {
+		for other, then := range t.begun[in.spot] { // order does not matter
+			if other != node && now.Sub(then) < busyFor && then != t.begun[in.without][other] {
 				return true
 			}
 		}
@@ -221,9 +241,11 @@ func (t *Neighbours) IsBusy(now fabric.Instant, node string, at Site) bool {
 
 // Others returns the other nodes that may have closed files within reach of a site, in ascending order.
 func (t *Neighbours) Others(now fabric.Instant, node string, at Site, r Reach) (others []string) {
-	for _, s := range at.reach(r) {
-		for w := range t.places[s] { // order does not matter
-			others = append(others, w.node)
+	for _, in := range at.reach(r) {
+		for w, places := range t.places[in.spot] { // order does not matter
+			if places > t.places[in.without][w] {
+				others = append(others, w.node)
+			}
 		}
 	}
 	for _, other := range t.doubted {
@@ -308,7 +330,8 @@ func (t *Neighbours) Unfinished(now, heard fabric.Instant, node string, at Site,
 	reach := at.reach(r)
 	for ino, p := range w.places { // order does not matter
 		mayLack := p.isDir || heard < p.lacksTill
-		if mayLack && slices.ContainsFunc(p.spots, func(s spot) bool { return slices.Contains(reach, s) }) {
+		isIn := func(in region) bool { return slices.Contains(p.spots, in.spot) && !slices.Contains(p.spots, in.without) }
+		if mayLack && slices.ContainsFunc(reach, isIn) {
 			u.Since, ok = max(u.Since, p.since), true
 			u.Named = u.Named || ino == file
 		}

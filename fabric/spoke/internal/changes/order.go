@@ -46,7 +46,7 @@ func (d *Sender) Nearby(by meta.Caller, op namespace.Op) []namespace.Op {
 	if change == nil {
 		return nil
 	}
-	if _, removes := op.(*namespace.Remove); removes {
+	if change.Destroys {
 		change.JobAge = d.Jobs.AgeIfSaving(by.Job)
 	}
 	return []namespace.Op{change}
