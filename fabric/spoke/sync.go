@@ -44,12 +44,15 @@ func (h *handle) Sync(ctx context.Context) error {
 	return nil
 }
 
-// awaitPublished waits until the hub has all that the node has written. A file that is parked meanwhile is at the hub too, and is an
-// error only for the job that has lost it.
+// awaitPublished waits until the hub has all that the node has written. A parked file is at the hub too. As with Sync, it is an
+// error only for a job with an untold loss.
 func (v *view) awaitPublished(ctx context.Context) error {
 	err := v.s.FlushAll(ctx)
-	if errors.Is(err, fabric.Fenced) {
-		return cmp.Or(v.s.FlushAll(ctx), v.caller(ctx).Job.WriteErr())
+	for errors.Is(err, fabric.Unknown) && ctx.Err() == nil { // the next session finds out
+		err = v.s.FlushAll(ctx)
 	}
-	return err
+	if errors.Is(err, fabric.Fenced) {
+		err = v.s.FlushAll(ctx)
+	}
+	return cmp.Or(err, v.caller(ctx).Job.WriteErr())
 }
