@@ -65,6 +65,9 @@ func (f *frontEnds) mount(c config.FUSEMount) error {
 	if err := f.keeper.put(m); err != nil {
 		return errors.Join(err, m.Unmount())
 	}
+	if err := mounts.TellUmount(f.ctx, portal, m.Dir()); err != nil {
+		f.log.Warn("the system's umount will not wait for this mount's uploads", "dir", dir, "err", err)
+	}
 	return f.add(m)
 }
 

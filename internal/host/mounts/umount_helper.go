@@ -1,10 +1,31 @@
 package mounts
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"os"
+	"os/exec"
 	"strings"
+	"time"
 )
+
+// TellUmount makes umount(8) run the helper for a mount, if that is installed. Unless libmount has an entry for a mount, umount
+// takes its type for plain "fuse", and looks for another helper. Only root can add one.
+func TellUmount(ctx context.Context, portal, dir string) error {
+	entries, _ := os.ReadFile("/run/mount/utab") // it does not exist before the first entry
+	if _, err := os.Stat("/sbin/umount." + Type); err != nil || os.Geteuid() != 0 || strings.Contains(string(entries), "TARGET="+dir+" ") {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	add := exec.CommandContext(ctx, "mount", "--fake", "--internal-only", "--no-canonicalize", "-t", Type, "-o", "x-spokefs",
+		"--source", "spokefs:"+portal, "--target", dir)
+	if out, err := add.CombinedOutput(); err != nil {
+		return fmt.Errorf("%w: %s", err, out)
+	}
+	return nil
+}
 
 // UnmountRequest is what umount(8) asks of the helper.
 type UnmountRequest struct {

@@ -48,6 +48,9 @@ rmdir "/mnt/from fstab"
 mkdir "/mnt/from fstab"
 mount --fstab /tmp/fstab "/mnt/from fstab"
 spokefs umount "/mnt/from fstab"
+spokefs mount main /mnt/plain
+LIBMOUNT_DEBUG=cxt umount /mnt/plain 2>/tmp/umount.log
+grep -qE 'umount.fuse.spokefs +\.\.\. found' /tmp/umount.log
 fails mount -t fuse.spokefs spokefs:typo "/mnt/from fstab"
 fails mount -t fuse.spokefs -o data=/nowhere,wait=1ms spokefs:main "/mnt/from fstab"
 fails mountpoint "/mnt/from fstab"
