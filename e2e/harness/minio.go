@@ -62,6 +62,10 @@ func NewMinIO(bin, dir, access, secret string) (*MinIO, error) {
 	if err != nil {
 		return nil, err
 	}
+	console, err := FreeAddr() // MinIO's own choice of a port can be the other one
+	if err != nil {
+		return nil, err
+	}
 	scheme, certs := "http://", filepath.Join(dir, "certs")
 	if _, err := os.Stat(filepath.Join(certs, "public.crt")); err == nil {
 		scheme = "https://"
@@ -70,7 +74,7 @@ func NewMinIO(bin, dir, access, secret string) (*MinIO, error) {
 	m.Process = Process{
 		name: "minio", log: filepath.Join(dir, "log"),
 		args: []string{
-			bin, "server", "--quiet", "--address", addr, "--console-address", "127.0.0.1:0",
+			bin, "server", "--quiet", "--address", addr, "--console-address", console,
 			"--certs-dir", certs, filepath.Join(dir, "data"),
 		},
 		env: []string{"MINIO_ROOT_USER=" + m.Access, "MINIO_ROOT_PASSWORD=" + m.Secret, "MINIO_BROWSER=off", "MINIO_UPDATE=off"},

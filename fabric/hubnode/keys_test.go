@@ -62,7 +62,8 @@ func TestRestoreKeepsTheLimitsOfAKey(t *testing.T) {
 	_, err = Restore(ctx, *n.cfg.Hub, names[len(names)-1], thisMachine)
 	must(t, err)
 	n.start(t)
-	if site, err := n.hub.Site(ctx); err != nil || len(site.Keys) != 1 || !site.Keys[0].ReadOnly || site.Keys[0].Secret != k.Secret {
-		t.Errorf("%+v, %v", site.Keys, err)
+	if site, err := n.hub.Site(ctx); err != nil || len(site.Keys) > 0 || len(site.NarrowedKeys) != 1 ||
+		!site.NarrowedKeys[0].ReadOnly || site.NarrowedKeys[0].Secret != k.Secret {
+		t.Errorf("%+v, %+v, %v", site.Keys, site.NarrowedKeys, err)
 	}
 }
