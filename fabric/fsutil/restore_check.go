@@ -26,7 +26,7 @@ func (p Past) Preview(ctx context.Context, snapshot, from, to string) (Preview, 
 	if err != nil {
 		return Preview{}, err
 	}
-	r := &restorer{fs: p.FS}
+	r := &restorer{fs: p.FS, withAccess: p.WithAccess}
 	if err := r.noteLeftBehind(ctx, along, Split(from), Split(to)); err != nil {
 		return Preview{}, err
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/internal/base/notice"
 	"github.com/spokefs/spokefs/internal/control/gateway"
+	"github.com/spokefs/spokefs/internal/setup"
 )
 
 // History implements ops.Node.
@@ -68,6 +69,7 @@ func (p *Process) ListSnapshot(ctx context.Context, l admin.SnapshotListing) (fi
 // PreviewRestore implements ops.Node.
 func (p *Process) PreviewRestore(ctx context.Context, r admin.Restore) (preview admin.RestorePreview, err error) {
 	err = p.searchPast(ctx, r.Portal, func(past portalPast) error {
+		past.WithAccess = givesAccessBack(r)
 		found, err := past.Preview(ctx, r.Snapshot, below(past.portalDir, r.Path), below(past.portalDir, cmp.Or(r.To, r.Path)))
 		for i, name := range found.Paths {
 			found.Paths[i] = path.Join("/", strings.TrimPrefix(name, past.portalDir))
@@ -83,6 +85,7 @@ func (p *Process) Restore(ctx context.Context, r admin.Restore) error {
 	err := p.searchPast(ctx, r.Portal, func(past portalPast) error {
 		past.Recreated = p.quotaRestorer(past.FS, r.Portal, past.top)
 		past.Overwriting = func(ctx context.Context) error { return p.keepForUndo(ctx, r) }
+		past.WithAccess = givesAccessBack(r)
 		return past.Restore(ctx, r.Snapshot, below(past.portalDir, r.Path), below(past.portalDir, cmp.Or(r.To, r.Path)))
 	})
 	if err != nil {
@@ -92,6 +95,11 @@ func (p *Process) Restore(ctx context.Context, r admin.Restore) error {
 	defer cancel()
 	p.refresh(ctx) // so that this node's portals find their new directories at once; refreshLoop reports a failure
 	return nil
+}
+
+// givesAccessBack is also true when a restore is undone, because it was that restore which took the access away.
+func givesAccessBack(r admin.Restore) bool {
+	return r.WithAccess || namespace.IsUndoSnapshot(r.Snapshot)
 }
 
 // portalPast is a way to the snapshots of a portal's files.
@@ -146,7 +154,7 @@ func (p *Process) keepForUndo(ctx context.Context, r admin.Restore) error {
 	}
 	switch {
 	case err == nil:
-		undo := fmt.Sprintf("spokefs snapshot restore %s %s", shellQuoted(r.Portal+":"+below("/", cmp.Or(r.To, r.Path))), name)
+		undo := setup.Command("snapshot", "restore", r.Portal+":"+below("/", cmp.Or(r.To, r.Path)), name)
 		notice.Send(ctx, "a snapshot keeps the present files for a day; to undo the restore, run: "+undo)
 	case errors.Is(err, fabric.Unsupported):
 		notice.Send(ctx, "this restore cannot be undone, because the hub runs release 0.6.0")
@@ -154,22 +162,6 @@ func (p *Process) keepForUndo(ctx context.Context, r admin.Restore) error {
 		return err
 	}
 	return nil
-}
-
-// shellQuoted quotes a word so that a shell expands nothing in it. The result is ASCII, which a header can carry.
-func shellQuoted(word string) string {
-	var escaped []byte
-	for _, b := range []byte(word) {
-		if b < ' ' || b > '~' || strings.IndexByte("\"'\\$`!", b) >= 0 {
-			escaped = fmt.Appendf(escaped, `\%03o`, b)
-		} else {
-			escaped = append(escaped, b)
-		}
-	}
-	if string(escaped) == word {
-		return `"` + word + `"`
-	}
-	return "$'" + string(escaped) + "'"
 }
 
 func (p *Process) takeUndoSnapshot(ctx context.Context, portal, name string) error {

@@ -231,7 +231,7 @@ func history(r *request) ([]api.Entry, error) {
 }
 
 func restoreOf(portal string, what api.RestoreRequest) admin.Restore {
-	return admin.Restore{Portal: portal, Path: what.Path, Snapshot: what.Snapshot, To: what.To}
+	return admin.Restore{Portal: portal, Path: what.Path, Snapshot: what.Snapshot, To: what.To, WithAccess: what.WithAccess}
 }
 
 func restore(r *request, what api.RestoreRequest) (rest.Task, error) {

@@ -1,6 +1,7 @@
 package trees
 
 import (
+	"math"
 	"path"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -13,30 +14,14 @@ func QuotaPath(v kv.View, q namespace.Quota) string {
 	present, former := "", q.Path
 	for dir := q.Tree; dir != fabric.RootIno; former = path.Dir(former) {
 		a, _ := namespace.GetAttr(v, dir)
-		name, ok := nameIn(v, a.Parent, dir, path.Base(former))
-		if !ok {
+		name := path.Base(former)
+		if ino, _, _ := namespace.GetDentry(v, a.Parent, name); ino != dir { // only a rename makes it list the parent
+			name = namespace.NameIn(v, a.Parent, dir, math.MaxInt)
+		}
+		if name == "" {
 			return q.Path
 		}
 		present, dir = "/"+name+present, a.Parent
 	}
 	return path.Join("/", present)
-}
-
-// nameIn finds the name of a directory in its parent. It lists the parent only if the guess is wrong.
-func nameIn(v kv.View, parent, dir fabric.Ino, guess string) (name string, ok bool) {
-	if ino, _, _ := namespace.GetDentry(v, parent, guess); ino == dir {
-		return guess, true
-	}
-	for from := ""; ; {
-		page, eof := namespace.ListByName(v, parent, from, 1024)
-		for _, e := range page {
-			if e.Inode.Ino == dir {
-				return e.Name, true
-			}
-		}
-		if eof {
-			return "", false
-		}
-		from = page[len(page)-1].Name + "\x00"
-	}
 }

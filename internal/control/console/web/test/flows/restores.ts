@@ -56,7 +56,7 @@ async function previewAndUndo(c: Console) {
   assert.equal(await read("/lab/exp/run2/cfg"), "edited");
 
   await c.restore("Restore this directory");
-  await c.warns(/to undo the restore, run: spokefs snapshot restore "main:\/lab\/exp" undo-restore/);
+  await c.warns(/to undo the restore, run: spokefs snapshot restore main:\/lab\/exp undo-restore/);
   await c.picture("warnings");
   assert.equal(await read("/lab/exp/run2/cfg"), "first");
   await c.follow("Choose another");
