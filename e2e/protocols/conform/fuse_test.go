@@ -68,8 +68,8 @@ func run(t *testing.T, dir string, user bool, script string) string {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "bash", "-euo", "pipefail", "-c", script)
-	cmd.Dir = dir
+	// With cmd.Dir, the child would wait for this process's mount before its exec, which a garbage collection here waits for.
+	cmd := exec.CommandContext(ctx, "env", "--chdir", dir, "bash", "-euo", "pipefail", "-c", script)
 	home := t.TempDir()
 	os.Chmod(home, 0o777)
 	if user {
