@@ -81,6 +81,10 @@ func startRegions(t *testing.T, link string, before func(*twoRegions)) *twoRegio
 		}
 		return err
 	})
+	harness.Eventually(t, "the standby has the recovery key, and no other problem", func() error {
+		_, err := r.Spokefs("status", "--check", "--socket", r.standby.Socket())
+		return err
+	})
 	harness.Eventually(t, "the spoke knows the standby", func() error {
 		_, err := os.Stat(filepath.Join(r.spoke.Data(), "standby"))
 		return err
@@ -221,9 +225,11 @@ func TestTheHubsRegionIsLost(t *testing.T) {
 	before, err := r.spoke.Admin.Status(t.Context())
 	must(t, err)
 
-	lastFiles := []string{"d/last-1", "d/last-2", "d/last-3"} // the standby has no time to get all of them
+	// The standby has no time to get all of these. They go through S3, because their loss would stop this process on the mount.
+	lastFiles := []string{"d/last-1", "d/last-2", "d/last-3"}
 	for _, path := range lastFiles {
-		must(t, r.save(path, data[:100_000]))
+		_, err := client.PutObject(t.Context(), &s3.PutObjectInput{Bucket: new("main"), Key: &path, Body: bytes.NewReader(data[:100_000])})
+		must(t, err)
 	}
 	r.loseRegion()
 	r.run("The hub does not answer", "hub", "promote", r.standby.ConfigFile(), "--yes")

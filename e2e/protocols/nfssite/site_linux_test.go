@@ -23,7 +23,8 @@ func must(t *testing.T, err error) {
 
 const (
 	withNFS = "[spoke.metrics]\nlisten = \":9470\"\n[spoke.nfs]\nlisten = \":2049\"\nrpcbind = \"off\"\n" +
-		"unprivileged_clients = [\"10.81.0.1/32\"]\n" // the switch, where the balancer and the clients in user space run
+		// The addresses of the switch, where the balancer and the clients in user space run.
+		"unprivileged_clients = [\"10.81.0.1/32\", \"10.81.0.101/32\", \"10.81.0.102/32\"]\n"
 	withPeers = "[spoke.peer]\nlisten = \"0.0.0.0:7072\"\n"
 	// shortLease is the least that a hub allows.
 	shortLease = 5 * time.Second
