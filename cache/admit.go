@@ -1,22 +1,12 @@
 package cache
 
 import (
-	"context"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
 // This file decides which fetched chunks go to memory instead of a disk.
-
-// ReadOnce tells a fill which of the chunks that it fetches will be released after one read. Those wait in memory while that
-// has room.
-func ReadOnce(ctx context.Context, chunks map[storage.Ref]bool) context.Context {
-	r := transfer.Of(ctx)
-	r.ReadOnce = chunks
-	return transfer.With(ctx, r)
-}
 
 // admitToMemory ends a flight with its chunk in memory, and reports whether it did. That is worth it for a chunk that will be read
 // only once, and for any chunk while the disks are too slow to wait for.

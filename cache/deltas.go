@@ -75,14 +75,14 @@ func (s *Store) borrow(ctx context.Context, class storage.Class, pieces []delta.
 		}
 	}
 
-	ctx, cancel := context.WithTimeout(transfer.With(storage.WithQueueWatcher(ctx, nil), transfer.Request{}), PeerWait/2)
+	ctx, cancel := context.WithTimeout(ctx, PeerWait/2)
 	defer cancel()
 	lent := loans{}
 	var mu sync.Mutex // guards lent
 	var all sync.WaitGroup
 	for owner, refs := range byOwner {
 		all.Go(func() {
-			for b, err := range owner.Fetch(ctx, class, refs[:min(len(refs), storage.MaxBatch)]) {
+			for b, err := range owner.Fetch(ctx, transfer.Request{Class: class}, refs[:min(len(refs), storage.MaxBatch)], nil) {
 				if err == nil && len(b.Data) == int(b.Ref.Len) {
 					mu.Lock()
 					lent[b.Ref] = bytes.Clone(b.Data)

@@ -37,7 +37,7 @@ type flight struct {
 	released   bool
 	direct     bool       // it must come from the hub
 	spare      bool       // only FillSpare wants it
-	once       bool       // see ReadOnce
+	once       bool       // see FillOptions.ReadOnce
 	handedOver bool       // a peer has asked this node to keep it
 	failures   int        // of peers
 	base       delta.Base // may be nil
@@ -112,24 +112,25 @@ func (s *Store) addReaderLocked(f *flight, own bool) {
 // too, so the last one has the class that the hub always verifies.
 func (s *Store) fetch(req *request) {
 	s.inherit(req)
-	how := transfer.Of(req.ctx)
+	how := req.describe()
 	how.Direct = &transfer.DirectRead{}
 	how.Bases = s.basesOf(req)
 	if req.peer == nil {
 		req.lent = s.secureBases(req.ctx, req.class, how.Bases)
 	}
-	refs, ctx := req.Dequeued(), storage.WithQueueWatcher(req.ctx, req)
+	refs := req.Dequeued()
 	failure := errFetchEnded
 	for _, class := range [...]storage.Class{req.class, req.class, storage.Scrub} {
 		if len(refs) == 0 {
 			break
 		}
-		refs, failure = s.fetchOnce(ctx, req, how, class, refs)
+		how.Class = class
+		refs, failure = s.fetchOnce(req, how, refs)
 		if len(refs) > 0 {
 			how.Direct.Mismatch()
 		}
 		// A repetition cannot be overtaken, and the budget has allowed its blobs already.
-		ctx, how.Essential = req.ctx, true
+		how.Queue, how.Essential = nil, true
 		how.Bases = nil // a base may have been the cause
 	}
 	req.lent = nil
@@ -138,9 +139,7 @@ func (s *Store) fetch(req *request) {
 
 // fetchOnce lands what a source sends. It returns the blobs from the hub that did not match, and the error for all flights
 // that are left.
-func (s *Store) fetchOnce(
-	ctx context.Context, req *request, how transfer.Request, class storage.Class, refs []storage.Ref,
-) (mismatched []storage.Ref, failure error) {
+func (s *Store) fetchOnce(req *request, how transfer.Request, refs []storage.Ref) (mismatched []storage.Ref, failure error) {
 	open := make(map[storage.Ref]*flight, len(req.flights))
 	for _, f := range req.flights {
 		open[f.ref] = f
@@ -154,7 +153,7 @@ func (s *Store) fetchOnce(
 	}
 	failure = errFetchEnded
 	defer landed.flush()
-	for b, err := range req.ask(transfer.With(ctx, how), class, refs, open) {
+	for b, err := range req.ask(how, refs, open) {
 		f := open[b.Ref]
 		if f == nil && err != nil {
 			return nil, err
@@ -198,32 +197,34 @@ func (s *Store) finishLocked(f *flight, raw []byte, err error) {
 // Fill fetches those of refs that are missing, in few round trips. It returns when all have arrived or
 // failed.
 func (s *Store) Fill(ctx context.Context, class storage.Class, refs []storage.Ref) error {
-	_, err := s.fill(ctx, class, refs, nil, func(storage.Ref) {})
+	_, err := s.fill(ctx, batch{class: class}, refs, nil, func(storage.Ref) {})
 	return err
 }
 
-// FillRuns is Fill combined with Keep: each blob has the score from the moment it is stored, and so do those already cached or
-// in flight. Score 0 changes no scores. runs is nil or as long as refs. It returns the raw bytes that arrived because of this call.
-func (s *Store) FillRuns(
-	ctx context.Context, class storage.Class, refs []storage.Ref, runs []Run, score uint32,
-) (fetchedBytes int64, err error) {
-	return s.fill(ctx, class, refs, runs, func(ref storage.Ref) {
-		if score > 0 {
-			s.keepLocked(ref, score)
+// FillOptions says how FillRuns fetches and keeps blobs.
+type FillOptions struct {
+	Class storage.Class
+	// Score is as for Keep. Each blob has it from the moment it is stored, and so do those already cached or in flight. 0 changes
+	// no scores.
+	Score uint32
+	// ReadOnce has the chunks that will be released after one read. Those wait in memory while that has room.
+	ReadOnce map[storage.Ref]bool
+	// BucketWait, if not nil, learns how long the fetches have waited for the bucket.
+	BucketWait *bottleneck.BucketWait
+}
+
+// FillRuns is Fill combined with Keep. runs is nil or as long as refs. It returns the raw bytes that arrived because of this call.
+func (s *Store) FillRuns(ctx context.Context, opt FillOptions, refs []storage.Ref, runs []Run) (fetchedBytes int64, err error) {
+	b := batch{class: opt.Class, once: opt.ReadOnce, bucketWait: opt.BucketWait}
+	return s.fill(ctx, b, refs, runs, func(ref storage.Ref) {
+		if opt.Score > 0 {
+			s.keepLocked(ref, opt.Score)
 		}
 	})
 }
 
 // fill calls claimed with the lock held for each blob, once that is cached or in flight.
-func (s *Store) fill(
-	ctx context.Context, class storage.Class, refs []storage.Ref, runs []Run, claimed func(storage.Ref),
-) (fetched int64, err error) {
-	return s.fillBatch(ctx, batch{class: class, once: transfer.Of(ctx).ReadOnce}, refs, runs, claimed)
-}
-
-func (s *Store) fillBatch(
-	ctx context.Context, b batch, refs []storage.Ref, runs []Run, claimed func(storage.Ref),
-) (fetched int64, err error) {
+func (s *Store) fill(ctx context.Context, b batch, refs []storage.Ref, runs []Run, claimed func(storage.Ref)) (fetched int64, err error) {
 	var flights []*flight
 	var created []bool
 	s.pool.mu.Lock()
@@ -238,7 +239,7 @@ func (s *Store) fillBatch(
 	s.flushLocked(ctx, &b, 1)
 	s.pool.mu.Unlock()
 	if b.class == storage.Demand {
-		defer s.limitWait(ctx, flights...)()
+		defer s.limitWait(ctx, b.bucketWait, flights...)()
 	}
 
 	var errs []error
@@ -293,15 +294,14 @@ func (s *Store) fetchRange(req *request, off, n int64) {
 	if len(req.Dequeued()) == 0 {
 		return
 	}
-	how := transfer.Of(req.ctx)
+	how := req.describe()
 	spent, end := s.timeFetch(how.BucketWait)
 	defer end()
 	how.Spent = spent
-	ctx := transfer.With(req.ctx, how)
 	root := req.flights[0]
 	var top storage.Blob
 	failure := errFetchEnded
-	for b, err := range req.blobs.FetchRange(storage.WithQueueWatcher(ctx, req), req.class, root.ref, off, n) {
+	for b, err := range req.blobs.FetchRange(req.ctx, how, root.ref, off, n) {
 		switch {
 		case err != nil:
 			failure = err

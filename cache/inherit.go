@@ -5,32 +5,22 @@ import (
 	"iter"
 	"sync"
 
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
 // A node that joins a site owns runs that other nodes still have. It asks those before the hub.
 
-// RunPeer is a Peer that can be told the runs of the blobs, to find their former owners.
-type RunPeer interface {
-	// FetchRuns is Fetch with a run for each blob.
-	FetchRuns(ctx context.Context, c storage.Class, refs []storage.Ref, runs []Run) iter.Seq2[storage.Blob, error]
-}
-
 // ask sends a request for some of the flights to its source.
-func (r *request) ask(
-	ctx context.Context, class storage.Class, refs []storage.Ref, flights map[storage.Ref]*flight,
-) iter.Seq2[storage.Blob, error] {
-	switch peer := r.peer.(type) {
-	case nil:
-		return r.blobs.Fetch(ctx, class, refs)
-	case RunPeer:
-		runs := make([]Run, len(refs))
-		for i, ref := range refs {
-			runs[i] = flights[ref].run
-		}
-		return peer.FetchRuns(ctx, class, refs, runs)
+func (r *request) ask(how transfer.Request, refs []storage.Ref, flights map[storage.Ref]*flight) iter.Seq2[storage.Blob, error] {
+	if r.peer == nil {
+		return r.blobs.Fetch(r.ctx, how, refs)
 	}
-	return r.peer.Fetch(ctx, class, refs)
+	runs := make([]Run, len(refs))
+	for i, ref := range refs {
+		runs[i] = flights[ref].run
+	}
+	return r.peer.Fetch(r.ctx, how, refs, runs)
 }
 
 // inherit ends those flights of a request for the hub whose former owners deliver them.
@@ -73,7 +63,7 @@ func (r *request) inheritFrom(from Peer, flights []*flight) {
 	}
 	landed := landing{req: r, inherited: true}
 	defer landed.flush()
-	for b, err := range from.Fetch(ctx, r.class, refs) {
+	for b, err := range from.Fetch(ctx, transfer.Request{Class: r.class}, refs, nil) {
 		f := open[b.Ref]
 		if f == nil || err != nil {
 			continue

@@ -10,19 +10,20 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
 // stepped sends a blob for each nil that it receives, and ends a fetch with any other error.
 type stepped struct {
-	storage.Blobs
+	transfer.Blobs
 	steps chan error
 }
 
-func (s stepped) Fetch(ctx context.Context, class storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+func (s stepped) Fetch(ctx context.Context, how transfer.Request, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
 	return func(yield func(storage.Blob, error) bool) {
-		for b, err := range s.Blobs.Fetch(ctx, class, refs) {
+		for b, err := range s.Blobs.Fetch(ctx, how, refs) {
 			if failure := <-s.steps; failure != nil {
 				yield(storage.Blob{}, failure)
 				return

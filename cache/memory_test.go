@@ -1,18 +1,25 @@
 package cache
 
 import (
+	"context"
+	"iter"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
 // soleOwner is a site in which one other node owns everything.
 type soleOwner struct{ *counting }
+
+func (o soleOwner) Fetch(ctx context.Context, how transfer.Request, refs []storage.Ref, _ []Run) iter.Seq2[storage.Blob, error] {
+	return o.counting.Fetch(ctx, how, refs)
+}
 
 func (soleOwner) FormerOwner(Run) Peer { return nil }
 func (soleOwner) Lender(Run) Peer      { return nil }
@@ -57,7 +64,7 @@ func (r *rig) holdChunks(from, to byte) (refs []storage.Ref) {
 		ref, _ := r.put(i, testChunk)
 		refs = append(refs, ref)
 	}
-	if _, err := r.store.FillRuns(r.t.Context(), storage.Prefetch, refs, nil, 2); err != nil {
+	if _, err := r.store.FillRuns(r.t.Context(), FillOptions{Class: storage.Prefetch, Score: 2}, refs, nil); err != nil {
 		r.t.Error(err)
 	}
 	return refs
@@ -92,7 +99,7 @@ func TestChunksThatAreReadOnceReachTheDiskOnlyIfPinned(t *testing.T) {
 			refs = append(refs, ref)
 			once[ref] = i < 7
 		}
-		if _, err := r.store.FillRuns(ReadOnce(t.Context(), once), storage.Prefetch, refs, nil, 2); err != nil {
+		if _, err := r.store.FillRuns(t.Context(), FillOptions{Class: storage.Prefetch, Score: 2, ReadOnce: once}, refs, nil); err != nil {
 			t.Fatal(err)
 		}
 		r.expectOnDisk(3)

@@ -35,7 +35,7 @@ func (s *Store) ReadParts(ctx context.Context, class storage.Class, parts []Part
 	flights, waits := s.joinAll(ctx, class, parts)
 	if waits {
 		missed()
-		defer s.limitWait(ctx, flights...)()
+		defer s.limitWait(ctx, nil, flights...)()
 	}
 	lost := func() { // a cached blob is damaged, or has just been evicted
 		if !waits {

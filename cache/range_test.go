@@ -10,6 +10,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -17,14 +18,14 @@ import (
 
 // walked is a hub that answers ranges, and nothing else.
 type walked struct {
-	storage.Blobs
+	transfer.Blobs
 	blobs []storage.Blob
 	err   error
 	calls atomic.Int32
 	gate  chan struct{}
 }
 
-func (w *walked) FetchRange(context.Context, storage.Class, storage.Ref, int64, int64) iter.Seq2[storage.Blob, error] {
+func (w *walked) FetchRange(context.Context, transfer.Request, storage.Ref, int64, int64) iter.Seq2[storage.Blob, error] {
 	w.calls.Add(1)
 	return func(yield func(storage.Blob, error) bool) {
 		for _, b := range w.blobs {
@@ -43,7 +44,7 @@ func (w *walked) FetchRange(context.Context, storage.Class, storage.Ref, int64, 
 }
 
 // Fetch is what a range must make needless.
-func (w *walked) Fetch(context.Context, storage.Class, []storage.Ref) iter.Seq2[storage.Blob, error] {
+func (w *walked) Fetch(context.Context, transfer.Request, []storage.Ref) iter.Seq2[storage.Blob, error] {
 	return func(yield func(storage.Blob, error) bool) { yield(storage.Blob{}, errors.New("fetched one by one")) }
 }
 

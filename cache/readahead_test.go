@@ -23,7 +23,7 @@ func TestReadAheadIsOnTheDiskAndIsReadFromMemory(t *testing.T) {
 	}
 	open()
 	f := r.putFile(0, 20)
-	if _, err := r.store.FillRuns(t.Context(), storage.ReadAhead, f.refs, nil, 2); err != nil {
+	if _, err := r.store.FillRuns(t.Context(), FillOptions{Class: storage.ReadAhead, Score: 2}, f.refs, nil); err != nil {
 		t.Fatal(err)
 	}
 	r.awaitWrites(f.refs)

@@ -8,22 +8,23 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
 // damaging sends wrong bytes for one blob, a number of times.
 type damaging struct {
-	storage.Blobs
+	transfer.Blobs
 	ref   storage.Ref
 	times int
 	asked []storage.Class // of the fetches of ref
 }
 
-func (d *damaging) Fetch(ctx context.Context, class storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+func (d *damaging) Fetch(ctx context.Context, how transfer.Request, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
 	return func(yield func(storage.Blob, error) bool) {
-		for b, err := range d.Blobs.Fetch(ctx, class, refs) {
+		for b, err := range d.Blobs.Fetch(ctx, how, refs) {
 			if b.Ref == d.ref {
-				if d.asked = append(d.asked, class); len(d.asked) <= d.times {
+				if d.asked = append(d.asked, how.Class); len(d.asked) <= d.times {
 					b.Data = bytes.Repeat([]byte{1}, len(b.Data))
 				}
 			}

@@ -5,32 +5,42 @@ import (
 	"slices"
 
 	"github.com/spokefs/spokefs/internal/base/stack"
+	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
 	"github.com/spokefs/spokefs/internal/traffic/observe"
 	"github.com/spokefs/spokefs/internal/traffic/transfer"
+	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
 	"github.com/spokefs/spokefs/storage"
 )
 
-// request is one call to storage.Blobs or to a Peer. Until it is sent, a demand request can take flights from it.
-// It implements storage.QueueWatcher.
+// request is one call to transfer.Blobs or to a Peer. Until it is sent, a demand request can take flights from it.
+// It implements transfer.QueueWatcher.
 type request struct {
 	store   *Store
 	ctx     context.Context // ends with the store
-	blobs   storage.Blobs
+	blobs   transfer.Blobs
 	peer    Peer // nil if it goes to blobs
 	class   storage.Class
 	flights []*flight
 	lent    loans // for the deltas among its blobs
 	sent    bool  // guarded by Pool.mu
+
+	essential  bool // see transfer.Request
+	bucketWait *bottleneck.BucketWait
 }
 
-// Queued implements storage.QueueWatcher.
+// describe returns what the request tells its source.
+func (r *request) describe() transfer.Request {
+	return transfer.Request{Class: r.class, Essential: r.essential, BucketWait: r.bucketWait, Queue: r}
+}
+
+// Queued implements transfer.QueueWatcher.
 func (r *request) Queued() {
 	r.store.pool.mu.Lock()
 	defer r.store.pool.mu.Unlock()
 	r.sent = false
 }
 
-// Dequeued implements storage.QueueWatcher.
+// Dequeued implements transfer.QueueWatcher.
 func (r *request) Dequeued() []storage.Ref {
 	r.store.pool.mu.Lock()
 	defer r.store.pool.mu.Unlock()
@@ -53,7 +63,9 @@ type batch struct {
 	requests []*request
 	size     int // flights in requests
 
-	once map[storage.Ref]bool // see ReadOnce
+	once       map[storage.Ref]bool // see FillOptions.ReadOnce
+	essential  bool                 // even if the context of its caller does not say so
+	bucketWait *bottleneck.BucketWait
 
 	lastRun   Run // spares the search for the owner of each blob of a run
 	lastOwner Peer
@@ -99,7 +111,9 @@ func (s *Store) assignLocked(b *batch, f *flight) {
 	i := slices.IndexFunc(b.requests, func(r *request) bool { return r.peer == peer && r.class == class })
 	if i < 0 {
 		i = len(b.requests)
-		b.requests = append(b.requests, &request{store: s, ctx: s.ctx, blobs: s.blobs, peer: peer, class: class})
+		b.requests = append(b.requests, &request{
+			store: s, ctx: s.ctx, blobs: s.blobs, peer: peer, class: class, essential: b.essential, bucketWait: b.bucketWait,
+		})
 	}
 	f.req = b.requests[i]
 	f.req.flights = append(f.req.flights, f)
@@ -143,8 +157,8 @@ func (s *Store) sendLocked(cause context.Context, req *request, run func(*reques
 		s.failLocked(req, context.Canceled)
 		return
 	}
-	asked := transfer.Of(cause)
-	req.ctx = transfer.With(observe.Inherit(s.ctx, cause), transfer.Request{Essential: asked.Essential, BucketWait: asked.BucketWait})
+	req.ctx = observe.Inherit(s.ctx, cause)
+	req.essential = req.essential || wanlimit.IsEssential(cause)
 	slots := s.slotsFor(req)
 	s.done.Go(func() {
 		select {

@@ -293,7 +293,7 @@ func TestFlights(t *testing.T) {
 		wg.Go(func() { s.Fill(t.Context(), storage.Prefetch, []storage.Ref{sent}) })
 		synctest.Wait()
 		wg.Go(func() {
-			if n, err := s.FillRuns(t.Context(), storage.Prefetch, []storage.Ref{present, sent, queued, taken}, nil, 2); n != 7000 || err != nil {
+			if n, err := s.FillRuns(t.Context(), FillOptions{Class: storage.Prefetch, Score: 2}, []storage.Ref{present, sent, queued, taken}, nil); n != 7000 || err != nil {
 				t.Errorf("FillRuns: %d bytes, %v", n, err)
 			}
 		})
@@ -349,7 +349,7 @@ func TestConcurrentUseServesOnlyRightBytes(t *testing.T) {
 				case 1:
 					r.store.Release(one)
 				case 2:
-					_, err = r.store.FillRuns(t.Context(), storage.Prefetch, one, nil, uint32(i%4))
+					_, err = r.store.FillRuns(t.Context(), FillOptions{Class: storage.Prefetch, Score: uint32(i % 4)}, one, nil)
 				default:
 					p := make([]byte, len(raws[i]))
 					if _, err = r.store.ReadAt(t.Context(), refs[i], p, 0); err == nil && !bytes.Equal(p, raws[i]) {

@@ -9,7 +9,9 @@ import (
 
 	"github.com/zeebo/xxh3"
 
+	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
 	"github.com/spokefs/spokefs/internal/traffic/delta"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -51,8 +53,9 @@ type Site interface {
 
 // Peer is another node of the site.
 type Peer interface {
-	// Fetch is as in storage.Blobs. A peer that does not answer ends it soon, and is then avoided.
-	Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error]
+	// Fetch is as in transfer.Blobs. A peer that does not answer ends it soon, and is then avoided. runs is nil, or has the run of
+	// each blob, by which the peer finds its former owner.
+	Fetch(ctx context.Context, how transfer.Request, refs []storage.Ref, runs []Run) iter.Seq2[storage.Blob, error]
 	// Avoid makes Site.Owner pass over the peer for a while. why is ErrSlowPeer or storage.ErrCorrupt. It must not wait.
 	Avoid(why error)
 }
@@ -97,7 +100,7 @@ func (s *Store) refusePeerBlob(req *request, f *flight, err error) {
 
 // rerouteLocked gives the flights that a peer has not delivered to their next source. Spare ones are not worth that.
 func (s *Store) rerouteLocked(req *request) {
-	b := batch{class: req.class}
+	b := batch{class: req.class, essential: req.essential, bucketWait: req.bucketWait}
 	for _, f := range req.flights {
 		if f.req == req && f.spare {
 			s.finishLocked(f, nil, errFetchEnded)
@@ -112,7 +115,7 @@ func (s *Store) rerouteLocked(req *request) {
 
 // limitWait asks the hub for those of a reader's flights that still wait for a peer after PeerWait. Flights may be
 // nil. The caller must call stop.
-func (s *Store) limitWait(ctx context.Context, flights ...*flight) (stop func() bool) {
+func (s *Store) limitWait(ctx context.Context, bucketWait *bottleneck.BucketWait, flights ...*flight) (stop func() bool) {
 	if s.deps.Site == nil {
 		return func() bool { return false }
 	}
@@ -120,7 +123,7 @@ func (s *Store) limitWait(ctx context.Context, flights ...*flight) (stop func() 
 	return time.AfterFunc(PeerWait, func() {
 		s.pool.mu.Lock()
 		defer s.pool.mu.Unlock()
-		b, hurried := batch{class: storage.Demand}, false
+		b, hurried := batch{class: storage.Demand, bucketWait: bucketWait}, false
 		for _, f := range waiting {
 			if f != nil && f.req != nil && f.req.peer != nil {
 				f.direct, f.late, hurried = true, f.req.peer, true
@@ -153,16 +156,7 @@ func (s *Store) ReleaseBorrowed(refs []storage.Ref, runs []Run) {
 
 // FillFrom is Fill, but asks one peer, whoever owns the blobs.
 func (s *Store) FillFrom(ctx context.Context, from Peer, refs []storage.Ref) (fetchedBytes int64, err error) {
-	return s.fillBatch(ctx, batch{class: storage.Prefetch, from: from}, refs, nil, func(storage.Ref) {})
-}
-
-// Serve reads blobs for a peer, and fetches the missing ones from the hub. For each it calls deliver with its index in
-// refs, and with its Raw form in *buf after the first reserved bytes. kind is 0 if the blob cannot be had here. An error
-// of deliver ends it.
-func (s *Store) Serve(
-	ctx context.Context, class storage.Class, refs []storage.Ref, buf *[]byte, reserved int, deliver func(i int, kind storage.Kind) error,
-) error {
-	return s.ServeRequest(ctx, PeerRequest{Class: class, Refs: refs}, buf, reserved, deliver)
+	return s.fill(ctx, batch{class: storage.Prefetch, from: from}, refs, nil, func(storage.Ref) {})
 }
 
 // PeerRequest is what another node asks of this one.
@@ -175,8 +169,10 @@ type PeerRequest struct {
 	Inherits bool
 }
 
-// ServeRequest is Serve for any request.
-func (s *Store) ServeRequest(ctx context.Context, r PeerRequest, buf *[]byte, reserved int, deliver func(int, storage.Kind) error) error {
+// Serve reads blobs for a peer, and fetches the missing ones from the hub. For each it calls deliver with its index in
+// r.Refs, and with its Raw form in *buf after the first reserved bytes. kind is 0 if the blob cannot be had here. An error
+// of deliver ends it.
+func (s *Store) Serve(ctx context.Context, r PeerRequest, buf *[]byte, reserved int, deliver func(int, storage.Kind) error) error {
 	flights, b := make([]*flight, len(r.Refs)), batch{class: r.Class, direct: true}
 	s.pool.mu.Lock()
 	for i, ref := range r.Refs {

@@ -16,12 +16,10 @@ func (s *Store) FetchSlices(ctx context.Context, class storage.Class, wanted sli
 	s.pool.mu.Lock()
 	hub := s.blobs
 	s.pool.mu.Unlock()
-	how := transfer.Of(ctx)
-	how.Slices = wanted
-	ctx = transfer.With(ctx, how)
+	how := transfer.Request{Class: class, Slices: wanted}
 	return func(yield func(storage.Blob, error) bool) {
 		for refs := range slices.Chunk(slices.Collect(maps.Keys(wanted)), storage.MaxBatch) {
-			for b, err := range hub.Fetch(ctx, class, refs) {
+			for b, err := range hub.Fetch(ctx, how, refs) {
 				if err == nil {
 					s.fetchedRaw.Add(slicing.RawSize(b))
 					s.fetched.Add(int64(len(b.Data)))

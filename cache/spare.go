@@ -17,7 +17,7 @@ func (s *Store) FillSpare(ctx context.Context, from Peer, refs []storage.Ref) (f
 	if !fits {
 		return 0, nil
 	}
-	return s.fillBatch(ctx, batch{class: storage.Prefetch, from: from, spare: true}, refs, nil, func(storage.Ref) {})
+	return s.fill(ctx, batch{class: storage.Prefetch, from: from, spare: true}, refs, nil, func(storage.Ref) {})
 }
 
 // isSpare reports whether only FillSpare wants a blob.

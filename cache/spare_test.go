@@ -6,16 +6,17 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
 	"github.com/spokefs/spokefs/storage/mem"
 )
 
 // writer is a Peer that has written some blobs, and the only one of its Site.
-type writer struct{ blobs storage.Blobs }
+type writer struct{ blobs transfer.Blobs }
 
-func (w *writer) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
-	return w.blobs.Fetch(ctx, c, refs)
+func (w *writer) Fetch(ctx context.Context, how transfer.Request, refs []storage.Ref, _ []Run) iter.Seq2[storage.Blob, error] {
+	return w.blobs.Fetch(ctx, how, refs)
 }
 func (*writer) Avoid(error)          {}
 func (*writer) FormerOwner(Run) Peer { return nil }

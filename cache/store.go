@@ -13,6 +13,7 @@ import (
 	"github.com/spokefs/spokefs/cache/evict"
 	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
 	"github.com/spokefs/spokefs/internal/traffic/delta"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -74,7 +75,7 @@ func (c Config) WithDefaults() Config {
 type Deps struct {
 	Disk disk.Dir
 	// Blobs is where missing blobs come from. SetBlobs changes it.
-	Blobs storage.Blobs
+	Blobs transfer.Blobs
 	// Verify checks a blob against its name and returns its raw bytes, in dst if they fit.
 	Verify func(b storage.Blob, dst []byte) ([]byte, error)
 	Slog   *slog.Logger
@@ -124,7 +125,7 @@ type Store struct {
 	spent    bottleneck.Account
 
 	// Guarded by pool.mu.
-	blobs       storage.Blobs
+	blobs       transfer.Blobs
 	baseOf      func(storage.Ref) delta.Base // may be nil
 	flights     map[storage.Ref]*flight
 	inMemory    map[storage.Ref]*memoryBlob
@@ -184,7 +185,7 @@ func newStore(p *Pool, sp *space, deps Deps) *Store {
 }
 
 // SetBlobs changes where missing blobs come from, after a new session with the hub has begun.
-func (s *Store) SetBlobs(b storage.Blobs) {
+func (s *Store) SetBlobs(b transfer.Blobs) {
 	s.pool.mu.Lock()
 	defer s.pool.mu.Unlock()
 	s.blobs = b
@@ -207,7 +208,7 @@ func (s *Store) hasLocked(ref storage.Ref) bool {
 }
 
 // ReadAt copies bytes of a blob from offset off into p: len(p), or fewer at the blob's end. It fetches
-// the blob if it is not cached. Errors are those of storage.Blobs.
+// the blob if it is not cached. Errors are those of transfer.Blobs.
 func (s *Store) ReadAt(ctx context.Context, ref storage.Ref, p []byte, off int64) (int, error) {
 	return s.readAt(ctx, ref, 0, p, off, func() {})
 }
@@ -230,7 +231,7 @@ func (s *Store) readAt(ctx context.Context, ref storage.Ref, run Run, p []byte, 
 		f = s.join(ctx, ref, run, again)
 	}
 	missed()
-	defer s.limitWait(ctx, f)()
+	defer s.limitWait(ctx, nil, f)()
 	if err := s.readFlight(ctx, f, p, off); err != nil {
 		return 0, err
 	}

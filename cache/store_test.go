@@ -12,6 +12,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -20,13 +21,13 @@ import (
 
 // counting counts what is fetched from the blobs behind it.
 type counting struct {
-	storage.Blobs
+	transfer.Blobs
 	mu      sync.Mutex
 	fetched map[storage.Ref]int
 	gate    chan struct{} // if not nil: fetches wait for it
 }
 
-func (c *counting) Fetch(ctx context.Context, class storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+func (c *counting) Fetch(ctx context.Context, how transfer.Request, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
 	c.mu.Lock()
 	for _, r := range refs {
 		c.fetched[r]++
@@ -35,7 +36,7 @@ func (c *counting) Fetch(ctx context.Context, class storage.Class, refs []storag
 	if c.gate != nil {
 		<-c.gate
 	}
-	return c.Blobs.Fetch(ctx, class, refs)
+	return c.Blobs.Fetch(ctx, how, refs)
 }
 
 type rig struct {

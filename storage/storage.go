@@ -17,7 +17,7 @@ const (
 	MaxKeyLen = 512             // bytes of an object's key
 )
 
-// Errors of Blobs and Bucket, for use with errors.Is. Any other error is unexpected.
+// Errors of Bucket and transfer.Blobs, for use with errors.Is. Any other error is unexpected.
 var (
 	ErrNotExist    = errors.New("does not exist")
 	ErrExist       = errors.New("exists already with other content")
@@ -104,22 +104,6 @@ const (
 // String is the class's name in metrics.
 func (c Class) String() string {
 	return [...]string{"demand", "readahead", "upload", "prefetch", "scrub"}[c]
-}
-
-// Blobs stores the blobs of one namespace. It has no Delete, because the hub collects whole packs. It must be safe for
-// concurrent use.
-type Blobs interface {
-	// Fetch yields each blob once, in any order. Data is valid until the next iteration. A blob that cannot be read
-	// yields its Ref and an error, and the rest follow. An error with a zero Ref ends the fetch.
-	Fetch(ctx context.Context, c Class, refs []Ref) iter.Seq2[Blob, error]
-	// FetchRange fetches the blobs needed for n bytes at off of a file, manifest nodes first. The hub walks the
-	// manifest.
-	FetchRange(ctx context.Context, c Class, root Ref, off, n int64) iter.Seq2[Blob, error]
-	// Put returns once all blobs are durable. It returns ErrInvalid for a blob that does not match its Ref, and for a
-	// manifest node whose children are neither stored nor earlier in blobs.
-	Put(ctx context.Context, c Class, blobs []Blob) error
-	// Missing appends to dst the refs that must be uploaded, and pins the others for this session.
-	Missing(ctx context.Context, refs, dst []Ref) ([]Ref, error)
 }
 
 // Object is one entry of a Bucket's listing.

@@ -24,6 +24,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/internal/base/budget"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -269,7 +270,7 @@ func (gate) Certify(context.Context, identity.Renewal) ([]byte, error) {
 }
 
 // Content implements wire.Deps.
-func (gate) Content(context.Context, identity.Peer, string, namespace.Ticket) (storage.Blobs, error) {
+func (gate) Content(context.Context, identity.Peer, string, namespace.Ticket) (transfer.Blobs, error) {
 	return nil, fabric.Unavailable
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -182,18 +183,18 @@ func (h farHub) Events(ctx context.Context) iter.Seq2[rights.Message, error] {
 
 // farBlobs is content behind a Link. Only fetches are delayed.
 type farBlobs struct {
-	storage.Blobs
+	transfer.Blobs
 	l *Link
 }
 
-// Fetch implements storage.Blobs.
-func (b farBlobs) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+// Fetch implements transfer.Blobs.
+func (b farBlobs) Fetch(ctx context.Context, how transfer.Request, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
 	time.Sleep(b.l.rtt)
-	return b.Blobs.Fetch(ctx, c, refs)
+	return b.Blobs.Fetch(ctx, how, refs)
 }
 
-// FetchRange implements storage.Blobs.
-func (b farBlobs) FetchRange(ctx context.Context, c storage.Class, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error] {
+// FetchRange implements transfer.Blobs.
+func (b farBlobs) FetchRange(ctx context.Context, how transfer.Request, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error] {
 	time.Sleep(b.l.rtt)
-	return b.Blobs.FetchRange(ctx, c, root, off, n)
+	return b.Blobs.FetchRange(ctx, how, root, off, n)
 }

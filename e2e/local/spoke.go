@@ -15,7 +15,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/wire"
-	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -257,7 +257,7 @@ func (s *Spoke) start() error {
 	log := slog.New(slog.DiscardHandler)
 	s.Spoke, err = spoke.New(s.hub.ctx, s.cfg, spoke.Deps{
 		Connector: s.connector, Tickets: &s.tickets, Journal: s.journal, Mirror: s.hub.Mirror,
-		OpenCache: func(hs *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error) {
+		OpenCache: func(hs *chunk.Hasher, blobs transfer.Blobs) (*cache.Store, error) {
 			return cache.Open(cache.Config{Capacity: s.cacheBytes},
 				cache.Deps{Disk: sub("cache"), Blobs: blobs, Verify: hs.Verify, Slog: log})
 		},

@@ -26,6 +26,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/state"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -89,7 +90,7 @@ func (h *hub) tree(file int32) (chunks []manifest.Extent, _ manifest.Tree) {
 	return chunks, tree
 }
 
-func (h *hub) Fetch(_ context.Context, _ storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+func (h *hub) Fetch(_ context.Context, _ transfer.Request, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
 	return func(yield func(storage.Blob, error) bool) {
 		for _, r := range refs {
 			if h.read.Add(1); h.onRead != nil {
@@ -105,11 +106,11 @@ func (h *hub) Fetch(_ context.Context, _ storage.Class, refs []storage.Ref) iter
 	}
 }
 
-func (h *hub) FetchRange(context.Context, storage.Class, storage.Ref, int64, int64) iter.Seq2[storage.Blob, error] {
+func (h *hub) FetchRange(context.Context, transfer.Request, storage.Ref, int64, int64) iter.Seq2[storage.Blob, error] {
 	panic("maintenance reads no ranges")
 }
 
-func (h *hub) PutFor(context.Context, storage.Class, pack.Owner, []storage.Blob) error {
+func (h *hub) PutFor(context.Context, storage.Class, pack.Owner, []storage.Blob, ...*[]byte) error {
 	panic("no pack is thin")
 }
 

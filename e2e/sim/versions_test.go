@@ -103,7 +103,7 @@ func (f *deltaFaults) strikePut(list []storage.Blob) {
 }
 
 func (f *deltaFaults) fetch(
-	ctx context.Context, hub storage.Blobs, class storage.Class, refs []storage.Ref, bases delta.Bases,
+	ctx context.Context, hub transfer.Blobs, class storage.Class, refs []storage.Ref, bases delta.Bases,
 ) iter.Seq2[storage.Blob, error] {
 	bases = maps.Clone(bases)
 	for _, ref := range refs {
@@ -112,7 +112,7 @@ func (f *deltaFaults) fetch(
 		}
 	}
 	return func(yield func(storage.Blob, error) bool) {
-		for b, err := range hub.Fetch(transfer.With(ctx, transfer.Request{Bases: bases}), class, refs) {
+		for b, err := range hub.Fetch(ctx, transfer.Request{Class: class, Bases: bases}, refs) {
 			if b.Form == delta.Form {
 				f.down.Add(1)
 				b = f.spoil(b, f.chance.of("answer", b.Ref), 8)

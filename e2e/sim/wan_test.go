@@ -479,7 +479,7 @@ func (c *conn) Events(ctx context.Context) iter.Seq2[rights.Message, error] {
 	}
 }
 
-// blobs is the content of the namespace over a link. It implements storage.Blobs.
+// blobs is the content of the namespace over a link. It implements transfer.Blobs.
 type blobs struct{ c *conn }
 
 // storageError is what wire makes of an error of a transfer.
@@ -506,7 +506,7 @@ func copied(seq iter.Seq2[storage.Blob, error]) (out []storage.Blob, errs []erro
 	return out, errs
 }
 
-func (b blobs) carry(ctx context.Context, what string, args any, f func(ctx context.Context, s storage.Blobs) iter.Seq2[storage.Blob, error]) iter.Seq2[storage.Blob, error] {
+func (b blobs) carry(ctx context.Context, what string, args any, f func(ctx context.Context, s transfer.Blobs) iter.Seq2[storage.Blob, error]) iter.Seq2[storage.Blob, error] {
 	return func(yield func(storage.Blob, error) bool) {
 		type answer struct {
 			list []storage.Blob
@@ -528,26 +528,26 @@ func (b blobs) carry(ctx context.Context, what string, args any, f func(ctx cont
 	}
 }
 
-// Fetch implements storage.Blobs.
-func (b blobs) Fetch(ctx context.Context, class storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
-	faults, bases := b.c.l.w.deltas, transfer.Of(ctx).Bases
-	return b.carry(ctx, "fetch", refs, func(ctx context.Context, s storage.Blobs) iter.Seq2[storage.Blob, error] {
+// Fetch implements transfer.Blobs.
+func (b blobs) Fetch(ctx context.Context, how transfer.Request, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+	faults, bases := b.c.l.w.deltas, how.Bases
+	return b.carry(ctx, "fetch", refs, func(ctx context.Context, s transfer.Blobs) iter.Seq2[storage.Blob, error] {
 		if len(bases) > 0 {
-			return faults.fetch(ctx, s, class, refs, bases)
+			return faults.fetch(ctx, s, how.Class, refs, bases)
 		}
-		return s.Fetch(ctx, class, refs)
+		return s.Fetch(ctx, transfer.Request{Class: how.Class}, refs)
 	})
 }
 
-// FetchRange implements storage.Blobs.
-func (b blobs) FetchRange(ctx context.Context, class storage.Class, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error] {
-	return b.carry(ctx, "fetch range", fmt.Sprint(root, off), func(ctx context.Context, s storage.Blobs) iter.Seq2[storage.Blob, error] {
-		return s.FetchRange(ctx, class, root, off, n)
+// FetchRange implements transfer.Blobs.
+func (b blobs) FetchRange(ctx context.Context, how transfer.Request, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error] {
+	return b.carry(ctx, "fetch range", fmt.Sprint(root, off), func(ctx context.Context, s transfer.Blobs) iter.Seq2[storage.Blob, error] {
+		return s.FetchRange(ctx, transfer.Request{Class: how.Class}, root, off, n)
 	})
 }
 
-// Put implements storage.Blobs.
-func (b blobs) Put(ctx context.Context, class storage.Class, list []storage.Blob) error {
+// Put implements transfer.Blobs.
+func (b blobs) Put(ctx context.Context, class storage.Class, list []storage.Blob, _ ...*[]byte) error {
 	refs := make([]storage.Ref, len(list))
 	for i := range list {
 		refs[i] = list[i].Ref
@@ -564,7 +564,7 @@ func (b blobs) Put(ctx context.Context, class storage.Class, list []storage.Blob
 	return storageError(ctx, err)
 }
 
-// Missing implements storage.Blobs.
+// Missing implements transfer.Blobs.
 func (b blobs) Missing(ctx context.Context, refs, dst []storage.Ref) ([]storage.Ref, error) {
 	refs = append([]storage.Ref(nil), refs...)
 	missing, err := session(ctx, b.c, "missing", refs, func(ctx context.Context, s wire.Session) ([]storage.Ref, error) {

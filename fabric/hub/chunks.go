@@ -11,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/hub/internal/group"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/internal/traffic/delta"
 	"github.com/spokefs/spokefs/internal/traffic/slicing"
 	"github.com/spokefs/spokefs/internal/traffic/transfer"
@@ -20,7 +21,7 @@ import (
 
 // Blobs returns the session's view of the namespace's blobs. It may fetch any of them, and those that it stores or asks
 // about are pinned for it.
-func (s *Session) Blobs() storage.Blobs {
+func (s *Session) Blobs() transfer.Blobs {
 	return blobs{n: s.n, id: s.id, epoch: s.epoch, log: s.n.deps.Log, usable: s.usable}
 }
 
@@ -41,7 +42,7 @@ func (s *Session) usable(write bool) error {
 
 // Replica is Session.Blobs at a hub node that does not lead, since content is the same everywhere. It returns
 // Unavailable if this node does not know the session (yet), and Denied if the ticket is not node's.
-func (n *Namespace) Replica(node string, t namespace.Ticket) (storage.Blobs, error) {
+func (n *Namespace) Replica(node string, t namespace.Ticket) (transfer.Blobs, error) {
 	usable := func(write bool) error {
 		var s namespace.Session
 		known := false
@@ -63,14 +64,14 @@ func (n *Namespace) Replica(node string, t namespace.Ticket) (storage.Blobs, err
 	return replica{blobs{n: n, id: t.Session, epoch: t.Epoch, log: n.deps.Anywhere, usable: usable}}, nil
 }
 
-// replica implements storage.Blobs where the index may lag behind the leader's.
+// replica implements transfer.Blobs where the index may lag behind the leader's.
 type replica struct{ blobs }
 
-// Fetch implements storage.Blobs. It looks for missing blobs again after a barrier.
-func (r replica) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+// Fetch implements transfer.Blobs. It looks for missing blobs again after a barrier.
+func (r replica) Fetch(ctx context.Context, how transfer.Request, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
 	return func(yield func(storage.Blob, error) bool) {
 		var late []storage.Ref
-		for b, err := range r.blobs.Fetch(ctx, c, refs) {
+		for b, err := range r.blobs.Fetch(ctx, how, refs) {
 			if errors.Is(err, storage.ErrNotExist) {
 				late = append(late, b.Ref)
 			} else if !yield(b, err) {
@@ -84,7 +85,7 @@ func (r replica) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref)
 			yield(storage.Blob{}, storage.ErrUnavailable)
 			return
 		}
-		for b, err := range r.blobs.Fetch(ctx, c, late) {
+		for b, err := range r.blobs.Fetch(ctx, how, late) {
 			if !yield(b, err) {
 				return
 			}
@@ -92,8 +93,8 @@ func (r replica) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref)
 	}
 }
 
-// FetchRange implements storage.Blobs.
-func (r replica) FetchRange(ctx context.Context, c storage.Class, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error] {
+// FetchRange implements transfer.Blobs.
+func (r replica) FetchRange(ctx context.Context, how transfer.Request, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error] {
 	known := false
 	r.n.view(func(v kv.View) { _, known = namespace.Locate(v, root) })
 	if !known && !root.IsZero() && !root.External() { // if the root is indexed here, so is everything below it
@@ -101,30 +102,30 @@ func (r replica) FetchRange(ctx context.Context, c storage.Class, root storage.R
 			return failed(storage.ErrUnavailable)
 		}
 	}
-	return r.blobs.FetchRange(ctx, c, root, off, n)
+	return r.blobs.FetchRange(ctx, how, root, off, n)
 }
 
-// Put implements storage.Blobs. It retries after a barrier, because a manifest node may name blobs that another hub
+// Put implements transfer.Blobs. It retries after a barrier, because a manifest node or a delta may name blobs that another hub
 // node has just stored.
-func (r replica) Put(ctx context.Context, c storage.Class, list []storage.Blob) error {
-	how, released := transfer.Of(ctx), false
-	if release := how.Copied; release != nil {
-		how.Copied = func() {
-			released = true
-			release()
-		}
+func (r replica) Put(ctx context.Context, c storage.Class, list []storage.Blob, owned ...*[]byte) error {
+	namesOthers := func(b storage.Blob) bool { return b.Kind == storage.Node || isDelta(b) }
+	if !slices.ContainsFunc(list, namesOthers) {
+		return r.blobs.Put(ctx, c, list, owned...)
 	}
-	err := r.blobs.Put(transfer.With(ctx, how), c, list)
-	if released || !errors.Is(err, storage.ErrInvalid) {
+	err := r.blobs.Put(ctx, c, list)
+	if err == nil {
+		bufpool.PutAll(owned)
+	}
+	if !errors.Is(err, storage.ErrInvalid) {
 		return err
 	}
 	if err := r.log.Barrier(ctx); err != nil {
 		return storage.ErrUnavailable
 	}
-	return r.blobs.Put(ctx, c, list)
+	return r.blobs.Put(ctx, c, list, owned...)
 }
 
-// blobs implements storage.Blobs for one session.
+// blobs implements transfer.Blobs for one session.
 type blobs struct {
 	n      *Namespace
 	id     fabric.SessionID
@@ -144,34 +145,34 @@ func (b blobs) check(write bool) error {
 	return nil
 }
 
-func (b blobs) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+func (b blobs) Fetch(ctx context.Context, how transfer.Request, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
 	if err := b.check(false); err != nil {
 		return failed(err)
 	}
 	if len(refs) > storage.MaxBatch {
 		return failed(storage.ErrInvalid)
 	}
+	how.ReaderVerifies = true
 	whole := func(refs []storage.Ref) iter.Seq2[storage.Blob, error] {
-		return b.recovering(ctx, b.n.fetch(pack.ReaderVerifies(ctx), c, refs))
+		return b.recovering(ctx, b.n.fetch(ctx, how, refs))
 	}
-	how := transfer.Of(ctx)
 	if len(how.Bases) > 0 && b.n.deps.Hasher != nil {
-		return b.n.inDeltas(ctx, c, refs, how.Bases, whole)
+		return b.n.inDeltas(ctx, how.Class, refs, how.Bases, whole)
 	}
 	return b.n.inSlices(how.Slices, whole(refs))
 }
 
-func (b blobs) FetchRange(ctx context.Context, c storage.Class, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error] {
+func (b blobs) FetchRange(ctx context.Context, how transfer.Request, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error] {
 	if err := b.check(false); err != nil {
 		return failed(err)
 	}
 	if root.External() {
-		return b.n.fetchExternalRange(ctx, c, root, off, n)
+		return b.n.fetchExternalRange(ctx, how, root, off, n)
 	}
-	return b.recovering(ctx, b.n.deps.Packs.FetchRange(ctx, c, root, off, n))
+	return b.recovering(ctx, b.n.deps.Packs.FetchRange(ctx, how, root, off, n))
 }
 
-func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) error {
+func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob, owned ...*[]byte) error {
 	if err := b.check(c != storage.Scrub); err != nil {
 		return err
 	}
@@ -196,7 +197,7 @@ func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) er
 		}
 	}
 	n.uploads.begin(n.deps.Boot())
-	err := n.deps.Packs.PutFor(ctx, c, pack.Owner(b.id), list)
+	err := n.deps.Packs.PutFor(ctx, c, pack.Owner(b.id), list, owned...)
 	n.uploads.end(!errors.Is(err, storage.ErrUnavailable) && !errors.Is(err, storage.ErrNoSpace), n.deps.Boot())
 	if err == nil { // otherwise the store may still be reading them
 		bases.Free()
@@ -204,7 +205,7 @@ func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) er
 	return err
 }
 
-// Missing implements storage.Blobs. It logs a pin on the blobs that are present before it reports them, and starts over
+// Missing implements transfer.Blobs. It logs a pin on the blobs that are present before it reports them, and starts over
 // if one is collected in between.
 func (b blobs) Missing(ctx context.Context, refs, dst []storage.Ref) ([]storage.Ref, error) {
 	if err := b.check(true); err != nil {

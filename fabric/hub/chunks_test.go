@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
@@ -31,8 +32,8 @@ func file(t *testing.T, h *chunk.Hasher, p []byte) ([]storage.Blob, namespace.Co
 	return append([]storage.Blob{c}, tree.Nodes...), namespace.Content{Size: tree.Size, Used: tree.Used, Root: tree.Root}
 }
 
-func fetch(ctx context.Context, b storage.Blobs, refs ...storage.Ref) (n int, last error) {
-	for _, err := range b.Fetch(ctx, storage.Demand, refs) {
+func fetch(ctx context.Context, b transfer.Blobs, refs ...storage.Ref) (n int, last error) {
+	for _, err := range b.Fetch(ctx, transfer.Request{Class: storage.Demand}, refs) {
 		if last = err; err == nil {
 			n++
 		}
@@ -187,15 +188,14 @@ func TestUploadGoesOnAtANodeThatLags(t *testing.T) {
 	})
 }
 
-// refusingPacks copies each upload and then refuses it.
+// refusingPacks refuses each upload.
 type refusingPacks struct {
 	hub.Packs
-	puts int
+	owned []int // the buffers of each call
 }
 
-func (p *refusingPacks) PutFor(ctx context.Context, _ storage.Class, _ pack.Owner, _ []storage.Blob) error {
-	p.puts++
-	transfer.Of(ctx).Copied()
+func (p *refusingPacks) PutFor(_ context.Context, _ storage.Class, _ pack.Owner, _ []storage.Blob, owned ...*[]byte) error {
+	p.owned = append(p.owned, len(owned))
 	return storage.ErrInvalid
 }
 
@@ -210,10 +210,12 @@ func TestAFollowerDoesNotRepeatAnUploadWhoseBuffersAreReused(t *testing.T) {
 			t.Fatal(err)
 		}
 		blobs, _ := file(t, w.hasher, []byte("content"))
-		freed := 0
-		err = there.Put(transfer.With(w.ctx, transfer.Request{Copied: func() { freed++ }}), storage.Upload, blobs[:1])
-		if !errors.Is(err, storage.ErrInvalid) || packs.puts != 1 || freed != 1 {
-			t.Errorf("%d attempts freed the buffers %d times: %v", packs.puts, freed, err)
+		for i, want := range [][]int{{1}, {0, 1}} { // a chunk, and then a manifest node, which is tried again
+			packs.owned = nil
+			err = there.Put(w.ctx, storage.Upload, blobs[i:i+1], new([]byte))
+			if !errors.Is(err, storage.ErrInvalid) || !slices.Equal(packs.owned, want) {
+				t.Errorf("the attempts were given %v buffers, want %v: %v", packs.owned, want, err)
+			}
 		}
 	})
 }

@@ -18,10 +18,10 @@ import (
 // assemble reads the older chunks of an assembly, and leaves out those that it cannot read. Nobody needs to verify them, because
 // the digest of each rebuilt chunk is checked.
 func (n *Namespace) assemble(ctx context.Context, c storage.Class, a *delta.Assembly) {
-	ctx = transfer.With(ctx, transfer.Request{AsBase: true})
+	how := transfer.Request{Class: c, AsBase: true}
 	var scratch []byte
 	for refs := range slices.Chunk(a.Needed(), storage.MaxBatch) {
-		for b, err := range n.deps.Packs.Fetch(ctx, c, refs) {
+		for b, err := range n.deps.Packs.Fetch(ctx, how, refs) {
 			if err != nil {
 				continue
 			}

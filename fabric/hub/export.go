@@ -8,6 +8,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -31,5 +32,5 @@ func (n *Namespace) ChangeExport(ctx context.Context, id uint64, change func(*na
 // FetchOnce fetches blobs from packs and imported objects, without displacing what clients read from the hub's cache.
 // It works without Run.
 func (n *Namespace) FetchOnce(ctx context.Context, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
-	return n.fetch(ctx, storage.Scrub, refs)
+	return n.fetch(ctx, transfer.Request{Class: storage.Scrub}, refs)
 }

@@ -23,32 +23,32 @@ import (
 
 // fetch fetches blobs from packs and from imported objects. The hub reads the latter from their source, because spokes
 // have no credentials.
-func (n *Namespace) fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+func (n *Namespace) fetch(ctx context.Context, how transfer.Request, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
 	if !slices.ContainsFunc(refs, storage.Ref.External) {
-		return n.deps.Packs.Fetch(ctx, c, refs)
+		return n.deps.Packs.Fetch(ctx, how, refs)
 	}
 	return func(yield func(storage.Blob, error) bool) {
-		for b, err := range n.deps.Packs.Fetch(ctx, c, slices.DeleteFunc(slices.Clone(refs), storage.Ref.External)) {
+		for b, err := range n.deps.Packs.Fetch(ctx, how, slices.DeleteFunc(slices.Clone(refs), storage.Ref.External)) {
 			if !yield(b, err) || b.Ref.IsZero() {
 				return
 			}
 		}
-		n.fetchExternal(ctx, c, slices.DeleteFunc(slices.Clone(refs), func(r storage.Ref) bool { return !r.External() }), yield)
+		n.fetchExternal(ctx, how, slices.DeleteFunc(slices.Clone(refs), func(r storage.Ref) bool { return !r.External() }), yield)
 	}
 }
 
 // fetchExternal yields external blobs in order, and reads Config.SourceReads of them at a time.
-func (n *Namespace) fetchExternal(ctx context.Context, c storage.Class, refs []storage.Ref, yield func(storage.Blob, error) bool) {
+func (n *Namespace) fetchExternal(ctx context.Context, how transfer.Request, refs []storage.Ref, yield func(storage.Blob, error) bool) {
 	for some := range slices.Chunk(refs, n.cfg.SourceReads) {
 		blobs := make([]storage.Blob, len(some))
 		errs := make([]error, len(some))
 		var wg sync.WaitGroup
 		for i, ref := range some {
-			wg.Go(func() { blobs[i], errs[i] = n.externalBlob(ctx, c, ref) })
+			wg.Go(func() { blobs[i], errs[i] = n.externalBlob(ctx, how, ref) })
 		}
 		began := time.Now() // an export without a hub has no other clock
 		wg.Wait()
-		transfer.Of(ctx).Spent.Add(bottleneck.Bucket, time.Since(began))
+		how.Spent.Add(bottleneck.Bucket, time.Since(began))
 		for i := range some {
 			if !yield(blobs[i], errs[i]) {
 				return
@@ -60,7 +60,7 @@ func (n *Namespace) fetchExternal(ctx context.Context, c storage.Class, refs []s
 // fetchExternalRange is FetchRange under an external root. It fails with ErrInvalid if the range has more than MaxBatch
 // blobs.
 func (n *Namespace) fetchExternalRange(
-	ctx context.Context, c storage.Class, root storage.Ref, off, length int64,
+	ctx context.Context, how transfer.Request, root storage.Ref, off, length int64,
 ) iter.Seq2[storage.Blob, error] {
 	o, err := n.object(ctx, root)
 	if err != nil {
@@ -78,17 +78,17 @@ func (n *Namespace) fetchExternalRange(
 	if err != nil || len(chunks) > storage.MaxBatch {
 		return failed(storage.ErrInvalid)
 	}
-	return n.fetch(ctx, c, append(nodes, chunks...))
+	return n.fetch(ctx, how, append(nodes, chunks...))
 }
 
 // externalBlob computes a manifest node or reads a chunk. The blob has its Ref even after an error.
-func (n *Namespace) externalBlob(ctx context.Context, c storage.Class, ref storage.Ref) (storage.Blob, error) {
+func (n *Namespace) externalBlob(ctx context.Context, how transfer.Request, ref storage.Ref) (storage.Blob, error) {
 	o, err := n.object(ctx, ref)
 	if err != nil {
 		return storage.Blob{Ref: ref}, err
 	}
 	if slicing.IsPiece(ref) {
-		return o.piece(ctx, c, ref)
+		return o.piece(ctx, how.Class, ref, how.Slices[ref])
 	}
 	off, ok := o.tree.Offset(ref)
 	if !ok {
@@ -98,12 +98,12 @@ func (n *Namespace) externalBlob(ctx context.Context, c storage.Class, ref stora
 	kind := storage.Chunk
 	if ref.Address().Height > 0 {
 		kind = storage.Node
-		raw, err = o.node(ctx, c, ref)
+		raw, err = o.node(ctx, how.Class, ref)
 	} else {
-		raw, err = o.chunk(ctx, c, ref, off)
+		raw, err = o.chunk(ctx, how.Class, ref, off)
 	}
 	if errors.Is(err, storage.ErrChanged) {
-		n.reportOutdated(ref.Address().Object, c)
+		n.reportOutdated(ref.Address().Object, how.Class)
 	}
 	if err != nil {
 		return storage.Blob{Ref: ref}, err
@@ -112,9 +112,8 @@ func (n *Namespace) externalBlob(ctx context.Context, c storage.Class, ref stora
 }
 
 // piece returns the slice of a piece that the fetch asks for.
-func (o *object) piece(ctx context.Context, c storage.Class, ref storage.Ref) (storage.Blob, error) {
+func (o *object) piece(ctx context.Context, c storage.Class, ref storage.Ref, wanted slicing.Mask) (storage.Blob, error) {
 	off, ok := slicing.PieceOffset(ref, o.Size)
-	wanted := transfer.Of(ctx).Slices[ref]
 	if !ok || wanted == 0 {
 		return storage.Blob{Ref: ref}, storage.ErrInvalid
 	}
@@ -279,7 +278,7 @@ func (o *object) readBucket(ctx context.Context, c storage.Class, src storage.So
 
 func (o *object) readMigrated(ctx context.Context, c storage.Class, p []byte, off int64) error {
 	raw := map[storage.Ref][]byte{}
-	for b, err := range o.n.deps.Packs.FetchRange(ctx, c, o.Root, off, int64(len(p))) {
+	for b, err := range o.n.deps.Packs.FetchRange(ctx, transfer.Request{Class: c}, o.Root, off, int64(len(p))) {
 		if err != nil {
 			return err
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/consensus/model"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -33,8 +34,8 @@ func TestChunksAreSentInTheirStoredForm(t *testing.T) {
 			got = append(got, b)
 			return true
 		}
-		reader.Blobs().Fetch(w.ctx, storage.Demand, []storage.Ref{blobs[0].Ref})(keep)
-		reader.Blobs().FetchRange(w.ctx, storage.Demand, content.Root, 0, content.Size)(keep)
+		reader.Blobs().Fetch(w.ctx, transfer.Request{Class: storage.Demand}, []storage.Ref{blobs[0].Ref})(keep)
+		reader.Blobs().FetchRange(w.ctx, transfer.Request{Class: storage.Demand}, content.Root, 0, content.Size)(keep)
 		chunks := 0
 		for _, b := range got {
 			if b.Kind != storage.Chunk {

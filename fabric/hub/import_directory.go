@@ -8,6 +8,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -90,7 +91,7 @@ func (n *Namespace) smallImportedFile(ctx context.Context, root storage.Ref) (bl
 	if err != nil || !o.from.OfDirectory() {
 		return nil
 	}
-	for b, err := range n.fetchExternalRange(ctx, storage.Demand, root, 0, o.Size) {
+	for b, err := range n.fetchExternalRange(ctx, transfer.Request{Class: storage.Demand}, root, 0, o.Size) {
 		if err != nil {
 			return nil
 		}

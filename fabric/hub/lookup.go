@@ -8,6 +8,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -153,7 +154,7 @@ func (s *Session) attachFirstBytes(ctx context.Context, met []namespace.Found, w
 		n = min(n, 64<<10)
 	}
 	left := s.n.cfg.MaxFirst + storage.MaxRaw // the last chunk may extend beyond the range
-	for b, err := range s.n.deps.Packs.FetchRange(ctx, storage.Demand, c.Root, 0, n) {
+	for b, err := range s.n.deps.Packs.FetchRange(ctx, transfer.Request{Class: storage.Demand}, c.Root, 0, n) {
 		left -= len(b.Data)
 		if err != nil || left < 0 {
 			break

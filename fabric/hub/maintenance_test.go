@@ -21,6 +21,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/mem"
@@ -123,7 +124,7 @@ func (d deletes) Delete(ctx context.Context, key string) error {
 	return err
 }
 
-func (y *yard) Fetch(ctx context.Context, _ storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+func (y *yard) Fetch(ctx context.Context, _ transfer.Request, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
 	return func(yield func(storage.Blob, error) bool) {
 		for _, r := range refs {
 			b, err := y.read(r)
@@ -136,11 +137,11 @@ func (y *yard) Fetch(ctx context.Context, _ storage.Class, refs []storage.Ref) i
 	}
 }
 
-func (y *yard) FetchRange(context.Context, storage.Class, storage.Ref, int64, int64) iter.Seq2[storage.Blob, error] {
+func (y *yard) FetchRange(context.Context, transfer.Request, storage.Ref, int64, int64) iter.Seq2[storage.Blob, error] {
 	return nil
 }
 
-func (y *yard) PutFor(_ context.Context, _ storage.Class, owner pack.Owner, blobs []storage.Blob) error {
+func (y *yard) PutFor(_ context.Context, _ storage.Class, owner pack.Owner, blobs []storage.Blob, _ ...*[]byte) error {
 	y.race()
 	y.put(fabric.SessionID(owner), blobs)
 	y.race()

@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -34,7 +35,7 @@ func (s *Session) upload(ctx context.Context, in <-chan []storage.Blob) error {
 // uploader stores chunks with several Puts at once. It holds back manifest nodes until all earlier chunks are stored. After an
 // error, no Put is under way.
 type uploader struct {
-	to            storage.Blobs
+	to            transfer.Blobs
 	chunks, nodes blobBatch
 
 	puts    *errgroup.Group // nil while none is under way
@@ -80,7 +81,7 @@ func (u *uploader) startChunks(ctx context.Context) error {
 	}
 	chunks := u.chunks.take()
 	putting := u.putting
-	u.puts.Go(func() error { return storage.PutMissing(putting, u.to, chunks) })
+	u.puts.Go(func() error { return transfer.PutMissing(putting, u.to, chunks) })
 	if putting.Err() == nil {
 		return nil
 	}
@@ -102,7 +103,7 @@ func (u *uploader) flush(ctx context.Context) error {
 		u.puts = nil
 	}
 	for part := range slices.Chunk(append(u.chunks.take(), u.nodes.take()...), storage.MaxBatch) {
-		if err := storage.PutMissing(ctx, u.to, part); err != nil {
+		if err := transfer.PutMissing(ctx, u.to, part); err != nil {
 			return err
 		}
 	}

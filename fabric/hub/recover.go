@@ -12,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/internal/base/retry"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/pack"
 )
@@ -110,7 +111,7 @@ func (b blobs) recover(ctx context.Context, lost []storage.Ref, cause error) boo
 	})
 	// Another reader may have healed them meanwhile, and their new packs must not be marked bad.
 	op := &namespace.SetPacks{State: namespace.PackBad}
-	for blob, err := range b.n.deps.Packs.Fetch(ctx, storage.Scrub, lost) {
+	for blob, err := range b.n.deps.Packs.Fetch(ctx, transfer.Request{Class: storage.Scrub}, lost) {
 		if err == nil {
 			return true
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/consensus/model"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -42,7 +43,7 @@ func TestAReadIsServedFromAnotherNode(t *testing.T) {
 		})
 		synctest.Wait()
 		n := 0
-		for _, err := range reader.FetchRange(w.ctx, storage.Demand, content.Root, 0, content.Size) {
+		for _, err := range reader.FetchRange(w.ctx, transfer.Request{Class: storage.Demand}, content.Root, 0, content.Size) {
 			if n++; err != nil {
 				t.Error(err)
 			}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/e2e/local"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/config"
@@ -56,7 +57,7 @@ func (n *testNode) warmModel(t *testing.T, name string) {
 	main := n.spoke.Namespaces()["main"]
 	refs, runs, err := main.FileRuns(t.Context(), []fabric.Ino{a.Ino})
 	must(t, err)
-	_, err = main.Cache().FillRuns(t.Context(), storage.Prefetch, refs[0], runs[0], 0)
+	_, err = main.Cache().FillRuns(t.Context(), cache.FillOptions{Class: storage.Prefetch}, refs[0], runs[0])
 	must(t, err)
 }
 

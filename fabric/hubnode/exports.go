@@ -109,5 +109,5 @@ func (s *savedHub) unpackStandby(ctx context.Context, dir disk.Dir, ns string, h
 func (s *savedHub) Engine(ctx context.Context, m *state.Machine, hasher *chunk.Hasher) *hub.Namespace {
 	packs := pack.New(pack.Config{}, pack.Deps{Bucket: s.bucket, Index: hub.NewIndex(nil, m, s.deps.Now), Hasher: hasher})
 	sources := s.newSources(ctx)
-	return hub.New(hub.Config{}, hub.Deps{State: m, Packs: packStore{packs}, Source: sources.Get, Hasher: hasher, Slog: s.slog})
+	return hub.New(hub.Config{}, hub.Deps{State: m, Packs: packs, Source: sources.Get, Hasher: hasher, Slog: s.slog})
 }

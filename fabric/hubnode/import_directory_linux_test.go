@@ -16,6 +16,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -132,7 +133,7 @@ func TestANodeWithoutTheDirectoryRemovesNothing(t *testing.T) {
 		session, _, _, _, err := s.Engine.Open(t.Context(), fmt.Sprint("reader", len(dirs)), true, namespace.Ticket{})
 		must(t, err)
 		var last error
-		for _, last = range session.Blobs().FetchRange(t.Context(), storage.Demand, file.Content.Root, 0, 1) {
+		for _, last = range session.Blobs().FetchRange(t.Context(), transfer.Request{Class: storage.Demand}, file.Content.Root, 0, 1) {
 		}
 		if must(t, session.Close(t.Context())); !errors.Is(last, storage.ErrUnavailable) {
 			t.Errorf("with import_dirs = %q: %v", dirs, last)

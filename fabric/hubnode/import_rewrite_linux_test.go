@@ -12,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -30,7 +31,7 @@ func (n *nas) contentOf(name string) storage.Ref {
 func (n *nas) fetchChunk(root storage.Ref, index int64) (err error) {
 	session, _, _, _, err := n.engine().Open(n.t.Context(), "reader", true, namespace.Ticket{})
 	must(n.t, err)
-	for _, err = range session.Blobs().FetchRange(n.t.Context(), storage.Demand, root, index*manifest.ExternalChunk, 1) {
+	for _, err = range session.Blobs().FetchRange(n.t.Context(), transfer.Request{Class: storage.Demand}, root, index*manifest.ExternalChunk, 1) {
 	}
 	must(n.t, session.Close(n.t.Context()))
 	return err

@@ -11,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/wire"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -227,31 +228,33 @@ func (j *resumingSession) Close(ctx context.Context) error {
 	return err
 }
 
-// resumingBlobs is the storage.Blobs of the current term's session.
+// resumingBlobs is the transfer.Blobs of the current term's session.
 type resumingBlobs struct{ j *resumingSession }
 
-func (b resumingBlobs) blobs() storage.Blobs {
+func (b resumingBlobs) blobs() transfer.Blobs {
 	b.j.mu.Lock()
 	defer b.j.mu.Unlock()
 	return b.j.s.Blobs()
 }
 
-// Fetch implements storage.Blobs.
-func (b resumingBlobs) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
-	return b.blobs().Fetch(ctx, c, refs)
+// Fetch implements transfer.Blobs.
+func (b resumingBlobs) Fetch(ctx context.Context, how transfer.Request, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+	return b.blobs().Fetch(ctx, how, refs)
 }
 
-// FetchRange implements storage.Blobs.
-func (b resumingBlobs) FetchRange(ctx context.Context, c storage.Class, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error] {
-	return b.blobs().FetchRange(ctx, c, root, off, n)
+// FetchRange implements transfer.Blobs.
+func (b resumingBlobs) FetchRange(
+	ctx context.Context, how transfer.Request, root storage.Ref, off, n int64,
+) iter.Seq2[storage.Blob, error] {
+	return b.blobs().FetchRange(ctx, how, root, off, n)
 }
 
-// Put implements storage.Blobs.
-func (b resumingBlobs) Put(ctx context.Context, c storage.Class, blobs []storage.Blob) error {
-	return b.blobs().Put(ctx, c, blobs)
+// Put implements transfer.Blobs.
+func (b resumingBlobs) Put(ctx context.Context, c storage.Class, blobs []storage.Blob, owned ...*[]byte) error {
+	return b.blobs().Put(ctx, c, blobs, owned...)
 }
 
-// Missing implements storage.Blobs.
+// Missing implements transfer.Blobs.
 func (b resumingBlobs) Missing(ctx context.Context, refs, dst []storage.Ref) ([]storage.Ref, error) {
 	return b.blobs().Missing(ctx, refs, dst)
 }

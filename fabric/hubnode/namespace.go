@@ -7,7 +7,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"iter"
 	"path"
 	"slices"
 	"sync"
@@ -180,7 +179,7 @@ func (o *namespaceOpener) serve(ctx context.Context, n system.Namespace) error {
 		Hasher: hasher, Wall: o.deps.Now, Rand: o.deps.Rand("packs"), Cache: o.cache.storeOf(info.Name),
 	})
 	s.Engine = hub.New(hub.Config{Rights: rights.Config{Lease: o.cfg.Lease.Duration}}, hub.Deps{
-		Log: log, Anywhere: anywhere, State: s.State, Packs: packStore{s.Packs},
+		Log: log, Anywhere: anywhere, State: s.State, Packs: s.Packs,
 		Source: o.sources.Get, Hasher: hasher, Space: o.space.Space, Cache: o.cache.storeOf(info.Name),
 		ClusterVersion: o.system.ClusterVersion,
 		Applied:        func(c *namespace.Command, r *namespace.Result) { o.restores.RecordSettings(info, c, r) },
@@ -205,19 +204,6 @@ func (o *namespaceOpener) serve(ctx context.Context, n system.Namespace) error {
 	return nil
 }
 
-// packStore adapts pack.Store to hub.Packs.
-type packStore struct{ *pack.Store }
-
-// Put implements hub.Packs.
-func (p packStore) Put(ctx context.Context, c storage.Class, owner fabric.SessionID, blobs []storage.Blob) error {
-	return p.PutFor(ctx, c, pack.Owner(owner), blobs)
-}
-
-// Fetch implements hub.Packs.
-func (p packStore) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
-	return p.Store.Fetch(ctx, c, refs)
-}
-
 // startJobs starts a namespace's background jobs. The garbage collector gets its scratch space in dir.
 func (o *namespaceOpener) startJobs(s *serving.Namespace, log hub.Log, dir disk.Dir) error {
 	marks, err := o.openScratch(dir)
@@ -227,7 +213,7 @@ func (o *namespaceOpener) startJobs(s *serving.Namespace, log hub.Log, dir disk.
 	cfg := maintenance.Config{Every: o.cfg.Collect.Duration, Orphan: o.cfg.Orphan.Duration, DrainAfter: o.cfg.Drain.Duration,
 		ScrubEvery: o.cfg.Scrub.Duration, ScrubBytes: o.cfg.ScrubBudget.Bytes}
 	s.Collector = maintenance.New(cfg, maintenance.Deps{
-		Log: log, State: s.State, Packs: packStore{s.Packs}, Bucket: o.bucket.Plain, Prefix: hubbucket.PackPrefix(s.Info),
+		Log: log, State: s.State, Packs: s.Packs, Bucket: o.bucket.Plain, Prefix: hubbucket.PackPrefix(s.Info),
 		Hasher: chunk.New(s.Info.DigestKey), Marks: marks, Renewed: s.Engine.Heard, Boot: o.deps.Boot, Wall: o.deps.Now,
 		Recover: func(ctx context.Context, refs []storage.Ref) {
 			o.shipping.Recover(ctx, s, refs)

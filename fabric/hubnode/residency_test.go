@@ -21,6 +21,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/internal/base/testenv"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -110,7 +111,7 @@ func TestHubRefusesABarredSpokeThatAsksAnyway(t *testing.T) {
 
 	var received int
 	var chunk storage.Blob
-	for b, fetchErr := range blobs.FetchRange(ctx, storage.Demand, root, 0, size) {
+	for b, fetchErr := range blobs.FetchRange(ctx, transfer.Request{Class: storage.Demand}, root, 0, size) {
 		if err = fetchErr; err == nil && received == 0 {
 			h.allowOnly(t, "de")
 			chunk = b
@@ -138,8 +139,12 @@ func TestHubRefusesABarredSpokeThatAsksAnyway(t *testing.T) {
 		{"StatFS", func() error { return second(conn.StatFS(ctx, fabric.RootIno)) }},
 		{"Apply", func() error { _, _, err := conn.Apply(ctx, namespace.Command{}); return err }},
 		{"Events", func() error { return lastError(conn.Events(ctx)) }},
-		{"Fetch", func() error { return lastError(blobs.Fetch(ctx, storage.Demand, []storage.Ref{root})) }},
-		{"FetchRange", func() error { return lastError(blobs.FetchRange(ctx, storage.Demand, root, 0, 1)) }},
+		{"Fetch", func() error {
+			return lastError(blobs.Fetch(ctx, transfer.Request{Class: storage.Demand}, []storage.Ref{root}))
+		}},
+		{"FetchRange", func() error {
+			return lastError(blobs.FetchRange(ctx, transfer.Request{Class: storage.Demand}, root, 0, 1))
+		}},
 		{"Missing", func() error { return second(blobs.Missing(ctx, []storage.Ref{root}, nil)) }},
 		{"Put", func() error { return blobs.Put(ctx, storage.Upload, []storage.Blob{chunk}) }},
 		{"Close", func() error { return conn.Close(ctx) }},

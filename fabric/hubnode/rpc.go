@@ -19,7 +19,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
-	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 )
 
 // defaultAbsence is the default of config.Hub.Absence.
@@ -185,7 +185,7 @@ func (g rpcHandler) isOutdated(n *serving.Namespace, t namespace.Ticket) bool {
 }
 
 // Content returns a session's access to blobs at this node, which need not lead the namespace.
-func (g rpcHandler) Content(ctx context.Context, p identity.Peer, ns string, t namespace.Ticket) (storage.Blobs, error) {
+func (g rpcHandler) Content(ctx context.Context, p identity.Peer, ns string, t namespace.Ticket) (transfer.Blobs, error) {
 	n, _, err := g.authorize(ctx, p, ns)
 	if err != nil {
 		return nil, err

@@ -11,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/internal/base/budget"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/engine"
 	"github.com/spokefs/spokefs/storage"
@@ -136,7 +137,7 @@ type Deps struct {
 	// History is the namespace's history when the journal was last replayed, or 0 if unknown.
 	History uint64
 	// OpenCache opens the chunk cache once the namespace's digest key is known.
-	OpenCache func(h *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error)
+	OpenCache func(h *chunk.Hasher, blobs transfer.Blobs) (*cache.Store, error)
 	// PrefetchState keeps what the prefetch cache has learned over a restart; nil keeps nothing.
 	PrefetchState engine.Store
 	// MayPrefetch, if set, returns an error while nothing may be fetched before a client asks for it.

@@ -6,7 +6,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
-	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 )
 
 // Hub is a session with one namespace at the hub.
@@ -15,7 +15,7 @@ type Hub = remote.Hub
 // Link is an open session and what the hub sent with it.
 type Link struct {
 	Hub    Hub
-	Blobs  storage.Blobs
+	Blobs  transfer.Blobs
 	Info   namespace.Info
 	Ticket namespace.Ticket
 	Lease  rights.Lease

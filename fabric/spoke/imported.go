@@ -11,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -67,8 +68,8 @@ func (s *Spoke) checkAtSource(ctx context.Context, file *namespace.Inode) error 
 		return nil
 	}
 	var failed error
-	err := s.parts.Files.PutWith(ctx, func(hub storage.Blobs) error {
-		for _, err := range hub.Fetch(ctx, storage.Upload, []storage.Ref{file.Content.Root}) {
+	err := s.parts.Files.PutWith(ctx, func(hub transfer.Blobs) error {
+		for _, err := range hub.Fetch(ctx, transfer.Request{Class: storage.Upload}, []storage.Ref{file.Content.Root}) {
 			failed = cmp.Or(failed, err)
 		}
 		return nil // the caller decides how long to retry

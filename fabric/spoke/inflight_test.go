@@ -17,7 +17,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
-	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -200,7 +200,7 @@ func serve(t *testing.T, h *lateHub) fabric.FS {
 	start := time.Now()
 	s, err := New(t.Context(), Config{}, Deps{
 		Connector: h, Tickets: h, Journal: jrn,
-		OpenCache: func(hs *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error) {
+		OpenCache: func(hs *chunk.Hasher, blobs transfer.Blobs) (*cache.Store, error) {
 			return cache.Open(cache.Config{Capacity: 1 << 20}, cache.Deps{Disk: sub("cache"), Blobs: blobs, Verify: hs.Verify, Slog: slog.New(slog.DiscardHandler)})
 		},
 		Boot: func() fabric.Instant { return fabric.Instant(time.Since(start)) + fabric.Instant(h.skip.Load()) }, Wall: time.Now, Slog: slog.New(slog.DiscardHandler),

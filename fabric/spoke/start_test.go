@@ -9,7 +9,7 @@ import (
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -30,7 +30,7 @@ func TestAStartCanBeStoppedWhileACommandIsUnanswered(t *testing.T) {
 	log := slog.New(slog.DiscardHandler)
 	_, err = New(ctx, Config{}, Deps{
 		Connector: h, Tickets: h, Journal: jrn, Boot: func() fabric.Instant { return 1 }, Wall: time.Now, Slog: log,
-		OpenCache: func(hs *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error) {
+		OpenCache: func(hs *chunk.Hasher, blobs transfer.Blobs) (*cache.Store, error) {
 			return cache.Open(cache.Config{Capacity: 1 << 20}, cache.Deps{Disk: disk.NewMem(), Blobs: blobs, Verify: hs.Verify, Slog: log})
 		},
 	})

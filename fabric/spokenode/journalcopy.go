@@ -15,7 +15,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spokenode/internal/mirror"
 	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/internal/site/sitecache"
-	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -144,7 +144,7 @@ func (r *Remote) replayCopy(ctx context.Context, source mirror.Source, named wir
 	sp, err := spoke.New(ctx, spokeConfig(r.cfg, r.deps.Memory), spoke.Deps{
 		Connector: connector, Tickets: noTickets{}, Journal: j, History: source.History, Boot: r.deps.Boot, Wall: r.deps.Wall, Slog: log,
 		Sending: r.sending,
-		OpenCache: func(h *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error) {
+		OpenCache: func(h *chunk.Hasher, blobs transfer.Blobs) (*cache.Store, error) {
 			return r.cache.Open(r.qualified(source.Namespace)+standInSuffix, cache.Deps{Blobs: blobs, Verify: h.Verify, Slog: log})
 		},
 	})

@@ -28,7 +28,7 @@ import (
 	"github.com/spokefs/spokefs/internal/base/budget"
 	"github.com/spokefs/spokefs/internal/site/diskcache"
 	"github.com/spokefs/spokefs/internal/site/sitecache"
-	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -226,7 +226,7 @@ func (s *Node) attach(ctx context.Context, name string, generation uint64, conne
 		DownloadLimits: s.deps.downloadLimits, Sending: s.sending, Fetching: s.fetching,
 		Offer: s.offerFor(connector), FailKeptOpens: s.deps.FailKeptOpens,
 		ClusterVersion: func() uint32 { return s.Announced().Level },
-		OpenCache: func(h *chunk.Hasher, blobs storage.Blobs) (*cache.Store, error) {
+		OpenCache: func(h *chunk.Hasher, blobs transfer.Blobs) (*cache.Store, error) {
 			deps := cache.Deps{Blobs: blobs, Verify: h.Verify, Slog: s.slog, CountShared: s.deps.CountShared, CPUFull: s.deps.CPUFull}
 			if s.peers != nil {
 				deps.Site, deps.AppendTag = s.peers.Namespace(connector.id.Load()), h.AppendTag

@@ -16,17 +16,18 @@ import (
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/internal/base/testenv"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
 // pausedBucket keeps large Puts until it is resumed, and stores nothing.
 type pausedBucket struct {
-	storage.Blobs
+	transfer.Blobs
 	resume       chan struct{}
 	held, stored atomic.Int64 // bytes
 }
 
-func (b *pausedBucket) Put(ctx context.Context, _ storage.Class, list []storage.Blob) error {
+func (b *pausedBucket) Put(ctx context.Context, _ storage.Class, list []storage.Blob, _ ...*[]byte) error {
 	size := int64(sentSize(list))
 	if size > smallPut {
 		b.held.Add(size)
@@ -55,8 +56,8 @@ type crowdedSession struct {
 	hub *crowdedHub
 }
 
-func (s crowdedSession) UploadsWait()         { s.hub.waited.Add(1) }
-func (s crowdedSession) Blobs() storage.Blobs { return &s.hub.bucket }
+func (s crowdedSession) UploadsWait()          { s.hub.waited.Add(1) }
+func (s crowdedSession) Blobs() transfer.Blobs { return &s.hub.bucket }
 
 func (h *crowdedHub) Resume(context.Context, identity.Peer, string, namespace.Ticket) (Session, error) {
 	return crowdedSession{h.session, h}, nil

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -17,7 +18,7 @@ func BenchmarkFetch(b *testing.B) {
 			b.SetBytes(int64(size) * int64(len(refs)))
 			b.ReportAllocs()
 			for b.Loop() {
-				for _, err := range c.Blobs().Fetch(b.Context(), storage.Demand, refs) {
+				for _, err := range c.Blobs().Fetch(b.Context(), transfer.Request{Class: storage.Demand}, refs) {
 					if err != nil {
 						b.Fatal(err)
 					}

@@ -17,7 +17,7 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// blobs implements storage.Blobs over a session. It does not verify what it receives; the code that stores or uses a
+// blobs implements transfer.Blobs over a session. It does not verify what it receives; the code that stores or uses a
 // blob does.
 type blobs struct{ s *Conn }
 
@@ -27,11 +27,11 @@ type frameStream = grpc.ServerStreamingClient[pb.Frame]
 // opener opens or reopens the stream of a fetch.
 type opener func(ctx context.Context, chunks pb.ChunksClient, refs []storage.Ref, got map[storage.Ref]bool) (frameStream, error)
 
-func (b blobs) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
-	if len(refs) > storage.MaxBatch || c >= storage.Classes {
+func (b blobs) Fetch(ctx context.Context, how transfer.Request, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+	if len(refs) > storage.MaxBatch || how.Class >= storage.Classes {
 		return failedFetch(storage.ErrInvalid)
 	}
-	return b.fetch(ctx, c, refs,
+	return b.fetch(ctx, how, refs,
 		func(ctx context.Context, chunks pb.ChunksClient, refs []storage.Ref, got map[storage.Ref]bool) (frameStream, error) {
 			rest := refs
 			if len(got) > 0 {
@@ -42,21 +42,20 @@ func (b blobs) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) i
 					}
 				}
 			}
-			how := transfer.Of(ctx)
 			request := &pb.FetchRequest{
-				Class: uint32(c), Refs: putRefs(rest), Slices: putSlices(how.Slices, rest), Bases: how.Bases.Append(nil, rest),
+				Class: uint32(how.Class), Refs: putRefs(rest), Slices: putSlices(how.Slices, rest), Bases: how.Bases.Append(nil, rest),
 			}
 			return chunks.Fetch(ctx, request)
 		})
 }
 
-func (b blobs) FetchRange(ctx context.Context, c storage.Class, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error] {
-	if c >= storage.Classes {
+func (b blobs) FetchRange(ctx context.Context, how transfer.Request, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error] {
+	if how.Class >= storage.Classes {
 		return failedFetch(storage.ErrInvalid)
 	}
-	return b.fetch(ctx, c, nil,
+	return b.fetch(ctx, how, nil,
 		func(ctx context.Context, chunks pb.ChunksClient, _ []storage.Ref, _ map[storage.Ref]bool) (frameStream, error) {
-			return chunks.FetchRange(ctx, &pb.FetchRangeRequest{Class: uint32(c), Root: root.Append(nil), Off: off, N: n})
+			return chunks.FetchRange(ctx, &pb.FetchRangeRequest{Class: uint32(how.Class), Root: root.Append(nil), Off: off, N: n})
 		})
 }
 
@@ -65,12 +64,12 @@ func failedFetch(err error) iter.Seq2[storage.Blob, error] {
 }
 
 // fetch waits for a transfer slot and yields each blob once. It reopens a stream that breaks.
-func (b blobs) fetch(ctx context.Context, c storage.Class, refs []storage.Ref, open opener) iter.Seq2[storage.Blob, error] {
+func (b blobs) fetch(ctx context.Context, how transfer.Request, refs []storage.Ref, open opener) iter.Seq2[storage.Blob, error] {
 	return func(yield func(storage.Blob, error) bool) {
-		transfer.Of(ctx).Spent.SetRest(bottleneck.Link)
-		var watcher storage.QueueWatcher
-		leave, err := b.s.c.gates.enterWatched(ctx, c, func() {
-			if watcher = storage.QueueWatcherOf(ctx); watcher != nil {
+		how.Spent.SetRest(bottleneck.Link)
+		var watcher transfer.QueueWatcher
+		leave, err := b.s.c.gates.enterWatched(ctx, how.Class, func() {
+			if watcher = how.Queue; watcher != nil {
 				watcher.Queued()
 			}
 		})
@@ -86,15 +85,15 @@ func (b blobs) fetch(ctx context.Context, c storage.Class, refs []storage.Ref, o
 			}
 		}
 		got := map[storage.Ref]bool{} // refs only, bounded by the size of one request
-		if !b.fetchDirect(ctx, c, refs, got, yield) {
-			transfer.Of(ctx).Spent.SetRest(bottleneck.Bucket)
+		if !b.fetchDirect(ctx, how, refs, got, yield) {
+			how.Spent.SetRest(bottleneck.Bucket)
 			return
 		}
 		for tries, spread := 0, true; ; spread = false {
 			before := len(got)
 			at := b.s.contentNode(spread)
-			l, release := b.s.c.takeLane(at.node, bulkOfFetch(c, refs))
-			err, stop := b.readStream(ctx, at, l, open, refs, got, yield)
+			l, release := b.s.c.takeLane(at.node, bulkOfFetch(how.Class, refs))
+			err, stop := b.readStream(ctx, how, at, l, open, refs, got, yield)
 			release()
 			if stop || err == nil {
 				return
@@ -122,7 +121,7 @@ func (b blobs) fetch(ctx context.Context, c storage.Class, refs []storage.Ref, o
 // readStream reads one stream until it ends or fails. stop means that the caller has stopped
 // iterating or already has its error.
 func (b blobs) readStream(
-	ctx context.Context, at *destination, l *lane, open opener, refs []storage.Ref, got map[storage.Ref]bool,
+	ctx context.Context, how transfer.Request, at *destination, l *lane, open opener, refs []storage.Ref, got map[storage.Ref]bool,
 	yield func(storage.Blob, error) bool,
 ) (err error, stop bool) {
 	call, cancel := at.bind(b.s.with(ctx))
@@ -135,14 +134,13 @@ func (b blobs) readStream(
 	if err != nil {
 		return err, false
 	}
-	handover := transfer.Of(ctx).Handover
 	var f inFrame
 	defer f.free()
 	for {
 		f.free()
 		err := stream.RecvMsg(&f)
 		if errors.Is(err, io.EOF) {
-			b.s.c.noteSpent(ctx, stream.Trailer())
+			b.s.c.noteSpent(how.Spent, stream.Trailer())
 			return nil, false
 		}
 		if err != nil {
@@ -166,7 +164,7 @@ func (b blobs) readStream(
 			b.s.c.count.countBlobIn(blob)
 		}
 		buf := f.buf
-		if f.buf = nil; !handover.Offer(buf, func() bool { return yield(blob, err) }) {
+		if f.buf = nil; !how.Handover.Offer(buf, func() bool { return yield(blob, err) }) {
 			return nil, true
 		}
 	}
@@ -183,7 +181,8 @@ func (b blobs) shouldRetry(ctx context.Context, at *destination, l *lane, tries 
 	return moved || awaitReady(ctx, l.conn, b.s.c.cfg.Patience), err
 }
 
-func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) error {
+// Put implements transfer.Blobs. It leaves owned buffers to the garbage collector.
+func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob, _ ...*[]byte) error {
 	if len(list) > storage.MaxBatch || c >= storage.Classes {
 		return storage.ErrInvalid
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -68,7 +69,7 @@ func TestFetchGoesOnAfterACut(t *testing.T) {
 	w.hub.session.blobs = asked
 	dials := w.client.Stats().Dials
 	got := map[storage.Ref]int{}
-	for b, err := range c.Blobs().Fetch(t.Context(), storage.Demand, refs) {
+	for b, err := range c.Blobs().Fetch(t.Context(), transfer.Request{Class: storage.Demand}, refs) {
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -96,16 +97,16 @@ func TestFetchGoesOnAfterACut(t *testing.T) {
 
 // asking keeps what fetches ask for.
 type asking struct {
-	storage.Blobs
+	transfer.Blobs
 	mu    sync.Mutex // guards lists
 	lists [][]storage.Ref
 }
 
-func (a *asking) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+func (a *asking) Fetch(ctx context.Context, how transfer.Request, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
 	a.mu.Lock()
 	a.lists = append(a.lists, refs)
 	a.mu.Unlock()
-	return a.Blobs.Fetch(ctx, c, refs)
+	return a.Blobs.Fetch(ctx, how, refs)
 }
 
 func TestAFetchGivesUp(t *testing.T) {
@@ -115,7 +116,7 @@ func TestAFetchGivesUp(t *testing.T) {
 	c := w.connect(t)
 	refs := noise(t, w, c, 12, 512<<10)
 	var last error
-	for _, err := range c.Blobs().Fetch(t.Context(), storage.Demand, refs) {
+	for _, err := range c.Blobs().Fetch(t.Context(), transfer.Request{Class: storage.Demand}, refs) {
 		line.cut()
 		last = err
 	}

@@ -1,8 +1,6 @@
 package wire
 
 import (
-	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
-
 	"context"
 	"crypto/tls"
 	"io"
@@ -17,6 +15,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/wire/internal/bulk"
 	"github.com/spokefs/spokefs/internal/base/golden"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
+	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/mem"
@@ -51,7 +51,7 @@ func TestBlobsOnGRPC(t *testing.T) {
 	w := newWorld(t, Config{MaxBatch: 4 << 10})
 	w.client.sendContentAsLastRelease()
 	c := w.connect(t)
-	storagetest.Blobs(t, func(t *testing.T, h *chunk.Hasher) storage.Blobs {
+	storagetest.Blobs(t, func(t *testing.T, h *chunk.Hasher) transfer.Blobs {
 		w.hub.session.setBlobs(mem.New(h))
 		return c.Blobs()
 	})
@@ -59,13 +59,13 @@ func TestBlobsOnGRPC(t *testing.T) {
 
 // transportSpy tells whether each fetch has come over gRPC.
 type transportSpy struct {
-	storage.Blobs
+	transfer.Blobs
 	overGRPC chan bool
 }
 
-func (s transportSpy) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+func (s transportSpy) Fetch(ctx context.Context, how transfer.Request, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
 	s.overGRPC <- hasKey(ctx, "content-type")
-	return s.Blobs.Fetch(ctx, c, refs)
+	return s.Blobs.Fetch(ctx, how, refs)
 }
 
 func TestContentUsesTheBulkProtocol(t *testing.T) {
@@ -74,7 +74,7 @@ func TestContentUsesTheBulkProtocol(t *testing.T) {
 	w.hub.session.blobs = spy
 	c := w.connect(t)
 	refs := noise(t, w, c, 3, 1000)
-	if err := drain(c.Blobs().Fetch(t.Context(), storage.Demand, refs)); err != nil {
+	if err := drain(c.Blobs().Fetch(t.Context(), transfer.Request{Class: storage.Demand}, refs)); err != nil {
 		t.Fatal(err)
 	}
 	same(t, "over gRPC", <-spy.overGRPC, false)
@@ -103,7 +103,7 @@ func TestAnOldBulkConnectionIsReplaced(t *testing.T) {
 	old := conn.conn
 	conn.born = time.Now().Add(-w.client.cfg.MaxAge)
 	conn.mu.Unlock()
-	err := drain(c.Blobs().Fetch(t.Context(), storage.Demand, refs))
+	err := drain(c.Blobs().Fetch(t.Context(), transfer.Request{Class: storage.Demand}, refs))
 	if err != nil || old.Err() != bulk.ErrRetired || w.client.Stats().Dials != dials+1 {
 		t.Errorf("the fetch: %v; the old connection: %v; %d new ones", err, old.Err(), w.client.Stats().Dials-dials)
 	}

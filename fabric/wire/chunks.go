@@ -41,13 +41,13 @@ func (c chunksServer) Fetch(r *pb.FetchRequest, stream pb.Chunks_FetchServer) er
 	if err != nil {
 		return storage.ErrInvalid
 	}
-	how := transfer.Request{Slices: wanted, Spent: bottleneck.Begin(nil)}
+	how := transfer.Request{Class: class, Slices: wanted, Spent: bottleneck.Begin(nil)}
 	if memory := c.s.admitBases(stream.Context(), class, bases); memory != nil {
 		defer memory.release()
 		how.Bases = bases
 	}
-	ctx := transfer.With(stream.Context(), how)
-	return c.reply(ctx, stream, class, callerOf(ctx).blobs.Fetch(ctx, class, refs))
+	ctx := stream.Context()
+	return c.reply(stream, how, callerOf(ctx).blobs.Fetch(ctx, how, refs))
 }
 
 func (c chunksServer) FetchRange(r *pb.FetchRangeRequest, stream pb.Chunks_FetchRangeServer) error {
@@ -60,16 +60,16 @@ func (c chunksServer) FetchRange(r *pb.FetchRangeRequest, stream pb.Chunks_Fetch
 	if !ok || len(r.Root) != storage.RefLen {
 		return storage.ErrInvalid
 	}
-	ctx := transfer.With(stream.Context(), transfer.Request{Spent: bottleneck.Begin(nil)})
-	return c.reply(ctx, stream, class, callerOf(ctx).blobs.FetchRange(ctx, class, root, r.Off, r.N))
+	ctx, how := stream.Context(), transfer.Request{Class: class, Spent: bottleneck.Begin(nil)}
+	return c.reply(stream, how, callerOf(ctx).blobs.FetchRange(ctx, how, root, r.Off, r.N))
 }
 
 type frameSender = grpc.ServerStreamingServer[pb.Frame]
 
-// reply sends blobs that are fetched with ctx, and then says where the time went.
-func (c chunksServer) reply(ctx context.Context, stream frameSender, class storage.Class, blobs iter.Seq2[storage.Blob, error]) error {
-	spent, began := transfer.Of(ctx).Spent, time.Now()
-	err := send(stream, callerOf(ctx).out, class, blobs, spent)
+// reply sends the blobs of a fetch, and then says where the time went.
+func (c chunksServer) reply(stream frameSender, how transfer.Request, blobs iter.Seq2[storage.Blob, error]) error {
+	spent, began := how.Spent, time.Now()
+	err := send(stream, callerOf(stream.Context()).out, how.Class, blobs, spent)
 	stream.SetTrailer(spentTrailer(spent.Split(time.Since(began)), c.s.cfg.CPUFull != nil && c.s.cfg.CPUFull()))
 	return err
 }
@@ -114,23 +114,13 @@ func (c chunksServer) Put(stream pb.Chunks_PutServer) error {
 	defer admission.end()
 	var class storage.Class
 	var part []storage.Blob
-	var held []*inPutFrame // of part
+	var held []*[]byte // the buffers of part
 	total, size, want := 0, 0, -1
-	free := func() {
-		for _, f := range held {
-			f.free()
-		}
-	}
-	how := transfer.Of(ctx)
-	how.Copied = free
 	flush := func() error {
 		if len(part) == 0 {
 			return nil
 		}
-		err := store(transfer.With(ctx, how), class, part)
-		if err == nil { // otherwise the store may still be reading them
-			free()
-		}
+		err := store(ctx, class, part, held)
 		part, held, size = nil, nil, 0
 		return err
 	}
@@ -156,7 +146,7 @@ func (c chunksServer) Put(stream pb.Chunks_PutServer) error {
 		if err := admission.receive(delta.Size(b), want-total); err != nil {
 			return err
 		}
-		part, held = append(part, b), append(held, f)
+		part, held = append(part, b), append(held, f.buf)
 		if size += delta.Size(b); size >= c.s.cfg.MaxBatch {
 			if err := flush(); err != nil {
 				return err
@@ -173,12 +163,12 @@ func (c chunksServer) Put(stream pb.Chunks_PutServer) error {
 }
 
 // store stores a batch once the caller's session has few enough others in progress.
-func store(ctx context.Context, class storage.Class, batch []storage.Blob) error {
+func store(ctx context.Context, class storage.Class, batch []storage.Blob, owned []*[]byte) error {
 	who := callerOf(ctx)
 	select {
 	case who.puts <- struct{}{}:
 		defer func() { <-who.puts }()
-		return who.blobs.Put(ctx, class, batch)
+		return who.blobs.Put(ctx, class, batch, owned...)
 	case <-ctx.Done():
 		return ctx.Err()
 	}

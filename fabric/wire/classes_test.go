@@ -12,21 +12,22 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
 )
 
 // slow is a store whose prefetches wait until it is let go.
 type slow struct {
-	storage.Blobs
+	transfer.Blobs
 	begun     chan struct{}
 	let       chan struct{}
 	now, most atomic.Int64
 }
 
-func (s *slow) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
-	if c != storage.Prefetch {
-		return s.Blobs.Fetch(ctx, c, refs)
+func (s *slow) Fetch(ctx context.Context, how transfer.Request, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+	if how.Class != storage.Prefetch {
+		return s.Blobs.Fetch(ctx, how, refs)
 	}
 	n := s.now.Add(1)
 	defer s.now.Add(-1)
@@ -34,7 +35,7 @@ func (s *slow) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) i
 	}
 	s.begun <- struct{}{}
 	<-s.let
-	return s.Blobs.Fetch(ctx, c, refs)
+	return s.Blobs.Fetch(ctx, how, refs)
 }
 
 // TestDemandOvertakes: however many prefetches wait, a fetch that somebody waits for goes through.
@@ -48,7 +49,7 @@ func TestDemandOvertakes(t *testing.T) {
 	var wg sync.WaitGroup
 	for range all {
 		wg.Go(func() {
-			if err := drain(c.Blobs().Fetch(t.Context(), storage.Prefetch, refs)); err != nil {
+			if err := drain(c.Blobs().Fetch(t.Context(), transfer.Request{Class: storage.Prefetch}, refs)); err != nil {
 				t.Error(err)
 			}
 		})
@@ -56,7 +57,7 @@ func TestDemandOvertakes(t *testing.T) {
 	for range slots[storage.Prefetch] {
 		<-s.begun
 	}
-	if err := drain(c.Blobs().Fetch(t.Context(), storage.Demand, refs)); err != nil {
+	if err := drain(c.Blobs().Fetch(t.Context(), transfer.Request{Class: storage.Demand}, refs)); err != nil {
 		t.Error(err)
 	}
 	close(s.let)
@@ -213,11 +214,11 @@ func TestTransfersPassTheTurnstile(t *testing.T) {
 
 // held is a store whose uploads wait until they are let go.
 type held struct {
-	storage.Blobs
+	transfer.Blobs
 	begun, let chan struct{}
 }
 
-func (h *held) Put(ctx context.Context, c storage.Class, blobs []storage.Blob) error {
+func (h *held) Put(ctx context.Context, c storage.Class, blobs []storage.Blob, _ ...*[]byte) error {
 	if c == storage.Upload {
 		h.begun <- struct{}{}
 		<-h.let

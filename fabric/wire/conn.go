@@ -14,8 +14,8 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
-	"github.com/spokefs/spokefs/storage"
 )
 
 // Conn is a session of this node, and implements spoke.Hub. It outlives connections, because each call carries the
@@ -51,7 +51,7 @@ func (s *Conn) with(ctx context.Context) context.Context {
 }
 
 // Blobs returns the namespace's blobs.
-func (s *Conn) Blobs() storage.Blobs {
+func (s *Conn) Blobs() transfer.Blobs {
 	if limiter := s.c.cfg.Limiter; limiter != nil {
 		return limitedBlobs{blobs{s}, limiter}
 	}

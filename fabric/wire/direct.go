@@ -74,15 +74,14 @@ func (s *Conn) locate(ctx context.Context, refs []storage.Ref) (ranges []directr
 // fetchDirect yields the blobs that the node can read from the bucket, and adds them to got. It reports whether the hub
 // must be asked for others.
 func (b blobs) fetchDirect(
-	ctx context.Context, c storage.Class, refs []storage.Ref, got map[storage.Ref]bool, yield func(storage.Blob, error) bool,
+	ctx context.Context, how transfer.Request, refs []storage.Ref, got map[storage.Ref]bool, yield func(storage.Blob, error) bool,
 ) (more bool) {
 	direct, n := b.s.c.cfg.Direct, &b.s.c.count
-	how := transfer.Of(ctx)
 	needsHub := how.Slices != nil || len(how.Bases) > 0 // only the hub can make slices and deltas
 	if direct == nil || len(refs) == 0 || needsHub {
 		return true
 	}
-	for blob := range direct.Fetch(ctx, b.s.ns, c, refs, b.s.locate) {
+	for blob := range direct.Fetch(ctx, b.s.ns, how, refs, b.s.locate) {
 		if got[blob.Ref] {
 			continue
 		}

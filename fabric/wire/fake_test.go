@@ -12,7 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
-	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/disk"
 	"github.com/spokefs/spokefs/storage/mem"
@@ -20,7 +20,7 @@ import (
 
 // fakeSession answers as told and keeps what it was asked.
 type fakeSession struct {
-	blobs storage.Blobs
+	blobs transfer.Blobs
 	apply func(context.Context, namespace.Command) (namespace.Result, error) // if set, it answers commands
 
 	beforeRenew func(context.Context) // may be nil
@@ -113,14 +113,14 @@ func (f *fakeSession) StatFS(context.Context, fabric.Ino) (fabric.Usage, error) 
 
 func (f *fakeSession) Close(context.Context) error { return f.ask("close") }
 
-func (f *fakeSession) Blobs() storage.Blobs {
+func (f *fakeSession) Blobs() transfer.Blobs {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.blobs
 }
 
 // setBlobs is for a session that a cancelled call may still reach.
-func (f *fakeSession) setBlobs(b storage.Blobs) {
+func (f *fakeSession) setBlobs(b transfer.Blobs) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.blobs = b
@@ -141,7 +141,7 @@ type fakeHub struct {
 	old     namespace.Ticket
 	resumed int
 	refuse  error                // of Resume
-	content storage.Blobs        // of Content
+	content transfer.Blobs       // of Content
 	shutOut func(ns string) bool // of Refuses
 }
 
@@ -154,7 +154,7 @@ func (h *fakeHub) JoinHub(_ context.Context, hash [32]byte, member []byte) ([]by
 	return member, "cluster", nil
 }
 
-func (h *fakeHub) Content(context.Context, identity.Peer, string, namespace.Ticket) (storage.Blobs, error) {
+func (h *fakeHub) Content(context.Context, identity.Peer, string, namespace.Ticket) (transfer.Blobs, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.content == nil {

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -120,17 +121,17 @@ func FuzzFrames(f *testing.F) {
 
 // seen is a store that tells as what a transfer's messages came.
 type seen struct {
-	storage.Blobs
+	transfer.Blobs
 	types chan []string
 }
 
-func (s seen) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+func (s seen) Fetch(ctx context.Context, how transfer.Request, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
 	md, _ := metadata.FromIncomingContext(ctx)
 	s.types <- md.Get("content-type")
-	return s.Blobs.Fetch(ctx, c, refs)
+	return s.Blobs.Fetch(ctx, how, refs)
 }
 
-func (s seen) Put(ctx context.Context, c storage.Class, blobs []storage.Blob) error {
+func (s seen) Put(ctx context.Context, c storage.Class, blobs []storage.Blob, _ ...*[]byte) error {
 	md, _ := metadata.FromIncomingContext(ctx)
 	s.types <- md.Get("content-type")
 	return s.Blobs.Put(ctx, c, blobs)
@@ -143,7 +144,7 @@ func TestTransfersOnGRPCAreRaw(t *testing.T) {
 	w.hub.session.blobs = s
 	c := w.connect(t)
 	refs := noise(t, w, c, 1, 100)
-	if err := drain(c.Blobs().Fetch(t.Context(), storage.Demand, refs)); err != nil {
+	if err := drain(c.Blobs().Fetch(t.Context(), transfer.Request{Class: storage.Demand}, refs)); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -112,7 +113,7 @@ func TestTransfersShareOut(t *testing.T) {
 	refs := noise(t, w, c, 2, 100)
 	dials := w.client.Stats().Dials
 	fetch := func(then func()) {
-		for _, err := range c.Blobs().Fetch(t.Context(), storage.Demand, refs) {
+		for _, err := range c.Blobs().Fetch(t.Context(), transfer.Request{Class: storage.Demand}, refs) {
 			if err != nil {
 				t.Fatal(err)
 			}

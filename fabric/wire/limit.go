@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
@@ -22,20 +23,20 @@ type limitedBlobs struct {
 	limiter *wanlimit.Limiter
 }
 
-func (b limitedBlobs) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
-	return b.limiter.Fetch(wanlimit.For(ctx, b.s.ns), b.blobs, c, refs)
+func (b limitedBlobs) Fetch(ctx context.Context, how transfer.Request, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+	return b.limiter.Fetch(ctx, b.s.ns, b.blobs, how, refs)
 }
 
-func (b limitedBlobs) FetchRange(ctx context.Context, c storage.Class, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error] {
-	return b.limiter.FetchRange(wanlimit.For(ctx, b.s.ns), b.blobs, c, root, off, n)
+func (b limitedBlobs) FetchRange(ctx context.Context, how transfer.Request, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error] {
+	return b.limiter.FetchRange(ctx, b.s.ns, b.blobs, how, root, off, n)
 }
 
-// forTenant makes a session's call count as one of its namespace.
-func forTenant(ctx context.Context) context.Context {
+// namespaceOfCall returns the namespace of a session's call, or "" for another call.
+func namespaceOfCall(ctx context.Context) string {
 	if md, _ := metadata.FromOutgoingContext(ctx); len(md[namespaceKey]) > 0 {
-		return wanlimit.For(ctx, md[namespaceKey][0])
+		return md[namespaceKey][0]
 	}
-	return ctx
+	return ""
 }
 
 func messageSize(m any) int {
@@ -69,20 +70,21 @@ func (c *Client) limitUnary(
 	ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, call grpc.UnaryInvoker, opts ...grpc.CallOption,
 ) error {
 	if limiter := c.cfg.Limiter; limiter != nil {
+		var ns string
 		if limiter.Divided() {
-			ctx = forTenant(ctx)
-			defer func() { limiter.Exchanged(ctx, messageSize(req), messageSize(reply)) }()
+			ns = namespaceOfCall(ctx)
+			defer func() { limiter.Exchanged(ns, messageSize(req), messageSize(reply)) }()
 		}
 		switch req := req.(type) {
 		case *pb.LookupRequest:
 			if limiter.MayPrefetch() != nil {
 				req.Want = 0 // the content that comes with a lookup is a prefetch
 			}
-			limiter.AwaitQuery(ctx)
+			limiter.AwaitQuery(ctx, ns)
 		case *pb.AcquireRequest, *pb.ListRequest, *pb.PeekRequest:
-			limiter.AwaitQuery(ctx)
+			limiter.AwaitQuery(ctx, ns)
 		case *pb.ApplyRequest:
-			limiter.AwaitCommand(ctx)
+			limiter.AwaitCommand(ctx, ns)
 		}
 	}
 	return call(ctx, method, req, reply, cc, opts...)
@@ -96,13 +98,14 @@ func (c *Client) limitStream(
 	if err != nil || c.cfg.Limiter == nil || !desc.ClientStreams {
 		return stream, err
 	}
-	return &limitedStream{stream, forTenant(ctx), c.cfg.Limiter}, nil
+	return &limitedStream{stream, ctx, namespaceOfCall(ctx), c.cfg.Limiter}, nil
 }
 
 // limitedStream paces the messages that a client sends.
 type limitedStream struct {
 	grpc.ClientStream
 	ctx     context.Context
+	ns      string
 	limiter *wanlimit.Limiter
 }
 
@@ -110,12 +113,12 @@ type limitedStream struct {
 func (s *limitedStream) SendMsg(m any) error {
 	switch m := m.(type) {
 	case *pb.PutFrame:
-		if err := s.limiter.AwaitUpload(s.ctx, len(m.GetBlob().GetData())); err != nil {
+		if err := s.limiter.AwaitUpload(s.ctx, s.ns, len(m.GetBlob().GetData())); err != nil {
 			return status.FromContextError(err).Err()
 		}
 	case *pb.Commands:
-		if s.limiter.AwaitCommand(s.ctx); s.limiter.Divided() {
-			s.limiter.Exchanged(s.ctx, messageSize(m), 0)
+		if s.limiter.AwaitCommand(s.ctx, s.ns); s.limiter.Divided() {
+			s.limiter.Exchanged(s.ns, messageSize(m), 0)
 		}
 	}
 	return s.ClientStream.SendMsg(m)

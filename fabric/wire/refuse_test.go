@@ -19,6 +19,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -163,10 +164,10 @@ var everyCall = map[string]func(ctx context.Context, c *Conn) error{
 	},
 	pb.Fabric_Close_FullMethodName: func(ctx context.Context, c *Conn) error { return c.Close(ctx) },
 	pb.Chunks_Fetch_FullMethodName: func(ctx context.Context, c *Conn) error {
-		return drain[storage.Blob](c.Blobs().Fetch(ctx, storage.Demand, []storage.Ref{{Len: 1}}))
+		return drain[storage.Blob](c.Blobs().Fetch(ctx, transfer.Request{Class: storage.Demand}, []storage.Ref{{Len: 1}}))
 	},
 	pb.Chunks_FetchRange_FullMethodName: func(ctx context.Context, c *Conn) error {
-		return drain[storage.Blob](c.Blobs().FetchRange(ctx, storage.Demand, storage.Ref{Len: 1}, 0, 1))
+		return drain[storage.Blob](c.Blobs().FetchRange(ctx, transfer.Request{Class: storage.Demand}, storage.Ref{Len: 1}, 0, 1))
 	},
 	pb.Chunks_Put_FullMethodName: func(ctx context.Context, c *Conn) error {
 		return c.Blobs().Put(ctx, storage.Upload, []storage.Blob{{Ref: storage.Ref{Len: 1}, Kind: storage.Chunk, Form: storage.Raw, Data: []byte{1}}})
@@ -185,15 +186,15 @@ func (w watched) touched() iter.Seq2[storage.Blob, error] {
 	return func(func(storage.Blob, error) bool) {}
 }
 
-func (w watched) Fetch(context.Context, storage.Class, []storage.Ref) iter.Seq2[storage.Blob, error] {
+func (w watched) Fetch(context.Context, transfer.Request, []storage.Ref) iter.Seq2[storage.Blob, error] {
 	return w.touched()
 }
 
-func (w watched) FetchRange(context.Context, storage.Class, storage.Ref, int64, int64) iter.Seq2[storage.Blob, error] {
+func (w watched) FetchRange(context.Context, transfer.Request, storage.Ref, int64, int64) iter.Seq2[storage.Blob, error] {
 	return w.touched()
 }
 
-func (w watched) Put(context.Context, storage.Class, []storage.Blob) error {
+func (w watched) Put(context.Context, storage.Class, []storage.Blob, ...*[]byte) error {
 	w.touched()
 	return nil
 }

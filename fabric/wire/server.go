@@ -24,8 +24,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/wire/internal/bulk"
 	"github.com/spokefs/spokefs/internal/base/bufpool"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
-	"github.com/spokefs/spokefs/storage"
 )
 
 // Session is the hub's side of one node's session. spoke.Hub documents the methods.
@@ -44,7 +44,7 @@ type Session interface {
 	StatFS(ctx context.Context, dir fabric.Ino) (fabric.Usage, error)
 	Close(ctx context.Context) error
 	// Blobs is the namespace's content as this session may use it.
-	Blobs() storage.Blobs
+	Blobs() transfer.Blobs
 }
 
 // Deps is what a server needs from the hub. The peer is authenticated, and Deps decides what it may do and returns
@@ -86,7 +86,7 @@ type Deps interface {
 	// latest.
 	Resume(ctx context.Context, p identity.Peer, ns string, t namespace.Ticket) (Session, error)
 	// Content returns the blobs of a ticket's session at a node that does not lead. Its errors are those of Resume.
-	Content(ctx context.Context, p identity.Peer, ns string, t namespace.Ticket) (storage.Blobs, error)
+	Content(ctx context.Context, p identity.Peer, ns string, t namespace.Ticket) (transfer.Blobs, error)
 }
 
 // Server is the hub's end.
@@ -237,10 +237,10 @@ type caller struct {
 	peer    identity.Peer
 	ns      string // of the session
 	key     sessionKey
-	session Session       // nil for content at a node that does not lead
-	blobs   storage.Blobs // only for the Chunks service
-	puts    chan struct{} // of the cached session
-	out     *sendOrder    // of the cached session
+	session Session        // nil for content at a node that does not lead
+	blobs   transfer.Blobs // only for the Chunks service
+	puts    chan struct{}  // of the cached session
+	out     *sendOrder     // of the cached session
 }
 
 type callerKey struct{}

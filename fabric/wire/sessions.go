@@ -11,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -28,8 +29,8 @@ type cachedSession struct {
 	ns      string
 	secret  [32]byte // hash
 	session Session
-	blobs   storage.Blobs // set instead of a session at a node that does not lead
-	puts    chan struct{} // semaphore for Puts in progress
+	blobs   transfer.Blobs // set instead of a session at a node that does not lead
+	puts    chan struct{}  // semaphore for Puts in progress
 	out     *sendOrder
 }
 

@@ -1,14 +1,12 @@
 package wire
 
 import (
-	"context"
 	"fmt"
 	"time"
 
 	"google.golang.org/grpc/metadata"
 
 	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
 )
 
 // A fetch's trailer says how many microseconds its blobs have waited for the bucket and for the hub itself, and whether the
@@ -24,14 +22,13 @@ func spentTrailer(t bottleneck.Times, cpuFull bool) metadata.MD {
 }
 
 // noteSpent records what is known about the time of a fetch whose stream has ended.
-func (c *Client) noteSpent(ctx context.Context, trailer metadata.MD) {
+func (c *Client) noteSpent(f *bottleneck.Fetch, trailer metadata.MD) {
 	var bucket, hub uint32
 	var cpuFull bool
 	if v := trailer.Get(spentKey); len(v) == 1 {
 		fmt.Sscanf(v[0], spentFormat, &bucket, &hub, &cpuFull) // what is malformed counts as the link's
 	}
 	rtt, _, _ := c.link()
-	f := transfer.Of(ctx).Spent
 	f.Add(bottleneck.Distance, rtt)
 	f.Add(bottleneck.Bucket, time.Duration(bucket)*time.Microsecond)
 	f.Add(bottleneck.Hub, time.Duration(hub)*time.Microsecond)

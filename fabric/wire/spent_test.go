@@ -12,11 +12,11 @@ import (
 )
 
 // bucketBound is a store that says that it has waited for its bucket.
-type bucketBound struct{ storage.Blobs }
+type bucketBound struct{ transfer.Blobs }
 
-func (b bucketBound) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
-	transfer.Of(ctx).Spent.Add(bottleneck.Bucket, time.Hour)
-	return b.Blobs.Fetch(ctx, c, refs)
+func (b bucketBound) Fetch(ctx context.Context, how transfer.Request, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+	how.Spent.Add(bottleneck.Bucket, time.Hour)
+	return b.Blobs.Fetch(ctx, how, refs)
 }
 
 func TestAFetchLearnsWhatTheHubWaitedFor(t *testing.T) {
@@ -26,8 +26,7 @@ func TestAFetchLearnsWhatTheHubWaitedFor(t *testing.T) {
 		refs := noise(t, w, c, 4, 100_000)
 		w.hub.session.blobs = bucketBound{w.hub.session.blobs}
 		f := bottleneck.Begin(nil)
-		ctx := transfer.With(t.Context(), transfer.Request{Spent: f})
-		if err := drain(c.Blobs().Fetch(ctx, storage.Demand, refs)); err != nil {
+		if err := drain(c.Blobs().Fetch(t.Context(), transfer.Request{Class: storage.Demand, Spent: f}, refs)); err != nil {
 			t.Fatal(err)
 		}
 		times := f.Split(time.Hour)

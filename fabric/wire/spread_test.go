@@ -10,6 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/internal/base/testenv"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -33,19 +34,19 @@ func TestEachOfThreeHubNodesHasAThirdOfTheSessions(t *testing.T) {
 
 // followerBlobs counts the transfers of a node that does not lead, and fails as told.
 type followerBlobs struct {
-	storage.Blobs
+	transfer.Blobs
 	fetches, puts atomic.Int64
 	lost          atomic.Pointer[storage.Ref]
 	cutOff        atomic.Bool
 }
 
-func (b *followerBlobs) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+func (b *followerBlobs) Fetch(ctx context.Context, how transfer.Request, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
 	b.fetches.Add(1)
 	if b.cutOff.Load() {
 		return failedFetch(storage.ErrUnavailable)
 	}
 	return func(yield func(storage.Blob, error) bool) {
-		for blob, err := range b.Blobs.Fetch(ctx, c, refs) {
+		for blob, err := range b.Blobs.Fetch(ctx, how, refs) {
 			if lost := b.lost.Load(); lost != nil && *lost == blob.Ref {
 				blob, err = storage.Blob{Ref: blob.Ref}, storage.ErrCorrupt
 			}
@@ -56,7 +57,7 @@ func (b *followerBlobs) Fetch(ctx context.Context, c storage.Class, refs []stora
 	}
 }
 
-func (b *followerBlobs) Put(ctx context.Context, c storage.Class, list []storage.Blob) error {
+func (b *followerBlobs) Put(ctx context.Context, c storage.Class, list []storage.Blob, _ ...*[]byte) error {
 	if b.puts.Add(1); b.cutOff.Load() {
 		return storage.ErrUnavailable
 	}
@@ -116,7 +117,7 @@ func newSpreadWorld(t *testing.T) *spreadWorld {
 func (w *spreadWorld) transfer(t *testing.T, fetches, puts int64) {
 	t.Helper()
 	got := 0
-	for _, err := range w.conn.Blobs().Fetch(t.Context(), storage.Demand, w.refs) {
+	for _, err := range w.conn.Blobs().Fetch(t.Context(), transfer.Request{Class: storage.Demand}, w.refs) {
 		if got++; err != nil {
 			t.Fatal(err)
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
@@ -153,7 +154,7 @@ func TestCodesCrossTheWire(t *testing.T) {
 func TestBlobs(t *testing.T) {
 	w := newWorld(t, Config{MaxBatch: 4 << 10})
 	c := w.connect(t)
-	storagetest.Blobs(t, func(t *testing.T, h *chunk.Hasher) storage.Blobs {
+	storagetest.Blobs(t, func(t *testing.T, h *chunk.Hasher) transfer.Blobs {
 		w.hub.session.setBlobs(mem.New(h))
 		return c.Blobs()
 	})
@@ -177,7 +178,7 @@ func TestLargestBlob(t *testing.T) {
 	if err := c.Blobs().Put(t.Context(), storage.Upload, []storage.Blob{b}); err != nil {
 		t.Fatal(err)
 	}
-	for got, err := range c.Blobs().Fetch(t.Context(), storage.Demand, []storage.Ref{b.Ref}) {
+	for got, err := range c.Blobs().Fetch(t.Context(), transfer.Request{Class: storage.Demand}, []storage.Ref{b.Ref}) {
 		if err != nil || len(got.Data) != len(b.Data) {
 			t.Errorf("%d bytes, %v", len(got.Data), err)
 		}
@@ -232,13 +233,13 @@ func TestPutsOfASessionAreBounded(t *testing.T) {
 
 // gauge counts the Puts in progress; the first waits until there is a second.
 type gauge struct {
-	storage.Blobs
+	transfer.Blobs
 	now, most atomic.Int64
 	two       chan struct{}
 	once      sync.Once
 }
 
-func (g *gauge) Put(ctx context.Context, c storage.Class, blobs []storage.Blob) error {
+func (g *gauge) Put(ctx context.Context, c storage.Class, blobs []storage.Blob, _ ...*[]byte) error {
 	n := g.now.Add(1)
 	defer g.now.Add(-1)
 	for {

@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/spokefs/spokefs/fabric/manifest"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 )
@@ -29,13 +30,13 @@ type entry struct {
 	node manifest.Node // of a node
 }
 
-var _ storage.Blobs = (*Blobs)(nil)
+var _ transfer.Blobs = (*Blobs)(nil)
 
 // New returns an empty Blobs for the namespace of h's key.
 func New(h *chunk.Hasher) *Blobs { return &Blobs{h: h, all: map[storage.Ref]entry{}} }
 
-// Fetch implements storage.Blobs.
-func (s *Blobs) Fetch(ctx context.Context, _ storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+// Fetch implements transfer.Blobs.
+func (s *Blobs) Fetch(ctx context.Context, _ transfer.Request, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
 	return func(yield func(storage.Blob, error) bool) {
 		if len(refs) > storage.MaxBatch {
 			yield(storage.Blob{}, fmt.Errorf("%d refs: %w", len(refs), storage.ErrInvalid))
@@ -72,8 +73,8 @@ func (s *Blobs) get(r storage.Ref) (entry, error) {
 	return e, nil
 }
 
-// FetchRange implements storage.Blobs.
-func (s *Blobs) FetchRange(ctx context.Context, c storage.Class, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error] {
+// FetchRange implements transfer.Blobs.
+func (s *Blobs) FetchRange(ctx context.Context, how transfer.Request, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error] {
 	return func(yield func(storage.Blob, error) bool) {
 		if root.IsZero() {
 			return
@@ -115,7 +116,7 @@ func (s *Blobs) FetchRange(ctx context.Context, c storage.Class, root storage.Re
 		}
 		for len(refs) > 0 {
 			k := min(len(refs), storage.MaxBatch)
-			for b, err := range s.Fetch(ctx, c, refs[:k]) {
+			for b, err := range s.Fetch(ctx, how, refs[:k]) {
 				if !yield(b, err) {
 					return
 				}
@@ -125,8 +126,8 @@ func (s *Blobs) FetchRange(ctx context.Context, c storage.Class, root storage.Re
 	}
 }
 
-// Put implements storage.Blobs.
-func (s *Blobs) Put(ctx context.Context, _ storage.Class, blobs []storage.Blob) error {
+// Put implements transfer.Blobs.
+func (s *Blobs) Put(ctx context.Context, _ storage.Class, blobs []storage.Blob, _ ...*[]byte) error {
 	if len(blobs) > storage.MaxBatch {
 		return fmt.Errorf("%d blobs: %w", len(blobs), storage.ErrInvalid)
 	}
@@ -186,7 +187,7 @@ func (s *Blobs) checkNode(n manifest.Node, fresh map[storage.Ref]entry) error {
 	return nil
 }
 
-// Missing implements storage.Blobs.
+// Missing implements transfer.Blobs.
 func (s *Blobs) Missing(ctx context.Context, refs, dst []storage.Ref) ([]storage.Ref, error) {
 	if err := ctx.Err(); err != nil {
 		return dst, err

@@ -3,12 +3,12 @@ package mem_test
 import (
 	"testing"
 
-	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/mem"
 	"github.com/spokefs/spokefs/storage/storagetest"
 )
 
 func TestBlobs(t *testing.T) {
-	storagetest.Blobs(t, func(_ *testing.T, h *chunk.Hasher) storage.Blobs { return mem.New(h) })
+	storagetest.Blobs(t, func(_ *testing.T, h *chunk.Hasher) transfer.Blobs { return mem.New(h) })
 }

@@ -55,7 +55,6 @@ func TestCeilingOfColdSmallFiles(t *testing.T) {
 		rand.New(rand.NewPCG(1, 2)).Shuffle(len(files), func(i, j int) { files[i], files[j] = files[j], files[i] })
 		began := time.Now()
 		spent := bottleneck.Begin(nil)
-		ctx := transfer.With(t.Context(), transfer.Request{Spent: spent})
 		var wg sync.WaitGroup
 		for some := range slices.Chunk(files, batch) {
 			var roots, chunks []storage.Ref
@@ -64,7 +63,7 @@ func TestCeilingOfColdSmallFiles(t *testing.T) {
 			}
 			wg.Go(func() {
 				for _, refs := range [][]storage.Ref{roots, chunks} {
-					for _, err := range s.Fetch(ctx, storage.Prefetch, refs) {
+					for _, err := range s.Fetch(t.Context(), transfer.Request{Class: storage.Prefetch, Spent: spent}, refs) {
 						if err != nil {
 							t.Error(err)
 						}

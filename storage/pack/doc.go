@@ -1,4 +1,4 @@
-// Package pack implements storage.Blobs over a Bucket at the hub. It coalesces blobs into objects, registers each
+// Package pack implements transfer.Blobs over a Bucket at the hub. It coalesces blobs into objects, registers each
 // object in the log before writing it, indexes it afterwards, and finds blobs through the index. Pins and garbage
 // collection are the log's business.
 //

@@ -19,7 +19,7 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// Missing implements storage.Blobs. It pins nothing; the hub logs the pins.
+// Missing implements transfer.Blobs. It pins nothing; the hub logs the pins.
 func (s *Store) Missing(ctx context.Context, refs, dst []storage.Ref) ([]storage.Ref, error) {
 	if err := ctx.Err(); err != nil {
 		return dst, err
@@ -67,35 +67,15 @@ func runOf(p place) run {
 	return run{places: []place{p}, off: int64(p.Off), end: int64(p.Off) + int64(p.Len), wanted: int64(p.Len)}
 }
 
-// ReaderVerifies returns a context for a Fetch whose reader verifies what it gets, and asks again for what does not match.
-// The Store then verifies a chunk only from its second read on, or in the class Scrub.
-func ReaderVerifies(ctx context.Context) context.Context {
-	r := transfer.Of(ctx)
-	r.ReaderVerifies = true
-	return transfer.With(ctx, r)
-}
-
-// reader describes who fetches.
-type reader struct {
-	class    storage.Class
-	verifies bool // see ReaderVerifies
-	asBase   bool // see transfer.Request.AsBase
-}
-
-// Fetch implements storage.Blobs.
-func (s *Store) Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
-	how := transfer.Of(ctx)
-	return s.fetch(ctx, reader{class: c, verifies: how.ReaderVerifies, asBase: how.AsBase}, refs)
-}
-
-func (s *Store) fetch(ctx context.Context, who reader, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+// Fetch implements transfer.Blobs.
+func (s *Store) Fetch(ctx context.Context, how transfer.Request, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
 	return func(yield func(storage.Blob, error) bool) {
 		if err := ctx.Err(); err != nil {
 			yield(storage.Blob{}, err)
 			return
 		}
-		if len(refs) > storage.MaxBatch || who.class >= storage.Classes {
-			yield(storage.Blob{}, fmt.Errorf("%d refs of class %d: %w", len(refs), who.class, storage.ErrInvalid))
+		if len(refs) > storage.MaxBatch || how.Class >= storage.Classes {
+			yield(storage.Blob{}, fmt.Errorf("%d refs of class %d: %w", len(refs), how.Class, storage.ErrInvalid))
 			return
 		}
 		seen := make(map[storage.Ref]bool, len(refs))
@@ -123,7 +103,7 @@ func (s *Store) fetch(ctx context.Context, who reader, refs []storage.Ref) iter.
 				return
 			}
 		}
-		s.get(ctx, who, s.runs(who.class, places), yield)
+		s.get(ctx, how, s.runs(how.Class, places), yield)
 	}
 }
 
@@ -178,20 +158,20 @@ type result struct {
 }
 
 // get reads runs, a few at a time, and yields their blobs.
-func (s *Store) get(ctx context.Context, who reader, runs []run, yield func(storage.Blob, error) bool) {
-	runs, readers, held := s.admit(ctx, who.class, runs)
-	defer s.reading[who.class].Give(held)
-	spent, idle := transfer.Of(ctx).Spent, time.Now()
+func (s *Store) get(ctx context.Context, how transfer.Request, runs []run, yield func(storage.Blob, error) bool) {
+	runs, readers, held := s.admit(ctx, how.Class, runs)
+	defer s.reading[how.Class].Give(held)
+	spent, idle := how.Spent, time.Now()
 	deliver := func(r result) bool {
 		if !r.run.cached {
 			spent.Add(bottleneck.Bucket, time.Since(idle))
 		}
-		more := s.deliver(ctx, who, r, yield)
+		more := s.deliver(ctx, how, r, yield)
 		idle = time.Now()
 		return more
 	}
 	if len(runs) == 1 {
-		deliver(s.read(ctx, who.class, runs[0]))
+		deliver(s.read(ctx, how.Class, runs[0]))
 		return
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -204,7 +184,7 @@ func (s *Store) get(ctx context.Context, who reader, runs []run, yield func(stor
 		wg.Go(func() {
 			stack.GrowForBucket()
 			for i := next.Add(1) - 1; int(i) < len(runs); i = next.Add(1) - 1 {
-				r := s.read(ctx, who.class, runs[i])
+				r := s.read(ctx, how.Class, runs[i])
 				select {
 				case results <- r:
 				case <-ctx.Done():
@@ -228,7 +208,7 @@ func (s *Store) get(ctx context.Context, who reader, runs []run, yield func(stor
 }
 
 // deliver yields the blobs of a run and reports whether the caller wants more.
-func (s *Store) deliver(ctx context.Context, who reader, r result, yield func(storage.Blob, error) bool) bool {
+func (s *Store) deliver(ctx context.Context, how transfer.Request, r result, yield func(storage.Blob, error) bool) bool {
 	defer bufpool.Put(r.buf)
 	defer s.release(r.span)
 	if r.err != nil && ctx.Err() != nil {
@@ -236,7 +216,7 @@ func (s *Store) deliver(ctx context.Context, who reader, r result, yield func(st
 		return false
 	}
 	for _, p := range r.run.places {
-		verify, keep := s.treatment(who, p, r)
+		verify, keep := s.treatment(how, p, r)
 		b, err := s.unpack(p, r, verify)
 		if errors.Is(err, storage.ErrCorrupt) && !errors.Is(err, errGone) {
 			b, err = s.unpack(p, s.reread(ctx, p), true)
@@ -252,18 +232,18 @@ func (s *Store) deliver(ctx context.Context, who reader, r result, yield func(st
 }
 
 // treatment records the read of a blob, and decides whether to verify and to cache it. Only verified blobs are cached.
-func (s *Store) treatment(who reader, p place, r result) (verify, keep bool) {
+func (s *Store) treatment(how transfer.Request, p place, r result) (verify, keep bool) {
 	switch {
 	case r.verified || r.err != nil:
 		return false, false
-	case who.asBase && p.Kind == storage.Chunk:
+	case how.AsBase && p.Kind == storage.Chunk:
 		return false, false
-	case who.class == storage.Scrub: // maintenance reads every blob once, which must not displace what clients read
+	case how.Class == storage.Scrub: // maintenance reads every blob once, which must not displace what clients read
 		return true, false
 	case p.Kind == storage.Node || s.misses.note(p.Location):
 		return true, true
 	}
-	return !who.verifies, false
+	return !how.ReaderVerifies, false
 }
 
 // unpack returns one blob of a run.
@@ -301,13 +281,14 @@ func (s *Store) reread(ctx context.Context, p place) result {
 	return r
 }
 
-// FetchRange implements storage.Blobs; nodes are fetched level by level.
-func (s *Store) FetchRange(ctx context.Context, c storage.Class, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error] {
+// FetchRange implements transfer.Blobs; nodes are fetched level by level.
+func (s *Store) FetchRange(ctx context.Context, how transfer.Request, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error] {
 	return func(yield func(storage.Blob, error) bool) {
 		if root.IsZero() {
 			return
 		}
-		f := ranger{s: s, ctx: ctx, class: c, yield: yield, nodes: map[storage.Ref]manifest.Node{}}
+		how := transfer.Request{Class: how.Class, Spent: how.Spent} // everything is verified
+		f := ranger{s: s, ctx: ctx, how: how, yield: yield, nodes: map[storage.Ref]manifest.Node{}}
 		if !f.fetch([]storage.Ref{root}) {
 			return
 		}
@@ -329,7 +310,7 @@ func (s *Store) FetchRange(ctx context.Context, c storage.Class, root storage.Re
 type ranger struct {
 	s     *Store
 	ctx   context.Context
-	class storage.Class
+	how   transfer.Request
 	yield func(storage.Blob, error) bool
 	nodes map[storage.Ref]manifest.Node
 }
@@ -345,7 +326,7 @@ func (f *ranger) fetch(refs []storage.Ref) bool {
 		}
 	}
 	for part := range slices.Chunk(want, storage.MaxBatch) {
-		for b, err := range f.s.fetch(f.ctx, reader{class: f.class}, part) {
+		for b, err := range f.s.Fetch(f.ctx, f.how, part) {
 			if err == nil {
 				err = f.keep(b)
 			}
@@ -380,7 +361,7 @@ func (f *ranger) chunks(extents []manifest.Extent) {
 		}
 	}
 	for part := range slices.Chunk(refs, storage.MaxBatch) {
-		for b, err := range f.s.fetch(f.ctx, reader{class: f.class}, part) {
+		for b, err := range f.s.Fetch(f.ctx, f.how, part) {
 			if !f.yield(b, err) || err != nil && b.Ref.IsZero() {
 				return
 			}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/internal/base/budget"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -93,9 +94,9 @@ func TestAFetchWithoutMemoryGoesOnInSmallRuns(t *testing.T) {
 		s := newSharing("ns", Config{}, m, new(atomic.Int64))
 		go s.Run(t.Context())
 		refs := storeFiles(t, s, 1, 48, 64<<10)[0].chunks
-		for range s.Fetch(t.Context(), storage.Demand, refs) {
+		for range s.Fetch(t.Context(), transfer.Request{Class: storage.Demand}, refs) {
 			got, began := 0, time.Now()
-			for _, err := range s.Fetch(t.Context(), storage.Demand, refs) {
+			for _, err := range s.Fetch(t.Context(), transfer.Request{Class: storage.Demand}, refs) {
 				if got++; err != nil {
 					t.Error(err)
 				}
@@ -121,14 +122,14 @@ func TestSlowPrefetchLeavesMemoryForMoreUrgentReads(t *testing.T) {
 			refs := storeFiles(t, s, 1, 16, 64<<10)[0].chunks
 			for range 20 {
 				go func() {
-					for range s.Fetch(t.Context(), c[0], refs) {
+					for range s.Fetch(t.Context(), transfer.Request{Class: c[0]}, refs) {
 						<-t.Context().Done()
 					}
 				}()
 			}
 			synctest.Wait()
 			got, began := 0, time.Now()
-			for _, err := range s.Fetch(t.Context(), c[1], refs) {
+			for _, err := range s.Fetch(t.Context(), transfer.Request{Class: c[1]}, refs) {
 				if err == nil {
 					got++
 				}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -27,19 +28,15 @@ func TestWhoVerifiesADamagedChunk(t *testing.T) {
 	for _, step := range []struct {
 		name  string
 		ref   storage.Ref
-		who   reader
+		how   transfer.Request
 		found bool
 	}{
-		{"first read", refs[0], reader{class: storage.Demand, verifies: true}, false},
-		{"second read", refs[0], reader{class: storage.Demand, verifies: true}, true},
-		{"reader that does not ask again", refs[1], reader{class: storage.Demand, verifies: false}, true},
-		{"scrub", refs[2], reader{class: storage.Scrub, verifies: true}, true},
+		{"first read", refs[0], transfer.Request{Class: storage.Demand, ReaderVerifies: true}, false},
+		{"second read", refs[0], transfer.Request{Class: storage.Demand, ReaderVerifies: true}, true},
+		{"reader that does not ask again", refs[1], transfer.Request{Class: storage.Demand, ReaderVerifies: false}, true},
+		{"scrub", refs[2], transfer.Request{Class: storage.Scrub, ReaderVerifies: true}, true},
 	} {
-		ctx := t.Context()
-		if step.who.verifies {
-			ctx = ReaderVerifies(ctx)
-		}
-		for _, err := range s.Fetch(ctx, step.who.class, []storage.Ref{step.ref}) {
+		for _, err := range s.Fetch(t.Context(), step.how, []storage.Ref{step.ref}) {
 			if errors.Is(err, storage.ErrCorrupt) != step.found {
 				t.Errorf("%s: %v", step.name, err)
 			}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/manifest"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/mem"
@@ -138,7 +139,7 @@ func TestBlobs(t *testing.T) {
 		"small packs": {Linger: time.Microsecond, Target: 2000, MaxEntries: 7, Cache: 1, Gap: 1, MaxGet: 500},
 	} {
 		t.Run(name, func(t *testing.T) {
-			storagetest.Blobs(t, func(t *testing.T, h *chunk.Hasher) storage.Blobs {
+			storagetest.Blobs(t, func(t *testing.T, h *chunk.Hasher) transfer.Blobs {
 				s, _, _ := start(t, cfg, h)
 				return s
 			})
@@ -189,7 +190,7 @@ func TestNeighboursComeWithOneGet(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := 0
-	for _, err := range s.Fetch(t.Context(), storage.Demand, refs) {
+	for _, err := range s.Fetch(t.Context(), transfer.Request{Class: storage.Demand}, refs) {
 		if n++; err != nil {
 			t.Fatal(err)
 		}
@@ -212,7 +213,7 @@ func TestFilesInOrderShareGets(t *testing.T) {
 	}
 	cold := New(s.cfg, s.deps)
 	for i := 1; i < len(blobs); i += 2 {
-		for _, err := range cold.FetchRange(t.Context(), storage.Demand, blobs[i].Ref, 0, 2000) {
+		for _, err := range cold.FetchRange(t.Context(), transfer.Request{Class: storage.Demand}, blobs[i].Ref, 0, 2000) {
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -294,13 +295,13 @@ func TestDamageInTheBucketIsSeen(t *testing.T) {
 	body[l.Off] ^= 1
 	_ = b.Delete(t.Context(), l.Key)
 	_ = b.Bucket.Put(t.Context(), l.Key, body)
-	for got, err := range s.Fetch(t.Context(), storage.Demand, []storage.Ref{blob.Ref, whole.Ref}) {
+	for got, err := range s.Fetch(t.Context(), transfer.Request{Class: storage.Demand}, []storage.Ref{blob.Ref, whole.Ref}) {
 		if bad := got.Ref == blob.Ref; bad != errors.Is(err, storage.ErrCorrupt) {
 			t.Errorf("%s: %v", got.Ref, err)
 		}
 	}
 	_ = b.Delete(t.Context(), l.Key)
-	for _, err := range s.Fetch(t.Context(), storage.Demand, []storage.Ref{blob.Ref}) {
+	for _, err := range s.Fetch(t.Context(), transfer.Request{Class: storage.Demand}, []storage.Ref{blob.Ref}) {
 		if !errors.Is(err, storage.ErrCorrupt) {
 			t.Errorf("pack gone: %v", err)
 		}

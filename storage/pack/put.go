@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/manifest"
+	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/internal/traffic/observe"
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -50,13 +50,13 @@ func (s *Store) laneOf(blobs []storage.Blob) *lane {
 	return s.large
 }
 
-// Put implements storage.Blobs for the hub itself.
-func (s *Store) Put(ctx context.Context, c storage.Class, blobs []storage.Blob) error {
-	return s.PutFor(ctx, c, Owner{}, blobs)
+// Put implements transfer.Blobs for the hub itself.
+func (s *Store) Put(ctx context.Context, c storage.Class, blobs []storage.Blob, owned ...*[]byte) error {
+	return s.PutFor(ctx, c, Owner{}, blobs, owned...)
 }
 
 // PutFor is Put on behalf of a session, which gets the pins.
-func (s *Store) PutFor(ctx context.Context, c storage.Class, owner Owner, blobs []storage.Blob) error {
+func (s *Store) PutFor(ctx context.Context, _ storage.Class, owner Owner, blobs []storage.Blob, owned ...*[]byte) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -68,8 +68,14 @@ func (s *Store) PutFor(ctx context.Context, c storage.Class, owner Owner, blobs 
 		return err
 	}
 	if s.fillsPack(entries, blobs) {
-		return s.putAlone(ctx, c, entries, blobs)
+		return s.putAlone(ctx, entries, blobs, owned)
 	}
+	defer bufpool.PutAll(owned)
+	return s.putShared(ctx, entries, blobs)
+}
+
+// putShared adds blobs to the open packs of their lane.
+func (s *Store) putShared(ctx context.Context, entries []Entry, blobs []storage.Blob) error {
 	lane := s.laneOf(blobs)
 	var mine []*batch
 	for i := 0; i < len(blobs); {
@@ -128,7 +134,7 @@ func sizeOf(blobs []storage.Blob) (n int) {
 
 // putAlone writes blobs as a pack of their own. That keeps a file's chunks together when several files are uploaded
 // at once, and copies them outside the lock.
-func (s *Store) putAlone(ctx context.Context, c storage.Class, entries []Entry, blobs []storage.Blob) error {
+func (s *Store) putAlone(ctx context.Context, entries []Entry, blobs []storage.Blob, owned []*[]byte) error {
 	if err := s.takeSlot(ctx); err != nil {
 		return err
 	}
@@ -137,10 +143,7 @@ func (s *Store) putAlone(ctx context.Context, c storage.Class, entries []Entry, 
 	for i := range blobs {
 		b.Add(entries[i], blobs[i].Data)
 	}
-	// The index can still refuse a manifest node, and the caller may then try again.
-	if copied := transfer.Of(ctx).Copied; copied != nil && c == storage.Upload && len(b.nodes) == 0 {
-		copied()
-	}
+	bufpool.PutAll(owned)
 	close(b.full)
 	s.queue <- b
 	return s.wait(ctx, []*batch{b}, blobs)

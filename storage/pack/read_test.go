@@ -8,6 +8,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/internal/base/testenv"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -48,7 +49,7 @@ func storeFiles(t *testing.T, s *Store, n, chunks, chunkSize int) []stored {
 // fetchAll fetches blobs, verifies them and returns their bytes.
 func fetchAll(t *testing.T, s *Store, c storage.Class, refs []storage.Ref) (n int) {
 	t.Helper()
-	for b, err := range s.Fetch(t.Context(), c, refs) {
+	for b, err := range s.Fetch(t.Context(), transfer.Request{Class: c}, refs) {
 		if err == nil {
 			_, err = testHasher.Verify(b, nil)
 		}

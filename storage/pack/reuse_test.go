@@ -3,11 +3,13 @@ package pack
 import (
 	"bytes"
 	"context"
+	"math"
 	"math/rand/v2"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/mem"
@@ -34,7 +36,7 @@ func TestABlobOutlivesTheEvictionOfItsPack(t *testing.T) {
 	blobs, refs := putNoise(t, s, 1, 4, 10_000)
 	first := s.chunks.order[0]
 	n := 0
-	for got, err := range s.Fetch(t.Context(), storage.Demand, refs) {
+	for got, err := range s.Fetch(t.Context(), transfer.Request{Class: storage.Demand}, refs) {
 		putNoise(t, s, uint64(2+n), 4, 10_000)
 		if err != nil || !bytes.Equal(got.Data, blobs[n].Data) {
 			t.Fatalf("blob %d has changed while it was in use: %v", n, err)
@@ -92,7 +94,7 @@ func TestReadersAndWritersShareBuffers(t *testing.T) {
 				_, refs := putNoise(t, s, worker<<8+round, 12, 8000)
 				all = append(all, refs...)
 				n := 0
-				for b, err := range s.Fetch(t.Context(), storage.Demand, all) {
+				for b, err := range s.Fetch(t.Context(), transfer.Request{Class: storage.Demand}, all) {
 					if err == nil {
 						_, err = testHasher.Verify(b, nil)
 					}
@@ -138,28 +140,30 @@ func TestAStalledCacheKeepsAPreloadedPack(t *testing.T) {
 	}
 }
 
-// heldBucket stores nothing until it is released.
-type heldBucket struct {
+// watchedBucket calls a function before it stores an object.
+type watchedBucket struct {
 	storage.Bucket
-	released chan struct{}
+	beforePut func()
 }
 
-func (b heldBucket) Put(ctx context.Context, key string, body []byte) error {
-	<-b.released
+func (b watchedBucket) Put(ctx context.Context, key string, body []byte) error {
+	b.beforePut()
 	return b.Bucket.Put(ctx, key, body)
 }
 
-func TestAnUploaderMayReuseItsBuffersBeforeThePackIsStored(t *testing.T) {
+func TestPutReturnsItsBuffersBeforeThePackIsStored(t *testing.T) {
 	s, b, _ := start(t, Config{Target: 1 << 20}, testHasher)
-	held := heldBucket{b, make(chan struct{})}
-	s.deps.Bucket = held
+	bufpool.LimitIdle(math.MaxInt64) // or a pool that earlier tests have filled drops the buffer
 	blob := noise(1, 900<<10)
-	ctx := transfer.With(t.Context(), transfer.Request{Copied: func() {
+	buf := bufpool.Get(len(blob.Data))
+	blob.Data = append((*buf)[:0], blob.Data...)
+	returned := false
+	s.deps.Bucket = watchedBucket{b, func() {
 		clear(blob.Data)
-		close(held.released)
-	}})
-	if err := s.Put(ctx, storage.Upload, []storage.Blob{blob}); err != nil {
-		t.Fatal(err)
+		returned = bufpool.Get(len(blob.Data)) == buf
+	}}
+	if err := s.Put(t.Context(), storage.Upload, []storage.Blob{blob}, buf); err != nil || !returned {
+		t.Fatalf("the buffer was back in the pool: %t; %v", returned, err)
 	}
 	fetchAll(t, New(s.cfg, s.deps), storage.Demand, []storage.Ref{blob.Ref}) // verifies it
 }

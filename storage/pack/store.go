@@ -12,6 +12,7 @@ import (
 
 	"github.com/spokefs/spokefs/internal/base/hedge"
 	"github.com/spokefs/spokefs/internal/traffic/observe"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 )
@@ -157,7 +158,7 @@ type Store struct {
 	preloads   preloads
 }
 
-var _ storage.Blobs = (*Store)(nil)
+var _ transfer.Blobs = (*Store)(nil)
 
 // New returns a Store; Puts wait until Run runs.
 func New(cfg Config, deps Deps) *Store {

@@ -11,12 +11,13 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric/manifest"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 )
 
-// Blobs tests a storage.Blobs. make returns a new, empty store for the hasher's key.
-func Blobs(t *testing.T, make func(t *testing.T, h *chunk.Hasher) storage.Blobs) {
+// Blobs tests a transfer.Blobs. make returns a new, empty store for the hasher's key.
+func Blobs(t *testing.T, make func(t *testing.T, h *chunk.Hasher) transfer.Blobs) {
 	h := chunk.New([32]byte{42})
 	for name, f := range map[string]func(*testing.T, *suite){
 		"put, missing, fetch":      putFetch,
@@ -35,7 +36,7 @@ func Blobs(t *testing.T, make func(t *testing.T, h *chunk.Hasher) storage.Blobs)
 
 type suite struct {
 	h *chunk.Hasher
-	b storage.Blobs
+	b transfer.Blobs
 }
 
 // file stores n chunks of a few KiB and their manifest nodes, and returns all of them.
@@ -87,7 +88,7 @@ func putFetch(t *testing.T, s *suite) {
 	}
 	got := map[storage.Ref]int{}
 	asked := slices.Concat(refs[:10], refs, []storage.Ref{absent})
-	for b, err := range s.b.Fetch(t.Context(), storage.Demand, asked) {
+	for b, err := range s.b.Fetch(t.Context(), transfer.Request{Class: storage.Demand}, asked) {
 		got[b.Ref]++
 		if b.Ref == absent {
 			if !errors.Is(err, storage.ErrNotExist) {
@@ -115,7 +116,7 @@ func fetchRange(t *testing.T, s *suite) {
 	for _, c := range []struct{ off, n int64 }{{0, 1}, {0, tree.Size}, {tree.Size / 2, 5000}, {tree.Size - 1, 1 << 40}, {tree.Size, 1}} {
 		nodes := map[storage.Ref]manifest.Node{}
 		chunks := map[storage.Ref]bool{}
-		for b, err := range s.b.FetchRange(t.Context(), storage.Demand, tree.Root, c.off, c.n) {
+		for b, err := range s.b.FetchRange(t.Context(), transfer.Request{Class: storage.Demand}, tree.Root, c.off, c.n) {
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -157,11 +158,11 @@ func fetchRange(t *testing.T, s *suite) {
 			t.Errorf("%v: %d chunks, want %d", c, len(chunks), len(want))
 		}
 	}
-	for range s.b.FetchRange(t.Context(), storage.Demand, storage.Ref{}, 0, 100) {
+	for range s.b.FetchRange(t.Context(), transfer.Request{Class: storage.Demand}, storage.Ref{}, 0, 100) {
 		t.Fatal("a hole has blobs")
 	}
 	err := error(nil)
-	for _, err = range s.b.FetchRange(t.Context(), storage.Demand, s.h.Node([]byte("none")), 0, 100) {
+	for _, err = range s.b.FetchRange(t.Context(), transfer.Request{Class: storage.Demand}, s.h.Node([]byte("none")), 0, 100) {
 	}
 	if !errors.Is(err, storage.ErrNotExist) {
 		t.Errorf("unknown root: %v", err)
@@ -210,7 +211,7 @@ func bounds(t *testing.T, s *suite) {
 		t.Errorf("Missing: %v", err)
 	}
 	err := error(nil)
-	for _, err = range s.b.Fetch(t.Context(), storage.Demand, refs) {
+	for _, err = range s.b.Fetch(t.Context(), transfer.Request{Class: storage.Demand}, refs) {
 	}
 	if !errors.Is(err, storage.ErrInvalid) {
 		t.Errorf("Fetch: %v", err)
@@ -229,12 +230,12 @@ func cancelled(t *testing.T, s *suite) {
 		t.Errorf("Missing: %v", err)
 	}
 	err := error(nil)
-	for _, err = range s.b.Fetch(ctx, storage.Demand, refsOf(blobs)) {
+	for _, err = range s.b.Fetch(ctx, transfer.Request{Class: storage.Demand}, refsOf(blobs)) {
 	}
 	if !errors.Is(err, context.Canceled) {
 		t.Errorf("Fetch: %v", err)
 	}
-	for _, err = range s.b.FetchRange(ctx, storage.Demand, tree.Root, 0, 1<<30) {
+	for _, err = range s.b.FetchRange(ctx, transfer.Request{Class: storage.Demand}, tree.Root, 0, 1<<30) {
 	}
 	if !errors.Is(err, context.Canceled) {
 		t.Errorf("FetchRange: %v", err)
@@ -244,10 +245,10 @@ func cancelled(t *testing.T, s *suite) {
 func breakOff(t *testing.T, s *suite) {
 	blobs, tree := s.file(100)
 	s.put(t, blobs)
-	for range s.b.Fetch(t.Context(), storage.Demand, refsOf(blobs)) {
+	for range s.b.Fetch(t.Context(), transfer.Request{Class: storage.Demand}, refsOf(blobs)) {
 		break
 	}
-	for range s.b.FetchRange(t.Context(), storage.Demand, tree.Root, 0, 1<<30) {
+	for range s.b.FetchRange(t.Context(), transfer.Request{Class: storage.Demand}, tree.Root, 0, 1<<30) {
 		break
 	}
 }

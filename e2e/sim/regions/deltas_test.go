@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/e2e/local"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/fsutil"
@@ -87,7 +88,7 @@ func (s *site) warm(name string) {
 	main := s.node.Spoke.Namespaces()["main"]
 	refs, runs, err := main.FileRuns(s.life, []fabric.Ino{a.Ino})
 	s.must(err)
-	_, err = main.Cache().FillRuns(s.life, storage.Prefetch, refs[0], runs[0], 0)
+	_, err = main.Cache().FillRuns(s.life, cache.FillOptions{Class: storage.Prefetch}, refs[0], runs[0])
 	s.must(err)
 }
 

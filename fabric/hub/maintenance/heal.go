@@ -12,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -179,7 +180,7 @@ func (c *Collector) descend(ctx context.Context, nodes []storage.Ref) error {
 		part := slices.Clone(nodes[rest:])
 		nodes = nodes[:rest]
 		want(part)
-		for b, err := range c.deps.Packs.Fetch(ctx, storage.Scrub, part) {
+		for b, err := range c.deps.Packs.Fetch(ctx, transfer.Request{Class: storage.Scrub}, part) {
 			switch sum, err := c.summarize(b, err); {
 			case damaged(err):
 				h.unread[b.Ref] = true
@@ -211,7 +212,7 @@ func (c *Collector) summarize(b storage.Blob, err error) (manifest.Summary, erro
 func (c *Collector) copyReadable(ctx context.Context, refs []storage.Ref) error {
 	out := copier{packs: c.deps.Packs}
 	for part := range slices.Chunk(refs, c.cfg.Batch) {
-		for b, err := range c.deps.Packs.Fetch(ctx, storage.Scrub, part) {
+		for b, err := range c.deps.Packs.Fetch(ctx, transfer.Request{Class: storage.Scrub}, part) {
 			if err == nil {
 				err = out.add(ctx, b)
 			}

@@ -12,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/collect"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -86,7 +87,7 @@ func (c *Collector) markBatch(ctx context.Context, m *collect.Marker, roots []na
 			return nil
 		}
 		left := len(nodes)
-		for b, err := range c.deps.Packs.Fetch(ctx, storage.Scrub, nodes) {
+		for b, err := range c.deps.Packs.Fetch(ctx, transfer.Request{Class: storage.Scrub}, nodes) {
 			left--
 			if sum, err := c.summarize(b, err); err == nil {
 				m.Parts(b.Ref, sum.Level, sum.Children)

@@ -56,6 +56,13 @@ func Get(n int) *[]byte { return Shared.Get(n) }
 // Put returns a buffer to Shared.
 func Put(buf *[]byte) { Shared.Put(buf) }
 
+// PutAll returns several buffers to Shared.
+func PutAll(bufs []*[]byte) {
+	for _, buf := range bufs {
+		Shared.Put(buf)
+	}
+}
+
 // LimitIdle limits the bytes that Shared keeps for later use.
 func LimitIdle(bytes int64) { Shared.maxIdle.Store(bytes) }
 

@@ -130,7 +130,7 @@ func (s *selection) fetch(ctx context.Context, progress func(bytes int64)) error
 		refs, runs, bytes := group, groupRuns, size
 		group, groupRuns, size = nil, nil, 0
 		requests.start(func() (int64, error) {
-			fetched, err := s.cache.FillRuns(ctx, storage.Prefetch, refs, runs, 0)
+			fetched, err := s.cache.FillRuns(ctx, cache.FillOptions{Class: storage.Prefetch}, refs, runs)
 			if err == nil {
 				progress(bytes)
 			}

@@ -29,7 +29,7 @@ const (
 
 // Cache is the part of cache.Store that jobs use.
 type Cache interface {
-	FillRuns(ctx context.Context, class storage.Class, refs []storage.Ref, runs []cache.Run, score uint32) (int64, error)
+	FillRuns(ctx context.Context, opt cache.FillOptions, refs []storage.Ref, runs []cache.Run) (int64, error)
 	Pin(refs []storage.Ref)
 	Unpin(refs []storage.Ref)
 	Evict(refs []storage.Ref) (bytes int64)

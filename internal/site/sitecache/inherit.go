@@ -44,16 +44,6 @@ func (n namespaceSite) FormerOwner(run cache.Run) cache.Peer {
 type formerOwner namespacePeer
 
 // Fetch implements cache.Peer.
-func (p formerOwner) Fetch(ctx context.Context, class storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
-	return namespacePeer(p).fetch(ctx, opInherit, class, refs, nil)
-}
-
-// FetchRuns implements cache.RunPeer.
-func (p namespacePeer) FetchRuns(
-	ctx context.Context, c storage.Class, refs []storage.Ref, runs []cache.Run,
-) iter.Seq2[storage.Blob, error] {
-	if len(transfer.Of(ctx).Bases) > 0 {
-		return p.fetch(ctx, opBases, c, refs, runs)
-	}
-	return p.fetch(ctx, opRuns, c, refs, runs)
+func (p formerOwner) Fetch(ctx context.Context, how transfer.Request, refs []storage.Ref, _ []cache.Run) iter.Seq2[storage.Blob, error] {
+	return namespacePeer(p).fetch(ctx, opInherit, how, refs, nil)
 }

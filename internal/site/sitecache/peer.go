@@ -80,16 +80,24 @@ var (
 var buffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // Fetch implements cache.Peer.
-func (p namespacePeer) Fetch(ctx context.Context, class storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
-	return p.fetch(ctx, opFetch, class, refs, nil)
+func (p namespacePeer) Fetch(
+	ctx context.Context, how transfer.Request, refs []storage.Ref, runs []cache.Run,
+) iter.Seq2[storage.Blob, error] {
+	switch {
+	case runs == nil:
+		return p.fetch(ctx, opFetch, how, refs, nil)
+	case len(how.Bases) > 0:
+		return p.fetch(ctx, opBases, how, refs, runs)
+	}
+	return p.fetch(ctx, opRuns, how, refs, runs)
 }
 
 func (p namespacePeer) fetch(
-	ctx context.Context, op byte, class storage.Class, refs []storage.Ref, runs []cache.Run,
+	ctx context.Context, op byte, how transfer.Request, refs []storage.Ref, runs []cache.Run,
 ) iter.Seq2[storage.Blob, error] {
 	return func(yield func(storage.Blob, error) bool) {
 		request := binary.BigEndian.AppendUint64([]byte{op}, p.namespace)
-		request = binary.BigEndian.AppendUint16(append(request, byte(class)), uint16(len(refs)))
+		request = binary.BigEndian.AppendUint16(append(request, byte(how.Class)), uint16(len(refs)))
 		for _, ref := range refs {
 			request = ref.Append(request)
 		}
@@ -97,12 +105,12 @@ func (p namespacePeer) fetch(
 			request = binary.BigEndian.AppendUint64(request, uint64(run))
 		}
 		if op == opBases {
-			request = appendBases(request, transfer.Of(ctx).Bases, refs)
+			request = appendBases(request, how.Bases, refs)
 		}
-		if w := storage.QueueWatcherOf(ctx); w != nil { // it may be queued at the peer, where a reader's own request would not be
-			defer time.AfterFunc(waitingEvery, w.Queued).Stop()
+		if how.Queue != nil { // it may be queued at the peer, where a reader's own request would not be
+			defer time.AfterFunc(waitingEvery, how.Queue.Queued).Stop()
 		}
-		err := p.exchange(ctx, request, refs, yield)
+		err := p.exchange(ctx, request, refs, how.Handover, yield)
 		if err == nil || errors.Is(err, errStopped) {
 			return
 		}
@@ -114,7 +122,9 @@ func (p namespacePeer) fetch(
 }
 
 // exchange sends a fetch and reads the reply. If the peer has closed an old connection, it tries a new one.
-func (p *peer) exchange(ctx context.Context, request []byte, refs []storage.Ref, yield func(storage.Blob, error) bool) error {
+func (p *peer) exchange(
+	ctx context.Context, request []byte, refs []storage.Ref, handover *bufpool.Handover, yield func(storage.Blob, error) bool,
+) error {
 	for tries := 1; ; tries++ {
 		c, used, err := p.site.conns.get(ctx, p.addr)
 		if err != nil {
@@ -123,7 +133,7 @@ func (p *peer) exchange(ctx context.Context, request []byte, refs []storage.Ref,
 		stop := context.AfterFunc(ctx, c.abort)
 		frames := 0
 		if err = c.send(request); err == nil {
-			frames, err = readReply(c, refs, transfer.Of(ctx).Handover, yield)
+			frames, err = readReply(c, refs, handover, yield)
 		}
 		if !stop() {
 			return ctx.Err()

@@ -172,7 +172,7 @@ func (s *Site) serveFetch(c net.Conn, op byte) error {
 		return w.send(*buf, true)
 	}
 	if store := s.deps.Store(f.namespace); store != nil {
-		err = store.ServeRequest(ctx, f.PeerRequest, buf, frameHeadLen, deliver)
+		err = store.Serve(ctx, f.PeerRequest, buf, frameHeadLen, deliver)
 	} else {
 		for i := range f.Refs {
 			err = deliver(i, 0)

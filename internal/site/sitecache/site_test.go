@@ -21,6 +21,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/fstest"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/internal/base/testenv"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -54,11 +55,11 @@ type world struct {
 }
 
 type node struct {
-	storage.Blobs // nil: only Fetch is called
-	w             *world
-	host          *host
-	site          *Site
-	store         *cache.Store
+	transfer.Blobs // nil: only Fetch is called
+	w              *world
+	host           *host
+	site           *Site
+	store          *cache.Store
 
 	stuck, lies, withdrawn atomic.Bool
 	close                  func()
@@ -133,7 +134,7 @@ func (n *node) appendTag(dst []byte, b storage.Blob) []byte {
 }
 
 // Fetch is the hub as this node reaches it.
-func (n *node) Fetch(ctx context.Context, _ storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+func (n *node) Fetch(ctx context.Context, _ transfer.Request, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
 	return func(yield func(storage.Blob, error) bool) {
 		if time.Sleep(hubDelay); n.stuck.Load() {
 			<-ctx.Done()
@@ -240,7 +241,7 @@ func TestANodeOfAnotherSpokeIsRefused(t *testing.T) {
 		}
 		// The server checks too, whatever the client accepts.
 		other.site.conns.tls.VerifyConnection = nil
-		for b, err := range (namespacePeer{&peer{site: other.site, addr: own.site.Addr()}, namespaceID}).Fetch(t.Context(), storage.Demand, w.refs) {
+		for b, err := range (namespacePeer{&peer{site: other.site, addr: own.site.Addr()}, namespaceID}).Fetch(t.Context(), transfer.Request{Class: storage.Demand}, w.refs, nil) {
 			if err == nil {
 				t.Errorf("got %v", b.Ref)
 			}
@@ -265,7 +266,7 @@ func TestSimSite(t *testing.T) {
 						runs[i] = w.runOf(first + 10 + i)
 					}
 				}
-				go n.store.FillRuns(t.Context(), storage.Prefetch, ahead, runs, 0)
+				go n.store.FillRuns(t.Context(), cache.FillOptions{Class: storage.Prefetch}, ahead, runs)
 				switch victim := others[random.IntN(len(others))]; random.IntN(40) {
 				case 0:
 					victim.host.cut()

@@ -93,21 +93,22 @@ func (r *Reader) Stats() Stats {
 }
 
 // Fetch yields those of refs that it can read from the bucket, which may be none. Data is valid until the next iteration.
-func (r *Reader) Fetch(ctx context.Context, namespace string, c storage.Class, refs []storage.Ref, locate Locate) iter.Seq[storage.Blob] {
+func (r *Reader) Fetch(
+	ctx context.Context, namespace string, how transfer.Request, refs []storage.Ref, locate Locate,
+) iter.Seq[storage.Blob] {
 	return func(yield func(storage.Blob) bool) {
 		if !slices.Contains(*r.granted.Load(), namespace) {
 			return
 		}
-		refs, began := bulkRefs(c, refs), time.Now()
-		request := transfer.Of(ctx)
-		if len(refs) == 0 || !request.Direct.Allowed() || !r.allows(began) {
+		refs, began := bulkRefs(how.Class, refs), time.Now()
+		if len(refs) == 0 || !how.Direct.Allowed() || !r.allows(began) {
 			return
 		}
-		request.Direct.Begin(func() { r.fail(began, errMismatch) })
+		how.Direct.Begin(func() { r.fail(began, errMismatch) })
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		f := &fetch{Reader: r, slots: r.ahead, out: make(chan delivery)}
-		if c == storage.Demand {
+		if how.Class == storage.Demand {
 			f.slots = r.demand
 		}
 		var err error
@@ -120,7 +121,7 @@ func (r *Reader) Fetch(ctx context.Context, namespace string, c storage.Class, r
 			if ctx.Err() == nil {
 				delivered = true
 				r.bytes.Add(int64(len(d.blob.Data)))
-				if !request.Handover.Offer(d.buf, func() bool { return yield(d.blob) }) {
+				if !how.Handover.Offer(d.buf, func() bool { return yield(d.blob) }) {
 					cancel()
 				}
 			} else {

@@ -82,7 +82,7 @@ func twoBlobs(context.Context, []storage.Ref) ([]Range, error) {
 // delivers returns how many blobs a fetch yields, a moment later.
 func (b *testBucket) delivers(ctx context.Context, locate Locate) int {
 	time.Sleep(time.Millisecond)
-	return len(slices.Collect(b.Fetch(ctx, "main", storage.ReadAhead, twoRefs, locate)))
+	return len(slices.Collect(b.Fetch(ctx, "main", transfer.Request{Class: storage.ReadAhead}, twoRefs, locate)))
 }
 
 func TestFailuresAreReportedWithoutTheURL(t *testing.T) {
@@ -145,19 +145,21 @@ func TestWhatIsLeftToTheHub(t *testing.T) {
 			return twoBlobs(ctx, refs)
 		}
 		n := b.delivers(ctx, leaderless) + b.delivers(ctx, late)
-		n += len(slices.Collect(b.Fetch(ctx, "other", storage.ReadAhead, twoRefs, twoBlobs)))
-		n += len(slices.Collect(b.Fetch(ctx, "main", storage.Demand, twoRefs, twoBlobs)))
-		n += len(slices.Collect(b.Fetch(ctx, "main", storage.Scrub, twoRefs, twoBlobs)))
+		n += len(slices.Collect(b.Fetch(ctx, "other", transfer.Request{Class: storage.ReadAhead}, twoRefs, twoBlobs)))
+		n += len(slices.Collect(b.Fetch(ctx, "main", transfer.Request{Class: storage.Demand}, twoRefs, twoBlobs)))
+		n += len(slices.Collect(b.Fetch(ctx, "main", transfer.Request{Class: storage.Scrub}, twoRefs, twoBlobs)))
 		if n > 0 || b.dials.Load() > 0 || b.Stats().Failed > 0 {
 			t.Errorf("%d blobs over %d connections, %+v", n, b.dials.Load(), b.Stats())
 		}
 
 		watch := &transfer.DirectRead{}
-		watched := transfer.With(ctx, transfer.Request{Direct: watch})
-		first := b.delivers(watched, twoBlobs)
+		watched := func() int {
+			return len(slices.Collect(b.Fetch(ctx, "main", transfer.Request{Class: storage.ReadAhead, Direct: watch}, twoRefs, twoBlobs)))
+		}
+		first := watched()
 		watch.Mismatch()
 		time.Sleep(firstPause)
-		if again := b.delivers(watched, twoBlobs); first != 2 || again != 0 || b.Stats().Failed != 1 {
+		if again := watched(); first != 2 || again != 0 || b.Stats().Failed != 1 {
 			t.Errorf("%d blobs, and %d after a mismatch: %+v", first, again, b.Stats())
 		}
 	})

@@ -1,11 +1,9 @@
-// Package transfer has what the layers on a fetch's way tell each other, beyond its class and its refs. storage.Blobs is a released
-// interface, so that travels in the context, as one Request.
-//
-// The released storage.QueueWatcher stays beside it, because package storage cannot import this one.
+// Package transfer defines Blobs, the interface of every layer that chunks and manifest nodes pass between a cache and the bucket.
 package transfer
 
 import (
 	"context"
+	"iter"
 
 	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
@@ -14,20 +12,41 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// Request describes a transfer. Every field is optional, and a source may ignore any of them.
+// Blobs stores the blobs of one namespace, which is the scope of deduplication. It has no Delete, because the hub collects whole
+// packs. It must be safe for concurrent use.
+type Blobs interface {
+	// Fetch yields each blob once, in any order. Data is valid until the next iteration. A blob that cannot be read
+	// yields its Ref and an error, and the rest follow. An error with a zero Ref ends the fetch.
+	Fetch(ctx context.Context, how Request, refs []storage.Ref) iter.Seq2[storage.Blob, error]
+	// FetchRange fetches the blobs needed for n bytes at off of a file, manifest nodes first. The hub walks the
+	// manifest.
+	FetchRange(ctx context.Context, how Request, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error]
+	// Put returns once all blobs are durable. It returns ErrInvalid for a blob that does not match its Ref, and for a
+	// manifest node whose children are neither stored nor earlier in blobs.
+	//
+	// owned are buffers of bufpool that hold the blobs' data. Put owns them: it may return them to the pool as soon as it has its
+	// own copy, long before that is durable. So a caller that needs the data again, as for a second attempt, passes none.
+	Put(ctx context.Context, c storage.Class, blobs []storage.Blob, owned ...*[]byte) error
+	// Missing appends to dst the refs that must be uploaded, and pins the others for this session.
+	Missing(ctx context.Context, refs, dst []storage.Ref) ([]storage.Ref, error)
+}
+
+// Request says how blobs are to be fetched. Every field but Class is optional, and a source may ignore it.
 type Request struct {
+	Class storage.Class
+
 	// From whoever wants the blobs:
 
 	// Slices has the blocks that are needed of each chunk. A source that knows no slices yields whole chunks.
 	Slices slicing.Wanted
 	// Bases has older bytes that the reader has, for some of the chunks. A source may then yield those chunks as deltas.
 	Bases delta.Bases
-	// ReadOnce has the chunks that will be released after one read. The cache keeps those in memory while that has room.
-	ReadOnce map[storage.Ref]bool
 	// Essential means that the WAN budget must not refuse the transfer.
 	Essential bool
 	// BucketWait learns how long the fetches have waited for the bucket.
 	BucketWait *bottleneck.BucketWait
+	// Queue is told when the fetch has to wait behind others.
+	Queue QueueWatcher
 
 	// From the layers below:
 
@@ -37,26 +56,19 @@ type Request struct {
 	Handover *bufpool.Handover
 	// Direct lets the cache report a wrong blob that came straight from the bucket.
 	Direct *DirectRead
-	// Namespace selects the tenant whose share of the link is charged.
-	Namespace string
-	// ReaderVerifies tells the hub that the spoke verifies what it gets, and asks again for what does not match.
+	// ReaderVerifies tells the hub that the spoke verifies what it gets, and asks again for what does not match. The hub then
+	// verifies a chunk only from its second read on, or in the class Scrub.
 	ReaderVerifies bool
 	// AsBase tells the hub that the chunks are read only to make or apply deltas. It neither verifies nor caches them.
 	AsBase bool
-	// Copied is called by an upload that has its own copy of all the blobs, long before the bucket has stored them.
-	// The caller may then reuse their buffers, so no layer in between may repeat the upload.
-	Copied func()
 }
 
-type requestKey struct{}
-
-// With returns a context that carries r in place of any earlier Request. To add to that one, change what Of returns.
-func With(ctx context.Context, r Request) context.Context {
-	return context.WithValue(ctx, requestKey{}, r)
-}
-
-// Of returns the Request that ctx carries, or the zero Request.
-func Of(ctx context.Context) Request {
-	r, _ := ctx.Value(requestKey{}).(Request)
-	return r
+// QueueWatcher is told when a fetch has to wait behind other transfers before it is sent. Meanwhile the caller may fetch some of
+// the blobs with a more urgent class.
+type QueueWatcher interface {
+	// Queued is called when the transfer begins to wait.
+	Queued()
+	// Dequeued is called when the wait is over. It returns the blobs that are still wanted; for FetchRange, that is the root or
+	// nothing.
+	Dequeued() []storage.Ref
 }

@@ -112,13 +112,13 @@ func (b *budget) snapshot() (limit int64, usage Usage) {
 
 // reserve admits a fetch of up to n bytes, which must be released afterwards. Prefetch counts what is on its way too,
 // or a wide window would use up the readers' share before the first byte arrived.
-func (b *budget) reserve(ctx context.Context, class storage.Class, n int64) error {
+func (b *budget) reserve(how transfer.Request, n int64) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.usage = b.usage.at(b.now())
 	switch {
-	case IsEssential(ctx):
-	case class != storage.Demand && stageAt(b.usage.Bytes+b.reserved, b.limit) != Open:
+	case how.Essential:
+	case how.Class != storage.Demand && stageAt(b.usage.Bytes+b.reserved, b.limit) != Open:
 		return ErrPrefetchStopped
 	case stageAt(b.usage.Bytes, b.limit) == ReadsStopped:
 		return ErrBudgetSpent
@@ -133,12 +133,13 @@ func (b *budget) release(n int64) {
 	b.reserved -= n
 }
 
-// Essential marks fetches that the budget must not refuse, because written data cannot be published without them.
+type essentialKey struct{}
+
+// Essential marks an operation whose reads the budget must not refuse, because written data cannot be published without them.
+// The cache sets transfer.Request.Essential for the fetches that those reads cause.
 func Essential(ctx context.Context) context.Context {
-	r := transfer.Of(ctx)
-	r.Essential = true
-	return transfer.With(ctx, r)
+	return context.WithValue(ctx, essentialKey{}, true)
 }
 
 // IsEssential reports whether ctx comes from Essential.
-func IsEssential(ctx context.Context) bool { return transfer.Of(ctx).Essential }
+func IsEssential(ctx context.Context) bool { return ctx.Value(essentialKey{}) != nil }

@@ -6,23 +6,27 @@ import (
 	"math"
 	"slices"
 
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
 // Fetch is from.Fetch within the limits. The hub sends what it is asked for at full speed, so under a rate limit the
 // blobs are asked for in pieces.
-func (l *Limiter) Fetch(ctx context.Context, from storage.Blobs, class storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+func (l *Limiter) Fetch(
+	ctx context.Context, namespace string, from transfer.Blobs, how transfer.Request, refs []storage.Ref,
+) iter.Seq2[storage.Blob, error] {
 	return func(yield func(storage.Blob, error) bool) {
-		size := l.pieceSize(ctx, class)
+		size := l.pieceSize(namespace, how.Class)
 		if size == 0 {
 			_, all := firstPiece(refs, 1<<62)
-			l.transfer(ctx, class, all, yield, func() iter.Seq2[storage.Blob, error] { return from.Fetch(ctx, class, refs) })
+			l.transfer(how, all, yield, func() iter.Seq2[storage.Blob, error] { return from.Fetch(ctx, how, refs) })
 			return
 		}
-		watcher, unwatched := storage.QueueWatcherOf(ctx), storage.WithQueueWatcher(ctx, nil)
+		unwatched := how
+		unwatched.Queue = nil
 		for rest, more := slices.Clone(refs), true; more && len(rest) > 0; {
 			_, reserved := firstPiece(rest, size)
-			turn, wanted, err := l.awaitTurn(ctx, class, reserved, watcher, rest)
+			turn, wanted, err := l.awaitTurn(ctx, namespace, how, reserved, rest)
 			if err != nil {
 				yield(storage.Blob{}, err)
 				return
@@ -30,8 +34,8 @@ func (l *Limiter) Fetch(ctx context.Context, from storage.Blobs, class storage.C
 			var received int64
 			piece, bytes := firstPiece(wanted, size)
 			if rest = wanted[len(piece):]; len(piece) > 0 {
-				more = l.transfer(ctx, class, bytes, counting(&received, yield), func() iter.Seq2[storage.Blob, error] {
-					return from.Fetch(unwatched, class, piece)
+				more = l.transfer(how, bytes, counting(&received, yield), func() iter.Seq2[storage.Blob, error] {
+					return from.Fetch(ctx, unwatched, piece)
 				})
 			}
 			l.down.settle(turn, received)
@@ -41,11 +45,11 @@ func (l *Limiter) Fetch(ctx context.Context, from storage.Blobs, class storage.C
 
 // FetchRange is from.FetchRange within the limits. Ranges are small, and are not split.
 func (l *Limiter) FetchRange(
-	ctx context.Context, from storage.Blobs, class storage.Class, root storage.Ref, off, n int64,
+	ctx context.Context, namespace string, from transfer.Blobs, how transfer.Request, root storage.Ref, off, n int64,
 ) iter.Seq2[storage.Blob, error] {
 	return func(yield func(storage.Blob, error) bool) {
 		if l.down.rate.Load() > 0 {
-			turn, wanted, err := l.awaitTurn(ctx, class, n, storage.QueueWatcherOf(ctx), []storage.Ref{root})
+			turn, wanted, err := l.awaitTurn(ctx, namespace, how, n, []storage.Ref{root})
 			if err != nil {
 				yield(storage.Blob{}, err)
 				return
@@ -57,7 +61,7 @@ func (l *Limiter) FetchRange(
 				return
 			}
 		}
-		l.transfer(ctx, class, n, yield, func() iter.Seq2[storage.Blob, error] { return from.FetchRange(ctx, class, root, off, n) })
+		l.transfer(how, n, yield, func() iter.Seq2[storage.Blob, error] { return from.FetchRange(ctx, how, root, off, n) })
 	}
 }
 
@@ -71,8 +75,8 @@ func counting(bytes *int64, yield func(storage.Blob, error) bool) func(storage.B
 
 // pieceSize returns how many bytes a fetch may ask for at once, or 0 for any number. Under a budget, a prefetch must
 // not reach far into the readers' share.
-func (l *Limiter) pieceSize(ctx context.Context, class storage.Class) int64 {
-	size := int64(math.Ceil(l.down.bytesIn(quantum) * l.down.portion(l.shares(ctx).down)))
+func (l *Limiter) pieceSize(namespace string, class storage.Class) int64 {
+	size := int64(math.Ceil(l.down.bytesIn(quantum) * l.down.portion(l.sharesOf(namespace).down)))
 	if limit, _ := l.budget.snapshot(); limit > 0 && class != storage.Demand && (size == 0 || limit/50 < size) {
 		size = limit/50 + 1
 	}
@@ -82,20 +86,20 @@ func (l *Limiter) pieceSize(ctx context.Context, class storage.Class) int64 {
 // awaitTurn waits for the link and reserves bytes of it. It returns those of refs that are still wanted: meanwhile a
 // reader may have taken some over from a prefetch.
 func (l *Limiter) awaitTurn(
-	ctx context.Context, class storage.Class, reserve int64, watcher storage.QueueWatcher, refs []storage.Ref,
+	ctx context.Context, namespace string, how transfer.Request, reserve int64, refs []storage.Ref,
 ) (*ticket, []storage.Ref, error) {
 	prio := background
-	if class == storage.Demand {
+	if how.Class == storage.Demand {
 		prio = demand
 	}
-	if watcher == nil {
-		turn, err := l.down.admit(ctx, l.shares(ctx).down, prio, reserve)
+	if how.Queue == nil {
+		turn, err := l.down.admit(ctx, l.sharesOf(namespace).down, prio, reserve)
 		return turn, refs, err
 	}
-	watcher.Queued()
-	turn, err := l.down.admit(ctx, l.shares(ctx).down, prio, reserve)
+	how.Queue.Queued()
+	turn, err := l.down.admit(ctx, l.sharesOf(namespace).down, prio, reserve)
 	wanted := map[storage.Ref]bool{}
-	for _, ref := range watcher.Dequeued() {
+	for _, ref := range how.Queue.Dequeued() {
 		wanted[ref] = true
 	}
 	return turn, slices.DeleteFunc(refs, func(ref storage.Ref) bool { return !wanted[ref] }), err
@@ -114,10 +118,10 @@ func firstPiece(refs []storage.Ref, size int64) (piece []storage.Ref, bytes int6
 
 // transfer runs one fetch if the budget allows it, and reports whether the caller wants another.
 func (l *Limiter) transfer(
-	ctx context.Context, class storage.Class, bytes int64, yield func(storage.Blob, error) bool,
+	how transfer.Request, bytes int64, yield func(storage.Blob, error) bool,
 	fetch func() iter.Seq2[storage.Blob, error],
 ) bool {
-	if err := l.budget.reserve(ctx, class, bytes); err != nil {
+	if err := l.budget.reserve(how, bytes); err != nil {
 		yield(storage.Blob{}, err)
 		return false
 	}

@@ -64,8 +64,8 @@ func (l *Limiter) Sent(n int) {
 
 // AwaitUpload waits until a blob of n bytes may be sent. It charges them at once, because they reach the socket only
 // later, and all other uploads would pass meanwhile.
-func (l *Limiter) AwaitUpload(ctx context.Context, n int) error {
-	_, err := l.up.admit(ctx, l.shares(ctx).up, background, int64(n))
+func (l *Limiter) AwaitUpload(ctx context.Context, namespace string, n int) error {
+	_, err := l.up.admit(ctx, l.sharesOf(namespace).up, background, int64(n))
 	if err == nil && l.up.rate.Load() > 0 {
 		l.prepaid.Add(int64(n))
 	}
@@ -76,10 +76,14 @@ func (l *Limiter) AwaitUpload(ctx context.Context, n int) error {
 const maxMetadataWait = time.Second
 
 // AwaitQuery delays a call that brings metadata, and small files with it, while the link is far over its rate.
-func (l *Limiter) AwaitQuery(ctx context.Context) { awaitMetadata(ctx, &l.down, l.shares(ctx).down) }
+func (l *Limiter) AwaitQuery(ctx context.Context, namespace string) {
+	awaitMetadata(ctx, &l.down, l.sharesOf(namespace).down)
+}
 
 // AwaitCommand is AwaitQuery for a call that sends them.
-func (l *Limiter) AwaitCommand(ctx context.Context) { awaitMetadata(ctx, &l.up, l.shares(ctx).up) }
+func (l *Limiter) AwaitCommand(ctx context.Context, namespace string) {
+	awaitMetadata(ctx, &l.up, l.sharesOf(namespace).up)
+}
 
 func awaitMetadata(ctx context.Context, p *pacer, s *share) {
 	if p.rate.Load() == 0 {

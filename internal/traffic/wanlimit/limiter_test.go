@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -17,11 +18,11 @@ const chunk = 64 << 10
 
 // fastHub sends every blob one round trip after it is asked for, compressed to half its size.
 type fastHub struct {
-	storage.Blobs
+	transfer.Blobs
 	limiter *Limiter
 }
 
-func (h fastHub) Fetch(_ context.Context, _ storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+func (h fastHub) Fetch(_ context.Context, _ transfer.Request, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
 	return func(yield func(storage.Blob, error) bool) {
 		<-time.After(60 * time.Millisecond)
 		for _, ref := range refs {
@@ -40,8 +41,8 @@ func chunks(n int) (refs []storage.Ref) {
 }
 
 // fetch returns how many of n chunks arrived.
-func fetch(ctx context.Context, l *Limiter, class storage.Class, n int) (got int, err error) {
-	for _, err := range l.Fetch(ctx, fastHub{limiter: l}, class, chunks(n)) {
+func fetch(ctx context.Context, l *Limiter, how transfer.Request, n int) (got int, err error) {
+	for _, err := range l.Fetch(ctx, "", fastHub{limiter: l}, how, chunks(n)) {
 		if err != nil {
 			return got, err
 		}
@@ -57,7 +58,7 @@ func TestFetchesKeepToTheRateAndReadersGoFirst(t *testing.T) {
 		var prefetch sync.WaitGroup
 		for range fetches {
 			prefetch.Go(func() {
-				if got, err := fetch(t.Context(), l, storage.Prefetch, each); got != each || err != nil {
+				if got, err := fetch(t.Context(), l, transfer.Request{Class: storage.Prefetch}, each); got != each || err != nil {
 					t.Errorf("%d chunks, %v", got, err)
 				}
 			})
@@ -65,8 +66,8 @@ func TestFetchesKeepToTheRateAndReadersGoFirst(t *testing.T) {
 		for range 20 {
 			<-time.After(1100 * time.Millisecond)
 			asked := time.Now()
-			l.AwaitQuery(t.Context())
-			if _, err := fetch(t.Context(), l, storage.Demand, 1); err != nil || time.Since(asked) > 60*time.Millisecond {
+			l.AwaitQuery(t.Context(), "")
+			if _, err := fetch(t.Context(), l, transfer.Request{Class: storage.Demand}, 1); err != nil || time.Since(asked) > 60*time.Millisecond {
 				t.Errorf("a lookup and a read beside prefetch took %v: %v", time.Since(asked), err)
 			}
 		}
@@ -83,7 +84,7 @@ func TestParallelUploadsKeepToTheRate(t *testing.T) {
 		var uploads sync.WaitGroup
 		for range 16 {
 			uploads.Go(func() {
-				if err := l.AwaitUpload(t.Context(), chunk); err != nil {
+				if err := l.AwaitUpload(t.Context(), "", chunk); err != nil {
 					t.Error(err)
 				}
 				<-time.After(time.Millisecond)
@@ -100,17 +101,17 @@ func TestLiftingTheRateFreesWhatWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, began := New(Limits{Upload: 1000}, Usage{}, time.Now), time.Now()
 		l.Sent(1 << 30)
-		if l.AwaitCommand(t.Context()); time.Since(began) != maxMetadataWait {
+		if l.AwaitCommand(t.Context(), ""); time.Since(began) != maxMetadataWait {
 			t.Errorf("a command waited for %v", time.Since(began))
 		}
 		time.AfterFunc(time.Second, func() { l.Set(Limits{}) })
-		if err := l.AwaitUpload(t.Context(), chunk); err != nil || time.Since(began) != maxMetadataWait+time.Second {
+		if err := l.AwaitUpload(t.Context(), "", chunk); err != nil || time.Since(began) != maxMetadataWait+time.Second {
 			t.Errorf("an upload waited until %v: %v", time.Since(began), err)
 		}
 	})
 }
 
-// takeover is a storage.QueueWatcher whose owner has fetched all but the first chunks itself.
+// takeover is a transfer.QueueWatcher whose owner has fetched all but the first chunks itself.
 type takeover int
 
 func (takeover) Queued() {}
@@ -120,7 +121,7 @@ func (n takeover) Dequeued() []storage.Ref { return chunks(int(n)) }
 func TestAWaitingPrefetchLeavesOutWhatAReaderHasTaken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := New(Limits{Download: 1 << 20}, Usage{}, time.Now)
-		if got, err := fetch(storage.WithQueueWatcher(t.Context(), takeover(10)), l, storage.Prefetch, 100); got != 10 || err != nil {
+		if got, err := fetch(t.Context(), l, transfer.Request{Class: storage.Prefetch, Queue: takeover(10)}, 100); got != 10 || err != nil {
 			t.Errorf("%d chunks, %v", got, err)
 		}
 	})
@@ -133,7 +134,7 @@ func TestTheBudgetStopsPrefetchThenReadsUntilMidnight(t *testing.T) {
 		var prefetch sync.WaitGroup
 		for range 16 {
 			prefetch.Go(func() {
-				if _, err := fetch(ctx, l, storage.Prefetch, 4000); !errors.Is(err, ErrPrefetchStopped) {
+				if _, err := fetch(ctx, l, transfer.Request{Class: storage.Prefetch}, 4000); !errors.Is(err, ErrPrefetchStopped) {
 					t.Errorf("a prefetch beyond the budget: %v", err)
 				}
 			})
@@ -143,18 +144,18 @@ func TestTheBudgetStopsPrefetchThenReadsUntilMidnight(t *testing.T) {
 			t.Errorf("prefetch stopped at %.2f of the budget", float64(used)/limit)
 		}
 		for l.Status().Stage != ReadsStopped {
-			if _, err := fetch(ctx, l, storage.Demand, 10); err != nil {
+			if _, err := fetch(ctx, l, transfer.Request{Class: storage.Demand}, 10); err != nil {
 				t.Fatalf("a read within the budget: %v", err)
 			}
 		}
-		if _, err := fetch(ctx, l, storage.Demand, 1); !errors.Is(err, ErrBudgetSpent) || l.MayPrefetch() == nil {
+		if _, err := fetch(ctx, l, transfer.Request{Class: storage.Demand}, 1); !errors.Is(err, ErrBudgetSpent) || l.MayPrefetch() == nil {
 			t.Errorf("a read beyond the budget: %v", err)
 		}
-		if _, err := fetch(Essential(ctx), l, storage.Demand, 1); err != nil {
+		if _, err := fetch(ctx, l, transfer.Request{Class: storage.Demand, Essential: true}, 1); err != nil {
 			t.Errorf("a fetch for a flush: %v", err)
 		}
 		<-time.After(time.Until(l.Status().Day.Add(day)))
-		if _, err := fetch(ctx, l, storage.Prefetch, 1); err != nil || l.Status().Bytes != chunk/2 {
+		if _, err := fetch(ctx, l, transfer.Request{Class: storage.Prefetch}, 1); err != nil || l.Status().Bytes != chunk/2 {
 			t.Errorf("on the next day: %v, %+v", err, l.Status())
 		}
 	})

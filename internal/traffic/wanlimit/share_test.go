@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -22,12 +23,12 @@ var payload = make([]byte, chunk)
 
 // tenantHub sends blobs one round trip after they are asked for, with 1 % of framing.
 type tenantHub struct {
-	storage.Blobs
+	transfer.Blobs
 	limiter *Limiter
 	stored  int // bytes of a compressed chunk
 }
 
-func (h tenantHub) Fetch(_ context.Context, _ storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+func (h tenantHub) Fetch(_ context.Context, _ transfer.Request, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
 	return func(yield func(storage.Blob, error) bool) {
 		<-time.After(roundTrip)
 		for _, ref := range refs {
@@ -41,12 +42,12 @@ func (h tenantHub) Fetch(_ context.Context, _ storage.Class, refs []storage.Ref)
 // load is what the clients of a tenant do: each of them repeats step, which returns the bytes that it has moved.
 type load struct {
 	clients int
-	step    func(ctx context.Context, l *Limiter) int
+	step    func(ctx context.Context, l *Limiter, ns string) int
 }
 
 func reads(clients int, class storage.Class, chunksAtOnce, stored int) load {
-	return load{clients, func(ctx context.Context, l *Limiter) (bytes int) {
-		for blob := range l.Fetch(ctx, tenantHub{limiter: l, stored: stored}, class, chunks(chunksAtOnce)) {
+	return load{clients, func(ctx context.Context, l *Limiter, ns string) (bytes int) {
+		for blob := range l.Fetch(ctx, ns, tenantHub{limiter: l, stored: stored}, transfer.Request{Class: class}, chunks(chunksAtOnce)) {
 			bytes += len(blob.Data)
 		}
 		return bytes
@@ -54,18 +55,18 @@ func reads(clients int, class storage.Class, chunksAtOnce, stored int) load {
 }
 
 func smallFiles(clients int) load {
-	return load{clients, func(ctx context.Context, l *Limiter) int {
-		l.AwaitQuery(ctx)
+	return load{clients, func(ctx context.Context, l *Limiter, ns string) int {
+		l.AwaitQuery(ctx, ns)
 		<-time.After(roundTrip)
 		l.Received(16 << 10)
-		l.Exchanged(ctx, 0, 16<<10)
+		l.Exchanged(ns, 0, 16<<10)
 		return 16 << 10
 	}}
 }
 
 func uploads(clients int) load {
-	return load{clients, func(ctx context.Context, l *Limiter) int {
-		if l.AwaitUpload(ctx, chunk) != nil {
+	return load{clients, func(ctx context.Context, l *Limiter, ns string) int {
+		if l.AwaitUpload(ctx, ns, chunk) != nil {
 			return 0
 		}
 		<-time.After(time.Millisecond)
@@ -89,8 +90,8 @@ func compete(t *testing.T, weights []int, loads ...load) (parts []float64) {
 		for i, load := range loads {
 			for range load.clients {
 				clients.Go(func() {
-					for ctx := For(ctx, string(rune('a'+i))); ctx.Err() == nil; {
-						moved[i].Add(int64(load.step(ctx, l)))
+					for ns := string(rune('a' + i)); ctx.Err() == nil; {
+						moved[i].Add(int64(load.step(ctx, l, ns)))
 					}
 				})
 			}
@@ -153,16 +154,16 @@ func TestChangesFreeWhatWaitsForAShare(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := New(Limits{Upload: 1000}, Usage{}, time.Now)
 		l.SetTenants([]Tenant{{"a", 1, []string{"a"}}, {"b", 1, []string{"b"}}})
-		ctx, began := For(t.Context(), "a"), time.Now()
-		l.AwaitUpload(ctx, 1<<20)
+		ctx, began := t.Context(), time.Now()
+		l.AwaitUpload(ctx, "a", 1<<20)
 		brief, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
-		if err := l.AwaitUpload(brief, chunk); err == nil {
+		if err := l.AwaitUpload(brief, "a", chunk); err == nil {
 			t.Error("an upload did not wait")
 		}
 		time.AfterFunc(time.Second, func() { l.SetTenants(nil) })
 		time.AfterFunc(2*time.Second, func() { l.Set(Limits{}) })
-		if err := l.AwaitUpload(ctx, chunk); err != nil || time.Since(began) != 3*time.Second {
+		if err := l.AwaitUpload(ctx, "a", chunk); err != nil || time.Since(began) != 3*time.Second {
 			t.Errorf("an upload waited until %v: %v", time.Since(began), err)
 		}
 	})

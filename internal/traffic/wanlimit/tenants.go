@@ -1,11 +1,6 @@
 package wanlimit
 
-import (
-	"context"
-	"reflect"
-
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
-)
+import "reflect"
 
 // Tenant is a group of namespaces with a guaranteed part of each rate: its weight over the sum of all weights. What it
 // does not use goes to the others.
@@ -60,13 +55,6 @@ func (l *Limiter) SetTenants(all []Tenant) {
 // Divided reports whether the link is divided among tenants.
 func (l *Limiter) Divided() bool { return l.tenants.Load() != nil }
 
-// For returns a context whose transfers count as those of a namespace.
-func For(ctx context.Context, namespace string) context.Context {
-	r := transfer.Of(ctx)
-	r.Namespace = namespace
-	return transfer.With(ctx, r)
-}
-
 func (l *Limiter) sharesOf(namespace string) tenantShares {
 	if t := l.tenants.Load(); t != nil && t.byNamespace[namespace] != nil {
 		return *t.byNamespace[namespace]
@@ -74,19 +62,12 @@ func (l *Limiter) sharesOf(namespace string) tenantShares {
 	return tenantShares{}
 }
 
-func (l *Limiter) shares(ctx context.Context) tenantShares {
-	if !l.Divided() {
-		return tenantShares{}
-	}
-	return l.sharesOf(transfer.Of(ctx).Namespace)
-}
-
 // TenantOf returns the tenant of a namespace, or "" if the link is not divided.
 func (l *Limiter) TenantOf(namespace string) string { return l.sharesOf(namespace).name }
 
 // Exchanged charges a tenant for the messages of a metadata call, which carry its small files.
-func (l *Limiter) Exchanged(ctx context.Context, sent, received int) {
-	s := l.shares(ctx)
+func (l *Limiter) Exchanged(namespace string, sent, received int) {
+	s := l.sharesOf(namespace)
 	l.up.chargeShare(s.up, int64(sent))
 	l.down.chargeShare(s.down, int64(received))
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/internal/base/retry"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/pack"
 )
@@ -38,10 +39,10 @@ type State interface {
 
 // Packs stores the namespace's blobs and finds them through the same state. *pack.Store implements it.
 type Packs interface {
-	Fetch(ctx context.Context, c storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error]
-	FetchRange(ctx context.Context, c storage.Class, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error]
-	// PutFor stores blobs on behalf of a session, which gets their pins.
-	PutFor(ctx context.Context, c storage.Class, owner pack.Owner, blobs []storage.Blob) error
+	Fetch(ctx context.Context, how transfer.Request, refs []storage.Ref) iter.Seq2[storage.Blob, error]
+	FetchRange(ctx context.Context, how transfer.Request, root storage.Ref, off, n int64) iter.Seq2[storage.Blob, error]
+	// PutFor stores blobs on behalf of a session, which gets their pins. owned is as in transfer.Blobs.
+	PutFor(ctx context.Context, c storage.Class, owner pack.Owner, blobs []storage.Blob, owned ...*[]byte) error
 }
 
 // retryPause is the wait before a proposal with an unknown outcome is sent again.

@@ -18,7 +18,6 @@ import (
 	"github.com/spokefs/spokefs/internal/base/budget"
 	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
 	"github.com/spokefs/spokefs/internal/traffic/slicing"
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/prefetch/engine"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -189,22 +188,22 @@ func (s *Source) fetch(ctx context.Context, urgent bool, ranges []engine.Range) 
 		cutting.Go(func() error { return s.content.FillSlices(ctx, class, sliced) })
 	}
 	bucketWait := &bottleneck.BucketWait{}
-	filling := transfer.With(ctx, transfer.Request{ReadOnce: readOnce, BucketWait: bucketWait})
-	err = cmp.Or(s.fill(filling, class, refs, runs), cutting.Wait())
+	opt := cache.FillOptions{Class: class, Score: holdScore, ReadOnce: readOnce, BucketWait: bucketWait}
+	err = cmp.Or(s.fill(ctx, opt, refs, runs), cutting.Wait())
 	res.StoreTime = bucketWait.Longest(ctx)
 	return res, err
 }
 
 // fill fetches and holds blobs. A request travels on one connection, so a large read-ahead is sent as several.
-func (s *Source) fill(ctx context.Context, class storage.Class, refs []storage.Ref, runs []cache.Run) error {
-	if class != storage.ReadAhead || runs != nil { // peers have connections of their own
-		_, err := s.cache.FillRuns(ctx, class, refs, runs, holdScore)
+func (s *Source) fill(ctx context.Context, opt cache.FillOptions, refs []storage.Ref, runs []cache.Run) error {
+	if opt.Class != storage.ReadAhead || runs != nil { // peers have connections of their own
+		_, err := s.cache.FillRuns(ctx, opt, refs, runs)
 		return err
 	}
 	var g errgroup.Group
 	for _, part := range split(refs) {
 		g.Go(func() error {
-			_, err := s.cache.FillRuns(ctx, class, part, nil, holdScore)
+			_, err := s.cache.FillRuns(ctx, opt, part, nil)
 			return err
 		})
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/earlier"
 	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/internal/traffic/delta"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -85,14 +86,14 @@ func samplesOf(b *block) (samples []earlier.Sample) {
 
 // WithDeltas returns Blobs whose Put sends the chunks that have a base as deltas. If the hub cannot rebuild one, as when it has
 // collected the base, Put sends them all again whole.
-func (s *Store) WithDeltas(to storage.Blobs) storage.Blobs { return deltaBlobs{to, s} }
+func (s *Store) WithDeltas(to transfer.Blobs) transfer.Blobs { return deltaBlobs{to, s} }
 
 type deltaBlobs struct {
-	storage.Blobs
+	transfer.Blobs
 	s *Store
 }
 
-// Missing implements storage.Blobs. It forgets the places of the chunks that the hub has.
+// Missing implements transfer.Blobs. It forgets the places of the chunks that the hub has.
 func (d deltaBlobs) Missing(ctx context.Context, refs, dst []storage.Ref) ([]storage.Ref, error) {
 	all, err := d.Blobs.Missing(ctx, refs, dst)
 	if err != nil || len(all)-len(dst) == len(refs) {
@@ -110,8 +111,8 @@ func (d deltaBlobs) Missing(ctx context.Context, refs, dst []storage.Ref) ([]sto
 	return all, nil
 }
 
-// Put implements storage.Blobs.
-func (d deltaBlobs) Put(ctx context.Context, class storage.Class, blobs []storage.Blob) error {
+// Put implements transfer.Blobs.
+func (d deltaBlobs) Put(ctx context.Context, class storage.Class, blobs []storage.Blob, _ ...*[]byte) error {
 	places := map[int]earlier.Place{}
 	for i, b := range blobs {
 		if at, ok := d.s.places.Take(b.Ref); ok && b.Form == storage.Raw {

@@ -98,9 +98,3 @@ func (s *Store) seal(b *block) {
 	bufpool.Put(b.buf)
 	b.buf = nil
 }
-
-func putBuffers(list []*[]byte) {
-	for _, buf := range list {
-		bufpool.Put(buf)
-	}
-}

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -123,7 +124,7 @@ func (u *sender) reap(mustWait func() bool) error {
 			return err
 		}
 		u.flying[0], u.flying = batch{}, u.flying[1:]
-		putBuffers(b.buffers)
+		bufpool.PutAll(b.buffers)
 		u.room.shrink(int64(b.bytes))
 	}
 	return nil
@@ -151,7 +152,7 @@ func (u *sender) sendInOrder(last bool) error {
 			return err
 		}
 	}
-	putBuffers(b.buffers)
+	bufpool.PutAll(b.buffers)
 	return nil
 }
 

@@ -6,16 +6,17 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/internal/traffic/slicing"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
 
 // refusingHub answers each blob of a fetch with one error.
 type refusingHub struct {
-	storage.Blobs
+	transfer.Blobs
 	err error
 }
 
-func (h refusingHub) Fetch(_ context.Context, _ storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+func (h refusingHub) Fetch(_ context.Context, _ transfer.Request, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
 	return func(yield func(storage.Blob, error) bool) {
 		for _, ref := range refs {
 			if !yield(storage.Blob{Ref: ref}, h.err) {

@@ -5,21 +5,21 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
-	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 )
 
 // Session is a session of the metadata cache, with its way to the hub.
 type Session struct {
 	*meta.Session
 	Hub   Hub
-	Blobs storage.Blobs
+	Blobs transfer.Blobs
 
 	slots  *slots
 	claims clientClaims
 }
 
 // NewSession returns a session for Start.
-func NewSession(ss *meta.Session, hub Hub, blobs storage.Blobs) *Session {
+func NewSession(ss *meta.Session, hub Hub, blobs transfer.Blobs) *Session {
 	return &Session{Session: ss, Hub: hub, Blobs: blobs, slots: newSlots()}
 }
 

@@ -22,14 +22,14 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/writeback"
 	"github.com/spokefs/spokefs/internal/base/retry"
-	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage/chunk"
 )
 
 // Opened is an open session and what the hub sent with it.
 type Opened struct {
 	Hub    remote.Hub
-	Blobs  storage.Blobs
+	Blobs  transfer.Blobs
 	Info   namespace.Info
 	Ticket namespace.Ticket
 	Lease  rights.Leased

@@ -62,7 +62,7 @@ func (f Fetcher) fill(parts []content.Range) error {
 		requests.Go(func() error {
 			refs, err := f.Content.Refs(ctx, storage.Prefetch, part.Content, part.Off, part.Len, nil)
 			if err == nil {
-				_, err = f.Chunks.FillRuns(ctx, storage.Prefetch, refs, f.Content.Runs(refs, part), 0)
+				_, err = f.Chunks.FillRuns(ctx, cache.FillOptions{Class: storage.Prefetch}, refs, f.Content.Runs(refs, part))
 			}
 			return err
 		})

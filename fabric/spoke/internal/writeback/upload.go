@@ -11,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -96,7 +97,7 @@ const (
 // putAlone uploads the blobs of one file.
 func (w *Writer) putAlone(ctx context.Context, blobs []storage.Blob, about content.About) error {
 	if about.New && about.Bytes <= maxUnasked && w.Meta.Contact().RoundTrip >= farHub {
-		return w.PutWith(ctx, func(to storage.Blobs) error { return to.Put(ctx, storage.Upload, blobs) })
+		return w.PutWith(ctx, func(to transfer.Blobs) error { return to.Put(ctx, storage.Upload, blobs) })
 	}
 	return w.putBlobs(ctx, blobs)
 }
@@ -109,12 +110,12 @@ const (
 
 // putBlobs uploads the blobs that the hub lacks.
 func (w *Writer) putBlobs(ctx context.Context, blobs []storage.Blob) error {
-	return w.PutWith(ctx, func(to storage.Blobs) error { return storage.PutMissing(ctx, to, blobs) })
+	return w.PutWith(ctx, func(to transfer.Blobs) error { return transfer.PutMissing(ctx, to, blobs) })
 }
 
 // PutWith runs an upload, and repeats it through outages. A full bucket is one too: somebody will make room, and the writes
 // are safe in the journal meanwhile.
-func (w *Writer) PutWith(ctx context.Context, put func(storage.Blobs) error) error {
+func (w *Writer) PutWith(ctx context.Context, put func(transfer.Blobs) error) error {
 	defer w.Waits.Begin("the hub to store an upload").End()
 	defer w.UsePins()(false) // a batch can outlast the flushes that have joined it
 	var pause time.Duration
@@ -164,12 +165,12 @@ func (w *Writer) UploadsFailing() time.Duration {
 
 // timedBlobs tells the window of each upload.
 type timedBlobs struct {
-	storage.Blobs
+	transfer.Blobs
 	w *Writer
 }
 
-// Put implements storage.Blobs.
-func (t timedBlobs) Put(ctx context.Context, class storage.Class, blobs []storage.Blob) error {
+// Put implements transfer.Blobs.
+func (t timedBlobs) Put(ctx context.Context, class storage.Class, blobs []storage.Blob, _ ...*[]byte) error {
 	u := order.Upload{Began: t.w.Now()}
 	for i := range blobs {
 		u.Bytes += int64(len(blobs[i].Data))
