@@ -63,16 +63,19 @@ var spokeParts = map[string]rule{
 		part("env"), part("journaling"), part("meta"), part("observers"), part("orphans"), part("remote"), "fabric",
 		"fabric/namespace",
 	}},
+	part("upload"): {imports: []string{
+		part("content"), part("env"), part("order"), part("remote"), "fabric", "fabric/namespace", "storage",
+	}, testImports: []string{"cache", "cache/journal", "storage/chunk", "storage/disk"}},
 	part("writeback"): {imports: []string{
 		part("commands"), part("content"), part("dirty"), part("env"), part("jobs"), part("journaling"), part("locktable"),
 		part("meta"), part("observers"), part("oplog"), part("order"), part("orphans"), part("quota"), part("remote"), "cache",
 		"cache/journal", "fabric", "fabric/internal/parkname", "fabric/namespace", "fabric/rights", "internal/base/invariant",
-		"storage", "storage/chunk",
+		"storage", part("upload"),
 	}},
 	part("changes"): {imports: []string{
 		part("commands"), part("env"), part("jobs"), part("journaling"), part("locktable"), part("meta"), part("oplog"),
 		part("order"), part("orphans"), part("pending"), part("remote"), part("writeback"), "fabric", "fabric/namespace",
-		"fabric/rights", "storage",
+		"fabric/rights", "storage", part("content"), part("upload"),
 	}},
 	part("locks"): {imports: []string{
 		part("contention"), part("dirty"), part("env"), part("locktable"), part("meta"), part("order"), part("remote"),
@@ -93,7 +96,7 @@ var spokeParts = map[string]rule{
 	part("parts"): {imports: []string{
 		part("changes"), part("commands"), part("content"), part("env"), part("jobs"), part("journaling"), part("locks"),
 		part("locktable"), part("meta"), part("observers"), part("order"), part("orphans"), part("quota"), part("recovery"),
-		part("remote"), part("session"), part("writeback"), "cache", "cache/journal", "fabric", "storage/chunk",
+		part("remote"), part("session"), part("upload"), part("writeback"), "cache", "cache/journal", "fabric", "storage/chunk",
 	}},
 	part("parttest"): {imports: []string{ // only tests may import it
 		part("..."), "cache", "cache/journal", "e2e/local", "fabric", "fabric/namespace", "fabric/rights", "fabric/spoke",

@@ -26,9 +26,9 @@ const cloneTries = 8
 // clone makes dst the concatenation of parts.
 func (s *Spoke) clone(ctx context.Context, dst fabric.Ino, parts []fabric.Part, v *view) (ch fabric.Change, err error) {
 	free := !slices.ContainsFunc(parts, func(p fabric.Part) bool { return p.Cond.Iver != 0 })
-	end := s.parts.Files.UsePins()
+	end := s.parts.Uploads.UsePins()
 	defer func() { end(err != nil) }()
-	retry := s.parts.Files.NewPinRetry()
+	retry := s.parts.Uploads.NewPinRetry()
 	for tries := 1; ; {
 		var op *namespace.Clone
 		err = s.parts.Hub.Refetch(ctx, v.fetchLimit(), func() error {
@@ -50,8 +50,8 @@ func (s *Spoke) clone(ctx context.Context, dst fabric.Ino, parts []fabric.Part, 
 
 // compose builds the content of a clone and records the versions of its sources.
 func (s *Spoke) compose(ctx context.Context, op *namespace.Clone, parts []fabric.Part, v *view) error {
-	c := s.content.Compose(ctx, s.parts.Files.PutNow)
-	defer c.Close()
+	c, end := s.parts.Uploads.Compose(ctx)
+	defer end()
 	total := int64(0)
 	for i, p := range parts {
 		st, err := v.prepareCloneSource(ctx, &p)

@@ -68,7 +68,7 @@ func (s *Spoke) checkAtSource(ctx context.Context, file *namespace.Inode) error 
 		return nil
 	}
 	var failed error
-	err := s.parts.Files.PutWith(ctx, func(hub transfer.Blobs) error {
+	err := s.parts.Uploads.WithHub(ctx, func(hub transfer.Blobs) error {
 		for _, err := range hub.Fetch(ctx, transfer.Request{Class: storage.Upload}, []storage.Ref{file.Content.Root}) {
 			failed = cmp.Or(failed, err)
 		}

@@ -19,6 +19,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/recovery"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/session"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/snapshot"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/upload"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/writeback"
 	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/prefetch"
@@ -103,6 +104,7 @@ func (s *Spoke) assemble(hasher *chunk.Hasher) {
 	s.env.History.Store(s.info.History)
 	outside := parts.Deps{
 		Env: s.env, Hasher: hasher, Chunks: s.cache, Journal: deps.Journal, Connect: s.connect, MayPrefetch: s.mayPrefetch,
+		Sending: deps.Sending,
 	}
 	if deps.FailKeptOpens != nil {
 		outside.FailKeptOpens = func(ino fabric.Ino) { deps.FailKeptOpens(s.info.ID, ino) }
@@ -117,14 +119,15 @@ func (s *Spoke) assemble(hasher *chunk.Hasher) {
 			Backlog: cfg.Backlog, InodeCredit: cfg.InodeCredit, UploadBatch: cfg.UploadBatch,
 			Linger: cfg.Linger, Quantum: cfg.Quantum, Quiet: cfg.Quiet, Idle: cfg.Idle, Shared: cfg.Shared,
 		},
-		Writes: writeback.Config{
-			Flushes: cfg.Flushes, UploadBatch: cfg.UploadBatch, UploadWindow: cfg.UploadWindow, Bundle: cfg.Bundle, Bundles: cfg.Bundles,
-			Linger: cfg.Linger, Quiet: cfg.Quiet, FullWait: cfg.FullWait,
+		Uploads: upload.Config{
+			Batch: cfg.UploadBatch, Window: cfg.UploadWindow, Bundle: cfg.Bundle, Bundles: cfg.Bundles,
+			Quiet: cfg.Quiet, Flushes: cfg.Flushes,
 		},
-		Content:  content.Config{Chunking: chunk.Params(s.info.Chunking), Nodes: cfg.Nodes, Offer: deps.Offer, Sending: deps.Sending},
+		Writes:   writeback.Config{Linger: cfg.Linger, FullWait: cfg.FullWait},
+		Content:  content.Config{Chunking: chunk.Params(s.info.Chunking), Nodes: cfg.Nodes, Offer: deps.Offer},
 		Recovery: recovery.Config{Inodes: cfg.Inodes, History: deps.History, ReadOnly: s.info.ReadOnly},
 	}, outside)
-	s.content = s.parts.Files.Content()
+	s.content = s.parts.Content
 	catalogues := snapshot.Fetcher{
 		Env: s.env, Hub: s.parts.Hub, Chunks: s.cache, Content: s.content,
 		PrefetchOff: cfg.PrefetchMode == prefetch.Off, MayPrefetch: s.mayPrefetch,

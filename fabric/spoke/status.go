@@ -58,7 +58,7 @@ func (s *Spoke) Counts() Counts {
 		Read: s.bytesRead.Load(), Written: s.parts.Files.Written(), Waits: s.waits.Load(), Waited: time.Duration(s.waited.Load()),
 		RoundTrip: st.RoundTrip, LeaseLeft: max(0, st.LeaseLeft), Lag: st.Lag, ClockOffset: st.ClockOffset,
 	}
-	c.UploadsFailing = s.parts.Files.UploadsFailing()
+	c.UploadsFailing = s.parts.Uploads.Failing()
 	c.Recalls, c.SessionsLost = s.parts.Sessions.Counts()
 	return c
 }

@@ -25,7 +25,7 @@ func (d *Sender) RunBatches() {
 			d.Go(func() { ss.Hub.Release(ss.Ctx, b.Release) }) // if this is lost, the hub recalls W when it needs it
 		}
 		if b.HeldUp { // the uploads that an awaited op follows must not wait for more files
-			d.Files.HurryUploads()
+			d.Uploads.Hurry()
 		}
 		if len(b.Ops) == 0 {
 			awaitWork(ss.Ctx, b)
@@ -70,7 +70,7 @@ func (d *Sender) sendBatch(ss *remote.Session, b *meta.Batch) error {
 		b.Fail(err)
 		return err
 	}
-	d.Files.Window.Add(order.Upload{Began: began, Ended: d.Now(), Bytes: int64(b.Bytes)}) // small files travel in batches
+	d.Uploads.Window.Add(order.Upload{Began: began, Ended: d.Now(), Bytes: int64(b.Bytes)}) // small files travel in batches
 	answered := b.Answer(reply.Grants, reply.Results)
 	if answered.Conflicts > 0 {
 		d.Log.Warn("deferred operations conflict, or follow lost changes; parked new names and skipped the rest",

@@ -23,6 +23,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/commands"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/journaling"
@@ -31,6 +32,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/orphans"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/upload"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/writeback"
 )
 
@@ -58,6 +60,8 @@ type Deps struct {
 	Hub      Hub
 	Orphans  *orphans.Releaser
 	Commands *commands.Runner
+	Content  *content.Store
+	Uploads  *upload.Uploader
 	Files    *writeback.Writer // flushes files; a "writer" in this package is an order.Writer, which is a user of a portal
 }
 
@@ -104,7 +108,7 @@ func (d *Sender) noteWriterChange(who order.Writer, op namespace.Op, r *namespac
 func (d *Sender) deferOrSend(ctx context.Context, by meta.Caller, op namespace.Op) (namespace.OpResult, error) {
 	window := int64(meta.NeverDefer)
 	if d.MayDefer(&by) {
-		window = d.Files.Window.Bytes()
+		window = d.Uploads.Window.Bytes()
 	}
 	change := d.Meta.NewChange(by, op, window)
 	for {

@@ -23,7 +23,7 @@ func (d *Sender) Close(ctx context.Context, by meta.Caller, ino fabric.Ino) erro
 		return by.Job.WriteErr()
 	}
 	for {
-		first := d.Meta.CloseVersion(by.Writer, ino, d.Files.Window.Bytes())
+		first := d.Meta.CloseVersion(by.Writer, ino, d.Uploads.Window.Bytes())
 		if len(first) == 0 {
 			return cmp.Or(d.publishForOthers(ctx, by, ino), by.Job.WriteErr())
 		}

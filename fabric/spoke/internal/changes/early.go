@@ -68,7 +68,7 @@ func (d *Sender) publishTinyFiles(ctx context.Context, t *meta.Turn) *namespace.
 			return nil
 		}
 		data := make([]byte, version.Size)
-		if err := d.Files.Content().Read(ctx, &version, data, 0, storage.Demand, nil); err != nil {
+		if err := d.Content.Read(ctx, &version, data, 0, storage.Demand, nil); err != nil {
 			return nil
 		}
 		follows.Files = append(follows.Files, namespace.InlineSum{Ino: v.Ino, Sum: sha256.Sum256(data)})

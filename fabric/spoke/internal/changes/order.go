@@ -156,7 +156,7 @@ func (d *Sender) keepContent(ctx context.Context, t *meta.Turn) error {
 		return nil
 	}
 	op := &namespace.KeepContent{Writer: t.Rule.UndoLog, Ino: t.Victim, Data: make([]byte, version.Size)}
-	if err := d.Files.Content().Read(ctx, version, op.Data, 0, storage.Demand, nil); err != nil {
+	if err := d.Content.Read(ctx, version, op.Data, 0, storage.Demand, nil); err != nil {
 		return d.Files.AwaitPublished(ctx, t.Files()) // then nothing will have to be undone
 	}
 	_, err = d.Hub.Send(ctx, op) // if the hub refuses the op, it refuses the truncation too

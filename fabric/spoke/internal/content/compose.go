@@ -15,11 +15,9 @@ type Composer struct {
 	tree *manifest.Builder
 }
 
-// Compose returns an empty Composer that stores new blobs with put. It must be closed.
-func (s *Store) Compose(ctx context.Context, put Putter) *Composer {
-	return &Composer{
-		chunker{s: s, ctx: ctx, v: &Version{}, src: s.source(ctx), out: s.newSender(ctx, put, nil)}, manifest.NewBuilder(s.hasher),
-	}
+// Compose returns an empty Composer that hands new blobs to out.
+func (s *Store) Compose(ctx context.Context, out Sink) *Composer {
+	return &Composer{chunker{s: s, ctx: ctx, v: &Version{}, src: s.source(ctx), out: out}, manifest.NewBuilder(s.hasher)}
 }
 
 // Add appends n bytes at off of a file's content. Inline bytes become a chunk.
@@ -30,7 +28,7 @@ func (c *Composer) Add(content *namespace.Content, off, n int64) error {
 	if content.Inline != nil {
 		blob := c.s.hasher.Seal(storage.Chunk, content.Inline[off:off+n], nil)
 		blob.Data = slices.Clone(blob.Data)
-		if err := c.out.add(blob); err != nil {
+		if err := c.out.Add(Sealed{Blobs: []storage.Blob{blob}}); err != nil {
 			return err
 		}
 		return c.tree.Add(blob.Ref, 0, n)
@@ -55,7 +53,7 @@ func (c *Composer) Add(content *namespace.Content, off, n int64) error {
 // Finish completes the manifest and uploads its nodes.
 func (c *Composer) Finish() (namespace.Content, error) {
 	tree := c.tree.Done()
-	if err := c.out.finish(tree.Nodes); err != nil {
+	if err := c.out.Finish(tree.Nodes); err != nil {
 		return namespace.Content{}, err
 	}
 	if err := c.s.cacheNodes(tree.Nodes); err != nil { // a base for deltas needs its manifest here
@@ -65,9 +63,6 @@ func (c *Composer) Finish() (namespace.Content, error) {
 	c.s.remember(&composed)
 	return composed, nil
 }
-
-// Close ends the uploads that are still running.
-func (c *Composer) Close() { c.out.close() }
 
 // copyUp adds part of an imported file by copying its bytes. No stored manifest node may name the chunks of
 // such a file, because they can vanish with their source.

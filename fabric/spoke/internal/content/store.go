@@ -1,6 +1,6 @@
-// Package content reads and uploads the bytes of files: a published manifest under an overlay of journalled
-// writes. It knows the cache, the journal and the hasher, and nothing of rights or sessions; the caller decides
-// which version may be read.
+// Package content reads the bytes of files, and cuts them into blobs for an upload. A file is a published manifest under an overlay
+// of journalled writes. The package knows the cache, the journal and the hasher, and nothing of rights or sessions; the caller
+// decides which version may be read.
 package content
 
 import (
@@ -12,24 +12,14 @@ import (
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/earlier"
-	"github.com/spokefs/spokefs/internal/base/budget"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 )
 
 // Config holds a Store's parameters.
 type Config struct {
-	Chunking    chunk.Params
-	UploadBatch int // stored bytes that are chunked before they are uploaded
-	Nodes       int // bytes of decoded manifest nodes kept in memory
-	// UploadWindow returns the stored bytes in flight from which on each file waits for its own batches.
-	UploadWindow func() int64
-	// HasBacklog reports whether so many batches wait for the link that each file should wait for its own too.
-	HasBacklog func() bool
-	// Sending is the memory for the uploads of all namespaces, or nil.
-	Sending *budget.Share
-	// Crowded, if set, is called before an upload waits for that memory.
-	Crowded func()
+	Chunking chunk.Params
+	Nodes    int // bytes of decoded manifest nodes kept in memory
 	// DensePays reports whether fewer bytes are worth CPU time now.
 	DensePays func() bool
 	// DeltasPay reports for each direction whether chunks should cross the link as deltas. The default says no.
@@ -52,9 +42,7 @@ type Store struct {
 	recent earlier.Recent
 	places earlier.Places
 
-	sealers      chan struct{} // semaphore for blocks that are being hashed and compressed
-	uploading    atomic.Int64  // stored bytes of the batches in flight
-	reserveInUse atomic.Bool   // see reserveBlocks
+	sealers chan struct{} // semaphore for blocks that are being hashed and compressed
 }
 
 // New returns a Store.

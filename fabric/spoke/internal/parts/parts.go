@@ -3,6 +3,7 @@ package parts
 
 import (
 	"context"
+	"time"
 
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/cache/journal"
@@ -23,7 +24,9 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/recovery"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/session"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/upload"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/writeback"
+	"github.com/spokefs/spokefs/internal/base/budget"
 	"github.com/spokefs/spokefs/storage/chunk"
 )
 
@@ -31,6 +34,7 @@ import (
 type Config struct {
 	Namespace string
 	Meta      meta.Config
+	Uploads   upload.Config
 	Writes    writeback.Config
 	Content   content.Config
 	Recovery  recovery.Config
@@ -43,6 +47,8 @@ type Deps struct {
 	Chunks  *cache.Store
 	Journal *journal.Journal
 	Connect session.Connect
+	// Sending is the memory for the uploads of all namespaces, or nil.
+	Sending *budget.Share
 	// SyncCopy is spoke.Mirror.Sync, or nil.
 	SyncCopy    func(context.Context) (enough bool, err error)
 	MayPrefetch func() error
@@ -62,6 +68,8 @@ type Parts struct {
 	Quota     *quota.Bytes        // reservations
 	Orphans   *orphans.Releaser   // removed files
 	Commands  *commands.Runner    // changes at the hub
+	Content   *content.Store      // the bytes of files
+	Uploads   *upload.Uploader    // their way to the hub
 	Files     *writeback.Writer   // writes, flushes and parking
 	Changes   *changes.Sender     // changes of names, in their order
 	Locks     *locks.Manager
@@ -85,21 +93,35 @@ func Assemble(cfg Config, d Deps) *Parts {
 	p.Quota = quota.New(e, p.Hub.Send, p.Meta.AwaitPublishes)
 	p.Orphans = &orphans.Releaser{Env: e, Meta: p.Meta, Journal: p.Journal, Closed: p.Closed, Hub: p.Hub, Quota: p.Quota}
 	p.Commands = &commands.Runner{Env: e, Meta: p.Meta, Journal: p.Journal, Observers: p.Observers, Hub: p.Hub, Orphans: p.Orphans}
+	p.assembleUploads(cfg, d)
 	p.Files = writeback.New(cfg.Writes, writeback.Deps{
 		Env: e, Meta: p.Meta, Journal: p.Journal, Chunks: d.Chunks, Observers: p.Observers, Closed: p.Closed, Jobs: p.Jobs, Locks: p.Held,
-		Hasher: d.Hasher, Hub: p.Hub, Quota: p.Quota, Orphans: p.Orphans, Commands: p.Commands, FailKeptOpens: d.FailKeptOpens,
-	}, cfg.Content)
+		Content: p.Content, Uploads: p.Uploads, Hub: p.Hub, Quota: p.Quota, Orphans: p.Orphans, Commands: p.Commands,
+		FailKeptOpens: d.FailKeptOpens,
+	})
 	p.Changes = changes.New(changes.Deps{
 		Env: e, Meta: p.Meta, Journal: p.Journal, Closed: p.Closed, Jobs: p.Jobs, Locks: p.Held,
-		Hub: p.Hub, Orphans: p.Orphans, Commands: p.Commands, Files: p.Files,
+		Hub: p.Hub, Orphans: p.Orphans, Commands: p.Commands, Content: p.Content, Uploads: p.Uploads, Files: p.Files,
 	}, cfg.Meta.Backlog > 0)
 	p.Locks = locks.New(locks.Deps{Env: e, Meta: p.Meta, Locks: p.Held, Hub: p.Hub, Files: p.Files}, cfg.Meta.Shared)
 	p.Recovery = recovery.New(cfg.Recovery, recovery.Deps{
-		Env: e, Meta: p.Meta, Journal: p.Journal, Closed: p.Closed, Hasher: d.Hasher, Hub: p.Hub, Files: p.Files,
+		Env: e, Meta: p.Meta, Journal: p.Journal, Closed: p.Closed, Hasher: d.Hasher, Hub: p.Hub, Content: p.Content, Files: p.Files,
 	})
 	p.Sessions = session.New(session.Deps{
 		Env: e, Meta: p.Meta, Chunks: d.Chunks, Observers: p.Observers, Hasher: d.Hasher,
 		Hub: p.Hub, Quota: p.Quota, Files: p.Files, LockManager: p.Locks, Recovery: p.Recovery,
 	}, d.Connect)
 	return p
+}
+
+// assembleUploads makes Content and Uploads.
+func (p *Parts) assembleUploads(cfg Config, d Deps) {
+	e := d.Env
+	link := upload.Link{Current: p.Hub.Current, RoundTrip: func() time.Duration { return p.Meta.Contact().RoundTrip }}
+	cfg.Content.DensePays = link.IsLimit
+	cfg.Content.DeltasPay = link.DeltasPay
+	cfg.Content.Go = func(run func(context.Context)) { e.Go(func() { run(e.Ctx) }) }
+	p.Content = content.New(cfg.Content, d.Hasher, d.Chunks, d.Journal)
+	d.Chunks.SetBases(p.Content.TakeBase)
+	p.Uploads = upload.New(cfg.Uploads, upload.Deps{Env: e, Content: p.Content, Hub: p.Hub, Link: link, Memory: d.Sending})
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/parts"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/recovery"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/session"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/upload"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/writeback"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -96,10 +97,11 @@ func (n *Node) assemble(o session.Opened) {
 			Inodes: cfg.Inodes, Entries: cfg.Entries, Page: cfg.Page, Backlog: cfg.Backlog, UploadBatch: cfg.UploadBatch,
 			Linger: cfg.Linger, Quiet: cfg.Quiet, Idle: cfg.Idle, Shared: cfg.Shared,
 		},
-		Writes: writeback.Config{
-			Flushes: cfg.Flushes, UploadBatch: cfg.UploadBatch, UploadWindow: cfg.UploadWindow, Bundle: cfg.Bundle, Bundles: cfg.Bundles,
-			Linger: cfg.Linger, Quiet: cfg.Quiet, FullWait: cfg.FullWait,
+		Uploads: upload.Config{
+			Batch: cfg.UploadBatch, Window: cfg.UploadWindow, Bundle: cfg.Bundle, Bundles: cfg.Bundles,
+			Quiet: cfg.Quiet, Flushes: cfg.Flushes,
 		},
+		Writes:   writeback.Config{Linger: cfg.Linger, FullWait: cfg.FullWait},
 		Content:  content.Config{Chunking: chunk.Params(o.Info.Chunking), Nodes: cfg.Nodes},
 		Recovery: recovery.Config{Inodes: cfg.Inodes},
 	}, parts.Deps{Env: n.Env, Hasher: hasher, Chunks: n.chunks, Journal: records, Connect: n.connect})

@@ -69,10 +69,10 @@ func (rv *Recoverer) hasRange(ctx context.Context, v *content.Version, state *na
 	mine, theirs := make([]byte, step), make([]byte, step)
 	for ; off < end; off += step {
 		n := min(step, end-off)
-		if err := rv.Files.Content().Read(ctx, v, mine[:n], off, storage.Demand, nil); err != nil {
+		if err := rv.Content.Read(ctx, v, mine[:n], off, storage.Demand, nil); err != nil {
 			return false, err
 		}
-		if err := rv.Files.Content().Read(ctx, &atHub, theirs[:n], off, storage.Demand, nil); err != nil {
+		if err := rv.Content.Read(ctx, &atHub, theirs[:n], off, storage.Demand, nil); err != nil {
 			return false, err
 		}
 		if !bytes.Equal(mine[:n], theirs[:n]) {

@@ -15,6 +15,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/journaling"
@@ -46,6 +47,7 @@ type Deps struct {
 	Closed  *order.Tracker
 	Hasher  *chunk.Hasher
 	Hub     Hub
+	Content *content.Store
 	Files   *writeback.Writer
 }
 

@@ -1,14 +1,11 @@
 package writeback
 
 import (
-	"context"
-	"sync"
 	"time"
 
-	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/upload"
 	"github.com/spokefs/spokefs/internal/base/retry"
-	"github.com/spokefs/spokefs/storage"
 )
 
 // RunFlusher flushes the dirty files that are due, several at once, until the spoke closes.
@@ -25,9 +22,9 @@ func (w *Writer) RunFlusher() {
 		w.Quota.ReleaseIdle()
 		w.ReleaseKept()
 		w.Jobs.ForgetEnded()
-		w.releaseSparePins()
+		w.Uploads.ReleaseSparePins()
 		if w.Closed.IsOutrun() {
-			w.batcher.Flush()
+			w.Uploads.Hurry()
 		}
 		due, all := w.Meta.DueFiles()
 		for _, f := range due {
@@ -46,22 +43,25 @@ func (w *Writer) RunFlusher() {
 
 // startFlush waits for a slot, and flushes a file unless somebody else is doing that. It fails only if the spoke closes first.
 func (w *Writer) startFlush(f *dirty.File) error {
-	sem := w.chunkingSlots
-	if f.Inline() {
-		sem = w.inlineSlots
-	}
-	select {
-	case sem <- struct{}{}:
-	case <-w.Ctx.Done():
-		return w.Ctx.Err()
+	freeSlot, err := w.takeSlot(f, upload.Due)
+	if err != nil {
+		return err
 	}
 	locked := f.Flush.TryLock() // only now, or whoever waits for the file would wait for the slot
 	if locked {
-		w.Go(func() { w.flushInBackground(f, sem) })
+		w.Go(func() { w.flushInBackground(f, freeSlot) })
 	} else {
-		<-sem
+		freeSlot()
 	}
 	return nil
+}
+
+// takeSlot waits for a slot in a lane, or in that of tiny files. It fails only if the spoke closes first.
+func (w *Writer) takeSlot(f *dirty.File, lane upload.Lane) (free func(), _ error) {
+	if f.Inline() {
+		lane = upload.Inline
+	}
+	return w.Uploads.Slots.Take(w.Ctx, lane)
 }
 
 // pauseAfterScan returns how long the flusher rests after it has looked at so many dirty files. Each close wakes it, so
@@ -74,27 +74,17 @@ func pauseAfterScan(dirty int) time.Duration {
 }
 
 // flushInBackground flushes a file that nobody waits for, so its last blobs share an upload with those of other
-// files. The caller holds f.Flush and a slot of sem, and this function releases both.
-func (w *Writer) flushInBackground(f *dirty.File, sem chan struct{}) {
-	freeSlot := sync.OnceFunc(func() { <-sem })
+// files. The caller holds f.Flush and a slot, and this function releases both.
+func (w *Writer) flushInBackground(f *dirty.File, freeSlot func()) {
 	defer freeSlot()
-	streaming := f.Streaming() // then its next flush must not wait for other files
-	if streaming {
+	mode := flushMode{freeSlot: freeSlot}
+	if f.Streaming() {
+		mode.Pace = upload.Alone
 		defer w.Wake()
+	} else {
+		mode.Options = upload.Options{Pace: upload.Bundled, IsAwaited: func() bool { return f.Waiters.Load() > 0 }, Joined: freeSlot}
 	}
 	defer f.Flush.Unlock()
-	putBatched := func(ctx context.Context, blobs []storage.Blob, about content.About) error {
-		if !about.Last || streaming {
-			return w.putBlobs(ctx, blobs)
-		}
-		b, err := w.batcher.Join(ctx, blobs, func() bool { return f.Waiters.Load() > 0 })
-		if err != nil {
-			return err
-		}
-		freeSlot() // other files may be chunked meanwhile
-		return b.Wait(ctx)
-	}
-	mode := flushMode{store: putBatched, grows: streaming, freeSlot: freeSlot}
 	err := w.flushVersion(w.Ctx, f, mode)
 	if err != nil && w.Ctx.Err() == nil {
 		w.Log.Warn("flush failed; will retry", "ino", f.Ino, "err", err)

@@ -3,7 +3,6 @@ package writeback
 import (
 	"context"
 	"errors"
-	"sync/atomic"
 
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
@@ -14,44 +13,29 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/oplog"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/upload"
 	"github.com/spokefs/spokefs/storage"
 )
 
-// FlushAll publishes everything that is dirty now.
-func (w *Writer) FlushAll(ctx context.Context) error {
-	all := w.Meta.DirtyFiles()
-	errs := []error{w.Meta.AwaitAllOps(ctx)}
-	for _, f := range all {
-		errs = append(errs, w.Flush(ctx, f))
-	}
-	return errors.Join(errs...)
+// This file has the steps of a flush, in their order: take a snapshot, upload it, publish it, and free its records.
+
+// flushMode says how a flush runs.
+type flushMode struct {
+	upload.Options
+	// freeSlot lets another background flush start. It must be called before a wait for deferred ops, which may wait for that flush.
+	freeSlot func()
 }
 
-// Flush publishes a file's dirty data now.
-func (w *Writer) Flush(ctx context.Context, f *dirty.File) error {
-	if err := w.lockFlush(ctx, f); err != nil {
-		return err
-	}
-	defer f.Flush.Unlock()
-	return w.flushVersion(ctx, f, w.awaitedFlush())
-}
+// awaited is the mode of a flush that a caller waits for.
+var awaited = flushMode{freeSlot: func() {}}
 
-func (w *Writer) awaitedFlush() flushMode {
-	return flushMode{store: w.PutNow, awaited: true, freeSlot: func() {}}
-}
+// grows reports whether the flush takes in what is appended meanwhile.
+func (m flushMode) grows() bool { return m.Pace == upload.Alone }
 
-// lockFlush locks f.Flush. If a background flush holds it, that flush stops waiting for other files to share its
-// upload.
-func (w *Writer) lockFlush(ctx context.Context, f *dirty.File) error {
-	locked := f.Flush.TryLock()
-	if locked {
-		return nil
-	}
-	f.Waiters.Add(1)
-	defer f.Waiters.Add(-1)
-	w.batcher.Flush()
-	w.Meta.HurryOpsOf(f.Ino)
-	return f.Flush.Acquire(ctx)
+// flush is one attempt to upload and publish a file.
+type flush struct {
+	flushMode
+	*meta.Flush
 }
 
 // flushVersion uploads and publishes the file's current content. It starts over if a deferred op follows newer content than its
@@ -86,7 +70,7 @@ func (w *Writer) tryFlush(ctx context.Context, f *dirty.File, mode flushMode) (e
 		return &fabric.Error{Op: "flush", Ino: f.Ino, Code: fabric.Unavailable}
 	}
 	defer func() { w.noteOutcome(err) }()
-	if mode.grows {
+	if mode.grows() {
 		endGrowth := w.growWithWrites(fl)
 		defer endGrowth()
 	}
@@ -117,66 +101,16 @@ func (w *Writer) tryFlush(ctx context.Context, f *dirty.File, mode flushMode) (e
 	return err
 }
 
-// isDamaged reports whether the upload of a version has failed because the journal has lost some of its writes.
-func (w *Writer) isDamaged(v *content.Version, err error) bool {
-	return errors.Is(err, storage.ErrCorrupt) && len(w.content.Undamaged(v.Over)) < len(v.Over)
-}
-
-// flushMode says how a flush runs.
-type flushMode struct {
-	store   content.Putter // Writer.PutNow, or putBatched in flushInBackground
-	grows   bool           // it takes in what is appended meanwhile
-	awaited bool           // a caller waits for it
-	// freeSlot lets another background flush start. It must be called before a wait for deferred ops, which may wait for that flush.
-	freeSlot func()
-}
-
-// flush is one attempt to upload and publish a file.
-type flush struct {
-	flushMode
-	*meta.Flush
-}
-
-// maxGrowth is how long a flush takes in new writes, as a multiple of Config.Linger. It bounds how late the earliest writes
-// become durable and leave the journal.
-const maxGrowth = 30
-
-// growWithWrites lets a flush take in what is appended to the file meanwhile. Otherwise the link would be idle for several round
-// trips between one flush and the next. Call end after the flush.
-func (w *Writer) growWithWrites(fl *flush) (end func()) {
-	deadline := w.Now().Add(maxGrowth * w.cfg.Linger)
-	awaited := false
-	fl.Version.Grow = func(cut int64) bool { // the upload calls this when it nears the end of the version
-		if awaited || w.Now() > deadline {
-			return false
-		}
-		awaited = fl.File.Waiters.Load() > 0 // this last step includes what they wait for
-		more := fl.Grow(cut)
-		return more && !awaited
-	}
-	var stored atomic.Int64
-	put := fl.store
-	fl.store = func(ctx context.Context, blobs []storage.Blob, about content.About) error {
-		err := put(ctx, blobs, about)
-		if err == nil && w.Now() <= deadline {
-			stored.Add(int64(about.Bytes))
-			w.storedByGrowing.Add(int64(about.Bytes))
-		}
-		return err
-	}
-	return func() { w.storedByGrowing.Add(-stored.Swap(0)) }
-}
-
 // uploadAndPublish uploads a snapshot and publishes it, again if its root has lost its pin in between.
 func (w *Writer) uploadAndPublish(ctx context.Context, ss *remote.Session, fl *flush) (res namespace.OpResult, err error) {
-	mayUploadBlobs := fl.Version.Size > fabric.MaxInline || fl.grows
+	mayUploadBlobs := fl.Version.Size > fabric.MaxInline || fl.grows()
 	if mayUploadBlobs {
-		end := w.UsePins()
+		end := w.Uploads.UsePins()
 		defer func() { end(err != nil || res.Code != fabric.OK) }()
 	}
-	retry := w.NewPinRetry()
+	retry := w.Uploads.NewPinRetry()
 	for {
-		fl.Op.Content, err = w.upload(ctx, &fl.Version, fl.store)
+		fl.Op.Content, err = w.Uploads.Upload(ctx, &fl.Version, fl.Options)
 		if err != nil {
 			return res, &fabric.Error{Op: "flush", Ino: fl.File.Ino, Code: content.Code(err), Err: err}
 		}
@@ -197,7 +131,7 @@ func (w *Writer) uploadAndPublish(ctx context.Context, ss *remote.Session, fl *f
 // publish sends a flush's op with or after the deferred ops of its file. Once the op is sent, the call waits for its outcome
 // whatever happens to ctx. If the hub accepts the op, the file has its new base before any further deferred op touches it.
 func (w *Writer) publish(ctx context.Context, ss *remote.Session, fl *flush) (namespace.OpResult, error) {
-	mayLinger := !fl.awaited && fl.File.Followed() // only deferred ops wait for the file, and more may join their batch
+	mayLinger := fl.Pace != upload.Awaited && fl.File.Followed() // only deferred ops wait for the file, and more may join their batch
 	p := fl.BeginPublish(ctx, !mayLinger)
 	defer p.End()
 	if p.Staged {
@@ -212,14 +146,6 @@ func (w *Writer) publish(ctx context.Context, ss *remote.Session, fl *flush) (na
 		w.finishFlush(fl.Flush, p.Result.Attr)
 	}
 	return p.Result, p.Err
-}
-
-// FinishAppliedFlush finishes a flush whose reply was lost with its session, if the hub has applied the publish. Otherwise the
-// node would take its own content for another node's. The caller holds f.Flush.
-func (w *Writer) FinishAppliedFlush(f *dirty.File) {
-	if applied, attr := w.Meta.AppliedFlush(f); applied != nil {
-		w.finishFlush(applied, attr)
-	}
 }
 
 // awaitStaged waits until changes.Sender.RunBatches has sent a staged publish and has its outcome. Unstage has no effect on a
@@ -251,4 +177,12 @@ func (w *Writer) finishFlush(fl *meta.Flush, a fabric.Attr) {
 		w.Journal.Append(published, nil) // a full disk may have room now
 	}
 	w.Quota.Settle(f, a.Used-fl.Version.Base.Used)
+}
+
+// FinishAppliedFlush finishes a flush whose reply was lost with its session, if the hub has applied the publish. Otherwise the
+// node would take its own content for another node's. The caller holds f.Flush.
+func (w *Writer) FinishAppliedFlush(f *dirty.File) {
+	if applied, attr := w.Meta.AppliedFlush(f); applied != nil {
+		w.finishFlush(applied, attr)
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/upload"
 	"github.com/spokefs/spokefs/internal/base/retry"
 )
 
@@ -73,12 +74,12 @@ func (w *Writer) runFollowedFlush(f *dirty.File) {
 			f.Flush.Unlock()
 			return
 		}
-		slots := w.followedSlots
-		if f.Inline() {
-			slots = w.inlineSlots
+		freeSlot, err := w.takeSlot(f, upload.Followed)
+		if err != nil {
+			f.Flush.Unlock()
+			return
 		}
-		slots <- struct{}{}
-		w.flushInBackground(f, slots) // it releases f.Flush and the slot
+		w.flushInBackground(f, freeSlot) // it releases f.Flush and the slot
 		ended = f.EndFollowIfPublished()
 		if ended {
 			return

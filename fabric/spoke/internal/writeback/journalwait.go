@@ -33,8 +33,18 @@ func (w *Writer) noteOutcome(err error) {
 	switch content.Code(err) {
 	case fabric.Unavailable, fabric.Unknown, fabric.Canceled:
 	default:
-		w.refused.Store(err != nil && !env.SessionLost(err))
+		var at *int64
+		if err != nil && !env.SessionLost(err) {
+			at = new(w.Uploads.Stored())
+		}
+		w.refusedAt.Store(at)
 	}
+}
+
+// isRefused reports whether the latest flush was refused, and the hub has accepted no upload since.
+func (w *Writer) isRefused() bool {
+	at := w.refusedAt.Load()
+	return at != nil && *at == w.Uploads.Stored()
 }
 
 // awaitJournalSpace starts all flushes and waits until one frees space, also through an outage. It returns NoSpace after
@@ -42,7 +52,7 @@ func (w *Writer) noteOutcome(err error) {
 func (w *Writer) awaitJournalSpace(ctx context.Context, wait *journalWait, full error) error {
 	live, _ := w.Journal.Live()
 	now := w.Wall()
-	stored := w.stored.Load()
+	stored := w.Uploads.Stored()
 	isFirstCheck := wait.progressed.IsZero()
 	progress := isFirstCheck || live < wait.live || stored > wait.stored
 	wait.live = live
@@ -51,7 +61,7 @@ func (w *Writer) awaitJournalSpace(ctx context.Context, wait *journalWait, full 
 		wait.progressed = now
 	}
 	diskFull := errors.Is(full, journal.ErrNoRoom)
-	flushWillFreeSpace := live > 0 && !diskFull && !w.refused.Load() // perhaps only after an outage
+	flushWillFreeSpace := live > 0 && !diskFull && !w.isRefused() // perhaps only after an outage
 	if progress || flushWillFreeSpace {
 		wait.drainable = now
 	}
@@ -68,7 +78,7 @@ func (w *Writer) awaitJournalSpace(ctx context.Context, wait *journalWait, full 
 		w.Chunks.Yield() // the chunk cache may share the disk
 	}
 	w.Meta.HurryAll()
-	w.batcher.Flush()
+	w.Uploads.Hurry()
 	w.Wake()
 	return w.awaitLessThan(ctx, live)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/upload"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -21,7 +22,7 @@ import (
 // and then drops the dirty state. Writers wait meanwhile, or their changes would be dropped without being saved. The
 // caller must not hold f.Writing. See "Parking" in docs/design/coherence.md.
 func (w *Writer) Park(ctx context.Context, f *dirty.File) (err error) {
-	end := w.UsePins()
+	end := w.Uploads.UsePins()
 	defer func() { end(err != nil) }()
 	parking := w.Meta.BeginParking(f)
 	defer parking.End()
@@ -63,7 +64,7 @@ func (w *Writer) Park(ctx context.Context, f *dirty.File) (err error) {
 // publishCopy publishes the uploaded version v as a parked file, and returns the session in which it did so. It
 // uploads v again if the root has lost its pin.
 func (w *Writer) publishCopy(ctx context.Context, v *content.Version, op namespace.Publish) (*remote.Session, error) {
-	retry := w.NewPinRetry()
+	retry := w.Uploads.NewPinRetry()
 	for {
 		ss, err := w.Hub.AwaitSession(ctx)
 		if err != nil {
@@ -77,7 +78,7 @@ func (w *Writer) publishCopy(ctx context.Context, v *content.Version, op namespa
 		if !tryAgain {
 			return ss, env.CodeError(res.Code)
 		}
-		op.Content, err = w.upload(ctx, v, w.PutNow)
+		op.Content, err = w.Uploads.Upload(ctx, v, upload.Options{})
 		if err != nil {
 			return nil, err
 		}
@@ -99,20 +100,25 @@ func (w *Writer) restoreAccess(ss *remote.Session, ino fabric.Ino, a dirty.Acces
 // the file needed no such hole.
 func (w *Writer) uploadWhatIsLeft(ctx context.Context, f *dirty.File, v *content.Version) (c namespace.Content, whole bool, err error) {
 	whole = !f.Remains().BaseUnknown
-	c, err = w.upload(ctx, v, w.PutNow)
+	c, err = w.Uploads.Upload(ctx, v, upload.Options{})
 	if w.isDamaged(v, err) {
 		whole = false
-		v.Over = w.content.Undamaged(v.Over)
+		v.Over = w.Content.Undamaged(v.Over)
 		v.Base = namespace.Content{}
-		c, err = w.upload(ctx, v, w.PutNow)
+		c, err = w.Uploads.Upload(ctx, v, upload.Options{})
 	}
 	baseIsGone := errors.Is(err, storage.ErrChanged) || errors.Is(err, storage.ErrNotExist)
 	if baseIsGone {
 		whole = covers(v.Over, min(v.Size, v.Base.Size))
 		v.Base = namespace.Content{}
-		c, err = w.upload(ctx, v, w.PutNow)
+		c, err = w.Uploads.Upload(ctx, v, upload.Options{})
 	}
 	return c, whole, err
+}
+
+// isDamaged reports whether the upload of a version has failed because the journal has lost some of its writes.
+func (w *Writer) isDamaged(v *content.Version, err error) bool {
+	return errors.Is(err, storage.ErrCorrupt) && len(w.Content.Undamaged(v.Over)) < len(v.Over)
 }
 
 // covers reports whether an overlay replaces all of a file's first size bytes.

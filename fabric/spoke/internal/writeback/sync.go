@@ -80,6 +80,39 @@ func (w *Writer) commitToHub(ctx context.Context, ino fabric.Ino, ops oplog.Poin
 	return w.Meta.AwaitOps(ctx, ops)
 }
 
+// FlushAll publishes everything that is dirty now.
+func (w *Writer) FlushAll(ctx context.Context) error {
+	all := w.Meta.DirtyFiles()
+	errs := []error{w.Meta.AwaitAllOps(ctx)}
+	for _, f := range all {
+		errs = append(errs, w.Flush(ctx, f))
+	}
+	return errors.Join(errs...)
+}
+
+// Flush publishes a file's dirty data now.
+func (w *Writer) Flush(ctx context.Context, f *dirty.File) error {
+	if err := w.lockFlush(ctx, f); err != nil {
+		return err
+	}
+	defer f.Flush.Unlock()
+	return w.flushVersion(ctx, f, awaited)
+}
+
+// lockFlush locks f.Flush. If a background flush holds it, that flush stops waiting for other files to share its
+// upload.
+func (w *Writer) lockFlush(ctx context.Context, f *dirty.File) error {
+	locked := f.Flush.TryLock()
+	if locked {
+		return nil
+	}
+	f.Waiters.Add(1)
+	defer f.Waiters.Add(-1)
+	w.Uploads.Hurry()
+	w.Meta.HurryOpsOf(f.Ino)
+	return f.Flush.Acquire(ctx)
+}
+
 // Sync makes a file durable at the hub. It waits through outages and lost sessions for as long as the writes can still be
 // published, and returns Fenced if they are parked meanwhile.
 func (w *Writer) Sync(ctx context.Context, ino fabric.Ino) error {
@@ -112,7 +145,7 @@ func (w *Writer) syncOnce(ctx context.Context, f *dirty.File) error {
 	done := make(chan error, 1)
 	flushing, step := observe.StartStep(observe.Inherit(w.Ctx, ctx), "spoke.flush")
 	w.Go(func() {
-		err := w.flushVersion(flushing, f, w.awaitedFlush())
+		err := w.flushVersion(flushing, f, awaited)
 		step.End(err)
 		if err == nil && f.Lacks(written) {
 			invariant.Violated("sync of inode %#x left a journal record up to %d unpublished", uint64(f.Ino), written.Seq)

@@ -1,4 +1,4 @@
-package writeback
+package upload
 
 import (
 	"sync"
@@ -76,18 +76,19 @@ func (u *pinUsers) endRound(now fabric.Instant) {
 }
 
 // UsePins keeps the pins that the caller's work sets until end is called. failed says that the work may have left some.
-func (w *Writer) UsePins() (end func(failed bool)) {
-	rounds := w.pinUsers.begin()
-	return func(failed bool) { w.pinUsers.end(rounds, failed) }
+func (u *Uploader) UsePins() (end func(failed bool)) {
+	rounds := u.pinUsers.begin()
+	return func(failed bool) { u.pinUsers.end(rounds, failed) }
 }
 
-func (w *Writer) releaseSparePins() {
-	begun := w.pinUsers.beginRound(w.Now())
+// ReleaseSparePins begins a round of EndPins if one is due. It must be called regularly.
+func (u *Uploader) ReleaseSparePins() {
+	begun := u.pinUsers.beginRound(u.Now())
 	if !begun {
 		return
 	}
-	w.Go(func() {
-		_, _ = w.Hub.SendRepeatable(w.Ctx, 0, &namespace.EndPins{}) // after a failure, the hub ends the pins in a week
-		w.pinUsers.endRound(w.Now())
+	u.Go(func() {
+		_, _ = u.Hub.SendRepeatable(u.Ctx, 0, &namespace.EndPins{}) // after a failure, the hub ends the pins in a week
+		u.pinUsers.endRound(u.Now())
 	})
 }

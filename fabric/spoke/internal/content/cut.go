@@ -2,11 +2,9 @@ package content
 
 import (
 	"context"
-	"errors"
 	"math"
 	"time"
 
-	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/earlier"
@@ -16,28 +14,19 @@ import (
 )
 
 // An upload is a pipeline. The caller's goroutine reads and cuts blocks (this file), many cores hash and compress them
-// (seal.go), and several batches travel at once (send.go).
+// (seal.go), and a Sink sends several batches at once.
 
-// Upload turns a version into content that can be published: inline if it is small, otherwise chunks and
-// manifest nodes stored at the hub.
-func (s *Store) Upload(ctx context.Context, v *Version, store Putter) (namespace.Content, error) {
-	if v.Size <= fabric.MaxInline {
-		c := namespace.Content{Size: v.Size, Used: v.Size, Inline: make([]byte, v.Size)}
-		return c, s.Read(ctx, v, c.Inline, 0, storage.Upload, nil)
-	}
-	// The whole file is cut if nothing of it is in chunks, or none of them may be there.
-	c, err := s.chunks(ctx, v, store, v.Whole || v.Base.Inline != nil || v.Base.Root.External())
-	if errors.Is(err, storage.ErrInvalid) && !v.Base.Root.IsZero() {
-		// The base was replaced by another site long ago, and is collected: nothing may lean on it.
-		c, err = s.chunks(ctx, v, store, true)
-	}
-	return c, err
+// Inline returns a version of up to fabric.MaxInline bytes as content that can be published.
+func (s *Store) Inline(ctx context.Context, v *Version) (namespace.Content, error) {
+	c := namespace.Content{Size: v.Size, Used: v.Size, Inline: make([]byte, v.Size)}
+	return c, s.Read(ctx, v, c.Inline, 0, storage.Upload, nil)
 }
 
-// chunks uploads the parts of a version that are not in its base, or all of it.
-func (s *Store) chunks(ctx context.Context, v *Version, store Putter, all bool) (namespace.Content, error) {
-	c := chunker{s: s, ctx: ctx, v: v, src: s.source(ctx), all: all, out: s.newSender(ctx, store, v.Sent)}
-	defer c.out.close()
+// Cut turns a version into chunks and manifest nodes, and returns once out has stored them. Unless whole is set, it leaves out the
+// chunks of the base that can stay.
+func (s *Store) Cut(ctx context.Context, v *Version, whole bool, out Sink) (namespace.Content, error) {
+	all := whole || v.Base.Inline != nil || v.Base.Root.External() // no manifest node can name such a base
+	c := chunker{s: s, ctx: ctx, v: v, src: s.source(ctx), all: all, out: out}
 	c.site = s.newOfferer()
 	c.matcher = s.newMatcher(v)
 	if v.Over.bytes() >= minAdopted {
@@ -59,7 +48,7 @@ func (s *Store) chunks(ctx context.Context, v *Version, store Putter, all bool) 
 		return namespace.Content{}, err
 	}
 	c.site.finish(tree.Nodes)
-	if err := c.out.finish(tree.Nodes); err != nil {
+	if err := c.out.Finish(tree.Nodes); err != nil {
 		return namespace.Content{}, err
 	}
 	uploaded := namespace.Content{Size: tree.Size, Used: tree.Used, Root: tree.Root}
@@ -87,7 +76,7 @@ type chunker struct {
 	v         *Version
 	src       manifest.Source
 	all       bool // nothing of the base can stay
-	out       *sender
+	out       Sink
 	site      *offerer
 	adopter   *adopter      // nil for a small upload
 	matcher   *matcher      // nil unless deltas may pay
@@ -216,7 +205,7 @@ func (c *chunker) grow(off int64) {
 	if c.v.Grow == nil || c.v.Size-off >= growMargin {
 		return
 	}
-	if later := c.v.Grow(off); later && c.v.Size-off <= c.blockSize() && c.s.uploading.Load() > 0 {
+	if later := c.v.Grow(off); later && c.v.Size-off <= c.blockSize() && c.out.IsBusy() {
 		time.Sleep(growWait)
 		c.v.Grow(off)
 	}
@@ -231,7 +220,8 @@ func (c *chunker) read(off int64) (*block, error) {
 		n = min(n, c.dirtyEnd(off, n)-off+int64(c.s.cfg.Chunking.Max))
 	}
 	n = c.data(off, n)
-	if err := c.makeRoom(off, n); err != nil {
+	need := Need{Held: int64(len(c.sealing)) * c.blockSize(), Next: n, Left: c.v.Size - off, Block: c.blockSize()}
+	if err := c.out.Reserve(need, func() error { return c.collect(0) }); err != nil {
 		return nil, err
 	}
 	b := &block{off: off, buf: bufpool.Get(int(n))}
@@ -288,7 +278,7 @@ func (c *chunker) data(off, want int64) int64 {
 // maxSealing returns how many blocks may be cut and not yet passed on: one for each core, but only a part of the upload
 // window. A chunker that ran far ahead of the link would catch up with the writer, and so end the flush early.
 func (c *chunker) maxSealing() int {
-	return min(cap(c.s.sealers), max(2, int(c.s.cfg.UploadWindow()/4/c.blockSize())))
+	return min(cap(c.s.sealers), max(2, int(c.out.Window()/4/c.blockSize())))
 }
 
 // collect passes the sealed blocks on in order. It waits for the others until at most keep are left.
@@ -297,7 +287,6 @@ func (c *chunker) collect(keep int) error {
 		b := c.sealing[0]
 		c.sealing[0], c.sealing = nil, c.sealing[1:]
 		b.wait()
-		c.out.uncached += b.uncached
 		off := b.off
 		for i, blob := range b.blobs {
 			c.extents = append(c.extents, manifest.Extent{Off: off, Len: int64(blob.Ref.Len), Ref: blob.Ref})
@@ -306,12 +295,9 @@ func (c *chunker) collect(keep int) error {
 			}
 			off += int64(blob.Ref.Len)
 			c.unoffered = append(c.unoffered, placedChunk{blob.Ref, b.places[i]})
-			if err := c.out.add(blob); err != nil {
-				return err
-			}
 		}
-		if b.buf != nil {
-			c.out.recycle(b.buf)
+		if err := c.out.Add(Sealed{Blobs: b.blobs, Uncached: b.uncached, Buffer: b.buf}); err != nil {
+			return err
 		}
 		c.cacheBefore(off - adoptAfter)
 	}

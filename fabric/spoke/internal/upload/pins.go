@@ -1,4 +1,4 @@
-package writeback
+package upload
 
 import (
 	"sync/atomic"
@@ -24,7 +24,7 @@ type PinRetry struct {
 }
 
 // NewPinRetry returns the PinRetry for a new publish or clone.
-func (w *Writer) NewPinRetry() *PinRetry { return &PinRetry{published: &w.published} }
+func (u *Uploader) NewPinRetry() *PinRetry { return &PinRetry{published: &u.published} }
 
 // NoteOutcome records the outcome of a try, and reports whether to upload and try again. It needs successes too, because they
 // explain the refusals of other publishes.

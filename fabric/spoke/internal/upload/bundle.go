@@ -1,4 +1,4 @@
-package content
+package upload
 
 import (
 	"cmp"
@@ -9,11 +9,11 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// BatchConfig holds a Batcher's limits and dependencies.
-type BatchConfig struct {
-	Bytes   int           // stored bytes in a full batch
-	Batches int           // batches not yet stored, which bounds memory
-	Quiet   time.Duration // how long a batch waits for another file; it waits 20 times as long in all
+// shareConfig holds the limits and dependencies of a bundler or putQueue.
+type shareConfig struct {
+	Bytes int           // stored bytes in a full Put
+	Puts  int           // that are not yet stored
+	Quiet time.Duration // how long a bundle waits for another file; it waits 20 times as long in all
 	// Busy reports whether a file is being chunked, and so may still join.
 	Busy func() bool
 	// Store makes blobs durable at the hub.
@@ -22,20 +22,20 @@ type BatchConfig struct {
 	Go func(func())
 }
 
-// Batcher joins the uploads of files that nobody waits for, so that small files reach the bucket with their
-// neighbours, in few large objects. A batch leaves when it is full, when no file has joined it for a while
+// bundler joins the uploads of files that nobody waits for, so that small files reach the bucket with their
+// neighbours, in few large objects. A bundle leaves when it is full, when no file has joined it for a while
 // and none is being chunked, or when somebody waits for one of its files.
-type Batcher struct {
+type bundler struct {
 	ctx context.Context
-	cfg BatchConfig
-	sem chan struct{} // one slot per batch not yet stored
+	cfg shareConfig
+	sem chan struct{} // one slot per bundle not yet stored
 
 	mu   sync.Mutex // guards open and its contents
-	open *Batch
+	open *bundle
 }
 
-// Batch is the blobs of several files that are uploaded together.
-type Batch struct {
+// bundle is the blobs of several files that are uploaded together.
+type bundle struct {
 	files []joined
 	blobs int
 	bytes int
@@ -45,20 +45,20 @@ type Batch struct {
 	err   error
 }
 
-// joined is the blobs of one file in a batch. They are left out if ctx ends first, as when the file is removed.
+// joined is the blobs of one file in a bundle. They are left out if ctx ends first, as when the file is removed.
 type joined struct {
 	ctx   context.Context
 	blobs []storage.Blob
 }
 
-// NewBatcher returns a Batcher that works until ctx ends.
-func NewBatcher(ctx context.Context, cfg BatchConfig) *Batcher {
-	return &Batcher{ctx: ctx, cfg: cfg, sem: make(chan struct{}, cfg.Batches)}
+// newBundler returns a bundler that works until ctx ends.
+func newBundler(ctx context.Context, cfg shareConfig) *bundler {
+	return &bundler{ctx: ctx, cfg: cfg, sem: make(chan struct{}, cfg.Puts)}
 }
 
-// Join adds the last blobs of a file to a batch, which leaves at once if urgent reports true. It waits for a
+// join adds the last blobs of a file to a bundle, which leaves at once if urgent reports true. It waits for a
 // free slot, not for the upload.
-func (g *Batcher) Join(ctx context.Context, blobs []storage.Blob, urgent func() bool) (*Batch, error) {
+func (g *bundler) join(ctx context.Context, blobs []storage.Blob, urgent func() bool) (*bundle, error) {
 	size := 0
 	for i := range blobs {
 		size += len(blobs[i].Data)
@@ -91,7 +91,7 @@ func (g *Batcher) Join(ctx context.Context, blobs []storage.Blob, urgent func() 
 		if g.open != nil { // another file was faster
 			<-g.sem
 		} else {
-			g.open = &Batch{since: time.Now(), leave: make(chan struct{}), done: make(chan struct{})}
+			g.open = &bundle{since: time.Now(), leave: make(chan struct{}), done: make(chan struct{})}
 			b := g.open
 			g.cfg.Go(func() { g.carry(b) })
 		}
@@ -99,22 +99,22 @@ func (g *Batcher) Join(ctx context.Context, blobs []storage.Blob, urgent func() 
 	}
 }
 
-// Flush sends the open batch now.
-func (g *Batcher) Flush() {
+// flush sends the open bundle now.
+func (g *bundler) flush() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.closeLocked()
 }
 
-func (g *Batcher) closeLocked() {
+func (g *bundler) closeLocked() {
 	if g.open != nil {
 		close(g.open.leave)
 		g.open = nil
 	}
 }
 
-// carry waits until a batch leaves, and stores it.
-func (g *Batcher) carry(b *Batch) {
+// carry waits until a bundle leaves, and stores it.
+func (g *bundler) carry(b *bundle) {
 	defer func() { <-g.sem }()
 	defer close(b.done)
 	began := time.Now()
@@ -134,7 +134,7 @@ func (g *Batcher) carry(b *Batch) {
 		case <-t.C:
 		case <-g.ctx.Done():
 			waiting = false
-			g.Flush()
+			g.flush()
 		}
 		t.Stop()
 	}
@@ -149,8 +149,8 @@ func (g *Batcher) carry(b *Batch) {
 	}
 }
 
-// Wait returns once the batch is stored. ctx must be that of Join.
-func (b *Batch) Wait(ctx context.Context) error {
+// wait returns once the bundle is stored. ctx must be that of join.
+func (b *bundle) wait(ctx context.Context) error {
 	select {
 	case <-b.done:
 		return cmp.Or(ctx.Err(), b.err)

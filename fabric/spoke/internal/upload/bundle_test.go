@@ -1,4 +1,4 @@
-package content
+package upload
 
 import (
 	"context"
@@ -9,7 +9,7 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-func TestWhenABatchLeaves(t *testing.T) {
+func TestWhenABundleLeaves(t *testing.T) {
 	for name, c := range map[string]struct {
 		secondSize   int
 		urgent, busy bool
@@ -23,23 +23,23 @@ func TestWhenABatchLeaves(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				batcher := NewBatcher(t.Context(), BatchConfig{
-					Bytes: 100, Batches: 2, Quiet: time.Second,
+				bundles := newBundler(t.Context(), shareConfig{
+					Bytes: 100, Puts: 2, Quiet: time.Second,
 					Busy:  func() bool { return c.busy },
 					Store: func(context.Context, []storage.Blob) error { return nil },
 					Go:    func(f func()) { go f() },
 				})
-				join := func(size int, urgent bool) *Batch {
-					batch, err := batcher.Join(t.Context(), []storage.Blob{{Data: make([]byte, size)}}, func() bool { return urgent })
+				join := func(size int, urgent bool) *bundle {
+					joined, err := bundles.join(t.Context(), []storage.Blob{{Data: make([]byte, size)}}, func() bool { return urgent })
 					must(t, err)
-					return batch
+					return joined
 				}
 				began := time.Now()
 				first := join(10, false)
 				second := join(c.secondSize, c.urgent)
-				must(t, first.Wait(t.Context()))
+				must(t, first.wait(t.Context()))
 				if after := time.Since(began); after != c.wantAfter || (first == second) != c.wantShared {
-					t.Errorf("the batch left after %v; shared: %v", after, first == second)
+					t.Errorf("the bundle left after %v; shared: %v", after, first == second)
 				}
 			})
 		})

@@ -1,4 +1,4 @@
-package writeback
+package upload
 
 import (
 	"slices"
@@ -10,18 +10,18 @@ import (
 )
 
 func TestARefusedPublishIsRepeatedOnlyWhileOthersSucceed(t *testing.T) {
-	var w Writer
+	var u Uploader
 	root, other := storage.Ref{Len: 1}, storage.Ref{Len: 2}
-	retry := w.NewPinRetry()
+	retry := u.NewPinRetry()
 	for i := range 3 * maxRefusals {
-		w.NewPinRetry().NoteOutcome(root, fabric.OK)
+		u.NewPinRetry().NoteOutcome(root, fabric.OK)
 		if !retry.NoteOutcome(root, fabric.Invalid) {
 			t.Fatalf("it gives up after %d publishes of its root", i+1)
 		}
 	}
 	refusals := 1
 	for ; refusals <= maxRefusals && retry.NoteOutcome(root, fabric.Invalid); refusals++ {
-		w.NewPinRetry().NoteOutcome(other, fabric.OK)
+		u.NewPinRetry().NoteOutcome(other, fabric.OK)
 	}
 	if refusals != maxRefusals {
 		t.Errorf("it takes %d unexplained refusals, want %d", refusals, maxRefusals)

@@ -2,18 +2,15 @@ package content
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"log/slog"
 	"math/rand/v2"
-	"sync/atomic"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -44,12 +41,7 @@ func newTestFile(t *testing.T) *testFile {
 		cache.Deps{Disk: disk.NewMem(), Verify: hasher.Verify, Slog: slog.New(slog.DiscardHandler)})
 	must(t, err)
 	t.Cleanup(func() { must(t, errors.Join(c.Close(), j.Close())) })
-	cfg := Config{
-		Chunking: chunk.Default(), UploadBatch: 1 << 20, Nodes: 1 << 20,
-		UploadWindow: func() int64 { return 4 << 20 },
-		HasBacklog:   func() bool { return false },
-		DensePays:    func() bool { return false },
-	}
+	cfg := Config{Chunking: chunk.Default(), Nodes: 1 << 20, DensePays: func() bool { return false }}
 	return &testFile{t: t, store: New(cfg, hasher, c, j), random: rand.NewChaCha8([32]byte{})}
 }
 
@@ -73,22 +65,42 @@ func (f *testFile) write(off, n int64) {
 
 func (f *testFile) punch(off, n int64) { clear(f.put(Piece{Off: off, Len: n, Hole: true})) }
 
+// testSink verifies and counts what it gets.
+type testSink struct {
+	hasher  *chunk.Hasher
+	refusal error
+	bytes   int64
+}
+
+func (*testSink) Reserve(Need, func() error) error { return nil }
+func (*testSink) Window() int64                    { return 4 << 20 }
+func (*testSink) IsBusy() bool                     { return false }
+func (s *testSink) Add(sealed Sealed) error        { return s.Finish(sealed.Blobs) }
+
+func (s *testSink) Finish(blobs []storage.Blob) error {
+	for _, b := range blobs {
+		if _, err := s.hasher.Verify(b, nil); err != nil {
+			return err
+		}
+		s.bytes += int64(len(b.Data))
+	}
+	return s.refusal
+}
+
 // publish makes the current version the base, and returns the bytes that were sent.
 func (f *testFile) publish() int64 {
-	var sent atomic.Int64
-	base, err := f.store.Upload(f.t.Context(), &f.Version, func(_ context.Context, blobs []storage.Blob, _ About) error {
-		for _, b := range blobs {
-			if _, err := f.store.hasher.Verify(b, nil); err != nil {
-				return err
-			}
-			sent.Add(int64(len(b.Data)))
-		}
-		return nil
-	})
+	out := &testSink{hasher: f.store.hasher}
+	var base namespace.Content
+	var err error
+	if f.Size <= fabric.MaxInline {
+		base, err = f.store.Inline(f.t.Context(), &f.Version)
+	} else {
+		base, err = f.store.Cut(f.t.Context(), &f.Version, false, out)
+	}
 	must(f.t, err)
 	f.Base = base
 	f.Over.DropThrough(f.seq)
-	return sent.Load()
+	return out.bytes
 }
 
 func (f *testFile) check() {
@@ -159,7 +171,7 @@ func TestARefusedUploadCanBeRepeated(t *testing.T) {
 	f := newTestFile(t)
 	f.write(0, 500<<10)
 	refusal := errors.New("refused")
-	_, err := f.store.Upload(t.Context(), &f.Version, func(context.Context, []storage.Blob, About) error { return refusal })
+	_, err := f.store.Cut(t.Context(), &f.Version, false, &testSink{hasher: f.store.hasher, refusal: refusal})
 	if !errors.Is(err, refusal) {
 		t.Errorf("got %v, want the refusal", err)
 	}
@@ -167,27 +179,4 @@ func TestARefusedUploadCanBeRepeated(t *testing.T) {
 		t.Errorf("the second upload sent %d bytes of %d", sent, f.Size)
 	}
 	f.check()
-}
-
-func TestAnUploadWaitsForItsBatchesDuringABacklog(t *testing.T) {
-	for backlog, want := range map[bool]int64{true: 1, false: 4} {
-		synctest.Test(t, func(t *testing.T) {
-			f := newTestFile(t)
-			f.store.cfg.HasBacklog = func() bool { return backlog }
-			for f.Size < 12<<20 {
-				f.write(f.Size, 512<<10)
-			}
-			var puts atomic.Int64
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			defer cancel()
-			f.store.Upload(ctx, &f.Version, func(ctx context.Context, _ []storage.Blob, _ About) error {
-				puts.Add(1)
-				<-ctx.Done()
-				return ctx.Err()
-			})
-			if puts.Load() != want {
-				t.Errorf("backlog %v: %d batches were begun, want %d", backlog, puts.Load(), want)
-			}
-		})
-	}
 }

@@ -1,4 +1,4 @@
-package content
+package upload
 
 import (
 	"context"
@@ -7,16 +7,22 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// PutQueue runs a few small uploads that somebody waits for, and lets those that have to queue share the next Put.
-// Each Put waits for the bucket, so without sharing, its latency would limit the files per second. Unlike a Batcher, it
+// The link runs only smallPuts Puts of up to maxSmallPut bytes at once.
+const (
+	smallPuts   = 8
+	maxSmallPut = 1 << 20
+)
+
+// putQueue runs a few small uploads that somebody waits for, and lets those that have to queue share the next Put.
+// Each Put waits for the bucket, so without sharing, its latency would limit the files per second. Unlike a bundler, it
 // never waits for more files. It is safe for concurrent use.
-type PutQueue struct {
+type putQueue struct {
 	ctx context.Context
-	cfg BatchConfig // Quiet and Busy are unused
+	cfg shareConfig // Quiet and Busy are unused
 
 	mu      sync.Mutex // guards the fields below
 	running int
-	waiting []*queuedPut // empty unless running is cfg.Batches
+	waiting []*queuedPut // empty unless running is cfg.Puts
 }
 
 type queuedPut struct {
@@ -25,14 +31,14 @@ type queuedPut struct {
 	stored chan bool // gets the outcome of the shared Put
 }
 
-// NewPutQueue returns a PutQueue that works until ctx ends.
-func NewPutQueue(ctx context.Context, cfg BatchConfig) *PutQueue {
-	return &PutQueue{ctx: ctx, cfg: cfg}
+// newPutQueue returns a putQueue that works until ctx ends.
+func newPutQueue(ctx context.Context, cfg shareConfig) *putQueue {
+	return &putQueue{ctx: ctx, cfg: cfg}
 }
 
-// Put stores the last blobs of a file. It calls alone for that if there is no queue, and also if the shared Put has failed,
+// put stores the last blobs of a file. It calls alone for that if there is no queue, and also if the shared Put has failed,
 // because the error may be another file's.
-func (q *PutQueue) Put(ctx context.Context, blobs []storage.Blob, alone func() error) error {
+func (q *putQueue) put(ctx context.Context, blobs []storage.Blob, alone func() error) error {
 	p := q.enqueue(ctx, blobs)
 	if p == nil {
 		defer q.startNext()
@@ -50,10 +56,10 @@ func (q *PutQueue) Put(ctx context.Context, blobs []storage.Blob, alone func() e
 }
 
 // enqueue returns nil if a slot was free, which the caller then has.
-func (q *PutQueue) enqueue(ctx context.Context, blobs []storage.Blob) *queuedPut {
+func (q *putQueue) enqueue(ctx context.Context, blobs []storage.Blob) *queuedPut {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.running < q.cfg.Batches {
+	if q.running < q.cfg.Puts {
 		q.running++
 		return nil
 	}
@@ -66,7 +72,7 @@ func (q *PutQueue) enqueue(ctx context.Context, blobs []storage.Blob) *queuedPut
 }
 
 // startNext passes a slot on to the oldest uploads that wait, or frees it.
-func (q *PutQueue) startNext() {
+func (q *putQueue) startNext() {
 	files, blobs := q.dequeue()
 	if len(files) == 0 {
 		return
@@ -81,7 +87,7 @@ func (q *PutQueue) startNext() {
 }
 
 // dequeue returns the uploads that fit into one Put, and their blobs. If none waits, it frees the caller's slot.
-func (q *PutQueue) dequeue() (files []*queuedPut, blobs []storage.Blob) {
+func (q *putQueue) dequeue() (files []*queuedPut, blobs []storage.Blob) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	bytes := 0

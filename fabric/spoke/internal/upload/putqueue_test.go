@@ -1,4 +1,4 @@
-package content
+package upload
 
 import (
 	"context"
@@ -25,11 +25,11 @@ func TestAFailedSharedPutFailsOnlyTheFileThatIsAtFault(t *testing.T) {
 		}
 		var running sync.WaitGroup
 		var failed atomic.Int64
-		q := NewPutQueue(t.Context(), BatchConfig{Bytes: 100, Batches: 1, Store: store, Go: running.Go})
+		q := newPutQueue(t.Context(), shareConfig{Bytes: 100, Puts: 1, Store: store, Go: running.Go})
 		for _, data := range []string{"first", "good", "bad", "good"} {
 			blobs := []storage.Blob{{Data: []byte(data)}}
 			running.Go(func() {
-				if errors.Is(q.Put(t.Context(), blobs, func() error { return store(t.Context(), blobs) }), storage.ErrInvalid) {
+				if errors.Is(q.put(t.Context(), blobs, func() error { return store(t.Context(), blobs) }), storage.ErrInvalid) {
 					failed.Add(1)
 				}
 			})

@@ -1,0 +1,49 @@
+package upload
+
+import (
+	"time"
+
+	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
+)
+
+// Link is the way to the hub, whichever session is current.
+type Link struct {
+	Current   func() *remote.Session
+	RoundTrip func() time.Duration
+}
+
+// measured is the part of a session's Blobs that it has if it crosses a network.
+type measured interface {
+	// LinkIsLimit reports whether the link, rather than this node, has recently held up uploads.
+	LinkIsLimit() bool
+	// UploadWindow returns how many bytes, in Puts of the given size, keep the link busy.
+	UploadWindow(batch int) int64
+	// HasBacklog reports whether enough Puts wait for the link already.
+	HasBacklog() bool
+}
+
+// network returns nil for a hub's own spoke.
+func (l Link) network() measured {
+	m, _ := l.Current().Blobs.(measured)
+	return m
+}
+
+// farHub is the round-trip time from which a hub counts as far.
+const farHub = 10 * time.Millisecond
+
+func (l Link) isFar() bool { return l.RoundTrip() >= farHub }
+
+// IsLimit implements content.Config.DensePays.
+func (l Link) IsLimit() bool {
+	m := l.network()
+	return m != nil && m.LinkIsLimit()
+}
+
+// DeltasPay implements content.Config.DeltasPay.
+func (l Link) DeltasPay() (up, down bool) {
+	m, ok := l.Current().Blobs.(interface{ DeltasPay() (up, down bool) })
+	if !ok {
+		return false, false
+	}
+	return m.DeltasPay()
+}
