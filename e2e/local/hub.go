@@ -157,7 +157,7 @@ func NewCloudHub(t testing.TB, memory int64) *Hub {
 	shares := budget.Divide(memory)
 	h := newHub(t, shares.PackWriters(), pack.NewMemory(shares))
 	h.Bucket.Cloud = S3
-	h.Wire = wire.Config{Window: 4 << 20, UploadMemory: shares.Uploads, MaxPuts: 2 * shares.PackWriters()}
+	h.Wire = wire.Config{Window: 4 << 20, UploadMemory: shares.Uploads}
 	return h
 }
 

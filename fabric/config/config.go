@@ -314,9 +314,9 @@ type SpokeLink struct {
 type HubLink struct {
 	// Window is how many bytes a spoke may have in flight on one connection, from 1MiB to 1GiB. Default 16MiB.
 	Window Size `toml:"window"`
-	// Uploads is how many uploads of up to 16MiB one spoke node may have in progress per namespace, up to 1024. Half as
-	// many packs are written to the bucket at once. Default: 6 packs per GiB of the machine's memory, up to 256 or
-	// three quarters of the connections to the bucket, and twice as many uploads, but at least 16.
+	// Uploads gives one spoke node 16MiB of `upload_memory` per namespace for each of so many uploads, up to 1024. Half as
+	// many packs are written to the bucket at once. Default: a node has no limit of its own, and 6 packs are written per GiB of
+	// the machine's memory, up to 256 or three quarters of the connections to the bucket.
 	Uploads int `toml:"uploads"`
 	// UploadMemory limits the uploads that this node holds in memory for all spokes together; at least 64MiB. Further
 	// ones wait at their spokes. If set, each 128MiB lets a namespace write a pack at once, if that is more than `uploads` does.

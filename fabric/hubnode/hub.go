@@ -300,7 +300,7 @@ func (h *Hub) Listen() (addr string, err error) {
 	}
 	s, err := wire.NewServer(wire.Config{
 		Speaks: h.cfg.Versions(), Window: int32(h.cfg.Link.Window.Bytes), Meter: h.deps.Meter, CPUFull: h.deps.CPUFull,
-		MaxPuts: sessionUploads(h.cfg.Link, h.deps.Memory), UploadMemory: h.shares.Uploads,
+		UploadMemory: h.shares.Uploads, SessionMemory: sessionMemory(h.cfg.Link),
 	}, tls, rpcHandler{h})
 	if err != nil {
 		return "", errors.Join(err, l.Close())

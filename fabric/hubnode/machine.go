@@ -15,16 +15,13 @@ const fullPack = 16 << 20
 // hubShares returns the process's budget, with the shares that settings override.
 func hubShares(link config.HubLink, machine int64) budget.Shares {
 	shares := budget.Divide(machine)
-	shares.Uploads = cmp.Or(link.UploadMemory.Bytes, max(shares.Uploads, 2*int64(link.Uploads)*fullPack))
+	shares.Uploads = cmp.Or(link.UploadMemory.Bytes, max(shares.Uploads, 2*sessionMemory(link)))
 	shares.Packs = max(shares.Packs, int64(packWriters(link, machine)+1)*fullPack)
 	return shares
 }
 
-// sessionUploads returns wire.Config.MaxPuts. By default only the memory for uploads limits a session, which can keep all of a
-// namespace's pack writers busy.
-func sessionUploads(link config.HubLink, machine int64) int {
-	return cmp.Or(link.Uploads, max(2*packWriters(link, machine), 16))
-}
+// sessionMemory returns wire.Config.SessionMemory. By default only the memory for all uploads limits a session.
+func sessionMemory(link config.HubLink) int64 { return int64(link.Uploads) * fullPack }
 
 // packWriters returns how many packs a namespace writes at once. One connection to S3 takes about 45 MB/s, so by default that
 // is what the memory allows. Some connections are left for reads.

@@ -1,6 +1,7 @@
 package hubnode
 
 import (
+	"cmp"
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric/config"
@@ -27,7 +28,7 @@ func TestUploadMemoryFollowsTheMachine(t *testing.T) {
 func TestOneSessionCanUseAllPackWriters(t *testing.T) {
 	for _, link := range []config.HubLink{{}, {Uploads: 2}, {Uploads: 256}} {
 		for _, machine := range []int64{0, 16 << 30, 200 << 30, 512 << 30, 2 << 40} {
-			uploads := sessionUploads(link, machine)
+			uploads := int(cmp.Or(sessionMemory(link), hubShares(link, machine).Uploads) / fullPack)
 			if writers := packWriters(link, machine); uploads < writers {
 				t.Errorf("%+v with %d GiB: %d uploads for %d writers", link, machine>>30, uploads, writers)
 			}

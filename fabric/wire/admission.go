@@ -26,8 +26,8 @@ const (
 // uploadMemory is a server's budgets. Small Puts have their own, because somebody usually waits for them.
 type uploadMemory struct{ small, large *uploadBudget }
 
-func newUploadMemory(bytes int64) uploadMemory {
-	return uploadMemory{small: newUploadBudget(bytes / 8), large: newUploadBudget(bytes - bytes/8)}
+func newUploadMemory(bytes, perSession int64) uploadMemory {
+	return uploadMemory{small: newUploadBudget(bytes/8, 0), large: newUploadBudget(bytes-bytes/8, perSession)}
 }
 
 func (m uploadMemory) budgetFor(size int64) *uploadBudget {

@@ -17,7 +17,8 @@ var errBusy = fmt.Errorf("%w: the hub node's memory for uploads is full", storag
 // uploadBudget limits the bytes of all Puts that a server holds, and shares them fairly: first among sites, and then
 // among a site's sessions. A site on a slow link holds its bytes for long, and must not crowd out the others.
 type uploadBudget struct {
-	limit int64
+	limit      int64
+	perSession int64 // 0 for no limit
 
 	mu       sync.Mutex // guards the fields below, and all accounts and reservations
 	used     int64
@@ -50,11 +51,26 @@ type reservation struct {
 // maxReservations limits a session's Puts that hold memory or wait for it.
 const maxReservations = 1024
 
-func newUploadBudget(limit int64) *uploadBudget {
-	return &uploadBudget{limit: limit, sites: map[uploadSite]*account{}, sessions: map[sessionKey]*account{}}
+func newUploadBudget(limit, perSession int64) *uploadBudget {
+	return &uploadBudget{limit: limit, perSession: perSession, sites: map[uploadSite]*account{}, sessions: map[sessionKey]*account{}}
 }
 
-// take reserves size bytes at once, or returns errBusy. It never overtakes a Put that waits, and leaves the last quarter
+// sessionMayAdd reports whether a session, which may be nil, stays within its own limit with size bytes more.
+func (b *uploadBudget) sessionMayAdd(session *account, size int64) bool {
+	return b.perSession == 0 || session == nil || session.held == 0 || session.held+size <= b.perSession
+}
+
+// nextLocked returns the waiting reservation whose turn it is, or nil. One that waits for its own session holds up nobody else.
+func (b *uploadBudget) nextLocked() (next *reservation) {
+	for _, r := range b.waiting {
+		if b.sessionMayAdd(r.session, r.size) && (next == nil || byClaim(r, next) < 0) {
+			next = r
+		}
+	}
+	return next
+}
+
+// take reserves size bytes at once, or returns errBusy. It never overtakes a Put that waits for room, and leaves the last quarter
 // to sessions that hold nothing.
 func (b *uploadBudget) take(site uploadSite, session sessionKey, size int64) (*reservation, error) {
 	b.mu.Lock()
@@ -63,7 +79,7 @@ func (b *uploadBudget) take(site uploadSite, session sessionKey, size int64) (*r
 	if b.sessions[session] != nil {
 		room -= b.limit / 4
 	}
-	if len(b.waiting) > 0 || min(size, b.limit) > room {
+	if min(size, b.limit) > room || !b.sessionMayAdd(b.sessions[session], size) || b.nextLocked() != nil {
 		return nil, errBusy
 	}
 	r := b.openLocked(site, session, size)
@@ -78,7 +94,7 @@ func (b *uploadBudget) await(ctx context.Context, site uploadSite, session sessi
 		b.mu.Unlock()
 		return nil, true, errBusy
 	}
-	crowded = len(b.waiting) > 0 || b.used+size > b.limit-b.limit/4
+	crowded = b.used+size > b.limit-b.limit/4 || !b.sessionMayAdd(b.sessions[session], size) || b.nextLocked() != nil
 	r := b.openLocked(site, session, size)
 	b.waiting = append(b.waiting, r)
 	b.admitLocked()
@@ -117,9 +133,9 @@ func closeAccount[K comparable](accounts map[K]*account, key K) {
 // admitLocked grants waiting reservations in their order while they fit. A small one does not overtake, or a large one
 // could wait for ever.
 func (b *uploadBudget) admitLocked() {
-	for len(b.waiting) > 0 && b.used < b.limit {
-		next := slices.MinFunc(b.waiting, byClaim)
-		if b.used+next.size > b.limit {
+	for b.used < b.limit {
+		next := b.nextLocked()
+		if next == nil || b.used+next.size > b.limit {
 			return
 		}
 		b.waiting = slices.DeleteFunc(b.waiting, func(r *reservation) bool { return r == next })

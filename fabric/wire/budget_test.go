@@ -23,7 +23,7 @@ type grantedPut struct {
 }
 
 func newQueue(t *testing.T, limit int64) *queue {
-	return &queue{t, newUploadBudget(limit), make(chan grantedPut, 100)}
+	return &queue{t, newUploadBudget(limit, 0), make(chan grantedPut, 100)}
 }
 
 // A name is a site's letter and a node's digit.
@@ -115,4 +115,22 @@ func TestTheLastQuarterIsForSessionsWithNothing(t *testing.T) {
 	if err := first.resize(71); !errors.Is(err, errBusy) || q.budget.used != 100 {
 		t.Errorf("growing beyond the limit: %v, %d used", err, q.budget.used)
 	}
+}
+
+func TestASessionAtItsOwnLimitHoldsUpNobodyElse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q := newQueue(t, 100)
+		q.budget.perSession = 20
+		q.await(t.Context(), 10, "a1", "a1", "a1")
+		if _, err := q.take("a1", 1); !errors.Is(err, errBusy) || q.budget.used != 20 {
+			t.Errorf("more for the same session: %v, %d used", err, q.budget.used)
+		}
+		other, err := q.take("a2", 30)
+		if err != nil {
+			t.Fatalf("another session's only Put: %v", err)
+		}
+		other.release()
+		q.await(t.Context(), 10, "b1")
+		q.drain("a1", "a1", "b1", "a1")
+	})
 }

@@ -120,7 +120,7 @@ func (c chunksServer) Put(stream pb.Chunks_PutServer) error {
 		if len(part) == 0 {
 			return nil
 		}
-		err := store(ctx, class, part, held)
+		err := callerOf(ctx).blobs.Put(ctx, class, part, held...)
 		part, held, size = nil, nil, 0
 		return err
 	}
@@ -160,18 +160,6 @@ func (c chunksServer) Put(stream pb.Chunks_PutServer) error {
 		return err
 	}
 	return stream.SendAndClose(&pb.Empty{})
-}
-
-// store stores a batch once the caller's session has few enough others in progress.
-func store(ctx context.Context, class storage.Class, batch []storage.Blob, owned []*[]byte) error {
-	who := callerOf(ctx)
-	select {
-	case who.puts <- struct{}{}:
-		defer func() { <-who.puts }()
-		return who.blobs.Put(ctx, class, batch, owned...)
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 func (c chunksServer) Missing(ctx context.Context, r *pb.MissingRequest) (*pb.MissingReply, error) {

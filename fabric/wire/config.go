@@ -55,10 +55,10 @@ type Config struct {
 	// MiB.
 	MaxBatch int
 
-	// MaxPuts limits one session's concurrent Puts at a server; others wait. Default 16.
-	MaxPuts int
-	// UploadMemory limits the bytes of all Puts that a server holds. Default 1 GiB, or twice what one session may use.
+	// UploadMemory limits the bytes of all Puts that a server holds. Default 1 GiB.
 	UploadMemory int64
+	// SessionMemory limits one session's part of that, but always allows it one Put. Small Puts do not count. Default: no limit.
+	SessionMemory int64
 
 	// Patience is how long a client waits for a connection to come back before an interrupted transfer fails. Default
 	// 10 s.
@@ -97,8 +97,7 @@ func (c Config) WithDefaults() Config {
 	set(&c.MaxSessions, 32768)
 	set(&c.MaxItems, 65536)
 	set(&c.MaxBatch, 16<<20)
-	set(&c.MaxPuts, 16)
-	set(&c.UploadMemory, max(1<<30, 2*int64(c.MaxPuts)*int64(c.MaxBatch)))
+	set(&c.UploadMemory, 1<<30)
 	set(&c.Patience, 10*time.Second)
 	set(&c.Retries, 3)
 	set(&c.MaxBackoff, 2*time.Second)

@@ -114,7 +114,7 @@ func NewServer(cfg Config, tlsConfig *tls.Config, deps Deps) (*Server, error) {
 	cfg = cfg.WithDefaults()
 	s := &Server{cfg: cfg, deps: deps, now: tlsConfig.Time, known: map[sessionKey]*cachedSession{}}
 	s.followed = map[sessionKey]*cachedSession{}
-	s.uploads = newUploadMemory(cfg.UploadMemory)
+	s.uploads = newUploadMemory(cfg.UploadMemory, cfg.SessionMemory)
 	if s.now == nil {
 		s.now = time.Now
 	}
@@ -239,7 +239,6 @@ type caller struct {
 	key     sessionKey
 	session Session        // nil for content at a node that does not lead
 	blobs   transfer.Blobs // only for the Chunks service
-	puts    chan struct{}  // of the cached session
 	out     *sendOrder     // of the cached session
 }
 
@@ -288,7 +287,7 @@ func (s *Server) admit(ctx context.Context, method string) (context.Context, err
 		if err != nil {
 			return nil, err
 		}
-		c.ns, c.key, c.session, c.puts, c.out = k.ns, k.key, k.session, k.puts, k.out
+		c.ns, c.key, c.session, c.out = k.ns, k.key, k.session, k.out
 		if err := s.guard(c); err != nil {
 			return nil, err
 		}

@@ -30,7 +30,6 @@ type cachedSession struct {
 	secret  [32]byte // hash
 	session Session
 	blobs   transfer.Blobs // set instead of a session at a node that does not lead
-	puts    chan struct{}  // semaphore for Puts in progress
 	out     *sendOrder
 }
 
@@ -63,9 +62,9 @@ func (s *Server) replica(ctx context.Context, p identity.Peer, why error) (*cach
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if earlier := s.followed[k.key]; earlier != nil {
-		k.puts, k.out = earlier.puts, earlier.out
+		k.out = earlier.out
 	} else {
-		s.cacheLocked(s.followed, &cachedSession{key: k.key, puts: k.puts, out: k.out})
+		s.cacheLocked(s.followed, &cachedSession{key: k.key, out: k.out})
 	}
 	k.blobs = b
 	return k, nil
@@ -88,7 +87,7 @@ func (s *Server) session(ctx context.Context, p identity.Peer, anew bool) (*cach
 		if !anew {
 			return k, nil
 		}
-		want.puts, want.out = k.puts, k.out
+		want.out = k.out
 	}
 	if want.session, err = s.deps.Resume(ctx, p, want.ns, t); err != nil {
 		if k != nil {
@@ -102,7 +101,7 @@ func (s *Server) session(ctx context.Context, p identity.Peer, anew bool) (*cach
 
 func (s *Server) newCachedSession(p identity.Peer, ns string, t namespace.Ticket, session Session) *cachedSession {
 	return &cachedSession{key: sessionKey{t.Session, t.Epoch}, peer: p, ns: ns, secret: sha256.Sum256(t.Secret[:]),
-		session: session, puts: make(chan struct{}, s.cfg.MaxPuts), out: &sendOrder{}}
+		session: session, out: &sendOrder{}}
 }
 
 // remember caches a session of which this node is the leader.

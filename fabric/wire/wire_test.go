@@ -212,15 +212,15 @@ func TestContentThatDoesNotFitIsLeftOut(t *testing.T) {
 }
 
 func TestPutsOfASessionAreBounded(t *testing.T) {
-	w := newWorld(t, Config{MaxPuts: 2})
+	w := newWorld(t, Config{SessionMemory: 5 * smallPut / 2})
 	c := w.connect(t)
 	g := &gauge{Blobs: w.hub.session.blobs, two: make(chan struct{})}
 	w.hub.session.blobs = g
 	var wg sync.WaitGroup
-	for i := range 12 {
-		b := w.hasher.Seal(storage.Chunk, []byte{byte(i)}, nil)
+	for range 12 {
+		batch := w.batch(20, 60<<10)
 		wg.Go(func() {
-			if err := c.Blobs().Put(t.Context(), storage.Upload, []storage.Blob{b}); err != nil {
+			if err := c.Blobs().Put(t.Context(), storage.Upload, batch); err != nil {
 				t.Error(err)
 			}
 		})
