@@ -46,8 +46,8 @@ func (g *linkGauge) estimate(now time.Time) (rtt time.Duration, up, down infligh
 	if g.started.IsZero() {
 		return g.rtt.value, up, down
 	}
-	at, period := now.Sub(g.started), ratePeriod(g.rtt.value)
-	up, down = g.up.Flow(at, period), g.down.Flow(at, period)
+	at := now.Sub(g.started)
+	up, down = g.up.Flow(at), g.down.Flow(at)
 	g.fastest.up = max(g.fastest.up, up.Rate)
 	g.fastest.down = max(g.fastest.down, down.Rate)
 	return g.rtt.value, up, down

@@ -21,7 +21,8 @@ type Path struct {
 	rate      float64 // bytes per second
 	roseTo    float64 // the rate when it had last risen by a quarter
 	roseAt    time.Duration
-	rising    bool          // at the end of the last transfer
+	endedAt   time.Duration // of the last transfer
+	took      time.Duration // by the last transfer
 	storeTime time.Duration // a moving average
 
 	// A store that is saturated takes longer with each request more. So beyond usualStoreTime, its time counts only as far
@@ -67,7 +68,7 @@ func (p *Path) End(now time.Duration, t Transfer, o Outcome) {
 		p.packs.note(o.StoreTime, o.AmongFew)
 	}
 	// A store ends requests in bursts. A quick transfer that ends with one must not count the burst as a rate.
-	rose := p.noteRate(now, float64(p.delivered-t.delivered)/max(took, p.packs.mean).Seconds())
+	rose := p.noteTransfer(now, took, float64(p.delivered-t.delivered)/max(took, p.packs.mean).Seconds())
 
 	if first {
 		p.storeTime = o.StoreTime
@@ -78,16 +79,12 @@ func (p *Path) End(now time.Duration, t Transfer, o Outcome) {
 	if rose {
 		p.ceiling = max(sample, p.storeTime)
 	}
-	p.rising = p.hasJustRisen(now, took)
 }
 
-// hasJustRisen reports whether the rate has risen within the time of two transfers. A larger window needs that long to show.
-func (p *Path) hasJustRisen(now, transfer time.Duration) bool {
-	return p.rate > 0 && now-p.roseAt <= 2*transfer
-}
-
-// noteRate takes a sample of the rate, and reports whether the rate has thereby risen by a quarter.
-func (p *Path) noteRate(now time.Duration, sample float64) (rose bool) {
+// noteTransfer takes a sample of the rate from a transfer that has just ended, and reports whether the rate has thereby risen by a
+// quarter.
+func (p *Path) noteTransfer(now, took time.Duration, sample float64) (rose bool) {
+	p.endedAt, p.took = now, took
 	p.rate = max(p.rate, sample)
 	p.roseTo = min(p.roseTo, 2*p.rate)
 	rose = p.rate > 1.25*p.roseTo
@@ -103,8 +100,12 @@ func (p *Path) Rate() float64 { return p.rate }
 // Delivered returns the bytes of all transfers that have ended.
 func (p *Path) Delivered() int64 { return p.delivered }
 
-// Rising reports whether more in flight has lately raised the rate.
-func (p *Path) Rising() bool { return p.rising }
+// Rising reports whether the rate was rising when the last transfer ended.
+func (p *Path) Rising() bool { return p.risingAt(p.endedAt) }
+
+// risingAt defines a rising rate: it has risen by a quarter within the time of two transfers, so the path may have more room. A
+// larger window needs that long to show.
+func (p *Path) risingAt(now time.Duration) bool { return p.rate > 0 && now-p.roseAt <= 2*p.took }
 
 // StoreTime returns how long a transfer is expected to wait for the store.
 func (p *Path) StoreTime() time.Duration {

@@ -14,9 +14,8 @@ type Flow struct {
 	Rate float64
 	// Burst is the rate over a small part of the period. Connections that wait for their windows still send each at the link's
 	// speed, so it shows what more of them could reach. Buffers can make it too high.
-	Burst float64
-	// Rising means that Rate has risen so recently that the path may have more room.
-	Rising bool
+	Burst  float64
+	Rising bool // as for a Path
 }
 
 // BurstsPerPeriod is how many times shorter than a period the time of Flow.Burst is.
@@ -29,8 +28,8 @@ func (m *Meter) Add(now time.Duration, bytes int, period time.Duration) {
 }
 
 // Flow returns the present result.
-func (m *Meter) Flow(now, period time.Duration) Flow {
-	return Flow{Rate: m.steady.rateAt(now), Burst: m.bursts.rateAt(now), Rising: m.steady.hasJustRisen(now, period)}
+func (m *Meter) Flow(now time.Duration) Flow {
+	return Flow{Rate: m.steady.rateAt(now), Burst: m.bursts.rateAt(now), Rising: m.steady.risingAt(now)}
 }
 
 // sliding is a Path for which the bytes of the last period count as one transfer.
@@ -65,5 +64,5 @@ func (s *sliding) add(now time.Duration, bytes int, period time.Duration) {
 		s.marks = append(s.marks, s.Begin(now))
 	}
 	s.delivered += int64(bytes)
-	s.noteRate(now, float64(s.delivered-s.marks[0].delivered)/period.Seconds())
+	s.noteTransfer(now, period, float64(s.delivered-s.marks[0].delivered)/period.Seconds())
 }
