@@ -23,11 +23,18 @@ const (
 	uploadsWaitKey = "spokefs-uploads-wait" // of a Renew, if the node's uploads wait for a hub node
 )
 
-// uploadMemory is a server's budgets. Small Puts have their own, because somebody usually waits for them.
-type uploadMemory struct{ small, large *uploadBudget }
+// uploadMemory is a server's memory for uploads, in three parts.
+type uploadMemory struct {
+	small *uploadBudget // for small Puts, because somebody usually waits for them
+	large *uploadBudget
+	bases *uploadBudget // for fetches of deltas while large has no room, so that no read waits for an upload
+}
 
 func newUploadMemory(bytes, perSession int64) uploadMemory {
-	return uploadMemory{small: newUploadBudget(bytes/8, 0), large: newUploadBudget(bytes-bytes/8, perSession)}
+	small, bases := bytes/8, bytes/16
+	return uploadMemory{
+		small: newUploadBudget(small, 0), large: newUploadBudget(bytes-small-bases, perSession), bases: newUploadBudget(bases, 0),
+	}
 }
 
 func (m uploadMemory) budgetFor(size int64) *uploadBudget {
@@ -83,8 +90,8 @@ func (s *Server) admitPut(stream grpc.ServerStream) (*putAdmission, error) {
 	return a, err
 }
 
-// admitBases reserves the memory in which the hub holds the bases of a fetch. If it returns nil, the fetch gets whole chunks. A read
-// that a client waits for prefers those to waiting for memory.
+// admitBases reserves the memory in which the hub holds the bases of a fetch. It borrows what uploads leave free, and otherwise waits
+// only for other fetches. A read that a client waits for does not wait at all. If it returns nil, the fetch gets whole chunks.
 func (s *Server) admitBases(ctx context.Context, class storage.Class, bases delta.Bases) *reservation {
 	var size int64
 	for ref := range bases {
@@ -94,13 +101,16 @@ func (s *Server) admitBases(ctx context.Context, class storage.Class, bases delt
 		return nil
 	}
 	size = min(size, delta.MaxAssembly)
-	who, budget := callerOf(ctx), s.uploads.budgetFor(size)
+	who := callerOf(ctx)
 	site := uploadSite{who.peer.Spoke, who.ns}
-	if class == storage.Demand {
-		memory, _ := budget.take(site, who.key, size)
-		return memory
+	memory, err := s.uploads.large.take(site, who.key, size)
+	switch {
+	case err == nil:
+	case class == storage.Demand:
+		memory, _ = s.uploads.bases.take(site, who.key, size)
+	default:
+		memory, _, _ = s.uploads.bases.await(ctx, site, who.key, size)
 	}
-	memory, _, _ := budget.await(ctx, site, who.key, size)
 	return memory
 }
 

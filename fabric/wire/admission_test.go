@@ -3,6 +3,7 @@ package wire
 import (
 	"context"
 	"errors"
+	"iter"
 	"net"
 	"runtime"
 	"sync"
@@ -16,6 +17,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/internal/base/testenv"
+	"github.com/spokefs/spokefs/internal/traffic/delta"
 	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -40,6 +42,14 @@ func (b *pausedBucket) Put(ctx context.Context, _ storage.Class, list []storage.
 	}
 	b.stored.Add(size)
 	return nil
+}
+
+// Fetch yields nothing, and fails unless it may make deltas.
+func (b *pausedBucket) Fetch(_ context.Context, how transfer.Request, _ []storage.Ref) iter.Seq2[storage.Blob, error] {
+	if len(how.Bases) == 0 {
+		return failedFetch(storage.ErrInvalid)
+	}
+	return func(func(storage.Blob, error) bool) {}
 }
 
 // crowdedHub accepts any ticket, and all sessions share a paused bucket.
@@ -203,6 +213,33 @@ func TestAPutOfUnknownSizeWithoutRoomIsRefused(t *testing.T) {
 		t.Error(err)
 	}
 	waitUntil(t, "a retry succeeds", func() bool { return b.Blobs().Put(t.Context(), storage.Upload, large) == nil })
+}
+
+func TestAFetchOfDeltasDoesNotWaitForUploads(t *testing.T) {
+	w := newWorld(t, Config{})
+	hub := newCrowdedHub(t, w, 4<<20)
+	large := w.batch(36, 60<<10)
+	var uploads sync.WaitGroup
+	defer uploads.Wait()
+	defer close(hub.bucket.resume)
+	for n := range 2 {
+		blobs := w.node(t, n, hub.addr).Blobs()
+		uploads.Go(func() { blobs.Put(t.Context(), storage.Upload, large) })
+	}
+	waitUntil(t, "one Put is at the bucket, and one waits", func() bool {
+		return hub.bucket.held.Load() > 0 && hub.server.uploads.large.waiters() == 1
+	})
+
+	ref := storage.Ref{Sum: [32]byte{1}, Len: 2 * smallPut}
+	bases := delta.Bases{ref: {{Ref: storage.Ref{Sum: [32]byte{2}, Len: ref.Len}, Len: ref.Len}}}
+	reader := w.node(t, 2, hub.addr).Blobs()
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second) // only a fetch that waits gets so far
+	defer cancel()
+	for _, class := range []storage.Class{storage.Demand, storage.ReadAhead, storage.Prefetch} {
+		if err := drain(reader.Fetch(ctx, transfer.Request{Class: class, Bases: bases}, []storage.Ref{ref})); err != nil {
+			t.Errorf("%v: %v", class, err)
+		}
+	}
 }
 
 func TestAPutWithABadSizeIsInvalid(t *testing.T) {
