@@ -83,6 +83,9 @@ func (b blobs) UploadWindow(batch int) int64 {
 	return int64(b.s.c.putGatesOf(b.s.ns).large.places(batch))*int64(batch) + int64(2*up.Rate*rtt.Seconds())
 }
 
+// BytesSent returns the bytes of all blobs that the node has sent to this hub, whether or not the hub has stored them.
+func (b blobs) BytesSent() int64 { return b.s.c.count.storedOut.Load() }
+
 // refillTime is how long an uploader may need to notice that the backlog has shrunk, and to make another Put.
 const refillTime = 100 * time.Millisecond
 

@@ -37,7 +37,8 @@ type Config struct {
 	// IdleFile is how long a file stays open after its last call. 3 s: longer than a gap in a
 	// stream of WRITEs, shorter than what a reader elsewhere waits for.
 	IdleFile time.Duration
-	// Stuck is how long a call that has changed nothing may wait before it is answered with JUKEBOX. 6 s.
+	// Stuck is how long a call that has changed nothing may wait before it is answered with JUKEBOX. For a COMMIT, it
+	// counts only while the uploads stand still. 6 s.
 	Stuck time.Duration
 	// RecordTime is how long the rest of a record may take after its first byte, and how long a
 	// reply may wait for a client that does not read. 60 s.

@@ -112,7 +112,7 @@ func (s *Server) commit(ctx context.Context, r *vfs.Request) uint32 {
 		return rpc.AcceptSuccess
 	}
 	before := o.Unchanged(ctx)
-	if err := o.Commit(ctx); err != nil {
+	if err := r.Commit(ctx, &o); err != nil {
 		return s.failWcc(ctx, r, &o, err)
 	}
 	// The verifier is read after the sync, so that it reflects any loss before it.

@@ -75,6 +75,13 @@ func (s *outageSite) removal(version int) []byte {
 	if version == 3 {
 		return callOf(1, rpc.ProgramNFS, 12, dir.Buf, name.Buf)
 	}
+	return s.inSession(dir.Buf, slices.Concat(be(uint32(nfsv4.OP_REMOVE)), name.Buf))
+}
+
+// inSession opens a session of version 4, and returns the call that carries out one operation on a handle.
+func (s *outageSite) inSession(handle, op []byte) []byte {
+	var name xdr.Encoder
+	name.Text("f")
 	compound := func(count uint32, ops ...[]byte) []byte {
 		return slices.Concat(be(9, 0, 2, rpc.ProgramNFS, 4, 1), sys(be(0, 0, 65534, 65534, 0)), be(0, 0, 0, 1, count), slices.Concat(ops...))
 	}
@@ -83,7 +90,7 @@ func (s *outageSite) removal(version int) []byte {
 	channel := be(0, 4096, 4096, 4096, 8, 1, 0)
 	created := s.send(compound(1, be(uint32(nfsv4.OP_CREATE_SESSION)), client, be(0), channel, channel, be(0, 0)), time.Second)
 	return compound(3, be(uint32(nfsv4.OP_SEQUENCE)), created[firstResult:][:16], be(1, 0, 0, 1),
-		be(uint32(nfsv4.OP_PUTFH)), dir.Buf, be(uint32(nfsv4.OP_REMOVE)), name.Buf)
+		be(uint32(nfsv4.OP_PUTFH)), handle, op)
 }
 
 func (s *outageSite) removed() bool {

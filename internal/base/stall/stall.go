@@ -63,6 +63,14 @@ func (w *Watchdog) progress() {
 	}
 }
 
+// Reporter returns the function by which work that has no body reports its progress, or nil if ctx has no Watchdog.
+func Reporter(ctx context.Context) (progress func()) {
+	if w, ok := ctx.Value(contextKey{}).(*Watchdog); ok {
+		return w.progress
+	}
+	return nil
+}
+
 // Body makes each read of an HTTP body count as progress for the Watchdog of ctx, if it has one.
 func Body(ctx context.Context, body io.ReadCloser) io.ReadCloser {
 	w, ok := ctx.Value(contextKey{}).(*Watchdog)

@@ -20,6 +20,8 @@ type measured interface {
 	UploadWindow(batch int) int64
 	// HasBacklog reports whether enough Puts wait for the link already.
 	HasBacklog() bool
+	// BytesSent returns the bytes of all blobs that have left the node.
+	BytesSent() int64
 }
 
 // network returns nil for a hub's own spoke.

@@ -44,6 +44,7 @@ func (h *testHub) AwaitSession(context.Context) (*remote.Session, error)        
 func (*testHub) Refetch(_ context.Context, _ time.Duration, call func() error) error { return call() }
 func (*testHub) LinkIsLimit() bool                                                   { return false }
 func (*testHub) UploadWindow(int) int64                                              { return math.MaxInt64 }
+func (*testHub) BytesSent() int64                                                    { return 0 }
 func (h *testHub) HasBacklog() bool                                                  { return h.backlog }
 
 func (*testHub) Missing(_ context.Context, refs, dst []storage.Ref) ([]storage.Ref, error) {

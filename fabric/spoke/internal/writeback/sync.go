@@ -28,6 +28,7 @@ type Durability struct {
 
 // Commit makes writes and deferred ops as durable as d requires.
 func (w *Writer) Commit(ctx context.Context, d Durability) error {
+	defer w.Uploads.ReportProgress(ctx)()
 	for d.AtSpoke {
 		ok, err := w.commitToJournal(ctx, d)
 		needsHub := !ok && err == nil

@@ -163,7 +163,7 @@ func (c *compound) commit(ctx context.Context) error {
 		return err
 	}
 	c.forgetAttrs()
-	err := c.current.Commit(ctx)
+	err := c.Commit(ctx, &c.current.Object)
 	c.Out.Uint64(c.current.Portal.Verifier()) // after the sync, so that it reflects any loss before it
 	return err
 }

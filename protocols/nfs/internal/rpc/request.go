@@ -4,9 +4,11 @@ import (
 	"context"
 	"encoding/binary"
 	"net/netip"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/internal/base/caller"
+	"github.com/spokefs/spokefs/internal/base/stall"
 	"github.com/spokefs/spokefs/protocols/internal/splice"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/xdr"
 )
@@ -66,6 +68,26 @@ func (r *Request) WithoutDeadline(ctx context.Context) context.Context {
 		return caller.WithWaiting(r.Conn.Serving, r.Call.waiting)
 	}
 	return caller.WithWaiting(r.Conn.Ctx, r.Call.waiting)
+}
+
+// maxAdvancing is how long a call waits even if its work advances. With Linux's defaults, a soft mount fails a call after 180 s.
+const maxAdvancing = 150 * time.Second
+
+// WhileAdvancing returns the context for work that reports its progress to package stall. In place of the call's deadline, it ends
+// when that work stands still. Linux sleeps for 5 s after JUKEBOX, however soon the work ends.
+func (r *Request) WhileAdvancing(ctx context.Context) (_ context.Context, end func()) {
+	if r.Conn == nil {
+		return ctx, func() {}
+	}
+	r.Call.MayWait()
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), maxAdvancing)
+	stop := context.AfterFunc(r.Conn.Ctx, cancel)
+	ctx, watchdog := stall.Watch(ctx, r.Conn.s.cfg.Stuck)
+	return ctx, func() {
+		watchdog.Close()
+		stop()
+		cancel()
+	}
 }
 
 // ReadData reads the data of a READ's reply into the request, and returns its length.

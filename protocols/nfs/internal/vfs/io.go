@@ -85,7 +85,11 @@ func (r *Request) WriteData(
 }
 
 // Commit carries out a COMMIT.
-func (o *Object) Commit(ctx context.Context) error { return repeatIfParked(o.FS.Sync(ctx, o.Ino)) }
+func (r *Request) Commit(ctx context.Context, o *Object) error {
+	ctx, end := r.WhileAdvancing(ctx)
+	defer end()
+	return repeatIfParked(o.FS.Sync(ctx, o.Ino))
+}
 
 // repeatIfParked has the client repeat a call whose sync has found writes parked. The client still has those writes, or has
 // long since made them at another node, and the verifier tells it which. So its program need not fail.

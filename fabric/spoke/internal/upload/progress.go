@@ -1,0 +1,43 @@
+package upload
+
+import (
+	"context"
+	"time"
+
+	"github.com/spokefs/spokefs/internal/base/retry"
+	"github.com/spokefs/spokefs/internal/base/stall"
+)
+
+// progressEvery is how often a caller that waits is told of progress.
+const progressEvery = time.Second
+
+// ReportProgress tells the watchdog of ctx, if there is one, whenever uploads have advanced. Those of all files count, because they
+// take turns. stop must be called.
+func (u *Uploader) ReportProgress(ctx context.Context) (stop func()) {
+	report := stall.Reporter(ctx)
+	if report == nil {
+		return func() {}
+	}
+	ctx, stop = context.WithCancel(ctx)
+	before, _ := u.progress()
+	go func() {
+		for retry.Sleep(ctx, progressEvery) {
+			now, failing := u.progress()
+			if now != before && !failing { // an upload that fails is sent again and again
+				report()
+			}
+			before = now
+		}
+	}()
+	return stop
+}
+
+// progress returns a number that changes as uploads advance. One batch can take a slow link many seconds, so its bytes count too.
+func (u *Uploader) progress() (count int64, failing bool) {
+	if network := u.Link.network(); network != nil {
+		count = network.BytesSent()
+	}
+	u.outcomes.mu.Lock()
+	defer u.outcomes.mu.Unlock()
+	return count + u.outcomes.stored, u.outcomes.failing
+}
