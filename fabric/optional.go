@@ -63,6 +63,14 @@ type Finisher interface {
 	Finish()
 }
 
+// Uploader is an optional interface of a File whose writes cross a link, for a front end whose clients cannot wait long at the end.
+type Uploader interface {
+	// UploadWindow returns how many bytes the link carries in a second or two, or 0 if the link is not what limits uploads.
+	UploadWindow() int64
+	// Upload returns once the writes so far have crossed the link. It does not replace Sync, which alone reports a loss.
+	Upload(ctx context.Context) error
+}
+
 // WithdrawalReader is an optional interface of an FS whose snapshots follow the access that is withdrawn in the live tree.
 type WithdrawalReader interface {
 	// Withdrawn returns the permissions for a copy of a snapshot's inode, without the access that has been taken away since.

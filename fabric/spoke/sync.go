@@ -44,6 +44,18 @@ func (h *handle) Sync(ctx context.Context) error {
 	return nil
 }
 
+// UploadWindow implements fabric.Uploader.
+func (h *handle) UploadWindow() int64 {
+	uploads := h.v.s.parts.Uploads
+	if !uploads.Link.IsLimit() {
+		return 0
+	}
+	return uploads.Window.Bytes()
+}
+
+// Upload implements fabric.Uploader.
+func (h *handle) Upload(ctx context.Context) error { return h.v.s.parts.Files.Sync(ctx, h.ino) }
+
 // awaitPublished waits until the hub has all that the node has written. A parked file is at the hub too. As with Sync, it is an
 // error only for a job with an untold loss.
 func (v *view) awaitPublished(ctx context.Context) error {

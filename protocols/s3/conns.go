@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"io"
@@ -85,6 +86,17 @@ func withWaiting(next fasthttp.RequestHandler) fasthttp.RequestHandler {
 	return func(request *fasthttp.RequestCtx) {
 		request.SetUserValue(caller.WaitingKey{}, conns.Waiting(clientConnOf(request.Conn()).socket, time.Now()))
 		next(request)
+	}
+}
+
+// limitReadBuffer sets the receive buffer of a request's socket. Otherwise the kernel lets it grow to several megabytes.
+func limitReadBuffer(ctx context.Context, bytes int) {
+	request, ok := ctx.(*fasthttp.RequestCtx)
+	if !ok {
+		return
+	}
+	if tcp, ok := clientConnOf(request.Conn()).socket.(*net.TCPConn); ok {
+		_ = tcp.SetReadBuffer(bytes) // a larger buffer only makes the client's last silence longer
 	}
 }
 

@@ -147,6 +147,6 @@ func (v *view) clone(ctx context.Context, ino fabric.Ino, from *source, algorith
 			return from.content, failed(ctx, err)
 		}
 	}
-	_, c, err := v.receive(ctx, ino, from.reader(ctx, 0, from.attr.Size), sum{by: cmp.Or(algorithm, "crc64nvme")}, nil)
+	_, c, err := v.receive(ctx, ino, incoming{Reader: from.reader(ctx, 0, from.attr.Size)}, sum{by: cmp.Or(algorithm, "crc64nvme")}, nil)
 	return c, err
 }

@@ -7,7 +7,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"strconv"
 	"strings"
@@ -202,7 +201,7 @@ func (s *store) UploadPart(ctx context.Context, in *s3.UploadPartInput) (*s3.Upl
 	if want.value == "" && u.head.By != "" {
 		want.by = u.head.By
 	}
-	_, c, err := v.asRoot().storePart(ctx, &u, aws.ToInt32(in.PartNumber), in.Body, want, nil)
+	_, c, err := v.asRoot().storePart(ctx, &u, aws.ToInt32(in.PartNumber), s.fromClient(in.Body, in.ContentLength), want, nil)
 	if err != nil {
 		discardBody(in.Body)
 		return nil, err
@@ -215,9 +214,9 @@ func (s *store) UploadPart(ctx context.Context, in *s3.UploadPartInput) (*s3.Upl
 	}, nil
 }
 
-// storePart writes a part of an upload, in place of an earlier one of that number. source has at most one limit.
+// storePart writes a part of an upload, in place of an earlier one of that number. limits has at most one limit.
 func (v *view) storePart(
-	ctx context.Context, u *upload, number int32, r io.Reader, want sum, source []sourceLimit,
+	ctx context.Context, u *upload, number int32, from incoming, want sum, limits []sourceLimit,
 ) (a fabric.Attr, c content, err error) {
 	defer func() {
 		if errors.Is(err, errOvertaken) { // its directory has gone
@@ -228,13 +227,13 @@ func (v *view) storePart(
 	if err != nil {
 		return a, c, err
 	}
-	_, c, err = v.receive(ctx, file.Ino, r, want, nil)
+	_, c, err = v.receive(ctx, file.Ino, from, want, nil)
 	if err == nil && u.head.By != "" && c.By != u.head.By {
 		err = s3err.GetChecksumTypeMismatchErr(types.ChecksumAlgorithm(strings.ToUpper(u.head.By)),
 			types.ChecksumAlgorithm(strings.ToUpper(c.By)))
 	}
-	if err == nil && len(source) > 0 {
-		err = v.save(ctx, file.Ino, sourceXattr, source[0])
+	if err == nil && len(limits) > 0 {
+		err = v.save(ctx, file.Ino, sourceXattr, limits[0])
 	}
 	if err == nil {
 		err = v.save(ctx, file.Ino, fabric.ContentXattr, c)
@@ -276,7 +275,7 @@ func (s *store) UploadPartCopy(ctx context.Context, in *s3.UploadPartCopyInput) 
 		return out, err
 	}
 	a, c, err := v.asRoot().storePart(ctx, &u, aws.ToInt32(in.PartNumber),
-		from.reader(ctx, off, size), sum{by: cmp.Or(u.head.By, "crc64nvme")}, limits)
+		incoming{Reader: from.reader(ctx, off, size)}, sum{by: cmp.Or(u.head.By, "crc64nvme")}, limits)
 	if err != nil {
 		return out, err
 	}

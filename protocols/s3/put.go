@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 	"github.com/versity/versitygw/backend"
 	"github.com/versity/versitygw/s3api/middlewares"
@@ -54,7 +55,7 @@ func (s *store) PutObject(ctx context.Context, in s3response.PutObjectInput) (s3
 		if in.ContentLength != nil && *in.ContentLength != 0 {
 			return none, s3err.GetAPIError(s3err.ErrDirectoryObjectContainsData)
 		}
-		if _, _, err := fill(ctx, nil, in.Body, declared(in)); err != nil {
+		if _, _, err := fill(ctx, nil, in.Body, declared(in), nil); err != nil {
 			return none, err
 		}
 		return s3response.PutObjectOutput{ETag: emptyETag}, v.putDir(ctx, &to, m)
@@ -62,7 +63,7 @@ func (s *store) PutObject(ctx context.Context, in s3response.PutObjectInput) (s3
 	var size int64
 	var c content
 	_, err = v.write(ctx, &to, m, func(ino fabric.Ino, ready func()) (_ content, err error) {
-		size, c, err = v.receive(ctx, ino, in.Body, declared(in), ready)
+		size, c, err = v.receive(ctx, ino, s.fromClient(in.Body, in.ContentLength), declared(in), ready)
 		return c, err
 	})
 	if err != nil {
@@ -117,9 +118,22 @@ func discardBody(r io.Reader) {
 	}
 }
 
+// incoming is the bytes of a new file.
+type incoming struct {
+	io.Reader
+	// pacer is nil unless a client sends them. size is then about their number.
+	pacer *pacer
+	size  int64
+}
+
+// fromClient returns the incoming bytes of a request. size may be nil.
+func (s *store) fromClient(body io.Reader, size *int64) incoming {
+	return incoming{Reader: body, pacer: &s.pacer, size: aws.ToInt64(size)}
+}
+
 // receive writes a body into an empty file and syncs it.
 // It calls opened, if that is not nil, before it reads the body.
-func (v *view) receive(ctx context.Context, ino fabric.Ino, r io.Reader, want sum, opened func()) (int64, content, error) {
+func (v *view) receive(ctx context.Context, ino fabric.Ino, from incoming, want sum, opened func()) (int64, content, error) {
 	f, err := v.Open(ctx, ino, fabric.OpenWrite|fabric.OpenOwner)
 	if err != nil {
 		return 0, content{}, failed(ctx, err)
@@ -127,10 +141,12 @@ func (v *view) receive(ctx context.Context, ino fabric.Ino, r io.Reader, want su
 	if opened != nil {
 		opened()
 	}
-	size, c, err := fill(ctx, f, r, want)
+	paced := from.pacer.begin(ctx, v.portal.ID(), f, from.size)
+	size, c, err := fill(ctx, f, from.Reader, want, paced)
 	if err == nil {
 		err = failed(ctx, f.Sync(ctx))
 	}
+	paced.end()
 	if e := failed(ctx, f.Close(context.WithoutCancel(ctx))); err == nil {
 		err = e
 	}
@@ -139,7 +155,7 @@ func (v *view) receive(ctx context.Context, ino fabric.Ino, r io.Reader, want su
 
 // fill copies a body into a file and computes what describes it. The gateway's readers check
 // signatures and declared checksums, and fail at the end if they do not match. Without a file the body must be empty.
-func fill(ctx context.Context, f fabric.File, r io.Reader, want sum) (int64, content, error) {
+func fill(ctx context.Context, f fabric.File, r io.Reader, want sum, paced *pacedBody) (int64, content, error) {
 	if r == nil {
 		r = strings.NewReader("")
 	}
@@ -148,7 +164,7 @@ func fill(ctx context.Context, f fabric.File, r io.Reader, want sum) (int64, con
 		trailer = nil
 	}
 	digest := md5.New()
-	body := io.TeeReader(wholeBody{r}, digest)
+	body := io.TeeReader(paced.reader(wholeBody{r}), digest)
 	var hashed *utils.HashReader
 	if trailer == nil {
 		var err error
@@ -170,6 +186,7 @@ func fill(ctx context.Context, f fabric.File, r io.Reader, want sum) (int64, con
 				return size, content{}, failed(ctx, werr)
 			}
 			size += int64(n)
+			paced.noteWritten(n)
 		}
 		if err == io.EOF { // a body that was cut off says so by another error
 			break

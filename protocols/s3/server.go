@@ -318,6 +318,7 @@ type store struct {
 
 	readers  plan.Answerer // Config.Readers
 	policies policyCache
+	pacer    pacer
 }
 
 // String implements backend.Backend.
