@@ -244,6 +244,7 @@ func TestALostRankKeepsOnlyItsOwnJobFromRemoving(t *testing.T) {
 		if err := fsutil.RemoveAll(first.ctx, first.fs, "run/rank0/1"); code(err) != fabric.Fenced {
 			t.Errorf("the removal of the old shard: %v", err)
 		}
+		rs.stoppedAre(first)
 		successor := rs.jobAt(0, 0)
 		rs.within(2*time.Second, successor, func() {
 			successor.put("rank0/newer", nil)
@@ -252,6 +253,7 @@ func TestALostRankKeepsOnlyItsOwnJobFromRemoving(t *testing.T) {
 		rs.nodes[1].link.cut(false, false)
 		pause(rs.ctx, 30*time.Second)
 		rs.within(time.Second, first, func() { first.remove("rank0/3") })
+		rs.stoppedAre()
 	})
 }
 

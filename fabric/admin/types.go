@@ -119,6 +119,9 @@ type StoppedJob struct {
 	Portal string `json:"portal"`
 	// Shares means that another job has lost a change of the same save. This one has lost nothing itself.
 	Shares bool `json:"shares,omitempty"`
+	// SilentNode means that nothing is known to be lost. But a silent node may have files of the same save, so this job cannot
+	// remove or replace older ones.
+	SilentNode bool `json:"silent_node,omitempty"`
 }
 
 // Endpoint is where a protocol is served.

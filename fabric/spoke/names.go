@@ -80,7 +80,7 @@ func (v *view) Replace(ctx context.Context, ino, dir fabric.Ino, name string, co
 	if d := caller.DescriptionOf(ctx); d != nil && d.Value != nil {
 		ops = append(ops, &namespace.SetXattr{Ino: ino, Name: fabric.ContentXattr, Value: d.Value, Who: v.who})
 	}
-	r, err := v.s.parts.Commands.Run(ctx, ops[0], v.who.From, append(ops[1:], v.s.parts.Changes.Nearby(by, ops[0])...)...)
+	r, err := v.s.parts.Changes.RunAfterOtherNodes(ctx, by, ops[0], ops[1:]...)
 	v.s.parts.Changes.NoteJobChange(by, ops[0], &r)
 	return v.s.parts.Meta.ResultAttr(&r), r.Dir, err
 }

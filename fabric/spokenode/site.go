@@ -231,7 +231,7 @@ func (s *Node) describeNamespaces(status *admin.Status, prefix string) {
 			GrantWithdrawn: s.isWithdrawn(name), JournalError: st.JournalError,
 		}
 		for _, j := range st.StoppedJobs {
-			job := admin.StoppedJob{Group: j.Group, UID: j.Writer.UID, Portal: j.Writer.Portal, Shares: j.Shares}
+			job := admin.StoppedJob{Group: j.Group, UID: j.Writer.UID, Portal: j.Writer.Portal, Shares: j.Shares, SilentNode: j.SilentNode}
 			n.StoppedJobs = append(n.StoppedJobs, job)
 		}
 		if n.CopyAt = s.receiverOf(name); n.CopyAt != "" {

@@ -35,7 +35,7 @@ func (d *Sender) sendEarly(ctx context.Context, change *meta.Change) (r namespac
 	if err := d.admit(ctx, &change.Turn); err != nil {
 		return r, true, err
 	}
-	r, err = d.Commands.Run(ctx, change.Op, change.Who.From, append(d.Nearby(change.Caller, change.Op), follows)...)
+	r, err = d.RunAfterOtherNodes(ctx, change.Caller, change.Op, follows)
 	overtookFiles := r.Code == fabric.Unavailable
 	return r, !overtookFiles, err
 }

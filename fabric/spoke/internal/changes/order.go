@@ -37,19 +37,29 @@ func (d *Sender) trySendOp(ctx context.Context, change *meta.Change) (namespace.
 	if log := change.Rule.UndoLog; log != 0 {
 		return d.Commands.Run(ctx, change.Op, change.Who.From, &namespace.Ordered{Writer: log})
 	}
-	return d.Commands.Run(ctx, change.Op, change.Who.From, d.Nearby(change.Caller, change.Op)...)
+	return d.RunAfterOtherNodes(ctx, change.Caller, change.Op)
 }
 
-// Nearby returns what a command needs besides op, so that it follows the files that the caller's user has closed at other nodes.
-func (d *Sender) Nearby(by meta.Caller, op namespace.Op) []namespace.Op {
+// RunAfterOtherNodes is Commands.Run for an op that follows the files which the caller's user has closed at other nodes.
+func (d *Sender) RunAfterOtherNodes(
+	ctx context.Context, by meta.Caller, op namespace.Op, group ...namespace.Op,
+) (namespace.OpResult, error) {
 	change := meta.CompanyOf(d.Meta, by).Nearby(op)
 	if change == nil {
-		return nil
+		return d.Commands.Run(ctx, op, by.Who.From, group...)
 	}
 	if change.Destroys {
 		change.JobAge = d.Jobs.AgeIfSaving(by.Job)
 	}
-	return []namespace.Op{change}
+	r, err := d.Commands.Run(ctx, op, by.Who.From, append(group, change)...)
+	switch {
+	case change.JobAge == 0:
+	case r.Code == fabric.Fenced:
+		d.Jobs.NoteRefusedRemoval(by.Job, change.Dir)
+	case err == nil:
+		d.Jobs.NoteRemoval(by.Job, change.Dir)
+	}
+	return r, err
 }
 
 // awaitTurn returns once the hub has what a call follows: the writer's deferred ops, and its closed files or promises of

@@ -40,6 +40,7 @@ type Job struct {
 	shared     fabric.Instant // the time of the latest loss that it has shared
 	lostIn     area
 	ban        *ban // from an earlier loss
+	refusal    *refusal
 	changed    fabric.Instant
 	added      *fabric.Instant // when it has last written a file or added a name
 	last       [2]Witness      // of its last change of names, and of its last write
@@ -212,6 +213,8 @@ type Stopped struct {
 	Group  uint32
 	Writer order.Writer
 	Shares bool // it has lost nothing itself
+	// SilentNode means that nothing is known to be lost, but a silent node may have files of its save.
+	SilentNode bool
 }
 
 // Stopped returns the running jobs that a loss keeps from some changes, by process group.
@@ -220,9 +223,10 @@ func (t *Table) Stopped() (all []Stopped) {
 		t.mu.Lock()
 		j.liftBanIfDue(t.env.Now())
 		isBanned, isOwn := j.ban != nil, j.ban != nil && j.ban.isOwn || j.stopped.Load()
+		isRefused := j.refusal.lasts(t.env.Now())
 		t.mu.Unlock()
-		if (isBanned || j.Err() != nil) && j.Runs() {
-			all = append(all, Stopped{j.group.ID(), j.Writer, !isOwn})
+		if isStopped := isBanned || j.Err() != nil; (isStopped || isRefused) && j.Runs() {
+			all = append(all, Stopped{Group: j.group.ID(), Writer: j.Writer, Shares: !isOwn, SilentNode: !isStopped})
 		}
 	}
 	slices.SortFunc(all, func(a, b Stopped) int { return cmp.Compare(a.Group, b.Group) })
