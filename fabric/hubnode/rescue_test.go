@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"os"
 	"path/filepath"
@@ -129,5 +130,25 @@ func TestAFileThatTheOldBucketHasLostIsListed(t *testing.T) {
 	east.returnOldHub(t)
 	if f := west.parked(t)["/lost"]; !f.Incomplete || f.Size != 0 {
 		t.Errorf("it is parked as %+v", f)
+	}
+}
+
+func TestAReplacedHubKeepsNamingANamespaceThatItsSuccessorLacks(t *testing.T) {
+	t.Parallel()
+	east, west := twoRegions(t, "")
+	east.startWithMain(t)
+	awaitShipped(t, 2, east.testNode)
+	east.link.block("")
+	west.link.block("")
+	west.takeOver(t, 2)
+	must(t, east.CreateNamespace(t.Context(), "late"))
+	east.stop()
+	east.returnOldHub(t)
+
+	var log bytes.Buffer
+	east.adjust = func(deps *Deps) { deps.Log = slog.New(slog.NewTextHandler(&log, nil)) }
+	east.returnOldHub(t)
+	if said := log.String(); !strings.Contains(said, "namespaces=[late]") || strings.Contains(said, "nothing is left") {
+		t.Errorf("at a later start, it says:\n%s", said)
 	}
 }

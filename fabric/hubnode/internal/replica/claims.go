@@ -55,8 +55,11 @@ func (p Promotion) Has(ctx context.Context, s Step) (bool, error) {
 func (p Promotion) In(claims map[string]bool, s Step) bool { return claims[p.key(s)] }
 
 // Record records a step, unless somebody has.
-func (p Promotion) Record(ctx context.Context, s Step) error {
-	if err := p.Bucket.Put(ctx, p.key(s), []byte(s+"\n")); !errors.Is(err, storage.ErrExist) {
+func (p Promotion) Record(ctx context.Context, s Step) error { return p.record(ctx, s, nil) }
+
+// record is Record for a step with details, which follow its first line.
+func (p Promotion) record(ctx context.Context, s Step, details []byte) error {
+	if err := p.Bucket.Put(ctx, p.key(s), append([]byte(s+"\n"), details...)); !errors.Is(err, storage.ErrExist) {
 		return err
 	}
 	return nil

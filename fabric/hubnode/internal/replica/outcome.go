@@ -4,10 +4,8 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
+	"strings"
 	"time"
-
-	"github.com/spokefs/spokefs/storage"
 )
 
 // maxOutcome bounds the object of Finished, in bytes.
@@ -27,13 +25,10 @@ type Copied struct {
 // Finish records Finished. It can be repeated.
 func (p Promotion) Finish(ctx context.Context, o Outcome) error {
 	text, err := json.Marshal(o)
-	if err == nil {
-		err = p.Bucket.Put(ctx, p.key(Finished), append([]byte(Finished+"\n"), text...))
+	if err != nil {
+		return err
 	}
-	if errors.Is(err, storage.ErrExist) {
-		return nil
-	}
-	return err
+	return p.record(ctx, Finished, text)
 }
 
 // ReadOutcome returns ErrNotExist until the promotion has finished. An object of only one line has no streams.
@@ -43,4 +38,16 @@ func (p Promotion) ReadOutcome(ctx context.Context) (o Outcome, _ error) {
 		err = json.Unmarshal(text, &o)
 	}
 	return o, err
+}
+
+// RecordParked records Parked, with the namespaces that the successor does not have. It can be repeated.
+func (p Promotion) RecordParked(ctx context.Context, absent []string) error {
+	return p.record(ctx, Parked, []byte(strings.Join(absent, "\n")))
+}
+
+// ReadAbsent returns the namespaces of RecordParked.
+func (p Promotion) ReadAbsent(ctx context.Context) ([]string, error) {
+	object, err := readObject(ctx, p.Bucket, p.key(Parked), maxOutcome)
+	_, names, _ := strings.Cut(string(object), "\n")
+	return strings.Fields(names), err
 }

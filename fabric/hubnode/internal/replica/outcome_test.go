@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/spokefs/spokefs/internal/base/golden"
@@ -28,4 +29,17 @@ func TestOutcome(t *testing.T) {
 	if got, err := p.ReadOutcome(ctx); err != nil || len(got.Streams) > 0 {
 		t.Errorf("version 1 reads as %+v, %v", got, err)
 	}
+}
+
+func TestAbsentNamespaces(t *testing.T) {
+	ctx, p := t.Context(), Promotion{Bucket: &mem.Bucket{}}
+	for _, want := range [][]string{nil, {"late", "secret"}} {
+		p.Number++
+		must(t, p.RecordParked(ctx, want))
+		if got, err := p.ReadAbsent(ctx); err != nil || !slices.Equal(got, want) {
+			t.Errorf("%q reads as %q: %v", want, got, err)
+		}
+	}
+	object, _ := readObject(ctx, p.Bucket, p.key(Parked), maxOutcome)
+	golden.Format(t, "testdata/parked-v1.golden", object)
 }

@@ -30,15 +30,24 @@ const (
 // exported if the successor is out of reach. What is left undone is tried again at the next start.
 func (sh *Service) SaveLostChanges(ctx context.Context) {
 	err := sh.once(ctx, replica.Saved, sh.makeLastBackup)
-	if err = errors.Join(err, sh.once(ctx, replica.Parked, sh.parkLostFiles)); err != nil {
-		sh.slog.Error("the new hub may still lack files; keep the data directory, and start this node again", "err", err)
-		return
+	err = errors.Join(err, sh.once(ctx, replica.Parked, sh.parkLostFiles))
+	var absent []string
+	if err == nil {
+		absent, err = sh.Fence.inOwnBucket().ReadAbsent(ctx)
 	}
-	sh.slog.Info("nothing is left to hand to the new hub; to make this machine its standby, move the data directory away and run " +
-		"'spokefs hub standby'")
+	switch {
+	case err != nil:
+		sh.slog.Error("the new hub may still lack files; keep the data directory, and start this node again", "err", err)
+	case len(absent) > 0:
+		sh.slog.Error("the new hub lacks whole namespaces; save each with 'spokefs hub export' before this machine becomes its standby",
+			"namespaces", absent)
+	default:
+		sh.slog.Info("nothing is left to hand to the new hub; to make this machine its standby, move the data directory away and run " +
+			"'spokefs hub standby'")
+	}
 }
 
-// once takes a step if this node leads, and otherwise takes part in the groups until the leader has.
+// once takes a step if this node leads, and otherwise takes part in the groups until the leader has. take must record the step.
 func (sh *Service) once(ctx context.Context, step replica.Step, take func(context.Context) error) error {
 	promotion, led := sh.Fence.inOwnBucket(), sh.deps.Boot()
 	for {
@@ -46,7 +55,7 @@ func (sh *Service) once(ctx context.Context, step replica.Step, take func(contex
 			return err
 		}
 		if _, ours, _ := sh.node.System.Log.Leading(); ours {
-			break
+			return take(ctx)
 		}
 		if sh.node.System.Log.Leader().ID != "" {
 			led = sh.deps.Boot()
@@ -60,20 +69,17 @@ func (sh *Service) once(ctx context.Context, step replica.Step, take func(contex
 			return ctx.Err()
 		}
 	}
-	if err := take(ctx); err != nil {
-		return err
-	}
-	return promotion.Record(ctx, step)
 }
 
 func (sh *Service) makeLastBackup(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, lastBackupTime)
 	defer cancel()
 	name, err := sh.node.Backup(ctx)
-	if err == nil {
-		sh.slog.Info("the last backup is saved; 'spokefs hub export' can read it", "backup", name)
+	if err != nil {
+		return err
 	}
-	return err
+	sh.slog.Info("the last backup is saved; 'spokefs hub export' can read it", "backup", name)
+	return sh.Fence.inOwnBucket().Record(ctx, replica.Saved)
 }
 
 // parkLostFiles goes on as long as the successor keeps answering.
@@ -98,15 +104,28 @@ func (sh *Service) parkLostFiles(ctx context.Context) error {
 		return err
 	}
 	var errs []error
+	var absent []string
 	for _, n := range sh.node.Namespaces.All() {
-		if copied := outcome.Streams[n.Stream]; !copied.Sealed {
-			errs = append(errs, sh.parkNamespace(ctx, n, copied.AsOf, progress))
+		copied := outcome.Streams[n.Stream]
+		if copied.Sealed {
+			continue
+		}
+		if err := sh.parkNamespace(ctx, n, copied.AsOf, progress); errors.Is(err, rescue.ErrNoNamespace) {
+			absent = append(absent, n.Namespace)
+		} else if err != nil {
+			errs = append(errs, err)
 		}
 	}
-	return errors.Join(errs...)
+	if len(errs) > 0 {
+		return errors.Join(errs...)
+	}
+	return sh.Fence.inOwnBucket().RecordParked(ctx, absent)
 }
 
 func (sh *Service) parkNamespace(ctx context.Context, n *serving.Namespace, copied time.Time, progress func()) error {
+	if sh.Bars(n.Namespace) != "" {
+		return rescue.ErrNoNamespace
+	}
 	if err := n.WhileServed(ctx, n.Sync); err != nil {
 		return err
 	}
@@ -116,22 +135,15 @@ func (sh *Service) parkNamespace(ctx context.Context, n *serving.Namespace, copi
 	}
 	defer successor.Close()
 	from := rescue.Namespace{Info: n.Info, View: n.State.View, Fetch: n.Engine.FetchOnce, Copied: copied, Progress: progress}
-	files, absent := 0, sh.Bars(n.Namespace) != ""
-	if !absent {
-		err = keepTrying(ctx, func() (err error) {
-			files, err = from.Park(ctx, successor)
-			if absent = errors.Is(err, rescue.ErrNoNamespace); absent {
-				return nil
-			}
-			return err
-		})
-	}
-	switch {
-	case err != nil:
+	var files int
+	err = keepTrying(ctx, func() (err error) {
+		files, err = from.Park(ctx, successor)
+		return err
+	})
+	if err != nil {
 		return fmt.Errorf("park the files of %s at %s: %w", n.Namespace, sh.cfg.Standby.Address, err)
-	case absent:
-		sh.slog.Error("the new hub does not have a namespace; export it from the last backup", "namespace", n.Namespace)
-	case files > 0:
+	}
+	if files > 0 {
 		sh.slog.Warn("parked files at the new hub, which lacked them", "namespace", n.Namespace, "files", files)
 	}
 	return nil
