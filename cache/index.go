@@ -22,6 +22,8 @@ const (
 
 	// maxBlobs leaves room in the ID space for partly used pages and dead slots.
 	maxBlobs = 200_000_000
+	// indexBytesPerBlob covers a slot, and its part of the dead slots, the buckets and the eviction policy's memory.
+	indexBytesPerBlob = 22
 	// maxChain is the mean length of a hash chain at which the bucket array grows.
 	maxChain = 4
 	// blockLen is how many buckets are allocated at once.

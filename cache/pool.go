@@ -25,6 +25,7 @@ type Pool struct {
 	uncachedWrites chan struct{} // one slot for each write past the page cache
 
 	otherMountNotice sync.Once // see Adopt
+	fullIndexNotice  sync.Once
 
 	mu         sync.Mutex // guards what follows, and the segments, volumes, spaces and flights
 	index      index

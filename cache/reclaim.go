@@ -31,18 +31,29 @@ type hole struct {
 // cannot be punched. Less garbage means more rewriting.
 const maxGarbageShare = 4
 
+// isIndexFullLocked reports whether a new blob must displace another, however much room the disks have. It logs that once.
+func (p *Pool) isIndexFullLocked() bool {
+	if p.index.live < p.cfg.blobLimit() {
+		return false
+	}
+	p.fullIndexNotice.Do(func() {
+		p.slog.Warn("the cache cannot grow, because its index is full; give the node more memory", "chunks", p.index.live, "bytes", p.bytes)
+	})
+	return true
+}
+
 // evictLocked evicts until the cache takes at most target bytes, to make room for a share or for none.
 // If only compaction can free more and mayCompact is true, it starts a compaction and returns the segment;
 // the caller must then call compact and endCompaction.
 func (p *Pool) evictLocked(to *share, target int64, mayCompact bool, c *cleanup) *segment {
-	if p.bytes <= target && p.index.live < maxBlobs {
+	if p.bytes <= target && !p.isIndexFullLocked() {
 		return nil
 	}
 	// Evicting a little extra lets neighbouring records share one hole. That is not worth the loss of
 	// a protected blob.
 	extra := min(p.limit/256, 4<<20)
 	for p.garbage <= p.limit/maxGarbageShare {
-		needed := p.bytes > target || p.index.live >= maxBlobs
+		needed := p.bytes > target || p.isIndexFullLocked()
 		if !needed && p.bytes <= target-extra {
 			break
 		}

@@ -41,7 +41,7 @@ func (s *Store) putSpare(ref storage.Ref, kind storage.Kind, raw []byte) {
 func (p *Pool) makeSpareRoom(ref storage.Ref) (fits bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	hasFreeRoom := p.bytes+roomFor(recordLen(ref.Len)) <= p.limit && p.index.live < maxBlobs
+	hasFreeRoom := p.bytes+roomFor(recordLen(ref.Len)) <= p.limit && !p.isIndexFullLocked()
 	if hasFreeRoom {
 		return true
 	}

@@ -45,6 +45,16 @@ type Config struct {
 	// Memory bounds the bytes of fetched chunks that wait in memory, because they will probably be read only once or the
 	// disks are slow. With 0, all go to the disks.
 	Memory int64
+	// IndexMemory, if not 0, bounds the bytes of the index, and so the number of blobs.
+	IndexMemory int64
+}
+
+// blobLimit returns how many blobs the cache may hold.
+func (c Config) blobLimit() int {
+	if c.IndexMemory == 0 {
+		return maxBlobs
+	}
+	return int(min(c.IndexMemory/indexBytesPerBlob, maxBlobs))
 }
 
 // WithDefaults returns c with its zero fields filled.

@@ -286,3 +286,20 @@ func TestASegmentOfAnotherVersionIsRemoved(t *testing.T) {
 		t.Errorf("fetched %d times, not again", n)
 	}
 }
+
+func TestTheIndexStaysWithinItsMemory(t *testing.T) {
+	r := newRig(t, Config{})
+	var refs []storage.Ref
+	for seed := range byte(200) {
+		if seed == 100 { // as when a pod comes back with a lower limit
+			r.store.Close()
+			r.open(Config{IndexMemory: 50 * indexBytesPerBlob})
+		}
+		ref, data := r.put(seed, 1000)
+		r.read(ref, data)
+		refs = append(refs, ref)
+	}
+	if all, newest := r.cached(refs), r.cached(refs[199:]); all < 45 || all > 50 || newest != 1 {
+		t.Errorf("the cache has %d blobs, and %d of the newest", all, newest)
+	}
+}

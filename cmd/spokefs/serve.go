@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
-	"runtime/debug"
 	"syscall"
 	"time"
 
@@ -15,8 +14,6 @@ import (
 	"github.com/spokefs/spokefs/cmd/spokefs/node"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/internal/base/budget"
-	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/internal/host/mounts"
 )
 
@@ -39,7 +36,7 @@ func serve(ctx context.Context, cfg config.Config, file string, log *slog.Logger
 		ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
 		defer stop()
 	}
-	limitMemory(cfg, node.Host(log).Memory)
+	limitMemory(cfg, node.Host(log))
 	if os.Getenv("GOMAXPROCS") == "" && runtime.GOMAXPROCS(0) < minProcs {
 		runtime.GOMAXPROCS(minProcs)
 	}
@@ -80,18 +77,6 @@ func serve(ctx context.Context, cfg config.Config, file string, log *slog.Logger
 		}
 	}
 	return err
-}
-
-// limitMemory applies the shares that belong to the whole process, on a machine with so many bytes of memory or 0.
-func limitMemory(cfg config.Config, memory int64) {
-	if cfg.Hub == nil && cfg.Spoke != nil && cfg.Spoke.Memory.Bytes > 0 {
-		memory = cfg.Spoke.Memory.Bytes
-	}
-	shares := budget.Divide(memory)
-	if memory > 0 && os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(shares.Heap)
-	}
-	bufpool.LimitIdle(shares.Idle)
 }
 
 // waitAndReload is p.Wait, with a reload for each signal.

@@ -52,8 +52,8 @@ type Host struct {
 	// Addrs returns the machine's addresses that other machines could dial.
 	Addrs func() []netip.Addr
 
-	// Memory is how many bytes the process may use, or 0 if that is not known.
-	Memory int64
+	// Memory is how many bytes the process aims to stay within, and MemoryLimit how many it can get. Either is 0 if it is not known.
+	Memory, MemoryLimit int64
 	// CPUFull, if not nil, reports whether the process has lately had no CPU time to spare. It is cheap.
 	CPUFull func() bool
 

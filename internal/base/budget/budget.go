@@ -7,7 +7,6 @@ import "cmp"
 // Shares are limits in bytes. The buffers of one role add up to a little over half of the memory. The rest is for metadata,
 // connections and garbage.
 type Shares struct {
-	Heap int64 // Go's memory limit
 	Idle int64 // buffers that wait for their next use
 	NFS  int64 // calls and replies
 
@@ -36,7 +35,6 @@ const (
 func Divide(memory int64) Shares {
 	m := max(cmp.Or(memory, assumed), least)
 	return Shares{
-		Heap: m - m/8,
 		Idle: min(m/16, 256<<20),
 		NFS:  min(m/8, 256<<20),
 
@@ -54,6 +52,17 @@ func Divide(memory int64) Shares {
 		Chunks:   min(m/64, 4<<30),
 	}
 }
+
+// Heap returns Go's memory limit for a process that aims at so much memory, can get limit, and has live bytes in use. What no
+// share counts, such as the cache's index, can fill the memory. The collector would then run nonstop, so the limit leaves it room.
+func Heap(memory, limit, live int64) int64 {
+	m := max(memory, least)
+	aim, roomy, most := m-m/8, live+live/8+m/4, limit-limit/8
+	return max(aim, min(roomy, most))
+}
+
+// Index returns the most that a cache's index may take in a process that can get limit bytes, or 0 if that is not known.
+func Index(limit int64) int64 { return limit / 3 }
 
 // PackWriters returns how many packs of 16 MiB one namespace writes at once by default. It leaves a quarter of the share to the
 // others. More than 256 would outrun a link of 100 Gbit/s.

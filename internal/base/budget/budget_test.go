@@ -11,8 +11,25 @@ func TestTheSharesOfEachRoleLeaveRoom(t *testing.T) {
 		s := Divide(memory)
 		hub := s.Uploads + s.Packs + s.Reads + s.Ahead + s.Recent + s.Copies + s.State
 		spoke := s.Sending + s.Fetching + s.Chunks
-		if most := max(hub, spoke) + s.Idle; most > memory*2/3 || s.Heap >= memory {
-			t.Errorf("of %d MiB, buffers take %d and the heap %d", memory>>20, most>>20, s.Heap>>20)
+		if most := max(hub, spoke) + s.Idle; most > memory*2/3 {
+			t.Errorf("of %d MiB, buffers take %d", memory>>20, most>>20)
+		}
+	}
+}
+
+func TestTheHeapHasRoomAboveWhatIsInUse(t *testing.T) {
+	for _, c := range []struct {
+		name                      string
+		memory, limit, live, want int64 // in MiB
+	}{
+		{"little in use", 1024, 65536, 100, 896},
+		{"an index beyond a pod's request", 1024, 65536, 1200, 1606},
+		{"near the machine's memory", 1024, 1600, 1200, 1400},
+		{"a pod with a limit", 1024, 1024, 800, 896},
+		{"a setting above the machine's memory", 2048, 1024, 100, 1792},
+	} {
+		if got := Heap(c.memory<<20, c.limit<<20, c.live<<20) >> 20; got != c.want {
+			t.Errorf("%s: %d MiB, want %d", c.name, got, c.want)
 		}
 	}
 }

@@ -37,7 +37,7 @@ func Host(log *slog.Logger) host.Host {
 		OpenBucket: openBucket, OpenSource: openSource, OpenTarget: openTarget, OpenKMS: openKMS,
 		Listen: func(addr string) (net.Listener, error) { return net.Listen("tcp", addr) },
 		Dial:   dial, DialOut: proxydial.New(httpproxy.FromEnvironment(), dial),
-		Addrs: machineAddrs, Memory: memory(), CPUFull: newCPUGauge(),
+		Addrs: machineAddrs, Memory: memory(), MemoryLimit: memoryLimit(), CPUFull: newCPUGauge(),
 		Exit: func() { os.Exit(1) },
 		Log:  log,
 	}

@@ -10,14 +10,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// memory returns the bytes of memory that this process may use, or 0 if that is not known.
-func memory() int64 {
+// memory returns the bytes of memory that this process aims to stay within, or 0 if that is not known.
+func memory() int64 { return withinRequest(os.Getenv("SPOKEFS_MEMORY_REQUEST"), memoryLimit()) }
+
+// memoryLimit returns the bytes of memory beyond which the kernel would end this process, or 0 if that is not known.
+func memoryLimit() int64 {
 	var info unix.Sysinfo_t
 	if unix.Sysinfo(&info) != nil {
 		return 0
 	}
-	limit := withinCgroup(os.DirFS("/"), int64(info.Totalram)*int64(info.Unit))
-	return withinRequest(os.Getenv("SPOKEFS_MEMORY_REQUEST"), limit)
+	return withinCgroup(os.DirFS("/"), int64(info.Totalram)*int64(info.Unit))
 }
 
 // withinRequest lowers bytes to a pod's request, which the chart passes if the pod has no limit. Kubernetes first evicts

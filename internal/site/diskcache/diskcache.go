@@ -15,6 +15,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/host"
+	"github.com/spokefs/spokefs/internal/base/budget"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
@@ -64,6 +65,7 @@ func OpenThrough(s config.Cache, memory int64, home disk.Dir, h host.Host, view 
 	var err error
 	limits := cache.Config{
 		Capacity: s.Size.Bytes, MinFree: s.MinFree.Bytes, MinFreePercent: s.MinFreePercent, Splice: s.Splice, Memory: memory,
+		IndexMemory: budget.Index(h.MemoryLimit),
 	}
 	if c.Pool, err = cache.OpenPool(limits, disks, log); err != nil {
 		return nil, errors.Join(err, c.unlock())
