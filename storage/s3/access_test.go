@@ -210,3 +210,26 @@ func TestATokenIsRenewedBeforeItExpires(t *testing.T) {
 		}
 	}
 }
+
+func TestAFailedRenewalLeavesMinutesToTryAgain(t *testing.T) {
+	var asked atomic.Int64
+	issuer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if asked.Add(1) > 1 {
+			w.WriteHeader(http.StatusNotFound)
+			return
+		}
+		soon := time.Now().Add(4 * time.Minute).Format(time.RFC3339)
+		fmt.Fprintf(w, `{"AccessKeyId": "first", "SecretAccessKey": "s", "Token": "t", "Expiration": %q}`, soon)
+	}))
+	defer issuer.Close()
+	env := map[string]string{"AWS_CONTAINER_CREDENTIALS_FULL_URI": issuer.URL}
+	b := mock(t, Config{}, env, func(http.ResponseWriter, *http.Request) bool { return false })
+	for range 2 {
+		if got, err := b.found.Retrieve(t.Context()); got.AccessKeyID != "first" {
+			t.Errorf("the key is %q: %v", got.AccessKeyID, err)
+		}
+	}
+	if asked.Load() < 2 {
+		t.Error("a token with four minutes left is not renewed")
+	}
+}

@@ -8,8 +8,12 @@ import (
 	"github.com/spokefs/spokefs/internal/base/bufpool"
 )
 
-// ioSize is how many bytes one system call moves to or from a store.
-const ioSize = 256 << 10
+const (
+	// ioSize is how many bytes one system call sends to a store without TLS.
+	ioSize = 256 << 10
+	// recordSize is that of a connection's two buffers. TLS moves one record at a time, and large reads bypass the buffer.
+	recordSize = 16 << 10
+)
 
 type dialFunc = func(ctx context.Context, network, addr string) (net.Conn, error)
 

@@ -5,12 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+	"github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/aws-sdk-go-v2/credentials/processcreds"
 
 	"github.com/spokefs/spokefs/internal/base/textfile"
 	"github.com/spokefs/spokefs/storage"
@@ -141,8 +144,16 @@ func (s *sdkCredentials) Retrieve(ctx context.Context) (c aws.Credentials, err e
 	return c, nil
 }
 
-// renewEarly keeps a token from expiring while its request is on the way. For most sources, the SDK leaves no margin.
-func renewEarly(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = max(o.ExpiryWindow, time.Minute) }
+// loadConfig is the SDK's search. The SDK renews a token minutes before it expires, unless a margin is set. Only the token of a
+// credential_process needs one, or it could expire while its request is on the way.
+func loadConfig(ctx context.Context, opts ...func(*config.LoadOptions) error) (aws.Config, error) {
+	found, err := config.LoadDefaultConfig(ctx, opts...)
+	if err != nil || !aws.IsCredentialsProvider(found.Credentials, (*processcreds.Provider)(nil)) {
+		return found, err
+	}
+	margin := config.WithCredentialsCacheOptions(func(o *aws.CredentialsCacheOptions) { o.ExpiryWindow = time.Minute })
+	return config.LoadDefaultConfig(ctx, append(slices.Clip(opts), margin)...)
+}
 
 func (s *sdkCredentials) forget() {
 	s.mu.Lock()

@@ -89,14 +89,15 @@ func New(ctx context.Context, cfg Config) (*Bucket, error) {
 	web := awshttp.NewBuildableClient().WithTimeout(cfg.Timeout).WithTransportOptions(func(t *http.Transport) {
 		conns := percore.BucketConnections()
 		t.MaxIdleConns, t.MaxIdleConnsPerHost, t.MaxConnsPerHost = conns, conns, conns
-		t.ReadBufferSize, t.WriteBufferSize, t.DialContext = ioSize, ioSize, withLargeWrites(t.DialContext)
+		t.ReadBufferSize, t.WriteBufferSize, t.DialContext = recordSize, recordSize, withLargeWrites(t.DialContext)
 		// HTTP/2 would put all transfers on one connection, and keep using it after it has stalled.
 		t.Protocols = &http.Protocols{}
 		t.Protocols.SetHTTP1(true)
 		t.ForceAttemptHTTP2, t.TLSClientConfig.NextProtos = false, nil
 	})
-	opts := []func(*config.LoadOptions) error{config.WithRegion(cfg.Region),
-		config.WithDefaultRegion("us-east-1"), config.WithHTTPClient(web), config.WithCredentialsCacheOptions(renewEarly)}
+	opts := []func(*config.LoadOptions) error{
+		config.WithRegion(cfg.Region), config.WithDefaultRegion("us-east-1"), config.WithHTTPClient(web),
+	}
 	if cfg.AccessKey != "" {
 		opts = append(opts, config.WithCredentialsProvider(credentials.NewStaticCredentialsProvider(cfg.AccessKey, cfg.Secret, "")))
 	}
@@ -104,7 +105,7 @@ func New(ctx context.Context, cfg Config) (*Bucket, error) {
 	if err := b.style.configure(cfg.Addressing, cfg.Endpoint); err != nil {
 		return nil, err
 	}
-	b.found.search = func(ctx context.Context) (aws.Config, error) { return config.LoadDefaultConfig(ctx, opts...) }
+	b.found.search = func(ctx context.Context) (aws.Config, error) { return loadConfig(ctx, opts...) }
 	ac, err := b.found.search(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("s3: %w", err)
