@@ -38,6 +38,7 @@ var table = map[string]rule{
 	"internal/base/partial":    {},
 	"internal/base/hedge":      {imports: []string{"internal/base/partial", "internal/base/retry"}},
 	"internal/base/percore":    {},
+	"internal/base/skylake":    {},
 	"internal/base/budget":     {},
 	"internal/base/streaming":  {},
 	"internal/base/caller":     {},
@@ -62,7 +63,7 @@ var table = map[string]rule{
 	// Cores
 	"internal/traffic/delta":   {imports: []string{"storage"}},
 	"internal/traffic/slicing": {imports: []string{"storage"}},
-	"storage/chunk":            {imports: []string{"storage", "internal/base/bytesample"}},
+	"storage/chunk":            {imports: []string{"storage", "internal/base/bytesample", "internal/base/skylake"}},
 	"cache/evict":              {imports: []string{"storage"}, pure: true},
 	"fabric/manifest":          {imports: []string{"storage", "storage/chunk"}},
 	"fabric/rights":            {imports: []string{"fabric", "internal/base/invariant"}, pure: true},

@@ -5,6 +5,7 @@ import (
 
 	"github.com/zeebo/blake3"
 
+	_ "github.com/spokefs/spokefs/internal/base/skylake"
 	"github.com/spokefs/spokefs/internal/traffic/slicing"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -13,7 +14,7 @@ import (
 type Hasher struct {
 	codec         *Codec
 	gear          [256]uint64
-	chunks, nodes digester
+	chunks, nodes slicing.Key
 }
 
 // New returns the Hasher of a namespace's digest key. Its codec is its own; NewWith shares one.
@@ -23,24 +24,31 @@ func New(key [32]byte) *Hasher { return NewWith(key, NewCodec(Config{})) }
 func NewWith(key [32]byte, codec *Codec) *Hasher {
 	h := &Hasher{codec: codec}
 	fillGear(&h.gear, key[:])
-	h.chunks = newDigester(deriveKey("spokefs 2026-12-01 chunk", key), avx512Throttles)
-	h.nodes = newDigester(deriveKey("spokefs 2026-12-01 manifest node", key), avx512Throttles)
+	h.chunks = deriveKey("spokefs 2026-12-01 chunk", key)
+	h.nodes = deriveKey("spokefs 2026-12-01 manifest node", key)
 	return h
 }
 
 // SliceKey returns the key with which parts of chunks are cut out and verified.
-func (h *Hasher) SliceKey() slicing.Key { return h.chunks.Key }
+func (h *Hasher) SliceKey() slicing.Key { return h.chunks }
 
 func deriveKey(context string, key [32]byte) (sub [32]byte) {
 	blake3.DeriveKey(context, key[:], sub[:])
 	return sub
 }
 
+func refOf(key slicing.Key, p []byte) storage.Ref {
+	if len(p) == 0 {
+		return storage.Ref{}
+	}
+	return storage.Ref{Len: uint32(len(p)), Sum: key.Sum(p)}
+}
+
 // Chunk returns the Ref of a chunk of 1 to storage.MaxRaw bytes, or the zero Ref for no bytes.
-func (h *Hasher) Chunk(p []byte) storage.Ref { return h.chunks.ref(p) }
+func (h *Hasher) Chunk(p []byte) storage.Ref { return refOf(h.chunks, p) }
 
 // Node names a manifest node.
-func (h *Hasher) Node(p []byte) storage.Ref { return h.nodes.ref(p) }
+func (h *Hasher) Node(p []byte) storage.Ref { return refOf(h.nodes, p) }
 
 // Ref names p as a blob of kind k.
 func (h *Hasher) Ref(k storage.Kind, p []byte) storage.Ref {

@@ -11,7 +11,7 @@ import (
 
 // releasedDigest returns the chunk digest of the library with which earlier releases named their blobs.
 func releasedDigest(t testing.TB, h *Hasher) func([]byte) [32]byte {
-	other, err := blake3.NewKeyed(h.chunks.Key[:])
+	other, err := blake3.NewKeyed(h.chunks[:])
 	if err != nil {
 		t.Fatal(err)
 	}
