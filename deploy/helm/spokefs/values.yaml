@@ -6,10 +6,10 @@ registry: ""
 # An image's own registry replaces the prefix above. A tag may be followed by @sha256:DIGEST.
 images:
   spokefs: {registry: "", repository: spokefs, tag: dev}
-  provisioner: {registry: "", repository: sig-storage/csi-provisioner, tag: v6.3.0}
+  provisioner: {registry: "", repository: sig-storage/csi-provisioner, tag: v6.4.1}
   registrar: {registry: "", repository: sig-storage/csi-node-driver-registrar, tag: v2.18.0}
-  resizer: {registry: "", repository: sig-storage/csi-resizer, tag: v2.2.1}
-  snapshotter: {registry: "", repository: sig-storage/csi-snapshotter, tag: v8.6.0}
+  resizer: {registry: "", repository: sig-storage/csi-resizer, tag: v2.3.1}
+  snapshotter: {registry: "", repository: sig-storage/csi-snapshotter, tag: v8.7.1}
 imagePullPolicy: IfNotPresent
 # Names of Secrets.
 imagePullSecrets: []

@@ -3,7 +3,7 @@
 {{- $name := print .Release.Name "-csi-controller" }}
 {{- $sidecars := dict "provisioner" list }}
 {{- if $csi.resizer }}{{ $_ := set $sidecars "resizer" (list "--handle-volume-inuse-error=false") }}{{ end }}
-{{- if $csi.snapshotter }}{{ $_ := set $sidecars "snapshotter" list }}{{ end }}
+{{- if $csi.snapshotter }}{{ $_ := set $sidecars "snapshotter" (list "--feature-gates=CSIVolumeGroupSnapshot=false") }}{{ end }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
