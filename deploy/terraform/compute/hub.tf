@@ -4,8 +4,24 @@ data "aws_subnet" "hub" {
   id = var.hub.subnet_ids[count.index]
 }
 
+data "aws_vpc" "hub" {
+  id = local.hub_vpc
+}
+
+data "aws_route_tables" "hub" {
+  count = length(var.hub.subnet_ids)
+
+  filter {
+    name   = "association.subnet-id"
+    values = [var.hub.subnet_ids[count.index]]
+  }
+}
+
 locals {
   hub_vpc = data.aws_subnet.hub[0].vpc_id
+
+  # A subnet without a route table of its own uses the main one.
+  hub_route_tables = [for found in data.aws_route_tables.hub : coalesce(one(found.ids), data.aws_vpc.hub.main_route_table_id)]
 }
 
 # The network is not this module's, so a missing endpoint gives a warning.
@@ -21,7 +37,7 @@ check "s3_gateway_endpoint" {
   }
 
   assert {
-    condition     = length(data.aws_vpc_endpoint.s3.route_table_ids) > 0
+    condition     = length(setsubtract(local.hub_route_tables, data.aws_vpc_endpoint.s3.route_table_ids)) == 0
     error_message = "Add the S3 gateway endpoint to the route tables of the hub's subnets. Through NAT, each TB costs about $45."
   }
 }

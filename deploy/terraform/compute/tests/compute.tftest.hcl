@@ -11,6 +11,14 @@ mock_provider "aws" {
     defaults = { vpc_id = "vpc-0a", cidr_block = "10.0.1.0/24" }
   }
 
+  mock_data "aws_vpc" {
+    defaults = { main_route_table_id = "rtb-0a" }
+  }
+
+  mock_data "aws_route_tables" {
+    defaults = { ids = [] }
+  }
+
   mock_data "aws_vpc_endpoint" {
     defaults = { route_table_ids = ["rtb-0a"] }
   }
@@ -66,6 +74,17 @@ run "an_endpoint_without_routes" {
   override_data {
     target = data.aws_vpc_endpoint.s3
     values = { route_table_ids = [] }
+  }
+
+  expect_failures = [check.s3_gateway_endpoint]
+}
+
+run "an_endpoint_on_another_route_table" {
+  command = plan
+
+  override_data {
+    target = data.aws_route_tables.hub
+    values = { ids = ["rtb-0b"] }
   }
 
   expect_failures = [check.s3_gateway_endpoint]
