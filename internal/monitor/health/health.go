@@ -342,7 +342,8 @@ func (f *findings) checkNamespace(n *admin.Namespace) {
 	for _, j := range n.StoppedJobs {
 		if j.SilentNode {
 			f.add(jobStopped, n.Name, "process group %d of uid %d cannot remove older files in portal %s, because a silent node "+
-				"may have shards of its save: that ends when the node is back, or 10 minutes after it was last heard", j.Group, j.UID, j.Portal)
+				"may have shards of its save: that ends when the node is back, or 10 minutes after it was last heard",
+				j.Group, j.UID, j.Portal)
 			continue
 		}
 		fate := "has lost a change"
