@@ -121,8 +121,8 @@ site: ## measure the WAN bytes of a site whose nodes share a cache, as processes
 
 ##@ Measure scale
 
-index: ## measure bytes per chunk and lookup time in a hub index of ten million chunks
-	SPOKEFS_CHUNKS=10000000 $(GO) test -count=1 -v -timeout 2h -run TestIndexIsSmallAndFlat ./fabric/state
+index: ## measure bytes per chunk, lookup time and the rate of saves in a hub index of ten million chunks
+	SPOKEFS_CHUNKS=10000000 $(GO) test -count=1 -v -timeout 2h -run 'IndexIsSmallAndFlat|SaveIntoALargeIndex' ./fabric/state
 
 cachescale: ## measure startup time, memory and open files of a cache of ten million chunks
 	SPOKEFS_CHUNKS=10000000 $(GO) test -count=1 -v -timeout 1h -run TestALargeCacheStartsSmall ./cache

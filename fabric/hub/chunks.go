@@ -229,11 +229,11 @@ func (b blobs) Missing(ctx context.Context, refs, dst []storage.Ref) ([]storage.
 func (b blobs) pin(ctx context.Context, refs, dst []storage.Ref) (missing []storage.Ref, raced bool, err error) {
 	op := &namespace.Pin{Session: b.id, Epoch: b.epoch}
 	b.n.view(func(v kv.View) {
-		for _, r := range refs {
-			if l, ok := namespace.Locate(v, r); ok && !l.Gone {
-				op.Refs = append(op.Refs, r)
+		for i, l := range slices.Collect(namespace.LocateAll(v, refs)) {
+			if l.Key != "" && !l.Gone {
+				op.Refs = append(op.Refs, refs[i])
 			} else {
-				dst = append(dst, r)
+				dst = append(dst, refs[i])
 			}
 		}
 	})

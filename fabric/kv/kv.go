@@ -9,6 +9,9 @@ import "iter"
 // View is not safe for concurrent use.
 type View interface {
 	Get(key []byte) (value []byte, ok bool)
+	// Preload announces Gets of keys that lie far apart, so that a store can read them from its disk at the same time. It changes
+	// no result, and replaces the last announcement.
+	Preload(keys [][]byte)
 	// Scan returns pairs with from <= key < to in order; to nil means to the end. The view must
 	// not be written during a scan.
 	Scan(from, to []byte) iter.Seq2[[]byte, []byte]

@@ -19,6 +19,9 @@ func (m *Mem) Get(key []byte) ([]byte, bool) {
 	return v, ok
 }
 
+// Preload implements View.
+func (*Mem) Preload([][]byte) {}
+
 // Scan implements View.
 func (m *Mem) Scan(from, to []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func([]byte, []byte) bool) {

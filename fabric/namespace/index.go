@@ -73,6 +73,15 @@ func getStored(v kv.View, ref storage.Ref) (s stored, ok bool) {
 	return s, s.raw == ref.Len
 }
 
+// preloadStored announces getStored for some blobs. Their keys are random, so in a large index each costs a read from the disk.
+func preloadStored(v kv.View, refs []storage.Ref) {
+	keys := make([][]byte, len(refs))
+	for i, ref := range refs {
+		keys[i] = blobKey(SumOf(ref))
+	}
+	v.Preload(keys)
+}
+
 // Location is where a blob is stored.
 type Location struct {
 	Key  string
@@ -93,6 +102,7 @@ func Locate(v kv.View, ref storage.Ref) (Location, bool) { return locate(v, ref,
 func LocateAll(v kv.View, refs []storage.Ref) iter.Seq[Location] {
 	return func(yield func(Location) bool) {
 		var last Pack
+		preloadStored(v, refs)
 		for _, ref := range refs {
 			if l, _ := locate(v, ref, &last); !yield(l) {
 				return

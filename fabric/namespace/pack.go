@@ -203,13 +203,16 @@ func (m *machine) packEnd(o *PackEnd) OpResult {
 	if p.State != PackOpen { // the proposal was applied twice
 		return OpResult{}
 	}
+	named := make([]storage.Ref, 0, len(o.Entries))
 	for i := range o.Entries {
 		e := &o.Entries[i]
+		named = append(append(named, e.Children...), e.Ref)
 		if e.Kind != storage.Chunk && e.Kind != storage.Node || e.Ref.Len == 0 || e.Ref.Len > storage.MaxRaw ||
 			int64(e.Off)+int64(e.Len) > o.Size || e.Len == 0 {
 			return OpResult{Code: fabric.Invalid}
 		}
 	}
+	preloadStored(m.v, named)
 	x := m.references()
 	p.State, p.Size, p.Gen = PackWhole, o.Size, x.c.Gen
 	m.putPack(&p)
@@ -258,6 +261,7 @@ func (m *machine) pin(o *Pin) (res OpResult) {
 	if !ok || s.Epoch != o.Epoch {
 		return OpResult{Code: fabric.Fenced}
 	}
+	preloadStored(m.v, o.Refs)
 	x := m.references()
 	for _, r := range o.Refs {
 		if l, ok := Locate(m.v, r); !ok || l.Gone {

@@ -17,6 +17,7 @@ type batch struct {
 	index   uint64 // of the call's first command
 	recent  *recent
 	spilled *pebble.Batch // nil until something is spilled
+	loaded  preloaded     // nil once something is spilled
 }
 
 // begin returns the batch for the next commands. The caller holds Machine.writing.
@@ -30,12 +31,23 @@ func (b *batch) Get(key []byte) ([]byte, bool) {
 	if v := b.recent.records[string(key)]; v != nil {
 		return slices.Clip(v.value), v.exists
 	}
+	if r, ok := b.loaded[string(key)]; ok {
+		return slices.Clip(r.value), r.exists
+	}
 	if r := b.store.hot[string(key)]; r != nil {
 		return slices.Clip(r.value), r.exists
 	}
 	r := b.get(key)
 	b.store.hot.read(key, r)
 	return slices.Clip(r.value), r.exists
+}
+
+// Preload implements kv.View. A Pebble batch allows only one reader, so after a spill this merely fills the block cache.
+func (b *batch) Preload(keys [][]byte) {
+	keys = slices.DeleteFunc(slices.Clone(keys), func(key []byte) bool { return b.recent.records[string(key)] != nil })
+	if loaded := preload(b.store.db, keys); b.spilled == nil {
+		b.loaded = loaded
+	}
 }
 
 // Scan implements kv.View.
@@ -63,7 +75,7 @@ func (b *batch) DeleteRange(from, to []byte) {
 func (b *batch) order() {
 	if b.spilled == nil {
 		b.spilled = b.store.db.NewIndexedBatch()
-		b.from = b.spilled
+		b.from, b.loaded = b.spilled, nil
 	} else if len(b.recent.records) == 0 {
 		return
 	}

@@ -121,6 +121,9 @@ func (s *Scratch) SetKeys(keys []byte, size int) {
 // Delete implements kv.View.
 func (s *Scratch) Delete(key []byte) { s.must(s.db.Delete(key, pebble.NoSync)) }
 
+// Preload implements kv.View, and does nothing.
+func (*Scratch) Preload([][]byte) {}
+
 // DeleteRange implements kv.View.
 func (s *Scratch) DeleteRange(from, to []byte) { s.must(s.db.DeleteRange(from, to, pebble.NoSync)) }
 

@@ -72,16 +72,23 @@ type view struct {
 	m      *Machine
 	recent *recent
 	index  uint64
+	loaded preloaded
 }
 
 // Get implements kv.View.
 func (v *view) Get(key []byte) ([]byte, bool) {
 	r, ok := v.recent.get(key, v.index)
 	if !ok {
+		r, ok = v.loaded[string(key)]
+	}
+	if !ok {
 		r = v.get(key)
 	}
 	return slices.Clip(r.value), r.exists
 }
+
+// Preload implements kv.View.
+func (v *view) Preload(keys [][]byte) { v.loaded = preload(v.from, keys) }
 
 // fewRecent is how many recent records a scan may examine before it asks for them to be committed.
 const fewRecent = 64

@@ -26,6 +26,9 @@ func between(v kv.View, from, to []byte) string {
 func TestCommandsReadWhatWasWritten(t *testing.T) {
 	rng, want := rand.New(rand.NewPCG(1, 1)), &kv.Mem{}
 	m, err := state.Open(state.Config{Apply: func(v kv.View, index uint64, _ []byte) []byte {
+		if rng.IntN(2) == 0 {
+			v.Preload([][]byte{{0}, {1}, {2}, {3}, {4}, {5}, {6}, {7}})
+		}
 		for k := range byte(4) {
 			got, ok := v.Get([]byte{k})
 			if p, there := want.Get([]byte{k}); ok != there || !bytes.Equal(got, p) {
@@ -104,6 +107,9 @@ func TestViewsShowTheirMoment(t *testing.T) {
 		then, k, from, to, scans := want.Clone(), key(), key(), key(), rng.IntN(100) == 0 || i > 3000
 		checks[at] = func() {
 			defer done()
+			if i%2 == 0 {
+				v.Preload([][]byte{k, from, to, key()})
+			}
 			if got, p := fmt.Sprint(v.Get(k)), fmt.Sprint(then.Get(k)); got != p {
 				t.Errorf("key %x after round %d is %s, want %s", k, i, got, p)
 			}

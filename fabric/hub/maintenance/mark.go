@@ -114,6 +114,12 @@ func (l *lockedView) Get(key []byte) ([]byte, bool) {
 	return slices.Clone(value), ok
 }
 
+func (l *lockedView) Preload(keys [][]byte) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.view.Preload(keys)
+}
+
 func (l *lockedView) Set(key, value []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
