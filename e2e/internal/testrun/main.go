@@ -63,7 +63,8 @@ func selections(packages []testPackage, long bool) [][]string {
 func goTest(results *report, atOnce int, selection []string) error {
 	n := strconv.Itoa(atOnce)
 	// -vet=off: 'make lint' does that. -count=1: the cache of go test does not see the programs that tests start.
-	cmd := exec.Command("go", "test", "-json", "-vet=off", "-count=1", "-timeout=30m", "-p", n, "-parallel", n)
+	// The timeout is for each package, which may have only a fifth of two cores.
+	cmd := exec.Command("go", "test", "-json", "-vet=off", "-count=1", "-timeout=1h", "-p", n, "-parallel", n)
 	cmd.Args = append(cmd.Args, selection...)
 	cmd.Stderr = os.Stderr
 	events, err := cmd.StdoutPipe()
