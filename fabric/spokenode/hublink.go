@@ -84,7 +84,7 @@ func (l *hubLink) problem() string {
 
 func (l *hubLink) problemLocked() string {
 	cause := "it does not answer, has no leader, or a certificate is refused, as when a clock is far off (this node's date is " +
-		time.Now().UTC().Format(time.DateOnly) + ")"
+		time.Now().UTC().Format(time.DateOnly) + ") or the hub was restored without its recovery key"
 	switch code := fabric.CodeOf(l.err); {
 	case code == fabric.Denied:
 		return "this spoke is revoked, or unknown to the hub: see 'spokefs spoke list' there"
