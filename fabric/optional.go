@@ -76,3 +76,31 @@ func PermissionsOfCopy(ctx context.Context, fs FS, a Attr) (Permissions, error) 
 	}
 	return a.Permissions(), nil
 }
+
+// Copy asks for a new file with the content, times and extended attributes of a regular file in a snapshot.
+type Copy struct {
+	Name string
+	Of   Ino
+	Permissions
+}
+
+// MaxCopies is the most copies that one call of MakeCopies takes.
+const MaxCopies = 256
+
+// RulesXattrPrefix begins the names of the extended attributes with access rules, such as S3's policies. No copy gets those.
+const RulesXattrPrefix = "trusted.spokefs."
+
+// Copier is an optional interface of an FS that can copy many files of a snapshot in one step.
+type Copier interface {
+	// MakeCopies creates files in a directory, each atomically, and returns the inode of each. It passes over those that it cannot
+	// make in this way, as when a name is taken, and returns 0 for them. Only root's copies are made.
+	MakeCopies(ctx context.Context, dir Ino, copies []Copy) ([]Ino, error)
+}
+
+// MakeCopies calls fs.MakeCopies. If fs is no Copier, it makes none.
+func MakeCopies(ctx context.Context, fs FS, dir Ino, copies []Copy) ([]Ino, error) {
+	if c, ok := fs.(Copier); ok {
+		return c.MakeCopies(ctx, dir, copies)
+	}
+	return make([]Ino, len(copies)), nil
+}

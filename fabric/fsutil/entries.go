@@ -16,15 +16,12 @@ const entryBatch, entryWorkers = 1024, 16
 func forEachEntry(
 	ctx context.Context, fs fabric.FS, dir fabric.Ino, independent func(fabric.Attr) bool, do func(fabric.Entry) error,
 ) error {
-	var parallel, serial []fabric.Entry
-	flush := func() error {
-		err := inParallel(parallel, do)
-		for i := 0; i < len(serial) && err == nil; i++ {
-			err = do(serial[i])
-		}
-		parallel, serial = parallel[:0], serial[:0]
-		return err
-	}
+	return forEachBatch(ctx, fs, dir, func(batch []fabric.Entry) error { return forEachOf(batch, independent, do) })
+}
+
+// forEachBatch calls do with the entries of a directory and their attributes, a batch at a time, until a call fails.
+func forEachBatch(ctx context.Context, fs fabric.FS, dir fabric.Ino, do func([]fabric.Entry) error) error {
+	var batch []fabric.Entry
 	for e, err := range fs.ReadDir(ctx, dir, fabric.Pos{}) {
 		if err == nil && e.Attr.Type == fabric.TypeNone { // the listing came without attributes
 			if e.Attr, err = fs.Stat(ctx, e.Attr.Ino); isMissing(err) {
@@ -34,18 +31,31 @@ func forEachEntry(
 		if err != nil {
 			return err
 		}
+		if batch = append(batch, e); len(batch) == entryBatch {
+			if err := do(batch); err != nil {
+				return err
+			}
+			batch = batch[:0]
+		}
+	}
+	return do(batch)
+}
+
+// forEachOf is forEachEntry for one batch.
+func forEachOf(batch []fabric.Entry, independent func(fabric.Attr) bool, do func(fabric.Entry) error) error {
+	var parallel, serial []fabric.Entry
+	for _, e := range batch {
 		if independent(e.Attr) {
 			parallel = append(parallel, e)
 		} else {
 			serial = append(serial, e)
 		}
-		if len(parallel)+len(serial) == entryBatch {
-			if err := flush(); err != nil {
-				return err
-			}
-		}
 	}
-	return flush()
+	err := inParallel(parallel, do)
+	for i := 0; i < len(serial) && err == nil; i++ {
+		err = do(serial[i])
+	}
+	return err
 }
 
 func inParallel(entries []fabric.Entry, do func(fabric.Entry) error) error {

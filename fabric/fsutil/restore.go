@@ -266,13 +266,6 @@ func (r *restorer) restoreFile(ctx context.Context, was fabric.Attr, dir fabric.
 	return err
 }
 
-// restoreAll restores the entries of a directory. Files with one name are restored in parallel, so that they share the
-// hub's commits.
-func (r *restorer) restoreAll(ctx context.Context, was, dir fabric.Ino, to string) error {
-	return forEachEntry(ctx, r.fs, was, func(a fabric.Attr) bool { return a.Type == fabric.TypeFile && a.Nlink == 1 },
-		func(e fabric.Entry) error { return r.restore(ctx, e.Attr, dir, path.Join(to, e.Name)) })
-}
-
 // copyAttrs gives an inode the owner, mode, times and extended attributes of another.
 func copyAttrs(ctx context.Context, fs fabric.FS, was fabric.Attr, ino fabric.Ino) error {
 	names, err := fs.ListXattr(ctx, was.Ino)
@@ -280,7 +273,7 @@ func copyAttrs(ctx context.Context, fs fabric.FS, was fabric.Attr, ino fabric.In
 		return err
 	}
 	for _, name := range names {
-		if strings.HasPrefix(name, "trusted.spokefs.") { // S3 policies and ACLs: access that was withdrawn stays so
+		if strings.HasPrefix(name, fabric.RulesXattrPrefix) { // access that was withdrawn stays so
 			continue
 		}
 		value := make([]byte, fabric.MaxXattrValue)

@@ -29,7 +29,7 @@ func (n *Namespace) space() Space {
 // adds reports whether an op adds a record that a client asks for.
 func adds(op namespace.Op) bool {
 	switch op.(type) {
-	case *namespace.Make, *namespace.Link, *namespace.SetXattr, *namespace.Replace:
+	case *namespace.Make, *namespace.CopyFile, *namespace.Link, *namespace.SetXattr, *namespace.Replace:
 		return true
 	}
 	return false

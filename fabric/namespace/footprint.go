@@ -36,6 +36,8 @@ func FootprintOf(op Op) Footprint {
 			return Footprint{Who: &o.Who, parent: o.Dir}
 		}
 		return Footprint{Who: &o.Who, Entries: []Entry{{o.Dir, o.Name, nil}}}
+	case *CopyFile:
+		return Footprint{Who: &o.Who, Entries: []Entry{{o.Dir, o.Name, nil}}}
 	case *Link:
 		return Footprint{Who: &o.Who, Entries: []Entry{{o.Dir, o.Name, nil}}, Inode: o.Ino}
 	case *Replace:

@@ -85,6 +85,7 @@ const (
 	opExpireClient   Opcode = 43
 	opEndPins        Opcode = 44
 	opFollows        Opcode = 45
+	opCopyFile       Opcode = 46
 	opNearby         Opcode = 47
 	opPackBegin      Opcode = 48
 	opPackEnd        Opcode = 49

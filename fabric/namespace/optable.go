@@ -38,6 +38,7 @@ func init() {
 	register("removexattr", bySession, (*machine).removeXattr)
 	register("publish", bySession, (*machine).publish)
 	register("clone", bySession, (*machine).clone)
+	register("copyfile", bySession, (*machine).copyFile)
 	register("drophold", bySession|readOnlyOK, (*machine).dropHold)
 
 	// Locks

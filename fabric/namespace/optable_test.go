@@ -26,7 +26,7 @@ func TestSessionMaySend(t *testing.T) {
 		switch code := o.opcode(); {
 		case code == opDropHold, code == opReserve, code == opClaimClient, code == opReleaseClient, code == opReclaimOrphan:
 			want, wantReadOnly = fabric.OK, fabric.OK
-		case code < opOpenSession, code == opEndPins, code == opFollows, code == opNearby, code == opWasDropped:
+		case code < opOpenSession, code == opEndPins, code == opFollows, code == opNearby, code == opWasDropped, code == opCopyFile:
 			want, wantReadOnly = fabric.OK, fabric.ReadOnly
 		}
 		if got, gotReadOnly := SessionMaySend(o, false), SessionMaySend(o, true); got != want || gotReadOnly != wantReadOnly {

@@ -18,6 +18,9 @@ func (m *machine) permitted(o Op, who *fabric.Cred) bool {
 	if set, ok := o.(*SetAttr); ok && !l.Gives(&set.Set) {
 		return false
 	}
+	if c, ok := o.(*CopyFile); ok && !l.Gives(c.permissions()) {
+		return false
+	}
 	if r, ok := o.(*Rename); ok && !l.UIDs.Has(0) && m.disguises(r) {
 		return false
 	}

@@ -193,6 +193,22 @@ func (v auditedView) RemoveXattr(ctx context.Context, ino fabric.Ino, name strin
 	return err
 }
 
+// MakeCopies implements fabric.Copier.
+func (v auditedView) MakeCopies(ctx context.Context, dir fabric.Ino, copies []fabric.Copy) ([]fabric.Ino, error) {
+	made, err := v.view.MakeCopies(ctx, dir, copies)
+	for i, c := range copies {
+		access := fabric.Access{Action: fabric.ActionCreate, Path: v.pathOf(dir, c.Name)}
+		if err == nil {
+			access.Ino = made[i]
+		}
+		if err != nil || access.Ino != 0 {
+			v.recordInode(fabric.ActionRead, c.Of, err)
+			v.record(access, err)
+		}
+	}
+	return made, err
+}
+
 // Clone implements fabric.FS.
 func (v auditedView) Clone(ctx context.Context, dst fabric.Ino, parts []fabric.Part) (fabric.Change, error) {
 	c, err := v.view.Clone(ctx, dst, parts)

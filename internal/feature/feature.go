@@ -31,5 +31,8 @@ const BoundAccess Feature = 15
 // SealedSecrets keeps the authority's key, S3 secrets and the hashes of passwords from those who can read the bucket.
 const SealedSecrets Feature = 15
 
+// BulkCopies lets a restore create many files with one command: the op CopyFile.
+const BulkCopies Feature = 15
+
 // Has reports whether a cluster version has f.
 func Has(version uint32, f Feature) bool { return version >= uint32(f) }

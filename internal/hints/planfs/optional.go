@@ -2,6 +2,7 @@ package planfs
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -35,4 +36,12 @@ func (v *view) Withdrawn(ctx context.Context, then fabric.Attr) (fabric.Permissi
 		return then.Permissions(), nil
 	}
 	return fabric.PermissionsOfCopy(ctx, v.FS, then)
+}
+
+// MakeCopies implements fabric.Copier.
+func (v *view) MakeCopies(ctx context.Context, dir fabric.Ino, copies []fabric.Copy) ([]fabric.Ino, error) {
+	if isVirtual(dir) || slices.ContainsFunc(copies, func(c fabric.Copy) bool { return isVirtual(c.Of) || v.isTop(dir, c.Name) }) {
+		return make([]fabric.Ino, len(copies)), nil
+	}
+	return fabric.MakeCopies(ctx, v.FS, dir, copies)
 }

@@ -61,6 +61,32 @@ func (rn *Runner) Run(
 	return res[0], rn.FinishOp(ctx, op, &res[0], skip)
 }
 
+// RunAll sends ops that are independent of each other and of their caller's earlier changes as one command, and returns all
+// their results.
+func (rn *Runner) RunAll(ctx context.Context, ops []namespace.Op, skip fabric.Watcher) ([]namespace.OpResult, error) {
+	finish := func(ctx context.Context, res []namespace.OpResult, skip fabric.Watcher) {
+		for i := range res {
+			rn.FinishOp(ctx, ops[i], &res[i], skip) // the result has the code
+		}
+	}
+	for {
+		if err := rn.Meta.AwaitLease(ctx); err != nil {
+			return nil, err
+		}
+		res, pending, err := rn.Hub.Submit(ctx, rn.Hub.RequesterOf(ctx), ops, func(res []namespace.OpResult) { finish(rn.Ctx, res, 0) })
+		switch {
+		case errors.Is(err, remote.ErrUnsent) && rn.Ended() == nil:
+		case pending:
+			return nil, env.InDoubt(err)
+		case err != nil:
+			return nil, err
+		default:
+			finish(ctx, res, skip)
+			return res, nil
+		}
+	}
+}
+
 // FinishOp updates the journal and the observers once an op's result is in the cache. It returns the result's code as
 // the error.
 func (rn *Runner) FinishOp(ctx context.Context, op namespace.Op, r *namespace.OpResult, skip fabric.Watcher) error {

@@ -31,6 +31,8 @@ func (t *Table) noteNewName(op namespace.Op, ino fabric.Ino) {
 	switch op := op.(type) {
 	case *namespace.Make:
 		t.NoteName(ino, op.Dir, op.Name)
+	case *namespace.CopyFile:
+		t.NoteName(ino, op.Dir, op.Name)
 	case *namespace.Replace:
 		t.NoteName(ino, op.Dir, op.Name)
 	case *namespace.Rename:
