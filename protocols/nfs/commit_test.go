@@ -76,7 +76,7 @@ func TestACommitGetsJukeboxWhenTheBucketStandsStill(t *testing.T) {
 // A soft mount fails a call that has had no reply for three minutes.
 func TestACommitGetsAReplyBeforeItsClientGivesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		status, took := commitOver(t, local.NewHub(t), "60ms,400kbit", 3, 10<<20)
+		status, took := commitOver(t, local.NewHub(t), "60ms,2mbit", 3, 45<<20)
 		if status != nfsv3.NFS3ERR_JUKEBOX || took < 2*time.Minute || took >= 3*time.Minute {
 			t.Errorf("status %d after %v", status, took)
 		}
