@@ -113,7 +113,7 @@ func TestPacingKeepsMostOfTheLinksRate(t *testing.T) {
 	for u, least := range map[slowUpload]float64{
 		{mbit: 25, parts: 3, atOnce: 3, mib: 40}:   0.85,
 		{mbit: 25, parts: 1, atOnce: 1, mib: 60}:   0.8,
-		{mbit: 10, parts: 4, atOnce: 4, mib: 10}:   0.85,
+		{mbit: 16, parts: 4, atOnce: 4, mib: 10}:   0.85,
 		{mbit: 200, parts: 1, atOnce: 1, mib: 200}: 0.6,
 		{mbit: 200, parts: 25, atOnce: 10, mib: 8}: 0.8,
 	} {
