@@ -65,7 +65,7 @@ type Finisher interface {
 
 // Uploader is an optional interface of a File whose writes cross a link, for a front end whose clients cannot wait long at the end.
 type Uploader interface {
-	// UploadWindow returns how many bytes the link carries in a second or two, or 0 if the link is not what limits uploads.
+	// UploadWindow returns how many bytes the link carries in a second or two, or 0 if the link is fast.
 	UploadWindow() int64
 	// Upload returns once the writes so far have crossed the link. It does not replace Sync, which alone reports a loss.
 	Upload(ctx context.Context) error

@@ -45,13 +45,7 @@ func (h *handle) Sync(ctx context.Context) error {
 }
 
 // UploadWindow implements fabric.Uploader.
-func (h *handle) UploadWindow() int64 {
-	uploads := h.v.s.parts.Uploads
-	if !uploads.Link.IsLimit() {
-		return 0
-	}
-	return uploads.Window.Bytes()
-}
+func (h *handle) UploadWindow() int64 { return h.v.s.parts.Uploads.SlowLinkWindow() }
 
 // Upload implements fabric.Uploader.
 func (h *handle) Upload(ctx context.Context) error { return h.v.s.parts.Files.Sync(ctx, h.ino) }

@@ -61,6 +61,7 @@ type slowUpload struct {
 	parts, atOnce int   // one part means PutObject
 	mib           int64 // of each
 	unpaced       bool  // the requests state no length
+	cpuFull       bool
 }
 
 // run returns the client's longest silence, and the part of the link's rate that the upload has reached.
@@ -68,6 +69,7 @@ func (u slowUpload) run(t *testing.T) (silence time.Duration, use float64) {
 	synctest.Test(t, func(t *testing.T) {
 		h := local.NewHub(t)
 		h.Bucket.Cloud = local.S3
+		h.Wire.CPUFull = func() bool { return u.cpuFull }
 		node := h.Shaped("far", spoke.Config{}, local.ParseShape(t, fmt.Sprintf("60ms,%dmbit", u.mbit)), 64<<20)
 		c := &client{t.Context(), t, &store{portals: node.Site, keys: anyKeys{}}, 0}
 		key, length := new("object"), new(u.mib<<20)
@@ -102,7 +104,7 @@ func (u slowUpload) run(t *testing.T) (silence time.Duration, use float64) {
 }
 
 func TestAClientIsNeverSilentForLongOverASlowLink(t *testing.T) {
-	pyarrow := slowUpload{mbit: 25, parts: 9, atOnce: 8, mib: 10}
+	pyarrow := slowUpload{mbit: 25, parts: 9, atOnce: 8, mib: 10, cpuFull: true}
 	if silence, use := pyarrow.run(t); silence > maxSilence || use < 0.8 {
 		t.Errorf("want at most %v and at least 80 %%", maxSilence)
 	}
@@ -111,11 +113,12 @@ func TestAClientIsNeverSilentForLongOverASlowLink(t *testing.T) {
 func TestPacingKeepsMostOfTheLinksRate(t *testing.T) {
 	testenv.Long(t)
 	for u, least := range map[slowUpload]float64{
-		{mbit: 25, parts: 3, atOnce: 3, mib: 40}:   0.85,
-		{mbit: 25, parts: 1, atOnce: 1, mib: 60}:   0.8,
-		{mbit: 16, parts: 4, atOnce: 4, mib: 10}:   0.85,
-		{mbit: 200, parts: 1, atOnce: 1, mib: 200}: 0.6,
-		{mbit: 200, parts: 25, atOnce: 10, mib: 8}: 0.8,
+		{mbit: 25, parts: 3, atOnce: 3, mib: 40}:    0.85,
+		{mbit: 25, parts: 1, atOnce: 1, mib: 60}:    0.8,
+		{mbit: 16, parts: 4, atOnce: 4, mib: 10}:    0.85,
+		{mbit: 200, parts: 1, atOnce: 1, mib: 200}:  0.6,
+		{mbit: 200, parts: 25, atOnce: 10, mib: 8}:  0.8,
+		{mbit: 5000, parts: 40, atOnce: 10, mib: 8}: 0.08, // 400 Mbit/s, from a cold start
 	} {
 		if silence, use := u.run(t); silence > maxSilence || use < least {
 			t.Errorf("want at most %v and at least %.0f %%", maxSilence, 100*least)

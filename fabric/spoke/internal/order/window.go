@@ -44,6 +44,9 @@ func (w *Window) Bytes() int64 {
 	return min(max(w.bytes, leastWindow), mostWindow)
 }
 
+// IsLargest reports whether the link has carried so much that the window cannot grow.
+func (w *Window) IsLargest() bool { return w.Bytes() == mostWindow }
+
 // Count returns how many uploads have ended.
 func (w *Window) Count() uint64 {
 	w.mu.Lock()

@@ -32,6 +32,16 @@ func (u *Uploader) ReportProgress(ctx context.Context) (stop func()) {
 	return stop
 }
 
+// SlowLinkWindow returns the Window's bytes if the link may be slow, and otherwise 0. A far link counts as slow until it has shown
+// its rate, because Link.IsLimit is misled by socket buffers and by a full CPU.
+func (u *Uploader) SlowLinkWindow() int64 {
+	mayBeSlow := u.Link.network() != nil && u.Link.isFar() || u.Link.IsLimit()
+	if !mayBeSlow || u.Window.IsLargest() {
+		return 0
+	}
+	return u.Window.Bytes()
+}
+
 // progress returns a number that changes as uploads advance. One batch can take a slow link many seconds, so its bytes count too.
 func (u *Uploader) progress() (count int64, failing bool) {
 	if network := u.Link.network(); network != nil {
