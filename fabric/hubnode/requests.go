@@ -50,7 +50,7 @@ type requestCounter struct {
 // measure makes a request that moves some bytes of an object.
 func (c *requestCounter) measure(ctx context.Context, key string, bytes int, request func() error) error {
 	c.Add(1)
-	defer c.waits.Begin(c.awaited).End()
+	defer endWait(ctx, c.waits.Begin(c.awaited))
 	call := c.op.BeginIn(ctx)
 	err := request()
 	call.End(resultOf(ctx, key, bytes, err))
@@ -58,6 +58,15 @@ func (c *requestCounter) measure(ctx context.Context, key string, bytes int, req
 		jobs.Progress(ctx)
 	}
 	return err
+}
+
+// endWait keeps a request that was canceled from passing for an answer of the bucket.
+func endWait(ctx context.Context, w waits.Wait) {
+	if ctx.Err() != nil {
+		w.Abandon()
+	} else {
+		w.End()
+	}
 }
 
 func resultOf(ctx context.Context, key string, bytes int, err error) observe.Result {
@@ -136,8 +145,11 @@ func (c *countingBucket) Delete(ctx context.Context, key string) error {
 func (c *countingBucket) List(ctx context.Context, prefix, after string) iter.Seq2[storage.Object, error] {
 	return func(yield func(storage.Object, error) bool) {
 		n := 0
-		call := c.lists.op.BeginIn(ctx)
+		call, wait := c.lists.op.BeginIn(ctx), c.waits.Begin(c.lists.awaited)
+		defer func() { endWait(ctx, wait) }()
 		endPage := func(err error) {
+			endWait(ctx, wait)
+			wait = waits.Wait{}
 			c.lists.Add(1)
 			if err == nil {
 				jobs.Progress(ctx)
@@ -152,7 +164,7 @@ func (c *countingBucket) List(ctx context.Context, prefix, after string) iter.Se
 				return
 			}
 			if n%listPageSize == 0 {
-				call = c.lists.op.BeginIn(ctx)
+				call, wait = c.lists.op.BeginIn(ctx), c.waits.Begin(c.lists.awaited)
 			}
 		}
 		if n == 0 {

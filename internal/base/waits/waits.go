@@ -46,14 +46,21 @@ func (s *Set) Begin(what string) Wait {
 func (w Wait) Begun() bool { return w.set != nil }
 
 // End ends the wait, if it has begun.
-func (w Wait) End() {
+func (w Wait) End() { w.end(true) }
+
+// Abandon ends a wait whose caller has given up. Unlike End, that is no sign of progress.
+func (w Wait) Abandon() { w.end(false) }
+
+func (w Wait) end(progress bool) {
 	if !w.Begun() {
 		return
 	}
 	w.set.mu.Lock()
 	defer w.set.mu.Unlock()
 	w.kind.began.Remove(w.entry)
-	w.kind.lastEnded = time.Now()
+	if progress {
+		w.kind.lastEnded = time.Now()
+	}
 }
 
 // Summary describes the waits for one thing.
