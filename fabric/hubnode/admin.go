@@ -3,6 +3,7 @@ package hubnode
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
@@ -168,6 +169,7 @@ func (a committer) SetAccount(ctx context.Context, op string, c system.Command, 
 	}
 	name, tenant := restore.ChangedAccount(v, &c)
 	exists := name != "" && (adminop.Visible(ctx, tenant) || c.RemoveAPIToken != "")
+	removed, _ := system.GetAPIToken(v, c.RemoveAPIToken)
 	c, err = adminop.Confined(ctx, v, op, c)
 	if done(); mustExist && !exists {
 		return &fabric.Error{Op: op, Code: fabric.NotExist}
@@ -180,13 +182,38 @@ func (a committer) SetAccount(ctx context.Context, op string, c system.Command, 
 	if p := c.SetSMBPassword; p != nil { // an NT hash is a secret, so a restore removes the password instead
 		c.SetSMBPassword = &system.Password{User: p.User}
 	}
-	if exists {
+	switch {
+	case removed.Session:
+		a.recordSessionEnd(ctx, c)
+	case exists:
 		err = a.restores.RecordAccessChange(ctx, c)
 	}
 	if a.cluster.peers == nil { // otherwise the spoke polls, and a namespace without a leader must not delay this call
 		err = errors.Join(err, a.Refresh(ctx))
 	}
 	return err
+}
+
+// sessionRecordPatience is how long the end of a session waits for the bucket.
+const sessionRecordPatience = 2 * time.Second
+
+// recordSessionEnd records the end of a session for restores, and only warns if the bucket fails or hangs. A sign-in ends its
+// link's session and the browser's earlier one, and people sign in to find out what is wrong with the bucket.
+func (a committer) recordSessionEnd(ctx context.Context, c system.Command) {
+	recorded := make(chan struct{})
+	go func() {
+		if err := a.restores.RecordAccessChange(a.life.ctx, c); err == nil {
+			close(recorded)
+		} else if a.life.ctx.Err() == nil {
+			a.slog.Warn("cannot record the end of a session", "err", err)
+		}
+	}()
+	select {
+	case <-recorded:
+	case <-time.After(sessionRecordPatience):
+		notice.Send(ctx, "the session has ended, but the bucket has not recorded that yet, so restoring the hub could undo it; "+
+			"run 'spokefs hub backup' once the bucket works")
+	}
 }
 
 // ChangeResidency commits an operator's change, and records it for restores.
