@@ -87,6 +87,16 @@ func (h *history) add(s Sample) {
 	h.Sampled = s.Time.UTC()
 }
 
+// lacksFirstSizes reports whether a namespace of the first sample has not been open in any sample.
+func (h *history) lacksFirstSizes() bool {
+	for id := range h.older {
+		if h.Namespaces[id] == nil {
+			return true
+		}
+	}
+	return false
+}
+
 func (h *history) addCapacity(day string, n admin.NamespaceInfo) {
 	if n.Leader == "" && n.Files == 0 { // this node has not opened it yet
 		return

@@ -8,7 +8,9 @@ import (
 	"math"
 	"os"
 	"reflect"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/admin"
@@ -192,4 +194,56 @@ func TestReadersShareASample(t *testing.T) {
 	if hub.asked != 1 {
 		t.Errorf("the nodes were asked %d times", hub.asked)
 	}
+}
+
+func runUntilTheEnd(t *testing.T, r *Recorder) {
+	var running sync.WaitGroup
+	running.Go(func() { r.Run(t.Context()) })
+	t.Cleanup(running.Wait)
+}
+
+// 'spokefs hub init' creates its namespace while the recorder takes its first sample.
+func TestGrowthOfANamespaceThatOpensAfterTheFirstSample(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		deps := (&testHub{dir: disk.NewMem(), now: noon}).open().deps
+		deps.Now = time.Now
+		deps.Namespaces = func(context.Context) ([]admin.NamespaceInfo, error) {
+			switch age := time.Since(began); {
+			case age < time.Second:
+				return []admin.NamespaceInfo{{ID: "a", Name: "main"}}, nil
+			case age < 10*time.Second:
+				return []admin.NamespaceInfo{namespace("a", "main", 0)}, nil
+			}
+			return []admin.NamespaceInfo{namespace("a", "main", 4096)}, nil
+		}
+		r := Open(deps)
+		runUntilTheEnd(t, r)
+		time.Sleep(time.Minute)
+		report, err := r.Report(t.Context())
+		must(t, err)
+		if n := report.Namespaces[0]; n.Before != 0 || n.Days[0].Bytes != 4096 {
+			t.Errorf("got %+v", n)
+		}
+	})
+}
+
+func TestAHungNodeHoldsUpNoReader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		deps := (&testHub{dir: disk.NewMem(), now: noon}).open().deps
+		deps.Now = time.Now
+		deps.Fabric = func(ctx context.Context) (admin.Fabric, error) {
+			<-ctx.Done()
+			return admin.Fabric{}, nil
+		}
+		r := Open(deps)
+		runUntilTheEnd(t, r)
+		for _, pause := range []time.Duration{time.Minute, sampleEvery + sampleTimeout - time.Minute} { // the second is during a sample
+			time.Sleep(pause)
+			began := time.Now()
+			if report, err := r.Report(t.Context()); err != nil || len(report.Namespaces) != 1 || time.Since(began) != readerPatience {
+				t.Errorf("got %+v, %v after %v", report, err, time.Since(began))
+			}
+		}
+	})
 }
