@@ -370,6 +370,12 @@ func (c *Client) Fabric(ctx context.Context) (Fabric, error) {
 	return call[Fabric](ctx, c, "GET /v1/fabric", nil, nil)
 }
 
+// QuickFabric is Fabric for a view that is refreshed. A node that takes over a second has its last status, or the state
+// unknown.
+func (c *Client) QuickFabric(ctx context.Context) (Fabric, error) {
+	return call[Fabric](ctx, c, "GET /v1/fabric/quick", nil, nil)
+}
+
 // UsageHistory returns the capacity and the traffic of the last 30 days, as this hub node has recorded them.
 func (c *Client) UsageHistory(ctx context.Context) (UsageHistory, error) {
 	return call[UsageHistory](ctx, c, "GET /v1/usage-history", nil, nil)

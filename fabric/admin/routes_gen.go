@@ -510,6 +510,13 @@ func addRoutes(mux *http.ServeMux, node Node) {
 		})
 	}
 	if n, ok := implementer[interface {
+		QuickFabric(ctx context.Context) (Fabric, error)
+	}](node); ok {
+		answer(mux, "GET /v1/fabric/quick", func(r *http.Request) (any, error) {
+			return n.QuickFabric(r.Context())
+		})
+	}
+	if n, ok := implementer[interface {
 		UsageHistory(ctx context.Context) (UsageHistory, error)
 	}](node); ok {
 		answer(mux, "GET /v1/usage-history", func(r *http.Request) (any, error) {

@@ -417,6 +417,12 @@ func (c *Client) Fabric(ctx context.Context) (Fabric, error) {
 	return call[Fabric](ctx, c, http.MethodGet, at("/fabric"), nil)
 }
 
+// QuickFabric sends GET /fabric/quick. Get the same as `/fabric` without waiting for slow nodes. After a second, such a
+// node has its last status, or the state `unknown`.
+func (c *Client) QuickFabric(ctx context.Context) (Fabric, error) {
+	return call[Fabric](ctx, c, http.MethodGet, at("/fabric/quick"), nil)
+}
+
 // UsageHistory sends GET /usage-history. Get each namespace's size and each spoke's traffic on the last 30 days.
 // Traffic needs the role in the whole hub.
 func (c *Client) UsageHistory(ctx context.Context) (admin.UsageHistory, error) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/hubnode"
+	"github.com/spokefs/spokefs/internal/monitor/health"
 )
 
 // machineName returns the name of this node's machine, or "". In a container, the host name is not the machine's.
@@ -19,7 +20,7 @@ func machineName() string {
 
 // machineNames remembers the host names in the last view of the fabric. The zero value is ready.
 type machineNames struct {
-	byNode atomic.Pointer[map[string]string] // "" for a node that has never answered
+	byNode atomic.Pointer[map[string]string] // "" for a node that has failed to answer; one that is awaited is missing
 }
 
 // update records a view, and fills in the machines of its nodes that have stopped answering.
@@ -32,7 +33,9 @@ func (m *machineNames) update(view *admin.Fabric) {
 			if n.Machine == "" {
 				n.Machine = known[n.Name]
 			}
-			byNode[n.Name] = n.Machine
+			if n.Machine != "" || n.Error != health.ErrAwaited.Error() {
+				byNode[n.Name] = n.Machine
+			}
 		}
 	}
 	m.byNode.Store(&byNode)
@@ -53,7 +56,7 @@ func (p *Process) machinesByNode(ctx context.Context) map[string]string {
 		return !asked
 	}
 	if slices.ContainsFunc(p.hub.SpokeLinks(), isNew) {
-		p.askFabric(context.WithoutCancel(ctx)) // otherwise a caller that leaves would make the nodes count as silent
+		p.QuickFabric(ctx) // for the names that it records
 	}
 	return p.machines.all()
 }

@@ -22,16 +22,21 @@ const (
 
 // Fabric implements ops.Node. It needs no leader, since it is wanted most when there is none.
 func (p *Process) Fabric(ctx context.Context) (admin.Fabric, error) {
+	return p.askFabric(ctx, p.statusCalls.ask)
+}
+
+// QuickFabric implements ops.Node.
+func (p *Process) QuickFabric(ctx context.Context) (admin.Fabric, error) {
+	return p.askFabric(ctx, p.statusCalls.askQuickly)
+}
+
+// askFabric asks every node for its status.
+func (p *Process) askFabric(ctx context.Context, askNode func(context.Context, hubnode.Link) health.Answer) (admin.Fabric, error) {
 	if p.hub == nil {
 		return admin.Fabric{}, &fabric.Error{
 			Op: "fabric status", Code: fabric.Unsupported, Err: errors.New("only a hub node knows the other nodes"),
 		}
 	}
-	return p.askFabric(ctx), nil
-}
-
-// askFabric asks every node for its status.
-func (p *Process) askFabric(ctx context.Context) admin.Fabric {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	var asking errgroup.Group
@@ -40,7 +45,7 @@ func (p *Process) askFabric(ctx context.Context) admin.Fabric {
 		answers := make([]health.Answer, len(links))
 		for i, link := range links {
 			asking.Go(func() error {
-				answers[i] = p.statusCalls.ask(ctx, link)
+				answers[i] = askNode(ctx, link)
 				return nil
 			})
 		}
@@ -51,5 +56,5 @@ func (p *Process) askFabric(ctx context.Context) admin.Fabric {
 	asking.Wait()
 	view := health.Combine(append([]health.Answer{{Name: own.Node, Status: own}}, peers...), spokes, p.hub.AdmittedSpokes())
 	p.machines.update(&view)
-	return view
+	return view, nil
 }

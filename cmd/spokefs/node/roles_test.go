@@ -97,6 +97,7 @@ func (c rawClient) do(token, request string, headers ...string) (status int, ans
 var permissions = [][2]string{
 	{"viewer:*", `GET /v1/status`},
 	{"viewer:*", `GET /v1/fabric`},
+	{"viewer:*", `GET /v1/fabric/quick`},
 	{"viewer:*", `GET /v1/usage-history`},
 	{"viewer", `GET /v1/egress-price`},
 	{"operator", `POST /v1/egress-price {}`},

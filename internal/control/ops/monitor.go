@@ -53,6 +53,21 @@ func monitorOps() []Op {
 			},
 		},
 		{
+			Call: "QuickFabric() Fabric",
+			Doc:  "is Fabric for a view that is refreshed. A node that takes over a second has its last status, or the state unknown.",
+			Rule: gateway.Rule{
+				Route: "GET /v1/fabric/quick", Action: "status.quick-fabric",
+				Role: viewer, PerNamespace: true, WithoutQuorum: true,
+				Filter: gateway.VisibleFabric,
+			},
+			REST: []rest.Route{
+				rest.Handle("GET /fabric/quick", "QuickFabric() Fabric",
+					"Get the same as `/fabric` without waiting for slow nodes. After a second, such a node has its last status, "+
+						"or the state `unknown`.",
+					func(r *request, _ none) (api.Fabric, error) { return r.Node.QuickFabric(r.Ctx) }),
+			},
+		},
+		{
 			Call: "UsageHistory() UsageHistory",
 			Doc:  "returns the capacity and the traffic of the last 30 days, as this hub node has recorded them.",
 			Rule: gateway.Rule{

@@ -164,6 +164,9 @@ type Node interface {
 	Status(ctx context.Context) (admin.Status, error)
 	// Fabric asks every node for its status. Only a hub node can.
 	Fabric(ctx context.Context) (admin.Fabric, error)
+	// QuickFabric is Fabric for a view that is refreshed. A node that takes over a second has its last status, or the state
+	// unknown.
+	QuickFabric(ctx context.Context) (admin.Fabric, error)
 	// UsageHistory returns the capacity and the traffic of the last 30 days, as this hub node has recorded them.
 	UsageHistory(ctx context.Context) (admin.UsageHistory, error)
 	// Activity watches the node for an interval, and returns at its end.

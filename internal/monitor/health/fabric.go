@@ -2,6 +2,7 @@ package health
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"strings"
 
@@ -14,6 +15,9 @@ type Answer struct {
 	Status admin.Status
 	Err    error
 }
+
+// ErrAwaited is the error of a node that still has time to answer. Its state is unknown, which is no problem yet.
+var ErrAwaited = errors.New("it has not answered yet")
 
 // maxSpokeFindings bounds the findings that one spoke node can add.
 const maxSpokeFindings = 20
@@ -66,7 +70,9 @@ func (v *view) addHub(a *Answer, members []admin.Member) {
 		node.Error = a.Err.Error()
 		if node.State != admin.MemberDown { // which is a finding already
 			node.State = admin.MemberUnknown
-			v.addUnreachable(a.Name, "hub node %s does not report its status: %v", a.Name, a.Err)
+			if a.Err != ErrAwaited {
+				v.addUnreachable(a.Name, "hub node %s does not report its status: %v", a.Name, a.Err)
+			}
 		}
 		v.out.Hubs = append(v.out.Hubs, node)
 		return
@@ -119,6 +125,10 @@ var leaseStates = []string{"live", "jeopardy", "lapsed"}
 // addSpoke judges a spoke by its figures. Its own findings are not used, so it cannot speak for the hub or tell the
 // operator what to do.
 func (v *view) addSpoke(a *Answer, clusterVersion uint32) {
+	if a.Err == ErrAwaited {
+		v.out.Spokes = append(v.out.Spokes, admin.FabricNode{Name: a.Name, State: admin.MemberUnknown, Error: a.Err.Error()})
+		return
+	}
 	if a.Err != nil {
 		v.out.Spokes = append(v.out.Spokes, admin.FabricNode{Name: a.Name, State: admin.MemberDown, Error: a.Err.Error()})
 		v.addUnreachable(a.Name, "spoke node %s does not report its status: %v", a.Name, a.Err)

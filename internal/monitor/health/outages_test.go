@@ -27,3 +27,11 @@ func TestABucketThatHangsIsOneProblem(t *testing.T) {
 		t.Errorf("the problems are %v, want %v; the bucket's fault is %q", problems, want, f.Bucket.Fault)
 	}
 }
+
+func TestAnAwaitedNodeIsNeitherUpNorAProblem(t *testing.T) {
+	hubs := []Answer{{Name: "hub-1", Status: healthy("hub-1")}, {Name: "hub-2", Err: ErrAwaited}}
+	f := Combine(hubs, []Answer{{Name: "west/a", Err: ErrAwaited}}, []string{"west"})
+	if len(f.Findings) > 0 || f.Hubs[1].State != admin.MemberUnknown || len(f.Spokes) != 1 || f.Spokes[0].State != admin.MemberUnknown {
+		t.Errorf("got %+v", f)
+	}
+}
