@@ -30,6 +30,11 @@ func (p Past) Preview(ctx context.Context, snapshot, from, to string) (Preview, 
 	if err := r.noteLeftBehind(ctx, along, Split(from), Split(to)); err != nil {
 		return Preview{}, err
 	}
+	if dir := path.Dir(path.Join("/", to)); !slices.Equal(Split(from), Split(to)) {
+		if _, err := Lookup(ctx, p.FS, dir); fabric.CodeOf(err) == fabric.NotExist {
+			return Preview{}, &fabric.Error{Op: dir, Code: fabric.NotExist, Err: errNoDestination}
+		}
+	}
 	now, err := Lookup(ctx, p.FS, to)
 	if err != nil {
 		return Preview{}, ignoreMissing(err)

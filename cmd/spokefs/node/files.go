@@ -7,6 +7,7 @@ import (
 	"io"
 	"math"
 	"path"
+	"strings"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -227,11 +228,17 @@ func (p *Process) Rename(ctx context.Context, r admin.Renaming) error {
 	if fromName == "" || toName == "" {
 		return &fabric.Error{Op: op, Code: fabric.Invalid, Err: errors.New("neither may be the portal's root")}
 	}
+	if strings.HasPrefix(toDir, path.Join(fromDir, fromName)+"/") {
+		return &fabric.Error{Op: op, Code: fabric.Invalid, Err: errors.New("nothing can move into itself")}
+	}
 	fs, from, err := p.lookup(ctx, r.Portal, fromDir)
 	if err != nil {
 		return err
 	}
 	to, err := fsutil.Lookup(ctx, fs, toDir)
+	if fabric.CodeOf(err) == fabric.NotExist {
+		return &fabric.Error{Op: op, Code: fabric.NotExist, Err: fmt.Errorf("create the directory %s first", path.Clean(toDir))}
+	}
 	if err != nil {
 		return err
 	}

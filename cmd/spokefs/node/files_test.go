@@ -37,7 +37,11 @@ func TestASnapshotIsBrowsedWithinItsPortal(t *testing.T) {
 	equal(t, "above the portal", fmt.Sprint(names("all", "/..")), "[gone notes]")
 	equal(t, "a removed directory's own snapshot", fmt.Sprint(names("own", "/gone/deep")), "[result]")
 	wantCode(t, "outside the snapshot", got(c.SnapshotEntries(ctx, "team", "own", "/")).err, fabric.NotExist)
+	wantCode(t, "a file", got(c.SnapshotEntries(ctx, "team", "all", "/notes")).err, fabric.NotDir)
 
+	nowhere := api.RestoreRequest{Snapshot: "all", Path: "/notes", To: "/none/notes"}
+	wantCode(t, "a preview into a missing directory", got(c.PreviewRestore(ctx, "team", nowhere)).err, fabric.NotExist)
+	noError(t, got(c.PreviewRestore(ctx, "team", api.RestoreRequest{Snapshot: "all", Path: "/gone/deep/result"})).err)
 	preview := got(c.PreviewRestore(ctx, "team", api.RestoreRequest{Snapshot: "all", Path: "/"})).must(t)
 	equal(t, "the preview", fmt.Sprint(preview), "{true 1 [/notes]}")
 	equal(t, "entries after the preview", len(got(c.Entries(ctx, "team", "/")).must(t)), 1)

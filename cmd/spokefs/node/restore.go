@@ -58,6 +58,9 @@ func (p *Process) ListSnapshot(ctx context.Context, l admin.SnapshotListing) (fi
 	}
 	err = p.searchPast(ctx, l.Portal, func(past portalPast) error {
 		a, err := past.Lookup(ctx, l.Snapshot, below(past.portalDir, l.Path))
+		if err == nil && a.Type != fabric.TypeDir {
+			return &fabric.Error{Op: l.Path, Code: fabric.NotDir}
+		}
 		if err == nil {
 			files, err = listFrom(ctx, past.FS, a, l.Path, fabric.Pos{ByName: true, At: string(l.From)}, l.Limit)
 		}
