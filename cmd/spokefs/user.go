@@ -287,7 +287,7 @@ func portalsText(u admin.User) string {
 	return cmp.Or(strings.Join(u.Portals, ","), "all")
 }
 
-// noteLostPortals warns if a user's roles keep the user from all portals, or from that of the home directory.
+// noteLostPortals warns if a user's roles keep the user from all portals.
 func noteLostPortals(ctx context.Context, n *admin.Client, wanted *admin.User) {
 	u, _ := userNamed(ctx, n, wanted.Name)
 	if u == nil || len(wanted.Portals) > 0 {
@@ -295,13 +295,6 @@ func noteLostPortals(ctx context.Context, n *admin.Client, wanted *admin.User) {
 	}
 	if len(u.Portals) > 0 {
 		notef("%s has no role left, and so reaches no files; 'spokefs user update' changes that with --portals or --reset-portals", u.Name)
-	}
-	name, _, _ := strings.Cut(strings.TrimPrefix(u.Home, "/"), "/")
-	if name == "" || len(u.Namespaces) == 0 {
-		return
-	}
-	if home, _ := portalNamed(ctx, n, name); home != nil && !slices.Contains(u.Namespaces, home.Namespace) {
-		notef("%s has no role in %s, and so cannot reach the home directory; add one, or use --portals", u.Name, home.Namespace)
 	}
 }
 

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -70,7 +71,7 @@ func visibleFindings(c *call, all []admin.Finding) []admin.Finding {
 	visible := []admin.Finding{}
 	for _, f := range all {
 		if f.Namespace == "" {
-			f.Summary = "the node has the problem " + f.Code
+			f.Summary = spelledOut(f.Code) + " (" + f.Code + ")"
 			f.Action = "Ask somebody with a role in the whole hub."
 		}
 		if f.Namespace == "" || c.sees(f.Namespace) {
@@ -78,6 +79,16 @@ func visibleFindings(c *call, all []admin.Finding) []admin.Finding {
 		}
 	}
 	return visible
+}
+
+var wordOfCode = regexp.MustCompile(`[A-Z][a-z]+`)
+
+// spelledOut turns a finding's code, such as SpokefsNodeUnreachable, into words.
+func spelledOut(code string) string {
+	words := wordOfCode.ReplaceAllStringFunc(strings.TrimPrefix(code, "Spokefs"), func(word string) string {
+		return " " + strings.ToLower(word)
+	})
+	return strings.TrimSpace(words)
 }
 
 // VisibleFabric keeps the hub's nodes and those of the caller's spokes, without the figures that cover other namespaces.

@@ -175,7 +175,8 @@ func putNamespace(r *request, _ none) (api.Namespace, error) {
 		if err := r.Node.SetSchedule(r.Ctx, admin.DefaultSchedule(r.Namespace())); err != nil {
 			return api.Namespace{}, fmt.Errorf("the namespace was created, but takes no snapshots: %w", err)
 		}
-		notice.Send(r.Ctx, "the namespace keeps hourly snapshots for a day; an empty snapshot-schedule turns that off")
+		notice.Send(r.Ctx, "the namespace keeps hourly snapshots for a day, so whoever could read a removed file still can, "+
+			"in .snapshot; an empty snapshot-schedule turns that off")
 	} else if !errors.Is(creating, fabric.Exist) {
 		return api.Namespace{}, creating
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/access/password"
+	"github.com/spokefs/spokefs/internal/base/notice"
 )
 
 func describeToken(t system.APIToken) admin.APIToken {
@@ -79,8 +80,27 @@ func (a Admin) SetUser(ctx context.Context, u admin.User) error {
 		return err
 	}
 	system.KeepLimited(v, &record) // Apply does that too, but would undo it if the command were repeated
+	barred := namespaceBarringHome(ctx, v, &record)
 	done()
-	return a.hub.SetAccount(ctx, "set user", system.Command{SetUser: &record}, false)
+	if err := a.hub.SetAccount(ctx, "set user", system.Command{SetUser: &record}, false); err != nil {
+		return err
+	}
+	if barred != "" {
+		notice.Send(ctx, fmt.Sprintf("%s has no role in %s, and so cannot reach the home directory; add one, or name the user's portals",
+			u.Name, barred))
+	}
+	return nil
+}
+
+// namespaceBarringHome returns the namespace of a user's home directory if the user's roles do not reach it, or "".
+func namespaceBarringHome(ctx context.Context, v kv.View, u *system.User) string {
+	name, _, _ := strings.Cut(strings.TrimPrefix(u.Home, "/"), "/")
+	home, ok := system.GetPortal(v, name)
+	reached := system.RoleNamespaces(v, u)
+	if !ok || reached == nil || slices.Contains(reached, home.Namespace) || !adminop.Visible(ctx, system.TenantOf(v, home.Namespace)) {
+		return ""
+	}
+	return home.Namespace
 }
 
 // RemoveUser implements ops.Node.
