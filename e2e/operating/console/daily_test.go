@@ -10,7 +10,9 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -25,7 +27,8 @@ import (
 // TestDailyWork runs the flows one after the other on one fabric, whose spoke west serves every protocol.
 func TestDailyWork(t *testing.T) {
 	need(t, installAll)
-	harness.NeedSamba(t, "sftp:openssh-client", "curl:curl")
+	harness.NeedSamba(t, "sftp:openssh-client", "curl:curl", "mount.cifs:cifs-utils")
+	need(t, harness.Available)
 	f := newFabric(t)
 	f.addTenant(t)
 	config := ""
@@ -217,6 +220,19 @@ func (f *testFabric) tenantConnects(t *testing.T) {
 	browse(t, f.url, "tenantConnects", actions{
 		"public key": answers(sh.publicKey()),
 		"host key":   answers(note("sftp")),
+		"mounts SMB": does(func(line string) {
+			port, err := strconv.Atoi(regexp.MustCompile(`\bport=(\d+)`).FindStringSubmatch(line)[1])
+			must(t, err)
+			guest := harness.KernelNFS{
+				Ports:   []int{port},
+				Modules: []string{"cifs", "nls_utf8", "hmac", "cmac", "ccm", "gcm", "sha512_generic", "ctr", "ghash-generic"},
+			}
+			must(t, f.Hub.Admin.Write(t.Context(), "vision", "/данные", strings.NewReader("hello")))
+			script := strings.Replace(line, "127.0.0.1", "$SERVER", 1) + " && ls /mnt/vision && umount /mnt/vision"
+			if out, err := guest.Run(t.Context(), script); err != nil || !strings.Contains(out, "данные") {
+				t.Fatalf("%s: %v\n%s", line, err, out)
+			}
+		}),
 		"lists greeting": does(func(line string) {
 			harness.Eventually(t, line, func() error { // the spoke learns of credentials in the background
 				if out, err := sh.command(setUp + line).CombinedOutput(); err != nil || !strings.Contains(string(out), "greeting") {

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/e2e/harness"
-	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/protocols/fuse"
 )
 
@@ -15,14 +14,7 @@ func TestNoDeadEnds(t *testing.T) {
 	for _, flow := range []string{"restores", "quotasFollowRenames", "entries", "backgroundUpload", "signInLinks", "forms"} {
 		t.Run(flow, func(t *testing.T) {
 			f := newFabric(t)
-			browse(t, f.url, flow, actions{
-				"request": f.requests(t),
-				"link": func(user string) string {
-					link, err := f.Hub.Admin.CreateSignInLink(t.Context(), admin.SignInLinkRequest{User: user})
-					must(t, err)
-					return link.URL
-				},
-			})
+			browse(t, f.url, flow, actions{"request": f.requests(t), "link": f.links(t)})
 		})
 	}
 }

@@ -68,6 +68,15 @@ func (f *testFabric) requests(t *testing.T) func(string) string {
 	}
 }
 
+// links is the action that makes a sign-in link for a user.
+func (f *testFabric) links(t *testing.T) func(string) string {
+	return func(user string) string {
+		link, err := f.Hub.Admin.CreateSignInLink(t.Context(), admin.SignInLinkRequest{User: user})
+		must(t, err)
+		return link.URL
+	}
+}
+
 // files fills a directory with files whose names are numbers, and of whose bytes a third are zero.
 func (f *testFabric) files(t *testing.T, dir string, count, size int) {
 	if f.mount == "" {

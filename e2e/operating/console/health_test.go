@@ -42,6 +42,17 @@ func TestSitesThatFail(t *testing.T) {
 	browse(t, f.url, "sitesThatFail", f.signals(t))
 }
 
+func TestASnapshotNamesTheSiteThatItLacks(t *testing.T) {
+	need(t, installAll)
+	f := newFabric(t)
+	west := f.addSpoke(t, "west", harness.Spec{})
+	pause := f.signals(t)["pause"]
+	browse(t, f.url, "snapshotWithoutASite", actions{"write and pause": func(string) string {
+		must(t, west.Admin.Write(t.Context(), "main", "/file", strings.NewReader("new")))
+		return pause("west")
+	}})
+}
+
 func TestABucketThatHangs(t *testing.T) {
 	need(t, installAll)
 	store := harness.OpenMinIO(t)
@@ -56,6 +67,7 @@ func TestABucketThatHangs(t *testing.T) {
 			go func() { written <- west.Admin.Write(t.Context(), "main", "/file", randomBytes(1<<20)) }()
 		}),
 		"resume": does(func(string) { must(t, store.Signal(syscall.SIGCONT)) }),
+		"link":   f.links(t),
 	})
 	harness.Eventually(t, "the write ends", func() error {
 		if len(written) == 0 {

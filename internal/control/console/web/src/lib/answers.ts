@@ -3,7 +3,7 @@ import { useMemo } from "preact/hooks";
 import { messageOf } from "./api";
 import { type Loaded, useQuery } from "./query";
 
-export interface Answers<N, T> { answers: [N, T][]; failures: string[] }
+export interface Answers<N, T> { asked: N[]; answers: [N, T][]; failures: string[] }
 
 /** How long a page waits for a node. A later answer appears at the next refresh. */
 const patienceMs = 1000;
@@ -38,7 +38,8 @@ export function useAnswers<N extends { label: string }, T>(
   const load = async () => {
     const answers: [N, T][] = [];
     const failures: string[] = [];
-    const queue = (await nodes()).entries();
+    const asked = await nodes();
+    const queue = asked.entries();
     const work = async () => {
       for (const [i, node] of queue) {
         const line = lines.get(node.label) ?? new Line<T>();
@@ -49,7 +50,7 @@ export function useAnswers<N extends { label: string }, T>(
       }
     };
     await Promise.all(Array.from({ length: atOnce }, work));
-    return { answers: answers.filter(Boolean), failures: failures.sort() };
+    return { asked, answers: answers.filter(Boolean), failures: failures.sort() };
   };
   return useQuery(key, load, every);
 }

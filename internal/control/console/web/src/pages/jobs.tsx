@@ -17,7 +17,8 @@ const activeNs = 30e9;
 
 async function listReaders(me: Me) {
   const hubs = me.can("viewer") ? (await list<HubNode>("/hub/nodes")).filter((n) => n.state === "up") : [];
-  return [...(await listNodes()), ...hubs.map((n) => ({ label: `hub node ${n.name}`, path: at`/hub/nodes/${n.name}`, query: {} }))];
+  const spokes = (await listNodes()).map((n) => ({ ...n, name: `${n.spoke.name}/${n.node}` }));
+  return [...spokes, ...hubs.map((n) => ({ name: n.name, label: `hub node ${n.name}`, path: at`/hub/nodes/${n.name}`, query: {} }))];
 }
 
 function rowsOf(answers: [{ label: string }, PrefetchReport[]][]): Row[] {
@@ -41,19 +42,20 @@ const wasted = (job: TrainingJob) => sum(job.models ?? [], (m) => m.wasted_bytes
 export function JobsPage() {
   const me = useMe();
   const jobs = useAnswers([], () => listReaders(me), (n) => list<PrefetchReport>(`${n.path}/prefetch`, n.query), 3000);
-  const fabric = useQuery([], () => get<Fabric>("/fabric"), 5000).data;
-  const away = (fabric?.spoke_nodes ?? []).filter((n) => n.state !== "up").map((n) => `The jobs of ${n.name} are missing: ${n.error}.`);
+  const fabric = useQuery([], () => get<Fabric>("/fabric/quick"), 5000).data;
+  const away = (fabric?.spoke_nodes ?? []).filter((n) => n.state !== "up");
   const chosen = route.use().params.job;
   return (
     <>
       <PageHeader title="Jobs" lead="How long each training job waits for data, and what prefetch does for it." />
       <Load query={jobs}>
-        {({ answers, failures }) => {
+        {({ asked, answers, failures }) => {
           const rows = rowsOf(answers);
+          const unasked = away.filter((n) => !asked.some((node) => node.name === n.name));
           const current = rows.find((r) => r.id === chosen) ?? rows[0];
           return (
             <>
-              <Failures failures={[...away, ...failures]} />
+              <Failures failures={[...unasked.map((n) => `The jobs of ${n.name} are missing: ${n.error}.`), ...failures]} />
               <JobList rows={rows} current={current} />
               {current && <JobDetails key={current.id} {...current} />}
             </>

@@ -32,7 +32,7 @@ export function SavingsPage() {
 
 function Savings({ lead }: { lead: string }) {
   const me = useMe();
-  const report = useQuery([], () => Promise.all([get<Fabric>("/fabric"), get<EgressPrice>("/egress-price")]), 5000);
+  const report = useQuery([], () => Promise.all([get<Fabric>("/fabric/quick"), get<EgressPrice>("/egress-price")]), 5000);
   return (
     <>
       <PageHeader title="Savings" lead={lead}>

@@ -45,6 +45,9 @@ export async function entries(c: Console) {
   await c.announces("Removed link");
   await c.submit("Rename a", "Rename", { "New name or path": "dir" });
   await c.refuses("/dir exists already");
+  await c.fill(c.dialog, { "New name or path": "none/b" });
+  await c.button("Rename", c.dialog).click();
+  await c.refuses("create the directory /none first");
   await c.fill(c.dialog, { "New name or path": "dir/b" });
   await c.button("Rename", c.dialog).click();
   await c.announces("Renamed a to /dir/b");
@@ -126,6 +129,16 @@ export async function forms(c: Console) {
   await c.fill(c.dialog, { "Applies to": "main" });
   await c.button("Add", c.dialog).click();
   await c.refuses("No portal is called mian");
+  await other("PUT /namespaces/secret");
+  await other("PUT /portals/secret", { namespace: "secret" });
+  await c.page.route("**/api/v1/status", (route) => route.fulfill({ json: { level: 14 } })); // at which roles limit no files
+  await c.fill(c.dialog, { "Only these portals": "", "User ID": "1200" });
+  await c.button("Add", c.dialog).click();
+  await c.announces("Added the user rita");
+  assert.match(await other("GET /users/rita"), /"portals":\["main"\]/);
+  await c.page.unrouteAll();
+  await c.submit("Change user rita", "Save", { "Only these portals": "", "Home directory": "secret:/rita" });
+  await c.warns("has no role in secret, and so cannot reach the home directory");
 
   await c.open("data/snapshots");
   await c.page.route("**/snapshot-schedule/previews", (route) => route.fulfill({ json: { removed: ["old-1", "old-2"] } }));

@@ -3,6 +3,7 @@ import { type Console, eventually, host, shows } from "../browser";
 
 /** A viewer of one namespace sees a hung site and a dead one, and neither keeps a page from the other sites. */
 export async function sitesThatFail(c: Console) {
+  c.page.on("request", (r) => r.url().endsWith("/api/v1/fabric") && c.faults.push("a page has waited for every node"));
   await c.signIn("sam");
   const site = (name: string) => c.page.getByRole("listitem", { name });
   await shows(site("west"), "Healthy");
@@ -17,6 +18,11 @@ export async function sitesThatFail(c: Console) {
   await c.follow("Fabric");
   await host("pause", "west");
   await shows(site("west"), "Down");
+  await shows(c.card("Problems to fix"), /west\S*: node unreachable/);
+  await c.follow("Jobs");
+  await shows(c.card("All jobs"), "east");
+  await eventually(async () => assert.equal(await c.main.getByRole("note").locator("p").filter({ hasText: "west" }).count(), 1));
+  await c.follow("Fabric");
   await host("resume", "west");
   await shows(site("west"), "Healthy");
 
@@ -26,6 +32,14 @@ export async function sitesThatFail(c: Console) {
   await shows(site("east"), "Healthy");
   await c.follow("Jobs");
   await shows(c.main, /The jobs of west\S* are missing/);
+}
+
+export async function snapshotWithoutASite(c: Console) {
+  await c.signIn("alice");
+  await c.open("data/snapshots");
+  await host("write and pause");
+  await c.submit("Take a snapshot", "Take the snapshot", { Name: "partial" });
+  await c.warns(/The snapshot lacks what these nodes have not published: "west\//);
 }
 
 export async function bucketThatHangs(c: Console) {
@@ -40,6 +54,10 @@ export async function bucketThatHangs(c: Console) {
   await problems.getByText("Details").click();
   await shows(problems, "requests have waited");
   await c.picture("bucket");
+
+  // This ends two sessions, the link's and the browser's, and the bucket can record neither.
+  await c.page.goto(await host("link", "sam"));
+  await shows(c.page.locator(".account"), "sam");
   await c.signOut();
 
   await c.signIn("sam");

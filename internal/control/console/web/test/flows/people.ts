@@ -130,6 +130,7 @@ export async function tenantConnects(c: Console) {
   await c.dialog.getByText("Other HTTP clients").click();
   await c.picture("connect");
   await host("lists greeting", `${await c.copy("smbclient")} --password ${smbPassword} -c ls`);
+  await host("mounts SMB", `export PASSWD=${smbPassword}; ${await c.copy("SMB on Linux")}`);
   await host("lists greeting", `echo ls | ${await c.copy("SFTP")}`);
   await host("lists greeting", await c.copy("FTP with TLS"));
   await host("lists greeting", await c.copy("the files API"));

@@ -1,10 +1,10 @@
 // What can be done with one entry of a directory.
-import { at, list, post, remove } from "../../lib/api";
+import { at, get, list, post, remove } from "../../lib/api";
 import { beside, bytes, joinPath, plural, relativeTo } from "../../lib/format";
 import { useQuery } from "../../lib/query";
 import { useMe } from "../../lib/session";
 import { saveFile } from "../../lib/transfer";
-import type { Entry, Portal, Quota } from "../../lib/types";
+import type { Entry, Page, Portal, Quota } from "../../lib/types";
 import { act, FormDialog, Opens } from "../../ui/dialog";
 import { Check, Field, type Values } from "../../ui/form";
 import { Load, Name } from "../../ui/layout";
@@ -79,19 +79,25 @@ function WayBack({ place }: { place: Place }) {
   return <Load query={useHistory(place)}>{describe}</Load>;
 }
 
+async function hasEntries({ portal, path }: Place) {
+  return (await get<Page<Entry>>(at`/portals/${portal.name}/entries`, { path, limit: 1 })).items.length > 0;
+}
+
 function Remove({ place, entry: { name, type, total } }: { place: Place; entry: Entry }) {
-  const run = () => remove(at`/portals/${place.portal.name}/tree`, { path: place.path }).then(() => `Removed ${name}.`);
+  const isDirectory = type === "directory";
+  const isTree = useQuery([], async () => isDirectory && (await hasEntries(place))).data;
+  const run = async (v: Values) => {
+    if (isDirectory && !v.checked("all") && (await hasEntries(place))) throw new Error(`${name} is not empty.`);
+    await remove(at`/portals/${place.portal.name}/tree`, { path: place.path });
+    return `Removed ${name}.`;
+  };
+  const size = isTree && total && `, with ${plural(total.files, "file")} of ${bytes(total.bytes)} when last counted`;
   return (
     <FormDialog title={`Remove ${type} ${placeName(place)}?`} submit="Remove" danger onSubmit={run}>
-      <p>It disappears at every site{total && `, with ${plural(total.files, "file")} of ${bytes(total.bytes)} when last counted`}.</p>
+      <p>It disappears at every site{size}.</p>
       <WayBack place={place} />
-      {type === "directory" && (
-        <>
-          <PortalsInside place={place} />
-          <QuotasInside place={place} />
-          <Check label="Remove all that is in it" name="all" required />
-        </>
-      )}
+      {isDirectory && <><PortalsInside place={place} /><QuotasInside place={place} /></>}
+      {isTree && <Check label="Remove all that is in it" name="all" required />}
     </FormDialog>
   );
 }

@@ -30,7 +30,7 @@ export function Listing({ place }: { place: Place }) {
   const back = () => setCursors(cursors.slice(0, -1));
   const emptied = after !== undefined && page.data?.items.length === 0;
   useEffect(() => void (emptied && back()), [emptied]);
-  if (snapshot && hasStatus(page.error, 404)) {
+  if (snapshot && hasStatus(page.error, 400, 404)) {
     return <Empty title="The snapshot has no such directory">It may be of another directory, or have been removed.</Empty>;
   }
   const next = page.data?.next;
@@ -61,7 +61,7 @@ function sizeOf(e: Entry, place: Place) {
 
 function LinkTarget({ place: { portal, path } }: { place: Place }) {
   const { data } = useQuery([path], async () => (await getBlob(at`/portals/${portal.name}/link`, { path })).text());
-  return data ? <span class="muted">→ <Name>{data}</Name></span> : null;
+  return data ? <small>→ <Name>{data}</Name></small> : null;
 }
 
 function Entries({ entries, place, partial }: { entries: Entry[]; place: Place; partial: boolean }) {
@@ -70,7 +70,7 @@ function Entries({ entries, place, partial }: { entries: Entry[]; place: Place; 
     const [own, text] = [child(place, e.name ?? ""), <Name>{e.name}</Name>];
     if (e.raw_name) return text; // a name that is not UTF-8 arrives altered, and would name another file in a request
     if (e.type === "directory") return <a href={browseHref(own)}>{text}</a>;
-    return <>{text}{e.type === "symlink" && readsLinks && <LinkTarget place={own} />}</>;
+    return <span>{text}{e.type === "symlink" && readsLinks && <LinkTarget place={own} />}</span>;
   };
   return (
     <Table partial={partial} rows={entries} rowKey={(e) => e.raw_name ?? "/" + e.name} columns={[

@@ -4,7 +4,7 @@ import { useQuery } from "../../lib/query";
 import { useMe } from "../../lib/session";
 import type { Entry, Job, RestorePreview } from "../../lib/types";
 import { Dialog, FormDialog, Opens } from "../../ui/dialog";
-import { Field, type Values } from "../../ui/form";
+import { Check, Field, type Values } from "../../ui/form";
 import { Badge, Empty, Load, Name, Notice } from "../../ui/layout";
 import { Table } from "../../ui/table";
 import { type Place, placeName } from "./place";
@@ -37,20 +37,32 @@ export function Versions({ place }: { place: Place }) {
   );
 }
 
+/** A restore from such a snapshot always brings back owners and modes. */
+const isUndo = (snapshot: string) => snapshot.startsWith("undo-restore_");
+
 /** Asks for the destination, and then shows what the restore would replace there. */
 export function Restore({ place, snapshot }: { place: Place; snapshot: string }) {
   const restores = at`/portals/${place.portal.name}/restores`;
   const review = async (v: Values) => {
     const to = v.exact("to") ? beside(place.path, v.exact("to")) : place.path;
-    const request = { snapshot, path: place.path, to };
+    const request = { snapshot, path: place.path, to, with_access: v.checked("with_access") };
     const preview = await post<RestorePreview>(`${restores}/previews`, request);
     const restore = () => post<Job>(restores, request).then(finished).then(() => `Restored to ${to}.`);
     const title = `Restore ${placeName({ ...place, path: to })} from the snapshot ${snapshot}?`;
-    return <FormDialog title={title} submit="Restore" danger={preview.replaced > 0} onSubmit={restore}><Effect {...preview} /></FormDialog>;
+    return (
+      <FormDialog title={title} submit="Restore" danger={preview.replaced > 0} onSubmit={restore}>
+        <Effect {...preview} />
+        {request.with_access && <p>Whoever had access in the snapshot gets it back.</p>}
+      </FormDialog>
+    );
   };
   return (
     <FormDialog title={`Restore ${placeName(place)} from the snapshot ${snapshot}`} submit="Review" onSubmit={review}>
       <Field label="Restore to" name="to" hint="Empty means in place. To keep both versions, give another name, or a path that begins with /." />
+      {!isUndo(snapshot) && (
+        <Check label="Also give back access that was taken away since" name="with_access"
+          hint="This repairs a mistaken chmod or chown, like --with-access." />
+      )}
     </FormDialog>
   );
 }

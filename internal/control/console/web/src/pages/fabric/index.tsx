@@ -21,7 +21,7 @@ export function FabricPage() {
   const me = useMe();
   const last = useRef<View | null>(null);
   const load = async () => {
-    const fabric = await get<Fabric>("/fabric");
+    const fabric = await get<Fabric>("/fabric/quick");
     const rates = ratesBetween(last.current?.fabric.spoke_nodes ?? [], fabric.spoke_nodes);
     const samples = rates.size > 0 ? [{ at: Date.now() / 1000, ...totalRate([...rates.values()]) }] : [];
     return (last.current = { fabric, rates, history: [...(last.current?.history ?? []), ...samples].slice(-maxSamples) });

@@ -61,16 +61,17 @@ interface KnownNode { node: string; connected: boolean; machine?: string }
 /** Lists a spoke's nodes that are not revoked, those that are away first. The hub knows those from sessions and residency records. */
 async function knownNodes(spoke: Spoke): Promise<KnownNode[]> {
   const [fabric, records, residencies] = await Promise.all([
-    get<Fabric>("/fabric"),
+    get<Fabric>("/fabric/quick"),
     list<SpokeNode>("/spoke-nodes"),
     Promise.all(spoke.grants.map((g) => get<Residency>(at`/namespaces/${g.namespace}/residency`))),
   ]);
   const recent = new Map(fabric.spoke_nodes.filter((n) => n.name.startsWith(`${spoke.name}/`)).map((n) => [n.name.split("/")[1]!, n]));
+  const isConnected = (node: string) => spoke.nodes.includes(node) && recent.get(node)?.state !== "down";
   const own = records.filter((n) => n.spoke === spoke.name);
   const holders = residencies.flatMap((r) => r.sites.find((s) => s.spoke === spoke.name)?.nodes ?? []);
   return [...new Set([...recent.keys(), ...[...own, ...holders].map((n) => n.node)])]
     .filter((node) => !own.some((n) => n.node === node && n.revoked))
-    .map((node) => ({ node, connected: recent.get(node)?.state === "up", machine: recent.get(node)?.machine }))
+    .map((node) => ({ node, connected: isConnected(node), machine: recent.get(node)?.machine }))
     .sort((a, b) => Number(a.connected) - Number(b.connected));
 }
 

@@ -1,10 +1,10 @@
 import { useState } from "preact/hooks";
-import { homePath, lostRoles, noPortal, parseID, roleText, unlessEmpty } from "../../lib/access";
-import { at, checkUnused, put, remove, update } from "../../lib/api";
+import { homePath, lostRoles, noPortal, parseID, rolesOf, roleText, unlessEmpty } from "../../lib/access";
+import { at, checkUnused, get, put, remove, update } from "../../lib/api";
 import { edits } from "../../lib/edits";
 import { time } from "../../lib/format";
 import { useMe } from "../../lib/session";
-import type { Group, User } from "../../lib/types";
+import type { Group, Status, User } from "../../lib/types";
 import { NewPasswordField, RoleFields, rolesIn, wholeOf } from "../../ui/access";
 import { act, Confirm, FormDialog, Opens } from "../../ui/dialog";
 import { Check, Field, type Values } from "../../ui/form";
@@ -146,13 +146,24 @@ function fieldsOf(v: Values, { portals }: Choices, old?: User): Partial<User> {
   };
 }
 
+/** From this cluster version on, the hub keeps a user to the files of the namespaces in which the user has a role. */
+const rolesLimitFiles = 15;
+
+/** Returns the list of portals that does so at an earlier version, for a user who gets access to files now. */
+async function limitOfRoles(user: User, { groups, portals }: Choices): Promise<Partial<User>> {
+  const scopes = rolesOf(user, groups).map((b) => b.namespace);
+  if (user.uid === undefined || user.portals || scopes.length === 0 || scopes.includes(undefined)) return {};
+  if ((await get<Status>("/status")).level >= rolesLimitFiles) return {};
+  return { portals: unlessEmpty(portals.filter((p) => scopes.includes(p.namespace)).map((p) => p.name)) ?? [noPortal] };
+}
+
 export function AddUser({ choices }: { choices: Choices }) {
   const [tenant, setTenant] = useState(useMe().identity.tenant ?? "");
   const add = async (v: Values) => {
     const [name, password, fields] = [v.text("name"), v.exact("password"), fieldsOf(v, choices)];
     if (fields.uid !== undefined && !fields.gids?.length) fields.gids = [fields.uid];
     await checkUnused(at`/users/${name}`, `The user ${name}`);
-    await put(at`/users/${name}`, { tenant, ...fields });
+    await put(at`/users/${name}`, { tenant, ...fields, ...(await limitOfRoles({ name, ...fields }, choices)) });
     if (password) {
       await put(at`/users/${name}/password`, { password }).catch((error: Error) => {
         throw new Error(`The user ${name} was added, but has no password yet: ${error.message}`);
@@ -174,7 +185,8 @@ function ChangeUser({ user, choices }: Props) {
   const [shown] = useState(user);
   const me = useMe().identity.user;
   const save = async (changed: Partial<User>) => {
-    const { portals } = await update<User>(at`/users/${user.name}`, changed);
+    const limit = shown.uid === undefined && (await limitOfRoles({ ...shown, ...changed }, choices));
+    const { portals } = await update<User>(at`/users/${user.name}`, { ...changed, ...limit });
     return `Changed the user ${user.name}${portals?.includes(noPortal) ? ", who reaches no portal" : ""}.`;
   };
   const review = async (v: Values) => {
