@@ -361,16 +361,16 @@ ots that no period keeps are removed. Without any period, none is taken and none
 void 0||o===void 0))return{host:t==="0.0.0.0"||t==="[::]"?"":t,port:o}}var Ep=e=>/^(127\.|localhost$|\[::1\]$)/.test(e),Fp=(e,t)=>rn("spokefs","mount",e.name,t,...e.snapshot?["--read-only"]:[]),ah=(e,t)=>rn(
 "aws","s3","ls","--endpoint-url",t,`s3://${e.name}/`),Pi=e=>/^[a-z0-9_][a-z0-9_.@+-]{0,62}$/.test(e);function ih({portal:e,host:t,dir:o,portmapper:r},s,a){let i=u=>{let d=[...u,...e.read_only?["ro"]:[]].
 join(","),g=d?["-o",d]:[];return`${rn("mkdir","-p",o)} && ${rn("mount","-t","nfs",...g,`${t}:/${e.name}`,o)}`},l=r?[]:["nolock",`port=${s}`,`mountport=${s}`],p=["NFS 3, as root",i(["vers=3","proto=tcp",
-...l])];return a?[["NFS, as root",i(s==="2049"?[]:[`port=${s}`])],p]:[p]}function lh({portal:e,host:t,user:o,dir:r},s){let a=t.replace(/^\[|\]$/g,""),i=`//${a}/${e.name}`,l=s==="445",p=[`user=${o}`,"v\
-ers=3.1.1",...l?[]:[`port=${s}`],...e.read_only?["ro"]:[]],d=["SMB on Windows",`net use Z: \\\\${a===t?t:`${a.replaceAll(":","-")}.ipv6-literal.net`}\\${e.name} /user:${o}`];return[["SMB on Linux, as \
-root",`${rn("mkdir","-p",r)} && ${rn("mount","-t","cifs",i,r,"-o",p.join(","))}`],...l?[d]:[],["SMB on macOS",rn("open",`smb://${encodeURIComponent(o)}@${t}${l?"":`:${s}`}/${e.name}`)],["smbclient",rn(
-"smbclient",i,"-U",o,...l?[]:["-p",s])]]}function Ap(e,t){let{portal:o,host:r,user:s}=t,a=so(e.address)?.port;if(!a)return[];let i=`${e.address.startsWith("https:")?"https":"http"}://${r}:${a}`,l=(...p)=>rn(
-"curl",...e.note?.startsWith("self-signed")?["--cacert","files.crt"]:[],"-u",s,...p);switch(e.protocol){case"nfs":return ih(t,a,e.note?.includes("v4")??!1);case"s3":return[["S3, with an S3 key",ah(o,i)]];case"\
-smb":return lh(t,a);case"sftp":return[["SFTP",rn("sftp","-P",a,`${s}@${r}:/${o.name}`)]];case"ftp":return[["FTP with TLS",l("--ssl-reqd",`ftp://${r}:${a}/%2F${o.name}/`)]];case"http":return[["HTTP, th\
-e files API",l(`${i}/api/v1/list/${o.name}`)],["WebDAV address",`${i}/dav/${o.name}/`]]}return[]}var Mp=e=>rn("export",`AWS_ACCESS_KEY_ID=${e.access_key_id}`,`AWS_SECRET_ACCESS_KEY=${e.secret_access_key??
-""}`);function Ni(e){let t=/^\d+$/.test(e)?`:${e}`:e,o=Number(!t.includes("/")&&so(t)?.port);if(e&&!(o>=1&&o<=65535))throw new Error(`"${e}" is neither a port nor HOST:PORT.`);return t}function Rp(e,t){
-let o=["mount","nfs","s3"].flatMap(r=>t[r]?[`--${r}`,t[r]]:[]);return rn("spokefs","spoke","join",e,...o)}function Dp(e){let t=JSON.stringify(`spokefs-${e.name}-volume`),o=e.read_only?"ReadOnlyMany":"\
-ReadWriteMany";return`apiVersion: v1
+...l])];return a?[["NFS, as root",i(s==="2049"?[]:[`port=${s}`])],p]:[p]}function lh({portal:e,host:t,user:o,dir:r},s){let a=t.replace(/^\[|\]$/g,""),i=`//${a}/${e.name}`,l=s==="445",u=[...[`user=${o}`,
+"vers=3.1.1","iocharset=utf8"],...l?[]:[`port=${s}`],...e.read_only?["ro"]:[]],g=["SMB on Windows",`net use Z: \\\\${a===t?t:`${a.replaceAll(":","-")}.ipv6-literal.net`}\\${e.name} /user:${o}`];return[
+["SMB on Linux, as root",`${rn("mkdir","-p",r)} && ${rn("mount","-t","cifs",i,r,"-o",u.join(","))}`],...l?[g]:[],["SMB on macOS",rn("open",`smb://${encodeURIComponent(o)}@${t}${l?"":`:${s}`}/${e.name}`)],
+["smbclient",rn("smbclient",i,"-U",o,...l?[]:["-p",s])]]}function Ap(e,t){let{portal:o,host:r,user:s}=t,a=so(e.address)?.port;if(!a)return[];let i=`${e.address.startsWith("https:")?"https":"http"}://${r}\
+:${a}`,l=(...p)=>rn("curl",...e.note?.startsWith("self-signed")?["--cacert","files.crt"]:[],"-u",s,...p);switch(e.protocol){case"nfs":return ih(t,a,e.note?.includes("v4")??!1);case"s3":return[["S3, wi\
+th an S3 key",ah(o,i)]];case"smb":return lh(t,a);case"sftp":return[["SFTP",rn("sftp","-P",a,`${s}@${r}:/${o.name}`)]];case"ftp":return[["FTP with TLS",l("--ssl-reqd",`ftp://${r}:${a}/%2F${o.name}/`)]];case"\
+http":return[["HTTP, the files API",l(`${i}/api/v1/list/${o.name}`)],["WebDAV address",`${i}/dav/${o.name}/`]]}return[]}var Mp=e=>rn("export",`AWS_ACCESS_KEY_ID=${e.access_key_id}`,`AWS_SECRET_ACCESS_\
+KEY=${e.secret_access_key??""}`);function Ni(e){let t=/^\d+$/.test(e)?`:${e}`:e,o=Number(!t.includes("/")&&so(t)?.port);if(e&&!(o>=1&&o<=65535))throw new Error(`"${e}" is neither a port nor HOST:PORT.`);
+return t}function Rp(e,t){let o=["mount","nfs","s3"].flatMap(r=>t[r]?[`--${r}`,t[r]]:[]);return rn("spokefs","spoke","join",e,...o)}function Dp(e){let t=JSON.stringify(`spokefs-${e.name}-volume`),o=e.
+read_only?"ReadOnlyMany":"ReadWriteMany";return`apiVersion: v1
 kind: PersistentVolume
 metadata: {name: ${t}}
 spec:

@@ -84,7 +84,7 @@ void test("lines for SMB fit the port and the kind of address", () => {
     "smbclient //fd00::1/data -U a@b",
   ]);
   assert.deepEqual(lines(":4450", "west").slice(0, 2), [
-    "mkdir -p '/mnt/a b' && mount -t cifs //west/data '/mnt/a b' -o user=a@b,vers=3.1.1,port=4450",
+    "mkdir -p '/mnt/a b' && mount -t cifs //west/data '/mnt/a b' -o user=a@b,vers=3.1.1,iocharset=utf8,port=4450",
     "open smb://a%40b@west:4450/data",
   ]);
 });

@@ -45,7 +45,8 @@ function smbLines({ portal, host, user, dir }: Client, port: string): Line[] {
   const bare = host.replace(/^\[|\]$/g, "");
   const share = `//${bare}/${portal.name}`;
   const usual = port === "445";
-  const options = [`user=${user}`, "vers=3.1.1", ...(usual ? [] : [`port=${port}`]), ...(portal.read_only ? ["ro"] : [])];
+  const needed = [`user=${user}`, "vers=3.1.1", "iocharset=utf8"]; // some kernels default to Latin-1, and show other names as ???
+  const options = [...needed, ...(usual ? [] : [`port=${port}`]), ...(portal.read_only ? ["ro"] : [])];
   const windowsHost = bare === host ? host : `${bare.replaceAll(":", "-")}.ipv6-literal.net`;
   const windows: Line = ["SMB on Windows", `net use Z: \\\\${windowsHost}\\${portal.name} /user:${user}`];
   return [
