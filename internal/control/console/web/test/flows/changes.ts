@@ -34,7 +34,7 @@ async function teamFolder(c: Console) {
   await c.submit("New directory", "Create", { Name: "drafts" });
   await c.button("Access to drafts").waitFor();
   await c.picture("team-files");
-  await c.submit("Remove directory drafts", "Remove", { "Remove all that is in it": true });
+  await c.submit("Remove directory drafts", "Remove");
   await c.announces("Removed drafts");
   assert.doesNotMatch(await other("GET /portals/crew/entries"), /drafts/);
   await c.open("data/files?export=main");
