@@ -17,7 +17,7 @@ func (s *Store) FillSpare(ctx context.Context, from Peer, refs []storage.Ref) (f
 	if !fits {
 		return 0, nil
 	}
-	return s.fillBatch(ctx, batch{class: storage.Prefetch, from: from, spare: true}, refs, nil, func(storage.Ref) {})
+	return s.fill(ctx, batch{class: storage.Prefetch, from: from, spare: true}, refs, nil, func(storage.Ref) {})
 }
 
 // isSpare reports whether only FillSpare wants a blob.
@@ -41,7 +41,7 @@ func (s *Store) putSpare(ref storage.Ref, kind storage.Kind, raw []byte) {
 func (p *Pool) makeSpareRoom(ref storage.Ref) (fits bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	hasFreeRoom := p.bytes+roomFor(recordLen(ref.Len)) <= p.limit && p.index.live < maxBlobs
+	hasFreeRoom := p.bytes+roomFor(recordLen(ref.Len)) <= p.limit && !p.isIndexFullLocked()
 	if hasFreeRoom {
 		return true
 	}

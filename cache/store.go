@@ -13,6 +13,7 @@ import (
 	"github.com/spokefs/spokefs/cache/evict"
 	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
 	"github.com/spokefs/spokefs/internal/traffic/delta"
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -45,6 +46,16 @@ type Config struct {
 	// Memory bounds the bytes of fetched chunks that wait in memory, because they will probably be read only once or the
 	// disks are slow. With 0, all go to the disks.
 	Memory int64
+	// IndexMemory, if not 0, bounds the bytes of the index, and so the number of blobs.
+	IndexMemory int64
+}
+
+// blobLimit returns how many blobs the cache may hold.
+func (c Config) blobLimit() int {
+	if c.IndexMemory == 0 {
+		return maxBlobs
+	}
+	return int(min(c.IndexMemory/indexBytesPerBlob, maxBlobs))
 }
 
 // WithDefaults returns c with its zero fields filled.
@@ -74,7 +85,7 @@ func (c Config) WithDefaults() Config {
 type Deps struct {
 	Disk disk.Dir
 	// Blobs is where missing blobs come from. SetBlobs changes it.
-	Blobs storage.Blobs
+	Blobs transfer.Blobs
 	// Verify checks a blob against its name and returns its raw bytes, in dst if they fit.
 	Verify func(b storage.Blob, dst []byte) ([]byte, error)
 	Slog   *slog.Logger
@@ -124,7 +135,7 @@ type Store struct {
 	spent    bottleneck.Account
 
 	// Guarded by pool.mu.
-	blobs       storage.Blobs
+	blobs       transfer.Blobs
 	baseOf      func(storage.Ref) delta.Base // may be nil
 	flights     map[storage.Ref]*flight
 	inMemory    map[storage.Ref]*memoryBlob
@@ -184,7 +195,7 @@ func newStore(p *Pool, sp *space, deps Deps) *Store {
 }
 
 // SetBlobs changes where missing blobs come from, after a new session with the hub has begun.
-func (s *Store) SetBlobs(b storage.Blobs) {
+func (s *Store) SetBlobs(b transfer.Blobs) {
 	s.pool.mu.Lock()
 	defer s.pool.mu.Unlock()
 	s.blobs = b
@@ -207,7 +218,7 @@ func (s *Store) hasLocked(ref storage.Ref) bool {
 }
 
 // ReadAt copies bytes of a blob from offset off into p: len(p), or fewer at the blob's end. It fetches
-// the blob if it is not cached. Errors are those of storage.Blobs.
+// the blob if it is not cached. Errors are those of transfer.Blobs.
 func (s *Store) ReadAt(ctx context.Context, ref storage.Ref, p []byte, off int64) (int, error) {
 	return s.readAt(ctx, ref, 0, p, off, func() {})
 }
@@ -230,7 +241,7 @@ func (s *Store) readAt(ctx context.Context, ref storage.Ref, run Run, p []byte, 
 		f = s.join(ctx, ref, run, again)
 	}
 	missed()
-	defer s.limitWait(ctx, f)()
+	defer s.limitWait(ctx, nil, f)()
 	if err := s.readFlight(ctx, f, p, off); err != nil {
 		return 0, err
 	}

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -20,13 +21,13 @@ import (
 
 // counting counts what is fetched from the blobs behind it.
 type counting struct {
-	storage.Blobs
+	transfer.Blobs
 	mu      sync.Mutex
 	fetched map[storage.Ref]int
 	gate    chan struct{} // if not nil: fetches wait for it
 }
 
-func (c *counting) Fetch(ctx context.Context, class storage.Class, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
+func (c *counting) Fetch(ctx context.Context, how transfer.Request, refs []storage.Ref) iter.Seq2[storage.Blob, error] {
 	c.mu.Lock()
 	for _, r := range refs {
 		c.fetched[r]++
@@ -35,7 +36,7 @@ func (c *counting) Fetch(ctx context.Context, class storage.Class, refs []storag
 	if c.gate != nil {
 		<-c.gate
 	}
-	return c.Blobs.Fetch(ctx, class, refs)
+	return c.Blobs.Fetch(ctx, how, refs)
 }
 
 type rig struct {
@@ -284,5 +285,22 @@ func TestASegmentOfAnotherVersionIsRemoved(t *testing.T) {
 	r.read(ref, raw)
 	if n := r.blobs.fetched[ref]; n != 2 {
 		t.Errorf("fetched %d times, not again", n)
+	}
+}
+
+func TestTheIndexStaysWithinItsMemory(t *testing.T) {
+	r := newRig(t, Config{})
+	var refs []storage.Ref
+	for seed := range byte(200) {
+		if seed == 100 { // as when a pod comes back with a lower limit
+			r.store.Close()
+			r.open(Config{IndexMemory: 50 * indexBytesPerBlob})
+		}
+		ref, data := r.put(seed, 1000)
+		r.read(ref, data)
+		refs = append(refs, ref)
+	}
+	if all, newest := r.cached(refs), r.cached(refs[199:]); all < 45 || all > 50 || newest != 1 {
+		t.Errorf("the cache has %d blobs, and %d of the newest", all, newest)
 	}
 }
