@@ -1081,6 +1081,7 @@ export interface StoppedJob {
   uid: number;
   portal: string;
   shares?: boolean;
+  silent_node?: boolean;
 }
 
 export interface Subtree {
