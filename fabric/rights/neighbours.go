@@ -330,7 +330,9 @@ func (t *Neighbours) Unfinished(now, heard fabric.Instant, node string, at Site,
 	reach := at.reach(r)
 	for ino, p := range w.places { // order does not matter
 		mayLack := p.isDir || heard < p.lacksTill
-		isIn := func(in region) bool { return slices.Contains(p.spots, in.spot) && !slices.Contains(p.spots, in.without) }
+		isIn := func(in region) bool {
+			return slices.Contains(p.spots, in.spot) && !slices.Contains(p.spots, in.without)
+		}
 		if mayLack && slices.ContainsFunc(reach, isIn) {
 			u.Since, ok = max(u.Since, p.since), true
 			u.Named = u.Named || ino == file
