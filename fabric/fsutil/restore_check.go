@@ -85,7 +85,7 @@ func (r *restorer) check(ctx context.Context, was, now fabric.Attr, to string) e
 			return withOp("restore "+to, err)
 		}
 	}
-	if losesChanges(r.keptClosed(ctx, restored, now), now) {
+	if losesChanges(r.keptClosed(ctx, restored, now), now) && !r.isCopy(ctx, was, now) {
 		r.noteChanged(to)
 	}
 	if was.Type != fabric.TypeDir {
@@ -109,6 +109,17 @@ func losesChanges(was, now fabric.Attr) bool {
 		return was.Mode != now.Mode || was.UID != now.UID || was.GID != now.GID
 	}
 	return !sameVersion(was, now)
+}
+
+// isCopy reports whether a file is an unchanged copy of the snapshot's, as after an earlier restore.
+func (r *restorer) isCopy(ctx context.Context, was, now fabric.Attr) bool {
+	looksAlike := was.Type == now.Type && was.Mtime == now.Mtime && was.Permissions() == now.Permissions()
+	if !looksAlike || was.Type != fabric.TypeFile || was.Ino.Live() == now.Ino {
+		return false
+	}
+	old, isOldKnown, _ := fabric.IdentifyContent(ctx, r.fs, was.Ino, 0) // after an error, the file counts as changed
+	present, isPresentKnown, _ := fabric.IdentifyContent(ctx, r.fs, now.Ino, 0)
+	return isOldKnown && isPresentKnown && old.Sum == present.Sum
 }
 
 func (r *restorer) noteChanged(to string) {

@@ -79,3 +79,27 @@ func TestOnlyRootCopiesInBulk(t *testing.T) {
 		t.Errorf("made %v: %v", made, err)
 	}
 }
+
+func TestARestoredFileIsNoNewerVersion(t *testing.T) {
+	ctx := t.Context()
+	live, _ := furnish(t, local.NewHub(t))
+	replaced := func() int {
+		preview, err := fsutil.Past{FS: live.FS}.Preview(ctx, "v1", "/set", "/set")
+		if err != nil {
+			t.Fatal(err)
+		}
+		return preview.Replaced
+	}
+	live.rm("set/d/f")
+	if err := fsutil.Restore(ctx, live.FS, "v1", "/set", "/set"); err != nil || replaced() != 0 {
+		t.Fatalf("after a restore, another would replace %d files: %v", replaced(), err)
+	}
+	restored := live.must("set/d/f")
+	live.put("set/d/f", "public")
+	if _, err := live.SetAttr(ctx, restored.Ino, fabric.SetAttr{Set: fabric.SetMtime, Mtime: restored.Mtime}); err != nil {
+		t.Fatal(err)
+	}
+	if err := live.Sync(ctx, restored.Ino); err != nil || replaced() != 1 {
+		t.Errorf("other content with the same time and size is not noticed: %v", err)
+	}
+}
