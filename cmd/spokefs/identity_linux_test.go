@@ -87,7 +87,7 @@ func TestUsersAndKeysReachOnlyWhatWasNamed(t *testing.T) {
 	sh.says("user list", "those of data")
 
 	sh.says("user update ann --role=", "reaches no files")
-	sh.run("portal remove view")
+	sh.says("portal remove view", "have lost the portal")
 	sh.run("portal create view --namespace other")
 	sh.run("portal create last --namespace other")
 	await("the spoke has the changes", func() bool { return reaches("bob", "last") && reaches("bob", "view") })

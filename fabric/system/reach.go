@@ -64,6 +64,26 @@ func keepingLimited(v kv.View, change func() Result) Result {
 	return r
 }
 
+// Listing returns the keys and the users from whose lists the removal of a portal would take it.
+func Listing(v kv.View, portal string) (names []string) {
+	p, ok := GetPortal(v, portal)
+	if !ok || !bindsAccess(v) {
+		return nil
+	}
+	tenant := TenantOf(v, p.Namespace)
+	for k := range Keys(v) {
+		if k.Tenant == tenant && slices.Contains(k.Buckets, portal) {
+			names = append(names, k.Access)
+		}
+	}
+	for u := range Users(v) {
+		if u.Tenant == tenant && slices.Contains(u.Portals, portal) {
+			names = append(names, u.Name)
+		}
+	}
+	return names
+}
+
 // unlistPortals takes names out of the lists of a tenant's keys and users, so that they reach no later portal of such a name.
 func unlistPortals(v kv.View, tenant string, names ...string) {
 	unlist(v, func(owner, name string) bool { return owner == tenant && slices.Contains(names, name) })

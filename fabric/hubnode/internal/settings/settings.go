@@ -4,6 +4,8 @@ package settings
 import (
 	"context"
 	"fmt"
+	"iter"
+	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
@@ -14,6 +16,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/base/notice"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 )
@@ -105,7 +108,16 @@ func (a Admin) SetPortal(ctx context.Context, x system.Portal) error {
 
 // RemovePortal implements ops.Node.
 func (a Admin) RemovePortal(ctx context.Context, name string) error {
-	return a.hub.Set(ctx, "remove portal", system.Command{RemovePortal: name})
+	const op = "remove portal"
+	listing := func(v kv.View) iter.Seq[string] { return slices.Values(system.Listing(v, name)) }
+	lose, err := adminop.List(ctx, a.hub, op, listing)
+	if err == nil {
+		err = a.hub.Set(ctx, op, system.Command{RemovePortal: name})
+	}
+	if err == nil {
+		notice.List(ctx, "these keys and users have lost the portal, and will not reach a new one of its name", lose)
+	}
+	return err
 }
 
 // bindSnapshot ties a portal to the snapshot that it names. A portal that comes with SnapshotTaken has been read back
