@@ -275,7 +275,7 @@ var table = map[string]rule{
 	"protocols/s3/...": {imports: []string{
 		"fabric", "protocols/internal/...", "protocols/s3/...", "internal/access/squash", "internal/hints/plan",
 		"internal/base/keylimit", "internal/base/tlsfiles",
-	}},
+	}, testImports: []string{"fabric/spoke"}},
 	"protocols/sftp": {imports: []string{"fabric", "protocols/internal/...", "internal/access/login"}},
 	"protocols/ftp":  {imports: []string{"fabric", "protocols/internal/...", "internal/access/login"}},
 	"protocols/web/...": {imports: []string{
