@@ -23,6 +23,9 @@ type Account struct {
 	unread int64 // fetched ahead and never read, wasted bytes included
 	wasted int64
 	reads  int
+
+	uncharged int64 // fetched, and not by a model
+
 	models [Models]modelAccount
 }
 
@@ -58,6 +61,28 @@ func (a *Account) Fetched(m Model, n int64) {
 	a.models[m].fetched += n
 	a.unread += budgeted(m, n)
 }
+
+// Uncharged counts bytes that were fetched for the data set, and that no model is charged with.
+func (a *Account) Uncharged(n int64) { a.uncharged += n }
+
+// Brought returns all bytes that were fetched, ahead or on demand.
+func (a *Account) Brought() int64 {
+	total := a.uncharged
+	for i := range a.models {
+		total += a.models[i].fetched
+	}
+	return total
+}
+
+// TakeBrought moves here what Brought returns for another account.
+func (a *Account) TakeBrought(other *Account) {
+	n := other.Brought()
+	a.uncharged += n
+	other.uncharged -= n
+}
+
+// RaiseCredit makes Credit at least n.
+func (a *Account) RaiseCredit(n int64) { a.Credit = max(a.Credit, n) }
 
 // Used counts fetched bytes that a client went on to read; late means that it had to wait for them.
 func (a *Account) Used(m Model, n int64, late bool) {

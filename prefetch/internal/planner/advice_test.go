@@ -23,7 +23,7 @@ func TestShardsAreNotAdvisedToWrapASampler(t *testing.T) {
 	} {
 		w := newWorld(0, 1<<30)
 		s := w.catalog.newSet(detect.Candidate{Root: setDir, Kind: kind}, 1)
-		s.addFile(firstIno, 7<<20, kind)
+		w.catalog.addFile(s, firstIno, 7<<20, kind)
 		if got := fmt.Sprint(w.advisor.advice(s, &prefetch.Job{Read: 100, WaitedBytes: 50, Waited: time.Minute})); !strings.Contains(got, want) {
 			t.Errorf("kind %d: the advice %s lacks %q", kind, got, want)
 		}
@@ -34,7 +34,7 @@ func TestShardsAreNotAdvisedToWrapASampler(t *testing.T) {
 func TestAFewLongJumpsAreAdvisedToWarm(t *testing.T) {
 	w := newWorld(0, 1<<30)
 	s := w.catalog.newSet(detect.Candidate{Root: setDir}, 1)
-	s.addFile(firstIno, 200<<20, prefetch.NoSuffix)
+	w.catalog.addFile(s, firstIno, 200<<20, prefetch.NoSuffix)
 	s.scatter, s.stridedFor = &scatter{Tracker: jumps.New()}, 1
 	for i := range int64(jumps.JudgeEvery) {
 		r := &jumps.Run{Ino: firstIno, Off: (190 - 4*i) << 20, Len: 1 << 20}
@@ -52,7 +52,7 @@ func TestShardsThatKeepUpGetNoAdvice(t *testing.T) {
 	for pause, advised := range map[time.Duration]bool{200 * time.Millisecond: false, 10 * time.Millisecond: true} {
 		w := newWorld(0, 1<<30)
 		s := w.catalog.newSet(detect.Candidate{Root: setDir, Kind: prefetch.Tar}, 1)
-		s.addFile(firstIno, 7<<20, prefetch.Tar)
+		w.catalog.addFile(s, firstIno, 7<<20, prefetch.Tar)
 		s.thinking.add(pause, 1<<20, 7<<20)
 		if got := w.advisor.advice(s, &prefetch.Job{Read: 200 << 20, WaitedBytes: 70 << 20, Waited: 16 * time.Second}); len(got) > 0 != advised {
 			t.Errorf("with a pause of %v for each MiB, the advice is %q", pause, got)
@@ -70,8 +70,8 @@ func TestWhatAPlanLeavesOutGetsNoAdvice(t *testing.T) {
 		if !planned {
 			column.Ino++
 		}
-		s := a.catalog.newRecordSet(setDir, 1)
-		s.addRecord(column)
+		s := a.catalog.newRecordSet(setDir, 1, false)
+		a.catalog.addRecord(s, column)
 		s.records.learned = true
 		if got := a.advisor.advice(s, &prefetch.Job{Read: 100, WaitedBytes: 50, Waited: time.Minute}); len(got) == 0 != planned {
 			t.Errorf("the file has a plan: %v; the advice is %q", planned, got)
@@ -239,7 +239,7 @@ func TestOnlyLargeCachedFilesOnAMountAreAdvisedToStream(t *testing.T) {
 	} {
 		w := newWorld(0, 1<<30)
 		s := w.catalog.newSet(detect.Candidate{Root: setDir, Kind: prefetch.Tar}, 1)
-		s.addFile(firstIno, c.size, prefetch.Tar)
+		w.catalog.addFile(s, firstIno, c.size, prefetch.Tar)
 		s.clients = []netip.Addr{c.client}
 		if c.strided {
 			s.stridedFor = 1

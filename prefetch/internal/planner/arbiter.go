@@ -56,7 +56,7 @@ func (dp *dispatcher) admit(s *dataSet, f gate.Features, bytes int64) model.Verd
 	if spec.Lifetime == 0 {
 		no = model.Blocked
 	}
-	s.account.Credit = max(s.account.Credit, spec.Credit*s.read)
+	s.account.RaiseCredit(spec.Credit * s.read)
 	switch {
 	case f.Model == gate.Unbudgeted && s.speculates():
 	case s.account.Silenced(f.Model, dp.retainer.space) || spec.Speculative && s.fallsBack():

@@ -27,6 +27,24 @@ type catalog struct {
 	surveys map[detect.Candidate]bool // in progress
 }
 
+// members is the catalog's state of one data set: what it is, and which files it has. The entries of the file table are shared:
+// the observer counts visits in them, and the retainer and the dispatcher keep the state of each unit there.
+type members struct {
+	id  int // 0 for the loose files
+	env *env
+	detect.Candidate
+	fileTable
+	records  *records            // nil unless its entries are ranges of files
+	coarser  uint8               // how often its smallest unit has been doubled, to keep within maxUnits
+	planDirs map[fabric.Ino]bool // directories of the files in its plans
+	dropped  bool
+
+	view   model.View // how its models see it
+	models []instance
+	parts  model.Parts    // which parts of its files are read; the models fill it in
+	epochs *epoch.Tracker // nil for the loose files
+}
+
 // holder moves and gives up the units that the catalog is about to forget.
 type holder interface {
 	takeOver(s *dataSet, unit int32, m gate.Model, cost uint32)
@@ -36,8 +54,8 @@ type holder interface {
 
 // fetcher takes the wants of each data set's models.
 type fetcher interface {
-	// attach is called once for each new data set.
-	attach(s *dataSet)
+	// viewOf is called once for each new data set.
+	viewOf(s *dataSet) model.View
 	// movePieces charges another data set with the pieces that have not been read.
 	movePieces(from, to *dataSet)
 }
@@ -47,7 +65,7 @@ func (ct *catalog) start(h holder, f fetcher) {
 	ct.holder, ct.fetcher = h, f
 	loose := &dataSet{env: ct.env, account: gate.Account{Credit: looseCredit}}
 	loose.models = ct.newModels()
-	ct.fetcher.attach(loose)
+	loose.view = ct.fetcher.viewOf(loose)
 	ct.loose = loose
 }
 
@@ -76,7 +94,7 @@ func (ct *catalog) locate(ino fabric.Ino, size int64, kind prefetch.Kind) (*data
 		if len(ct.loose.files) >= maxLooseFiles || len(ct.loose.units) >= maxLooseUnits {
 			ct.resetLoose()
 		}
-		n = ct.loose.addFile(ino, size, kind)
+		n = ct.addFile(ct.loose, ino, size, kind)
 	}
 	return ct.loose, n
 }
@@ -84,11 +102,30 @@ func (ct *catalog) locate(ino fabric.Ino, size int64, kind prefetch.Kind) (*data
 func (ct *catalog) resetLoose() {
 	old := ct.loose
 	ct.drop(old)
-	ct.loose = &dataSet{env: ct.env, models: old.models, parts: old.parts, mode: old.mode, account: old.account,
-		pace: old.pace, last: old.last, traffic: old.traffic}
-	ct.fetcher.attach(ct.loose)
+	ct.loose = &dataSet{env: ct.env, models: old.models, parts: old.parts, account: old.account, activity: old.carriedOver()}
+	ct.loose.view = ct.fetcher.viewOf(ct.loose)
 	ct.fetcher.movePieces(old, ct.loose)
 }
+
+func (ct *catalog) addFile(s *dataSet, ino fabric.Ino, size int64, kind prefetch.Kind) int32 {
+	if s.epochs != nil {
+		s.epochs.AddFile()
+		s.holdings.addFile()
+	} else {
+		s.addLooseFile()
+	}
+	return s.add(ino, size, kind, minShift+s.coarser)
+}
+
+// expect prepares a data set for having so many files and bytes in all.
+func (ct *catalog) expect(s *dataSet, files int, bytes int64) {
+	for bytes>>(minShift+s.coarser) > maxUnits {
+		s.coarser++
+	}
+	s.units = slices.Grow(s.units, max(0, files-len(s.files)))
+}
+
+func (ct *catalog) restoreParts(s *dataSet, saved model.Parts) { s.parts = saved }
 
 // resizeFile follows a file that has been written. It waits for another access if a fetch is in the way.
 func (ct *catalog) resizeFile(s *dataSet, n int32, size int64) {
@@ -121,10 +158,10 @@ func (ct *catalog) newSet(c detect.Candidate, files int) *dataSet {
 	ct.lastID++
 	s := &dataSet{id: ct.lastID, Candidate: c, mode: ct.loose.mode, last: ct.now, epochs: epoch.New(0), planDirs: map[fabric.Ino]bool{}}
 	s.env = ct.env
-	ct.fetcher.attach(s)
+	s.view = ct.fetcher.viewOf(s)
 	s.models = ct.newModels()
 	s.files = make([]file, 0, files)
-	s.sweep = ct.rand(math.MaxInt32)
+	s.sweep.restartAt(ct.rand(math.MaxInt32))
 	ct.sets = append(ct.sets, s)
 	return s
 }
@@ -140,7 +177,7 @@ func (ct *catalog) drop(s *dataSet) {
 
 // claim adds a file to a data set, with what was known of it as a loose file.
 func (ct *catalog) claim(s *dataSet, ino fabric.Ino, size int64) int32 {
-	n := s.addFile(ino, size, s.Kind)
+	n := ct.addFile(s, ino, size, s.Kind)
 	loose := ct.loose.find(ino)
 	if loose < 0 {
 		return n
@@ -243,16 +280,16 @@ func (ct *catalog) absorb(s, other *dataSet) {
 	numbers := make([]int32, len(other.files))
 	for i, f := range other.files {
 		if s.records != nil {
-			numbers[i] = s.addRecord(other.records.where[i])
+			numbers[i] = ct.addRecord(s, other.records.where[i])
 		} else {
-			numbers[i] = s.addFile(f.ino, f.size, f.kind)
+			numbers[i] = ct.addFile(s, f.ino, f.size, f.kind)
 		}
 		if other.epochs.Read(int32(i)) && !s.epochs.Read(numbers[i]) {
 			s.epochs.Visit(numbers[i])
 		}
 	}
 	s.orders.TakePlans(s.forOrders(), &other.orders, numbers)
-	s.takeCounters(other)
-	s.pace.weight += other.pace.weight
-	s.account.Credit += other.account.Credit
+	ct.takeCounters(s, other)
+	s.addWeight(other.pace.weight)
+	s.account.RaiseCredit(s.account.Credit + other.account.Credit)
 }

@@ -2,7 +2,6 @@ package planner
 
 import (
 	"hash/crc32"
-	"slices"
 
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/follow"
@@ -10,12 +9,6 @@ import (
 
 // maxClients bounds the clients that one data set remembers.
 const maxClients = 16
-
-func (s *dataSet) noteClient(a *prefetch.Access) {
-	if (a.Client.IsValid() || a.Process != 0) && len(s.clients) < maxClients && !slices.Contains(s.clients, a.Client) {
-		s.clients = append(s.clients, a.Client)
-	}
-}
 
 func (s *dataSet) clientNames() (names []string) {
 	for _, client := range s.clients {

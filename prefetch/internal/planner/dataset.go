@@ -1,17 +1,12 @@
 package planner
 
 import (
-	"math"
-	"net/netip"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/prefetch"
-	"github.com/spokefs/spokefs/prefetch/internal/detect"
-	"github.com/spokefs/spokefs/prefetch/internal/epoch"
 	"github.com/spokefs/spokefs/prefetch/internal/follow"
 	"github.com/spokefs/spokefs/prefetch/internal/gate"
-	"github.com/spokefs/spokefs/prefetch/internal/model"
 )
 
 const (
@@ -23,60 +18,28 @@ const (
 	maxLooseFiles, maxLooseUnits = 1 << 18, 1 << 21
 )
 
-// dataSet is files that one job reads alike, and what the models have learned about that job.
+// dataSet is files that one job reads alike, and what the models have learned about that job. Its own methods only read it.
+// Each field has one owner that assigns it, which TestEachFieldHasOneOwner checks.
 type dataSet struct {
-	id     int // 0 for the loose files
-	env    *env
-	view   model.View // how its models see it
-	models []instance
-	orders follow.Orders // takes plans, visits and the results of searches
-	parts  model.Parts
-	detect.Candidate
-	fileTable
-	records     *records // nil unless its entries are ranges of files
-	stridedFor  int      // further reads outside stripes for which it counts as strided
-	scatter     *scatter // nil until a read of a large file has missed
-	coarser     uint8    // how often its smallest unit has been doubled, to keep within maxUnits
-	dropped     bool
-	evicted     bool          // files were removed from the cache, and nobody has read or planned since
-	clients     []netip.Addr  // the zero value stands for this node's mounts
-	above       [3]fabric.Ino // the directories above that of the latest file
-	activeSince fabric.Instant
-	planDirs    map[fabric.Ino]bool // directories of the files in its plans
+	// One part of the planner owns each of these groups. The others call that part, or a method of the group.
+	members  // the catalog's
+	holdings // the retainer's
+	wants    // the dispatcher's
+	activity // the observer's
 
-	opensBeforePlan int64 // of its files, before the first plan of ranges
-
-	mode      prefetch.Mode
-	account   gate.Account
-	pace      pace
-	seq       uint32         // visits so far
-	last      fabric.Instant // of a visit or a plan
-	lastRead  fabric.Instant
-	resumedAt uint32 // seq after the last pause
-	restarted bool   // this epoch began after a pause
-	traffic
-	byEpoch epochLog
-
-	openedBy []uint32       // by file, the process of its last visit; only for the loose files
-	epochs   *epoch.Tracker // nil for the loose files
-	returns  returns
-	score    score
-	sweep    int // see model.Set
-	thinking thinking
-
-	holdings
-	wants
+	// These change only through their own methods, which any part may call.
+	account gate.Account
+	orders  follow.Orders // takes plans, visits and the results of searches
+	score   score         // compares the data set with a simple cache
+	sweep   sweep
 }
 
-// traffic counts what a job has read.
-type traffic struct {
-	opens, hits int64
-	read        int64
-	waitedBytes int64 // of reads that waited
-	uncharged   int64 // bytes fetched that no model is charged with
-	waited      time.Duration
-	waiting     recentWaits
-}
+// sweep tells the models when to go through a data set's files again, and where to begin; see model.Set.
+type sweep struct{ start int }
+
+func (w *sweep) restartAt(start int) { w.start = start }
+func (w *sweep) restart()            { w.start++ }
+func (w *sweep) stop()               { w.start = -1 }
 
 func (s *dataSet) isLoose() bool { return s.id == 0 }
 
@@ -90,54 +53,7 @@ func (s *dataSet) idle(now fabric.Instant) time.Duration {
 
 func (s *dataSet) learned() bool { return s.records != nil && s.records.learned }
 
-// takeCounters moves here what another data set has counted of the same job.
-func (s *dataSet) takeCounters(other *dataSet) {
-	s.opens += other.opens
-	s.hits += other.hits
-	s.read += other.read
-	s.uncharged += other.fetched()
-	s.waited += other.waited
-	s.waitedBytes += other.waitedBytes
-	other.traffic = traffic{uncharged: other.uncharged - other.fetched()}
-	other.byEpoch = epochLog{}
-}
-
 func (s *dataSet) meanSize() int64 { return max(1, s.bytes/int64(max(1, len(s.files)))) }
 
 // largeFiles reports whether the data set's files have several units each.
 func (s *dataSet) largeFiles() bool { return len(s.units) > 2*len(s.files) }
-
-func (s *dataSet) addFile(ino fabric.Ino, size int64, kind prefetch.Kind) int32 {
-	if s.epochs != nil {
-		s.epochs.AddFile()
-		s.densities.heat = append(s.densities.heat, 0)
-	} else {
-		s.openedBy = append(s.openedBy, 0)
-	}
-	return s.add(ino, size, kind, minShift+s.coarser)
-}
-
-// pace measures how fast a job reads.
-type pace struct {
-	interval time.Duration // moving average of the time between visits
-	weight   float64       // recent visits, with a half-life of 10 s
-	peak     float64       // the highest bytes per second over a period
-	bytes    int64         // read in this period
-	period   time.Duration
-}
-
-func (p *pace) visit(gap time.Duration) {
-	p.interval += (min(gap, time.Second) - p.interval) / 32
-	p.weight++
-}
-
-// faded returns what is left of a visit's weight after some time.
-func faded(elapsed time.Duration) float64 { return math.Exp2(-elapsed.Seconds() / 10) }
-
-func (p *pace) tick(elapsed time.Duration) {
-	p.weight *= faded(elapsed)
-	if p.period += elapsed; p.period >= 2*time.Second {
-		p.peak = max(p.peak, float64(p.bytes)/p.period.Seconds())
-		p.bytes, p.period = 0, 0
-	}
-}

@@ -78,7 +78,7 @@ func (s *dataSet) hitDensity(u int32) float64 {
 }
 
 // noteLoss takes the hit density of a unit that had to go or could not stay. It is infinite if no unit was found.
-func (s *dataSet) noteLoss(density float64) {
+func (rt *retainer) noteLoss(s *dataSet, density float64) {
 	if !math.IsInf(density, 1) {
 		s.densities.lost += (density - s.densities.lost) / float64(min(64, 1+len(s.files)/4))
 	}

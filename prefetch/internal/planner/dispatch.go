@@ -191,7 +191,7 @@ func (dp *dispatcher) done(b *Batch, res Result) {
 		if s.records != nil { // a record is charged with the chunks around it
 			length = s.rangeOf(bu.unit).Len
 		}
-		s.uncharged += max(0, fetched-length)
+		s.account.Uncharged(max(0, fetched-length))
 		fetched = min(fetched, length)
 		total += fetched
 		if excess := length - fetched; un.flags&unaccounted == 0 {
@@ -202,7 +202,7 @@ func (dp *dispatcher) done(b *Batch, res Result) {
 				s.account.Used(un.model, -excess, un.flags&late != 0)
 			}
 		} else {
-			s.uncharged += fetched
+			s.account.Uncharged(fetched)
 		}
 		if un.flags&unaccounted != 0 && s.records != nil && s.files[un.file].units() == 1 { // its reader may have gone on already
 			un.flags |= finished
@@ -213,7 +213,7 @@ func (dp *dispatcher) done(b *Batch, res Result) {
 		case res.Bytes == nil || s.dropped || read && !s.retains() || s.isLoose() && dp.catalog.inSet(f.ino):
 			dp.retainer.letGo(s, bu.unit, Unhold)
 		case b.Ranges[i].Sliced && !s.sliced():
-			s.refund(bu.unit)
+			dp.retainer.refund(s, bu.unit)
 			dp.retainer.release(s, bu.unit)
 		case un.flags&finished != 0:
 			un.flags &^= finished

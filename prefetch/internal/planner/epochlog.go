@@ -18,7 +18,7 @@ type epochLog struct {
 }
 
 // logVisit closes the current epoch if a visit begins the next. before has the counters from before the models saw it.
-func (s *dataSet) logVisit(before prefetch.EpochReport, file int32, matched follow.Match) {
+func (ob *observer) logVisit(s *dataSet, before prefetch.EpochReport, file int32, matched follow.Match) {
 	l := &s.byEpoch
 	repeats := s.counters().Number > before.Number
 	if repeats {

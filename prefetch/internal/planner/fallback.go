@@ -17,9 +17,12 @@ type score struct {
 	waited float64 // that a read waited for
 }
 
-// scoreRead takes the first read of a unit in a visit.
-func (s *dataSet) scoreRead(u int32, missed bool) {
-	sc, un, bytes := &s.score, &s.units[u], float64(s.rangeOf(u).Len)
+func (sc *score) reset()                 { *sc = score{} }
+func (sc *score) noteWaste(bytes uint32) { sc.moved += float64(bytes) }
+
+// noteRead takes the first read of a unit in a visit.
+func (sc *score) noteRead(s *dataSet, u int32, missed bool) {
+	un, bytes := &s.units[u], float64(s.rangeOf(u).Len)
 	sc.read += bytes
 	sc.simple += bytes
 	if un.visit != 0 {
@@ -39,7 +42,7 @@ func (s *dataSet) scoreRead(u int32, missed bool) {
 // fallsBack reports whether the data set moves more bytes than a simple cache would, and also waits for more. Speculative
 // models then pause, and files are kept by their hit density. Heads cost such bytes on purpose.
 func (s *dataSet) fallsBack() bool {
-	sc := &s.score
+	sc := s.score
 	judged := sc.read > float64(s.share) && s.heads == 0 && !s.fits() && s.mode != prefetch.Eager
 	return judged && sc.moved > (1+maxExtraBytes)*sc.simple && sc.waited > sc.simple
 }

@@ -45,7 +45,7 @@ const (
 )
 
 // noteReturn takes a visit before the epoch model does. gap is the number of visits since the file's last.
-func (s *dataSet) noteReturn(n int32, gap uint32) {
+func (ob *observer) noteReturn(s *dataSet, n int32, gap uint32) {
 	r := &s.returns
 	window := min(max(len(s.files)/4, 16), 4096)
 	if s.epochs.Number > 1 && s.epochs.Visited < len(s.files) {
@@ -94,7 +94,7 @@ func (s *dataSet) confident() bool {
 // tells a job that reads all files from one that reads a part, and the first kind is worth the risk. A weak guess is not
 // worth it for large files, where it saves one round trip for many bytes.
 func (s *dataSet) mayGuess() bool {
-	r := &s.returns
+	r := s.returns
 	if s.epochs.Number == 1 && !s.worthBet() {
 		return false
 	}
@@ -110,7 +110,7 @@ func (s *dataSet) mayGuess() bool {
 
 // worthBet reports whether a first epoch has had hardly any repeats, and the cache holds enough of what it has not read.
 func (s *dataSet) worthBet() bool {
-	r, unread := &s.returns, float64(len(s.files)-s.epochs.Visited)
+	r, unread := s.returns, float64(len(s.files)-s.epochs.Visited)
 	return r.soon.Count <= 1+r.distinct/10 && s.filesThatFit()/s.parts.Coverage() >= betFrom*unread
 }
 
@@ -124,7 +124,7 @@ func (s *dataSet) filesThatFit() float64 {
 
 // judgeHabit returns the habit that the latest visits show.
 func (s *dataSet) judgeHabit() habit {
-	r := &s.returns
+	r := s.returns
 	known, lead := r.soon.Count >= minReturns && !s.fits(), r.soon.Value-s.staticHits()
 	switch {
 	case known && (r.soon.Value > mostlySoon || lead > clearLead):

@@ -14,9 +14,10 @@ func TestOnlyShardsShowAnEpochAfterFourFiles(t *testing.T) {
 		files int
 		want  bool
 	}{{prefetch.Parquet, 8, true}, {prefetch.Tar, 32, true}, {prefetch.Tar, 100, false}, {prefetch.Safetensors, 8, false}} {
-		s := newWorld(0, 1<<30).catalog.newSet(detect.Candidate{Root: setDir, Kind: c.kind}, c.files)
+		w := newWorld(0, 1<<30)
+		s := w.catalog.newSet(detect.Candidate{Root: setDir, Kind: c.kind}, c.files)
 		for ino := firstIno; len(s.files) < c.files; ino++ {
-			s.addFile(fabric.Ino(ino), 30<<20, c.kind)
+			w.catalog.addFile(s, fabric.Ino(ino), 30<<20, c.kind)
 		}
 		for file := range int32(4) {
 			s.epochs.Visit(file)

@@ -37,7 +37,7 @@ func (rt *retainer) sizeHeads(s *dataSet) {
 		return
 	}
 	if steps > s.heads || steps == 0 && s.heads > 0 {
-		s.sweep = rt.rand(1 << 30)
+		s.sweep.restartAt(rt.rand(1 << 30))
 	}
 	s.heads = steps
 }

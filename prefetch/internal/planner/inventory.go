@@ -62,10 +62,7 @@ func (p *Planner) Surveyed(now fabric.Instant, c detect.Candidate, inv *Inventor
 		return
 	}
 	fresh := len(s.files) == 0
-	for bytes>>(minShift+s.coarser) > maxUnits {
-		s.coarser++
-	}
-	s.units = slices.Grow(s.units, max(0, len(inv.inos)-len(s.files)))
+	p.catalog.expect(s, len(inv.inos), bytes)
 	numbers := make([]int32, len(inv.inos))
 	var visited []int32
 	for i, ino := range inv.inos {
@@ -84,7 +81,7 @@ func (p *Planner) Surveyed(now fabric.Instant, c detect.Candidate, inv *Inventor
 	if !s.orders.SetIndexes(inv.indexes) {
 		return
 	}
-	s.sweep = p.rand(1 << 30)
+	s.sweep.restartAt(p.rand(1 << 30))
 	loose := p.catalog.loose
 	lastVisit := func(n int32) uint32 { return loose.files[loose.find(s.files[n].ino)].lastSeq }
 	slices.SortFunc(visited, func(a, b int32) int { return cmp.Compare(lastVisit(a), lastVisit(b)) })

@@ -99,13 +99,13 @@ func (ob *observer) observeFile(s *dataSet, n int32, a *prefetch.Access, run int
 	} else if a.Op == prefetch.Read && f.units() > 1 && f.idle(ob.now) < staleAfter {
 		s.thinking.add(f.idle(ob.now), a.Len, f.size)
 	}
-	s.touch(f, a, ob.now)
+	ob.touch(s, f, a)
 	switch {
 	case a.Op == prefetch.Wait:
 		ob.show(s, model.Waited, n, a)
 		ob.wait(s, f, a)
 	case a.Op == prefetch.Read && a.Len > 0:
-		s.count(a)
+		ob.count(s, a)
 		if a.Hit == prefetch.Resident && f.size <= extent.FetchedAtOnce && f.shift&waitedBit != 0 { // the bytes came with that wait
 			s.waitedBytes += a.Len
 		}
@@ -119,35 +119,11 @@ func (ob *observer) observeFile(s *dataSet, n int32, a *prefetch.Access, run int
 	}
 }
 
-// touch records the time of an access, and that the visit has waited.
-func (s *dataSet) touch(f *file, a *prefetch.Access, now fabric.Instant) {
-	s.lastRead, s.evicted, s.above = now, false, a.Above
-	s.activeSince = cmp.Or(s.activeSince, now)
-	s.noteClient(a)
-	f.lastAt, f.lastSeq = toMillis(now), s.seq
-	if a.Hit != prefetch.Resident && f.shift&waitedBit == 0 {
-		f.shift |= waitedBit
-		s.hits--
-	}
-}
-
-// count adds a client's read to the counters.
-func (s *dataSet) count(a *prefetch.Access) {
-	s.read += a.Len
-	if a.Hit == prefetch.Miss {
-		s.uncharged += cmp.Or(a.Missing, a.Len)
-	}
-	s.pace.bytes += a.Len
-	if a.Hit != prefetch.Resident {
-		s.waitedBytes += a.Len
-	}
-}
-
 func (ob *observer) wait(s *dataSet, f *file, a *prefetch.Access) {
 	s.waited += a.Waited
 	s.waiting.add(ob.now, a.Waited)
 	if a.Len == 0 { // of an open
-		s.uncharged += a.Missing
+		s.account.Uncharged(a.Missing)
 	}
 	if a.Len > 0 && a.Mode != prefetch.Off {
 		for u, last := f.unitsOf(a, ob.event.Claim.Only); u <= last; u++ {
@@ -227,7 +203,7 @@ func (ob *observer) visit(s *dataSet, n int32, a *prefetch.Access) {
 		}
 	} else {
 		before := s.counters()
-		s.logVisit(before, n, ob.follow(s, n, s.processOf(a)))
+		ob.logVisit(s, before, n, ob.follow(s, n, s.processOf(a)))
 		ob.show(s, model.Counted, n, a)
 		if s.records == nil && s.orders.FirstIndex() == nil && s.orders.Lost() { // only plans have shown its files
 			ob.detect(a)
@@ -252,7 +228,7 @@ func (ob *observer) use(s *dataSet, u int32, a *prefetch.Access) {
 		s.orders.NoteFetch()
 	}
 	if un.visit != f.visits && !s.isLoose() {
-		s.scoreRead(u, missed)
+		s.score.noteRead(s, u, missed)
 	}
 	if un.cost > 0 {
 		if missed {

@@ -87,7 +87,7 @@ func (ob *observer) follow(s *dataSet, n int32, process uint32) follow.Match {
 	v := order.Visit{Process: process, File: n}
 	s.orders.Note(s.forOrders(), v)
 	ob.retainer.learnDensities(s, n)
-	s.noteReturn(n, s.seq-s.files[n].lastSeq)
+	ob.noteReturn(s, n, s.seq-s.files[n].lastSeq)
 	onePass, visited := s.forecast().OnePass(s.epochs), s.epochs.Visited
 	begun := s.epochs.Visit(n)
 	if onePass && !s.forecast().OnePass(s.epochs) {
@@ -97,7 +97,7 @@ func (ob *observer) follow(s *dataSet, n int32, process uint32) follow.Match {
 		s.restarted = s.resumedAt != 0 && int(s.seq-s.resumedAt) <= 2*len(begun)
 		s.orders.Turn(begun)
 		s.returns.endEpoch(visited)
-		s.sweep = ob.rand(1 << 30)
+		s.sweep.restartAt(ob.rand(1 << 30))
 	}
 	if s.restarted && s.epochs.FalseStart() && s.records == nil && !s.forecast().Any() {
 		ob.forgetFalseStart(s)
@@ -118,7 +118,7 @@ func (ob *observer) forgetFalseStart(s *dataSet) {
 	s.account.ResetWaste(model.FirstEpoch)
 	s.returns = returns{distinct: s.epochs.Visited}
 	s.orders.RetrySearches()
-	s.sweep = ob.rand(1 << 30)
+	s.sweep.restartAt(ob.rand(1 << 30))
 }
 
 // replayVisits shows a data set the last visits that its files had while they were loose.

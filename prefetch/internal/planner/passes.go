@@ -54,17 +54,16 @@ func (ob *observer) learnRecords(s *dataSet, a *prefetch.Access) {
 		ob.catalog.drop(before)
 	}
 	if planned := ob.catalog.recordsOf(a.Ino); planned != nil { // by a job that is gone
-		before.takeCounters(planned)
+		ob.catalog.takeCounters(before, planned)
 		ob.catalog.drop(planned)
 	}
-	set := ob.catalog.newRecordSet(s.Root, len(ended))
-	set.records.learned = true
-	set.continueJob(before)
+	set := ob.catalog.newRecordSet(s.Root, len(ended), true)
+	ob.continueJob(set, before)
 	var begun []int32
 	if rows := s.findRows(ended); rows != nil {
-		begun = set.addRows(rows, pass, next)
+		begun = ob.catalog.addRows(set, rows, pass, next)
 	} else {
-		set.addJumps(ended)
+		ob.catalog.addJumps(set, ended)
 	}
 	if len(set.files) == len(before.files) { // the searches would fail as before
 		set.orders.InheritFailures(&before.orders)
@@ -80,36 +79,45 @@ func (ob *observer) learnRecords(s *dataSet, a *prefetch.Access) {
 }
 
 // continueJob lets a new data set take over a job at the end of an epoch.
-func (s *dataSet) continueJob(before *dataSet) {
+func (ob *observer) continueJob(s, before *dataSet) {
 	s.mode = before.mode
 	s.pace = before.pace
 	log := before.byEpoch
-	s.takeCounters(before)
+	ob.catalog.takeCounters(s, before)
 	if before.learned() {
-		s.id = before.id
+		ob.catalog.succeed(s, before)
 		seeds, _ := before.orders.Seeds()
 		s.orders.SetSeeds(seeds, false)
 		s.byEpoch = log
 		s.byEpoch.shuffle = follow.LastShuffle{} // it has the other's numbers for the records
-		s.epochs.Number = before.epochs.Number
-		if before.epochs.Visited < minRecords/2 { // it has seen the epoch end too
-			s.epochs.Number--
+		if before.hasJustTurned() {
 			return
 		}
 	}
 	s.byEpoch.end(s.counters())
 }
 
+// hasJustTurned reports whether a data set of learned records has seen the end of an epoch that a pass has just shown.
+func (s *dataSet) hasJustTurned() bool { return s.epochs.Visited < minRecords/2 }
+
+// succeed gives a data set the job's number and the count of epochs of the one that it replaces.
+func (ct *catalog) succeed(s, before *dataSet) {
+	s.id, s.epochs.Number = before.id, before.epochs.Number
+	if before.hasJustTurned() {
+		s.epochs.Number--
+	}
+}
+
 // addJumps fills a new data set with one record for each jump of a pass.
-func (s *dataSet) addJumps(pass []record) {
+func (ct *catalog) addJumps(s *dataSet, pass []record) {
 	var index []int32
 	for _, jump := range pass {
-		if n := s.addRecord(jump); int(n) == len(index) {
+		if n := ct.addRecord(s, jump); int(n) == len(index) {
 			index = append(index, n)
 			s.epochs.Visit(n)
 		}
 	}
-	s.sortRecords()
+	s.records.sort()
 	s.orders.SetFirstPass([][]int32{index}, nil)
 }
 
@@ -142,16 +150,17 @@ func (ct *catalog) plannedFor(s *dataSet) (planned *dataSet) {
 }
 
 // gatherCounters keeps the reads inside and outside records together, in the data set that is reported.
-func (ct *catalog) gatherCounters() {
+func (ob *observer) gatherCounters() {
+	ct := ob.catalog
 	for _, s := range ct.sets {
 		if sc := s.scatter; sc != nil && sc.records != nil && sc.records.dropped {
-			s.takeCounters(sc.records)
+			ct.takeCounters(s, sc.records)
 			sc.records = nil
 		}
 		if planned := ct.plannedFor(s); planned != nil {
-			planned.takeCounters(s)
+			ct.takeCounters(planned, s)
 		} else if s.superseded() {
-			s.scatter.records.takeCounters(s)
+			ct.takeCounters(s.scatter.records, s)
 		}
 	}
 }

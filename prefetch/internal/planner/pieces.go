@@ -102,7 +102,7 @@ func (dp *dispatcher) pullPiece(s *dataSet) bool {
 func (dp *dispatcher) pieceDone(pc *piece, fetched int64) {
 	pc.inFlight, pc.cost = false, min(fetched, pc.Len)
 	pc.set.account.Fetched(pc.features.Model, pc.cost-pc.Len)
-	pc.set.uncharged += fetched - pc.cost
+	pc.set.account.Uncharged(fetched - pc.cost)
 	if !pc.sliced {
 		dp.unholdPiece(pc)
 	}

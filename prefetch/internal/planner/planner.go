@@ -161,7 +161,7 @@ func (p *Planner) tick() {
 	}
 	p.dispatcher.expire()
 	p.observer.announce(model.Event{What: model.Tick})
-	p.catalog.gatherCounters()
+	p.observer.gatherCounters()
 	p.catalog.loose.pace.tick(elapsed)
 	for _, s := range p.catalog.sets {
 		s.pace.tick(elapsed)
@@ -169,8 +169,8 @@ func (p *Planner) tick() {
 		if s.idle(p.now) > setIdle {
 			p.retainer.unholdAll(s)
 			s.orders.Forget()
-			s.sweep = -1
-			s.scatter, s.clients, s.activeSince = nil, nil, 0
+			s.sweep.stop()
+			s.forgetJob()
 		}
 	}
 	// Learned records help only a job that reads them in epochs.

@@ -41,11 +41,11 @@ func (p *Planner) Submit(now fabric.Instant, plan prefetch.Plan) error {
 	}
 	if ranges {
 		first := len(s.files) == 0
-		p.queuePlan(s, plan.Job, s.addRanges(plan))
+		p.queuePlan(s, plan.Job, p.catalog.addRanges(s, plan))
 		p.retainer.chooseSlicing(s, plan)
 		if first {
-			p.catalog.gatherCounters()
-			s.opensBeforePlan = s.opens
+			p.observer.gatherCounters()
+			s.noteFirstPlanOfRanges()
 		}
 	} else {
 		p.queuePlan(s, plan.Job, p.catalog.addFiles(s, plan))
@@ -54,12 +54,12 @@ func (p *Planner) Submit(now fabric.Instant, plan prefetch.Plan) error {
 }
 
 // addRanges returns the entries of a plan's ranges.
-func (s *dataSet) addRanges(plan prefetch.Plan) []int32 {
+func (ct *catalog) addRanges(s *dataSet, plan prefetch.Plan) []int32 {
 	entries := make([]int32, len(plan.Files))
 	for i, f := range plan.Files {
-		entries[i] = s.addRecord(record{Ino: f.Ino, Off: f.Off, Len: f.Len})
+		entries[i] = ct.addRecord(s, record{Ino: f.Ino, Off: f.Off, Len: f.Len})
 	}
-	s.sortRecords()
+	s.records.sort()
 	return entries
 }
 
@@ -103,7 +103,7 @@ func (ct *catalog) setForPlan(plan prefetch.Plan, ranges bool) (*dataSet, error)
 	sets = slices.DeleteFunc(sets, func(s *dataSet) bool { return s.dropped })
 	root := cmp.Or(plan.Root, plan.Files[0].Parent)
 	if len(sets) == 0 && ranges {
-		return ct.newRecordSet(root, len(plan.Files)), nil
+		return ct.newRecordSet(root, len(plan.Files), false), nil
 	}
 	if len(sets) == 0 {
 		return ct.newSet(detect.Candidate{Root: root}, len(plan.Files)), nil
@@ -145,10 +145,10 @@ func (s *dataSet) expects(plan prefetch.Plan) bool {
 // queuePlan puts an order behind the job's earlier plans.
 func (p *Planner) queuePlan(s *dataSet, job string, files []int32) {
 	s.orders.AddPlan(s.forOrders(), job, files)
-	s.last, s.scatter, s.evicted = p.now, nil, false
-	s.pace.weight += 64 // a share of the cache before the first read
+	s.notePlan(p.now)
+	p.retainer.noteUse(s)
 	// The job has said what it will read, so it need not earn its first bytes.
 	credit := max(planCredit, 4*p.dispatcher.link.Window(true), min(32*s.meanSize(), p.cfg.InFlight*8))
-	s.account.Credit = max(s.account.Credit, credit*int64(len(s.orders.Jobs())))
+	s.account.RaiseCredit(credit * int64(len(s.orders.Jobs())))
 	p.retainer.divideSpace()
 }

@@ -45,10 +45,8 @@ func sizeOf(r record) int64 { return max(r.Len, min(r.Len+extent.ChunkSlack, 1<<
 type records struct {
 	where   []record // by entry
 	inFile  map[fabric.Ino]*fileRecords
-	learned bool           // from reads, and not from a plan
-	rows    bool           // they were learned, and lie at even distances
-	index   map[int32]bool // entries that are not samples
-	slicing slicing
+	learned bool // from reads, and not from a plan
+	rows    bool // they were learned, and lie at even distances
 }
 
 type fileRecords struct {
@@ -65,18 +63,18 @@ func (r *records) extent() (bytes int64) {
 	return bytes
 }
 
-func (ct *catalog) newRecordSet(root fabric.Ino, n int) *dataSet {
+func (ct *catalog) newRecordSet(root fabric.Ino, n int, learned bool) *dataSet {
 	s := ct.newSet(detect.Candidate{Root: root}, n)
-	s.records = &records{inFile: map[fabric.Ino]*fileRecords{}, index: map[int32]bool{}}
+	s.records = &records{inFile: map[fabric.Ino]*fileRecords{}, learned: learned}
 	return s
 }
 
-// addRecord returns the entry of a record, and adds it if it is new. sortRecords must follow.
-func (s *dataSet) addRecord(r record) int32 {
+// addRecord returns the entry of a record, and adds it if it is new. records.sort must follow.
+func (ct *catalog) addRecord(s *dataSet, r record) int32 {
 	if n := s.find(keyOf(r)); n >= 0 {
 		return n
 	}
-	n := s.addFile(keyOf(r), sizeOf(r), prefetch.NoSuffix)
+	n := ct.addFile(s, keyOf(r), sizeOf(r), prefetch.NoSuffix)
 	in := s.records.inFile[r.Ino]
 	if in == nil {
 		in = &fileRecords{}
@@ -87,9 +85,9 @@ func (s *dataSet) addRecord(r record) int32 {
 	return n
 }
 
-func (s *dataSet) sortRecords() {
-	where := s.records.where
-	for _, in := range s.records.inFile { // each is sorted by itself, in any order
+func (r *records) sort() {
+	where := r.where
+	for _, in := range r.inFile { // each is sorted by itself, in any order
 		if in.unsorted {
 			slices.SortFunc(in.entries, func(a, b int32) int { return cmp.Compare(where[a].Off, where[b].Off) })
 			in.unsorted = false
@@ -149,7 +147,7 @@ func (ob *observer) observeRecords(s *dataSet, a *prefetch.Access, r *jumps.Run,
 		touched = slices.DeleteFunc(touched, func(n int32) bool {
 			apart := max(a.Off-where[n].Off, where[n].Off-a.Off)
 			begins := jumped && apart <= extent.MinPage || (apart == 0 || streaming) && s.forecast().NextUse(n) <= nearVisits
-			return (!begins || s.takeForIndex(n)) && (jumped || !s.beingRead(n, ob.now))
+			return (!begins || ob.takeForIndex(s, n)) && (jumped || !s.beingRead(n, ob.now))
 		})
 	}
 	return ob.readRecords(s, touched, a, streaming) && !streaming
@@ -157,15 +155,17 @@ func (ob *observer) observeRecords(s *dataSet, a *prefetch.Access, r *jumps.Run,
 
 // takeForIndex reports whether a learned record that is being read belongs to the file's index. Every worker reads that, which
 // must not count against the epochs. Up to a sixteenth of the records are marked so, if they come again early in an epoch.
-func (s *dataSet) takeForIndex(n int32) bool {
+func (ob *observer) takeForIndex(s *dataSet, n int32) bool {
 	if s.forecast().NextUse(n) <= nearVisits {
 		return false
 	}
-	index := s.records.index
-	if s.epochs.Read(n) && s.epochs.Visited < len(s.files)*3/4 && len(index) < len(s.files)/16 {
-		index[n] = true
+	if s.epochs.Read(n) && s.epochs.Visited < len(s.files)*3/4 && len(s.index) < len(s.files)/16 {
+		if s.index == nil {
+			s.index = map[int32]bool{}
+		}
+		s.index[n] = true
 	}
-	return index[n]
+	return s.index[n]
 }
 
 // readRecords decides which of the records that a read touches it is for. The kernel reads whole pages, and more around
@@ -202,7 +202,7 @@ func (ob *observer) readRecords(s *dataSet, touched []int32, a *prefetch.Access,
 		return false
 	}
 	if !streaming { // or else the file's own data set counts it
-		s.count(a)
+		ob.count(s, a)
 	}
 	return true
 }
@@ -216,7 +216,7 @@ func (rt *retainer) passUnseen(s *dataSet, plan *order.Schedule, pos int) {
 	lag := max(minLag, int(s.filesThatFit())/2/s.forecast().Lanes())
 	for n, ok := plan.Pass(pos, lag); ok; n, ok = plan.Pass(pos, lag) {
 		if u := s.files[n].first; s.units[u].cost > 0 && !s.arriving(n) && s.forecast().NextUse(n) > 2*lag {
-			s.refund(u)
+			rt.refund(s, u)
 			rt.finish(s, u)
 		}
 	}
@@ -255,7 +255,7 @@ func (ob *observer) readRecord(s *dataSet, n int32, a *prefetch.Access, begins b
 	if begins {
 		ob.visit(s, n, &in)
 	}
-	s.touch(f, a, ob.now)
+	ob.touch(s, f, a)
 	if begins || f.units() > 1 {
 		ob.read(s, n, &in)
 	}

@@ -15,7 +15,7 @@ import (
 func (p *Planner) Report(now fabric.Instant) prefetch.Report {
 	r := prefetch.Report{Total: p.catalog.dropped, Pending: p.dispatcher.fetches + len(p.catalog.surveys)}
 	r.Bandwidth, r.RTT = p.dispatcher.link.Measured()
-	p.catalog.gatherCounters()
+	p.observer.gatherCounters()
 	for _, s := range append(slices.Clone(p.catalog.sets), p.catalog.loose) {
 		if s.orders.Searching() {
 			r.Pending++
@@ -29,7 +29,7 @@ func (p *Planner) Report(now fabric.Instant) prefetch.Report {
 		job := prefetch.Job{
 			ID: s.id, Root: s.Root, Pattern: s.pattern(), Files: len(s.files), Bytes: s.bytes,
 			Opens: s.opens, Hits: max(0, s.hits), Read: s.read, Waited: s.waited, WaitedBytes: s.waitedBytes,
-			Held: s.heldBytes, Fetched: s.fetched(), Waiting: math.Round(100*s.waiting.at(now)) / 100,
+			Held: s.heldBytes, Fetched: s.account.Brought(), Waiting: math.Round(100*s.waiting.at(now)) / 100,
 			Idle: s.idle(now), Models: s.account.Report(nameOf), Plans: s.orders.Jobs(), Clients: s.clientNames(),
 		}
 		if s.records != nil {
@@ -54,13 +54,6 @@ func (p *Planner) Report(now fabric.Instant) prefetch.Report {
 }
 
 func nameOf(m gate.Model) string { return model.SpecOf(m).Name }
-
-// fetched returns the bytes that were brought for a data set, ahead or on demand.
-func (s *dataSet) fetched() int64 {
-	var ahead prefetch.ModelReport
-	s.account.AddTo(&ahead)
-	return ahead.Fetched + s.uncharged
-}
 
 // pattern names how a data set is being read.
 func (s *dataSet) pattern() string {

@@ -53,9 +53,13 @@ type holdings struct {
 	passed    fifo[int32] // read lately, and not held
 	transit   transit
 	densities densities
-	bestLink  int64 // the highest bandwidth measured while it was read
-	heads     int64 // how much of the start of each file is kept, in headSteps; 0 if files are kept whole
+	bestLink  int64   // the highest bandwidth measured while it was read
+	heads     int64   // how much of the start of each file is kept, in headSteps; 0 if files are kept whole
+	slicing   slicing // of its records
+	evicted   bool    // files were removed from the cache, and nobody has read or planned since
 }
+
+func (h *holdings) addFile() { h.densities.heat = append(h.densities.heat, 0) }
 
 // tick divides the space again, and gives back what no longer fits.
 func (rt *retainer) tick() {
@@ -122,7 +126,7 @@ func (rt *retainer) letGo(s *dataSet, u int32, how Retention) {
 	}
 	if un.cost > 0 {
 		s.account.Wasted(un.model, int64(un.cost))
-		s.score.moved += float64(un.cost)
+		s.score.noteWaste(un.cost)
 		rt.gate.Learn(s.features(u, un.model, un.context), false)
 		un.cost = 0
 	}
@@ -316,7 +320,7 @@ func (rt *retainer) evictLesser(s *dataSet, density float64) bool {
 			best, density = u, m
 		}
 	}
-	s.noteLoss(density)
+	rt.noteLoss(s, density)
 	if best >= 0 {
 		rt.releaseAround(s, best, never)
 	}
@@ -329,10 +333,10 @@ func (rt *retainer) release(s *dataSet, u int32) {
 }
 
 // refund takes a unit that will go unread, although its model was right.
-func (s *dataSet) refund(u int32) {
+func (rt *retainer) refund(s *dataSet, u int32) {
 	un := &s.units[u]
 	s.account.Fetched(un.model, -int64(un.cost))
-	s.uncharged += int64(un.cost)
+	s.account.Uncharged(int64(un.cost))
 	un.cost = 0
 }
 
@@ -345,14 +349,18 @@ func (rt *retainer) evicted(files []fabric.Ino) {
 	for _, s := range append(slices.Clone(rt.catalog.sets), rt.catalog.loose) {
 		for _, u := range slices.Backward(s.held) {
 			if un := &s.units[u]; un.flags&inFlight == 0 && gone[s.realRange(u).Ino] {
-				s.refund(u)
+				rt.refund(s, u)
 				rt.release(s, u)
-				s.evicted, s.score = true, score{}
-				s.sweep = rt.rand(1 << 30)
+				s.evicted = true
+				s.score.reset()
+				s.sweep.restartAt(rt.rand(1 << 30))
 			}
 		}
 	}
 }
+
+// noteUse takes a read or a plan, after which evicted files may be fetched again.
+func (rt *retainer) noteUse(s *dataSet) { s.evicted = false }
 
 // takeFromOthers releases a unit of the data set that is furthest over its share. s may be nil.
 func (rt *retainer) takeFromOthers(s *dataSet) bool {

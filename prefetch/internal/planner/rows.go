@@ -37,11 +37,11 @@ func (s *dataSet) findRows(pass []record) (all []record) {
 
 // addRows fills a new data set with rows, and gives it two indexes: the order of the first pass, and that of the offsets.
 // It returns the visits of the second pass, which began at about pass[second], since a search for a seed needs the very first.
-func (s *dataSet) addRows(rows, pass []record, second int) (begun []int32) {
+func (ct *catalog) addRows(s *dataSet, rows, pass []record, second int) (begun []int32) {
 	for _, row := range rows {
-		s.addRecord(row)
+		ct.addRecord(s, row)
 	}
-	s.sortRecords()
+	s.records.sort()
 	s.records.rows = true
 	var firstPass []int32
 	var visits []order.Visit
@@ -90,15 +90,15 @@ func (ob *observer) observeRows(s *dataSet, touched []int32, a *prefetch.Access,
 			ob.showMiss(s, model.RowMiss, n, a, where[n])
 		}
 	}
-	s.count(a)
+	ob.count(s, a)
 	r.MissedRow = r.MissedRow || missed
 	for _, n := range touched {
 		switch {
 		case s.beingRead(n, ob.now):
 			if r.Covers(where[n]) {
-				s.touch(&s.files[n], a, ob.now)
+				ob.touch(s, &s.files[n], a)
 			}
-		case record{Ino: a.Ino, Off: a.Off, Len: a.Len}.Covers(where[n]) && !s.takeForIndex(n):
+		case record{Ino: a.Ino, Off: a.Off, Len: a.Len}.Covers(where[n]) && !ob.takeForIndex(s, n):
 			ob.visitRow(s, n, a, r.MissedRow)
 		}
 	}
@@ -110,7 +110,7 @@ func (ob *observer) visitRow(s *dataSet, n int32, a *prefetch.Access, missed boo
 		in.Hit = prefetch.Miss
 	}
 	ob.visit(s, n, &in)
-	s.touch(&s.files[n], &in, ob.now)
+	ob.touch(s, &s.files[n], &in)
 	ob.read(s, n, &in)
 	if missed && a.Hit == prefetch.Resident { // no wait will follow
 		ob.wait(s, &s.files[n], &in)

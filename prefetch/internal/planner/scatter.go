@@ -92,18 +92,6 @@ func (sc *scatter) noteRecord(records *dataSet, sample bool) {
 	}
 }
 
-func (s *dataSet) countJump(begun, missed bool, now fabric.Instant) {
-	if begun {
-		s.opens++
-		s.hits++
-		s.pace.visit(now.Sub(s.last))
-		s.last = now
-	}
-	if missed {
-		s.hits--
-	}
-}
-
 // judge has the jumps judged. A job that begins to read at random gets a data set, and loses what was held for it.
 func (ob *observer) judge(s *dataSet, sc *scatter, a *prefetch.Access) {
 	wasRandom, wasBlended := sc.Random(), s.blended()
@@ -122,7 +110,7 @@ func (ob *observer) judge(s *dataSet, sc *scatter, a *prefetch.Access) {
 			ob.retainer.unholdAll(s)
 		}
 		s.orders.Clear()
-		s.sweep++
+		s.sweep.restart()
 	}
 }
 

@@ -34,12 +34,12 @@ type slicing struct {
 	corpus   int64                // their sum
 }
 
-func (s *dataSet) sliced() bool { return s.records != nil && s.records.slicing.reach > 0 }
+func (s *dataSet) sliced() bool { return s.slicing.reach > 0 }
 
 // chooseSlicing takes each plan of ranges.
 func (rt *retainer) chooseSlicing(s *dataSet, plan prefetch.Plan) {
 	slicer, ok := rt.effects.(Slicer)
-	sl := &s.records.slicing
+	sl := &s.slicing
 	if !ok || sl.ended {
 		return
 	}
@@ -62,11 +62,11 @@ func (rt *retainer) chooseSlicing(s *dataSet, plan prefetch.Plan) {
 // addSlice takes a unit that is about to be held, and gives up the oldest. Some records are never seen to be read, because the
 // kernel has their pages from a neighbour.
 func (rt *retainer) addSlice(s *dataSet, u int32) {
-	sl := &s.records.slicing
+	sl := &s.slicing
 	s.units[u].flags |= inMemory
 	for sl.latest.push(u); sl.latest.len() > 2*sl.reach; {
 		if old := sl.latest.pop(); s.units[old].flags&(inMemory|inFlight) == inMemory {
-			s.refund(old)
+			rt.refund(s, old)
 			rt.letGo(s, old, Unhold)
 		}
 	}
@@ -74,7 +74,7 @@ func (rt *retainer) addSlice(s *dataSet, u int32) {
 
 // checkSlice takes the first read of a record. A kernel that reads around page faults needs whole chunks.
 func (rt *retainer) checkSlice(s *dataSet, u int32, a *prefetch.Access) {
-	sl, r := &s.records.slicing, s.realRange(u)
+	sl, r := &s.slicing, s.realRange(u)
 	sl.overread = max(sl.overread-1, 0)
 	if a.Hit != prefetch.Resident && (a.Off < r.Off || a.Off+a.Len > r.Off+r.Len) {
 		sl.overread += overreadCost
@@ -86,10 +86,10 @@ func (rt *retainer) checkSlice(s *dataSet, u int32, a *prefetch.Access) {
 
 // endSlicing has the records that wait as slices fetched again.
 func (rt *retainer) endSlicing(s *dataSet) {
-	s.records.slicing = slicing{ended: true}
+	s.slicing = slicing{ended: true}
 	for _, u := range slices.Backward(s.held) {
 		if s.units[u].flags&inFlight == 0 {
-			s.refund(u)
+			rt.refund(s, u)
 			rt.release(s, u)
 		}
 	}

@@ -137,7 +137,7 @@ func (p *Planner) restore(s *dataSet, visited []int32) {
 	old := p.saved[i]
 	p.saved = slices.Delete(p.saved, i, i+1)
 	s.orders.SetSeeds(old.Seeds, old.Repeats)
-	s.parts = old.Template
+	p.catalog.restoreParts(s, old.Template)
 	if old.Files != s.fingerprint() {
 		return
 	}

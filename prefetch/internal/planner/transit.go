@@ -90,7 +90,7 @@ func (rt *retainer) addReadOnce(s *dataSet, u int32) {
 func (rt *retainer) transitReach(s *dataSet) int {
 	switch {
 	case s.sliced():
-		return s.records.slicing.reach / s.forecast().Lanes()
+		return s.slicing.reach / s.forecast().Lanes()
 	case s.bypassesDisk():
 		return s.transit.reach
 	case rt.siteTransit > 0:

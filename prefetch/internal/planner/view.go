@@ -13,7 +13,7 @@ type view struct {
 	dispatcher *dispatcher
 }
 
-func (dp *dispatcher) attach(s *dataSet) { s.view = &view{s, dp} }
+func (dp *dispatcher) viewOf(s *dataSet) model.View { return &view{s, dp} }
 
 func (v *view) Now() fabric.Instant { return v.env.now }
 
@@ -26,7 +26,7 @@ func (v *view) Limits() model.Limits {
 
 func (v *view) Set() model.Set {
 	set := model.Set{ID: v.id, Mode: v.mode, Files: len(v.files), MeanSize: v.meanSize(), Visits: v.seq, Spare: v.account.Spare(),
-		Sweep: v.sweep, Records: v.records != nil, Sparse: v.scattered() || v.strided(), InEpochs: v.returns.habit == inEpochs}
+		Sweep: v.sweep.start, Records: v.records != nil, Sparse: v.scattered() || v.strided(), InEpochs: v.returns.habit == inEpochs}
 	set.Epochs = v.epochs
 	set.Bytes, set.LargeFiles, set.FilesRead = v.bytes, v.largeFiles(), v.returns.distinct
 	set.Share, set.Fits, set.Strided = v.share, v.fits(), v.strided()

@@ -1,0 +1,148 @@
+package planner
+
+import (
+	"cmp"
+	"math"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/prefetch"
+)
+
+// activity is the observer's state of one data set: what its job has done.
+type activity struct {
+	mode        prefetch.Mode // of the latest visit
+	clients     []netip.Addr  // the zero value stands for this node's mounts
+	above       [3]fabric.Ino // the directories above that of the latest file
+	activeSince fabric.Instant
+
+	seq       uint32         // visits so far
+	last      fabric.Instant // of a visit or a plan
+	lastRead  fabric.Instant
+	resumedAt uint32   // seq after the last pause
+	restarted bool     // this epoch began after a pause
+	openedBy  []uint32 // by file, the process of its last visit; only for the loose files
+
+	pace       pace
+	returns    returns        // how the job comes back to its files
+	thinking   thinking       // the time between its reads of one large file
+	stridedFor int            // further reads outside stripes for which it counts as strided
+	scatter    *scatter       // nil until a read of a large file has missed
+	index      map[int32]bool // the learned records that are not samples
+
+	traffic
+	byEpoch         epochLog
+	opensBeforePlan int64 // of its files, before the first plan of ranges
+}
+
+// traffic counts what a job has read.
+type traffic struct {
+	opens, hits int64
+	read        int64
+	waitedBytes int64 // of reads that waited
+	waited      time.Duration
+	waiting     recentWaits
+}
+
+// carriedOver returns what outlasts the table of the loose files.
+func (ac *activity) carriedOver() activity {
+	return activity{mode: ac.mode, pace: ac.pace, last: ac.last, traffic: ac.traffic}
+}
+
+func (ac *activity) addLooseFile() { ac.openedBy = append(ac.openedBy, 0) }
+
+// takeTraffic moves here what another data set has counted of the same job.
+func (ac *activity) takeTraffic(other *activity) {
+	ac.opens += other.opens
+	ac.hits += other.hits
+	ac.read += other.read
+	ac.waited += other.waited
+	ac.waitedBytes += other.waitedBytes
+	other.traffic, other.byEpoch = traffic{}, epochLog{}
+}
+
+// addWeight gives the data set a share of the cache as if it had had so many more visits.
+func (ac *activity) addWeight(visits float64) { ac.pace.weight += visits }
+
+// takeCounters moves to a data set what another has counted of the same job.
+func (ct *catalog) takeCounters(s, other *dataSet) {
+	s.account.TakeBrought(&other.account)
+	s.takeTraffic(&other.activity)
+}
+
+// touch records the time of an access, and that the visit has waited.
+func (ob *observer) touch(s *dataSet, f *file, a *prefetch.Access) {
+	ob.retainer.noteUse(s)
+	s.lastRead, s.above = ob.now, a.Above
+	s.activeSince = cmp.Or(s.activeSince, ob.now)
+	if (a.Client.IsValid() || a.Process != 0) && len(s.clients) < maxClients && !slices.Contains(s.clients, a.Client) {
+		s.clients = append(s.clients, a.Client)
+	}
+	f.lastAt, f.lastSeq = toMillis(ob.now), s.seq
+	if a.Hit != prefetch.Resident && f.shift&waitedBit == 0 {
+		f.shift |= waitedBit
+		s.hits--
+	}
+}
+
+// count adds a client's read to the counters.
+func (ob *observer) count(s *dataSet, a *prefetch.Access) {
+	s.read += a.Len
+	if a.Hit == prefetch.Miss {
+		s.account.Uncharged(cmp.Or(a.Missing, a.Len))
+	}
+	s.pace.bytes += a.Len
+	if a.Hit != prefetch.Resident {
+		s.waitedBytes += a.Len
+	}
+}
+
+func (ac *activity) countJump(begun, missed bool, now fabric.Instant) {
+	if begun {
+		ac.opens++
+		ac.hits++
+		ac.pace.visit(now.Sub(ac.last))
+		ac.last = now
+	}
+	if missed {
+		ac.hits--
+	}
+}
+
+// notePlan takes a plan, which replaces what the job's jumps have shown.
+func (ac *activity) notePlan(now fabric.Instant) {
+	ac.last, ac.scatter = now, nil
+	ac.addWeight(64) // a share of the cache before the first read
+}
+
+func (ac *activity) noteFirstPlanOfRanges() { ac.opensBeforePlan = ac.opens }
+
+// forgetJob follows a long time without reads.
+func (ac *activity) forgetJob() { ac.scatter, ac.clients, ac.activeSince = nil, nil, 0 }
+
+// pace measures how fast a job reads.
+type pace struct {
+	interval time.Duration // moving average of the time between visits
+	weight   float64       // recent visits, with a half-life of 10 s
+	peak     float64       // the highest bytes per second over a period
+	bytes    int64         // read in this period
+	period   time.Duration
+}
+
+func (p *pace) visit(gap time.Duration) {
+	p.interval += (min(gap, time.Second) - p.interval) / 32
+	p.weight++
+}
+
+// faded returns what is left of a visit's weight after some time.
+func faded(elapsed time.Duration) float64 { return math.Exp2(-elapsed.Seconds() / 10) }
+
+func (p *pace) tick(elapsed time.Duration) {
+	p.weight *= faded(elapsed)
+	if p.period += elapsed; p.period >= 2*time.Second {
+		p.peak = max(p.peak, float64(p.bytes)/p.period.Seconds())
+		p.bytes, p.period = 0, 0
+	}
+}
