@@ -94,6 +94,17 @@ type ModelReport struct {
 	Wasted  int64  `json:"wasted_bytes"`
 }
 
+// StartModel is the Name of the ModelReport for what was fetched from start lists.
+const StartModel = "start"
+
+// Add adds the bytes of another report.
+func (m *ModelReport) Add(other ModelReport) {
+	m.Fetched += other.Fetched
+	m.Used += other.Used
+	m.Late += other.Late
+	m.Wasted += other.Wasted
+}
+
 // Explanation says why a file is, or is not, in the cache.
 type Explanation struct {
 	Size   int64 `json:"size"`

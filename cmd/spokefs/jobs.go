@@ -95,6 +95,9 @@ func printJob(j *prefetch.Job) {
 		rows = append(rows, []string{"  " + m.Name, size(m.Fetched), size(m.Used), size(m.Late), size(m.Wasted)})
 	}
 	table(rows)
+	if slices.ContainsFunc(j.Models, func(m prefetch.ModelReport) bool { return m.Name == prefetch.StartModel }) {
+		printf("  'start' is what jobs have read when they started before, at any site\n")
+	}
 	if slices.ContainsFunc(j.Models, func(m prefetch.ModelReport) bool { return m.Name == "rest" }) {
 		printf("  'rest' is the rest of the files and directories in which reads kept waiting\n")
 	}

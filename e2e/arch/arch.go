@@ -74,8 +74,10 @@ var table = map[string]rule{
 	"fabric/system": {
 		imports: []string{"fabric", "fabric/kv", "fabric/namespace", "internal/base/invariant", "storage"}, pure: true,
 	},
-	"fabric/internal/catalogue": {imports: []string{"fabric", "fabric/namespace", "storage"}},
-	"prefetch/internal/format":  {imports: []string{"prefetch"}},
+	"fabric/startlist":           {imports: []string{"fabric"}},
+	"fabric/hub/internal/starts": {imports: []string{"fabric", "fabric/kv", "fabric/namespace", "fabric/startlist"}, pure: true},
+	"fabric/internal/catalogue":  {imports: []string{"fabric", "fabric/namespace", "storage"}},
+	"prefetch/internal/format":   {imports: []string{"prefetch"}},
 	"prefetch/internal/...": {imports: []string{
 		"fabric", "prefetch", "prefetch/internal/...", "internal/base/randperm", "internal/base/streaming", "internal/base/inflight",
 	}, pure: true},
@@ -113,14 +115,14 @@ var table = map[string]rule{
 	"fabric/hub": {imports: []string{
 		"fabric", "fabric/collect", "fabric/hub/internal/group", "fabric/hub/maintenance", "fabric/kv", "fabric/namespace",
 		"fabric/system", "fabric/rights", "fabric/manifest", "fabric/internal/catalogue", "storage", "storage/chunk", "storage/pack",
-		"internal/export/plain", "internal/feature",
+		"internal/export/plain", "internal/feature", "fabric/hub/internal/starts", "fabric/startlist",
 	}},
 	"fabric/spoke": {imports: []string{ // spoke.go has its parts
 		"fabric", "fabric/spoke/internal/...", "fabric/namespace", "fabric/rights", "fabric/manifest", "cache", "cache/journal",
-		"prefetch", "prefetch/engine", "storage", "storage/chunk", "fabric/internal/parkname",
+		"prefetch", "prefetch/engine", "storage", "storage/chunk", "fabric/internal/parkname", "fabric/startlist",
 	}, testImports: []string{"fabric/fsutil"}},
 	"fabric/wire": {imports: []string{
-		"internal/base/tlsbatch", "fabric/wire/internal/bulk",
+		"internal/base/tlsbatch", "fabric/wire/internal/bulk", "fabric/startlist",
 		"fabric", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/identity", "storage", "proto/...",
 	}},
 	"fabric/wire/internal/bulk": {imports: []string{"internal/base/bufpool"}},

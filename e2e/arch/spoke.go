@@ -52,9 +52,10 @@ var spokeParts = map[string]rule{
 	}},
 	part("remote"): {imports: []string{
 		part("env"), part("journaling"), part("locktable"), part("meta"), "cache", "fabric", "fabric/namespace", "fabric/rights",
-		"storage",
+		"fabric/startlist", "storage",
 	}},
-	part("quota"): {imports: []string{part("dirty"), part("env"), "fabric", "fabric/namespace"}},
+	part("starts"): {imports: []string{part("env"), "fabric", "fabric/startlist", "prefetch"}},
+	part("quota"):  {imports: []string{part("dirty"), part("env"), "fabric", "fabric/namespace"}},
 	part("orphans"): {imports: []string{
 		part("dirty"), part("env"), part("journaling"), part("meta"), part("order"), part("quota"), part("remote"), "fabric",
 		"fabric/namespace", "fabric/rights",

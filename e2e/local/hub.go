@@ -22,6 +22,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke"
+	"github.com/spokefs/spokefs/fabric/startlist"
 	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/internal/base/budget"
 	"github.com/spokefs/spokefs/storage"
@@ -129,6 +130,8 @@ type Hub struct {
 	Mirror  spoke.Mirror   // likewise
 	// Version is the cluster version that spokes are told. It is the latest unless a test changes it.
 	Version atomic.Uint32
+	// NoStartLists makes the hub answer as release 0.6.0 does, to the spokes that connect over the wire from now on.
+	NoStartLists atomic.Bool
 
 	t      testing.TB
 	log    *model.Log
@@ -284,7 +287,7 @@ func (g gate) Open(
 	if err != nil {
 		return nil, t, info, lease, err
 	}
-	return s, t, info, lease, nil
+	return g.session(s), t, info, lease, nil
 }
 
 // Resume implements wire.Deps.
@@ -293,7 +296,22 @@ func (g gate) Resume(ctx context.Context, p identity.Peer, _ string, t namespace
 	if err != nil {
 		return nil, err
 	}
-	return s, nil
+	return g.session(s), nil
+}
+
+func (g gate) session(s *hub.Session) wire.Session {
+	if g.NoStartLists.Load() {
+		return withoutStartLists{s}
+	}
+	return s
+}
+
+type withoutStartLists struct{ *hub.Session }
+
+func (withoutStartLists) AddStart(context.Context, startlist.List) error { return fabric.Unsupported }
+
+func (withoutStartLists) FindStart(context.Context, startlist.Query) (startlist.Answer, error) {
+	return startlist.Answer{}, fabric.Unsupported
 }
 
 // Engine is the hub of the namespace, for what operators do.

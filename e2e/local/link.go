@@ -10,6 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke"
+	"github.com/spokefs/spokefs/fabric/startlist"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -125,6 +126,17 @@ func (h farHub) Lookup(ctx context.Context, dir fabric.Ino, path []string, want 
 func (h farHub) Access(ctx context.Context, q namespace.AccessQuery) (page namespace.AccessPage, err error) {
 	err = h.l.trip(func() error { page, err = h.Hub.Access(ctx, q); return err })
 	return page, err
+}
+
+// FindStart implements spoke.Hub.
+func (h farHub) FindStart(ctx context.Context, q startlist.Query) (a startlist.Answer, err error) {
+	err = h.l.trip(func() error { a, err = h.Hub.FindStart(ctx, q); return err })
+	return a, err
+}
+
+// AddStart implements spoke.Hub.
+func (h farHub) AddStart(ctx context.Context, l startlist.List) error {
+	return h.l.trip(func() error { return h.Hub.AddStart(ctx, l) })
 }
 
 // StatFS implements spoke.Hub.

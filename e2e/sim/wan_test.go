@@ -14,6 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke"
+	"github.com/spokefs/spokefs/fabric/startlist"
 	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
@@ -392,6 +393,21 @@ func (c *conn) Await(ctx context.Context, ino fabric.Ino, locks []fabric.Lock) e
 // Access implements spoke.Hub.
 func (c *conn) Access(ctx context.Context, q namespace.AccessQuery) (namespace.AccessPage, error) {
 	return session(ctx, c, "access", q, func(ctx context.Context, s wire.Session) (namespace.AccessPage, error) { return s.Access(ctx, q) })
+}
+
+// FindStart implements spoke.Hub.
+func (c *conn) FindStart(ctx context.Context, q startlist.Query) (startlist.Answer, error) {
+	return session(ctx, c, "find start", q.Root, func(ctx context.Context, s wire.Session) (startlist.Answer, error) {
+		return s.FindStart(ctx, q)
+	})
+}
+
+// AddStart implements spoke.Hub.
+func (c *conn) AddStart(ctx context.Context, l startlist.List) error {
+	_, err := session(ctx, c, "add start", len(l.Steps), func(ctx context.Context, s wire.Session) (struct{}, error) {
+		return struct{}{}, s.AddStart(ctx, l)
+	})
+	return err
 }
 
 // StatFS implements spoke.Hub.

@@ -126,6 +126,8 @@ type Deps struct {
 	Space func() Space
 	// ClusterVersion returns the cluster's version. If it is nil, that is the newest.
 	ClusterVersion func() uint32
+	// Starts, if set, keeps the start lists over a restart.
+	Starts StartStore
 
 	State State
 	Packs Packs
@@ -151,6 +153,7 @@ type Namespace struct {
 	scans           fileScans
 	uploads         uploads
 	replacements    replacements
+	starts          startLists
 	opening         sync.Map // nodes for which a session is being started
 
 	mu sync.Mutex // guards the fields below
@@ -208,6 +211,7 @@ func New(cfg Config, deps Deps) *Namespace {
 		ready:           make(chan struct{}),
 		wake:            make(chan struct{}, 1),
 		table:           rights.NewTable(cfg.Rights),
+		starts:          startLists{calls: make(chan struct{}, maxStartCalls)},
 	}
 	n.resetLocked()
 	return n
@@ -234,6 +238,10 @@ func (n *Namespace) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	wg.Go(func() { n.runBarriers(ctx) })
 	wg.Go(func() { n.runUpkeep(ctx) })
+	if n.deps.Starts != nil {
+		n.loadStarts()
+		wg.Go(func() { n.runStartSaver(ctx) })
+	}
 	defer wg.Wait()
 	for ctx.Err() == nil {
 		term, ours, changed := n.deps.Log.Leading()

@@ -10,6 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke"
+	"github.com/spokefs/spokefs/fabric/startlist"
 	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -214,6 +215,17 @@ func (j *resumingSession) Await(ctx context.Context, ino fabric.Ino, locks []fab
 // Access implements spoke.Hub.
 func (j *resumingSession) Access(ctx context.Context, q namespace.AccessQuery) (namespace.AccessPage, error) {
 	return try(ctx, j, func(s wire.Session) (namespace.AccessPage, error) { return s.Access(ctx, q) })
+}
+
+// FindStart implements spoke.Hub.
+func (j *resumingSession) FindStart(ctx context.Context, q startlist.Query) (startlist.Answer, error) {
+	return try(ctx, j, func(s wire.Session) (startlist.Answer, error) { return s.FindStart(ctx, q) })
+}
+
+// AddStart implements spoke.Hub.
+func (j *resumingSession) AddStart(ctx context.Context, l startlist.List) error {
+	_, err := try(ctx, j, func(s wire.Session) (any, error) { return nil, s.AddStart(ctx, l) })
+	return err
 }
 
 // StatFS implements spoke.Hub.

@@ -182,8 +182,8 @@ func (o *namespaceOpener) serve(ctx context.Context, n system.Namespace) error {
 	s.Engine = hub.New(hub.Config{Rights: rights.Config{Lease: o.cfg.Lease.Duration}}, hub.Deps{
 		Log: log, Anywhere: anywhere, State: s.State, Packs: packStore{s.Packs},
 		Source: o.sources.Get, Hasher: hasher, Space: o.space.Space, Cache: o.cache.storeOf(info.Name),
-		ClusterVersion: o.system.ClusterVersion,
-		Applied:        func(c *namespace.Command, r *namespace.Result) { o.restores.RecordSettings(info, c, r) },
+		ClusterVersion: o.system.ClusterVersion, Starts: startStore{dir},
+		Applied: func(c *namespace.Command, r *namespace.Result) { o.restores.RecordSettings(info, c, r) },
 		Applying: func(v kv.View, c *namespace.Command) func(*namespace.Result) {
 			return o.restores.WatchLostNames(info, v, c)
 		},
@@ -204,6 +204,14 @@ func (o *namespaceOpener) serve(ctx context.Context, n system.Namespace) error {
 	o.namespaces.Add(s)
 	return nil
 }
+
+// startStore keeps the start lists in a namespace's directory.
+type startStore struct{ dir disk.Dir }
+
+const startsFile = "start-lists"
+
+func (s startStore) Load() ([]byte, error) { return disk.ReadFile(s.dir, startsFile) }
+func (s startStore) Save(p []byte) error   { return disk.WriteFile(s.dir, startsFile, p) }
 
 // packStore adapts pack.Store to hub.Packs.
 type packStore struct{ *pack.Store }

@@ -18,6 +18,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spokenode"
+	"github.com/spokefs/spokefs/fabric/startlist"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/internal/base/testenv"
@@ -134,6 +135,10 @@ func TestHubRefusesABarredSpokeThatAsksAnyway(t *testing.T) {
 		{"Release", func() error { return conn.Release(ctx, nil) }},
 		{"Ack", func() error { return conn.Ack(ctx, nil) }},
 		{"Await", func() error { return conn.Await(ctx, ino, nil) }},
+		{"FindStart", func() error {
+			return second(conn.FindStart(ctx, startlist.Query{Recent: startlist.List{Names: []startlist.Name{{}}}}))
+		}},
+		{"AddStart", func() error { return conn.AddStart(ctx, startlist.List{Names: []startlist.Name{{}}}) }},
 		{"Access", func() error { return second(conn.Access(ctx, namespace.AccessQuery{})) }},
 		{"StatFS", func() error { return second(conn.StatFS(ctx, fabric.RootIno)) }},
 		{"Apply", func() error { _, _, err := conn.Apply(ctx, namespace.Command{}); return err }},

@@ -14,6 +14,7 @@ func (s *Spoke) Close(ctx context.Context) error {
 	s.parts.Meta.StopDeferring()
 	err := s.drain(ctx)
 	s.parts.Locks.ReportKept(ctx)
+	s.starts.Flush(ctx)
 	s.env.Stop()
 	needsSession := err != nil || s.parts.Held.Table().OutlivesProcess()
 	if !needsSession {

@@ -17,6 +17,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/fabric/startlist"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -155,6 +156,11 @@ func (h *lateHub) Access(context.Context, namespace.AccessQuery) (page namespace
 	return page, fabric.Unsupported
 }
 
+func (h *lateHub) FindStart(context.Context, startlist.Query) (a startlist.Answer, err error) {
+	return a, fabric.Unsupported
+}
+
+func (h *lateHub) AddStart(context.Context, startlist.List) error                 { return fabric.Unsupported }
 func (h *lateHub) Peek(context.Context, []fabric.Ino) ([]namespace.Inode, error)  { return nil, nil }
 func (h *lateHub) Release(context.Context, []rights.Grant) error                  { return nil }
 func (h *lateHub) Ack(context.Context, []rights.Ack) error                        { return nil }

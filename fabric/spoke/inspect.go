@@ -19,7 +19,7 @@ import (
 
 // PrefetchReport returns what the prefetch cache has done for each job.
 func (pf *prefetcher) PrefetchReport(ctx context.Context) (prefetch.Report, error) {
-	r, err := pf.prefetch.Report(ctx)
+	r, err := pf.report(ctx)
 	r.Spent, r.SpentLately = pf.s.cache.Spent()
 	if limit, ok := bottleneck.TimesOf(r.SpentLately).Limit(); ok {
 		r.Limit = limit.String()
@@ -29,6 +29,18 @@ func (pf *prefetcher) PrefetchReport(ctx context.Context) (prefetch.Report, erro
 		if j := &r.Jobs[i]; j.Root != 0 {
 			j.Path = paths.Find(j.Root)
 		}
+	}
+	return r, err
+}
+
+// report adds what start lists have fetched to the planner's report. Their files are outside data sets.
+func (pf *prefetcher) report(ctx context.Context) (prefetch.Report, error) {
+	r, err := pf.prefetch.Report(ctx)
+	lists := pf.starts.Report()
+	r.Total.Add(lists)
+	if i := slices.IndexFunc(r.Jobs, func(j prefetch.Job) bool { return j.ID == 0 }); i >= 0 && lists.Fetched > 0 {
+		r.Jobs[i].Models = append(r.Jobs[i].Models, lists)
+		r.Jobs[i].Fetched += lists.Fetched
 	}
 	return r, err
 }
@@ -84,7 +96,7 @@ func (pf *prefetcher) Trace(ctx context.Context, begin func(), yield func(a *pre
 // PrefetchTotal returns the prefetched bytes that were used, late and wasted. The figures never decrease, although the
 // planner corrects its own. If the planner does not answer before ctx ends, they are those of the last call.
 func (pf *prefetcher) PrefetchTotal(ctx context.Context) prefetch.ModelReport {
-	r, _ := pf.prefetch.Report(ctx)
+	r, _ := pf.report(ctx)
 	pf.totalMu.Lock()
 	defer pf.totalMu.Unlock()
 	pf.waitingJobs = len(slices.DeleteFunc(slices.Clone(r.Jobs), func(j prefetch.Job) bool { return !j.MostlyWaits() }))

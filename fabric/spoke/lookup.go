@@ -5,6 +5,7 @@ import (
 	"iter"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/startlist"
 	"github.com/spokefs/spokefs/prefetch"
 )
 
@@ -83,7 +84,10 @@ func (v *view) searchDir(ctx context.Context, r resolver, dir fabric.Ino) (fabri
 	if a.Type != fabric.TypeDir {
 		return a, fabric.NotDir
 	}
-	return a, v.require(ctx, &a, fabric.PermExec)
+	if err = v.require(ctx, &a, fabric.PermExec); err == nil {
+		v.noteVisit(ctx, startlist.Search, dir)
+	}
+	return a, err
 }
 
 // parent returns the parent of a directory other than the portal's root. In a snapshot the directory may have been
@@ -127,6 +131,7 @@ func (v *view) ReadDir(ctx context.Context, dir fabric.Ino, from fabric.Pos) ite
 		defer expected.flush()
 		more := true
 		if err == nil {
+			v.noteVisit(ctx, startlist.ReadDir, dir)
 			err = r.EachEntry(ctx, dir, from, func(e *fabric.Entry) bool {
 				if err := v.checkPermitted(); err != nil { // a mount keeps a listing for as long as it is open
 					yield(fabric.Entry{}, err)

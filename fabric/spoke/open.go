@@ -14,6 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/pending"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/quota"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/starts"
 	"github.com/spokefs/spokefs/internal/base/caller"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/storage"
@@ -38,6 +39,8 @@ type handle struct {
 	attr       fabric.Attr  // of fixed
 
 	access      prefetch.Access // describes the file to the prefetch cache
+	role        starts.Role
+	foretold    bool // by a start list; only for a small file
 	closed      atomic.Bool
 	closeFailed atomic.Bool                      // the last AwaitClose has returned an error
 	object      atomic.Pointer[storage.ObjectID] // the version of an imported file that it reads
@@ -97,7 +100,10 @@ func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fab
 		wait = &names.OpenWait{Began: began, Ended: s.env.Now()}
 	}
 	if m&fabric.OpenWrite == 0 {
-		s.observeOpen(h.access, wait)
+		s.observeOpen(h, wait)
+		if v.p.snapshot.Catalogued() && st.Content.Inline != nil && s.env.Now().Sub(began) > catalogueWait {
+			h.noteMiss(h.forPlanner(h.access).Mode, st.Size)
+		}
 	}
 	if st.Content.Root.External() && h.outdatedAtSource(ctx, &st) {
 		h.Close(ctx) // nothing was written, so it has nothing to report

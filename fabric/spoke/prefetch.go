@@ -12,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/ahead"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
+	"github.com/spokefs/spokefs/fabric/spoke/internal/starts"
 	"github.com/spokefs/spokefs/internal/base/waits"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/engine"
@@ -23,6 +24,7 @@ type prefetcher struct {
 	s        *Spoke
 	prefetch *engine.Engine
 	source   *ahead.Source
+	starts   *starts.Service
 	streams  atomic.Uint32 // the last number given to an open file
 
 	waits, waited atomic.Int64 // opens and reads that waited for the hub, and for how long together
@@ -35,6 +37,7 @@ type prefetcher struct {
 func (s *Spoke) startPrefetch() {
 	s.prefetcher.s = s
 	s.source = ahead.New(metadata{s}, s.content, s.cache, s.deps.Fetching, s.deps.Boot)
+	s.starts = starts.New(s.env, startSource{s})
 	s.prefetch = engine.Start(
 		engine.Config{InFlight: s.cfg.Prefetch, ReadAhead: s.cfg.ReadAhead, StreamsOnly: s.cfg.Ahead < 0},
 		engine.Deps{
@@ -100,9 +103,12 @@ func (pf *prefetcher) waitedFor(d time.Duration) {
 }
 
 // observeOpen reports an open. w is nil if it has not waited.
-func (pf *prefetcher) observeOpen(a prefetch.Access, w *names.OpenWait) {
+func (pf *prefetcher) observeOpen(h *handle, w *names.OpenWait) {
+	h.noteOpen()
+	a := h.forPlanner(h.access)
 	pf.prefetch.Observe(&a)
 	if w != nil {
+		h.noteMiss(a.Mode, w.Bytes)
 		a.Op, a.Hit = prefetch.Wait, prefetch.Miss
 		a.Waited, a.Missing = w.Ended.Sub(w.Began), w.Bytes
 		pf.waitedFor(a.Waited)
@@ -112,7 +118,7 @@ func (pf *prefetcher) observeOpen(a prefetch.Access, w *names.OpenWait) {
 
 // observedRead reports one read to the prefetch cache.
 type observedRead struct {
-	s      *Spoke
+	h      *handle
 	access prefetch.Access
 	began  fabric.Instant // to wait
 	wait   waits.Wait
@@ -128,9 +134,10 @@ func (r *observedRead) missed(bytes int64) {
 		if bytes == 0 {
 			r.access.Hit = prefetch.Late
 		}
-		r.began = r.s.env.Now()
-		r.wait = r.s.env.Waits.Begin("content that is not cached")
-		r.s.prefetch.Observe(&r.access)
+		r.began = r.h.s.env.Now()
+		r.wait = r.h.s.env.Waits.Begin("content that is not cached")
+		r.h.noteMiss(r.access.Mode, bytes)
+		r.h.s.prefetch.Observe(&r.access)
 	}
 }
 
@@ -138,12 +145,12 @@ func (r *observedRead) end() {
 	r.wait.End()
 	if r.access.Hit != prefetch.Resident {
 		r.access.Op = prefetch.Wait
-		r.access.Waited = r.s.env.Now().Sub(r.began)
-		r.s.waitedFor(r.access.Waited)
+		r.access.Waited = r.h.s.env.Now().Sub(r.began)
+		r.h.s.waitedFor(r.access.Waited)
 	} else if r.repeated {
 		return
 	}
-	r.s.prefetch.Observe(&r.access)
+	r.h.s.prefetch.Observe(&r.access)
 }
 
 // observeEntry reports a subdirectory in a client's listing, unless it can be listed without the hub.

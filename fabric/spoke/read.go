@@ -99,11 +99,12 @@ func (h *handle) readVersion(ctx context.Context, v *content.Version, p []byte, 
 
 // beginRead describes a read to the prefetch engine, which learns of it when it misses or ends.
 func (h *handle) beginRead(v *content.Version, off, n int64) observedRead {
-	r := observedRead{s: h.s, access: h.access, repeated: h.readAtOpen}
+	r := observedRead{h: h, access: h.access, repeated: h.readAtOpen}
 	r.access.Op = prefetch.Read
 	r.access.Off = off
 	r.access.Len = min(n, v.Base.Size-off)
 	r.access.Size = v.Base.Size
+	r.access = h.forPlanner(r.access)
 	return r
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/fabric/startlist"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -105,6 +106,14 @@ func (f *fakeSession) Await(_ context.Context, ino fabric.Ino, locks []fabric.Lo
 
 func (f *fakeSession) Access(_ context.Context, q namespace.AccessQuery) (namespace.AccessPage, error) {
 	return namespace.AccessPage{Records: []namespace.Access{{Ino: 8, Iver: 2}}, Last: q.After + 1}, f.ask("access", q)
+}
+
+func (f *fakeSession) FindStart(_ context.Context, q startlist.Query) (startlist.Answer, error) {
+	return startlist.Answer{ID: 1 << 63, List: q.Recent, Next: 1}, f.ask("find start", q)
+}
+
+func (f *fakeSession) AddStart(_ context.Context, l startlist.List) error {
+	return f.ask("add start", l)
 }
 
 func (f *fakeSession) StatFS(context.Context, fabric.Ino) (fabric.Usage, error) {

@@ -79,9 +79,9 @@ func (c *Client) limitUnary(
 				req.Want = 0 // the content that comes with a lookup is a prefetch
 			}
 			limiter.AwaitQuery(ctx)
-		case *pb.AcquireRequest, *pb.ListRequest, *pb.PeekRequest:
+		case *pb.AcquireRequest, *pb.ListRequest, *pb.PeekRequest, *pb.FindStartRequest:
 			limiter.AwaitQuery(ctx)
-		case *pb.ApplyRequest:
+		case *pb.ApplyRequest, *pb.AddStartRequest:
 			limiter.AwaitCommand(ctx)
 		}
 	}

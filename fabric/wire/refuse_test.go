@@ -19,6 +19,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/fabric/startlist"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -156,6 +157,13 @@ var everyCall = map[string]func(ctx context.Context, c *Conn) error{
 	pb.Fabric_Access_FullMethodName: func(ctx context.Context, c *Conn) error {
 		_, err := c.Access(ctx, namespace.AccessQuery{})
 		return err
+	},
+	pb.Fabric_FindStart_FullMethodName: func(ctx context.Context, c *Conn) error {
+		_, err := c.FindStart(ctx, startlist.Query{Recent: startlist.List{Names: []startlist.Name{{}}}})
+		return err
+	},
+	pb.Fabric_AddStart_FullMethodName: func(ctx context.Context, c *Conn) error {
+		return c.AddStart(ctx, startlist.List{Names: []startlist.Name{{}}})
 	},
 	pb.Fabric_StatFS_FullMethodName: func(ctx context.Context, c *Conn) error {
 		_, err := c.StatFS(ctx, fabric.RootIno)

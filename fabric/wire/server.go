@@ -22,6 +22,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/fabric/startlist"
 	"github.com/spokefs/spokefs/fabric/wire/internal/bulk"
 	"github.com/spokefs/spokefs/internal/base/bufpool"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
@@ -36,6 +37,8 @@ type Session interface {
 	List(ctx context.Context, dir fabric.Ino, from fabric.Pos, n int) ([]rights.Grant, []namespace.Dirent, bool, error)
 	Access(ctx context.Context, q namespace.AccessQuery) (namespace.AccessPage, error)
 	Peek(ctx context.Context, inos []fabric.Ino) ([]namespace.Inode, error)
+	FindStart(ctx context.Context, q startlist.Query) (startlist.Answer, error)
+	AddStart(ctx context.Context, l startlist.List) error
 	Release(ctx context.Context, g []rights.Grant) error
 	Events(ctx context.Context) iter.Seq2[rights.Message, error]
 	Ack(ctx context.Context, a []rights.Ack) error
@@ -205,6 +208,8 @@ var methods = map[string]role{
 	pb.Fabric_List_FullMethodName:       owner,
 	pb.Fabric_Peek_FullMethodName:       owner,
 	pb.Fabric_Access_FullMethodName:     owner,
+	pb.Fabric_FindStart_FullMethodName:  owner,
+	pb.Fabric_AddStart_FullMethodName:   owner,
 	pb.Fabric_Release_FullMethodName:    owner,
 	pb.Fabric_Events_FullMethodName:     owner,
 	pb.Fabric_Ack_FullMethodName:        owner,

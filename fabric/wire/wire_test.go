@@ -15,6 +15,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/fabric/startlist"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
@@ -95,6 +96,12 @@ func TestCalls(t *testing.T) {
 	access, err := c.Access(ctx, query)
 	same(t, "Access", []any{access, err, s.asked},
 		[]any{namespace.AccessPage{Records: []namespace.Access{{Ino: 8, Iver: 2}}, Last: 5}, nil, []any{"access", query}})
+	start := startlist.List{Names: []startlist.Name{{}, {Name: bad, Size: 5}}, Steps: []startlist.Step{{Op: startlist.Read, Name: 1, Len: 5}}}
+	same(t, "AddStart", []any{c.AddStart(ctx, start), s.asked}, []any{nil, []any{"add start", start}})
+	search := startlist.Query{Root: 3, UID: 4, GID: 5, Groups: []uint32{6}, Recent: start, Known: []uint64{7}, MaxBytes: 8}
+	answer, err := c.FindStart(ctx, search)
+	same(t, "FindStart", []any{answer, err, s.asked},
+		[]any{startlist.Answer{ID: 1 << 63, List: start, Next: 1}, nil, []any{"find start", search}})
 	u, err := c.StatFS(ctx, fabric.RootIno)
 	same(t, "StatFS", []any{u, err}, []any{s.usage, nil})
 	same(t, "Close", []any{c.Close(ctx), s.asked}, []any{nil, []any{"close"}})

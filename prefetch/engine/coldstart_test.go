@@ -19,6 +19,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/internal/base/testenv"
+	"github.com/spokefs/spokefs/prefetch"
 )
 
 // These tests run a hub and a new spoke with their real protocol, over a simulated link and in virtual time. Their programs
@@ -100,18 +101,18 @@ func (s *site) read(f fabric.File, off, length int) {
 	}
 }
 
-// fetchedBy returns the bytes that the report shows for a model.
-func (s *site) fetchedBy(model string) (bytes int64) {
+// model returns what the report shows for a model.
+func (s *site) model(name string) (total prefetch.ModelReport) {
 	report, err := s.PrefetchReport(s.t.Context())
 	s.must(err)
 	for _, job := range report.Jobs {
 		for _, m := range job.Models {
-			if m.Name == model {
-				bytes += m.Fetched
+			if m.Name == name {
+				total.Add(m)
 			}
 		}
 	}
-	return bytes
+	return total
 }
 
 func timed(f func()) time.Duration {
@@ -168,6 +169,7 @@ func TestAFirstImportTakesLittleLongerThanAWarmUpAndASecondImport(t *testing.T) 
 	testenv.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		h := local.NewHub(t)
+		h.NoStartLists.Store(true) // each site stands for the first at which the program runs
 		writer := newSite(t, h.Default("writer"), fabric.Policy{})
 		for n := range packages * subpackages * modules {
 			for _, suffix := range []string{"pyc", "py", "h"} {
@@ -189,7 +191,7 @@ func TestAFirstImportTakesLittleLongerThanAWarmUpAndASecondImport(t *testing.T) 
 				warm := 4*60*time.Millisecond + environmentSize*8*time.Microsecond/time.Duration(mbits) + importTime
 				took := timed(s.runImport)
 				t.Logf("%s at %d Mbit/s: %v, which is %.2f times %v; %d MB", kind, mbits, took, took.Seconds()/warm.Seconds(), warm, s.Traffic().Received/1e6)
-				if took > warm*3/2 || s.fetchedBy("rest") == 0 || s.Traffic().Received > environmentSize*3/4 {
+				if took > warm*3/2 || s.model("rest").Fetched == 0 || s.Traffic().Received > environmentSize*3/4 {
 					t.Errorf("want at most 1.5 times, by the model rest, and without the sources and headers")
 				}
 			}

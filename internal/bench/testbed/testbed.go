@@ -45,10 +45,11 @@ type Hub struct {
 	spokes int
 }
 
+func (cfg HubConfig) dataDir() string  { return filepath.Join(cfg.Dir, "hub") }
 func (cfg HubConfig) cacheDir() string { return filepath.Join(cfg.Dir, "hub-cache") }
 
 func (cfg HubConfig) start(ctx context.Context) (*node, error) {
-	data := filepath.Join(cfg.Dir, "hub")
+	data := cfg.dataDir()
 	config := "[hub]\n"
 	if cfg.Bucket != "" {
 		config += fmt.Sprintf("cache_dirs = [%q]\n", cfg.cacheDir())
@@ -111,9 +112,15 @@ func (h *Hub) command(ctx context.Context, args ...string) error {
 	return nil
 }
 
-// RestartCold restarts the hub with an empty cache of so many bytes, or of the default size. It must have no spokes.
+// RestartCold restarts the hub with an empty cache of so many bytes, or of the default size, and without start lists. It must have
+// no spokes.
 func (h *Hub) RestartCold(ctx context.Context, cache int64) error {
-	if err := errors.Join(h.Stop(), os.RemoveAll(h.cfg.cacheDir())); err != nil {
+	err := errors.Join(h.Stop(), os.RemoveAll(h.cfg.cacheDir()))
+	lists, _ := filepath.Glob(filepath.Join(h.cfg.dataDir(), "namespaces", "*", "start-lists")) // the pattern is well formed
+	for _, name := range lists {
+		err = errors.Join(err, os.Remove(name))
+	}
+	if err != nil {
 		return err
 	}
 	h.cfg.Cache = cache

@@ -21,27 +21,29 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	Fabric_Hello_FullMethodName    = "/spokefs.v1.Fabric/Hello"
-	Fabric_Join_FullMethodName     = "/spokefs.v1.Fabric/Join"
-	Fabric_JoinHub_FullMethodName  = "/spokefs.v1.Fabric/JoinHub"
-	Fabric_Certify_FullMethodName  = "/spokefs.v1.Fabric/Certify"
-	Fabric_Site_FullMethodName     = "/spokefs.v1.Fabric/Site"
-	Fabric_Connect_FullMethodName  = "/spokefs.v1.Fabric/Connect"
-	Fabric_Resume_FullMethodName   = "/spokefs.v1.Fabric/Resume"
-	Fabric_Renew_FullMethodName    = "/spokefs.v1.Fabric/Renew"
-	Fabric_Acquire_FullMethodName  = "/spokefs.v1.Fabric/Acquire"
-	Fabric_Lookup_FullMethodName   = "/spokefs.v1.Fabric/Lookup"
-	Fabric_List_FullMethodName     = "/spokefs.v1.Fabric/List"
-	Fabric_Peek_FullMethodName     = "/spokefs.v1.Fabric/Peek"
-	Fabric_Access_FullMethodName   = "/spokefs.v1.Fabric/Access"
-	Fabric_Release_FullMethodName  = "/spokefs.v1.Fabric/Release"
-	Fabric_Events_FullMethodName   = "/spokefs.v1.Fabric/Events"
-	Fabric_Ack_FullMethodName      = "/spokefs.v1.Fabric/Ack"
-	Fabric_Apply_FullMethodName    = "/spokefs.v1.Fabric/Apply"
-	Fabric_Pipeline_FullMethodName = "/spokefs.v1.Fabric/Pipeline"
-	Fabric_Await_FullMethodName    = "/spokefs.v1.Fabric/Await"
-	Fabric_StatFS_FullMethodName   = "/spokefs.v1.Fabric/StatFS"
-	Fabric_Close_FullMethodName    = "/spokefs.v1.Fabric/Close"
+	Fabric_Hello_FullMethodName     = "/spokefs.v1.Fabric/Hello"
+	Fabric_Join_FullMethodName      = "/spokefs.v1.Fabric/Join"
+	Fabric_JoinHub_FullMethodName   = "/spokefs.v1.Fabric/JoinHub"
+	Fabric_Certify_FullMethodName   = "/spokefs.v1.Fabric/Certify"
+	Fabric_Site_FullMethodName      = "/spokefs.v1.Fabric/Site"
+	Fabric_Connect_FullMethodName   = "/spokefs.v1.Fabric/Connect"
+	Fabric_Resume_FullMethodName    = "/spokefs.v1.Fabric/Resume"
+	Fabric_Renew_FullMethodName     = "/spokefs.v1.Fabric/Renew"
+	Fabric_Acquire_FullMethodName   = "/spokefs.v1.Fabric/Acquire"
+	Fabric_Lookup_FullMethodName    = "/spokefs.v1.Fabric/Lookup"
+	Fabric_List_FullMethodName      = "/spokefs.v1.Fabric/List"
+	Fabric_Peek_FullMethodName      = "/spokefs.v1.Fabric/Peek"
+	Fabric_Access_FullMethodName    = "/spokefs.v1.Fabric/Access"
+	Fabric_FindStart_FullMethodName = "/spokefs.v1.Fabric/FindStart"
+	Fabric_AddStart_FullMethodName  = "/spokefs.v1.Fabric/AddStart"
+	Fabric_Release_FullMethodName   = "/spokefs.v1.Fabric/Release"
+	Fabric_Events_FullMethodName    = "/spokefs.v1.Fabric/Events"
+	Fabric_Ack_FullMethodName       = "/spokefs.v1.Fabric/Ack"
+	Fabric_Apply_FullMethodName     = "/spokefs.v1.Fabric/Apply"
+	Fabric_Pipeline_FullMethodName  = "/spokefs.v1.Fabric/Pipeline"
+	Fabric_Await_FullMethodName     = "/spokefs.v1.Fabric/Await"
+	Fabric_StatFS_FullMethodName    = "/spokefs.v1.Fabric/StatFS"
+	Fabric_Close_FullMethodName     = "/spokefs.v1.Fabric/Close"
 )
 
 // FabricClient is the client API for Fabric service.
@@ -64,6 +66,8 @@ type FabricClient interface {
 	List(ctx context.Context, in *ListRequest, opts ...grpc.CallOption) (*ListReply, error)
 	Peek(ctx context.Context, in *PeekRequest, opts ...grpc.CallOption) (*PeekReply, error)
 	Access(ctx context.Context, in *AccessRequest, opts ...grpc.CallOption) (*AccessReply, error)
+	FindStart(ctx context.Context, in *FindStartRequest, opts ...grpc.CallOption) (*FindStartReply, error)
+	AddStart(ctx context.Context, in *AddStartRequest, opts ...grpc.CallOption) (*Empty, error)
 	Release(ctx context.Context, in *ReleaseRequest, opts ...grpc.CallOption) (*Empty, error)
 	Events(ctx context.Context, in *EventsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Event], error)
 	Ack(ctx context.Context, in *AckRequest, opts ...grpc.CallOption) (*Empty, error)
@@ -212,6 +216,26 @@ func (c *fabricClient) Access(ctx context.Context, in *AccessRequest, opts ...gr
 	return out, nil
 }
 
+func (c *fabricClient) FindStart(ctx context.Context, in *FindStartRequest, opts ...grpc.CallOption) (*FindStartReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(FindStartReply)
+	err := c.cc.Invoke(ctx, Fabric_FindStart_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *fabricClient) AddStart(ctx context.Context, in *AddStartRequest, opts ...grpc.CallOption) (*Empty, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(Empty)
+	err := c.cc.Invoke(ctx, Fabric_AddStart_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *fabricClient) Release(ctx context.Context, in *ReleaseRequest, opts ...grpc.CallOption) (*Empty, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(Empty)
@@ -324,6 +348,8 @@ type FabricServer interface {
 	List(context.Context, *ListRequest) (*ListReply, error)
 	Peek(context.Context, *PeekRequest) (*PeekReply, error)
 	Access(context.Context, *AccessRequest) (*AccessReply, error)
+	FindStart(context.Context, *FindStartRequest) (*FindStartReply, error)
+	AddStart(context.Context, *AddStartRequest) (*Empty, error)
 	Release(context.Context, *ReleaseRequest) (*Empty, error)
 	Events(*EventsRequest, grpc.ServerStreamingServer[Event]) error
 	Ack(context.Context, *AckRequest) (*Empty, error)
@@ -380,6 +406,12 @@ func (UnimplementedFabricServer) Peek(context.Context, *PeekRequest) (*PeekReply
 }
 func (UnimplementedFabricServer) Access(context.Context, *AccessRequest) (*AccessReply, error) {
 	return nil, status.Error(codes.Unimplemented, "method Access not implemented")
+}
+func (UnimplementedFabricServer) FindStart(context.Context, *FindStartRequest) (*FindStartReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method FindStart not implemented")
+}
+func (UnimplementedFabricServer) AddStart(context.Context, *AddStartRequest) (*Empty, error) {
+	return nil, status.Error(codes.Unimplemented, "method AddStart not implemented")
 }
 func (UnimplementedFabricServer) Release(context.Context, *ReleaseRequest) (*Empty, error) {
 	return nil, status.Error(codes.Unimplemented, "method Release not implemented")
@@ -660,6 +692,42 @@ func _Fabric_Access_Handler(srv interface{}, ctx context.Context, dec func(inter
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Fabric_FindStart_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(FindStartRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(FabricServer).FindStart(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Fabric_FindStart_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(FabricServer).FindStart(ctx, req.(*FindStartRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Fabric_AddStart_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AddStartRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(FabricServer).AddStart(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Fabric_AddStart_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(FabricServer).AddStart(ctx, req.(*AddStartRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Fabric_Release_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ReleaseRequest)
 	if err := dec(in); err != nil {
@@ -844,6 +912,14 @@ var Fabric_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Access",
 			Handler:    _Fabric_Access_Handler,
+		},
+		{
+			MethodName: "FindStart",
+			Handler:    _Fabric_FindStart_Handler,
+		},
+		{
+			MethodName: "AddStart",
+			Handler:    _Fabric_AddStart_Handler,
 		},
 		{
 			MethodName: "Release",

@@ -17,6 +17,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/journaling"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
+	"github.com/spokefs/spokefs/fabric/startlist"
 )
 
 // Hub is a session with one namespace at the hub. Acquire, Lookup, List and Apply may wait for other nodes. Errors
@@ -41,6 +42,10 @@ type Hub interface {
 	Peek(ctx context.Context, inos []fabric.Ino) ([]namespace.Inode, error)
 	// Access returns the latest permissions and places of inodes, without granting a right. Release 0.6.0 returns Unsupported.
 	Access(ctx context.Context, q namespace.AccessQuery) (namespace.AccessPage, error)
+	// FindStart returns the start list that a job seems to follow, if any, and AddStart offers one to other nodes. Release 0.6.0
+	// returns Unsupported.
+	FindStart(ctx context.Context, q startlist.Query) (startlist.Answer, error)
+	AddStart(ctx context.Context, l startlist.List) error
 	// Release gives rights back without a recall. A grant with Right 0 reports that the file is no longer open here.
 	Release(ctx context.Context, g []rights.Grant) error
 	// Events streams recalls and notices until ctx or the session ends. If the stream breaks, the caller opens it again

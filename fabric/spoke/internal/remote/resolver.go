@@ -9,6 +9,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
+	"github.com/spokefs/spokefs/fabric/startlist"
 )
 
 // Resolver answers questions about names and attributes, from the cache where rights allow it and from the hub otherwise. Its
@@ -197,6 +198,21 @@ func (cl *Client) Access(ctx context.Context, q namespace.AccessQuery) (namespac
 		}
 		return ss.Hub.Access(ctx, q)
 	})
+}
+
+// FindStart is Hub.FindStart.
+func (cl *Client) FindStart(ctx context.Context, q startlist.Query) (startlist.Answer, error) {
+	return call(ctx, Resolver{client: cl, unawaited: true}, func(ctx context.Context, ss *Session) (startlist.Answer, error) {
+		return ss.Hub.FindStart(ctx, q)
+	})
+}
+
+// AddStart is Hub.AddStart, which may be repeated.
+func (cl *Client) AddStart(ctx context.Context, l startlist.List) error {
+	_, err := call(ctx, Resolver{client: cl, unawaited: true}, func(ctx context.Context, ss *Session) (any, error) {
+		return nil, ss.Hub.AddStart(ctx, l)
+	})
+	return err
 }
 
 // Follow returns once the hub has the files at other nodes that a change follows.
