@@ -16,7 +16,6 @@ import (
 	"github.com/spokefs/spokefs/e2e/local"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/internal/base/caller"
 	"github.com/spokefs/spokefs/internal/base/testenv"
 	"github.com/spokefs/spokefs/prefetch"
@@ -337,8 +336,7 @@ func TestAHundredNodesStartAtOnce(t *testing.T) {
 		outcomes := make([]outcome, 100)
 		var sites []*site
 		for i := range outcomes {
-			sites = append(sites, newSite(t, c.hub.Shaped(fmt.Sprint("node", i), spoke.Config{}, local.ParseShape(t, "60ms"), 64<<20),
-				fabric.Policy{}))
+			sites = append(sites, newSite(c.t, c.hub.DefaultFar(fmt.Sprint("node", i), 60*time.Millisecond), fabric.Policy{}))
 		}
 		var all sync.WaitGroup
 		for i, s := range sites {
