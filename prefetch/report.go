@@ -8,7 +8,7 @@ import (
 
 // Report is what the prefetch cache of one namespace has seen and done since the node started.
 type Report struct {
-	// RTT and Bandwidth (bytes per second) are as measured by fetches; zero before the first.
+	// RTT and Bandwidth (bytes per second on the link) are as measured by fetches; zero before the first.
 	RTT       time.Duration `json:"rtt_ns"`
 	Bandwidth int64         `json:"bandwidth"`
 	// Lost counts accesses that the models did not see because they had fallen behind.

@@ -41,9 +41,15 @@ func (s *Spoke) startPrefetch() {
 	s.prefetch = engine.Start(
 		engine.Config{InFlight: s.cfg.Prefetch, ReadAhead: s.cfg.ReadAhead, StreamsOnly: s.cfg.Ahead < 0},
 		engine.Deps{
-			Source: s.source, Store: s.deps.PrefetchState,
+			Source: s.source, Arrived: s.arrived, Store: s.deps.PrefetchState,
 			Namespace: s.info.ID, History: s.info.History, Now: s.deps.Boot, Slog: s.env.Log,
 		})
+}
+
+// arrived is engine.Deps.Arrived. What a peer sends counts as having crossed a link whole.
+func (s *Spoke) arrived() (brought, crossed int64) {
+	st := s.cache.Stats()
+	return st.FetchedRaw + st.FromPeers, st.Fetched + st.FromPeers
 }
 
 // SubmitPlan tells the prefetch cache in which order a job will read files. The caller has checked that the job

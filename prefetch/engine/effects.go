@@ -35,7 +35,9 @@ func (e effects) start(timeout time.Duration, work func(ctx context.Context) fun
 
 func (e effects) Fetch(b *planner.Batch) {
 	e.start(requestTimeout, func(ctx context.Context) func() {
+		saved := e.measureSaving()
 		res, err := e.deps.Source.Fetch(ctx, b.Urgent, b.Ranges)
+		res.Saved = saved()
 		if err != nil {
 			e.deps.Slog.Debug("prefetch failed", "ranges", len(b.Ranges), "err", err)
 			res = Result{}
@@ -46,6 +48,19 @@ func (e effects) Fetch(b *planner.Batch) {
 		}
 		return func() { e.planner.Done(e.deps.Now(), b, res) }
 	})
+}
+
+// measureSaving returns a function that tells what share of the bytes that have arrived since was kept off the link.
+func (e effects) measureSaving() func() float64 {
+	if e.deps.Arrived == nil {
+		return func() float64 { return 0 }
+	}
+	broughtBefore, crossedBefore := e.deps.Arrived()
+	return func() float64 {
+		brought, crossed := e.deps.Arrived()
+		brought, crossed = brought-broughtBefore, crossed-crossedBefore
+		return float64(max(brought-crossed, 0)) / float64(max(brought, 1))
+	}
 }
 
 func (e effects) Prepare(ranges []Range) {

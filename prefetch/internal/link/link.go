@@ -35,7 +35,8 @@ const (
 // Estimator tracks one link. The zero value is not usable; call New.
 type Estimator struct {
 	limit    int64
-	path     inflight.Path
+	path     inflight.Path // counts the bytes of files, as windows do
+	wire     inflight.Path // counts what has crossed the link for them
 	rtt      time.Duration // the shortest transfer since measured, without its wait for the store
 	measured fabric.Instant
 	setup    time.Duration // moving average of the time before a transfer begins
@@ -54,6 +55,7 @@ type Flight struct {
 	at       fabric.Instant
 	bytes    int64
 	transfer inflight.Transfer
+	crossing inflight.Transfer
 	busy     bool // the window limited the sender, so a low rate is the link's doing
 	probe    bool
 	urgent   bool
@@ -62,6 +64,7 @@ type Flight struct {
 // Sent records the start of a fetch.
 func (e *Estimator) Sent(now fabric.Instant, bytes int64, urgent bool) Flight {
 	f := Flight{at: now, urgent: urgent, bytes: bytes, transfer: e.path.Begin(now.Sub(0)), probe: e.draining && e.inFlight == 0}
+	f.crossing = e.wire.Begin(now.Sub(0))
 	e.draining = e.draining && !f.probe
 	e.burst, e.lastSent = e.burstAt(now)+float64(bytes), now
 	e.inFlight += bytes
@@ -72,7 +75,7 @@ func (e *Estimator) Sent(now fabric.Instant, bytes int64, urgent bool) Flight {
 	return f
 }
 
-// Done records the end of a fetch. bytes is what crossed the link for it, and setup is the time that it spent on
+// Done records the end of a fetch. bytes is what it has brought, and setup is the time that it spent on
 // names and manifests before it asked for those bytes. store is how long they then waited for the bucket.
 func (e *Estimator) Done(now fabric.Instant, f Flight, bytes int64, setup, store time.Duration) {
 	e.inFlight -= f.bytes
@@ -93,6 +96,14 @@ func (e *Estimator) Done(now fabric.Instant, f Flight, bytes int64, setup, store
 	}
 	e.setup += (min(setup, 4*(e.RTT()+e.path.StoreTime())) - e.setup) / 4
 }
+
+// Crossed records how many bytes were on the link for a fetch that has ended. Compression and deltas save some.
+func (e *Estimator) Crossed(now fabric.Instant, f Flight, bytes int64) {
+	e.wire.End(now.Sub(0), f.crossing, inflight.Outcome{Bytes: bytes, Limited: f.busy})
+}
+
+// WireRate returns the bytes per second that have crossed the link. Unlike the rate of Measured, it holds for any content.
+func (e *Estimator) WireRate() float64 { return e.wire.Rate() }
 
 // Window returns the bytes that may be in flight.
 func (e *Estimator) Window(urgent bool) int64 {

@@ -41,7 +41,7 @@ type dispatcher struct {
 	fetches            int     // in flight
 	saturated          bool    // the link has been full since the last tick
 	filled             bool    // it has been full at some time
-	bestRate           float64 // the highest that was measured, with a half-life of a minute
+	bestRate           float64 // the highest on the wire, with a half-life of a minute
 	maxRate, leftToday int64   // the last result of DownloadLimits
 	emptyBatches       int     // in a row, that have fetched nothing
 	shortBatches       int
@@ -60,8 +60,7 @@ type wants struct {
 }
 
 func (dp *dispatcher) tick(elapsed time.Duration) {
-	measured, _ := dp.link.Measured()
-	dp.bestRate = max(float64(measured), dp.bestRate*math.Exp2(-elapsed.Minutes()))
+	dp.bestRate = max(math.Floor(dp.link.WireRate()), dp.bestRate*math.Exp2(-elapsed.Minutes()))
 	dp.gate.Reprice(dp.saturated)
 	dp.filled = dp.filled || dp.saturated
 	dp.saturated = false
@@ -167,6 +166,8 @@ type Result struct {
 	Setup time.Duration
 	// StoreTime is the longest that some of the bytes have waited for the bucket.
 	StoreTime time.Duration
+	// Saved is the share of the bytes that compression and deltas have kept off the link.
+	Saved float64
 }
 
 // done settles the accounts of a batch that has ended, and lets go of the units that nobody needs any more.
@@ -223,5 +224,6 @@ func (dp *dispatcher) done(b *Batch, res Result) {
 	if dp.emptyBatches++; total > 0 {
 		dp.emptyBatches = 0
 	}
+	dp.link.Crossed(dp.now, b.flight, int64(float64(total)*(1-res.Saved)))
 	dp.link.Done(dp.now, b.flight, total, res.Setup, res.StoreTime)
 }

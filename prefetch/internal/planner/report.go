@@ -14,7 +14,8 @@ import (
 // Report returns the figures of each job.
 func (p *Planner) Report(now fabric.Instant) prefetch.Report {
 	r := prefetch.Report{Total: p.catalog.dropped, Pending: p.dispatcher.fetches + len(p.catalog.surveys)}
-	r.Bandwidth, r.RTT = p.dispatcher.link.Measured()
+	delivered, rtt := p.dispatcher.link.Measured()
+	r.Bandwidth, r.RTT = int64(p.dispatcher.link.WireRate()), rtt
 	p.observer.gatherCounters()
 	for _, s := range append(slices.Clone(p.catalog.sets), p.catalog.loose) {
 		if s.orders.Searching() {
@@ -43,7 +44,7 @@ func (p *Planner) Report(now fabric.Instant) prefetch.Report {
 				job.Epoch, job.Epochs = s.counters().Number, s.byEpoch.report(s.counters())
 			}
 			// Prefetch cannot make bandwidth: what the link does not carry in an epoch must come from the cache.
-			if best := float64(max(r.Bandwidth, s.bestLink)); s.pace.peak > best && best > 0 {
+			if best := float64(max(delivered, s.bestLink)); s.pace.peak > best && best > 0 {
 				job.CacheNeeded = int64(float64(job.Bytes) * (1 - best/s.pace.peak))
 			}
 		}

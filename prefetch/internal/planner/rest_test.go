@@ -105,3 +105,24 @@ func TestABetCountsAsUsedOnlyOnceItIsRead(t *testing.T) {
 		t.Errorf("after all reads, %+v", got)
 	}
 }
+
+func TestTheLinksRateCountsOnlyTheBytesThatCrossIt(t *testing.T) {
+	const batch, took = 64 << 20, 100 * time.Millisecond
+	for saved, want := range map[float64]float64{0: batch / 0.1, 0.9375: batch / 0.1 / 16} {
+		w := newWorld(0, 1<<30)
+		s, n := w.catalog.locate(firstIno, 1<<40, prefetch.NoSuffix)
+		b := &Batch{flight: w.dispatcher.link.Sent(w.now, batch, true)}
+		res := Result{Saved: saved}
+		for u := s.files[n].first; b.bytes < batch; u++ {
+			r := s.rangeOf(u)
+			b.add(r, batchUnit{set: s, unit: u}, r.Len)
+			res.Bytes = append(res.Bytes, r.Len)
+		}
+		w.Done(w.now.Add(took), b, res)
+		w.Step(w.now.Add(Tick))
+		forBets, shown := w.dispatcher.rate(), float64(w.Report(w.now).Bandwidth)
+		if math.Abs(forBets-want) > 1 || math.Abs(shown-want) > 1 {
+			t.Errorf("with a saving of %v, bets reckon with %.0f bytes a second and %.0f are shown, want %.0f", saved, forBets, shown, want)
+		}
+	}
+}

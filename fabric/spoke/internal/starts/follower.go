@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	// firstLead is how far a follower fetches ahead of a job that has read nothing of it. The lead grows by a quarter of what the job reads.
+	// firstLead is how far a follower fetches ahead of its job at first. The lead grows by a quarter of what the job reads.
 	firstLead = 8 << 20
 	// maxJump is within how many steps of each other two reads outside the lead show where the job has gone.
 	maxJump = 32
