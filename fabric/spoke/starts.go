@@ -192,6 +192,6 @@ func (src startSource) fetchContent(ctx context.Context, needs []starts.Need) (c
 			}
 		}
 	}
-	_, err = s.cache.FillRuns(ctx, storage.ReadAhead, missing, s.content.Runs(missing, ranges...), 0)
+	_, err = s.cache.FillRuns(ctx, cache.FillOptions{Class: storage.ReadAhead}, missing, s.content.Runs(missing, ranges...))
 	return costs, err
 }
