@@ -115,6 +115,7 @@ type Stats struct {
 	Kept   int64 // bytes of blobs with a score
 	Pinned int64 // bytes of pinned blobs
 	Reused int64 // bytes of unprotected blobs that were recently read more than once
+	Needed int64 // bytes beyond which new blobs displace some that are pinned, have a score, or were fetched ahead and are unread
 
 	FromPeers, ToPeers int64 // bytes exchanged with other nodes of the site; FetchedRaw and Fetched leave them out
 
@@ -410,7 +411,7 @@ func (s *Store) Stats() Stats {
 		Corrupt: sp.corrupt, Evicted: sp.evicted, Unwritten: s.unwritten.Load(),
 		Bytes: sp.bytes, Limit: limit, Tenant: sp.share.name, Guaranteed: guaranteed,
 		Warmed: s.warmed.Load(), WarmedUsed: s.warmedUsed.Load(),
-		Kept: totals.Kept, Pinned: totals.Pinned, Reused: totals.Reused, Rewritten: sp.rewritten, Shared: s.sharing.total(),
+		Kept: totals.Kept, Pinned: totals.Pinned, Reused: totals.Reused, Needed: sp.share.policy.Needed(), Rewritten: sp.rewritten, Shared: s.sharing.total(),
 		FromPeers: s.fromPeers.Load(), ToPeers: s.toPeers.Load(), Memory: s.pool.memory.bytes(), MemoryLimit: s.cfg.Memory,
 	}
 }

@@ -200,6 +200,17 @@ func (p *Policy) probationIsOverShare() bool {
 	return probation > total/probationShare && probation+p.queued[Ahead] > total/newShare
 }
 
+// Needed returns the bytes that must stay in the cache if no blob that was fetched ahead is to leave before it has been read.
+// The victims that come before such a blob make room only down to their own shares.
+func (p *Policy) Needed() int64 {
+	ahead := p.queued[Ahead]
+	needed := p.queued[None] + ahead + min(p.queued[Main], ahead*(aheadShare-1)) + p.unprotected()/probationShare
+	for _, kept := range p.queued[firstKept:] {
+		needed += kept
+	}
+	return needed
+}
+
 // HasSpare reports whether the next victim is released, or on probation and either written or never read.
 func (p *Policy) HasSpare(t Table) bool {
 	if p.queued[Released] > 0 {

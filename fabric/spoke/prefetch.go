@@ -41,7 +41,7 @@ func (s *Spoke) startPrefetch() {
 	s.prefetch = engine.Start(
 		engine.Config{InFlight: s.cfg.Prefetch, ReadAhead: s.cfg.ReadAhead, StreamsOnly: s.cfg.Ahead < 0},
 		engine.Deps{
-			Source: s.source, Arrived: s.arrived, Store: s.deps.PrefetchState,
+			Source: s.source, Arrived: s.arrived, SpareRoom: s.spareRoom, Store: s.deps.PrefetchState,
 			Namespace: s.info.ID, History: s.info.History, Now: s.deps.Boot, Slog: s.env.Log,
 		})
 }
@@ -50,6 +50,12 @@ func (s *Spoke) startPrefetch() {
 func (s *Spoke) arrived() (brought, crossed int64) {
 	st := s.cache.Stats()
 	return st.FetchedRaw + st.FromPeers, st.Fetched + st.FromPeers
+}
+
+// spareRoom is engine.Deps.SpareRoom. It leaves an eighth of the cache for misses on their way through, and for its own overhead.
+func (s *Spoke) spareRoom() int64 {
+	st := s.cache.Stats()
+	return st.Limit - st.Limit/8 - st.Needed
 }
 
 // SubmitPlan tells the prefetch cache in which order a job will read files. The caller has checked that the job

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -20,6 +21,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/internal/base/testenv"
 	"github.com/spokefs/spokefs/prefetch"
+	"github.com/spokefs/spokefs/storage"
 )
 
 // These tests run a hub and a new spoke with their real protocol, over a simulated link and in virtual time. Their programs
@@ -294,6 +296,39 @@ func TestADistributedCheckpointIsFetchedWhole(t *testing.T) {
 			if most := link + 2*time.Second; took > most {
 				t.Errorf("want at most %v", most)
 			}
+		}
+	})
+}
+
+// Each database is worth a bet, and two of them would fill the cache.
+func TestBetsLeaveWarmedDataAlone(t *testing.T) {
+	testenv.Long(t)
+	const cacheSize, warmedSize, databases, databaseSize = 128 << 20, 70 << 20, 5, 20 << 20
+	synctest.Test(t, func(t *testing.T) {
+		h := local.NewHub(t)
+		writer := newSite(t, h.Default("writer"), fabric.Policy{})
+		writer.put("images.tar", nil, warmedSize)
+		for n := range databases {
+			writer.put(fmt.Sprintf("study%d/results.db", n), nil, databaseSize)
+		}
+		writer.publish()
+		s := newSite(t, h.Shaped("far", spoke.Config{}, local.ParseShape(t, "60ms,256mbit"), cacheSize), fabric.Policy{})
+		warmed, _, err := s.FileRuns(t.Context(), []fabric.Ino{s.inoOf("images.tar")})
+		s.must(err)
+		s.must(s.Cache().Fill(t.Context(), storage.Prefetch, warmed[0]))
+		rows := rand.New(rand.NewPCG(1, 1))
+		for n := range databases {
+			f := s.open(fmt.Sprintf("study%d/results.db", n))
+			for range 12 {
+				s.read(f, rows.IntN(databaseSize/4096)*4096, 4096)
+				time.Sleep(250 * time.Millisecond)
+			}
+			s.must(f.Close(t.Context()))
+		}
+		time.Sleep(3 * time.Second)
+		evicted := len(slices.DeleteFunc(warmed[0], s.Cache().Has))
+		if betted := s.model("rest").Fetched; evicted > 0 || betted < databaseSize/2 {
+			t.Errorf("bets have fetched %d bytes and evicted %d warmed chunks, want some bytes and no chunks", betted, evicted)
 		}
 	})
 }

@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 	"io"
+	"math"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -81,6 +82,13 @@ func (e effects) Space(held int64) int64 { return e.deps.Source.Space(held) }
 func (e effects) TransitRoom() (bytes int64, peers bool) { return e.deps.Source.TransitRoom() }
 
 func (e effects) DownloadLimits() (rate, bytes int64) { return e.deps.Source.DownloadLimits() }
+
+func (e effects) SpareRoom() int64 {
+	if e.deps.SpareRoom == nil {
+		return math.MaxInt64
+	}
+	return e.deps.SpareRoom()
+}
 
 func (e effects) SliceLimits() (site, memory int64) { return e.deps.Source.SliceLimits() }
 

@@ -63,6 +63,8 @@ type Deps struct {
 	Source Source
 	// Arrived, if set, returns the bytes that all fetches have brought so far, and how many have crossed the link for them.
 	Arrived func() (brought, crossed int64)
+	// SpareRoom, if set, is planner.Sparing.SpareRoom.
+	SpareRoom func() int64
 	// Store keeps what was learned over a restart; nil keeps nothing.
 	Store Store
 	// Namespace and History identify the namespace, so that the state of another is not used.

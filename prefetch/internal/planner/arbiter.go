@@ -75,7 +75,8 @@ func (dp *dispatcher) offer(s *dataSet, w model.Want) model.Verdict {
 	if un.slot != 0 || length <= 0 {
 		return model.Refused
 	}
-	if w.Paced && dp.link.Paced(dp.now) || w.Bulk && s.view.BulkRoom(w.Model) < length {
+	lacksRoom := w.Bulk && s.view.BulkRoom(w.Model) < length || w.Model == model.Rest && dp.spareRoom < length
+	if lacksRoom || w.Paced && dp.link.Paced(dp.now) {
 		return model.Blocked
 	}
 	charge := length
@@ -109,6 +110,7 @@ func (dp *dispatcher) offer(s *dataSet, w model.Want) model.Verdict {
 		dp.retainer.addReadOnce(s, w.Unit)
 	}
 	dp.retainer.hold(s, w.Unit)
+	dp.spareRoom -= length
 	dp.watch(expiry{set: s, unit: w.Unit}, w.Model)
 	r := s.realRange(w.Unit)
 	r.ReadOnce = readOnce
@@ -173,6 +175,8 @@ func (dp *dispatcher) expireUnit(e expiry) {
 		dp.retainer.letGo(s, e.unit, Unhold)
 	case open || arriving || un.cost > 0 && s.outlook(e.unit) == model.Awaited:
 		dp.watch(e, un.model)
+	case un.model == model.Rest && un.cost > 0: // a lost bet makes room for the next, and for everything else
+		dp.retainer.letGo(s, e.unit, Release)
 	default:
 		dp.retainer.letGo(s, e.unit, Unhold)
 	}

@@ -28,6 +28,12 @@ type Limited interface {
 	DownloadLimits() (rate, bytes int64)
 }
 
+// Sparing is implemented by Effects whose cache has data that others have fetched for later, as a warm-up does.
+type Sparing interface {
+	// SpareRoom returns how many more bytes fit into the cache without displacing any that are held or still unread.
+	SpareRoom() int64
+}
+
 // dispatcher shares the link among the data sets. It takes the wants of their models, decides which are fetched, and follows
 // each fetch until its bytes are read or given up. It asks the retainer for room in the cache.
 type dispatcher struct {
@@ -43,6 +49,8 @@ type dispatcher struct {
 	filled             bool    // it has been full at some time
 	bestRate           float64 // the highest on the wire, with a half-life of a minute
 	maxRate, leftToday int64   // the last result of DownloadLimits
+	spareRoom          int64   // what bets may still fetch; see Sparing
+	inFlight           int64   // the bytes of all batches
 	emptyBatches       int     // in a row, that have fetched nothing
 	shortBatches       int
 	turn               int // which data set is served first
@@ -67,6 +75,10 @@ func (dp *dispatcher) tick(elapsed time.Duration) {
 	dp.emptyBatches = 0
 	if limited, ok := dp.effects.(Limited); ok {
 		dp.maxRate, dp.leftToday = limited.DownloadLimits()
+	}
+	dp.spareRoom = math.MaxInt64
+	if sparing, ok := dp.effects.(Sparing); ok {
+		dp.spareRoom = sparing.SpareRoom() - dp.inFlight
 	}
 }
 
@@ -154,6 +166,7 @@ func (dp *dispatcher) send(b *Batch) {
 		sent := *b // b itself is reused, so that a step with nothing to fetch allocates nothing
 		*b = Batch{Urgent: b.Urgent}
 		dp.fetches++
+		dp.inFlight += sent.bytes
 		dp.effects.Fetch(&sent)
 	}
 }
@@ -173,6 +186,7 @@ type Result struct {
 // done settles the accounts of a batch that has ended, and lets go of the units that nobody needs any more.
 func (dp *dispatcher) done(b *Batch, res Result) {
 	dp.fetches--
+	dp.inFlight -= b.bytes
 	if b.short {
 		dp.shortBatches--
 	}
