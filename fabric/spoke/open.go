@@ -40,7 +40,6 @@ type handle struct {
 
 	access      prefetch.Access // describes the file to the prefetch cache
 	role        starts.Role
-	foretold    bool // by a start list; only for a small file
 	closed      atomic.Bool
 	closeFailed atomic.Bool                      // the last AwaitClose has returned an error
 	object      atomic.Pointer[storage.ObjectID] // the version of an imported file that it reads
@@ -100,9 +99,10 @@ func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fab
 		wait = &names.OpenWait{Began: began, Ended: s.env.Now()}
 	}
 	if m&fabric.OpenWrite == 0 {
+		h.noteOpen()
 		s.observeOpen(h, wait)
 		if v.p.snapshot.Catalogued() && st.Content.Inline != nil && s.env.Now().Sub(began) > catalogueWait {
-			h.noteMiss(h.forPlanner(h.access).Mode, st.Size)
+			h.noteMiss(&h.access, st.Size)
 		}
 	}
 	if st.Content.Root.External() && h.outdatedAtSource(ctx, &st) {

@@ -116,11 +116,10 @@ func (pf *prefetcher) waitedFor(d time.Duration) {
 
 // observeOpen reports an open. w is nil if it has not waited.
 func (pf *prefetcher) observeOpen(h *handle, w *names.OpenWait) {
-	h.noteOpen()
-	a := h.forPlanner(h.access)
+	a := h.access
 	pf.prefetch.Observe(&a)
 	if w != nil {
-		h.noteMiss(a.Mode, w.Bytes)
+		h.noteMiss(&a, w.Bytes)
 		a.Op, a.Hit = prefetch.Wait, prefetch.Miss
 		a.Waited, a.Missing = w.Ended.Sub(w.Began), w.Bytes
 		pf.waitedFor(a.Waited)
@@ -148,7 +147,7 @@ func (r *observedRead) missed(bytes int64) {
 		}
 		r.began = r.h.s.env.Now()
 		r.wait = r.h.s.env.Waits.Begin("content that is not cached")
-		r.h.noteMiss(r.access.Mode, bytes)
+		r.h.noteMiss(&r.access, bytes)
 		r.h.s.prefetch.Observe(&r.access)
 	}
 }

@@ -104,7 +104,7 @@ func (h *handle) beginRead(v *content.Version, off, n int64) observedRead {
 	r.access.Off = off
 	r.access.Len = min(n, v.Base.Size-off)
 	r.access.Size = v.Base.Size
-	r.access = h.forPlanner(r.access)
+	h.noteRead(&r.access)
 	return r
 }
 

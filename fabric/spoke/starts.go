@@ -47,29 +47,23 @@ func (h *handle) startCaller() starts.Caller {
 // noteOpen reports an open for reading.
 func (h *handle) noteOpen() {
 	if h.v.usesStartLists() && h.mode&fabric.OpenRead != 0 {
-		h.role, h.foretold = h.s.starts.Open(h.startCaller(), h.ino, h.access.Size)
+		h.role, h.access.Foretold = h.s.starts.Open(h.startCaller(), h.ino, h.access.Size)
 	}
 }
 
-// forPlanner returns an access of the file as the planner should see it. What a list has foretold is only counted, since the
-// planner's guesses would fetch what the job does not need.
-func (h *handle) forPlanner(a prefetch.Access) prefetch.Access {
-	foretold := h.foretold
-	if h.role == starts.Library && a.Op == prefetch.Read && a.Len > 0 {
-		foretold = h.s.starts.Read(h.startCaller(), h.ino, a.Off, a.Len, a.Size)
+// noteRead reports a read before it is made, and marks it if a list has foretold it.
+func (h *handle) noteRead(a *prefetch.Access) {
+	if h.role == starts.Library && a.Len > 0 {
+		a.Foretold = h.s.starts.Read(h.startCaller(), h.ino, a.Off, a.Len, a.Size)
 	}
-	if foretold {
-		a.Mode = prefetch.Off
-	}
-	return a
 }
 
 // catalogueWait is the time from which an open is taken to have waited for a tiny file's content. A catalogue does not tell.
 const catalogueWait = 2 * time.Millisecond
 
-// noteMiss reports that an access needs so many bytes from the hub. mode is the one that forPlanner has given it.
-func (h *handle) noteMiss(mode prefetch.Mode, bytes int64) {
-	if h.role != starts.Data && mode != prefetch.Off {
+// noteMiss reports that an access needs so many bytes from the hub.
+func (h *handle) noteMiss(a *prefetch.Access, bytes int64) {
+	if h.role != starts.Data && !a.Foretold {
 		h.s.starts.Missed(h.startCaller(), bytes)
 	}
 }

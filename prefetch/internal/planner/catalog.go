@@ -89,6 +89,10 @@ func (ct *catalog) locate(ino fabric.Ino, size int64, kind prefetch.Kind) (*data
 	if s, n := ct.find(ino); s != nil {
 		return s, n
 	}
+	return ct.locateLoose(ino, size, kind)
+}
+
+func (ct *catalog) locateLoose(ino fabric.Ino, size int64, kind prefetch.Kind) (*dataSet, int32) {
 	n := ct.loose.find(ino)
 	if n < 0 {
 		if len(ct.loose.files) >= maxLooseFiles || len(ct.loose.units) >= maxLooseUnits {

@@ -50,6 +50,10 @@ func (ob *observer) observe(a *prefetch.Access) {
 		return
 	}
 	ob.event.Claim = model.Claim{}
+	if a.Foretold {
+		ob.observeForetold(*a)
+		return
+	}
 	if a.Op == prefetch.Read {
 		ob.dispatcher.readPieces(a)
 	}
@@ -81,6 +85,13 @@ func (ob *observer) observe(a *prefetch.Access) {
 	if inRun && !ob.event.Claim.Sparse {
 		ob.followJumps(s, nil, a, r, begun)
 	}
+}
+
+// observeForetold only counts an access. It does so outside data sets, where the report has what start lists have fetched.
+func (ob *observer) observeForetold(a prefetch.Access) {
+	a.Mode = prefetch.Off
+	s, n := ob.catalog.locateLoose(a.Ino, a.Size, a.Kind)
+	ob.observeFile(s, n, &a, 0)
 }
 
 // hasRuns reports whether it matters which parts of a file are read. A query takes little even of a small table.

@@ -126,3 +126,18 @@ func TestTheLinksRateCountsOnlyTheBytesThatCrossIt(t *testing.T) {
 		}
 	}
 }
+
+func TestForetoldReadsAreOnlyCounted(t *testing.T) {
+	g := newGlancer()
+	for _, file := range g.order {
+		a := access(g.now.Add(60*time.Millisecond), file)
+		a.Mode, a.Foretold, a.Hit = prefetch.Balanced, true, prefetch.Miss
+		g.Observe(&a)
+		a.Op, a.Waited = prefetch.Wait, 60*time.Millisecond
+		g.Observe(&a)
+		g.settleDown()
+	}
+	if r := g.Report(g.now); r.Total.Fetched != 0 || len(r.Jobs) != 1 || r.Jobs[0].ID != 0 || r.Jobs[0].Read != glancedFiles*fileSize {
+		t.Errorf("got %+v, want all reads outside data sets, and no fetch", r)
+	}
+}
