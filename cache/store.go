@@ -411,7 +411,8 @@ func (s *Store) Stats() Stats {
 		Corrupt: sp.corrupt, Evicted: sp.evicted, Unwritten: s.unwritten.Load(),
 		Bytes: sp.bytes, Limit: limit, Tenant: sp.share.name, Guaranteed: guaranteed,
 		Warmed: s.warmed.Load(), WarmedUsed: s.warmedUsed.Load(),
-		Kept: totals.Kept, Pinned: totals.Pinned, Reused: totals.Reused, Needed: sp.share.policy.Needed(), Rewritten: sp.rewritten, Shared: s.sharing.total(),
+		Kept: totals.Kept, Pinned: totals.Pinned, Reused: totals.Reused, Needed: sp.share.policy.Needed(),
+		Rewritten: sp.rewritten, Shared: s.sharing.total(),
 		FromPeers: s.fromPeers.Load(), ToPeers: s.toPeers.Load(), Memory: s.pool.memory.bytes(), MemoryLimit: s.cfg.Memory,
 	}
 }
