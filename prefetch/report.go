@@ -8,7 +8,7 @@ import (
 
 // Report is what the prefetch cache of one namespace has seen and done since the node started.
 type Report struct {
-	// RTT and Bandwidth (bytes per second) are as measured by fetches; zero before the first.
+	// RTT and Bandwidth (bytes per second on the link) are as measured by fetches; zero before the first.
 	RTT       time.Duration `json:"rtt_ns"`
 	Bandwidth int64         `json:"bandwidth"`
 	// Lost counts accesses that the models did not see because they had fallen behind.
@@ -92,6 +92,17 @@ type ModelReport struct {
 	Used    int64  `json:"used_bytes"`
 	Late    int64  `json:"late_bytes"` // asked for while they were still on their way
 	Wasted  int64  `json:"wasted_bytes"`
+}
+
+// StartModel is the Name of the ModelReport for what was fetched from start lists.
+const StartModel = "start"
+
+// Add adds the bytes of another report.
+func (m *ModelReport) Add(other ModelReport) {
+	m.Fetched += other.Fetched
+	m.Used += other.Used
+	m.Late += other.Late
+	m.Wasted += other.Wasted
 }
 
 // Explanation says why a file is, or is not, in the cache.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -19,6 +20,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/internal/base/testenv"
+	"github.com/spokefs/spokefs/prefetch"
+	"github.com/spokefs/spokefs/storage"
 )
 
 // These tests run a hub and a new spoke with their real protocol, over a simulated link and in virtual time. Their programs
@@ -100,18 +103,18 @@ func (s *site) read(f fabric.File, off, length int) {
 	}
 }
 
-// fetchedBy returns the bytes that the report shows for a model.
-func (s *site) fetchedBy(model string) (bytes int64) {
+// model returns what the report shows for a model.
+func (s *site) model(name string) (total prefetch.ModelReport) {
 	report, err := s.PrefetchReport(s.t.Context())
 	s.must(err)
 	for _, job := range report.Jobs {
 		for _, m := range job.Models {
-			if m.Name == model {
-				bytes += m.Fetched
+			if m.Name == name {
+				total.Add(m)
 			}
 		}
 	}
-	return bytes
+	return total
 }
 
 func timed(f func()) time.Duration {
@@ -168,6 +171,7 @@ func TestAFirstImportTakesLittleLongerThanAWarmUpAndASecondImport(t *testing.T) 
 	testenv.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		h := local.NewHub(t)
+		h.NoStartLists.Store(true) // each site stands for the first at which the program runs
 		writer := newSite(t, h.Default("writer"), fabric.Policy{})
 		for n := range packages * subpackages * modules {
 			for _, suffix := range []string{"pyc", "py", "h"} {
@@ -189,7 +193,7 @@ func TestAFirstImportTakesLittleLongerThanAWarmUpAndASecondImport(t *testing.T) 
 				warm := 4*60*time.Millisecond + environmentSize*8*time.Microsecond/time.Duration(mbits) + importTime
 				took := timed(s.runImport)
 				t.Logf("%s at %d Mbit/s: %v, which is %.2f times %v; %d MB", kind, mbits, took, took.Seconds()/warm.Seconds(), warm, s.Traffic().Received/1e6)
-				if took > warm*3/2 || s.fetchedBy("rest") == 0 || s.Traffic().Received > environmentSize*3/4 {
+				if took > warm*3/2 || s.model("rest").Fetched == 0 || s.Traffic().Received > environmentSize*3/4 {
 					t.Errorf("want at most 1.5 times, by the model rest, and without the sources and headers")
 				}
 			}
@@ -292,6 +296,39 @@ func TestADistributedCheckpointIsFetchedWhole(t *testing.T) {
 			if most := link + 2*time.Second; took > most {
 				t.Errorf("want at most %v", most)
 			}
+		}
+	})
+}
+
+// Each database is worth a bet, and two of them would fill the cache.
+func TestBetsLeaveWarmedDataAlone(t *testing.T) {
+	testenv.Long(t)
+	const cacheSize, warmedSize, databases, databaseSize = 128 << 20, 70 << 20, 5, 20 << 20
+	synctest.Test(t, func(t *testing.T) {
+		h := local.NewHub(t)
+		writer := newSite(t, h.Default("writer"), fabric.Policy{})
+		writer.put("images.tar", nil, warmedSize)
+		for n := range databases {
+			writer.put(fmt.Sprintf("study%d/results.db", n), nil, databaseSize)
+		}
+		writer.publish()
+		s := newSite(t, h.Shaped("far", spoke.Config{}, local.ParseShape(t, "60ms,256mbit"), cacheSize), fabric.Policy{})
+		warmed, _, err := s.FileRuns(t.Context(), []fabric.Ino{s.inoOf("images.tar")})
+		s.must(err)
+		s.must(s.Cache().Fill(t.Context(), storage.Prefetch, warmed[0]))
+		rows := rand.New(rand.NewPCG(1, 1))
+		for n := range databases {
+			f := s.open(fmt.Sprintf("study%d/results.db", n))
+			for range 12 {
+				s.read(f, rows.IntN(databaseSize/4096)*4096, 4096)
+				time.Sleep(250 * time.Millisecond)
+			}
+			s.must(f.Close(t.Context()))
+		}
+		time.Sleep(3 * time.Second)
+		evicted := len(slices.DeleteFunc(warmed[0], s.Cache().Has))
+		if betted := s.model("rest").Fetched; evicted > 0 || betted < databaseSize/2 {
+			t.Errorf("bets have fetched %d bytes and evicted %d warmed chunks, want some bytes and no chunks", betted, evicted)
 		}
 	})
 }

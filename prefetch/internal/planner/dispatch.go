@@ -28,6 +28,12 @@ type Limited interface {
 	DownloadLimits() (rate, bytes int64)
 }
 
+// Sparing is implemented by Effects whose cache has data that others have fetched for later, as a warm-up does.
+type Sparing interface {
+	// SpareRoom returns how many more bytes fit into the cache without displacing any that are held or still unread.
+	SpareRoom() int64
+}
+
 // dispatcher shares the link among the data sets. It takes the wants of their models, decides which are fetched, and follows
 // each fetch until its bytes are read or given up. It asks the retainer for room in the cache.
 type dispatcher struct {
@@ -41,8 +47,10 @@ type dispatcher struct {
 	fetches            int     // in flight
 	saturated          bool    // the link has been full since the last tick
 	filled             bool    // it has been full at some time
-	bestRate           float64 // the highest that was measured, with a half-life of a minute
+	bestRate           float64 // the highest on the wire, with a half-life of a minute
 	maxRate, leftToday int64   // the last result of DownloadLimits
+	spareRoom          int64   // what bets may still fetch; see Sparing
+	inFlight           int64   // the bytes of all batches
 	emptyBatches       int     // in a row, that have fetched nothing
 	shortBatches       int
 	turn               int // which data set is served first
@@ -60,14 +68,17 @@ type wants struct {
 }
 
 func (dp *dispatcher) tick(elapsed time.Duration) {
-	measured, _ := dp.link.Measured()
-	dp.bestRate = max(float64(measured), dp.bestRate*math.Exp2(-elapsed.Minutes()))
+	dp.bestRate = max(math.Floor(dp.link.WireRate()), dp.bestRate*math.Exp2(-elapsed.Minutes()))
 	dp.gate.Reprice(dp.saturated)
 	dp.filled = dp.filled || dp.saturated
 	dp.saturated = false
 	dp.emptyBatches = 0
 	if limited, ok := dp.effects.(Limited); ok {
 		dp.maxRate, dp.leftToday = limited.DownloadLimits()
+	}
+	dp.spareRoom = math.MaxInt64
+	if sparing, ok := dp.effects.(Sparing); ok {
+		dp.spareRoom = sparing.SpareRoom() - dp.inFlight
 	}
 }
 
@@ -155,6 +166,7 @@ func (dp *dispatcher) send(b *Batch) {
 		sent := *b // b itself is reused, so that a step with nothing to fetch allocates nothing
 		*b = Batch{Urgent: b.Urgent}
 		dp.fetches++
+		dp.inFlight += sent.bytes
 		dp.effects.Fetch(&sent)
 	}
 }
@@ -167,11 +179,14 @@ type Result struct {
 	Setup time.Duration
 	// StoreTime is the longest that some of the bytes have waited for the bucket.
 	StoreTime time.Duration
+	// Saved is the share of the bytes that compression and deltas have kept off the link.
+	Saved float64
 }
 
 // done settles the accounts of a batch that has ended, and lets go of the units that nobody needs any more.
 func (dp *dispatcher) done(b *Batch, res Result) {
 	dp.fetches--
+	dp.inFlight -= b.bytes
 	if b.short {
 		dp.shortBatches--
 	}
@@ -191,7 +206,7 @@ func (dp *dispatcher) done(b *Batch, res Result) {
 		if s.records != nil { // a record is charged with the chunks around it
 			length = s.rangeOf(bu.unit).Len
 		}
-		s.uncharged += max(0, fetched-length)
+		s.account.Uncharged(max(0, fetched-length))
 		fetched = min(fetched, length)
 		total += fetched
 		if excess := length - fetched; un.flags&unaccounted == 0 {
@@ -202,7 +217,7 @@ func (dp *dispatcher) done(b *Batch, res Result) {
 				s.account.Used(un.model, -excess, un.flags&late != 0)
 			}
 		} else {
-			s.uncharged += fetched
+			s.account.Uncharged(fetched)
 		}
 		if un.flags&unaccounted != 0 && s.records != nil && s.files[un.file].units() == 1 { // its reader may have gone on already
 			un.flags |= finished
@@ -213,7 +228,7 @@ func (dp *dispatcher) done(b *Batch, res Result) {
 		case res.Bytes == nil || s.dropped || read && !s.retains() || s.isLoose() && dp.catalog.inSet(f.ino):
 			dp.retainer.letGo(s, bu.unit, Unhold)
 		case b.Ranges[i].Sliced && !s.sliced():
-			s.refund(bu.unit)
+			dp.retainer.refund(s, bu.unit)
 			dp.retainer.release(s, bu.unit)
 		case un.flags&finished != 0:
 			un.flags &^= finished
@@ -223,5 +238,6 @@ func (dp *dispatcher) done(b *Batch, res Result) {
 	if dp.emptyBatches++; total > 0 {
 		dp.emptyBatches = 0
 	}
+	dp.link.Crossed(dp.now, b.flight, int64(float64(total)*(1-res.Saved)))
 	dp.link.Done(dp.now, b.flight, total, res.Setup, res.StoreTime)
 }

@@ -14,8 +14,9 @@ import (
 // Report returns the figures of each job.
 func (p *Planner) Report(now fabric.Instant) prefetch.Report {
 	r := prefetch.Report{Total: p.catalog.dropped, Pending: p.dispatcher.fetches + len(p.catalog.surveys)}
-	r.Bandwidth, r.RTT = p.dispatcher.link.Measured()
-	p.catalog.gatherCounters()
+	delivered, rtt := p.dispatcher.link.Measured()
+	r.Bandwidth, r.RTT = int64(p.dispatcher.link.WireRate()), rtt
+	p.observer.gatherCounters()
 	for _, s := range append(slices.Clone(p.catalog.sets), p.catalog.loose) {
 		if s.orders.Searching() {
 			r.Pending++
@@ -29,7 +30,7 @@ func (p *Planner) Report(now fabric.Instant) prefetch.Report {
 		job := prefetch.Job{
 			ID: s.id, Root: s.Root, Pattern: s.pattern(), Files: len(s.files), Bytes: s.bytes,
 			Opens: s.opens, Hits: max(0, s.hits), Read: s.read, Waited: s.waited, WaitedBytes: s.waitedBytes,
-			Held: s.heldBytes, Fetched: s.fetched(), Waiting: math.Round(100*s.waiting.at(now)) / 100,
+			Held: s.heldBytes, Fetched: s.account.Brought(), Waiting: math.Round(100*s.waiting.at(now)) / 100,
 			Idle: s.idle(now), Models: s.account.Report(nameOf), Plans: s.orders.Jobs(), Clients: s.clientNames(),
 		}
 		if s.records != nil {
@@ -43,7 +44,7 @@ func (p *Planner) Report(now fabric.Instant) prefetch.Report {
 				job.Epoch, job.Epochs = s.counters().Number, s.byEpoch.report(s.counters())
 			}
 			// Prefetch cannot make bandwidth: what the link does not carry in an epoch must come from the cache.
-			if best := float64(max(r.Bandwidth, s.bestLink)); s.pace.peak > best && best > 0 {
+			if best := float64(max(delivered, s.bestLink)); s.pace.peak > best && best > 0 {
 				job.CacheNeeded = int64(float64(job.Bytes) * (1 - best/s.pace.peak))
 			}
 		}
@@ -54,13 +55,6 @@ func (p *Planner) Report(now fabric.Instant) prefetch.Report {
 }
 
 func nameOf(m gate.Model) string { return model.SpecOf(m).Name }
-
-// fetched returns the bytes that were brought for a data set, ahead or on demand.
-func (s *dataSet) fetched() int64 {
-	var ahead prefetch.ModelReport
-	s.account.AddTo(&ahead)
-	return ahead.Fetched + s.uncharged
-}
 
 // pattern names how a data set is being read.
 func (s *dataSet) pattern() string {
