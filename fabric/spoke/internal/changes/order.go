@@ -51,7 +51,7 @@ func (d *Sender) RunAfterOtherNodes(
 	if change.Destroys {
 		change.JobAge = d.Jobs.AgeIfSaving(by.Job)
 	}
-	r, err := d.Commands.Run(ctx, op, by.Who.From, append(group, change)...)
+	r, err := d.Commands.Run(ctx, op, by.Who.From, slices.Insert(group, 0, namespace.Op(change))...) // a Follows must stay last
 	switch {
 	case change.JobAge == 0:
 	case r.Code == fabric.Fenced:
