@@ -71,6 +71,20 @@ type Uploader interface {
 	Upload(ctx context.Context) error
 }
 
+// UploadWatcher is an optional interface of a Portal, by which a front end can tell a slow close from one that stands still.
+type UploadWatcher interface {
+	// UploadProgress returns a number that changes while the node's uploads advance.
+	UploadProgress() int64
+}
+
+// UploadProgress calls p.UploadProgress, or returns 0 if p is no UploadWatcher.
+func UploadProgress(p Portal) int64 {
+	if w, ok := p.(UploadWatcher); ok {
+		return w.UploadProgress()
+	}
+	return 0
+}
+
 // WithdrawalReader is an optional interface of an FS whose snapshots follow the access that is withdrawn in the live tree.
 type WithdrawalReader interface {
 	// Withdrawn returns the permissions for a copy of a snapshot's inode, without the access that has been taken away since.

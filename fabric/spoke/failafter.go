@@ -106,5 +106,5 @@ func (v *view) fetchLimit() time.Duration {
 
 func (v *view) failAfter() time.Duration { return cmp.Or(v.p.policy.FailAfter, v.who.FailAfter) }
 
-// Uploads counts the node's finished uploads, by which a front end can tell a slow close from one that stands still.
-func (p *portal) Uploads() uint64 { return p.s.parts.Uploads.Window.Count() }
+// UploadProgress implements fabric.UploadWatcher.
+func (p *portal) UploadProgress() int64 { return p.s.parts.Uploads.Progress() }

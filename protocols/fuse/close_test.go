@@ -55,7 +55,7 @@ type uploading struct {
 	until time.Time
 }
 
-func (p uploading) Uploads() uint64 { return uint64(min(time.Now().Unix(), p.until.Unix())) }
+func (p uploading) UploadProgress() int64 { return min(time.Now().Unix(), p.until.Unix()) }
 
 func TestTheClosesOfAnExitingProcessEndByThemselves(t *testing.T) {
 	for name, c := range map[string]struct {

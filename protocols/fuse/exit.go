@@ -3,6 +3,8 @@ package fuse
 import (
 	"sync"
 	"time"
+
+	"github.com/spokefs/spokefs/fabric"
 )
 
 // A process closes its files as it exits. The kernel interrupts none of those requests, and drops a signal that comes during one.
@@ -11,26 +13,20 @@ import (
 // exitPatience is how long an exiting process waits without progress, for all its files together.
 const exitPatience = 5 * time.Second
 
-// uploader is a portal that counts its node's finished uploads.
-type uploader interface{ Uploads() uint64 }
-
-// Uploads implements uploader.
-func (p mountedPortal) Uploads() uint64 {
-	if portal, ok := p.top.shown.Load().portal.(uploader); ok {
-		return portal.Uploads()
-	}
-	return 0
+// UploadProgress implements fabric.UploadWatcher.
+func (p mountedPortal) UploadProgress() int64 {
+	return fabric.UploadProgress(p.top.shown.Load().portal)
 }
 
 // stall measures for how long closes have waited without an upload.
 type stall struct {
 	mu           sync.Mutex // guards the fields below
-	uploads      uint64
+	uploads      int64
 	since, asked time.Time
 }
 
 // length must be called regularly by each close that waits.
-func (s *stall) length(uploads uint64) time.Duration {
+func (s *stall) length(uploads int64) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
@@ -56,11 +52,7 @@ func (r *request) letsExit() bool {
 	if killed, _ := r.set.dying(r.thread); killed {
 		return true
 	}
-	var uploads uint64
-	if p, ok := r.set.portal.(uploader); ok {
-		uploads = p.Uploads()
-	}
-	r.exited.Store(r.set.stall.length(uploads) >= exitPatience)
+	r.exited.Store(r.set.stall.length(fabric.UploadProgress(r.set.portal)) >= exitPatience)
 	return r.exited.Load()
 }
 

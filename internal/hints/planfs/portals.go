@@ -109,6 +109,9 @@ func (p *portal) RecordAccess(who fabric.Origin, action, path, why string) {
 	fabric.RecordAccess(p.Portal, who, action, path, why)
 }
 
+// UploadProgress implements fabric.UploadWatcher.
+func (p *portal) UploadProgress() int64 { return fabric.UploadProgress(p.Portal) }
+
 // As implements fabric.Portal.
 func (p *portal) As(who fabric.Cred) fabric.FS {
 	return &view{FS: p.Portal.As(who), set: p.set, portal: p.Name(), namespace: p.ID(), who: who}

@@ -27,7 +27,6 @@ const (
 type Window struct {
 	mu     sync.Mutex
 	bytes  int64
-	count  uint64
 	recent []Upload // by their ends
 }
 
@@ -47,19 +46,11 @@ func (w *Window) Bytes() int64 {
 // IsLargest reports whether the link has carried so much that the window cannot grow.
 func (w *Window) IsLargest() bool { return w.Bytes() == mostWindow }
 
-// Count returns how many uploads have ended.
-func (w *Window) Count() uint64 {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.count
-}
-
 // Add records an upload that has just ended. A quick one may have left the link idle, so only one that took longer than Lag
 // shrinks the window.
 func (w *Window) Add(u Upload) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.count++
 	shared := u // with the uploads that have had the link meanwhile
 	for _, other := range w.recent {
 		if other.Ended > u.Began {

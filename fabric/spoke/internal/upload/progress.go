@@ -19,11 +19,11 @@ func (u *Uploader) ReportProgress(ctx context.Context) (stop func()) {
 		return func() {}
 	}
 	ctx, stop = context.WithCancel(ctx)
-	before, _ := u.progress()
+	before := u.Progress()
 	go func() {
 		for retry.Sleep(ctx, progressEvery) {
-			now, failing := u.progress()
-			if now != before && !failing { // an upload that fails is sent again and again
+			now := u.Progress()
+			if now != before && now != 0 {
 				report()
 			}
 			before = now
@@ -42,12 +42,16 @@ func (u *Uploader) SlowLinkWindow() int64 {
 	return u.Window.Bytes()
 }
 
-// progress returns a number that changes as uploads advance. One batch can take a slow link many seconds, so its bytes count too.
-func (u *Uploader) progress() (count int64, failing bool) {
+// Progress returns a number that changes as uploads advance. One batch can take a slow link many seconds, so its bytes count too.
+// It is 0 while uploads fail, because those are sent again and again.
+func (u *Uploader) Progress() (count int64) {
 	if network := u.Link.network(); network != nil {
 		count = network.BytesSent()
 	}
 	u.outcomes.mu.Lock()
 	defer u.outcomes.mu.Unlock()
-	return count + u.outcomes.stored, u.outcomes.failing
+	if u.outcomes.failing {
+		return 0
+	}
+	return count + u.outcomes.stored
 }
