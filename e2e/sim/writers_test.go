@@ -194,7 +194,7 @@ func (w *writers) withoutBucket(fail func(bool)) {
 // crashWithoutBucket checks that the node serves again while changes of its last run wait for the bucket, and loses none of them.
 func (w *writers) crashWithoutBucket() {
 	for _, l := range w.all() {
-		l.mayFail = true
+		l.mayFail, l.mayParkRemoved = true, w.writeBack == durableAtSpoke
 	}
 	w.hubs.bucket.set(true)
 	w.wait(8 * time.Second)
@@ -260,7 +260,7 @@ func (w *writers) check(l *worker) {
 		step--
 	}
 	lost := step < l.acknowledged
-	spared := !lost && !l.inDoubt && !w.hasParked(l.dir)
+	spared := !lost && !l.inDoubt && !w.hasParked(l)
 	goesOn := l.try(func(j *job) { j.put(l.dir+"/later", nil) })
 	switch {
 	case step < 0:
@@ -278,11 +278,15 @@ func (w *writers) check(l *worker) {
 	}
 }
 
-// hasParked reports whether the hub has parked or skipped anything in a directory.
-func (w *writers) hasParked(dir string) bool {
+// hasParked reports whether the hub has parked or skipped anything in a worker's directory.
+func (w *writers) hasParked(l *worker) bool {
 	files, err := w.hubs.admin().ParkedFiles(w.ctx, w.hubs.info.Name)
 	w.must(err)
-	return slices.ContainsFunc(files, func(f admin.ParkedFile) bool { return strings.HasPrefix(f.OriginalPath, "/run/"+dir+"/") })
+	return slices.ContainsFunc(files, func(f admin.ParkedFile) bool {
+		name, isInDir := strings.CutPrefix(f.OriginalPath, "/run/"+l.dir+"/")
+		_, isWanted := l.states[l.acknowledged][name]
+		return isInDir && (isWanted || f.Skipped != "" || !l.mayParkRemoved)
+	})
 }
 
 // worker is a job that records what its directory must have after each of its changes.
@@ -296,6 +300,7 @@ type worker struct {
 
 	// The trouble sets these.
 	mayLose, mayFail bool
+	mayParkRemoved   bool   // after a crash, its node cannot know who has removed a synced file
 	inDoubt          bool   // its node cannot know whether it has lost anything
 	foreign          string // a name that another site has written
 
