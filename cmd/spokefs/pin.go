@@ -9,19 +9,20 @@ import (
 
 type pinCmd struct {
 	subtreeArg
+	filters
 	Site   bool `help:"Pin it in the site's shared cache: each node holds its share, and any node can unpin it."`
 	Detach bool `help:"Print the job's ID and return at once."`
 }
 
 // Help is shown by --help.
 func (pinCmd) Help() string {
-	return `Pins survive a restart, and pick up changes to the subtree every hour or when pinned again.
+	return `Pins survive a restart, and fetch new and changed files within seconds. Pinning again keeps the filters, unless you name others.
 Together they may take 80 % of the cache. 'spokefs warm list' shows them.`
 }
 
 // Run implements the command.
 func (c *pinCmd) Run(ctx context.Context) error {
-	return c.start(ctx, admin.WarmRequest{Pin: true, Site: c.Site}, c.Detach)
+	return c.start(ctx, admin.WarmRequest{Pin: true, Include: c.Include, Exclude: c.Exclude, Site: c.Site}, c.Detach)
 }
 
 type unpinCmd struct{ subtreeArg }

@@ -72,13 +72,18 @@ func (a subtreeArg) start(ctx context.Context, r admin.WarmRequest, detach bool)
 	return a.followWarm(ctx, a.spokeNode(), job.ID, !r.Pin)
 }
 
+// filters are the flags that select the files of a subtree.
+type filters struct {
+	Include []string `sep:"none" placeholder:"PATTERN" help:"Fetch only files that match, e.g. '*.jpg'. May be repeated."`
+	Exclude []string `sep:"none" placeholder:"PATTERN" help:"Skip files and directories that match. May be repeated."`
+}
+
 type warmStart struct {
 	subtreeArg
-	Include []string    `sep:"none" placeholder:"PATTERN" help:"Fetch only files that match, e.g. '*.jpg'. May be repeated."`
-	Exclude []string    `sep:"none" placeholder:"PATTERN" help:"Skip files and directories that match. May be repeated."`
-	Budget  config.Size `help:"Take files in sorted order up to this size, e.g. 50GiB."`
-	Site    bool        `help:"Fill the site's shared cache: each node fetches its share."`
-	Detach  bool        `help:"Print the job's ID and return at once."`
+	filters
+	Budget config.Size `help:"Take files in sorted order up to this size, e.g. 50GiB."`
+	Site   bool        `help:"Fill the site's shared cache: each node fetches its share."`
+	Detach bool        `help:"Print the job's ID and return at once."`
 }
 
 // Run implements the command.

@@ -75,10 +75,12 @@ var table = map[string]rule{
 	"fabric/system": {
 		imports: []string{"fabric", "fabric/kv", "fabric/namespace", "internal/base/invariant", "storage"}, pure: true,
 	},
-	"fabric/startlist":           {imports: []string{"fabric"}},
-	"fabric/hub/internal/starts": {imports: []string{"fabric", "fabric/kv", "fabric/namespace", "fabric/startlist"}, pure: true},
-	"fabric/internal/catalogue":  {imports: []string{"fabric", "fabric/namespace", "storage"}},
-	"prefetch/internal/format":   {imports: []string{"prefetch"}},
+	"fabric/survey":               {imports: []string{"fabric", "storage"}, pure: true},
+	"fabric/hub/internal/surveys": {imports: []string{"fabric", "fabric/kv", "fabric/namespace", "fabric/survey"}},
+	"fabric/startlist":            {imports: []string{"fabric"}},
+	"fabric/hub/internal/starts":  {imports: []string{"fabric", "fabric/kv", "fabric/namespace", "fabric/startlist"}, pure: true},
+	"fabric/internal/catalogue":   {imports: []string{"fabric", "fabric/namespace", "storage"}},
+	"prefetch/internal/format":    {imports: []string{"prefetch"}},
 	"prefetch/internal/...": {imports: []string{
 		"fabric", "prefetch", "prefetch/internal/...", "internal/base/randperm", "internal/base/streaming", "internal/base/inflight",
 	}, pure: true},
@@ -119,13 +121,14 @@ var table = map[string]rule{
 		"fabric", "fabric/collect", "fabric/hub/internal/group", "fabric/hub/maintenance", "fabric/kv", "fabric/namespace",
 		"fabric/system", "fabric/rights", "fabric/manifest", "fabric/internal/catalogue", "storage", "storage/chunk", "storage/pack",
 		"internal/export/plain", "internal/feature", "fabric/hub/internal/starts", "fabric/startlist",
+		"fabric/hub/internal/surveys", "fabric/survey",
 	}},
 	"fabric/spoke": {imports: []string{ // spoke.go has its parts
 		"fabric", "fabric/spoke/internal/...", "fabric/namespace", "fabric/rights", "fabric/manifest", "cache", "cache/journal",
-		"prefetch", "prefetch/engine", "storage", "storage/chunk", "fabric/internal/parkname", "fabric/startlist",
+		"prefetch", "prefetch/engine", "storage", "storage/chunk", "fabric/internal/parkname", "fabric/startlist", "fabric/survey",
 	}, testImports: []string{"fabric/fsutil"}},
 	"fabric/wire": {imports: []string{
-		"internal/base/tlsbatch", "fabric/wire/internal/bulk", "fabric/startlist",
+		"internal/base/tlsbatch", "fabric/wire/internal/bulk", "fabric/startlist", "fabric/survey",
 		"fabric", "fabric/namespace", "fabric/system", "fabric/rights", "fabric/identity", "storage", "proto/...",
 	}},
 	"fabric/wire/internal/bulk": {imports: []string{"internal/base/bufpool"}},
@@ -315,10 +318,12 @@ var table = map[string]rule{
 
 	// Hints: plans, warm-up and pins
 	"internal/hints/treewalk": {imports: []string{"fabric"}},
-	"internal/hints/warmup":   {imports: []string{"cache", "fabric", "fabric/admin", "internal/hints/treewalk", "storage"}},
-	"internal/hints/plan":     {imports: []string{"fabric", "internal/base/caller", "internal/base/randperm", "internal/hints/treewalk"}},
-	"internal/hints/ownjobs":  {imports: []string{"fabric", "internal/hints/plan", "internal/hints/treewalk", "prefetch"}},
-	"internal/hints/planfs":   {imports: []string{"fabric", "internal/hints/plan"}},
+	"internal/hints/warmup": {imports: []string{
+		"cache", "fabric", "fabric/admin", "fabric/survey", "internal/hints/treewalk", "storage",
+	}, testImports: []string{"fabric/fsutil", "fabric/spoke"}},
+	"internal/hints/plan":    {imports: []string{"fabric", "internal/base/caller", "internal/base/randperm", "internal/hints/treewalk"}},
+	"internal/hints/ownjobs": {imports: []string{"fabric", "internal/hints/plan", "internal/hints/treewalk", "prefetch"}},
+	"internal/hints/planfs":  {imports: []string{"fabric", "internal/hints/plan"}},
 
 	// Benchmarks that ship in the binary
 	"internal/base/randperm":   {pure: true},

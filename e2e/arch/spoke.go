@@ -52,7 +52,7 @@ var spokeParts = map[string]rule{
 	}},
 	part("remote"): {imports: []string{
 		part("env"), part("journaling"), part("locktable"), part("meta"), "cache", "fabric", "fabric/namespace", "fabric/rights",
-		"fabric/startlist", "storage",
+		"fabric/startlist", "fabric/survey", "storage",
 	}},
 	part("starts"): {imports: []string{part("env"), "fabric", "fabric/startlist", "prefetch"}},
 	part("quota"):  {imports: []string{part("dirty"), part("env"), "fabric", "fabric/namespace"}},

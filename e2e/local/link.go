@@ -11,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/startlist"
+	"github.com/spokefs/spokefs/fabric/survey"
 	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -126,6 +127,12 @@ func (h farHub) Lookup(ctx context.Context, dir fabric.Ino, path []string, want 
 // Access implements spoke.Hub.
 func (h farHub) Access(ctx context.Context, q namespace.AccessQuery) (page namespace.AccessPage, err error) {
 	err = h.l.trip(func() error { page, err = h.Hub.Access(ctx, q); return err })
+	return page, err
+}
+
+// Survey implements spoke.Hub.
+func (h farHub) Survey(ctx context.Context, q survey.Query) (page survey.Page, err error) {
+	err = h.l.trip(func() error { page, err = h.Hub.Survey(ctx, q); return err })
 	return page, err
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/startlist"
+	"github.com/spokefs/spokefs/fabric/survey"
 	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
@@ -393,6 +394,11 @@ func (c *conn) Await(ctx context.Context, ino fabric.Ino, locks []fabric.Lock) e
 // Access implements spoke.Hub.
 func (c *conn) Access(ctx context.Context, q namespace.AccessQuery) (namespace.AccessPage, error) {
 	return session(ctx, c, "access", q, func(ctx context.Context, s wire.Session) (namespace.AccessPage, error) { return s.Access(ctx, q) })
+}
+
+// Survey implements spoke.Hub.
+func (c *conn) Survey(ctx context.Context, q survey.Query) (survey.Page, error) {
+	return session(ctx, c, "survey", q.Root, func(ctx context.Context, s wire.Session) (survey.Page, error) { return s.Survey(ctx, q) })
 }
 
 // FindStart implements spoke.Hub.

@@ -19,7 +19,8 @@ type WarmRequest struct {
 	Exclude []string `json:"exclude,omitempty"`
 	// Budget takes files in sorted order until the next would exceed this many bytes; 0: no limit.
 	Budget int64 `json:"budget,omitempty"`
-	// Pin keeps the whole subtree cached until it is unpinned. It excludes filters and a budget.
+	// Pin keeps the subtree cached until it is unpinned, and follows its changes. It excludes a budget. A repeated pin without
+	// filters keeps those that it has.
 	Pin bool `json:"pin,omitempty"`
 	// Holder takes only what its user may read, and keeps that cached until the job is canceled. It excludes Pin.
 	Holder *Holder `json:"holder,omitempty"`

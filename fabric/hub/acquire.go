@@ -7,6 +7,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	"github.com/spokefs/spokefs/fabric/survey"
 )
 
 // Acquire grants rights, and reads the inodes only afterwards, so that each is current under its grant. An inode on which
@@ -277,6 +278,16 @@ func (s *Session) releaseMissing(grants []rights.Grant, inodes []namespace.Inode
 		grants[i].Right = 0
 	}
 	return grants
+}
+
+// Survey implements spoke.Hub.
+func (s *Session) Survey(ctx context.Context, q survey.Query) (survey.Page, error) {
+	end, err := s.begin(ctx)
+	if err != nil {
+		return survey.Page{}, err
+	}
+	defer end()
+	return s.n.surveys.Answer(ctx, q)
 }
 
 // Peek implements spoke.Hub.

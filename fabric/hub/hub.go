@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/hub/internal/surveys"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
@@ -154,6 +155,7 @@ type Namespace struct {
 	uploads         uploads
 	replacements    replacements
 	starts          startLists
+	surveys         *surveys.Service
 	opening         sync.Map // nodes for which a session is being started
 
 	mu sync.Mutex // guards the fields below
@@ -213,6 +215,7 @@ func New(cfg Config, deps Deps) *Namespace {
 		table:           rights.NewTable(cfg.Rights),
 		starts:          startLists{calls: make(chan struct{}, maxStartCalls)},
 	}
+	n.surveys = surveys.New(n.view, deps.Boot)
 	n.resetLocked()
 	return n
 }

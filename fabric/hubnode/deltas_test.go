@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/spokefs/spokefs/cache"
@@ -234,4 +235,64 @@ func TestAFileThatWasJoinedFromPartsIsAnEarlierVersion(t *testing.T) {
 		t.Errorf("%.3f crossed the link", crossed)
 	}
 	h.loadModel(t, "second", weights)
+}
+
+func (n *testNode) wantExplained(t *testing.T, name, want string) {
+	t.Helper()
+	a, err := n.root(t).Lookup(t.Context(), fabric.RootIno, name)
+	must(t, err)
+	x, err := n.spoke.Namespaces()["main"].Explain(t.Context(), a.Ino)
+	if err != nil || !strings.Contains(strings.Join(x.Reasons, " "), want) {
+		t.Errorf("%s is explained as %q, want %q: %v", name, x.Reasons, want, err)
+	}
+}
+
+func TestTheEarlierVersionIsFoundAfterARestart(t *testing.T) {
+	t.Parallel()
+	h := hubWithMain(t, t.TempDir())
+	west, east := h.farSite(t, "west"), h.farSite(t, "east")
+	sites := []*testNode{west, east}
+	publish := func(name string, weights []byte, explained string) (crossed float64) {
+		crossed, _ = linkUse(sites, func() {
+			west.saveModel(t, name, weights)
+			east.warmModel(t, name)
+		})
+		for _, n := range sites {
+			n.wantExplained(t, name, explained)
+		}
+		return crossed
+	}
+	weights := local.Weights(1, modelSize, 2)
+	publish("first", weights, "no other file of its size")
+	for _, n := range sites {
+		n.stop()
+		n.start(t)
+	}
+	if crossed := publish("second", local.Step(1, weights, 0.01), "as deltas"); crossed > 0.06 {
+		t.Errorf("%.3f crossed both links", crossed)
+	}
+	publish("unrelated", local.Weights(2, modelSize, 2), "resembles none")
+	publish("small", weights[:1<<20], "4 MiB or more")
+}
+
+func TestTheStartOfAFileThatIsStillWrittenComesAsDeltas(t *testing.T) {
+	t.Parallel()
+	h := hubWithMain(t, t.TempDir())
+	east := h.farSite(t, "east")
+	first := local.Weights(1, modelSize, 2)
+	h.saveModel(t, "first", first)
+	east.warmModel(t, "first")
+	h.saveModel(t, "second", local.Step(1, first, 0.01)[:modelSize/2])
+	a, err := h.root(t).Lookup(t.Context(), fabric.RootIno, "second")
+	must(t, err)
+	crossed, _ := east.linkUse(func() { // as a pin fetches it
+		main := east.spoke.Namespaces()["main"]
+		refs, runs, err := main.PeekedRuns(t.Context(), []fabric.Ino{a.Ino})
+		must(t, err)
+		_, err = main.Cache().FillRuns(t.Context(), cache.FillOptions{Class: storage.Prefetch}, refs[0], runs[0])
+		must(t, err)
+	})
+	if crossed > 0.03 {
+		t.Errorf("%.3f crossed the link", crossed)
+	}
 }

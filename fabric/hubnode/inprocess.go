@@ -11,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/startlist"
+	"github.com/spokefs/spokefs/fabric/survey"
 	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
@@ -216,6 +217,11 @@ func (j *resumingSession) Await(ctx context.Context, ino fabric.Ino, locks []fab
 // Access implements spoke.Hub.
 func (j *resumingSession) Access(ctx context.Context, q namespace.AccessQuery) (namespace.AccessPage, error) {
 	return try(ctx, j, func(s wire.Session) (namespace.AccessPage, error) { return s.Access(ctx, q) })
+}
+
+// Survey implements spoke.Hub.
+func (j *resumingSession) Survey(ctx context.Context, q survey.Query) (survey.Page, error) {
+	return try(ctx, j, func(s wire.Session) (survey.Page, error) { return s.Survey(ctx, q) })
 }
 
 // FindStart implements spoke.Hub.

@@ -19,6 +19,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spokenode"
 	"github.com/spokefs/spokefs/fabric/startlist"
+	"github.com/spokefs/spokefs/fabric/survey"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/internal/base/testenv"
@@ -136,6 +137,7 @@ func TestHubRefusesABarredSpokeThatAsksAnyway(t *testing.T) {
 		{"Release", func() error { return conn.Release(ctx, nil) }},
 		{"Ack", func() error { return conn.Ack(ctx, nil) }},
 		{"Await", func() error { return conn.Await(ctx, ino, nil) }},
+		{"Survey", func() error { return second(conn.Survey(ctx, survey.Query{Tree: survey.Tree{Root: fabric.RootIno}})) }},
 		{"FindStart", func() error {
 			return second(conn.FindStart(ctx, startlist.Query{Recent: startlist.List{Names: []startlist.Name{{}}}}))
 		}},

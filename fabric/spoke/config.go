@@ -140,6 +140,9 @@ type Deps struct {
 	OpenCache func(h *chunk.Hasher, blobs transfer.Blobs) (*cache.Store, error)
 	// PrefetchState keeps what the prefetch cache has learned over a restart; nil keeps nothing.
 	PrefetchState engine.Store
+	// Versions, if set, keeps the list of large files over a restart. AskRegistrar, if set, shares it with the site's other nodes.
+	Versions     VersionStore
+	AskRegistrar func(context.Context, VersionQuery) (VersionAnswer, error)
 	// MayPrefetch, if set, returns an error while nothing may be fetched before a client asks for it.
 	MayPrefetch func() error
 	// DownloadLimits, if set, returns how many bytes may come from the hub each second, and in the rest of the day.

@@ -8,6 +8,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
+	"github.com/spokefs/spokefs/fabric/survey"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -19,6 +20,31 @@ func (s *Spoke) FileRuns(ctx context.Context, files []fabric.Ino) ([][]storage.R
 	if err != nil {
 		return nil, nil, err
 	}
+	return s.runsOf(ctx, files, contents)
+}
+
+// PeekedRuns is FileRuns for what the hub has committed now. It takes no rights, so it holds up no writer.
+func (s *Spoke) PeekedRuns(ctx context.Context, files []fabric.Ino) ([][]storage.Ref, [][]cache.Run, error) {
+	inodes, err := s.parts.Hub.Peek(ctx, files)
+	if err != nil {
+		return nil, nil, err
+	}
+	contents := make([]namespace.Content, len(files))
+	for i := range min(len(files), len(inodes)) {
+		if !inodes[i].Content.Root.IsZero() {
+			contents[i] = inodes[i].Content
+			s.content.NoteMayGrow(&contents[i])
+		}
+	}
+	return s.runsOf(ctx, files, contents)
+}
+
+// Survey lists the published files of a tree. It checks no permissions.
+func (s *Spoke) Survey(ctx context.Context, q survey.Query) (survey.Page, error) {
+	return s.parts.Hub.Survey(ctx, q)
+}
+
+func (s *Spoke) runsOf(ctx context.Context, files []fabric.Ino, contents []namespace.Content) ([][]storage.Ref, [][]cache.Run, error) {
 	ranges := make([]content.Range, len(files))
 	for i := range contents {
 		ranges[i] = content.Range{Content: &contents[i], Len: contents[i].Size}
@@ -29,6 +55,7 @@ func (s *Spoke) FileRuns(ctx context.Context, files []fabric.Ino) ([][]storage.R
 	blobs := make([][]storage.Ref, len(files))
 	runs := make([][]cache.Run, len(files))
 	for i := range contents {
+		var err error
 		if blobs[i], err = s.content.AllBlobs(ctx, &contents[i]); err != nil {
 			return nil, nil, err
 		}

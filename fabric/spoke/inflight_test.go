@@ -18,6 +18,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/startlist"
+	"github.com/spokefs/spokefs/fabric/survey"
 	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -153,6 +154,10 @@ func (h *lateHub) Events(ctx context.Context) iter.Seq2[rights.Message, error] {
 }
 
 func (h *lateHub) Access(context.Context, namespace.AccessQuery) (page namespace.AccessPage, err error) {
+	return page, fabric.Unsupported
+}
+
+func (h *lateHub) Survey(context.Context, survey.Query) (page survey.Page, err error) {
 	return page, fabric.Unsupported
 }
 

@@ -75,6 +75,9 @@ func (s *Spoke) Explain(ctx context.Context, ino fabric.Ino) (prefetch.Explanati
 			x.Cached = x.Size
 		}
 	}
+	if how := s.content.ExplainDeltas(&st.Content); how != "" {
+		x.Reasons = append(x.Reasons, how)
+	}
 	if s.cfg.PrefetchMode == prefetch.Off {
 		x.Reasons = append(x.Reasons, "Prefetch is off on this node.")
 	}

@@ -124,7 +124,7 @@ func (s *Spoke) assemble(hasher *chunk.Hasher) {
 			Quiet: cfg.Quiet, Flushes: cfg.Flushes,
 		},
 		Writes:   writeback.Config{Linger: cfg.Linger, FullWait: cfg.FullWait},
-		Content:  content.Config{Chunking: chunk.Params(s.info.Chunking), Nodes: cfg.Nodes, Offer: deps.Offer},
+		Content:  content.Config{Chunking: chunk.Params(s.info.Chunking), Nodes: cfg.Nodes, Offer: deps.Offer, AskRegistrar: deps.AskRegistrar},
 		Recovery: recovery.Config{Inodes: cfg.Inodes, History: deps.History, ReadOnly: s.info.ReadOnly},
 	}, outside)
 	s.content = s.parts.Content
@@ -142,6 +142,7 @@ func (s *Spoke) assemble(hasher *chunk.Hasher) {
 // had that session.
 func (s *Spoke) start(ctx context.Context, opened session.Opened, sameSession bool) error {
 	s.startPrefetch()
+	s.keepVersions()
 	ss := s.parts.Sessions.Start(opened)
 	s.parts.Held.Table().SetContinued(sameSession)
 	s.env.Go(s.parts.Files.RunFlusher)

@@ -222,7 +222,8 @@ func (s *Node) attach(ctx context.Context, name string, generation uint64, conne
 	connector.Connector = s.connector(name)
 	a.spoke, err = spoke.New(ctx, conf, spoke.Deps{
 		Connector: connector, Tickets: tickets{dir, s.dir.LockID}, Journal: a.journal, Mirror: copies, History: history,
-		PrefetchState: prefetchState{dir}, MayPrefetch: s.deps.mayPrefetch, Audit: a.accesses.Record,
+		PrefetchState: hintFile{dir, "prefetch"}, Versions: hintFile{dir, "versions"}, AskRegistrar: s.registrarOf(connector),
+		MayPrefetch: s.deps.mayPrefetch, Audit: a.accesses.Record,
 		DownloadLimits: s.deps.downloadLimits, Sending: s.sending, Fetching: s.fetching,
 		Offer: s.offerFor(connector), FailKeptOpens: s.deps.FailKeptOpens,
 		ClusterVersion: func() uint32 { return s.Announced().Level },
@@ -314,9 +315,12 @@ func (s *Node) logUnpublished(namespace string, sp *spoke.Spoke) {
 	}
 }
 
-// prefetchState keeps what the prefetch cache has learned in a namespace's directory.
-type prefetchState struct{ dir disk.Dir }
+// hintFile keeps something that a spoke has learned in a namespace's directory.
+type hintFile struct {
+	dir  disk.Dir
+	name string
+}
 
-func (s prefetchState) Load() ([]byte, error) { return disk.ReadFile(s.dir, "prefetch") }
+func (f hintFile) Load() ([]byte, error) { return disk.ReadFile(f.dir, f.name) }
 
-func (s prefetchState) Save(p []byte) error { return disk.WriteFile(s.dir, "prefetch", p) }
+func (f hintFile) Save(p []byte) error { return disk.WriteFile(f.dir, f.name, p) }

@@ -14,6 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/identity"
+	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/internal/base/retry"
 	"github.com/spokefs/spokefs/internal/site/sitecache"
 )
@@ -50,8 +51,10 @@ func (r *Remote) startPeers() error {
 	}
 	if err != nil {
 		l.Close()
+		return err
 	}
-	return err
+	r.peers.Handle(sitecache.ServiceVersions, sitecache.Answer(r.answerAsRegistrar))
+	return nil
 }
 
 // peerAddress returns the address that the other nodes are to dial.
@@ -73,11 +76,18 @@ func peerAddress(cfg config.Peer, listening net.Addr, machine func() []netip.Add
 
 // grantedCache returns the cache of a namespace, or nil unless the spoke has a grant for it.
 func (s *Node) grantedCache(id uint64) *cache.Store {
+	if granted := s.grantedSpoke(id); granted != nil {
+		return granted.Cache()
+	}
+	return nil
+}
+
+func (s *Node) grantedSpoke(id uint64) *spoke.Spoke {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, a := range s.spokes {
 		if a.granted && a.spoke.Info().ID == id {
-			return a.spoke.Cache()
+			return a.spoke
 		}
 	}
 	return nil

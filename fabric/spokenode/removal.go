@@ -61,7 +61,7 @@ func (s *Node) detach(name string, a *attached) error {
 // forget deletes what a node has stored about a namespace.
 func (s *Node) forget(name string, dir disk.Dir) error {
 	errs := []error{dir.RemoveAll("journal"), dir.RemoveAll(accesslog.SpoolDir)}
-	for _, file := range []string{"ticket", "history", "prefetch"} {
+	for _, file := range []string{"ticket", "history", "prefetch", "versions"} {
 		errs = append(errs, disk.WriteFile(dir, file, nil))
 	}
 	// The cache goes last, because it takes dir with it if that has nothing else.

@@ -13,6 +13,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/startlist"
+	"github.com/spokefs/spokefs/fabric/survey"
 	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/disk"
@@ -106,6 +107,10 @@ func (f *fakeSession) Await(_ context.Context, ino fabric.Ino, locks []fabric.Lo
 
 func (f *fakeSession) Access(_ context.Context, q namespace.AccessQuery) (namespace.AccessPage, error) {
 	return namespace.AccessPage{Records: []namespace.Access{{Ino: 8, Iver: 2}}, Last: q.After + 1}, f.ask("access", q)
+}
+
+func (f *fakeSession) Survey(_ context.Context, q survey.Query) (survey.Page, error) {
+	return survey.Page{Digest: 1 << 63, Files: []byte(q.Path), More: true}, f.ask("survey", q)
 }
 
 func (f *fakeSession) FindStart(_ context.Context, q startlist.Query) (startlist.Answer, error) {

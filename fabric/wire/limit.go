@@ -81,7 +81,7 @@ func (c *Client) limitUnary(
 				req.Want = 0 // the content that comes with a lookup is a prefetch
 			}
 			limiter.AwaitQuery(ctx, ns)
-		case *pb.AcquireRequest, *pb.ListRequest, *pb.PeekRequest, *pb.FindStartRequest:
+		case *pb.AcquireRequest, *pb.ListRequest, *pb.PeekRequest, *pb.SurveyRequest, *pb.FindStartRequest:
 			limiter.AwaitQuery(ctx, ns)
 		case *pb.ApplyRequest, *pb.AddStartRequest:
 			limiter.AwaitCommand(ctx, ns)

@@ -20,6 +20,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/startlist"
+	"github.com/spokefs/spokefs/fabric/survey"
 	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
@@ -157,6 +158,10 @@ var everyCall = map[string]func(ctx context.Context, c *Conn) error{
 	pb.Fabric_Await_FullMethodName: func(ctx context.Context, c *Conn) error { return c.Await(ctx, 1, nil) },
 	pb.Fabric_Access_FullMethodName: func(ctx context.Context, c *Conn) error {
 		_, err := c.Access(ctx, namespace.AccessQuery{})
+		return err
+	},
+	pb.Fabric_Survey_FullMethodName: func(ctx context.Context, c *Conn) error {
+		_, err := c.Survey(ctx, survey.Query{})
 		return err
 	},
 	pb.Fabric_FindStart_FullMethodName: func(ctx context.Context, c *Conn) error {

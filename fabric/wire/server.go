@@ -23,6 +23,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/startlist"
+	"github.com/spokefs/spokefs/fabric/survey"
 	"github.com/spokefs/spokefs/fabric/wire/internal/bulk"
 	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/internal/traffic/transfer"
@@ -37,6 +38,7 @@ type Session interface {
 	List(ctx context.Context, dir fabric.Ino, from fabric.Pos, n int) ([]rights.Grant, []namespace.Dirent, bool, error)
 	Access(ctx context.Context, q namespace.AccessQuery) (namespace.AccessPage, error)
 	Peek(ctx context.Context, inos []fabric.Ino) ([]namespace.Inode, error)
+	Survey(ctx context.Context, q survey.Query) (survey.Page, error)
 	FindStart(ctx context.Context, q startlist.Query) (startlist.Answer, error)
 	AddStart(ctx context.Context, l startlist.List) error
 	Release(ctx context.Context, g []rights.Grant) error
@@ -208,6 +210,7 @@ var methods = map[string]role{
 	pb.Fabric_List_FullMethodName:       owner,
 	pb.Fabric_Peek_FullMethodName:       owner,
 	pb.Fabric_Access_FullMethodName:     owner,
+	pb.Fabric_Survey_FullMethodName:     owner,
 	pb.Fabric_FindStart_FullMethodName:  owner,
 	pb.Fabric_AddStart_FullMethodName:   owner,
 	pb.Fabric_Release_FullMethodName:    owner,

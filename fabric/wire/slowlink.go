@@ -1,22 +1,23 @@
 package wire
 
 import (
+	"runtime"
 	"time"
 
 	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
 )
 
-// deltaRate is the rate of a link from which on deltas cost more time than they save, in bytes per second. It is about what one
-// core of the hub rebuilds.
-const deltaRate = 250e6
+// deltaRate returns the rate of a link from which on deltas cost a machine more time than they save, in bytes per second. One core
+// makes or applies about 250 MB/s, and half of the cores are left to jobs.
+func deltaRate(cores int) float64 { return 250e6 * float64(max(cores/2, 1)) }
 
 // deltasPay reports whether one direction of a link is slow enough for deltas. highest is the most that it has carried, and limit
 // the operator's limit on it or 0. Recent traffic cannot decide this, because deltas leave the link nearly idle.
-func deltasPay(rtt time.Duration, highest float64, limit int64) bool {
-	if limit > 0 && limit < deltaRate {
+func deltasPay(rtt time.Duration, highest float64, limit int64, cores int) bool {
+	if limit > 0 && float64(limit) < deltaRate(cores) {
 		return true
 	}
-	return rtt >= nearHub && highest < deltaRate
+	return rtt >= nearHub && highest < deltaRate(cores)
 }
 
 // DeltasPay reports for each direction whether the link is slower than making and applying deltas.
@@ -28,5 +29,6 @@ func (b blobs) DeltasPay() (up, down bool) {
 	}
 	rtt, _, _ := c.link()
 	highestUp, highestDown := c.gauge.highestRates()
-	return deltasPay(rtt, highestUp, limits.Upload), deltasPay(rtt, highestDown, limits.Download)
+	cores := min(runtime.GOMAXPROCS(0), runtime.NumCPU())
+	return deltasPay(rtt, highestUp, limits.Upload, cores), deltasPay(rtt, highestDown, limits.Download, cores)
 }

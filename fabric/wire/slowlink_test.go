@@ -21,8 +21,11 @@ func TestDeltasPayOnlyOnASlowLink(t *testing.T) {
 		{"a near hub", near, 10e6, 0, false},
 		{"a near hub with a high limit", near, 10e6, 1e9, false},
 	} {
-		if got := deltasPay(c.rtt, c.highest, c.limit); got != c.want {
+		if got := deltasPay(c.rtt, c.highest, c.limit, 2); got != c.want {
 			t.Errorf("%s: %v", c.name, got)
 		}
+	}
+	if !deltasPay(far, 5e9, 0, 64) || deltasPay(far, 12e9, 0, 64) || deltasPay(near, 10e6, 0, 64) {
+		t.Error("with 64 cores, deltas must pay on a far link of 40 Gbit/s, but not of 100, and not near the hub")
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/startlist"
+	"github.com/spokefs/spokefs/fabric/survey"
 	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
@@ -97,6 +98,11 @@ func TestCalls(t *testing.T) {
 	access, err := c.Access(ctx, query)
 	same(t, "Access", []any{access, err, s.asked},
 		[]any{namespace.AccessPage{Records: []namespace.Access{{Ino: 8, Iver: 2}}, Last: 5}, nil, []any{"access", query}})
+	filter := survey.Filter{Include: []string{bad}, Exclude: []string{"a", "b"}}
+	tree := survey.Query{Tree: survey.Tree{Root: 3, Path: bad, Filter: filter}, Known: 4, Have: 5}
+	files, err := c.Survey(ctx, tree)
+	same(t, "Survey", []any{files, err, s.asked},
+		[]any{survey.Page{Digest: 1 << 63, Files: []byte(bad), More: true}, nil, []any{"survey", tree}})
 	start := startlist.List{Names: []startlist.Name{{}, {Name: bad, Size: 5}}, Steps: []startlist.Step{{Op: startlist.Read, Name: 1, Len: 5}}}
 	same(t, "AddStart", []any{c.AddStart(ctx, start), s.asked}, []any{nil, []any{"add start", start}})
 	search := startlist.Query{Root: 3, UID: 4, GID: 5, Groups: []uint32{6}, Recent: start, Known: []uint64{7}, MaxBytes: 8}

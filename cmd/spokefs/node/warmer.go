@@ -35,7 +35,10 @@ func (p *Process) startWarmer() {
 			if err != nil {
 				return warmup.Portal{}, err
 			}
-			return warmup.Portal{FS: portal.As(fabric.Root()), As: portal.As, Cache: s.Cache(), Blobs: s.FileRuns, Evicted: s.Evicted}, nil
+			return warmup.Portal{
+				FS: portal.As(fabric.Root()), As: portal.As, Cache: s.Cache(), Evicted: s.Evicted,
+				Blobs: s.FileRuns, Survey: s.Survey, Published: s.PeekedRuns,
+			}, nil
 		},
 		Load: func() ([]byte, error) { return disk.ReadFile(p.spoke.Private(), warmup.StateFile) },
 		Save: func(text []byte) error { return disk.WriteFile(p.spoke.Private(), warmup.StateFile, text) },

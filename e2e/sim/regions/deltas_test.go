@@ -101,3 +101,31 @@ func linkUse(nodes []*site) (crossed, saved int64) {
 	}
 	return crossed, saved
 }
+
+func TestAnyNodeOfASiteFindsTheEarlierVersion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const modelSize = 12 << 20
+		t.Cleanup(func() { time.Sleep(5 * time.Minute) }) // for the timers that are left
+		w := &world{t: t}
+		w.startHub(east, w.hubDisk(), false)
+		w.must(w.admin.CreateNamespace(t.Context(), "main"))
+		w.must(w.admin.SetPortal(t.Context(), system.Portal{Name: "main", Namespace: "main", Path: "/"}))
+		writer := w.joinSite(2)
+		writer.start()
+		nodes := w.startPeers(3, 3)
+		weights := local.Weights(1, modelSize, 2)
+		for i, n := range nodes { // one of them is the registrar
+			weights = local.Step(uint64(i), weights, 0.01)
+			writer.save(fmt.Sprint(i), weights)
+			before, _ := linkUse(nodes)
+			if i > 0 {
+				n.warm(fmt.Sprint(i))
+			}
+			n.load(fmt.Sprint(i), weights)
+			if after, _ := linkUse(nodes); i > 0 && after-before > modelSize/20 {
+				t.Errorf("node %d has read no earlier version itself, and %d bytes crossed the link", i, after-before)
+			}
+			time.Sleep(3 * time.Second)
+		}
+	})
+}

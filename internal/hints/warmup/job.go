@@ -12,15 +12,15 @@ import (
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/survey"
 	"github.com/spokefs/spokefs/internal/base/retry"
-	"github.com/spokefs/spokefs/internal/hints/treewalk"
 	"github.com/spokefs/spokefs/storage"
 )
 
 const (
 	// groupBytes is the size of a request.
 	groupBytes = 2 << 20
-	// A pin picks up changes to its subtree after refreshInterval, or retryInterval after a failure.
+	// A job that keeps its blobs scans its subtree again after refreshInterval, or retryInterval after a failure.
 	refreshInterval = time.Hour
 	retryInterval   = 5 * time.Minute
 )
@@ -40,7 +40,11 @@ func (m *Manager) work(ctx context.Context, j *job, r admin.WarmRequest) {
 			m.deps.Log.Warn("cannot keep a pinned subtree cached; will retry", "portal", r.Portal, "path", r.Path, "err", err)
 			wait = retryInterval
 		}
-		if !retry.Sleep(ctx, wait) {
+		if r.Pin && (err == nil || errors.Is(err, fabric.NotExist)) {
+			m.follow(ctx, j, r, wait)
+			wait = 0
+		}
+		if !retry.Sleep(ctx, wait) || ctx.Err() != nil {
 			return
 		}
 	}
@@ -70,7 +74,7 @@ func (m *Manager) update(j *job, change func(*admin.WarmJob)) {
 
 func (m *Manager) release(j *job) {
 	m.space.replace(j.held, nil) // releasing cannot fail
-	j.held = nil
+	j.held, j.follower = nil, follower{}
 }
 
 func (m *Manager) runOnce(ctx context.Context, j *job, r admin.WarmRequest) error {
@@ -81,43 +85,62 @@ func (m *Manager) runOnce(ctx context.Context, j *job, r admin.WarmRequest) erro
 		return ctx.Err()
 	}
 	m.update(j, func(s *admin.WarmJob) { s.State, s.Error, s.DoneBytes = admin.WarmScanning, "", 0 })
+	var surveyed []survey.File
+	j.follower = follower{}
+	if p, err := m.deps.Portal(r.Portal); err == nil && r.Pin {
+		j.follower, surveyed, _ = j.follower.next(ctx, p, r) // without it, the pin only has more to compare later
+	}
 	p, all, err := m.scan(ctx, r)
 	if err != nil {
 		return err
 	}
 	files, bytes := withinBudget(all, r.Budget)
 	m.update(j, func(s *admin.WarmJob) { s.Files, s.Bytes, s.OverBudget = len(files), bytes, len(all)-len(files) })
-	shared := r.Site && m.deps.Site != nil
-	if !shared && bytes > reservable(p.Cache) { // refuse before fetching the manifests of a huge tree
-		return doesNotFit(bytes, m.space.available(p.Cache, j.held), p.Cache)
+	next, err := m.selectBlobs(ctx, p, j, r, withVersions(files, surveyed), p.Blobs)
+	if err == nil {
+		err = m.space.replace(j.held, next)
 	}
-	next := &selection{p.Cache, p.Cache.Stats().Tenant, make([][]storage.Ref, len(files)), make([][]cache.Run, len(files))}
+	if err != nil {
+		return err
+	}
+	j.held = next
+	m.update(j, func(s *admin.WarmJob) { s.State, s.Pinned, s.Bytes = admin.WarmFetching, keeps(r), next.bytes() })
+	return next.verify(func(i int) string { return files[i].Path() }, m.fetch(ctx, j, next))
+}
+
+// selectBlobs returns the blobs of some files that this node is to hold. It refuses early if those alone are too many.
+func (m *Manager) selectBlobs(
+	ctx context.Context, p Portal, j *job, r admin.WarmRequest, files []survey.File, list BlobLister,
+) (*selection, error) {
+	next := &selection{p.Cache, p.Cache.Stats().Tenant, files, make([][]storage.Ref, len(files)), make([][]cache.Run, len(files))}
+	shared := r.Site && m.deps.Site != nil
+	if !shared && next.bytes() > reservable(p.Cache) { // refuse before fetching the manifests of a huge tree
+		return nil, doesNotFit(next.bytes(), m.space.available(p.Cache, j.held), p.Cache)
+	}
 	var share atomic.Int64
 	scanning, stop := context.WithCancel(ctx)
 	defer stop()
-	err = p.eachBatch(scanning, files, func(first int, blobs [][]storage.Ref, runs [][]cache.Run) {
-		if shared && share.Add(m.keepShare(blobs, runs)) > reservable(p.Cache) {
-			stop()
+	err := list.eachBatch(scanning, files, func(first int, blobs [][]storage.Ref, runs [][]cache.Run) {
+		for i := 0; shared && i < len(blobs); i++ {
+			files[first+i].Used = m.keepShare(blobs[i:i+1], runs[i:i+1])
+			if share.Add(files[first+i].Used) > reservable(p.Cache) {
+				stop()
+			}
 		}
 		copy(next.blobs[first:], blobs)
 		copy(next.runs[first:], runs)
 	})
 	if share.Load() > reservable(p.Cache) {
-		return fmt.Errorf("the node's share: %w", doesNotFit(share.Load(), m.space.available(p.Cache, j.held), p.Cache))
-	} else if err != nil {
-		return err
-	} else if shared {
-		m.update(j, func(s *admin.WarmJob) { s.Bytes = share.Load() })
+		return nil, fmt.Errorf("the node's share: %w", doesNotFit(share.Load(), m.space.available(p.Cache, j.held), p.Cache))
 	}
-	if err := m.space.replace(j.held, next); err != nil {
-		return err
-	}
-	j.held = next
-	m.update(j, func(s *admin.WarmJob) { s.State, s.Pinned = admin.WarmFetching, keeps(r) })
-	err = next.fetch(ctx, func(n int64) {
+	return next, err
+}
+
+// fetch fetches a selection, and counts that as a job's progress.
+func (m *Manager) fetch(ctx context.Context, j *job, s *selection) error {
+	return s.fetch(ctx, func(n int64) {
 		m.update(j, func(s *admin.WarmJob) { s.DoneBytes = min(s.Bytes, s.DoneBytes+n) })
 	})
-	return next.verify(files, err)
 }
 
 // fetch fetches all blobs that are missing. It goes on after an error, and returns the first.
@@ -155,12 +178,12 @@ func (s *selection) fetch(ctx context.Context, progress func(bytes int64)) error
 }
 
 // verify returns an error unless every blob is in the cache. cause is the error of the fetch, if any.
-func (s *selection) verify(files []treewalk.File, cause error) error {
+func (s *selection) verify(nameOf func(file int) string, cause error) error {
 	missing, first := 0, ""
 	for i, refs := range s.blobs {
 		if slices.ContainsFunc(refs, func(ref storage.Ref) bool { return s.cache.State(ref).Presence != cache.Resident }) {
 			if missing++; missing == 1 {
-				first = files[i].Path()
+				first = nameOf(i)
 			}
 		}
 	}
@@ -170,7 +193,7 @@ func (s *selection) verify(files []treewalk.File, cause error) error {
 	if cause == nil {
 		cause = errors.New("the cache did not keep them; check its disks")
 	}
-	return fmt.Errorf("%d of %d files are not cached, starting with %q: %v", missing, len(files), first, cause)
+	return fmt.Errorf("%d of %d files are not cached, starting with %q: %v", missing, len(s.files), first, cause)
 }
 
 // Evict implements admin.Warmer.
@@ -181,7 +204,7 @@ func (m *Manager) Evict(ctx context.Context, at admin.Subtree) (admin.Evicted, e
 	}
 	var mu sync.Mutex
 	result := admin.Evicted{Files: len(files)}
-	err = p.eachBatch(ctx, files, func(_ int, blobs [][]storage.Ref, _ [][]cache.Run) {
+	err = p.Blobs.eachBatch(ctx, withVersions(files, nil), func(_ int, blobs [][]storage.Ref, _ [][]cache.Run) {
 		mu.Lock()
 		defer mu.Unlock()
 		for _, refs := range blobs {

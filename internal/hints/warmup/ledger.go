@@ -8,6 +8,7 @@ import (
 
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/survey"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -19,8 +20,16 @@ const reservablePercent = 80
 type selection struct {
 	cache  Cache
 	tenant string          // whose part of the cache it takes
+	files  []survey.File   // Used counts only the node's share of a site's job
 	blobs  [][]storage.Ref // by file
 	runs   [][]cache.Run   // of blobs; nil for a file if the cache has no peers
+}
+
+func (s *selection) bytes() (n int64) {
+	for _, f := range s.files {
+		n += f.Used
+	}
+	return n
 }
 
 // ledger counts the bytes that jobs have pinned, cached yet or not. A shared blob counts once.

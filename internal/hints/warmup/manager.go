@@ -1,6 +1,6 @@
 // Package warmup fills, pins and empties a node's cache by subtree. A warm-up and a pin are the same
 // job: scan the subtree, reserve and pin its blobs, fetch them, and verify that all are cached. A
-// warm-up then releases its blobs, and a pin keeps them and repeats the job from time to time. A warm-up
+// warm-up then releases its blobs, and a pin keeps them and follows the subtree's changes. A warm-up
 // with a holder keeps its blobs like a pin, but apart from all other jobs on the same path.
 package warmup
 
@@ -13,10 +13,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/survey"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -37,13 +39,18 @@ type Cache interface {
 	Stats() cache.Stats
 }
 
+// BlobLister returns the manifest nodes and chunks of each file, and their runs if the cache has peers.
+type BlobLister func(ctx context.Context, files []fabric.Ino) ([][]storage.Ref, [][]cache.Run, error)
+
 // Portal is a portal as root sees it, with the cache of its namespace.
 type Portal struct {
 	FS    fabric.FS
 	As    func(fabric.Cred) fabric.FS // another user's view
 	Cache Cache
-	// Blobs returns the manifest nodes and chunks of each file, and their runs if the cache has peers.
-	Blobs func(ctx context.Context, files []fabric.Ino) ([][]storage.Ref, [][]cache.Run, error)
+	// Blobs makes the writers of the files publish. Published takes no rights, and so has only what they have published already.
+	Blobs, Published BlobLister
+	// Survey may be nil. Otherwise Published must be set too.
+	Survey func(context.Context, survey.Query) (survey.Page, error)
 	// Evicted, if set, is told which files were removed from the cache.
 	Evicted func(files []fabric.Ino)
 }
@@ -69,6 +76,8 @@ type Manager struct {
 	running chan struct{} // one slot per running job
 	space   ledger
 	workers sync.WaitGroup
+	// following counts the pins that are between two scans.
+	following atomic.Int64
 	// unreadable is why the saved state could not be loaded. It is never overwritten then.
 	unreadable error
 
@@ -86,7 +95,10 @@ type job struct {
 	outcome *admin.WarmJob     // of a warm-up that the whole site has finished
 	cancel  context.CancelFunc // nil if the job has never run in this process
 	done    chan struct{}      // closed when its goroutine has ended
-	held    *selection         // the blobs that it has pinned; belongs to its goroutine while that runs
+
+	// These belong to its goroutine while that runs.
+	held     *selection // the blobs that it has pinned
+	follower follower
 }
 
 // keeps reports whether a job's blobs stay pinned once they are cached.
@@ -187,7 +199,7 @@ func (m *Manager) Warm(ctx context.Context, r admin.WarmRequest) (admin.WarmJob,
 	m.control.Lock()
 	defer m.control.Unlock()
 	if same := m.find(func(s admin.WarmJob) bool { return r.Pin && s.Pin && !s.Site && s.Subtree == r.Subtree }); len(same) > 0 {
-		return m.restart(same[0])
+		return m.restartWith(same[0], r)
 	}
 	return m.add(r, "")
 }
@@ -228,10 +240,14 @@ func (m *Manager) pruneLocked() (live int) {
 	return live
 }
 
-func (m *Manager) restart(j *job) (admin.WarmJob, error) {
+// restartWith runs a job again. If r has filters, they replace the job's.
+func (m *Manager) restartWith(j *job, r admin.WarmRequest) (admin.WarmJob, error) {
 	j.halt()
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if hasFilters(r) {
+		j.status.Include, j.status.Exclude = r.Include, r.Exclude
+	}
 	m.startLocked(j)
 	return j.status, m.saveLocked()
 }
@@ -266,7 +282,7 @@ func (m *Manager) statusesLocked() []admin.WarmJob {
 	return out
 }
 
-// request returns what a job was started with. That never changes.
+// request returns what a job was last started with.
 func (m *Manager) request(j *job) (_ admin.WarmRequest, siteKey string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -285,7 +301,7 @@ func (m *Manager) change(ctx context.Context, j *job, end bool) (admin.WarmJob, 
 	} else if end {
 		return m.end(j)
 	}
-	return m.restart(j)
+	return m.restartWith(j, admin.WarmRequest{})
 }
 
 // ResumeWarm implements admin.Warmer.

@@ -1,31 +1,30 @@
 package warmup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"path"
 	"slices"
-	"strings"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/survey"
 	"github.com/spokefs/spokefs/internal/hints/treewalk"
 	"github.com/spokefs/spokefs/storage"
 )
 
 const (
-	maxEntries = 10_000_000 // files and directories in one subtree
 	// Manifests are fetched for scanBatches batches of scanBatch files at once.
 	scanBatch   = 512
 	scanBatches = 8
 )
 
 func validate(r admin.WarmRequest) error {
-	patterns := slices.Concat(r.Include, r.Exclude)
-	for _, p := range patterns {
+	for _, p := range slices.Concat(r.Include, r.Exclude) {
 		if _, err := path.Match(p, ""); err != nil {
 			return fmt.Errorf("%w: %q: %v", fabric.Invalid, p, err)
 		}
@@ -33,8 +32,8 @@ func validate(r admin.WarmRequest) error {
 	switch {
 	case r.Budget < 0:
 		return fmt.Errorf("%w: the budget must not be negative", fabric.Invalid)
-	case r.Pin && (r.Budget > 0 || len(patterns) > 0):
-		return fmt.Errorf("%w: a pin takes no filters and no budget", fabric.Invalid)
+	case r.Pin && r.Budget > 0:
+		return fmt.Errorf("%w: a pin takes no budget", fabric.Invalid)
 	case r.Pin && r.Holder != nil:
 		return fmt.Errorf("%w: a pin takes no holder", fabric.Invalid)
 	case r.Holder != nil:
@@ -43,16 +42,11 @@ func validate(r admin.WarmRequest) error {
 	return nil
 }
 
-func matchesAny(patterns []string, name string) bool {
-	return slices.ContainsFunc(patterns, func(p string) bool {
-		subject := name
-		if !strings.Contains(p, "/") {
-			subject = path.Base(name)
-		}
-		ok, _ := path.Match(p, subject)
-		return ok
-	})
+func filterOf(r admin.WarmRequest) survey.Filter {
+	return survey.Filter{Include: r.Include, Exclude: r.Exclude}
 }
+
+func hasFilters(r admin.WarmRequest) bool { return len(r.Include)+len(r.Exclude) > 0 }
 
 // open finds the root of a request's subtree. For a request with a holder, the portal's FS is that user's view.
 func (m *Manager) open(ctx context.Context, at admin.WarmRequest) (p Portal, root fabric.Attr, err error) {
@@ -80,18 +74,28 @@ func (m *Manager) open(ctx context.Context, at admin.WarmRequest) (p Portal, roo
 // scan returns the files that pass a request's filters, in sorted order.
 func (m *Manager) scan(ctx context.Context, r admin.WarmRequest) (Portal, []treewalk.File, error) {
 	p, root, err := m.open(ctx, r)
-	keep := func(name string, dir bool) bool {
-		return !matchesAny(r.Exclude, name) && (dir || len(r.Include) == 0 || matchesAny(r.Include, name))
-	}
+	keep := filterOf(r).Keeps
 	var files []treewalk.File
 	switch name := path.Base(r.Path); {
 	case err != nil:
 	case root.Type == fabric.TypeDir:
-		files, err = treewalk.Files(ctx, p.FS, root.Ino, treewalk.Options{Limit: maxEntries, Keep: keep})
+		files, err = treewalk.Files(ctx, p.FS, root.Ino, treewalk.Options{Limit: survey.MaxNames, Keep: keep})
 	case keep(name, false):
 		files = []treewalk.File{{Name: name, Ino: root.Ino, Size: root.Size, Used: root.Used}}
 	}
 	return p, files, err
+}
+
+// withVersions returns scanned files with the versions that a survey has shown before. A file that it lacked has none.
+func withVersions(files []treewalk.File, surveyed []survey.File) []survey.File {
+	all := make([]survey.File, len(files))
+	for i, f := range files {
+		all[i] = survey.File{Ino: f.Ino, Used: f.Used}
+		if at, ok := slices.BinarySearchFunc(surveyed, f.Ino, func(s survey.File, ino fabric.Ino) int { return cmp.Compare(s.Ino, ino) }); ok {
+			all[i].Version = surveyed[at].Version
+		}
+	}
+	return all
 }
 
 // withinBudget returns the longest prefix of files that fits into a budget, and its size.
@@ -106,7 +110,9 @@ func withinBudget(files []treewalk.File, budget int64) (_ []treewalk.File, bytes
 }
 
 // eachBatch calls f, concurrently, with the blobs of batches of files. first is the batch's index in files.
-func (p Portal) eachBatch(ctx context.Context, files []treewalk.File, f func(first int, blobs [][]storage.Ref, runs [][]cache.Run)) error {
+func (list BlobLister) eachBatch(
+	ctx context.Context, files []survey.File, f func(first int, blobs [][]storage.Ref, runs [][]cache.Run),
+) error {
 	g, groupCtx := errgroup.WithContext(ctx)
 	g.SetLimit(scanBatches)
 	for first := 0; first < len(files) && groupCtx.Err() == nil; first += scanBatch {
@@ -115,7 +121,7 @@ func (p Portal) eachBatch(ctx context.Context, files []treewalk.File, f func(fir
 			for _, file := range files[first:min(len(files), first+scanBatch)] {
 				inos = append(inos, file.Ino)
 			}
-			blobs, runs, err := p.Blobs(groupCtx, inos)
+			blobs, runs, err := list(groupCtx, inos)
 			if err == nil {
 				f(first, blobs, runs)
 			}

@@ -82,6 +82,9 @@ func (m *Manager) checkSite(r admin.WarmRequest) error {
 func (m *Manager) order(ctx context.Context, key string, r admin.WarmRequest, ended bool) (admin.WarmJob, error) {
 	m.control.Lock()
 	m.mu.Lock()
+	if last := m.orders[key]; !hasFilters(r) && !last.Ended { // a node that joins later knows only this order
+		r.Include, r.Exclude = last.Request.Include, last.Request.Exclude
+	}
 	o := Order{r, max(time.Now().UnixNano(), m.orders[key].Stamp+1), ended}
 	m.mu.Unlock()
 	status, err := m.obey(key, o)
@@ -110,7 +113,7 @@ func (m *Manager) obey(key string, o Order) (admin.WarmJob, error) {
 	case len(found) > 0 && o.Ended:
 		return m.end(found[0])
 	case len(found) > 0:
-		return m.restart(found[0])
+		return m.restartWith(found[0], o.Request)
 	case !o.Ended:
 		status, err := m.add(o.Request, key)
 		if err != nil {
@@ -276,7 +279,7 @@ func (m *Manager) followSite() {
 		}
 		m.control.Lock()
 		for _, j := range m.find(func(s admin.WarmJob) bool { return s.Site && s.SiteView != view && (s.Pin || s.Active()) }) {
-			m.restart(j) // the state is saved again when it ends
+			m.restartWith(j, admin.WarmRequest{}) // the state is saved again when it ends
 		}
 		m.control.Unlock()
 	}

@@ -24,6 +24,7 @@ const (
 	ServiceNFSHealth  Service = 'h' // says whether it can serve NFS clients
 	ServiceNFSOrphans Service = 'u' // hands over an NFS client's unanswered requests
 	ServiceNFSWriter  Service = 'f' // says which node takes an NFS client's writes to a file
+	ServiceVersions   Service = 'v' // gathers the large files that the site's nodes have read or written
 	serviceRuns       Service = 'r' // lists the runs that the caller owns
 	serviceTake       Service = 't' // fetches blobs from the caller
 	serviceOffer      Service = 'o' // does so if there is room to spare

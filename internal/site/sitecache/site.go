@@ -177,6 +177,14 @@ func (s *Site) placed(run cache.Run, without string) (best string) {
 	return best
 }
 
+// OtherOwner returns the name of the node that owns a run, or "" if this one does.
+func (s *Site) OtherOwner(run cache.Run) string {
+	if p := s.owner(run); p != nil {
+		return p.name
+	}
+	return ""
+}
+
 // Owns reports whether a run is in this node's share.
 func (s *Site) Owns(run cache.Run) bool { return s.placed(run, "") == s.cfg.Name }
 

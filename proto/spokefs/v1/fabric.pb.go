@@ -1622,6 +1622,151 @@ func (x *AccessReply) GetPage() []byte {
 	return nil
 }
 
+// The list of files is encoded as in docs/protocols/wire.md.
+type SurveyRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Root          uint64                 `protobuf:"varint,1,opt,name=root,proto3" json:"root,omitempty"`
+	Path          []byte                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	Include       [][]byte               `protobuf:"bytes,3,rep,name=include,proto3" json:"include,omitempty"`
+	Exclude       [][]byte               `protobuf:"bytes,4,rep,name=exclude,proto3" json:"exclude,omitempty"`
+	Known         uint64                 `protobuf:"fixed64,5,opt,name=known,proto3" json:"known,omitempty"` // the digest of the list that the caller has or is reading
+	Have          int64                  `protobuf:"varint,6,opt,name=have,proto3" json:"have,omitempty"`    // bytes of that list
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SurveyRequest) Reset() {
+	*x = SurveyRequest{}
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SurveyRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SurveyRequest) ProtoMessage() {}
+
+func (x *SurveyRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SurveyRequest.ProtoReflect.Descriptor instead.
+func (*SurveyRequest) Descriptor() ([]byte, []int) {
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *SurveyRequest) GetRoot() uint64 {
+	if x != nil {
+		return x.Root
+	}
+	return 0
+}
+
+func (x *SurveyRequest) GetPath() []byte {
+	if x != nil {
+		return x.Path
+	}
+	return nil
+}
+
+func (x *SurveyRequest) GetInclude() [][]byte {
+	if x != nil {
+		return x.Include
+	}
+	return nil
+}
+
+func (x *SurveyRequest) GetExclude() [][]byte {
+	if x != nil {
+		return x.Exclude
+	}
+	return nil
+}
+
+func (x *SurveyRequest) GetKnown() uint64 {
+	if x != nil {
+		return x.Known
+	}
+	return 0
+}
+
+func (x *SurveyRequest) GetHave() int64 {
+	if x != nil {
+		return x.Have
+	}
+	return 0
+}
+
+type SurveyReply struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Digest        uint64                 `protobuf:"fixed64,1,opt,name=digest,proto3" json:"digest,omitempty"`
+	Files         []byte                 `protobuf:"bytes,2,opt,name=files,proto3" json:"files,omitempty"`
+	More          bool                   `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SurveyReply) Reset() {
+	*x = SurveyReply{}
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SurveyReply) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SurveyReply) ProtoMessage() {}
+
+func (x *SurveyReply) ProtoReflect() protoreflect.Message {
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SurveyReply.ProtoReflect.Descriptor instead.
+func (*SurveyReply) Descriptor() ([]byte, []int) {
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *SurveyReply) GetDigest() uint64 {
+	if x != nil {
+		return x.Digest
+	}
+	return 0
+}
+
+func (x *SurveyReply) GetFiles() []byte {
+	if x != nil {
+		return x.Files
+	}
+	return nil
+}
+
+func (x *SurveyReply) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
 // Lists are encoded as in docs/formats/start-lists.md.
 type FindStartRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1638,7 +1783,7 @@ type FindStartRequest struct {
 
 func (x *FindStartRequest) Reset() {
 	*x = FindStartRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[29]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1650,7 +1795,7 @@ func (x *FindStartRequest) String() string {
 func (*FindStartRequest) ProtoMessage() {}
 
 func (x *FindStartRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[29]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1663,7 +1808,7 @@ func (x *FindStartRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindStartRequest.ProtoReflect.Descriptor instead.
 func (*FindStartRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{29}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *FindStartRequest) GetRoot() uint64 {
@@ -1726,7 +1871,7 @@ type FindStartReply struct {
 
 func (x *FindStartReply) Reset() {
 	*x = FindStartReply{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[30]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1738,7 +1883,7 @@ func (x *FindStartReply) String() string {
 func (*FindStartReply) ProtoMessage() {}
 
 func (x *FindStartReply) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[30]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1751,7 +1896,7 @@ func (x *FindStartReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindStartReply.ProtoReflect.Descriptor instead.
 func (*FindStartReply) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{30}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *FindStartReply) GetId() uint64 {
@@ -1784,7 +1929,7 @@ type AddStartRequest struct {
 
 func (x *AddStartRequest) Reset() {
 	*x = AddStartRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[31]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1796,7 +1941,7 @@ func (x *AddStartRequest) String() string {
 func (*AddStartRequest) ProtoMessage() {}
 
 func (x *AddStartRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[31]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1809,7 +1954,7 @@ func (x *AddStartRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddStartRequest.ProtoReflect.Descriptor instead.
 func (*AddStartRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{31}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *AddStartRequest) GetList() []byte {
@@ -1828,7 +1973,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[32]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1840,7 +1985,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[32]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1853,7 +1998,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{32}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ReleaseRequest) GetGrants() []*Grant {
@@ -1871,7 +2016,7 @@ type EventsRequest struct {
 
 func (x *EventsRequest) Reset() {
 	*x = EventsRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[33]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1883,7 +2028,7 @@ func (x *EventsRequest) String() string {
 func (*EventsRequest) ProtoMessage() {}
 
 func (x *EventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[33]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1896,7 +2041,7 @@ func (x *EventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsRequest.ProtoReflect.Descriptor instead.
 func (*EventsRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{33}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{35}
 }
 
 type Recall struct {
@@ -1912,7 +2057,7 @@ type Recall struct {
 
 func (x *Recall) Reset() {
 	*x = Recall{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[34]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1924,7 +2069,7 @@ func (x *Recall) String() string {
 func (*Recall) ProtoMessage() {}
 
 func (x *Recall) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[34]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1937,7 +2082,7 @@ func (x *Recall) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Recall.ProtoReflect.Descriptor instead.
 func (*Recall) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{34}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Recall) GetIno() uint64 {
@@ -1988,7 +2133,7 @@ type Invalidation struct {
 
 func (x *Invalidation) Reset() {
 	*x = Invalidation{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[35]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2000,7 +2145,7 @@ func (x *Invalidation) String() string {
 func (*Invalidation) ProtoMessage() {}
 
 func (x *Invalidation) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[35]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2013,7 +2158,7 @@ func (x *Invalidation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invalidation.ProtoReflect.Descriptor instead.
 func (*Invalidation) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{35}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Invalidation) GetIno() uint64 {
@@ -2062,7 +2207,7 @@ type Dentry struct {
 
 func (x *Dentry) Reset() {
 	*x = Dentry{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[36]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2074,7 +2219,7 @@ func (x *Dentry) String() string {
 func (*Dentry) ProtoMessage() {}
 
 func (x *Dentry) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[36]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2087,7 +2232,7 @@ func (x *Dentry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Dentry.ProtoReflect.Descriptor instead.
 func (*Dentry) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{36}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Dentry) GetName() []byte {
@@ -2124,7 +2269,7 @@ type Push struct {
 
 func (x *Push) Reset() {
 	*x = Push{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[37]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2136,7 +2281,7 @@ func (x *Push) String() string {
 func (*Push) ProtoMessage() {}
 
 func (x *Push) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[37]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2149,7 +2294,7 @@ func (x *Push) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Push.ProtoReflect.Descriptor instead.
 func (*Push) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{37}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Push) GetIno() uint64 {
@@ -2197,7 +2342,7 @@ type Poll struct {
 
 func (x *Poll) Reset() {
 	*x = Poll{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[38]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2209,7 +2354,7 @@ func (x *Poll) String() string {
 func (*Poll) ProtoMessage() {}
 
 func (x *Poll) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[38]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2222,7 +2367,7 @@ func (x *Poll) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Poll.ProtoReflect.Descriptor instead.
 func (*Poll) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{38}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Poll) GetUid() uint32 {
@@ -2258,7 +2403,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[39]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2270,7 +2415,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[39]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2283,7 +2428,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{39}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Event) GetMessage() isEvent_Message {
@@ -2430,7 +2575,7 @@ type Lock struct {
 
 func (x *Lock) Reset() {
 	*x = Lock{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[40]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2442,7 +2587,7 @@ func (x *Lock) String() string {
 func (*Lock) ProtoMessage() {}
 
 func (x *Lock) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[40]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2455,7 +2600,7 @@ func (x *Lock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lock.ProtoReflect.Descriptor instead.
 func (*Lock) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{40}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Lock) GetKind() uint32 {
@@ -2503,7 +2648,7 @@ type AwaitRequest struct {
 
 func (x *AwaitRequest) Reset() {
 	*x = AwaitRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[41]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2515,7 +2660,7 @@ func (x *AwaitRequest) String() string {
 func (*AwaitRequest) ProtoMessage() {}
 
 func (x *AwaitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[41]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2528,7 +2673,7 @@ func (x *AwaitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AwaitRequest.ProtoReflect.Descriptor instead.
 func (*AwaitRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{41}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *AwaitRequest) GetIno() uint64 {
@@ -2556,7 +2701,7 @@ type Turn struct {
 
 func (x *Turn) Reset() {
 	*x = Turn{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[42]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2568,7 +2713,7 @@ func (x *Turn) String() string {
 func (*Turn) ProtoMessage() {}
 
 func (x *Turn) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[42]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2581,7 +2726,7 @@ func (x *Turn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Turn.ProtoReflect.Descriptor instead.
 func (*Turn) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{42}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Turn) GetIno() uint64 {
@@ -2621,7 +2766,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[43]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2633,7 +2778,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[43]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2646,7 +2791,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{43}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Ack) GetIno() uint64 {
@@ -2714,7 +2859,7 @@ type AckRequest struct {
 
 func (x *AckRequest) Reset() {
 	*x = AckRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[44]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2726,7 +2871,7 @@ func (x *AckRequest) String() string {
 func (*AckRequest) ProtoMessage() {}
 
 func (x *AckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[44]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2739,7 +2884,7 @@ func (x *AckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AckRequest.ProtoReflect.Descriptor instead.
 func (*AckRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{44}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *AckRequest) GetAcks() []*Ack {
@@ -2758,7 +2903,7 @@ type ApplyRequest struct {
 
 func (x *ApplyRequest) Reset() {
 	*x = ApplyRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[45]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2770,7 +2915,7 @@ func (x *ApplyRequest) String() string {
 func (*ApplyRequest) ProtoMessage() {}
 
 func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[45]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2783,7 +2928,7 @@ func (x *ApplyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{45}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ApplyRequest) GetCommand() []byte {
@@ -2803,7 +2948,7 @@ type ApplyReply struct {
 
 func (x *ApplyReply) Reset() {
 	*x = ApplyReply{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[46]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2815,7 +2960,7 @@ func (x *ApplyReply) String() string {
 func (*ApplyReply) ProtoMessage() {}
 
 func (x *ApplyReply) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[46]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2828,7 +2973,7 @@ func (x *ApplyReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyReply.ProtoReflect.Descriptor instead.
 func (*ApplyReply) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{46}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ApplyReply) GetGrants() []*Grant {
@@ -2855,7 +3000,7 @@ type Commands struct {
 
 func (x *Commands) Reset() {
 	*x = Commands{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[47]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2867,7 +3012,7 @@ func (x *Commands) String() string {
 func (*Commands) ProtoMessage() {}
 
 func (x *Commands) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[47]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2880,7 +3025,7 @@ func (x *Commands) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commands.ProtoReflect.Descriptor instead.
 func (*Commands) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{47}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Commands) GetCommands() [][]byte {
@@ -2900,7 +3045,7 @@ type Outcomes struct {
 
 func (x *Outcomes) Reset() {
 	*x = Outcomes{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[48]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2912,7 +3057,7 @@ func (x *Outcomes) String() string {
 func (*Outcomes) ProtoMessage() {}
 
 func (x *Outcomes) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[48]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2925,7 +3070,7 @@ func (x *Outcomes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcomes.ProtoReflect.Descriptor instead.
 func (*Outcomes) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{48}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Outcomes) GetOutcomes() []*Outcome {
@@ -2945,7 +3090,7 @@ type Outcome struct {
 
 func (x *Outcome) Reset() {
 	*x = Outcome{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[49]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2957,7 +3102,7 @@ func (x *Outcome) String() string {
 func (*Outcome) ProtoMessage() {}
 
 func (x *Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[49]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2970,7 +3115,7 @@ func (x *Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Outcome.ProtoReflect.Descriptor instead.
 func (*Outcome) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{49}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Outcome) GetNumber() uint64 {
@@ -2996,7 +3141,7 @@ type StatFSRequest struct {
 
 func (x *StatFSRequest) Reset() {
 	*x = StatFSRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[50]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3008,7 +3153,7 @@ func (x *StatFSRequest) String() string {
 func (*StatFSRequest) ProtoMessage() {}
 
 func (x *StatFSRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[50]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3021,7 +3166,7 @@ func (x *StatFSRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatFSRequest.ProtoReflect.Descriptor instead.
 func (*StatFSRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{50}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *StatFSRequest) GetDir() uint64 {
@@ -3043,7 +3188,7 @@ type StatFSReply struct {
 
 func (x *StatFSReply) Reset() {
 	*x = StatFSReply{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[51]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3055,7 +3200,7 @@ func (x *StatFSReply) String() string {
 func (*StatFSReply) ProtoMessage() {}
 
 func (x *StatFSReply) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[51]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3068,7 +3213,7 @@ func (x *StatFSReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatFSReply.ProtoReflect.Descriptor instead.
 func (*StatFSReply) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{51}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *StatFSReply) GetBytes() int64 {
@@ -3107,7 +3252,7 @@ type CloseRequest struct {
 
 func (x *CloseRequest) Reset() {
 	*x = CloseRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[52]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3119,7 +3264,7 @@ func (x *CloseRequest) String() string {
 func (*CloseRequest) ProtoMessage() {}
 
 func (x *CloseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[52]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3132,7 +3277,7 @@ func (x *CloseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseRequest.ProtoReflect.Descriptor instead.
 func (*CloseRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{52}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{54}
 }
 
 type FetchRequest struct {
@@ -3147,7 +3292,7 @@ type FetchRequest struct {
 
 func (x *FetchRequest) Reset() {
 	*x = FetchRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[53]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3159,7 +3304,7 @@ func (x *FetchRequest) String() string {
 func (*FetchRequest) ProtoMessage() {}
 
 func (x *FetchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[53]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3172,7 +3317,7 @@ func (x *FetchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchRequest.ProtoReflect.Descriptor instead.
 func (*FetchRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{53}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *FetchRequest) GetClass() uint32 {
@@ -3215,7 +3360,7 @@ type FetchRangeRequest struct {
 
 func (x *FetchRangeRequest) Reset() {
 	*x = FetchRangeRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[54]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3227,7 +3372,7 @@ func (x *FetchRangeRequest) String() string {
 func (*FetchRangeRequest) ProtoMessage() {}
 
 func (x *FetchRangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[54]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3240,7 +3385,7 @@ func (x *FetchRangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchRangeRequest.ProtoReflect.Descriptor instead.
 func (*FetchRangeRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{54}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *FetchRangeRequest) GetClass() uint32 {
@@ -3285,7 +3430,7 @@ type Frame struct {
 
 func (x *Frame) Reset() {
 	*x = Frame{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[55]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3297,7 +3442,7 @@ func (x *Frame) String() string {
 func (*Frame) ProtoMessage() {}
 
 func (x *Frame) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[55]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3310,7 +3455,7 @@ func (x *Frame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frame.ProtoReflect.Descriptor instead.
 func (*Frame) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{55}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Frame) GetRef() []byte {
@@ -3359,7 +3504,7 @@ type PutFrame struct {
 
 func (x *PutFrame) Reset() {
 	*x = PutFrame{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[56]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3371,7 +3516,7 @@ func (x *PutFrame) String() string {
 func (*PutFrame) ProtoMessage() {}
 
 func (x *PutFrame) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[56]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3384,7 +3529,7 @@ func (x *PutFrame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutFrame.ProtoReflect.Descriptor instead.
 func (*PutFrame) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{56}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *PutFrame) GetClass() uint32 {
@@ -3417,7 +3562,7 @@ type MissingRequest struct {
 
 func (x *MissingRequest) Reset() {
 	*x = MissingRequest{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[57]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3429,7 +3574,7 @@ func (x *MissingRequest) String() string {
 func (*MissingRequest) ProtoMessage() {}
 
 func (x *MissingRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[57]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3442,7 +3587,7 @@ func (x *MissingRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingRequest.ProtoReflect.Descriptor instead.
 func (*MissingRequest) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{57}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *MissingRequest) GetRefs() []byte {
@@ -3461,7 +3606,7 @@ type MissingReply struct {
 
 func (x *MissingReply) Reset() {
 	*x = MissingReply{}
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[58]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3473,7 +3618,7 @@ func (x *MissingReply) String() string {
 func (*MissingReply) ProtoMessage() {}
 
 func (x *MissingReply) ProtoReflect() protoreflect.Message {
-	mi := &file_spokefs_v1_fabric_proto_msgTypes[58]
+	mi := &file_spokefs_v1_fabric_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3486,7 +3631,7 @@ func (x *MissingReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MissingReply.ProtoReflect.Descriptor instead.
 func (*MissingReply) Descriptor() ([]byte, []int) {
-	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{58}
+	return file_spokefs_v1_fabric_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *MissingReply) GetRefs() []byte {
@@ -3600,7 +3745,18 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\x04inos\x18\x01 \x03(\x04R\x04inos\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\x04R\x05after\"!\n" +
 	"\vAccessReply\x12\x12\n" +
-	"\x04page\x18\x01 \x01(\fR\x04page\"\xad\x01\n" +
+	"\x04page\x18\x01 \x01(\fR\x04page\"\x95\x01\n" +
+	"\rSurveyRequest\x12\x12\n" +
+	"\x04root\x18\x01 \x01(\x04R\x04root\x12\x12\n" +
+	"\x04path\x18\x02 \x01(\fR\x04path\x12\x18\n" +
+	"\ainclude\x18\x03 \x03(\fR\ainclude\x12\x18\n" +
+	"\aexclude\x18\x04 \x03(\fR\aexclude\x12\x14\n" +
+	"\x05known\x18\x05 \x01(\x06R\x05known\x12\x12\n" +
+	"\x04have\x18\x06 \x01(\x03R\x04have\"O\n" +
+	"\vSurveyReply\x12\x16\n" +
+	"\x06digest\x18\x01 \x01(\x06R\x06digest\x12\x14\n" +
+	"\x05files\x18\x02 \x01(\fR\x05files\x12\x12\n" +
+	"\x04more\x18\x03 \x01(\bR\x04more\"\xad\x01\n" +
 	"\x10FindStartRequest\x12\x12\n" +
 	"\x04root\x18\x01 \x01(\x04R\x04root\x12\x10\n" +
 	"\x03uid\x18\x02 \x01(\rR\x03uid\x12\x10\n" +
@@ -3724,8 +3880,7 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\x0eMissingRequest\x12\x12\n" +
 	"\x04refs\x18\x01 \x01(\fR\x04refs\"\"\n" +
 	"\fMissingReply\x12\x12\n" +
-	"\x04refs\x18\x01 \x01(\fR\x04refs2\xdb\n" +
-	"\n" +
+	"\x04refs\x18\x01 \x01(\fR\x04refs2\x99\v\n" +
 	"\x06Fabric\x129\n" +
 	"\x05Hello\x12\x18.spokefs.v1.HelloRequest\x1a\x16.spokefs.v1.HelloReply\x126\n" +
 	"\x04Join\x12\x17.spokefs.v1.JoinRequest\x1a\x15.spokefs.v1.JoinReply\x12?\n" +
@@ -3739,7 +3894,8 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\x06Lookup\x12\x19.spokefs.v1.LookupRequest\x1a\x17.spokefs.v1.LookupReply\x126\n" +
 	"\x04List\x12\x17.spokefs.v1.ListRequest\x1a\x15.spokefs.v1.ListReply\x126\n" +
 	"\x04Peek\x12\x17.spokefs.v1.PeekRequest\x1a\x15.spokefs.v1.PeekReply\x12<\n" +
-	"\x06Access\x12\x19.spokefs.v1.AccessRequest\x1a\x17.spokefs.v1.AccessReply\x12E\n" +
+	"\x06Access\x12\x19.spokefs.v1.AccessRequest\x1a\x17.spokefs.v1.AccessReply\x12<\n" +
+	"\x06Survey\x12\x19.spokefs.v1.SurveyRequest\x1a\x17.spokefs.v1.SurveyReply\x12E\n" +
 	"\tFindStart\x12\x1c.spokefs.v1.FindStartRequest\x1a\x1a.spokefs.v1.FindStartReply\x12:\n" +
 	"\bAddStart\x12\x1b.spokefs.v1.AddStartRequest\x1a\x11.spokefs.v1.Empty\x128\n" +
 	"\aRelease\x12\x1a.spokefs.v1.ReleaseRequest\x1a\x11.spokefs.v1.Empty\x128\n" +
@@ -3769,7 +3925,7 @@ func file_spokefs_v1_fabric_proto_rawDescGZIP() []byte {
 	return file_spokefs_v1_fabric_proto_rawDescData
 }
 
-var file_spokefs_v1_fabric_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
+var file_spokefs_v1_fabric_proto_msgTypes = make([]protoimpl.MessageInfo, 61)
 var file_spokefs_v1_fabric_proto_goTypes = []any{
 	(*Problem)(nil),           // 0: spokefs.v1.Problem
 	(*Empty)(nil),             // 1: spokefs.v1.Empty
@@ -3800,36 +3956,38 @@ var file_spokefs_v1_fabric_proto_goTypes = []any{
 	(*PeekReply)(nil),         // 26: spokefs.v1.PeekReply
 	(*AccessRequest)(nil),     // 27: spokefs.v1.AccessRequest
 	(*AccessReply)(nil),       // 28: spokefs.v1.AccessReply
-	(*FindStartRequest)(nil),  // 29: spokefs.v1.FindStartRequest
-	(*FindStartReply)(nil),    // 30: spokefs.v1.FindStartReply
-	(*AddStartRequest)(nil),   // 31: spokefs.v1.AddStartRequest
-	(*ReleaseRequest)(nil),    // 32: spokefs.v1.ReleaseRequest
-	(*EventsRequest)(nil),     // 33: spokefs.v1.EventsRequest
-	(*Recall)(nil),            // 34: spokefs.v1.Recall
-	(*Invalidation)(nil),      // 35: spokefs.v1.Invalidation
-	(*Dentry)(nil),            // 36: spokefs.v1.Dentry
-	(*Push)(nil),              // 37: spokefs.v1.Push
-	(*Poll)(nil),              // 38: spokefs.v1.Poll
-	(*Event)(nil),             // 39: spokefs.v1.Event
-	(*Lock)(nil),              // 40: spokefs.v1.Lock
-	(*AwaitRequest)(nil),      // 41: spokefs.v1.AwaitRequest
-	(*Turn)(nil),              // 42: spokefs.v1.Turn
-	(*Ack)(nil),               // 43: spokefs.v1.Ack
-	(*AckRequest)(nil),        // 44: spokefs.v1.AckRequest
-	(*ApplyRequest)(nil),      // 45: spokefs.v1.ApplyRequest
-	(*ApplyReply)(nil),        // 46: spokefs.v1.ApplyReply
-	(*Commands)(nil),          // 47: spokefs.v1.Commands
-	(*Outcomes)(nil),          // 48: spokefs.v1.Outcomes
-	(*Outcome)(nil),           // 49: spokefs.v1.Outcome
-	(*StatFSRequest)(nil),     // 50: spokefs.v1.StatFSRequest
-	(*StatFSReply)(nil),       // 51: spokefs.v1.StatFSReply
-	(*CloseRequest)(nil),      // 52: spokefs.v1.CloseRequest
-	(*FetchRequest)(nil),      // 53: spokefs.v1.FetchRequest
-	(*FetchRangeRequest)(nil), // 54: spokefs.v1.FetchRangeRequest
-	(*Frame)(nil),             // 55: spokefs.v1.Frame
-	(*PutFrame)(nil),          // 56: spokefs.v1.PutFrame
-	(*MissingRequest)(nil),    // 57: spokefs.v1.MissingRequest
-	(*MissingReply)(nil),      // 58: spokefs.v1.MissingReply
+	(*SurveyRequest)(nil),     // 29: spokefs.v1.SurveyRequest
+	(*SurveyReply)(nil),       // 30: spokefs.v1.SurveyReply
+	(*FindStartRequest)(nil),  // 31: spokefs.v1.FindStartRequest
+	(*FindStartReply)(nil),    // 32: spokefs.v1.FindStartReply
+	(*AddStartRequest)(nil),   // 33: spokefs.v1.AddStartRequest
+	(*ReleaseRequest)(nil),    // 34: spokefs.v1.ReleaseRequest
+	(*EventsRequest)(nil),     // 35: spokefs.v1.EventsRequest
+	(*Recall)(nil),            // 36: spokefs.v1.Recall
+	(*Invalidation)(nil),      // 37: spokefs.v1.Invalidation
+	(*Dentry)(nil),            // 38: spokefs.v1.Dentry
+	(*Push)(nil),              // 39: spokefs.v1.Push
+	(*Poll)(nil),              // 40: spokefs.v1.Poll
+	(*Event)(nil),             // 41: spokefs.v1.Event
+	(*Lock)(nil),              // 42: spokefs.v1.Lock
+	(*AwaitRequest)(nil),      // 43: spokefs.v1.AwaitRequest
+	(*Turn)(nil),              // 44: spokefs.v1.Turn
+	(*Ack)(nil),               // 45: spokefs.v1.Ack
+	(*AckRequest)(nil),        // 46: spokefs.v1.AckRequest
+	(*ApplyRequest)(nil),      // 47: spokefs.v1.ApplyRequest
+	(*ApplyReply)(nil),        // 48: spokefs.v1.ApplyReply
+	(*Commands)(nil),          // 49: spokefs.v1.Commands
+	(*Outcomes)(nil),          // 50: spokefs.v1.Outcomes
+	(*Outcome)(nil),           // 51: spokefs.v1.Outcome
+	(*StatFSRequest)(nil),     // 52: spokefs.v1.StatFSRequest
+	(*StatFSReply)(nil),       // 53: spokefs.v1.StatFSReply
+	(*CloseRequest)(nil),      // 54: spokefs.v1.CloseRequest
+	(*FetchRequest)(nil),      // 55: spokefs.v1.FetchRequest
+	(*FetchRangeRequest)(nil), // 56: spokefs.v1.FetchRangeRequest
+	(*Frame)(nil),             // 57: spokefs.v1.Frame
+	(*PutFrame)(nil),          // 58: spokefs.v1.PutFrame
+	(*MissingRequest)(nil),    // 59: spokefs.v1.MissingRequest
+	(*MissingReply)(nil),      // 60: spokefs.v1.MissingReply
 }
 var file_spokefs_v1_fabric_proto_depIdxs = []int32{
 	2,  // 0: spokefs.v1.ConnectRequest.speaks:type_name -> spokefs.v1.HelloRequest
@@ -3839,18 +3997,18 @@ var file_spokefs_v1_fabric_proto_depIdxs = []int32{
 	16, // 4: spokefs.v1.LookupReply.grants:type_name -> spokefs.v1.Grant
 	16, // 5: spokefs.v1.ListReply.grants:type_name -> spokefs.v1.Grant
 	16, // 6: spokefs.v1.ReleaseRequest.grants:type_name -> spokefs.v1.Grant
-	36, // 7: spokefs.v1.Push.entries:type_name -> spokefs.v1.Dentry
-	34, // 8: spokefs.v1.Event.recall:type_name -> spokefs.v1.Recall
-	42, // 9: spokefs.v1.Event.turn:type_name -> spokefs.v1.Turn
-	35, // 10: spokefs.v1.Event.invalidation:type_name -> spokefs.v1.Invalidation
-	37, // 11: spokefs.v1.Event.push:type_name -> spokefs.v1.Push
-	38, // 12: spokefs.v1.Event.poll:type_name -> spokefs.v1.Poll
-	40, // 13: spokefs.v1.AwaitRequest.locks:type_name -> spokefs.v1.Lock
-	43, // 14: spokefs.v1.AckRequest.acks:type_name -> spokefs.v1.Ack
+	38, // 7: spokefs.v1.Push.entries:type_name -> spokefs.v1.Dentry
+	36, // 8: spokefs.v1.Event.recall:type_name -> spokefs.v1.Recall
+	44, // 9: spokefs.v1.Event.turn:type_name -> spokefs.v1.Turn
+	37, // 10: spokefs.v1.Event.invalidation:type_name -> spokefs.v1.Invalidation
+	39, // 11: spokefs.v1.Event.push:type_name -> spokefs.v1.Push
+	40, // 12: spokefs.v1.Event.poll:type_name -> spokefs.v1.Poll
+	42, // 13: spokefs.v1.AwaitRequest.locks:type_name -> spokefs.v1.Lock
+	45, // 14: spokefs.v1.AckRequest.acks:type_name -> spokefs.v1.Ack
 	16, // 15: spokefs.v1.ApplyReply.grants:type_name -> spokefs.v1.Grant
-	49, // 16: spokefs.v1.Outcomes.outcomes:type_name -> spokefs.v1.Outcome
-	46, // 17: spokefs.v1.Outcome.reply:type_name -> spokefs.v1.ApplyReply
-	55, // 18: spokefs.v1.PutFrame.blob:type_name -> spokefs.v1.Frame
+	51, // 16: spokefs.v1.Outcomes.outcomes:type_name -> spokefs.v1.Outcome
+	48, // 17: spokefs.v1.Outcome.reply:type_name -> spokefs.v1.ApplyReply
+	57, // 18: spokefs.v1.PutFrame.blob:type_name -> spokefs.v1.Frame
 	2,  // 19: spokefs.v1.Fabric.Hello:input_type -> spokefs.v1.HelloRequest
 	4,  // 20: spokefs.v1.Fabric.Join:input_type -> spokefs.v1.JoinRequest
 	6,  // 21: spokefs.v1.Fabric.JoinHub:input_type -> spokefs.v1.JoinHubRequest
@@ -3864,49 +4022,51 @@ var file_spokefs_v1_fabric_proto_depIdxs = []int32{
 	23, // 29: spokefs.v1.Fabric.List:input_type -> spokefs.v1.ListRequest
 	25, // 30: spokefs.v1.Fabric.Peek:input_type -> spokefs.v1.PeekRequest
 	27, // 31: spokefs.v1.Fabric.Access:input_type -> spokefs.v1.AccessRequest
-	29, // 32: spokefs.v1.Fabric.FindStart:input_type -> spokefs.v1.FindStartRequest
-	31, // 33: spokefs.v1.Fabric.AddStart:input_type -> spokefs.v1.AddStartRequest
-	32, // 34: spokefs.v1.Fabric.Release:input_type -> spokefs.v1.ReleaseRequest
-	33, // 35: spokefs.v1.Fabric.Events:input_type -> spokefs.v1.EventsRequest
-	44, // 36: spokefs.v1.Fabric.Ack:input_type -> spokefs.v1.AckRequest
-	45, // 37: spokefs.v1.Fabric.Apply:input_type -> spokefs.v1.ApplyRequest
-	47, // 38: spokefs.v1.Fabric.Pipeline:input_type -> spokefs.v1.Commands
-	41, // 39: spokefs.v1.Fabric.Await:input_type -> spokefs.v1.AwaitRequest
-	50, // 40: spokefs.v1.Fabric.StatFS:input_type -> spokefs.v1.StatFSRequest
-	52, // 41: spokefs.v1.Fabric.Close:input_type -> spokefs.v1.CloseRequest
-	53, // 42: spokefs.v1.Chunks.Fetch:input_type -> spokefs.v1.FetchRequest
-	54, // 43: spokefs.v1.Chunks.FetchRange:input_type -> spokefs.v1.FetchRangeRequest
-	56, // 44: spokefs.v1.Chunks.Put:input_type -> spokefs.v1.PutFrame
-	57, // 45: spokefs.v1.Chunks.Missing:input_type -> spokefs.v1.MissingRequest
-	3,  // 46: spokefs.v1.Fabric.Hello:output_type -> spokefs.v1.HelloReply
-	5,  // 47: spokefs.v1.Fabric.Join:output_type -> spokefs.v1.JoinReply
-	7,  // 48: spokefs.v1.Fabric.JoinHub:output_type -> spokefs.v1.JoinHubReply
-	9,  // 49: spokefs.v1.Fabric.Certify:output_type -> spokefs.v1.CertifyReply
-	11, // 50: spokefs.v1.Fabric.Site:output_type -> spokefs.v1.SiteReply
-	13, // 51: spokefs.v1.Fabric.Connect:output_type -> spokefs.v1.ConnectReply
-	1,  // 52: spokefs.v1.Fabric.Resume:output_type -> spokefs.v1.Empty
-	15, // 53: spokefs.v1.Fabric.Renew:output_type -> spokefs.v1.Lease
-	20, // 54: spokefs.v1.Fabric.Acquire:output_type -> spokefs.v1.AcquireReply
-	22, // 55: spokefs.v1.Fabric.Lookup:output_type -> spokefs.v1.LookupReply
-	24, // 56: spokefs.v1.Fabric.List:output_type -> spokefs.v1.ListReply
-	26, // 57: spokefs.v1.Fabric.Peek:output_type -> spokefs.v1.PeekReply
-	28, // 58: spokefs.v1.Fabric.Access:output_type -> spokefs.v1.AccessReply
-	30, // 59: spokefs.v1.Fabric.FindStart:output_type -> spokefs.v1.FindStartReply
-	1,  // 60: spokefs.v1.Fabric.AddStart:output_type -> spokefs.v1.Empty
-	1,  // 61: spokefs.v1.Fabric.Release:output_type -> spokefs.v1.Empty
-	39, // 62: spokefs.v1.Fabric.Events:output_type -> spokefs.v1.Event
-	1,  // 63: spokefs.v1.Fabric.Ack:output_type -> spokefs.v1.Empty
-	46, // 64: spokefs.v1.Fabric.Apply:output_type -> spokefs.v1.ApplyReply
-	48, // 65: spokefs.v1.Fabric.Pipeline:output_type -> spokefs.v1.Outcomes
-	1,  // 66: spokefs.v1.Fabric.Await:output_type -> spokefs.v1.Empty
-	51, // 67: spokefs.v1.Fabric.StatFS:output_type -> spokefs.v1.StatFSReply
-	1,  // 68: spokefs.v1.Fabric.Close:output_type -> spokefs.v1.Empty
-	55, // 69: spokefs.v1.Chunks.Fetch:output_type -> spokefs.v1.Frame
-	55, // 70: spokefs.v1.Chunks.FetchRange:output_type -> spokefs.v1.Frame
-	1,  // 71: spokefs.v1.Chunks.Put:output_type -> spokefs.v1.Empty
-	58, // 72: spokefs.v1.Chunks.Missing:output_type -> spokefs.v1.MissingReply
-	46, // [46:73] is the sub-list for method output_type
-	19, // [19:46] is the sub-list for method input_type
+	29, // 32: spokefs.v1.Fabric.Survey:input_type -> spokefs.v1.SurveyRequest
+	31, // 33: spokefs.v1.Fabric.FindStart:input_type -> spokefs.v1.FindStartRequest
+	33, // 34: spokefs.v1.Fabric.AddStart:input_type -> spokefs.v1.AddStartRequest
+	34, // 35: spokefs.v1.Fabric.Release:input_type -> spokefs.v1.ReleaseRequest
+	35, // 36: spokefs.v1.Fabric.Events:input_type -> spokefs.v1.EventsRequest
+	46, // 37: spokefs.v1.Fabric.Ack:input_type -> spokefs.v1.AckRequest
+	47, // 38: spokefs.v1.Fabric.Apply:input_type -> spokefs.v1.ApplyRequest
+	49, // 39: spokefs.v1.Fabric.Pipeline:input_type -> spokefs.v1.Commands
+	43, // 40: spokefs.v1.Fabric.Await:input_type -> spokefs.v1.AwaitRequest
+	52, // 41: spokefs.v1.Fabric.StatFS:input_type -> spokefs.v1.StatFSRequest
+	54, // 42: spokefs.v1.Fabric.Close:input_type -> spokefs.v1.CloseRequest
+	55, // 43: spokefs.v1.Chunks.Fetch:input_type -> spokefs.v1.FetchRequest
+	56, // 44: spokefs.v1.Chunks.FetchRange:input_type -> spokefs.v1.FetchRangeRequest
+	58, // 45: spokefs.v1.Chunks.Put:input_type -> spokefs.v1.PutFrame
+	59, // 46: spokefs.v1.Chunks.Missing:input_type -> spokefs.v1.MissingRequest
+	3,  // 47: spokefs.v1.Fabric.Hello:output_type -> spokefs.v1.HelloReply
+	5,  // 48: spokefs.v1.Fabric.Join:output_type -> spokefs.v1.JoinReply
+	7,  // 49: spokefs.v1.Fabric.JoinHub:output_type -> spokefs.v1.JoinHubReply
+	9,  // 50: spokefs.v1.Fabric.Certify:output_type -> spokefs.v1.CertifyReply
+	11, // 51: spokefs.v1.Fabric.Site:output_type -> spokefs.v1.SiteReply
+	13, // 52: spokefs.v1.Fabric.Connect:output_type -> spokefs.v1.ConnectReply
+	1,  // 53: spokefs.v1.Fabric.Resume:output_type -> spokefs.v1.Empty
+	15, // 54: spokefs.v1.Fabric.Renew:output_type -> spokefs.v1.Lease
+	20, // 55: spokefs.v1.Fabric.Acquire:output_type -> spokefs.v1.AcquireReply
+	22, // 56: spokefs.v1.Fabric.Lookup:output_type -> spokefs.v1.LookupReply
+	24, // 57: spokefs.v1.Fabric.List:output_type -> spokefs.v1.ListReply
+	26, // 58: spokefs.v1.Fabric.Peek:output_type -> spokefs.v1.PeekReply
+	28, // 59: spokefs.v1.Fabric.Access:output_type -> spokefs.v1.AccessReply
+	30, // 60: spokefs.v1.Fabric.Survey:output_type -> spokefs.v1.SurveyReply
+	32, // 61: spokefs.v1.Fabric.FindStart:output_type -> spokefs.v1.FindStartReply
+	1,  // 62: spokefs.v1.Fabric.AddStart:output_type -> spokefs.v1.Empty
+	1,  // 63: spokefs.v1.Fabric.Release:output_type -> spokefs.v1.Empty
+	41, // 64: spokefs.v1.Fabric.Events:output_type -> spokefs.v1.Event
+	1,  // 65: spokefs.v1.Fabric.Ack:output_type -> spokefs.v1.Empty
+	48, // 66: spokefs.v1.Fabric.Apply:output_type -> spokefs.v1.ApplyReply
+	50, // 67: spokefs.v1.Fabric.Pipeline:output_type -> spokefs.v1.Outcomes
+	1,  // 68: spokefs.v1.Fabric.Await:output_type -> spokefs.v1.Empty
+	53, // 69: spokefs.v1.Fabric.StatFS:output_type -> spokefs.v1.StatFSReply
+	1,  // 70: spokefs.v1.Fabric.Close:output_type -> spokefs.v1.Empty
+	57, // 71: spokefs.v1.Chunks.Fetch:output_type -> spokefs.v1.Frame
+	57, // 72: spokefs.v1.Chunks.FetchRange:output_type -> spokefs.v1.Frame
+	1,  // 73: spokefs.v1.Chunks.Put:output_type -> spokefs.v1.Empty
+	60, // 74: spokefs.v1.Chunks.Missing:output_type -> spokefs.v1.MissingReply
+	47, // [47:75] is the sub-list for method output_type
+	19, // [19:47] is the sub-list for method input_type
 	19, // [19:19] is the sub-list for extension type_name
 	19, // [19:19] is the sub-list for extension extendee
 	0,  // [0:19] is the sub-list for field type_name
@@ -3917,7 +4077,7 @@ func file_spokefs_v1_fabric_proto_init() {
 	if File_spokefs_v1_fabric_proto != nil {
 		return
 	}
-	file_spokefs_v1_fabric_proto_msgTypes[39].OneofWrappers = []any{
+	file_spokefs_v1_fabric_proto_msgTypes[41].OneofWrappers = []any{
 		(*Event_Recall)(nil),
 		(*Event_Waiting)(nil),
 		(*Event_Turn)(nil),
@@ -3933,7 +4093,7 @@ func file_spokefs_v1_fabric_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_spokefs_v1_fabric_proto_rawDesc), len(file_spokefs_v1_fabric_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   59,
+			NumMessages:   61,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -34,6 +34,7 @@ const (
 	Fabric_List_FullMethodName      = "/spokefs.v1.Fabric/List"
 	Fabric_Peek_FullMethodName      = "/spokefs.v1.Fabric/Peek"
 	Fabric_Access_FullMethodName    = "/spokefs.v1.Fabric/Access"
+	Fabric_Survey_FullMethodName    = "/spokefs.v1.Fabric/Survey"
 	Fabric_FindStart_FullMethodName = "/spokefs.v1.Fabric/FindStart"
 	Fabric_AddStart_FullMethodName  = "/spokefs.v1.Fabric/AddStart"
 	Fabric_Release_FullMethodName   = "/spokefs.v1.Fabric/Release"
@@ -66,6 +67,7 @@ type FabricClient interface {
 	List(ctx context.Context, in *ListRequest, opts ...grpc.CallOption) (*ListReply, error)
 	Peek(ctx context.Context, in *PeekRequest, opts ...grpc.CallOption) (*PeekReply, error)
 	Access(ctx context.Context, in *AccessRequest, opts ...grpc.CallOption) (*AccessReply, error)
+	Survey(ctx context.Context, in *SurveyRequest, opts ...grpc.CallOption) (*SurveyReply, error)
 	FindStart(ctx context.Context, in *FindStartRequest, opts ...grpc.CallOption) (*FindStartReply, error)
 	AddStart(ctx context.Context, in *AddStartRequest, opts ...grpc.CallOption) (*Empty, error)
 	Release(ctx context.Context, in *ReleaseRequest, opts ...grpc.CallOption) (*Empty, error)
@@ -216,6 +218,16 @@ func (c *fabricClient) Access(ctx context.Context, in *AccessRequest, opts ...gr
 	return out, nil
 }
 
+func (c *fabricClient) Survey(ctx context.Context, in *SurveyRequest, opts ...grpc.CallOption) (*SurveyReply, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SurveyReply)
+	err := c.cc.Invoke(ctx, Fabric_Survey_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *fabricClient) FindStart(ctx context.Context, in *FindStartRequest, opts ...grpc.CallOption) (*FindStartReply, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(FindStartReply)
@@ -348,6 +360,7 @@ type FabricServer interface {
 	List(context.Context, *ListRequest) (*ListReply, error)
 	Peek(context.Context, *PeekRequest) (*PeekReply, error)
 	Access(context.Context, *AccessRequest) (*AccessReply, error)
+	Survey(context.Context, *SurveyRequest) (*SurveyReply, error)
 	FindStart(context.Context, *FindStartRequest) (*FindStartReply, error)
 	AddStart(context.Context, *AddStartRequest) (*Empty, error)
 	Release(context.Context, *ReleaseRequest) (*Empty, error)
@@ -406,6 +419,9 @@ func (UnimplementedFabricServer) Peek(context.Context, *PeekRequest) (*PeekReply
 }
 func (UnimplementedFabricServer) Access(context.Context, *AccessRequest) (*AccessReply, error) {
 	return nil, status.Error(codes.Unimplemented, "method Access not implemented")
+}
+func (UnimplementedFabricServer) Survey(context.Context, *SurveyRequest) (*SurveyReply, error) {
+	return nil, status.Error(codes.Unimplemented, "method Survey not implemented")
 }
 func (UnimplementedFabricServer) FindStart(context.Context, *FindStartRequest) (*FindStartReply, error) {
 	return nil, status.Error(codes.Unimplemented, "method FindStart not implemented")
@@ -692,6 +708,24 @@ func _Fabric_Access_Handler(srv interface{}, ctx context.Context, dec func(inter
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Fabric_Survey_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SurveyRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(FabricServer).Survey(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Fabric_Survey_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(FabricServer).Survey(ctx, req.(*SurveyRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _Fabric_FindStart_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(FindStartRequest)
 	if err := dec(in); err != nil {
@@ -912,6 +946,10 @@ var Fabric_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Access",
 			Handler:    _Fabric_Access_Handler,
+		},
+		{
+			MethodName: "Survey",
+			Handler:    _Fabric_Survey_Handler,
 		},
 		{
 			MethodName: "FindStart",

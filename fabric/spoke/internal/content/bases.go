@@ -20,6 +20,21 @@ func (s *Store) remember(c *namespace.Content) *earlier.Seen {
 	return s.recent.Add(earlier.File{Root: c.Root, Size: c.Size})
 }
 
+// rememberWritten is remember for content that this node has made.
+func (s *Store) rememberWritten(c *namespace.Content, how earlier.Outcome) {
+	if seen := s.remember(c); seen != nil {
+		s.recent.Known.Add(seen.File, true)
+		seen.SetOutcome(how)
+	}
+}
+
+// NoteMayGrow says that content may be only the start of what its writer will publish.
+func (s *Store) NoteMayGrow(c *namespace.Content) {
+	if seen := s.remember(c); seen != nil {
+		seen.MayGrow.Store(true)
+	}
+}
+
 // TakeBase returns the base of a chunk whose place was noted, or nil.
 func (s *Store) TakeBase(ref storage.Ref) delta.Base {
 	at, ok := s.places.Take(ref)
@@ -30,11 +45,11 @@ func (s *Store) TakeBase(ref storage.Ref) delta.Base {
 }
 
 func (s *Store) baseOf(ref storage.Ref, at earlier.Place) delta.Base {
-	return s.baseAt(at.Match.File, at.Off+at.Match.Shift, int64(ref.Len))
+	return s.baseAt(s.localNode, at.Match.File, at.Off+at.Match.Shift, int64(ref.Len))
 }
 
-// baseAt returns n bytes of a file as a base, with zeros beyond its ends. It returns nil if it would have to fetch the manifest.
-func (s *Store) baseAt(f earlier.File, off, n int64) delta.Base {
+// baseAt returns n bytes of a file as a base, with zeros beyond its ends. It returns nil if nodes lacks a part of the manifest.
+func (s *Store) baseAt(nodes manifest.Source, f earlier.File, off, n int64) delta.Base {
 	start, end := max(off, 0), min(off+n, f.Size)
 	if start >= end {
 		return nil
@@ -44,7 +59,7 @@ func (s *Store) baseAt(f earlier.File, off, n int64) delta.Base {
 		base = append(base, delta.Piece{Len: uint32(start - off)})
 	}
 	inside := Range{Content: &namespace.Content{Root: f.Root, Size: f.Size}, Off: start, Len: end - start}
-	err := s.walk(s.localNode, inside, func(e manifest.Extent, run cache.Run) bool {
+	err := s.walk(nodes, inside, func(e manifest.Extent, run cache.Run) bool {
 		base = append(base, delta.Piece{Ref: e.Ref, At: e.At, Len: uint32(e.Len), Run: uint64(run)})
 		return true
 	})

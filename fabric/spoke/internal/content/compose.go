@@ -60,7 +60,7 @@ func (c *Composer) Finish() (namespace.Content, error) {
 		return namespace.Content{}, err
 	}
 	composed := namespace.Content{Size: tree.Size, Used: tree.Used, Root: tree.Root}
-	c.s.remember(&composed)
+	c.s.rememberWritten(&composed, 0)
 	return composed, nil
 }
 

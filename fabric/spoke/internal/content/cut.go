@@ -52,8 +52,8 @@ func (s *Store) Cut(ctx context.Context, v *Version, whole bool, out Sink) (name
 		return namespace.Content{}, err
 	}
 	uploaded := namespace.Content{Size: tree.Size, Used: tree.Used, Root: tree.Root}
-	s.recent.Forget(base.Root) // or a file that changes often would displace all others
-	s.remember(&uploaded)
+	s.recent.Forget(earlier.File{Root: base.Root, Size: base.Size}) // or a file that changes often would displace all others
+	s.rememberWritten(&uploaded, s.outcomeOf(c.matcher))
 	return uploaded, nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/earlier"
+	"github.com/spokefs/spokefs/internal/traffic/delta"
 	"github.com/spokefs/spokefs/internal/traffic/slicing"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -63,8 +64,12 @@ func (s *Store) noteFetch(file *earlier.Seen, class storage.Class, bytes int64) 
 	}
 	fetched := file.Fetched.Add(bytes)
 	progress := earlier.Progress{Own: fetched, Others: s.recent.Fetched.Add(bytes) - fetched}
-	_, pays := s.cfg.DeltasPay()
-	if !pays || file.Doubtful && fetched < earlier.MinSize {
+	if _, pays := s.cfg.DeltasPay(); !pays {
+		file.SetFirstOutcome(earlier.FastLink)
+		return nil
+	}
+	if file.Doubtful && fetched < earlier.MinSize {
+		file.SetFirstOutcome(earlier.NotSought)
 		return nil
 	}
 	file.RetryIfDue(progress)
@@ -72,48 +77,85 @@ func (s *Store) noteFetch(file *earlier.Seen, class storage.Class, bytes int64) 
 	if !first {
 		return done
 	}
-	candidates := s.recent.Candidates(file.File, false)
-	if len(candidates) == 0 {
-		file.EndSearch(nil, 0)
-		file.RetryLater(progress)
-		return done
-	}
-	s.cfg.Go(func(ctx context.Context) {
-		match, compared := s.search(ctx, class, file.File, candidates)
-		file.EndSearch(match, len(candidates))
-		if !compared {
+	own := s.recent.CandidatesToFetch(file)
+	asksSite := !file.Doubtful && s.hasRegistrar() && s.site.asks.Allow()
+	find := func(ctx context.Context) {
+		match, outcome := s.search(ctx, class, file.File, own)
+		candidates := len(own)
+		if match == nil && asksSite {
+			others := s.othersInSite(ctx, file.File, own)
+			if candidates += len(others); len(others) > 0 {
+				match, outcome = s.search(ctx, class, file.File, others)
+			}
+		}
+		file.SetOutcome(outcome)
+		if file.EndSearch(match, candidates); outcome == earlier.NoCandidate || outcome == earlier.NotCached {
 			file.RetryLater(progress)
 		}
-	})
+	}
+	if len(own) == 0 && !asksSite {
+		find(context.Background()) // it waits for nothing
+	} else {
+		s.cfg.Go(find)
+	}
 	return done
+}
+
+// othersInSite returns the candidates for a file that only other nodes know.
+func (s *Store) othersInSite(ctx context.Context, file earlier.File, own []earlier.File) []earlier.File {
+	ctx, cancel := context.WithTimeout(ctx, cache.PeerWait)
+	defer cancel()
+	return slices.DeleteFunc(s.exchange(ctx, file.Size), func(f earlier.File) bool { return f == file || slices.Contains(own, f) })
 }
 
 // search fetches samples of a file, and returns the candidate that they resemble, or nil. It fetches nothing unless the site
 // has a candidate's bytes at a place that no sample comes from: a reader of a few records has no use for deltas.
 func (s *Store) search(
 	ctx context.Context, class storage.Class, file earlier.File, candidates []earlier.File,
-) (_ *earlier.Match, compared bool) {
+) (*earlier.Match, earlier.Outcome) {
+	if len(candidates) == 0 {
+		return nil, earlier.NoCandidate
+	}
 	read, done := s.siteReader(ctx)
 	wasRead := slices.ContainsFunc(candidates, func(f earlier.File) bool { return read(f, make([]byte, 1), f.Size/3) })
 	done()
 	if !wasRead {
-		return nil, false
+		return nil, earlier.NotCached
 	}
 	samples := s.fetchSamples(ctx, class, file)
+	if len(samples) == 0 {
+		return nil, earlier.NotCached
+	}
 	read, done = s.siteReader(ctx)
 	defer done()
 	match, found := earlier.Choose(file.Size, samples, candidates, s.recent.Remembering(read))
 	if !found {
-		return nil, len(samples) > 0
+		return nil, earlier.Unlike
 	}
-	return &match, true
+	// Another node may have read it. Chunks whose part of the manifest is still missing come whole.
+	whole := Range{Content: &namespace.Content{Root: match.Root, Size: match.Size}, Len: match.Size}
+	if s.cache.HasPeers() {
+		_ = s.FetchManifests(ctx, class, []Range{whole})
+	}
+	return &match, earlier.Found
 }
 
 // siteReader reads earlier versions from the caches of the site. It stops asking other nodes after a while, as one may hang.
 func (s *Store) siteReader(ctx context.Context) (_ earlier.Reader, done func()) {
 	ctx, done = context.WithTimeout(ctx, cache.PeerWait)
+	nodes := func(ref storage.Ref) (manifest.Node, error) {
+		n, err := s.localNode(ref)
+		if err == nil || !s.cache.HasPeers() {
+			return n, err
+		}
+		raw := make([]byte, ref.Len)
+		if !s.cache.ReadBase(ctx, delta.Base{{Ref: ref, Len: ref.Len, Run: uint64(cache.RunOf(ref))}}, raw) || s.hasher.Node(raw) != ref {
+			return n, errNotLocal
+		}
+		return s.nodes.decode(ref, raw)
+	}
 	return func(f earlier.File, p []byte, off int64) bool {
-		base := s.baseAt(f, off, int64(len(p)))
+		base := s.baseAt(nodes, f, off, int64(len(p)))
 		return base != nil && s.cache.ReadBase(ctx, base, p)
 	}, done
 }

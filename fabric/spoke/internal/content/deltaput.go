@@ -16,9 +16,25 @@ import (
 // matcher finds the earlier version for each block of an upload. It keeps a match for as long as that fits. A search that fails
 // is followed by a pause of one block for each candidate, so searching costs the same for each byte however many there are.
 type matcher struct {
-	s     *Store
-	match *earlier.Match // the last one found
-	pause int            // blocks until the next search
+	s        *Store
+	match    *earlier.Match // the last one found
+	pause    int            // blocks until the next search
+	compared bool           // a search has had candidates
+}
+
+// outcomeOf returns what has become of an upload with a matcher, which may be nil.
+func (s *Store) outcomeOf(m *matcher) earlier.Outcome {
+	switch up, _ := s.cfg.DeltasPay(); {
+	case m == nil && up:
+		return earlier.SmallChange
+	case m == nil:
+		return earlier.FastLink
+	case m.match != nil:
+		return earlier.Found
+	case m.compared:
+		return earlier.Unlike
+	}
+	return earlier.NoCandidate
 }
 
 // newMatcher returns nil unless an upload is worth deltas. A small change of a large file is not: its writer would wait for
@@ -45,7 +61,8 @@ func (m *matcher) matchOf(v *Version, b *block) *earlier.Match {
 		m.pause--
 		return nil
 	}
-	candidates := m.s.recent.Candidates(earlier.File{Size: v.Size}, true)
+	candidates := m.s.recent.CandidatesToSend(v.Size)
+	m.compared = m.compared || len(candidates) > 0
 	if b.off == 0 {
 		read = m.s.recent.Remembering(read)
 	}
@@ -60,7 +77,7 @@ func (m *matcher) matchOf(v *Version, b *block) *earlier.Match {
 
 // readEarlier is the earlier.Reader of uploads.
 func (s *Store) readEarlier(f earlier.File, p []byte, off int64) bool {
-	return s.readOwn(s.baseAt(f, off, int64(len(p))), p)
+	return s.readOwn(s.baseAt(s.localNode, f, off, int64(len(p))), p)
 }
 
 // readOwn reads a base, which may be nil, from this node's cache. An upload must not wait for other nodes.
@@ -125,7 +142,7 @@ func (d deltaBlobs) Put(ctx context.Context, class storage.Class, blobs []storag
 	err := d.Blobs.Put(ctx, class, d.s.recode(blobs, places, true))
 	if errors.Is(err, storage.ErrInvalid) {
 		for _, at := range places { // order does not matter
-			d.s.recent.Forget(at.Match.Root)
+			d.s.recent.Forget(at.Match.File)
 		}
 		return d.Blobs.Put(ctx, class, d.s.recode(blobs, places, false))
 	}

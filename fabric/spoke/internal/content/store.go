@@ -28,6 +28,8 @@ type Config struct {
 	Go func(func(context.Context))
 	// Offer, if set, takes the runs of blobs that have been written and cached. It must not wait.
 	Offer func(runs [][]storage.Ref)
+	// AskRegistrar, if set, calls AnswerAsRegistrar at the node that the site agrees on, which may be this one.
+	AskRegistrar func(context.Context, VersionQuery) (VersionAnswer, error)
 }
 
 // Store gives access to the content of one namespace. Calls may overlap.
@@ -40,6 +42,7 @@ type Store struct {
 	slices  sliceTable
 
 	recent earlier.Recent
+	site   *siteVersions
 	places earlier.Places
 
 	sealers chan struct{} // semaphore for blocks that are being hashed and compressed
@@ -52,6 +55,7 @@ func New(cfg Config, h *chunk.Hasher, c *cache.Store, j *journal.Journal) *Store
 	}
 	return &Store{
 		cfg: cfg, hasher: h, cache: c, journal: j, nodes: nodeCache{limit: cfg.Nodes}, sealers: make(chan struct{}, runtime.GOMAXPROCS(0)),
+		site: newSiteVersions(),
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spokefs/spokefs/e2e/local"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/earlier"
+	"github.com/spokefs/spokefs/internal/base/golden"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -66,21 +67,60 @@ func TestCandidates(t *testing.T) {
 	for _, f := range []earlier.File{old, longer, large, small, later, old} {
 		r.Add(f)
 	}
-	if got := r.Candidates(later, false); !slices.Equal(got, []earlier.File{longer, old}) {
+	if got := r.CandidatesToFetch(r.Add(later)); !slices.Equal(got, []earlier.File{longer, old}) {
 		t.Errorf("for a complete file: %v", got)
 	}
-	r.Forget(longer.Root)
-	if got := r.Candidates(later, true); !slices.Equal(got, []earlier.File{old, large}) {
+	r.Forget(longer)
+	if got := r.CandidatesToSend(size); !slices.Equal(got, []earlier.File{later, old, large}) {
 		t.Errorf("for a growing file: %v", got)
 	}
-	for i := range 1024 {
+	for i := range 2000 {
 		r.Add(fileOf(10+i, size))
 	}
-	if got := r.Candidates(later, false); len(got) != 1024 {
+	if got := r.CandidatesToSend(size); len(got) != 1024 {
 		t.Errorf("%d candidates", len(got))
 	}
-	if got := r.Candidates(fileOf(5, 2*size), false); len(got) != 0 {
-		t.Errorf("the oldest files are not forgotten: %v", got)
+}
+
+func TestADataSetDisplacesNoModel(t *testing.T) {
+	var r earlier.Recent
+	loaded, saved := fileOf(1, 1<<30), fileOf(2, 2<<30)
+	r.Add(loaded)
+	r.Known.Add(saved, true)
+	for i := range 60_000 {
+		r.Add(fileOf(10+i, 100<<20+1000*i))
+	}
+	list, _ := r.Known.EncodeSince(0)
+	var restarted earlier.Recent
+	if err := restarted.Known.AddEncoded(list); err != nil {
+		t.Fatal(err)
+	}
+	for _, r := range []*earlier.Recent{&r, &restarted} {
+		if got := r.CandidatesToFetch(r.Add(fileOf(3, 1<<30))); !slices.Equal(got, []earlier.File{loaded}) {
+			t.Errorf("for a load: %v", got)
+		}
+		if got := r.CandidatesToSend(8 << 20); got[0] != saved {
+			t.Errorf("a save is first compared with %v", got[0])
+		}
+	}
+}
+
+func TestTheListIsBoundedAndKeepsItsFormat(t *testing.T) {
+	var k earlier.Known
+	k.Add(fileOf(1, 5<<20), true)
+	k.Add(fileOf(2, 6<<20), false)
+	list, _ := k.EncodeSince(0)
+	golden.Format(t, "testdata/versions-v1.golden", list)
+	for _, bad := range [][]byte{nil, list[:len(list)-1], append([]byte{2}, list[1:]...)} {
+		if new(earlier.Known).AddEncoded(bad) == nil {
+			t.Errorf("%x passes", bad)
+		}
+	}
+	for i := range 140_000 {
+		k.Add(fileOf(3, 7<<20+5000*i), false)
+	}
+	if _, files := k.Last(); files > 1<<17 || len(k.About(5<<20)) > 0 || len(k.Written()) > 0 {
+		t.Errorf("it has %d files, and of the oldest %v", files, k.About(5<<20))
 	}
 }
 
@@ -90,7 +130,7 @@ func TestOnlyFilesOfTheSizeOfAFailedSearchAreDoubtful(t *testing.T) {
 	search := func(f earlier.File, found *earlier.Match) (wasDoubtful bool) {
 		seen := r.Add(f)
 		seen.BeginSearch()
-		seen.EndSearch(found, len(r.Candidates(f, false)))
+		seen.EndSearch(found, len(r.CandidatesToFetch(seen)))
 		return seen.Doubtful
 	}
 	got := []bool{

@@ -8,12 +8,17 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// maxRecent is how many files a node remembers in each namespace: several versions of a model with hundreds of shards.
-const maxRecent = 1024
+const (
+	// maxRecent is for how many files a node remembers the search, in each namespace.
+	maxRecent = 1024
+	// maxLargerToFetch is with how many larger files one that is fetched while it may still grow is compared.
+	maxLargerToFetch = 256
+)
 
-// Recent remembers the large files that a node has read or written. A file stays after its removal, because its chunks outlive it
-// in the cache and in the bucket. The zero value is ready for use, and calls may overlap.
+// Recent has the large files that a node has read or written, and the searches of the last ones. The zero value is ready for use,
+// and calls may overlap.
 type Recent struct {
+	Known   Known
 	Fetched atomic.Int64 // the sum of Seen.Fetched, including forgotten files
 
 	mu     sync.Mutex // guards the fields below
@@ -34,6 +39,7 @@ func (r *Recent) Add(f File) *Seen {
 	if len(r.files) == maxRecent {
 		r.forgetLocked(r.files[0].Root)
 	}
+	r.Known.Add(f, false)
 	seen := &Seen{File: f, Doubtful: r.lastSearchFailedLocked(f.Size)}
 	r.files = append(r.files, seen)
 	r.byRoot[f.Root] = seen
@@ -57,10 +63,18 @@ func (r *Recent) lastSearchFailedLocked(size int64) bool {
 }
 
 // Forget forgets a file, if it is known.
-func (r *Recent) Forget(root storage.Ref) {
+func (r *Recent) Forget(f File) {
+	r.Known.Remove(f)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.forgetLocked(root)
+	r.forgetLocked(f.Root)
+}
+
+// Find returns the record of a file, or nil.
+func (r *Recent) Find(root storage.Ref) *Seen {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.byRoot[root]
 }
 
 func (r *Recent) forgetLocked(root storage.Ref) {
@@ -70,31 +84,46 @@ func (r *Recent) forgetLocked(root storage.Ref) {
 	}
 }
 
-// Candidates returns the other files that are worth a comparison with f, newest first. If f is still growing, larger files
-// follow those of its size.
-func (r *Recent) Candidates(f File, growing bool) []File {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	var equal, larger []File
-	for _, seen := range slices.Backward(r.files) {
-		switch {
-		case seen.Root == f.Root:
-		case seen.HasAboutSize(f.Size):
-			equal = append(equal, seen.File)
-		case growing && seen.Size > f.Size:
-			larger = append(larger, seen.File)
+// CandidatesToFetch returns the other files that are worth a comparison with one that is fetched, newest first.
+func (r *Recent) CandidatesToFetch(f *Seen) []File {
+	equal := slices.DeleteFunc(r.Known.About(f.Size), func(other File) bool { return other == f.File })
+	if !f.MayGrow.Load() {
+		return equal
+	}
+	larger := r.larger(f.Size)
+	return append(equal, larger[:min(len(larger), maxLargerToFetch)]...)
+}
+
+// CandidatesToSend returns the files that are worth a comparison with one that is being written, and has reached some size.
+func (r *Recent) CandidatesToSend(size int64) []File {
+	return append(r.Known.About(size), r.larger(size)...)
+}
+
+// larger returns files that are clearly larger than a size, newest first. Those that were written here come before those that were
+// read, which are mostly a data set.
+func (r *Recent) larger(size int64) (files []File) {
+	listed := map[storage.Ref]bool{}
+	add := func(f File) {
+		if f.Size > size && !f.HasAboutSize(size) && !listed[f.Root] && len(files) < maxRecent {
+			files, listed[f.Root] = append(files, f), true
 		}
 	}
-	return append(equal, larger...)
+	for _, f := range slices.Backward(r.Known.Written()) {
+		add(f)
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, seen := range slices.Backward(r.files) {
+		add(seen.File)
+	}
+	return files
 }
 
 // Remembering returns a Reader that keeps each file's first few samples in memory. Files of one size are sampled at the same
 // offsets, so comparing one with a thousand others then reads next to nothing.
 func (r *Recent) Remembering(read Reader) Reader {
 	return func(f File, p []byte, off int64) bool {
-		r.mu.Lock()
-		seen := r.byRoot[f.Root]
-		r.mu.Unlock()
+		seen := r.Find(f.Root)
 		if seen == nil || len(p) != SampleSize {
 			return read(f, p, off)
 		}

@@ -12,9 +12,11 @@ type Seen struct {
 	// Doubtful means that the last file of this size had no earlier version, as with the shards of a data set.
 	Doubtful bool
 	Fetched  atomic.Int64 // bytes, for whoever decides when to search
+	MayGrow  atomic.Bool  // its writer may have published only its start
 
-	match  atomic.Pointer[Match]
-	failed atomic.Bool // it had candidates, and resembled none
+	outcome atomic.Uint32
+	match   atomic.Pointer[Match]
+	failed  atomic.Bool // it had candidates, and resembled none
 
 	mu       sync.Mutex    // guards the fields below
 	searched chan struct{} // nil until a search begins, and closed at its end
@@ -22,6 +24,29 @@ type Seen struct {
 	retryAt  *Progress // nil unless the search is to be repeated
 	retries  int
 }
+
+// Outcome says why a file has crossed the link as it did. It is 0 if the file has not.
+type Outcome uint32
+
+// The outcomes.
+const (
+	Found       Outcome = iota + 1
+	FastLink            // deltas do not pay
+	NoCandidate         // no file has its size
+	NotCached           // no file of its size is cached
+	Unlike              // it resembles no candidate
+	NotSought           // it is Doubtful, and little of it was fetched
+	SmallChange         // little of it was sent
+)
+
+// Outcome returns the last one that was set.
+func (s *Seen) Outcome() Outcome { return Outcome(s.outcome.Load()) }
+
+// SetOutcome records an outcome.
+func (s *Seen) SetOutcome(o Outcome) { s.outcome.Store(uint32(o)) }
+
+// SetFirstOutcome is SetOutcome unless there is one already.
+func (s *Seen) SetFirstOutcome(o Outcome) { s.outcome.CompareAndSwap(0, uint32(o)) }
 
 // Progress is how many bytes a node has fetched of one file, and of all other large files.
 type Progress struct{ Own, Others int64 }

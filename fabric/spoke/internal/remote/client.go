@@ -18,6 +18,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/startlist"
+	"github.com/spokefs/spokefs/fabric/survey"
 )
 
 // Hub is a session with one namespace at the hub. Acquire, Lookup, List and Apply may wait for other nodes. Errors
@@ -42,6 +43,8 @@ type Hub interface {
 	Peek(ctx context.Context, inos []fabric.Ino) ([]namespace.Inode, error)
 	// Access returns the latest permissions and places of inodes, without granting a right. Release 0.6.0 returns Unsupported.
 	Access(ctx context.Context, q namespace.AccessQuery) (namespace.AccessPage, error)
+	// Survey lists the published files of a tree, without granting a right. Release 0.6.0 returns Unsupported.
+	Survey(ctx context.Context, q survey.Query) (survey.Page, error)
 	// FindStart returns the start list that a job seems to follow, if any, and AddStart offers one to other nodes. Release 0.6.0
 	// returns Unsupported.
 	FindStart(ctx context.Context, q startlist.Query) (startlist.Answer, error)

@@ -10,6 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/startlist"
+	"github.com/spokefs/spokefs/fabric/survey"
 )
 
 // Resolver answers questions about names and attributes, from the cache where rights allow it and from the hub otherwise. Its
@@ -197,6 +198,20 @@ func (cl *Client) Access(ctx context.Context, q namespace.AccessQuery) (namespac
 			}
 		}
 		return ss.Hub.Access(ctx, q)
+	})
+}
+
+// Survey is Hub.Survey.
+func (cl *Client) Survey(ctx context.Context, q survey.Query) (survey.Page, error) {
+	return call(ctx, Resolver{client: cl, unawaited: true}, func(ctx context.Context, ss *Session) (survey.Page, error) {
+		return ss.Hub.Survey(ctx, q)
+	})
+}
+
+// Peek is Hub.Peek.
+func (cl *Client) Peek(ctx context.Context, inos []fabric.Ino) ([]namespace.Inode, error) {
+	return call(ctx, Resolver{client: cl, unawaited: true}, func(ctx context.Context, ss *Session) ([]namespace.Inode, error) {
+		return ss.Hub.Peek(ctx, inos)
 	})
 }
 
