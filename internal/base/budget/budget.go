@@ -55,9 +55,10 @@ func Divide(memory int64) Shares {
 
 // Heap returns Go's memory limit for a process that aims at so much memory, can get limit, and has live bytes in use. What no
 // share counts, such as the cache's index, can fill the memory. The collector would then run nonstop, so the limit leaves it room.
+// That room is small enough that buffers alone never raise the limit.
 func Heap(memory, limit, live int64) int64 {
 	m := max(memory, least)
-	aim, roomy, most := m-m/8, live+live/8+m/4, limit-limit/8
+	aim, roomy, most := m-m/8, live+live/8+m/16, limit-limit/8
 	return max(aim, min(roomy, most))
 }
 

@@ -23,7 +23,8 @@ func TestTheHeapHasRoomAboveWhatIsInUse(t *testing.T) {
 		memory, limit, live, want int64 // in MiB
 	}{
 		{"little in use", 1024, 65536, 100, 896},
-		{"an index beyond a pod's request", 1024, 65536, 1200, 1606},
+		{"all buffers in use", 512, 65536, 360, 448},
+		{"an index beyond a pod's request", 1024, 65536, 1200, 1414},
 		{"near the machine's memory", 1024, 1600, 1200, 1400},
 		{"a pod with a limit", 1024, 1024, 800, 896},
 		{"a setting above the machine's memory", 2048, 1024, 100, 1792},
