@@ -123,8 +123,10 @@ func (s *Spoke) assemble(hasher *chunk.Hasher) {
 			Batch: cfg.UploadBatch, Window: cfg.UploadWindow, Bundle: cfg.Bundle, Bundles: cfg.Bundles,
 			Quiet: cfg.Quiet, Flushes: cfg.Flushes,
 		},
-		Writes:   writeback.Config{Linger: cfg.Linger, FullWait: cfg.FullWait},
-		Content:  content.Config{Chunking: chunk.Params(s.info.Chunking), Nodes: cfg.Nodes, Offer: deps.Offer, AskRegistrar: deps.AskRegistrar},
+		Writes: writeback.Config{Linger: cfg.Linger, FullWait: cfg.FullWait},
+		Content: content.Config{
+			Chunking: chunk.Params(s.info.Chunking), Nodes: cfg.Nodes, Offer: deps.Offer, AskRegistrar: deps.AskRegistrar,
+		},
 		Recovery: recovery.Config{Inodes: cfg.Inodes, History: deps.History, ReadOnly: s.info.ReadOnly},
 	}, outside)
 	s.content = s.parts.Content

@@ -89,9 +89,10 @@ func (m *Manager) scan(ctx context.Context, r admin.WarmRequest) (Portal, []tree
 // withVersions returns scanned files with the versions that a survey has shown before. A file that it lacked has none.
 func withVersions(files []treewalk.File, surveyed []survey.File) []survey.File {
 	all := make([]survey.File, len(files))
+	byInode := func(s survey.File, ino fabric.Ino) int { return cmp.Compare(s.Ino, ino) }
 	for i, f := range files {
 		all[i] = survey.File{Ino: f.Ino, Used: f.Used}
-		if at, ok := slices.BinarySearchFunc(surveyed, f.Ino, func(s survey.File, ino fabric.Ino) int { return cmp.Compare(s.Ino, ino) }); ok {
+		if at, ok := slices.BinarySearchFunc(surveyed, f.Ino, byInode); ok {
 			all[i].Version = surveyed[at].Version
 		}
 	}
