@@ -20,6 +20,9 @@ const (
 // KindOf returns the Kind of a file name. All image formats are one Kind, because image data sets mix them.
 func KindOf(name string) Kind {
 	const longest = len("safetensors")
+	if library := strings.Index(name, ".so."); library > 0 && strings.Trim(name[library+len(".so"):], ".0123456789") == "" {
+		name = name[:library+len(".so")] // without its version
+	}
 	dot := strings.LastIndexByte(name, '.')
 	if dot <= 0 || len(name)-dot-1 > longest {
 		return NoSuffix

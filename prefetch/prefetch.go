@@ -52,6 +52,7 @@ type Access struct {
 	Above          [3]fabric.Ino // the directories above Parent, nearest first; 0 where unknown
 	Kind           Kind
 	Mode           Mode          // of the portal that the client uses
+	Executable     bool          // somebody may execute the file
 	Foretold       bool          // a start list has fetched it, so no model should guess from it
 	Waited         time.Duration // Wait only
 	Missing        int64         // a Read that missed, or an Open's Wait: the bytes that it has asked for, or 0 if unknown

@@ -139,6 +139,19 @@ func moduleName(n int, suffix string) string {
 
 func libraryName(n int) string { return fmt.Sprintf("env/lib/lib%d.so", n) }
 
+// A job has some modules of its own, all in one directory.
+const ownModules = 20
+
+func ownModuleName(n int) string { return fmt.Sprintf("project/m%02d.py", n) }
+
+func (s *site) importOwnModules() {
+	for n := range ownModules {
+		f := s.open(ownModuleName(n))
+		s.read(f, 0, 100)
+		s.must(f.Close(s.t.Context()))
+	}
+}
+
 // runImport loads a fifth of the modules in runs of a few, and touches pages of the libraries in between.
 func (s *site) runImport() {
 	const runs, perRun, faults, window = 128, 3, 3, 128 << 10
@@ -181,6 +194,9 @@ func TestAFirstImportTakesLittleLongerThanAWarmUpAndASecondImport(t *testing.T) 
 		for n := range libraries {
 			writer.put(libraryName(n), nil, librarySize)
 		}
+		for n := range ownModules {
+			writer.put(ownModuleName(n), nil, 100)
+		}
 		writer.publish()
 		h.Snapshot(t.Context(), "v1", fabric.RootIno)
 		policies := map[string]fabric.Policy{"live": {}}
@@ -188,9 +204,12 @@ func TestAFirstImportTakesLittleLongerThanAWarmUpAndASecondImport(t *testing.T) 
 			policies["snapshot"] = fabric.Policy{SnapshotRoot: fabric.RootIno.In(s.Number), SnapshotTaken: s.Taken}
 		}
 		for _, mbits := range []int{256, 1000} {
-			for _, kind := range []string{"snapshot", "live"} {
+			for _, kind := range []string{"snapshot", "live", "after-own-modules"} {
 				s := farSite(t, h, fmt.Sprint(kind, mbits), fmt.Sprintf("60ms,%dmbit", mbits), policies[kind])
 				warm := 4*60*time.Millisecond + environmentSize*8*time.Microsecond/time.Duration(mbits) + importTime
+				if kind == "after-own-modules" {
+					s.importOwnModules()
+				}
 				took := timed(s.runImport)
 				t.Logf("%s at %d Mbit/s: %v, which is %.2f times %v; %d MB", kind, mbits, took, took.Seconds()/warm.Seconds(), warm, s.Traffic().Received/1e6)
 				if took > warm*3/2 || s.model("rest").Fetched == 0 || s.Traffic().Received > environmentSize*3/4 {
@@ -300,35 +319,72 @@ func TestADistributedCheckpointIsFetchedWhole(t *testing.T) {
 	})
 }
 
-// Each database is worth a bet, and two of them would fill the cache.
+// Each library is worth a bet, and two of them would fill the cache.
 func TestBetsLeaveWarmedDataAlone(t *testing.T) {
 	testenv.Long(t)
-	const cacheSize, warmedSize, databases, databaseSize = 128 << 20, 70 << 20, 5, 20 << 20
+	const cacheSize, warmedSize, tools, toolSize = 128 << 20, 70 << 20, 5, 20 << 20
 	synctest.Test(t, func(t *testing.T) {
 		h := local.NewHub(t)
 		writer := newSite(t, h.Default("writer"), fabric.Policy{})
 		writer.put("images.tar", nil, warmedSize)
-		for n := range databases {
-			writer.put(fmt.Sprintf("study%d/results.db", n), nil, databaseSize)
+		for n := range tools {
+			writer.put(fmt.Sprintf("tool%d/libtool.so", n), nil, toolSize)
 		}
 		writer.publish()
 		s := newSite(t, h.Shaped("far", spoke.Config{}, local.ParseShape(t, "60ms,256mbit"), cacheSize), fabric.Policy{})
 		warmed, _, err := s.FileRuns(t.Context(), []fabric.Ino{s.inoOf("images.tar")})
 		s.must(err)
 		s.must(s.Cache().Fill(t.Context(), storage.Prefetch, warmed[0]))
-		rows := rand.New(rand.NewPCG(1, 1))
-		for n := range databases {
-			f := s.open(fmt.Sprintf("study%d/results.db", n))
+		pages := rand.New(rand.NewPCG(1, 1))
+		for n := range tools {
+			f := s.open(fmt.Sprintf("tool%d/libtool.so", n))
 			for range 12 {
-				s.read(f, rows.IntN(databaseSize/4096)*4096, 4096)
+				s.read(f, pages.IntN(toolSize/4096)*4096, 4096)
 				time.Sleep(250 * time.Millisecond)
 			}
 			s.must(f.Close(t.Context()))
 		}
 		time.Sleep(3 * time.Second)
 		evicted := len(slices.DeleteFunc(warmed[0], s.Cache().Has))
-		if betted := s.model("rest").Fetched; evicted > 0 || betted < databaseSize/2 {
+		if betted := s.model("rest").Fetched; evicted > 0 || betted < toolSize/2 {
 			t.Errorf("bets have fetched %d bytes and evicted %d warmed chunks, want some bytes and no chunks", betted, evicted)
+		}
+	})
+}
+
+// Each reader takes a little of a large file. Without any guess, it would move what its misses bring.
+func TestReadersOfALittleMoveLittle(t *testing.T) {
+	testenv.Long(t)
+	const size = 48 << 20
+	random := rand.New(rand.NewPCG(1, 1))
+	readers := map[string]struct {
+		reads, length int
+		offset        func(i int) int
+	}{
+		"results.db": {60, 4 << 10, func(int) int { return random.IntN(size>>12) << 12 }},
+		"backup.tar": {27, 16 << 10, func(i int) int { return i * (size / 27) &^ 511 }},
+		"train.bin":  {48, 128 << 10, func(int) int { return random.IntN(size>>17) << 17 }},
+	}
+	synctest.Test(t, func(t *testing.T) {
+		h := local.NewHub(t)
+		h.NoStartLists.Store(true)
+		writer := newSite(t, h.Default("writer"), fabric.Policy{})
+		for name := range readers {
+			writer.put(name, nil, size)
+		}
+		writer.publish()
+		for name, r := range readers {
+			s := farSite(t, h, "far-"+name[:5], "60ms,1000mbit", fabric.Policy{})
+			f := s.open(name)
+			for i := range r.reads {
+				s.read(f, r.offset(i), r.length)
+			}
+			time.Sleep(3 * time.Second)
+			s.must(f.Close(t.Context()))
+			moved, most := int(s.Traffic().Received), r.reads*(r.length+192<<10)
+			if t.Logf("%s: %d kB", name, moved/1000); moved > most {
+				t.Errorf("%s: want at most %d kB", name, most/1000)
+			}
 		}
 	})
 }

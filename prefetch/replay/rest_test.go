@@ -57,10 +57,12 @@ func TestAShuffledFileThatFitsKeepsItsFirstEpochBusy(t *testing.T) {
 }
 
 // browse is one reader that takes some files of a set at random.
-func browse(files, reads int, size int64) *Trace {
+func browse(files, reads int, size int64) *Trace { return browseKind("jpg", files, reads, size) }
+
+func browseKind(suffix string, files, reads int, size int64) *Trace {
 	g := newGenerator()
 	g.Lead = 0
-	set := g.shuffle(g.files("set", "jpg", files, files/100, fixed(size)))
+	set := g.shuffle(g.files("set", suffix, files, files/100, fixed(size)))
 	for i, f := range set {
 		g.Unread[f.name] = f.size
 		if i < reads {
@@ -96,6 +98,15 @@ func TestTheRuleLeavesAloneWhoReadsALittleOfALargeSet(t *testing.T) {
 			if bytes := fetchedByTheRule(runOnLink(t, c.trace, rate, c.cache, c.mode)); bytes > 0 {
 				t.Errorf("%s, at %.0f MB/s: the rule has fetched %d bytes", name, rate/1e6, bytes)
 			}
+		}
+	}
+}
+
+func TestAPageOfThumbnailsMovesAtMostThreeTimesItsBytes(t *testing.T) {
+	const shown, size = 100, 10 * kiB
+	for _, rate := range rates {
+		if bytes := fetchedByTheRule(runOnLink(t, browse(3700, shown, size), rate, 100<<30, prefetch.Balanced)); bytes > 2*shown*size {
+			t.Errorf("at %.0f MB/s, the rule has fetched %d bytes", rate/1e6, bytes)
 		}
 	}
 }
@@ -165,7 +176,7 @@ func TestAReaderOfMostSamplesGetsTheRest(t *testing.T) {
 // The modules of a conda environment with PyTorch look like a data set with class directories. An import reads a tenth of them.
 func TestModulesAreNotTakenForSamples(t *testing.T) {
 	for _, rate := range rates {
-		if r := runOnLink(t, browse(11_000, 1100, 20*kiB), rate, 100<<30, prefetch.Balanced); r.HitRatio < 0.85 {
+		if r := runOnLink(t, browseKind("pyc", 11_000, 1100, 20*kiB), rate, 100<<30, prefetch.Balanced); r.HitRatio < 0.85 {
 			t.Errorf("hit ratio %.2f at %.0f MB/s, want at least 0.85", r.HitRatio, rate/1e6)
 		}
 	}

@@ -138,7 +138,7 @@ func (m *containers) claim(v View, e *Event) {
 
 // claimWait says what the index tells about a wait.
 func (m *containers) claimWait(e *Event) {
-	e.Claim.Indexed, e.Claim.Table = m.indexed(e), m.hasColumns(e)
+	e.Claim.Indexed = m.indexed(e)
 	if l := m.layouts[e.Ino]; l != nil && len(l.tensors) > 0 {
 		e.Claim.Only = shortSpan(l.spans.At(e.Off))
 	}
@@ -148,12 +148,6 @@ func (m *containers) claimWait(e *Event) {
 func (m *containers) indexed(e *Event) bool {
 	l := m.layouts[e.Ino]
 	return format.Indexed(e.File.Kind) || format.Indexed(e.Kind) || l != nil && format.Indexed(l.kind)
-}
-
-// hasColumns reports whether a file is a table, by its name or its content.
-func (m *containers) hasColumns(e *Event) bool {
-	l := m.layouts[e.Ino]
-	return e.Kind == prefetch.Parquet || l != nil && l.kind == prefetch.Parquet
 }
 
 // mayHideIndex reports whether a read justifies a look at a file's first bytes. Hugging Face's cache names files by their

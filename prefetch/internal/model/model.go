@@ -86,7 +86,7 @@ type Event struct {
 // what models add. That is how knowledge suppresses a guess without either model knowing the other.
 type Claim struct {
 	Indexed    bool // the file has an index, which tells the lengths of its parts
-	Table      bool // its members are the columns of row groups; set only for Waited
+	Table      bool // it is a small table of which only narrow columns are read; set only for Waited
 	Sequential bool // the read continues a stream
 	Walked     bool // the visit is part of a walk through directories
 	Sparse     bool // the reader skips most of the file, so no whole unit is worth fetching

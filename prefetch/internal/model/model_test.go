@@ -256,6 +256,7 @@ func TestWaitsFromBeforeADataSetWasFoundCountForIt(t *testing.T) {
 	const units = 64 // ten waits pay for them
 	b := newBench(Rest, 1, units)
 	b.set.Bytes, b.set.LargeFiles, b.set.Fits = units*unitSize, true, true
+	b.kind = prefetch.KindOf("shard.distcp")
 	wait := func(set, times int) (wanted int) {
 		b.set.ID = set
 		for range times {

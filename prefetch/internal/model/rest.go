@@ -55,12 +55,7 @@ func termsOf(v View) rest.Terms { return termsFor(v, 4) }
 
 func (m *betting) Observe(v View, e *Event) {
 	switch e.What {
-	case Arriving:
-		m.read = e.At
-		if e.Hit == prefetch.Resident {
-			m.ledger.Hit(e.Ino)
-		}
-	case Visit, Read:
+	case Arriving, Visit, Read:
 		m.read = e.At
 	case Waited:
 		m.read = e.At
@@ -79,16 +74,19 @@ func (m *betting) Observe(v View, e *Event) {
 	}
 }
 
-// counts reports whether a wait is for a miss that more bytes of its place would have prevented. A walk and a file that is
-// streamed from its start are being fetched already, and the index of a table tells which of its bytes are not needed.
+// counts reports whether a wait is for a miss that more bytes of its place would have prevented.
 func counts(e *Event) bool {
-	speculates := e.Mode == prefetch.Balanced || e.Mode == prefetch.Eager
-	walked := e.Claim.Walked && e.Size <= extent.WholeFile
-	streamed := e.Run >= e.Off+e.Len && e.Size > extent.WholeFile
-	return e.Hit == prefetch.Miss && speculates && !walked && !streamed && !e.Claim.Table
+	if e.Hit != prefetch.Miss || e.Mode != prefetch.Balanced && e.Mode != prefetch.Eager {
+		return false
+	}
+	if e.Size <= extent.WholeFile {
+		return !e.Claim.Table // its index tells which of its bytes are not needed
+	}
+	isStreamed := e.Run >= e.Off+e.Len // and so it is being fetched already
+	return rest.IsCode(&e.Access) && !isStreamed
 }
 
-// concernsOneFile reports whether a wait says nothing about other files. A node often streams or unpacks only a few shards of many.
+// concernsOneFile reports whether a wait says nothing about other files. A node often loads only a few shards of many.
 func concernsOneFile(e *Event) bool {
 	longRun := e.Run > extent.WholeFile
 	return e.Size > extent.WholeFile && (longRun || e.Claim.Indexed)
@@ -110,7 +108,7 @@ func readsMost(s Set) bool { return 5*s.FilesRead >= 2*s.Files && 2*s.FilesRead 
 
 func (m *betting) waited(v View, e *Event) {
 	// What takes longer than a fetch or two has waited for bandwidth, of which a bet leaves even less.
-	w := rest.Wait{End: v.Now(), Took: min(e.Waited, 2*v.Limits().Latency)}
+	w := rest.Wait{End: v.Now(), Took: min(e.Waited, 2*v.Limits().Latency), Data: !rest.IsCode(&e.Access)}
 	if concernsOneFile(e) {
 		m.ledger.WaitedInFile(&e.Access, w, termsOf(v))
 		return
@@ -127,6 +125,7 @@ func (m *betting) waited(v View, e *Event) {
 		}
 		m.sets[s.ID] = &setBet{waits: earlier, sweep: s.Sweep}
 	}
+	w.Data = w.Data && !hasSampleFiles(s) // the reader of those has shown more than misses can
 	m.sets[s.ID].waits.Add(w)
 }
 

@@ -21,8 +21,6 @@ func (m *walking) Observe(v View, e *Event) {
 		m.walker.Read(&e.Access)
 	case Visit:
 		e.Claim.Walked = v.Set().Loose() && m.walker.Visit(&e.Access)
-	case Waited:
-		e.Claim.Walked = v.Set().Loose() && m.walker.Follows(e.Parent)
 	case Listing:
 		m.walker.ClientListed(&e.Access)
 	case Listed:

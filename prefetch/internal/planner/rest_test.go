@@ -12,7 +12,7 @@ import (
 )
 
 // A few waits pay for a directory of so many files.
-const glancedFiles, payingWaits = 300, 8
+const glancedFiles, payingWaits, glancedName = 300, 8, "a.pyc"
 
 // glancer is a reader of some files of one directory, whose order no model predicts.
 type glancer struct {
@@ -33,7 +33,7 @@ func (g *glancer) DownloadLimits() (rate, bytes int64) { return g.rate, g.leftTo
 func (g *glancer) List(dir fabric.Ino) {
 	entries := make([]walk.Entry, g.files)
 	for i, n := range randperm.Identity(g.files) {
-		entries[i] = walk.Entry{Name: "a.jpg", Ino: firstIno + fabric.Ino(n), Size: fileSize}
+		entries[i] = walk.Entry{Name: glancedName, Ino: firstIno + fabric.Ino(n), Size: fileSize}
 	}
 	g.pending = append(g.pending, func() { g.Listed(dir, entries, true) })
 }
@@ -42,7 +42,7 @@ func (g *glancer) List(dir fabric.Ino) {
 func (g *glancer) read(count int, linkUp bool) {
 	for _, file := range g.order[:count] {
 		a := access(g.now.Add(60*time.Millisecond), file)
-		a.Mode = prefetch.Balanced
+		a.Mode, a.Kind = prefetch.Balanced, prefetch.KindOf(glancedName)
 		if !g.holding[Range{Ino: a.Ino, Len: fileSize}] {
 			a.Hit = prefetch.Miss
 			g.Observe(&a)

@@ -60,7 +60,8 @@ type Ledger struct {
 	unlisted []*dir
 	listing  map[fabric.Ino]bool // in progress
 
-	bets []*bet // the last is served first
+	bets      []*bet // the last is served first
+	earlyCost int64  // of the bets that were made while their waits were early
 }
 
 // Waited takes a wait for the file of an access, and returns it as it counts for anything larger than the file.
@@ -72,7 +73,7 @@ func (l *Ledger) Waited(a *prefetch.Access, w Wait, terms Terms) Wait {
 		w.Minor = again
 	} else {
 		// A reader that takes one piece of each large file would gain nothing from the rest.
-		w.Minor = !f.addWait(l.dir(a.Parent), w, terms)
+		w.Minor = !f.addWait(w, terms)
 	}
 	if a.Parent != 0 {
 		l.charge(l.link(a), a.Kind, w)
@@ -84,15 +85,8 @@ func (l *Ledger) Waited(a *prefetch.Access, w Wait, terms Terms) Wait {
 // WaitedInFile takes a wait that counts only for its large file.
 func (l *Ledger) WaitedInFile(a *prefetch.Access, w Wait, terms Terms) {
 	f := l.fileOf(a, w.End)
-	f.addWait(l.dir(a.Parent), w, terms)
+	f.addWait(w, terms)
 	l.serveFirst(f.bet)
-}
-
-// Hit takes a read of a large file that has not waited.
-func (l *Ledger) Hit(ino fabric.Ino) {
-	if f := l.files[ino]; f != nil && f.bet != nil {
-		f.served++
-	}
 }
 
 // WaitsBeside returns the waits so far for the files of an access's kind in its directory.
@@ -108,16 +102,14 @@ func (l *Ledger) fileOf(a *prefetch.Access, now fabric.Instant) *file {
 	return l.file(walk.File{Ino: a.Ino, Size: a.Size, Kind: a.Kind})
 }
 
-// addWait takes a wait for a large file in a directory, and bets on the file if its waits pay for that. It reports whether they
-// are enough to show that the reader stays in the file.
-func (f *file) addWait(d *dir, w Wait, terms Terms) (stays bool) {
+// addWait takes a wait for a large file, and bets on the file if its waits pay for that. It reports whether they are enough to
+// show that the reader stays in the file.
+func (f *file) addWait(w Wait, terms Terms) (stays bool) {
 	f.waits.Add(w)
-	stays = f.bet != nil || f.waits.count >= d.waitsNeeded()
-	if stays && f.bet == nil && f.waits.Pays(1, f.Size, terms) {
+	if f.bet == nil && f.waits.Pays(1, f.Size, terms) {
 		f.bet = &bet{waits: &f.waits, cost: f.Size, files: []*file{f}}
-		d.lastBet = f
 	}
-	return stays
+	return f.bet != nil || f.waits.count >= minWaits
 }
 
 // renew forgets everything after a pause, or when the ledger is too old or too large.
@@ -208,10 +200,13 @@ func (l *Ledger) Review(now fabric.Instant, terms Terms) {
 // review bets on a place if its waits pay for that. It reports whether it needs further listings to tell.
 func (l *Ledger) review(p *place, terms Terms) (needsListings bool) {
 	allowance := p.waits.allowance(terms)
+	if p.waits.early() {
+		allowance = min(allowance, maxEarlyBytes-l.earlyCost)
+	}
 	if p.least > allowance {
 		return false
 	}
-	s := surveyOf(p.scope, l.owners, allowance)
+	s := surveyOf(p, l.owners, allowance)
 	p.least = s.cost
 	switch {
 	case s.cost > allowance:
@@ -219,6 +214,9 @@ func (l *Ledger) review(p *place, terms Terms) (needsListings bool) {
 	case len(s.unlisted) > 0:
 		l.unlisted = append(l.unlisted, s.unlisted...)
 		return true
+	}
+	if p.waits.early() {
+		l.earlyCost += s.cost
 	}
 	// Each small file saves a wait for few bytes, so they come first.
 	p.bet = &bet{waits: &p.waits, cost: s.cost, files: append(s.small, s.large...)}

@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"testing"
@@ -21,7 +22,8 @@ type reader struct {
 	terms                Terms
 	now                  fabric.Instant
 	depth, fanOut, files int
-	size                 int64
+	size, listedSize     int64
+	data                 bool
 	tooLarge             fabric.Ino
 	private              map[fabric.Ino]uint32 // directories, with their owners
 	listed               []fabric.Ino
@@ -35,7 +37,7 @@ func nameOf(file fabric.Ino) string { return fmt.Sprint(file, []string{".pyc", "
 
 func (r *reader) entries(dir fabric.Ino) (all []walk.Entry) {
 	for i := range fabric.Ino(r.files) {
-		all = append(all, walk.Entry{Name: nameOf(i), Ino: 1000*dir + i, Size: r.size})
+		all = append(all, walk.Entry{Name: nameOf(i), Ino: 1000*dir + i, Size: cmp.Or(r.listedSize, r.size)})
 	}
 	for i := 1; i <= r.fanOut && len(fmt.Sprint(dir)) < r.depth; i++ {
 		sub := walk.Entry{Ino: 10*dir + fabric.Ino(i), Dir: true}
@@ -51,7 +53,7 @@ func (r *reader) wait(files ...fabric.Ino) {
 		dir := file / 1000
 		a := prefetch.Access{Ino: file, Parent: dir, Above: [3]fabric.Ino{dir / 10, dir / 100}, Size: r.size, Kind: prefetch.KindOf(nameOf(file))}
 		r.now = r.now.Add(trip)
-		r.Waited(&a, Wait{End: r.now, Took: trip}, r.terms)
+		r.Waited(&a, Wait{End: r.now, Took: trip, Data: r.data}, r.terms)
 		for range r.depth + 1 {
 			r.now = r.now.Add(reviewEvery)
 			r.Review(r.now, r.terms)
@@ -229,16 +231,36 @@ func TestATreeLeavesOutThePrivateDirectoriesOfOthers(t *testing.T) {
 	}
 }
 
-func TestABetThatSavedNoWaitMakesTheNextFileWaitLonger(t *testing.T) {
-	for hits, want := range map[int]bool{0: false, minWaits: true} {
-		r := newReader(200, 2<<20)
-		r.wait(slices.Repeat([]fabric.Ino{11000}, minWaits)...)
-		for range hits {
-			r.Hit(11000)
+func TestALargeBetOnDataNeedsManyMissesAndTakesOnlySmallFiles(t *testing.T) {
+	for size, want := range map[int64]int{100_000: 200, 2 << 20: 0} {
+		r := newReader(400, 10_000)
+		r.data, r.listedSize = true, size
+		files := modules(minDataMisses, 11)
+		r.wait(files[1:]...)
+		if got := r.fetch(); len(got) > 0 {
+			t.Errorf("%d files were fetched too soon", len(got))
 		}
-		r.wait(slices.Repeat([]fabric.Ino{11002}, minWaits)...)
-		if got := r.fetch(); slices.Contains(got, 11002) != want {
-			t.Errorf("after %d hits in the first file, %v are fetched", hits, got)
+		r.wait(files[0])
+		if got := r.fetch(); len(got) != want {
+			t.Errorf("%d files of %d bytes were fetched, want %d", len(got), size, want)
+		}
+	}
+}
+
+func TestCodeIsToldFromData(t *testing.T) {
+	for name, want := range map[string][2]bool{ // if it is not executable, and if it is
+		"nn.cpython-314.pyc": {true, true},
+		"libcudnn.so.9.1.0":  {true, true},
+		"__0_0.distcp":       {true, true},
+		"python3.14":         {false, true},
+		"ffmpeg":             {false, true},
+		"results.db":         {false, false},
+		"so.so.jpg":          {false, false},
+	} {
+		for i, want := range want {
+			if got := IsCode(&prefetch.Access{Kind: prefetch.KindOf(name), Executable: i == 1}); got != want {
+				t.Errorf("%s, executable %v: got %v", name, i == 1, got)
+			}
 		}
 	}
 }

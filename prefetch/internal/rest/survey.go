@@ -1,7 +1,6 @@
 package rest
 
 import (
-	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/extent"
 	"github.com/spokefs/spokefs/prefetch/internal/walk"
 )
@@ -13,10 +12,10 @@ type survey struct {
 	unlisted     []*dir
 }
 
-// surveyOf goes through a scope level by level, and stops once the cost is above limit. Of the private directories, it takes
+// surveyOf goes through a place level by level, and stops once the cost is above limit. Of the private directories, it takes
 // only those of some owners, since the readers are probably not allowed into the others.
-func surveyOf(sc scope, owners map[uint32]bool, limit int64) (s survey) {
-	for queue := []*dir{sc.dir}; len(queue) > 0 && s.cost <= limit; queue = queue[1:] {
+func surveyOf(p *place, owners map[uint32]bool, limit int64) (s survey) {
+	for queue := []*dir{p.dir}; len(queue) > 0 && s.cost <= limit; queue = queue[1:] {
 		d := queue[0]
 		if d.private && !owners[d.owner] {
 			continue
@@ -28,24 +27,25 @@ func surveyOf(sc scope, owners map[uint32]bool, limit int64) (s survey) {
 		if !d.listed {
 			s.unlisted = append(s.unlisted, d)
 		}
-		s.addFiles(d, sc.kind)
-		if sc.tree {
+		s.addFiles(d, p)
+		if p.tree {
 			queue = append(queue, d.subdirs...)
 		}
 	}
 	return s
 }
 
-func (s *survey) addFiles(d *dir, kind prefetch.Kind) {
+func (s *survey) addFiles(d *dir, p *place) {
 	for _, f := range d.files {
-		if f.Size == 0 || f.Kind != kind {
+		isLarge := f.Size > extent.WholeFile
+		if f.Size == 0 || f.Kind != p.kind || isLarge && p.waits.data {
 			continue
 		}
 		s.cost += f.Size
-		if f.Size <= extent.WholeFile {
-			s.small = append(s.small, f)
-		} else {
+		if isLarge {
 			s.large = append(s.large, f)
+		} else {
+			s.small = append(s.small, f)
 		}
 	}
 }

@@ -14,7 +14,6 @@ type file struct {
 	waits   Tally
 	offered bool // Next has returned it and has gone on
 	bet     *bet // on this file alone, or nil
-	served  int  // the reads without a wait since that bet
 }
 
 // dir is a directory that has been listed, or that is above a file that was waited for.
@@ -29,17 +28,7 @@ type dir struct {
 
 	private bool // not everybody may enter it
 	owner   uint32
-	entered bool  // a reader has waited below it
-	lastBet *file // the latest of its files to get a bet of its own
-}
-
-// waitsNeeded returns how many waits a large file of the directory needs for a bet. A reader that left the last one
-// too soon to gain from its bet will probably take as little of the next.
-func (d *dir) waitsNeeded() int {
-	if f := d.lastBet; f != nil && f.served < minWaits {
-		return 2 * f.waits.count
-	}
-	return minWaits
+	entered bool // a reader has waited below it
 }
 
 func (l *Ledger) file(seen walk.File) *file {

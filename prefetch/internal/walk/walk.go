@@ -162,12 +162,6 @@ func (w *Walker) Visit(a *prefetch.Access) bool {
 	return d.walked && (a.Size < leastSample || d.visits <= 2*fewVisits || d.inOrder())
 }
 
-// Follows reports whether the walker is predicting the files of a directory.
-func (w *Walker) Follows(ino fabric.Ino) bool {
-	d := w.dirs[ino]
-	return d != nil && d.walked
-}
-
 // step records how far a visit is from the one before, in both orders.
 func (w *Walker) step(d *dir, ino fabric.Ino) {
 	place, ok := d.place[ino]

@@ -87,6 +87,7 @@ func (t *Table) WasLastBelow(ino fabric.Ino, at Name, top fabric.Ino) bool {
 func (t *Table) Describe(n *Inode, a *prefetch.Access) {
 	a.Parent = n.parent
 	a.Kind = n.kind
+	a.Executable = n.state.Mode&0o111 != 0
 	for i, dir := 0, n.parent; i < len(a.Above) && dir != fabric.RootIno; i++ {
 		d := t.inodes[dir]
 		if d == nil {
