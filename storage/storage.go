@@ -130,3 +130,11 @@ type Bucket interface {
 	// List returns objects whose key starts with prefix and is greater than after, in byte order.
 	List(ctx context.Context, prefix, after string) iter.Seq2[Object, error]
 }
+
+// SizeOf returns the bytes of the blobs' data, as it is sent and stored.
+func SizeOf(blobs []Blob) (bytes int) {
+	for i := range blobs {
+		bytes += len(blobs[i].Data)
+	}
+	return bytes
+}

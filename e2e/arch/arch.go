@@ -54,6 +54,7 @@ var table = map[string]rule{
 	"internal/base/notice":     {},
 	"internal/base/stack":      {},
 	"internal/base/stall":      {},
+	"internal/base/lent":       {},
 	"internal/base/crash":      {},
 	"internal/base/retry":      {},
 	"internal/base/recent":     {},
@@ -382,7 +383,7 @@ var hooks = []string{"internal/base/atomicfile", "internal/base/mountinfo", "int
 	"internal/base/bufpool", "internal/base/caller", "internal/traffic/observe", "internal/traffic/wanlimit", "internal/traffic/direct",
 	"internal/traffic/bottleneck", "internal/base/percore", "internal/traffic/slicing", "internal/base/stack", "internal/base/budget",
 	"internal/base/crash", "internal/base/invariant", "internal/base/inflight", "internal/base/throttle", "internal/base/partial",
-	"internal/base/hedge", "internal/traffic/transfer", "internal/traffic/delta"}
+	"internal/base/hedge", "internal/base/lent", "internal/traffic/transfer", "internal/traffic/delta"}
 
 // testOnly may be imported by any test, and by nothing else outside e2e.
 var testOnly = []string{

@@ -24,6 +24,14 @@ func (b *hubBucket) signer() (direct.Signer, error) {
 	return signer, nil
 }
 
+// writeSigner is signer for URLs that write.
+func (b *hubBucket) writeSigner() (direct.Signer, error) {
+	if b.cfg.Bucket.AllowOverwrites {
+		return nil, fmt.Errorf("%w: with hub.bucket.allow_overwrites, a URL could replace a finished pack", direct.ErrCannotSign)
+	}
+	return b.signer()
+}
+
 // directOffered returns the namespaces of the grants that have neither option, although they could have both.
 func (b *hubBucket) directOffered(v kv.View, grants []system.Grant) (namespaces []string) {
 	if _, err := b.writeSigner(); err != nil || !feature.Has(system.Level(v), feature.DirectWrites) {

@@ -33,14 +33,6 @@ func (g rpcHandler) Registry(p identity.Peer, ns string, session fabric.SessionI
 	return packRegistry{ns: n, bucket: g.h.bucket.Plain, signer: signer, spoke: p.Spoke, session: session}, nil
 }
 
-// writeSigner is signer for URLs that write.
-func (b *hubBucket) writeSigner() (direct.Signer, error) {
-	if b.cfg.Bucket.AllowOverwrites {
-		return nil, fmt.Errorf("%w: with hub.bucket.allow_overwrites, a URL could replace a finished pack", direct.ErrCannotSign)
-	}
-	return b.signer()
-}
-
 // packRegistry implements direct.Registry. It keeps nothing between calls: a key names its spoke, and the state has the rest.
 type packRegistry struct {
 	ns      *serving.Namespace

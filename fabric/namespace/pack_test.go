@@ -17,7 +17,7 @@ func TestASpokesPackReplacesNoChunkThatIsInUse(t *testing.T) {
 		}
 		store("first")
 		s.asHub(&SetPacks{Packs: []uint64{1}, State: state})
-		got := store("second-" + storage.WordOfSpoke("west"))
+		got := store("second-" + storage.SpokeAsWriter("west"))
 		if l, _ := Locate(s, chunk.Ref); got != want || l.Key != "first" {
 			t.Errorf("beside a pack in state %d: %v, and the chunk is in %q", state, got, l.Key)
 		}

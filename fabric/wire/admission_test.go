@@ -30,7 +30,7 @@ type pausedBucket struct {
 }
 
 func (b *pausedBucket) Put(ctx context.Context, _ storage.Class, list []storage.Blob, _ ...*[]byte) error {
-	size := int64(sentSize(list))
+	size := int64(storage.SizeOf(list))
 	if size > smallPut {
 		b.held.Add(size)
 		defer b.held.Add(-size)
@@ -140,7 +140,7 @@ func TestManyUploadsIntoAPausedBucketStayWithinTheBudget(t *testing.T) {
 	w := newWorld(t, Config{})
 	hub := newCrowdedHub(t, w, memory)
 	large, small := w.batch(36, 60<<10), w.batch(1, 1000)
-	size := int64(sentSize(large))
+	size := int64(storage.SizeOf(large))
 	var sessions []*Conn
 	for n := range nodes {
 		sessions = append(sessions, w.node(t, n, hub.addr))
@@ -184,7 +184,7 @@ func TestManyUploadsIntoAPausedBucketStayWithinTheBudget(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if got, want := hub.bucket.stored.Load(), nodes*size+int64(sentSize(small)); got != want {
+	if got, want := hub.bucket.stored.Load(), nodes*size+int64(storage.SizeOf(small)); got != want {
 		t.Errorf("%d bytes stored, want %d", got, want)
 	}
 }

@@ -201,7 +201,7 @@ func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob, _ 
 	if b.putDirect(ctx, gates.large, list) {
 		return nil
 	}
-	sent, leave, err := gates.large.enter(ctx, heldSize(list), sentSize(list))
+	sent, leave, err := gates.large.enter(ctx, heldSize(list), storage.SizeOf(list))
 	if err != nil {
 		return err
 	}
@@ -242,14 +242,6 @@ func (b blobs) putAdmitted(ctx context.Context, c storage.Class, list []storage.
 func heldSize(list []storage.Blob) (bytes int) {
 	for i := range list {
 		bytes += delta.Size(list[i])
-	}
-	return bytes
-}
-
-// sentSize returns the bytes of a Put's blobs on the link.
-func sentSize(list []storage.Blob) (bytes int) {
-	for i := range list {
-		bytes += len(list[i].Data)
 	}
 	return bytes
 }

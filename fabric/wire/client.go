@@ -77,7 +77,7 @@ func (n *counters) countDirectOut(blobs []storage.Blob) {
 	for _, b := range blobs {
 		n.countBlobOut(b)
 	}
-	n.messagesOut.Add(int64(sentSize(blobs)))
+	n.messagesOut.Add(int64(storage.SizeOf(blobs)))
 }
 
 // Stats counts what a client has done, including its direct reads and writes. Bytes are measured on the sockets, including TLS. Raw

@@ -155,7 +155,7 @@ func bulkOfFetch(c storage.Class, refs []storage.Ref) int64 {
 
 // bulkOfPut returns the size of a large upload, and 0 for any other Put.
 func bulkOfPut(c storage.Class, list []storage.Blob) int64 {
-	if size := sentSize(list); c == storage.Upload && size > smallPut {
+	if size := storage.SizeOf(list); c == storage.Upload && size > smallPut {
 		return int64(size)
 	}
 	return 0

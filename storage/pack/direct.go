@@ -11,7 +11,7 @@ import (
 
 // Register returns the key of a new pack that a spoke will write.
 func (s *Store) Register(ctx context.Context, spoke string) (string, error) {
-	key, err := s.key(storage.WordOfSpoke(spoke))
+	key, err := s.key(storage.SpokeAsWriter(spoke))
 	if err != nil {
 		return "", err
 	}

@@ -44,7 +44,7 @@ func newLane() *lane { return &lane{lone: make(chan struct{}, 1)} }
 const smallPut = 1 << 20
 
 func (s *Store) laneOf(blobs []storage.Blob) *lane {
-	if sizeOf(blobs) <= smallPut {
+	if storage.SizeOf(blobs) <= smallPut {
 		return s.small
 	}
 	return s.large
@@ -121,15 +121,8 @@ func (s *Store) fillsPack(entries []Entry, blobs []storage.Blob) bool {
 	for i := range entries {
 		children += len(entries[i].Children)
 	}
-	size := sizeOf(blobs)
+	size := storage.SizeOf(blobs)
 	return 4*size >= 3*s.cfg.Target && size+headLen <= s.cfg.Target && len(blobs) <= s.cfg.MaxEntries && children <= s.cfg.MaxChildren
-}
-
-func sizeOf(blobs []storage.Blob) (n int) {
-	for i := range blobs {
-		n += len(blobs[i].Data)
-	}
-	return n
 }
 
 // putAlone writes blobs as a pack of their own. That keeps a file's chunks together when several files are uploaded
@@ -139,7 +132,7 @@ func (s *Store) putAlone(ctx context.Context, entries []Entry, blobs []storage.B
 		return err
 	}
 	b := newBatch()
-	b.reserve(sizeOf(blobs), len(blobs))
+	b.reserve(storage.SizeOf(blobs), len(blobs))
 	for i := range blobs {
 		b.Add(entries[i], blobs[i].Data)
 	}
@@ -203,7 +196,7 @@ func (s *Store) add(b *batch, entries []Entry, blobs []storage.Blob) (n int) {
 	if b.lane.open != b {
 		return 0
 	}
-	b.reserve(min(sizeOf(blobs), max(s.cfg.Target-b.Size(), 0)), len(blobs))
+	b.reserve(min(storage.SizeOf(blobs), max(s.cfg.Target-b.Size(), 0)), len(blobs))
 	for n = range entries {
 		e, data := entries[n], blobs[n].Data
 		if b.Len() > 0 && (b.Len() == s.cfg.MaxEntries || b.children+len(e.Children) > s.cfg.MaxChildren ||

@@ -11,6 +11,7 @@ import (
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/spokefs/spokefs/internal/base/lent"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -58,9 +59,9 @@ func (b *Bucket) putWithCRC(ctx context.Context, key string, in s3.PutObjectInpu
 
 func (b *Bucket) put(ctx context.Context, in *s3.PutObjectInput, body []byte, options ...option) (*s3.PutObjectOutput, error) {
 	return request(ctx, b, func(o option) (*s3.PutObjectOutput, error) {
-		lent := newRequestBody(body)
-		defer lent.end()
-		in.Body = lent
+		lentBody := lent.NewBody(body)
+		defer lentBody.End()
+		in.Body = lentBody
 		return b.client.PutObject(ctx, in, append(options, o)...)
 	})
 }

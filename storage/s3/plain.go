@@ -10,6 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
+	"github.com/spokefs/spokefs/internal/base/lent"
 	"github.com/spokefs/spokefs/internal/export/plain"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -116,9 +117,9 @@ func (u *multipartUpload) Part(ctx context.Context, index int, _ int64, body []b
 		ContentLength: new(int64(len(body))), ContentMD5: new(base64.StdEncoding.EncodeToString(sum[:])),
 	}
 	got, err := request(ctx, u.b, func(o option) (*s3.UploadPartOutput, error) {
-		lent := newRequestBody(body)
-		defer lent.end()
-		in.Body = lent
+		lentBody := lent.NewBody(body)
+		defer lentBody.End()
+		in.Body = lentBody
 		return u.b.client.UploadPart(ctx, in, o)
 	})
 	if err == nil {

@@ -1,7 +1,9 @@
 package direct
 
 import (
+	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"net"
 	"slices"
@@ -10,7 +12,22 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
+	"github.com/spokefs/spokefs/storage"
 )
+
+// Deps are the dependencies of a Reader and a Writer.
+type Deps struct {
+	Dial    func(ctx context.Context, addr string) (net.Conn, error)
+	Limiter *wanlimit.Limiter // is charged for the bytes on the sockets; may be nil
+	// Decrypt returns the plain text from off on, given the segments that hold it (crypt.NewReader).
+	Decrypt func(stored io.Reader, key []byte, off int64) (io.Reader, error)
+	// Build returns the parts of a pack that has the chunks, without copying them (pack.Parts).
+	Build func(chunks []storage.Blob) [][]byte
+	// Encrypt returns an object's stored bytes in a buffer of bufpool (crypt.Encrypt).
+	Encrypt func(key []byte, keyID uint64, parts ...[]byte) (*[]byte, error)
+	Log     *slog.Logger
+}
 
 // access is one direction of a node's use of the bucket: which namespaces may use it, and whether it works.
 type access struct {

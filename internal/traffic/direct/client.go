@@ -106,27 +106,26 @@ func (c *client) get(ctx context.Context, url URL, off, n int64) (io.ReadCloser,
 // ask makes one request. racing ends it only until it is answered. Its errors do not quote the reply, in which a store may
 // repeat the request.
 func (c *client) ask(ctx, racing context.Context, url URL, off, n int64) (io.ReadCloser, error) {
-	ctx, cancel := context.WithCancelCause(ctx)
+	ctx, watchdog := stall.Watch(ctx, stallLimit)
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, string(url), nil)
 	if err != nil {
-		cancel(nil)
+		watchdog.Close()
 		return nil, errMalformed
 	}
 	request.Header.Set("Range", RangeHeader(off, n))
-	b := &body{ctx: ctx, cancel: cancel, stall: time.AfterFunc(stallLimit, func() { cancel(errStalled) })}
-	leaveRace := context.AfterFunc(racing, func() { cancel(context.Cause(racing)) })
+	leaveRace := context.AfterFunc(racing, watchdog.Close)
 	reply, err := c.transport.RoundTrip(request)
-	b.stall.Stop()
+	watchdog.Restart(0)
 	if lost := !leaveRace(); lost && err == nil {
 		reply.Body.Close()
 		err = context.Cause(racing)
 	}
 	if err != nil {
-		err = explain(b.ctx, err)
-		cancel(nil)
+		err = explain(ctx, err)
+		watchdog.Close()
 		return nil, fmt.Errorf("get from %s: %w", request.URL.Host, err)
 	}
-	b.from = reply.Body
+	b := &body{from: reply.Body, ctx: ctx, watchdog: watchdog}
 	whole := reply.StatusCode == http.StatusOK && off == 0
 	part := reply.StatusCode == http.StatusPartialContent &&
 		strings.HasPrefix(reply.Header.Get("Content-Range"), fmt.Sprintf("bytes %d-", off))
@@ -149,17 +148,16 @@ func advice(status int) string {
 
 // body ends its request if a Read stalls. The time between two Reads does not count.
 type body struct {
-	from   io.ReadCloser
-	ctx    context.Context
-	cancel context.CancelCauseFunc
-	stall  *time.Timer
+	from     io.ReadCloser
+	ctx      context.Context
+	watchdog *stall.Watchdog
 }
 
 // Read implements io.Reader.
 func (b *body) Read(p []byte) (int, error) {
-	b.stall.Reset(stallLimit)
+	b.watchdog.Restart(stallLimit)
 	n, err := b.from.Read(p)
-	b.stall.Stop()
+	b.watchdog.Restart(0)
 	if err != nil && err != io.EOF {
 		err = explain(b.ctx, err)
 	}
@@ -168,7 +166,7 @@ func (b *body) Read(p []byte) (int, error) {
 
 // Close implements io.Closer.
 func (b *body) Close() error {
-	defer b.cancel(nil)
+	defer b.watchdog.Close()
 	return b.from.Close()
 }
 

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"log/slog"
-	"net"
 	"slices"
 	"time"
 
@@ -15,7 +13,6 @@ import (
 
 	"github.com/spokefs/spokefs/internal/base/bufpool"
 	"github.com/spokefs/spokefs/internal/traffic/transfer"
-	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -28,19 +25,6 @@ const (
 	// usableFor is how long after asking for a URL a request may begin. The rest of Lifetime allows for a hub whose clock is behind.
 	usableFor = Lifetime / 2
 )
-
-// Deps are the dependencies of a Reader and a Writer.
-type Deps struct {
-	Dial    func(ctx context.Context, addr string) (net.Conn, error)
-	Limiter *wanlimit.Limiter // is charged for the bytes on the sockets; may be nil
-	// Decrypt returns the plain text from off on, given the segments that hold it (crypt.NewReader).
-	Decrypt func(stored io.Reader, key []byte, off int64) (io.Reader, error)
-	// Build returns the parts of a pack that has the chunks, without copying them (pack.Parts).
-	Build func(chunks []storage.Blob) [][]byte
-	// Encrypt returns an object's stored bytes in a buffer of bufpool (crypt.Encrypt).
-	Encrypt func(key []byte, keyID uint64, parts ...[]byte) (*[]byte, error)
-	Log     *slog.Logger
-}
 
 // Locate asks the hub for the ranges of up to MaxRefs blobs. The hub leaves out those that it must serve itself.
 type Locate func(ctx context.Context, refs []storage.Ref) ([]Range, error)

@@ -15,10 +15,10 @@ import (
 const (
 	// minPack is the least bytes of chunks that get a pack of their own. The hub lets smaller uploads share one.
 	minPack = 4 << 20
-	// MaxPack limits the stored bytes of a pack. It allows for 16 MiB of chunks, their index and their encryption.
-	MaxPack = 17 << 20
 	// maxChunkBytes limits the bytes of a pack's chunks.
 	maxChunkBytes = 16 << 20
+	// MaxPack limits the stored bytes of a pack. It allows for the chunks' index and their encryption.
+	MaxPack = maxChunkBytes + 1<<20
 	// packsPerCore is how many connections to S3 move what a core prepares.
 	packsPerCore = 4
 )
@@ -75,17 +75,10 @@ func (w *Writer) Takes(namespace string, blobs []storage.Blob) bool {
 
 // makesAPack reports whether blobs are enough whole chunks. Only the hub can check manifest nodes and apply deltas.
 func makesAPack(blobs []storage.Blob) bool {
-	size := sizeOf(blobs)
+	size := storage.SizeOf(blobs)
 	return size >= minPack && size <= maxChunkBytes && !slices.ContainsFunc(blobs, func(b storage.Blob) bool {
 		return b.Kind != storage.Chunk || !b.Form.IsStored()
 	})
-}
-
-func sizeOf(blobs []storage.Blob) (n int64) {
-	for i := range blobs {
-		n += int64(len(blobs[i].Data))
-	}
-	return n
 }
 
 func lengthOf(parts [][]byte) (n int64) {
@@ -101,21 +94,22 @@ func (w *Writer) Put(ctx context.Context, hub Registry, chunks []storage.Blob) (
 	began := time.Now()
 	w.running.Add(1)
 	defer w.running.Add(-1)
-	switch err := w.put(ctx, hub, w.deps.Build(chunks)); {
+	switch sent, err := w.put(ctx, hub, w.deps.Build(chunks)); {
 	case err == nil:
-		w.bytes.Add(sizeOf(chunks))
+		w.bytes.Add(int64(storage.SizeOf(chunks)))
 		w.succeed(began)
 		return true
-	case ctx.Err() == nil && !isHubBusy(err):
+	case ctx.Err() == nil && (sent || !isHubBusy(err)): // a pack that was sent in vain counts, whatever the cause
 		w.fail(began, err)
 	}
 	return false
 }
 
-func (w *Writer) put(ctx context.Context, hub Registry, parts [][]byte) error {
+// put reports as sent a pack that is in the bucket, even if the hub has not indexed it.
+func (w *Writer) put(ctx context.Context, hub Registry, parts [][]byte) (sent bool, _ error) {
 	pack, err := hub.Begin(ctx)
 	if err != nil {
-		return err
+		return false, err
 	}
 	if pack.Secret == nil {
 		err = w.store(ctx, hub, pack, parts)
@@ -123,9 +117,9 @@ func (w *Writer) put(ctx context.Context, hub Registry, parts [][]byte) error {
 		err = w.storeEncrypted(ctx, hub, pack, parts)
 	}
 	if err != nil {
-		return err
+		return false, err
 	}
-	return hub.End(ctx, pack.Key, lengthOf(parts))
+	return true, hub.End(ctx, pack.Key, lengthOf(parts))
 }
 
 func (w *Writer) storeEncrypted(ctx context.Context, hub Registry, pack Pack, parts [][]byte) error {
