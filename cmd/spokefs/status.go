@@ -179,7 +179,8 @@ func printLink(s *admin.Status) {
 			rateLimit(l.Down.Rate), rateLimit(l.Up.Rate), egress(l.EgressToday, l.EgressLimit))
 	}
 	for _, command := range directHints(s) {
-		printf("hint  this node is near its hub; to let large files skip the hub, run '%s' there\n", command)
+		printf("hint  this node is near its hub, so large files could skip the hub, which would then not check what the node stores.\n"+
+			"      If you trust the node that far, run at the hub: %s\n", command)
 	}
 }
 

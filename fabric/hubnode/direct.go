@@ -11,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/feature"
 	"github.com/spokefs/spokefs/internal/traffic/direct"
+	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/pack"
 )
 
@@ -32,13 +33,13 @@ func (b *hubBucket) writeSigner() (direct.Signer, error) {
 	return b.signer()
 }
 
-// directOffered returns the namespaces of the grants that have neither option, although they could have both.
+// directOffered returns the namespaces of the grants that have neither option, although they could use both.
 func (b *hubBucket) directOffered(v kv.View, grants []system.Grant) (namespaces []string) {
 	if _, err := b.writeSigner(); err != nil || !feature.Has(system.Level(v), feature.DirectWrites) {
 		return nil
 	}
 	for _, g := range grants {
-		if _, ruled := system.GetRule(v, g.Namespace); !ruled && !g.DirectReads && !g.DirectWrites {
+		if _, ruled := system.GetRule(v, g.Namespace); !ruled && !g.ReadOnly && !g.DirectReads && !g.DirectWrites {
 			namespaces = append(namespaces, g.Namespace)
 		}
 	}
@@ -48,7 +49,7 @@ func (b *hubBucket) directOffered(v kv.View, grants []system.Grant) (namespaces 
 // checkDirect refuses a command that gives a spoke direct reads or writes which this hub could not serve.
 func (b *hubBucket) checkDirect(ctx context.Context, op string, c *system.Command, clusterVersion uint32) error {
 	refuse := func(what string, err error) error {
-		return &fabric.Error{Op: op, Code: fabric.Precondition, Err: fmt.Errorf("direct %s are not possible: %w", what, err)}
+		return directError(op, fmt.Errorf("direct %s are not possible: %w", what, err))
 	}
 	if addsOption(c, func(g system.Grant) bool { return g.DirectReads }) {
 		if _, err := b.signGet(ctx, pack.OwnerKey, 0, 1); err != nil {
@@ -80,4 +81,15 @@ func addsOption(c *system.Command, has func(system.Grant) bool) bool {
 		had := func(old system.Grant) bool { return old.Namespace == g.Namespace && has(old) }
 		return has(g) && (c.Was == nil || !slices.ContainsFunc(c.Was.Grants, had))
 	})
+}
+
+// directError tells an outage, after which the same call may succeed, from a refusal.
+func directError(op string, err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, storage.ErrUnavailable):
+		return &fabric.Error{Op: op, Code: fabric.Unavailable, Err: err}
+	}
+	return &fabric.Error{Op: op, Code: fabric.Precondition, Err: err}
 }

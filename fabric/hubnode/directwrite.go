@@ -51,7 +51,7 @@ func (r packRegistry) Begin(ctx context.Context) (direct.Pack, error) {
 	if encrypted, ok := r.bucket.(*crypt.Bucket); ok && err == nil {
 		p.Secret, p.SecretID, err = encrypted.KeyOfNew(ctx, key)
 	}
-	return p, packError("register a pack", err)
+	return p, directError("register a pack", err)
 }
 
 func (r packRegistry) Sign(ctx context.Context, o direct.Object) (direct.Upload, error) {
@@ -63,7 +63,7 @@ func (r packRegistry) Sign(ctx context.Context, o direct.Object) (direct.Upload,
 		return direct.Upload{}, err
 	}
 	u, err := r.signer.SignPut(ctx, o, direct.Lifetime)
-	return u, packError(op, err)
+	return u, directError(op, err)
 }
 
 func (r packRegistry) End(ctx context.Context, key string, size int64) error {
@@ -71,7 +71,7 @@ func (r packRegistry) End(ctx context.Context, key string, size int64) error {
 	if err := r.checkOpen(op, key, size); err != nil {
 		return err
 	}
-	return packError(op, r.ns.Packs.Commit(ctx, pack.Owner(r.session), key, size))
+	return directError(op, r.ns.Packs.Commit(ctx, pack.Owner(r.session), key, size))
 }
 
 // checkOpen refuses all but an unfinished pack of this spoke and namespace.
@@ -85,15 +85,4 @@ func (r packRegistry) checkOpen(op, key string, size int64) error {
 		return &fabric.Error{Op: op, Code: fabric.Precondition, Err: errors.New("it is no unfinished pack of this spoke")}
 	}
 	return nil
-}
-
-// packError tells a spoke whether its direct write has failed, or the hub.
-func packError(op string, err error) error {
-	switch {
-	case err == nil:
-		return nil
-	case errors.Is(err, storage.ErrUnavailable):
-		return &fabric.Error{Op: op, Code: fabric.Unavailable, Err: err}
-	}
-	return &fabric.Error{Op: op, Code: fabric.Precondition, Err: err}
 }

@@ -160,6 +160,13 @@ func TestDirectWrites(t *testing.T) {
 			t.Errorf("the hub offers direct access to %q", offered)
 		}
 
+		h.grant(t, system.Grant{ReadOnly: true})
+		n = h.west(t)
+		n.start(t)
+		if offered := n.remote.Link().DirectOffered; len(offered) > 0 {
+			t.Errorf("the hub offers direct writes to a read-only grant of %q", offered)
+		}
+
 		g := system.Grant{DirectWrites: true}
 		g.Bytes = savedSize / 2
 		h.grant(t, g)

@@ -15,7 +15,14 @@ func (s *Store) Register(ctx context.Context, spoke string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return key, s.deps.Index.Begin(ctx, key)
+	if err := s.unfinished.add(spoke, key, s.deps.Wall()); err != nil {
+		return "", err
+	}
+	if err := s.deps.Index.Begin(ctx, key); err != nil {
+		s.unfinished.remove(spoke, key) // the spoke does not learn the key
+		return "", err
+	}
+	return key, nil
 }
 
 // Commit indexes a registered pack that is in the bucket, and pins its chunks for owner. It reads only the pack's own index, so that the
@@ -36,5 +43,9 @@ func (s *Store) Commit(ctx context.Context, owner Owner, key string, size int64)
 		}
 		e.Owner = owner
 	}
-	return s.deps.Index.End(ctx, key, size, entries)
+	if err := s.deps.Index.End(ctx, key, size, entries); err != nil {
+		return err
+	}
+	s.unfinished.remove(storage.SpokeOfPack(key), key)
+	return nil
 }

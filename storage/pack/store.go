@@ -156,6 +156,7 @@ type Store struct {
 	reach      reach
 	streams    streams
 	preloads   preloads
+	unfinished unfinished
 }
 
 var _ transfer.Blobs = (*Store)(nil)

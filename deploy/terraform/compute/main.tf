@@ -73,6 +73,6 @@ resource "aws_s3_object" "spokes" {
 resource "aws_s3_object" "near_spokes" {
   bucket  = data.aws_s3_bucket.hub.bucket
   key     = "compute/near-spokes"
-  content = "${join("\n", [for name, s in local.spokes : name if s.region == var.region])}\n"
+  content = "${join("\n", [for name, s in local.spokes : name if s.direct && s.region == var.region])}\n"
   tags    = local.tags
 }

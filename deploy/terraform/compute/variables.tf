@@ -131,6 +131,7 @@ variable "spokes" {
     disk_mibps    = optional(number, 500)
     nfs_clients   = optional(set(string), []) # networks that may reach the NFS server; without any, it is off
     nfs_balancer  = optional(bool, false)     # one name for all nodes, which then share their cache
+    direct        = optional(bool, true)      # a new spoke in the hub's region reads and writes the bucket itself
 
     instance_storage = optional(bool, false) # puts the cache on the NVMe disks of a type such as i4i.4xlarge
   }))
