@@ -139,7 +139,7 @@ func check(t *testing.T, s *store, tree Tree, m model, r *rand.Rand) {
 	if tree.Root != built.Root || tree.Size != built.Size || tree.Used != built.Used || tree.Used != m.used() {
 		t.Fatalf("got %v %d/%d, a fresh build gives %v %d/%d", tree.Root, tree.Used, tree.Size, built.Root, built.Used, built.Size)
 	}
-	got, err := Extents(s.source, tree.Root, tree.Size)
+	got, err := allExtents(s.source, tree.Root, tree.Size)
 	if err != nil || !slices.Equal(got, want) {
 		t.Fatalf("extents: %v\n%v\n%v", err, got, want)
 	}
@@ -232,4 +232,13 @@ func FuzzSplice(f *testing.F) {
 		s.put(t, tree)
 		check(t, s, tree, m.splice(int(size), cs), r)
 	})
+}
+
+func allExtents(src Source, root storage.Ref, size int64) ([]Extent, error) {
+	var all []Extent
+	err := Walk(src, root, size, 0, size, func(e Extent) bool {
+		all = append(all, e)
+		return true
+	})
+	return all, err
 }

@@ -181,15 +181,15 @@ func TestWalkRefusesLies(t *testing.T) {
 			}
 			return s.source(r)
 		}
-		if _, err := Extents(src, tree.Root, tree.Size); !errors.Is(err, storage.ErrCorrupt) {
+		if _, err := allExtents(src, tree.Root, tree.Size); !errors.Is(err, storage.ErrCorrupt) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if _, err := Extents(s.source, tree.Root, tree.Size+1); !errors.Is(err, storage.ErrCorrupt) {
+	if _, err := allExtents(s.source, tree.Root, tree.Size+1); !errors.Is(err, storage.ErrCorrupt) {
 		t.Errorf("size: %v", err)
 	}
 	delete(s.nodes, child)
-	if _, err := Extents(s.source, tree.Root, tree.Size); !errors.Is(err, storage.ErrNotExist) {
+	if _, err := allExtents(s.source, tree.Root, tree.Size); !errors.Is(err, storage.ErrNotExist) {
 		t.Errorf("absent child: %v", err)
 	}
 }

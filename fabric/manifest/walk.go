@@ -135,13 +135,3 @@ func clip(it Item, from, off, end int64) Extent {
 	}
 	return e
 }
-
-// Extents returns all extents of a file, which may be many.
-func Extents(src Source, root storage.Ref, size int64) ([]Extent, error) {
-	var all []Extent
-	err := Walk(src, root, size, 0, size, func(e Extent) bool {
-		all = append(all, e)
-		return true
-	})
-	return all, err
-}

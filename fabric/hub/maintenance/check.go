@@ -9,7 +9,6 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/collect"
-	"github.com/spokefs/spokefs/fabric/hub/internal/group"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage/pack"
@@ -20,14 +19,6 @@ type Finding struct {
 	Ino      fabric.Ino // 0 if it concerns no inode
 	What     string
 	Repaired string // what was done about it, if anything
-}
-
-// CheckTree checks the records of a state against each other.
-func CheckTree(s group.State) (found []Finding) {
-	for _, p := range group.Problems(s) {
-		found = append(found, Finding{Ino: p.Ino, What: p.What})
-	}
-	return found
 }
 
 // TreeProblems checks the records against each other in bounded memory.

@@ -101,10 +101,3 @@ func Unhealed(s State, refs []storage.Ref) []storage.Ref {
 	defer done()
 	return slices.DeleteFunc(slices.Clone(refs), func(r storage.Ref) bool { return !InBadPack(v, r) })
 }
-
-// Problems checks the records of a state against each other.
-func Problems(s State) []namespace.Problem {
-	v, done := s.View()
-	defer done()
-	return namespace.Check(v)
-}
