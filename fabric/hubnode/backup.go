@@ -17,9 +17,9 @@ func (h *Hub) ScheduleBackups() {
 	h.life.done.Go(func() { h.backups.Run(h.life.ctx) })
 }
 
-// BackupAtStop makes a last backup of a hub with one node. In a larger hub the remaining nodes keep making backups. An
-// unconfirmed restore is not saved, because it may have used the wrong backup. A hub that was replaced always saves
-// what its successor lacks, even if ctx has ended.
+// BackupAtStop makes a last backup of a hub with one node, which serves spokes meanwhile, and then adds their last changes to the
+// bucket's log. In a larger hub the remaining nodes keep making backups. An unconfirmed restore is not saved, because it may have
+// used the wrong backup. A hub that was replaced always saves what its successor lacks, even if ctx has ended.
 func (h *Hub) BackupAtStop(ctx context.Context) {
 	if h.Replaced() {
 		h.shipping.SaveLostChanges(h.life.ctx)
@@ -34,6 +34,9 @@ func (h *Hub) BackupAtStop(ctx context.Context) {
 	}
 	if err := h.backups.SaveAndLog(ctx); err != nil {
 		h.slog.Error("metadata backup failed", "err", err)
+	}
+	if err := h.shipping.Finish(ctx); err != nil {
+		h.slog.Error("the bucket may lack the last changes; keep the data directory", "err", err)
 	}
 }
 

@@ -9,12 +9,14 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/raftgroup"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/replica"
+	"github.com/spokefs/spokefs/storage"
 )
 
 // ownLog returns the streams of a hub's own log.
@@ -169,4 +171,34 @@ func TestTheLogOfARemovedNamespaceGoesAndItsPacksStay(t *testing.T) {
 	if _, found, err := VerifyBackup(ctx, *n.cfg.Hub, backup, thisMachine); err != nil || len(found) > 0 {
 		t.Errorf("the backup from before the removal: %v, %v", found, err)
 	}
+}
+
+// lateBucket calls a function once, when a backup is all but complete.
+type lateBucket struct {
+	storage.Bucket
+	atManifest *atomic.Pointer[func()]
+}
+
+func (b lateBucket) Put(ctx context.Context, key string, body []byte) error {
+	if strings.HasPrefix(key, "backup/manifests/") {
+		if call := b.atManifest.Swap(nil); call != nil {
+			(*call)()
+		}
+	}
+	return b.Bucket.Put(ctx, key, body)
+}
+
+func TestACleanStopLeavesAllSyncedFilesInTheBucket(t *testing.T) {
+	t.Parallel()
+	n := startSingle(t)
+	n.stop()
+	var atManifest atomic.Pointer[func()]
+	n.wrapBucket = func(b storage.Bucket) storage.Bucket { return lateBucket{b, &atManifest} }
+	n.start(t)
+	n.awaitOwnLog(t)
+	s := n.west(t)
+	s.start(t)
+	atManifest.Store(new(func() { synced(t, s.root(t), "in log", noise(1, 100_000)) }))
+	n.restoreNewest(t, false)
+	n.expectNames(t, "in log")
 }

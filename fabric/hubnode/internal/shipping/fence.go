@@ -43,6 +43,7 @@ type Fence struct {
 	sealErr   atomic.Pointer[error]          // of the handover's last attempt
 	closed    atomic.Bool                    // to spokes
 	replaced  atomic.Bool
+	stopping  atomic.Bool // the last of the log is being written to the bucket
 }
 
 // promotionProof has the number of promotions that led to a hub, and its proof if that is not 0.
@@ -273,7 +274,7 @@ func (f *Fence) CheckProof(presented string) error {
 	return nil
 }
 
-// fencedLog is a namespace's log that commits no change and confirms no lease while the hub is paused, sealed or replaced.
+// fencedLog is a namespace's log that commits no change and confirms no lease while the hub is paused, sealed, replaced or stopping.
 type fencedLog struct {
 	hub.Log
 	fence *Fence
@@ -293,7 +294,7 @@ func (l fencedLog) admit(ctx context.Context) error {
 			return fabric.Unavailable
 		}
 	}
-	if l.fence.replaced.Load() {
+	if l.fence.replaced.Load() || l.fence.stopping.Load() {
 		return refuse(ctx)
 	}
 	return nil
@@ -310,7 +311,8 @@ func (l fencedLog) Propose(ctx context.Context, cmd []byte) ([]byte, error) {
 		return nil, err
 	}
 	result, err := l.Log.Propose(ctx, cmd)
-	if err == nil && len(result) == 0 { // it came after the seal
+	afterSeal := len(result) == 0
+	if err == nil && (afterSeal || l.fence.stopping.Load()) { // the bucket may not get it, so the spoke must keep it
 		return nil, refuse(ctx)
 	}
 	return result, err

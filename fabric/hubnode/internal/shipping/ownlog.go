@@ -3,6 +3,9 @@ package shipping
 import (
 	"cmp"
 	"context"
+	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/hubbucket"
 	"github.com/spokefs/spokefs/fabric/hubnode/internal/jobs"
@@ -21,6 +24,7 @@ func (sh *Service) keepOwnLog(ctx context.Context, g *shippedGroup) {
 	tidying := sh.jobs.Track(jobs.Job{Name: "tidy the log in the bucket", Namespace: g.Namespace, Patience: uploadPatience})
 	defer writing.Forget()
 	defer tidying.Forget()
+	defer sh.ownLogs.Delete(g.Stream)
 	sh.restartWithBackoff(ctx, func() (done bool) {
 		shipper := sh.ownLogShipper(g)
 		resume := func(ctx context.Context) error {
@@ -32,6 +36,7 @@ func (sh *Service) keepOwnLog(ctx context.Context, g *shippedGroup) {
 		if writing.Attempt(ctx, resume) != nil {
 			return false
 		}
+		sh.ownLogs.Store(g.Stream, shipper)
 		repeat, wait := periodicTasks(ctx)
 		repeat(ShipEvery, func(ctx context.Context) error { return writing.Attempt(ctx, shipper.Ship) })
 		var schedule tidySchedule
@@ -44,6 +49,22 @@ func (sh *Service) keepOwnLog(ctx context.Context, g *shippedGroup) {
 		wait() // the tracker has the error
 		return false
 	})
+}
+
+// finishTime bounds how long a stop waits for the bucket to take the rest of the log.
+const finishTime = 10 * time.Second
+
+// Finish makes a hub of one node acknowledge no further change of files, and writes those that it has acknowledged to its bucket.
+// The node's disks are then no longer needed.
+func (sh *Service) Finish(ctx context.Context) error {
+	sh.Fence.stopping.Store(true)
+	ctx, cancel := context.WithTimeout(ctx, finishTime)
+	defer cancel()
+	var shipping errgroup.Group
+	for _, shipper := range sh.ownLogs.Range {
+		shipping.Go(func() error { return shipper.(*replica.Shipper).Ship(ctx) })
+	}
+	return shipping.Wait()
 }
 
 func (sh *Service) ownLogShipper(g *shippedGroup) *replica.Shipper {

@@ -6,6 +6,7 @@ package shipping
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 
 	"github.com/spokefs/spokefs/fabric/config"
@@ -54,6 +55,7 @@ type Service struct {
 	jobs       *jobs.Runner
 	hopeless   hopelessPacks
 	shipments  shipments
+	ownLogs    sync.Map // for each stream of the hub's own log, the *replica.Shipper that has last resumed it
 	lastReport sharedReport
 	pulsing    *jobs.Tracker
 	lostPulses atomic.Int64 // how often this node has missed its last pulse
