@@ -134,7 +134,7 @@ type NodeSpec struct {
 	Mode   uint16
 	Rdev   uint64
 	Target string // symlinks
-	// Verifier, , if not zero, requests NFSv3's exclusive create: if the name exists with the same verifier, the create
+	// Verifier, if not zero, requests NFSv3's exclusive create: if the name exists with the same verifier, the create
 	// succeeds.
 	Verifier uint64
 }

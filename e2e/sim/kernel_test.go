@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/internal/base/caller"
 )
 
 // kernel is what a kernel keeps of a FUSE mount: attributes as long as it was told, and the pages of
@@ -178,7 +179,7 @@ func (k *kernel) read(ctx context.Context, fs fabric.FS, f fabric.File, size int
 		k.mu.Unlock()
 	}
 	p := make([]byte, size)
-	n, err := f.ReadAt(ctx, p, 0)
+	n, err := f.ReadAt(context.WithValue(ctx, caller.CachesKey{}, !direct), p, 0)
 	if !direct {
 		k.mu.Lock()
 		if err == nil {

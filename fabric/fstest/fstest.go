@@ -28,7 +28,7 @@ type World struct {
 	// AnyError accepts any of the applicable errors when there are several. Kernels look names up before they check the
 	// permission to change them.
 	AnyError bool
-	// Shake, , if not nil, is called by Random from time to time while no file is open. It may drop caches or restart
+	// Shake, if not nil, is called by Random from time to time while no file is open. It may drop caches or restart
 	// sites, and returns the portals to continue with.
 	Shake func(t *testing.T) []fabric.Portal
 }

@@ -23,7 +23,7 @@ func (s *Session) Acquire(ctx context.Context, wants []rights.Want) ([]rights.Gr
 	}
 	readsOneInode := len(wants) == 1 && wants[0].Right == rights.R && !wants[0].Urgent
 	if readsOneInode {
-		endRead := s.beginRead(ctx, wants[0].Ino, wants[0].Wait)
+		endRead := s.beginRead(ctx, wants[0].Ino, wants[0].Wait || wants[0].Content)
 		defer endRead()
 	}
 	wants, upgraded := s.upgradeUnshared(wants)

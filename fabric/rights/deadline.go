@@ -63,7 +63,7 @@ func (t *Table) checkRecalls(now fabric.Instant, stalled bool, out []Effect) []E
 	passed := now.Sub(t.ticked)
 	t.ticked = now
 	for _, h := range t.recalls {
-		h.s.awaited = h.s.awaited || h.recalled && !h.dropping || h.publishing
+		h.s.awaited = h.s.awaited || h.recalled && !h.dropping || h.hasPendingRound()
 		if !h.recalled || h.dropping {
 			continue
 		}

@@ -21,7 +21,7 @@ type Owned struct {
 type Intent struct {
 	Ino fabric.Ino
 	Dir bool
-	// Names, , if set, are all that the change does to the directory, so holders of D may keep it.
+	// Names, if set, are all that the change does to the directory, so holders of D may keep it.
 	Names []string
 }
 

@@ -250,6 +250,9 @@ func (t *Table) recallConflicting(now fabric.Instant, w *want, out []Effect) (bo
 			continue
 		}
 		ok = false
+		if kind == Shared {
+			w.recalledWriter = h
+		}
 		out = t.recall(now, h, kind, out)
 	}
 	return ok, out
@@ -258,6 +261,7 @@ func (t *Table) recallConflicting(now fabric.Instant, w *want, out []Effect) (bo
 // answer grants right, which may be 0, and records it before the node can hear of it.
 func (t *Table) answer(w *want, right Right, out []Effect) []Effect {
 	g := Grant{Ino: w.i.ino, Right: right, Epoch: w.s.epoch, Term: t.term}
+	g.OpenElsewhere = w.findsOpen()
 	if right != 0 {
 		h := t.holder(w.i, w.s)
 		t.give(h, right)
@@ -268,6 +272,14 @@ func (t *Table) answer(w *want, right Right, out []Effect) []Effect {
 	}
 	return append(out, GrantEffect{ID: w.id, Session: w.s.id, Grant: g,
 		Interest: right != 0 && right&W == 0 && !w.s.interest.has(g.Ino.Bucket())})
+}
+
+// findsOpen returns Grant.OpenElsewhere.
+func (w *want) findsOpen() bool {
+	if w.want.Right&W != 0 {
+		return slices.ContainsFunc(w.i.holders.all, func(h *holder) bool { return h.s != w.s && h.open })
+	}
+	return w.recalledWriter != nil && w.recalledWriter.open
 }
 
 func (t *Table) give(h *holder, right Right) {

@@ -20,18 +20,18 @@ func (t *Table) acked(now fabric.Instant, e Acked, out []Effect) []Effect {
 		return out
 	}
 	h := t.find(e.Ack.Ino, s)
-	answersPublish := h != nil && h.publishing && e.Ack.Seq == h.round // such an ack may give up W too
-	if h != nil && t.publishedBy(h, e.Ack) {
+	answersRound := h != nil && h.endRound(e.Ack) // such an ack may give up W too
+	if h != nil && e.Ack.Kept&W != 0 {            // a round that was repeated has several acks
 		return t.settle(now, h.i, out)
 	}
-	if h == nil || !h.recalled && !answersPublish || e.Ack.Seq < h.seq {
+	if h == nil || !h.recalled && !answersRound || e.Ack.Seq < h.seq {
 		// This answers an older recall. If it says that the file is open, believe it anyway: too many holders are
 		// harmless.
 		if h != nil && e.Ack.Open {
 			h.open = true
 		}
-		if answersPublish {
-			return t.settle(now, h.i, out) // the publish recall is not satisfied, so ask again
+		if answersRound {
+			return t.settle(now, h.i, out) // the round is not satisfied, so ask again
 		}
 		return out
 	}
@@ -256,7 +256,9 @@ func (t *Table) setRight(h *holder, r Right) {
 		}
 	}
 	h.right = r
-	h.publishing = h.publishing && r&W != 0
+	if r&W == 0 {
+		h.abandonRounds()
+	}
 }
 
 // link appends h to its session's list, as the newest.

@@ -828,7 +828,7 @@ func (n *simNode) acquire(w Want) {
 		s.grants[s.next] = func(e GrantEffect) {
 			reply := func() {
 				told := s.published[w.Ino]
-				if r := e.Grant.Report; r != nil {
+				if r := e.Grant.Report; r != nil && !w.Content {
 					told = max(told, int(r.Attr.Size))
 				}
 				if e.Code == fabric.OK && lost == s.lost[w.Ino] && told < written && s.w[w.Ino] != id {
@@ -994,7 +994,8 @@ func (n *simNode) act() {
 	}
 	switch s.rng.IntN(8) {
 	case 0, 1, 2:
-		n.acquire(Want{Ino: ino(), Right: []Right{R, D, R | D}[s.rng.IntN(3)], Wait: s.rng.IntN(2) == 0})
+		kind := s.rng.IntN(4)
+		n.acquire(Want{Ino: ino(), Right: []Right{R, D, R | D}[s.rng.IntN(3)], Wait: kind < 2, Content: kind == 2})
 	case 3, 4:
 		w := Want{Ino: ino(), Right: W, Wait: s.rng.IntN(2) == 0}
 		if w.Ino == simFiles[0] { // as for a directory

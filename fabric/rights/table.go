@@ -120,20 +120,14 @@ type holder struct {
 	seq     uint64 // newest grant
 	open    bool   // the node has reported the file open
 
-	// A is set until right has been reduced to what kind allows.
+	// recalled is set until right has been reduced to what kind allows.
 	recalled bool
 	kind     RecallKind
 	flush    deadline
 	listed   bool // in Table.recalls
 	overdue  bool
 
-	// publishing is set while a RecallReport with the seq round is outstanding. published is the last
-	// round that was answered, and report is that answer.
-	publishing       bool
-	round, published uint64
-	publishAsked     fabric.Instant
-	repeatAfter      time.Duration
-	report           *Report
+	rounds []rounds // at most one for each kind
 
 	// W is granted and dropped through the log. logging counts the GrantW ops in flight, and logged is set once one is
 	// committed. dropping is set until a DropW is committed, after which kept remains.
@@ -169,6 +163,8 @@ type want struct {
 	peeking bool    // it has met a writer, and holds up no later want
 	writer  *holder // it is answered once this holder has answered round or a later one
 	round   uint64
+
+	recalledWriter *holder // the last holder of W that it has waited for, or nil
 }
 
 type change struct {
@@ -361,8 +357,8 @@ func (t *Table) reconnected(e Reconnected, out []Effect) []Effect {
 		if h.s == s && h.recalled && !h.dropping {
 			out = append(out, t.recallOf(h))
 		}
-		if h.s == s && h.publishing {
-			out = append(out, t.publishOf(h))
+		if h.s == s {
+			out = t.resendRounds(h, out)
 		}
 	}
 	return out
@@ -377,7 +373,7 @@ func (t *Table) tick(now fabric.Instant, stalled bool, out []Effect) []Effect {
 		t.assertCounts()
 	}
 	t.recalls = slices.DeleteFunc(t.recalls, func(h *holder) bool {
-		h.listed = h.recalled || h.publishing
+		h.listed = h.recalled || h.hasPendingRound()
 		return !h.listed
 	})
 	out = t.escalate(now, out)

@@ -30,6 +30,8 @@ type Want struct {
 	// Urgent means that the node's own ack may be waiting for this reply. During a recall of its W on Ino, the node
 	// gets the committed state without a grant and applies its unpublished writes to it.
 	Urgent bool
+	// Content makes a writer publish rather than report, for a want without Wait. A hub of release 0.6.0 ignores it.
+	Content bool
 	// With W, Dir is where the node has found a file, or 0, and UID is the user who will change a directory.
 	Dir fabric.Ino
 	UID uint32
@@ -47,6 +49,8 @@ type Grant struct {
 	Report *Report
 	// Held means that the file is held, so nobody knows its size and times. Right is then 0.
 	Held bool
+	// OpenElsewhere comes with W if another node has the file open. It comes with R if the want has recalled W from such a node.
+	OpenElsewhere bool
 	// Company comes with W, and holds until a Poll with a number above Polls. If Polls is 0, the grant says nothing about it.
 	Company Company
 	Polls   uint64
@@ -74,7 +78,7 @@ type Recall struct {
 	Kind RecallKind
 	Seq  uint64
 	Term fabric.Term
-	// Name, , if not empty, is the entry being changed. Kernels need to drop only that one.
+	// Name, if not empty, is the entry being changed. Kernels need to drop only that one.
 	Name string
 }
 
@@ -123,7 +127,7 @@ type Ack struct {
 	Kept Right
 	Open bool
 	Left int64
-	// Change, , if not 0, makes this the answer to that Invalidation. If Kept lacks D, the node prefers a recall to
+	// Change, if not 0, makes this the answer to that Invalidation. If Kept lacks D, the node prefers a recall to
 	// further invalidations.
 	Change uint64
 	// Report answers a RecallReport. It is nil if the hub has all changes of the inode.

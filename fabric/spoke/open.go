@@ -29,6 +29,8 @@ type handle struct {
 	mode    fabric.OpenMode
 	open    meta.Open
 	fixed   *content.Version // the version that OpenFixed reads
+	// follower is nil unless the file was opened only for reading, while a program at another node was writing it.
+	follower *follower
 	// inSnapshot is the content of a file of a snapshot's portal, once it is known.
 	inSnapshot atomic.Pointer[content.Version]
 	lockLost   atomic.Bool      // a lock taken through it was lost, so its reads and syncs fail
@@ -95,6 +97,9 @@ func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fab
 		h.fixed, h.attr = s.parts.Meta.Version(ino, &st)
 	}
 	wait := h.open.Finish(&h.access, began, m&fabric.OpenResumed != 0)
+	if h.open.WriterOpen && m&(fabric.OpenWrite|fabric.OpenFixed) == 0 {
+		h.follower = &follower{}
+	}
 	if !cached && !v.p.snapshot.Catalogued() {
 		wait = &names.OpenWait{Began: began, Ended: s.env.Now()}
 	}
@@ -164,7 +169,11 @@ func (h *handle) Stat(ctx context.Context) (fabric.Attr, error) {
 	if h.fixed != nil {
 		return h.attr, nil
 	}
-	return h.v.Stat(ctx, h.ino)
+	a, err := h.v.Stat(ctx, h.ino)
+	if h.follower != nil {
+		a.Fresh = 0 // so that a mount opens the file without the page cache
+	}
+	return a, err
 }
 
 // fenced reports whether an open file may no longer be used: its locks were lost, or it is a mount's and the hub has

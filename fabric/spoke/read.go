@@ -71,7 +71,7 @@ func (h *handle) tryRead(ctx context.Context, p []byte, off int64, begun *bool) 
 	*begun = true
 	if !held {
 		// A reply without a grant is correct for this call, and is used once.
-		st, ok, err := h.v.resolver().LoadForRead(ctx, h.ino)
+		st, ok, err := h.loadForRead(ctx, off)
 		if !ok {
 			return 0, false, err
 		}

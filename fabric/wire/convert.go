@@ -49,7 +49,7 @@ func decodeAll[T any](list [][]byte, f func([]byte) (T, error)) ([]T, error) {
 
 func putGrant(g rights.Grant) *pb.Grant {
 	return &pb.Grant{Ino: uint64(g.Ino), Right: uint32(g.Right), Seq: g.Seq, Epoch: g.Epoch, Term: uint64(g.Term),
-		Report: putReport(g.Report), Held: g.Held, Company: uint32(g.Company), Polls: g.Polls}
+		Report: putReport(g.Report), Held: g.Held, Company: uint32(g.Company), Polls: g.Polls, OpenElsewhere: g.OpenElsewhere}
 }
 
 // getGrant decodes a grant. A malformed report leaves the size unknown.
@@ -57,7 +57,7 @@ func getGrant(g *pb.Grant) rights.Grant {
 	report, ok := getReport(g.GetReport(), g.GetIno())
 	return rights.Grant{Ino: fabric.Ino(g.GetIno()), Right: getRightOrSole(g.GetRight()), Seq: g.GetSeq(),
 		Epoch: g.GetEpoch(), Term: fabric.Term(g.GetTerm()), Report: report, Held: g.GetHeld() || !ok,
-		Company: rights.Company(min(g.GetCompany(), uint32(rights.Together))), Polls: g.GetPolls()}
+		Company: rights.Company(min(g.GetCompany(), uint32(rights.Together))), Polls: g.GetPolls(), OpenElsewhere: g.GetOpenElsewhere()}
 }
 
 func putReport(r *rights.Report) []byte {
@@ -89,12 +89,13 @@ func getRight(r uint32) rights.Right { return rights.Right(r) & (rights.R | righ
 func getRightOrSole(r uint32) rights.Right { return getRight(r) | rights.Right(r)&rights.Sole }
 
 func putWant(w rights.Want) *pb.Want {
-	return &pb.Want{Ino: uint64(w.Ino), Right: uint32(w.Right), Wait: w.Wait, Urgent: w.Urgent, Dir: uint64(w.Dir), Uid: w.UID}
+	return &pb.Want{Ino: uint64(w.Ino), Right: uint32(w.Right), Wait: w.Wait, Urgent: w.Urgent, Content: w.Content,
+		Dir: uint64(w.Dir), Uid: w.UID}
 }
 
 func getWant(w *pb.Want) rights.Want {
 	return rights.Want{Ino: fabric.Ino(w.GetIno()), Right: getRightOrSole(w.GetRight()), Wait: w.GetWait(), Urgent: w.GetUrgent(),
-		Dir: fabric.Ino(w.GetDir()), UID: w.GetUid()}
+		Content: w.GetContent(), Dir: fabric.Ino(w.GetDir()), UID: w.GetUid()}
 }
 
 func putAck(a rights.Ack) *pb.Ack {

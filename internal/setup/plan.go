@@ -59,7 +59,8 @@ type PlannedJoinToken struct {
 func (t PlannedJoinToken) join(direct bool) admin.Join {
 	j := admin.Join{Spoke: t.Spoke, TTL: t.TTL.Duration, Uses: system.MaxUses}
 	for _, name := range t.Namespaces {
-		j.Grants = append(j.Grants, system.Grant{Namespace: name, ReadOnly: t.ReadOnly, DirectReads: direct, DirectWrites: direct && !t.ReadOnly})
+		g := system.Grant{Namespace: name, ReadOnly: t.ReadOnly, DirectReads: direct, DirectWrites: direct && !t.ReadOnly}
+		j.Grants = append(j.Grants, g)
 	}
 	return j
 }

@@ -171,7 +171,7 @@ func (f *files) Read(cancel <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.
 	if o == nil {
 		return nil, cmp.Or(f.status(err), fuse.EBADF)
 	}
-	ctx.caches = !o.direct && in.Flags&syscall.O_DIRECT == 0
+	ctx.caches = in.ReadFlags&fuse.READ_LOCKOWNER == 0 // only direct reads name an owner, and a map of a direct file has pages too
 	buf = buf[:min(int(in.Size), len(buf))]
 	var from, to int64
 	if o.narrow != nil && ctx.caches {

@@ -861,6 +861,7 @@ type Grant struct {
 	Held          bool                   `protobuf:"varint,7,opt,name=held,proto3" json:"held,omitempty"`
 	Company       uint32                 `protobuf:"varint,8,opt,name=company,proto3" json:"company,omitempty"`
 	Polls         uint64                 `protobuf:"varint,9,opt,name=polls,proto3" json:"polls,omitempty"`
+	OpenElsewhere bool                   `protobuf:"varint,10,opt,name=open_elsewhere,json=openElsewhere,proto3" json:"open_elsewhere,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -958,6 +959,13 @@ func (x *Grant) GetPolls() uint64 {
 	return 0
 }
 
+func (x *Grant) GetOpenElsewhere() bool {
+	if x != nil {
+		return x.OpenElsewhere
+	}
+	return false
+}
+
 type Want struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Ino           uint64                 `protobuf:"varint,1,opt,name=ino,proto3" json:"ino,omitempty"`
@@ -966,6 +974,7 @@ type Want struct {
 	Urgent        bool                   `protobuf:"varint,4,opt,name=urgent,proto3" json:"urgent,omitempty"`
 	Dir           uint64                 `protobuf:"varint,5,opt,name=dir,proto3" json:"dir,omitempty"`
 	Uid           uint32                 `protobuf:"varint,6,opt,name=uid,proto3" json:"uid,omitempty"`
+	Content       bool                   `protobuf:"varint,7,opt,name=content,proto3" json:"content,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1040,6 +1049,13 @@ func (x *Want) GetUid() uint32 {
 		return x.Uid
 	}
 	return 0
+}
+
+func (x *Want) GetContent() bool {
+	if x != nil {
+		return x.Content
+	}
+	return false
 }
 
 type RenewRequest struct {
@@ -3942,7 +3958,7 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x16\n" +
 	"\x06length\x18\x03 \x01(\x03R\x06length\x12\x12\n" +
-	"\x04wall\x18\x04 \x01(\x03R\x04wall\"\xc7\x01\n" +
+	"\x04wall\x18\x04 \x01(\x03R\x04wall\"\xee\x01\n" +
 	"\x05Grant\x12\x10\n" +
 	"\x03ino\x18\x01 \x01(\x04R\x03ino\x12\x14\n" +
 	"\x05right\x18\x02 \x01(\rR\x05right\x12\x10\n" +
@@ -3952,14 +3968,17 @@ const file_spokefs_v1_fabric_proto_rawDesc = "" +
 	"\x06report\x18\x06 \x01(\fR\x06report\x12\x12\n" +
 	"\x04held\x18\a \x01(\bR\x04held\x12\x18\n" +
 	"\acompany\x18\b \x01(\rR\acompany\x12\x14\n" +
-	"\x05polls\x18\t \x01(\x04R\x05polls\"~\n" +
+	"\x05polls\x18\t \x01(\x04R\x05polls\x12%\n" +
+	"\x0eopen_elsewhere\x18\n" +
+	" \x01(\bR\ropenElsewhere\"\x98\x01\n" +
 	"\x04Want\x12\x10\n" +
 	"\x03ino\x18\x01 \x01(\x04R\x03ino\x12\x14\n" +
 	"\x05right\x18\x02 \x01(\rR\x05right\x12\x12\n" +
 	"\x04wait\x18\x03 \x01(\bR\x04wait\x12\x16\n" +
 	"\x06urgent\x18\x04 \x01(\bR\x06urgent\x12\x10\n" +
 	"\x03dir\x18\x05 \x01(\x04R\x03dir\x12\x10\n" +
-	"\x03uid\x18\x06 \x01(\rR\x03uid\"<\n" +
+	"\x03uid\x18\x06 \x01(\rR\x03uid\x12\x18\n" +
+	"\acontent\x18\a \x01(\bR\acontent\"<\n" +
 	"\fRenewRequest\x12\x18\n" +
 	"\adropped\x18\x01 \x01(\x04R\adropped\x12\x12\n" +
 	"\x04open\x18\x02 \x03(\x04R\x04open\"8\n" +

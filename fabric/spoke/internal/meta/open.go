@@ -13,6 +13,8 @@ import (
 type Open struct {
 	Cached bool  // the file could be read without the hub when the open began
 	Size   int64 // as it was last known then
+	// WriterOpen is set by Finish: a program at another node that was writing the file still had it open.
+	WriterOpen bool
 
 	c      *Cache
 	ino    fabric.Ino
@@ -27,6 +29,7 @@ func (c *Cache) BeginOpen(ino fabric.Ino) Open {
 	defer c.mu.Unlock()
 	n := c.names.Ensure(ino)
 	n.Opens++
+	n.WriterOpen = false
 	return Open{Cached: c.names.IsReadable(n), Size: n.State().Size, c: c, ino: ino}
 }
 
@@ -66,6 +69,7 @@ func (o *Open) Finish(a *prefetch.Access, began fabric.Instant, resumed bool) *n
 	defer o.c.mu.Unlock()
 	n := o.c.names.Ensure(o.ino)
 	o.c.names.Describe(n, a)
+	o.WriterOpen = n.WriterOpen
 	if !resumed {
 		o.parks, o.fences = n.Parks, n.Fences
 	}

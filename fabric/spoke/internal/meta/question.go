@@ -53,7 +53,7 @@ func (q *Question) CatchUp(ctx context.Context, reply []*fabric.Attr) (askAgain 
 }
 
 // StoreInodes takes the reply to an Acquire. With forStat, the attributes include what an inode's writer at another node has
-// reported.
+// reported. A want of content whose writer has not published gets a partial state.
 func (q *Question) StoreInodes(wants []rights.Want, grants []rights.Grant, states []namespace.Inode, forStat bool) {
 	ss, c := q.ss, q.ss.c
 	c.mu.Lock()
@@ -67,6 +67,8 @@ func (q *Question) StoreInodes(wants []rights.Want, grants []rights.Grant, state
 		right.Right &^= rights.Sole // which is news about the file, and no right
 		accepted := ss.acceptLocked(right)
 		c.names.StoreAcquired(ss.state.Session, &states[i], names.Acquired{Grant: grants[i], Accepted: accepted != nil, ForStat: forStat})
+		lacksWrites := grants[i].Held || grants[i].Report != nil
+		states[i].Partial = states[i].Partial || wants[i].Content && lacksWrites
 	}
 }
 

@@ -17,6 +17,8 @@ type Inode struct {
 	Opens             int  // open files here
 	Opened            bool // an open has succeeded since the last close
 	OpenReported      bool // a recall ack told the hub that the file is open here
+	WriterOpen        bool // since the last open began, a grant has found the file open at its last writer
+	ReadElsewhere     bool // another node had the file open when this one last got W
 	Pin               Pin
 	Conflict          bool   // a directory in which a deferred op may have been parked or skipped; the next Sync reports it
 	Parks             uint64 // how often local writes were parked

@@ -28,6 +28,11 @@ func (t *Table) StoreAcquired(ss *Session, state *namespace.Inode, reply Acquire
 		n := t.Ensure(ino)
 		n.ownership = max(n.ownership, notOpenElsewhere)
 	}
+	if g.Right&rights.W != 0 {
+		t.Ensure(ino).ReadElsewhere = g.OpenElsewhere
+	} else if g.OpenElsewhere {
+		t.Ensure(ino).WriterOpen = true
+	}
 	if ss.Holds(ino, rights.D) {
 		t.ensureDir(ino)
 	}

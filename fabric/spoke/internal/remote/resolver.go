@@ -22,6 +22,8 @@ type Resolver struct {
 	}
 	// ForRead is set for a read of content, which must not wait for observers because the kernel waits for it.
 	ForRead bool
+	// LeavesWriter lets LoadForRead leave W with another node. The answer then comes without a right, so no kernel may keep the bytes.
+	LeavesWriter bool
 
 	client    *Client
 	unawaited bool // no client waits for the answer
@@ -106,10 +108,26 @@ func (r Resolver) LoadForRead(ctx context.Context, ino fabric.Ino) (st namespace
 			cancel()
 		}
 	}()
+	if r.LeavesWriter {
+		if st, ok := r.loadBesideWriter(asking, ino); ok {
+			return st, true, nil
+		}
+	}
 	if st, err = r.LoadInode(asking, ino, true); err != nil && asking.Err() != nil && ctx.Err() == nil {
 		return st, false, nil
 	}
 	return st, err == nil, err
+}
+
+// writerPatience is how long a read waits for a writer that keeps W to publish. Only a recall has a deadline at the hub.
+const writerPatience = 30 * time.Second
+
+// loadBesideWriter returns an inode with all writes that were made before the call. If it cannot, the caller must take R.
+func (r Resolver) loadBesideWriter(ctx context.Context, ino fabric.Ino) (namespace.Inode, bool) {
+	ctx, cancel := context.WithTimeout(ctx, writerPatience)
+	defer cancel()
+	state, err := r.Acquire(ctx, rights.Want{Ino: ino, Right: rights.R, Content: true})
+	return state, err == nil && !state.Partial
 }
 
 // AcquireWrite asks for rights that include W, on behalf of a writer that is then given the minimum hold time.

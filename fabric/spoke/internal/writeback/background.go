@@ -92,9 +92,9 @@ func (w *Writer) flushInBackground(f *dirty.File, freeSlot func()) {
 	}
 }
 
-// ReleaseKept frees the removed files that no round needs any more.
+// ReleaseKept frees the removed files that no round and no other node needs any more.
 func (w *Writer) ReleaseKept() {
-	for _, ino := range w.Closed.TakeReleased() {
+	for _, ino := range append(w.Closed.TakeReleased(), w.Meta.TakeUnpublishedOrphans()...) {
 		w.Orphans.Release(w.Meta.ForgetOrphan(ino))
 	}
 }
