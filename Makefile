@@ -13,7 +13,7 @@ endif
 export CGO_ENABLED ?= 0
 # With the same flags everywhere, each library is compiled once, and clones share the compiler's cache.
 export GOFLAGS := $(GOFLAGS) -trimpath
-# Tests also run the costly assertions (internal/base/invariant). bin/spokefs is built without them.
+# Tests also run the costly assertions (internal/invariant). bin/spokefs is built without them.
 # Without pebblegozstd, the race detector's build would compile a zstd in C that bin/spokefs does not have.
 test test-long e2e e2e-kube main-paths faults chaos race race-core test-build sim soak sick site: export GOFLAGS += -tags=invariants,pebblegozstd
 build: export GOFLAGS := $(GOFLAGS)
@@ -44,7 +44,7 @@ RUN_TESTS = $(GO) run ./e2e/internal/testrun -at-once $(AT_ONCE)
 # These stop nodes and wait for leases to end, so they run while the machine has little else to do.
 FAULTS = ./e2e/cluster ./e2e/protocols/conform ./e2e/protocols/nfssite ./e2e/operating/upgrade
 # These take longest, so they start first.
-SLOW = ./e2e/operating/console ./e2e/protocols/matrix ./fabric/hubnode ./e2e/deploy/packages ./e2e/bench ./e2e/protocols/nfslock ./e2e/training/train ./e2e/sim ./fabric/spoke
+SLOW = ./e2e/operating/console ./e2e/protocols/matrix ./fabric/hub/hubnode ./e2e/deploy/packages ./e2e/bench ./e2e/protocols/nfslock ./e2e/training/train ./e2e/sim ./fabric/spoke
 test test-long main-paths faults e2e: export SPOKEFS_BUILT = $(CURDIR)/bin/spokefs
 
 test: build ## run the quick tests, which need only Go
@@ -90,10 +90,10 @@ test-long: build ### run only the other long tests
 	$(WITH_TOOLS) $(RUN_TESTS) -long $$($(GO) list $(SLOW) ./... | grep -vxF "$$($(GO) list $(FAULTS))")
 
 # These and their tests start no goroutine, so the race detector would only make them slow.
-SEQUENTIAL = /(fabric/(namespace|rights|manifest)|prefetch/(replay|internal/planner)|internal/base/randperm)$$
+SEQUENTIAL = /(fabric/(namespace|rights)|storage/manifest|prefetch/(replay|internal/planner)|internal/randperm)$$
 concurrent = $$($(GO) list $(1) | grep -vE '$(SEQUENTIAL)')
-RACE = $(call concurrent,./fabric/hubnode ./fabric/spoke ./cmd/... ./fabric/... ./cache/... ./storage/... ./prefetch/... ./internal/... ./protocols/...)
-RACE_CORE = $(call concurrent,./fabric/spoke ./fabric/hubnode ./cache/... ./fabric/... ./storage/pack ./prefetch/engine)
+RACE = $(call concurrent,./fabric/hub/hubnode ./fabric/spoke ./cmd/... ./fabric/... ./cache/... ./storage/... ./prefetch/... ./internal/... ./protocols/...)
+RACE_CORE = $(call concurrent,./fabric/spoke ./fabric/hub/hubnode ./cache/... ./fabric/... ./storage/pack ./prefetch/engine)
 
 # Its tests run many nodes in one process, with real timeouts. Beside other packages they get too little CPU time to meet those.
 RACE_ALONE = cmd/spokefs/node
@@ -111,20 +111,20 @@ test-build: ### only compile the tests, those of the core also for the race dete
 	CGO_ENABLED=1 $(GO) list -race -test -deps -export $(RACE_CORE) >/dev/null
 
 lint-console: ### run tsc and eslint on the web console
-	e2e/operating/console/tools.sh npm && npm --prefix internal/control/console/web run --silent lint
+	e2e/operating/console/tools.sh npm && npm --prefix cmd/spokefs/control/console/web run --silent lint
 
 ##@ Generate
 
 docs: generate ## write the generated code, the reference pages, and the version of the chart and the Python package
 	$(GO) test -count=1 ./cmd/spokefs -run 'Test(CLI|Config)Reference|TestPackagesHaveTheSourceVersion' -update
-	$(GO) test -count=1 ./internal/monitor/metrics -run TestReference -update
+	$(GO) test -count=1 ./cmd/spokefs/monitor/metrics -run TestReference -update
 
-console: ## build the web console into internal/control/console/dist, which is committed (needs Node.js)
-	e2e/operating/console/tools.sh npm && npm --prefix internal/control/console/web run --silent build
+console: ## build the web console into cmd/spokefs/control/console/dist, which is committed (needs Node.js)
+	e2e/operating/console/tools.sh npm && npm --prefix cmd/spokefs/control/console/web run --silent build
 
-generate: ### write the admin routes, both Go clients, the OpenAPI document and the console's types from internal/control/ops
-	$(GO) run ./internal/control/ops/generate
-	$(GO) test -count=1 ./internal/control/ops -run Reference -update
+generate: ### write the admin routes, both Go clients, the OpenAPI document and the console's types from cmd/spokefs/control/ops
+	$(GO) run ./cmd/spokefs/control/ops/generate
+	$(GO) test -count=1 ./cmd/spokefs/control/ops -run Reference -update
 
 console-screenshots: ### take the screenshots of the console that the README shows (as root)
 	SPOKEFS_REQUIRE_TOOLS=1 $(GO) test -count=1 ./e2e/operating/console -run TestScreenshots -screenshots '$(CURDIR)/docs/images'

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/spokefs/spokefs/internal/traffic/delta"
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/transfer"
+	"github.com/spokefs/spokefs/storage/transfer/delta"
 )
 
 // A chunk may come from the hub as a delta against older chunks that the site has. The node that owns the chunk fetches the delta,

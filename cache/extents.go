@@ -3,7 +3,7 @@ package cache
 import (
 	"errors"
 
-	"github.com/spokefs/spokefs/internal/base/bufpool"
+	"github.com/spokefs/spokefs/internal/bufpool"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/spokefs/spokefs/internal/base/bufpool"
-	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
-	"github.com/spokefs/spokefs/internal/traffic/delta"
-	"github.com/spokefs/spokefs/internal/traffic/observe"
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
+	"github.com/spokefs/spokefs/fabric/observe"
+	"github.com/spokefs/spokefs/internal/bufpool"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/transfer"
+	"github.com/spokefs/spokefs/storage/transfer/bottleneck"
+	"github.com/spokefs/spokefs/storage/transfer/delta"
 )
 
 var errFetchEnded = fmt.Errorf("cache: the fetch ended early: %w", storage.ErrUnavailable)

@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/cache/evict"
-	"github.com/spokefs/spokefs/internal/base/caller"
-	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
+	"github.com/spokefs/spokefs/fabric/caller"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
+	"github.com/spokefs/spokefs/storage/transfer/bottleneck"
 )
 
 // This file is the short path for reads whose blobs are all cached. It takes the pool's lock once, and reads records

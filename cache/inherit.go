@@ -5,8 +5,8 @@ import (
 	"iter"
 	"sync"
 
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/transfer"
 )
 
 // A node that joins a site owns runs that other nodes still have. It asks those before the hub.

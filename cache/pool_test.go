@@ -9,8 +9,8 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/spokefs/spokefs/internal/base/golden"
-	"github.com/spokefs/spokefs/internal/base/testenv"
+	"github.com/spokefs/spokefs/internal/golden"
+	"github.com/spokefs/spokefs/internal/testenv"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
 )

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/transfer"
 )
 
 // damaging sends wrong bytes for one blob, a number of times.

@@ -4,12 +4,12 @@ import (
 	"context"
 	"slices"
 
-	"github.com/spokefs/spokefs/internal/base/stack"
-	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
-	"github.com/spokefs/spokefs/internal/traffic/observe"
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
-	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
+	"github.com/spokefs/spokefs/fabric/observe"
+	"github.com/spokefs/spokefs/internal/stack"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/transfer"
+	"github.com/spokefs/spokefs/storage/transfer/bottleneck"
+	"github.com/spokefs/spokefs/storage/transfer/wanlimit"
 )
 
 // request is one call to transfer.Blobs or to a Peer. Until it is sent, a demand request can take flights from it.

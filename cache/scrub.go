@@ -1,6 +1,6 @@
 package cache
 
-import "github.com/spokefs/spokefs/internal/base/bufpool"
+import "github.com/spokefs/spokefs/internal/bufpool"
 
 // With Config.Splice, reads do not check the bytes. So each Pool.Check reads some records, and drops the damaged ones.
 const (

@@ -9,10 +9,10 @@ import (
 
 	"github.com/zeebo/xxh3"
 
-	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
-	"github.com/spokefs/spokefs/internal/traffic/delta"
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/transfer"
+	"github.com/spokefs/spokefs/storage/transfer/bottleneck"
+	"github.com/spokefs/spokefs/storage/transfer/delta"
 )
 
 // Run identifies neighbouring chunks that have one owner. With the zero Run, a blob is a run of its own.

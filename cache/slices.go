@@ -6,9 +6,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/spokefs/spokefs/internal/traffic/slicing"
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/transfer"
+	"github.com/spokefs/spokefs/storage/transfer/slicing"
 )
 
 // FetchSlices asks the hub for parts of chunks, and counts their bytes. It neither verifies nor caches them.

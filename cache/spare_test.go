@@ -6,10 +6,10 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
 	"github.com/spokefs/spokefs/storage/mem"
+	"github.com/spokefs/spokefs/storage/transfer"
 )
 
 // writer is a Peer that has written some blobs, and the only one of its Site.

@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/cache/evict"
-	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
-	"github.com/spokefs/spokefs/internal/traffic/delta"
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
+	"github.com/spokefs/spokefs/storage/transfer"
+	"github.com/spokefs/spokefs/storage/transfer/bottleneck"
+	"github.com/spokefs/spokefs/storage/transfer/delta"
 )
 
 // Config configures a Pool and its stores. WithDefaults fills zero fields.

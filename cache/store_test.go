@@ -12,11 +12,11 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/disk"
 	"github.com/spokefs/spokefs/storage/mem"
+	"github.com/spokefs/spokefs/storage/transfer"
 )
 
 // counting counts what is fetched from the blobs behind it.

@@ -3,7 +3,7 @@ package fabric
 import (
 	"fmt"
 
-	"github.com/spokefs/spokefs/internal/feature"
+	"github.com/spokefs/spokefs/fabric/feature"
 )
 
 // Versions is the range of cluster versions from Min to Max.

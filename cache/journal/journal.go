@@ -24,7 +24,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/spokefs/spokefs/internal/base/longlock"
+	"github.com/spokefs/spokefs/internal/longlock"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 

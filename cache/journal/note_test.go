@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/spokefs/spokefs/internal/base/golden"
+	"github.com/spokefs/spokefs/internal/golden"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 

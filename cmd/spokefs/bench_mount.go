@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/spokefs/spokefs/internal/bench/trainbench"
+	"github.com/spokefs/spokefs/cmd/spokefs/bench/trainbench"
 	"github.com/spokefs/spokefs/prefetch/replay"
 )
 

@@ -13,9 +13,9 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/bench/trainbench"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/wire"
-	"github.com/spokefs/spokefs/internal/bench/trainbench"
 	"github.com/spokefs/spokefs/protocols/fuse"
 )
 

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/api"
-	"github.com/spokefs/spokefs/internal/base/atomicfile"
+	"github.com/spokefs/spokefs/internal/atomicfile"
 )
 
 // contextsFile is what 'spokefs login' stores (docs/formats/contexts.md).

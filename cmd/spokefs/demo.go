@@ -4,7 +4,7 @@ import (
 	"context"
 	"os"
 
-	"github.com/spokefs/spokefs/internal/bench/demo"
+	"github.com/spokefs/spokefs/cmd/spokefs/bench/demo"
 )
 
 type demoCmd struct {

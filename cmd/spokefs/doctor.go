@@ -12,8 +12,8 @@ import (
 	"github.com/spokefs/spokefs/cmd/spokefs/internal/doctor"
 	"github.com/spokefs/spokefs/cmd/spokefs/internal/support"
 	"github.com/spokefs/spokefs/cmd/spokefs/node"
+	"github.com/spokefs/spokefs/cmd/spokefs/setup"
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/internal/setup"
 )
 
 // configFiles is the argument of the commands that examine the nodes of this machine.

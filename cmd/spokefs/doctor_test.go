@@ -15,7 +15,7 @@ import (
 
 	"github.com/spokefs/spokefs/cmd/spokefs/internal/doctor"
 	"github.com/spokefs/spokefs/e2e/harness"
-	"github.com/spokefs/spokefs/internal/base/testenv"
+	"github.com/spokefs/spokefs/internal/testenv"
 )
 
 // doctor returns the findings as lines of "level check what".

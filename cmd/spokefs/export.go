@@ -12,7 +12,7 @@ import (
 	"github.com/spokefs/spokefs/cmd/spokefs/node"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/fabric/hubnode"
+	"github.com/spokefs/spokefs/fabric/hub/hubnode"
 )
 
 // exportArgs are what 'export' and 'hub export' have in common.

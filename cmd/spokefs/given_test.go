@@ -12,9 +12,9 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/control/ops"
+	"github.com/spokefs/spokefs/fabric/access/audit"
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/internal/access/audit"
-	"github.com/spokefs/spokefs/internal/control/ops"
 )
 
 func TestOnlyResetsAcceptAnEmptyValue(t *testing.T) {

@@ -8,10 +8,10 @@ import (
 
 	"github.com/spokefs/spokefs/cmd/spokefs/internal/kube"
 	"github.com/spokefs/spokefs/cmd/spokefs/node"
+	"github.com/spokefs/spokefs/cmd/spokefs/setup"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/identity"
-	"github.com/spokefs/spokefs/internal/setup"
 )
 
 type hubPrepare struct {

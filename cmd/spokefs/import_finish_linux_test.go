@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/testenv"
+	"github.com/spokefs/spokefs/internal/testenv"
 )
 
 // importShell is a hub that may import the directory "nas". Each of files has its name as content, unless it is called "empty".

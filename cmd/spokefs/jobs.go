@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
 	"github.com/spokefs/spokefs/prefetch"
+	"github.com/spokefs/spokefs/storage/transfer/bottleneck"
 )
 
 type jobsCmd struct {

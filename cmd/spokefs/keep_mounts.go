@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/host/mountkeeper"
+	"github.com/spokefs/spokefs/protocols/fuse/mountkeeper"
 )
 
 type spokeKeepMounts struct {

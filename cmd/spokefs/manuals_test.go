@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/e2e/harness"
-	"github.com/spokefs/spokefs/internal/base/testenv"
+	"github.com/spokefs/spokefs/internal/testenv"
 )
 
 // TestBashCompletes types into an interactive bash on a terminal, and lets it print each line once Tab has completed it.

@@ -6,10 +6,10 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 
+	"github.com/spokefs/spokefs/fabric/budget"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/host"
-	"github.com/spokefs/spokefs/internal/base/budget"
-	"github.com/spokefs/spokefs/internal/base/bufpool"
+	"github.com/spokefs/spokefs/internal/bufpool"
 )
 
 // limitMemory applies the limits that belong to the whole process.

@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/e2e/harness"
-	"github.com/spokefs/spokefs/internal/base/testenv"
-	"github.com/spokefs/spokefs/internal/host/mounts"
+	"github.com/spokefs/spokefs/internal/testenv"
 	"github.com/spokefs/spokefs/protocols/fuse"
+	"github.com/spokefs/spokefs/protocols/fuse/mounts"
 )
 
 // newMountShell is newShell for a test that mounts on these directories, as root.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/internal/host/mounts"
+	"github.com/spokefs/spokefs/protocols/fuse/mounts"
 )
 
 func existsLocally(name string) bool {

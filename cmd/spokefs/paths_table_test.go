@@ -12,9 +12,9 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/control/ops"
 	"github.com/spokefs/spokefs/e2e/harness"
-	"github.com/spokefs/spokefs/internal/base/testenv"
-	"github.com/spokefs/spokefs/internal/control/ops"
+	"github.com/spokefs/spokefs/internal/testenv"
 	"github.com/spokefs/spokefs/protocols/fuse"
 )
 

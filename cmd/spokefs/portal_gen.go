@@ -1,4 +1,4 @@
-// Code generated from internal/control/portalopts by 'make generate'. DO NOT EDIT.
+// Code generated from cmd/spokefs/control/portalopts by 'make generate'. DO NOT EDIT.
 
 package main
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spokefs/spokefs/cmd/spokefs/node"
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/fabric/hubnode"
+	"github.com/spokefs/spokefs/fabric/hub/hubnode"
 )
 
 type hubRecoveryKey struct {

@@ -9,9 +9,9 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/bench/nfsclient"
 	"github.com/spokefs/spokefs/e2e/harness"
-	"github.com/spokefs/spokefs/internal/base/testenv"
-	"github.com/spokefs/spokefs/internal/bench/nfsclient"
+	"github.com/spokefs/spokefs/internal/testenv"
 )
 
 func TestANewNamespaceHasAWayBack(t *testing.T) {

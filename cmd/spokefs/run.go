@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"github.com/spokefs/spokefs/internal/base/atomicfile"
+	"github.com/spokefs/spokefs/internal/atomicfile"
 )
 
 //go:embed sitecustomize.py

@@ -9,10 +9,10 @@ import (
 	"slices"
 
 	"github.com/spokefs/spokefs/cmd/spokefs/node"
+	"github.com/spokefs/spokefs/cmd/spokefs/setup"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/fabric/spokenode"
-	"github.com/spokefs/spokefs/internal/setup"
+	"github.com/spokefs/spokefs/fabric/spoke/spokenode"
 	"github.com/spokefs/spokefs/protocols/fuse"
 )
 

@@ -9,10 +9,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/setup"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/internal/host/mounts"
-	"github.com/spokefs/spokefs/internal/setup"
+	"github.com/spokefs/spokefs/protocols/fuse/mounts"
 )
 
 type umountCmd struct {

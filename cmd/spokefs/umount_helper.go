@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/spokefs/spokefs/internal/host/mounts"
+	"github.com/spokefs/spokefs/protocols/fuse/mounts"
 )
 
 // umountHelperName is the name under which umount(8) runs this program, through a link in /sbin.

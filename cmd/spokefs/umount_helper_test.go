@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/internal/base/testenv"
+	"github.com/spokefs/spokefs/internal/testenv"
 )
 
 // umountByHelper runs the helper as umount(8) would.

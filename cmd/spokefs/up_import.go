@@ -14,7 +14,7 @@ import (
 	"github.com/spokefs/spokefs/cmd/spokefs/node"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/internal/base/atomicfile"
+	"github.com/spokefs/spokefs/internal/atomicfile"
 )
 
 // importsFile takes the place of hub.import_dirs, since an `up` has no config file. It has one path on each line.

@@ -12,10 +12,10 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/spokefs/spokefs/fabric/access/password"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/access/password"
 )
 
 type userCmd struct {

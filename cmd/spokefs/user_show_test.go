@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spokefs/spokefs/internal/base/testenv"
+	"github.com/spokefs/spokefs/internal/testenv"
 )
 
 func TestShowAUserWithAKey(t *testing.T) {

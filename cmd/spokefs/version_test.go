@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/base/golden"
+	"github.com/spokefs/spokefs/internal/golden"
 )
 
 func TestVersionIsANumberWithoutTags(t *testing.T) {

@@ -121,7 +121,7 @@ func TestImports(t *testing.T) {
 		}
 	}
 	for key := range table {
-		if !used[key] && !planned[key] {
+		if !used[key] {
 			t.Errorf("the table lists %s, which does not exist", key)
 		}
 	}

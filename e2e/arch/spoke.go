@@ -9,7 +9,7 @@ func init() { maps.Copy(table, spokeParts) }
 // spokeParts has the parts of a spoke, from the bottom up. Those up to meta hold state under its lock, so they must never import
 // a part that has a disk or the hub: cache, journaling, remote or one after those. They use only the types of content and journal.
 var spokeParts = map[string]rule{
-	part("env"):        {imports: []string{"fabric", "internal/feature"}},
+	part("env"):        {imports: []string{"fabric", "fabric/feature"}},
 	part("contention"): {imports: []string{"fabric"}},
 	part("order"): {imports: []string{
 		"fabric", "fabric/namespace",
@@ -18,17 +18,17 @@ var spokeParts = map[string]rule{
 	part("locktable"): {imports: []string{part("jobs"), "fabric", "fabric/namespace"}},
 	part("earlier"):   {imports: []string{"storage"}},
 	part("content"): {imports: []string{
-		part("earlier"), "cache", "cache/journal", "fabric", "fabric/manifest", "fabric/namespace", "storage", "storage/chunk",
-		"internal/base/bytesample",
+		part("earlier"), "cache", "cache/journal", "fabric", "storage/manifest", "fabric/namespace", "storage", "storage/chunk",
+		"internal/bytesample",
 	}},
 	part("ahead"):     {imports: []string{part("content"), "cache", "fabric", "fabric/namespace", "prefetch/engine", "storage"}},
 	part("observers"): {imports: []string{"fabric", "fabric/namespace"}},
 	part("dirty"): {imports: []string{
-		part("content"), part("env"), part("jobs"), part("order"), "cache/journal", "fabric", "fabric/manifest", "fabric/namespace",
+		part("content"), part("env"), part("jobs"), part("order"), "cache/journal", "fabric", "storage/manifest", "fabric/namespace",
 		"storage", "storage/chunk",
 	}},
 	part("oplog"): {imports: []string{
-		part("env"), part("jobs"), part("order"), "cache/journal", "fabric", "fabric/namespace", "internal/base/invariant",
+		part("env"), part("jobs"), part("order"), "cache/journal", "fabric", "fabric/namespace", "internal/invariant",
 	}},
 	part("markers"): {imports: []string{
 		"fabric", "fabric/namespace",
@@ -70,7 +70,7 @@ var spokeParts = map[string]rule{
 	part("writeback"): {imports: []string{
 		part("commands"), part("content"), part("dirty"), part("env"), part("jobs"), part("journaling"), part("locktable"),
 		part("meta"), part("observers"), part("oplog"), part("order"), part("orphans"), part("quota"), part("remote"), "cache",
-		"cache/journal", "fabric", "fabric/internal/parkname", "fabric/namespace", "fabric/rights", "internal/base/invariant",
+		"cache/journal", "fabric", "fabric/internal/parkname", "fabric/namespace", "fabric/rights", "internal/invariant",
 		"storage", part("upload"),
 	}},
 	part("changes"): {imports: []string{

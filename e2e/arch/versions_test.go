@@ -29,7 +29,7 @@ func TestOnlyTheTableKnowsWhatAVersionHas(t *testing.T) {
 	}
 	for _, p := range packages(t) {
 		path, _ := ours(p.ImportPath)
-		if path == "internal/feature" || !anyMatch(shipped, path) {
+		if path == "fabric/feature" || !anyMatch(shipped, path) {
 			continue
 		}
 		for _, name := range p.GoFiles {

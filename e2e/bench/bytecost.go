@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/spokefs/spokefs/internal/bench/trainbench"
+	"github.com/spokefs/spokefs/cmd/spokefs/bench/trainbench"
 )
 
 // dataPath is one way on which bytes travel.

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/spokefs/spokefs/internal/bench/testbed"
-	"github.com/spokefs/spokefs/internal/bench/trainbench"
+	"github.com/spokefs/spokefs/cmd/spokefs/bench/testbed"
+	"github.com/spokefs/spokefs/cmd/spokefs/bench/trainbench"
 )
 
 // release is a hub of one binary, on a MinIO of its own. Its nodes have default settings.

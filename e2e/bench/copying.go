@@ -13,9 +13,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/bench/testbed"
+	"github.com/spokefs/spokefs/cmd/spokefs/bench/trainbench"
 	"github.com/spokefs/spokefs/e2e/harness"
-	"github.com/spokefs/spokefs/internal/bench/testbed"
-	"github.com/spokefs/spokefs/internal/bench/trainbench"
 )
 
 // The job of the step "copying", at scale 1. Two cores sustain its rate even in user-mode Linux.

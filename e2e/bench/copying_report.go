@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/spokefs/spokefs/internal/bench/trainbench"
+	"github.com/spokefs/spokefs/cmd/spokefs/bench/trainbench"
 )
 
 // present adds the outcomes to the report, draws them, and puts them on the page.

@@ -13,7 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/spokefs/spokefs/e2e/harness"
-	"github.com/spokefs/spokefs/internal/base/randperm"
+	"github.com/spokefs/spokefs/internal/randperm"
 )
 
 // The second part of the step "copying" times one run of a job that knows nothing of spokefs. It reads a whole data set, with

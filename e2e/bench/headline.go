@@ -11,8 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/spokefs/spokefs/internal/bench/testbed"
-	"github.com/spokefs/spokefs/internal/bench/trainbench"
+	"github.com/spokefs/spokefs/cmd/spokefs/bench/testbed"
+	"github.com/spokefs/spokefs/cmd/spokefs/bench/trainbench"
 )
 
 const (

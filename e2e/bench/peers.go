@@ -12,8 +12,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/spokefs/spokefs/internal/base/retry"
-	"github.com/spokefs/spokefs/internal/bench/child"
+	"github.com/spokefs/spokefs/cmd/spokefs/bench/child"
+	"github.com/spokefs/spokefs/internal/retry"
 )
 
 // peerCred is the key of the S3 servers that are compared with.

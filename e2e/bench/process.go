@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/bench/child"
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/internal/base/retry"
-	"github.com/spokefs/spokefs/internal/bench/child"
+	"github.com/spokefs/spokefs/internal/retry"
 )
 
 // process is a spokefs node, or a server it is compared with.

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/bench/testbed"
+	"github.com/spokefs/spokefs/cmd/spokefs/bench/testbed"
 )
 
 // The step "start" times the first import and the first load of a model at a new site, with the real libraries.

@@ -14,8 +14,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/spokefs/spokefs/internal/bench/testbed"
-	"github.com/spokefs/spokefs/internal/bench/trainbench"
+	"github.com/spokefs/spokefs/cmd/spokefs/bench/testbed"
+	"github.com/spokefs/spokefs/cmd/spokefs/bench/trainbench"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/spokefs/spokefs/internal/bench/testbed"
+	"github.com/spokefs/spokefs/cmd/spokefs/bench/testbed"
 )
 
 // versionPair is two versions of a model that weights.py has trained, and the library that saves them.

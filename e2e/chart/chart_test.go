@@ -13,10 +13,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/setup"
 	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/internal/base/testenv"
-	"github.com/spokefs/spokefs/internal/setup"
+	"github.com/spokefs/spokefs/internal/testenv"
 )
 
 func TestMain(m *testing.M) {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/internal/base/streaming"
+	"github.com/spokefs/spokefs/prefetch/streaming"
 )
 
 // bypassesPageCache reports whether a whole read of a file leaves none of it in the page cache.

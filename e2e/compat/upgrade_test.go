@@ -19,7 +19,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/internal/feature"
+	"github.com/spokefs/spokefs/fabric/feature"
 )
 
 // TestUpgrade opens the stores that released binaries wrote with make-store.sh, restores their backups, and promotes

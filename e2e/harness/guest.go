@@ -14,7 +14,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/bench/child"
+	"github.com/spokefs/spokefs/cmd/spokefs/bench/child"
 )
 
 // Guest is a kernel in user mode with NFS mounts, whose files are used from here.

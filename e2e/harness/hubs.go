@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/retry"
+	"github.com/spokefs/spokefs/internal/retry"
 )
 
 // settle gives a node its host, and the addresses that it keeps over restarts.

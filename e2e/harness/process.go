@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/bench/child"
+	"github.com/spokefs/spokefs/cmd/spokefs/bench/child"
 )
 
 // built has the folders of the binaries as its keys.

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/partial"
-	"github.com/spokefs/spokefs/internal/base/throttle"
+	"github.com/spokefs/spokefs/internal/partial"
+	"github.com/spokefs/spokefs/internal/throttle"
 	"github.com/spokefs/spokefs/storage"
 )
 

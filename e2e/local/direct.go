@@ -11,10 +11,10 @@ import (
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/wire"
-	"github.com/spokefs/spokefs/internal/base/bufpool"
-	"github.com/spokefs/spokefs/internal/base/partial"
-	"github.com/spokefs/spokefs/internal/traffic/direct"
+	"github.com/spokefs/spokefs/internal/bufpool"
+	"github.com/spokefs/spokefs/internal/partial"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/transfer/direct"
 )
 
 // bucketAddr is where a spoke from ShapedDirect finds the bucket. No socket has this address.

@@ -14,8 +14,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/wire"
-	"github.com/spokefs/spokefs/internal/traffic/direct"
 	"github.com/spokefs/spokefs/storage/disk"
+	"github.com/spokefs/spokefs/storage/transfer/direct"
 )
 
 // The wire's compressor creates a channel on first use, which must not belong to one test's synctest bubble.

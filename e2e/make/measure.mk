@@ -122,13 +122,13 @@ site: ## measure the WAN bytes of a site whose nodes share a cache, as processes
 ##@ Measure scale
 
 index: ## measure bytes per chunk, lookup time and the rate of saves in a hub index of ten million chunks
-	SPOKEFS_CHUNKS=10000000 $(GO) test -count=1 -v -timeout 2h -run 'IndexIsSmallAndFlat|SaveIntoALargeIndex' ./fabric/state
+	SPOKEFS_CHUNKS=10000000 $(GO) test -count=1 -v -timeout 2h -run 'IndexIsSmallAndFlat|SaveIntoALargeIndex' ./fabric/hub/state
 
 cachescale: ## measure startup time, memory and open files of a cache of ten million chunks
 	SPOKEFS_CHUNKS=10000000 $(GO) test -count=1 -v -timeout 1h -run TestALargeCacheStartsSmall ./cache
 
 import: ## measure the CPU time to import a generated listing of a million objects across a hub restart
-	SPOKEFS_OBJECTS=1000000 $(GO) test -count=1 -v -timeout 1h -run TestImportGoesOnAfterARestart ./fabric/hubnode
+	SPOKEFS_OBJECTS=1000000 $(GO) test -count=1 -v -timeout 1h -run TestImportGoesOnAfterARestart ./fabric/hub/hubnode
 
 busy: ## measure a hub under BUSY_NODES busy nodes in simulated time (SPOKEFS_SITES, _FILES, _FILE_KIB or _FILE_BYTES, _CHECKPOINT_KIB, _PREFETCH)
 	for n in $(BUSY_NODES); do SPOKEFS_NODES=$$n SPOKEFS_SITES=$${SPOKEFS_SITES:-$$((n > 250 ? n / 50 : 5))} SPOKEFS_FILES=$${SPOKEFS_FILES:-1000} \
@@ -143,4 +143,4 @@ namespace: ## measure a real hub with 20 million files, and a node that serves 1
 
 scale: busy ## also measure garbage collection at two sizes, and the hub and the membership with 1,000 idle nodes
 	for n in 1500 15000; do SPOKEFS_FILES=$$n $(GO) test -count=1 -v -timeout 1h -run TestMaintenance ./e2e/scale || exit 1; done
-	for n in 100 1000; do SPOKEFS_NODES=$$n SPOKEFS_RENEWALS=12 $(GO) test -count=1 -p 1 -v -timeout 1h -run 'TestHubWithManyNodes|TestMembership' ./e2e/scale ./internal/site/sitecache || exit 1; done
+	for n in 100 1000; do SPOKEFS_NODES=$$n SPOKEFS_RENEWALS=12 $(GO) test -count=1 -p 1 -v -timeout 1h -run 'TestHubWithManyNodes|TestMembership' ./e2e/scale ./fabric/spoke/site/sitecache || exit 1; done

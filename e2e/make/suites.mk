@@ -2,7 +2,7 @@
 .PHONY: sim soak sick growth explore mutants fuzz chaos nfs-site e2e-kube e2e-regions e2e-checkpoints e2e-dist terraform clouds s3-clients smb-judges arm64
 SEEDS ?= 300
 WORLD ?= 2 2 1 10000000
-PACKAGES ?= ./fabric/... ./cache/... ./storage/... ./prefetch/... ./internal/... ./protocols/...
+PACKAGES ?= ./cmd/spokefs/control/... ./cmd/spokefs/setup ./fabric/... ./cache/... ./storage/... ./prefetch/... ./internal/... ./protocols/...
 
 ##@ Longer simulations and fault tests
 
@@ -11,8 +11,8 @@ sim: ## run the seeded simulations; SEED=n replays one seed, SEEDS=n runs that m
 	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) SPOKEFS_REPLAY=1 $(GO) test -count=1 -timeout 1h -v -run 'TestSim|TestCheckpoints|TestReplay' -p 1 ./e2e/sim/...
 	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -run 'TestRandom|TestRace|TestStepsAre' ./fabric/memfs ./fabric/spoke
 	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -timeout 1h -run 'TestSimCollect' ./fabric/hub
-	SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -timeout 1h -run 'TestSimCut' ./fabric/hubnode/internal/replica
-	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -timeout 1h -run 'TestSimSite|TestSimCopy' ./internal/site/sitecache ./fabric/spokenode/internal/mirror
+	SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -timeout 1h -run 'TestSimCut' ./fabric/hub/hubnode/internal/replica
+	SPOKEFS_SEED=$(SEED) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -timeout 1h -run 'TestSimSite|TestSimCopy' ./fabric/spoke/site/sitecache ./fabric/spoke/spokenode/internal/mirror
 
 soak: ## simulate whole nodes for SEEDS=n seeds starting at FIRST=n, continuing after a failure
 	SPOKEFS_ALL=1 SPOKEFS_FIRST=$(FIRST) SPOKEFS_SEEDS=$(SEEDS) $(GO) test -count=1 -timeout 0 -v -run 'TestSim|TestCheckpoints' ./e2e/sim

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/testenv"
+	"github.com/spokefs/spokefs/internal/testenv"
 )
 
 // root is the module's, from here.
@@ -34,7 +34,7 @@ var sims = map[string]struct{ pkg, test, seeds string }{
 	"namespace": {"fabric/namespace", "^TestSim$", "1000"},
 	"nodes":     {"e2e/sim", "^TestSim$", "1000"},
 	"versions":  {"e2e/sim", "^TestSimVersions$", "100"},
-	"copy":      {"fabric/spokenode/internal/mirror", "^TestSimCopy$", "1000"},
+	"copy":      {"fabric/spoke/spokenode/internal/mirror", "^TestSimCopy$", "1000"},
 	"locks":     {"fabric/spoke", "^TestALockProtectsWhatWasWrittenUnderIt$", ""},
 	"lockcache": {"fabric/spoke", "^TestCachedLocksGiveWay$", ""},
 	"abandoned": {"fabric/spoke", "^TestAnAbandonedChangeNeverLands$", ""},
@@ -47,10 +47,10 @@ var sims = map[string]struct{ pkg, test, seeds string }{
 	"recheck":   {"fabric/spoke", "^TestChangesUnderANewLeaderAreSeen$", ""},
 	"parks":     {"fabric/spoke", "^TestAcceptedLossIsParked$", ""},
 	"restores":  {"fabric/spoke", "^TestWritesOverLostContentAreParked$", ""},
-	"rollback":  {"fabric/hubnode", "^Test(AnOldDiskLeavesANewerStandbyAlone|NewBackupsDoNotPushOutTheLostHubs)$", ""},
-	"deaddisk":  {"fabric/spokenode/internal/mirror", "^TestADeadDiskStopsTheNodeAndKeepsTheCopy$", ""},
-	"site":      {"internal/site/sitecache", "^TestSimSite$", "1000"},
-	"peers":     {"internal/site/sitecache", "^TestOneNodeFails$", ""},
+	"rollback":  {"fabric/hub/hubnode", "^Test(AnOldDiskLeavesANewerStandbyAlone|NewBackupsDoNotPushOutTheLostHubs)$", ""},
+	"deaddisk":  {"fabric/spoke/spokenode/internal/mirror", "^TestADeadDiskStopsTheNodeAndKeepsTheCopy$", ""},
+	"site":      {"fabric/spoke/site/sitecache", "^TestSimSite$", "1000"},
+	"peers":     {"fabric/spoke/site/sitecache", "^TestOneNodeFails$", ""},
 	"fronts":    {"e2e/cluster", "^TestFrontEndsAreLinearizable$", "10"},
 
 	"checkpoints": {"e2e/sim", "^TestCheckpoints$", "1000"},

@@ -2,7 +2,7 @@
 // a time, no cache. It forwards to the client that the spokefs binary uses for its benchmarks.
 package nfsclient
 
-import "github.com/spokefs/spokefs/internal/bench/nfsclient"
+import "github.com/spokefs/spokefs/cmd/spokefs/bench/nfsclient"
 
 // Entry is one name of a directory.
 type Entry = nfsclient.Entry

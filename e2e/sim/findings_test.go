@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/monitor/health"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/internal/monitor/health"
 )
 
 // This file checks one rule: if a client's calls have failed or hung for a minute, some finding names the cause.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/caller"
+	"github.com/spokefs/spokefs/fabric/caller"
 )
 
 // kernel is what a kernel keeps of a FUSE mount: attributes as long as it was told, and the pages of

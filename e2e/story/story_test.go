@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/e2e/harness"
-	"github.com/spokefs/spokefs/internal/base/testenv"
+	"github.com/spokefs/spokefs/internal/testenv"
 	"github.com/spokefs/spokefs/protocols/fuse"
 )
 

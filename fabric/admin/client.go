@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/notice"
+	"github.com/spokefs/spokefs/internal/notice"
 )
 
 // Client is a Node reached over its socket.

@@ -6,8 +6,8 @@ import (
 	"os"
 	"strings"
 
+	"github.com/spokefs/spokefs/e2e/examplehub"
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/internal/examplehub"
 )
 
 // This writes a file and reads it back, without a mount.

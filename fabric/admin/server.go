@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/crash"
+	"github.com/spokefs/spokefs/internal/crash"
 )
 
 // maxBody bounds a request that is not a file's content, in bytes.

@@ -1,4 +1,4 @@
-// Code generated from internal/control/ops by 'make generate'. DO NOT EDIT.
+// Code generated from cmd/spokefs/control/ops by 'make generate'. DO NOT EDIT.
 
 package api
 

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"log"
 
+	"github.com/spokefs/spokefs/e2e/examplehub"
 	"github.com/spokefs/spokefs/fabric/api"
-	"github.com/spokefs/spokefs/internal/examplehub"
 )
 
 // This takes a snapshot of a namespace, and lists its snapshots.

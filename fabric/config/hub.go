@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/textfile"
+	"github.com/spokefs/spokefs/internal/textfile"
 	"github.com/spokefs/spokefs/storage"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"github.com/pelletier/go-toml/v2"
 
-	"github.com/spokefs/spokefs/internal/base/textfile"
+	"github.com/spokefs/spokefs/internal/textfile"
 )
 
 // Load reads, completes and validates a file. An error names the file, the key and, for syntax, the line.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/retry"
+	"github.com/spokefs/spokefs/internal/retry"
 )
 
 // Split returns the names in a path.

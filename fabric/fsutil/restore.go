@@ -12,7 +12,7 @@ import (
 	"sync"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/notice"
+	"github.com/spokefs/spokefs/internal/notice"
 )
 
 // Restore copies a file or tree from a snapshot to a path, sharing its content. Files at the destination are

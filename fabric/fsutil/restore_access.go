@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/notice"
+	"github.com/spokefs/spokefs/internal/notice"
 )
 
 // A restore opens nothing to anybody: it gives back no access that has been taken away since the snapshot, and what it takes out

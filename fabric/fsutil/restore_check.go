@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/notice"
+	"github.com/spokefs/spokefs/internal/notice"
 )
 
 // namedChanges is how many of the paths that it replaces a restore names.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/retry"
+	"github.com/spokefs/spokefs/internal/retry"
 )
 
 // A restored file normally exists beside the one that it replaces for a moment, and files come in the order of their

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/notice"
+	"github.com/spokefs/spokefs/internal/notice"
 )
 
 // Version is one version of a file or directory.

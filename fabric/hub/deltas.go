@@ -7,10 +7,10 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/spokefs/spokefs/internal/base/bufpool"
-	"github.com/spokefs/spokefs/internal/traffic/delta"
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
+	"github.com/spokefs/spokefs/internal/bufpool"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/transfer"
+	"github.com/spokefs/spokefs/storage/transfer/delta"
 )
 
 // The hub's end of deltas. The spoke always names the base, and the hub reads it as it reads any blob of the namespace.

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric/kv"
-	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/manifest"
 )
 
 // planPage plans the next page of a run. What an earlier run has imported of excluded keys stays.

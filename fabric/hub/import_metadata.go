@@ -10,8 +10,8 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/internal/export/plain"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/plain"
 )
 
 // describedSource is a source whose objects have metadata.

@@ -5,10 +5,10 @@ import (
 	"encoding/binary"
 	"sync"
 
-	"github.com/spokefs/spokefs/internal/base/recent"
-	"github.com/spokefs/spokefs/internal/traffic/delta"
+	"github.com/spokefs/spokefs/internal/recent"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/pack"
+	"github.com/spokefs/spokefs/storage/transfer/delta"
 )
 
 // keptDeltas has the short deltas that this node has lately received or made. The sites that load a model usually have the version

@@ -5,11 +5,11 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/spokefs/spokefs/fabric/consensus/model"
+	"github.com/spokefs/spokefs/fabric/hub/consensus/model"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/transfer"
 )
 
 // A read of a pack that is gone fails while nobody has the content, and is served once a node has it,

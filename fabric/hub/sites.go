@@ -8,7 +8,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
-	"github.com/spokefs/spokefs/internal/base/recent"
+	"github.com/spokefs/spokefs/internal/recent"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
-	"github.com/spokefs/spokefs/internal/base/retry"
+	"github.com/spokefs/spokefs/internal/retry"
 )
 
 // maxSnapshotDirs limits the SnapshotDirs on which nodes may have rights, because all of them are recalled when a

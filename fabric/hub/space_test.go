@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/consensus/model"
 	"github.com/spokefs/spokefs/fabric/hub"
+	"github.com/spokefs/spokefs/fabric/hub/consensus/model"
 	"github.com/spokefs/spokefs/fabric/namespace"
 )
 

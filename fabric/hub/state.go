@@ -66,11 +66,11 @@ func hasW(v kv.View, ino fabric.Ino, id fabric.SessionID) bool {
 	return ok && owner == id
 }
 
-// Log puts the commands of one namespace into one durable order. fabric/consensus implements it, and
+// Log puts the commands of one namespace into one durable order. fabric/hub/consensus implements it, and
 // fabric/hub/logtest tests implementations.
 type Log = group.Log
 
-// State is the namespace's committed state at this node. fabric/state implements it.
+// State is the namespace's committed state at this node. fabric/hub/state implements it.
 type State = group.State
 
 // Packs stores the namespace's blobs and finds them through the same state. *pack.Store implements it.

@@ -9,7 +9,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/spokefs/spokefs/internal/base/golden"
+	"github.com/spokefs/spokefs/internal/golden"
 )
 
 func TestRecoveryKeysAndSealedSecretsNeverChange(t *testing.T) {

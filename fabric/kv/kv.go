@@ -1,11 +1,11 @@
-// Package kv defines the ordered key-value view that state machines read and write. fabric/state implements it on
+// Package kv defines the ordered key-value view that state machines read and write. fabric/hub/state implements it on
 // Pebble, and Mem is the reference implementation.
 package kv
 
 import "iter"
 
 // View is one batch over a store, and reads its own writes. It copies the keys and values that it is given. Those that
-// it returns are valid until the next call. A read error is sticky, and fabric/state checks it before it commits. A
+// it returns are valid until the next call. A read error is sticky, and fabric/hub/state checks it before it commits. A
 // View is not safe for concurrent use.
 type View interface {
 	Get(key []byte) (value []byte, ok bool)

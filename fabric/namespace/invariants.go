@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/invariant"
+	"github.com/spokefs/spokefs/internal/invariant"
 	"github.com/spokefs/spokefs/storage"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/golden"
+	"github.com/spokefs/spokefs/internal/golden"
 )
 
 var staff = Limits{UIDs: IDs{{1000, 1999}}, GIDs: IDs{{100, 100}}}

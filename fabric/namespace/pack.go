@@ -7,7 +7,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
-	"github.com/spokefs/spokefs/internal/base/invariant"
+	"github.com/spokefs/spokefs/internal/invariant"
 	"github.com/spokefs/spokefs/storage"
 )
 

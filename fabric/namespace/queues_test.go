@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/golden"
+	"github.com/spokefs/spokefs/internal/golden"
 )
 
 // queued is a deferred op of a queue, by the position of its number in the allotment.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/golden"
+	"github.com/spokefs/spokefs/internal/golden"
 )
 
 // promising is a stepper that has credit for 10 inodes.

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/golden"
+	"github.com/spokefs/spokefs/internal/golden"
 )
 
 func TestSavedQuotasLastAsLongAsTheirSnapshot(t *testing.T) {

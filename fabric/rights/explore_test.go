@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/testenv"
+	"github.com/spokefs/spokefs/internal/testenv"
 )
 
 // The explorer goes through every state of a small world, breadth first: the same steps of Table and Held as

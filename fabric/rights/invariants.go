@@ -1,6 +1,6 @@
 package rights
 
-import "github.com/spokefs/spokefs/internal/base/invariant"
+import "github.com/spokefs/spokefs/internal/invariant"
 
 // assertNoConflict checks, before a grant, that no other session holds a right that conflicts with it.
 func (t *Table) assertNoConflict(i *inode, s *session, right Right) {

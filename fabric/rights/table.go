@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/invariant"
+	"github.com/spokefs/spokefs/internal/invariant"
 )
 
 // Config holds the limits of a Table.

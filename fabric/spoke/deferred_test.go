@@ -13,7 +13,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/fstest"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke"
-	"github.com/spokefs/spokefs/internal/base/testenv"
+	"github.com/spokefs/spokefs/internal/testenv"
 )
 
 // deferring is a portal whose callers need nothing to be durable before Sync.

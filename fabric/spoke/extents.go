@@ -2,9 +2,9 @@ package spoke
 
 import (
 	"github.com/spokefs/spokefs/cache"
+	"github.com/spokefs/spokefs/cache/plaincopy"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
-	"github.com/spokefs/spokefs/internal/base/plaincopy"
 )
 
 // ReadExtents implements fabric.ExtentReader. Like ReadAt, it checks the right before and after.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"sync"
 
+	"github.com/spokefs/spokefs/fabric/caller"
 	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/internal/base/caller"
 )
 
 // This file lets a reader follow a file that grows at another node, without holding up the writer. See "Following a log" in

@@ -19,7 +19,7 @@ import (
 	"github.com/spokefs/spokefs/e2e/local"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/spoke"
-	"github.com/spokefs/spokefs/internal/base/testenv"
+	"github.com/spokefs/spokefs/internal/testenv"
 )
 
 // clientRate is how fast the client writes and reads, in bytes per second. Computing takes no simulated time.

@@ -4,11 +4,11 @@ import (
 	"context"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/caller"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/locks"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
-	"github.com/spokefs/spokefs/internal/base/caller"
 )
 
 // TryLock takes a lock, or returns Locked.

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/caller"
 	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/internal/base/caller"
 )
 
 // Make creates an inode. A regular file without a name is a temporary one, for Replace or Discard. If the op is deferred,

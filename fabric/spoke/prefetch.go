@@ -13,7 +13,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/starts"
-	"github.com/spokefs/spokefs/internal/base/waits"
+	"github.com/spokefs/spokefs/internal/waits"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/engine"
 )

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spokefs/spokefs/e2e/local"
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/caller"
+	"github.com/spokefs/spokefs/fabric/caller"
 )
 
 func TestOneNodeAtATimeUsesAWALDatabase(t *testing.T) {

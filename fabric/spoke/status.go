@@ -5,7 +5,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
-	"github.com/spokefs/spokefs/internal/base/waits"
+	"github.com/spokefs/spokefs/internal/waits"
 )
 
 // Status is a snapshot of the spoke's state.

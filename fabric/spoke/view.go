@@ -4,10 +4,10 @@ import (
 	"context"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/caller"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
-	"github.com/spokefs/spokefs/internal/base/caller"
 )
 
 // view is one caller's fabric.FS. Its methods copy the names that they are given, because a command may outlive its

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spokefs/spokefs/e2e/local"
 	"github.com/spokefs/spokefs/fabric/spoke"
-	"github.com/spokefs/spokefs/internal/base/testenv"
+	"github.com/spokefs/spokefs/internal/testenv"
 )
 
 func TestWeightsShrinkWhileTheLinkIsTheLimit(t *testing.T) {

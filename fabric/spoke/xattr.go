@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/caller"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/names"
-	"github.com/spokefs/spokefs/internal/base/caller"
 )
 
 // Xattr implements fabric.FS.

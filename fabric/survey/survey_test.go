@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/spokefs/spokefs/internal/base/golden"
+	"github.com/spokefs/spokefs/internal/golden"
 )
 
 func TestAListSurvivesItsEncoding(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
-	"github.com/spokefs/spokefs/internal/base/invariant"
+	"github.com/spokefs/spokefs/internal/invariant"
 )
 
 // Kinds of records: the first byte of a key; the name follows.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric/kv"
-	"github.com/spokefs/spokefs/internal/base/invariant"
+	"github.com/spokefs/spokefs/internal/invariant"
 )
 
 func TestACommandOfALaterReleaseStopsTheNode(t *testing.T) {

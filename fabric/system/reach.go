@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spokefs/spokefs/fabric/feature"
 	"github.com/spokefs/spokefs/fabric/kv"
-	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // This file decides which portals users and keys reach. Having no list and no role means all of them, so whatever takes the

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/feature"
+	"github.com/spokefs/spokefs/fabric/feature"
 )
 
 // newReach returns a hub with the namespaces red and blue, each with a portal of its name.

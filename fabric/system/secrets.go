@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/feature"
 	"github.com/spokefs/spokefs/fabric/kv"
-	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // Commands and records go to the bucket, so they have S3 secrets and the hashes of passwords only in sealed form. Apply never

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/golden"
-	"github.com/spokefs/spokefs/internal/feature"
+	"github.com/spokefs/spokefs/fabric/feature"
+	"github.com/spokefs/spokefs/internal/golden"
 )
 
 // markingVault puts its letter before a secret, and opens only what has it.

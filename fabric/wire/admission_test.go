@@ -16,10 +16,10 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/internal/base/testenv"
-	"github.com/spokefs/spokefs/internal/traffic/delta"
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
+	"github.com/spokefs/spokefs/internal/testenv"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/transfer"
+	"github.com/spokefs/spokefs/storage/transfer/delta"
 )
 
 // pausedBucket keeps large Puts until it is resumed, and stores nothing.

@@ -7,7 +7,7 @@ import (
 
 	"google.golang.org/grpc/credentials"
 
-	"github.com/spokefs/spokefs/internal/base/tlsbatch"
+	"github.com/spokefs/spokefs/internal/tlsbatch"
 )
 
 // batchingTLS is TLS that moves several records per system call. It makes gRPC's read buffer unnecessary.

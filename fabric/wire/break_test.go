@@ -14,8 +14,8 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/transfer"
 )
 
 // cable is a dialer whose connections can be cut.

@@ -14,13 +14,13 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/wire/internal/bulk"
-	"github.com/spokefs/spokefs/internal/base/golden"
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
+	"github.com/spokefs/spokefs/internal/golden"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/mem"
 	"github.com/spokefs/spokefs/storage/storagetest"
+	"github.com/spokefs/spokefs/storage/transfer"
 )
 
 // sendContentAsLastRelease does as release 0.6.0 before it has heard the cluster version: it uses gRPC, and states no sizes.

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/spokefs/spokefs/fabric/wire/internal/bulk"
-	"github.com/spokefs/spokefs/internal/base/bufpool"
+	"github.com/spokefs/spokefs/internal/bufpool"
 )
 
 // Fetch, FetchRange and Put run on the bulk protocol. Both ends present its streams as those of

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/connectivity"
 
 	"github.com/spokefs/spokefs/fabric/wire/internal/bulk"
-	"github.com/spokefs/spokefs/internal/base/retry"
-	"github.com/spokefs/spokefs/internal/base/tlsbatch"
+	"github.com/spokefs/spokefs/internal/retry"
+	"github.com/spokefs/spokefs/internal/tlsbatch"
 )
 
 // bulkConn keeps a bulk connection to a hub node. It connects on demand, and again after a break.

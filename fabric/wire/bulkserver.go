@@ -15,8 +15,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/spokefs/spokefs/fabric/wire/internal/bulk"
-	"github.com/spokefs/spokefs/internal/base/bufpool"
-	"github.com/spokefs/spokefs/internal/base/tlsbatch"
+	"github.com/spokefs/spokefs/internal/bufpool"
+	"github.com/spokefs/spokefs/internal/tlsbatch"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 )
 

@@ -19,13 +19,13 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
-	"github.com/spokefs/spokefs/internal/base/bufpool"
-	"github.com/spokefs/spokefs/internal/traffic/delta"
-	"github.com/spokefs/spokefs/internal/traffic/direct"
-	"github.com/spokefs/spokefs/internal/traffic/slicing"
-	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
+	"github.com/spokefs/spokefs/internal/bufpool"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/transfer/delta"
+	"github.com/spokefs/spokefs/storage/transfer/direct"
+	"github.com/spokefs/spokefs/storage/transfer/slicing"
+	"github.com/spokefs/spokefs/storage/transfer/wanlimit"
 )
 
 // Client is a spoke node's connection to the hub. It finds the hub node that leads each namespace. To each hub node it

@@ -7,10 +7,10 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/identity"
-	"github.com/spokefs/spokefs/internal/traffic/direct"
-	"github.com/spokefs/spokefs/internal/traffic/observe"
-	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
+	"github.com/spokefs/spokefs/fabric/observe"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/transfer/direct"
+	"github.com/spokefs/spokefs/storage/transfer/wanlimit"
 )
 
 // DialFunc makes a TCP connection.

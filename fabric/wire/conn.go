@@ -14,8 +14,8 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
+	"github.com/spokefs/spokefs/storage/transfer"
 )
 
 // Conn is a session of this node, and implements spoke.Hub. It outlives connections, because each call carries the

@@ -6,9 +6,9 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/identity"
-	"github.com/spokefs/spokefs/internal/traffic/direct"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/transfer/direct"
 )
 
 // This file carries the calls with which a node writes packs to the bucket itself.

@@ -10,7 +10,7 @@ import (
 	// The codec of all other messages, which ours hands them to.
 	_ "google.golang.org/grpc/encoding/proto"
 
-	"github.com/spokefs/spokefs/internal/base/bufpool"
+	"github.com/spokefs/spokefs/internal/bufpool"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
 )

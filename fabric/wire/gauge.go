@@ -4,7 +4,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/inflight"
+	"github.com/spokefs/spokefs/internal/inflight"
 )
 
 // linkGauge applies package inflight to a client's sockets, to find how many connections carry what is in flight.

@@ -8,8 +8,8 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/rights"
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/transfer"
 )
 
 // bog is a dialer whose connections can get stuck: nothing more comes in on those there are.

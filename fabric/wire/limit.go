@@ -9,10 +9,10 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
-	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/transfer"
+	"github.com/spokefs/spokefs/storage/transfer/wanlimit"
 )
 
 // This file applies Config.Limiter to a client. A call that is not named here, such as Renew, Events or Ack, never waits.

@@ -21,10 +21,10 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/startlist"
 	"github.com/spokefs/spokefs/fabric/survey"
-	"github.com/spokefs/spokefs/internal/traffic/direct"
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/transfer"
+	"github.com/spokefs/spokefs/storage/transfer/direct"
 )
 
 // drain runs a fetch and gives its last error.

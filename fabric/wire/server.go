@@ -25,9 +25,9 @@ import (
 	"github.com/spokefs/spokefs/fabric/startlist"
 	"github.com/spokefs/spokefs/fabric/survey"
 	"github.com/spokefs/spokefs/fabric/wire/internal/bulk"
-	"github.com/spokefs/spokefs/internal/base/bufpool"
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
+	"github.com/spokefs/spokefs/internal/bufpool"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
+	"github.com/spokefs/spokefs/storage/transfer"
 )
 
 // Session is the hub's side of one node's session. spoke.Hub documents the methods.

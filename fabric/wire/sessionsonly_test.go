@@ -8,8 +8,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
-	"github.com/spokefs/spokefs/internal/traffic/direct"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/transfer/direct"
 )
 
 // sessionsOnly is the rest of Deps for a hub that has nothing but sessions. Package hubnode tests those calls.

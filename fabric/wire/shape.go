@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/bufpool"
+	"github.com/spokefs/spokefs/internal/bufpool"
 )
 
 // Shape makes a link as slow as a distant one, for trials on one machine. The zero value changes nothing.

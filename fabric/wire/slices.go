@@ -1,8 +1,8 @@
 package wire
 
 import (
-	"github.com/spokefs/spokefs/internal/traffic/slicing"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/transfer/slicing"
 )
 
 func putSlices(wanted slicing.Wanted, refs []storage.Ref) []uint64 {

@@ -3,8 +3,8 @@ package wire
 import (
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/percore"
-	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
+	"github.com/spokefs/spokefs/internal/percore"
+	"github.com/spokefs/spokefs/storage/transfer/wanlimit"
 )
 
 // deltaRate returns the rate of a link from which on deltas cost a machine more time than they save, in bytes per second. One core

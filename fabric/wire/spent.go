@@ -6,7 +6,7 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
-	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
+	"github.com/spokefs/spokefs/storage/transfer/bottleneck"
 )
 
 // A fetch's trailer says how many microseconds its blobs have waited for the bucket and for the hub itself, and whether the

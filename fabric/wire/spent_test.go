@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/traffic/bottleneck"
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/transfer"
+	"github.com/spokefs/spokefs/storage/transfer/bottleneck"
 )
 
 // bucketBound is a store that says that it has waited for its bucket.

@@ -9,9 +9,9 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/identity"
-	"github.com/spokefs/spokefs/internal/base/testenv"
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
+	"github.com/spokefs/spokefs/internal/testenv"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/transfer"
 )
 
 func TestEachOfThreeHubNodesHasAThirdOfTheSessions(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/identity"
-	"github.com/spokefs/spokefs/internal/base/retry"
+	"github.com/spokefs/spokefs/internal/retry"
 )
 
 // Spokes only dial out. So that the hub can call them, each spoke node keeps a stream open to each hub node. The stream

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
+	"github.com/spokefs/spokefs/storage/transfer/wanlimit"
 )
 
 func TestALowUploadRateIsTheLimitFromTheStart(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/inflight"
+	"github.com/spokefs/spokefs/internal/inflight"
 )
 
 // uploadGate admits large Puts. As many send at once as the link needs connections, so that on a slow link each one

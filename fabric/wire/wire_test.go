@@ -17,12 +17,12 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/startlist"
 	"github.com/spokefs/spokefs/fabric/survey"
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/mem"
 	"github.com/spokefs/spokefs/storage/storagetest"
+	"github.com/spokefs/spokefs/storage/transfer"
 )
 
 func same(t *testing.T, what string, got, want any) {

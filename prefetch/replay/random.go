@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/randperm"
+	"github.com/spokefs/spokefs/internal/randperm"
 )
 
 // A random workload is put together from parts, so that the planner meets jobs that nobody has tuned it for. It has one

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spokefs/spokefs/internal/base/testenv"
+	"github.com/spokefs/spokefs/internal/testenv"
 )
 
 var firstSeed = flag.Uint64("seed", 0, "the first seed of the fresh random workloads; 0 draws one")

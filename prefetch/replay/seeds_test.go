@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/testenv"
+	"github.com/spokefs/spokefs/internal/testenv"
 )
 
 // Each of these random workloads once made the planner loop without end, or lose to a simple cache.

@@ -20,7 +20,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/internal/host/mounts"
+	"github.com/spokefs/spokefs/protocols/fuse/mounts"
 )
 
 const (

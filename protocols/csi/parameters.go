@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/internal/host/mounts"
+	"github.com/spokefs/spokefs/protocols/fuse/mounts"
 )
 
 // defaultCapacity is the quota of a volume whose request names no size.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"log/slog"
 
-	"github.com/spokefs/spokefs/internal/base/crash"
+	"github.com/spokefs/spokefs/internal/crash"
 )
 
 // panicWatch handles the library's log. The library recovers from a panic in any command, and only logs a warning.

@@ -18,7 +18,7 @@ import (
 	"github.com/jlaffaye/ftp"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/fronttest"
+	"github.com/spokefs/spokefs/protocols/fronttest"
 )
 
 // rig is a server with a client that has signed in.

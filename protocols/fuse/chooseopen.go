@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/mountinfo"
+	"github.com/spokefs/spokefs/internal/mountinfo"
 )
 
 // A snapshot's mount turns to no-open by itself where that takes nothing away. The kernel has no way back.

@@ -7,7 +7,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/streaming"
+	"github.com/spokefs/spokefs/prefetch/streaming"
 )
 
 // cacheFlags returns how the kernel is to cache a file that is opened with the given flags. Writers, streams and readers

@@ -9,8 +9,8 @@ import (
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 
+	"github.com/spokefs/spokefs/cache/plaincopy"
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/plaincopy"
 	"github.com/spokefs/spokefs/protocols/fuse/internal/copies"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/spokefs/spokefs/internal/base/mountinfo"
+	"github.com/spokefs/spokefs/internal/mountinfo"
 )
 
 // Place identifies one mount of spokefs on this machine, even after its process was killed. The directory alone would

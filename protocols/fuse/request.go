@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/caller"
-	"github.com/spokefs/spokefs/internal/base/stack"
-	"github.com/spokefs/spokefs/internal/traffic/observe"
+	"github.com/spokefs/spokefs/fabric/caller"
+	"github.com/spokefs/spokefs/fabric/observe"
+	"github.com/spokefs/spokefs/internal/stack"
 )
 
 // request is the context of one request of the kernel.

@@ -7,7 +7,7 @@ import (
 	"net/netip"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/traffic/observe"
+	"github.com/spokefs/spokefs/fabric/observe"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/lockmgr"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/portmap"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/rpc"

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/traffic/observe"
+	"github.com/spokefs/spokefs/fabric/observe"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/lockmgr"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/nfs4"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/rpc"

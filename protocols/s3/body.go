@@ -8,7 +8,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/crash"
+	"github.com/spokefs/spokefs/internal/crash"
 	"github.com/spokefs/spokefs/protocols/internal/splice"
 )
 

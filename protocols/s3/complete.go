@@ -14,7 +14,7 @@ import (
 	"github.com/versity/versitygw/s3response"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/caller"
+	"github.com/spokefs/spokefs/fabric/caller"
 	"github.com/spokefs/spokefs/protocols/s3/internal/policy"
 )
 

@@ -13,7 +13,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/spokefs/spokefs/internal/base/caller"
+	"github.com/spokefs/spokefs/fabric/caller"
 	"github.com/spokefs/spokefs/protocols/internal/conns"
 	"github.com/spokefs/spokefs/protocols/internal/splice"
 )

@@ -7,7 +7,7 @@ import (
 	"github.com/versity/versitygw/s3err"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/caller"
+	"github.com/spokefs/spokefs/fabric/caller"
 )
 
 // In S3 a prefix exists as long as a key has it, whereas a directory stays until it is removed. An extended

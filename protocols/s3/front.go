@@ -17,7 +17,7 @@ import (
 	"github.com/versity/versitygw/s3api/utils"
 	"github.com/versity/versitygw/s3err"
 
-	"github.com/spokefs/spokefs/internal/hints/plan"
+	"github.com/spokefs/spokefs/fabric/spoke/hints/plan"
 )
 
 // front comes before the gateway's routes, and does what the gateway lacks: version 2 signatures, anonymous

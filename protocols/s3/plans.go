@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/hints/plan"
+	"github.com/spokefs/spokefs/fabric/spoke/hints/plan"
 	"github.com/spokefs/spokefs/protocols/s3/internal/policy"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/hints/plan"
+	"github.com/spokefs/spokefs/fabric/spoke/hints/plan"
 )
 
 // resolver answers a plan with its number of files and those that were skipped, or with the error's code.

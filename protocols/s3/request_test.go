@@ -15,7 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 
-	"github.com/spokefs/spokefs/internal/fronttest"
+	"github.com/spokefs/spokefs/protocols/fronttest"
 )
 
 // signingClient sends signed requests over one connection, so a request fails if the one before has spoiled the connection.

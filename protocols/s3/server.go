@@ -26,10 +26,10 @@ import (
 	"github.com/versity/versitygw/s3err"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/access/squash"
-	"github.com/spokefs/spokefs/internal/base/crash"
-	"github.com/spokefs/spokefs/internal/hints/plan"
-	"github.com/spokefs/spokefs/internal/traffic/observe"
+	"github.com/spokefs/spokefs/fabric/access/squash"
+	"github.com/spokefs/spokefs/fabric/observe"
+	"github.com/spokefs/spokefs/fabric/spoke/hints/plan"
+	"github.com/spokefs/spokefs/internal/crash"
 )
 
 // Key is an access key and the user that it acts as.

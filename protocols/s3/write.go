@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/caller"
+	"github.com/spokefs/spokefs/fabric/caller"
 	"github.com/spokefs/spokefs/protocols/internal/overwrite"
 )
 

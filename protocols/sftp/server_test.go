@@ -14,7 +14,7 @@ import (
 	"github.com/pkg/sftp"
 	"golang.org/x/crypto/ssh"
 
-	"github.com/spokefs/spokefs/internal/fronttest"
+	"github.com/spokefs/spokefs/protocols/fronttest"
 )
 
 // rig is a server with a client that has signed in.

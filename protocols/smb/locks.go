@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/caller"
+	"github.com/spokefs/spokefs/fabric/caller"
 )
 
 // withoutGroup hides the caller's process group. All of Samba has the same, so one client's lost lock would stop the changes

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/access/login"
+	"github.com/spokefs/spokefs/fabric/access/login"
 )
 
 // plan is what Samba is to serve.

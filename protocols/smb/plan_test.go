@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/access/login"
 	"github.com/spokefs/spokefs/fabric/memfs"
-	"github.com/spokefs/spokefs/internal/access/login"
 )
 
 const someHash = "0123456789ABCDEF0123456789ABCDEF"

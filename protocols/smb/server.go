@@ -17,9 +17,9 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/access/login"
-	"github.com/spokefs/spokefs/internal/base/atomicfile"
-	"github.com/spokefs/spokefs/internal/base/retry"
+	"github.com/spokefs/spokefs/fabric/access/login"
+	"github.com/spokefs/spokefs/internal/atomicfile"
+	"github.com/spokefs/spokefs/internal/retry"
 )
 
 // Config configures a Server.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/caller"
+	"github.com/spokefs/spokefs/fabric/caller"
 )
 
 // watchAfterOutage is how long after an outage each change looks for its client, which is too slow to do always. By then

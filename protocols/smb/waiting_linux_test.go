@@ -6,7 +6,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/spokefs/spokefs/internal/fronttest"
+	"github.com/spokefs/spokefs/protocols/fronttest"
 )
 
 func TestAChangeKnowsWhetherItsClientWaits(t *testing.T) {

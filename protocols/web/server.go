@@ -16,10 +16,10 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/access/login"
-	"github.com/spokefs/spokefs/internal/base/caller"
-	"github.com/spokefs/spokefs/internal/base/crash"
-	"github.com/spokefs/spokefs/internal/traffic/observe"
+	"github.com/spokefs/spokefs/fabric/access/login"
+	"github.com/spokefs/spokefs/fabric/caller"
+	"github.com/spokefs/spokefs/fabric/observe"
+	"github.com/spokefs/spokefs/internal/crash"
 	"github.com/spokefs/spokefs/protocols/internal/conns"
 	"github.com/spokefs/spokefs/protocols/internal/userfs"
 )

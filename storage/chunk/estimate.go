@@ -3,7 +3,7 @@ package chunk
 import (
 	"math"
 
-	"github.com/spokefs/spokefs/internal/base/bytesample"
+	"github.com/spokefs/spokefs/internal/bytesample"
 )
 
 const sampleLen = bytesample.Len

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/spokefs/spokefs/internal/base/golden"
+	"github.com/spokefs/spokefs/internal/golden"
 	"github.com/spokefs/spokefs/storage"
 )
 

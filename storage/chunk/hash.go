@@ -5,9 +5,9 @@ import (
 
 	"github.com/zeebo/blake3"
 
-	_ "github.com/spokefs/spokefs/internal/base/skylake"
-	"github.com/spokefs/spokefs/internal/traffic/slicing"
+	_ "github.com/spokefs/spokefs/internal/skylake"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/transfer/slicing"
 )
 
 // Hasher computes the Refs of one namespace. It is safe for concurrent use.

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/spokefs/spokefs/internal/base/golden"
-	"github.com/spokefs/spokefs/internal/traffic/slicing"
+	"github.com/spokefs/spokefs/internal/golden"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/transfer/slicing"
 )
 
 func TestSlicesMatchTheDigestOfTheirChunk(t *testing.T) {

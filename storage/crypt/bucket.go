@@ -20,8 +20,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/bufpool"
-	"github.com/spokefs/spokefs/internal/base/partial"
+	"github.com/spokefs/spokefs/internal/bufpool"
+	"github.com/spokefs/spokefs/internal/partial"
 	"github.com/spokefs/spokefs/storage"
 )
 

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/spokefs/spokefs/internal/base/partial"
+	"github.com/spokefs/spokefs/internal/partial"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/mem"
 )

@@ -9,7 +9,7 @@ import (
 	"net"
 	"slices"
 
-	"github.com/spokefs/spokefs/internal/base/bufpool"
+	"github.com/spokefs/spokefs/internal/bufpool"
 )
 
 // The format of docs/formats/encryption.md, in bytes.

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/spokefs/spokefs/internal/base/golden"
+	"github.com/spokefs/spokefs/internal/golden"
 )
 
 var testKey = [32]byte{1, 2, 3}

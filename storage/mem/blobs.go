@@ -11,10 +11,10 @@ import (
 	"iter"
 	"sync"
 
-	"github.com/spokefs/spokefs/fabric/manifest"
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
+	"github.com/spokefs/spokefs/storage/manifest"
+	"github.com/spokefs/spokefs/storage/transfer"
 )
 
 // Blobs stores the blobs of one namespace in memory.

@@ -3,10 +3,10 @@ package mem_test
 import (
 	"testing"
 
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage/chunk"
 	"github.com/spokefs/spokefs/storage/mem"
 	"github.com/spokefs/spokefs/storage/storagetest"
+	"github.com/spokefs/spokefs/storage/transfer"
 )
 
 func TestBlobs(t *testing.T) {

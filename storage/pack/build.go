@@ -1,7 +1,7 @@
 package pack
 
 import (
-	"github.com/spokefs/spokefs/internal/base/bufpool"
+	"github.com/spokefs/spokefs/internal/bufpool"
 	"github.com/spokefs/spokefs/storage"
 )
 

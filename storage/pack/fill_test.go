@@ -8,8 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/hedge"
-	"github.com/spokefs/spokefs/internal/base/partial"
+	"github.com/spokefs/spokefs/internal/hedge"
+	"github.com/spokefs/spokefs/internal/partial"
 	"github.com/spokefs/spokefs/storage"
 )
 

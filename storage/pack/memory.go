@@ -4,8 +4,8 @@ import (
 	"context"
 	"sync"
 
-	"github.com/spokefs/spokefs/internal/base/budget"
-	"github.com/spokefs/spokefs/internal/base/throttle"
+	"github.com/spokefs/spokefs/fabric/budget"
+	"github.com/spokefs/spokefs/internal/throttle"
 	"github.com/spokefs/spokefs/storage"
 )
 

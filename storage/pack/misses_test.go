@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/transfer"
 )
 
 func TestWhoVerifiesADamagedChunk(t *testing.T) {

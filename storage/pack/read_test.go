@@ -6,10 +6,10 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/spokefs/spokefs/fabric/manifest"
-	"github.com/spokefs/spokefs/internal/base/testenv"
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
+	"github.com/spokefs/spokefs/internal/testenv"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/manifest"
+	"github.com/spokefs/spokefs/storage/transfer"
 )
 
 // stored is a file in packs.

@@ -3,9 +3,9 @@ package pack
 import (
 	"context"
 
-	"github.com/spokefs/spokefs/internal/base/bufpool"
-	"github.com/spokefs/spokefs/internal/base/partial"
-	"github.com/spokefs/spokefs/internal/base/throttle"
+	"github.com/spokefs/spokefs/internal/bufpool"
+	"github.com/spokefs/spokefs/internal/partial"
+	"github.com/spokefs/spokefs/internal/throttle"
 	"github.com/spokefs/spokefs/storage"
 )
 

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/hedge"
-	"github.com/spokefs/spokefs/internal/base/throttle"
+	"github.com/spokefs/spokefs/internal/hedge"
+	"github.com/spokefs/spokefs/internal/throttle"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/mem"
 )

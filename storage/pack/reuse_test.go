@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/bufpool"
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
+	"github.com/spokefs/spokefs/internal/bufpool"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/mem"
+	"github.com/spokefs/spokefs/storage/transfer"
 )
 
 // These tests rely on the tag "invariants", under which a buffer is overwritten as soon as it is returned.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/bufpool"
+	"github.com/spokefs/spokefs/internal/bufpool"
 )
 
 // span is a range of a pack that is in memory or being read. Its bytes are not verified.

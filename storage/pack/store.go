@@ -10,11 +10,11 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"github.com/spokefs/spokefs/internal/base/hedge"
-	"github.com/spokefs/spokefs/internal/traffic/observe"
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
+	"github.com/spokefs/spokefs/fabric/observe"
+	"github.com/spokefs/spokefs/internal/hedge"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
+	"github.com/spokefs/spokefs/storage/transfer"
 )
 
 // Owner is the session on whose behalf blobs are stored. Zero stands for the hub.

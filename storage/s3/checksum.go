@@ -11,7 +11,7 @@ import (
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/spokefs/spokefs/internal/base/lent"
+	"github.com/spokefs/spokefs/internal/lent"
 	"github.com/spokefs/spokefs/storage"
 )
 

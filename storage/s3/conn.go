@@ -4,7 +4,7 @@ import (
 	"context"
 	"net"
 
-	"github.com/spokefs/spokefs/internal/base/socket"
+	"github.com/spokefs/spokefs/internal/socket"
 )
 
 // recordSize is that of a connection's two buffers. TLS moves one record at a time, and large reads bypass the buffer.

@@ -15,7 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/credentials/processcreds"
 
-	"github.com/spokefs/spokefs/internal/base/textfile"
+	"github.com/spokefs/spokefs/internal/textfile"
 	"github.com/spokefs/spokefs/storage"
 )
 

@@ -10,9 +10,9 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/spokefs/spokefs/internal/base/lent"
-	"github.com/spokefs/spokefs/internal/export/plain"
+	"github.com/spokefs/spokefs/internal/lent"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/plain"
 )
 
 // plainStore implements plain.Store.

@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/retry"
-	"github.com/spokefs/spokefs/internal/base/stall"
+	"github.com/spokefs/spokefs/internal/retry"
+	"github.com/spokefs/spokefs/internal/stall"
 )
 
 // slowLink takes a byte of a request each second, and freezes after so many.

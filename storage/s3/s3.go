@@ -26,8 +26,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
-	"github.com/spokefs/spokefs/internal/base/partial"
-	"github.com/spokefs/spokefs/internal/base/percore"
+	"github.com/spokefs/spokefs/internal/partial"
+	"github.com/spokefs/spokefs/internal/percore"
 	"github.com/spokefs/spokefs/storage"
 )
 

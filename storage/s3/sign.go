@@ -8,7 +8,7 @@ import (
 	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/spokefs/spokefs/internal/traffic/direct"
+	"github.com/spokefs/spokefs/storage/transfer/direct"
 )
 
 // SignGet implements direct.Signer. The signature covers the Range header, so the URL reads nothing else.

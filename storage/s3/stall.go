@@ -11,8 +11,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 
-	"github.com/spokefs/spokefs/internal/base/stall"
-	"github.com/spokefs/spokefs/internal/base/throttle"
+	"github.com/spokefs/spokefs/internal/stall"
+	"github.com/spokefs/spokefs/internal/throttle"
 )
 
 // A request that has stalled is usually answered at once on another connection, so it is cheaper to give it up early.

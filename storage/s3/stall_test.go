@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/throttle"
+	"github.com/spokefs/spokefs/internal/throttle"
 )
 
 // The first request of each case never ends, and the timeout of an attempt is out of reach.

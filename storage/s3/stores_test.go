@@ -17,8 +17,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
-	"github.com/spokefs/spokefs/internal/export/plain"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/plain"
 )
 
 // mockStore serves the bucket "data" at store.test, and differs from AWS as docs/operate/bucket.md lists.

@@ -10,10 +10,10 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/spokefs/spokefs/fabric/manifest"
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
+	"github.com/spokefs/spokefs/storage/manifest"
+	"github.com/spokefs/spokefs/storage/transfer"
 )
 
 // Blobs tests a transfer.Blobs. make returns a new, empty store for the hasher's key.

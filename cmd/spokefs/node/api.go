@@ -6,11 +6,11 @@ import (
 	"net"
 	"net/http"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/control/console"
+	"github.com/spokefs/spokefs/cmd/spokefs/control/ops"
+	"github.com/spokefs/spokefs/cmd/spokefs/control/rest"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/internal/control/console"
-	"github.com/spokefs/spokefs/internal/control/ops"
-	"github.com/spokefs/spokefs/internal/control/rest"
 )
 
 // startAPI serves a hub node's admin API over TLS if that is configured, and answers the hub's other nodes.

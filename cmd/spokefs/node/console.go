@@ -8,10 +8,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/control/console"
+	"github.com/spokefs/spokefs/cmd/spokefs/control/gateway"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/internal/control/console"
-	"github.com/spokefs/spokefs/internal/control/gateway"
 )
 
 // CreateSignInLink implements ops.Node.

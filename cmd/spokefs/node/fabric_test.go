@@ -12,10 +12,10 @@ import (
 	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/fabric/hubnode"
-	"github.com/spokefs/spokefs/fabric/spokenode"
+	"github.com/spokefs/spokefs/fabric/hub/hubnode"
+	"github.com/spokefs/spokefs/fabric/spoke/spokenode"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/base/testenv"
+	"github.com/spokefs/spokefs/internal/testenv"
 )
 
 var quiet = slog.New(slog.DiscardHandler)

@@ -10,12 +10,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/control/gateway"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/fsutil"
-	"github.com/spokefs/spokefs/internal/base/notice"
-	"github.com/spokefs/spokefs/internal/control/gateway"
+	"github.com/spokefs/spokefs/internal/notice"
 )
 
 // newPortalTime bounds the wait for a portal that this node does not serve yet.

@@ -6,11 +6,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/control/gateway"
+	"github.com/spokefs/spokefs/cmd/spokefs/control/ops"
+	"github.com/spokefs/spokefs/fabric/access/audit"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/internal/access/audit"
-	"github.com/spokefs/spokefs/internal/control/gateway"
-	"github.com/spokefs/spokefs/internal/control/ops"
 )
 
 const (

@@ -10,10 +10,10 @@ import (
 	"strings"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/access/squash"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/access/squash"
 )
 
 // SetUser implements ops.Node. A new home directory is made first and handed over last, so that a refused user leaves

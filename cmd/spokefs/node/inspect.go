@@ -15,9 +15,9 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/fsutil"
-	"github.com/spokefs/spokefs/internal/base/streaming"
-	"github.com/spokefs/spokefs/internal/hints/ownjobs"
+	"github.com/spokefs/spokefs/fabric/spoke/hints/ownjobs"
 	"github.com/spokefs/spokefs/prefetch"
+	"github.com/spokefs/spokefs/prefetch/streaming"
 )
 
 // Jobs implements ops.Node.

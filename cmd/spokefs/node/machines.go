@@ -7,9 +7,9 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/monitor/health"
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/fabric/hubnode"
-	"github.com/spokefs/spokefs/internal/monitor/health"
+	"github.com/spokefs/spokefs/fabric/hub/hubnode"
 )
 
 // machineName returns the name of this node's machine, or "". In a container, the host name is not the machine's.

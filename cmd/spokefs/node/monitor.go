@@ -12,12 +12,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/monitor/metrics"
+	"github.com/spokefs/spokefs/cmd/spokefs/monitor/tracing"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/internal/monitor/metrics"
-	"github.com/spokefs/spokefs/internal/monitor/tracing"
-	"github.com/spokefs/spokefs/internal/traffic/observe"
+	"github.com/spokefs/spokefs/fabric/observe"
 )
 
 // monitor is a process's metrics, health checks and traces. It starts first and stops last, so that a long start or

@@ -9,12 +9,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/machine"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/internal/base/retry"
-	"github.com/spokefs/spokefs/internal/host/machine"
-	"github.com/spokefs/spokefs/internal/host/mounts"
+	"github.com/spokefs/spokefs/internal/retry"
 	"github.com/spokefs/spokefs/protocols/fuse"
+	"github.com/spokefs/spokefs/protocols/fuse/mounts"
 )
 
 // portalToMount returns a portal that allows FUSE, or a portalError.

@@ -9,8 +9,8 @@ import (
 	"sync"
 
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/internal/host/mounts"
 	"github.com/spokefs/spokefs/protocols/fuse"
+	"github.com/spokefs/spokefs/protocols/fuse/mounts"
 )
 
 // guards keeps mount points unwritable from before a mount until somebody unmounts it on purpose. A stop or a crash

@@ -11,10 +11,10 @@ import (
 	"syscall"
 
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/budget"
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/fabric/spokenode"
-	"github.com/spokefs/spokefs/internal/base/budget"
-	"github.com/spokefs/spokefs/internal/site/nfspeers"
+	"github.com/spokefs/spokefs/fabric/spoke/site/nfspeers"
+	"github.com/spokefs/spokefs/fabric/spoke/spokenode"
 	"github.com/spokefs/spokefs/protocols/nfs"
 	"github.com/spokefs/spokefs/storage/disk"
 )

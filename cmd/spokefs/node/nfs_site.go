@@ -10,8 +10,8 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/fabric/spokenode"
-	"github.com/spokefs/spokefs/internal/site/nfspeers"
+	"github.com/spokefs/spokefs/fabric/spoke/site/nfspeers"
+	"github.com/spokefs/spokefs/fabric/spoke/spokenode"
 	"github.com/spokefs/spokefs/protocols/nfs"
 )
 

@@ -7,10 +7,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/monitor/health"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/fabric/hubnode"
-	"github.com/spokefs/spokefs/internal/monitor/health"
+	"github.com/spokefs/spokefs/fabric/hub/hubnode"
 )
 
 const (

@@ -9,10 +9,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/control/gateway"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/fsutil"
-	"github.com/spokefs/spokefs/internal/control/gateway"
 )
 
 // maxParked is how many entries the park directory may have for PutBack.

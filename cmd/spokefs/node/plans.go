@@ -8,8 +8,8 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/internal/hints/ownjobs"
-	"github.com/spokefs/spokefs/internal/hints/plan"
+	"github.com/spokefs/spokefs/fabric/spoke/hints/ownjobs"
+	"github.com/spokefs/spokefs/fabric/spoke/hints/plan"
 	"github.com/spokefs/spokefs/prefetch"
 )
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/spokefs/spokefs/fabric/spokenode"
+	"github.com/spokefs/spokefs/fabric/spoke/spokenode"
 )
 
 // PublishWrites implements ops.Node.

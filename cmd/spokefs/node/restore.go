@@ -11,13 +11,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/control/gateway"
+	"github.com/spokefs/spokefs/cmd/spokefs/setup"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/internal/base/notice"
-	"github.com/spokefs/spokefs/internal/control/gateway"
-	"github.com/spokefs/spokefs/internal/setup"
+	"github.com/spokefs/spokefs/internal/notice"
 )
 
 // History implements ops.Node.

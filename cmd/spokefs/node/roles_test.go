@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/control/ops"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/api"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/control/ops"
 )
 
 const withAPI = "api.listen = '127.0.0.1:0'\n"

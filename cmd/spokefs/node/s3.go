@@ -8,12 +8,12 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/spokefs/spokefs/fabric/access/keyuse"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/fabric/spokenode"
-	"github.com/spokefs/spokefs/internal/access/keyuse"
-	"github.com/spokefs/spokefs/internal/base/retry"
-	"github.com/spokefs/spokefs/internal/base/tlsfiles"
+	"github.com/spokefs/spokefs/fabric/spoke/spokenode"
+	"github.com/spokefs/spokefs/internal/retry"
+	"github.com/spokefs/spokefs/internal/tlsfiles"
 	"github.com/spokefs/spokefs/protocols/s3"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/fabric/hubnode"
+	"github.com/spokefs/spokefs/fabric/hub/hubnode"
 )
 
 // Follow runs the standby in a hub's data directory, and returns nil once it is promoted and ready for Start. It calls

@@ -6,11 +6,11 @@ import (
 	"os"
 	"time"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/monitor/health"
+	"github.com/spokefs/spokefs/cmd/spokefs/monitor/metrics"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/fabric/hubnode"
-	"github.com/spokefs/spokefs/internal/monitor/health"
-	"github.com/spokefs/spokefs/internal/monitor/metrics"
+	"github.com/spokefs/spokefs/fabric/hub/hubnode"
 )
 
 // Status implements ops.Node.

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/spokefs/spokefs/fabric/hubnode"
-	"github.com/spokefs/spokefs/internal/monitor/health"
+	"github.com/spokefs/spokefs/cmd/spokefs/monitor/health"
+	"github.com/spokefs/spokefs/fabric/hub/hubnode"
 )
 
 const (

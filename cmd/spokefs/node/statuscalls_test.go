@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/spokefs/spokefs/fabric/hubnode"
-	"github.com/spokefs/spokefs/internal/monitor/health"
+	"github.com/spokefs/spokefs/cmd/spokefs/monitor/health"
+	"github.com/spokefs/spokefs/fabric/hub/hubnode"
 )
 
 // pausedNode answers once it is closed.

@@ -12,7 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/fsutil"
 	"github.com/spokefs/spokefs/fabric/spoke"
-	"github.com/spokefs/spokefs/internal/host/mountkeeper"
+	"github.com/spokefs/spokefs/protocols/fuse/mountkeeper"
 	"github.com/spokefs/spokefs/storage"
 )
 

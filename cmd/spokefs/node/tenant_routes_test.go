@@ -14,13 +14,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/control/gateway"
+	"github.com/spokefs/spokefs/cmd/spokefs/control/ops"
 	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/api"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/base/testenv"
-	"github.com/spokefs/spokefs/internal/control/gateway"
-	"github.com/spokefs/spokefs/internal/control/ops"
+	"github.com/spokefs/spokefs/internal/testenv"
 )
 
 // The admin of tenant acme calls every route. Each kind of thing exists under each of these names.

@@ -9,12 +9,12 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/control/ops"
 	"github.com/spokefs/spokefs/cmd/spokefs/node/internal/serverkeys"
+	"github.com/spokefs/spokefs/fabric/access/login"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/internal/access/login"
-	"github.com/spokefs/spokefs/internal/base/tlsfiles"
-	"github.com/spokefs/spokefs/internal/control/ops"
+	"github.com/spokefs/spokefs/internal/tlsfiles"
 	"github.com/spokefs/spokefs/protocols/ftp"
 	"github.com/spokefs/spokefs/protocols/sftp"
 	"github.com/spokefs/spokefs/protocols/web"

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"time"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/control/usage"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/internal/control/usage"
 )
 
 // startUsageHistory records capacity and traffic at a hub node.

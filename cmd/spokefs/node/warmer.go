@@ -5,8 +5,8 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/internal/hints/warmup"
-	"github.com/spokefs/spokefs/internal/site/sitecache"
+	"github.com/spokefs/spokefs/fabric/spoke/hints/warmup"
+	"github.com/spokefs/spokefs/fabric/spoke/site/sitecache"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 

@@ -14,8 +14,8 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/sas"
 
 	"github.com/spokefs/spokefs/e2e/harness"
-	"github.com/spokefs/spokefs/internal/host/objectstore"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/objectstore"
 	"github.com/spokefs/spokefs/storage/storagetest"
 )
 

@@ -20,8 +20,8 @@ import (
 	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/host/objectstore"
-	"github.com/spokefs/spokefs/internal/traffic/direct"
+	"github.com/spokefs/spokefs/storage/objectstore"
+	"github.com/spokefs/spokefs/storage/transfer/direct"
 )
 
 // serviceAccountFile returns a new key in the form of Google's.

@@ -15,10 +15,10 @@ import (
 	"github.com/Azure/azure-sdk-for-go/sdk/storage/azblob/container"
 
 	"github.com/spokefs/spokefs/e2e/harness"
-	"github.com/spokefs/spokefs/internal/base/testenv"
-	"github.com/spokefs/spokefs/internal/host/objectstore"
-	"github.com/spokefs/spokefs/internal/host/objectstore/azure"
-	"github.com/spokefs/spokefs/internal/host/objectstore/gcs"
+	"github.com/spokefs/spokefs/internal/testenv"
+	"github.com/spokefs/spokefs/storage/azure"
+	"github.com/spokefs/spokefs/storage/gcs"
+	"github.com/spokefs/spokefs/storage/objectstore"
 )
 
 func TestMain(m *testing.M) { os.Exit(harness.Main(testenv.LongPackage(m))) }

@@ -24,9 +24,9 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/api"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/base/testenv"
-	"github.com/spokefs/spokefs/internal/host/mounts"
+	"github.com/spokefs/spokefs/internal/testenv"
 	"github.com/spokefs/spokefs/protocols/fuse"
+	"github.com/spokefs/spokefs/protocols/fuse/mounts"
 )
 
 // namespace is the one in which the controller has a role. The harness gives it a portal of the same name.

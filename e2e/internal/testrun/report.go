@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/testenv"
+	"github.com/spokefs/spokefs/internal/testenv"
 )
 
 // event is one line from "go test -json".

@@ -11,12 +11,12 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/e2e/harness"
-	"github.com/spokefs/spokefs/internal/base/testenv"
+	"github.com/spokefs/spokefs/internal/testenv"
 )
 
 func TestMain(m *testing.M) { os.Exit(harness.Main(testenv.LongPackage(m))) }
 
-const web = "../../../internal/control/console/web"
+const web = "../../../cmd/spokefs/control/console/web"
 
 func must(t *testing.T, err error) {
 	t.Helper()

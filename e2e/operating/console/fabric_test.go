@@ -14,7 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/api"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/base/randperm"
+	"github.com/spokefs/spokefs/internal/randperm"
 	"github.com/spokefs/spokefs/protocols/fuse"
 )
 

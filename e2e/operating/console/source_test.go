@@ -13,7 +13,7 @@ func TestTheEmbeddedBuildMatchesItsSource(t *testing.T) {
 	built := t.TempDir()
 	output(t, inWeb(t, "node", "build.js", built))
 	if out, err := exec.Command("diff", "-rq", built, filepath.Join(web, "../dist")).CombinedOutput(); err != nil {
-		t.Errorf("internal/control/console/dist is out of date: run 'make console'\n%s", out)
+		t.Errorf("cmd/spokefs/control/console/dist is out of date: run 'make console'\n%s", out)
 	}
 }
 

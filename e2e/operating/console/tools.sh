@@ -5,7 +5,7 @@
 #   e2e/operating/console/tools.sh npm    the npm packages alone
 #   e2e/operating/console/tools.sh nginx  prints the path of nginx, which comes from conda-forge unless it is on the PATH
 set -euo pipefail
-web=$(cd "$(dirname "$0")/../../../internal/control/console/web" && pwd)
+web=$(cd "$(dirname "$0")/../../../cmd/spokefs/control/console/web" && pwd)
 
 # packages installs what the lock file names, unless it has done so for this lock file.
 packages() (

@@ -16,9 +16,9 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/setup"
 	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/internal/setup"
 	"github.com/spokefs/spokefs/protocols/fuse"
 )
 

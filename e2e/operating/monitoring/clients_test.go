@@ -9,8 +9,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/bench/nfsclient"
 	"github.com/spokefs/spokefs/e2e/harness"
-	"github.com/spokefs/spokefs/internal/bench/nfsclient"
 	"github.com/spokefs/spokefs/protocols/fuse"
 )
 

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/monitor/health"
 	"github.com/spokefs/spokefs/e2e/harness"
-	"github.com/spokefs/spokefs/internal/monitor/health"
 )
 
 const deploy = "../../../deploy/monitoring/"

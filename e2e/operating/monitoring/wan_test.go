@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/bench/nfsclient"
 	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/bench/nfsclient"
 )
 
 // byteCounter is an io.Writer that counts.

@@ -13,8 +13,8 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/e2e/harness"
-	"github.com/spokefs/spokefs/internal/base/testenv"
-	"github.com/spokefs/spokefs/internal/feature"
+	"github.com/spokefs/spokefs/fabric/feature"
+	"github.com/spokefs/spokefs/internal/testenv"
 )
 
 // TestEarlierReleasesLeaveAMarkedDirectoryAlone starts each release on the directories of a hub and a spoke.

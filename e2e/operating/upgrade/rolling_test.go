@@ -12,8 +12,8 @@ import (
 	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/internal/base/testenv"
-	"github.com/spokefs/spokefs/internal/feature"
+	"github.com/spokefs/spokefs/fabric/feature"
+	"github.com/spokefs/spokefs/internal/testenv"
 )
 
 // TestUpgradeRollbackAndRaise follows the manual from the last release.

@@ -11,7 +11,7 @@ import (
 	"github.com/spokefs/spokefs/e2e/nfsclient"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/base/testenv"
+	"github.com/spokefs/spokefs/internal/testenv"
 )
 
 func TestMain(m *testing.M) { os.Exit(harness.Main(testenv.LongPackage(m))) }

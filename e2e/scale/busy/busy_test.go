@@ -21,10 +21,10 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/fsutil"
-	"github.com/spokefs/spokefs/fabric/spokenode"
+	"github.com/spokefs/spokefs/fabric/spoke/spokenode"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/base/randperm"
-	"github.com/spokefs/spokefs/internal/base/testenv"
+	"github.com/spokefs/spokefs/internal/randperm"
+	"github.com/spokefs/spokefs/internal/testenv"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/spokefs/spokefs/internal/base/randperm"
-	"github.com/spokefs/spokefs/internal/base/testenv"
+	"github.com/spokefs/spokefs/internal/randperm"
+	"github.com/spokefs/spokefs/internal/testenv"
 )
 
 // train reads one sample for each step through a DataLoader of four workers, each of which is two samples ahead. It returns

@@ -12,10 +12,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/monitor/health"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/fsutil"
-	"github.com/spokefs/spokefs/internal/base/testenv"
-	"github.com/spokefs/spokefs/internal/monitor/health"
+	"github.com/spokefs/spokefs/internal/testenv"
 )
 
 // withGarbage runs a test on a hub with a short grace period and one spoke.

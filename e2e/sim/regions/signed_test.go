@@ -9,7 +9,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/traffic/direct"
+	"github.com/spokefs/spokefs/storage/transfer/direct"
 )
 
 // bucketAddr is where the simulated network has the east's bucket, for signed URLs.

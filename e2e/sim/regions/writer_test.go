@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/retry"
+	"github.com/spokefs/spokefs/internal/retry"
 )
 
 // writer appends random records of one size to a file of its own.

@@ -12,7 +12,7 @@ import (
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/host"
-	"github.com/spokefs/spokefs/internal/site/diskcache"
+	"github.com/spokefs/spokefs/fabric/host/diskcache"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
 )

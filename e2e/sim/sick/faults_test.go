@@ -9,12 +9,12 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/retry"
-	"github.com/spokefs/spokefs/internal/export/plain"
-	"github.com/spokefs/spokefs/internal/traffic/direct"
+	"github.com/spokefs/spokefs/internal/retry"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/disk"
 	"github.com/spokefs/spokefs/storage/mem"
+	"github.com/spokefs/spokefs/storage/plain"
+	"github.com/spokefs/spokefs/storage/transfer/direct"
 )
 
 type sickness string

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spokefs/spokefs/internal/bench/testbed"
+	"github.com/spokefs/spokefs/cmd/spokefs/bench/testbed"
 )
 
 func TestAPlanAfterEvictAndANotice(t *testing.T) {

@@ -12,10 +12,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/bench/testbed"
 	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/base/randperm"
-	"github.com/spokefs/spokefs/internal/bench/testbed"
+	"github.com/spokefs/spokefs/internal/randperm"
 )
 
 // A job on a real mount is recognised, explained and traced, and its trace can be replayed.

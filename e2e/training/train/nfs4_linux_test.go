@@ -15,8 +15,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/bench/testbed"
 	"github.com/spokefs/spokefs/e2e/harness"
-	"github.com/spokefs/spokefs/internal/bench/testbed"
 )
 
 // nfs4Jobs must come near FUSE in the epochs whose entry in hits is 1. The others are only reported.

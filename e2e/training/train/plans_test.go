@@ -13,12 +13,12 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/bench/nfsclient"
 	"github.com/spokefs/spokefs/e2e/harness"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/spoke/hints/plan"
 	"github.com/spokefs/spokefs/fabric/system"
-	"github.com/spokefs/spokefs/internal/bench/nfsclient"
-	"github.com/spokefs/spokefs/internal/hints/plan"
 )
 
 // site is a hub and a spoke whose portal "main" is mounted at dir. The spoke also has a read-only

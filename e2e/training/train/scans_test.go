@@ -15,8 +15,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/bench/testbed"
 	"github.com/spokefs/spokefs/e2e/harness"
-	"github.com/spokefs/spokefs/internal/bench/testbed"
 )
 
 // coldFile is a file that the spoke had not cached when it was opened and mapped.

@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/bench/testbed"
 	"github.com/spokefs/spokefs/e2e/harness"
-	"github.com/spokefs/spokefs/internal/bench/testbed"
 )
 
 // smallCache is a spoke with a cache of 64 MiB and no prefetching, and its hub.

@@ -2,6 +2,6 @@
 // (mark.go, collect.go, compact.go, reap.go), moves inline data into packs (drain.go), verifies packs (scrub.go, check.go) and
 // repairs damaged ones (heal.go).
 //
-// It needs only the namespace's log, state and bucket, not its sessions or rights. fabric/collect makes the
+// It needs only the namespace's log, state and bucket, not its sessions or rights. fabric/hub/collect makes the
 // decisions. See "Pins and garbage collection" in docs/design/coherence.md.
 package maintenance

@@ -3,7 +3,7 @@ package catalogue
 import (
 	"sync"
 
-	"github.com/spokefs/spokefs/internal/base/recent"
+	"github.com/spokefs/spokefs/internal/recent"
 )
 
 // Cache keeps recently used pages of any catalogues in memory. It is safe for concurrent use.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/randperm"
+	"github.com/spokefs/spokefs/internal/randperm"
 	"github.com/spokefs/spokefs/prefetch/internal/order"
 	"github.com/spokefs/spokefs/prefetch/internal/recent"
 )

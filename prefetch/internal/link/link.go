@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/inflight"
+	"github.com/spokefs/spokefs/internal/inflight"
 )
 
 const (

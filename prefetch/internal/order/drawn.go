@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/randperm"
+	"github.com/spokefs/spokefs/internal/randperm"
 )
 
 // A DataLoader with shuffle=True draws each epoch's seed from PyTorch's global generator. Such a seed is found in one

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/spokefs/spokefs/internal/base/randperm"
+	"github.com/spokefs/spokefs/internal/randperm"
 )
 
 // A job may number its files in a way of its own: a random split, a manifest, some files left out. If a

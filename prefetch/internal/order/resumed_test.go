@@ -3,7 +3,7 @@ package order
 import (
 	"testing"
 
-	"github.com/spokefs/spokefs/internal/base/randperm"
+	"github.com/spokefs/spokefs/internal/randperm"
 )
 
 func TestSearchFindsAJobThatResumesInMidEpoch(t *testing.T) {

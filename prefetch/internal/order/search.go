@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/spokefs/spokefs/internal/base/randperm"
+	"github.com/spokefs/spokefs/internal/randperm"
 )
 
 const (

@@ -4,8 +4,8 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/spokefs/spokefs/internal/base/randperm"
-	"github.com/spokefs/spokefs/internal/base/testenv"
+	"github.com/spokefs/spokefs/internal/randperm"
+	"github.com/spokefs/spokefs/internal/testenv"
 )
 
 // firstOpens returns the first files that a loader's workers open, each working through a batch of its own.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/spokefs/spokefs/internal/base/randperm"
+	"github.com/spokefs/spokefs/internal/randperm"
 )
 
 func TestOnlyAnOrderThatHasNotBegunSkips(t *testing.T) {

@@ -1,6 +1,6 @@
 package order
 
-import "github.com/spokefs/spokefs/internal/base/randperm"
+import "github.com/spokefs/spokefs/internal/randperm"
 
 // earlyDrawnSteps of the search for a drawn split do not wait for a budget.
 const earlyDrawnSteps = 40

@@ -3,7 +3,7 @@ package order
 import (
 	"slices"
 
-	"github.com/spokefs/spokefs/internal/base/randperm"
+	"github.com/spokefs/spokefs/internal/randperm"
 )
 
 const (

@@ -8,11 +8,11 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/streaming"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/extent"
 	"github.com/spokefs/spokefs/prefetch/internal/model"
 	"github.com/spokefs/spokefs/prefetch/internal/recent"
+	"github.com/spokefs/spokefs/prefetch/streaming"
 )
 
 // maxNotices is how many notices of missing plans are remembered.

@@ -9,12 +9,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/randperm"
-	"github.com/spokefs/spokefs/internal/base/streaming"
+	"github.com/spokefs/spokefs/internal/randperm"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/detect"
 	"github.com/spokefs/spokefs/prefetch/internal/extent"
 	"github.com/spokefs/spokefs/prefetch/internal/jumps"
+	"github.com/spokefs/spokefs/prefetch/streaming"
 )
 
 func TestShardsAreNotAdvisedToWrapASampler(t *testing.T) {

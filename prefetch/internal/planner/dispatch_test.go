@@ -3,7 +3,7 @@ package planner
 import (
 	"testing"
 
-	"github.com/spokefs/spokefs/internal/base/randperm"
+	"github.com/spokefs/spokefs/internal/randperm"
 	"github.com/spokefs/spokefs/prefetch/internal/model"
 )
 

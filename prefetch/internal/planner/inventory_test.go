@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/randperm"
+	"github.com/spokefs/spokefs/internal/randperm"
 )
 
 func TestVisitsBeforeASurveyKeepTheirAge(t *testing.T) {

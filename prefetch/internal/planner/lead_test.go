@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/randperm"
+	"github.com/spokefs/spokefs/internal/randperm"
 )
 
 func TestLargeFirstBatchesAreKeptForAnInferredEpoch(t *testing.T) {

@@ -3,8 +3,8 @@ package planner
 import (
 	"testing"
 
-	"github.com/spokefs/spokefs/internal/base/randperm"
-	"github.com/spokefs/spokefs/internal/base/testenv"
+	"github.com/spokefs/spokefs/internal/randperm"
+	"github.com/spokefs/spokefs/internal/testenv"
 )
 
 // slowSearcher gives a search one step for so many visits.

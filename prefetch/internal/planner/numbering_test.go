@@ -4,8 +4,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/spokefs/spokefs/internal/base/randperm"
-	"github.com/spokefs/spokefs/internal/base/testenv"
+	"github.com/spokefs/spokefs/internal/randperm"
+	"github.com/spokefs/spokefs/internal/testenv"
 	"github.com/spokefs/spokefs/prefetch/internal/follow"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/spokefs/spokefs/internal/base/randperm"
+	"github.com/spokefs/spokefs/internal/randperm"
 	"github.com/spokefs/spokefs/prefetch/internal/follow"
 )
 

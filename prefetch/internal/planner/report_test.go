@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/randperm"
+	"github.com/spokefs/spokefs/internal/randperm"
 	"github.com/spokefs/spokefs/prefetch"
 )
 

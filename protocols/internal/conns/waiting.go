@@ -4,7 +4,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/caller"
+	"github.com/spokefs/spokefs/fabric/caller"
 )
 
 // Waiting returns the caller.Waiting of a request that arrived on a socket at the given time.

@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/traffic/observe"
+	"github.com/spokefs/spokefs/fabric/observe"
 )
 
 // explained is a code with a message that is meant for clients.

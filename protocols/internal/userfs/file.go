@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/caller"
-	"github.com/spokefs/spokefs/internal/base/retry"
-	"github.com/spokefs/spokefs/internal/traffic/observe"
+	"github.com/spokefs/spokefs/fabric/caller"
+	"github.com/spokefs/spokefs/fabric/observe"
+	"github.com/spokefs/spokefs/internal/retry"
 )
 
 // cleanupTime bounds the work that is done for a client that has gone.

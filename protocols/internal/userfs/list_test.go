@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/access/login"
 	"github.com/spokefs/spokefs/fabric/memfs"
-	"github.com/spokefs/spokefs/internal/access/login"
 )
 
 const roundTrip = 60 * time.Millisecond

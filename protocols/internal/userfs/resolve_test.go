@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/access/login"
 	"github.com/spokefs/spokefs/fabric/memfs"
-	"github.com/spokefs/spokefs/internal/access/login"
 )
 
 func must(t testing.TB, err error) {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/host"
-	"github.com/spokefs/spokefs/fabric/hubnode"
+	"github.com/spokefs/spokefs/fabric/hub/hubnode"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/pack"
 )

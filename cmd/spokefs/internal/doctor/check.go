@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/traffic/congestion"
+	"github.com/spokefs/spokefs/fabric/wire/congestion"
 )
 
 // Level says how serious a finding is.

@@ -16,15 +16,15 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/spokefs/spokefs/cmd/spokefs/machine"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/host"
+	"github.com/spokefs/spokefs/fabric/host/diskcache"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/wire"
-	"github.com/spokefs/spokefs/internal/host/machine"
-	"github.com/spokefs/spokefs/internal/host/mounts"
-	"github.com/spokefs/spokefs/internal/site/diskcache"
 	"github.com/spokefs/spokefs/protocols/fuse"
+	"github.com/spokefs/spokefs/protocols/fuse/mounts"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 

@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/spokefs/spokefs/fabric/admin"
-	"github.com/spokefs/spokefs/internal/host/mounts"
+	"github.com/spokefs/spokefs/protocols/fuse/mounts"
 )
 
 var errNotOnSpokefs = errors.New("it is not on a FUSE mount of spokefs")

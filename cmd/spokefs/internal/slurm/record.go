@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/atomicfile"
+	"github.com/spokefs/spokefs/internal/atomicfile"
 )
 
 // record is what a prolog leaves for the epilog (docs/formats/slurm.md). A job's pins last as long as its record.

@@ -25,8 +25,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/host"
-	"github.com/spokefs/spokefs/internal/base/textfile"
-	"github.com/spokefs/spokefs/internal/host/mounts"
+	"github.com/spokefs/spokefs/internal/textfile"
+	"github.com/spokefs/spokefs/protocols/fuse/mounts"
 )
 
 // Limits of a bundle.

@@ -13,7 +13,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"github.com/spokefs/spokefs/fabric/config"
-	"github.com/spokefs/spokefs/internal/base/textfile"
+	"github.com/spokefs/spokefs/internal/textfile"
 )
 
 // plainKeys are the keys of type string, other than paths and addresses, whose values are no secret. The value of any

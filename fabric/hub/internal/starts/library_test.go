@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric/startlist"
-	"github.com/spokefs/spokefs/internal/base/golden"
+	"github.com/spokefs/spokefs/internal/golden"
 )
 
 // reading returns a list that reads the files with the given numbers.

@@ -2,11 +2,11 @@ package content
 
 import (
 	"github.com/spokefs/spokefs/cache"
-	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/earlier"
-	"github.com/spokefs/spokefs/internal/traffic/delta"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/manifest"
+	"github.com/spokefs/spokefs/storage/transfer/delta"
 )
 
 // A chunk of a file that has an earlier version crosses the link as a delta. This file has what both directions share.

@@ -3,9 +3,9 @@ package content
 import (
 	"context"
 
-	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/manifest"
 )
 
 // AllBlobs returns the manifest nodes and chunks of published content. It fetches missing nodes one at a

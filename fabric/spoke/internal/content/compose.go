@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 
-	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/manifest"
 )
 
 // Composer builds content from parts of other files by referring to their chunks.

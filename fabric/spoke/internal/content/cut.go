@@ -5,12 +5,12 @@ import (
 	"math"
 	"time"
 
-	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/earlier"
-	"github.com/spokefs/spokefs/internal/base/bufpool"
+	"github.com/spokefs/spokefs/internal/bufpool"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/chunk"
+	"github.com/spokefs/spokefs/storage/manifest"
 )
 
 // An upload is a pipeline. The caller's goroutine reads and cuts blocks (this file), many cores hash and compress them

@@ -5,12 +5,12 @@ import (
 	"slices"
 
 	"github.com/spokefs/spokefs/cache"
-	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/earlier"
-	"github.com/spokefs/spokefs/internal/traffic/delta"
-	"github.com/spokefs/spokefs/internal/traffic/slicing"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/manifest"
+	"github.com/spokefs/spokefs/storage/transfer/delta"
+	"github.com/spokefs/spokefs/storage/transfer/slicing"
 )
 
 // expectRanges notes the places of the chunks that are about to be fetched ahead. It first waits for the searches for their files'

@@ -4,9 +4,9 @@ import (
 	"iter"
 
 	"github.com/spokefs/spokefs/cache"
-	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/manifest"
 )
 
 // Extents is cache.Store.Extents for n bytes at off of a version. It reports false unless they all lie in cached

@@ -3,7 +3,7 @@ package content
 import (
 	"context"
 
-	"github.com/spokefs/spokefs/fabric/manifest"
+	"github.com/spokefs/spokefs/storage/manifest"
 )
 
 // NextData returns the first range of data at or after off. Both results are the size if there is none.

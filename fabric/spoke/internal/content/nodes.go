@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/manifest"
 )
 
 // nodeCache keeps decoded manifest nodes. When it is full it starts again empty, which costs one read of the

@@ -1,8 +1,8 @@
 package content
 
 import (
-	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/manifest"
 )
 
 // offerer tells the site about the blobs of one upload. A nil offerer does nothing.

@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"github.com/spokefs/spokefs/cache"
-	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/manifest"
 )
 
 // Refs appends to dst the chunks that hold n bytes at off of published content. It fetches the manifest nodes

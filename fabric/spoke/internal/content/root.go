@@ -1,9 +1,9 @@
 package content
 
 import (
-	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/manifest"
 )
 
 // Root returns the root of c's manifest. For inline content that is the root it gets when the hub moves it to a pack.

@@ -3,9 +3,9 @@ package content
 import (
 	"testing"
 
-	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage/chunk"
+	"github.com/spokefs/spokefs/storage/manifest"
 )
 
 func TestInlineContentHasTheRootThatItGetsInAPack(t *testing.T) {

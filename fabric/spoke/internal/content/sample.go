@@ -1,6 +1,6 @@
 package content
 
-import "github.com/spokefs/spokefs/internal/base/bytesample"
+import "github.com/spokefs/spokefs/internal/bytesample"
 
 // compressionFilter passes over the chunks of a block that are like the last one that did not compress. Samples cannot see
 // repeats, so they count only after an attempt has failed.

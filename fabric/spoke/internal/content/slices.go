@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/cache"
-	"github.com/spokefs/spokefs/fabric/manifest"
-	"github.com/spokefs/spokefs/internal/traffic/slicing"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/manifest"
+	"github.com/spokefs/spokefs/storage/transfer/slicing"
 )
 
 // sliceWait is how long a reader waits for a slice that is on its way. That fetch has a lower priority than the reader's own.

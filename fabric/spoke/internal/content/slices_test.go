@@ -5,9 +5,9 @@ import (
 	"iter"
 	"testing"
 
-	"github.com/spokefs/spokefs/internal/traffic/slicing"
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/transfer"
+	"github.com/spokefs/spokefs/storage/transfer/slicing"
 )
 
 // refusingHub answers each blob of a fetch with one error.

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/spokefs/spokefs/fabric/spoke/internal/earlier"
-	"github.com/spokefs/spokefs/internal/base/retry"
+	"github.com/spokefs/spokefs/internal/retry"
 )
 
 // The files that may be earlier versions outlast a restart, and a site's nodes share theirs through one of them, the registrar.

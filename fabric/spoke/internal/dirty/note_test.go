@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/internal/base/golden"
+	"github.com/spokefs/spokefs/internal/golden"
 	"github.com/spokefs/spokefs/storage"
 )
 

@@ -4,9 +4,9 @@ import (
 	"bytes"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage/chunk"
+	"github.com/spokefs/spokefs/storage/manifest"
 )
 
 // Recovery says whether a file's unpublished writes may be flushed.

@@ -3,9 +3,9 @@ package dirty
 import (
 	"testing"
 
-	"github.com/spokefs/spokefs/fabric/manifest"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/storage/chunk"
+	"github.com/spokefs/spokefs/storage/manifest"
 )
 
 // The hub may move inline data into a pack while a spoke has unpublished writes over it. That must not count as another

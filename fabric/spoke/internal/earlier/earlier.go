@@ -5,8 +5,8 @@ package earlier
 import (
 	"sync"
 
-	"github.com/spokefs/spokefs/internal/traffic/delta"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/transfer/delta"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"sync"
 
-	"github.com/spokefs/spokefs/internal/base/recent"
+	"github.com/spokefs/spokefs/internal/recent"
 	"github.com/spokefs/spokefs/storage"
 )
 

@@ -1,6 +1,6 @@
 package env
 
-import "github.com/spokefs/spokefs/internal/base/invariant"
+import "github.com/spokefs/spokefs/internal/invariant"
 
 // Counts says how many things are in flight for each key. It has no key whose count is 0.
 type Counts[K comparable] map[K]int

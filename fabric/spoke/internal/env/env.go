@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/waits"
-	"github.com/spokefs/spokefs/internal/feature"
+	"github.com/spokefs/spokefs/fabric/feature"
+	"github.com/spokefs/spokefs/internal/waits"
 )
 
 // Env is the surroundings of one spoke. Only its atomic fields and Waits change after New.

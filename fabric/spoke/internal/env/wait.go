@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/longlock"
-	"github.com/spokefs/spokefs/internal/base/retry"
+	"github.com/spokefs/spokefs/internal/longlock"
+	"github.com/spokefs/spokefs/internal/retry"
 )
 
 // Monitor is a mutex under which callers can wait for a condition.

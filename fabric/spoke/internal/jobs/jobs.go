@@ -15,10 +15,10 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/caller"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/order"
-	"github.com/spokefs/spokefs/internal/base/caller"
-	"github.com/spokefs/spokefs/internal/base/recent"
+	"github.com/spokefs/spokefs/internal/recent"
 )
 
 // Job is one process group, as one writer. A nil Job is a caller whose job is unknown, and is never stopped.

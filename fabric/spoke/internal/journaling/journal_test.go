@@ -12,7 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/parttest"
-	"github.com/spokefs/spokefs/internal/base/waits"
+	"github.com/spokefs/spokefs/internal/waits"
 )
 
 // deferCreate queues and journals a create.

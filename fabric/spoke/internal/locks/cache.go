@@ -11,8 +11,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/locktable"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
-	"github.com/spokefs/spokefs/internal/base/recent"
-	"github.com/spokefs/spokefs/internal/base/retry"
+	"github.com/spokefs/spokefs/internal/recent"
+	"github.com/spokefs/spokefs/internal/retry"
 )
 
 // lockCache executes lock ops: at this node if a cached lock covers them, and otherwise at the hub. Callers get the same

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/caller"
+	"github.com/spokefs/spokefs/fabric/caller"
 )
 
 // Current has the table of the node's present session, and the holders that earlier sessions have lost. It is safe for

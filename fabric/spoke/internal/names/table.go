@@ -14,7 +14,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/rights"
-	"github.com/spokefs/spokefs/internal/base/recent"
+	"github.com/spokefs/spokefs/internal/recent"
 )
 
 // Config has the limits of a Table. The fields are those of spoke.Config, which describes them.

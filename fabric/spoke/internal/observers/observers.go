@@ -12,7 +12,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/internal/base/waits"
+	"github.com/spokefs/spokefs/internal/waits"
 )
 
 // Set is a set of observers. It is safe for concurrent use.

@@ -19,7 +19,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
-	"github.com/spokefs/spokefs/internal/base/invariant"
+	"github.com/spokefs/spokefs/internal/invariant"
 )
 
 // Log holds the ops of all queues. They are numbered from 1 on, and 0 stands for none.

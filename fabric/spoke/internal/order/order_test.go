@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/golden"
+	"github.com/spokefs/spokefs/internal/golden"
 )
 
 var job, neighbour = Writer{"runs", 1000, fabric.CommitSync}, Writer{"runs", 1001, fabric.CommitSync}

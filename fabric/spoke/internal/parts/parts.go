@@ -8,6 +8,7 @@ import (
 	"github.com/spokefs/spokefs/cache"
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/budget"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/changes"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/commands"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
@@ -26,7 +27,6 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/session"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/upload"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/writeback"
-	"github.com/spokefs/spokefs/internal/base/budget"
 	"github.com/spokefs/spokefs/storage/chunk"
 )
 

@@ -6,10 +6,10 @@ import (
 	"fmt"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/feature"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
-	"github.com/spokefs/spokefs/internal/feature"
 )
 
 // A session's slots are divided between namespace changes, deferred ops and publishes, so that a publish never waits

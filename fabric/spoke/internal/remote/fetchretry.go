@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
-	"github.com/spokefs/spokefs/internal/base/waits"
-	"github.com/spokefs/spokefs/internal/traffic/wanlimit"
+	"github.com/spokefs/spokefs/internal/waits"
 	"github.com/spokefs/spokefs/storage"
+	"github.com/spokefs/spokefs/storage/transfer/wanlimit"
 )
 
 // FetchRetry paces the attempts of a call whose content cannot be fetched for the moment: the hub is changing its

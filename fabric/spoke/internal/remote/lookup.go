@@ -4,10 +4,10 @@ import (
 	"context"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/fabric/caller"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
-	"github.com/spokefs/spokefs/internal/base/caller"
 )
 
 // Lookup resolves a name from the cache or at the hub. The hub's reply includes the content of a file of up to want bytes.

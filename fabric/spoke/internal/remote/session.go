@@ -5,7 +5,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/rights"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
+	"github.com/spokefs/spokefs/storage/transfer"
 )
 
 // Session is a session of the metadata cache, with its way to the hub.

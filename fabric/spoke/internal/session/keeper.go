@@ -21,9 +21,9 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/recovery"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/writeback"
-	"github.com/spokefs/spokefs/internal/base/retry"
-	"github.com/spokefs/spokefs/internal/traffic/transfer"
+	"github.com/spokefs/spokefs/internal/retry"
 	"github.com/spokefs/spokefs/storage/chunk"
+	"github.com/spokefs/spokefs/storage/transfer"
 )
 
 // Opened is an open session and what the hub sent with it.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/namespace"
-	"github.com/spokefs/spokefs/internal/base/recent"
+	"github.com/spokefs/spokefs/internal/recent"
 )
 
 // rememberedAnswers is about how many of the hub's answers a Guard keeps.

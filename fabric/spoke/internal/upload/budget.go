@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync/atomic"
 
-	"github.com/spokefs/spokefs/internal/base/budget"
+	"github.com/spokefs/spokefs/fabric/budget"
 )
 
 // byteBudget decides how many bytes may be cut and not yet stored. The window is what keeps the link busy, and the memory is what the

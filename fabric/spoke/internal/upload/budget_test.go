@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/budget"
+	"github.com/spokefs/spokefs/fabric/budget"
 )
 
 func TestUploadsShareTheirMemory(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/retry"
-	"github.com/spokefs/spokefs/internal/base/stall"
+	"github.com/spokefs/spokefs/internal/retry"
+	"github.com/spokefs/spokefs/internal/stall"
 )
 
 // progressEvery is how often a caller that waits is told of progress.

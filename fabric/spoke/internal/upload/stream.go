@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
-	"github.com/spokefs/spokefs/internal/base/bufpool"
+	"github.com/spokefs/spokefs/internal/bufpool"
 	"github.com/spokefs/spokefs/storage"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/spoke/internal/dirty"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/upload"
-	"github.com/spokefs/spokefs/internal/base/retry"
+	"github.com/spokefs/spokefs/internal/retry"
 )
 
 // RunFlusher flushes the dirty files that are due, several at once, until the spoke closes.

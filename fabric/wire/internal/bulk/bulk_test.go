@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/golden"
+	"github.com/spokefs/spokefs/internal/golden"
 )
 
 var testConfig = Config{Window: 64 << 10, MaxMessage: 1 << 20, Keepalive: 10 * time.Second}

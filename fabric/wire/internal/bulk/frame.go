@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/spokefs/spokefs/internal/base/bufpool"
+	"github.com/spokefs/spokefs/internal/bufpool"
 )
 
 // Protocol is the name of this protocol in TLS's negotiation.

@@ -5,7 +5,7 @@ import (
 	"io"
 	"sync"
 
-	"github.com/spokefs/spokefs/internal/base/bufpool"
+	"github.com/spokefs/spokefs/internal/bufpool"
 )
 
 // outboxSize is how many encrypted bytes wait for the socket before senders wait too. They still fit into a core's cache.

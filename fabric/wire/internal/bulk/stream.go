@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/spokefs/spokefs/internal/base/bufpool"
+	"github.com/spokefs/spokefs/internal/bufpool"
 )
 
 // Stream is one request and its reply. One goroutine may send while another receives.

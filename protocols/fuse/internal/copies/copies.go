@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/plaincopy"
+	"github.com/spokefs/spokefs/cache/plaincopy"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/retry"
+	"github.com/spokefs/spokefs/internal/retry"
 )
 
 // sweepPause is the time between searches for copies that no open will ask for again.

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/caller"
+	"github.com/spokefs/spokefs/fabric/caller"
 )
 
 // clientFS tells the spoke which client takes a lock, so that it can keep two of them out of one SQLite database in WAL mode.

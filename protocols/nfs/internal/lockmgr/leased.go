@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/retry"
+	"github.com/spokefs/spokefs/internal/retry"
 )
 
 // A leased client differs from one of NLM in three ways. It notices a restart by itself, and says when it has reclaimed

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/retry"
+	"github.com/spokefs/spokefs/internal/retry"
 )
 
 // Grant offers a lock to the client that waits for it, and reports whether it accepts. A leased client is only told to

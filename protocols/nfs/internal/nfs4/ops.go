@@ -5,7 +5,7 @@ import (
 
 	v4 "github.com/buildbarn/go-xdr/pkg/protocols/nfsv4"
 
-	"github.com/spokefs/spokefs/internal/traffic/observe"
+	"github.com/spokefs/spokefs/fabric/observe"
 )
 
 // operation is one row of the table of version 4.

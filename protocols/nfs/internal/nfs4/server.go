@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/traffic/observe"
+	"github.com/spokefs/spokefs/fabric/observe"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/lockmgr"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/vfs"
 )

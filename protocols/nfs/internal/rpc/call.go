@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/access/squash"
+	"github.com/spokefs/spokefs/fabric/access/squash"
 )
 
 // The limits of RFC 5531 on credentials.

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/spokefs/spokefs/internal/access/squash"
+	"github.com/spokefs/spokefs/fabric/access/squash"
 )
 
 func be(vs ...uint32) []byte {

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/caller"
-	"github.com/spokefs/spokefs/internal/base/socket"
+	"github.com/spokefs/spokefs/fabric/caller"
+	"github.com/spokefs/spokefs/internal/socket"
 	"github.com/spokefs/spokefs/protocols/internal/conns"
 )
 

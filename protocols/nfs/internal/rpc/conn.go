@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/stack"
+	"github.com/spokefs/spokefs/internal/stack"
 	"github.com/spokefs/spokefs/protocols/internal/splice"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/xdr"
 )

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/caller"
-	"github.com/spokefs/spokefs/internal/base/stall"
+	"github.com/spokefs/spokefs/fabric/caller"
+	"github.com/spokefs/spokefs/internal/stall"
 	"github.com/spokefs/spokefs/protocols/internal/splice"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/xdr"
 )

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/spokefs/spokefs/internal/base/retry"
+	"github.com/spokefs/spokefs/internal/retry"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/xdr"
 )
 

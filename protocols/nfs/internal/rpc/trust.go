@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/access/squash"
+	"github.com/spokefs/spokefs/fabric/access/squash"
 )
 
 // Trust says which IDs the calls of a connection may claim. The zero value allows any.

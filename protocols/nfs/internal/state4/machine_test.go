@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/spokefs/spokefs/internal/base/golden"
+	"github.com/spokefs/spokefs/internal/golden"
 )
 
 func TestClientIDFormat(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/access/squash"
+	"github.com/spokefs/spokefs/fabric/access/squash"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"context"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/base/caller"
+	"github.com/spokefs/spokefs/fabric/caller"
 )
 
 // OpenFile opens an object. Execute permission allows reading, because that is how a client runs a program.

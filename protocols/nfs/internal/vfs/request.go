@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/traffic/observe"
+	"github.com/spokefs/spokefs/fabric/observe"
 	"github.com/spokefs/spokefs/protocols/nfs/internal/rpc"
 )
 

@@ -4,7 +4,7 @@ import (
 	"github.com/buildbarn/go-xdr/pkg/protocols/nfsv3"
 
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/internal/traffic/observe"
+	"github.com/spokefs/spokefs/fabric/observe"
 )
 
 // statusOf returns the NFS status of a code. ok is false for Canceled and for unknown codes.

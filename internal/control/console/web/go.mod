@@ -1,4 +1,0 @@
-// This file keeps node_modules, which has Go files, out of the main module.
-module github.com/spokefs/spokefs/internal/control/console/web
-
-go 1.27
