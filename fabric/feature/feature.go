@@ -37,5 +37,8 @@ const BulkCopies Feature = 15
 // DirectWrites is the grant's option of that name, and packs whose keys name a spoke.
 const DirectWrites Feature = 15
 
+// Followers lets a reader ask a file's writer to publish and keep W. A node of release 0.6.0 could take that for a second recall.
+const Followers Feature = 15
+
 // Has reports whether a cluster version has f.
 func Has(version uint32, f Feature) bool { return version >= uint32(f) }

@@ -196,6 +196,13 @@ func (h *Cache) Right(ino fabric.Ino) (Right, uint64) {
 // Recalled reports whether rights on ino are being given back and the ack is still to come.
 func (h *Cache) Recalled(ino fabric.Ino) bool { return h.inodes[ino].recalled }
 
+// ReturnsW reports whether W on ino is being given back. A RecallPublish must not become a second recall then, whose flush could
+// outlast the first ack and meet a new grant.
+func (h *Cache) ReturnsW(ino fabric.Ino) bool {
+	x := h.inodes[ino]
+	return x.recalled && x.right&W != 0
+}
+
 // Taken reports whether the recall in progress on ino takes everything, so that nothing may be kept or used during the
 // flush.
 func (h *Cache) Taken(ino fabric.Ino) bool {

@@ -310,7 +310,7 @@ func (s *sim) step(e Event) {
 					}
 					r.Kind = RecallPublish
 				}
-				if r.Kind == RecallPublish && s.rng.IntN(3) == 0 {
+				if r.Kind == RecallPublish && s.rng.IntN(3) == 0 && n.stream && !n.held.ReturnsW(r.Ino) {
 					r.Kind, r.Name = Shared, "idle" // nothing is being written
 				}
 				if n.stream {

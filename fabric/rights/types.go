@@ -30,7 +30,7 @@ type Want struct {
 	// Urgent means that the node's own ack may be waiting for this reply. During a recall of its W on Ino, the node
 	// gets the committed state without a grant and applies its unpublished writes to it.
 	Urgent bool
-	// Content makes a writer publish rather than report, for a want without Wait. A hub of release 0.6.0 ignores it.
+	// Content makes a writer publish rather than report, for a want without Wait. It needs cluster version 15.
 	Content bool
 	// With W, Dir is where the node has found a file, or 0, and UID is the user who will change a directory.
 	Dir fabric.Ino

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/caller"
+	"github.com/spokefs/spokefs/fabric/feature"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
@@ -97,7 +98,7 @@ func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fab
 		h.fixed, h.attr = s.parts.Meta.Version(ino, &st)
 	}
 	wait := h.open.Finish(&h.access, began, m&fabric.OpenResumed != 0)
-	if h.open.WriterOpen && m&(fabric.OpenWrite|fabric.OpenFixed) == 0 {
+	if h.open.WriterOpen && m&(fabric.OpenWrite|fabric.OpenFixed) == 0 && s.env.Has(feature.Followers) {
 		h.follower = &follower{}
 	}
 	if !cached && !v.p.snapshot.Catalogued() {

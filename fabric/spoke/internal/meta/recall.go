@@ -64,7 +64,7 @@ func (ss *Session) Recall(r rights.Recall) {
 }
 
 func (ss *Session) beginRecallLocked(r rights.Recall) {
-	if r.Kind == rights.RecallPublish && !isBeingWritten(ss.c.names.Known(r.Ino)) {
+	if r.Kind == rights.RecallPublish && !isBeingWritten(ss.c.names.Known(r.Ino)) && !ss.rights.ReturnsW(r.Ino) {
 		r.Kind = rights.Shared // the requester may as well cache the attributes
 	}
 	ss.startGivesLocked(ss.stepLocked(rights.Recalled{Recall: r}))
