@@ -53,7 +53,7 @@ test: build ## run the quick tests, which need only Go
 test-all: tools ## install more tools, and run all tests (as root, for mounts and apt)
 	$(MAKE) -j1 --keep-going test faults test-long race
 
-# docs/testing.md says which path each test takes. The slowest start first.
+# docs/internals/testing.md says which path each test takes. The slowest start first.
 MAIN_PATHS = \
 	./e2e/training/train:TestRealLoaders \
 	./e2e/protocols/conform:TestFUSEPrograms \

@@ -8,7 +8,7 @@
 // # On disk
 //
 // Blobs are appended to segment files. Beside each segment, a table lists its records and their
-// evictions, so a restart reads only the tables (docs/formats/cache.md). Eviction is per blob: it
+// evictions, so a restart reads only the tables (docs/internals/formats/cache.md). Eviction is per blob: it
 // punches a hole in the segment. Segments that have become sparse are compacted, which bounds the
 // number of files and is the only way to free space on a file system without hole punching.
 // The data of a segment can also lie in a [Copy], which a kernel reads as a whole file, or in a file of the

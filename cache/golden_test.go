@@ -11,7 +11,7 @@ import (
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
-// TestGolden holds docs/formats/cache.md: a chunk of two blocks, then a node.
+// TestGolden holds docs/internals/formats/cache.md: a chunk of two blocks, then a node.
 func TestGolden(t *testing.T) {
 	const name = "testdata/segment-v2.golden"
 	h := chunk.New([32]byte{1})

@@ -10,7 +10,7 @@ import (
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
-// A segment whose data lies in a Copy has a file of heads in place of its file of records (docs/formats/cache.md).
+// A segment whose data lies in a Copy has a file of heads in place of its file of records (docs/internals/formats/cache.md).
 const (
 	headsSuffix = ".heads"
 	copySuffix  = ".copy"

@@ -11,7 +11,7 @@ import (
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
-// The format of a record is described in docs/formats/cache.md.
+// The format of a record is described in docs/internals/formats/cache.md.
 const (
 	recordMagic   = 0x53504b43 // "CKPS" on disk
 	recordVersion = 2

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// SiteClient describes an NFS 4 client, which one node of a spoke serves at a time. See docs/design/nfs-site.md.
+// SiteClient describes an NFS 4 client, which one node of a spoke serves at a time. See docs/internals/nfs-site.md.
 type SiteClient struct {
 	// Name identifies the machine until it restarts.
 	Name [16]byte

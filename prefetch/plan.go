@@ -11,7 +11,7 @@ type Plan struct {
 	Root fabric.Ino
 	// Unplanned, if set, withdraws the job's plans, and says why it reads below Root without one. Files is then ignored.
 	// The reason "late" keeps the plans.
-	// docs/formats/plan.md lists the reasons.
+	// docs/internals/formats/plan.md lists the reasons.
 	Unplanned string
 }
 

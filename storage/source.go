@@ -37,7 +37,7 @@ type SourceObject struct {
 type ObjectID [16]byte
 
 // Address names a blob of an imported object by its position. It has no digest, because nobody has read it yet
-// (docs/formats/external.md).
+// (docs/internals/formats/external.md).
 type Address struct {
 	Object ObjectID
 	Height uint8  // 0 for a chunk; otherwise a manifest node of level Height−1

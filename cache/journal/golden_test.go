@@ -24,7 +24,7 @@ var goldenRecords = []struct {
 	{Record{Type: Step, Len: 4, Seq: 5}, "step"},
 }
 
-// TestGolden holds docs/formats/journal.md: a journal that exists must stay readable, and what is
+// TestGolden holds docs/internals/formats/journal.md: a journal that exists must stay readable, and what is
 // written must be what the page says.
 func TestGolden(t *testing.T) {
 	const name = "testdata/segment-v3.golden"

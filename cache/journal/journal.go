@@ -7,7 +7,7 @@
 //
 // # On disk
 //
-// Records are appended to segment files (docs/formats/journal.md). A segment is removed when all its
+// Records are appended to segment files (docs/internals/formats/journal.md). A segment is removed when all its
 // records are done and no older segment is left, so a Published record outlives the records it covers.
 // Until then, Compact can shrink it. The data of large writes lies in further files of the segment (datafile.go).
 //

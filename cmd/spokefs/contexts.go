@@ -17,7 +17,7 @@ import (
 	"github.com/spokefs/spokefs/internal/atomicfile"
 )
 
-// contextsFile is what 'spokefs login' stores (docs/formats/contexts.md).
+// contextsFile is what 'spokefs login' stores (docs/internals/formats/contexts.md).
 type contextsFile struct {
 	Version  int                    `json:"version"`
 	Current  string                 `json:"current,omitempty"`

@@ -1,3 +1,3 @@
 // Package cluster injects faults into real spokefs processes, and checks that everything they
-// acknowledged survives. See docs/testing.md.
+// acknowledged survives. See docs/internals/testing.md.
 package cluster

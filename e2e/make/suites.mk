@@ -23,7 +23,7 @@ sick: ## make each part sick in each way, in simulated time (CELL=hub_bucket/fro
 explore: ## explore every state of a small model of the rights protocol; WORLD="inodes questions lost states"
 	SPOKEFS_EXPLORE="$(WORLD)" $(GO) test -count=1 -timeout 0 -v -run 'TestExplore' ./fabric/rights
 
-mutants: ## plant each bug of e2e/mutants, and write how many are caught into docs/correctness.md
+mutants: ## plant each bug of e2e/mutants, and write how many are caught into docs/internals/correctness.md
 	SPOKEFS_MUTANTS=all $(GO) test -count=1 -timeout 0 -v -run 'TestMutants' ./e2e/mutants
 
 fuzz: ## run every fuzz target for FUZZTIME (10s)

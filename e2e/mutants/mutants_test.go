@@ -237,7 +237,7 @@ func (m *mutant) control(seed string) string {
 
 // write puts the result into its place in the page.
 func write(t *testing.T, result string) {
-	const page, begin, end = root + "/docs/correctness.md", "<!-- mutants -->\n", "<!-- end -->"
+	const page, begin, end = root + "/docs/internals/correctness.md", "<!-- mutants -->\n", "<!-- end -->"
 	p, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)

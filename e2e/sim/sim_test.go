@@ -9,7 +9,7 @@ import (
 	"github.com/spokefs/spokefs/internal/testenv"
 )
 
-// kept are seeds that found something; docs/correctness.md says what.
+// kept are seeds that found something; docs/internals/correctness.md says what.
 var kept = []uint64{
 	1,     // a read, its recall and a kernel's invalidation waited for each other
 	5,     // a journal in pieces after a power loss; a replay that published over another's change

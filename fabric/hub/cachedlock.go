@@ -11,7 +11,7 @@ import (
 )
 
 // Only its node knows what is held under a cached lock, so the hub recalls it before it answers a conflicting request. The
-// leader keeps no state for that: whoever waits repeats the recall. See "Cached locks" in docs/design/coherence.md.
+// leader keeps no state for that: whoever waits repeats the recall. See "Cached locks" in docs/internals/coherence.md.
 
 // awaitCachedLocks returns once no cached lock is in the way of ops.
 func (s *Session) awaitCachedLocks(ctx context.Context, ops []namespace.Op) error {

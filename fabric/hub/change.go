@@ -109,7 +109,7 @@ func (s *Session) awaitSlotOrder(ctx context.Context, f namespace.Origin) (leave
 
 // attempt records the command's intents, proposes it, and passes the result to the table. raced means that nothing
 // changed because a name had come to mean another inode, or a cached lock was in the way.
-// See "Order of a change" in docs/design/coherence.md.
+// See "Order of a change" in docs/internals/coherence.md.
 func (s *Session) attempt(ctx context.Context, c *namespace.Command) ([]rights.Grant, namespace.Result, bool, error) {
 	n := s.n
 	undo := n.planUndo(s.node, c.Ops...)

@@ -12,7 +12,7 @@ import (
 )
 
 // The leader's part in moving NFS clients between nodes: it tells their former nodes, and forgets the clients that do not
-// come back. See docs/design/nfs-site.md.
+// come back. See docs/internals/nfs-site.md.
 
 const (
 	// reviewClientsEvery is the time between searches for clients without a node.

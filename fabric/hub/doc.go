@@ -1,7 +1,7 @@
 // Package hub serves one namespace at its leader: sessions, rights, commands, lookups and chunks. It decides little
 // itself. rights.Table decides who may cache what, and namespace.Apply what a command does. The network server is
 // fabric/wire, the log is fabric/hub/consensus, and garbage collection is fabric/hub/maintenance. The rules are in
-// docs/design/coherence.md.
+// docs/internals/coherence.md.
 //
 // # Requests
 //

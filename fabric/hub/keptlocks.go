@@ -9,7 +9,7 @@ import (
 )
 
 // Reopening a session frees the locks of its mounts. A process that hands its mounts on waits for the locks that it has,
-// and the leader then reserves them for the next process. See docs/design/fuse.md.
+// and the leader then reserves them for the next process. See docs/internals/fuse.md.
 
 // keptLock is such a reservation.
 type keptLock struct {

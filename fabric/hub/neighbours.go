@@ -12,7 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 )
 
-// This file carries out rights.Neighbours. See "Several nodes" in docs/design/write-order.md.
+// This file carries out rights.Neighbours. See "Several nodes" in docs/internals/write-order.md.
 
 const (
 	// pollPatience is how long a node may ignore a poll before those go on who can do without its answer.

@@ -14,7 +14,7 @@ import (
 
 // A reader needs several round trips from a name to an open file, and a writer may replace the file in fewer. So once a
 // reader has missed a version, readers get a turn at each of the next ones. A turn only delays commands, as a slow link
-// would. See "Files that are replaced often" in docs/design/coherence.md.
+// would. See "Files that are replaced often" in docs/internals/coherence.md.
 
 const (
 	turnsAfterMiss = 10 * time.Second       // how long readers get turns

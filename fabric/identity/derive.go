@@ -6,7 +6,7 @@ import (
 	"fmt"
 )
 
-// DiskKey derives the 32-byte key of a node's disk from the authority's private key (docs/formats/spoke-encryption.md).
+// DiskKey derives the 32-byte key of a node's disk from the authority's private key (docs/internals/formats/spoke-encryption.md).
 // So every hub node, and a hub that is restored from any backup, computes the same one.
 func (ca *CA) DiskKey(p Peer, salt []byte) ([]byte, error) {
 	secret, err := ca.key.Bytes()

@@ -21,7 +21,7 @@ import (
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
-// An unencrypted bucket gets the authority only in sealed form, which the recovery key opens (docs/formats/recovery-key.md).
+// An unencrypted bucket gets the authority only in sealed form, which the recovery key opens (docs/internals/formats/recovery-key.md).
 
 const (
 	// sealedFile has the authority's certificate and its sealed key. An authority that was replaced keeps a file that begins with

@@ -14,7 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// TokenPrefix identifies a token and its version (docs/formats/token.md).
+// TokenPrefix identifies a token and its version (docs/internals/formats/token.md).
 const TokenPrefix = "spokefs-join-v1."
 
 // Limits of tokens, in bytes.

@@ -8,7 +8,7 @@ import (
 )
 
 // A cached lock covers a whole file, and stands for all locks of one kind that a session's node grants by itself. See "Cached
-// locks" in docs/design/coherence.md.
+// locks" in docs/internals/coherence.md.
 
 const (
 	// CacheOwner is the owner of a cached lock.

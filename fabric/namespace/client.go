@@ -12,7 +12,7 @@ import (
 )
 
 // Client records which node of a spoke serves an NFS client. While a node serves it, its locks and orphan pins are those of
-// that node's session. Between two nodes they are kept under ID, as if that were a session. See docs/design/nfs-site.md.
+// that node's session. Between two nodes they are kept under ID, as if that were a session. See docs/internals/nfs-site.md.
 type Client struct {
 	ID      fabric.SessionID
 	Mount   uint32

@@ -9,7 +9,7 @@ import (
 )
 
 // The log's time is the latest that any command has carried. After a clock was ahead it would stand still until the real time
-// has caught up, so the leader sets it back. See "Wrong clocks" in docs/design/hub.md.
+// has caught up, so the leader sets it back. See "Wrong clocks" in docs/internals/hub.md.
 
 // ClockTolerance is how far the log's time may be ahead of the leader's clock before it is set back.
 const ClockTolerance = 10 * time.Minute

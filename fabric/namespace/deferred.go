@@ -18,7 +18,7 @@ const (
 
 // DeferredOp is a change that a node has made and acknowledged by itself, under W on everything that it touches. The node
 // (Predict) and later the hub (Reintegrate) run it through the same code with the same time stamp, so both get the same
-// attributes and cookies. See "Deferred operations" in docs/design/coherence.md.
+// attributes and cookies. See "Deferred operations" in docs/internals/coherence.md.
 type DeferredOp struct {
 	// Number comes from the node's reserved ranges, and is greater than that of the previous op. It is also the number
 	// of the inode that the op creates.

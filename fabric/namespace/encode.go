@@ -8,7 +8,7 @@ import (
 )
 
 // formatVersion is the first byte of every encoding that leaves this package: commands, results,
-// records and the values of messages (docs/formats/command.md, docs/formats/records.md).
+// records and the values of messages (docs/internals/formats/command.md, docs/internals/formats/records.md).
 const formatVersion = 1
 
 // encode appends the format version and a value.

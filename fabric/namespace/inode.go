@@ -63,7 +63,7 @@ type Info struct {
 // Chunking holds the chunking parameters. They are fixed per namespace, because changing them would end deduplication
 // against older data.
 type Chunking struct {
-	Algorithm uint8 // 1 is FastCDC as in docs/formats/chunk.md
+	Algorithm uint8 // 1 is FastCDC as in docs/internals/formats/chunk.md
 	Min       uint32
 	Mean      uint32
 	Max       uint32

@@ -10,7 +10,7 @@ import (
 )
 
 // Interest tells a new leader which sessions may hold R or D on an inode. It is one bit per session and inode group,
-// because logging each grant would turn reads into writes. See "New leaders" in docs/design/coherence.md.
+// because logging each grant would turn reads into writes. See "New leaders" in docs/internals/coherence.md.
 
 // AddInterest records inode groups in which a session may hold R or D, before the first such grant is sent. GrantW
 // adds interest by itself.

@@ -9,7 +9,7 @@ import (
 )
 
 // A deferred op is late if its node has lost W before the op reaches the hub. This file decides which late ops are still
-// applied. See "Returning nodes" in docs/design/write-order.md.
+// applied. See "Returning nodes" in docs/internals/write-order.md.
 
 // dirUse is what other nodes have done in a directory since a node lost W on it.
 type dirUse uint8

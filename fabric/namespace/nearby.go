@@ -7,7 +7,7 @@ import (
 )
 
 // Nearby asks the leader to propose its command only after the files that a user has closed near a directory at other nodes. The
-// state machine ignores it. See "Several nodes" in docs/design/write-order.md.
+// state machine ignores it. See "Several nodes" in docs/internals/write-order.md.
 type Nearby struct {
 	Dir      fabric.Ino
 	UID      uint32

@@ -28,7 +28,7 @@ type Command struct {
 }
 
 // Op is one operation of the state machine. The set is closed: each has a row in opTable and an encoding in
-// docs/formats/command.md.
+// docs/internals/formats/command.md.
 type Op interface {
 	opcode() Opcode
 	put(w *writer)

@@ -9,7 +9,7 @@ import (
 
 // Ordered makes a group of the ops before it in its command. If one of the group's publishes or promises fails, the
 // group changes nothing, and its other ops get Unavailable. The result's Number then counts the promises up to the first
-// that failed, or is 0. See docs/design/write-order.md.
+// that failed, or is 0. See docs/internals/write-order.md.
 //
 // A writer is a number that the node chooses. Changes with the writer 0 are never undone.
 type Ordered struct {

@@ -9,7 +9,7 @@ import (
 )
 
 // Queues follows the Ordered of a group whose deferred ops come from one queue for each writer. The ops of different queues may
-// overtake each other. See docs/design/write-order.md.
+// overtake each other. See docs/internals/write-order.md.
 //
 // In such a group the hub parks and skips only the ops that the node has marked with Skip. If another op conflicts, the group
 // changes nothing, and the node decides what is lost with that op. The result of Queues then has the code Fenced, and its

@@ -9,7 +9,7 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// Kinds of records: the first byte of a key (docs/formats/records.md). Numbers in keys are big
+// Kinds of records: the first byte of a key (docs/internals/formats/records.md). Numbers in keys are big
 // endian, so that keys sort as numbers do.
 const (
 	keyTouched       byte = 'C' // sum of a manifest node -> rest of its ref; referenced again during marking

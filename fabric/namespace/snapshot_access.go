@@ -9,7 +9,7 @@ import (
 
 // Access that is taken away is taken away in the snapshots too. The live tree cannot say how for an inode that has been
 // removed, nor where a file is. So such changes leave a record, which lasts as long as a snapshot has an earlier version of the
-// inode, or another record names it as its directory. See "Access" in docs/design/snapshots.md.
+// inode, or another record names it as its directory. See "Access" in docs/internals/snapshots.md.
 
 // Access is an inode's latest permissions and place.
 type Access struct {

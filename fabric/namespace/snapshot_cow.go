@@ -11,7 +11,7 @@ import (
 )
 
 // Snapshots are copy-on-write. Before a tree record first changes after a snapshot, its value (or its absence) is
-// copied to a record of that snapshot; see docs/formats/records.md. A snapshot's value of a record is the oldest copy
+// copied to a record of that snapshot; see docs/internals/formats/records.md. A snapshot's value of a record is the oldest copy
 // made for it or a later snapshot, or else the live value.
 
 // SweepSnapshot deletes at most Max records of a dropped snapshot. It returns NotExist when none are left.

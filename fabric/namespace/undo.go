@@ -10,7 +10,7 @@ import (
 )
 
 // A promise is broken when its file's dirty marker is cleared before the publish. This file then takes back the changes in
-// the writer's undo log. See "Undo logs" in docs/design/write-order.md.
+// the writer's undo log. See "Undo logs" in docs/internals/write-order.md.
 
 // brokenLogs returns the logs that have a promise open on one of the files.
 func (m *machine) brokenLogs(inos []fabric.Ino) []undoLog {

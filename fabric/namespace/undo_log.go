@@ -8,7 +8,7 @@ import (
 )
 
 // This file adds to a writer's undo log while the writer has a promise open, and trims the log as promises are kept. See
-// "Undo logs" in docs/design/write-order.md.
+// "Undo logs" in docs/internals/write-order.md.
 
 // KeepContent adds the content of a small file to a writer's undo log, before the node overwrites the file. It does
 // nothing if the writer has no promise open.

@@ -9,7 +9,7 @@ import (
 
 // This file decides how long a recall may take. A silent holder loses its session. A holder that reports a flush has
 // time as long as it makes progress, and otherwise loses only that W. See "Recall deadlines" in
-// docs/design/coherence.md.
+// docs/internals/coherence.md.
 
 // deadline tracks the progress of one recall.
 type deadline struct {

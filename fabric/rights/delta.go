@@ -8,7 +8,7 @@ import (
 
 // This file is the hub's side of keeping D through other nodes' changes. A holder is told which names are about to
 // change, and afterwards their new values. Any failure ends in a plain recall. See "Directory entries" in
-// docs/design/coherence.md.
+// docs/internals/coherence.md.
 
 // maxNames limits the names in an Invalidation. A change of more names recalls D.
 const maxNames = 16

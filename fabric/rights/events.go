@@ -157,7 +157,7 @@ type (
 	}
 )
 
-// Events about changes. See "Order of a change" in docs/design/coherence.md.
+// Events about changes. See "Order of a change" in docs/internals/coherence.md.
 type (
 	// Changing records all intents of a command at once. Exactly one Proceed answers it, now or later.
 	Changing struct {

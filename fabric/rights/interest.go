@@ -8,7 +8,7 @@ import (
 
 // R and D exist only in the leader's memory. The log records in which groups of inodes a session may hold some (its
 // interest), and a new leader recalls from those sessions before it changes anything there. See "New leaders" in
-// docs/design/coherence.md.
+// docs/internals/coherence.md.
 
 // groupSet is a set of inode groups.
 type groupSet [fabric.Buckets / 64]uint64

@@ -6,7 +6,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// This file has all durations of leases and recalls. See "Leases" in docs/design/coherence.md.
+// This file has all durations of leases and recalls. See "Leases" in docs/internals/coherence.md.
 const (
 	// DefaultLease is short enough that a silent holder delays others by only about 16 s, and long enough for three
 	// renewals on a bad WAN.

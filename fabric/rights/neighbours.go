@@ -11,7 +11,7 @@ import (
 )
 
 // This file orders a user's changes after the files that the same user has closed nearby at other nodes. A node can have such a
-// file only under W, so the leader knows whom to ask. See "Several nodes" in docs/design/write-order.md.
+// file only under W, so the leader knows whom to ask. See "Several nodes" in docs/internals/write-order.md.
 
 // Company says what the holder of W must do because its user also works nearby at other nodes.
 type Company uint8

@@ -10,7 +10,7 @@ import (
 
 // This file serves requests about an inode that another node is writing, without taking that node's W. The writer reports its
 // attributes or publishes, and the requester gets an answer without a right. See "Attributes of a file that is being written"
-// and "Following a log" in docs/design/coherence.md.
+// and "Following a log" in docs/internals/coherence.md.
 
 // Report has an inode's attributes as the clients of its writer see them. The zero value means that the hub has them.
 type Report struct {

@@ -18,7 +18,7 @@ const (
 
 // Sole may be added to a want of R, to ask for W if no other node is writing the inode. In the grant, it says that no other
 // node has the inode open. It is never held, so neither Table nor Cache sees it. See "Runs of removals" in
-// docs/design/coherence.md.
+// docs/internals/coherence.md.
 const Sole Right = W << 1
 
 // Want asks for rights. With Wait, which an open needs, it queues while the inode is being changed or is under another

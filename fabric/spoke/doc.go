@@ -1,8 +1,8 @@
 // Package spoke implements fabric.FS as one node's view of one namespace. Rights under a lease keep it coherent with
-// the hub, and the chunk cache and the journal make it as fast as a local disk. The rules are in docs/design/coherence.md.
+// the hub, and the chunk cache and the journal make it as fast as a local disk. The rules are in docs/internals/coherence.md.
 //
 // This package checks who may do what, and composes the parts below internal, which package parts lists. Each part states its
-// invariant, and docs/design/spoke.md shows how they fit together.
+// invariant, and docs/internals/spoke.md shows how they fit together.
 //
 // The package declares the [Hub] it needs. A hub session implements it in the same process, and wire's client across a
 // network.

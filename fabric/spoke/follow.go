@@ -9,7 +9,7 @@ import (
 )
 
 // This file lets a reader follow a file that grows at another node, without holding up the writer. See "Following a log" in
-// docs/design/coherence.md.
+// docs/internals/coherence.md.
 
 // followWindow is how far before the end of a growing file a read still leaves the writer alone. Each such read takes two round
 // trips, so a reader that is further behind takes the right.

@@ -113,7 +113,7 @@ func (p *portal) Verifier() uint64 {
 // ID implements fabric.Portal. It is the namespace's ID, so that a file has the same st_dev everywhere.
 func (p *portal) ID() uint64 { return p.s.info.ID }
 
-// handleVersion is the first byte of a handle (docs/formats/handle.md).
+// handleVersion is the first byte of a handle (docs/internals/formats/handle.md).
 const handleVersion = 1
 
 // Handle implements fabric.Portal.

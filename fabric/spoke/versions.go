@@ -2,7 +2,7 @@ package spoke
 
 import "github.com/spokefs/spokefs/fabric/spoke/internal/content"
 
-// What a node remembers of large files, so that it finds their earlier versions. See "Deltas" in docs/design/link.md.
+// What a node remembers of large files, so that it finds their earlier versions. See "Deltas" in docs/internals/link.md.
 type (
 	VersionStore  = content.VersionStore
 	VersionQuery  = content.VersionQuery

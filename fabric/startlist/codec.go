@@ -8,7 +8,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// version is the first number of an encoded list; see docs/formats/start-lists.md.
+// version is the first number of an encoded list; see docs/internals/formats/start-lists.md.
 const version = 1
 
 // Encode returns a list in the form in which it is sent and stored.

@@ -2,7 +2,7 @@
 // to the hub, and another node fetches from it when the same job starts there.
 //
 // A list names paths and not inodes, so it also fits a snapshot of its tree, and files that have been replaced since. It is only a
-// hint: it may be stale, lost or wrong. docs/design/start-lists.md explains the design.
+// hint: it may be stale, lost or wrong. docs/internals/start-lists.md explains the design.
 package startlist
 
 import "github.com/spokefs/spokefs/fabric"

@@ -1,5 +1,5 @@
 // Package survey defines the call with which a node follows a tree without rights, and so without holding up its writers. The
-// answer comes from what the hub has committed, and may be a little old. See "Pins and warm-ups" in docs/design/cache.md.
+// answer comes from what the hub has committed, and may be a little old. See "Pins and warm-ups" in docs/internals/cache.md.
 package survey
 
 import (

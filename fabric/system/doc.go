@@ -3,7 +3,7 @@
 // takes a view of ordered keys and a committed [Command], and returns the same [Result] on every replica. Random values and
 // times come with the command.
 //
-// Administration is rare, so commands and records are versioned JSON objects (docs/formats/system.md). Unknown fields
+// Administration is rare, so commands and records are versioned JSON objects (docs/internals/formats/system.md). Unknown fields
 // are refused.
 //
 // # Invariants

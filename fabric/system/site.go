@@ -1,6 +1,6 @@
 package system
 
-// Site is what a hub tells a spoke to serve (docs/protocols/wire.md).
+// Site is what a hub tells a spoke to serve (docs/internals/protocols/wire.md).
 type Site struct {
 	Version int      `json:"version"`
 	Level   uint32   `json:"level"` // the cluster version

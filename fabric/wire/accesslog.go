@@ -14,7 +14,7 @@ const accessLogMethod = "/spokefs.v1.AccessLog/Store"
 
 // AccessLog is the part of Deps that keeps the access audit.
 type AccessLog interface {
-	// StoreAccesses stores a batch of a node's access audit (docs/formats/access-audit.md), and returns once it is durable.
+	// StoreAccesses stores a batch of a node's access audit (docs/internals/formats/access-audit.md), and returns once it is durable.
 	StoreAccesses(ctx context.Context, p identity.Peer, ns string, batch []byte) error
 }
 

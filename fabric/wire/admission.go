@@ -13,7 +13,7 @@ import (
 
 // This file admits a Put to the server's memory. A connection buffers a whole window of any stream that is not being read,
 // so a Put that is already sending cannot be kept waiting. It is refused instead, and the node then asks before it sends. See
-// "Memory for uploads" in docs/protocols/wire.md.
+// "Memory for uploads" in docs/internals/protocols/wire.md.
 
 // Keys of metadata.
 const (

@@ -1,4 +1,4 @@
-// Package wire carries the calls of spoke nodes to the hub, as gRPC over mutual TLS 1.3 (docs/protocols/wire.md).
+// Package wire carries the calls of spoke nodes to the hub, as gRPC over mutual TLS 1.3 (docs/internals/protocols/wire.md).
 // Content travels on the same port, in the framing of package bulk (bulkcall.go).
 // [Server] is the hub's end. [Client] and [Conn] are the spoke's, and a Conn implements spoke.Hub.
 //

@@ -35,7 +35,7 @@ func (f *inPutFrame) message() *pb.PutFrame {
 	return &pb.PutFrame{Class: f.class, Count: f.count, Blob: &f.Frame}
 }
 
-// goldenFrame and goldenPut are the bytes of docs/protocols/wire.md, of version 2.
+// goldenFrame and goldenPut are the bytes of docs/internals/protocols/wire.md, of version 2.
 const (
 	goldenFrame = "01020000" + "0a0b00000000000000000000000000000000000000000000000000000000000c" + "03000000" + "616263"
 	goldenPut   = "02000000" + "05010000" + goldenFrame

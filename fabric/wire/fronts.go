@@ -19,7 +19,7 @@ const (
 )
 
 // FrontEndHelper is the part of Deps that a spoke's front ends need outside of sessions. Its requests and replies are JSON
-// (docs/protocols/wire.md).
+// (docs/internals/protocols/wire.md).
 type FrontEndHelper interface {
 	// SnapshotTimes returns when a namespace's snapshots were taken.
 	SnapshotTimes(ctx context.Context, p identity.Peer, ns string) ([]byte, error)
@@ -78,7 +78,7 @@ func (c *Client) SnapshotTimes(ctx context.Context, ns string) ([]byte, error) {
 	return c.listSnapshots(ctx, snapshotsMethod, ns)
 }
 
-// SnapshotRoots returns the directories of a namespace's snapshots, as JSON (docs/protocols/wire.md).
+// SnapshotRoots returns the directories of a namespace's snapshots, as JSON (docs/internals/protocols/wire.md).
 func (c *Client) SnapshotRoots(ctx context.Context, ns string) ([]byte, error) {
 	return c.listSnapshots(ctx, rootsMethod, ns)
 }
@@ -92,7 +92,7 @@ func (c *Client) listSnapshots(ctx context.Context, method, ns string) ([]byte, 
 }
 
 // RestoreQuota asks a namespace's leader to give a directory the quota that a snapshot has saved. The request is JSON
-// (docs/protocols/wire.md).
+// (docs/internals/protocols/wire.md).
 func (c *Client) RestoreQuota(ctx context.Context, ns string, request []byte) error {
 	if err := (route{c, ns, calls}).Invoke(ctx, quotaMethod, wrapperspb.Bytes(request), new(wrapperspb.BytesValue)); err != nil {
 		return fromStatus(ctx, "restore a quota", err)
@@ -101,7 +101,7 @@ func (c *Client) RestoreQuota(ctx context.Context, ns string, request []byte) er
 }
 
 // TakeUndoSnapshot asks a namespace's leader for the snapshot that precedes a restore. The request and the reply are JSON
-// (docs/protocols/wire.md).
+// (docs/internals/protocols/wire.md).
 func (c *Client) TakeUndoSnapshot(ctx context.Context, ns string, request []byte) ([]byte, error) {
 	var reply wrapperspb.BytesValue
 	if err := (route{c, ns, calls}).Invoke(ctx, undoMethod, wrapperspb.Bytes(request), &reply); err != nil {

@@ -153,7 +153,7 @@ func (c *Client) nodeLocked(addr string) (*hubNode, error) {
 }
 
 // route implements grpc.ClientConnInterface for one kind of connection to a namespace's leader. If a node does not lead
-// or cannot be reached, it tries the next one, because all session calls are safe to repeat (docs/protocols/wire.md).
+// or cannot be reached, it tries the next one, because all session calls are safe to repeat (docs/internals/protocols/wire.md).
 type route struct {
 	c    *Client
 	ns   string

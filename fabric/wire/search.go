@@ -8,7 +8,7 @@ import (
 )
 
 // A frozen or partitioned hub node refuses nothing, and a timeout at each such node would outlast the lease. So a session whose
-// renewal is late or has failed looks for the leader at all nodes at once. See "Finding the leader" in docs/design/hub.md.
+// renewal is late or has failed looks for the leader at all nodes at once. See "Finding the leader" in docs/internals/hub.md.
 
 // searchEvery is how long a renewal is unanswered before a search, and the least time between two searches.
 const searchEvery = time.Second

@@ -17,7 +17,7 @@ const (
 
 // SignInChecker is the part of Deps that checks the passwords and tokens of spokes' clients.
 type SignInChecker interface {
-	// CheckSignIn answers a request. Both are JSON (docs/protocols/wire.md).
+	// CheckSignIn answers a request. Both are JSON (docs/internals/protocols/wire.md).
 	CheckSignIn(ctx context.Context, p identity.Peer, request []byte) ([]byte, error)
 }
 

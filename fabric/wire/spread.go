@@ -18,7 +18,7 @@ import (
 )
 
 // This file spreads content over the hub's nodes. Each session has a favourite node for its transfers, and uses the
-// leader whenever that node is not connected or has failed. See docs/design/hub.md.
+// leader whenever that node is not connected or has failed. See docs/internals/hub.md.
 
 const (
 	// avoidFor is how long a hub node that does not lead gets no transfers after it has failed.

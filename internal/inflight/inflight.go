@@ -1,6 +1,6 @@
 // Package inflight has the rule for how many bytes a sender keeps on their way: the rate that the path delivers, times the
 // time that a transfer takes, times a gain that finds spare capacity. Callers limit the result by their memory.
-// docs/design/link.md has the reasons.
+// docs/internals/link.md has the reasons.
 package inflight
 
 import "time"

@@ -30,7 +30,7 @@ const (
 )
 
 // claims keeps a single-node volume from being staged on two nodes. The spoke holds the claim, so it outlasts the
-// driver and ends with a lost node. Each is recorded as a symbolic link to its staging path (docs/formats/csi.md).
+// driver and ends with a lost node. Each is recorded as a symbolic link to its staging path (docs/internals/formats/csi.md).
 type claims struct {
 	dir    string // of the links
 	socket string // of the spoke

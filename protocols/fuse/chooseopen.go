@@ -10,7 +10,7 @@ import (
 )
 
 // A snapshot's mount turns to no-open by itself where that takes nothing away. The kernel has no way back.
-// docs/design/fuse.md has the reasons.
+// docs/internals/fuse.md has the reasons.
 
 // chooseEvery is the least time between two checks. A catalogue may come later, and so may a remount.
 const chooseEvery = 2 * time.Second

@@ -25,7 +25,7 @@ const keptFresh = time.Second
 // Kept is what another process needs to take a mount over. The mount lasts as long as some process has these files open.
 type Kept struct {
 	ID          string // unique, and the same in every process
-	Description []byte // JSON; see docs/protocols/keeper.md
+	Description []byte // JSON; see docs/internals/protocols/keeper.md
 	Files       []*os.File
 }
 

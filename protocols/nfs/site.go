@@ -11,7 +11,7 @@ import (
 	"github.com/spokefs/spokefs/protocols/nfs/internal/vfs"
 )
 
-// This file has what lets several servers share one address. See docs/design/nfs-site.md.
+// This file has what lets several servers share one address. See docs/internals/nfs-site.md.
 
 // ClientHub records which node serves a client of version 4.
 type ClientHub interface {

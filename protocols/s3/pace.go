@@ -13,7 +13,7 @@ import (
 // A PUT is answered when the hub has its body, and some clients give up after a few seconds in which they can neither send nor
 // receive. So over a slow link a body is read only a little ahead of its upload, and bodies that are near their ends take the link
 // one after the other. A body that has to wait still trickles in, which keeps its client's timer from running out.
-// See "S3 bodies follow the link" in docs/design/link.md.
+// See "S3 bodies follow the link" in docs/internals/link.md.
 
 const (
 	// unseenTail is how much of a body the kernels' buffers can hold. Its client is silent by then, so it is read at once.

@@ -9,7 +9,7 @@ import (
 	"github.com/spokefs/spokefs/protocols/s3/internal/policy"
 )
 
-// The query parameters of a reader's requests, which docs/formats/plan.md describes.
+// The query parameters of a reader's requests, which docs/internals/formats/plan.md describes.
 const (
 	planParam = "spokefs-" + plan.AskPlan
 	jobsParam = "spokefs-" + plan.AskJobs

@@ -16,7 +16,7 @@ import (
 )
 
 // A bucket's settings are extended attributes of its root directory, so every site has the same ones. They are in
-// the trusted namespace, which only root can write through a mount. See docs/formats/s3-settings.md.
+// the trusted namespace, which only root can write through a mount. See docs/internals/formats/s3-settings.md.
 
 // settingKind names one of a bucket's settings.
 type settingKind string

@@ -119,7 +119,7 @@ func (f davFile) Readdir(int) (all []fs.FileInfo, _ error) {
 	return all, nil
 }
 
-// storedProperties is the JSON in userfs.PropertiesXattr (docs/formats/webdav.md).
+// storedProperties is the JSON in userfs.PropertiesXattr (docs/internals/formats/webdav.md).
 type storedProperties struct {
 	Version    int              `json:"version"`
 	Properties []storedProperty `json:"properties"`

@@ -2,7 +2,7 @@
 // file's content is uploaded once, and a manifest lists the files of one moment.
 //
 // A backup's name starts with its time. Its files are backup/files/NAME/N. Its manifest, backup/manifests/NAME, is
-// written last, and a backup without one does not exist. No key is used twice. The format is in docs/formats/backup.md.
+// written last, and a backup without one does not exist. No key is used twice. The format is in docs/internals/formats/backup.md.
 //
 // Only one process at a time may save and prune, while others may read.
 package backup

@@ -14,6 +14,6 @@
 // # Compression
 //
 // A blob is stored as one zstd frame if that saves 3 % or more, and raw otherwise. [Hasher.SealDense] also entropy-codes
-// chunks without repeats, and sets the bytes of numbers apart. [Hasher.Verify] accepts exactly what docs/formats/chunk.md
+// chunks without repeats, and sets the bytes of numbers apart. [Hasher.Verify] accepts exactly what docs/internals/formats/chunk.md
 // allows, and checks the length in the Ref before it decodes anything.
 package chunk

@@ -9,7 +9,7 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// TestGolden holds docs/formats/chunk.md: cuts, names and frames that exist must stay readable,
+// TestGolden holds docs/internals/formats/chunk.md: cuts, names and frames that exist must stay readable,
 // and cuts and names must stay the same.
 func TestGolden(t *testing.T) {
 	h := New(testKey)

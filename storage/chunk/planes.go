@@ -8,7 +8,7 @@ import (
 	"github.com/klauspost/compress/huff0"
 )
 
-// The form storage.Planes, as in docs/formats/planes.md. Plane p of width w has every w-th byte, from the p-th on. In an
+// The form storage.Planes, as in docs/internals/formats/planes.md. Plane p of width w has every w-th byte, from the p-th on. In an
 // array of floating-point numbers one plane then has all the exponents, wherever in the array the chunk begins.
 const (
 	maxWidth    = 4

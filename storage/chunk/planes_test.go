@@ -84,7 +84,7 @@ func planesSample() []byte {
 	return raw
 }
 
-// TestGoldenPlanes holds docs/formats/planes.md.
+// TestGoldenPlanes holds docs/internals/formats/planes.md.
 func TestGoldenPlanes(t *testing.T) {
 	h := New(testKey)
 	twoBlocks := append(make([]byte, planesBlock), planesSample()...)

@@ -3,7 +3,7 @@
 //
 // The first element of an object's key is its scope: a namespace, or the backups. Each scope has its own data keys,
 // which are stored in the same bucket, wrapped by a KMS. So the bucket and the master key are enough to read
-// everything. The formats are in docs/formats/encryption.md.
+// everything. The formats are in docs/internals/formats/encryption.md.
 //
 // It has no goroutines, and is safe for concurrent use, also by several processes.
 package crypt

@@ -12,7 +12,7 @@ import (
 	"github.com/spokefs/spokefs/internal/bufpool"
 )
 
-// The format of docs/formats/encryption.md, in bytes.
+// The format of docs/internals/formats/encryption.md, in bytes.
 const (
 	magic      = "SPC\x01"
 	keyLen     = 32

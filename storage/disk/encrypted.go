@@ -27,7 +27,7 @@ type Encryption struct {
 // rewriteSuffix marks the next version of a file while it is written.
 const rewriteSuffix = ".rewrite"
 
-// Encrypted returns a view of dir in which the content of files is encrypted (docs/formats/spoke-encryption.md). Names
+// Encrypted returns a view of dir in which the content of files is encrypted (docs/internals/formats/spoke-encryption.md). Names
 // and sizes stay visible, and changes to the ciphertext are not detected. No file may be used through two such views at
 // once.
 //

@@ -14,7 +14,7 @@
 //
 // # Validation
 //
-// [Decode] checks everything that one node can show by itself; docs/formats/manifest.md has the list. What a node says
+// [Decode] checks everything that one node can show by itself; docs/internals/formats/manifest.md has the list. What a node says
 // about its children is checked on the way down, and a mismatch is ErrCorrupt. The level falls by one at each step, so
 // there can be no cycle. A faulty writer's tree may not be canonical, but it reads as written, and Splice gives the
 // right bytes for it.

@@ -13,7 +13,7 @@ const (
 )
 
 // External is the manifest of an imported object. It follows from the size alone, so it is computed when
-// asked for and stored nowhere (docs/formats/external.md).
+// asked for and stored nowhere (docs/internals/formats/external.md).
 type External struct {
 	Object storage.ObjectID
 	Size   int64 // bytes, 0 to 2⁵⁰

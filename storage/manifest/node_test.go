@@ -228,7 +228,7 @@ func TestWalkDoesNotAllocate(t *testing.T) {
 	}
 }
 
-// TestGolden holds docs/formats/manifest.md: nodes are made as they were.
+// TestGolden holds docs/internals/formats/manifest.md: nodes are made as they were.
 func TestGolden(t *testing.T) {
 	s := newStore()
 	e := long(700, 1000)

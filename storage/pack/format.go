@@ -10,7 +10,7 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-// The format of docs/formats/pack.md.
+// The format of docs/internals/formats/pack.md.
 const (
 	version   = 1
 	headLen   = 16

@@ -1,5 +1,5 @@
 // Package plain describes ordinary objects that stand for files: the stores that hold them, and the metadata with their
-// owners, modes and times (docs/formats/export.md). Exports write them, and imports read them.
+// owners, modes and times (docs/internals/formats/export.md). Exports write them, and imports read them.
 package plain
 
 import (

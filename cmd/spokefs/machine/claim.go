@@ -25,7 +25,7 @@ import (
 // the kernel cannot end it while one of its threads waits for a reply from its own FUSE mount. So each process records
 // its identity and its mounts in that file, and the next one aborts those mounts.
 
-// owner is the content of the lock file (docs/formats/lock.md).
+// owner is the content of the lock file (docs/internals/formats/lock.md).
 type owner struct {
 	PID     int          `json:"pid"`
 	Started uint64       `json:"started"` // in clock ticks since boot, because PIDs are reused

@@ -60,7 +60,7 @@ func TestKilled(t *testing.T) {
 	}
 }
 
-// TestOwnerFormat holds docs/formats/lock.md.
+// TestOwnerFormat holds docs/internals/formats/lock.md.
 func TestOwnerFormat(t *testing.T) {
 	p, err := json.Marshal(owner{PID: 12, Started: 34, Mounts: []fuse.Place{{Dir: "/mnt/data", Dev: "0:57"}}})
 	const want = `{"pid":12,"started":34,"mounts":[{"dir":"/mnt/data","dev":"0:57"}]}`

@@ -16,7 +16,7 @@ import (
 
 // Every release locks a data directory's file LOCK before it changes anything there, and none follows a symbolic link to
 // do so. A directory that needs a cluster version is therefore marked by making LOCK a link, whose target names that
-// version. Releases before 0.6.0 fail to open it, and later ones compare the version. See docs/formats/lock.md.
+// version. Releases before 0.6.0 fail to open it, and later ones compare the version. See docs/internals/formats/lock.md.
 
 const markPrefix = lockFile + ".needs-cluster-version-"
 

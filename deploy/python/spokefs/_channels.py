@@ -1,4 +1,4 @@
-"""Makes requests of the node behind a mount or an S3 endpoint. docs/formats/plan.md describes them."""
+"""Makes requests of the node behind a mount or an S3 endpoint. docs/internals/formats/plan.md describes them."""
 
 import base64
 import contextlib

@@ -66,12 +66,17 @@ func TestLinksLeadSomewhere(t *testing.T) {
 }
 
 func TestTheIndexHasEveryPage(t *testing.T) {
-	index := prose(t, root+"/docs/README.md")
-	for _, dir := range []string{"", "benchmarks", "clients", "design", "operate", "recipes", "reference"} {
-		pages, _ := filepath.Glob(filepath.Join(root, "docs", dir, "*.md"))
-		for _, page := range pages {
-			if name := strings.TrimPrefix(page, root+"/docs/"); name != "README.md" && !strings.Contains(index, "("+name+")") {
-				t.Errorf("docs/README.md lacks %s", name)
+	for top, dirs := range map[string][]string{
+		"docs":           {"", "benchmarks", "clients", "operate", "recipes", "reference"},
+		"docs/internals": {"", "formats", "protocols"},
+	} {
+		index := prose(t, filepath.Join(root, top, "README.md"))
+		for _, dir := range dirs {
+			pages, _ := filepath.Glob(filepath.Join(root, top, dir, "*.md"))
+			for _, page := range pages {
+				if name := filepath.Join(dir, filepath.Base(page)); name != "README.md" && !strings.Contains(index, "("+name+")") {
+					t.Errorf("%s/README.md lacks %s", top, name)
+				}
 			}
 		}
 	}

@@ -234,7 +234,7 @@ func pages(t *testing.T, c *s3.Client) {
 	}
 }
 
-// The cases of versitygw's suite that are listed in testdata must pass. docs/protocols/s3.md explains the others.
+// The cases of versitygw's suite that are listed in testdata must pass. docs/internals/protocols/s3.md explains the others.
 func TestVersitygw(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it takes over a minute, so it does not run with -short; 'make faults' runs it")

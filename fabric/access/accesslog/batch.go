@@ -1,4 +1,4 @@
-// Package accesslog keeps the access audit of a namespace (docs/formats/access-audit.md).
+// Package accesslog keeps the access audit of a namespace (docs/internals/formats/access-audit.md).
 //
 // At a spoke, a [Recorder] collects accesses into numbered batches, keeps them on disk and sends them in order. At the
 // hub, a [Store] puts each batch into the bucket, and merges those of all nodes into one stream. What the numbers and

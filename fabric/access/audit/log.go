@@ -1,4 +1,4 @@
-// Package audit is a node's log of administrative changes and refusals (docs/formats/audit.md).
+// Package audit is a node's log of administrative changes and refusals (docs/internals/formats/audit.md).
 //
 // A node appends to files of its own, so it can record without a quorum and at any cluster version. Hub nodes copy each
 // other's files, so the log can be read at any of them and outlives the loss of one.

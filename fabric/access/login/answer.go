@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// answer is the hub's reply to a Request on the wire (docs/protocols/wire.md).
+// answer is the hub's reply to a Request on the wire (docs/internals/protocols/wire.md).
 type answer struct {
 	Approval   *Approval     `json:"approval,omitempty"`
 	Reason     string        `json:"reason,omitempty"`

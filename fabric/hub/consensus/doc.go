@@ -3,7 +3,7 @@
 //
 // # Entries
 //
-// Commands that are proposed at about the same time are coalesced into one Raft entry (docs/formats/raft-entry.md), so
+// Commands that are proposed at about the same time are coalesced into one Raft entry (docs/internals/formats/raft-entry.md), so
 // that one fsync serves many. A barrier joins that queue without a command, and returns once an entry that was proposed
 // after the call has been applied here. Raft's leader lease and VerifyLeader are never used, because neither proves
 // leadership.

@@ -7,7 +7,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// entryVersion is the first byte of a Raft entry; see docs/formats/raft-entry.md.
+// entryVersion is the first byte of a Raft entry; see docs/internals/formats/raft-entry.md.
 const entryVersion = 1
 
 // entryHead is the version byte and the checksum.

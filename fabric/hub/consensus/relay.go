@@ -18,7 +18,7 @@ import (
 	"github.com/spokefs/spokefs/internal/retry"
 )
 
-// The requests between nodes; see docs/protocols/hubs.md.
+// The requests between nodes; see docs/internals/protocols/hubs.md.
 const (
 	askCommand  byte = 1 // propose this
 	askBarrier  byte = 2 // propose an entry without a command

@@ -151,7 +151,7 @@ func (s *stops) close() {
 	s.running.Wait()
 }
 
-// digestOf reads all records of a view; see docs/protocols/hubs.md.
+// digestOf reads all records of a view; see docs/internals/protocols/hubs.md.
 func digestOf(ctx context.Context, v kv.View) (digest []byte, err error) {
 	defer func() {
 		if recover() != nil { // a view panics on a damaged file

@@ -17,7 +17,7 @@ import (
 	"github.com/spokefs/spokefs/storage/transfer/direct"
 )
 
-// This file signs the URLs with which spokes read the bucket themselves. See docs/design/link.md.
+// This file signs the URLs with which spokes read the bucket themselves. See docs/internals/link.md.
 
 // concurrentSigners is how many packs one call works on at once. An encrypted pack needs a read of its header.
 const concurrentSigners = 16

@@ -15,7 +15,7 @@ import (
 	"github.com/spokefs/spokefs/storage/transfer/direct"
 )
 
-// This file lets spokes write packs to the bucket themselves. See docs/design/link.md.
+// This file lets spokes write packs to the bucket themselves. See docs/internals/link.md.
 
 // Registry implements wire.Deps.
 func (g rpcHandler) Registry(p identity.Peer, ns string, session fabric.SessionID) (direct.Registry, error) {

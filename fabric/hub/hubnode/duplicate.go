@@ -16,7 +16,7 @@ import (
 // other's place in the hub.
 
 const (
-	// processLayer tells whoever connects which process runs which node (docs/protocols/hubs.md).
+	// processLayer tells whoever connects which process runs which node (docs/internals/protocols/hubs.md).
 	processLayer = "process"
 	processIDLen = 16
 	// duplicateTimeout bounds the question, which delays the start if the node's last address is gone.

@@ -46,7 +46,7 @@ func mentions(t *testing.T, found []admin.Problem, wanted ...string) {
 	}
 }
 
-// A file loses its name, one of its chunks its record, and another its place (docs/formats/records.md).
+// A file loses its name, one of its chunks its record, and another its place (docs/internals/formats/records.md).
 func TestFsckRepairs(t *testing.T) {
 	testenv.Long(t)
 	t.Parallel()

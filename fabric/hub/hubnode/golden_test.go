@@ -12,7 +12,7 @@ import (
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
-// The files of docs/formats/positions.md.
+// The files of docs/internals/formats/positions.md.
 func TestPositionFilesGolden(t *testing.T) {
 	dir := disk.NewMem()
 	for _, name := range []string{"runs", "seen", "generation"} {

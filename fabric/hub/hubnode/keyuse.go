@@ -17,7 +17,7 @@ func (g rpcHandler) RecordKeyUses(ctx context.Context, p identity.Peer, report [
 	return g.redirect(g.h.system.Group, g.h.recordKeyUses(ctx, p.Spoke, report))
 }
 
-// RecordKeyUses stores when the colocated spoke's clients last used S3 keys. The report is JSON (docs/protocols/wire.md).
+// RecordKeyUses stores when the colocated spoke's clients last used S3 keys. The report is JSON (docs/internals/protocols/wire.md).
 func (h *Hub) RecordKeyUses(ctx context.Context, report []byte) error {
 	return h.recordKeyUses(ctx, system.HomeSpoke, report)
 }

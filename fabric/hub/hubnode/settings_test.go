@@ -14,7 +14,7 @@ import (
 	"github.com/spokefs/spokefs/internal/testenv"
 )
 
-// The attributes of docs/formats/s3-settings.md.
+// The attributes of docs/internals/formats/s3-settings.md.
 const (
 	settingXattrs  = "trusted.spokefs.s3."
 	objectACLXattr = settingXattrs + "acl"

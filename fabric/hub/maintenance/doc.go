@@ -3,5 +3,5 @@
 // repairs damaged ones (heal.go).
 //
 // It needs only the namespace's log, state and bucket, not its sessions or rights. fabric/hub/collect makes the
-// decisions. See "Pins and garbage collection" in docs/design/coherence.md.
+// decisions. See "Pins and garbage collection" in docs/internals/coherence.md.
 package maintenance

@@ -178,7 +178,7 @@ func (m *Machine) Forget(name string) error {
 	return m.dir.RemoveAll(name)
 }
 
-// The stream of Export, docs/formats/checkpoint.md.
+// The stream of Export, docs/internals/formats/checkpoint.md.
 const (
 	exportMagic = "SPKC"
 	exportHead  = 8

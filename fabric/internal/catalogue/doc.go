@@ -2,5 +2,5 @@
 // content roots of everything below it, in sorted pages. The hub stores that file as ordinary chunks, so nodes read it
 // through their caches instead of asking for each name. The package does no I/O of its own.
 //
-// docs/formats/catalogue.md has the format.
+// docs/internals/formats/catalogue.md has the format.
 package catalogue

@@ -21,7 +21,7 @@ type hubAddresses struct {
 	standbyRecord
 }
 
-// standbyRecord is the file "standby" (docs/formats/replica.md).
+// standbyRecord is the file "standby" (docs/internals/formats/replica.md).
 type standbyRecord struct {
 	Standby string `json:"standby,omitempty"`
 	// Promoted has the addresses of the hub that gave Proof.

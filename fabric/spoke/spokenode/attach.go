@@ -32,7 +32,7 @@ import (
 
 const (
 	hubsDir = "hubs" // in the data directory; has a directory for each further hub
-	// attachmentFile is written last and removed first (docs/formats/attachment.md).
+	// attachmentFile is written last and removed first (docs/internals/formats/attachment.md).
 	attachmentFile    = "attachment.json"
 	attachmentVersion = 1
 

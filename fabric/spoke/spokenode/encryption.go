@@ -22,7 +22,7 @@ import (
 // is only ever in memory.
 
 const (
-	// encryptionFile exists while any file may be encrypted (docs/formats/spoke-encryption.md).
+	// encryptionFile exists while any file may be encrypted (docs/internals/formats/spoke-encryption.md).
 	encryptionFile    = "encryption.json"
 	encryptionVersion = 1
 

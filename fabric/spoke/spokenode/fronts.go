@@ -53,7 +53,7 @@ func (r *Remote) TakeUndoSnapshot(ctx context.Context, ns, name string) error {
 	return err
 }
 
-// RecordKeyUses tells the hub when S3 keys were last used. The report is JSON (docs/protocols/wire.md).
+// RecordKeyUses tells the hub when S3 keys were last used. The report is JSON (docs/internals/protocols/wire.md).
 func (r *Remote) RecordKeyUses(ctx context.Context, report []byte) error {
 	return r.client.RecordKeyUses(ctx, report)
 }

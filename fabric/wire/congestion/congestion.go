@@ -1,5 +1,5 @@
 // Package congestion chooses TCP's congestion control for the connections between a spoke and its hub.
-// See docs/design/link.md.
+// See docs/internals/link.md.
 package congestion
 
 import (

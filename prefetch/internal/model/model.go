@@ -1,7 +1,7 @@
 // Package model has the prediction models of the prefetch cache. A model is one file and one entry in Specs.
 //
 // A model sees what clients do as Events, and the data set as a View. It cannot reach another model, and it fetches
-// nothing: it passes Wants to the planner's arbiter, which decides. docs/design/planner.md explains the design.
+// nothing: it passes Wants to the planner's arbiter, which decides. docs/internals/planner.md explains the design.
 package model
 
 import (

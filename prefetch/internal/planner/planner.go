@@ -5,7 +5,7 @@
 // The engine and the simulator both run this code. Calls must not overlap.
 //
 // Fetching is pulled, not queued: whenever the link has room, Step asks each model for its most pressing unit.
-// So a prediction that has gone stale is simply never made. docs/design/planner.md explains the design.
+// So a prediction that has gone stale is simply never made. docs/internals/planner.md explains the design.
 package planner
 
 import (

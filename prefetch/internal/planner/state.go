@@ -17,7 +17,7 @@ import (
 	"github.com/spokefs/spokefs/prefetch/internal/model"
 )
 
-// The saved state; see docs/formats/prefetch.md.
+// The saved state; see docs/internals/formats/prefetch.md.
 const (
 	stateMagic   = "SPPF"
 	stateVersion = 1

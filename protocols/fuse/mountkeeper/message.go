@@ -2,7 +2,7 @@
 //
 // A mount lives as long as some process has its connection to the kernel open. The keeper is a second process that
 // holds a copy, and gives it to the next spoke. The spoke does the same for the next keeper, and the two never stop at
-// the same time. docs/protocols/keeper.md describes the messages.
+// the same time. docs/internals/protocols/keeper.md describes the messages.
 package mountkeeper
 
 import (

@@ -14,7 +14,7 @@ import (
 	"syscall"
 )
 
-// Origin is what a mount says about itself. docs/formats/plan.md describes the file that has it.
+// Origin is what a mount says about itself. docs/internals/formats/plan.md describes the file that has it.
 type Origin struct {
 	Namespace uint64 // its ID, which no other hub has
 	// Displaced means that the portal's path now leads to another directory than the mount shows.

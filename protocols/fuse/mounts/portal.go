@@ -29,7 +29,7 @@ func PortalAt(table, name string) (_ Place, ok bool) {
 	return Place{Portal: strings.TrimPrefix(e.Source, SourcePrefix), Path: path.Join(e.Root, rel), Top: e.Dir, Whole: e.Root == "/"}, true
 }
 
-// greeting is a name that only a server of spokefs has in every directory. It begins a call, as docs/formats/plan.md
+// greeting is a name that only a server of spokefs has in every directory. It begins a call, as docs/internals/formats/plan.md
 // describes. Its ID is fixed, so that all commands of a user share one call.
 const greeting = ".spokefs-call-00000000000000000000000000000000"
 

@@ -1,7 +1,7 @@
 // Package delta is a form of a chunk on the wire: what differs from older bytes that both ends have. Such a blob is never stored.
 // The receiver rebuilds the chunk and checks its ordinary digest, so nothing here has to be trusted.
 //
-// docs/protocols/wire.md has the format.
+// docs/internals/protocols/wire.md has the format.
 package delta
 
 import (

@@ -177,7 +177,7 @@ func TestMalformedRangesAreRefused(t *testing.T) {
 	}
 }
 
-// The golden file has the reply of docs/protocols/wire.md: neighbours share a range, but not over a gap or beyond 4 MiB.
+// The golden file has the reply of docs/internals/protocols/wire.md: neighbours share a range, but not over a gap or beyond 4 MiB.
 func TestRangesGolden(t *testing.T) {
 	var places []Place
 	for i, p := range []Place{

@@ -12,7 +12,7 @@ import (
 )
 
 // A chunk of an imported object is so large that even one of its 64 blocks is many times a short record. So slices are cut
-// from pieces of the object, which have external refs of their own. docs/formats/external.md has the format.
+// from pieces of the object, which have external refs of their own. docs/internals/formats/external.md has the format.
 const (
 	pieceSize   = 64 << 10
 	pieceHeight = 255

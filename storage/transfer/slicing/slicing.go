@@ -1,5 +1,5 @@
 // Package slicing lets a spoke fetch and verify a part of a chunk. A chunk's digest is the root of a BLAKE3 tree, so the hashes
-// of the subtrees that are left out prove the rest. docs/protocols/wire.md has the format.
+// of the subtrees that are left out prove the rest. docs/internals/protocols/wire.md has the format.
 package slicing
 
 import (

@@ -60,7 +60,7 @@ func (u Usage) at(now time.Time) Usage {
 	return Usage{Day: today}
 }
 
-// usageFormat is the stored form of a Usage (docs/formats/egress.md).
+// usageFormat is the stored form of a Usage (docs/internals/formats/egress.md).
 const usageFormat = "spokefs egress 1\n%s %d\n"
 
 // Encode returns the stored form.

@@ -8,7 +8,7 @@ import (
 	"hash/crc32"
 )
 
-// fileName is in the hub node's data directory (docs/formats/usage-history.md).
+// fileName is in the hub node's data directory (docs/internals/formats/usage-history.md).
 const fileName = "usage-history"
 
 func header(body []byte) string {

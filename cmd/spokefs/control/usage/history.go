@@ -27,7 +27,7 @@ type Sample struct {
 	Nodes      []admin.FabricNode // of spokes
 }
 
-// history is the recorded state. Its JSON form is a stored format (docs/formats/usage-history.md).
+// history is the recorded state. Its JSON form is a stored format (docs/internals/formats/usage-history.md).
 type history struct {
 	Sampled    time.Time             `json:"sampled,omitzero"`
 	Namespaces map[string]*capacity  `json:"namespaces"` // by ID, because a name can pass to another tenant

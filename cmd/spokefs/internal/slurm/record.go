@@ -11,7 +11,7 @@ import (
 	"github.com/spokefs/spokefs/internal/atomicfile"
 )
 
-// record is what a prolog leaves for the epilog (docs/formats/slurm.md). A job's pins last as long as its record.
+// record is what a prolog leaves for the epilog (docs/internals/formats/slurm.md). A job's pins last as long as its record.
 type record struct {
 	Version int           `json:"version"`
 	Paths   []pathRecord  `json:"paths,omitempty"`

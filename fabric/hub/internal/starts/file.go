@@ -9,7 +9,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/startlist"
 )
 
-// fileHead is the magic and the version of a saved library; see docs/formats/start-lists.md.
+// fileHead is the magic and the version of a saved library; see docs/internals/formats/start-lists.md.
 const fileHead = "SPSL\x01\x00\x00\x00"
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

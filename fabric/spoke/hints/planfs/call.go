@@ -15,7 +15,7 @@ import (
 )
 
 // A call is a request that a client spells out in the names that it looks up, in any directory. That needs no right to
-// write, and reaches the node that serves the client's reads. docs/formats/plan.md describes the names.
+// write, and reaches the node that serves the client's reads. docs/internals/formats/plan.md describes the names.
 const (
 	callPrefix = fabric.HiddenDir + "-"
 	// taken answers a lookup that has had its effect. Clients cache a file, and also its absence, but no other error.

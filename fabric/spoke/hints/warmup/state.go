@@ -8,7 +8,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 )
 
-// StateFile is the name of the saved state in a spoke's data directory (docs/formats/warm.md).
+// StateFile is the name of the saved state in a spoke's data directory (docs/internals/formats/warm.md).
 const StateFile = "warm.json"
 
 const stateVersion = 1

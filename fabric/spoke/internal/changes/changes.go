@@ -1,7 +1,7 @@
 // Package changes makes changes of names and attributes. It defers an op if it can, and otherwise sends it to the hub.
 //
 // The invariant: either way, a change reaches the hub only after the files that its writer has closed before, or with promises
-// of them. See docs/design/write-order.md.
+// of them. See docs/internals/write-order.md.
 //
 // # The way of a deferred op
 //

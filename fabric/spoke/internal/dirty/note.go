@@ -31,7 +31,7 @@ type Access struct {
 	Mode     uint16
 }
 
-// noteHead is the fixed part of an encoded Note (docs/formats/journal.md). Inline content and the path follow it.
+// noteHead is the fixed part of an encoded Note (docs/internals/formats/journal.md). Inline content and the path follow it.
 type noteHead struct {
 	Version       uint8
 	History, Iver uint64

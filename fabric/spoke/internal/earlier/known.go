@@ -123,7 +123,7 @@ func (k *Known) Last() (number uint64, files int) {
 	return k.last, k.count
 }
 
-// The encoding is in docs/formats/versions.md.
+// The encoding is in docs/internals/formats/versions.md.
 const (
 	formatVersion = 1
 	entryLen      = storage.RefLen + 8 + 1

@@ -10,7 +10,7 @@ import (
 )
 
 // removalRun takes W on the files that a program is about to remove, so that the removals can be deferred. See "Runs of
-// removals" in docs/design/coherence.md.
+// removals" in docs/internals/coherence.md.
 type removalRun struct {
 	served      streak                    // removals that W taken ahead has served
 	ahead       map[fabric.Ino]fabric.Ino // files whose W was taken ahead, and their directories

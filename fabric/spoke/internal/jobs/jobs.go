@@ -1,5 +1,5 @@
 // Package jobs stops the jobs that have lost a change, so that they can neither write a marker nor remove an older checkpoint.
-// See "Stopped jobs" in docs/design/write-order.md.
+// See "Stopped jobs" in docs/internals/write-order.md.
 //
 // The invariant: a job that has lost a change, or shares its Save, makes no other before it has got an error. From then on it is
 // kept only from finishing that save. No other job is affected.

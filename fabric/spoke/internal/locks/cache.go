@@ -16,7 +16,7 @@ import (
 )
 
 // lockCache executes lock ops: at this node if a cached lock covers them, and otherwise at the hub. Callers get the same
-// answers either way. See "Cached locks" in docs/design/coherence.md.
+// answers either way. See "Cached locks" in docs/internals/coherence.md.
 type lockCache struct {
 	*env.Env
 	hub    hub

@@ -11,7 +11,7 @@ import (
 )
 
 // The locks of a mount that outlives its process pass to the next one. The hub's leader reserves them in between, and says
-// whether it has done so without a gap. See "Locks of a kept mount" in docs/design/fuse.md.
+// whether it has done so without a gap. See "Locks of a kept mount" in docs/internals/fuse.md.
 
 // Reclaim takes over a lock that the previous process has kept. It fails if anybody else can have had the lock in between.
 func (lm *Manager) Reclaim(ctx context.Context, r Request) error {

@@ -1,7 +1,7 @@
 // Package locks ties file locks to the session. Each session has one table, and its locks end with it.
 //
 // The invariant: what was written under a lock is published before the unlock, or parked if the lock was lost. See "Locks" in
-// docs/design/coherence.md.
+// docs/internals/coherence.md.
 package locks
 
 import (

@@ -1,5 +1,5 @@
 // Package markers has a node's record of its dirty markers at the hub. A marker keeps other nodes from an inode even if the
-// session is lost, so that a sync can return from the journal. See "Dirty markers" in docs/design/coherence.md.
+// session is lost, so that a sync can return from the journal. See "Dirty markers" in docs/internals/coherence.md.
 //
 // The invariant: the table has every marker that the hub may have, and calls one logged only if the hub has confirmed it in the
 // session that asks. The package does no I/O, and a Table is not safe for concurrent use.

@@ -6,7 +6,7 @@
 // middle returns a value, such as a Change or a Return. That value says what to do, and its methods take the outcome.
 //
 // Methods that take a context may wait for other transitions, and release the lock meanwhile. The rules of the protocol are in
-// docs/design/coherence.md.
+// docs/internals/coherence.md.
 package meta
 
 import (

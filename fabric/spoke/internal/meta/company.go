@@ -13,7 +13,7 @@ import (
 )
 
 // This file decides what a writer must do because its user also works nearby at other nodes. See "Several nodes" in
-// docs/design/write-order.md.
+// docs/internals/write-order.md.
 
 // recheckCompany is how often the node asks whether an inode that it goes on using still has company.
 const recheckCompany = 10 * time.Second

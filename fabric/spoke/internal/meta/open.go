@@ -9,7 +9,7 @@ import (
 )
 
 // Open is one open of a file, from the first attempt to its close. The hub keeps an unlinked inode alive while a session has it
-// open. See "Unlinked open files" in docs/design/coherence.md.
+// open. See "Unlinked open files" in docs/internals/coherence.md.
 type Open struct {
 	Cached bool  // the file could be read without the hub when the open began
 	Size   int64 // as it was last known then

@@ -99,7 +99,7 @@ func (ss *Session) startGivesLocked(effects []rights.CacheEffect) {
 }
 
 // reportLocked answers a RecallReport without waiting for an upload or a deferred op, if it can. See "Attributes of a file that is
-// being written" in docs/design/coherence.md.
+// being written" in docs/internals/coherence.md.
 func (ss *Session) reportLocked(r rights.Recall) (answered bool) {
 	c := ss.c
 	n := c.names.Known(r.Ino)

@@ -11,7 +11,7 @@ import (
 // Stage is what the node must do next to give a right back.
 type Stage uint8
 
-// The stages, in their order. See "Recalls" in docs/design/coherence.md.
+// The stages, in their order. See "Recalls" in docs/internals/coherence.md.
 const (
 	// Invalidating makes observers drop Return.Keys, while W is still usable so that kernels can write back. Invalidated follows.
 	Invalidating Stage = iota

@@ -6,7 +6,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 )
 
-// Term is the check of what was cached before a new leader's term. See "New leaders" in docs/design/coherence.md.
+// Term is the check of what was cached before a new leader's term. See "New leaders" in docs/internals/coherence.md.
 type Term struct {
 	Number fabric.Term
 	ss     *Session

@@ -1,7 +1,7 @@
 // Package names has the inodes and directory entries that a node has cached, and decides whether they may be used.
 //
 // The invariant: a cached value is served only while a right of the current session covers it, and no command in flight may
-// change it. Methods that ignore that say so, or have Known or Last in their names. The rules are in docs/design/coherence.md.
+// change it. Methods that ignore that say so, or have Known or Last in their names. The rules are in docs/internals/coherence.md.
 //
 // The package does no I/O, and a Table is not safe for concurrent use.
 package names

@@ -9,7 +9,7 @@ import (
 
 // A new leader ends all R and D. Without this file a job would then wait a round trip for each file that it had cached.
 // Instead the node asks for those rights again in batches, and takes back the entries of the directories that have not
-// changed. See "New leaders" in docs/design/coherence.md.
+// changed. See "New leaders" in docs/internals/coherence.md.
 
 // uncheckedDir is a directory's entries from an earlier term, which were correct at the version iver. They must not be used.
 type uncheckedDir struct {

@@ -1,5 +1,5 @@
 // Package observers tells the front ends whose kernels cache a namespace's data what to drop. See "Kernel caches" in
-// docs/design/coherence.md.
+// docs/internals/coherence.md.
 package observers
 
 import (

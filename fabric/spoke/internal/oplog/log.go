@@ -1,5 +1,5 @@
 // Package oplog has the deferred ops that the hub does not have yet, in one queue for each writer, and decides which of them may
-// be sent. See docs/design/write-order.md.
+// be sent. See docs/internals/write-order.md.
 //
 // The invariants:
 //   - An op leaves after the earlier ops of its queue, after those that touch its inodes, and with or after the publishes or

@@ -8,7 +8,7 @@ import (
 )
 
 // An op may rely on the changes before it. Once one of those is lost, the hub parks the name that the op adds, or skips its
-// rename or removal. See "Returning nodes" in docs/design/write-order.md.
+// rename or removal. See "Returning nodes" in docs/internals/write-order.md.
 
 // Loss is something that will not reach the hub in its place.
 type Loss struct {

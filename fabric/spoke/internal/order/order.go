@@ -1,5 +1,5 @@
 // Package order tracks the files that each writer has closed and the hub does not have yet. A writer's later changes of names
-// follow those files. See docs/design/write-order.md.
+// follow those files. See docs/internals/write-order.md.
 //
 // The invariant: a closed version stays pending for its writer until it is settled, removed or lost. The package does no I/O,
 // and calls nothing under its lock.

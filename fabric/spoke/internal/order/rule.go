@@ -9,7 +9,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// Rule says what a deferred op follows. The journal keeps it after the op, as in docs/formats/journal.md.
+// Rule says what a deferred op follows. The journal keeps it after the op, as in docs/internals/formats/journal.md.
 type Rule struct {
 	// Queue is the writer's ID, or 0 below cluster version 14.
 	Queue uint64

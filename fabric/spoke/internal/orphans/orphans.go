@@ -1,5 +1,5 @@
 // Package orphans frees what a node keeps of files that nobody can read any more: their pins at the hub, and their records in the
-// journal. The hub keeps an unlinked inode alive while a session has it open. See "Unlinked open files" in docs/design/coherence.md.
+// journal. The hub keeps an unlinked inode alive while a session has it open. See "Unlinked open files" in docs/internals/coherence.md.
 //
 // The invariant: a removed file's records stay until the journal or the hub has the removal.
 package orphans

@@ -15,7 +15,7 @@ import (
 
 // Changes has the deferred ops. A deferred op is a change of names or attributes that the node applies to its cache, journals and
 // acknowledges by itself, and sends to the hub later. Deferring is only an optimization: in any doubt the op goes to the hub. See
-// "Deferred operations" in docs/design/coherence.md.
+// "Deferred operations" in docs/internals/coherence.md.
 type Changes struct {
 	*node
 	files  *Files

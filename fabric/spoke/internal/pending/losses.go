@@ -10,7 +10,7 @@ import (
 )
 
 // Losses sees to it that no loss is silent: whatever is parked, skipped or dropped stops the jobs that may rely on it, and takes
-// their queued ops with it. See "Returning nodes" and "Stopped jobs" in docs/design/write-order.md.
+// their queued ops with it. See "Returning nodes" and "Stopped jobs" in docs/internals/write-order.md.
 type Losses struct {
 	*node
 	files *Files

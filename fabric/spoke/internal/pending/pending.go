@@ -5,7 +5,7 @@
 //   - A deferred op leaves with or after the files that its writer has closed before, or with promises of them.
 //   - Whatever will not reach the hub in its place stops the jobs that may rely on it.
 //
-// The package does no I/O, and nothing in it is safe for concurrent use. See docs/design/write-order.md.
+// The package does no I/O, and nothing in it is safe for concurrent use. See docs/internals/write-order.md.
 package pending
 
 import (

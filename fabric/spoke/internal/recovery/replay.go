@@ -79,7 +79,7 @@ type recoveredFile struct {
 
 // Replay recovers what an earlier process wrote and did not publish, before anything is served. If the session is the
 // same, it still has its W rights. We reclaim them before we listen for recalls, so other nodes get them only after the
-// publish. See "Restarts" in docs/design/coherence.md.
+// publish. See "Restarts" in docs/internals/coherence.md.
 func (rv *Recoverer) Replay(ctx context.Context, sameSession bool, listen func()) error {
 	if err := (&replay{Recoverer: rv}).run(ctx, sameSession, listen); err != nil {
 		return fmt.Errorf("spoke: replay: %w", err)

@@ -12,7 +12,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/meta"
 )
 
-// clientClaims are a session's claims of NFS clients. See docs/design/nfs-site.md.
+// clientClaims are a session's claims of NFS clients. See docs/internals/nfs-site.md.
 type clientClaims struct {
 	byNumber sync.Map // uint32 to *clientClaim
 

@@ -1,7 +1,7 @@
 // Package remote sends a spoke's questions and commands to the hub, and puts the answers into the metadata cache.
 //
 // The invariant: a command keeps its slot and sequence number through all retries, so it takes effect exactly once, and no request
-// overtakes a related deferred op. See "Exactly-once commands" in docs/design/coherence.md.
+// overtakes a related deferred op. See "Exactly-once commands" in docs/internals/coherence.md.
 package remote
 
 import (

@@ -18,7 +18,7 @@ const (
 )
 
 // BeginTerm implements meta.Handler. It tells the hub that nothing of earlier terms is in use, and then asks for the old rights
-// again. See "New leaders" in docs/design/coherence.md.
+// again. See "New leaders" in docs/internals/coherence.md.
 func (h handler) BeginTerm(term *meta.Term) {
 	k, ss := h.k, h.ss
 	k.Log.Info("hub leader changed; checking cached metadata", "term", term.Number)

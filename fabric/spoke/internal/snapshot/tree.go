@@ -4,7 +4,7 @@
 // The package also decides what is left of the access to a snapshot, in such a portal (narrow.go) and through a SnapshotDir (Guard).
 //
 // The invariant: each call first checks that the snapshot still exists, by R on its header. See "Snapshot portals" in
-// docs/design/coherence.md.
+// docs/internals/coherence.md.
 package snapshot
 
 import (

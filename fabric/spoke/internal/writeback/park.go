@@ -20,7 +20,7 @@ import (
 
 // Park saves a file's dirty content under a new name in the park directory, because it cannot be published in its place,
 // and then drops the dirty state. Writers wait meanwhile, or their changes would be dropped without being saved. The
-// caller must not hold f.Writing. See "Parking" in docs/design/coherence.md.
+// caller must not hold f.Writing. See "Parking" in docs/internals/coherence.md.
 func (w *Writer) Park(ctx context.Context, f *dirty.File) (err error) {
 	end := w.Uploads.UsePins()
 	defer func() { end(err != nil) }()

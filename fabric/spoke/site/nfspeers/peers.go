@@ -1,6 +1,6 @@
 // Package nfspeers connects the NFS servers of a spoke's nodes, so that they can share one address. It carries connections
 // (forward.go), finds out which nodes can serve (health.go), and gives each file of a version 3 client one writer (writers.go).
-// See docs/design/nfs-site.md.
+// See docs/internals/nfs-site.md.
 package nfspeers
 
 import (

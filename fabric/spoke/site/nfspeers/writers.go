@@ -13,7 +13,7 @@ import (
 )
 
 // The nodes agree on one writer for each file of a version 3 client. They all ask the same arbiter, which accepts the first
-// proposal. See "Writes of version 3" in docs/design/nfs-site.md.
+// proposal. See "Writes of version 3" in docs/internals/nfs-site.md.
 
 const (
 	// askAgainAfter is how long a node relies on an arbiter's answer, or on its silence.

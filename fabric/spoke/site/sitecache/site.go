@@ -2,7 +2,7 @@
 //
 // Nodes track each other with hashicorp/memberlist (gossip.go). Each run of chunks has one owner (placement.go), which
 // fetches it from the hub and serves it (server.go) to the others (peer.go). Package cache decides when to ask.
-// Chunks never change, so nodes that disagree about an owner only fetch twice. docs/protocols/peers.md has the protocol.
+// Chunks never change, so nodes that disagree about an owner only fetch twice. docs/internals/protocols/peers.md has the protocol.
 package sitecache
 
 import (

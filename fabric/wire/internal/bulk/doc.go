@@ -1,4 +1,4 @@
-// Package bulk carries streams of large messages over one TLS connection ("The bulk protocol" in docs/protocols/wire.md).
+// Package bulk carries streams of large messages over one TLS connection ("The bulk protocol" in docs/internals/protocols/wire.md).
 //
 // It exists to copy less than HTTP/2 does. A sender encrypts a message from its own buffer, and a receiver gets the pooled
 // buffer into which the message was decrypted. The package knows nothing of what the messages mean.

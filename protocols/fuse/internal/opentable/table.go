@@ -1,5 +1,5 @@
 // Package opentable lists a mount's open files in shared memory, where the next process finds them even after a crash.
-// docs/protocols/keeper.md has the layout.
+// docs/internals/protocols/keeper.md has the layout.
 package opentable
 
 import (

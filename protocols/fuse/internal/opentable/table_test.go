@@ -14,7 +14,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// The layout is that of docs/protocols/keeper.md, and the next process reuses the free slots.
+// The layout is that of docs/internals/protocols/keeper.md, and the next process reuses the free slots.
 func TestLayout(t *testing.T) {
 	table, err := New()
 	must(t, err)

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// clientList is what is stored for the next process (docs/formats/lock-clients.md).
+// clientList is what is stored for the next process (docs/internals/formats/lock-clients.md).
 type clientList struct {
 	Version int    `json:"version"`
 	State   uint32 `json:"state"`

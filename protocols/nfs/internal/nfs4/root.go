@@ -12,7 +12,7 @@ import (
 // Version 4 has no MOUNT protocol. Clients walk to a portal from the server's root, a read-only directory in which each
 // portal is a file system of its own.
 
-// rootHandle is the handle of the server's root (docs/formats/handle.md).
+// rootHandle is the handle of the server's root (docs/internals/formats/handle.md).
 const rootHandle = "\x01root\x00\x00\x00"
 
 // nameNumber derives a number from a name, alike at all nodes.

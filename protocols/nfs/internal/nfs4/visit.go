@@ -13,7 +13,7 @@ import (
 	"github.com/spokefs/spokefs/protocols/nfs/internal/state4"
 )
 
-// visit is a client's time at this node, from its first session until the table forgets it. See docs/design/nfs-site.md.
+// visit is a client's time at this node, from its first session until the table forgets it. See docs/internals/nfs-site.md.
 type visit struct {
 	client  *state4.Client
 	minor   uint32

@@ -15,7 +15,7 @@ const (
 )
 
 // inliner lets a connection's reader run quick calls itself. If such a call waits, a new goroutine becomes the reader, so
-// that the connection's other calls go on (docs/design/nfs.md).
+// that the connection's other calls go on (docs/internals/nfs.md).
 type inliner struct {
 	read  func() // the reader's loop
 	cores int

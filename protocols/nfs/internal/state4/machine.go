@@ -12,7 +12,7 @@ import (
 
 // A client ID has four parts of 16 bits: a digest of the client's first address, a number for the mount, a check value, and a
 // serial number. A returning client keeps the first three. Releases before 0.5.0 gave IDs without the check value.
-// See docs/formats/nfs-client-id.md.
+// See docs/internals/formats/nfs-client-id.md.
 
 // Machine names a client's machine at all nodes, until it restarts.
 type Machine struct {

@@ -27,7 +27,7 @@ type RootNode interface {
 	SaveRoots([]byte) error
 }
 
-// rootList is what is stored (docs/formats/handle.md).
+// rootList is what is stored (docs/internals/formats/handle.md).
 type rootList struct {
 	Version int          `json:"version"`
 	Roots   []storedRoot `json:"roots"` // the oldest first

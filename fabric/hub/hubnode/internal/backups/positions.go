@@ -20,7 +20,7 @@ const (
 	positionsFile = "v1"
 )
 
-// logPositions says how far the hub's logs had come when a backup was made (docs/formats/backup.md).
+// logPositions says how far the hub's logs had come when a backup was made (docs/internals/formats/backup.md).
 type logPositions struct {
 	Generation uint64                       `json:"generation"`
 	Newest     map[string]consensus.EntryID `json:"newest"` // by the name of the group's stream

@@ -25,7 +25,7 @@ const AuthorityDir = "ca"
 // TermFile has the highest Raft term of the hub that a standby has replaced. Sessions that go on expect higher ones.
 const TermFile = "term"
 
-// StandbyFile makes a data directory that of a standby (docs/formats/replica.md).
+// StandbyFile makes a data directory that of a standby (docs/internals/formats/replica.md).
 const StandbyFile = "standby"
 
 // GenerationFile has the generation of a data directory.

@@ -26,7 +26,7 @@ const (
 	maxSkew = 10 * time.Second
 )
 
-// version is the ETag of a file (docs/formats/external.md).
+// version is the ETag of a file (docs/internals/formats/external.md).
 type version struct {
 	stamp              string // the result of versionOf
 	size, mtime, ctime int64

@@ -25,7 +25,7 @@ const (
 	copiers    = 64
 	// worthAsking is the size from which a round trip costs less than sending an object twice.
 	worthAsking = 1 << 20
-	// keyPrefix begins the objects with the data keys (docs/formats/encryption.md).
+	// keyPrefix begins the objects with the data keys (docs/internals/formats/encryption.md).
 	keyPrefix = "keys/"
 )
 

@@ -9,7 +9,7 @@
 //
 // A hub also keeps such streams in its own bucket, for restores ([OwnLog]).
 //
-// The objects are described in docs/formats/replica.md.
+// The objects are described in docs/internals/formats/replica.md.
 package replica
 
 import (

@@ -1,5 +1,5 @@
 // Package rescue parks the files that a takeover has left behind. The replaced hub compares its files with those of its
-// successor, and sends what that one lacks over an ordinary session. See docs/design/recovery.md.
+// successor, and sends what that one lacks over an ordinary session. See docs/internals/recovery.md.
 package rescue
 
 import (

@@ -23,7 +23,7 @@ import (
 )
 
 // This file keeps a restore from reopening an S3 bucket or object. Their policies and ACLs are extended attributes
-// (docs/formats/s3-settings.md), whose changes are written to the hub's bucket like those in access.go.
+// (docs/internals/formats/s3-settings.md), whose changes are written to the hub's bucket like those in access.go.
 
 const (
 	settingXattrs  = "trusted.spokefs.s3."
@@ -40,7 +40,7 @@ const (
 	recordTime = 30 * time.Second
 )
 
-// settingChange is the record of one change (docs/formats/backup.md).
+// settingChange is the record of one change (docs/internals/formats/backup.md).
 type settingChange struct {
 	Version   int         `json:"version"`
 	At        fabric.Time `json:"at,string"`

@@ -13,7 +13,7 @@ import (
 // TrialTime is how long all nodes must have run the new release before the hub raises itself.
 var TrialTime = 24 * time.Hour
 
-// trialFile, in the data directory, keeps a trial across restarts (docs/formats/raise.md).
+// trialFile, in the data directory, keeps a trial across restarts (docs/internals/formats/raise.md).
 const trialFile = "raise"
 
 // trial is how long a hub node has seen all nodes support a cluster version. Time in which it did not run does not count, so

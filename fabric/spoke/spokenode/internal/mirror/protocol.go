@@ -3,7 +3,7 @@
 // A [Sender] streams the journal's files to a [Receiver]. An old copy must never be published, since it would undo newer
 // writes. So the hub records which copy is current, and a node lets the hub get ahead of its copy only after it has
 // withdrawn that record. Each stream makes a new copy, under a new serial number. See "Two copies of a journal" in
-// docs/design/coherence.md.
+// docs/internals/coherence.md.
 package mirror
 
 import (
