@@ -4,19 +4,15 @@ import (
 	"context"
 	"encoding/json"
 
-	"google.golang.org/grpc"
-	"google.golang.org/protobuf/types/known/wrapperspb"
-
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/identity"
+	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/transfer"
 	"github.com/spokefs/spokefs/storage/transfer/direct"
 )
 
 // This file carries the signed URLs with which a node reads the bucket itself.
-
-const locateMethod = "/spokefs.v1.Bucket/Locate"
 
 // Locator is the part of Deps that lets spokes read the bucket.
 type Locator interface {
@@ -25,31 +21,18 @@ type Locator interface {
 	Locate(ctx context.Context, p identity.Peer, ns string, refs []storage.Ref) ([]direct.Range, error)
 }
 
-var bucketService = grpc.ServiceDesc{
-	ServiceName: "spokefs.v1.Bucket",
-	HandlerType: (*any)(nil),
-	Methods:     []grpc.MethodDesc{{MethodName: "Locate", Handler: handleLocate}},
+type bucketServer struct {
+	pb.UnimplementedBucketServer
+	deps Locator
 }
 
-func handleLocate(server any, ctx context.Context, decode func(any) error, intercept grpc.UnaryServerInterceptor) (any, error) {
-	var request wrapperspb.BytesValue
-	if err := decode(&request); err != nil {
-		return nil, err
+func (s bucketServer) Locate(ctx context.Context, r *pb.Bytes) (*pb.JSON, error) {
+	refs, err := getRefs(r.Value)
+	if err != nil || len(refs) > direct.MaxRefs {
+		return nil, fabric.Invalid
 	}
-	info := &grpc.UnaryServerInfo{Server: server, FullMethod: locateMethod}
-	return intercept(ctx, &request, info, func(ctx context.Context, _ any) (any, error) {
-		refs, err := getRefs(request.Value)
-		if err != nil || len(refs) > direct.MaxRefs {
-			return nil, fabric.Invalid
-		}
-		who := callerOf(ctx)
-		ranges, err := server.(*Server).deps.Locate(ctx, who.peer, who.ns, refs)
-		if err != nil {
-			return nil, err
-		}
-		p, err := json.Marshal(ranges)
-		return wrapperspb.Bytes(p), err
-	})
+	who := callerOf(ctx)
+	return jsonReply(s.deps.Locate(ctx, who.peer, who.ns, refs))
 }
 
 // locate implements direct.Locate. It asks once, because a fetch from the hub follows any error and finds a node that works.
@@ -58,14 +41,14 @@ func (s *Conn) locate(ctx context.Context, refs []storage.Ref) (ranges []direct.
 	call, cancel := at.bind(s.with(ctx))
 	defer cancel()
 	defer at.watch()()
-	var reply wrapperspb.BytesValue
+	var reply *pb.JSON
 	if err = at.node.negotiate(call); err == nil {
-		err = at.node.conns[calls].Invoke(call, locateMethod, wrapperspb.Bytes(putRefs(refs)), &reply)
+		reply, err = pb.NewBucketClient(at.node.conns[calls]).Locate(call, &pb.Bytes{Value: putRefs(refs)})
 	}
 	if err != nil {
 		return nil, fromStatus(ctx, "ask the hub for signed URLs", err)
 	}
-	if json.Unmarshal(reply.Value, &ranges) != nil { // the error might quote a URL
+	if json.Unmarshal(reply.Text, &ranges) != nil { // the error might quote a URL
 		return nil, &fabric.Error{Op: "decode the hub's signed URLs", Code: fabric.Internal}
 	}
 	return ranges, nil

@@ -4,20 +4,18 @@ import (
 	"context"
 	"encoding/json"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
-	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/rights"
+	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 )
 
 // A node that keeps the copy of a lost node's journal publishes it in a session of that node, as its stand-in.
 
 const (
-	journalCopyMethod = "/spokefs.v1.Journals/Copy"
 	// standInKey is the metadata that makes a call one of a stand-in. Its value is a JournalCopy in JSON.
 	standInKey     = "spokefs-stand-in-bin"
 	maxJournalCopy = 1 << 10 // bytes of JSON
@@ -50,26 +48,17 @@ type JournalCopies interface {
 	) (Session, namespace.Ticket, namespace.Info, rights.Lease, error)
 }
 
-var journalsService = grpc.ServiceDesc{
-	ServiceName: "spokefs.v1.Journals",
-	HandlerType: (*any)(nil),
-	Methods: []grpc.MethodDesc{{
-		MethodName: "Copy",
-		Handler: func(server any, ctx context.Context, decode func(any) error, intercept grpc.UnaryServerInterceptor) (any, error) {
-			var request wrapperspb.BytesValue
-			if err := decode(&request); err != nil {
-				return nil, err
-			}
-			return intercept(ctx, &request, &grpc.UnaryServerInfo{Server: server, FullMethod: journalCopyMethod},
-				func(ctx context.Context, _ any) (any, error) {
-					c, err := decodeJournalCopy(request.Value)
-					if err != nil {
-						return nil, err
-					}
-					return &wrapperspb.BytesValue{}, server.(*Server).deps.JournalCopy(ctx, callerOf(ctx).peer, c)
-				})
-		},
-	}},
+type journalsServer struct {
+	pb.UnimplementedJournalsServer
+	deps JournalCopies
+}
+
+func (s journalsServer) Copy(ctx context.Context, r *pb.JSON) (*pb.Empty, error) {
+	c, err := decodeJournalCopy(r.Text)
+	if err != nil {
+		return nil, err
+	}
+	return &pb.Empty{}, s.deps.JournalCopy(ctx, callerOf(ctx).peer, c)
 }
 
 func decodeJournalCopy(text []byte) (c JournalCopy, err error) {
@@ -110,10 +99,8 @@ func (s *Server) open(
 // JournalCopy carries out c.Action at the hub.
 func (c *Client) JournalCopy(ctx context.Context, jc JournalCopy) error {
 	text, _ := json.Marshal(jc)
-	if err := (route{c, "", calls}).Invoke(ctx, journalCopyMethod, wrapperspb.Bytes(text), new(wrapperspb.BytesValue)); err != nil {
-		return fromStatus(ctx, "journal copy", err)
-	}
-	return nil
+	_, err := pb.NewJournalsClient(route{c, "", calls}).Copy(ctx, &pb.JSON{Text: text})
+	return fromStatus(ctx, "journal copy", err)
 }
 
 // StandIn is Connect in the name of the node whose journal this one keeps.

@@ -50,8 +50,8 @@ var everyCall = map[string]func(ctx context.Context, c *Conn) error{
 		_, err := c.fabric.Site(ctx, &pb.SiteRequest{})
 		return err
 	},
-	tunnelMethod: func(ctx context.Context, c *Conn) error {
-		stream, err := route{c.c, "", calls}.NewStream(ctx, &tunnelService.Streams[0], tunnelMethod)
+	pb.Tunnel_Open_FullMethodName: func(ctx context.Context, c *Conn) error {
+		stream, err := pb.NewTunnelClient(route{c.c, "", calls}).Open(ctx)
 		if err == nil {
 			err = stream.RecvMsg(&pb.Empty{})
 		}
@@ -60,45 +60,45 @@ var everyCall = map[string]func(ctx context.Context, c *Conn) error{
 		}
 		return err
 	},
-	signInMethod: func(ctx context.Context, c *Conn) error {
+	pb.Users_SignIn_FullMethodName: func(ctx context.Context, c *Conn) error {
 		_, err := c.c.CheckSignIn(ctx, nil)
 		return unlessUnsupported(err)
 	},
-	snapshotsMethod: func(ctx context.Context, c *Conn) error {
+	pb.FrontEnds_Snapshots_FullMethodName: func(ctx context.Context, c *Conn) error {
 		_, err := c.c.SnapshotTimes(ctx, testNamespace)
 		return unlessUnsupported(err)
 	},
-	quotaMethod: func(ctx context.Context, c *Conn) error {
+	pb.FrontEnds_RestoreQuota_FullMethodName: func(ctx context.Context, c *Conn) error {
 		return unlessUnsupported(c.c.RestoreQuota(ctx, testNamespace, nil))
 	},
-	undoMethod: func(ctx context.Context, c *Conn) error {
+	pb.FrontEnds_UndoSnapshot_FullMethodName: func(ctx context.Context, c *Conn) error {
 		_, err := c.c.TakeUndoSnapshot(ctx, testNamespace, nil)
 		return unlessUnsupported(err)
 	},
-	rootsMethod: func(ctx context.Context, c *Conn) error {
+	pb.FrontEnds_SnapshotRoots_FullMethodName: func(ctx context.Context, c *Conn) error {
 		_, err := c.c.SnapshotRoots(ctx, testNamespace)
 		return unlessUnsupported(err)
 	},
-	accessLogMethod: func(ctx context.Context, c *Conn) error {
+	pb.AccessLog_Store_FullMethodName: func(ctx context.Context, c *Conn) error {
 		return unlessUnsupported(c.c.StoreAccesses(ctx, testNamespace, nil))
 	},
-	purgesMethod: func(ctx context.Context, c *Conn) error {
+	pb.Disks_Purges_FullMethodName: func(ctx context.Context, c *Conn) error {
 		_, err := c.c.Purges(ctx, PurgeRequest{})
 		return unlessUnsupported(err)
 	},
-	diskKeyMethod: func(ctx context.Context, c *Conn) error {
+	pb.Disks_Key_FullMethodName: func(ctx context.Context, c *Conn) error {
 		_, err := c.c.DiskKey(ctx, DiskKeyRequest{})
 		return unlessUnsupported(err)
 	},
-	keysUsedMethod: func(ctx context.Context, c *Conn) error { return unlessUnsupported(c.c.RecordKeyUses(ctx, nil)) },
-	lastTrafficMethod: func(ctx context.Context, c *Conn) error {
-		err := route{c.c, "", calls}.Invoke(ctx, lastTrafficMethod, wrapperspb.Bytes([]byte("{}")), new(wrapperspb.BytesValue))
+	pb.FrontEnds_KeysUsed_FullMethodName: func(ctx context.Context, c *Conn) error { return unlessUnsupported(c.c.RecordKeyUses(ctx, nil)) },
+	pb.Traffic_Last_FullMethodName: func(ctx context.Context, c *Conn) error {
+		_, err := pb.NewTrafficClient(route{c.c, "", calls}).Last(ctx, &pb.JSON{Text: []byte("{}")})
 		if err != nil {
 			return fromStatus(ctx, "report traffic", err)
 		}
 		return nil
 	},
-	locateMethod: func(ctx context.Context, c *Conn) error {
+	pb.Bucket_Locate_FullMethodName: func(ctx context.Context, c *Conn) error {
 		_, err := c.locate(ctx, nil)
 		return unlessUnsupported(err)
 	},
@@ -111,14 +111,14 @@ var everyCall = map[string]func(ctx context.Context, c *Conn) error{
 		return unlessUnsupported(err)
 	},
 	pb.Packs_End_FullMethodName: func(ctx context.Context, c *Conn) error { return unlessUnsupported(c.registry().End(ctx, "", 1)) },
-	raiseMethod: func(ctx context.Context, c *Conn) error {
-		err := route{c.c, "", calls}.Invoke(ctx, raiseMethod, wrapperspb.UInt32(6), new(wrapperspb.BytesValue))
+	pb.FrontEnds_Raise_FullMethodName: func(ctx context.Context, c *Conn) error {
+		err := route{c.c, "", calls}.Invoke(ctx, pb.FrontEnds_Raise_FullMethodName, wrapperspb.UInt32(6), new(wrapperspb.BytesValue))
 		if err != nil {
 			return fromStatus(ctx, "raise", err)
 		}
 		return nil
 	},
-	journalCopyMethod: func(ctx context.Context, c *Conn) error {
+	pb.Journals_Copy_FullMethodName: func(ctx context.Context, c *Conn) error {
 		return unlessUnsupported(c.c.JournalCopy(ctx, JournalCopy{Node: "n1"}))
 	},
 	pb.Fabric_Connect_FullMethodName: func(ctx context.Context, c *Conn) error {

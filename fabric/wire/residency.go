@@ -6,17 +6,13 @@ import (
 	"errors"
 
 	"google.golang.org/grpc"
-	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/identity"
+	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 )
 
-const (
-	purgesMethod   = "/spokefs.v1.Disks/Purges"
-	diskKeyMethod  = "/spokefs.v1.Disks/Key"
-	maxDiskRequest = 512 << 10 // bytes of JSON
-)
+const maxDiskRequest = 512 << 10 // bytes of JSON
 
 // ErrBarred is the cause of a refusal by a residency rule.
 var ErrBarred = errors.New("its residency rule bars this spoke")
@@ -69,57 +65,50 @@ type DiskKeyRequest struct {
 	Decrypting bool   `json:"decrypting,omitempty"` // the node is turning encryption off
 }
 
-var disksService = grpc.ServiceDesc{
-	ServiceName: "spokefs.v1.Disks",
-	HandlerType: (*any)(nil),
-	Methods:     []grpc.MethodDesc{disksMethod("Purges", Disks.Purges), disksMethod("Key", Disks.DiskKey)},
+type disksServer struct {
+	pb.UnimplementedDisksServer
+	deps Disks
 }
 
-// disksMethod serves a method whose request and reply are JSON.
-func disksMethod[Request, Reply any](
-	name string, answer func(Disks, context.Context, identity.Peer, Request) (Reply, error),
-) grpc.MethodDesc {
-	handle := func(server any, ctx context.Context, decode func(any) error, intercept grpc.UnaryServerInterceptor) (any, error) {
-		var text wrapperspb.BytesValue
-		if err := decode(&text); err != nil {
-			return nil, err
-		}
-		info := &grpc.UnaryServerInfo{Server: server, FullMethod: "/spokefs.v1.Disks/" + name}
-		return intercept(ctx, &text, info, func(ctx context.Context, _ any) (any, error) {
-			var request Request
-			if len(text.Value) > maxDiskRequest || json.Unmarshal(text.Value, &request) != nil {
-				return nil, fabric.Invalid
-			}
-			reply, err := answer(server.(*Server).deps, ctx, callerOf(ctx).peer, request)
-			if err != nil {
-				return nil, err
-			}
-			p, err := json.Marshal(reply)
-			return wrapperspb.Bytes(p), err
-		})
+func (s disksServer) Purges(ctx context.Context, r *pb.JSON) (*pb.JSON, error) {
+	return answerAboutDisk(ctx, r, s.deps.Purges)
+}
+
+func (s disksServer) Key(ctx context.Context, r *pb.JSON) (*pb.JSON, error) {
+	return answerAboutDisk(ctx, r, s.deps.DiskKey)
+}
+
+func answerAboutDisk[Request, Reply any](
+	ctx context.Context, r *pb.JSON, answer func(context.Context, identity.Peer, Request) (Reply, error),
+) (*pb.JSON, error) {
+	var request Request
+	if len(r.Text) > maxDiskRequest || json.Unmarshal(r.Text, &request) != nil {
+		return nil, fabric.Invalid
 	}
-	return grpc.MethodDesc{MethodName: name, Handler: handle}
+	return jsonReply(answer(ctx, callerOf(ctx).peer, request))
 }
 
-func callJSON[Reply any](ctx context.Context, c *Client, op, method string, request any) (reply Reply, err error) {
+func callJSON[Reply any](
+	ctx context.Context, op string, method func(context.Context, *pb.JSON, ...grpc.CallOption) (*pb.JSON, error), request any,
+) (reply Reply, err error) {
 	text, err := json.Marshal(request)
 	if err != nil {
 		return reply, err
 	}
-	var answer wrapperspb.BytesValue
-	if err := (route{c, "", calls}).Invoke(ctx, method, wrapperspb.Bytes(text), &answer); err != nil {
+	answer, err := method(ctx, &pb.JSON{Text: text})
+	if err != nil {
 		return reply, fromStatus(ctx, op, err)
 	}
-	err = json.Unmarshal(answer.Value, &reply)
+	err = json.Unmarshal(answer.Text, &reply)
 	return reply, err
 }
 
 // Purges tells the hub what this node has and has purged, and returns the namespaces that it is barred from.
 func (c *Client) Purges(ctx context.Context, r PurgeRequest) ([]PurgeOrder, error) {
-	return callJSON[[]PurgeOrder](ctx, c, "ask what to purge", purgesMethod, r)
+	return callJSON[[]PurgeOrder](ctx, "ask what to purge", pb.NewDisksClient(route{c, "", calls}).Purges, r)
 }
 
 // DiskKey returns the key of this node's disk.
 func (c *Client) DiskKey(ctx context.Context, r DiskKeyRequest) ([]byte, error) {
-	return callJSON[[]byte](ctx, c, "ask for the disk key", diskKeyMethod, r)
+	return callJSON[[]byte](ctx, "ask for the disk key", pb.NewDisksClient(route{c, "", calls}).Key, r)
 }

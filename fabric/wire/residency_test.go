@@ -5,6 +5,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/identity"
+	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 )
 
 // Refuses implements Guard.
@@ -24,7 +25,7 @@ func TestGuardStopsEveryMethod(t *testing.T) {
 		stopped func(method string) bool
 	}{
 		"barred":  {func(ns string) bool { return ns == testNamespace }, func(m string) bool { return methods[m] == owner }},
-		"revoked": {func(string) bool { return true }, func(m string) bool { return m != purgesMethod }},
+		"revoked": {func(string) bool { return true }, func(m string) bool { return m != pb.Disks_Purges_FullMethodName }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, Config{})

@@ -143,14 +143,14 @@ func NewServer(cfg Config, tlsConfig *tls.Config, deps Deps) (*Server, error) {
 	pb.RegisterFabricServer(s.grpc, fabricServer{s: s})
 	pb.RegisterChunksServer(s.grpc, chunksServer{s: s})
 	pb.RegisterPacksServer(s.grpc, packsServer{deps: deps})
-	s.grpc.RegisterService(&tunnelService, s)
-	s.grpc.RegisterService(&trafficService, s)
-	s.grpc.RegisterService(&journalsService, s)
-	s.grpc.RegisterService(&usersService, s)
-	s.grpc.RegisterService(&frontEndsService, s)
-	s.grpc.RegisterService(&accessLogService, s)
-	s.grpc.RegisterService(&disksService, s)
-	s.grpc.RegisterService(&bucketService, s)
+	pb.RegisterTunnelServer(s.grpc, tunnelServer{deps: deps})
+	pb.RegisterTrafficServer(s.grpc, trafficServer{deps: deps})
+	pb.RegisterJournalsServer(s.grpc, journalsServer{deps: deps})
+	pb.RegisterUsersServer(s.grpc, usersServer{deps: deps})
+	pb.RegisterFrontEndsServer(s.grpc, frontEndsServer{deps: deps})
+	pb.RegisterAccessLogServer(s.grpc, accessLogServer{deps: deps})
+	pb.RegisterDisksServer(s.grpc, disksServer{deps: deps})
+	pb.RegisterBucketServer(s.grpc, bucketServer{deps: deps})
 	if err := checkMethodRules(s.grpc.GetServiceInfo(), methods); err != nil {
 		return nil, err
 	}
@@ -186,51 +186,51 @@ const (
 
 // methods says who may call each method. A method that is not listed cannot be served.
 var methods = map[string]role{
-	pb.Fabric_Hello_FullMethodName:      anyone,
-	pb.Fabric_Join_FullMethodName:       anyone,
-	pb.Fabric_JoinHub_FullMethodName:    anyone,
-	pb.Fabric_Certify_FullMethodName:    anyone,
-	pb.Fabric_Site_FullMethodName:       node,
-	signInMethod:                        node,
-	raiseMethod:                         node,
-	accessLogMethod:                     node,
-	snapshotsMethod:                     node,
-	quotaMethod:                         node,
-	undoMethod:                          node,
-	rootsMethod:                         node,
-	keysUsedMethod:                      node,
-	lastTrafficMethod:                   node,
-	purgesMethod:                        node,
-	diskKeyMethod:                       node,
-	journalCopyMethod:                   node,
-	tunnelMethod:                        node,
-	pb.Fabric_Connect_FullMethodName:    node,
-	pb.Fabric_Resume_FullMethodName:     owner,
-	pb.Fabric_Renew_FullMethodName:      owner,
-	pb.Fabric_Acquire_FullMethodName:    owner,
-	pb.Fabric_Lookup_FullMethodName:     owner,
-	pb.Fabric_List_FullMethodName:       owner,
-	pb.Fabric_Peek_FullMethodName:       owner,
-	pb.Fabric_Access_FullMethodName:     owner,
-	pb.Fabric_Survey_FullMethodName:     owner,
-	pb.Fabric_FindStart_FullMethodName:  owner,
-	pb.Fabric_AddStart_FullMethodName:   owner,
-	pb.Fabric_Release_FullMethodName:    owner,
-	pb.Fabric_Events_FullMethodName:     owner,
-	pb.Fabric_Ack_FullMethodName:        owner,
-	pb.Fabric_Apply_FullMethodName:      owner,
-	pb.Fabric_Pipeline_FullMethodName:   owner,
-	pb.Fabric_Await_FullMethodName:      owner,
-	pb.Fabric_StatFS_FullMethodName:     owner,
-	pb.Fabric_Close_FullMethodName:      owner,
-	pb.Chunks_Fetch_FullMethodName:      owner,
-	pb.Chunks_FetchRange_FullMethodName: owner,
-	pb.Chunks_Put_FullMethodName:        owner,
-	pb.Chunks_Missing_FullMethodName:    owner,
-	locateMethod:                        owner,
-	pb.Packs_Begin_FullMethodName:       owner,
-	pb.Packs_Sign_FullMethodName:        owner,
-	pb.Packs_End_FullMethodName:         owner,
+	pb.Fabric_Hello_FullMethodName:            anyone,
+	pb.Fabric_Join_FullMethodName:             anyone,
+	pb.Fabric_JoinHub_FullMethodName:          anyone,
+	pb.Fabric_Certify_FullMethodName:          anyone,
+	pb.Fabric_Site_FullMethodName:             node,
+	pb.Users_SignIn_FullMethodName:            node,
+	pb.FrontEnds_Raise_FullMethodName:         node,
+	pb.AccessLog_Store_FullMethodName:         node,
+	pb.FrontEnds_Snapshots_FullMethodName:     node,
+	pb.FrontEnds_RestoreQuota_FullMethodName:  node,
+	pb.FrontEnds_UndoSnapshot_FullMethodName:  node,
+	pb.FrontEnds_SnapshotRoots_FullMethodName: node,
+	pb.FrontEnds_KeysUsed_FullMethodName:      node,
+	pb.Traffic_Last_FullMethodName:            node,
+	pb.Disks_Purges_FullMethodName:            node,
+	pb.Disks_Key_FullMethodName:               node,
+	pb.Journals_Copy_FullMethodName:           node,
+	pb.Tunnel_Open_FullMethodName:             node,
+	pb.Fabric_Connect_FullMethodName:          node,
+	pb.Fabric_Resume_FullMethodName:           owner,
+	pb.Fabric_Renew_FullMethodName:            owner,
+	pb.Fabric_Acquire_FullMethodName:          owner,
+	pb.Fabric_Lookup_FullMethodName:           owner,
+	pb.Fabric_List_FullMethodName:             owner,
+	pb.Fabric_Peek_FullMethodName:             owner,
+	pb.Fabric_Access_FullMethodName:           owner,
+	pb.Fabric_Survey_FullMethodName:           owner,
+	pb.Fabric_FindStart_FullMethodName:        owner,
+	pb.Fabric_AddStart_FullMethodName:         owner,
+	pb.Fabric_Release_FullMethodName:          owner,
+	pb.Fabric_Events_FullMethodName:           owner,
+	pb.Fabric_Ack_FullMethodName:              owner,
+	pb.Fabric_Apply_FullMethodName:            owner,
+	pb.Fabric_Pipeline_FullMethodName:         owner,
+	pb.Fabric_Await_FullMethodName:            owner,
+	pb.Fabric_StatFS_FullMethodName:           owner,
+	pb.Fabric_Close_FullMethodName:            owner,
+	pb.Chunks_Fetch_FullMethodName:            owner,
+	pb.Chunks_FetchRange_FullMethodName:       owner,
+	pb.Chunks_Put_FullMethodName:              owner,
+	pb.Chunks_Missing_FullMethodName:          owner,
+	pb.Bucket_Locate_FullMethodName:           owner,
+	pb.Packs_Begin_FullMethodName:             owner,
+	pb.Packs_Sign_FullMethodName:              owner,
+	pb.Packs_End_FullMethodName:               owner,
 }
 
 // checkMethodRules checks that every registered method is in methods.
@@ -279,7 +279,7 @@ func (s *Server) admit(ctx context.Context, method string) (context.Context, err
 		return nil, err
 	}
 	c := caller{peer: p}
-	if role == node && method != purgesMethod { // a revoked node can still confirm a purge
+	if role == node && method != pb.Disks_Purges_FullMethodName { // a revoked node can still confirm a purge
 		if err := s.guard(c); err != nil {
 			return nil, err
 		}
@@ -293,7 +293,7 @@ func (s *Server) admit(ctx context.Context, method string) (context.Context, err
 		if method == pb.Fabric_Renew_FullMethodName && errors.Is(err, ErrBarred) { // so that the node stops retrying its calls
 			return nil, &fabric.Error{Op: "session", Code: fabric.Fenced, Err: ErrBarred}
 		}
-		content := strings.HasPrefix(method, chunksPrefix) || method == locateMethod
+		content := strings.HasPrefix(method, chunksPrefix) || method == pb.Bucket_Locate_FullMethodName
 		if content && errors.Is(err, fabric.Unavailable) {
 			k, err = s.replica(ctx, p, err)
 		}

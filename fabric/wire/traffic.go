@@ -7,14 +7,10 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/protobuf/types/known/wrapperspb"
-
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/identity"
+	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 )
-
-const lastTrafficMethod = "/spokefs.v1.Traffic/Last"
 
 // LastTraffic is what a spoke node has counted on its link when it stops.
 type LastTraffic struct {
@@ -28,27 +24,18 @@ type TrafficRecorder interface {
 	RecordLastTraffic(p identity.Peer, t LastTraffic)
 }
 
-var trafficService = grpc.ServiceDesc{
-	ServiceName: "spokefs.v1.Traffic",
-	HandlerType: (*any)(nil),
-	Methods: []grpc.MethodDesc{{
-		MethodName: "Last",
-		Handler: func(server any, ctx context.Context, decode func(any) error, intercept grpc.UnaryServerInterceptor) (any, error) {
-			var request wrapperspb.BytesValue
-			if err := decode(&request); err != nil {
-				return nil, err
-			}
-			return intercept(ctx, &request, &grpc.UnaryServerInfo{Server: server, FullMethod: lastTrafficMethod},
-				func(ctx context.Context, _ any) (any, error) {
-					var t LastTraffic
-					if json.Unmarshal(request.Value, &t) != nil {
-						return nil, fabric.Invalid
-					}
-					server.(*Server).deps.RecordLastTraffic(callerOf(ctx).peer, t)
-					return &wrapperspb.BytesValue{}, nil
-				})
-		},
-	}},
+type trafficServer struct {
+	pb.UnimplementedTrafficServer
+	deps TrafficRecorder
+}
+
+func (s trafficServer) Last(ctx context.Context, r *pb.JSON) (*pb.Empty, error) {
+	var t LastTraffic
+	if json.Unmarshal(r.Text, &t) != nil {
+		return nil, fabric.Invalid
+	}
+	s.deps.RecordLastTraffic(callerOf(ctx).peer, t)
+	return &pb.Empty{}, nil
 }
 
 // ReportLastTraffic tells every hub node, because each keeps its own history. One that does not get the report misses only
@@ -60,9 +47,7 @@ func (c *Client) ReportLastTraffic(ctx context.Context, t LastTraffic) {
 	c.mu.Unlock()
 	var reporting sync.WaitGroup
 	for _, n := range nodes {
-		reporting.Go(func() {
-			n.conns[calls].Invoke(ctx, lastTrafficMethod, wrapperspb.Bytes(report), new(wrapperspb.BytesValue))
-		})
+		reporting.Go(func() { pb.NewTrafficClient(n.conns[calls]).Last(ctx, &pb.JSON{Text: report}) })
 	}
 	reporting.Wait()
 }

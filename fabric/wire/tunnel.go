@@ -6,19 +6,16 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/protobuf/types/known/wrapperspb"
-
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/internal/retry"
+	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 )
 
 // Spokes only dial out. So that the hub can call them, each spoke node keeps a stream open to each hub node. The stream
 // carries plain bytes, and both ends see it as a net.Conn.
 
 const (
-	tunnelMethod = "/spokefs.v1.Tunnel/Open"
 	// tunnelRetry is the pause before a tunnel is opened again, and tunnelRetryRefused that after a hub node refused it.
 	tunnelRetry, tunnelRetryRefused = time.Second, 10 * time.Second
 	tunnelBuffer                    = 32 << 10
@@ -30,16 +27,12 @@ type TunnelAcceptor interface {
 	AcceptTunnel(ctx context.Context, p identity.Peer, conn net.Conn) error
 }
 
-var tunnelService = grpc.ServiceDesc{
-	ServiceName: "spokefs.v1.Tunnel",
-	HandlerType: (*any)(nil),
-	Streams: []grpc.StreamDesc{{
-		StreamName: "Open", ServerStreams: true, ClientStreams: true,
-		Handler: func(server any, stream grpc.ServerStream) error { return server.(*Server).acceptTunnel(stream) },
-	}},
+type tunnelServer struct {
+	pb.UnimplementedTunnelServer
+	deps TunnelAcceptor
 }
 
-func (s *Server) acceptTunnel(stream grpc.ServerStream) error {
+func (s tunnelServer) Open(stream pb.Tunnel_OpenServer) error {
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
 	conn := streamConn(stream, func(error) { cancel() })
@@ -49,15 +42,14 @@ func (s *Server) acceptTunnel(stream grpc.ServerStream) error {
 
 // streamConn returns a connection over a stream, and calls ended with the error that ends the stream.
 func streamConn(stream interface {
-	SendMsg(any) error
-	RecvMsg(any) error
+	Send(*pb.Bytes) error
+	Recv() (*pb.Bytes, error)
 }, ended func(error)) net.Conn {
 	outer, inner := net.Pipe()
 	go func() {
 		defer inner.Close()
 		for {
-			var m wrapperspb.BytesValue
-			err := stream.RecvMsg(&m)
+			m, err := stream.Recv()
 			if err == nil {
 				_, err = inner.Write(m.Value)
 			}
@@ -75,8 +67,8 @@ func streamConn(stream interface {
 				ended(err)
 				return
 			}
-			if stream.SendMsg(wrapperspb.Bytes(buf[:n])) != nil {
-				return // RecvMsg reports why
+			if stream.Send(&pb.Bytes{Value: buf[:n]}) != nil {
+				return // Recv reports why
 			}
 		}
 	}()
@@ -117,7 +109,7 @@ type tunnelListener struct {
 func (l *tunnelListener) run(n *hubNode) {
 	ctx, cancel := context.WithCancelCause(l.ctx)
 	defer cancel(nil)
-	stream, err := n.conns[calls].NewStream(ctx, &tunnelService.Streams[0], tunnelMethod)
+	stream, err := pb.NewTunnelClient(n.conns[calls]).Open(ctx)
 	if err != nil {
 		return
 	}
