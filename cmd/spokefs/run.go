@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	_ "embed"
 	"errors"
 	"fmt"
 	"os"
@@ -11,11 +10,9 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"github.com/spokefs/spokefs/deploy/python"
 	"github.com/spokefs/spokefs/internal/atomicfile"
 )
-
-//go:embed sitecustomize.py
-var pythonHook []byte
 
 type runCmd struct {
 	output
@@ -50,7 +47,7 @@ func (c *runCmd) Run() error {
 	return fmt.Errorf("run %s: %w", program, syscall.Exec(program, c.Command, os.Environ()))
 }
 
-// hookPython puts pythonHook first on this process's PYTHONPATH. The file outlives the process, since the job starts
+// hookPython puts python.Hook first on this process's PYTHONPATH. The file outlives the process, since the job starts
 // further interpreters.
 func hookPython() error {
 	cache, err := os.UserCacheDir()
@@ -98,11 +95,11 @@ func makePrivateDir(dir string) error {
 // writeHook replaces the file in one step, because all ranks of a job get here at once.
 func writeHook(dir string) error {
 	name := filepath.Join(dir, "sitecustomize.py")
-	if old, err := os.ReadFile(name); err == nil && bytes.Equal(old, pythonHook) {
+	if old, err := os.ReadFile(name); err == nil && bytes.Equal(old, python.Hook) {
 		return nil
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	return atomicfile.Write(name, pythonHook, 0o600)
+	return atomicfile.Write(name, python.Hook, 0o600)
 }

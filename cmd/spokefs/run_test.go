@@ -1,18 +1,10 @@
 package main
 
 import (
-	"bytes"
 	"os"
 	"path/filepath"
 	"testing"
 )
-
-func TestPythonPackageHasTheSameHook(t *testing.T) {
-	const name = "../../deploy/python/spokefs/_startup/sitecustomize.py"
-	if text, err := os.ReadFile(name); err != nil || !bytes.Equal(text, pythonHook) {
-		t.Errorf("copy sitecustomize.py to %s (%v)", name, err)
-	}
-}
 
 func TestRunLeavesAnIgnoredInterruptIgnored(t *testing.T) {
 	s := newShell(t)

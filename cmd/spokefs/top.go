@@ -8,7 +8,7 @@ import (
 	"time"
 
 	tea "charm.land/bubbletea/v2"
-	"github.com/charmbracelet/x/term"
+	"golang.org/x/term"
 
 	"github.com/spokefs/spokefs/fabric/admin"
 )
@@ -44,7 +44,7 @@ func (c *topCmd) Run(ctx context.Context) error {
 		return err
 	}
 	screen := topScreen{}.with(first)
-	if c.Once || c.JSON || !term.IsTerminal(os.Stdout.Fd()) {
+	if c.Once || c.JSON || !term.IsTerminal(int(os.Stdout.Fd())) {
 		return c.show(first, func() { fmt.Print(screen.render()) })
 	}
 	watch := func() tea.Msg {

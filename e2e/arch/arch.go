@@ -19,7 +19,9 @@ type rule struct {
 var all = []string{"..."}
 
 // shipped is everything but e2e, which the binary must not link.
-var shipped = []string{"cache/...", "cmd/...", "fabric/...", "internal/...", "prefetch/...", "proto/...", "protocols/...", "storage/..."}
+var shipped = []string{
+	"cache/...", "cmd/...", "deploy/python", "fabric/...", "internal/...", "prefetch/...", "proto/...", "protocols/...", "storage/...",
+}
 
 // table lists every package that exists; packages not listed fail, and so do entries without a
 // package. Test files are bound by it too, but may import suites and the packages in testOnly.
@@ -364,6 +366,7 @@ var table = map[string]rule{
 	}},
 
 	// The program
+	"deploy/python":           {},
 	"cmd/spokefs":             {imports: shipped},
 	"cmd/spokefs/bench/child": {},
 	"cmd/spokefs/bench/demo": {imports: []string{

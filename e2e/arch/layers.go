@@ -11,7 +11,7 @@ var layers = []layer{
 	{"the spoke", []string{"fabric/spoke/..."}},
 	{"the hub", []string{"fabric/hub/..."}}, // it serves its own clients through a spoke
 	{"front ends", []string{"protocols/..."}},
-	{"the program", []string{"cmd/..."}},
+	{"the program", []string{"cmd/...", "deploy/python"}},
 	{"end-to-end tests", []string{"e2e/...", part("parttest")}},
 }
 

@@ -64,7 +64,7 @@ var errHiddenTaken = s3err.APIError{Code: "InvalidBucketState", HTTPStatusCode: 
 func (v *view) uploads(ctx context.Context) (fabric.Ino, error) {
 	root := v.asRoot()
 	dir, foreign := v.Root(), false
-	for _, name := range []string{hidden, "uploads"} {
+	for _, name := range []string{hidden, uploadsDir} {
 		a, err := root.Lookup(ctx, dir, name)
 		if errors.Is(err, fabric.NotExist) {
 			a, _, err = root.Make(ctx, dir, name, fabric.NodeSpec{Type: fabric.TypeDir, Mode: 0o711})
@@ -88,7 +88,7 @@ func (v *view) uploads(ctx context.Context) (fabric.Ino, error) {
 
 // existingUploads returns the directory of open uploads, if there is one and it is root's.
 func (v *view) existingUploads(ctx context.Context) (dir fabric.Ino, ok bool, err error) {
-	attrs, err := v.asRoot().Walk(ctx, v.Root(), []string{hidden, "uploads"})
+	attrs, err := v.asRoot().Walk(ctx, v.Root(), []string{hidden, uploadsDir})
 	if errors.Is(err, fabric.NotExist) || errors.Is(err, fabric.NotDir) {
 		return 0, false, nil
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/protocols/s3"
 )
 
 // bucketsIn lets S3 clients create buckets in a namespace. Each is a directory of the root with a portal of its own. It
@@ -62,59 +63,15 @@ func (b bucketsIn) DeleteBucket(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	if err := b.empty(ctx, fs, name); err != nil {
+	dir, err := fs.Lookup(ctx, fs.Root(), name)
+	if err != nil {
+		return err
+	}
+	if err := s3.RemoveUploads(ctx, fs, dir.Ino); err != nil {
 		return err
 	}
 	if _, err := fs.Remove(ctx, fs.Root(), name, fabric.RemoveDir, fabric.Cond{}); err != nil {
 		return err
 	}
 	return b.p.RemovePortal(ctx, name)
-}
-
-// empty removes the directories for multipart uploads, which a bucket without objects may still have.
-func (b bucketsIn) empty(ctx context.Context, fs fabric.FS, name string) error {
-	dir, err := fs.Lookup(ctx, fs.Root(), name)
-	if err != nil {
-		return err
-	}
-	hidden, err := fs.Lookup(ctx, dir.Ino, ".spokefs")
-	if errors.Is(err, fabric.NotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	uploads, err := fs.Lookup(ctx, hidden.Ino, "uploads")
-	if err == nil {
-		if err := clearUploads(ctx, fs, uploads.Ino); err != nil {
-			return err
-		}
-		_, err = fs.Remove(ctx, hidden.Ino, "uploads", fabric.RemoveDir, fabric.Cond{})
-	}
-	if err != nil && !errors.Is(err, fabric.NotExist) {
-		return err
-	}
-	_, err = fs.Remove(ctx, dir.Ino, ".spokefs", fabric.RemoveDir, fabric.Cond{})
-	return err
-}
-
-// clearUploads removes unfinished multipart uploads.
-func clearUploads(ctx context.Context, fs fabric.FS, uploads fabric.Ino) error {
-	for u, err := range fs.ReadDir(ctx, uploads, fabric.Pos{}) {
-		if err != nil {
-			return err
-		}
-		for part, err := range fs.ReadDir(ctx, u.Attr.Ino, fabric.Pos{}) {
-			if err != nil {
-				return err
-			}
-			if _, err := fs.Remove(ctx, u.Attr.Ino, part.Name, fabric.RemoveFile, fabric.Cond{}); err != nil {
-				return err
-			}
-		}
-		if _, err := fs.Remove(ctx, uploads, u.Name, fabric.RemoveDir, fabric.Cond{}); err != nil {
-			return err
-		}
-	}
-	return nil
 }
