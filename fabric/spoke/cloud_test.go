@@ -84,7 +84,7 @@ var cloudJobs = []cloudJob{
 	{"far-stream", farLink, 1, 8192, fromPacks, plainClient, 1.05, 80},
 }
 
-// TestSpeedOnACloudsBucket prints a table of docs/benchmarks/links.md (`make cloud`). Computing takes no simulated time.
+// TestSpeedOnACloudsBucket prints a table of docs/internals/measurements.md (`make cloud`). Computing takes no simulated time.
 func TestSpeedOnACloudsBucket(t *testing.T) {
 	testenv.Long(t)
 	if testing.Short() {

@@ -106,7 +106,7 @@ func TestAFileBeyondTheJournalKeepsTheLinkBusy(t *testing.T) {
 	}
 }
 
-// TestSlopeOfLinks prints the figures of docs/benchmarks/links.md (`make slope`). Each connection holds 4 MiB, like a socket
+// TestSlopeOfLinks prints the figures of docs/internals/measurements.md (`make slope`). Each connection holds 4 MiB, like a socket
 // of an untuned Linux kernel, and the file is SPOKEFS_TRIPS times what the link holds, but at least 512 MiB. The limits are the
 // defaults of machines with 16 GiB of memory.
 func TestSlopeOfLinks(t *testing.T) {

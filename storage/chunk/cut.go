@@ -22,7 +22,7 @@ type Params struct {
 	Max       uint32 // bytes; at most storage.MaxRaw
 }
 
-// Default is what new namespaces get; docs/benchmarks/features.md has the measurement.
+// Default is what new namespaces get; docs/internals/measurements.md has the figures.
 func Default() Params {
 	return Params{Algorithm: FastCDC, Min: 16 << 10, Mean: 64 << 10, Max: 256 << 10}
 }

@@ -63,7 +63,7 @@ func edit(p []byte, n int) []byte {
 	return append(out, p[n*step:]...)
 }
 
-// BenchmarkSize compares chunk sizes; docs/benchmarks/features.md has its table. An item of
+// BenchmarkSize compares chunk sizes; docs/internals/measurements.md has its table. An item of
 // a manifest costs 48 bytes, sent again with each changed leaf.
 func BenchmarkSize(b *testing.B) {
 	const n = 32 << 20
