@@ -39,7 +39,7 @@ _CONFINED = (
 
 
 class NoPlan(Exception):
-    """Says why a loader gets no plan. Its arguments are a reason of docs/internals/formats/plan.md, and a text."""
+    """Says why a loader gets no plan. Its arguments are a reason of docs/clients/plans.md, and a text."""
 
     has_attributes = False
     """Set if the scout failed while it was checking attributes that name the samples."""

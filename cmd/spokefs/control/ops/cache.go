@@ -184,7 +184,7 @@ func cacheOps() []Op {
 		},
 		{
 			Call: "SubmitPlan(doc io.Reader) PlanResult",
-			Doc: "announces the order in which a job will read files. doc is the JSON document of docs/internals/formats/plan.md. A plan " +
+			Doc: "announces the order in which a job will read files. doc is the JSON document of docs/clients/plans.md. A plan " +
 				"that is refused changes nothing.",
 			Rule: gateway.Rule{
 				Route: "POST /v1/plans", Action: "prefetch.plan",

@@ -1,5 +1,5 @@
 // Package plan parses the documents in which a job announces the order in which it will read files,
-// and resolves their paths to inodes. docs/internals/formats/plan.md describes the document.
+// and resolves their paths to inodes. docs/clients/plans.md describes the document.
 package plan
 
 import (
