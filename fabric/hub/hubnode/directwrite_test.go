@@ -10,11 +10,14 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
+	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/identity"
+	"github.com/spokefs/spokefs/fabric/spoke"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/internal/testenv"
 	"github.com/spokefs/spokefs/storage"
@@ -29,6 +32,8 @@ func (h *directHub) save(t *testing.T, seed uint64) *admin.Link {
 	t.Helper()
 	h.grant(t, system.Grant{DirectWrites: true})
 	name, data, writer, reader := fmt.Sprint(seed), noise(seed, savedSize), h.west(t), h.west(t)
+	// On a busy machine, the timer would flush the file in parts that are too small for packs of their own.
+	writer.spokeDeps.Tune = func(c *spoke.Config, _ *journal.Config) { c.Linger = time.Hour }
 	writer.start(t)
 	synced(t, writer.root(t), name, data)
 	link := writer.remote.Link()
