@@ -94,7 +94,7 @@ func (c *Client) Trace(ctx context.Context, portal string, duration time.Duratio
 	return c.do(ctx, "GET /v1/trace", url.Values{"portal": {portal}, "for": {duration.String()}}, nil, w)
 }
 
-// SubmitPlan announces the order in which a job will read files. doc is the JSON document of docs/internals/formats/plan.md. A
+// SubmitPlan announces the order in which a job will read files. doc is the JSON document of docs/clients/plans.md. A
 // plan that is refused changes nothing.
 func (c *Client) SubmitPlan(ctx context.Context, doc io.Reader) (PlanResult, error) {
 	return call[PlanResult](ctx, c, "POST /v1/plans", nil, doc)

@@ -48,7 +48,7 @@ type Node interface {
 	Explain(ctx context.Context, portal string, path string) (prefetch.Explanation, error)
 	// Trace writes the reads of a portal's namespace as CSV, for the given time or, if that is 0, until ctx ends.
 	Trace(ctx context.Context, portal string, duration time.Duration, w io.Writer) error
-	// SubmitPlan announces the order in which a job will read files. doc is the JSON document of docs/internals/formats/plan.md. A
+	// SubmitPlan announces the order in which a job will read files. doc is the JSON document of docs/clients/plans.md. A
 	// plan that is refused changes nothing.
 	SubmitPlan(ctx context.Context, doc io.Reader) (admin.PlanResult, error)
 	// SetSMBPassword generates or removes a user's password for SMB.

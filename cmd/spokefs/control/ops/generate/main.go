@@ -55,7 +55,7 @@ func generate(root string) (map[string][]byte, error) {
 }
 
 func packageOf(file string) string {
-	if strings.HasPrefix(file, "cmd/") {
+	if filepath.Dir(file) == "cmd/spokefs" {
 		return "main"
 	}
 	return filepath.Base(filepath.Dir(file))
