@@ -12,7 +12,9 @@ const (
 	// Large is the size from which two files of one directory are enough to suspect a data set.
 	Large = 4 << 20
 
-	window  = 16
+	// window is how many opens make a directory a candidate, and how many of the latest are judged for a shuffle.
+	window = 16
+	// maxDirs bounds the counts. At that size, the detector starts again.
 	maxDirs = 8192
 	// Directories that are read one after another are class folders from minClasses on. Fewer may be splits.
 	minClasses = 4
@@ -27,6 +29,14 @@ type Candidate struct {
 	Recursive bool
 }
 
+// Includes reports whether a survey of the candidate takes an entry of a directory.
+func (c Candidate) Includes(name string, isDir bool) bool {
+	if isDir {
+		return c.Recursive
+	}
+	return prefetch.KindOf(name) == c.Kind
+}
+
 type key struct {
 	dir  fabric.Ino
 	kind prefetch.Kind
@@ -34,12 +44,12 @@ type key struct {
 
 // counts is what was opened in and below one directory.
 type counts struct {
-	files, large int
-	through      [window]fabric.Ino // the subdirectories that recent opens went through
-	below        int
+	files, large int                // opens in the directory itself, and those of them that were of Large files
+	through      [window]fabric.Ino // the subdirectories that recent opens went through; a ring that below indexes
+	below        int                // opens anywhere in its subdirectories
 	pair         pair
-	classes      int // subdirectories that have become candidates in short succession
-	lastClass    fabric.Instant
+	classes      int            // subdirectories that have become candidates in short succession
+	lastClass    fabric.Instant // when the last of those became one
 }
 
 // Detector counts opens by directory. The zero value is ready.
@@ -72,7 +82,8 @@ func (d *Detector) Visit(a *prefetch.Access) (found Candidate, ok bool) {
 		}
 		c := d.at(dir, a.Kind)
 		c.through[c.below%window] = child
-		if c.below++; doubled(c.below, window) && c.shuffled() {
+		c.below++
+		if doubled(c.below, window) && c.shuffled() {
 			found, ok = Candidate{Root: dir, Kind: a.Kind, Recursive: true}, true
 		}
 		child = dir
@@ -84,7 +95,7 @@ func (d *Detector) Visit(a *prefetch.Access) (found Candidate, ok bool) {
 	c.files++
 	if above := a.Above[0]; above != 0 {
 		parent := d.at(above, a.Kind)
-		if parent.pair.visit(a.Parent, a.Process) || c.files == window && c.large == 0 && parent.addClass(a.At) {
+		if parent.visitSubdir(a, c) {
 			return Candidate{Root: above, Kind: a.Kind, Recursive: true}, true
 		}
 	}
@@ -92,6 +103,18 @@ func (d *Detector) Visit(a *prefetch.Access) (found Candidate, ok bool) {
 		c.large++
 	}
 	return Candidate{Root: a.Parent, Kind: a.Kind}, doubled(c.files, window) || a.Size >= Large && doubled(c.large, 2)
+}
+
+// visitSubdir takes an open that a subdirectory has counted, and reports whether it shows the subdirectories to be class folders.
+func (c *counts) visitSubdir(a *prefetch.Access, sub *counts) bool {
+	if c.pair.visit(a.Parent, a.Process) {
+		return true
+	}
+	becameCandidate := sub.files == window && sub.large == 0
+	if !becameCandidate {
+		return false
+	}
+	return c.addClass(a.At)
 }
 
 // addClass takes a subdirectory that has become a candidate, and reports whether this directory is one instead.
@@ -104,6 +127,7 @@ func (c *counts) addClass(now fabric.Instant) bool {
 	return doubled(c.classes, minClasses)
 }
 
+// doubled reports whether n is a power of two, and at least first.
 func doubled(n, first int) bool { return n >= first && n&(n-1) == 0 }
 
 // shuffled reports whether recent opens jumped about among at least three subdirectories. Two are not enough:

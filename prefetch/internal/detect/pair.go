@@ -5,10 +5,10 @@ import "github.com/spokefs/spokefs/fabric"
 // pair tells two class folders from two data sets. Only among class folders does one thread go back and forth at random:
 // the threads of two jobs keep to one directory each, and one that reads images and their masks takes turns.
 type pair struct {
-	dirs  [2]fabric.Ino
+	dirs  [2]fabric.Ino  // the first two subdirectories that were seen
 	last  map[uint32]int // by thread, which of them it was in
 	moves [2][2]int      // from one to another, or to the same
-	opens int
+	opens int            // that were considered; it is set to pairOpens once the question is decided
 }
 
 const (
@@ -27,7 +27,8 @@ func (p *pair) visit(dir fabric.Ino, thread uint32) bool {
 		p.last = nil
 		return false
 	}
-	if p.opens++; p.opens == 1 {
+	p.opens++
+	if p.opens == 1 {
 		p.dirs[0], p.last = dir, map[uint32]int{}
 	}
 	to := 0

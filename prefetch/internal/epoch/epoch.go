@@ -12,7 +12,7 @@ const (
 	newInARow = 32
 )
 
-// Tracker follows one data set. Files are numbered from 0.
+// Tracker follows one data set. Files are numbered from 0. Visited is always the number of files for which Read is true.
 type Tracker struct {
 	// Number counts the epochs, from 1.
 	Number int
@@ -21,8 +21,8 @@ type Tracker struct {
 	// Visited counts the files read in this epoch.
 	Visited int
 
-	recent  [window]int32
-	repeats uint16 // one bit per recent visit, the newest lowest
+	recent  [window]int32 // the files of the latest visits, the newest last
+	repeats uint16        // one bit per recent visit, the newest lowest; it is set if this epoch had read the file already
 	tally
 	unseen  int  // visits in a row to files that were never read
 	erratic bool // the epoch before had too many strays
@@ -44,6 +44,7 @@ func New(files int) *Tracker { return &Tracker{Number: 1, Last: make([]uint16, f
 // AddFile extends the data set by one file.
 func (t *Tracker) AddFile() { t.Last = append(t.Last, 0) }
 
+// mark returns the entry of Last for an epoch. It is never 0.
 func mark(number int) uint16 { return uint16((number-1)%0xffff + 1) }
 
 // Visit records that a file is read. If that shows that a new epoch has begun, it returns the files read in the
@@ -95,7 +96,8 @@ func (t *Tracker) Turn() {
 
 // FalseStart reports whether the epochs before this one seem to have been runs that were stopped early.
 func (t *Tracker) FalseStart() bool {
-	return t.Number > 1 && t.unseen == newInARow && t.Regular() && t.Visited < len(t.Last)*3/4
+	onlyNewFiles := t.Number > 1 && t.unseen == newInARow
+	return onlyNewFiles && t.Regular() && t.Visited < len(t.Last)*3/4
 }
 
 // Rewind makes this epoch the first.

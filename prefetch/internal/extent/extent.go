@@ -6,6 +6,7 @@ import (
 	"sort"
 
 	"github.com/spokefs/spokefs/fabric"
+	"github.com/spokefs/spokefs/prefetch"
 )
 
 const (
@@ -25,6 +26,11 @@ const (
 
 // IsSmallRequest reports whether a kernel with pages of some size makes a read of that length when it does not read ahead.
 func IsSmallRequest(length, page int64) bool { return length <= max(SmallRequest, page) }
+
+// IsTable reports whether a query may fetch only some columns of a file. A smaller Parquet file arrives whole.
+func IsTable(kind prefetch.Kind, size int64) bool {
+	return kind == prefetch.Parquet && size > FetchedAtOnce
+}
 
 // Range is part of a file.
 type Range struct {
@@ -57,7 +63,8 @@ func SampleLength(jumps []Range) int64 {
 	}
 	slices.Sort(lengths)
 	for _, length := range lengths {
-		if sum += length; 2*sum >= total {
+		sum += length
+		if 2*sum >= total {
 			return length
 		}
 	}

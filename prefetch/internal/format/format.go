@@ -39,6 +39,9 @@ func Indexed(kind prefetch.Kind) bool {
 	return kind == prefetch.Zip || kind == prefetch.Parquet || kind == prefetch.Safetensors
 }
 
+// IndexAtEnd reports whether a kind of file has its index at the end, which its readers therefore take first.
+func IndexAtEnd(kind prefetch.Kind) bool { return kind == prefetch.Zip || kind == prefetch.Parquet }
+
 // Recognise returns the kind of container that a file's first bytes show, or NoSuffix.
 func Recognise(r io.ReaderAt, size int64) prefetch.Kind {
 	head, err := readIndex(r, size, 0, 10)
@@ -79,7 +82,8 @@ func Parse(kind prefetch.Kind, r io.ReaderAt, size int64) (members []Member, err
 
 // readIndex reads n bytes at off.
 func readIndex(r io.ReaderAt, size, off, n int64) ([]byte, error) {
-	if n < 0 || n > MaxIndex || off < 0 || off > size-n {
+	inFile := n >= 0 && off >= 0 && off <= size-n
+	if !inFile || n > MaxIndex {
 		return nil, errMalformed
 	}
 	p := make([]byte, n)
@@ -126,9 +130,9 @@ func compareLayers(a, b string) int {
 // the library looks for a member's local header, because reading each would cost a round trip.
 type zipSource struct {
 	r       io.ReaderAt
-	left    int64
-	probing bool
-	probed  int64
+	left    int64 // how many more bytes of the directory may be read
+	probing bool  // the directory has been read
+	probed  int64 // the offset of the last read since then
 }
 
 func (z *zipSource) ReadAt(p []byte, off int64) (int, error) {
@@ -136,7 +140,8 @@ func (z *zipSource) ReadAt(p []byte, off int64) (int, error) {
 		z.probed = off
 		return 0, io.EOF
 	}
-	if z.left -= int64(len(p)); z.left < 0 {
+	z.left -= int64(len(p))
+	if z.left < 0 {
 		return 0, errMalformed
 	}
 	return z.r.ReadAt(p, off)
@@ -153,8 +158,8 @@ func parseZip(r io.ReaderAt, size int64) ([]Member, error) {
 	var members []Member
 	checkpoint := len(archive.File) > 0 && strings.HasSuffix(archive.File[0].Name, "/data.pkl")
 	for i, f := range archive.File {
-		f.DataOffset() // fails, and leaves the header's offset in src
-		const header = 30
+		f.DataOffset()    // fails, and leaves the header's offset in src
+		const header = 30 // the fixed part of a local header
 		n := header + int64(len(f.Name)+len(f.Extra)) + int64(min(f.CompressedSize64, uint64(size)))
 		members = append(members, Member{Off: src.probed, Len: min(n, size-src.probed)})
 		if checkpoint && strings.Contains(f.Name, "/data/") {

@@ -41,7 +41,8 @@ func parseParquet(r io.ReaderAt, size int64) ([]Member, error) {
 					return false
 				}
 				m := t.columnChunk()
-				if m.Column = column + 1; len(members) <= MaxMembers {
+				m.Column = column + 1
+				if len(members) <= MaxMembers {
 					members = append(members, m)
 				}
 				return true
@@ -92,8 +93,8 @@ const (
 
 // thrift reads the compact protocol. After an error it is bad, and reads zeros.
 type thrift struct {
-	p     []byte
-	depth int
+	p     []byte // what is left to read
+	depth int    // of the values that are being skipped
 	bad   bool
 }
 
@@ -134,7 +135,8 @@ func (t *thrift) integer() int64 {
 func (t *thrift) fields(visit func(id int64, typ byte) bool) {
 	var id int64
 	for head := t.byte(); head != 0; head = t.byte() {
-		if id += int64(head >> 4); head>>4 == 0 {
+		id += int64(head >> 4)
+		if head>>4 == 0 {
 			id = t.integer()
 		}
 		if typ := head & 15; typ > typeFalse && !visit(id, typ) {
@@ -145,7 +147,8 @@ func (t *thrift) fields(visit func(id int64, typ byte) bool) {
 
 func (t *thrift) listHead() (n uint64, typ byte) {
 	head := t.byte()
-	if n = uint64(head >> 4); n == 15 {
+	n = uint64(head >> 4)
+	if n == 15 {
 		n = t.length()
 	}
 	return n, head & 15
@@ -170,7 +173,8 @@ func (t *thrift) inList(field int64, element func(i int)) {
 
 func (t *thrift) skip(typ byte) {
 	const maxDepth = 32
-	if t.depth++; t.depth > maxDepth {
+	t.depth++
+	if t.depth > maxDepth {
 		t.fail()
 		return
 	}

@@ -13,7 +13,7 @@ const (
 	guardPeriod = 8192
 )
 
-// Account counts the bytes of one data set.
+// Account counts the bytes of one data set. A byte that a model has fetched counts as at most one of used, late and wasted.
 type Account struct {
 	// Credit is what may be fetched in balanced mode beyond the bytes read.
 	Credit int64
@@ -21,17 +21,20 @@ type Account struct {
 	read   int64 // by clients
 	needed int64 // would have crossed the link without prefetch
 	unread int64 // fetched ahead and never read, wasted bytes included
-	wasted int64
-	reads  int
+	wasted int64 // the part of unread that was given up
+	reads  int   // calls of Read, which time the guard's periods
 
 	uncharged int64 // fetched, and not by a model
 
 	models [Models]modelAccount
 }
 
+// modelAccount counts the bytes of one model.
 type modelAccount struct {
-	fetched, used, late, wasted int64
-	recentUsed, recentWasted    int64
+	fetched, used, late, wasted int64 // as in prefetch.ModelReport
+	// The guard compares these two, which are halved every guardPeriod reads. recentWasted is negative while waste that is
+	// still to come has been excused.
+	recentUsed, recentWasted int64
 }
 
 // budgeted returns the part of a model's bytes that counts against the budget.
@@ -45,7 +48,8 @@ func budgeted(m Model, n int64) int64 {
 // Read counts bytes that a client read.
 func (a *Account) Read(n int64) {
 	a.read += n
-	if a.reads++; a.reads%guardPeriod == 0 {
+	a.reads++
+	if a.reads%guardPeriod == 0 {
 		for i := range a.models {
 			a.models[i].recentUsed /= 2
 			a.models[i].recentWasted /= 2

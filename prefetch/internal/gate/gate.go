@@ -36,6 +36,8 @@ const (
 	rate, maxWeight = 0.04, 2.5
 	// One refused prediction in this many is admitted anyway, so that a model can prove itself again.
 	explore = 64
+	// Balanced mode asks for the probability leastNeed while the link has room, and for up to saturatedNeed more while it is full.
+	leastNeed, saturatedNeed = 0.25, 0.3
 	// highestNeed is the probability that frugal mode asks for.
 	highestNeed = 0.75
 )
@@ -44,7 +46,7 @@ const (
 type Gate struct {
 	Weights [Weights]float32
 	price   float64 // 0 while the link has room, up to 1 while it is saturated
-	refused int
+	refused int     // predictions that were too unlikely; see explore
 }
 
 func (f Features) slots() [4]uint32 {
@@ -108,7 +110,7 @@ func (g *Gate) Reprice(saturated bool) {
 
 // Admit reports whether a prediction is likely enough for the mode, at the present price of the link.
 func (g *Gate) Admit(f Features, mode prefetch.Mode) bool {
-	need := 0.25 + 0.3*g.price
+	need := leastNeed + saturatedNeed*g.price
 	switch mode {
 	case prefetch.Eager:
 		return true

@@ -27,15 +27,16 @@ type Entry struct {
 // cursor follows the readers of one group through the old order.
 type cursor struct {
 	at, next int    // the newest old entry read again, and the first not yet predicted
-	matches  uint16 // one bit per recent read
-	run      int
+	matches  uint16 // one bit per recent read, the newest lowest; it is set if the read kept to the old order
+	run      int    // such reads since the cursor was last moved elsewhere
 }
 
-// Log is the recent reads. The zero value is empty.
+// Log is the recent reads. The zero value is empty. A read's position is the number of reads before it, and it stays in
+// entries[position%Size] until Size more have been added.
 type Log struct {
 	entries []Entry // a ring once it is full
 	index   []int32 // by hash: 1 + the slot of the entry that was added last
-	count   int
+	count   int     // of all reads that were ever added
 	cursors [groups]cursor
 }
 
@@ -76,6 +77,7 @@ func (c *cursor) seen(pos, age int) {
 	}
 }
 
+// following reports whether most of the group's last 16 reads kept to the old order.
 func (c *cursor) following() bool { return bits.OnesCount16(c.matches) >= 10 }
 
 // Repeating reports whether a group has been following an old order for a while.

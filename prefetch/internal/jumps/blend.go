@@ -19,15 +19,15 @@ const (
 // blend recognises a job that draws from its files with unequal weights. Its counts halve with each pass.
 type blend struct {
 	files             map[fabric.Ino]*corpus
-	samples           int // this count is not halved
-	repeats, byChance float64
-	found             bool
+	samples           int     // this count is not halved
+	repeats, byChance float64 // the samples that were read again, and how many would be if each file were drawn from evenly
+	found             bool    // the result of the last judgement
 }
 
 // corpus is what a job has read of one file, in bytes.
 type corpus struct {
 	end          int64 // of the furthest sample, since a file may be larger than its content
-	read, inPass int64
+	read, inPass int64 // lately, and in the present pass
 }
 
 func (c *corpus) density() float64 { return float64(c.read) / float64(c.end) }

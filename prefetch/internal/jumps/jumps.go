@@ -21,16 +21,17 @@ const (
 )
 
 // Tracker follows the jumps in the large files of one data set, or in one loose file.
+// The jump with the number n is jumps[n-dropped].
 type Tracker struct {
 	jumps   []extent.Range
-	dropped int // jumps that are no longer in the list
-	missed  int
-	lastOff map[fabric.Ino]int64
-	files   []fabric.Ino // in the order of their first jumps
-	bytes   int64        // of those files
-	back    int          // jumps since the last judgement that went backwards in their file
+	dropped int                  // jumps that are no longer in the list
+	missed  int                  // runs that have missed the cache
+	lastOff map[fabric.Ino]int64 // by file, the offset of its latest jump
+	files   []fabric.Ino         // in the order of their first jumps
+	bytes   int64                // of those files
+	back    int                  // jumps since the last judgement that went backwards in their file
 
-	random    bool
+	random    bool  // the result of the last judgement, which also sets the four fields below
 	adjoining bool  // the latest jumps are those of workers that read in order
 	typical   int64 // the median length of the latest jumps
 	least     int64 // the length that most samples reach, or 0
@@ -68,7 +69,9 @@ func (t *Tracker) Len() int { return len(t.jumps) }
 // Streams reports whether a run is worth reading ahead of: it is much longer than the job's samples, those are large, or
 // its file is now read in order.
 func (t *Tracker) Streams(ino fabric.Ino, run int64) bool {
-	return t.typical >= extent.WholeFile || run >= max(minStream, 3*t.typical) || t.adjoining || t.spread.ordered(ino)
+	largeSamples, longRun := t.typical >= extent.WholeFile, run >= max(minStream, 3*t.typical)
+	inOrder := t.adjoining || t.spread.ordered(ino)
+	return largeSamples || longRun || inOrder
 }
 
 // Read is what a read means for the jumps.
@@ -151,8 +154,13 @@ func (t *Tracker) Judge(page int64, planned bool) {
 	t.least = leastSample(lengths, page)
 	t.indexRead = min(extent.SampleLength(latest)/2, 2*extent.SmallRequest)
 	t.adjoining = adjoin(latest[max(0, len(latest)-2*JudgeEvery):])
-	t.random = lengths[len(lengths)*3/4] <= extent.MaxJump && len(files) >= min(len(t.files)*3/4, judged*3/8) &&
-		(t.back >= JudgeEvery/4 && !t.adjoining || t.random && t.back > 0) && t.missed >= JudgeEvery && !planned
+	short := lengths[len(lengths)*3/4] <= extent.MaxJump
+	inMostFiles := len(files) >= min(len(t.files)*3/4, judged*3/8)
+	backAndForth := t.back >= JudgeEvery/4 && !t.adjoining
+	stillGoesBack := t.random && t.back > 0
+	needsHelp := t.missed >= JudgeEvery && !planned
+	looksRandom := inMostFiles && (backAndForth || stillGoesBack)
+	t.random = short && looksRandom && needsHelp
 	t.back = 0
 	t.judgeBlend()
 }

@@ -26,8 +26,8 @@ type spread struct {
 }
 
 type fileSpread struct {
-	last int64 // offset of its last sample
-	far  recent.Share
+	last int64        // offset of its last sample
+	far  recent.Share // of its samples that lay more than a quarter of the file from the one before
 }
 
 func (sp *spread) add(sample extent.Range, fileSize int64) {

@@ -34,16 +34,16 @@ const (
 
 // Estimator tracks one link. The zero value is not usable; call New.
 type Estimator struct {
-	limit    int64
-	path     inflight.Path // counts the bytes of files, as windows do
-	wire     inflight.Path // counts what has crossed the link for them
-	rtt      time.Duration // the shortest transfer since measured, without its wait for the store
-	measured fabric.Instant
-	setup    time.Duration // moving average of the time before a transfer begins
-	inFlight int64
-	urgent   int64 // the part of inFlight that is urgent
-	draining bool
-	burst    float64 // bytes by which the last fetch was ahead of the pace
+	limit    int64          // the largest window, in bytes
+	path     inflight.Path  // counts the bytes of files, as windows do
+	wire     inflight.Path  // counts what has crossed the link for them
+	rtt      time.Duration  // the shortest transfer since measured, without its wait for the store
+	measured fabric.Instant // when rtt was set, or the last draining began
+	setup    time.Duration  // moving average of the time before a transfer begins
+	inFlight int64          // bytes
+	urgent   int64          // the part of inFlight that is urgent
+	draining bool           // nothing more is sent until the link is empty; see probeEvery
+	burst    float64        // bytes by which the last fetch was ahead of the pace
 	lastSent fabric.Instant
 }
 
@@ -54,10 +54,10 @@ func New(limit int64) *Estimator { return &Estimator{limit: limit} }
 type Flight struct {
 	at       fabric.Instant
 	bytes    int64
-	transfer inflight.Transfer
-	crossing inflight.Transfer
-	busy     bool // the window limited the sender, so a low rate is the link's doing
-	probe    bool
+	transfer inflight.Transfer // on Estimator.path
+	crossing inflight.Transfer // on Estimator.wire
+	busy     bool              // the window limited the sender, so a low rate is the link's doing
+	probe    bool              // it was the first on a drained link, so its time replaces the round-trip time
 	urgent   bool
 }
 
@@ -88,7 +88,8 @@ func (e *Estimator) Done(now fabric.Instant, f Flight, bytes int64, setup, store
 		return
 	}
 	transfer := total - setup - store
-	if transfer > 0 && (e.rtt == 0 || transfer <= e.rtt || f.probe) {
+	shortest := e.rtt == 0 || transfer <= e.rtt
+	if transfer > 0 && (shortest || f.probe) {
 		e.rtt, e.measured = transfer, now
 	}
 	if now.Sub(e.measured) > probeEvery {

@@ -29,7 +29,9 @@ func (b *bucket) expectEnd(s *stream) {
 	s.end = s.start + s.block
 	for i := range *b { // workers share a block, and the one that has its start may not be the first to read
 		other := &(*b)[i]
-		if other.ino == s.ino && other.end > s.next && other.beside(s) && max(other.end-s.end, s.end-other.end) < s.block*7/8 {
+		endsAhead := other.ino == s.ino && other.end > s.next
+		sameBlock := endsAhead && max(other.end-s.end, s.end-other.end) < s.block*7/8
+		if sameBlock && other.beside(s) {
 			s.end = min(s.end, other.end)
 			other.end = s.end
 		}

@@ -40,7 +40,8 @@ func (b *bucket) find(r Read) *stream {
 		if oldest == nil || s.last < oldest.last || s.ino == 0 {
 			oldest = s
 		}
-		if gap := max(r.Off-s.next, s.next-r.Off); s.ino == r.Ino && s.takes(r) && (best == nil || gap < nearest) {
+		continues := s.ino == r.Ino && s.takes(r)
+		if gap := max(r.Off-s.next, s.next-r.Off); continues && (best == nil || gap < nearest) {
 			best, nearest = s, gap
 		}
 	}
@@ -87,7 +88,9 @@ func (s *stream) mayLeap(skipped, read int64) bool {
 // meets reports whether s has reached the start of a stream that runs beside it. One that is far ahead has a reader of its own.
 // One that had ended before s began was left by a reader that goes backwards, or shuffles blocks.
 func (s *stream) meets(other *stream) bool {
-	return other.start > s.start && other.start <= s.next && other.next-s.next <= maxTolerance && other.last >= s.began
+	reached := other.start > s.start && other.start <= s.next
+	runsBeside := other.next-s.next <= maxTolerance && other.last >= s.began
+	return reached && runsBeside
 }
 
 // absorb makes one stream of s and another that begins within it.

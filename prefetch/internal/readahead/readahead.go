@@ -27,6 +27,7 @@ const (
 	stepTime = 50 * time.Millisecond
 )
 
+// stream is reads of one file that continue each other. It has read at most the bytes that it spans: run <= next-start.
 type stream struct {
 	ino         fabric.Ino
 	start, next int64 // the offsets that its reads span
@@ -34,8 +35,8 @@ type stream struct {
 	run         int64 // bytes read
 	ahead       int64 // predicted up to here
 	reads       int
-	began, last fabric.Instant
-	recent      int64 // bytes read after since, which moves along
+	began, last fabric.Instant // the times of its first and its latest read
+	recent      int64          // bytes read after since, which moves along
 	since       fabric.Instant
 	order       Order
 }
@@ -123,7 +124,8 @@ func (t *Table) bucketOf(ino fabric.Ino) *bucket {
 // Expects reports whether a recent stream has predicted a part of a range, and has not left it far behind.
 func (t *Table) Expects(r Read) bool {
 	return slices.ContainsFunc(*t.bucketOf(r.Ino), func(s stream) bool {
-		return s.ino == r.Ino && r.At.Sub(s.last) < maxPause && r.Off < s.ahead && r.Off+r.Len > max(s.start, s.next-maxTolerance)
+		recent := s.ino == r.Ino && r.At.Sub(s.last) < maxPause
+		return recent && r.Off < s.ahead && r.Off+r.Len > max(s.start, s.next-maxTolerance)
 	})
 }
 
