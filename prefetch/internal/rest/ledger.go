@@ -41,23 +41,26 @@ type place struct {
 
 // bet is the files that the waits in one place have paid for.
 type bet struct {
-	waits *Tally
-	cost  int64
+	waits *Tally  // of the place or the file, which goes on counting
+	cost  int64   // in bytes, when the bet was made
 	files []*file // that are left, in the order of fetching
 }
 
 // Ledger counts the waits in files, directories and trees, and returns the files that they pay for. The zero value is ready.
+//
+// A place is in due exactly if its own due is set, and then it has no bet. Only listing outlasts a new start, since the results
+// of those requests will still arrive.
 type Ledger struct {
-	began           fabric.Instant
-	waited, fetched fabric.Instant // last
+	began           fabric.Instant // when the ledger last started again
+	waited, fetched fabric.Instant // when a reader last waited, and when a bet last made progress
 	files           map[fabric.Ino]*file
 	dirs            map[fabric.Ino]*dir
 	places          map[scope]*place
 	owners          map[uint32]bool // of the private directories that readers have entered
 
-	due      []*place // that have had a wait or lack a listing
-	reviewed fabric.Instant
-	unlisted []*dir
+	due      []*place            // that have had a wait or lack a listing
+	reviewed fabric.Instant      // when those were last reviewed
+	unlisted []*dir              // whose listings that review lacked
 	listing  map[fabric.Ino]bool // in progress
 
 	bets      []*bet // the last is served first
@@ -115,7 +118,8 @@ func (f *file) addWait(w Wait, terms Terms) (stays bool) {
 // renew forgets everything after a pause, or when the ledger is too old or too large.
 func (l *Ledger) renew(now fabric.Instant) {
 	stale := now.Sub(l.began) > maxAge && now.Sub(l.fetched) > maxPause
-	if l.files == nil || l.idle(now) || stale || l.known() > maxKnown {
+	outdated := l.idle(now) || stale
+	if l.files == nil || outdated || l.known() > maxKnown {
 		*l = Ledger{
 			began: now, listing: l.listing,
 			files: map[fabric.Ino]*file{}, dirs: map[fabric.Ino]*dir{}, places: map[scope]*place{}, owners: map[uint32]bool{},
@@ -177,7 +181,11 @@ func (l *Ledger) makeDue(p *place) {
 
 // serveFirst moves a bet ahead of all others, since its reader is waiting. b may be nil.
 func (l *Ledger) serveFirst(b *bet) {
-	if b != nil && !b.over() {
+	if b == nil {
+		return
+	}
+	b.dropOffered()
+	if !b.over() {
 		l.bets = append(slices.DeleteFunc(l.bets, func(other *bet) bool { return other == b }), b)
 	}
 }
@@ -192,7 +200,11 @@ func (l *Ledger) Review(now fabric.Instant, terms Terms) {
 	// The smallest place is listed first, because its bet can begin soonest.
 	slices.SortStableFunc(l.due, func(a, b *place) int { return cmp.Compare(a.least, b.least) })
 	for _, p := range l.due {
-		p.due = !p.waits.paused(now) && l.review(p, terms)
+		if p.waits.paused(now) {
+			p.due = false
+		} else {
+			p.due = l.review(p, terms)
+		}
 	}
 	l.due = slices.DeleteFunc(l.due, func(p *place) bool { return !p.due })
 }
@@ -226,6 +238,9 @@ func (l *Ledger) review(p *place, terms Terms) (needsListings bool) {
 
 // Next returns the next file to fetch.
 func (l *Ledger) Next(terms Terms) (walk.File, bool) {
+	for _, b := range l.bets {
+		b.dropOffered()
+	}
 	l.bets = slices.DeleteFunc(l.bets, (*bet).over)
 	for _, b := range slices.Backward(l.bets) {
 		// The first bets are made before the link has been measured. The margin is for the usual noise of that estimate.
@@ -236,13 +251,14 @@ func (l *Ledger) Next(terms Terms) (walk.File, bool) {
 	return walk.File{}, false
 }
 
-// over drops the first files of a bet if they have been offered, and reports whether none is left.
-func (b *bet) over() bool {
+// dropOffered drops the first files of a bet if they have been offered, which another bet may have done.
+func (b *bet) dropOffered() {
 	for len(b.files) > 0 && b.files[0].offered {
 		b.files = b.files[1:]
 	}
-	return len(b.files) == 0
 }
+
+func (b *bet) over() bool { return len(b.files) == 0 }
 
 // Offered takes a file that Next has returned, once all of it has been offered.
 func (l *Ledger) Offered(ino fabric.Ino) { l.files[ino].offered = true }

@@ -7,8 +7,8 @@ import (
 
 // survey adds up what the rest of a place costs. The listings count too, so the waits bound them as well.
 type survey struct {
-	cost         int64 // also of the files that earlier bets have had, so that the same waits never pay twice
-	small, large []*file
+	cost         int64   // also of the files that earlier bets have had, so that the same waits never pay twice
+	small, large []*file // up to extent.WholeFile, and above it
 	unlisted     []*dir
 }
 
@@ -38,7 +38,8 @@ func surveyOf(p *place, owners map[uint32]bool, limit int64) (s survey) {
 func (s *survey) addFiles(d *dir, p *place) {
 	for _, f := range d.files {
 		isLarge := f.Size > extent.WholeFile
-		if f.Size == 0 || f.Kind != p.kind || isLarge && p.waits.data {
+		largeData := isLarge && p.waits.data
+		if f.Size == 0 || f.Kind != p.kind || largeData {
 			continue
 		}
 		s.cost += f.Size

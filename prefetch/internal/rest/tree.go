@@ -23,12 +23,12 @@ type dir struct {
 	files   []*file
 	subdirs []*dir
 
-	listed  bool
+	listed  bool // the result of its listing has arrived
 	skipped bool // its listing has failed or is too long, so bets leave it out
 
-	private bool // not everybody may enter it
-	owner   uint32
-	entered bool // a reader has waited below it
+	private bool   // not everybody may enter it
+	owner   uint32 // its user, if it is private
+	entered bool   // a reader has waited below it
 }
 
 func (l *Ledger) file(seen walk.File) *file {

@@ -5,10 +5,17 @@ import "slices"
 // horizon is how many directories at the front of a queue are listed and predicted from.
 const horizon = 192
 
+// The IDs of a Walker's two queues.
+const (
+	forReading = iota // of a walk that reads files
+	forListing        // of one that only lists
+)
+
 // queue holds directories in the order in which a depth-first walk will reach them. A directory leaves it once it
-// is listed, its subdirectories have taken its place, and its files are predicted.
+// is listed, its subdirectories have taken its place, and its files are predicted. It is in dirs, once, exactly if its
+// inQueue[id] is set.
 type queue struct {
-	id   int // 0 for a walk that reads files, 1 for one that only lists
+	id   int // forReading or forListing
 	dirs []*dir
 	deep bool // the walk descends into subdirectories
 }
@@ -24,7 +31,8 @@ func (q *queue) pushFront(d *dir) {
 		q.dirs[0] = d
 		return
 	}
-	if !d.listed || !d.expanded[q.id] || q.id == 0 && d.next < len(d.files[byName]) {
+	filesLeft := q.id == forReading && d.next < len(d.files[byName])
+	if !d.listed || !d.expanded[q.id] || filesLeft {
 		d.inQueue[q.id] = true
 		q.dirs = slices.Insert(q.dirs, 0, d)
 	}
@@ -45,16 +53,19 @@ func (q *queue) first(w *Walker, ok func(*dir) bool) *dir {
 		if d.listed && !d.expanded[q.id] && q.deep {
 			q.expand(w, i)
 		}
-		switch {
-		case ok(d):
+		if ok(d) {
 			return d
-		case d.listed && (q.id == 1 || !w.hasFiles(d)):
-			d.inQueue[q.id] = false
-			copy(q.dirs[1:i+1], q.dirs[:i])
-			q.dirs = q.dirs[1:]
-		default:
-			i++
 		}
+		if q.id == forReading {
+			w.startWalking(d)
+		}
+		if done := d.listed && (q.id == forListing || !d.hasFiles()); !done {
+			i++
+			continue
+		}
+		d.inQueue[q.id] = false
+		copy(q.dirs[1:i+1], q.dirs[:i])
+		q.dirs = q.dirs[1:]
 	}
 	return nil
 }

@@ -25,12 +25,8 @@ type tables struct {
 	skimmed int                  // visits since half of one was read, less the credit for that
 }
 
-func isTable(kind prefetch.Kind, size int64) bool {
-	return kind == prefetch.Parquet && size > extent.FetchedAtOnce
-}
-
 func (t *tables) visit(a *prefetch.Access) {
-	if !isTable(a.Kind, a.Size) {
+	if !extent.IsTable(a.Kind, a.Size) {
 		return
 	}
 	if t.read == nil || len(t.read) >= MaxEntries {
@@ -44,7 +40,8 @@ func (t *tables) visit(a *prefetch.Access) {
 func (w *Walker) Read(a *prefetch.Access) {
 	t := &w.tables
 	if bytes, visited := t.read[a.Ino]; visited {
-		if t.read[a.Ino] = bytes + a.Len; 2*t.read[a.Ino] >= a.Size {
+		t.read[a.Ino] = bytes + a.Len
+		if 2*t.read[a.Ino] >= a.Size {
 			t.skimmed = -scanCredit
 		}
 	}
@@ -55,5 +52,5 @@ func (w *Walker) pausedIn(d *dir) bool {
 	files := d.files[w.order()]
 	next := files[d.next]
 	smallPartition := len(files) < minTables && next.Size <= extent.WholeFile
-	return w.tables.skimmed >= maxSkimmed && isTable(next.Kind, next.Size) && !smallPartition
+	return w.tables.skimmed >= maxSkimmed && extent.IsTable(next.Kind, next.Size) && !smallPartition
 }

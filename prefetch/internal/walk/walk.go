@@ -18,13 +18,13 @@ const (
 	// Files of leastSample bytes that are read out of order are samples, and not a program's modules.
 	leastSample = 256 << 10
 
-	smallDir    = 64 // files; such a directory is fetched whatever the order of the reads, unless it is full of samples
-	fewVisits   = 3  // so many do not show an order yet
-	maxKnown    = 1 << 18
-	maxListings = 64 // in progress
-	maxAhead    = 8192
-	maxUpcoming = 512 // files
-	idle        = 30 * time.Second
+	smallDir    = 64               // files; such a directory is fetched whatever the order of the reads, unless it is full of samples
+	fewVisits   = 3                // so many do not show an order yet
+	maxKnown    = 1 << 18          // directories and their entries
+	maxListings = 64               // in progress
+	maxAhead    = 8192             // files that are predicted, or directories that are listed, ahead of the client
+	maxUpcoming = 512              // files
+	idle        = 30 * time.Second // the pause after which everything is forgotten
 )
 
 // Entry is a regular file or a subdirectory.
@@ -51,29 +51,31 @@ const (
 	asListed
 )
 
+// dir is a directory that a client has been in, or that a walk will reach. Its files, subdirs and place are empty until a
+// complete listing has arrived.
 type dir struct {
 	ino       fabric.Ino
-	requested bool
-	listed    bool
-	tooLarge  bool
-	samples   int             // files of leastSample bytes or more
-	files     [2][]File       // in both orders
-	subdirs   [2][]fabric.Ino // in both orders
-	place     map[fabric.Ino][2]int16
+	requested bool                    // NextListing has returned it
+	listed    bool                    // the result has arrived
+	tooLarge  bool                    // that was incomplete: the directory is too large, or its listing has failed
+	samples   int                     // files of leastSample bytes or more
+	files     [2][]File               // in both orders
+	subdirs   [2][]fabric.Ino         // in both orders
+	place     map[fabric.Ino][2]int16 // where each file is in both orders
 
 	early     []fabric.Ino // visited before the listing arrived
-	visits    int
-	last      [2]int16
-	travelled [2]int     // sum of the distances between successive visits
-	through   fabric.Ino // the subdirectory in which a file was last visited
-	crossed   bool       // the visits have moved between its subdirectories, or from its own files to one
-	shown     bool       // a client has listed it
+	visits    int          // to the files of the listing
+	last      [2]int16     // the place of the latest of those
+	travelled [2]int       // sum of the distances between successive visits
+	through   fabric.Ino   // the subdirectory in which a file was last visited
+	crossed   bool         // the visits have moved between its subdirectories, or from its own files to one
+	shown     bool         // a client has listed it
 
-	walked   bool // its files are predicted
-	next     int  // the first file not yet predicted
-	prepared int  // the first file that Upcoming has not returned
-	expanded [2]bool
-	inQueue  [2]bool
+	walked   bool    // its files are predicted
+	next     int     // the first file not yet predicted
+	prepared int     // the first file that Upcoming has not returned
+	expanded [2]bool // by queue: its subdirectories have been queued
+	inQueue  [2]bool // by queue
 }
 
 // Walker follows the reads and listings outside data sets. The zero value is ready.
@@ -81,15 +83,15 @@ type Walker struct {
 	dirs     map[fabric.Ino]*dir
 	known    int                 // entries of all dirs
 	listings map[fabric.Ino]bool // in progress
-	last     fabric.Instant
+	last     fabric.Instant      // of a visit or a client's listing
 
-	recent    [8]fabric.Ino // directories of the last visits
+	recent    [8]fabric.Ino // directories of the last visits; a ring that visits indexes
 	visits    int
 	votes     int // above zero if reads follow names, below if they follow listings
 	completed int // directories of which most files were read
 	predicted int // visits to walked directories
-	offered   int
-	strays    int
+	offered   int // files that have been predicted
+	strays    int // visits to other directories than the walked ones
 
 	reading, listing queue
 	listCredit       int // directories that may still be listed ahead of a client that only lists
@@ -100,7 +102,7 @@ type Walker struct {
 // touch forgets everything after a pause, since listings go stale, or when there is too much.
 func (w *Walker) touch(now fabric.Instant) {
 	if w.dirs == nil || now.Sub(w.last) > idle || w.known+len(w.dirs) > maxKnown {
-		*w = Walker{dirs: map[fabric.Ino]*dir{}, listings: w.listings, listing: queue{id: 1}}
+		*w = Walker{dirs: map[fabric.Ino]*dir{}, listings: w.listings, listing: queue{id: forListing}}
 	}
 	if w.listings == nil {
 		w.listings = map[fabric.Ino]bool{}
@@ -149,17 +151,22 @@ func (w *Walker) Visit(a *prefetch.Access) bool {
 	}
 	if d.walked {
 		w.predicted++
-	} else if w.strays++; w.strays%256 == 0 {
-		w.completed /= 2
+	} else {
+		w.strays++
+		if w.strays%256 == 0 {
+			w.completed /= 2
+		}
 	}
 	// Whoever has listed a tree and then reads half a directory in order is taken to be copying the tree.
-	copying := w.listing.deep && d.shown && d.visits >= max(smallDir/2, len(d.place)/2) && d.inOrder()
+	treeListed := w.listing.deep && d.shown
+	copying := treeListed && d.visits >= max(smallDir/2, len(d.place)/2) && d.inOrder()
 	if copying {
 		w.completed = max(w.completed, 2)
 	}
 	w.reading.deep = w.completed >= 2
 	w.climb(a, copying)
-	return d.walked && (a.Size < leastSample || d.visits <= 2*fewVisits || d.inOrder())
+	isSample := a.Size >= leastSample && d.visits > 2*fewVisits && !d.inOrder()
+	return d.walked && !isSample
 }
 
 // step records how far a visit is from the one before, in both orders.
@@ -177,7 +184,8 @@ func (w *Walker) step(d *dir, ino fabric.Ino) {
 	}
 	w.votes = max(-32, min(32, w.votes+cmp.Compare(jump[asListed], jump[byName])))
 	d.last = place
-	if d.visits++; d.visits == (len(d.place)*3+3)/4 {
+	d.visits++
+	if d.visits == (len(d.place)*3+3)/4 {
 		w.completed++
 	}
 	if d.walked && len(d.place) > smallDir {
@@ -200,9 +208,12 @@ func (w *Walker) climb(a *prefetch.Access, copying bool) {
 			return
 		}
 		up := w.dir(ino)
-		up.crossed = up.crossed || up.through != 0 && up.through != child || up.visits+len(up.early) > 0
+		fromSibling := up.through != 0 && up.through != child
+		hasOwnVisits := up.visits+len(up.early) > 0
+		up.crossed = up.crossed || fromSibling || hasOwnVisits
 		copying = copying && up.shown
-		if up.through = child; (up.crossed || copying) && w.reading.deep {
+		up.through = child
+		if (up.crossed || copying) && w.reading.deep {
 			w.reading.pushBack(up)
 		}
 		child = ino
@@ -223,7 +234,8 @@ func (w *Walker) ClientListed(a *prefetch.Access) {
 	}
 	d := w.dir(a.Ino)
 	d.shown = true
-	if w.listing.deep = d.requested; w.listing.deep {
+	w.listing.deep = d.requested
+	if w.listing.deep {
 		w.listCredit = min(max(w.listCredit+4, maxListings), maxAhead)
 		w.listing.pushFront(d)
 	}
@@ -239,7 +251,8 @@ func (w *Walker) NextListing() (fabric.Ino, bool) {
 		d = w.reading.unlisted(w)
 	}
 	if d == nil && w.listCredit > 0 {
-		if d = w.listing.unlisted(w); d != nil {
+		d = w.listing.unlisted(w)
+		if d != nil {
 			w.listCredit--
 		}
 	}
@@ -259,7 +272,8 @@ func (w *Walker) Listed(ino fabric.Ino, entries []Entry, complete bool) {
 	if !asked || d == nil || d.listed {
 		return
 	}
-	if d.listed, d.tooLarge = true, !complete; !complete {
+	d.listed, d.tooLarge = true, !complete
+	if !complete {
 		return
 	}
 	w.known += len(entries)
@@ -314,7 +328,8 @@ func (w *Walker) Upcoming(lead, most int64) (files []File) {
 	var ahead int64
 	count := 0
 	w.reading.first(w, func(d *dir) bool {
-		if !w.hasFiles(d) || w.pausedIn(d) {
+		w.startWalking(d)
+		if !d.hasFiles() || w.pausedIn(d) {
 			return false
 		}
 		for i, f := range d.files[w.order()][d.next:] {
@@ -334,7 +349,8 @@ func (w *Walker) Upcoming(lead, most int64) (files []File) {
 // current returns the first queued directory with files left to predict.
 func (w *Walker) current() *dir {
 	return w.reading.first(w, func(d *dir) bool {
-		if !w.hasFiles(d) || w.pausedIn(d) {
+		w.startWalking(d)
+		if !d.hasFiles() || w.pausedIn(d) {
 			return false
 		}
 		// The directory being read is always served, so that wrong predictions elsewhere cannot starve it.
@@ -342,14 +358,19 @@ func (w *Walker) current() *dir {
 	})
 }
 
-// hasFiles reports whether a queued directory has files left to predict, and starts to walk it if it qualifies.
-func (w *Walker) hasFiles(d *dir) bool {
-	if d.listed && !d.walked && !d.tooLarge {
-		small := len(d.place) <= smallDir
-		d.walked = small && d.samples < smallDir/2 || d.inOrder() || w.reading.deep && d.visits <= fewVisits
-		if d.walked && !small && d.visits > 0 {
-			d.next = int(d.last[w.order()])
-		}
+// startWalking begins to predict the files of a queued directory, if it qualifies.
+func (w *Walker) startWalking(d *dir) {
+	if !d.listed || d.walked || d.tooLarge {
+		return
 	}
-	return d.walked && d.next < len(d.files[byName])
+	small := len(d.place) <= smallDir
+	fetchedWhole := small && d.samples < smallDir/2
+	aheadOfCrawler := w.reading.deep && d.visits <= fewVisits
+	d.walked = fetchedWhole || d.inOrder() || aheadOfCrawler
+	if d.walked && !small && d.visits > 0 {
+		d.next = int(d.last[w.order()])
+	}
 }
+
+// hasFiles reports whether a directory is being walked, and has files left to predict.
+func (d *dir) hasFiles() bool { return d.walked && d.next < len(d.files[byName]) }
