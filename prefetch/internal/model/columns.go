@@ -30,18 +30,18 @@ const (
 
 // query is what has lately been read of the tables in one directory.
 type query struct {
-	last        fabric.Instant
+	last        fabric.Instant  // when it was last looked up
 	columns     map[int]*column // the narrow ones, by number
-	narrowReads int
-	narrow      int64 // bytes
-	wide        int64
-	head, tail  int64 // the bytes that are read at the two ends of a file
+	narrowReads int             // reads that were only for narrow columns
+	narrow      int64           // the bytes of those reads
+	wide        int64           // the bytes that were read of other columns, or by scans of small tables
+	head, tail  int64           // the bytes that are read at the two ends of a file
 	files       tableFiles
 }
 
 // column is how a query has read one narrow column.
 type column struct {
-	groups int
+	groups int     // in how many row groups
 	spills []spill // of the latest row groups
 }
 
@@ -76,6 +76,9 @@ func (q *query) selective() bool { return q.narrowReads >= minNarrowReads && q.n
 
 // onlyIndexes reports whether the query has read the indexes of several files and nothing else, as one that counts rows does.
 func (q *query) onlyIndexes() bool { return q.narrow+q.wide == 0 && len(q.files.read) > 2 }
+
+// readsLittle reports whether the query leaves out most of each file, so that its parts are worth predicting.
+func (q *query) readsLittle() bool { return q.selective() || q.onlyIndexes() }
 
 // queryIn returns the query on a directory. A new one begins after a pause.
 func (m *containers) queryIn(v View, dir fabric.Ino) *query {
@@ -140,12 +143,14 @@ func (m *containers) readTable(v View, f *File, l *layout, r extent.Range) (span
 // readColumns takes a span, and reports whether it is only for narrow columns.
 func (m *containers) readColumns(v View, f *File, l *layout, span extent.Range) (narrow bool) {
 	first, end := l.membersOf(span, v.Limits().Page)
-	if isScan := span.Len > 4*l.unitSize || l.scanned; isScan || first == end || span.End() >= l.size {
+	isScan := span.Len > 4*l.unitSize || l.scanned
+	if isScan || first == end || span.End() >= l.size {
 		return false
 	}
 	q := m.queryIn(v, l.dir)
-	followsNarrow := first > 0 && !l.isNarrow(first) && l.isNarrow(first-1) && l.queued[first-1]
-	if followsNarrow && span.End()-l.members[first].Off <= maxSpill { // the requests of read-ahead overtake each other
+	followsNarrow := first > 0 && l.isNarrow(first-1) && l.queued[first-1]
+	spillsOver := followsNarrow && !l.isNarrow(first) && span.End()-l.members[first].Off <= maxSpill
+	if spillsOver { // the requests of read-ahead overtake each other
 		first--
 	}
 	last, beyond := end-1, int64(0)
@@ -189,12 +194,16 @@ func (m *containers) observeSmall(v View, e *Event) {
 		return
 	}
 	l, r := m.layouts[e.Ino], extent.Range{Off: e.Off, Len: e.Len}
+	knownTable := l != nil && l.size == e.Size && l.isTable()
+	readsIndex := r.End() >= e.Size && e.Run <= maxSpill
+	followed := l != nil || readsIndex
 	switch {
-	case e.What == Arriving && l != nil && l.size == e.Size && l.isTable():
+	case e.What == Arriving && knownTable:
 		l.beginVisit(e.File.Visit)
 		m.claimTable(v, l, e)
-	case e.What == Read && e.Run > 0 && (l != nil || r.End() >= e.Size && e.Run <= maxSpill):
-		if l = m.layoutOf(v, &e.File, e.Parent); !l.parsed {
+	case e.What == Read && e.Run > 0 && followed:
+		l = m.layoutOf(v, &e.File, e.Parent)
+		if !l.parsed {
 			l.readEarly(r)
 		}
 	case e.What == Waited && l != nil:
@@ -224,7 +233,7 @@ func (m *containers) readNarrow(v View, l *layout, i int, beyond int64) {
 // continueQuery predicts in a new file the narrow columns that a query has read in the ones before.
 func (m *containers) continueQuery(v View, l *layout) {
 	q := m.queryIn(v, l.dir)
-	if !l.endsPredicted && !q.files.read[l.ino] && (q.selective() || q.onlyIndexes()) {
+	if !l.endsPredicted && !q.files.read[l.ino] && q.readsLittle() {
 		l.endsPredicted = true
 		l.expectPart(v, q, extent.Range{Off: l.size - q.tail, Len: q.tail}, true)
 		l.expectPart(v, q, extent.Range{Len: q.head}, q.head <= maxSpill)

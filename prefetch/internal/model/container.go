@@ -13,7 +13,11 @@ import (
 // Loading is the description of a data set that is the shards of one neural network.
 const Loading = "a model is loaded"
 
-const maxLayouts = 64
+const (
+	maxLayouts = 64
+	// maxEarlyReads bounds the reads of a file that are kept until its index is known.
+	maxEarlyReads = 32
+)
 
 // Contexts of the wants.
 const (
@@ -33,9 +37,9 @@ const (
 // them all first. They follow the one that is being read, in the order of those probes.
 type containers struct {
 	layouts    map[fabric.Ino]*layout
-	made       []fabric.Ino // the files of the layouts, the oldest first
-	loads      []*layout    // whose tensors are to be fetched
-	loadedLast fabric.Ino
+	made       []fabric.Ino          // the files of the layouts, the oldest first
+	loads      []*layout             // whose tensors are to be fetched
+	loadedLast fabric.Ino            // the file whose tensors a reader last went to; its load is served first
 	queries    map[fabric.Ino]*query // by directory
 }
 
@@ -43,25 +47,26 @@ func newContainers() Model {
 	return &containers{layouts: map[fabric.Ino]*layout{}, queries: map[fabric.Ino]*query{}}
 }
 
-// layout is what is known of one open container file.
+// layout is what is known of one open container file. It has no members until it is parsed, and queued and predicted are
+// always as long as members.
 type layout struct {
 	ino, dir       fabric.Ino
 	size, unitSize int64
-	kind           prefetch.Kind // by its name until it is parsed, and then by its content
-	visit          uint8
-	parsed         bool
-	members        []format.Member
-	queued         []bool         // by member
-	predicted      []int64        // by member: the bytes of a narrow column that have been asked for
-	endsPredicted  bool           // so have the bytes that a query reads at the two ends of a table
-	scanned        bool           // it is a table of one unit, in which all columns are narrow, and half of it has been read
-	spans          extent.Set     // that have been read
-	early          []extent.Range // read before the index was parsed
+	kind           prefetch.Kind   // by its name until it is parsed, and then by its content
+	visit          uint8           // the File.Visit that its predictions are for
+	parsed         bool            // the result of View.Parse has arrived, perhaps without members
+	members        []format.Member // by offset
+	queued         []bool          // by member: a read of it has been acted on in this visit
+	predicted      []int64         // by member: the bytes of a narrow column that have been asked for
+	endsPredicted  bool            // so have the bytes that a query reads at the two ends of a table
+	scanned        bool            // it is a table of one unit, in which all columns are narrow, and half of it has been read
+	spans          extent.Set      // that have been read
+	early          []extent.Range  // read before the index was parsed
 
 	tensors []format.Member // in the order of loading
 	left    []format.Member // those that are still to be fetched
 	unit    int32           // the next to offer, counted from the start of left[0]
-	listed  bool            // among the loads
+	inLoads bool            // it has been put among the loads, and that load has not ended
 	loading bool            // its tensors are being read
 	probing
 }
@@ -88,7 +93,7 @@ func (m *containers) Observe(v View, e *Event) {
 		m.claimWait(e)
 	case e.What == Read:
 		m.read(v, e)
-	case e.What == Visit && (f.Kind == prefetch.Zip || f.Kind == prefetch.Parquet): // the reader goes to the index at the end first
+	case e.What == Visit && format.IndexAtEnd(f.Kind): // the reader goes to the index first
 		expectRange(v, f, f.Size-1, f.Size, f.Size, formatIndex)
 	case e.What == Visit && f.Kind == prefetch.Tar: // there is no index, so the reader goes through it from the start
 		expectRange(v, f, 0, v.Limits().Background, 0, formatArchive)
@@ -111,7 +116,7 @@ func (m *containers) claim(v View, e *Event) {
 	if l == nil || l.size != e.Size {
 		return
 	}
-	if l.isTable() || len(l.tensors) > 0 && !l.listed {
+	if l.isTable() || len(l.tensors) > 0 && !l.inLoads {
 		l.beginVisit(f.Visit)
 	}
 	if l.isTable() {
@@ -147,7 +152,8 @@ func (m *containers) claimWait(e *Event) {
 // indexed reports whether a file is a container, by its name or its content.
 func (m *containers) indexed(e *Event) bool {
 	l := m.layouts[e.Ino]
-	return format.Indexed(e.File.Kind) || format.Indexed(e.Kind) || l != nil && format.Indexed(l.kind)
+	byName := format.Indexed(e.File.Kind) || format.Indexed(e.Kind)
+	return byName || l != nil && format.Indexed(l.kind)
 }
 
 // mayHideIndex reports whether a read justifies a look at a file's first bytes. Hugging Face's cache names files by their
@@ -155,7 +161,8 @@ func (m *containers) indexed(e *Event) bool {
 // that arrive in any order. If those ends are cached, it shows only when it streams a member.
 func mayHideIndex(e *Event) bool {
 	nearAnEnd := e.Off < extent.WholeFile || e.Off+e.Len > e.File.Size-extent.WholeFile
-	return e.File.Size >= extent.LargeFile && e.Hit != prefetch.Resident && (nearAnEnd || e.Claim.Sequential)
+	missInLargeFile := e.File.Size >= extent.LargeFile && e.Hit != prefetch.Resident
+	return missInLargeFile && (nearAnEnd || e.Claim.Sequential)
 }
 
 // read takes a read of a file that may have an index. Only a jump is taken for the start of a member.
@@ -178,7 +185,7 @@ func (m *containers) read(v View, e *Event) {
 
 // readEarly keeps a read until the index is known.
 func (l *layout) readEarly(r extent.Range) {
-	if len(l.early) < 32 {
+	if len(l.early) < maxEarlyReads {
 		l.early = append(l.early, r)
 		l.noteRead(r.Off, r.Len)
 	}
@@ -200,7 +207,8 @@ func (m *containers) layoutOf(v View, f *File, dir fabric.Ino) *layout {
 
 // makeRoom takes a file that is about to get a layout, and forgets the oldest if there are too many.
 func (m *containers) makeRoom(ino fabric.Ino) {
-	if m.made = append(m.made, ino); len(m.made) > maxLayouts {
+	m.made = append(m.made, ino)
+	if len(m.made) > maxLayouts {
 		delete(m.layouts, m.made[0])
 		m.made = m.made[1:]
 	}
@@ -211,7 +219,7 @@ func (l *layout) beginVisit(visit uint8) {
 	if l.visit != visit {
 		l.visit = visit
 		l.probed, l.before, l.after = nil, 0, 0
-		if !l.listed { // a process that joins a load finds the spans in the kernel's cache
+		if !l.inLoads { // a process that joins a load finds the spans in the kernel's cache
 			l.spans = nil
 		}
 		l.endLoad()
@@ -272,23 +280,26 @@ func (m *containers) parsed(v View, e *Event) {
 
 // beginLoad starts to fetch the tensors of a file, if it has any and the offset is beyond its index.
 func (m *containers) beginLoad(l *layout, off int64) {
-	if off >= extent.WholeFile && m.queueLoad(l) {
+	if off < extent.WholeFile {
+		return
+	}
+	m.queueLoad(l)
+	if l.inLoads {
 		l.loading = true
 		m.loadedLast = l.ino
 	}
 }
 
-// queueLoad makes sure that a file is among the loads, and reports false if it has no tensors.
-func (m *containers) queueLoad(l *layout) bool {
+// queueLoad makes sure that a file is among the loads, unless it has no tensors.
+func (m *containers) queueLoad(l *layout) {
 	tensors := l.tensors
 	if len(tensors) == 0 && l.kind == prefetch.Safetensors { // its index is not known
 		tensors = []format.Member{{Len: l.size}}
 	}
-	if !l.listed && len(tensors) > 0 {
+	if !l.inLoads && len(tensors) > 0 {
 		m.loads = append(slices.DeleteFunc(m.loads, func(old *layout) bool { return old == l || m.layouts[old.ino] != old }), l)
-		l.left, l.unit, l.listed = tensors, 0, true
+		l.left, l.unit, l.inLoads = tensors, 0, true
 	}
-	return l.listed
 }
 
 // aboutToLoad reports whether a reader has shown that it will load the tensors. One that probes a PyTorch checkpoint may only map it.
@@ -326,15 +337,16 @@ func (m *containers) endLoads(v View) {
 		if !beingRead(l) && (l.probed == nil || !anyShard) {
 			l.endLoad()
 		}
-		return !l.listed
+		return !l.inLoads
 	})
 }
 
-func (l *layout) endLoad() { l.listed, l.loading = false, false }
+func (l *layout) endLoad() { l.inLoads, l.loading = false, false }
 
 func (m *containers) Covers(v View, f File) bool {
 	l := m.layouts[f.Ino]
-	return l != nil && l.loading && len(l.tensors) > 0 && v.BulkRoom(Format) >= f.UnitSize
+	inLayerOrder := l != nil && l.loading && len(l.tensors) > 0
+	return inLayerOrder && v.BulkRoom(Format) >= f.UnitSize
 }
 
 // Outlook awaits a tensor for as long as its load goes on, perhaps in another shard.

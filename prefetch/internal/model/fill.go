@@ -11,13 +11,15 @@ const fillAfter = 128
 // fill fetches the files that a job reads at random, if they fit into the cache. Package jumps tells such a job.
 type fill struct {
 	silent
-	sweep, file int
-	unit        int32
+	sweep int   // the Set.Sweep for which it is going through the files
+	file  int   // the next to offer, among those of Set.Jumps
+	unit  int32 // the next in that file
 }
 
 // Fills reports whether the files that a job jumps about in are fetched whole, given the job's share of the cache.
 func Fills(j *jumps.Tracker, share int64, mode prefetch.Mode) bool {
-	return j.Random() && j.Misses() >= fillAfter && j.Bytes() <= share && mode != prefetch.Frugal
+	missesAtRandom := j.Random() && j.Misses() >= fillAfter
+	return missesAtRandom && j.Bytes() <= share && mode != prefetch.Frugal
 }
 
 func (m *fill) Propose(v View, urgent bool) Verdict {

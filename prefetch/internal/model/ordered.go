@@ -54,7 +54,8 @@ func (m ordered) Propose(v View, urgent bool) Verdict {
 func (m ordered) reach(v View, next follow.Entry) int {
 	s := v.Set()
 	room, inMemory := v.Reach()
-	if !next.Waiting() && !v.Upcoming().OnePass(s.Epochs) && (s.InEpochs || v.Ordered()) {
+	keptTo := s.InEpochs || v.Ordered()
+	if !next.Waiting() && keptTo && !v.Upcoming().OnePass(s.Epochs) {
 		return room
 	}
 	lead := v.Upcoming().LeadEnd(next, follow.Budget{Soon: v.Soon(), Share: s.Share, MeanSize: s.MeanSize})

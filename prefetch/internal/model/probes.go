@@ -17,7 +17,7 @@ const (
 // probing is the probes of a file of tensors.
 type probing struct {
 	probes    int    // of different tensors in a row
-	lastProbe int    // a member
+	lastProbe int    // the member that was probed last
 	probed    []bool // by member: its start has been fetched; nil until the reader probes
 	// before and after are the most bytes that a probe has taken on each side of a tensor's start.
 	before, after int64
@@ -48,14 +48,16 @@ func (m *containers) probe(v View, l *layout, e *Event, span extent.Range) bool 
 	tensor := l.members[i]
 	before, after := tensor.Off-span.Off, span.End()-tensor.Off
 	goesOn := e.Off > tensor.Off+page && after > before+page // the kernel reads as much after a fault as before it
-	if before < 0 || goesOn || after > tensor.Len/2 || l.hasReadBefore(i, span) {
+	onlyAtStart := before >= 0 && !goesOn && after <= tensor.Len/2
+	if !onlyAtStart || l.hasReadBefore(i, span) {
 		return false
 	}
 	if i != l.lastProbe {
 		l.lastProbe = i
 		l.probes++
 	}
-	if probes := m.probesInARow(l); probes > 1 && after > 0 && (e.Hit != prefetch.Resident || l.probed != nil) {
+	needsHub := e.Hit != prefetch.Resident || l.probed != nil // a hit may be of a probe that was fetched ahead
+	if probes := m.probesInARow(l); probes > 1 && after > 0 && needsHub {
 		m.queueLoad(l)
 		l.widenProbes(before, after, page)
 		ahead := int(min(MaxPieces, v.Limits().Space/8/(l.before+l.after+extent.ChunkSlack)))

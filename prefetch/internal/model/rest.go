@@ -31,15 +31,15 @@ type betting struct {
 	silent
 	ledger rest.Ledger
 	cursor map[fabric.Ino]int32 // the next unit of each file that has been begun
-	sets   map[int]*setBet
-	read   fabric.Instant // the last time that a client has read anything
+	sets   map[int]*setBet      // by Set.ID
+	read   fabric.Instant       // the last time that a client has read anything
 }
 
 // setBet is the waits in one data set, and how far it has been fetched.
 type setBet struct {
 	waits      rest.Tally
-	sweep      int
-	file, unit int32
+	sweep      int   // the Set.Sweep for which it is going through the files
+	file, unit int32 // the next to offer
 }
 
 func newBetting() Model { return &betting{cursor: map[fabric.Ino]int32{}, sets: map[int]*setBet{}} }
@@ -96,7 +96,9 @@ func concernsOneFile(e *Event) bool {
 func applies(v View) bool {
 	s := v.Set()
 	worthWhole := !hasSampleFiles(s) || readsMost(s)
-	return s.speculates() && !s.Strided && (s.Loose() || s.Fits && !s.Records && worthWhole)
+	fetchedWhole := s.Fits && !s.Records && worthWhole
+	mayBet := s.speculates() && !s.Strided
+	return mayBet && (s.Loose() || fetchedWhole)
 }
 
 // hasSampleFiles reports whether a data set has a small file for each sample. Whoever reads a little of it waits just as often
@@ -177,7 +179,9 @@ func (m *betting) proposeSet(v View) Verdict {
 	if s.Sweep != b.sweep { // a new epoch, or files have been evicted
 		*b = setBet{waits: b.waits, sweep: s.Sweep}
 	}
-	if s.Sweep < 0 || int(b.file) >= s.Files || !b.waits.Pays(s.Files, s.Bytes, termsFor(v, 1)) || !applies(v) || v.Ordered() {
+	filesLeft := s.Sweep >= 0 && int(b.file) < s.Files
+	paid := filesLeft && b.waits.Pays(s.Files, s.Bytes, termsFor(v, 1))
+	if !paid || !applies(v) || v.Ordered() {
 		return Refused
 	}
 	for ; int(b.file) < s.Files; b.file++ {

@@ -35,7 +35,8 @@ func (m *stream) readAhead(v View, e *Event) {
 	read := readahead.Read{At: v.Now(), Ino: e.Ino, Off: e.Off, Len: e.Len, Size: f.Size, Indexed: e.Claim.Indexed}
 	next := m.table.Observe(read, l.Latency, limit)
 	e.Claim.Sequential = next.Sequential
-	if next.From <= end && end < next.To && e.Hit != prefetch.Resident && f.UnitAt(end) == f.UnitAt(end-1) {
+	nextBytePredicted := next.From <= end && end < next.To
+	if nextBytePredicted && e.Hit != prefetch.Resident && f.UnitAt(end) == f.UnitAt(end-1) {
 		v.Expect(Want{Model: Stream, Unit: f.UnitAt(end), Rest: true}, v.Now())
 	}
 	w := Want{Model: Stream, Context: next.Strength, Guess: true, Paced: next.Strength == readahead.MaxStrength}

@@ -31,9 +31,9 @@ const (
 // stripes are ranges of one length at even distances.
 type stripes struct {
 	anchor extent.Range // any one of them
-	period float64
-	least  int64 // the bytes that are read of most; the kernel reads ahead in some
-	page   int64 // the size of the kernel's pages
+	period float64      // the bytes from the start of one to that of the next
+	least  int64        // the bytes that are read of most; the kernel reads ahead in some
+	page   int64        // the size of the kernel's pages
 }
 
 // findStripes returns the stripes that most of the sorted, separate ranges are. Short ranges are taken for
@@ -73,8 +73,8 @@ func (g stripes) cost() int64 { return min(g.anchor.Len+extent.ChunkSlack, int64
 
 // stride follows the reads of one file.
 type stride struct {
-	read  extent.Set
-	added int // ranges
+	read  extent.Set // the latest ranges, among which the stripes are sought
+	added int        // how many separate ranges have been read
 
 	stripes              // the period is 0 until they are found
 	predicted extent.Set // whole periods
@@ -104,7 +104,8 @@ func (st *stride) seek() {
 // observe takes a read, and reports whether it lies in a stripe.
 func (st *stride) observe(r extent.Range, hit prefetch.Hit) bool {
 	if st.read.Add(r) {
-		if st.added++; st.added%minStripes == 0 {
+		st.added++
+		if st.added%minStripes == 0 {
 			st.seek()
 		}
 	}
@@ -180,7 +181,8 @@ type strides struct {
 func newStrides() Model { return &strides{files: map[fabric.Ino]*stride{}} }
 
 func (m *strides) Observe(v View, e *Event) {
-	if e.What != Arriving || e.Size < extent.LargeFile || e.Mode == prefetch.Frugal || e.Claim.Indexed {
+	mayHaveStripes := e.Size >= extent.LargeFile && !e.Claim.Indexed
+	if e.What != Arriving || !mayHaveStripes || e.Mode == prefetch.Frugal {
 		return
 	}
 	st := m.files[e.Ino]

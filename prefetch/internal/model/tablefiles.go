@@ -21,10 +21,10 @@ const (
 
 // tableFiles is the files of a query's directory.
 type tableFiles struct {
-	sorted  []walk.Entry // by name; empty until the directory has been listed
-	listing bool         // the entries have been asked for
-	read    map[fabric.Ino]bool
-	latest  *layout // the last file that the query has begun
+	sorted  []walk.Entry        // by name; empty until the directory has been listed
+	listing bool                // the entries have been asked for
+	read    map[fabric.Ino]bool // the files that the query has begun
+	latest  *layout             // the last file that the query has begun
 }
 
 // next returns the files that the query is expected to read after the latest.
@@ -57,7 +57,9 @@ func (m *containers) followFiles(v View, q *query, l *layout) {
 	if begun && len(q.files.read) < walk.MaxEntries {
 		q.files.read[l.ino], q.files.latest = true, l
 	}
-	if !q.files.listing && (q.narrowReads > 0 || q.onlyIndexes()) && l.dir != 0 && v.Set().speculates() {
+	mayReadLittle := q.narrowReads > 0 || q.onlyIndexes()
+	canList := !q.files.listing && l.dir != 0
+	if mayReadLittle && canList && v.Set().speculates() {
 		q.files.listing = true
 		v.List(l.dir)
 	}
@@ -73,7 +75,7 @@ func (m *containers) listed(v View, e *Event) {
 		return
 	}
 	q.files.sorted = slices.DeleteFunc(slices.Clone(e.Entries), func(entry walk.Entry) bool {
-		return entry.Dir || entry.Size <= extent.FetchedAtOnce || prefetch.KindOf(entry.Name) != prefetch.Parquet
+		return entry.Dir || !extent.IsTable(prefetch.KindOf(entry.Name), entry.Size)
 	})
 	slices.SortFunc(q.files.sorted, func(a, b walk.Entry) int { return cmp.Compare(a.Name, b.Name) })
 	m.expectFiles(v, q)
@@ -81,7 +83,7 @@ func (m *containers) listed(v View, e *Event) {
 
 // expectFiles asks for what a query will read of its next files.
 func (m *containers) expectFiles(v View, q *query) {
-	if !q.selective() && !q.onlyIndexes() {
+	if !q.readsLittle() {
 		return
 	}
 	for _, entry := range q.files.next(len(q.columns)) {

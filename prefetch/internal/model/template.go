@@ -55,7 +55,7 @@ func (m template) expect(v View, f *File) {
 }
 
 // Parts learns which parts of a data set's large files are read, such as three columns of each Parquet file,
-// or all of it. It is saved as it is.
+// or all of it. It is saved as it is. Offered and Touched have the same length.
 type Parts struct {
 	// Offered counts, for each block, the visits to files that have it; Touched counts those that read it.
 	Offered []uint16 `json:"offered"`
@@ -106,7 +106,8 @@ func (t *Parts) likely(off int64) bool {
 func (t *Parts) Coverage() float64 {
 	offered, read := 0, 0
 	for i, n := range t.Offered {
-		if offered += int(n); t.wantedBlock(i) {
+		offered += int(n)
+		if t.wantedBlock(i) {
 			read += int(n)
 		}
 	}
@@ -125,7 +126,8 @@ func (t *Parts) likelyTail() bool {
 // Wanted reports whether a unit is worth fetching before its file is opened. A block of which too little is known
 // is, since most files are read whole.
 func (t *Parts) Wanted(off, length, size int64) bool {
-	if size <= extent.WholeFile || len(t.Offered) == 0 || off+length == size && t.likelyTail() {
+	nothingKnown := size <= extent.WholeFile || len(t.Offered) == 0
+	if nothingKnown || off+length == size && t.likelyTail() {
 		return true
 	}
 	return t.wantedBlock(int(min(off>>templateShift, int64(len(t.Offered)-1))))

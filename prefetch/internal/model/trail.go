@@ -13,9 +13,9 @@ const (
 // files that a thread has opened last tell its next.
 type trails struct {
 	silent
-	links, older map[[2]int32]int32
+	links, older map[[2]int32]int32 // the file that followed each pair of files; older is the generation before
 	threads      map[uint32]*trail
-	predicted    []trailed
+	predicted    []trailed // the oldest first
 	cursor       fileCursor
 }
 
@@ -28,7 +28,7 @@ type trailed struct {
 
 // trail is how far one thread has followed the links.
 type trail struct {
-	last     [2]int32
+	last     [2]int32 // its last two files, the newest last
 	visits   int
 	expected bool // a known order explained its last visit
 
@@ -59,7 +59,8 @@ func (m *trails) Observe(v View, e *Event) {
 	}
 	pair, interrupted := t.last, t.expected
 	t.last, t.expected = [2]int32{pair[1], e.File.N}, e.Expected
-	if t.visits++; e.Expected || t.visits <= len(pair) {
+	t.visits++
+	if e.Expected || t.visits <= len(pair) {
 		return
 	}
 	if file, ok := m.after(pair); ok && file == e.File.N && !interrupted {

@@ -10,9 +10,10 @@ import (
 // what it has fetched is a fair sample, whatever order the job takes.
 type unread struct {
 	silent
-	sweep, step int
-	unit        int32
-	others      []bool // by file: it seems to be another node's; nil until it is needed
+	sweep  int    // the Set.Sweep for which it is going through the files
+	step   int    // how many files it has passed
+	unit   int32  // the next to offer of the present file
+	others []bool // by file: it seems to be another node's; nil until it is needed
 }
 
 func (m *unread) Observe(_ View, e *Event) {
@@ -46,7 +47,8 @@ func (m *unread) Propose(v View, urgent bool) Verdict {
 	if s.Sweep != m.sweep {
 		*m = unread{sweep: s.Sweep}
 	}
-	if s.Loose() || s.Sparse || s.Sweep < 0 || m.step >= s.Files {
+	filesLeft := s.Sweep >= 0 && m.step < s.Files
+	if s.Loose() || s.Sparse || !filesLeft {
 		return Refused
 	}
 	epochs := s.Epochs
@@ -67,7 +69,8 @@ func (m *unread) Propose(v View, urgent bool) Verdict {
 	for ; m.step < s.Files; m.step, m.unit = m.step+1, 0 {
 		const prime = 2147483647 // has no factor in common with any number of files
 		n := int32((uint64(s.Sweep) + uint64(m.step)*prime) % uint64(s.Files))
-		if epochs.Residual(n) && !m.leftToOthers(n) || eager && !epochs.Read(n) {
+		expected := epochs.Residual(n) && !m.leftToOthers(n)
+		if expected || eager && !epochs.Read(n) {
 			if verdict := offerFile(v, w, v.File(n), &m.unit, View.Kept); verdict != Refused {
 				return verdict
 			}

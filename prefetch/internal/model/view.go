@@ -83,10 +83,10 @@ type Set struct {
 	Files     int
 	Bytes     int64
 	MeanSize  int64
-	FilesRead int // in any epoch
-	Visits    uint32
-	Share     int64 // its bytes of the cache
-	Spare     int64 // the bytes that may be risked on a weak guess
+	FilesRead int    // in any epoch
+	Visits    uint32 // so far
+	Share     int64  // its bytes of the cache
+	Spare     int64  // the bytes that may be risked on a weak guess
 	// Sweep changes whenever a model that has gone through all files should begin again. It is random, and negative while
 	// the job is idle.
 	Sweep int
@@ -112,15 +112,15 @@ func (s Set) speculates() bool { return s.Mode == prefetch.Balanced || s.Mode ==
 
 // File is a file of a data set. It is fetched in units of equal size, which are numbered throughout the data set.
 type File struct {
-	N            int32
+	N            int32 // its number in the data set
 	Ino          fabric.Ino
 	Size         int64
 	Kind         prefetch.Kind
-	First, Units int32
+	First, Units int32 // the number of its first unit, and how many it has
 	UnitSize     int64
-	Visit        uint8 // changes with each visit; 0 before the first
-	Idle         time.Duration
-	Waited       bool // in this visit
+	Visit        uint8         // changes with each visit; 0 before the first
+	Idle         time.Duration // since its last access
+	Waited       bool          // in this visit
 }
 
 // UnitAt returns the unit that holds an offset; offsets beyond the end belong to the last.
@@ -133,7 +133,7 @@ func (f *File) readWithin(d time.Duration) bool { return f.Visit != 0 && f.Idle 
 // Unit is the state of one unit.
 type Unit struct {
 	extent.Range
-	Held bool
+	Held bool // it is protected from eviction, or is being fetched
 	Read bool // in its file's present visit
 	Bulk bool // it was last fetched for a Bulk want
 }
@@ -148,7 +148,8 @@ func dueAfter(v View, lead int64) fabric.Instant {
 // offerFile offers the units of a file that pass a filter, from *next on. It returns Refused once there are no more.
 func offerFile(v View, w Want, f File, next *int32, filter func(View, int32) bool) Verdict {
 	for ; *next < f.Units; *next++ {
-		if w.Unit = f.First + *next; filter != nil && !filter(v, w.Unit) {
+		w.Unit = f.First + *next
+		if filter != nil && !filter(v, w.Unit) {
 			continue
 		}
 		if verdict := v.Offer(w); verdict != Refused {

@@ -12,7 +12,7 @@ type walking struct {
 	silent
 	walker walk.Walker
 	cursor fileCursor
-	issued bool // in this step
+	issued bool // a want has been issued since the last manifests were prepared
 }
 
 func (m *walking) Observe(v View, e *Event) {
@@ -20,7 +20,10 @@ func (m *walking) Observe(v View, e *Event) {
 	case Arriving:
 		m.walker.Read(&e.Access)
 	case Visit:
-		e.Claim.Walked = v.Set().Loose() && m.walker.Visit(&e.Access)
+		e.Claim.Walked = false
+		if v.Set().Loose() {
+			e.Claim.Walked = m.walker.Visit(&e.Access)
+		}
 	case Listing:
 		m.walker.ClientListed(&e.Access)
 	case Listed:
