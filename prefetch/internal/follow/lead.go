@@ -70,6 +70,7 @@ func (o *Orders) Reach(b Budget) int {
 func (o *Orders) InFirstBatches(file int32, after int) bool {
 	return slices.ContainsFunc(o.list, func(sched *schedule) bool {
 		d, ok := sched.Distance(file)
-		return ok && sched.waiting() && d > after && d <= sched.firstBatches()
+		inRange := ok && d > after
+		return inRange && sched.waiting() && d <= sched.firstBatches()
 	})
 }

@@ -65,7 +65,8 @@ func (o *Orders) resumeDrawn(s *Set) *Search {
 		return nil
 	}
 	if !o.paired && s.Visits%64 == 0 { // two positions give the seed for certain, so they are worth waiting for
-		o.paired = d.AddWorkers(o.drawn.Indexes, o.sample, o.batch) || len(o.sample) == maxSample
+		added := d.AddWorkers(o.drawn.Indexes, o.sample, o.batch)
+		o.paired = added || len(o.sample) == maxSample
 	}
 	if !o.paired || o.drawn.Exhausted() {
 		return nil

@@ -84,7 +84,7 @@ func (o *Orders) takeHeldOut(s *Set, file int32) bool {
 
 // mayBeHeldOut reports whether an order could as well be the validation pass of a split, which no next seed follows.
 func (o *schedule) mayBeHeldOut() bool {
-	return o.found != nil && o.found.Shuffled && o.found.Start >= o.Len()/2 && order.Popular(o.found.Seed)
+	return o.shuffled() && o.found.Start >= o.Len()/2 && order.Popular(o.found.Seed)
 }
 
 // asOwnNumbering makes the index of an order the last of a search's, in place of all guesses and of an earlier job's numbering.

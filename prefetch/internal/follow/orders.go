@@ -8,23 +8,30 @@ import (
 	"github.com/spokefs/spokefs/prefetch/internal/order"
 )
 
-// schedule is one epoch of a job whose order is known.
+// schedule is one epoch of a job whose order is known. It is exactly one of three things: a plan, which has a job and a presence;
+// an inferred order, which has found; or a validation pass.
 type schedule struct {
 	*order.Schedule
 	job        string       // of a plan
 	presence   *presence    // of that job
 	found      *order.Found // of an inferred order
 	prev       *schedule    // the epoch before, until this one has begun
-	followed   bool         // the epoch after is known
-	halfOver   bool
-	validation bool // it is a pass between two epochs
-	missed     int  // visits by its own readers that it did not expect
-	backwards  int  // visits to a position before their thread's last
-	lastMatch  uint32
-	unit       int32 // the next unit to consider in the file that Peek returns
+	followed   bool         // the epoch after is known, or cannot be predicted
+	halfOver   bool         // lookBeyond has done what is due in the middle of an epoch
+	validation bool         // it is a pass between two epochs
+	missed     int          // visits by its own readers that it did not expect
+	backwards  int          // visits to a position before their thread's last
+	lastMatch  uint32       // the data set's count of visits when it last expected one
+	unit       int32        // the next unit to consider in the file that Peek returns
 }
 
 func (o *schedule) planned() bool { return o.found == nil && !o.validation }
+
+// shuffled reports whether the order was inferred, and is not index order.
+func (o *schedule) shuffled() bool { return o.found != nil && o.found.Shuffled }
+
+// inIndexOrder reports whether the order was inferred, and is not shuffled.
+func (o *schedule) inIndexOrder() bool { return o.found != nil && !o.found.Shuffled }
 
 // over reports whether the job has finished or left the order.
 func (o *schedule) over() bool { return o.Dormant() || o.Matched() > 0 && o.Remaining() == 0 }
@@ -35,10 +42,12 @@ func (o *schedule) waiting() bool { return o.prev != nil || o.validation && o.Ma
 // movingWindow reports whether what was taken for index order draws from a window: it skips files and repeats others.
 // A loader's workers never go backwards, so fewer gaps are proof enough where threads do.
 func (o *schedule) movingWindow() bool {
-	if o.found == nil || o.found.Shuffled {
+	if !o.inIndexOrder() {
 		return false
 	}
-	return o.Sparse() || o.backwards > 1+o.Matched()/32 && o.HasGaps() || o.missed > 8+o.Matched()/6
+	goesBack, leavesOrder := o.backwards > 1+o.Matched()/32, o.missed > 8+o.Matched()/6
+	hasGaps := o.Sparse() || goesBack && o.HasGaps()
+	return hasGaps || leavesOrder
 }
 
 // coincidental reports whether the threads that match an inferred order keep leaving it again, as random readers do.
@@ -56,10 +65,10 @@ func (o *schedule) offset() (visits int) {
 
 // Orders holds a data set's schedules and the search for more. The zero value is ready.
 type Orders struct {
-	list    []*schedule
-	indexes [][]int32
-	seeds   []uint32 // found recently, the newest last
-	repeats bool     // the job uses the same seed in every epoch
+	list    []*schedule // the oldest first
+	indexes [][]int32   // the ways in which a loader may number the files
+	seeds   []uint32    // found recently, the newest last
+	repeats bool        // the job uses the same seed in every epoch
 
 	numbering []int32 // the job's own, if it was learned; the last of indexes
 
@@ -72,9 +81,15 @@ type Orders struct {
 
 // Trusted reports whether a schedule explains the job, so that the epoch model is not needed.
 func (o *Orders) Trusted() bool {
-	explains := func(s *schedule) bool { return s.Trusted() && !s.abandoned() && s.offset() == 0 && s.Remaining() > 0 }
-	return !o.validation.unexplained() && bits.OnesCount32(o.strays) <= 4 && slices.ContainsFunc(o.list, explains)
+	explains := func(s *schedule) bool {
+		believed := s.Trusted() && !s.abandoned()
+		return believed && s.offset() == 0 && s.Remaining() > 0
+	}
+	return !o.validation.unexplained() && o.fewStrays() && slices.ContainsFunc(o.list, explains)
 }
+
+// fewStrays reports whether nearly all of the latest visits kept to the schedules.
+func (o *Orders) fewStrays() bool { return bits.OnesCount32(o.strays) <= 4 }
 
 // Lost reports whether most of the latest visits went against the schedules.
 func (o *Orders) Lost() bool { return bits.OnesCount32(o.strays) > 16 }
@@ -96,12 +111,16 @@ func (o *Orders) Clear() { o.list = nil }
 
 // InUse reports whether a job may be following an inferred order or, if plans is set, a plan.
 func (o *Orders) InUse(plans bool) bool {
-	return slices.ContainsFunc(o.list, func(s *schedule) bool { return !s.Dormant() && !s.validation && (plans || !s.planned()) })
+	return slices.ContainsFunc(o.list, func(s *schedule) bool {
+		counts := s.found != nil || plans && s.planned()
+		return counts && !s.Dormant()
+	})
 }
 
 // OnePass reports whether the files are being read for the first time and in index order, as a backup would.
 func (o *Orders) OnePass(epochs *epoch.Tracker) bool {
-	return epochs.Number == 1 && len(o.list) == 1 && o.list[0].found != nil && !o.list[0].found.Shuffled && epochs.Regular()
+	onlyIndexOrder := len(o.list) == 1 && o.list[0].inIndexOrder()
+	return epochs.Number == 1 && onlyIndexOrder && epochs.Regular()
 }
 
 // MovingWindow reports whether index order has lately turned out to be a window that moves through the files.
@@ -123,7 +142,7 @@ func (o *Orders) EpochVisits() (visits int) {
 
 // KnowsSeed reports whether the job is following a shuffle that was inferred.
 func (o *Orders) KnowsSeed() bool {
-	return slices.ContainsFunc(o.list, func(s *schedule) bool { return s.found != nil && s.found.Shuffled && !s.Dormant() })
+	return slices.ContainsFunc(o.list, func(s *schedule) bool { return s.shuffled() && !s.Dormant() })
 }
 
 // Lanes returns how many schedules are being read side by side, as those of a job's ranks are.
@@ -198,12 +217,18 @@ func (o *Orders) expecting(r *reader, file int32) (best *schedule, position int)
 	bestRank := 0
 	for _, sched := range o.list {
 		pos, ok := r.expectedBy(sched, file)
-		if !ok || sched.mayBeHeldOut() && pos < sched.found.Start && r.order != sched {
+		if !ok {
+			continue
+		}
+		beforeHeldOut := sched.mayBeHeldOut() && pos < sched.found.Start
+		if beforeHeldOut && r.order != sched {
 			continue
 		}
 		offset, rank := sched.offset(), 2
 		own := r.order != nil && (sched == r.order || sched.prev == r.order)
-		if offset > max(32, sched.Len()/8) || r.doubt > 0 && r.process != 0 && !sched.Near(pos) {
+		farOff := offset > max(32, sched.Len()/8)
+		doubted := r.doubt > 0 && r.process != 0
+		if farOff || doubted && !sched.Near(pos) {
 			continue
 		}
 		if offset == 0 {
@@ -215,8 +240,8 @@ func (o *Orders) expecting(r *reader, file int32) (best *schedule, position int)
 		if sched.abandoned() {
 			rank = 1
 		}
-		nearer := rank == bestRank && sched.planned() && best.planned() && sched.presence != best.presence &&
-			sched.Apart(pos) <= best.Apart(position)
+		tiedPlans := rank == bestRank && sched.planned() && best.planned()
+		nearer := tiedPlans && sched.presence != best.presence && sched.Apart(pos) <= best.Apart(position)
 		if rank > bestRank || nearer {
 			best, position, bestRank = sched, pos, rank
 		}
@@ -252,7 +277,7 @@ func (o *Orders) advance(s *Set, sched *schedule, n int32) {
 		o.giveUp(sched)
 		return
 	}
-	if sched.Trusted() && bits.OnesCount32(o.strays) <= 4 && len(o.sample) > 0 {
+	if sched.Trusted() && o.fewStrays() && len(o.sample) > 0 {
 		o.restartSample(nil)
 	}
 	if sched.prev == nil {
@@ -304,9 +329,11 @@ func (o *Orders) Visit(s *Set, v order.Visit, begun []int32) Match {
 		o.advance(s, sched, n)
 		return Match{sched}
 	}
-	if sched == nil && !o.staysInForce(s, n) {
-		o.missOrders(s, r)
-		o.skipInPlans(s, n)
+	if sched == nil {
+		if inForce := o.staysInForce(s, n); !inForce {
+			o.missOrders(s, r)
+			o.skipInPlans(s, n)
+		}
 	}
 	r.strayed++
 	heldOut := o.takeHeldOut(s, n)
@@ -332,7 +359,8 @@ const maxAbsence = 128
 // removeDeserted gives up an inferred order that was begun and is no longer read, although another is.
 func (o *Orders) removeDeserted(s *Set) {
 	deserted := func(o *schedule) bool {
-		return o.found != nil && o.prev == nil && o.Matched() > 0 && s.Visits-o.lastMatch > 2*maxAbsence
+		begun := o.prev == nil && o.Matched() > 0
+		return o.found != nil && begun && s.Visits-o.lastMatch > 2*maxAbsence
 	}
 	if i := slices.IndexFunc(o.list, deserted); i >= 0 {
 		o.giveUp(o.list[i])
@@ -345,7 +373,8 @@ func (o *Orders) missOrders(s *Set, r *reader) {
 	o.strays |= 1
 	for _, sched := range o.list {
 		deserted := int(s.Visits-sched.lastMatch) > min(maxAbsence, s.Files/16)
-		if sched.offset() == 0 && (!r.stranger() || deserted || sched.planned()) {
+		speaksAgainst := !r.stranger() || deserted || sched.planned()
+		if speaksAgainst && sched.offset() == 0 {
 			sched.Miss()
 		}
 	}
@@ -364,7 +393,8 @@ func (o *Orders) predictNextEpoch(s *Set, sched *schedule) {
 	if !sched.found.Shuffled && s.Epochs.Number == 1 {
 		return // one pass in index order may well be a backup
 	}
-	if !sched.Trusted() && (!s.Records || sched.found.Drawn) || sched.mayBeHeldOut() {
+	believed := sched.Trusted() || s.Records && !sched.found.Drawn
+	if !believed || sched.mayBeHeldOut() {
 		return
 	}
 	sched.followed = true

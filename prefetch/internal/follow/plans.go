@@ -89,11 +89,19 @@ func (o *Orders) Live() (n int) {
 // skipInPlans takes a visit that no schedule expected, and moves a plan to where its job is. The job has resumed there, or
 // the plan has come late.
 func (o *Orders) skipInPlans(s *Set, file int32) {
-	i := slices.IndexFunc(o.list, func(sched *schedule) bool { return sched.planned() && sched.offset() == 0 && sched.Skip(file) })
-	if i < 0 {
-		return
+	for _, sched := range o.list {
+		if !sched.planned() || sched.offset() != 0 {
+			continue
+		}
+		if sched.Skip(file) {
+			o.skipped(s, sched)
+			return
+		}
 	}
-	sched := o.list[i]
+}
+
+// skipped takes a plan that has been moved ahead. Its job is past the plans before it.
+func (o *Orders) skipped(s *Set, sched *schedule) {
 	sched.unit, sched.lastMatch = 0, s.Visits
 	for sched.prev != nil {
 		o.remove(sched.prev)

@@ -19,9 +19,9 @@ const (
 
 // presence tells whether a job still follows its plans, which all share it.
 type presence struct {
-	seen     fabric.Instant
-	patience time.Duration
-	bypassed int
+	seen     fabric.Instant // the time of its last sign
+	patience time.Duration  // for how long after that it cannot count as gone
+	bypassed int            // other jobs' visits to its files since then
 	gone     bool
 }
 
@@ -45,7 +45,10 @@ func (o *schedule) Dormant() bool { return o.Schedule.Dormant() || o.abandoned()
 func (o *Orders) notePresence(matched *schedule, file int32, now fabric.Instant) {
 	contested := false
 	for _, other := range o.list {
-		if other.presence == matched.presence || other.Dormant() || other.offset() > 0 || !other.Has(file) {
+		if other.presence == matched.presence {
+			continue
+		}
+		if other.Dormant() || other.offset() > 0 || !other.Has(file) {
 			continue
 		}
 		if _, expects := other.Expects(file, -1); expects {
@@ -53,7 +56,8 @@ func (o *Orders) notePresence(matched *schedule, file int32, now fabric.Instant)
 		}
 		// The files of a rank's finished epoch go to other ranks in the next, which may begin sooner.
 		_, unread := other.Distance(file)
-		if other.presence != nil && other.Remaining() > 0 && (unread || other.Remaining() > other.Len()/8) {
+		unfinished := other.Remaining() > 0 && (unread || other.Remaining() > other.Len()/8)
+		if other.presence != nil && unfinished {
 			other.presence.bypass(now)
 		}
 	}

@@ -23,8 +23,8 @@ type reader struct {
 
 	order    *schedule // that it followed last
 	position int       // of its last visit in that order
-	doubt    int
-	strayed  int // visits in a row that no order explained
+	doubt    int       // that it keeps to any order; see missDoubt
+	strayed  int       // visits in a row that no order explained
 }
 
 // readerOf returns the reader that makes a visit, with that visit as its latest.

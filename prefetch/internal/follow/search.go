@@ -13,18 +13,23 @@ import (
 const MaxSeeds = 4
 
 const (
-	maxInferred    = 8
-	maxSample      = 8192
-	glanceSize     = 16
-	maxSearchSize  = 64
+	// maxInferred bounds the inferred orders of one data set.
+	maxInferred = 8
+	// maxSample bounds the visits of a sample.
+	maxSample = 8192
+	// glanceSize is after how many visits the smallest seeds are tried. Each visit costs a round trip until the order is known.
+	glanceSize = 16
+	// maxSearchSize is how many visits the first search of a sample takes, unless the data set is small.
+	maxSearchSize = 64
+	// readerSearches bounds the searches for single readers; see searchReader.
 	readerSearches = 16
 )
 
 // Search is a search for the order of one data set.
 type Search struct {
 	order.Search
-	reader  *reader // whose visits the sample is; nil if they are everybody's
-	samples int
+	reader  *reader      // whose visits the sample is; nil if they are everybody's
+	samples int          // the inquiry's count of samples when it was made, which tells whether its sample is still the present one
 	from    int          // where its sample begins in the data set's
 	known   int          // how many of its indexes are no guesses
 	split   *order.Split // whose parts are the others, or nil
@@ -41,20 +46,20 @@ func (o *Orders) searchOf(s *Set, from, size int) *Search {
 	return job
 }
 
-// inquiry is the visits that no schedule explains, and the searches that have been made with them.
+// inquiry is the visits that no schedule explains, and the searches that have been made with them. At most one search runs at a time.
 type inquiry struct {
-	sample   []order.Visit
-	searched int  // the length of the sample at the last search
-	samples  int  // how often the sample has been started
-	heads    int  // samples that were searched from their start
-	surveyed int  // samples when the files were last listed
-	glanced  bool // the data set's first visits have been tried with the smallest seeds
-	scans    bool // all small seeds are tried for this sample
-	fetched  bool // a visit of the sample has needed the hub
+	sample   []order.Visit // the oldest first
+	searched int           // the length of the sample at the last search
+	samples  int           // how often the sample has been started
+	heads    int           // samples that were searched from their start, until startOver; see due
+	surveyed int           // samples when the files were last listed
+	glanced  bool          // the data set's first visits have been tried with the smallest seeds
+	scans    bool          // all small seeds are tried for this sample
+	fetched  bool          // a visit of the sample has needed the hub
 
 	readerSearched uint32 // the data set's count of visits at the last search for one reader
 
-	searching   bool
+	searching   bool          // a search has been passed to Effects.Search, and has not returned
 	paused      []*Search     // scans, the oldest first
 	scannedLast bool          // the latest search was a scan
 	drawn       *Search       // the search of this sample for a drawn seed, if it is worth one
@@ -70,9 +75,9 @@ type inquiry struct {
 	heldOutRun           int          // unexpected visits in a row to the held-out files of either
 
 	// What the last drawn seed tells about the next.
-	wasDrawn bool
-	origin   *order.Origin
-	batch    int
+	wasDrawn bool          // a drawn seed has been found since the last first search, so the next one needs no scan
+	origin   *order.Origin // as in order.Found
+	batch    int           // as in order.Found
 }
 
 // restartSample begins a new sample with the latest visits.
@@ -285,7 +290,9 @@ func (o *Orders) searchReader(s *Set, r *reader) {
 		size = s.searchSize()
 	}
 	due := int(s.Visits-o.readerSearched) >= max(s.Files/readerSearches, size)
-	if !due || o.searching || !o.fetched || r.process == 0 || r.strayed < size || s.Files < order.MinFiles {
+	strays := r.process != 0 && r.strayed >= size
+	maySearch := !o.searching && o.fetched && s.Files >= order.MinFiles
+	if !due || !strays || !maySearch {
 		return
 	}
 	job := &Search{reader: r, known: len(o.indexes)}
@@ -308,7 +315,8 @@ func (o *Orders) Searched(s *Set, job *Search) {
 		o.guess(job.Split())
 		o.search(s)
 	case !ok:
-		if !s.Records && job.reader == nil && o.due() && o.surveyed != o.samples { // files may have come or gone
+		surveyDue := o.due() && o.surveyed != o.samples // files may have come or gone
+		if surveyDue && !s.Records && job.reader == nil {
 			o.surveyed = o.samples
 			s.Effects.Survey()
 		}
@@ -322,7 +330,9 @@ func (o *Orders) Searched(s *Set, job *Search) {
 	case job.samples != o.samples: // the job has moved on, but the seed tells the next one
 		o.learn(job, found)
 	default:
-		if found.Shuffled && !found.Drawn && len(o.seeds) > 0 && s.Epochs.Number > 1 && found.Start < found.Span {
+		samplerSeed := found.Shuffled && !found.Drawn
+		startsLaterEpoch := s.Epochs.Number > 1 && found.Start < found.Span
+		if samplerSeed && startsLaterEpoch && len(o.seeds) > 0 {
 			o.repeats = found.Seed == o.seeds[len(o.seeds)-1]
 		}
 		o.learn(job, found)
@@ -332,7 +342,8 @@ func (o *Orders) Searched(s *Set, job *Search) {
 
 // is reports whether a schedule is the given order, and in progress.
 func (o *schedule) is(f order.Found) bool {
-	return o.found != nil && o.Matched() > 0 && o.found.Shuffled == f.Shuffled && o.found.Seed == f.Seed && !o.Dormant()
+	same := o.found != nil && o.found.Shuffled == f.Shuffled && o.found.Seed == f.Seed
+	return same && o.Matched() > 0 && !o.Dormant()
 }
 
 // learn keeps what an order tells about later epochs.
@@ -374,7 +385,9 @@ func (o *Orders) addSchedule(s *Set, files []int32, found order.Found) *schedule
 		if replaced {
 			o.list = slices.DeleteFunc(o.list, func(next *schedule) bool { return next.prev == old })
 		}
-		if old.Dormant() || mispredicted || replaced || old.offset() == 0 && old.Remaining() == 0 || inferred >= maxInferred {
+		ended := old.Dormant() || old.offset() == 0 && old.Remaining() == 0
+		outdated := mispredicted || replaced
+		if ended || outdated || inferred >= maxInferred {
 			o.remove(old)
 		}
 	}

@@ -15,7 +15,7 @@ func (l *LastShuffle) BeginsEpoch(s *Set, file int32, m Match, repeats bool) (be
 		*l = LastShuffle{}
 	}
 	matched := m.sched
-	shuffled := matched != nil && matched.found != nil && matched.found.Shuffled && !matched.mayBeHeldOut()
+	shuffled := matched != nil && matched.shuffled() && !matched.mayBeHeldOut()
 	switch {
 	case l.order == nil:
 		begins = repeats
@@ -26,7 +26,8 @@ func (l *LastShuffle) BeginsEpoch(s *Set, file int32, m Match, repeats bool) (be
 	case !l.order.Has(file): // validation
 		return false
 	case !l.ended:
-		begins = repeats || l.nearEnd && (shuffled || l.order.Dormant())
+		movedOn := shuffled || l.order.Dormant()
+		begins = repeats || l.nearEnd && movedOn
 		l.ended = begins
 	}
 	l.since++

@@ -50,8 +50,8 @@ func (f Found) Next() (next Found, ok bool) {
 
 // guess is the elements at two positions of the order, if the loader has a certain batch size and index.
 type guess struct {
-	index, batch  int
-	first, second int32
+	index, batch  int   // which of Search.Indexes, and the batch size
+	first, second int32 // the places in that index of the files at the positions 0 and randperm.PairDistance
 }
 
 // Drawn is the state of a search for a drawn seed. Its sample must be from the start of an epoch.
@@ -60,7 +60,7 @@ type Drawn struct {
 	Allowed int64
 
 	streams streams
-	guesses []guess
+	guesses []guess        // that are left to try
 	pair    *randperm.Pair // of guesses[0]
 	// Seeds tried by each method.
 	fromStreams, fromPairs, fromSplits int64
@@ -161,11 +161,11 @@ const headLength = 32
 
 // headTest compares the first draws of a shuffle with the sample.
 type headTest struct {
-	files   uint32
-	sampled bitmap
-	length  int // draws that are compared
-	need    int // hits among them
-	few     int // so many hits at the start do too, since with many workers the sample has only the start of each batch
+	files   uint32 // in the index
+	sampled bitmap // the places of the sample in it
+	length  int    // draws that are compared
+	need    int    // hits among them
+	few     int    // so many hits at the start do too, since with many workers the sample has only the start of each batch
 }
 
 func (s *Search) newHeadTest(index int) headTest {
@@ -200,13 +200,18 @@ func (s *Search) tryDraws(st *stream, n int, hurried bool) {
 			if !hurried || test.hasFirst(firsts[at]) {
 				g := randperm.NewGenerator(draw)
 				g.Fill(head)
-				if test.passes(head) && s.checkDraw(i, &before, at, false) {
-					return
+				if test.passes(head) {
+					if s.checkDraw(i, &before, at, false) {
+						return
+					}
 				}
 			}
 			fresh := !before.continues && before.taken+at == 0 // that is a DistributedSampler's first epoch
-			if (!hurried || test.hasFirst(draw)) && !fresh && test.passes(draws[at:]) && s.checkDraw(i, &before, at, true) {
-				return
+			worthTest := !fresh && (!hurried || test.hasFirst(draw))
+			if worthTest && test.passes(draws[at:]) {
+				if s.checkDraw(i, &before, at, true) {
+					return
+				}
 			}
 		}
 	}

@@ -76,9 +76,9 @@ type Numbering struct {
 	// Later is set if First need not be the first epoch of the job.
 	Later bool
 
-	workers [][]int32
-	again   [][]int // for each worker, the places among its files of those in Second
-	trials  []trial
+	workers [][]int32 // the files of each worker in First
+	again   [][]int   // for each worker, the places among its files of those in Second
+	trials  []trial   // that are left, the likeliest first
 }
 
 // trial is a guess of the first epoch's seed and of the sampler's length.
@@ -143,7 +143,10 @@ func (s *Search) stepNumbering() {
 			d := division{ranks, len(u.workers) / ranks, batch}
 			early := int32(min(2*len(u.Second)+len(u.workers)*batch, t.length/2))
 			slots := u.place(d, func(pos int) bool { return pos < t.length && later[first[pos]] < early })
-			if slots != nil && s.checkIndex(u.index(d, slots, first), t.seed+1) {
+			if slots == nil {
+				continue
+			}
+			if s.checkIndex(u.index(d, slots, first), t.seed+1) {
 				return
 			}
 		}
@@ -166,7 +169,8 @@ func (u *Numbering) place(d division, comesEarly func(pos int) bool) (slots []in
 				best, fewest = slot, missed
 			}
 		}
-		if misses += fewest; best < 0 || misses > len(u.Second)/16 || slices.Contains(slots, best) {
+		misses += fewest
+		if best < 0 || misses > len(u.Second)/16 || slices.Contains(slots, best) {
 			return nil
 		}
 		slots = append(slots, best)

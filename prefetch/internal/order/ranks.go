@@ -6,14 +6,14 @@ const MaxRanks = 256
 // ranks works out which part of an order this node reads. A distributed sampler gives rank r of R the positions
 // r, r+R, r+2R and so on, so the positions seen here fall into a few residue classes.
 type ranks struct {
-	stride int // R; 0 if this node reads everything
-	count  int
-	here   [MaxRanks]bool
-	seen   []int32 // the first positions that matched
-	final  bool
+	stride int            // R; 0 if this node reads everything
+	count  int            // how many of those ranks are here
+	here   [MaxRanks]bool // by rank
+	seen   []int32        // the first positions that matched
+	final  bool           // the stride is settled, and seen is empty
 }
 
-const ranksSample = 1024
+const ranksSample = 1024 // the positions after which the estimate is final
 
 func (r *ranks) local(pos int) bool { return r.stride == 0 || r.here[pos%r.stride] }
 
@@ -61,7 +61,8 @@ func (r *ranks) estimate() {
 		for i, pos := range r.seen {
 			if residue := int(pos) % stride; !here[residue] {
 				here[residue] = true
-				if count++; i >= len(r.seen)/2 || count*4 > len(r.seen) || count*2 > stride {
+				count++
+				if i >= len(r.seen)/2 || count*4 > len(r.seen) || count*2 > stride {
 					stable = false
 					break
 				}

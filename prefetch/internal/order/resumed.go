@@ -28,8 +28,9 @@ func resumedSeeds() (seeds []uint32) {
 
 // resumedSearch is the progress through resumedSeeds.
 type resumedSearch struct {
-	seeds         []uint32
-	tried, credit int
+	seeds  []uint32
+	tried  int // of those seeds
+	credit int // how many more elements may be shuffled; it is negative after a shuffle that was longer than a step allows
 }
 
 // stepResumed tries the next of resumedSeeds, and reports whether one explains the sample.

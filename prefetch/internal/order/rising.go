@@ -46,7 +46,8 @@ func (s *Search) rises(f Found) bool {
 			widest = max(widest, pos-f.Start)
 		}
 		f.Start = pos
-		if seen++; seen == len(s.Sample) {
+		seen++
+		if seen == len(s.Sample) {
 			f.Span = widest
 			s.found = &f
 			return true

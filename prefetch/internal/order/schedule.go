@@ -17,16 +17,16 @@ type Schedule struct {
 
 	at        float64 // the middle of the positions being read
 	front     float64 // the highest of them
-	tolerance int
-	span      int // over how many positions the visits were spread when the order was found; 0 for a plan
-	next      int // first position not yet offered by Peek
-	failed    int // the first position whose fetch has failed since the last visit, or the length of the order
-	start     int // where the job was first seen, or the first position that Pass has not given up
-	matched   int
-	misses    uint32 // one bit per recent visit that no schedule explained
-	dormant   bool
+	tolerance int     // how many positions from at a visit may lie and still match
+	span      int     // over how many positions the visits were spread when the order was found; 0 for a plan
+	next      int     // first position not yet offered by Peek
+	failed    int     // the first position whose fetch has failed since the last visit, or the length of the order
+	start     int     // where the job was first seen, or the first position that Pass has not given up
+	matched   int     // visits
+	misses    uint32  // one bit per recent visit that no schedule explained
+	dormant   bool    // most recent visits were misses; see record
 	ranks     ranks
-	ahead     cluster
+	ahead     cluster // the latest visits that were far ahead of the job; see Skip
 }
 
 // absent marks a file that the order does not have.
@@ -109,7 +109,8 @@ func (s *Schedule) Expects(file int32, after int) (position int, ok bool) {
 	}
 	// The tolerance is so wide that most visits of another job, or of the next phase, would match by chance.
 	flawless := s.span == 0 || s.matched >= 16 && bits.OnesCount32(s.misses) <= 1
-	return pos, flawless || s.Apart(pos) <= float64(s.span) || after >= 0 && pos > after && pos <= after+s.span
+	nearOwnLast := after >= 0 && pos > after && pos <= after+s.span
+	return pos, flawless || s.Apart(pos) <= float64(s.span) || nearOwnLast
 }
 
 // Apart returns how far a position is from the middle of those that the job is reading.
@@ -227,7 +228,9 @@ func (s *Schedule) Distance(file int32) (visits int, ok bool) {
 func (s *Schedule) Peek() (file int32, visits int, ok bool) {
 	for ; s.next < len(s.files); s.next++ {
 		file := s.files[s.next]
-		if pos := s.upcoming(file); pos >= 0 && int(pos) <= s.next && s.ranks.local(s.next) && !s.skipped(s.next) {
+		pos := s.upcoming(file)
+		unread := pos >= 0 && int(pos) <= s.next
+		if unread && s.ranks.local(s.next) && !s.skipped(s.next) {
 			return file, s.visits(s.next), true
 		}
 	}

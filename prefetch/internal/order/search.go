@@ -14,6 +14,8 @@ const (
 	Seeds = 1<<20 + 1<<12
 	// MinFiles is the smallest data set in which a seed can be told from chance.
 	MinFiles = 48
+	// maxChance is how often a test may be passed by chance.
+	maxChance = 1e-5
 
 	seedsPerStep = 1 << 13
 	finalists    = 8  // of one step, checked against the whole permutation
@@ -88,11 +90,11 @@ type Search struct {
 	Glance bool
 
 	sampled []bitmap // for each index, the places of the sample
-	next    uint32
+	next    uint32   // the first seed that the scan has not tried
 	early   []stream // of the favoured seeds, whose first draws the scan tries too
 	resumed resumedSearch
-	found   *Found
-	split   *Split
+	found   *Found // the result, or nil
+	split   *Split // the result if that is a split instead, or nil
 }
 
 // Step does a few milliseconds of work and reports whether the search is over.
@@ -112,15 +114,21 @@ func (s *Search) Step() (done bool) {
 		s.stepNumbering()
 	case s.Splits.quick() && (s.Prefix == 0 || s.Splits.steps < splitSteps*int(s.next/seedsPerStep)):
 		return s.stepSplit()
+	case s.Prefix == 0 || s.Paused():
+		return true
 	default:
-		return s.Prefix == 0 || s.Paused() || s.scan()
+		return s.scan()
 	}
-	return s.found != nil || s.Prefix == 0 && s.Drawn == nil && !s.Splits.quick() && !s.numbering()
+	onlyQuick := s.Prefix == 0 && s.Drawn == nil
+	quickLeft := s.Splits.quick() || s.numbering()
+	return s.found != nil || onlyQuick && !quickLeft
 }
 
 // Paused reports whether the scan has stopped at PauseAt, and has seeds left to try.
 func (s *Search) Paused() bool {
-	return s.PauseAt > 0 && s.next >= s.PauseAt && s.next < Seeds && s.found == nil && s.split == nil && !s.Splits.quick()
+	stopped := s.PauseAt > 0 && s.next >= s.PauseAt
+	over := s.next >= Seeds || s.found != nil || s.split != nil
+	return stopped && !over && !s.Splits.quick()
 }
 
 func (s *Search) numbering() bool { return s.Numbering != nil && len(s.Numbering.trials) > 0 }
@@ -132,12 +140,14 @@ func (s *Search) scan() (done bool) {
 	}
 	// A scan takes seconds, and these draws add little to it. A job with shuffle=True would otherwise wait for its end.
 	for i := range s.early {
-		if s.tryDraws(&s.early[i], seedsPerStep, true); s.found != nil {
+		s.tryDraws(&s.early[i], seedsPerStep, true)
+		if s.found != nil {
 			return true
 		}
 	}
 	s.next += seedsPerStep
-	return s.stepResumed() || s.next >= Seeds
+	found := s.stepResumed()
+	return found || s.next >= Seeds
 }
 
 // scanSeeds compares so many leading positions of the next seeds with the sample, and reports whether one explains it.
@@ -228,7 +238,7 @@ func unlikelyHits(n int, p float64) int {
 	tail := 0.0
 	for k := n; k > 0; k-- {
 		tail += math.Exp(logChoose(n, k) + float64(k)*math.Log(p) + float64(n-k)*math.Log1p(-p))
-		if tail > 1e-5 {
+		if tail > maxChance {
 			return k + 1
 		}
 	}
@@ -255,7 +265,8 @@ func (s *Search) check(f Found) bool {
 	}
 	m := len(positions)
 	maySplit := !f.Drawn || f.direct != nil
-	if m < 8 || m*2 < len(s.Sample) || maySplit && scatteredOverAnEnd(positions, n) {
+	tooFew := m < 8 || m*2 < len(s.Sample)
+	if tooFew || maySplit && scatteredOverAnEnd(positions, n) {
 		return false
 	}
 	tried := float64(Seeds)
@@ -271,7 +282,7 @@ func (s *Search) check(f Found) bool {
 		}
 		// The hypergeometric chance of k of the m in one window, times the windows, with room for the tail.
 		logChance := logChoose(f.Span, k) + logChoose(n-k, m-k) - logChoose(n, m) + math.Log(float64(n))
-		if logChance+math.Log(tried) < math.Log(1e-5) {
+		if logChance+math.Log(tried) < math.Log(maxChance) {
 			s.found = &f
 			return true
 		}

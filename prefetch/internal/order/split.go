@@ -24,8 +24,8 @@ var trainingShares = []int{10, 20, 25, 30, 40, 50, 60, 67, 70, 75, 80, 85, 90, 9
 
 // cut is what is known of the training part of a shuffle.
 type cut struct {
-	atEnd       bool
-	least, most int // files
+	atEnd       bool // it is the end of the shuffle, and not its start
+	least, most int  // the bounds of its length, in files
 }
 
 // findCut reports whether some places lie from one end of a shuffle up to a cut, and chance is unlikely to have put them so.
@@ -41,7 +41,8 @@ func findCut(perm []int32, trained bitmap, likely bool) (c cut, ok bool) {
 	least := n - max(before, after)
 	reach := cutGaps * least / read
 	chance := math.Pow(float64(least)/float64(n), float64(read))
-	telling := chance < otherChance || likely && read <= fewVisits && chance < likelyChance
+	benefitOfDoubt := likely && read <= fewVisits
+	telling := chance < otherChance || benefitOfDoubt && chance < likelyChance
 	return cut{before > after, least, min(least+reach, n-1)}, telling && min(before, after) <= reach && least >= 2*read
 }
 
@@ -50,7 +51,7 @@ type Split struct {
 	// Parts are the guesses of the job's numbering, the shortest first.
 	Parts [][]int32
 
-	shuffled []int32
+	shuffled []int32 // all files, in the order of the shuffle
 	cut
 	trained bitmap // the files of the shortest part
 }
@@ -72,7 +73,11 @@ func (s *Split) TrainsOnMost() bool { return s != nil && len(s.Parts[0]) >= len(
 
 // improvesOn reports whether s is worth starting the searches again. old may be nil.
 func (s *Split) improvesOn(old *Split) bool {
-	if old == nil || s.atEnd != old.atEnd || s.least > old.most || s.most < old.least || !slices.Equal(s.shuffled, old.shuffled) {
+	if old == nil {
+		return true
+	}
+	sameCut := s.atEnd == old.atEnd && s.least <= old.most && s.most >= old.least
+	if !sameCut || !slices.Equal(s.shuffled, old.shuffled) {
 		return true
 	}
 	closer := 2*(s.most-s.least) <= old.most-old.least

@@ -19,7 +19,7 @@ type SplitSearch struct {
 
 	trained []bitmap // for each index, files that were read for training
 	tried   int      // pairs of a seed and a shuffler
-	steps   int
+	steps   int      // calls of step
 	drawn   drawnSplits
 	found   *Split
 }
@@ -40,7 +40,10 @@ func (u *SplitSearch) seeding() bool { return u.tried < len(popularSeeds)*len(sh
 
 // pending reports whether anything is left to try. u may be nil.
 func (u *SplitSearch) pending() bool {
-	return u != nil && u.found == nil && (u.seeding() || len(u.drawn.streams) > 0)
+	if u == nil || u.found != nil {
+		return false
+	}
+	return u.seeding() || len(u.drawn.streams) > 0
 }
 
 // quick reports whether the next step is among those that need no budget.

@@ -21,8 +21,8 @@ func Popular(seed uint32) bool { return slices.Contains(popularSeeds, seed) }
 // stream is a search through the draws of one generator.
 type stream struct {
 	generator randperm.Generator
-	taken     int
-	share     int
+	taken     int  // draws that have been tried
+	share     int  // its weight beside the other streams, in speed and in depth
 	continues bool // it begins at the seed of the epoch before
 }
 
