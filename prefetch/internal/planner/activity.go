@@ -13,21 +13,21 @@ import (
 
 // activity is the observer's state of one data set: what its job has done.
 type activity struct {
-	mode        prefetch.Mode // of the latest visit
-	clients     []netip.Addr  // the zero value stands for this node's mounts
-	above       [3]fabric.Ino // the directories above that of the latest file
-	activeSince fabric.Instant
+	mode        prefetch.Mode  // of the latest visit
+	clients     []netip.Addr   // the zero value stands for this node's mounts
+	above       [3]fabric.Ino  // the directories above that of the latest file
+	activeSince fabric.Instant // the job's first access; 0 again once the job is forgotten
 
-	seq       uint32         // visits so far
+	seq       uint32         // visits so far; the ages of files are measured in these
 	last      fabric.Instant // of a visit or a plan
-	lastRead  fabric.Instant
-	resumedAt uint32   // seq after the last pause
-	restarted bool     // this epoch began after a pause
-	openedBy  []uint32 // by file, the process of its last visit; only for the loose files
+	lastRead  fabric.Instant // of any access to its files
+	resumedAt uint32         // seq after the last pause
+	restarted bool           // this epoch began after a pause
+	openedBy  []uint32       // by file, the process of its last visit; only for the loose files
 
 	pace       pace
 	returns    returns        // how the job comes back to its files
-	thinking   thinking       // the time between its reads of one large file
+	thinkTime  thinkTime      // the time between its reads of one large file
 	stridedFor int            // further reads outside stripes for which it counts as strided
 	scatter    *scatter       // nil until a read of a large file has missed
 	index      map[int32]bool // the learned records that are not samples
@@ -39,10 +39,10 @@ type activity struct {
 
 // traffic counts what a job has read.
 type traffic struct {
-	opens, hits int64
-	read        int64
-	waitedBytes int64 // of reads that waited
-	waited      time.Duration
+	opens, hits int64         // its visits and jumps, and those in which no read waited
+	read        int64         // bytes
+	waitedBytes int64         // of reads that waited
+	waited      time.Duration // by all its reads, added up
 	waiting     recentWaits
 }
 
@@ -77,7 +77,8 @@ func (ob *observer) touch(s *dataSet, f *file, a *prefetch.Access) {
 	ob.retainer.noteUse(s)
 	s.lastRead, s.above = ob.now, a.Above
 	s.activeSince = cmp.Or(s.activeSince, ob.now)
-	if (a.Client.IsValid() || a.Process != 0) && len(s.clients) < maxClients && !slices.Contains(s.clients, a.Client) {
+	identified := a.Client.IsValid() || a.Process != 0
+	if identified && len(s.clients) < maxClients && !slices.Contains(s.clients, a.Client) {
 		s.clients = append(s.clients, a.Client)
 	}
 	f.lastAt, f.lastSeq = toMillis(ob.now), s.seq
@@ -128,7 +129,7 @@ type pace struct {
 	weight   float64       // recent visits, with a half-life of 10 s
 	peak     float64       // the highest bytes per second over a period
 	bytes    int64         // read in this period
-	period   time.Duration
+	period   time.Duration // how long this period has lasted
 }
 
 func (p *pace) visit(gap time.Duration) {
@@ -141,7 +142,8 @@ func faded(elapsed time.Duration) float64 { return math.Exp2(-elapsed.Seconds() 
 
 func (p *pace) tick(elapsed time.Duration) {
 	p.weight *= faded(elapsed)
-	if p.period += elapsed; p.period >= 2*time.Second {
+	p.period += elapsed
+	if p.period >= 2*time.Second {
 		p.peak = max(p.peak, float64(p.bytes)/p.period.Seconds())
 		p.bytes, p.period = 0, 0
 	}

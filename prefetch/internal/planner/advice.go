@@ -69,18 +69,23 @@ func (ad *advisor) takeNotice(n notice) error {
 // noticeFor returns the latest notice about a data set's directories, unless it is from long before the present job.
 func (ad *advisor) noticeFor(s *dataSet) (notice, bool) {
 	for _, n := range slices.Backward(ad.notices) {
-		if n.reason != latePlans && (n.dir == s.Root || slices.Contains(s.above[:], n.dir)) && s.activeSince.Sub(n.at) < setIdle {
+		aboutSet := n.dir == s.Root || slices.Contains(s.above[:], n.dir)
+		if n.reason != latePlans && aboutSet && s.activeSince.Sub(n.at) < setIdle {
 			return n, true
 		}
 	}
 	return notice{}, false
 }
 
+// samplesInsideFiles reports whether a job's samples are ranges of large files, whether or not those ranges are known.
+func (s *dataSet) samplesInsideFiles() bool { return s.records != nil || s.scattered() }
+
 // streamsCachedFiles reports whether a job has read at least 1 GiB of large files in order from a mount, with few waits.
 func (s *dataSet) streamsCachedFiles(job *prefetch.Job) bool {
-	inOrder := s.records == nil && !s.scattered() && !s.strided() && s.described() != model.Loading
+	inOrder := !s.samplesInsideFiles() && !s.strided() && s.described() != model.Loading
 	cached := job.Read >= 1<<30 && job.WaitedBytes*10 <= job.Read
-	return !s.isLoose() && inOrder && cached && s.meanSize() >= streaming.MinSize && slices.Contains(s.clients, netip.Addr{})
+	optionApplies := !s.isLoose() && s.meanSize() >= streaming.MinSize && slices.Contains(s.clients, netip.Addr{})
+	return inOrder && cached && optionApplies
 }
 
 // advice says what would help a job that streams cached files, or waits for more than a tenth of its bytes or samples. job
@@ -89,20 +94,23 @@ func (ad *advisor) advice(s *dataSet, job *prefetch.Job) (lines []string) {
 	if s.streamsCachedFiles(job) {
 		return []string{streaming.Advice}
 	}
-	inside := s.scattered() || s.records != nil // of a mapped sample, only a page or two wait
+	inside := s.samplesInsideFiles() // of a mapped sample, only a page or two wait
 	waits := job.WaitedBytes*10 > job.Read || inside && job.Hits*10 < job.Opens*9
 	// Workers that stream shards have time to spare if they pause for longer than they wait: their queues hide the waits.
-	keepsUp := !inside && s.largeFiles() && s.thinking.over(float64(job.Read)) > job.Waited
-	if s.isLoose() || job.Waited < time.Second || !waits || keepsUp || ad.besidePlan(s) {
+	keepsUp := !inside && s.largeFiles() && s.thinkTime.over(float64(job.Read)) > job.Waited
+	heldUp := job.Waited >= time.Second && waits && !keepsUp
+	if s.isLoose() || !heldUp || ad.besidePlan(s) {
 		return nil
 	}
 	if line := ad.mainAdvice(s, job); line != "" {
 		lines = append(lines, line)
 	}
 	if s.scattered() && !s.fills() && s.scatter.Bytes() > s.share {
-		lines = append(lines, fmt.Sprintf("A cache of %s would hold the files.", mebibytes(s.scatter.Bytes()*16/15)))
+		cache := s.scatter.Bytes() * 16 / 15 // the planner holds at most 15/16 of it
+		lines = append(lines, fmt.Sprintf("A cache of %s would hold the files.", mebibytes(cache)))
 	}
-	if inside && !s.fills() && !s.sliced() && job.Fetched > 3*job.Read {
+	bringsChunks := inside && !s.fills() && !s.sliced()
+	if bringsChunks && job.Fetched > 3*job.Read {
 		lines = append(lines, "Each sample brings the whole chunks that it lies in: read larger pieces, or shuffle blocks of samples.")
 	}
 	if job.CacheNeeded > s.share && ad.link.Settled() {
@@ -120,7 +128,9 @@ func (ad *advisor) mainAdvice(s *dataSet, job *prefetch.Job) string {
 	cameLate := func(n notice) bool {
 		return n.reason == latePlans && slices.Contains(job.Plans, n.job) && s.lastRead.Sub(n.at) < setIdle
 	}
-	streamed := s.records == nil && !s.scattered() && (s.meanSize() > extent.LargeFile || s.shards() || s.Kind == tfRecord)
+	streamable := s.meanSize() > extent.LargeFile || s.shards() || s.Kind == tfRecord
+	streamed := streamable && !s.samplesInsideFiles()
+	worthWarming := s.fits() && (streamed || s.scattered())
 	switch n, noticed := ad.noticeFor(s); {
 	case s.mode == prefetch.Frugal:
 		return "Frugal mode limits what is fetched ahead: use balanced mode."
@@ -141,7 +151,7 @@ func (ad *advisor) mainAdvice(s *dataSet, job *prefetch.Job) string {
 			line += " The files also fit into the cache: " + warm
 		}
 		return line
-	case s.fills() || s.fits() && (streamed || s.scattered()):
+	case s.fills() || worthWarming:
 		return "The files fit into the cache. " + warm
 	case streamed:
 		return "The next files are not known: submit their order with spokefs.submit."
@@ -155,7 +165,10 @@ func (ad *advisor) besidePlan(s *dataSet) bool {
 	planned := func(ino fabric.Ino) bool {
 		return slices.ContainsFunc(ad.catalog.sets, func(other *dataSet) bool { return other.hasRecordsOf(ino) && !other.learned() })
 	}
-	return s.learned() && planned(s.records.where[0].Ino) || s.scatter != nil && slices.ContainsFunc(s.scatter.Files(), planned)
+	if s.learned() && planned(s.records.where[0].Ino) {
+		return true
+	}
+	return s.scatter != nil && slices.ContainsFunc(s.scatter.Files(), planned)
 }
 
 func mebibytes(n int64) string {

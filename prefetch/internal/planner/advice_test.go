@@ -53,7 +53,7 @@ func TestShardsThatKeepUpGetNoAdvice(t *testing.T) {
 		w := newWorld(0, 1<<30)
 		s := w.catalog.newSet(detect.Candidate{Root: setDir, Kind: prefetch.Tar}, 1)
 		w.catalog.addFile(s, firstIno, 7<<20, prefetch.Tar)
-		s.thinking.add(pause, 1<<20, 7<<20)
+		s.thinkTime.add(pause, 1<<20, 7<<20)
 		if got := w.advisor.advice(s, &prefetch.Job{Read: 200 << 20, WaitedBytes: 70 << 20, Waited: 16 * time.Second}); len(got) > 0 != advised {
 			t.Errorf("with a pause of %v for each MiB, the advice is %q", pause, got)
 		}

@@ -3,7 +3,6 @@ package planner
 import (
 	"cmp"
 	"math/bits"
-	"slices"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/prefetch/internal/gate"
@@ -41,8 +40,21 @@ func (s *dataSet) described() (pattern string) {
 
 // pull adds a data set's most pressing want to the batch, and reports whether there was one. Open files come first.
 func (dp *dispatcher) pull(s *dataSet) bool {
-	proposes := func(m instance) bool { return m.Propose(s.view, dp.batch.Urgent) == model.Issued }
-	return !s.dropped && !s.evicted && (dp.pullPiece(s) || dp.pullQueued(s) || slices.ContainsFunc(s.models, proposes))
+	if s.dropped || s.evicted {
+		return false
+	}
+	if dp.pullPiece(s) {
+		return true
+	}
+	if dp.pullQueued(s) {
+		return true
+	}
+	for _, m := range s.models {
+		if m.Propose(s.view, dp.batch.Urgent) == model.Issued {
+			return true
+		}
+	}
+	return false
 }
 
 func (s *dataSet) features(u int32, m gate.Model, context uint8) gate.Features {
@@ -75,8 +87,10 @@ func (dp *dispatcher) offer(s *dataSet, w model.Want) model.Verdict {
 	if un.slot != 0 || length <= 0 {
 		return model.Refused
 	}
-	lacksRoom := w.Bulk && s.view.BulkRoom(w.Model) < length || w.Model == model.Rest && dp.spareRoom < length
-	if lacksRoom || w.Paced && dp.link.Paced(dp.now) {
+	lacksBulkRoom := w.Bulk && s.view.BulkRoom(w.Model) < length
+	lacksSpareRoom := w.Model == model.Rest && dp.spareRoom < length
+	mustPause := w.Paced && dp.link.Paced(dp.now)
+	if lacksBulkRoom || lacksSpareRoom || mustPause {
 		return model.Blocked
 	}
 	charge := length
@@ -90,8 +104,10 @@ func (dp *dispatcher) offer(s *dataSet, w model.Want) model.Verdict {
 		return model.Refused
 	}
 	readOnce := s.isReadOnce(w)
-	if !s.sliced() && !readOnce && !dp.retainer.makeRoom(s, w, length) {
-		return model.Blocked
+	if needsCache := !s.sliced() && !readOnce; needsCache {
+		if !dp.retainer.makeRoom(s, w, length) {
+			return model.Blocked
+		}
 	}
 	un.flags = un.flags&spare | inFlight
 	un.model, un.context = w.Model, w.Context
@@ -134,7 +150,7 @@ type expiry struct {
 	at    fabric.Instant
 	set   *dataSet
 	unit  int32
-	piece *piece
+	piece *piece // in place of a set and a unit
 }
 
 // watch sets the expiry of what a model has fetched. Each lifetime has a queue, which is thereby sorted.
@@ -168,14 +184,19 @@ func (dp *dispatcher) expireUnit(e expiry) {
 	open, arriving := f.visits != 0 && f.idle(dp.now) < staleAfter, un.flags&inFlight != 0
 	crowded := s.isLoose() && s.heldBytes >= dp.retainer.looseRoom()/2
 	waitsItsTurn := model.SpecOf(un.model).Lifetime == 0 || un.model == model.Rest && !s.isLoose()
+	if un.slot == 0 || waitsItsTurn {
+		return
+	}
+	unread, waitsInOpenFile := un.cost > 0, open && !arriving
+	inUse := open || arriving
 	switch {
-	case un.slot == 0 || waitsItsTurn || un.cost == 0 && s.retains():
-	case open && !arriving && crowded && s.outlook(e.unit) == model.Overtaken:
+	case !unread && s.retains(): // the retainer decides when it goes
+	case waitsInOpenFile && crowded && s.outlook(e.unit) == model.Overtaken:
 		s.account.IgnoreWaste(un.model, int64(un.cost)) // every stream overshoots; the gate learns which are worth it
 		dp.retainer.letGo(s, e.unit, Unhold)
-	case open || arriving || un.cost > 0 && s.outlook(e.unit) == model.Awaited:
+	case inUse || unread && s.outlook(e.unit) == model.Awaited:
 		dp.watch(e, un.model)
-	case un.model == model.Rest && un.cost > 0: // a lost bet makes room for the next, and for everything else
+	case un.model == model.Rest && unread: // a lost bet makes room for the next, and for everything else
 		dp.retainer.letGo(s, e.unit, Release)
 	default:
 		dp.retainer.letGo(s, e.unit, Unhold)

@@ -5,14 +5,17 @@ package planner
 
 // blended reports whether a data set is kept as a blend.
 func (s *dataSet) blended() bool {
-	return s.scatter != nil && s.scatter.Blended() && !s.isLoose() && !s.fills() && !s.superseded()
+	if s.scatter == nil || !s.scatter.Blended() {
+		return false
+	}
+	return !s.isLoose() && !s.fills() && !s.superseded()
 }
 
 // keepOfBlend holds a unit that a client has read, if there is room or a file that is read less can make some.
 func (rt *retainer) keepOfBlend(s *dataSet, u int32) {
 	r := s.rangeOf(u)
 	for rt.held+r.Len > rt.limit(s, true) {
-		if s.heldBytes+r.Len <= s.share && rt.takeFromOthers(s) {
+		if rt.reclaimShare(s, r.Len) {
 			continue
 		}
 		victim, least := int32(-1), s.scatter.Density(r.Ino)/densityLead

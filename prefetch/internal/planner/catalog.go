@@ -18,11 +18,11 @@ type catalog struct {
 	*env
 	holder    holder
 	fetcher   fetcher
-	fileLimit int
+	fileLimit int // of all data sets together
 
-	loose   *dataSet   // files that are in no data set
-	sets    []*dataSet // the most recently used first
-	lastID  int
+	loose   *dataSet                  // files that are in no data set
+	sets    []*dataSet                // the most recently used first
+	lastID  int                       // that a data set was given
 	dropped prefetch.ModelReport      // the total of the data sets that were forgotten
 	surveys map[detect.Candidate]bool // in progress
 }
@@ -37,7 +37,7 @@ type members struct {
 	records  *records            // nil unless its entries are ranges of files
 	coarser  uint8               // how often its smallest unit has been doubled, to keep within maxUnits
 	planDirs map[fabric.Ino]bool // directories of the files in its plans
-	dropped  bool
+	dropped  bool                // the catalog has forgotten it, although fetches and searches may still refer to it
 
 	view   model.View // how its models see it
 	models []instance
@@ -173,7 +173,8 @@ func (ct *catalog) newSet(c detect.Candidate, files int) *dataSet {
 // drop forgets a data set. Its fetches in flight are given back when they end.
 func (ct *catalog) drop(s *dataSet) {
 	ct.holder.unholdAll(s)
-	if s.dropped = true; s != ct.loose { // the next loose set takes the account over
+	s.dropped = true
+	if s != ct.loose { // the next loose set takes the account over
 		s.account.AddTo(&ct.dropped)
 	}
 	ct.sets = slices.DeleteFunc(ct.sets, func(other *dataSet) bool { return other == s })

@@ -28,10 +28,10 @@ type dataSet struct {
 	activity // the observer's
 
 	// These change only through their own methods, which any part may call.
-	account gate.Account
-	orders  follow.Orders // takes plans, visits and the results of searches
-	score   score         // compares the data set with a simple cache
-	sweep   sweep
+	account    gate.Account
+	orders     follow.Orders // takes plans, visits and the results of searches
+	comparison comparison    // with a simple cache
+	sweep      sweep
 }
 
 // sweep tells the models when to go through a data set's files again, and where to begin; see model.Set.

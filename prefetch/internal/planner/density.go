@@ -45,13 +45,14 @@ type densities struct {
 	lost    float64 // moving average of the hit density of the units for which there was no room
 	pending int     // visits since the last update
 
-	unread odds
+	unread odds // the files that have had no visit
 	byAge  [ageClasses]odds
 	byHeat [heatClasses]odds // expects what the files' ages explain
 	byBoth [heatClasses][ageClasses]odds
 
-	ageRate [ageClasses]float64
-	table   [heatClasses][ageClasses]float64
+	// These are worked out from the counts at each update.
+	ageRate [ageClasses]float64              // the visits at each age, as a multiple of those by chance
+	table   [heatClasses][ageClasses]float64 // the hit density of each class
 }
 
 // ageStep returns the width of the youngest classes, in visits.
@@ -105,7 +106,8 @@ func (rt *retainer) learnDensities(s *dataSet, n int32) {
 		m.byBoth[heat][age].visits++
 		left *= math.Exp(-float64(s.seq-s.files[n].lastSeq) / float64(heatPasses*len(s.files)))
 	}
-	if m.pending++; m.pending >= min(max(len(s.files)/32, 4), 512) {
+	m.pending++
+	if m.pending >= min(max(len(s.files)/32, 4), 512) {
 		rt.sampleClasses(s)
 		m.update(float64(s.ageStep()) / float64(len(s.files)))
 		m.fade(math.Exp(-float64(m.pending) / float64(max(len(s.files), 64))))

@@ -36,6 +36,7 @@ type Sparing interface {
 
 // dispatcher shares the link among the data sets. It takes the wants of their models, decides which are fetched, and follows
 // each fetch until its bytes are read or given up. It asks the retainer for room in the cache.
+// A batch counts in fetches and inFlight from Effects.Fetch until Planner.Done.
 type dispatcher struct {
 	*env
 	catalog  *catalog
@@ -52,18 +53,18 @@ type dispatcher struct {
 	spareRoom          int64   // what bets may still fetch; see Sparing
 	inFlight           int64   // the bytes of all batches
 	emptyBatches       int     // in a row, that have fetched nothing
-	shortBatches       int
-	turn               int // which data set is served first
+	shortBatches       int     // in flight; see maxShortBatches
+	turn               int     // which data set is served first
 
-	pieces      []*piece // that have not been read, by file and offset
-	slicedBytes int64    // of those pieces that are slices
-	expiries    [2]fifo[expiry]
+	pieces      []*piece        // that have not been read, by file and offset
+	slicedBytes int64           // of those pieces that are slices
+	expiries    [2]fifo[expiry] // for the lifetimes StaleAfter and NextFiles, each sorted by time
 }
 
 // wants is the dispatcher's state of one data set.
 type wants struct {
-	queue     dueQueue
-	pieces    fifo[*piece]
+	queue     dueQueue       // the units that are expected in open files
+	pieces    fifo[*piece]   // that wait for the link, the oldest first; pullPiece skips those that are no longer queued
 	pieceRead fabric.Instant // when a piece was last used
 }
 
@@ -104,9 +105,9 @@ type Batch struct {
 	Urgent bool
 	Ranges []Range
 
-	units  []batchUnit
-	bytes  int64
-	short  bool // see maxShortBatches
+	units  []batchUnit // what each of Ranges is for
+	bytes  int64       // what it counts for against the window
+	short  bool        // see maxShortBatches
 	flight link.Flight
 }
 
@@ -224,8 +225,11 @@ func (dp *dispatcher) done(b *Batch, res Result) {
 		}
 		un.flags &^= inFlight | late | unaccounted
 		f := &s.files[un.file]
-		switch read := un.cost == 0 && un.visit == f.visits && f.visits != 0 && model.SpecOf(un.model).Lifetime > 0; {
-		case res.Bytes == nil || s.dropped || read && !s.retains() || s.isLoose() && dp.catalog.inSet(f.ino):
+		readInThisVisit := un.cost == 0 && un.visit == f.visits && f.visits != 0
+		servedItsReader := readInThisVisit && model.SpecOf(un.model).Lifetime > 0 && !s.retains()
+		orphaned := s.dropped || s.isLoose() && dp.catalog.inSet(f.ino)
+		switch {
+		case res.Bytes == nil || servedItsReader || orphaned:
 			dp.retainer.letGo(s, bu.unit, Unhold)
 		case b.Ranges[i].Sliced && !s.sliced():
 			dp.retainer.refund(s, bu.unit)
@@ -235,7 +239,8 @@ func (dp *dispatcher) done(b *Batch, res Result) {
 			dp.retainer.finish(s, bu.unit)
 		}
 	}
-	if dp.emptyBatches++; total > 0 {
+	dp.emptyBatches++
+	if total > 0 {
 		dp.emptyBatches = 0
 	}
 	dp.link.Crossed(dp.now, b.flight, int64(float64(total)*(1-res.Saved)))

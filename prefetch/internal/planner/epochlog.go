@@ -13,8 +13,8 @@ type epochLog struct {
 	ended []prefetch.EpochReport // the latest, oldest first
 	start prefetch.EpochReport   // the counters when the current epoch began
 
-	shuffle    follow.LastShuffle
-	correction int // what shuffles have added to the number of epochs that repeated files show
+	shuffle    follow.LastShuffle // tells epochs by the sampler's order
+	correction int                // what shuffles have added to the number of epochs that repeated files show
 }
 
 // logVisit closes the current epoch if a visit begins the next. before has the counters from before the models saw it.

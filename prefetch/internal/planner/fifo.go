@@ -3,7 +3,7 @@ package planner
 // fifo is a queue that reuses its memory.
 type fifo[T any] struct {
 	items []T
-	head  int
+	head  int // the items before it have been popped
 }
 
 func (q *fifo[T]) len() int { return len(q.items) - q.head }

@@ -22,9 +22,9 @@ type file struct {
 	size    int64
 	first   int32  // its first unit
 	lastSeq uint32 // the data set's count of visits at its last access
-	lastAt  millis
+	lastAt  millis // the time of that access
 	kind    prefetch.Kind
-	visits  uint8 // wraps around, skipping 0
+	visits  uint8 // 0 before its first visit; wraps around, skipping 0
 	shift   uint8 // log2 of its units' size; the top bit is set once a read of this visit has waited
 }
 
@@ -75,13 +75,13 @@ func shiftFor(size int64, least uint8) uint8 {
 
 // unit is the state of one block or small file. It takes 16 bytes.
 type unit struct {
-	file int32
+	file int32  // its number in the table
 	slot int32  // 1 + its index in dataSet.held; 0 if it is not held
 	cost uint32 // bytes fetched for it that have not been read
 	// visit is the file's count of visits when the unit was last read.
 	visit   uint8
 	model   gate.Model // that fetched it
-	context uint8
+	context uint8      // of that model's want
 	flags   uint8
 }
 
@@ -98,11 +98,12 @@ const (
 )
 
 // fileTable holds files and their units, and finds a file by its inode number. It uses open addressing because
-// a map would double the memory that a file costs.
+// a map would double the memory that a file costs. Files and units are only ever appended, so their numbers stay valid. The units
+// of a file are consecutive.
 type fileTable struct {
 	files []file
 	units []unit
-	bytes int64
+	bytes int64   // the sum of the files' sizes
 	slots []int32 // 1 + a file's number; 0 is empty
 }
 

@@ -18,12 +18,12 @@ type Folder struct {
 	Ino        fabric.Ino
 	Subfolders []*Folder
 
-	path   string // below the data set's root, without slashes at its ends
-	after  int    // how many files of its parent have smaller paths than its own files
-	inos   []fabric.Ino
-	sizes  []int64
-	byName []int32 // positions in inos
-	first  int32   // the position of inos[0] in the inventory
+	path   string       // below the data set's root, without slashes at its ends
+	after  int          // how many files of its parent have smaller paths than its own files
+	inos   []fabric.Ino // of its files, in the order of their listing
+	sizes  []int64      // in the same order
+	byName []int32      // positions in inos
+	first  int32        // the position of inos[0] in the inventory
 }
 
 // Fill takes the entries that belong to the data set, in the order of their listing.

@@ -21,13 +21,13 @@ const (
 	noPattern
 )
 
-// returns measures the visits to files that were read before.
+// returns measures the visits to files that were read before, and holds the habit that they show.
 type returns struct {
 	distinct int          // files read so far
 	soon     recent.Share // the share of repeated visits that an LRU cache of the data set's share would have served
 	expected recent.Share // the share of visits to files that the epoch model was waiting for
-	habit    habit
-	stay     float64 // the visits for which that LRU cache would keep a file
+	habit    habit        // as judged after the latest visit
+	stay     float64      // the visits for which that LRU cache would keep a file
 }
 
 const (
@@ -87,7 +87,10 @@ func (s *dataSet) shards() bool { return s.Kind == prefetch.Tar || s.Kind == pre
 
 // confident reports whether there have been enough regular reads to fetch for the epoch model.
 func (s *dataSet) confident() bool {
-	return s.epochs.Confident() || s.shards() && s.epochs.Regular() && s.epochs.Visited >= max(fewShards, len(s.files)/8)
+	if s.epochs.Confident() {
+		return true
+	}
+	return s.shards() && s.epochs.Regular() && s.epochs.Visited >= max(fewShards, len(s.files)/8)
 }
 
 // mayGuess reports whether more of the files that the epoch model expects may be fetched. In the first epoch nothing
@@ -105,7 +108,8 @@ func (s *dataSet) mayGuess() bool {
 	if r.expected.Count < minReturns {
 		asExpected = s.epochs.Number == 1 || r.distinct*20 >= len(s.files)*19
 	}
-	return r.habit == inEpochs && (asExpected || s.fits() || !s.largeFiles() && s.account.Spare() > 0)
+	cheapGuess := s.fits() || !s.largeFiles() && s.account.Spare() > 0
+	return r.habit == inEpochs && (asExpected || cheapGuess)
 }
 
 // worthBet reports whether a first epoch has had hardly any repeats, and the cache holds enough of what it has not read.
@@ -126,10 +130,11 @@ func (s *dataSet) filesThatFit() float64 {
 func (s *dataSet) judgeHabit() habit {
 	r := s.returns
 	known, lead := r.soon.Count >= minReturns && !s.fits(), r.soon.Value-s.staticHits()
+	mostlyExpected := r.expected.Count < minReturns || r.expected.Value > expectedToKeep
 	switch {
 	case known && (r.soon.Value > mostlySoon || lead > clearLead):
 		return returnsSoon
-	case s.epochs.Regular() && (r.expected.Count < minReturns || r.expected.Value > expectedToKeep) && !s.fallsBack():
+	case s.epochs.Regular() && mostlyExpected && !s.fallsBack():
 		return inEpochs
 	}
 	return noPattern

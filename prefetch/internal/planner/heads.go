@@ -9,14 +9,14 @@ import "time"
 // headSteps is the number of parts in which a head is measured.
 const headSteps = 64
 
-// thinking measures the time that a job spends between the reads of one large file, without its waits for data.
-type thinking struct {
-	time  time.Duration
-	bytes int64
+// thinkTime measures the time that a job spends between the reads of one large file, without its waits for data.
+type thinkTime struct {
+	time  time.Duration // the pauses before the reads, added up
+	bytes int64         // of those reads
 	reads int64
 }
 
-func (t *thinking) add(gap time.Duration, bytes, fileSize int64) {
+func (t *thinkTime) add(gap time.Duration, bytes, fileSize int64) {
 	t.time, t.bytes, t.reads = t.time+gap, t.bytes+bytes, t.reads+1
 	if t.bytes > 16*fileSize { // forget, so that a new pace can take over
 		t.time, t.bytes, t.reads = t.time/2, t.bytes/2, t.reads/2
@@ -24,7 +24,7 @@ func (t *thinking) add(gap time.Duration, bytes, fileSize int64) {
 }
 
 // over returns the time that the job takes to consume n bytes of one file.
-func (t *thinking) over(n float64) time.Duration {
+func (t *thinkTime) over(n float64) time.Duration {
 	return time.Duration(float64(t.time) * n / float64(max(t.bytes, 1)))
 }
 
@@ -37,7 +37,7 @@ func (rt *retainer) sizeHeads(s *dataSet) {
 		return
 	}
 	if steps > s.heads || steps == 0 && s.heads > 0 {
-		s.sweep.restartAt(rt.rand(1 << 30))
+		s.sweep.restartAt(rt.sweepStart())
 	}
 	s.heads = steps
 }
@@ -54,7 +54,8 @@ func (rt *retainer) headsFor(s *dataSet) int64 {
 	head := budget / float64(len(s.files))
 	// A head must last longer than a fetch takes, and for more than the first read. That is tested only once, since
 	// a job that has fallen behind reads without a pause.
-	if s.heads == 0 && (s.thinking.over(head) < rt.link.Latency()*3/2 || head*float64(s.thinking.reads) < 2*float64(s.thinking.bytes)) {
+	tooShort := s.thinkTime.over(head) < rt.link.Latency()*3/2 || head*float64(s.thinkTime.reads) < 2*float64(s.thinkTime.bytes)
+	if s.heads == 0 && tooShort {
 		return 0
 	}
 	// Where the link is the limit, whole files are better: they need no room for read-ahead, and keep the link busy.

@@ -66,7 +66,8 @@ func (p *Planner) Surveyed(now fabric.Instant, c detect.Candidate, inv *Inventor
 	numbers := make([]int32, len(inv.inos))
 	var visited []int32
 	for i, ino := range inv.inos {
-		if numbers[i] = s.find(ino); numbers[i] < 0 {
+		numbers[i] = s.find(ino)
+		if numbers[i] < 0 {
 			numbers[i] = p.catalog.claim(s, ino, inv.sizes[i])
 			if f := &s.files[numbers[i]]; f.visits > 0 && f.idle(p.now) < time.Minute {
 				visited = append(visited, numbers[i])
@@ -81,7 +82,7 @@ func (p *Planner) Surveyed(now fabric.Instant, c detect.Candidate, inv *Inventor
 	if !s.orders.SetIndexes(inv.indexes) {
 		return
 	}
-	s.sweep.restartAt(p.rand(1 << 30))
+	s.sweep.restartAt(p.sweepStart())
 	loose := p.catalog.loose
 	lastVisit := func(n int32) uint32 { return loose.files[loose.find(s.files[n].ino)].lastSeq }
 	slices.SortFunc(visited, func(a, b int32) int { return cmp.Compare(lastVisit(a), lastVisit(b)) })

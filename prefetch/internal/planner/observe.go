@@ -30,8 +30,8 @@ type observer struct {
 	retainer   *retainer
 	dispatcher *dispatcher
 
-	detector detect.Detector
-	runs     jumps.Runs
+	detector detect.Detector         // of data sets among the loose files
+	runs     jumps.Runs              // of all readers, in any data set
 	scatters map[fabric.Ino]*scatter // of loose files
 	event    model.Event             // that the models are being shown
 
@@ -46,7 +46,8 @@ func (ob *observer) observe(a *prefetch.Access) {
 		}
 		return
 	}
-	if a.Size <= 0 || a.Op != prefetch.Open && a.Op != prefetch.Read && a.Op != prefetch.Wait {
+	needsContent := a.Op == prefetch.Open || a.Op == prefetch.Read || a.Op == prefetch.Wait
+	if a.Size <= 0 || !needsContent {
 		return
 	}
 	ob.event.Claim = model.Claim{}
@@ -58,17 +59,20 @@ func (ob *observer) observe(a *prefetch.Access) {
 		ob.dispatcher.readPieces(a)
 	}
 	r, begun := &noRun, false
-	if a.Op != prefetch.Open && a.Len > 0 && hasRuns(a) && !ob.cfg.StreamsOnly {
+	hasRange := a.Op != prefetch.Open && a.Len > 0
+	if hasRange && hasRuns(a) && !ob.cfg.StreamsOnly {
 		r, begun = ob.runs.Extend(a, ob.now, ob.page)
 		r = cmp.Or(r, &noRun)
 	}
 	inRun := a.Op == prefetch.Read && r != &noRun
-	if set := ob.catalog.recordsOf(a.Ino); set != nil && a.Op != prefetch.Open && a.Len > 0 && ob.observeRecords(set, a, r, begun) {
-		if inRun && (set.learned() || !set.forecast().Trusted()) {
-			s, _ := ob.catalog.locate(a.Ino, a.Size, a.Kind)
-			ob.followJumps(s, set, a, r, begun)
+	if set := ob.catalog.recordsOf(a.Ino); set != nil && hasRange {
+		if taken := ob.observeRecords(set, a, r, begun); taken {
+			if inRun && (set.learned() || !set.forecast().Trusted()) {
+				s, _ := ob.catalog.locate(a.Ino, a.Size, a.Kind)
+				ob.followJumps(s, set, a, r, begun)
+			}
+			return
 		}
-		return
 	}
 	s, n := ob.catalog.locate(a.Ino, a.Size, a.Kind)
 	if s.files[n].size != a.Size {
@@ -96,19 +100,19 @@ func (ob *observer) observeForetold(a prefetch.Access) {
 
 // hasRuns reports whether it matters which parts of a file are read. A query takes little even of a small table.
 func hasRuns(a *prefetch.Access) bool {
-	return a.Size > 1<<wholeShift || a.Kind == prefetch.Parquet && a.Size > extent.FetchedAtOnce
+	return a.Size > 1<<wholeShift || extent.IsTable(a.Kind, a.Size)
 }
 
 // observeFile takes an access to a file. run is how many bytes its reader has read in a row.
 func (ob *observer) observeFile(s *dataSet, n int32, a *prefetch.Access, run int64) {
 	f, claim := &s.files[n], &ob.event.Claim
 	starts := a.Op == prefetch.Open || a.Op == prefetch.Read && a.Off == 0
-	others := uint32(min(256, max(8, len(s.files)/4)))
 	again := s.missedAgain(f, a) && !claim.Bounded // neighbouring tensors share a unit
-	if f.visits == 0 || starts && (f.idle(ob.now) > model.RevisitAfter || s.seq-f.lastSeq > others || s.readThrough(f)) || again {
+	reopened := starts && s.visitOver(f, ob.now)
+	if f.visits == 0 || reopened || again {
 		ob.visit(s, n, a)
 	} else if a.Op == prefetch.Read && f.units() > 1 && f.idle(ob.now) < staleAfter {
-		s.thinking.add(f.idle(ob.now), a.Len, f.size)
+		s.thinkTime.add(f.idle(ob.now), a.Len, f.size)
 	}
 	ob.touch(s, f, a)
 	switch {
@@ -150,10 +154,17 @@ func (ob *observer) readUnits(s *dataSet, n int32, a *prefetch.Access) {
 	}
 	s.account.Read(a.Len)
 	for u, last := s.files[n].unitsOf(a, ob.event.Claim.Only); u <= last; u++ {
-		if ob.use(s, u, a); a.Hit == prefetch.Resident {
+		ob.use(s, u, a)
+		if a.Hit == prefetch.Resident {
 			ob.retainer.settle(s, u, a)
 		}
 	}
+}
+
+// visitOver reports whether a file that is opened, or read from its start, gets a new visit.
+func (s *dataSet) visitOver(f *file, now fabric.Instant) bool {
+	others := uint32(min(256, max(8, len(s.files)/4)))
+	return f.idle(now) > model.RevisitAfter || s.seq-f.lastSeq > others || s.readThrough(f)
 }
 
 // readThrough reports whether the present visit is over: a small file has been read and the job has moved on, or
@@ -164,7 +175,10 @@ func (s *dataSet) readThrough(f *file) bool {
 	if n == 1 {
 		return read(0) && s.seq-f.lastSeq > revisitGap
 	}
-	return n > 4 && read(0) && read(n/2) && read(n-2)
+	if n <= 4 {
+		return false
+	}
+	return read(0) && read(n/2) && read(n-2)
 }
 
 // missedAgain reports whether a read misses a block that this visit has finished and let go. Then a second pass
@@ -209,7 +223,8 @@ func (ob *observer) visit(s *dataSet, n int32, a *prefetch.Access) {
 		// A walk that comes round again after the cache has turned over is a job with epochs.
 		again := f.visits > 1 && int64(s.seq-f.lastSeq)*a.Size > ob.retainer.space/2
 		sample := f.visits > 1 && a.Size >= minSample
-		if !ob.event.Claim.Walked || again || sample || a.Size >= detect.Large {
+		looksLikeData := again || sample || a.Size >= detect.Large
+		if !ob.event.Claim.Walked || looksLikeData {
 			ob.detect(a)
 		}
 	} else {
@@ -239,7 +254,7 @@ func (ob *observer) use(s *dataSet, u int32, a *prefetch.Access) {
 		s.orders.NoteFetch()
 	}
 	if un.visit != f.visits && !s.isLoose() {
-		s.score.noteRead(s, u, missed)
+		s.comparison.noteRead(s, u, missed)
 	}
 	if un.cost > 0 {
 		if missed {

@@ -97,9 +97,10 @@ func (ob *observer) follow(s *dataSet, n int32, process uint32) follow.Match {
 		s.restarted = s.resumedAt != 0 && int(s.seq-s.resumedAt) <= 2*len(begun)
 		s.orders.Turn(begun)
 		s.returns.endEpoch(visited)
-		s.sweep.restartAt(ob.rand(1 << 30))
+		s.sweep.restartAt(ob.sweepStart())
 	}
-	if s.restarted && s.epochs.FalseStart() && s.records == nil && !s.forecast().Any() {
+	falseStart := s.restarted && s.epochs.FalseStart()
+	if falseStart && s.records == nil && !s.forecast().Any() {
 		ob.forgetFalseStart(s)
 	}
 	matched := s.orders.Visit(ob.withEffects(s), v, begun)
@@ -118,7 +119,7 @@ func (ob *observer) forgetFalseStart(s *dataSet) {
 	s.account.ResetWaste(model.FirstEpoch)
 	s.returns = returns{distinct: s.epochs.Visited}
 	s.orders.RetrySearches()
-	s.sweep.restartAt(ob.rand(1 << 30))
+	s.sweep.restartAt(ob.sweepStart())
 }
 
 // replayVisits shows a data set the last visits that its files had while they were loose.

@@ -28,7 +28,9 @@ func (ct *catalog) boundJumps(s *dataSet, sc *scatter) {
 // endPass learns from a pass if that is worthwhile, and begins the next.
 func (ob *observer) endPass(s *dataSet, a *prefetch.Access) {
 	sc := s.scatter
-	if known := ob.catalog.recordsOf(a.Ino); !s.fills() && (known == nil || !known.exact()) && sc.Teaches(s.superseded()) {
+	known := ob.catalog.recordsOf(a.Ino)
+	hasExactRecords := known != nil && known.exact()
+	if !s.fills() && !hasExactRecords && sc.Teaches(s.superseded()) {
 		ob.learnRecords(s, a)
 	}
 	sc.NextPass()

@@ -24,13 +24,17 @@ const (
 // once nothing is held.
 type piece struct {
 	record
-	set      *dataSet
+	set      *dataSet // whose account is charged
 	features gate.Features
 	cost     int64 // the bytes that its model is charged with
-	renewals int
+	renewals int   // how often it has reached its expiry
 
-	queued, inFlight, held, read, late bool
-	sliced                             bool
+	queued   bool // it waits for the link
+	inFlight bool
+	held     bool // its fetch has protected it from eviction, and no Unhold has followed
+	read     bool // a read has touched it, so it has left the dispatcher's pieces
+	late     bool // that read had to wait
+	sliced   bool // only its own bytes are fetched, and not its chunks
 }
 
 // findPiece returns the place of the first unread piece that begins at or after an offset.
@@ -64,7 +68,8 @@ func (dp *dispatcher) maySlice(bytes int64) bool {
 
 func (v *view) queuePiece(m gate.Model, context uint8, r record, sliced bool) {
 	dp := v.dispatcher
-	if !v.speculates() || r.Len <= 0 || v.pieces.len() >= model.MaxPieces || len(dp.pieces) >= maxUnreadPieces {
+	full := v.pieces.len() >= model.MaxPieces || len(dp.pieces) >= maxUnreadPieces
+	if !v.speculates() || r.Len <= 0 || full {
 		return
 	}
 	pc := &piece{record: r, set: v.dataSet, features: gate.Features{Model: m, Context: context, Set: uint64(v.Root)}, queued: true}

@@ -105,9 +105,9 @@ type Planner struct {
 	observer   *observer   // what clients do
 	advisor    *advisor    // what users could do
 
-	saved  []savedSet // from an earlier run, and not seen again yet
-	ticked fabric.Instant
-	faded  fabric.Instant
+	saved  []savedSet     // from an earlier run, and not seen again yet
+	ticked fabric.Instant // the time of the last housekeeping
+	faded  fabric.Instant // when the account of the loose files was last faded
 }
 
 // New returns a planner that knows nothing yet.

@@ -33,7 +33,9 @@ func (q *dueQueue) Pop() any {
 
 func (v *view) Expect(w model.Want, due fabric.Instant) {
 	un := &v.units[w.Unit]
-	if visit := v.files[un.file].visits; len(v.queue) < maxQueued && (w.Rest || un.slot == 0 && un.visit != visit) {
+	visit := v.files[un.file].visits
+	needed := w.Rest || un.slot == 0 && un.visit != visit
+	if needed && len(v.queue) < maxQueued {
 		v.queue = append(v.queue, prediction{w, due, visit})
 		heap.Fix(&v.queue, len(v.queue)-1)
 	}
@@ -46,7 +48,10 @@ func (dp *dispatcher) pullQueued(s *dataSet) bool {
 		f, read := v.File(s.units[next.Unit].file), v.Unit(next.Unit).Read
 		passed := read && (!next.Rest || dp.now.Sub(next.due) > dp.link.Latency())
 		stale := !s.current(next.Unit) || next.visit != f.Visit || f.Idle > staleAfter
-		if passed || stale || next.Guess && slices.ContainsFunc(s.models, func(m instance) bool { return m.Covers(v, f) }) {
+		if passed || stale {
+			continue
+		}
+		if next.Guess && slices.ContainsFunc(s.models, func(m instance) bool { return m.Covers(v, f) }) {
 			continue
 		}
 		if dp.batch.Urgent && next.due.Sub(dp.now) > dp.retainer.horizon() {

@@ -41,7 +41,8 @@ func keyOf(r record) fabric.Ino {
 // sizeOf returns what the models count for a record.
 func sizeOf(r record) int64 { return max(r.Len, min(r.Len+extent.ChunkSlack, 1<<wholeShift)) }
 
-// records is where the entries of a data set lie.
+// records is where the entries of a data set lie. where has one record for each entry in the table of files, and each entry
+// is in the fileRecords of its real file.
 type records struct {
 	where   []record // by entry
 	inFile  map[fabric.Ino]*fileRecords
@@ -49,10 +50,11 @@ type records struct {
 	rows    bool // they were learned, and lie at even distances
 }
 
+// fileRecords is the records of one real file.
 type fileRecords struct {
 	entries  []int32 // by offset
-	longest  int64
-	unsorted bool
+	longest  int64   // the length of the longest, which bounds how far before a read its records begin
+	unsorted bool    // entries have been added since records.sort
 }
 
 // extent returns the bytes from the start of each file to the end of its last record.
@@ -136,21 +138,32 @@ func (ob *observer) observeRecords(s *dataSet, a *prefetch.Access, r *jumps.Run,
 		}
 	}
 	streaming := r.Len > max(2<<wholeShift, 2*in.longest)
-	if s.records.rows && !streaming && (r != &noRun || a.Op == prefetch.Wait) {
+	runOrWait := r != &noRun || a.Op == prefetch.Wait
+	if s.records.rows && !streaming && runOrWait {
 		ob.observeRows(s, touched, a, r)
 		return true
 	}
 	if a.Op == prefetch.Wait {
-		return !streaming && ob.waitForRecord(s, touched, a)
+		if streaming {
+			return false
+		}
+		return ob.waitForRecord(s, touched, a)
 	}
 	if s.learned() { // such records overlap if the kernel reads around faults, but it begins each where it did before
 		touched = slices.DeleteFunc(touched, func(n int32) bool {
 			apart := max(a.Off-where[n].Off, where[n].Off-a.Off)
-			begins := jumped && apart <= extent.MinPage || (apart == 0 || streaming) && s.forecast().NextUse(n) <= nearVisits
-			return (!begins || ob.takeForIndex(s, n)) && (jumped || !s.beingRead(n, ob.now))
+			jumpedTo := jumped && apart <= extent.MinPage
+			expected := (apart == 0 || streaming) && s.forecast().NextUse(n) <= nearVisits
+			begins := jumpedTo || expected
+			if begins {
+				begins = !ob.takeForIndex(s, n)
+			}
+			continues := !jumped && s.beingRead(n, ob.now)
+			return !begins && !continues
 		})
 	}
-	return ob.readRecords(s, touched, a, streaming) && !streaming
+	taken := ob.readRecords(s, touched, a, streaming)
+	return taken && !streaming
 }
 
 // takeForIndex reports whether a learned record that is being read belongs to the file's index. Every worker reads that, which
@@ -183,12 +196,14 @@ func (ob *observer) readRecords(s *dataSet, touched []int32, a *prefetch.Access,
 		}
 		distance := s.forecast().NextUse(n)
 		atStart := a.Off <= where[n].Off+ob.page // its first page may have come with its neighbour
+		sooner := best < 0 || distance < bestDistance
+		winsTie := !sooner && distance == bestDistance && overlap(n) > overlap(best)
 		switch {
 		case overlap(n) < min(ob.page, where[n].Len/2):
 		case distance <= nearVisits:
 			ob.readRecord(s, n, a, true)
 			visited = true
-		case atStart && (best < 0 || distance < bestDistance || distance == bestDistance && overlap(n) > overlap(best)):
+		case atStart && (sooner || winsTie):
 			best, bestDistance = n, distance
 		}
 	}
@@ -231,7 +246,8 @@ func (s *dataSet) beingRead(n int32, now fabric.Instant) bool {
 // justBegun reports whether an entry is a record of a known order that must stay a little longer. Its visit is only its
 // first read, or even one that was meant for its neighbour.
 func (s *dataSet) justBegun(n int32, now fabric.Instant) bool {
-	return s.records != nil && s.forecast().Any() && s.beingRead(n, now) && s.seq-s.files[n].lastSeq < uint32(len(s.held)/4)
+	orderedRecords := s.records != nil && s.forecast().Any()
+	return orderedRecords && s.beingRead(n, now) && s.seq-s.files[n].lastSeq < uint32(len(s.held)/4)
 }
 
 func (s *dataSet) arriving(n int32) bool { return s.units[s.files[n].first].flags&inFlight != 0 }

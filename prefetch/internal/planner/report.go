@@ -40,7 +40,8 @@ func (p *Planner) Report(now fabric.Instant) prefetch.Report {
 		}
 		if !s.isLoose() {
 			drawsAgain := s.scatter != nil && s.scatter.DrawsAgain()
-			if !drawsAgain && !s.strided() && (s.epochs.Regular() || s.keepsToOrder()) {
+			hasEpochs := s.epochs.Regular() || s.keepsToOrder()
+			if hasEpochs && !drawsAgain && !s.strided() {
 				job.Epoch, job.Epochs = s.counters().Number, s.byEpoch.report(s.counters())
 			}
 			// Prefetch cannot make bandwidth: what the link does not carry in an epoch must come from the cache.
@@ -93,7 +94,8 @@ func (p *Planner) Explain(ino fabric.Ino) (job int, reasons []string) {
 	s, n := p.catalog.find(ino)
 	if s == nil {
 		say("It is in no data set that a job is reading.")
-		if s, n = p.catalog.loose, p.catalog.loose.find(ino); n < 0 {
+		s, n = p.catalog.loose, p.catalog.loose.find(ino)
+		if n < 0 {
 			say("No client has read it lately, and no model has predicted it.")
 			return 0, reasons
 		}

@@ -26,7 +26,7 @@ type retainer struct {
 	link    linkEstimates
 	gate    outcomes
 
-	space, held int64
+	space, held int64 // the bytes that may be held, by the last tick, and those that are
 	siteTransit int64 // the result of TransitRoom, or 0 without peers
 }
 
@@ -43,13 +43,13 @@ type outcomes interface {
 	Learn(f gate.Features, used bool)
 }
 
-// holdings is the retainer's state of one data set.
+// holdings is the retainer's state of one data set. The slot of each unit in held points back to it, and all other slots are 0.
 type holdings struct {
-	held      []int32 // units
-	heldBytes int64
-	bulkBytes int64 // the part of them with the flag bulk
-	share     int64
-	spares    fifo[int32]
+	held      []int32     // units, in no order
+	heldBytes int64       // of those, without the ones that have the flag inMemory
+	bulkBytes int64       // the part of them with the flag bulk
+	share     int64       // its bytes of the cache; it may hold more until another data set needs the room
+	spares    fifo[int32] // units that were read to their end while held, the oldest first; some may have been let go since
 	passed    fifo[int32] // read lately, and not held
 	transit   transit
 	densities densities
@@ -69,7 +69,10 @@ func (rt *retainer) tick() {
 	for _, s := range rt.catalog.sets {
 		rt.sizeHeads(s)
 	}
-	for rt.held > rt.limit(nil, true) && rt.takeFromOthers(nil) {
+	for rt.held > rt.limit(nil, true) {
+		if !rt.takeFromOthers(nil) {
+			break
+		}
 	}
 }
 
@@ -126,7 +129,7 @@ func (rt *retainer) letGo(s *dataSet, u int32, how Retention) {
 	}
 	if un.cost > 0 {
 		s.account.Wasted(un.model, int64(un.cost))
-		s.score.noteWaste(un.cost)
+		s.comparison.noteWaste(un.cost)
 		rt.gate.Learn(s.features(u, un.model, un.context), false)
 		un.cost = 0
 	}
@@ -163,14 +166,21 @@ func (rt *retainer) settle(s *dataSet, u int32, a *prefetch.Access) {
 	case s.blended():
 		rt.keepOfBlend(s, u)
 		return
-	case s.retains() && (ended || r.Off+r.Len-a.Off > 2*a.Len) && rt.adoptable(s, u):
-		rt.hold(s, u)
-		rt.effects.Retain(s.realRange(u), Hold)
-	case s.retains() && ended:
-		rt.pass(s, u)
+	case !s.retains():
 		return
 	default:
-		return
+		worthHolding := ended || r.Off+r.Len-a.Off > 2*a.Len
+		if !worthHolding {
+			return
+		}
+		if !rt.adoptable(s, u) {
+			if ended {
+				rt.pass(s, u)
+			}
+			return
+		}
+		rt.hold(s, u)
+		rt.effects.Retain(s.realRange(u), Hold)
 	}
 	if ended || !s.retains() {
 		rt.finish(s, u)
@@ -194,7 +204,8 @@ func (rt *retainer) pass(s *dataSet, u int32) {
 // epoch is then there at the start of the next.
 func (rt *retainer) finish(s *dataSet, u int32) {
 	un := &s.units[u]
-	if un.flags |= consumed; s.blended() {
+	un.flags |= consumed
+	if s.blended() {
 		return
 	}
 	if !s.retains() {
@@ -216,7 +227,7 @@ func (rt *retainer) adoptable(s *dataSet, u int32) bool {
 	}
 	// The room for urgent fetches would lie idle where no epoch and no order is followed.
 	for limit := rt.limit(s, !s.keepsToOrder() && s.forecast().Remaining() == 0); rt.held+n > limit; {
-		if s.heldBytes+n <= s.share && rt.takeFromOthers(s) {
+		if rt.reclaimShare(s, n) {
 			continue
 		}
 		if !rt.evictLesser(s, s.hitDensity(u)/densityLead) {
@@ -260,8 +271,10 @@ func (rt *retainer) need(s *dataSet, u int32) int {
 
 // evict releases one unit of a data set that is needed after more than beyond visits.
 func (rt *retainer) evict(s *dataSet, beyond int) bool {
-	if beyond != never && rt.evictLesser(s, math.Inf(1)) {
-		return true
+	if beyond != never {
+		if rt.evictLesser(s, math.Inf(1)) {
+			return true
+		}
 	}
 	// The queue of spares is enough for most calls. One that is needed again within reach is not spare any more.
 	for reach := max(min(beyond, residual), rt.reach(s)); s.spares.len() > 0; {
@@ -352,8 +365,8 @@ func (rt *retainer) evicted(files []fabric.Ino) {
 				rt.refund(s, u)
 				rt.release(s, u)
 				s.evicted = true
-				s.score.reset()
-				s.sweep.restartAt(rt.rand(1 << 30))
+				s.comparison.reset()
+				s.sweep.restartAt(rt.sweepStart())
 			}
 		}
 	}
@@ -362,15 +375,27 @@ func (rt *retainer) evicted(files []fabric.Ino) {
 // noteUse takes a read or a plan, after which evicted files may be fetched again.
 func (rt *retainer) noteUse(s *dataSet) { s.evicted = false }
 
+// reclaimShare is takeFromOthers for a data set that stays within its share with n more bytes. For any other it reports false.
+func (rt *retainer) reclaimShare(s *dataSet, n int64) bool {
+	if s.heldBytes+n > s.share {
+		return false
+	}
+	return rt.takeFromOthers(s)
+}
+
 // takeFromOthers releases a unit of the data set that is furthest over its share. s may be nil.
 func (rt *retainer) takeFromOthers(s *dataSet) bool {
 	var most *dataSet
+	var mostExcess int64
 	for _, other := range rt.catalog.sets {
-		if other != s && other.heldBytes > other.share && (most == nil || other.heldBytes-other.share > most.heldBytes-most.share) {
-			most = other
+		if excess := other.heldBytes - other.share; other != s && excess > mostExcess {
+			most, mostExcess = other, excess
 		}
 	}
-	return most != nil && rt.evict(most, 0)
+	if most == nil {
+		return false
+	}
+	return rt.evict(most, 0)
 }
 
 // looseRoom returns the bytes that may be held of files outside data sets. Bulk wants may take half of the space, and
@@ -392,20 +417,41 @@ func (rt *retainer) makeRoom(s *dataSet, w model.Want, n int64) bool {
 		beyond = w.Distance + rt.soon(s)
 	}
 	for rt.held+n > rt.limit(s, w.Displaces) {
-		if s.heldBytes+n <= s.share && rt.takeFromOthers(s) || rt.evict(s, beyond) {
+		if rt.reclaimShare(s, n) {
 			continue
 		}
-		if !w.Displaces || !rt.takeFromOthers(s) && !rt.displace(s, w) {
+		if rt.evict(s, beyond) {
+			continue
+		}
+		if !w.Displaces {
+			return false
+		}
+		if !rt.displace(s, w) {
 			return false
 		}
 	}
 	return true
 }
 
-// displace releases a unit for an urgent want, whatever the shares are. A file that is open comes before any other.
+// displace releases a unit for an urgent want: of a data set that is over its share, or else whatever the shares are. A file that
+// is open comes before any other.
 func (rt *retainer) displace(s *dataSet, w model.Want) bool {
-	return slices.ContainsFunc(rt.catalog.sets, func(o *dataSet) bool { return o != s && rt.evict(o, rt.soon(o)) }) ||
-		model.SpecOf(w.Model).Lifetime == staleAfter && !s.isLoose() && rt.evict(s, 0)
+	if rt.takeFromOthers(s) {
+		return true
+	}
+	for _, other := range rt.catalog.sets {
+		if other == s {
+			continue
+		}
+		if rt.evict(other, rt.soon(other)) {
+			return true
+		}
+	}
+	forOpenFile := model.SpecOf(w.Model).Lifetime == staleAfter
+	if !forOpenFile || s.isLoose() {
+		return false
+	}
+	return rt.evict(s, 0)
 }
 
 // maxInherited bounds the units that inherit looks for in the cache.
@@ -418,7 +464,8 @@ func (rt *retainer) inherit(s *dataSet, files []int32) {
 		f := &s.files[n]
 		for u := f.first; u < f.first+f.units(); u++ {
 			r := s.realRange(u)
-			if asked++; asked > maxInherited || rt.held+r.Len > rt.limit(s, false) || !s.retains() {
+			asked++
+			if asked > maxInherited || rt.held+r.Len > rt.limit(s, false) || !s.retains() {
 				return
 			}
 			if s.units[u].slot == 0 && s.units[u].visit != 0 && rt.effects.Cached(r) {

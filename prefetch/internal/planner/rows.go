@@ -98,8 +98,10 @@ func (ob *observer) observeRows(s *dataSet, touched []int32, a *prefetch.Access,
 			if r.Covers(where[n]) {
 				ob.touch(s, &s.files[n], a)
 			}
-		case record{Ino: a.Ino, Off: a.Off, Len: a.Len}.Covers(where[n]) && !ob.takeForIndex(s, n):
-			ob.visitRow(s, n, a, r.MissedRow)
+		case record{Ino: a.Ino, Off: a.Off, Len: a.Len}.Covers(where[n]):
+			if !ob.takeForIndex(s, n) {
+				ob.visitRow(s, n, a, r.MissedRow)
+			}
 		}
 	}
 }

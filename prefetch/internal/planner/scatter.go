@@ -56,7 +56,8 @@ func (ob *observer) scatterOf(s *dataSet, a *prefetch.Access) *scatter {
 
 // followJumps takes a read of a large file that no plan expected. records is the data set of records that has taken it, or nil.
 func (ob *observer) followJumps(s, records *dataSet, a *prefetch.Access, r *jumps.Run, begun bool) {
-	if a.Size < extent.LargeFile || ob.event.Claim.Indexed || format.Indexed(a.Kind) || a.Mode == prefetch.Off {
+	indexed := ob.event.Claim.Indexed || format.Indexed(a.Kind)
+	if a.Size < extent.LargeFile || indexed || a.Mode == prefetch.Off {
 		return
 	}
 	sc := ob.scatterOf(s, a)
@@ -69,7 +70,8 @@ func (ob *observer) followJumps(s, records *dataSet, a *prefetch.Access, r *jump
 		sc.noteRecord(records, read.Sample)
 	}
 	if sc.Random() && records == nil { // each jump counts as an open
-		s.countJump(begun, r.CountAsOpen(begun) && read.Missed, ob.now)
+		isOpen := r.CountAsOpen(begun)
+		s.countJump(begun, isOpen && read.Missed, ob.now)
 		if read.Missed {
 			ob.showMiss(s, model.JumpMiss, s.find(a.Ino), a, r.Range)
 		}

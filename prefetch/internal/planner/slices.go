@@ -26,9 +26,9 @@ const (
 
 // slicing is how a data set's records are fetched.
 type slicing struct {
-	reach    int         // how many slices may wait; 0 if whole chunks are fetched
-	latest   fifo[int32] // the units whose slices are still in memory
-	overread int
+	reach    int                  // how many slices may wait; 0 if whole chunks are fetched
+	latest   fifo[int32]          // the units whose slices are still in memory
+	overread int                  // rises with reads beyond their slices; see overreadCost
 	ended    bool                 // slices have turned out not to work
 	sizes    map[fabric.Ino]int64 // of the files that plans have named
 	corpus   int64                // their sum

@@ -21,9 +21,9 @@ import (
 const (
 	stateMagic   = "SPPF"
 	stateVersion = 1
-	stateHead    = 12
+	stateHead    = 12 // bytes: the magic, the version and the checksum
 	savedReads   = 1 << 14
-	readLen      = 25
+	readLen      = 25 // bytes of one saved read
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -119,8 +119,9 @@ func (p *Planner) Restore(st State) {
 	}
 	var reads []history.Entry
 	for r, le := st.Reads, binary.LittleEndian; len(r) >= readLen; r = r[readLen:] {
-		if e := (history.Entry{Ino: fabric.Ino(le.Uint64(r)), Off: int64(le.Uint64(r[8:])), Size: int64(le.Uint64(r[16:])),
-			Group: r[24]}); e.Ino != 0 && e.Off >= 0 && e.Off < e.Size && e.Size <= fabric.MaxFileSize {
+		e := history.Entry{Ino: fabric.Ino(le.Uint64(r)), Off: int64(le.Uint64(r[8:])), Size: int64(le.Uint64(r[16:])), Group: r[24]}
+		inFile := e.Off >= 0 && e.Off < e.Size
+		if e.Ino != 0 && inFile && e.Size <= fabric.MaxFileSize {
 			reads = append(reads, e)
 		}
 	}

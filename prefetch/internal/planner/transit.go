@@ -53,7 +53,12 @@ func (rt *retainer) planTransit() {
 // outrunsCache reports whether a fast job reads more small files than the cache holds, in a known order. Its epochs must
 // cover most of the data set, or the cache might keep the wrong part for ever.
 func (s *dataSet) outrunsCache() bool {
-	if s.fits() || s.share == 0 || s.records != nil || s.largeFiles() || !s.retains() || !s.forecast().Trusted() {
+	exceedsShare := !s.fits() && s.share != 0
+	smallFiles := s.records == nil && !s.largeFiles()
+	if !exceedsShare || !smallFiles {
+		return false
+	}
+	if !s.retains() || !s.forecast().Trusted() {
 		return false
 	}
 	return s.forecast().EpochVisits() >= len(s.files)*3/4 && s.pace.peak >= minTransitRate
