@@ -86,21 +86,21 @@ type Engine struct {
 	ctx       context.Context
 	cancel    context.CancelFunc
 	done      sync.WaitGroup
-	wake      chan struct{}
+	wake      chan struct{} // holds a token if the loop has something new to do
 	searching chan struct{} // holds a token while a search runs
 
-	mu       sync.Mutex // guards what follows; no other lock is taken under it
-	accesses []prefetch.Access
-	calls    []func()
-	lost     int64
-	asleep   bool // the loop will not look at accesses unless it is woken
+	mu       sync.Mutex        // guards what follows; no other lock is taken under it
+	accesses []prefetch.Access // that the loop has not taken yet
+	calls    []func()          // to be run in the loop, after those accesses
+	lost     int64             // accesses that were dropped at maxPending
+	asleep   bool              // the loop will not look at accesses unless it is woken
 
 	// Only the loop uses these.
 	planner *planner.Planner
 	taps    []*tap
-	unsaved bool
-	saved   fabric.Instant
-	saving  chan struct{} // holds a token while the state is being written
+	unsaved bool           // there is a Store, and the planner has seen accesses since the last save began
+	saved   fabric.Instant // when that was, or when the engine started
+	saving  chan struct{}  // holds a token while the state is being written
 }
 
 // Start loads what an earlier run learned and starts the engine.

@@ -8,7 +8,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/prefetch/internal/detect"
 	"github.com/spokefs/spokefs/prefetch/internal/planner"
 )
@@ -42,7 +41,7 @@ func survey(ctx context.Context, source Source, c detect.Candidate) (*planner.In
 			g.Go(func() error {
 				var entries []Entry
 				err := source.List(ctx, folder.Ino, func(e Entry) bool {
-					if e.Dir && c.Recursive || !e.Dir && prefetch.KindOf(e.Name) == c.Kind {
+					if c.Includes(e.Name, e.Dir) {
 						entries = append(entries, e)
 					}
 					return seen.Add(1) <= limit

@@ -10,7 +10,7 @@ import (
 // baseline is a plain eviction rule, with or without a fixed read-ahead.
 type baseline struct {
 	*sim
-	ahead int64
+	ahead int64 // the bytes that it fetches beyond each read
 }
 
 func newBaseline(s *sim, p Policy) *baseline {
@@ -39,7 +39,7 @@ type oracle struct {
 	*sim
 	uses     []int32 // blocks, in the order of their use
 	again    []int32 // by use: the next use of the same block
-	consumed []bool
+	consumed []bool  // by use: its read is complete
 	next     []int32 // by block: its first use that is not consumed
 	at       int32   // the first use that has not been fetched for
 	farthest useHeap

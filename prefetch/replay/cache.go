@@ -1,17 +1,19 @@
 package replay
 
+// block is the part of a file that the simulated link and cache handle as one.
 type block struct {
 	off  int64
 	size int32
 
-	fetching, queued bool
-	priority         priority
-	waiters          []func()
+	fetching bool // it has been asked for, and has not arrived
+	queued   bool // it has not been sent either
+	priority priority
+	waiters  []func()
 
 	cached bool // space is taken when the fetch is issued
 	list   list
 	stamp  int32 // tells its entry in that list from older ones
-	uses   uint8
+	uses   uint8 // its recent reads, by which S3-FIFO spares it
 	ghost  int64 // the cache's evicted bytes when it left the small queue
 }
 
@@ -36,14 +38,14 @@ const (
 	manual // the driver evicts
 )
 
-// cache tracks which blocks are resident.
+// cache tracks which blocks are resident. used is the sum of bytes, and is at most capacity.
 type cache struct {
 	blocks         []block
 	rule           eviction
 	capacity, used int64
-	lists          [held][]entry
-	bytes          [held + 1]int64
-	evicted        int64
+	lists          [held][]entry   // the oldest first; an entry counts only while it has its block's stamp
+	bytes          [held + 1]int64 // by list
+	evicted        int64           // the bytes that have left the small queue by eviction
 }
 
 // put moves a cached block to the end of a list.
@@ -55,7 +57,8 @@ func (c *cache) put(n int32, to list) {
 	c.bytes[b.list] -= int64(b.size)
 	c.bytes[to] += int64(b.size)
 	b.list = to
-	if b.stamp++; to != held {
+	b.stamp++
+	if to != held {
 		c.lists[to] = append(c.lists[to], entry{n, b.stamp})
 	}
 }
@@ -77,16 +80,21 @@ func (c *cache) touch(n int32, fromStart bool) {
 func (c *cache) admit(n int32) {
 	b := &c.blocks[n]
 	for c.used+int64(b.size) > c.capacity {
-		if c.rule >= static || !c.evict() {
+		if c.rule >= static {
+			return
+		}
+		if !c.evict() {
 			return
 		}
 	}
 	b.cached, b.list = true, held
 	c.used += int64(b.size)
 	c.bytes[held] += int64(b.size)
+	evictedLately := b.ghost > 0 && c.evicted-b.ghost < c.capacity
 	// While a job holds most of the cache, its misses coming back each epoch are not reuse.
+	reused := evictedLately && c.bytes[held] < c.capacity/2
 	switch {
-	case c.rule == lru || c.rule == s3fifo && c.bytes[held] < c.capacity/2 && b.ghost > 0 && c.evicted-b.ghost < c.capacity:
+	case c.rule == lru || c.rule == s3fifo && reused:
 		c.put(n, main)
 	case c.rule == s3fifo:
 		c.put(n, small)

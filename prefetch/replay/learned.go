@@ -17,10 +17,10 @@ import (
 type learnedDriver struct {
 	*sim
 	planner *planner.Planner
-	plans   [][]string
-	ahead   int // files of submitted plans that have not been opened
-	changed bool
-	paced   bool // a step is due for fetches that were held back
+	plans   [][]string // that have not been submitted
+	ahead   int        // files of submitted plans that have not been opened
+	changed bool       // the planner has had news since its last step
+	paced   bool       // a step is due for fetches that were held back
 }
 
 func newLearned(s *sim, withPlans bool) *learnedDriver {
@@ -126,7 +126,8 @@ func (d *learnedDriver) Fetch(batch *planner.Batch) {
 	}
 	waiting := 1
 	arrived := func() {
-		if waiting--; waiting == 0 {
+		waiting--
+		if waiting == 0 {
 			d.later(0, func() { d.planner.Done(d.instant(), batch, res) })
 		}
 	}
@@ -179,7 +180,7 @@ func (d *learnedDriver) Survey(c detect.Candidate) {
 	list = func(folder *planner.Folder) {
 		var entries []walk.Entry
 		for _, e := range d.tree.dirOf[folder.Ino].entries {
-			if e.Dir && c.Recursive || !e.Dir && prefetch.KindOf(e.Name) == c.Kind {
+			if c.Includes(e.Name, e.Dir) {
 				entries = append(entries, e)
 			}
 		}

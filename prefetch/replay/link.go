@@ -16,11 +16,11 @@ const patience = 50 * time.Millisecond
 // link sends one block at a time, the highest priority first. A block arrives a round trip after it was sent.
 type link struct {
 	sim      *sim
-	rate     float64 // bytes per second
-	queues   [background + 1][]int32
-	busy     bool
-	bytes    int64
-	inFlight int64
+	rate     float64                 // bytes per second
+	queues   [background + 1][]int32 // blocks by priority; one that was promoted also stays in its old queue
+	busy     bool                    // a block is being sent
+	bytes    int64                   // sent so far
+	inFlight int64                   // the bytes that have been asked for, and have not arrived
 }
 
 // fetch asks for a block and reports whether it has to be waited for. If so, arrived (unless nil) is called later.
@@ -37,7 +37,8 @@ func (l *link) fetch(n int32, p priority, arrived func()) bool {
 	if arrived != nil {
 		b.waiters = append(b.waiters, arrived)
 	}
-	if l.promote(n, p) && p == background {
+	promoted := l.promote(n, p)
+	if promoted && p == background {
 		l.sim.after(patience, func() { l.promote(n, urgent) })
 	}
 	return true
@@ -58,7 +59,8 @@ func (l *link) send() {
 	for p := range l.queues {
 		for !l.busy && len(l.queues[p]) > 0 {
 			b := &l.sim.tree.blocks[l.queues[p][0]]
-			if l.queues[p] = l.queues[p][1:]; !b.queued || b.priority != priority(p) {
+			l.queues[p] = l.queues[p][1:]
+			if !b.queued || b.priority != priority(p) {
 				continue
 			}
 			b.queued, l.busy = false, true

@@ -106,8 +106,8 @@ const (
 
 // job tracks how far a job has fallen behind.
 type job struct {
-	first, last       time.Duration
-	delay, firstDelay time.Duration
+	first, last       time.Duration // the Times of its first read, and of the latest that is complete
+	delay, firstDelay time.Duration // its stall so far, and the part of that in its first step
 }
 
 // row is a read with its file and blocks resolved.
@@ -118,14 +118,15 @@ type row struct {
 	use         int32 // the number of its first block use in the whole trace
 }
 
+// stream is one reader, which makes its reads one after another.
 type stream struct {
 	id      int
 	job     *job
-	rows    []row
-	open    *file
-	issued  time.Duration
-	waiting int  // blocks
-	late    bool // all of them were being fetched already
+	rows    []row         // that are not complete
+	open    *file         // that the planner last saw it open
+	issued  time.Duration // when its present read began
+	waiting int           // blocks
+	late    bool          // all of them were being fetched already
 }
 
 // sim is one run.
@@ -143,8 +144,8 @@ type sim struct {
 	cache   cache
 	driver  driver
 
-	waits           []time.Duration
-	warmReads, warm int
+	waits           []time.Duration // of each complete read
+	warmReads, warm int             // the reads of the trace's second half, and those of them that did not wait
 }
 
 // driver is what a policy does beyond its cache.
@@ -206,7 +207,8 @@ func (s *sim) prepare() error {
 	var uses int32
 	for _, rd := range reads {
 		f := s.tree.files[cleanPath(rd.File)]
-		if rd.Length = min(rd.Length, f.size-rd.Offset); rd.Length <= 0 || rd.Offset < 0 {
+		rd.Length = min(rd.Length, f.size-rd.Offset)
+		if rd.Length <= 0 || rd.Offset < 0 {
 			continue
 		}
 		r := row{Read: rd, file: f, first: f.blockAt(rd.Offset), last: f.blockAt(rd.Offset + rd.Length - 1), use: uses}
@@ -264,7 +266,8 @@ func (s *sim) issue(st *stream) {
 }
 
 func (s *sim) arrived(st *stream) {
-	if st.waiting--; st.waiting == 0 {
+	st.waiting--
+	if st.waiting == 0 {
 		s.complete(st)
 	}
 }
@@ -276,8 +279,10 @@ func (s *sim) complete(st *stream) {
 	if r.Time == j.first {
 		j.firstDelay += late
 	}
-	if s.waits = append(s.waits, waited); len(s.waits) > len(s.rows)/2 {
-		if s.warmReads++; waited == 0 {
+	s.waits = append(s.waits, waited)
+	if len(s.waits) > len(s.rows)/2 {
+		s.warmReads++
+		if waited == 0 {
 			s.warm++
 		}
 	}
