@@ -24,28 +24,30 @@ func (s *Session) List(ctx context.Context, dir fabric.Ino, from fabric.Pos, n i
 		return nil, nil, false, fabric.Invalid
 	}
 	n = min(n, s.n.cfg.MaxPage)
-	asked, _, err := s.page(ctx, dir, from, n, func(kv.View, []namespace.Dirent) {})
+	first, err := s.readPage(ctx, dir, from, n, nil)
 	if err != nil {
 		return nil, nil, false, err
 	}
-	answers, err := s.acquirePage(ctx, asked)
+	answers, err := s.acquirePage(ctx, first.entries)
 	if err != nil {
 		return nil, nil, false, err
 	}
-	var grants []rights.Grant
-	page, eof, err := s.page(ctx, dir, from, n, func(v kv.View, page []namespace.Dirent) {
-		grants = s.vouchForPage(v, page, answers)
-	})
+	second, err := s.readPage(ctx, dir, from, n, answers)
 	if err != nil {
 		return nil, nil, false, err
 	}
-	return grants, page, eof, nil
+	return second.grants, second.entries, second.eof, nil
 }
 
-// page reads entries from the committed state. The last call of inspect gets that state and the result.
-func (s *Session) page(
-	ctx context.Context, dir fabric.Ino, from fabric.Pos, max int, inspect func(kv.View, []namespace.Dirent),
-) (page []namespace.Dirent, eof bool, err error) {
+// dirPage is a page of a directory in one view of the state.
+type dirPage struct {
+	entries []namespace.Dirent
+	eof     bool
+	grants  []rights.Grant // the table's answers that still hold in that view
+}
+
+// readPage reads entries from the committed state. Unless answers is nil, it checks them against the same view.
+func (s *Session) readPage(ctx context.Context, dir fabric.Ino, from fabric.Pos, max int, answers *pageAnswers) (p dirPage, err error) {
 	behind := s.readCurrent(ctx, func(v kv.View) []fabric.Ino {
 		d, ok := namespace.GetAttr(v, dir)
 		switch {
@@ -56,24 +58,26 @@ func (s *Session) page(
 			err = fabric.NotDir
 			return nil
 		case from.ByName:
-			page, eof = namespace.ListByName(v, dir, from.At, max)
+			p.entries, p.eof = namespace.ListByName(v, dir, from.At, max)
 		default:
-			page, eof = namespace.ListByCookie(v, dir, from.After, max)
+			p.entries, p.eof = namespace.ListByCookie(v, dir, from.After, max)
 		}
-		for i := range page {
-			page[i].Inode, _ = namespace.GetPartial(v, page[i].Inode.Ino)
+		for i := range p.entries {
+			p.entries[i].Inode, _ = namespace.GetPartial(v, p.entries[i].Inode.Ino)
 		}
-		inspect(v, page)
+		if answers != nil {
+			p.grants = s.vouchForPage(v, p.entries, answers)
+		}
 		return []fabric.Ino{dir}
 	})
-	return page, eof, cmp.Or(behind, err)
+	return p, cmp.Or(behind, err)
 }
 
 // pageAnswers is what the table has said about the entries of a page.
 type pageAnswers struct {
 	entries map[fabric.Cookie]fabric.Ino // as they were before it was asked
 	grants  map[fabric.Ino]rights.Grant  // zero where it has not answered in time
-	settled fabric.Ino
+	settled fabric.Ino                   // as in wait
 }
 
 // acquirePage requests R on the entries, and waits up to Config.ListWait for their writers.

@@ -29,21 +29,17 @@ func (s *Session) Lookup(ctx context.Context, dir fabric.Ino, path []string, wan
 			return nil, nil, c
 		}
 	}
-	met, err := s.walk(ctx, dir, path, func(kv.View, []namespace.Found) {})
+	latest, err := s.walkPath(ctx, dir, path, nil)
 	if err != nil {
 		return nil, nil, err
 	}
 	for range s.n.cfg.Races {
-		done := s.beginRead(ctx, met[len(met)-1].Inode.Ino, false)
-		var grants []rights.Grant
-		var current bool
-		grants, met, current, err = s.acquirePath(ctx, dir, path, met)
-		if current {
-			met = s.attachFirstBytes(ctx, met, want)
+		latest, err = s.tryLookup(ctx, dir, path, latest.met, want)
+		if err != nil {
+			return nil, nil, err
 		}
-		done()
-		if err != nil || current {
-			return grants, met, err
+		if latest.isCurrent {
+			return latest.grants, latest.met, nil
 		}
 		if err := s.awaitCreations(ctx); err != nil {
 			return nil, nil, err
@@ -52,44 +48,70 @@ func (s *Session) Lookup(ctx context.Context, dir fabric.Ino, path []string, wan
 	return nil, nil, &fabric.Error{Op: "lookup", Ino: dir, Code: fabric.Unavailable}
 }
 
-// acquirePath asks for rights on what an earlier walk has met, and walks again. current reports whether the answers fit
-// that second walk.
-func (s *Session) acquirePath(
-	ctx context.Context, dir fabric.Ino, path []string, asked []namespace.Found,
-) (grants []rights.Grant, met []namespace.Found, current bool, err error) {
-	answers, settled, err := s.acquireRights(ctx, wantsOf(asked))
-	if err != nil {
-		return nil, nil, false, err
-	}
-	met, err = s.walk(ctx, dir, path, func(v kv.View, met []namespace.Found) {
-		grants = slices.Clone(answers)
-		current = covers(asked, met)
-		for i := range grants {
-			vouched := s.vouch(v, &grants[i], settled)
-			current = current && vouched
-		}
-	})
-	if err != nil {
-		return nil, nil, false, err
-	}
-	return grants, met, current, nil
+// walk is a path in one view of the state.
+type walk struct {
+	met       []namespace.Found // as from follow
+	grants    []rights.Grant    // the table's answers, fitted to that view
+	isCurrent bool              // the answers cover all that was met, so the walk may be the reply
 }
 
-// walk follows path in the committed state. The last call of inspect gets that state and the result.
-func (s *Session) walk(
-	ctx context.Context, dir fabric.Ino, path []string, inspect func(kv.View, []namespace.Found),
-) (met []namespace.Found, err error) {
-	err = s.readCurrent(ctx, func(v kv.View) (dirs []fabric.Ino) {
-		met = follow(v, dir, path)
-		for _, f := range met[1:] {
-			dirs = append(dirs, f.Dir)
-		}
-		inspect(v, met)
-		return dirs
-	})
-	return met, err
+// pathAnswers is what the table has said about the inodes on a path.
+type pathAnswers struct {
+	asked   []namespace.Found // the path as it was before the table was asked
+	grants  []rights.Grant
+	settled fabric.Ino // as in wait
 }
 
+// tryLookup asks for rights on what an earlier walk has met, and walks again. If that walk is current, it has the file's first bytes.
+func (s *Session) tryLookup(ctx context.Context, dir fabric.Ino, path []string, asked []namespace.Found, want int) (walk, error) {
+	endRead := s.beginRead(ctx, asked[len(asked)-1].Inode.Ino, false)
+	defer endRead()
+	grants, settled, err := s.acquireRights(ctx, wantsOf(asked))
+	if err != nil {
+		return walk{}, err
+	}
+	w, err := s.walkPath(ctx, dir, path, &pathAnswers{asked, grants, settled})
+	if err != nil {
+		return walk{}, err
+	}
+	if w.isCurrent {
+		s.attachFirstBytes(ctx, &w.met[len(w.met)-1], want)
+	}
+	return w, nil
+}
+
+// walkPath follows a path in the committed state. Unless answers is nil, it checks them against the same view.
+func (s *Session) walkPath(ctx context.Context, dir fabric.Ino, path []string, answers *pathAnswers) (w walk, err error) {
+	err = s.readCurrent(ctx, func(v kv.View) []fabric.Ino {
+		w.met = follow(v, dir, path)
+		if answers != nil {
+			w.grants, w.isCurrent = s.vouchForPath(v, w.met, answers)
+		}
+		return dirsOf(w.met)
+	})
+	return w, err
+}
+
+// vouchForPath returns the grants for what a walk has met, and reports whether the answers are current for all of it.
+func (s *Session) vouchForPath(v kv.View, met []namespace.Found, a *pathAnswers) (grants []rights.Grant, isCurrent bool) {
+	grants = slices.Clone(a.grants) // vouch changes them, and a later view may need the originals
+	isCurrent = covers(a.asked, met)
+	for i := range grants {
+		vouched := s.vouch(v, &grants[i], a.settled)
+		isCurrent = isCurrent && vouched
+	}
+	return grants, isCurrent
+}
+
+// dirsOf returns the directories in which a walk has looked up names.
+func dirsOf(met []namespace.Found) (dirs []fabric.Ino) {
+	for _, f := range met[1:] {
+		dirs = append(dirs, f.Dir)
+	}
+	return dirs
+}
+
+// follow returns dir itself, and then one entry for each name. It ends early at an inode that is missing or no directory.
 func follow(v kv.View, dir fabric.Ino, path []string) []namespace.Found {
 	at, _ := namespace.GetInode(v, dir)
 	met := []namespace.Found{{Inode: at}}
@@ -136,19 +158,18 @@ func covers(asked, met []namespace.Found) bool {
 
 // attachFirstBytes attaches the manifest root and the first want bytes of a file at the end of the path. This is best
 // effort: what cannot be read is left out.
-func (s *Session) attachFirstBytes(ctx context.Context, met []namespace.Found, want int) []namespace.Found {
-	last := &met[len(met)-1]
+func (s *Session) attachFirstBytes(ctx context.Context, last *namespace.Found, want int) {
 	c := last.Inode.Content
 	hasBlobs := last.Inode.Type == fabric.TypeFile && !c.Root.IsZero()
 	if want == 0 || !hasBlobs || s.n.deps.Packs == nil {
-		return met
+		return
 	}
 	n := min(int64(want), int64(s.n.cfg.MaxFirst), c.Size)
 	if c.Root.External() {
 		if n == c.Size {
 			last.Blobs = s.n.smallImportedFile(ctx, c.Root)
 		}
-		return met
+		return
 	}
 	if n < c.Size { // the file cannot come whole, so its reader needs another round trip anyway
 		n = min(n, 64<<10)
@@ -162,5 +183,4 @@ func (s *Session) attachFirstBytes(ctx context.Context, met []namespace.Found, w
 		b.Data = append([]byte(nil), b.Data...)
 		last.Blobs = append(last.Blobs, b)
 	}
-	return met
 }
