@@ -77,7 +77,8 @@ func (c *Collector) CheckPacks(ctx context.Context, repair bool) (found []Findin
 			if repair {
 				f.Repaired, err = k.replace(ctx, p)
 			}
-			if found = append(found, f); err != nil {
+			found = append(found, f)
+			if err != nil {
 				return found, err
 			}
 		}
@@ -152,9 +153,12 @@ func (k *packCheck) differs(p namespace.Pack, entries []pack.Entry) string {
 		if !k.marks.Alive(namespace.SumOf(e.Ref)) {
 			continue
 		}
-		if l, ok := namespace.Locate(k.v, e.Ref); !ok {
+		l, ok := namespace.Locate(k.v, e.Ref)
+		isSamePlace := l.Key == p.Key && l.Off == e.Off && l.Len == e.Len
+		isSameEncoding := l.Kind == e.Kind && l.Form == e.Form
+		if !ok {
 			unindexed++
-		} else if l.Key == p.Key && l.Off == e.Off && l.Len == e.Len && l.Kind == e.Kind && l.Form == e.Form {
+		} else if isSamePlace && isSameEncoding {
 			misplaced--
 		}
 	}

@@ -115,7 +115,8 @@ func (c *Collector) logGarbage(ctx context.Context, m *collect.Marker, gen uint6
 func (c *Collector) batches(all func(yield func(namespace.Sum) bool), f func(s []namespace.Sum) error) (err error) {
 	var s []namespace.Sum
 	all(func(x namespace.Sum) bool {
-		if s = append(s, x); len(s) == c.cfg.Batch {
+		s = append(s, x)
+		if len(s) == c.cfg.Batch {
 			err, s = f(s), nil
 		}
 		return err == nil

@@ -117,10 +117,10 @@ type Collector struct {
 	// Tasks of different kinds run at the same time. Each holds the mutex of its kind.
 	collecting longlock.Mutex // Collect, Reap and Undelete
 	repairing  longlock.Mutex // Scrub, Verify, Heal, ListNewPacks and Drain; guards scrub, healing and listing
-	inspecting longlock.Mutex // Report, CheckPacks and Rewrite
+	inspecting longlock.Mutex // Report, TreeProblems, CheckPacks and Rewrite
 	closed     atomic.Bool
 
-	// condemnedAt is when this collector last condemned something, or began to lead. Every session must renew after it
+	// condemnedAt is the Instant when this collector last condemned something, or began to lead. Every session must renew after it
 	// before anything is deleted.
 	condemnedAt atomic.Int64
 	beganGen    atomic.Uint64 // the last collection that this collector has worked on
@@ -128,7 +128,7 @@ type Collector struct {
 	healing     healState
 	listing     listingState
 
-	nextDrain, nextHeal, nextReap fabric.Instant // each is used by only one step of Run
+	nextDrain, nextHeal, nextReap fabric.Instant // when each task is due again; only one step of Run uses each, so they need no lock
 	reapErr                       error          // of the last Reap by CollectIfDue
 
 	// Run has waited since awaitingSince for another node to continue the collection awaitedGen.
@@ -211,7 +211,9 @@ func (c *Collector) scrubAndHeal(ctx context.Context) error {
 		return scrubErr
 	}
 	left, err := c.Heal(ctx)
-	if c.nextHeal = 0; err == nil && left.Blobs+len(left.Files) == 0 {
+	c.nextHeal = 0
+	isHealed := err == nil && left.Blobs+len(left.Files) == 0
+	if isHealed {
 		c.nextHeal = c.rest(began)
 	}
 	return errors.Join(scrubErr, err)
@@ -248,7 +250,8 @@ func (c *Collector) collectAfterReap(ctx context.Context) error {
 	if last.Gen == 0 && !c.hasPacks() {
 		return nil
 	}
-	if c.leavesToBeginner(last) {
+	waits := c.leavesToBeginner(last)
+	if waits {
 		return nil
 	}
 	return c.Collect(ctx)
@@ -258,9 +261,15 @@ func (c *Collector) collectAfterReap(ctx context.Context) error {
 // and a rolling upgrade, after which leadership returns to that node.
 const awaitBeginner = time.Hour
 
-// leavesToBeginner reports whether to wait for the node that has a collection's marks, rather than start again.
+// leavesToBeginner reports whether to wait for the node that has a collection's marks, rather than start again. The wait begins
+// with the first call that finds the collection.
 func (c *Collector) leavesToBeginner(last namespace.Collection) bool {
-	if last.Gen == 0 || last.Stage != namespace.Marking || last.Gen == c.beganGen.Load() || collect.Resumable(c.marks, last) {
+	isUnfinished := last.Gen != 0 && last.Stage == namespace.Marking
+	if !isUnfinished {
+		return false
+	}
+	beganHere := last.Gen == c.beganGen.Load() || collect.Resumable(c.marks, last)
+	if beganHere {
 		return false
 	}
 	if c.awaitedGen != last.Gen {

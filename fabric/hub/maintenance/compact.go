@@ -36,7 +36,8 @@ func (c *copier) add(ctx context.Context, b storage.Blob) error {
 
 func (c *copier) flush(ctx context.Context) error {
 	blobs := c.blobs
-	if c.blobs, c.bytes = nil, 0; len(blobs) == 0 {
+	c.blobs, c.bytes = nil, 0
+	if len(blobs) == 0 {
 		return nil
 	}
 	return c.packs.PutFor(ctx, storage.Scrub, pack.Owner{}, blobs)
@@ -76,7 +77,8 @@ func (c *Collector) copyLive(ctx context.Context, m *collect.Marker, p namespace
 			l, ok := namespace.Locate(v, b.Ref)
 			twice := seen[b.Ref]
 			seen[b.Ref] = true
-			return twice || ok && l.Key != p.Key || !m.Alive(namespace.SumOf(b.Ref))
+			isInOtherPack := ok && l.Key != p.Key
+			return twice || isInOtherPack || !m.Alive(namespace.SumOf(b.Ref))
 		})
 	})
 	for _, b := range blobs {

@@ -78,7 +78,8 @@ func (c *Collector) unlistedPacks() (due []namespace.Pack, after listingState) {
 			}
 		}
 		for p := range namespace.PacksFrom(v, after.next) {
-			if seen++; seen > c.cfg.MaxListed || len(due) >= listedPerMarker*c.cfg.Markers {
+			seen++
+			if seen > c.cfg.MaxListed || len(due) >= listedPerMarker*c.cfg.Markers {
 				return
 			}
 			consider(p)

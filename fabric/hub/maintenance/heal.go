@@ -29,6 +29,13 @@ type healState struct {
 	files  []string             // paths that need the packs, at most maxNamed
 }
 
+// isOutdated reports whether the bad packs must be examined again. maxListed is the limit of seen.
+func (h *healState) isOutdated(bad []namespace.Pack, gen uint64, maxListed int) bool {
+	hasSameDamage := gen == h.gen && slices.Equal(numbers(bad), h.packs)
+	mayHaveLeftOutBlobs := len(h.wanted) == 0 && len(h.seen) == maxListed // all that fitted into the list are healed
+	return !hasSameDamage || mayHaveLeftOutBlobs
+}
+
 // Damage is what Heal could not repair.
 type Damage struct {
 	Blobs int      // live blobs that neither the bucket nor a spoke has, not counting those below a lost manifest node
@@ -48,10 +55,11 @@ func (c *Collector) Heal(ctx context.Context) (Damage, error) {
 	switch {
 	case len(bad) == 0:
 		*h = healState{}
-	case gen != h.gen || !slices.Equal(numbers(bad), h.packs) || len(h.wanted) == 0 && len(h.seen) == c.cfg.MaxListed:
+	case h.isOutdated(bad, gen, c.cfg.MaxListed):
 		*h = healState{packs: numbers(bad), gen: gen, unread: map[storage.Ref]bool{}, seen: map[storage.Ref]bool{}}
 		var healed bool
-		if healed, err = c.healByOwnIndex(ctx, bad); err == nil && !healed {
+		healed, err = c.healByOwnIndex(ctx, bad)
+		if err == nil && !healed {
 			err = c.survey(ctx, bad)
 		}
 	}
@@ -87,7 +95,8 @@ func (c *Collector) healByOwnIndex(ctx context.Context, bad []namespace.Pack) (h
 		}
 		all = append(all, refs...)
 	}
-	if all = group.Unhealed(c.deps.State, all); len(all) == 0 {
+	all = group.Unhealed(c.deps.State, all)
+	if len(all) == 0 {
 		return true, nil
 	}
 	err = c.copyReadable(ctx, all)
@@ -140,7 +149,8 @@ func (c *Collector) findAffected(bad []namespace.Pack) (roots []storage.Ref) {
 		if r.Kind != storage.Node || !lost[namespace.SumOf(r.Ref)] {
 			continue
 		}
-		if roots = append(roots, r.Ref); r.Ino != 0 && len(inos) < maxNamed {
+		roots = append(roots, r.Ref)
+		if r.Ino != 0 && len(inos) < maxNamed {
 			inos[fabric.Ino(r.Ino)] = true
 		}
 	}

@@ -52,7 +52,10 @@ func (c *Collector) mark(ctx context.Context, space collect.Space, roots iter.Se
 			if err := work(); err != nil {
 				return err
 			}
-		} else if markers.Go(work); ctx.Err() != nil {
+			continue
+		}
+		markers.Go(work)
+		if ctx.Err() != nil {
 			break
 		}
 	}
@@ -155,7 +158,8 @@ func (l *lockedView) page(from, to []byte) (page [][2][]byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for key, value := range l.view.Scan(from, to) {
-		if page = append(page, [2][]byte{slices.Clone(key), slices.Clone(value)}); len(page) == 256 {
+		page = append(page, [2][]byte{slices.Clone(key), slices.Clone(value)})
+		if len(page) == 256 {
 			break
 		}
 	}

@@ -21,9 +21,9 @@ import (
 // The clock determines scrub's position: a third into the period, it is a third of the way through the packs. So it
 // reads evenly, and needs no state across restarts and leader changes.
 
-// scrubState is scrub's state since the Collector started.
+// scrubState is scrub's state since the Collector started. Collector.repairing guards it.
 type scrubState struct {
-	begun bool
+	begun bool   // round and last have been set from the clock since this node began to lead
 	round int64  // number of the current period
 	last  uint64 // number of the last pack read
 
@@ -33,7 +33,7 @@ type scrubState struct {
 	passed  int           // those up to last
 	counted time.Duration // when, by the clock
 
-	bytes, bad, lost atomic.Int64 // read without a lock
+	bytes, bad, lost atomic.Int64 // as in Scrubbed; they need no lock
 }
 
 // Scrubbed is scrub's progress.
@@ -82,11 +82,12 @@ func (c *Collector) scrubInTurn(ctx context.Context) error {
 			most = due + 1 - s.passed
 		}
 		packs, more := c.nextPacks(s.last, namespace.PackWhole, most, budget)
+		noneLeft := !more && len(packs) == 0
 		switch {
-		case !more && len(packs) == 0 && s.round < round:
+		case noneLeft && s.round < round:
 			s.round, s.last, s.passed = round, 0, 0
 			continue
-		case !more && len(packs) == 0 || most <= 0:
+		case noneLeft || most <= 0:
 			return nil
 		case budget <= 0:
 			c.deps.Slog.Warn("scrub is falling behind its schedule", "packs_read", s.passed, "packs_due", due+1)
@@ -112,7 +113,8 @@ func (c *Collector) countPacks(now time.Duration) {
 	s := &c.scrub
 	s.packs, s.passed, s.counted = 0, 0, now
 	c.eachPack(0, namespace.PackWhole, func(p namespace.Pack) bool {
-		if s.packs++; p.Number <= s.last {
+		s.packs++
+		if p.Number <= s.last {
 			s.passed++
 		}
 		return true
@@ -123,7 +125,12 @@ func (c *Collector) countPacks(now time.Duration) {
 func (c *Collector) eachPack(last uint64, first namespace.PackState, visit func(namespace.Pack) bool) {
 	c.view(func(v kv.View) {
 		for p := range namespace.PacksFrom(v, last) {
-			if p.Number > last && p.State >= first && p.State <= namespace.PackBad && !visit(p) {
+			hasWantedState := p.State >= first && p.State <= namespace.PackBad
+			if p.Number <= last || !hasWantedState {
+				continue
+			}
+			goesOn := visit(p)
+			if !goesOn {
 				return
 			}
 		}
@@ -237,10 +244,12 @@ func (c *Collector) verify(
 	ctx context.Context, p namespace.Pack, ifGood namespace.PackState, object []byte,
 ) (blobs []storage.Blob, bad bool, err error) {
 	for range 2 { // the damage may have happened in transit
-		if err = c.deps.Bucket.Get(ctx, p.Key, 0, object); err == nil {
+		err = c.deps.Bucket.Get(ctx, p.Key, 0, object)
+		if err == nil {
 			blobs, err = c.intactBlobs(object)
 		}
-		if bad = damaged(err); !bad {
+		bad = damaged(err)
+		if !bad {
 			break
 		}
 	}

@@ -31,7 +31,7 @@ type packUses struct {
 	recent  map[uint64]collect.Use // empty after the count if there are runs
 	scratch kv.View
 	table   useTable
-	runs    uint32
+	runs    uint32 // in the scratch space, numbered from 1; an empty run 0 marks a pack that is forgotten
 }
 
 // packsInMemory is how many packs a task keeps in memory. The default takes about 20 MB as counts, and twice that as records.

@@ -22,7 +22,8 @@ const (
 	maxPlaces = 32
 )
 
-// Library is the lists of a namespace. The zero value is empty.
+// Library is the lists of a namespace. The zero value is empty. It stays within MaxBytes and MaxLists, and no list in it covers
+// another.
 type Library struct {
 	lists []*Stored // the oldest first
 	clock uint64    // counts uses
@@ -30,11 +31,11 @@ type Library struct {
 
 // Stored is a list in a Library.
 type Stored struct {
-	id    uint64
+	id    uint64 // from the digest of data; never 0
 	spoke string // that has sent it
-	data  []byte
+	data  []byte // the encoded list
 	index startlist.Index
-	used  uint64 // only this changes
+	used  uint64 // the Library's clock at the last use; no other field changes
 }
 
 // Prepare returns a spoke's list in the form in which it is kept. That takes a while, and needs no Library.
@@ -108,7 +109,8 @@ func (lib *Library) Find(q *startlist.Query, reads []startlist.Key) (best Match,
 		}
 		place := -1
 		for range maxPlaces {
-			if place = s.index.Find(latest, place+1); place < 0 {
+			place = s.index.Find(latest, place+1)
+			if place < 0 {
 				break
 			}
 			if n := s.countNear(place, latest, reads); n > most {

@@ -22,11 +22,11 @@ const (
 // Reader shows lists as the user of one query may see them.
 type Reader struct {
 	v    kv.View
-	root fabric.Ino
+	root fabric.Ino // of the query's portal
 	who  fabric.Cred
 	// named has the entries that the query names. The user knows of them, even if it may not list their directories.
 	named   map[entry]bool
-	counted int
+	counted int // the entries that describe has listed so far; see maxCounted
 }
 
 type entry struct {
@@ -122,7 +122,8 @@ func (r *Reader) describe(n *startlist.Name, at *place) {
 	}
 	if at.allows(startlist.ReadDir) && r.counted < maxCounted {
 		page, all := namespace.ListByName(r.v, n.Ino, "", maxEntries)
-		if r.counted += len(page); all {
+		r.counted += len(page)
+		if all {
 			n.Entries = int32(max(len(page), 1))
 		}
 	}
@@ -136,7 +137,8 @@ func (r *Reader) resolve(l *startlist.List, own bool) []place {
 	for i := 1; i < len(places); i++ {
 		dir := &places[l.Names[i].Dir]
 		e := entry{dir.attr.Ino, l.Names[i].Name}
-		isVisible := !dir.inside || dir.allows(startlist.ReadDir) || dir.allows(startlist.Search) && (own || r.named[e])
+		mayLookUp := dir.allows(startlist.Search) && (own || r.named[e])
+		isVisible := !dir.inside || dir.allows(startlist.ReadDir) || mayLookUp
 		if dir.attr.Type != fabric.TypeDir || !isVisible || e.name == fabric.SnapshotDir {
 			continue
 		}
@@ -169,7 +171,9 @@ func (r *Reader) leftInSnapshot(a fabric.Attr, may fabric.Perm) fabric.Perm {
 	if now.Iver <= a.Iver {
 		return may
 	}
-	if moved := now.Moved > a.Iver || a.Type == fabric.TypeDir && now.Dir != a.Parent.Live(); moved && a.Ino != r.root {
+	hasOtherParent := a.Type == fabric.TypeDir && now.Dir != a.Parent.Live()
+	wasMoved := now.Moved > a.Iver || hasOtherParent
+	if wasMoved && a.Ino != r.root {
 		return 0
 	}
 	a.SetPermissions(now.Permissions)

@@ -34,22 +34,23 @@ type Service struct {
 	now          func() fabric.Instant
 	small, large chan struct{} // one slot for each walk
 
-	mu    sync.Mutex // guards the fields below, and tree.asked and tree.bytes
-	trees map[string]*tree
-	bytes int
+	mu    sync.Mutex       // guards the fields below, and tree.asked and tree.bytes
+	trees map[string]*tree // by root, path and patterns
+	bytes int              // the sum of their bytes
 }
 
+// tree is the result of the last walk of one tree.
 type tree struct {
-	asked fabric.Instant
-	bytes int
+	asked fabric.Instant // when a node last asked for it
+	bytes int            // what it counts against maxBytes
 
 	turn     chan struct{} // is held to use the fields below
 	walked   fabric.Instant
-	revision namespace.Revision
-	names    int
-	list     []byte
-	digest   uint64 // 0 before the first walk
-	err      error
+	revision namespace.Revision // of the state that was walked
+	names    int                // that the walk has looked at
+	list     []byte             // the encoded files
+	digest   uint64             // of list; 0 before the first walk
+	err      error              // the answer until the next walk
 }
 
 // New returns a Service that reads the committed state through view.
@@ -66,8 +67,8 @@ func (s *Service) Answer(ctx context.Context, q survey.Query) (survey.Page, erro
 		return survey.Page{}, fabric.TooBig
 	}
 	t := s.treeOf(key)
-	if !take(ctx, t.turn) {
-		return survey.Page{}, fabric.Canceled
+	if err := take(ctx, t.turn); err != nil {
+		return survey.Page{}, err
 	}
 	defer func() { <-t.turn }()
 	isReading := q.Known == t.digest && q.Have < int64(len(t.list)) // a new list would make the caller start over
@@ -84,12 +85,13 @@ func (s *Service) Answer(ctx context.Context, q survey.Query) (survey.Page, erro
 	return survey.Page{Digest: t.digest, Files: rest[:min(len(rest), survey.MaxPage)], More: len(rest) > survey.MaxPage}, t.err
 }
 
-func take(ctx context.Context, slots chan struct{}) bool {
+// take waits for a slot. It returns Canceled if ctx ends first.
+func take(ctx context.Context, slots chan struct{}) error {
 	select {
 	case slots <- struct{}{}:
-		return true
+		return nil
 	case <-ctx.Done():
-		return false
+		return fabric.Canceled
 	}
 }
 
@@ -122,8 +124,8 @@ func (s *Service) refresh(ctx context.Context, t *tree, what survey.Tree) error 
 	if t.names >= largeTree {
 		slots = s.large
 	}
-	if !take(ctx, slots) {
-		return fabric.Canceled
+	if err := take(ctx, slots); err != nil {
+		return err
 	}
 	defer func() { <-slots }()
 	s.view(func(v kv.View) {

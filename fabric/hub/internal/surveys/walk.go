@@ -59,7 +59,8 @@ func (w *walk) list(ctx context.Context, d directory) error {
 	for from, eof := "", false; !eof; {
 		var page []namespace.Dirent
 		page, eof = namespace.ListByName(w.v, d.ino, from, pageSize)
-		if w.names += len(page); w.names > survey.MaxNames {
+		w.names += len(page)
+		if w.names > survey.MaxNames {
 			return fabric.TooBig
 		}
 		if ctx.Err() != nil {
