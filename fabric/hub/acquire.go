@@ -110,7 +110,7 @@ func (s *Session) checkWants(wants []rights.Want) error {
 }
 
 // acquireRights waits for the table to answer wants and logs any W. It returns after a barrier or proposal that began
-// after the rights were recorded, so they protect whatever the caller reads next.
+// after the rights were recorded, so they protect whatever the caller reads next. settled is as in wait, and is for vouch.
 func (s *Session) acquireRights(ctx context.Context, wants []rights.Want) (g []rights.Grant, settled fabric.Ino, err error) {
 	w, err := s.submitWants(wants)
 	if err != nil {
@@ -163,7 +163,8 @@ func (s *Session) submitWants(wants []rights.Want) (*wait, error) {
 		w.settled = min(w.settled, c.base)
 	}
 	for i, x := range wants {
-		if !n.snapshotDirs.mayGrant(x.Ino) {
+		mayGrant := n.snapshotDirs.admit(x.Ino)
+		if !mayGrant {
 			w.answerNoRight(i, x.Ino)
 			continue
 		}

@@ -138,10 +138,10 @@ func (w *catalogueWriter) send(blobs ...storage.Blob) error {
 // chunkWriter cuts what is written into chunks of one size.
 type chunkWriter struct {
 	hasher  *chunk.Hasher
-	size    int
+	size    int // of a chunk, in bytes
 	send    func(...storage.Blob) error
-	pending []byte
-	refs    []storage.Ref
+	pending []byte        // the start of the next chunk
+	refs    []storage.Ref // the chunks so far
 }
 
 // Write implements io.Writer.

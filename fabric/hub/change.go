@@ -11,7 +11,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 )
 
-// Apply implements spoke.Hub. It fills in the Expect, Holders and Wall fields of c.
+// Apply implements spoke.Hub. It commits a command, and returns its result with the W rights on the inodes that it has created.
+// It fills in the Expect, Holders and Wall fields of c.
 func (s *Session) Apply(ctx context.Context, c namespace.Command) ([]rights.Grant, namespace.Result, error) {
 	var none namespace.Result
 	end, err := s.begin(ctx)
@@ -53,7 +54,7 @@ func (s *Session) Apply(ctx context.Context, c namespace.Command) ([]rights.Gran
 		grants, res, raced, err := s.attempt(ctx, &c)
 		<-s.n.changes
 		if err == nil && !raced {
-			s.arriveByCommand(ctx, c.Ops, res.Ops, grants)
+			s.arriveByCommand(ctx, c.Ops, res.Ops, grants) // records where the node writes, for other nodes' followNeighbours
 		}
 		if err != nil || !raced {
 			return grants, res, err
@@ -110,7 +111,7 @@ func (s *Session) awaitSlotOrder(ctx context.Context, f namespace.Origin) (leave
 // attempt records the command's intents, proposes it, and passes the result to the table. raced means that nothing
 // changed because a name had come to mean another inode, or a cached lock was in the way.
 // See "Order of a change" in docs/internals/coherence.md.
-func (s *Session) attempt(ctx context.Context, c *namespace.Command) ([]rights.Grant, namespace.Result, bool, error) {
+func (s *Session) attempt(ctx context.Context, c *namespace.Command) (_ []rights.Grant, _ namespace.Result, raced bool, _ error) {
 	n := s.n
 	undo := n.planUndo(s.node, c.Ops...)
 	intents, victims := s.intentsOf(c.Ops, undo.intents...)
@@ -134,7 +135,7 @@ func (s *Session) attempt(ctx context.Context, c *namespace.Command) ([]rights.G
 	if err == nil {
 		err = verdictError(res)
 	}
-	raced := err == nil && slices.ContainsFunc(res.Ops, func(r namespace.OpResult) bool { return r.Raced })
+	raced = err == nil && slices.ContainsFunc(res.Ops, func(r namespace.OpResult) bool { return r.Raced })
 	if err != nil || raced {
 		n.mu.Lock()
 		defer n.mu.Unlock()
@@ -147,6 +148,8 @@ func (s *Session) attempt(ctx context.Context, c *namespace.Command) ([]rights.G
 		}
 		return nil, namespace.Result{}, raced, err
 	}
+
+	// The command is committed, although some of its ops may have failed. The rest brings the leader's memory up to date.
 	if c.From.Seq >= lastSeq {
 		n.Retire(s.id, s.epoch)
 	}
@@ -222,7 +225,8 @@ func (s *Session) dropIntents(id uint64) {
 }
 
 // prepare stamps the command and fills in which sessions may have open the inodes that lose a name. The table knows
-// that by now, because all other nodes have acknowledged.
+// that by now, because all other nodes have acknowledged. It returns the context of the term, and a creation if the command may
+// create inodes with W. The caller must end that creation.
 func (s *Session) prepare(c *namespace.Command, id uint64, victims []unlinked) (context.Context, *creation, error) {
 	n := s.n
 	n.mu.Lock()

@@ -50,7 +50,9 @@ func (n *Namespace) Replica(node string, t namespace.Ticket) (transfer.Blobs, er
 		switch {
 		case !known || s.Epoch != t.Epoch:
 			return storage.ErrUnavailable // it has ended, or this node lags; only the leader knows which
-		case s.Node != node || !s.SameSecret(sha256.Sum256(t.Secret[:])) || write && s.ReadOnly:
+		case s.Node != node || !s.SameSecret(sha256.Sum256(t.Secret[:])):
+			return storage.ErrDenied
+		case write && s.ReadOnly:
 			return storage.ErrDenied
 		}
 		return nil
@@ -130,8 +132,8 @@ type blobs struct {
 	n      *Namespace
 	id     fabric.SessionID
 	epoch  uint64
-	log    Log // in which pins are proposed
-	usable func(write bool) error
+	log    Log                    // in which pins are proposed
+	usable func(write bool) error // refuses a session that has ended, and writes by a read-only one
 }
 
 // check refuses a call that is not allowed or not possible now.

@@ -24,9 +24,9 @@ const (
 // absentClients are the clients without a node. Their grace periods start anew in each term, because no client can
 // reclaim while there is no leader. Namespace.mu guards it.
 type absentClients struct {
-	term     fabric.Term
+	term     fabric.Term // of the last review; since counts only in that term
 	reviewed fabric.Instant
-	since    map[namespace.ExpireClient]fabric.Instant
+	since    map[namespace.ExpireClient]fabric.Instant // when a review first found each client absent, by the op that would expire it
 }
 
 func expiryOf(c *namespace.Client) namespace.ExpireClient {

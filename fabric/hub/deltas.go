@@ -106,7 +106,8 @@ func (n *Namespace) inDeltas(
 		for len(rest) > 0 {
 			group := firstGroup(rest)
 			rest = rest[len(group):]
-			if !n.yieldDeltas(ctx, c, group, bases, fetch, yield) {
+			goesOn := n.yieldDeltas(ctx, c, group, bases, fetch, yield)
+			if !goesOn {
 				return
 			}
 		}

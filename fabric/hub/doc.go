@@ -11,6 +11,20 @@
 // A change (Apply) records intents on the inodes that it touches. The table recalls other nodes' rights on them, and
 // the command is proposed when the table lets it proceed. Changes in one directory are not serialized.
 //
+// # The way of a publish
+//
+// A publish has no call of its own. It is the op namespace.Publish in a command, and takes the way of every change (change.go).
+//
+//  1. The file's blobs come first, through [Session.Blobs] or [Namespace.Replica]. Package pack stores them in the bucket and logs
+//     them through [Index], which pins them for the session. A blob that the hub already has is pinned when the spoke asks about it.
+//  2. [Session.Apply] admits the command, and waits for the earlier commands of its slot.
+//  3. attempt records the command's intents, and waits for the recalls. A publish under W needs none.
+//  4. group.Commit puts the command into the log. At each hub node, namespace.Apply then checks the session's W or the base version,
+//     and the pin, and gives the file its new content. If it refuses, the op's result has the code, and the call has no error.
+//  5. finishCommand tells the table, which removes the intents. Apply returns the result, with the file's new attributes.
+//
+// The spoke's half is in the comment of package fabric/spoke/internal/writeback.
+//
 // # Invariants
 //
 //   - A reply that depends on leadership is sent only after a barrier or proposal of the same term. A new term fails

@@ -95,7 +95,7 @@ const (
 // streamTakeovers is a run of event streams that have each replaced one whose caller was still waiting.
 type streamTakeovers struct {
 	current context.Context // of the newest stream, or nil
-	last    fabric.Instant
+	last    fabric.Instant  // when that began
 	count   int
 }
 

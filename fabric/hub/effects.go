@@ -12,12 +12,12 @@ import (
 
 // wait collects the table's answers for one caller. Namespace.mu guards it until done is closed.
 type wait struct {
-	left    int
+	left    int            // answers that are outstanding; done is closed when it reaches 0
 	grants  []rights.Grant // by index of the want
 	code    fabric.Code    // the first that is not OK
 	pending map[uint64]int // from the ID of a want or change to its index
 	done    chan struct{}
-	settled fabric.Ino // the table knew the W rights of all inodes up to this one
+	settled fabric.Ino // when it was asked, the table knew the W rights of all inodes up to this one; see creation
 	buckets []uint16   // inode groups whose interest must still be logged
 }
 
@@ -71,10 +71,10 @@ func (w *wait) countAnswer() {
 
 // expectLocked registers an answer that w waits for, and returns its ID.
 func (n *Namespace) expectLocked(w *wait, at int) (id uint64) {
-	n.next++
-	w.pending[n.next] = at
-	n.waits[n.next] = w
-	return n.next
+	n.lastID++
+	w.pending[n.lastID] = at
+	n.waits[n.lastID] = w
+	return n.lastID
 }
 
 // step passes one event to the table.
@@ -272,7 +272,8 @@ func (n *Namespace) removeSession(id fabric.SessionID, epoch uint64) {
 	s.fenceLocked()
 }
 
-// creation is a command in progress that may create inodes with W. Their numbers are above base.
+// creation is a command in progress that may create inodes with W. Their numbers are above base. The log has that W before the table
+// does, so until done is closed, the table's answers about such inodes may overlook a writer.
 type creation struct {
 	base fabric.Ino
 	done chan struct{}

@@ -180,7 +180,7 @@ func (o *object) chunk(ctx context.Context, c storage.Class, ref storage.Ref, of
 // recentReads remembers roughly the last million chunks that were read from sources, in 4 MiB.
 type recentReads struct {
 	allocate sync.Once
-	slots    []atomic.Uint32
+	slots    []atomic.Uint32 // each has a tag of the last chunk that fell into it
 }
 
 // note records a read, and reports whether it remembers an earlier one.
@@ -196,7 +196,7 @@ func (r *recentReads) note(ref storage.Ref) (isRepeat bool) {
 type object struct {
 	namespace.Object
 	n    *Namespace
-	from namespace.ImportSpec
+	from namespace.ImportSpec // without a Bucket if the import has ended
 	tree manifest.External
 	// ownDigests takes the place of the recorded digests while an object is copied that has no record yet.
 	ownDigests []uint64

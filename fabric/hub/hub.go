@@ -139,6 +139,9 @@ type Deps struct {
 }
 
 // Namespace serves one namespace while this node leads its Raft group.
+//
+// Its sessions, rights and waiters belong to one term, and there is no session while term is 0. takeOver loads the sessions and
+// their W from the log. stepDown fails all waiters, and forgets the sessions and their rights.
 type Namespace struct {
 	cfg             Config
 	deps            Deps
@@ -146,10 +149,10 @@ type Namespace struct {
 	changes         chan struct{}            // semaphore for commands in progress
 	ownSession      chan struct{}            // semaphore for the hub's own session; capacity 1
 	imports         chan struct{}            // wakes the importer; capacity 1
-	outdated        chan storage.ObjectID    // for the refresher
-	lostImports     atomic.Pointer[[]string] // from the surveyor
-	sourceReads     recentReads
-	sourceGets      hedge.Hedger
+	outdated        chan storage.ObjectID    // imported objects that have changed at their source, for the refresher
+	lostImports     atomic.Pointer[[]string] // the surveyor's latest result; see LostImports
+	sourceReads     recentReads              // decides which imported chunks are cached
+	sourceGets      hedge.Hedger             // repeats slow GETs of imported objects
 	deltas          keptDeltas
 	scans           fileScans
 	uploads         uploads
@@ -164,36 +167,36 @@ type Namespace struct {
 	leaderCtx context.Context
 	ready     chan struct{} // closed while term is not 0
 	table     *rights.Table
-	effects   []rights.Effect
-	sessions  map[fabric.SessionID]*Session
-	byNode    map[string]*Session
-	next      uint64
-	waits     map[uint64]*wait
-	lease     rights.LeaseEffect // produced by the last step of the table
+	effects   []rights.Effect               // an empty buffer that stepLocked reuses
+	sessions  map[fabric.SessionID]*Session // those that have not ended
+	byNode    map[string]*Session           // the newest of each node
+	lastID    uint64                        // of the newest want or change
+	waits     map[uint64]*wait              // by the ID of a want or change that the table has yet to answer
+	lease     rights.LeaseEffect            // produced by the last step of the table
 	pending   pendingEffects
 	absent    absentClients
 	wake      chan struct{} // wakes runEffects; capacity 1
 	// creations are the commands in progress that may create an inode with W, oldest first. The table knows the W
-	// rights of all inodes up to the first one's base.
+	// rights of all inodes up to the lowest of their bases.
 	creations    []*creation
-	highest      fabric.Ino
+	highest      fabric.Ino // the highest inode in the results of this term's commands; a new creation's base is at most that
 	snapshotDirs snapshotDirs
 	lateSnapshot lateSnapshot
 	lockQueues   map[fabric.Ino][]*lockWait // lock waiters, in order of arrival
 	lockReturned chan struct{}              // closed when a cached lock comes back; may be nil
-	keptLocks    map[fabric.Ino][]keptLock
+	keptLocks    map[fabric.Ino][]keptLock  // reserved for the next process of a node
 	counts       Counts
 	ended        endedSessions
-	unanswering  refusalRuns // of renewals, for an overdue recall
-	overQuota    refusalRuns // of changes
-	neighbours   *rights.Neighbours
-	sites        siteFinder    // has its own lock
-	pollNews     chan struct{} // see wakePollersLocked; may be nil
+	unanswering  refusalRuns        // of renewals, for an overdue recall
+	overQuota    refusalRuns        // of changes
+	neighbours   *rights.Neighbours // where each user writes at each node
+	sites        siteFinder         // has its own lock
+	pollNews     chan struct{}      // see wakePollersLocked; may be nil
 }
 
 // pendingEffects holds the table's effects that need I/O, which cannot be done under Namespace.mu.
 type pendingEffects struct {
-	pushes   []rights.PushEffect
+	pushes   []rights.PushEffect // sendPushes takes these, and runEffects the others
 	drops    []rights.DropWEffect
 	forget   []rights.ForgetEffect
 	expire   []rights.Expire
@@ -272,7 +275,11 @@ func (n *Namespace) serve(ctx context.Context, term fabric.Term, changed <-chan 
 		}
 		end()
 	})
-	for !n.takeOver(leaderCtx, term) {
+	for {
+		leads := n.takeOver(leaderCtx, term)
+		if leads {
+			break
+		}
 		if !retry.Sleep(leaderCtx, n.cfg.Tick) {
 			return
 		}

@@ -22,7 +22,7 @@ type intentSet struct {
 	ops     []namespace.Op // the whole command
 	s       *Session
 	v       kv.View
-	list    []rights.Intent
+	list    []rights.Intent // in any order, and possibly several for one inode
 	victims []unlinked
 	made    []fabric.Ino // by deferred ops of this command
 }

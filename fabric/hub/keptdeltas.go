@@ -43,7 +43,8 @@ func (k *keptDeltas) find(cache pack.BlobCache, ref storage.Ref, base delta.Base
 		return storage.Blob{}, false
 	}
 	data := make([]byte, length)
-	found = cache.ReadCached(keptRef(ref, length), data) && bytes.HasPrefix(data, base.Append(nil))
+	filled := cache.ReadCached(keptRef(ref, length), data)
+	found = filled && bytes.HasPrefix(data, base.Append(nil))
 	return storage.Blob{Ref: ref, Kind: storage.Chunk, Form: delta.Form, Data: data}, found
 }
 

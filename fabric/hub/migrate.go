@@ -78,8 +78,9 @@ func (s *Session) copyObjects(ctx context.Context, count int, objectAt func(int)
 
 // unreadable reports whether an error concerns one object and will not pass by itself.
 func unreadable(err error) bool {
-	return errors.Is(err, storage.ErrChanged) || errors.Is(err, storage.ErrArchived) ||
-		errors.Is(err, storage.ErrDenied) || errors.Is(err, storage.ErrInvalid)
+	isGone := errors.Is(err, storage.ErrChanged) || errors.Is(err, storage.ErrArchived)
+	isRefused := errors.Is(err, storage.ErrDenied) || errors.Is(err, storage.ErrInvalid)
+	return isGone || isRefused
 }
 
 // chunkObject chunks an imported object as a spoke would chunk the same bytes, sends its blobs to out, children first,

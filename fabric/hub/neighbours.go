@@ -117,7 +117,8 @@ func (s *Session) followNeighbours(ctx context.Context, ops []namespace.Op) (ref
 	var at rights.Site
 	var victim fabric.Attr
 	n.view(func(v kv.View) {
-		if at = n.sites.of(v, change.UID, change.Dir); change.JobAge > 0 {
+		at = n.sites.of(v, change.UID, change.Dir)
+		if change.JobAge > 0 {
 			victim = victimOf(v, ops[0])
 		}
 	})
@@ -142,7 +143,10 @@ func (s *Session) followNeighbours(ctx context.Context, ops []namespace.Op) (ref
 	born := n.deps.Boot().Add(time.Duration(victim.Btime) - time.Duration(n.deps.Wall().UnixNano()))
 	mayRelyOn := func(node string, from rights.Site, reach rights.Reach) bool {
 		u, ok := n.unfinishedLocked(node, from, reach, victim.Ino)
-		return ok && !u.Named && jobBegan < u.Since && born < u.Heard.Add(n.cfg.Rights.Lease)
+		leftOtherFiles := ok && !u.Named // the victim is not among the node's unfinished files
+		jobRanThen := jobBegan < u.Since
+		victimIsOlder := born < u.Heard.Add(n.cfg.Rights.Lease) // than the end of the node's lease
+		return leftOtherFiles && jobRanThen && victimIsOlder
 	}
 	refused = slices.ContainsFunc(lost, func(node string) bool { return mayRelyOn(node, at, reach) }) ||
 		slices.ContainsFunc(s.overtaken, func(o overtaken) bool {

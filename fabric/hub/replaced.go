@@ -26,14 +26,14 @@ const (
 
 // replacements remembers the files that have recently replaced another or been replaced. It is safe for concurrent use.
 type replacements struct {
-	mu                sync.Mutex // guards the maps, and what is in them
-	current, previous map[fabric.Ino]*fileVersion
+	mu                sync.Mutex                  // guards the maps, and what is in them
+	current, previous map[fabric.Ino]*fileVersion // two generations; current replaces previous when it has maxVersions
 }
 
 // fileVersion is one of the files that have followed each other under a name.
 type fileVersion struct {
 	name     *replacedName
-	replaced bool
+	replaced bool           // a later version has taken the name
 	deadline fabric.Instant // of all waits at this version; 0 until its first reader
 	readers  int            // whose turn it is
 	read     chan struct{}  // closed when readers drops to 0
@@ -43,7 +43,7 @@ type fileVersion struct {
 // replacedName is what the versions under one name share.
 type replacedName struct {
 	writer     fabric.SessionID // the latest
-	turnsUntil fabric.Instant
+	turnsUntil fabric.Instant   // readers get turns until then
 	// slow means that an upload has outlasted a turn. Only opens and reads then get turns, for as long as the upload takes.
 	slow bool
 }

@@ -12,13 +12,15 @@ import (
 
 // Session is one node's session during one term of this leader. It implements spoke.Hub and is safe for concurrent use.
 // After the term it returns Unavailable, and Resume returns its successor.
+//
+// While code is OK, the session is in Namespace.sessions, and its term is the current one. Once code is set, it never changes.
 type Session struct {
 	n            *Namespace
 	id           fabric.SessionID
 	epoch        uint64
 	node         string
 	readOnly     bool
-	answersPolls bool
+	answersPolls bool     // its node's release knows rights.Poll
 	secretHash   [32]byte // SHA-256 of the secret
 	term         fabric.Term
 	calls        chan struct{} // semaphore for calls in progress
@@ -27,20 +29,20 @@ type Session struct {
 	// code and the fields below.
 	done        chan struct{}
 	code        fabric.Code
-	lastRenewal fabric.Instant
-	used        bool // its node has renewed it in this epoch
-	standIn     bool
+	lastRenewal fabric.Instant // when this leader received it; at first, when this leader opened or loaded the session
+	used        bool           // its node has renewed it in this epoch
+	standIn     bool           // see MarkStandIn
 	rivalry     rivalry
 	takeovers   streamTakeovers
-	messages    []rights.Message
-	newMessages chan struct{}   // signals new messages; capacity 1
-	stream      int             // number of the Events call that receives them
-	overflow    bool            // messages were lost, so the stream must end
-	lockWaits   int             // locks it waits for
-	finishing   []*writeChanges // of the commands that are reading the state
-	overtaken   []overtaken
+	messages    []rights.Message // queued for the event stream
+	newMessages chan struct{}    // signals new messages; capacity 1
+	stream      int              // number of the Events call that receives them
+	overflow    bool             // messages were lost, so the stream must end
+	lockWaits   int              // locks it waits for
+	finishing   []*writeChanges  // of the commands that are reading the state
+	overtaken   []overtaken      // its latest changes that went ahead of a silent node's files, oldest first
 
-	slots slots
+	slots slots // has its own lock
 }
 
 // newSessionLocked returns the object for a session that is in the log.

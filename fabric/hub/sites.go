@@ -20,8 +20,8 @@ const (
 
 // siteFinder describes where users work. A directory does not store its name, so it remembers those. It is safe for concurrent use.
 type siteFinder struct {
-	mu    sync.Mutex // guards names
-	names recent.Map[fabric.Ino, *string]
+	mu    sync.Mutex                      // guards names
+	names recent.Map[fabric.Ino, *string] // of directories; "" if the search has failed
 }
 
 // of returns a user's site in a directory. Its Path is empty if there is no such directory.

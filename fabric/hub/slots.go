@@ -9,14 +9,14 @@ import (
 
 // slots orders the commands of each slot by sequence number.
 type slots struct {
-	mu      sync.Mutex // guards running; nothing is called under it
-	running map[uint16][]*slotCommand
+	mu      sync.Mutex                // guards running; nothing is called under it
+	running map[uint16][]*slotCommand // by slot, in any order
 }
 
 // slotCommand is one command in progress.
 type slotCommand struct {
 	seq  uint32
-	done chan struct{}
+	done chan struct{} // closed when it leaves the slot
 }
 
 // enter registers a command in a slot. ok is false if the slot is full.

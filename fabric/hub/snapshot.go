@@ -20,13 +20,13 @@ const maxSnapshotDirs = 16 << 10
 
 // snapshotDirs tracks the SnapshotDirs that nodes may have cached. Namespace.mu guards it.
 type snapshotDirs struct {
-	known    map[fabric.Ino]bool
-	changing int // snapshot changes in progress, during which no new right is given
+	known    map[fabric.Ino]bool // those that a change of snapshots must recall
+	changing int                 // snapshot changes in progress, during which no new right is given
 }
 
-// mayGrant reports whether rights on an inode may be granted. Only SnapshotDirs are restricted, because a snapshot
-// changes those of all directories at once.
-func (l *snapshotDirs) mayGrant(ino fabric.Ino) bool {
+// admit reports whether rights on an inode may be granted, and if so adds a SnapshotDir to known. Only SnapshotDirs are
+// restricted, because a snapshot changes those of all directories at once.
+func (l *snapshotDirs) admit(ino fabric.Ino) (mayGrant bool) {
 	if ino.Snapshot() != fabric.SnapshotNames || l.known[ino] {
 		return true
 	}
@@ -116,8 +116,8 @@ func (n *Namespace) applySchedule(ctx context.Context) error {
 
 // lateSnapshot is a scheduled snapshot that is due. Namespace.mu guards it.
 type lateSnapshot struct {
-	since fabric.Instant
-	why   error // nil if none is due
+	since fabric.Instant // when the leader found it due
+	why   error          // nil if none is due
 }
 
 var errUnfinished = errors.New("it waits for spokes to answer")

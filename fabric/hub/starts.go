@@ -62,7 +62,8 @@ func (s *Session) AddStart(ctx context.Context, l startlist.List) error {
 	lists, prepared := &s.n.starts, starts.Prepare(namespace.SpokeOf(s.node), &l)
 	lists.mu.Lock()
 	defer lists.mu.Unlock()
-	if lists.library.Add(prepared) {
+	isNew := lists.library.Add(prepared)
+	if isNew {
 		lists.unsaved = true
 	}
 	return nil

@@ -10,8 +10,8 @@ import (
 
 // plannedUndo is what a command will take back, because it clears the dirty markers of promised files. It is nearly always empty.
 type plannedUndo struct {
-	intents []rights.Intent
-	notes   []*namespace.NoteParked
+	intents []rights.Intent         // on the inodes that the undo changes
+	notes   []*namespace.NoteParked // the paths of the files that it may park
 }
 
 func (n *Namespace) planUndo(node string, ops ...namespace.Op) (u plannedUndo) {

@@ -12,7 +12,7 @@ import (
 type uploads struct {
 	mu      sync.Mutex // guards the fields below
 	running int
-	since   fabric.Instant // since when uploads have been running without a success
+	since   fabric.Instant // since when uploads have been running or failing without a success, or 0
 }
 
 // stallAfter is how long uploads may run without a success. The largest takes a second at 10 MB/s.

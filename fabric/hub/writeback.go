@@ -10,8 +10,8 @@ import (
 	"github.com/spokefs/spokefs/fabric/rights"
 )
 
-// This file handles changes that spokes have acknowledged and the hub does not have yet: deferred ops, and data under
-// dirty markers.
+// This file keeps reads correct while spokes have acknowledged changes that the hub does not have yet: deferred ops, unpublished
+// writes, and data under dirty markers. Those changes themselves arrive through Apply.
 
 // madeBy returns the inodes that the deferred ops in ops create.
 func madeBy(ops []namespace.Op) (made []fabric.Ino) {
@@ -40,7 +40,8 @@ func (s *Session) lag(v kv.View, ino fabric.Ino) fabric.Code {
 }
 
 // readCurrent calls read until the directories that it returns are up to date, recalling W on them if necessary.
-// It returns Held if one of the directories is held. It records the read if another node has lost W on one.
+// It returns Held if one of the directories is held. It records the read if another node has lost W on one. Only what the last call
+// of read has found may be used.
 func (s *Session) readCurrent(ctx context.Context, read func(v kv.View) []fabric.Ino) error {
 	for range s.n.cfg.Races {
 		var code fabric.Code

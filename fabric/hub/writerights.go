@@ -17,7 +17,7 @@ import (
 type writeChanges struct {
 	granted   []fabric.Ino // created with W, according to the result
 	inherited []fabric.Ino // created by deferred ops
-	dropped   []fabric.Ino
+	dropped   []fabric.Ino // given back by a publish with DropW
 	returned  []fabric.Ino // since before the state was read; Namespace.mu guards it
 }
 
