@@ -134,7 +134,8 @@ func (d *Sender) deferOrSend(ctx context.Context, by meta.Caller, op namespace.O
 	}
 }
 
-// Commit makes a caller's deferred ops, and the writes to ino unless it is 0, as durable as the caller requires.
+// Commit makes a caller's deferred ops, and the writes to ino unless it is 0, as durable as the caller requires. It is the first
+// step of an fsync, and the comment of package writeback has the others.
 func (d *Sender) Commit(ctx context.Context, by meta.Caller, ino fabric.Ino) error {
 	ops := d.Meta.OpsBefore(ino).With(d.Closed.State(by.Writer, 0).LastOp)
 	return d.Files.Commit(ctx, writeback.Durability{Ino: ino, Ops: ops, AtSpoke: by.DurableAtSpoke, Hold: by.Hold})

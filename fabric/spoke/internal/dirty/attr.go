@@ -103,5 +103,7 @@ func (f *File) PublishWouldUndo(set fabric.SetBits) bool {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.dirty && (set&TimeBits != 0 || set&fabric.SetMode != 0 && f.killPriv)
+	undoesTimes := set&TimeBits != 0
+	undoesMode := set&fabric.SetMode != 0 && f.killPriv
+	return f.dirty && (undoesTimes || undoesMode)
 }

@@ -25,6 +25,9 @@ import (
 
 // File is the write state of a file. It exists from the first write for as long as the inode is cached.
 //
+// The file's content is overlay laid over base, up to size. Records enter in the order of their numbers, and leave oldest first. So
+// one number, such as syncedSeq, cutSeq or lockedSeq, is enough to tell whether any unpublished record has some property.
+//
 // The lock order is Flush, Writing, the lock of the metadata cache, and last the File's own.
 type File struct {
 	Ino     fabric.Ino
@@ -32,13 +35,13 @@ type File struct {
 	Writing env.Latch    // held while a record is appended to the journal
 	Waiters atomic.Int32 // callers waiting for the flush in progress
 
-	batch         int64        // the bytes of one upload
-	uploaded      atomic.Int64 // bytes that the flush in progress has uploaded
-	unwrittenNote atomic.Pointer[encodedNote]
-	noting        env.Latch // held while that is written
+	batch         int64                       // the bytes of one upload
+	uploaded      atomic.Int64                // bytes that the flush in progress has uploaded
+	unwrittenNote atomic.Pointer[encodedNote] // the latest note, until WriteNote takes it for the journal
+	noting        env.Latch                   // held while that is written
 
-	mu        sync.Mutex // guards the fields below; never held across I/O
-	base      namespace.Content
+	mu        sync.Mutex        // guards the fields below; never held across I/O
+	base      namespace.Content // the published content under the unpublished writes
 	baseState baseState
 	iver      uint64   // of base
 	hubIver   uint64   // the newest version at the hub that ctime accounts for
@@ -46,14 +49,14 @@ type File struct {
 	identity  Identity // as of the last note
 
 	dirty      bool
-	dirtySince fabric.Instant
+	dirtySince fabric.Instant // when the file became dirty, or when the last publish left it so
 	overlay    content.Overlay
-	records    []record
-	seq        uint64 // of the newest record
-	syncedSeq  uint64 // the newest record that Sync has acknowledged from the journal
-	cutSeq     uint64 // the newest record that has truncated the hub's content
+	records    []record // the unpublished ones, oldest first
+	seq        uint64   // of the newest record
+	syncedSeq  uint64   // the newest record that Sync has acknowledged from the journal
+	cutSeq     uint64   // the newest record that has truncated the hub's content
 
-	size         int64
+	size         int64 // with the unpublished writes, like mtime
 	mtime        fabric.Time
 	ctime        fabric.Time // of the last local change
 	atime        fabric.Time // set locally and not yet published, or 0
@@ -63,10 +66,10 @@ type File struct {
 
 	recovery   Recovery
 	parking    bool                    // its content is being parked or may be, and writers wait
-	urgent     bool                    // closed or synced: flush without lingering
+	urgent     bool                    // it is due without lingering, as after a close
 	unflushed  int64                   // bytes written since the last flush took its snapshot
 	followed   order.Version           // the newest version that a change waits for, while a flush is running for it
-	publishing *namespace.Publish      // sent to the hub, and not yet seen to be applied
+	publishing *namespace.Publish      // the op of the latest snapshot, until the hub is seen to have applied it
 	unanswered *Snapshot               // sent to the hub in a session that ended before the reply
 	endUpload  context.CancelCauseFunc // of the latest flush; may be nil
 
@@ -98,7 +101,7 @@ const (
 type record struct {
 	Seq   uint64
 	Place journal.Place
-	At    fabric.Time
+	At    fabric.Time // the mtime that it has given the file
 }
 
 // New returns the write state of a file without unpublished writes. batch is the size of one upload, in bytes.
@@ -222,7 +225,12 @@ func (f *File) Lacks(v order.Version) bool {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return len(f.records) > 0 && f.records[0].Seq <= v.Seq
+	return f.hasRecordUpToLocked(v.Seq)
+}
+
+// hasRecordUpToLocked reports whether the record seq, or an older one, is unpublished.
+func (f *File) hasRecordUpToLocked(seq uint64) bool {
+	return len(f.records) > 0 && f.records[0].Seq <= seq
 }
 
 // DirtyFor returns for how long the file has had unpublished writes. f may be nil.
@@ -299,7 +307,7 @@ func (f *File) Discard() Discarded {
 
 // takeRecordsLocked removes the records up to seq, and returns their places.
 func (f *File) takeRecordsLocked(seq uint64) (places Released) {
-	for len(f.records) > 0 && f.records[0].Seq <= seq {
+	for f.hasRecordUpToLocked(seq) {
 		places = append(places, f.records[0].Place)
 		f.records = f.records[1:]
 	}
@@ -328,7 +336,7 @@ func (f *File) NoteSynced(seq uint64) {
 func (f *File) HasSyncedData() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return len(f.records) > 0 && f.records[0].Seq <= f.syncedSeq
+	return f.hasRecordUpToLocked(f.syncedSeq)
 }
 
 // NoteRemoved records that this node has taken the file's last name.

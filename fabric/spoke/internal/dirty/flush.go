@@ -21,9 +21,9 @@ type Standing struct {
 
 // Snapshot is the state of a file that one flush uploads and publishes.
 type Snapshot struct {
-	Version content.Version
-	Op      namespace.Publish
-	Seq     uint64 // of the newest journal record in it
+	Version content.Version   // what is uploaded
+	Op      namespace.Publish // what is sent afterwards; the upload provides its Content
+	Seq     uint64            // of the newest journal record in it
 }
 
 // Verdict says what a flush must do.
@@ -83,7 +83,7 @@ func (f *File) PublishingWithoutW() bool {
 	return f.publishing != nil && f.publishing.Unheld
 }
 
-// takeLocked makes a snapshot the file's current state.
+// takeLocked copies the file's current state into a snapshot.
 func (f *File) takeLocked(p *Snapshot, holdsW bool) {
 	v := &p.Version
 	v.Base = f.base
@@ -104,9 +104,12 @@ func (f *File) takeLocked(p *Snapshot, holdsW bool) {
 func (f *File) Grow(p *Snapshot, cut int64) (more bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	undisturbed := f.dirty && f.publishing == &p.Op && f.recovery == Publishable && !f.lockLost &&
-		p.Version.Whole == (f.baseState == baseMayBeLost)
-	if undisturbed && f.seq > p.Seq && f.size > max(cut, fabric.MaxInline) && !f.overlay.ChangedBefore(cut, p.Seq) {
+	isLatestSnapshot := f.dirty && f.publishing == &p.Op
+	isPublishable := f.recovery == Publishable && !f.lockLost
+	baseIsAsTaken := p.Version.Whole == (f.baseState == baseMayBeLost)
+	undisturbed := isLatestSnapshot && isPublishable && baseIsAsTaken
+	hasMoreToCut := f.seq > p.Seq && f.size > max(cut, fabric.MaxInline)
+	if undisturbed && hasMoreToCut && !f.overlay.ChangedBefore(cut, p.Seq) {
 		f.takeLocked(p, true)
 	}
 	return !f.urgent
@@ -124,7 +127,11 @@ func (f *File) Applied(h *chunk.Hasher, there *namespace.Inode) *Snapshot {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	p := f.unanswered
-	if p == nil || f.recovery != Publishable || there.Mtime != p.Op.Mtime || !SameContent(h, &there.Content, &p.Op.Content) {
+	if p == nil || f.recovery != Publishable {
+		return nil
+	}
+	hubHasIt := there.Mtime == p.Op.Mtime && SameContent(h, &there.Content, &p.Op.Content)
+	if !hubHasIt {
 		return nil
 	}
 	return p
@@ -195,7 +202,9 @@ func (f *File) Due(now fabric.Instant, linger time.Duration, named bool) bool {
 	if !f.dirty || f.recovery != Publishable || f.followed.Seq != 0 {
 		return false
 	}
-	return (f.urgent || f.streamingLocked()) && named || now.Sub(f.dirtySince) >= linger
+	needsNoLingering := named && (f.urgent || f.streamingLocked())
+	hasLingered := now.Sub(f.dirtySince) >= linger
+	return needsNoLingering || hasLingered
 }
 
 // Hurry makes the file due without lingering, and reports whether it has unpublished writes.
@@ -246,7 +255,7 @@ func (f *File) Followed() bool {
 func (f *File) EndFollowIfPublished() (ended bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if len(f.records) == 0 || f.records[0].Seq > f.followed.Seq {
+	if !f.hasRecordUpToLocked(f.followed.Seq) {
 		f.followed = order.Version{}
 	}
 	return f.followed.Seq == 0

@@ -38,7 +38,7 @@ func (f *File) noteLockTagLocked(r *journal.Record) {
 }
 
 // underLockLocked reports whether an unpublished change was made under a lock.
-func (f *File) underLockLocked() bool { return len(f.records) > 0 && f.records[0].Seq <= f.lockedSeq }
+func (f *File) underLockLocked() bool { return f.hasRecordUpToLocked(f.lockedSeq) }
 
 func (f *File) outlivedLockLocked(session uint32) bool {
 	return f.lockLost || f.underLockLocked() && f.lockedIn != session

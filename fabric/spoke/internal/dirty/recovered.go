@@ -14,11 +14,11 @@ import (
 // Recovered is the writes to one file that an earlier process did not publish.
 type Recovered struct {
 	Ino       fabric.Ino
-	Base      uint64 // the file's version under the newest record
-	Note      *Note  // nil if an earlier release wrote the records, or the note did not reach the disk
-	Records   []journal.Record
-	Places    []journal.Place
-	SyncedSeq uint64 // the newest record that Sync acknowledged
+	Base      uint64           // the file's version under the newest record
+	Note      *Note            // nil if an earlier release wrote the records, or the note did not reach the disk
+	Records   []journal.Record // oldest first
+	Places    []journal.Place  // one for each record
+	SyncedSeq uint64           // the newest record that Sync acknowledged
 }
 
 // LastWritten returns the latest time of the records.

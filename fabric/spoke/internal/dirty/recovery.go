@@ -116,16 +116,18 @@ func (f *File) Truncates() bool {
 	return f.truncatesLocked()
 }
 
-func (f *File) truncatesLocked() bool { return len(f.records) > 0 && f.records[0].Seq <= f.cutSeq }
+func (f *File) truncatesLocked() bool { return f.hasRecordUpToLocked(f.cutSeq) }
 
 // Reconcile allows flushes again if the restored hub has the very file and content that the writes were made over, unless
 // the file Truncates. It reports whether it has allowed them.
 func (f *File) Reconcile(h *chunk.Hasher, there *namespace.Inode) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	isSameFile := there.Ino != 0 && !CreatedAfter(&there.Attr, f.ctime)
 	// The node's own renames have raised the version too. Another node's truncation would show in the mtime.
-	known := there.Iver == f.iver || there.Iver > f.iver && there.Iver <= f.lostIver && there.Mtime <= f.ctime
-	if there.Ino == 0 || CreatedAfter(&there.Attr, f.ctime) || !known || !SameContent(h, &there.Content, &f.base) {
+	isRaisedByOwnChanges := there.Iver > f.iver && there.Iver <= f.lostIver && there.Mtime <= f.ctime
+	isKnownVersion := there.Iver == f.iver || isRaisedByOwnChanges
+	if !isSameFile || !isKnownVersion || !SameContent(h, &there.Content, &f.base) {
 		return false
 	}
 	if f.truncatesLocked() {
@@ -157,7 +159,9 @@ func SameContent(h *chunk.Hasher, a, b *namespace.Content) bool {
 		_, root := manifest.Single(h, a.Inline)
 		return root.Ref == b.Root
 	}
-	return a.Size == b.Size && a.Root == b.Root && (a.Inline == nil) == (b.Inline == nil) && bytes.Equal(a.Inline, b.Inline)
+	isSameManifest := a.Size == b.Size && a.Root == b.Root
+	isSameForm := (a.Inline == nil) == (b.Inline == nil)
+	return isSameManifest && isSameForm && bytes.Equal(a.Inline, b.Inline)
 }
 
 // SetParking says whether the content is being parked or may be. Writers wait meanwhile.

@@ -30,7 +30,7 @@ type Journal struct {
 
 	ops        env.Latch    // held from a change of the queue until the journal has it; taken before the metadata cache's lock
 	noted      []oplog.Note // the latest notes on ops; guarded by ops
-	trimWanted env.Signal
+	trimWanted env.Signal   // wakes RunTrimmer
 }
 
 // New wraps a journal. syncCopy is nil if it has no second copy.

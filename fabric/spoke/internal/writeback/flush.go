@@ -32,14 +32,17 @@ var awaited = flushMode{freeSlot: func() {}}
 // grows reports whether the flush takes in what is appended meanwhile.
 func (m flushMode) grows() bool { return m.Pace == upload.Alone }
 
-// flush is one attempt to upload and publish a file.
+// flush is one attempt to upload and publish a file. Its Version, Op and Seq are those of the dirty.Snapshot in meta.Flush, and
+// its Pace is that of the upload.Options in flushMode.
 type flush struct {
 	flushMode
 	*meta.Flush
 }
 
-// flushVersion uploads and publishes the file's current content. It starts over if a deferred op follows newer content than its
-// staged publish has, because the two would wait for each other. The caller holds f.Flush.
+// flushVersion uploads and publishes the file's current content. The caller holds f.Flush.
+//
+// It starts over with a new snapshot in two cases. A deferred op may follow newer content than the staged publish has, so that the
+// two would wait for each other. Or the hub may have refused the publish only because of an earlier change by this node.
 func (w *Writer) flushVersion(ctx context.Context, f *dirty.File, mode flushMode) error {
 	for {
 		err := w.tryFlush(ctx, f, mode)
@@ -76,11 +79,11 @@ func (w *Writer) tryFlush(ctx context.Context, f *dirty.File, mode flushMode) (e
 	}
 	if verdict == dirty.PublishIfMarked {
 		mode.freeSlot()
-		ours, err := w.Hub.HasMarker(ctx, f.Ino)
+		hasMarker, err := w.Hub.HasMarker(ctx, f.Ino)
 		if err != nil {
 			return err
 		}
-		if !ours {
+		if !hasMarker {
 			return w.checkRefusal(ss, fl, fabric.Fenced)
 		}
 	}
@@ -101,7 +104,8 @@ func (w *Writer) tryFlush(ctx context.Context, f *dirty.File, mode flushMode) (e
 	return err
 }
 
-// uploadAndPublish uploads a snapshot and publishes it, again if its root has lost its pin in between.
+// uploadAndPublish uploads a snapshot and publishes it, again if its root has lost its pin in between. If the hub refuses the
+// publish, the reason is in res.Code, and err is nil.
 func (w *Writer) uploadAndPublish(ctx context.Context, ss *remote.Session, fl *flush) (res namespace.OpResult, err error) {
 	mayUploadBlobs := fl.Version.Size > fabric.MaxInline || fl.grows()
 	if mayUploadBlobs {
@@ -137,12 +141,14 @@ func (w *Writer) publish(ctx context.Context, ss *remote.Session, fl *flush) (na
 	if p.Staged {
 		fl.freeSlot()
 		w.awaitStaged(ctx, ss, p)
-	} else if p.Err == nil {
+	} else if p.Err == nil { // the Ordered names the newest record, so that the hub knows which promises the publish keeps
 		p.Result, p.Err = w.Hub.SendOnPublishSlot(ss, p.Op.Ino, p.Op, &namespace.Ordered{Published: []uint64{p.Seq}})
 	}
-	if p.Err != nil && p.Sent {
+	isUnanswered := p.Err != nil && p.Sent // the hub may have applied it
+	isAccepted := p.Err == nil && p.Result.Code == fabric.OK
+	if isUnanswered {
 		fl.File.NoteUnanswered(fl.Snapshot)
-	} else if p.Err == nil && p.Result.Code == fabric.OK {
+	} else if isAccepted {
 		w.finishFlush(fl.Flush, p.Result.Attr)
 	}
 	return p.Result, p.Err

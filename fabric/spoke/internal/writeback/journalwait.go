@@ -18,9 +18,9 @@ const journalRecheck = 50 * time.Millisecond
 // journalWait tracks the flushes while a writer waits for journal space.
 type journalWait struct {
 	limit        time.Duration // of an outage; 0 for none
-	progressed   time.Time
-	drainable    time.Time // when a flush could last be expected to free space
-	live, stored int64     // unpublished bytes and uploaded batches at the last check
+	progressed   time.Time     // when the journal last shrank or the hub stored a batch; at first, the start of the wait
+	drainable    time.Time     // when a flush could last be expected to free space
+	live, stored int64         // unpublished bytes and uploaded batches at the last check
 }
 
 // isRefusedFlush reports whether a flush has failed for another reason than an outage, a lost session or a conflict.

@@ -27,14 +27,16 @@ func (w *Writer) checkRefusal(ss *remote.Session, fl *flush, code fabric.Code) e
 		w.finishFlush(applied, there.Attr)
 		return oplog.ErrOutdated
 	}
-	if fl.AdoptVersion(&there) {
+	adopted := fl.AdoptVersion(&there)
+	if adopted {
 		return oplog.ErrOutdated
 	}
 	return w.HandleRefusal(f, code)
 }
 
-// HandleRefusal handles a publish that the hub will never accept, because the inode is gone or another node
-// changed it after we lost W. The dirty data is parked, unless the file is gone and no Sync has acknowledged the data.
+// HandleRefusal handles a publish that the hub will never accept, because the inode is gone (Stale) or another node changed it after
+// we lost W (Fenced). The dirty data is parked. It is dropped instead if the file is gone, and either this node has removed and
+// closed it or no Sync has acknowledged the data. Any other code leaves the data as it is, and becomes the error.
 func (w *Writer) HandleRefusal(f *dirty.File, code fabric.Code) error {
 	if code == fabric.Stale { // the answer may have overtaken that to the node's own rename or removal
 		if err := w.Meta.AwaitRemovals(w.Ctx, f.Ino); err != nil {

@@ -29,11 +29,14 @@ type Durability struct {
 // Commit makes writes and deferred ops as durable as d requires.
 func (w *Writer) Commit(ctx context.Context, d Durability) error {
 	defer w.Uploads.ReportProgress(ctx)()
-	for d.AtSpoke {
+	if !d.AtSpoke {
+		return w.commitToHub(ctx, d.Ino, d.Ops)
+	}
+	for { // again whenever the journal has regained its second copy
 		ok, err := w.commitToJournal(ctx, d)
 		needsHub := !ok && err == nil
 		if needsHub {
-			break
+			return w.commitToHub(ctx, d.Ino, d.Ops)
 		}
 		if !errors.Is(err, errNoCopy) {
 			return err
@@ -43,7 +46,6 @@ func (w *Writer) Commit(ctx context.Context, d Durability) error {
 			return err
 		}
 	}
-	return w.commitToHub(ctx, d.Ino, d.Ops)
 }
 
 // errNoCopy means that the journal would be enough if it had its second copy.
@@ -91,7 +93,7 @@ func (w *Writer) FlushAll(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// Flush publishes a file's dirty data now.
+// Flush publishes a file's dirty data now. Unlike Sync, it runs on the caller's goroutine, and does not repeat a flush that fails.
 func (w *Writer) Flush(ctx context.Context, f *dirty.File) error {
 	if err := w.lockFlush(ctx, f); err != nil {
 		return err
@@ -123,11 +125,12 @@ func (w *Writer) Sync(ctx context.Context, ino fabric.Ino) error {
 	}
 	for pause := time.Duration(0); ; {
 		err := w.syncOnce(ctx, f)
-		if err == nil && pause > 0 && f.WasGivenUp() {
+		isRetry := pause > 0
+		if err == nil && isRetry && f.WasGivenUp() { // the writes are gone from the file, but were not published
 			return fabric.Fenced
 		}
 		isHopeless := isRefusedFlush(err) || errors.Is(err, storage.ErrNotExist) || f.WasGivenUp()
-		if err == nil || isHopeless || ctx.Err() != nil || w.Ended() != nil {
+		if err == nil || isHopeless || w.isCalledOff(ctx) {
 			return err
 		}
 		if !env.Backoff(ctx, &pause) {
@@ -135,6 +138,9 @@ func (w *Writer) Sync(ctx context.Context, ino fabric.Ino) error {
 		}
 	}
 }
+
+// isCalledOff reports whether a caller has given up, or the spoke has closed.
+func (w *Writer) isCalledOff(ctx context.Context) bool { return ctx.Err() != nil || w.Ended() != nil }
 
 // syncOnce runs one flush. That continues if the caller gives up, because a publish is retried until its outcome is known,
 // however long a partition lasts.

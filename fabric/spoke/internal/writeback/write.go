@@ -17,12 +17,12 @@ import (
 
 // Change is a local change of a file's content.
 type Change struct {
-	Record   journal.Record
+	Record   journal.Record // only its Type, Off and Len; journalWrite fills in the rest
 	Data     []byte
-	Append   bool  // write at the current end of the file
-	MinOff   int64 // with Append, the lowest offset
-	KillPriv bool
-	Skip     fabric.Watcher
+	Append   bool           // write at the current end of the file
+	MinOff   int64          // with Append, the lowest offset
+	KillPriv bool           // it clears setuid and setgid
+	Skip     fabric.Watcher // the observer that makes the change, and so needs no invalidation
 	// WaitLimit is how long it may wait for journal space during an outage; 0 for no limit.
 	WaitLimit time.Duration
 	// Overflows lets it exceed the journal's quota, so that its writer need never wait for the link.
@@ -47,7 +47,7 @@ type OpenFile interface {
 // node's other observers have dropped the changed pages.
 func (w *Writer) Write(ctx context.Context, ino fabric.Ino, c *Change) (off int64, ch fabric.Change, err error) {
 	wait := journalWait{limit: c.WaitLimit}
-	for {
+	for { // W can be lost during any wait, so each attempt checks it again
 		f, attr := w.Meta.Writable(ino)
 		if f == nil {
 			held := w.Locks.Table()

@@ -8,12 +8,32 @@
 //
 //  1. [Writer.Write] appends a record to the journal, and lays it over the content in the file's dirty.File.
 //  2. A flush begins in [Writer.RunFlusher] when the file is closed or has lingered, in [Writer.FlushFollowed] when a change of
-//     names waits for the file, or in [Writer.Sync] or [Writer.Flush] for a caller. All of them run flushVersion, and
-//     flush.go has the remaining steps in their order.
-//  3. The flush takes a snapshot of the file, and package upload stores its blobs at the hub. A tiny file has none.
-//  4. The flush sends a namespace.Publish. If deferred ops touch or follow the file, the flush stages the publish instead, and
-//     package changes sends it in a batch of those ops.
-//  5. finishFlush makes the snapshot the file's base, and frees its records.
+//     names waits for the file, in [Writer.Sync] for an fsync, or in [Writer.Flush] for other callers, such as a recall. All of
+//     them run flushVersion, and flush.go has the remaining steps in their order.
+//  3. tryFlush takes a dirty.Snapshot of the file, and package upload stores its blobs at the hub. A tiny file has none.
+//  4. publish sends a namespace.Publish, and waits for the hub's answer. If deferred ops touch or follow the file, it stages the
+//     publish instead. changes.Sender.RunBatches then sends it in a batch of those ops, on another goroutine.
+//  5. hub.Session.Apply commits the command. The comment of package hub lists its steps.
+//  6. If the hub has accepted the publish, finishFlush makes the snapshot the file's base, and frees its records. Otherwise
+//     checkRefusal decides whether the flush starts over or fails, or the writes are parked or dropped.
+//
+// # The way of an fsync
+//
+// changes.Sender.Commit finds the deferred ops that the fsync covers, and calls [Writer.Commit]. Under durable=spoke, that syncs the
+// journal and gets a dirty marker (commitToJournal). Otherwise, or if that is not enough, it runs steps 2 to 6 through
+// [Writer.Sync], and then waits until the hub has the ops too (commitToHub).
+//
+// # What is repeated
+//
+// Four nested loops repeat parts of a flush, each for its own reason. From the outside in:
+//   - [Writer.Sync] repeats the whole flush after an outage or a lost session. The background flushes are repeated too.
+//   - flushVersion takes a new snapshot if the last one was outdated.
+//   - uploadAndPublish uploads the same snapshot again if its root has lost its pin.
+//   - uploadAndPublish sends the same publish again if another part of its batch has failed.
+//
+// Below those, the packages upload and remote repeat single calls to the hub.
+//
+// # Locks
 //
 // A file's Flush lock is taken before its Writing lock, and both before the lock of the metadata cache.
 package writeback
@@ -68,7 +88,7 @@ type Deps struct {
 	Journal   *journaling.Journal
 	Chunks    *cache.Store
 	Observers *observers.Set
-	Closed    *order.Tracker
+	Closed    *order.Tracker // the files that each writer has closed
 	Jobs      *jobs.Table
 	Locks     *locktable.Current
 	Content   *content.Store
@@ -81,11 +101,12 @@ type Deps struct {
 	FailKeptOpens func(fabric.Ino)
 }
 
-// Writer writes and flushes the files of one namespace. It is safe for concurrent use.
+// Writer writes and flushes the files of one namespace. It is safe for concurrent use. It has no lock and no list of files: Meta
+// knows which files are dirty, and each dirty.File has its own state.
 type Writer struct {
 	Deps
 	cfg  Config
-	work env.Signal
+	work env.Signal // wakes RunFlusher
 
 	written     atomic.Int64                   // bytes, by clients
 	diskRefused atomic.Pointer[fabric.Instant] // when a full disk last made a write fail
