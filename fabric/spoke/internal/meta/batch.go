@@ -15,7 +15,7 @@ import (
 // Answer or Fail. The next batch must not begin until this one has failed, or its Reply is finished.
 type Batch struct {
 	pending.Batch
-	Release []rights.Grant
+	Release []rights.Grant // W on idle directories, which the caller gives back apart from the command
 	// If there is nothing to send, the next batch may have something once Work is raised, or after Rest unless that is 0.
 	Work env.Signal
 	Rest time.Duration

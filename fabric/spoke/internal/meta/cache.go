@@ -36,7 +36,7 @@ type Config struct {
 type Cache struct {
 	cfg    Config
 	env    *env.Env
-	closed *order.Tracker
+	closed *order.Tracker // the files that each writer has closed; it has its own lock
 
 	mu env.Monitor // guards the fields below, and the unexported ones of the values that transitions return
 
@@ -49,11 +49,11 @@ type Cache struct {
 	changes *pending.Changes
 	guesses *guess.Runs
 
-	sess          *Session
+	sess          *Session        // the newest, which may be lost
 	reconnected   *fabric.Instant // when the last outage ended; nil if there was none
 	roundTrip     time.Duration   // of the last renewal
 	staleSessions int             // lost sessions from which observers may still cache something
-	doubts        int             // see Doubt
+	doubts        int             // the Doubts that have not ended
 	inflight      inflight
 
 	unpublishedOrphans map[fabric.Ino]bool // removed and closed here, but open at another node

@@ -50,10 +50,10 @@ type Change struct {
 	Acquisition *Acquisition
 	Removal     *Removal
 
-	window  int64
-	stage   int
-	request pending.Request
-	ss      *Session // in which there was room for the op
+	window  int64           // in bytes, or NeverDefer; see NewChange
+	stage   int             // the index of the next of the stages
+	request pending.Request // set by the last stage, for Defer
+	ss      *Session        // in which there was room for the op
 }
 
 // NeverDefer is the window of a change that must go to the hub.
@@ -108,7 +108,11 @@ func (ch *Change) orderLocked(context.Context) (Step, error) {
 
 // admitLocked sends a change to the hub if it must not be deferred, whatever the node has cached.
 func (ch *Change) admitLocked(context.Context) (Step, error) {
-	if ch.window == NeverDefer || ch.needsHubOrderLocked() {
+	if ch.window == NeverDefer {
+		return SendToHub, nil
+	}
+	needsHubOrder := ch.needsHubOrderLocked()
+	if needsHubOrder {
 		return SendToHub, nil
 	}
 	// A close keeps its writer within the window, except for files that are renamed while they are open, or that an earlier process

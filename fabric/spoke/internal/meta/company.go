@@ -37,11 +37,13 @@ func (c *Cache) followsOthers(by *Caller) bool {
 	return !by.DurableAtSpoke && c.env.Has(feature.Neighbours)
 }
 
-// companyLocked returns a user's company under the newest W of an inode. A directory without W has none.
+// companyLocked returns a user's company under the newest W of an inode. A directory without W has none. While the inode has company
+// and is under W, a call also asks the hub again in the background when that is due.
 func (c *Cache) companyLocked(uid uint32, ino fabric.Ino) rights.Company {
 	ss, n := c.sess, c.names.Known(ino)
 	holdsW := ss.state.Holds(ino, rights.W)
-	if n == nil || n.Company.Polls == 0 || n.IsDir() && !holdsW {
+	hubHasToldCompany := n != nil && n.Company.Polls != 0
+	if !hubHasToldCompany || n.IsDir() && !holdsW {
 		return rights.Alone
 	}
 	level := n.Company.Level
@@ -85,7 +87,8 @@ func (ss *Session) newestPoll(uid uint32) uint64 {
 
 // inheritCompanyLocked gives the inode of a deferred create the company of its directory.
 func (c *Cache) inheritCompanyLocked(uid uint32, dir, ino fabric.Ino) {
-	if c.names.Ensure(dir).Company.Polls != 0 {
+	parent := c.names.Ensure(dir)
+	if parent.Company.Polls != 0 {
 		c.names.Ensure(ino).Company = names.Company{Level: c.companyLocked(uid, dir), Polls: c.sess.newestPoll(uid)}
 	}
 }
@@ -110,7 +113,12 @@ func (co Company) MustPublish(ino fabric.Ino) (own []order.Version, hubAsks bool
 		return nil, true
 	}
 	level := c.companyLocked(by.Writer.UID, ino)
-	if level == rights.Together || level == rights.Busy && !c.guesses.NoteBusyClose() {
+	mustWait := level == rights.Together
+	if level == rights.Busy {
+		inLongRun := c.guesses.NoteBusyClose()
+		mustWait = !inLongRun
+	}
+	if mustWait {
 		return []order.Version{v}, level == rights.Busy
 	}
 	return nil, true
@@ -121,8 +129,11 @@ func (co Company) NearbyOfTruncation(ino fabric.Ino) *namespace.Nearby {
 	c, by := co.c, co.by
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	isAlone := !c.followsOthers(&by) || c.companyLocked(by.Writer.UID, ino) == rights.Alone
-	if isAlone || order.IsSQLiteJournal(c.names.Known(ino).LastName().Name) {
+	if !c.followsOthers(&by) {
+		return nil
+	}
+	level := c.companyLocked(by.Writer.UID, ino)
+	if level == rights.Alone || order.IsSQLiteJournal(c.names.Known(ino).LastName().Name) {
 		return nil
 	}
 	return &namespace.Nearby{Dir: c.names.LastDir(ino), UID: by.Writer.UID, Destroys: true}
@@ -149,7 +160,8 @@ func (c *Cache) nearbyLocked(by *Caller, op namespace.Op) *namespace.Nearby {
 	return &namespace.Nearby{Dir: last.Dir, UID: by.Writer.UID, Destroys: touched.Holders != nil && !isFree}
 }
 
-// needsHubOrderLocked reports whether a change must not be deferred, because it may have to follow other nodes' files.
+// needsHubOrderLocked reports whether a change must not be deferred, because it may have to follow other nodes' files. Like
+// companyLocked, it may ask the hub again in the background.
 func (ch *Change) needsHubOrderLocked() bool {
 	entries := namespace.FootprintOf(ch.Op).Entries
 	if len(entries) == 0 {

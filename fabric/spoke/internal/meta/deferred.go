@@ -22,7 +22,8 @@ func (ch *Change) Defer() *Deferred {
 	c := ch.c
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if ch.needsHubOrderLocked() {
+	needsHubOrder := ch.needsHubOrderLocked()
+	if needsHubOrder {
 		return nil
 	}
 	queued, ok := c.changes.Enqueue(ch.ss.state, &ch.request)

@@ -30,10 +30,11 @@ type Flush struct {
 	File *dirty.File
 
 	c  *Cache
-	ss *Session
+	ss *Session // in which it began; nil for the result of AppliedFlush or AppliedBefore
 }
 
-// BeginFlush is dirty.File.BeginFlush with the file's present standing.
+// BeginFlush takes a snapshot of a file, unless the verdict is NothingToFlush or Undecided. It is dirty.File.BeginFlush with the
+// file's present standing.
 func (ss *Session) BeginFlush(f *dirty.File, endUpload context.CancelCauseFunc) (*Flush, dirty.Verdict) {
 	c := ss.c
 	c.mu.Lock()
@@ -43,7 +44,7 @@ func (ss *Session) BeginFlush(f *dirty.File, endUpload context.CancelCauseFunc) 
 }
 
 // AppliedFlush returns a flush whose publish the hub has applied although no reply came, or nil, and the hub's attributes. Only
-// its Finish may be called.
+// its PrepareNextNote and Finish may be called.
 func (c *Cache) AppliedFlush(f *dirty.File) (*Flush, fabric.Attr) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -108,7 +109,8 @@ type Publish struct {
 	c *Cache
 }
 
-// BeginPublish makes a publish go with or after the deferred ops of its file. hurry ends their lingering.
+// BeginPublish makes a publish go with or after the deferred ops of its file. It sends nothing itself. It stages the publish if
+// deferred ops touch or follow the file, and hurry then ends the lingering of the file's own ops.
 func (fl *Flush) BeginPublish(ctx context.Context, hurry bool) *Publish {
 	c, ino := fl.c, fl.Op.Ino
 	c.mu.Lock()

@@ -68,7 +68,7 @@ type Renewal struct {
 	Open []fabric.Ino // the open files, if the leader of Term does not know them yet
 
 	ss   *Session
-	sent fabric.Instant
+	sent fabric.Instant // read before the request leaves, because the lease counts from then
 }
 
 // BeginRenewal returns a renewal that is to be sent at once.

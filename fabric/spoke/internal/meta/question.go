@@ -15,7 +15,7 @@ import (
 type Question struct {
 	ss        *Session
 	lookup    names.Lookup
-	overtakes bool // deferred ops
+	overtakes bool // it has gone ahead of some deferred ops
 }
 
 // BeginQuestion returns once the hub has the deferred ops that a question about some inodes must follow.

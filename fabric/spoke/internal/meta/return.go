@@ -34,9 +34,9 @@ type Return struct {
 	InvalidateAgain bool
 
 	ss      *Session
-	n       *names.Inode // while Invalidating
-	reads   uint64       // its ReadsDuringRecall when the last invalidation began
-	rounds  int
+	n       *names.Inode         // while Invalidating
+	reads   uint64               // its ReadsDuringRecall when the last invalidation began
+	rounds  int                  // invalidations so far
 	dropped bool                 // the kernels are known to have no pages of it
 	next    []rights.CacheEffect // of a recall that waits for this ack
 }

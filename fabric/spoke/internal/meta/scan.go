@@ -14,8 +14,8 @@ type Scan struct {
 	Pages int // the most that may be listed
 
 	c          *Cache
-	forCreates bool
-	siblings   int // the limit for Siblings
+	forCreates bool // it comes from NoteCreateAtHub, and not from lookups
+	siblings   int  // the limit for Siblings
 }
 
 func (c *Cache) scansOf(dirs []fabric.Ino) (scans []*Scan) {

@@ -18,16 +18,17 @@ import (
 	"github.com/spokefs/spokefs/fabric/spoke/internal/pending"
 )
 
-// Session is a session with the hub, from Connect to its end.
+// Session is a session with the hub, from Connect to its end. Only the newest session accepts grants, and a lost one stays lost.
+// Cache.mu guards the fields that change, but lost may be read without it.
 type Session struct {
 	Ctx     context.Context // ends with the session
 	Ticket  namespace.Ticket
-	History uint64
-	Lease   time.Duration
+	History uint64        // the hub's; a restore changes it
+	Lease   time.Duration // the length of a lease
 
 	c       *Cache
 	handler Handler
-	end     context.CancelFunc
+	end     context.CancelFunc // of Ctx
 	lost    atomic.Bool
 	state   *pending.Session
 	rights  *rights.Cache // that of state
@@ -37,7 +38,7 @@ type Session struct {
 	// a renewal has confirmed to the hub, together with the open files.
 	clearedTerm   fabric.Term
 	confirmedTerm fabric.Term
-	lastIdleCheck fabric.Instant
+	lastIdleCheck fabric.Instant    // by releaseIdleLocked
 	polled        map[uint32]uint64 // the number of each user's newest poll
 }
 

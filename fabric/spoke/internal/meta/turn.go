@@ -36,7 +36,8 @@ func (c *Cache) TurnOfTruncation(by Caller, ino fabric.Ino) *Turn {
 	t.begin(ino)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if order.IsSQLiteJournal(c.names.Ensure(ino).LastName().Name) {
+	n := c.names.Ensure(ino)
+	if order.IsSQLiteJournal(n.LastName().Name) {
 		return nil
 	}
 	writer := t.state()

@@ -21,10 +21,10 @@ type Publish struct {
 	Op      *namespace.Publish
 	Seq     uint64 // the newest journal record in it
 
-	Done   chan struct{} // closed once a staged publish has the fields below
-	Sent   bool
-	Result namespace.OpResult
-	Err    error
+	Done   chan struct{}      // closed once a staged publish has the fields below
+	Sent   bool               // it counts as in flight, so the hub may have applied it even after an error
+	Result namespace.OpResult // the hub's answer, which may be a refusal
+	Err    error              // why there is no answer
 }
 
 // ErrOutdated means that a deferred op follows newer content than a staged publish has.
@@ -84,7 +84,8 @@ const (
 )
 
 func (b *Batch) fits() bool {
-	return len(b.Steps) <= namespace.MaxSteps && b.Bytes <= batchBytes && len(b.Publishes) <= maxPublishes && len(b.Promises) <= MaxPromises
+	hasFewEnough := len(b.Steps) <= namespace.MaxSteps && len(b.Publishes) <= maxPublishes && len(b.Promises) <= MaxPromises
+	return hasFewEnough && b.Bytes <= batchBytes
 }
 
 func (b *Batch) has(seq uint64) bool {
@@ -124,7 +125,8 @@ func (l *Log) Longest(session uint64, files Files) Batch {
 	for {
 		b, ties, more := l.gather(session, files, ends)
 		outdated = append(outdated, more...)
-		if !l.cutOpenTies(&b, ties, ends) {
+		wasCut := l.cutOpenTies(&b, ties, ends)
+		if !wasCut {
 			b.outdated = outdated
 			return b
 		}
@@ -152,7 +154,11 @@ func (l *Log) gather(session uint64, files Files, ends queueEnds) (b Batch, ties
 		larger.Steps = append(larger.Steps, p.seq)
 		larger.Bytes += p.Bytes
 		behind := slices.ContainsFunc(p.after, func(seq uint64) bool { return l.queued(seq) != nil && !b.has(seq) })
-		if behind || p.journaling == appending || !l.addFiles(&larger, p, session, files) {
+		isReady := !behind && p.journaling != appending
+		if isReady {
+			isReady = l.addFiles(&larger, p, session, files)
+		}
+		if !isReady {
 			ends[p.Rule.Queue] = p.seq
 			outdated = append(outdated, larger.outdated...)
 			continue
@@ -174,7 +180,8 @@ func (l *Log) gather(session uint64, files Files, ends queueEnds) (b Batch, ties
 func (l *Log) addFiles(b *Batch, p *Op, session uint64, files Files) bool {
 	for _, v := range l.awaitedBy(p, files) {
 		staged := l.staged[v.Ino]
-		if b.follow(staged, session, p, v, files) {
+		added := b.follow(staged, session, p, v, files)
+		if added {
 			continue
 		}
 		if staged != nil && staged.Seq < v.Seq && l.lastOf[v.Ino] != 0 { // it may never get a batch without this op
@@ -217,7 +224,8 @@ func (l *Log) cutOpenTies(b *Batch, ties []tie, ends queueEnds) (cut bool) {
 
 // follow adds the publish or the promise of a version that an op follows, and reports whether there is one. staged may be nil.
 func (b *Batch) follow(staged *Publish, session uint64, op *Op, v order.Version, files Files) bool {
-	if staged != nil && staged.Session == session && staged.Seq >= v.Seq && !files.Promising(v.Ino) {
+	hasVersion := staged != nil && staged.Seq >= v.Seq
+	if hasVersion && staged.maySend(session, files) {
 		b.addPublish(staged)
 		return true
 	}
@@ -229,6 +237,11 @@ func (b *Batch) follow(staged *Publish, session uint64, op *Op, v order.Version,
 		b.Promises = append(b.Promises, promise)
 	}
 	return ok
+}
+
+// maySend reports whether the publish's root is pinned for a session, and no promise of its file is in flight.
+func (p *Publish) maySend(session uint64, files Files) bool {
+	return p.Session == session && !files.Promising(p.Op.Ino)
 }
 
 // MayHavePromised reports whether an op with an undo log follows a file.
@@ -250,12 +263,14 @@ func (l *Log) HeldUp(b *Batch) bool {
 func (l *Log) Fill(b *Batch, session uint64, files Files) {
 	ready := slices.DeleteFunc(slices.Collect(maps.Values(l.staged)), func(p *Publish) bool {
 		last := l.lastOf[p.Op.Ino]
-		return p.Session != session || last != 0 && !b.has(last) || files.Promising(p.Op.Ino)
+		wouldOvertakeOps := last != 0 && !b.has(last)
+		return wouldOvertakeOps || !p.maySend(session, files)
 	})
 	slices.SortFunc(ready, func(a, b *Publish) int { return cmp.Compare(a.Seq, b.Seq) })
 	for _, p := range ready {
 		larger := *b
-		if larger.addPublish(p); !larger.fits() {
+		larger.addPublish(p)
+		if !larger.fits() {
 			break
 		}
 		*b = larger

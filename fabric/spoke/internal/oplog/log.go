@@ -35,18 +35,19 @@ type Log struct {
 	followers map[fabric.Ino][]uint64 // the ops that follow each file
 	awaited   int                     // ops that a caller waits for
 	tied      span                    // the newest ops that must share a batch
-	staged    map[fabric.Ino]*Publish
-	known     []fabric.Ino // see namespace.Queues
+	staged    map[fabric.Ino]*Publish // the publishes that wait for a batch
+	known     []fabric.Ino            // see namespace.Queues
 
 	work env.Signal
 }
 
-// queue has the newest ops of one writer that have some property. Below cluster version 14, all writers share the queue 0.
+// queue has the newest ops of one writer that have some property, or 0 where none has it. The queue 0 has the ops of all writers
+// that an earlier release has journaled without a queue.
 type queue struct {
 	last        uint64
 	unhindered  uint64 // no upload holds it up
 	unprotected uint64 // dirty markers do not protect it from other nodes
-	unskipped   uint64
+	unskipped   uint64 // see Log.Skip
 }
 
 // New returns an empty log.
@@ -109,7 +110,9 @@ func (l *Log) Journaled(r *Record, bytes int) {
 		p.journaling = journaled
 		p.Record = *r
 	}
-	if len(p.after) == 0 || p.awaited || len(l.staged) > 0 || l.tied.last == p.seq {
+	isNextToLeave := len(p.after) == 0
+	mayCompleteBatch := len(l.staged) > 0 || l.tied.last == p.seq // a staged publish or tied ops may be waiting for it
+	if isNextToLeave || p.awaited || mayCompleteBatch {
 		l.Wake()
 	}
 }
@@ -151,7 +154,7 @@ func (l *Log) push(p Op) {
 
 // predecessors returns the ops that must leave before a new one, or with it.
 func (l *Log) predecessors(p *Op) (after Point) {
-	for _, id := range []uint64{p.Rule.Queue, 0} { // after a raise of the cluster version, the queue 0 may have any writer's ops
+	for _, id := range []uint64{p.Rule.Queue, 0} { // the queue 0 may have any writer's ops
 		if q := l.queues[id]; q != nil {
 			after = after.With(q.last)
 		}

@@ -14,17 +14,17 @@ import (
 type Op struct {
 	namespace.DeferredOp
 	Rule     order.Rule
-	LockedIn uint32 // as in journal.Record
-	History  uint64 // likewise
-	Version  uint64 // of its Subject afterwards, or 0
-	Bytes    int    // of its record's data
-	Since    fabric.Instant
-	Tree     fabric.Ino // the quota tree whose reservation its new inode came from, or 0
-	Job      *jobs.Job  // nil if it is unknown
-	Skip     bool       // see Log.Skip
-	Record   Record     // zero unless the journal has the op
+	LockedIn uint32         // as in journal.Record
+	History  uint64         // likewise
+	Version  uint64         // of its Subject afterwards, or 0
+	Bytes    int            // of its record's data
+	Since    fabric.Instant // when it was deferred, or recovered from the journal
+	Tree     fabric.Ino     // the quota tree whose reservation its new inode came from, or 0
+	Job      *jobs.Job      // nil if it is unknown
+	Skip     bool           // see Log.Skip
+	Record   Record         // zero unless the journal has the op
 
-	seq        uint64
+	seq        uint64 // its number in the log; Record.Seq is that in the journal
 	after      Point  // the ops that must leave before it, or with it
 	replacedBy uint64 // the newest op that destroys a file which it follows
 	journaling journaling
@@ -95,7 +95,8 @@ func QueueOf(r *journal.Record) uint64 { return r.Base }
 func Decode(r *journal.Record, place journal.Place, data []byte) (p Op, err error) {
 	p = Op{Record: Record{r.Seq, place}, Bytes: len(data), LockedIn: r.LockedIn, History: r.History, Version: uint64(r.At)}
 	ruleAt := r.Len - min(max(r.Off, 0), r.Len)
-	if p.DeferredOp, err = namespace.DecodeStep(data[:ruleAt]); err == nil {
+	p.DeferredOp, err = namespace.DecodeStep(data[:ruleAt])
+	if err == nil {
 		p.Rule, err = order.DecodeRule(data[ruleAt:])
 	}
 	if err != nil {

@@ -14,11 +14,14 @@ import (
 type Loss struct {
 	// First is the oldest op that can be affected.
 	First uint64
-	// Direct reports whether an op is lost itself.
+	// Direct, if not nil, reports whether an op is lost itself.
 	Direct func(*Op) bool
 	// File, unless it is 0, is a file that will not be published. The ops that follow it are behind the loss.
 	File fabric.Ino
 }
+
+// includes reports whether an op is lost itself.
+func (loss Loss) includes(p *Op) bool { return loss.Direct != nil && loss.Direct(p) }
 
 // Jobs tells a log about the jobs of its ops.
 type Jobs interface {
@@ -39,7 +42,7 @@ func (l *Log) Skip(loss Loss, jobs Jobs) {
 	for first, again := loss.First, true; again; {
 		again = false
 		for p := range l.From(first) {
-			if p.Skip || s.reliesOnLoss(p) || loss.Direct != nil && loss.Direct(p) {
+			if p.Skip || s.reliesOnLoss(p) || loss.includes(p) {
 				s.skip(p)
 			}
 		}

@@ -56,7 +56,11 @@ func (l *Log) mayTie(first uint64) bool {
 		promises += len(p.Rule.Follows)
 		for _, v := range p.Rule.Follows {
 			last := l.queued(l.lastOf[v.Ino])
-			if last != nil && last.seq >= first && !(last.Destroys() && last.Target() == v.Ino) {
+			if last == nil || last.seq < first {
+				continue
+			}
+			destroysFile := last.Destroys() && last.Target() == v.Ino // the batch then needs no publish of it
+			if !destroysFile {
 				bytes += publishBytes + fabric.MaxInline
 			}
 		}

@@ -28,9 +28,9 @@ type Version struct {
 	Bytes int64 // that were left to upload when it was closed
 }
 
-// Tracker has the pending versions of all writers. The zero value is empty.
+// Tracker has the pending versions of all writers. The zero value is empty. It is safe for concurrent use.
 type Tracker struct {
-	mu        sync.Mutex
+	mu        sync.Mutex // guards the fields below, and each writer
 	writers   map[Writer]*writer
 	busy      map[*writer]bool     // those with a pending version
 	recovered map[fabric.Ino]owned // what an earlier process has left
@@ -38,24 +38,26 @@ type Tracker struct {
 	released  []fabric.Ino         // see TakeReleased
 }
 
+// owned is a version with the owner of its file.
 type owned struct {
 	Version
 	uid uint32
 }
 
+// writer is the state of one Writer. Each file in unfollowed is in pending too, and the round ends when nothing is pending.
 type writer struct {
 	who        Writer
 	pending    map[fabric.Ino]Version // the newest closed version of each file
 	unfollowed map[fabric.Ino]Version // those that no change has followed yet
 	bytes      int64                  // of pending
-	losses     int
-	lastOp     uint64
-	fresh      []fabric.Ino // see IsFresh
+	losses     int                    // how often a file or an op that its changes follow has been lost
+	lastOp     uint64                 // its newest deferred op, which may have left
+	fresh      []fabric.Ino           // see IsFresh
 
 	// round has the versions that were followed at one moment. They are uploaded even if they are removed, so that the hub gets a
 	// whole state of a writer that saves faster than its link.
 	round    map[fabric.Ino]Version
-	undoable bool
+	undoable bool // it has made a change that the hub could undo
 	changes  int  // since the round began
 	outrun   bool // a file of the round has been removed
 }

@@ -11,7 +11,7 @@ import (
 
 // Rule says what a deferred op follows. The journal keeps it after the op, as in docs/internals/formats/journal.md.
 type Rule struct {
-	// Queue is the writer's ID, or 0 below cluster version 14.
+	// Queue is the writer's ID, or 0 if an earlier release has journaled the op without one.
 	Queue uint64
 	// UndoLog is the writer's ID if the op only needs promises of the versions. If it is 0, the op waits for their publishes.
 	UndoLog uint64

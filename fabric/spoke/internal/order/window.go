@@ -25,9 +25,9 @@ const (
 // Window is how many bytes the link carries in Lag. It counts only bytes that have really crossed the link, so neither
 // compression nor deduplication can inflate it. The zero value is the least window. It is safe for concurrent use.
 type Window struct {
-	mu     sync.Mutex
-	bytes  int64
-	recent []Upload // by their ends
+	mu     sync.Mutex // guards the fields below
+	bytes  int64      // as measured; Bytes applies the limits
+	recent []Upload   // by their ends
 }
 
 // Upload is bytes that the hub has received and stored.

@@ -13,6 +13,9 @@ import (
 )
 
 // Batch is the next command of deferred ops, with the changes of markers and reservations that are due.
+//
+// Ops, and so the results, have a fixed order, in which any part may be missing: one Reintegrate with the Steps, the Publishes, the
+// Ordered that makes a group of those and has the Promises, a Queues, and then the ops about markers and reservations.
 type Batch struct {
 	oplog.Batch
 	Ops   []namespace.Op // empty if there is nothing to send
@@ -102,7 +105,8 @@ func (cs *Changes) FailBatch(b *Batch, err error) {
 // FinishBatch takes the results of a batch, after Losses.NoteConflicts. It returns an error if the deferred ops must be sent again
 // after a pause.
 func (cs *Changes) FinishBatch(b *Batch, results []namespace.OpResult) (err error) {
-	cs.finishFollowed(b, results[min(len(b.Steps), 1):])
+	reintegrates := min(len(b.Steps), 1)
+	cs.finishFollowed(b, results[reintegrates:])
 	cs.refusal = nil
 	for i, op := range b.Ops {
 		r := &results[i]

@@ -22,8 +22,8 @@ type Changes struct {
 	losses *Losses
 
 	quotas   inodeQuotas
-	refusal  error
-	stopping bool
+	refusal  error                        // see Refusal; no op is deferred while it is set
+	stopping bool                         // see Stop
 	requests recent.Map[requestKey, bool] // NFS requests seen recently
 	began    fabric.Instant               // when serving began
 }
@@ -147,7 +147,7 @@ type Deferred struct {
 
 	// The rest is set if the op has changed something.
 	Op      *oplog.Op
-	Seq     uint64
+	Seq     uint64          // the op's number in the oplog.Log, not in the journal
 	Flush   []*dirty.File   // as from Files.Follow
 	Removed dirty.Discarded // of the file that the op has removed
 }

@@ -16,7 +16,7 @@ type Questions struct {
 	Promised map[order.Writer]PromisedFile
 	// Witnesses count if the hub has gone back in time.
 	Witnesses map[jobs.Witness][]*jobs.Job
-	LastHeard fabric.Time
+	LastHeard fabric.Time // by the hub's clock: the end of the lease, or the loss of the session if that came first
 }
 
 // PromisedFile is a file whose publish the hub waits for.

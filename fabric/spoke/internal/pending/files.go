@@ -11,15 +11,16 @@ import (
 	"github.com/spokefs/spokefs/storage/chunk"
 )
 
-// Files has the files with unpublished writes.
+// Files has the files with unpublished writes. A file enters with a write or a replay, and leaves only when all of its writes are
+// published, parked or discarded.
 type Files struct {
 	*node
 	hasher *chunk.Hasher
 
-	unpublished map[fabric.Ino]*names.Inode
-	unloaded    map[fabric.Ino]*dirty.File // recovered files that replayed ops promise
-	publishes   env.Counts[fabric.Ino]     // in flight
-	promises    env.Counts[fabric.Ino]     // likewise
+	unpublished map[fabric.Ino]*names.Inode // the File of each is not nil
+	unloaded    map[fabric.Ino]*dirty.File  // recovered files that replayed ops promise
+	publishes   env.Counts[fabric.Ino]      // in flight
+	promises    env.Counts[fabric.Ino]      // likewise
 }
 
 // Has reports whether a file has unpublished writes that the hub is still to get.

@@ -16,10 +16,10 @@ type Losses struct {
 	files *Files
 	jobs  *jobs.Table
 
-	verifier  uint64
-	parked    int  // files so far
-	conflicts int  // ops so far that the hub parked or skipped
-	restored  bool // the hub has gone back in time, and may have undo logs from before that
+	verifier  uint64 // see Verifier; it starts at the wall clock's time, so that a restart changes it too
+	parked    int    // files so far
+	conflicts int    // ops so far that the hub parked or skipped
+	restored  bool   // the hub has gone back in time, and may have undo logs from before that
 }
 
 // Verifier returns a number that changes whenever unsynced writes may have been lost.
@@ -63,7 +63,11 @@ func (s *spread) Affected(p *oplog.Op) bool {
 
 // mayRely reports whether an op may rely on a change in one of some saves.
 func (ls *Losses) mayRely(p *oplog.Op, saves ...jobs.Save) bool {
-	return p.Job == nil || ls.jobs.IsPartOf(p.Job, saves...) || p.Destroys() && !p.Job.HasOwnFiles()
+	mayBePartOfSave := p.Job == nil || ls.jobs.IsPartOf(p.Job, saves...)
+	if mayBePartOfSave {
+		return true
+	}
+	return p.Destroys() && !p.Job.HasOwnFiles() // as with rm after cp
 }
 
 func (s *spread) Skipped(p *oplog.Op) {

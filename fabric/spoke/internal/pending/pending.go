@@ -60,7 +60,7 @@ type node struct {
 	names   *names.Table
 	markers *markers.Table
 	ops     *oplog.Log
-	closed  *order.Tracker
+	closed  *order.Tracker // the files that each writer has closed
 	locks   *locktable.Current
 	clock   Clock
 	sess    *Session // the current one
@@ -70,7 +70,7 @@ type node struct {
 type Session struct {
 	*names.Session
 	Markers markers.Session
-	History uint64
+	History uint64 // the hub's; a restore changes it
 	Number  uint64 // counts the sessions of this process
 	Tag     uint32 // identifies the session in the journal
 
@@ -149,7 +149,7 @@ type Clock struct {
 	Skew fabric.Time // the hub's clock minus ours, measured at the last renewal
 
 	wall func() time.Time
-	last fabric.Time
+	last fabric.Time // the latest result of Next
 }
 
 // Next returns the hub's time. It grows with each call, unless a clock that was far ahead has been corrected.

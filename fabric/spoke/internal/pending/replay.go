@@ -47,7 +47,9 @@ func (cs *Changes) LeaveToBackground(
 	files map[fabric.Ino]*dirty.Recovered, followed []order.Version, hasBase func(*dirty.Recovered) bool,
 ) (loaded []fabric.Ino, ok bool) {
 	for p := range cs.ops.From(0) {
-		if !p.Hindered() || p.Marked || p.Rule.UndoLog != 0 || p.Rule.Queue == 0 {
+		reliesOnMarkers := p.Marked || p.Rule.UndoLog != 0
+		holdsUpAllWriters := p.Rule.Queue == 0
+		if !p.Hindered() || reliesOnMarkers || holdsUpAllWriters {
 			return nil, false
 		}
 	}

@@ -40,7 +40,8 @@ func (rv *Recoverer) mayPublish(ctx context.Context, u *dirty.Recovered, state *
 	sameVersion := state.Iver == u.Base || u.Note != nil && state.Iver == u.Note.Iver
 	// The node's own rename or chmod may have lost its reply.
 	unwritten := !rv.restoredSince(u) && u.IsUnwritten(rv.Hasher, state)
-	if (hasBase && sameVersion || unwritten) && !rv.reusedVersion(u, state) && !outlivedLock {
+	seemsUnchanged := hasBase && sameVersion || unwritten
+	if seemsUnchanged && !rv.reusedVersion(u, state) && !outlivedLock {
 		return true, nil
 	}
 	if rv.restoredSince(u) && !hasBase { // a marker keeps other nodes away, but does not keep the hub from going back

@@ -62,7 +62,7 @@ func (rv *Recoverer) askUntilAnswered(ask func(*remote.Session) error) bool {
 		if err != nil {
 			return false
 		}
-		if ask(ss) == nil {
+		if err := ask(ss); err == nil {
 			return true
 		}
 		if !env.Backoff(rv.Ctx, &pause) {

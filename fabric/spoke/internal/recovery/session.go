@@ -59,7 +59,10 @@ func (rv *Recoverer) reconcileAfterRestore(ctx context.Context, f *dirty.File) {
 	var pause time.Duration
 	for {
 		err := rv.reconcileFile(ctx, f)
-		if err == nil || !env.Backoff(ctx, &pause) {
+		if err == nil {
+			return
+		}
+		if !env.Backoff(ctx, &pause) {
 			return
 		}
 		rv.Log.Error("cannot save dirty data from before the hub restore; will retry", "ino", f.Ino, "err", err)
