@@ -18,14 +18,14 @@ const (
 // A nil adopter adopts nothing.
 type adopter struct {
 	s    *Store
-	open []*adoptedFile
+	open []*adoptedFile // those that are not committed yet
 }
 
 // adoptedFile is a data file in which the upload has found chunks.
 type adoptedFile struct {
 	file      journal.DataFile
 	adoption  *cache.Adoption // nil if the cache cannot adopt the file
-	committed bool
+	committed bool            // the upload has left the file behind, and the cache has the chunks that it has adopted
 }
 
 // chunkPlace is where a chunk lies in an adopted file. The zero value means that the chunk must be copied.

@@ -37,7 +37,8 @@ func (s *Store) Cut(ctx context.Context, v *Version, whole bool, out Sink) (name
 		base = namespace.Content{}
 	}
 	err := c.run()
-	if c.cacheBefore(math.MaxInt64); err != nil {
+	c.cacheBefore(math.MaxInt64) // after an error too
+	if err != nil {
 		return namespace.Content{}, err
 	}
 	tree, err := manifest.Splice(s.hasher, c.src, base.Root, base.Size, v.Size, c.extents)
@@ -69,20 +70,21 @@ func (s *Store) cacheNodes(nodes []storage.Blob) error {
 	return nil
 }
 
-// chunker cuts the changed parts of a version into chunks.
+// chunker cuts the changed parts of a version into chunks. Its blocks are sealed in parallel, but the Sink gets them in the order
+// of their offsets.
 type chunker struct {
 	s         *Store
 	ctx       context.Context
 	v         *Version
-	src       manifest.Source
-	all       bool // nothing of the base can stay
+	src       manifest.Source // of the base's manifest nodes
+	all       bool            // nothing of the base can stay
 	out       Sink
-	site      *offerer
-	adopter   *adopter      // nil for a small upload
-	matcher   *matcher      // nil unless deltas may pay
-	unoffered []placedChunk // sealed, oldest first
-	sealing   []*block      // oldest first
-	extents   []manifest.Extent
+	site      *offerer          // nil unless the chunks are offered to the site
+	adopter   *adopter          // nil for a small upload
+	matcher   *matcher          // nil unless deltas may pay
+	unoffered []placedChunk     // sealed, oldest first
+	sealing   []*block          // cut and not yet passed to out, oldest first
+	extents   []manifest.Extent // the chunks and holes that take the place of the base's
 }
 
 type placedChunk struct {
@@ -130,7 +132,7 @@ func (c *chunker) chunkStart(off int64) (int64, error) {
 	return max(start, 0), err
 }
 
-// boundary says whether a chunk of the base begins at off, from its first byte on.
+// boundary reports whether a chunk of the base begins at off, from its first byte on.
 func (c *chunker) boundary(off int64) (bool, error) {
 	if off >= c.v.Base.Size {
 		return false, nil
@@ -143,7 +145,7 @@ func (c *chunker) boundary(off int64) (bool, error) {
 	return begins, err
 }
 
-// clean says whether the overlay has nothing between off and the next chunk's possible end.
+// clean reports whether the overlay has nothing between off and the next chunk's possible end.
 func (c *chunker) clean(off int64) bool {
 	p := c.v.Over.after(off)
 	return p == nil || p.Off > off+int64(c.s.cfg.Chunking.Max) || p.Off >= c.v.Size
@@ -205,7 +207,9 @@ func (c *chunker) grow(off int64) {
 	if c.v.Grow == nil || c.v.Size-off >= growMargin {
 		return
 	}
-	if later := c.v.Grow(off); later && c.v.Size-off <= c.blockSize() && c.out.IsBusy() {
+	mayGrowLater := c.v.Grow(off)
+	hasCaughtUp := c.v.Size-off <= c.blockSize()
+	if mayGrowLater && hasCaughtUp && c.out.IsBusy() {
 		time.Sleep(growWait)
 		c.v.Grow(off)
 	}
@@ -256,7 +260,8 @@ func (c *chunker) cut(b *block, cutter *chunk.Cutter) (off int64, ended bool, er
 			return off, true, nil
 		}
 		if !c.all && c.clean(off) {
-			if ended, err = c.boundary(off); ended || err != nil {
+			ended, err = c.boundary(off)
+			if ended || err != nil {
 				return off, ended, err
 			}
 		}

@@ -78,18 +78,23 @@ func (s *Store) noteFetch(file *earlier.Seen, class storage.Class, bytes int64) 
 		return done
 	}
 	own := s.recent.CandidatesToFetch(file)
-	asksSite := !file.Doubtful && s.hasRegistrar() && s.site.asks.Allow()
+	asksSite := false
+	if !file.Doubtful && s.hasRegistrar() {
+		asksSite = s.site.asks.Allow()
+	}
 	find := func(ctx context.Context) {
 		match, outcome := s.search(ctx, class, file.File, own)
 		candidates := len(own)
 		if match == nil && asksSite {
 			others := s.othersInSite(ctx, file.File, own)
-			if candidates += len(others); len(others) > 0 {
+			candidates += len(others)
+			if len(others) > 0 {
 				match, outcome = s.search(ctx, class, file.File, others)
 			}
 		}
 		file.SetOutcome(outcome)
-		if file.EndSearch(match, candidates); outcome == earlier.NoCandidate || outcome == earlier.NotCached {
+		file.EndSearch(match, candidates)
+		if outcome == earlier.NoCandidate || outcome == earlier.NotCached {
 			file.RetryLater(progress)
 		}
 	}
@@ -149,7 +154,8 @@ func (s *Store) siteReader(ctx context.Context) (_ earlier.Reader, done func()) 
 			return n, err
 		}
 		raw := make([]byte, ref.Len)
-		if !s.cache.ReadBase(ctx, delta.Base{{Ref: ref, Len: ref.Len, Run: uint64(cache.RunOf(ref))}}, raw) || s.hasher.Node(raw) != ref {
+		filled := s.cache.ReadBase(ctx, delta.Base{{Ref: ref, Len: ref.Len, Run: uint64(cache.RunOf(ref))}}, raw)
+		if !filled || s.hasher.Node(raw) != ref {
 			return n, errNotLocal
 		}
 		return s.nodes.decode(ref, raw)
@@ -168,7 +174,7 @@ func (s *Store) fetchSamples(ctx context.Context, class storage.Class, file earl
 	for _, sixteenths := range [...]int64{1, 8, 15} {
 		ranges = append(ranges, Range{Content: c, Off: file.Size / 16 * sixteenths, Len: earlier.SampleSize})
 	}
-	if s.FetchManifests(ctx, class, ranges) != nil {
+	if err := s.FetchManifests(ctx, class, ranges); err != nil {
 		return nil
 	}
 	wanted := slicing.Wanted{}
@@ -180,7 +186,7 @@ func (s *Store) fetchSamples(ctx context.Context, class storage.Class, file earl
 	}
 	for _, r := range ranges {
 		p := make([]byte, r.Len)
-		if s.readChunks(ctx, r, p, class, nil) == nil {
+		if err := s.readChunks(ctx, r, p, class, nil); err == nil {
 			samples = append(samples, earlier.SampleOf(p, r.Off))
 		}
 	}

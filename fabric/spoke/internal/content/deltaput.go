@@ -132,7 +132,8 @@ func (d deltaBlobs) Missing(ctx context.Context, refs, dst []storage.Ref) ([]sto
 func (d deltaBlobs) Put(ctx context.Context, class storage.Class, blobs []storage.Blob, _ ...*[]byte) error {
 	places := map[int]earlier.Place{}
 	for i, b := range blobs {
-		if at, ok := d.s.places.Take(b.Ref); ok && b.Form == storage.Raw {
+		at, hadPlace := d.s.places.Take(b.Ref)
+		if hadPlace && b.Form == storage.Raw {
 			places[i] = at
 		}
 	}
@@ -186,7 +187,8 @@ func (s *Store) asDelta(b storage.Blob, at earlier.Place, scratch []byte) storag
 	base := s.baseOf(b.Ref, at)
 	old := bufpool.Get(len(b.Data))
 	defer bufpool.Put(old)
-	if !s.readOwn(base, *old) {
+	hasBase := s.readOwn(base, *old)
+	if !hasBase {
 		return b
 	}
 	data, pays := delta.Encode(scratch[:0], base, *old, b.Data, len(b.Data)*7/8)

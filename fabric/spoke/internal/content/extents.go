@@ -13,7 +13,9 @@ import (
 // chunks. file is as in Reader.
 func (s *Store) Extents(v *Version, off, n int64, file uint64, use func(fd uintptr, off, n int64) bool) bool {
 	c := &v.Base
-	if len(v.Over) > 0 || c.Inline != nil || c.Root.IsZero() || off+n > c.Size {
+	hasChunks := c.Inline == nil && !c.Root.IsZero()
+	isPublished := len(v.Over) == 0 && off+n <= c.Size
+	if !hasChunks || !isPublished {
 		return false
 	}
 	var few [24]cache.Span
@@ -22,7 +24,10 @@ func (s *Store) Extents(v *Version, off, n int64, file uint64, use func(fd uintp
 		spans, hole = append(spans, cache.Span{Ref: e.Ref, Off: int64(e.At), Len: int64(e.Len), Place: r.placeOf(e)}), e.Ref.IsZero()
 		return !hole
 	})
-	return err == nil && !hole && s.cache.Extents(spans, use)
+	if err != nil || hole {
+		return false
+	}
+	return s.cache.Extents(spans, use)
 }
 
 // WholeChunks yields the chunks of which a content has all bytes, with their offsets. It fetches nothing, and so ends at

@@ -24,7 +24,10 @@ func (s *Store) newOfferer() *offerer {
 
 // add takes the next chunk, which is cached.
 func (o *offerer) add(ref storage.Ref) {
-	if o == nil || o.builder.Add(ref, 0, int64(ref.Len)) != nil {
+	if o == nil {
+		return
+	}
+	if err := o.builder.Add(ref, 0, int64(ref.Len)); err != nil {
 		return
 	}
 	for _, node := range o.builder.Take() {

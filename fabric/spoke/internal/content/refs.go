@@ -152,7 +152,11 @@ func (s *Store) WarmManifest(class storage.Class, r Range) {
 			missing = append(missing, ref)
 			return
 		}
-		for i, at := 0, int64(0); node.Level() > 0 && depth < manifest.MaxLevel && i < node.Len() && at < end; i++ {
+		hasNodesBelow := node.Level() > 0 && depth < manifest.MaxLevel
+		if !hasNodesBelow {
+			return
+		}
+		for i, at := 0, int64(0); i < node.Len() && at < end; i++ {
 			child := node.Item(i)
 			if at+child.Len > off && !child.Ref.IsZero() {
 				visit(child.Ref, off-at, end-at, depth+1)

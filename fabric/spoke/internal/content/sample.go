@@ -16,7 +16,10 @@ func (f *compressionFilter) isHopeless(raw []byte) bool {
 		return false
 	}
 	counts, ok := bytesample.Of(raw)
-	return ok && (counts.IsUniform() || !f.dense && counts.Resembles(&f.counts))
+	if !ok {
+		return false
+	}
+	return counts.IsUniform() || !f.dense && counts.Resembles(&f.counts)
 }
 
 // noteAttempt records whether a chunk has compressed.

@@ -11,9 +11,9 @@ import (
 
 // block is consecutive chunks of a file in one buffer: the unit in which they are hashed and compressed.
 type block struct {
-	off      int64
-	buf      *[]byte // nil once no blob points into it, or if it must not be reused
-	chunks   [][]byte
+	off      int64          // in the file
+	buf      *[]byte        // nil once no blob points into it, or if it must not be reused
+	chunks   [][]byte       // the raw bytes, within buf
 	places   []chunkPlace   // one per chunk
 	match    *earlier.Match // if not nil, the chunks stay raw until deltaBlobs has tried them
 	blobs    []storage.Blob // one per chunk, set by seal
@@ -76,14 +76,16 @@ func (s *Store) seal(b *block) {
 		if s.cache.Has(ref) || slices.ContainsFunc(b.blobs[:i], func(other storage.Blob) bool { return other.Ref == ref }) {
 			continue
 		}
-		if b.uncached++; b.places[i].file != nil {
+		b.uncached++
+		if b.places[i].file != nil {
 			b.places[i].file.adoption.Add(ref, raw, b.places[i].off)
 		} else {
 			copied = append(copied, storage.Blob{Ref: ref, Kind: storage.Chunk, Form: storage.Raw, Data: raw})
 		}
 	}
 	mostlyUsed := 4*rawBytes >= 3*cap(*b.buf)
-	if !s.cache.AddAllUncopied(copied) {
+	released := s.cache.AddAllUncopied(copied)
+	if !released {
 		b.buf = nil // a stalled disk may still read it
 	}
 	if mostlyUsed {

@@ -65,7 +65,8 @@ func (s *Store) FillSlices(ctx context.Context, class storage.Class, wanted slic
 		if err != nil || awaited == nil || b.Form != slicing.Form { // the reader's own fetch repairs or reports a bad chunk
 			continue
 		}
-		if awaited.blocks, err = key.Verify(b, awaited.mask); err != nil {
+		awaited.blocks, err = key.Verify(b, awaited.mask)
+		if err != nil {
 			return err
 		}
 		close(awaited.arrived)
@@ -91,7 +92,8 @@ func (s *Store) readSlices(ctx context.Context, parts []cache.Part, r *Reader) [
 			}
 			waited = waited || slices.ContainsFunc(found, (*slice).pending)
 			for _, from := range found {
-				if !from.await(ctx, r) {
+				hasBlocks := from.await(ctx, r)
+				if !hasBlocks {
 					return false
 				}
 				from.copyTo(rest, span)

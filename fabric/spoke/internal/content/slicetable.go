@@ -33,8 +33,8 @@ func (s *slice) failed() bool { return !s.pending() && s.blocks == nil }
 type sliceTable struct {
 	inUse atomic.Bool // spares most reads the lock
 
-	mu         sync.Mutex
-	young, old map[storage.Ref][]*slice
+	mu         sync.Mutex               // guards the fields below
+	young, old map[storage.Ref][]*slice // two generations; young replaces old when it has taken half of the limit
 	youngBytes int64
 }
 
@@ -49,7 +49,8 @@ func (t *sliceTable) add(ref storage.Ref, blocks slicing.Mask, limit int64) *sli
 		t.youngBytes = 0
 		t.inUse.Store(true)
 	}
-	if _, blocks = appendCovering(nil, t.young[ref], blocks); blocks == 0 {
+	_, blocks = appendCovering(nil, t.young[ref], blocks)
+	if blocks == 0 {
 		return nil
 	}
 	s := &slice{mask: blocks, arrived: make(chan struct{})}
@@ -63,7 +64,8 @@ func (t *sliceTable) find(ref storage.Ref, blocks slicing.Mask) []*slice {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	found, blocks := appendCovering(nil, t.old[ref], blocks)
-	if found, blocks = appendCovering(found, t.young[ref], blocks); blocks != 0 {
+	found, blocks = appendCovering(found, t.young[ref], blocks)
+	if blocks != 0 {
 		return nil
 	}
 	return found

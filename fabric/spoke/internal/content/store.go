@@ -41,9 +41,9 @@ type Store struct {
 	nodes   nodeCache
 	slices  sliceTable
 
-	recent earlier.Recent
+	recent earlier.Recent // the large files that were read or written here, and so may be earlier versions
 	site   *siteVersions
-	places earlier.Places
+	places earlier.Places // where the bases lie of the chunks that are about to cross the link
 
 	sealers chan struct{} // semaphore for blocks that are being hashed and compressed
 }

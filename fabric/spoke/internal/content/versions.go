@@ -45,15 +45,15 @@ type VersionAnswer struct {
 
 // siteVersions is a node's part in sharing the files.
 type siteVersions struct {
-	asks *rate.Limiter
+	asks *rate.Limiter // of the searches that ask the registrar
 
 	// As the registrar:
-	all   earlier.Known
-	epoch uint64
+	all   earlier.Known // what the site's nodes have told
+	epoch uint64        // random for each process, so that they notice when all is lost
 
 	mu        sync.Mutex // guards the fields below
 	told      uint64     // the number of the last own file that the registrar has
-	toldEpoch uint64
+	toldEpoch uint64     // the registrar's epoch in its last answer
 }
 
 func newSiteVersions() *siteVersions {
@@ -76,13 +76,18 @@ func (s *Store) exchange(ctx context.Context, size int64) []earlier.File {
 	site.mu.Unlock()
 	untold, last := s.recent.Known.EncodeSince(told)
 	answer, err := s.cfg.AskRegistrar(ctx, VersionQuery{Files: untold, Size: size})
+	if err != nil {
+		return nil
+	}
 	var theirs earlier.Known
-	if err != nil || theirs.AddEncoded(answer.Files) != nil {
+	if err := theirs.AddEncoded(answer.Files); err != nil {
 		return nil
 	}
 	site.mu.Lock()
 	defer site.mu.Unlock()
-	if site.told = last; answer.Epoch != site.toldEpoch && told > 0 {
+	site.told = last
+	registrarLacksEarlier := answer.Epoch != site.toldEpoch && told > 0
+	if registrarLacksEarlier {
 		site.told = 0
 	}
 	site.toldEpoch = answer.Epoch
@@ -96,7 +101,9 @@ func (s *Store) RunSharing(ctx context.Context) {
 		s.site.mu.Lock()
 		isDue := last != s.site.told || time.Since(checked) >= checkEvery
 		s.site.mu.Unlock()
-		if _, pays := s.cfg.DeltasPay(); isDue && pays && files > 0 && s.hasRegistrar() {
+		_, pays := s.cfg.DeltasPay()
+		isWorthTelling := pays && files > 0
+		if isDue && isWorthTelling && s.hasRegistrar() {
 			asking, cancel := context.WithTimeout(ctx, checkEvery)
 			s.exchange(asking, 0)
 			cancel()
@@ -120,7 +127,8 @@ func (s *Store) RunSaving(ctx context.Context, to VersionStore, failed func(erro
 	for running := true; running; {
 		running = retry.Sleep(ctx, saveEvery+time.Duration(files)*savePerFile)
 		var last uint64
-		if last, files = s.recent.Known.Last(); last == saved {
+		last, files = s.recent.Known.Last()
+		if last == saved {
 			continue
 		}
 		list, last := s.recent.Known.EncodeSince(0)

@@ -10,8 +10,8 @@ import (
 // byteBudget decides how many bytes may be cut and not yet stored. The window is what keeps the link busy, and the memory is what the
 // node can afford.
 type byteBudget struct {
-	batch     int
-	maxWindow int64
+	batch     int   // bytes in a full batch
+	maxWindow int64 // bytes
 	link      Link
 	memory    *budget.Share
 	crowded   func() // is called before an upload waits for memory
@@ -62,7 +62,8 @@ func (r *room) size() int64 { return r.shared + r.reserve }
 
 // tryGrow adds n bytes if they are free and no other upload waits.
 func (r *room) tryGrow(n int64) bool {
-	if !r.of.memory.TryTake(n + r.reserve) {
+	taken := r.of.memory.TryTake(n + r.reserve)
+	if !taken {
 		return false
 	}
 	r.shared += n + r.reserve
@@ -75,12 +76,16 @@ func (r *room) await(ctx context.Context, n, reserve int64) error {
 	r.leave()
 	n = r.of.memory.Fit(n)
 	for waited := false; ctx.Err() == nil; waited = true {
-		if (waited || n <= reserve) && r.of.reserveInUse.CompareAndSwap(false, true) {
-			r.reserve = reserve
-			return nil
+		if waited || n <= reserve {
+			hasReserve := r.of.reserveInUse.CompareAndSwap(false, true)
+			if hasReserve {
+				r.reserve = reserve
+				return nil
+			}
 		}
 		r.of.crowded()
-		if r.of.memory.TakeSoon(ctx, n) {
+		taken := r.of.memory.TakeSoon(ctx, n)
+		if taken {
 			r.shared = n
 			return nil
 		}

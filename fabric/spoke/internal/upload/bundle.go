@@ -31,13 +31,13 @@ type bundler struct {
 	sem chan struct{} // one slot per bundle not yet stored
 
 	mu   sync.Mutex // guards open and its contents
-	open *bundle
+	open *bundle    // the one that files join, or nil
 }
 
 // bundle is the blobs of several files that are uploaded together.
 type bundle struct {
 	files []joined
-	blobs int
+	blobs int // of all files, like bytes
 	bytes int
 	since time.Time     // of the last file that joined
 	leave chan struct{} // closed when nothing more goes in
@@ -121,10 +121,10 @@ func (g *bundler) carry(b *bundle) {
 	for waiting := true; waiting; {
 		g.mu.Lock()
 		quiet := time.Since(b.since)
-		if quiet >= g.cfg.Quiet && !g.cfg.Busy() || time.Since(began) >= 20*g.cfg.Quiet {
-			if g.open == b {
-				g.closeLocked()
-			}
+		expectsNoFile := quiet >= g.cfg.Quiet && !g.cfg.Busy()
+		isOverdue := time.Since(began) >= 20*g.cfg.Quiet
+		if g.open == b && (expectsNoFile || isOverdue) {
+			g.closeLocked()
 		}
 		g.mu.Unlock()
 		t := time.NewTimer(max(g.cfg.Quiet-quiet, time.Millisecond))

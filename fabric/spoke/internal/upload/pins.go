@@ -20,7 +20,7 @@ type publishedRoots [256]atomic.Pointer[storage.Ref]
 type PinRetry struct {
 	published *publishedRoots
 	winner    *storage.Ref // the publish that explained an earlier refusal
-	refusals  int
+	refusals  int          // in a row, that no other publish explains
 }
 
 // NewPinRetry returns the PinRetry for a new publish or clone.

@@ -20,8 +20,8 @@ type putQueue struct {
 	ctx context.Context
 	cfg shareConfig // Quiet and Busy are unused
 
-	mu      sync.Mutex // guards the fields below
-	running int
+	mu      sync.Mutex   // guards the fields below
+	running int          // slots that are taken, each by one Put
 	waiting []*queuedPut // empty unless running is cfg.Puts
 }
 

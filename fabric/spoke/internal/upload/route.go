@@ -45,7 +45,10 @@ func (u *Uploader) WithHub(ctx context.Context, step func(transfer.Blobs) error)
 			u.outcomes.note(u.Now(), outage)
 		}
 		mayPass := outage || errors.Is(err, fabric.Fenced) // the next session may take it
-		if !mayPass || !env.Backoff(ctx, &pause) {
+		if !mayPass {
+			return err
+		}
+		if !env.Backoff(ctx, &pause) {
 			return err
 		}
 	}
@@ -53,10 +56,10 @@ func (u *Uploader) WithHub(ctx context.Context, step func(transfer.Blobs) error)
 
 // outcomes counts the steps that have succeeded, and times the run of those that have failed since.
 type outcomes struct {
-	mu          sync.Mutex
+	mu          sync.Mutex // guards the fields below
 	stored      int64
-	failing     bool
-	first, last fabric.Instant
+	failing     bool           // the latest step has met an outage
+	first, last fabric.Instant // of the run of failures; equal after a success
 }
 
 func (o *outcomes) note(now fabric.Instant, failed bool) {

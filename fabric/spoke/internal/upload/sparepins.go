@@ -19,14 +19,15 @@ const (
 	pinRounds = 3
 )
 
-// pinUsers counts the work that needs pins. It is safe for concurrent use.
+// pinUsers counts the work that needs pins. It is safe for concurrent use. One round runs at a time, and none begins while work from
+// before the end of the last round goes on, because it would end that work's pins.
 type pinUsers struct {
-	mu           sync.Mutex
-	rounds       uint64 // that have ended
-	older, newer int    // users that began before the last round ended, and after that
-	lastRound    fabric.Instant
+	mu           sync.Mutex     // guards the fields below
+	rounds       uint64         // that have ended
+	older, newer int            // users that began before the last round ended, and after that
+	lastRound    fabric.Instant // when it ended
 	inRound      bool
-	owed         int // rounds
+	owed         int // rounds that are still to follow the latest failure
 }
 
 // begin returns the argument for end.

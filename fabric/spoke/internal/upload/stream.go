@@ -12,6 +12,9 @@ import (
 )
 
 // stream is the content.Sink of one file. It uploads the blobs in batches, several at once. It must be closed.
+//
+// A batch with a manifest node is stored only after all earlier batches. Only the goroutine that cuts the file uses the fields from
+// room on, so they need no lock.
 type stream struct {
 	up   *Uploader
 	opt  Options
@@ -19,13 +22,13 @@ type stream struct {
 
 	ctx     context.Context // ends with the first failure
 	fail    context.CancelCauseFunc
-	running sync.WaitGroup
+	running sync.WaitGroup // the Puts of flying
 
 	room     room
-	open     batch
-	flying   []batch // oldest first
-	seen     map[storage.Ref]bool
-	uncached int // chunks that this node did not have
+	open     batch                // is being filled
+	flying   []batch              // launched and not yet reaped, oldest first
+	seen     map[storage.Ref]bool // the blobs of all its batches so far
+	uncached int                  // chunks that this node did not have
 }
 
 // batch is the blobs of one Put.
@@ -52,7 +55,12 @@ func (s *stream) IsBusy() bool { return s.up.budget.inFlight.Load() > 0 }
 func (s *stream) Reserve(need content.Need, drain func() error) error {
 	turn := max(need.Next, min(int64(s.up.cfg.Batch), need.Left))
 	for {
-		if s.held()+need.Held+need.Next <= s.room.size() || s.room.tryGrow(turn) {
+		fits := s.held()+need.Held+need.Next <= s.room.size()
+		if fits {
+			return nil
+		}
+		grown := s.room.tryGrow(turn)
+		if grown {
 			return nil
 		}
 		flying := len(s.flying)
@@ -212,7 +220,8 @@ func (s *stream) storeAwaited(b batch) error {
 	alone := func() error {
 		isWholeUpload := len(b.blobs) == len(s.seen)
 		isNewHere := s.uncached > 0 && s.uncached == chunksIn(b.blobs)
-		if isWholeUpload && isNewHere && b.bytes <= maxUnasked && s.up.Link.isFar() {
+		hubProbablyLacksAll := isWholeUpload && isNewHere
+		if hubProbablyLacksAll && b.bytes <= maxUnasked && s.up.Link.isFar() {
 			return s.up.putAll(s.ctx, b.blobs)
 		}
 		return s.up.putMissing(s.ctx, b.blobs)

@@ -64,8 +64,8 @@ type Uploader struct {
 
 	cfg       Config
 	budget    byteBudget
-	bundles   *bundler
-	small     *putQueue
+	bundles   *bundler  // for the last batches that nobody waits for
+	small     *putQueue // for the small last batches that somebody waits for
 	outcomes  outcomes
 	published publishedRoots
 	pinUsers  pinUsers
