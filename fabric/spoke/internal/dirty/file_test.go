@@ -39,6 +39,19 @@ func TestAPublishTakesOnlyTheRecordsOfItsSnapshot(t *testing.T) {
 	}
 }
 
+func TestAPublishThatEndsAfterADiscardLeavesTheFileClean(t *testing.T) {
+	f := newFile()
+	write(f, 1, 0, 0)
+	var p Snapshot
+	f.BeginFlush(&p, Standing{HoldsW: true}, func(error) {})
+	write(f, 2, 4, 0)
+	f.Discard()
+	f.FinishPublish(&p, &fabric.Attr{Iver: 4}, 2)
+	if !f.Clean() {
+		t.Error("the file is dirty, and has no records")
+	}
+}
+
 func TestDiscardEndsTheUploadAndReleasesAllRecords(t *testing.T) {
 	f := newFile()
 	write(f, 1, 0, 0)

@@ -164,7 +164,7 @@ func (f *File) FinishPublish(p *Snapshot, a *fabric.Attr, now fabric.Instant) Re
 	f.iver = a.Iver
 	f.hubIver = max(f.hubIver, a.Iver)
 	f.overlay.DropThrough(p.Seq)
-	f.dirty = f.seq > p.Seq
+	f.dirty = f.dirty && f.seq > p.Seq // Discard may have dropped the newer writes
 	f.lockLost = f.lockLost && f.dirty
 	f.killPriv = f.killPriv && f.killPrivSeq > p.Seq
 	f.urgent = false
