@@ -1,6 +1,7 @@
 package maintenance
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -44,10 +45,10 @@ func (c *Collector) markTouched(ctx context.Context) error {
 
 // mark marks everything reachable from roots, with up to Config.Markers goroutines.
 func (c *Collector) mark(ctx context.Context, space collect.Space, roots iter.Seq[namespace.Root], unread unreadable) error {
-	markers, ctx := errgroup.WithContext(ctx)
+	markers, marking := errgroup.WithContext(ctx)
 	markers.SetLimit(c.cfg.Markers)
 	for batch := range growingBatches(roots, c.cfg.Batch, c.cfg.Markers) {
-		work := func() error { return c.markBatch(ctx, space.Marker(c.marks), batch, unread) }
+		work := func() error { return c.markBatch(marking, space.Marker(c.marks), batch, unread) }
 		if c.cfg.Markers == 1 { // in order, which simulations need
 			if err := work(); err != nil {
 				return err
@@ -55,11 +56,11 @@ func (c *Collector) mark(ctx context.Context, space collect.Space, roots iter.Se
 			continue
 		}
 		markers.Go(work)
-		if ctx.Err() != nil {
+		if marking.Err() != nil {
 			break
 		}
 	}
-	return markers.Wait()
+	return cmp.Or(markers.Wait(), ctx.Err()) // the markers may all have finished before the loop was cut short
 }
 
 // growingBatches cuts roots into batches that start small, so that a few huge files also keep all markers busy.
