@@ -60,6 +60,7 @@ func (ac *activity) takeTraffic(other *activity) {
 	ac.read += other.read
 	ac.waited += other.waited
 	ac.waitedBytes += other.waitedBytes
+	ac.waiting.merge(other.waiting)
 	other.traffic, other.byEpoch = traffic{}, epochLog{}
 }
 

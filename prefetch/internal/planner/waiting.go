@@ -25,6 +25,12 @@ func (w *recentWaits) add(now fabric.Instant, waited time.Duration) {
 	w.until = max(w.until, now)
 }
 
+// merge takes in the waits of other. They may have overlapped with these, so the larger share counts.
+func (w *recentWaits) merge(other recentWaits) {
+	until := max(w.until, other.until)
+	*w = recentWaits{share: max(w.at(until), other.at(until)), until: until}
+}
+
 func (w *recentWaits) at(now fabric.Instant) float64 { return w.share * fade(max(now.Sub(w.until), 0)) }
 
 func fade(age time.Duration) float64 { return math.Exp(-float64(age) / float64(waitMemory)) }
