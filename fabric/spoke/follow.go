@@ -54,7 +54,7 @@ func (h *handle) loadForRead(ctx context.Context, off int64) (st namespace.Inode
 	if h.follower == nil || caller.Caches(ctx) {
 		return r.LoadForRead(ctx, h.ino)
 	}
-	before := h.follower.current(h.s.parts.Meta.LastKnown(h.ino))
+	before := h.follower.current(h.open.LastKnown())
 	r.LeavesWriter = before.covers(off)
 	if st, ok, err = r.LoadForRead(ctx, h.ino); ok {
 		h.follower.found(before, st.Size)

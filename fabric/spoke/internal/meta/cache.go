@@ -55,14 +55,11 @@ type Cache struct {
 	staleSessions int             // lost sessions from which observers may still cache something
 	doubts        int             // the Doubts that have not ended
 	inflight      inflight
-
-	unpublishedOrphans map[fabric.Ino]bool // removed and closed here, but open at another node
 }
 
 // New returns an empty Cache. A session must start before any other call.
 func New(cfg Config, e *env.Env, hasher *chunk.Hasher, closed *order.Tracker, running *jobs.Table, locks *locktable.Current) *Cache {
 	c := &Cache{cfg: cfg, env: e, closed: closed, inflight: newInflight(), markers: markers.New(cfg.Inodes / 2), ops: oplog.New()}
-	c.unpublishedOrphans = map[fabric.Ino]bool{}
 	limits := names.Config{Inodes: cfg.Inodes, Entries: cfg.Entries, IdleDeltas: cfg.IdleDeltas, Page: cfg.Page}
 	c.names = names.New(limits, e.Now, c.makeRoomLocked)
 	c.pending = pending.New(pending.Config{

@@ -92,6 +92,16 @@ func (o *Open) IsFenced() bool {
 	return o.c.names.Ensure(o.ino).Fences != o.fences
 }
 
+// LastKnown returns the file's size and change attribute as the node last had them under a right, or zeros.
+func (o *Open) LastKnown() (size int64, iver uint64) {
+	o.c.mu.Lock()
+	defer o.c.mu.Unlock()
+	if n := o.c.names.Known(o.ino); n != nil {
+		return n.State().Size, n.State().Iver
+	}
+	return 0, 0
+}
+
 // Closing is what must follow a close.
 type Closing struct {
 	Flush  bool         // the file has unpublished writes that may leave now

@@ -44,21 +44,13 @@ func (c *Cache) forgetOrphanLocked(ino fabric.Ino) *Orphan {
 		return nil
 	}
 	if n.IsDirty() && n.ReadElsewhere { // that node must see the last writes, also without a name
-		c.unpublishedOrphans[ino] = true
+		c.closed.ReleaseLater(ino)
 		return nil
 	}
 	n.Pin = names.NotPinned
 	n.Invalidate() // later requests must ask the hub
 	c.inflight.closes.Add(ino, 1)
 	return &Orphan{Ino: ino, Removed: Removed{c.files.DiscardGone(n), c.files.UnjournaledOp(ino)}, c: c}
-}
-
-// TakeUnpublishedOrphans returns the orphans for which ForgetOrphan must be called again, because they waited for their publish.
-func (c *Cache) TakeUnpublishedOrphans() []fabric.Ino {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	defer clear(c.unpublishedOrphans)
-	return slices.Sorted(maps.Keys(c.unpublishedOrphans))
 }
 
 // GiveUpTmpfile makes a file that was created without a name an ordinary orphan, and then is ForgetOrphan. It fails for any other

@@ -83,13 +83,3 @@ func (c *Cache) AwaitInvalidation(ctx context.Context, ino fabric.Ino) error {
 	defer c.mu.Unlock()
 	return c.mu.Await(ctx, c.env, func() bool { return c.inflight.invalidations[ino] > 0 })
 }
-
-// LastKnown returns a file's size and change attribute as the node last had them under a right, or zeros.
-func (c *Cache) LastKnown(ino fabric.Ino) (size int64, iver uint64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if n := c.names.Known(ino); n != nil {
-		return n.State().Size, n.State().Iver
-	}
-	return 0, 0
-}

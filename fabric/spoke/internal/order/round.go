@@ -100,12 +100,19 @@ func (t *Tracker) leaveRound(w *writer, ino fabric.Ino) {
 	t.released = append(t.released, ino)
 }
 
-// TakeReleased returns the files that have left a round since the last call.
+// ReleaseLater makes the next TakeReleased return a removed file that cannot be freed yet.
+func (t *Tracker) ReleaseLater(ino fabric.Ino) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.released = append(t.released, ino)
+}
+
+// TakeReleased returns the files that have left a round, or were passed to ReleaseLater, since the last call.
 func (t *Tracker) TakeReleased() []fabric.Ino {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	released := t.released
 	t.released = nil
 	slices.Sort(released)
-	return released
+	return slices.Compact(released)
 }

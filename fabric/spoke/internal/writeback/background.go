@@ -94,7 +94,7 @@ func (w *Writer) flushInBackground(f *dirty.File, freeSlot func()) {
 
 // ReleaseKept frees the removed files that no round and no other node needs any more.
 func (w *Writer) ReleaseKept() {
-	for _, ino := range append(w.Closed.TakeReleased(), w.Meta.TakeUnpublishedOrphans()...) {
+	for _, ino := range w.Closed.TakeReleased() {
 		w.Orphans.Release(w.Meta.ForgetOrphan(ino))
 	}
 }
