@@ -180,7 +180,9 @@ var table = map[string]rule{
 		"fabric/hub/...", "fabric/identity", "fabric/kv", "fabric/namespace", "fabric/rights", "fabric/spoke", "fabric/startlist",
 		"fabric/survey", "fabric/system", "fabric/wire", "fabric/wire/congestion", "storage", "storage/backup", "storage/chunk",
 		"storage/crypt", "storage/disk", "storage/manifest", "storage/pack", "storage/plain",
-	}, testImports: []string{"cmd/spokefs/machine", "cmd/spokefs/monitor/health", "storage/folder", "fabric/spoke/spokenode"}},
+	}, testImports: []string{
+		"cache/journal", "cmd/spokefs/machine", "cmd/spokefs/monitor/health", "fabric/spoke/spokenode", "storage/folder",
+	}},
 	"fabric/hub/hubnode/internal/accesses": {imports: []string{
 		"fabric", "fabric/access/accesslog", "fabric/admin", "fabric/hub/hubnode/internal/...", "fabric/kv", "fabric/namespace",
 		"fabric/system",
