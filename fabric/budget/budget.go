@@ -1,5 +1,5 @@
 // Package budget divides the memory of a process among its kinds of work. All namespaces use each share together.
-// docs/operate/sizing.md states the same for operators.
+// See "Shares of memory" in docs/internals/hub.md and spoke.md.
 package budget
 
 import "cmp"
