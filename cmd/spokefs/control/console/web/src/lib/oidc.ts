@@ -1,4 +1,5 @@
-// Signing in at the identity provider. Only this tab has the state and the verifier, so a code from elsewhere is useless here.
+// Signing in at the identity provider. Only this browser has the state and the verifier, so a code from elsewhere is useless here.
+// They are not in sessionStorage, which a browser may lose while the tab is at the provider.
 import { post } from "./api";
 import { base, storageKey } from "./base";
 import type { OIDCCode, OIDCStart } from "./types";
@@ -9,7 +10,7 @@ interface Pending { state: string; verifier: string; hash: string }
 
 export async function goToProvider() {
   const { url, state, verifier } = await post<OIDCStart>("/browser-sessions/oidc", { redirect_uri: base.href });
-  sessionStorage.setItem(key, JSON.stringify({ state, verifier, hash: location.hash } satisfies Pending));
+  localStorage.setItem(key, JSON.stringify({ state, verifier, hash: location.hash } satisfies Pending));
   location.assign(url);
 }
 
@@ -17,11 +18,11 @@ export async function goToProvider() {
 export function takeProviderAnswer(): OIDCCode | Error | undefined {
   const answer = new URLSearchParams(location.search);
   if (!answer.has("state")) return undefined;
-  const pending = JSON.parse(sessionStorage.getItem(key) ?? "null") as Pending | null;
-  sessionStorage.removeItem(key);
+  const pending = JSON.parse(localStorage.getItem(key) ?? "null") as Pending | null;
+  localStorage.removeItem(key);
   history.replaceState(null, "", base.href + (pending?.hash ?? ""));
   dispatchEvent(new HashChangeEvent("hashchange"));
-  if (pending?.state !== answer.get("state")) return new Error("This sign-in was not started in this tab. Try again.");
+  if (pending?.state !== answer.get("state")) return new Error("This sign-in was not started in this browser. Try again.");
   const code = answer.get("code");
   if (!code) return new Error(`The identity provider has refused the sign-in: ${answer.get("error_description") ?? answer.get("error")}`);
   return { code, verifier: pending.verifier, redirect_uri: base.href };

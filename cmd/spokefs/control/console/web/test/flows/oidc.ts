@@ -31,7 +31,7 @@ export async function singleSignOn(c: Console) {
   await c.page.goto(`${c.url}/#/data/files`);
   await shows(c.main, "Your session has ended");
   await c.page.goto(answer);
-  await shows(c.main, "This sign-in was not started in this tab");
+  await shows(c.main, "This sign-in was not started in this browser");
   for (const [name, refusal] of [
     ["olga", "is disabled, or"],
     ["stranger", "neither a user nor in a group"],
@@ -58,6 +58,7 @@ export async function singleSignOn(c: Console) {
 
 /** The console has a client of its own, whose secret is at first wrong. */
 export async function confidentialClient(c: Console) {
+  await c.page.addInitScript("sessionStorage.clear()"); // a sign-in must outlast the tab's own storage
   await visit(c);
   await signInAs(c, "tara");
   await shows(c.main, "invalid_client");
