@@ -13,7 +13,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -279,26 +278,16 @@ func (n *network) close() {
 
 // relay joins a port of the namespace to one of this machine's loopback.
 func (n *network) relay(from, to int) error {
-	type result struct {
-		l   net.Listener
-		err error
+	var l net.Listener
+	var err error
+	onSpareThread(func() { l, err = n.listen(from) }) // a socket belongs to the namespace of the thread that makes it
+	if err != nil {
+		return err
 	}
-	made := make(chan result)
-	// A socket belongs to the namespace of the thread that makes it. The thread is never unlocked,
-	// so it dies with its goroutine and nobody else is left in the namespace.
-	go func() {
-		runtime.LockOSThread()
-		l, err := n.listen(from)
-		made <- result{l, err}
-	}()
-	r := <-made
-	if r.err != nil {
-		return r.err
-	}
-	n.listeners = append(n.listeners, r.l)
+	n.listeners = append(n.listeners, l)
 	n.done.Go(func() {
 		for {
-			c, err := r.l.Accept()
+			c, err := l.Accept()
 			if err != nil {
 				return
 			}

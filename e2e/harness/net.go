@@ -6,7 +6,6 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
-	"runtime"
 	"strings"
 	"unsafe"
 
@@ -25,7 +24,7 @@ type Host struct {
 // NewHost makes a namespace with a loopback, that is to have an address. It needs root, and ip(8).
 func NewHost(addr string) (*Host, error) {
 	h := &Host{Addr: addr, jobs: make(chan func())}
-	go h.serve()
+	go onSpareThread(h.serve)
 	err := h.Do(func() error { return unix.Unshare(unix.CLONE_NEWNET) })
 	if err == nil {
 		err = h.IP("link set lo up")
@@ -37,9 +36,8 @@ func NewHost(addr string) (*Host, error) {
 	return h, nil
 }
 
-// serve is the thread that the namespace belongs to. It is never unlocked, and so ends with its goroutine.
+// serve runs on the thread that the namespace belongs to.
 func (h *Host) serve() {
-	runtime.LockOSThread()
 	h.thread = unix.Gettid()
 	for f := range h.jobs {
 		f()

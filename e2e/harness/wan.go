@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"runtime"
 	"sync"
 	"time"
 
@@ -89,14 +88,11 @@ func (r *Region) Dial(ctx context.Context, network, addr string) (conn net.Conn,
 		return nil, err
 	}
 	defer ns.Close()
-	var dialer sync.WaitGroup
-	dialer.Go(func() { // not through Do, so that handshakes overlap
-		runtime.LockOSThread() // never unlocked: the thread ends with the goroutine
+	onSpareThread(func() { // not through Do, so that handshakes overlap
 		if err = unix.Setns(int(ns.Fd()), unix.CLONE_NEWNET); err == nil {
 			conn, err = new(net.Dialer).DialContext(ctx, network, addr)
 		}
 	})
-	dialer.Wait()
 	return conn, err
 }
 
