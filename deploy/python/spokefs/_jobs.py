@@ -1,6 +1,8 @@
 """`python -m spokefs jobs` shows what the node knows of the caller's jobs."""
 
+import itertools
 import json
+import os
 import sys
 from typing import Any
 
@@ -11,7 +13,7 @@ from ._channels import NotSpokefs, channel_to
 def show(places: list[str], as_json: bool) -> int:
     """Prints the reports of directories or buckets, by default of all mounts. Returns the exit status."""
     reports, status = [], 0
-    for place in places or _mounts.directories():
+    for place in places or itertools.filterfalse(os.path.isfile, _mounts.points()):
         try:
             answer = channel_to(place).ask("jobs")
             if "result" not in answer:

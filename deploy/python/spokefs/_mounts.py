@@ -23,10 +23,9 @@ def devices() -> dict[int, str]:
     return {os.makedev(*map(int, fields[2].split(":"))): kind for fields, kind in _table()}
 
 
-def directories() -> list[str]:
-    """Returns the directories on which they are mounted."""
-    points = {re.sub(r"\\([0-7]{3})", lambda code: chr(int(code[1], 8)), fields[4]) for fields, _ in _table()}
-    return sorted(point for point in points if not os.path.isfile(point))
+def points() -> list[str]:
+    """Returns where they are mounted. It does not touch them, because one that the job never uses may hang."""
+    return sorted({re.sub(r"\\([0-7]{3})", lambda code: chr(int(code[1], 8)), fields[4]) for fields, _ in _table()})
 
 
 def directory_on(mounts: Container[int], path: str | os.PathLike[str]) -> str | None:

@@ -101,7 +101,7 @@ class Opens:
         own = list(files)
         if not own or not self._uses_enough(second, own, max(found.st_size for found in files.values()), read):
             return []
-        mounts = (os.path.join(point, "") for point in _mounts.directories())  # other samples may be on those
+        mounts = (os.path.join(point, "") for point in _mounts.points())  # other samples may be on those
         self._tops = tuple({*mounts, *(_top(path, found.st_dev) for path, found in files.items())})
         self._shared = earlier.intersection(opened)
         self._keep_stand_ins(own)

@@ -69,7 +69,7 @@ def _below_one_root(names: list[str]) -> tuple[str, list[str]]:
 
 def _are_below(root: str, files: list[str]) -> bool:
     """Reports whether no mount and, as far as some examples show, no link lies between a directory and its files."""
-    if any(point != root and point.startswith(os.path.join(root, "")) for point in _mounts.directories()):
+    if any(point != root and point.startswith(os.path.join(root, "")) for point in _mounts.points()):
         return False
     paths = [os.path.join(root, file) for file in _examples(files)]
     return _map(os.path.realpath, paths) == paths

@@ -14,7 +14,7 @@ import torch
 from torch.utils.data import ConcatDataset, DataLoader
 
 import spokefs
-from spokefs import _delivery, _epoch, _loaders, _notice, _sampler, _scout
+from spokefs import _delivery, _epoch, _loaders, _mounts, _notice, _sampler, _scout
 from tests.test_sampler import MOUNT
 
 FIRST, SECOND, SAMPLES = MOUNT / "volumes", Path(os.environ["SPOKEFS_TEST_SECOND_MOUNT"]) / "second", 12
@@ -113,6 +113,20 @@ class VolumesTest(unittest.TestCase):
                 result = self.run_epoch(ConcatDataset(map(kind, roots)), order)
                 self.assertEqual((result.files, result.skipped), (2 * SAMPLES, 0))
                 self.assertEqual(self.plans(), {roots[1]: (result.job, NAMES), roots[2]: (result.job + ".2", NAMES)})
+
+    def test_a_mount_that_the_job_does_not_use_is_not_touched(self) -> None:
+        hung, stat = "/hung", os.stat
+
+        def refusing_stat(path: Any, **options: Any) -> os.stat_result:
+            self.assertNotEqual(path, hung)
+            return stat(path, **options)
+
+        table = [*_mounts._table(), (["1", "1", "0:9999", "/", hung], "nfs")]
+        self.enterContext(mock.patch.object(_mounts, "_table", return_value=table))
+        self.enterContext(mock.patch("os.stat", refusing_stat))
+        for kind in Named, Computed:
+            with self.subTest(kind.__name__), self.assertNoLogs("spokefs"):
+                self.assertEqual(self.run_epoch(kind(fill(FIRST / "a")), list(range(SAMPLES))).files, SAMPLES)
 
     def test_paths_that_begin_on_a_local_disk_are_planned_at_once(self) -> None:
         self.enterContext(mock.patch.object(_loaders, "_PROBE_AFTER", 1000))
