@@ -18,7 +18,6 @@ import (
 // A restored hub has forgotten its other node, and one that joins gets all of its state.
 func TestANodeJoinsARestoredHub(t *testing.T) {
 	testenv.Long(t)
-	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts three nodes")
 	}

@@ -23,6 +23,7 @@ func freePort(t *testing.T) string {
 }
 
 // startNode starts the i-th node of a hub; token is what it joins with, "" for the first one.
+// A test that joins must not be parallel: a join has 30 s, and other tests can starve it under the race detector.
 func startNode(t *testing.T, dir string, i int, token string) *testNode {
 	t.Helper()
 	text := fmt.Sprintf("[hub]\nname = \"hub-%d\"\ndata = %q\nlisten = %q\ncluster = %q\nlease = \"5s\"\n[hub.bucket]\npath = %q\n",
@@ -69,7 +70,6 @@ func (n *testNode) root(t *testing.T) fabric.FS {
 // A hub of three nodes: what is written at one is read at the others, whichever of them ends; a new node
 // takes the place of one that was removed.
 func TestHubOfThree(t *testing.T) {
-	t.Parallel()
 	dir := t.TempDir()
 	nodes := []*testNode{startNode(t, dir, 1, "")}
 	if err := nodes[0].CreateNamespace(t.Context(), "main"); err != nil {

@@ -133,7 +133,6 @@ func (n *testNode) serveFsck(t *testing.T) {
 
 // One node's state gets a record that no command made, as after a stray entry.
 func TestFsckNamesTheNodeThatDiffers(t *testing.T) {
-	t.Parallel()
 	dir, ctx := t.TempDir(), t.Context()
 	nodes := []*testNode{startNode(t, dir, 1, "")}
 	must(t, nodes[0].CreateNamespace(ctx, "main"))

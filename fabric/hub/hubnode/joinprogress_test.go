@@ -40,7 +40,6 @@ func TestOnlyGettingFurtherIsProgress(t *testing.T) {
 
 // The new node is a member, and never answers.
 func TestStatusShowsAJoinWithoutProgress(t *testing.T) {
-	t.Parallel()
 	dir, ctx := t.TempDir(), t.Context()
 	first := startNode(t, dir, 1, "")
 	token, err := first.HubToken(ctx, time.Minute)

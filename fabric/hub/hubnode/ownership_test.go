@@ -72,7 +72,6 @@ func TestAStoreMustHonourConditionalWrites(t *testing.T) {
 }
 
 func TestANodeWithAnotherBucketCannotJoin(t *testing.T) {
-	t.Parallel()
 	dir := t.TempDir()
 	first := startNode(t, dir, 1, "")
 	token, err := first.HubToken(t.Context(), time.Hour)
