@@ -201,7 +201,9 @@ func TestNeighboursComeWithOneGet(t *testing.T) {
 }
 
 // Small files that are read one after the other cost a few GETs, not two each; one alone is read by range.
-func TestFilesInOrderShareGets(t *testing.T) {
+func TestFilesInOrderShareGets(t *testing.T) { synctest.Test(t, readFilesInOrder) }
+
+func readFilesInOrder(t *testing.T) {
 	s, b, _ := start(t, Config{}, testHasher)
 	var blobs []storage.Blob
 	for i := range uint64(100) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 
 	"github.com/spokefs/spokefs/internal/testenv"
 	"github.com/spokefs/spokefs/storage"
@@ -74,7 +75,7 @@ func TestShuffledReadsWasteLittle(t *testing.T) {
 		"medium files in pieces":   {130, 8, 64_000, 65, 1, 2},
 		"large files, a few reads": {24, 40, 73_000, 12, 1, 16},
 	} {
-		t.Run(name, func(t *testing.T) {
+		read := func(t *testing.T) {
 			s, b, _ := start(t, Config{}, testHasher)
 			files := storeFiles(t, s, c.files, c.chunks, c.chunkSize)
 			rand.New(rand.NewPCG(3, 4)).Shuffle(len(files), func(i, j int) { files[i], files[j] = files[j], files[i] })
@@ -94,11 +95,15 @@ func TestShuffledReadsWasteLittle(t *testing.T) {
 			if ratio > 1.3 {
 				t.Error("want at most 1.3")
 			}
-		})
+		}
+		t.Run(name, func(t *testing.T) { synctest.Test(t, read) })
 	}
 }
 
-func TestSequentialReadsTakeOneGetPerPack(t *testing.T) {
+// Tests that count GETs run in virtual time, because the Store sizes its GETs by how long they take.
+func TestSequentialReadsTakeOneGetPerPack(t *testing.T) { synctest.Test(t, readSequentially) }
+
+func readSequentially(t *testing.T) {
 	s, b, x := start(t, Config{}, testHasher)
 	chunks := storeFiles(t, s, 1, 1800, 73_000)[0].chunks
 	for name, swap := range map[string]bool{"in order": false, "requests overtake each other": true} {
@@ -119,7 +124,9 @@ func TestSequentialReadsTakeOneGetPerPack(t *testing.T) {
 }
 
 // A spoke sends several fetches of 4 MiB at once, so the first one to reach a pack may ask for any part of it.
-func TestAStreamMayEnterAPackAnywhere(t *testing.T) {
+func TestAStreamMayEnterAPackAnywhere(t *testing.T) { synctest.Test(t, enterPacksAnywhere) }
+
+func enterPacksAnywhere(t *testing.T) {
 	s, b, x := start(t, Config{}, testHasher)
 	chunks := storeFiles(t, s, 1, 1800, 73_000)[0].chunks
 	cold, wanted := New(s.cfg, s.deps), 0

@@ -9,7 +9,9 @@ import (
 	"github.com/spokefs/spokefs/storage"
 )
 
-func TestStreamsDoNotEvictEachOthersPacks(t *testing.T) {
+func TestStreamsDoNotEvictEachOthersPacks(t *testing.T) { synctest.Test(t, readFourStreams) }
+
+func readFourStreams(t *testing.T) {
 	const streams, length, perFetch = 4, 480, 8
 	s, b, x := start(t, Config{Target: 6 << 20, Cache: 12 << 20, Ahead: 48 << 20}, testHasher)
 	files := storeFiles(t, s, streams, length, 73_000)
