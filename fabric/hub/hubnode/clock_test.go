@@ -51,6 +51,15 @@ func (n *testNode) proposeToAll(t *testing.T, now fabric.Time, op namespace.Op) 
 	must(t, n.hub.namespaces.ProposeToEach(t.Context(), now, func(*serving.Namespace) namespace.Op { return op }))
 }
 
+// hasCorrectedClock reports whether the leader has set the time of main back, which it does at its next upkeep.
+func (n *testNode) hasCorrectedClock(t *testing.T) bool {
+	main, err := n.hub.namespaces.Get("main")
+	must(t, err)
+	v, done := main.State.View()
+	defer done()
+	return namespace.GetClock(v).CorrectedBy != 0
+}
+
 // A restore takes the backup that was made last, and repeats only the changes of access that came after it.
 func TestARestoreIsRightAfterAClockWasAhead(t *testing.T) {
 	t.Parallel()
@@ -72,8 +81,8 @@ func TestARestoreIsRightAfterAClockWasAhead(t *testing.T) {
 	if age := time.Since(h.status().Backup.Last); age < 0 || age > time.Hour {
 		t.Errorf("the status says that the last backup is %v old", age)
 	}
-	if !h.reports("SpokefsClockWrong", "the time of main is") { // its cluster version is too low for a correction
-		t.Error("the status does not name the namespace's time")
+	if !h.reports("SpokefsClockWrong", "the time of main is") && !h.hasCorrectedClock(t) {
+		t.Error("the namespace's time is neither reported nor corrected")
 	}
 	setPortal("after", true)
 	h.stop()
