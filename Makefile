@@ -97,7 +97,8 @@ RACE_CORE = $(call concurrent,./fabric/spoke ./fabric/hub/hubnode ./cache/... ./
 
 # Its tests run many nodes in one process, with real timeouts. Beside other packages they get too little CPU time to meet those.
 RACE_ALONE = cmd/spokefs/node
-RUN_RACE = CGO_ENABLED=1 $(GO) test -vet=off -count=1 -race -short -p $(AT_ONCE) -parallel $(AT_ONCE) -timeout 30m
+# The race detector keeps the cores busy, so more packages at once would only make each of them miss its timeouts.
+RUN_RACE = CGO_ENABLED=1 $(GO) test -vet=off -count=1 -race -short -p $$(($$(nproc) + 1)) -parallel $(AT_ONCE) -timeout 30m
 
 race: ### run the tests outside e2e under the race detector, at their smallest size
 	$(WITH_TOOLS) $(RUN_RACE) -run . $$(echo "$(RACE)" | grep -v '/$(RACE_ALONE)$$')
