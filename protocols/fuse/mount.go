@@ -54,9 +54,9 @@ type Config struct {
 	Kept bool
 	// KeptOpens must be set for New with Kept, and for Resume.
 	KeptOpens *KeptOpens
-	// OthersOnly promises that this process opens no file in the mount. New then skips the request that would make that
-	// safe for Go's poller. A process that is killed during that request cannot exit until somebody aborts the mount.
-	OthersOnly bool
+	// OpensOwnFiles is for a process that opens files in its own mount. New then sends the request that makes that safe for
+	// Go's poller. A process that is killed during a request to itself cannot exit until somebody aborts the mount.
+	OpensOwnFiles bool
 	// Portals, if set, lets a mount whose root was removed go on with the directory that takes its place.
 	Portals fabric.Portals
 	// Debug prints every request to standard error.
@@ -161,7 +161,7 @@ func New(cfg Config, portal fabric.Portal, dir string, log *slog.Logger) (*Mount
 	m.files.startPassthrough(cfg)
 	m.watch()
 	go m.server.Serve()
-	if !cfg.OthersOnly {
+	if cfg.OpensOwnFiles {
 		if err := m.server.WaitMount(); err != nil {
 			m.Unmount()
 			return nil, fmt.Errorf("fuse: mount on %s: %w", dir, err)

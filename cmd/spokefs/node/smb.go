@@ -60,7 +60,7 @@ func (p *Process) startSMB(spoke config.Spoke) error {
 
 // mountForSamba implements smb.Config.Mount.
 func (f *frontEnds) mountForSamba(p fabric.Portal, dir string) (wait func(), err error) {
-	m, err := fuse.New(fuse.Config{Meter: f.meter, OthersOnly: true}, p, dir, f.log)
+	m, err := fuse.New(fuse.Config{Meter: f.meter}, p, dir, f.log)
 	if err != nil {
 		return nil, err
 	}

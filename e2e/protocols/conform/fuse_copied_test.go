@@ -21,7 +21,7 @@ func TestFUSEUnmountOfACopied(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	m, err := fuse.New(fuse.Config{}, p, dir, slog.Default())
+	m, err := fuse.New(fuse.Config{OpensOwnFiles: true}, p, dir, slog.Default())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -70,6 +70,7 @@ func mountInMode(t *testing.T, cfg fuse.Config) *modeMount {
 	m.must(err)
 	m.file, err = m.other.Open(t.Context(), a.Ino, fabric.OpenWrite)
 	m.must(err)
+	cfg.OpensOwnFiles = true
 	mount, err := fuse.New(cfg, countingPortal{m.reader.Portal("read-only"), &m.calls}, dir, slog.Default())
 	m.must(err)
 	t.Cleanup(func() {

@@ -12,13 +12,13 @@ import (
 )
 
 // The first request for any path asks for the root's attributes.
-func TestFUSEMountForOthersGetsNoRequestFromItsServer(t *testing.T) {
+func TestFUSEMountGetsNoRequestFromItsServer(t *testing.T) {
 	if err := fuse.Available(); err != nil {
 		harness.Lacking(t, err)
 	}
 	var calls callCounts
 	portal, dir := countingPortal{sites.NewHub(t).Beside("a", spoke.Config{}).Portal("main"), &calls}, t.TempDir()
-	m, err := fuse.New(fuse.Config{OthersOnly: true}, portal, dir, slog.Default())
+	m, err := fuse.New(fuse.Config{}, portal, dir, slog.Default())
 	if err != nil {
 		t.Fatal(err)
 	}

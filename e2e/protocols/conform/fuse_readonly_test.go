@@ -73,7 +73,7 @@ func mountReadOnly(t *testing.T) (other fabric.FS, dir string) {
 		harness.Lacking(t, err)
 	}
 	h, dir := sites.NewHub(t), t.TempDir()
-	m, err := fuse.New(fuse.Config{}, h.Beside("reader", spoke.Config{}).Portal("read-only"), dir, slog.Default())
+	m, err := fuse.New(fuse.Config{OpensOwnFiles: true}, h.Beside("reader", spoke.Config{}).Portal("read-only"), dir, slog.Default())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -51,7 +51,7 @@ func mount(t *testing.T, sp *spokenode.Node) string {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	m, err := fuse.New(fuse.Config{Debug: os.Getenv("SPOKEFS_FUSE_DEBUG") != ""}, p, dir, slog.Default())
+	m, err := fuse.New(fuse.Config{OpensOwnFiles: true, Debug: os.Getenv("SPOKEFS_FUSE_DEBUG") != ""}, p, dir, slog.Default())
 	if err != nil {
 		t.Fatal(err)
 	}
