@@ -24,3 +24,17 @@ func TestRecentWaitsCountOverlapsOnceAndFade(t *testing.T) {
 		t.Errorf("two minutes later it has %v", got)
 	}
 }
+
+func TestMergedWaitsKeepTheLargerShare(t *testing.T) {
+	var earlier, later recentWaits
+	start := fabric.Instant(time.Hour)
+	earlier.add(start, time.Minute)
+	later.add(start.Add(time.Second), time.Second)
+	now := start.Add(10 * time.Second)
+	for _, pair := range [][2]recentWaits{{earlier, later}, {later, earlier}, {{}, earlier}} {
+		pair[0].merge(pair[1])
+		if got, want := pair[0].at(now), earlier.at(now); math.Abs(got-want) > 1e-9 {
+			t.Errorf("the share is %v, want %v", got, want)
+		}
+	}
+}
