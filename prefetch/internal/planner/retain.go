@@ -1,22 +1,13 @@
 package planner
 
 import (
-	"math"
 	"slices"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/prefetch"
-	"github.com/spokefs/spokefs/prefetch/internal/follow"
 	"github.com/spokefs/spokefs/prefetch/internal/gate"
-	"github.com/spokefs/spokefs/prefetch/internal/model"
 )
-
-// Distances, in visits, for units whose place in the order is not known.
-const residual, never = model.ThisEpoch, model.Never
-
-// victimSample is the number of held units compared when one must go.
-const victimSample = 24
 
 // retainer shares the cache among the data sets, and decides which of their units stay in it. It fetches nothing.
 // Its count of held bytes is the sum of those of all data sets, including forgotten ones that still have fetches in flight.
@@ -79,18 +70,6 @@ func (rt *retainer) tick() {
 // retains reports whether the planner knows better than the cache's own policy what to keep of a data set.
 func (s *dataSet) retains() bool {
 	return !s.isLoose() && !s.scattered() && !s.forecast().OnePass(s.epochs)
-}
-
-// limit returns the bytes that may be held after a fetch for a data set. Urgent fetches may reach into the margin
-// that Space leaves for misses. For large files the others leave them more, or each miss would displace something.
-func (rt *retainer) limit(s *dataSet, urgent bool) int64 {
-	switch {
-	case urgent:
-		return rt.space + rt.space/32
-	case s.largeFiles():
-		return rt.space - min(rt.link.Window(true), rt.space/16)
-	}
-	return rt.space
 }
 
 func (rt *retainer) hold(s *dataSet, u int32) {
@@ -218,128 +197,6 @@ func (rt *retainer) finish(s *dataSet, u int32) {
 	}
 }
 
-// adoptable makes room for a unit that a client fetched itself. Only a head, or a file of a higher hit density, may take it
-// from its own data set.
-func (rt *retainer) adoptable(s *dataSet, u int32) bool {
-	n := s.rangeOf(u).Len
-	if s.heads > 0 && s.inHead(u) {
-		return rt.makeRoom(s, model.Want{Distance: residual}, n)
-	}
-	// The room for urgent fetches would lie idle where no epoch and no order is followed.
-	for limit := rt.limit(s, !s.keepsToOrder() && s.forecast().Remaining() == 0); rt.held+n > limit; {
-		if rt.reclaimShare(s, n) {
-			continue
-		}
-		if !rt.evictLesser(s, s.hitDensity(u)/densityLead) {
-			return false
-		}
-	}
-	return true
-}
-
-// need returns the visits until a held unit is read.
-func (rt *retainer) need(s *dataSet, u int32) int {
-	un := &s.units[u]
-	f := &s.files[un.file]
-	read := un.visit == f.visits && un.flags&consumed != 0
-	switch {
-	case un.flags&inFlight != 0 || s.isLoose():
-		return 0
-	case read && s.justBegun(un.file, rt.now):
-		return 0
-	case s.scattered():
-		return residual
-	case !read && f.visits != 0 && f.idle(rt.now) < staleAfter: // its file is open
-		return 0
-	case un.cost > 0 && (model.SpecOf(un.model).Imminent || s.outlook(u) == model.Awaited):
-		return 0
-	}
-	d := s.forecast().NextUse(un.file)
-	switch {
-	case d != never && (s.keepsToOrder() || d <= 4*rt.soon(s)):
-		return max(d, 1)
-	case s.heads > 0 && s.inHead(u):
-		return residual
-	case s.heads > 0:
-		return never
-	}
-	if !s.forecast().Trusted() && s.returns.habit == inEpochs && s.epochs.Residual(un.file) {
-		return residual
-	}
-	return never
-}
-
-// evict releases one unit of a data set that is needed after more than beyond visits.
-func (rt *retainer) evict(s *dataSet, beyond int) bool {
-	if beyond != never {
-		if rt.evictLesser(s, math.Inf(1)) {
-			return true
-		}
-	}
-	// The queue of spares is enough for most calls. One that is needed again within reach is not spare any more.
-	for reach := max(min(beyond, residual), rt.reach(s)); s.spares.len() > 0; {
-		u := s.spares.peek()
-		if s.justBegun(s.units[u].file, rt.now) {
-			break
-		}
-		need := 0
-		if s.units[u].slot != 0 {
-			need = rt.need(s, u)
-		}
-		if need == never && beyond == never {
-			return false
-		}
-		s.units[s.spares.pop()].flags &^= spare
-		if need > reach && need != residual {
-			rt.release(s, u)
-			return true
-		}
-	}
-	best, farthest := int32(-1), beyond
-	for range min(victimSample, 2*len(s.held)) {
-		u := s.held[rt.rand(len(s.held))]
-		if need := rt.need(s, u); need > farthest {
-			best, farthest = u, need
-		}
-	}
-	if best < 0 {
-		return false
-	}
-	rt.releaseAround(s, best, farthest)
-	return true
-}
-
-// releaseAround releases a unit, and those of its neighbours that are needed no sooner than after so many visits. A file
-// with a gap costs its reader the same round trip as one that is missing.
-func (rt *retainer) releaseAround(s *dataSet, unit int32, visits int) {
-	f := &s.files[s.units[unit].file]
-	for u := max(f.first, unit-15); u < min(f.first+f.units(), unit+16); u++ {
-		if u != unit && s.units[u].slot != 0 && rt.need(s, u) >= visits {
-			rt.release(s, u)
-		}
-	}
-	rt.release(s, unit)
-}
-
-// evictLesser releases the unit of the lowest hit density in a sample, if that is below the given one.
-func (rt *retainer) evictLesser(s *dataSet, density float64) bool {
-	if s.keepsToOrder() {
-		return false
-	}
-	best := int32(-1)
-	for range min(victimSample, 2*len(s.held)) {
-		u := s.held[rt.rand(len(s.held))]
-		if m := s.hitDensity(u); m < density && rt.need(s, u) == never {
-			best, density = u, m
-		}
-	}
-	rt.noteLoss(s, density)
-	if best >= 0 {
-		rt.releaseAround(s, best, never)
-	}
-	return best >= 0
-}
-
 func (rt *retainer) release(s *dataSet, u int32) {
 	rt.letGo(s, u, Release)
 	s.forecast().Refetch(s.units[u].file)
@@ -375,85 +232,6 @@ func (rt *retainer) evicted(files []fabric.Ino) {
 // noteUse takes a read or a plan, after which evicted files may be fetched again.
 func (rt *retainer) noteUse(s *dataSet) { s.evicted = false }
 
-// reclaimShare is takeFromOthers for a data set that stays within its share with n more bytes. For any other it reports false.
-func (rt *retainer) reclaimShare(s *dataSet, n int64) bool {
-	if s.heldBytes+n > s.share {
-		return false
-	}
-	return rt.takeFromOthers(s)
-}
-
-// takeFromOthers releases a unit of the data set that is furthest over its share. s may be nil.
-func (rt *retainer) takeFromOthers(s *dataSet) bool {
-	var most *dataSet
-	var mostExcess int64
-	for _, other := range rt.catalog.sets {
-		if excess := other.heldBytes - other.share; other != s && excess > mostExcess {
-			most, mostExcess = other, excess
-		}
-	}
-	if most == nil {
-		return false
-	}
-	return rt.evict(most, 0)
-}
-
-// looseRoom returns the bytes that may be held of files outside data sets. Bulk wants may take half of the space, and
-// must not take that of read-ahead.
-func (rt *retainer) looseRoom() int64 {
-	if rt.catalog.loose.bulkBytes > 0 {
-		return rt.space * 3 / 4
-	}
-	return rt.space / 4
-}
-
-// makeRoom frees n bytes for a want. What is needed soon may displace what is needed later, never the reverse.
-func (rt *retainer) makeRoom(s *dataSet, w model.Want, n int64) bool {
-	if s.isLoose() && !w.Bulk && s.heldBytes+n > rt.looseRoom() {
-		return false
-	}
-	beyond := max(w.Distance, rt.reach(s))
-	if w.Displaces {
-		beyond = w.Distance + rt.soon(s)
-	}
-	for rt.held+n > rt.limit(s, w.Displaces) {
-		if rt.reclaimShare(s, n) {
-			continue
-		}
-		if rt.evict(s, beyond) {
-			continue
-		}
-		if !w.Displaces {
-			return false
-		}
-		if !rt.displace(s, w) {
-			return false
-		}
-	}
-	return true
-}
-
-// displace releases a unit for an urgent want: of a data set that is over its share, or else whatever the shares are. A file that
-// is open comes before any other.
-func (rt *retainer) displace(s *dataSet, w model.Want) bool {
-	if rt.takeFromOthers(s) {
-		return true
-	}
-	for _, other := range rt.catalog.sets {
-		if other == s {
-			continue
-		}
-		if rt.evict(other, rt.soon(other)) {
-			return true
-		}
-	}
-	forOpenFile := model.SpecOf(w.Model).Lifetime == staleAfter
-	if !forOpenFile || s.isLoose() {
-		return false
-	}
-	return rt.evict(s, 0)
-}
-
 // maxInherited bounds the units that inherit looks for in the cache.
 const maxInherited = 1 << 16
 
@@ -475,52 +253,4 @@ func (rt *retainer) inherit(s *dataSet, files []int32) {
 			}
 		}
 	}
-}
-
-// divideSpace gives each data set a share of the space in proportion to its worth, but no more than its size.
-func (rt *retainer) divideSpace() {
-	var few [maxSets]*dataSet
-	open := append(few[:0], rt.catalog.sets...)
-	left := max(0, rt.space-rt.catalog.loose.heldBytes)
-	for len(open) > 0 {
-		total := 0.0
-		for _, s := range open {
-			total += rt.worth(s)
-		}
-		for _, s := range open {
-			s.share = int64(float64(left) * rt.worth(s) / total)
-		}
-		i := slices.IndexFunc(open, func(s *dataSet) bool { return s.bytes <= s.share })
-		if i < 0 {
-			return
-		}
-		open[i].share = open[i].bytes
-		left -= open[i].bytes
-		open = slices.Delete(open, i, i+1)
-	}
-}
-
-// worth returns what it would cost a data set's job if its recent visits had all missed, in round trips. Under load, a third of
-// the link's window takes about as long as one. A known order hides most of the delay, but its bytes still need the link.
-func (rt *retainer) worth(s *dataSet) float64 {
-	delay := 1.0
-	if s.forecast().Trusted() {
-		delay = 0.2
-	}
-	return (s.pace.weight + 1) * s.pressure() * (delay + 3*float64(s.meanSize())/float64(rt.link.Window(false)))
-}
-
-// horizon is how soon a read must be expected for its fetch to be urgent.
-func (rt *retainer) horizon() time.Duration { return 6 * rt.link.Latency() }
-
-// soon returns how many of the next visits of each schedule are urgent.
-func (rt *retainer) soon(s *dataSet) int {
-	byTime := rt.horizon() / max(s.pace.interval, 10*time.Microsecond)
-	mean := s.meanSize()
-	return max(2, int(min(int64(byTime), 4*rt.link.Window(true)/mean, rt.space/4/mean))/s.forecast().Lanes())
-}
-
-// reach returns within how many visits a file must be read to be worth keeping.
-func (rt *retainer) reach(s *dataSet) int {
-	return s.forecast().Reach(follow.Budget{Soon: rt.soon(s), Share: s.share, MeanSize: s.meanSize()})
 }
