@@ -80,6 +80,13 @@ func linkUse(nodes []*testNode, do func()) (crossed, saved float64) {
 
 func (n *testNode) linkUse(do func()) (crossed, saved float64) { return linkUse([]*testNode{n}, do) }
 
+// skipIfShort is for the tests that only vary how the earlier version is found.
+func skipIfShort(t *testing.T) {
+	if testing.Short() {
+		t.Skip("each model takes a long time under the race detector, and TestOnlyTheChangedWeightsCrossTheLink has the same transfers")
+	}
+}
+
 func TestOnlyTheChangedWeightsCrossTheLink(t *testing.T) {
 	t.Parallel()
 	h := hubWithMain(t, t.TempDir())
@@ -98,6 +105,9 @@ func TestOnlyTheChangedWeightsCrossTheLink(t *testing.T) {
 			must(t, fsutil.RemoveAll(t.Context(), west.root(t), "second"))
 		}},
 	} {
+		if testing.Short() && i > 0 {
+			break
+		}
 		c.before()
 		weights = local.Step(uint64(i), weights, 0.01)
 		up, savedUp := west.linkUse(func() { west.saveModel(t, c.name, weights) })
@@ -190,6 +200,7 @@ func TestTheEarlierVersionIsFoundInOtherLayouts(t *testing.T) {
 }
 
 func TestAnEarlierVersionThatArrivesAfterTheSearchIsFound(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	h := hubWithMain(t, t.TempDir())
 	east := h.farSite(t, "east")
@@ -213,6 +224,7 @@ func TestAnEarlierVersionThatArrivesAfterTheSearchIsFound(t *testing.T) {
 
 // An S3 multipart upload ends in such a clone.
 func TestAFileThatWasJoinedFromPartsIsAnEarlierVersion(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	h := hubWithMain(t, t.TempDir())
 	west := h.farSite(t, "west")
@@ -248,6 +260,7 @@ func (n *testNode) wantExplained(t *testing.T, name, want string) {
 }
 
 func TestTheEarlierVersionIsFoundAfterARestart(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	h := hubWithMain(t, t.TempDir())
 	west, east := h.farSite(t, "west"), h.farSite(t, "east")
@@ -276,6 +289,7 @@ func TestTheEarlierVersionIsFoundAfterARestart(t *testing.T) {
 }
 
 func TestTheStartOfAFileThatIsStillWrittenComesAsDeltas(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	h := hubWithMain(t, t.TempDir())
 	east := h.farSite(t, "east")
