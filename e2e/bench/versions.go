@@ -37,6 +37,7 @@ var (
 	}
 	largePair     = versionPair{"large, rate 1e-6, one step", "large-rl-0", "large-rl-1", savePretrained, 0.03}
 	unrelatedPair = versionPair{"large, unrelated", "large-rl-0", "large-unrelated", savePretrained, 0}
+	largePairs    = []versionPair{largePair, unrelatedPair}
 )
 
 // publication is what it has cost to save the later version at one site and to load it at another.
@@ -58,6 +59,7 @@ type versions struct {
 	ours, baseline map[versionPair]publication
 	besideHub      publication            // of largePair, with both spokes beside the hub
 	copies         map[string]publication // of largePair, by tool
+	pinned         map[versionPair]arrival
 }
 
 func (b *bench) versions(ctx context.Context) (err error) {
@@ -66,7 +68,7 @@ func (b *bench) versions(ctx context.Context) (err error) {
 	}
 	v := &versions{
 		bench: b, models: b.cfg.models, ours: map[versionPair]publication{}, baseline: map[versionPair]publication{},
-		copies: map[string]publication{},
+		copies: map[string]publication{}, pinned: map[versionPair]arrival{},
 	}
 	if err := v.train(ctx); err != nil {
 		return err
@@ -75,12 +77,15 @@ func (b *bench) versions(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, v.job.stop()) }()
-	for _, pair := range slices.Concat(smallPairs, []versionPair{largePair, unrelatedPair}) {
+	for _, pair := range slices.Concat(smallPairs, largePairs) {
 		if v.ours[pair], err = v.withSpokes(ctx, b.cfg.Binary, trainLink, pair); err != nil {
 			return fmt.Errorf("%s: %w", pair.title, err)
 		}
 	}
-	for _, pair := range []versionPair{largePair, unrelatedPair} {
+	for _, pair := range largePairs {
+		if v.pinned[pair], err = v.withPin(ctx, pair); err != nil {
+			return fmt.Errorf("%s, with a pin: %w", pair.title, err)
+		}
 		if v.baseline[pair], err = v.withSpokes(ctx, b.cfg.Baseline, trainLink, pair); err != nil {
 			return fmt.Errorf("%s, with the earlier release: %w", pair.title, err)
 		}
@@ -120,16 +125,9 @@ func (v *versions) train(ctx context.Context) error {
 
 // withSpokes publishes both versions from one new site to another. An empty link puts both beside the hub.
 func (v *versions) withSpokes(ctx context.Context, binary, link string, pair versionPair) (p publication, err error) {
-	err = v.withRelease(ctx, binary, func(r *release) (err error) {
-		var sites [2]*testbed.Spoke
-		for i := range sites {
-			if sites[i], err = r.bed.StartSpoke(ctx, testbed.SpokeConfig{Link: link, Protocol: "fuse"}); err != nil {
-				return err
-			}
-			defer func() { err = errors.Join(err, sites[i].Stop()) }()
-		}
+	err = v.withSites(ctx, binary, link, func(hub *testbed.Hub, sites [2]*testbed.Spoke) (err error) {
 		for _, version := range []string{pair.earlier, pair.later} {
-			if p, err = v.publish(ctx, r.bed, sites, pair.library, version); err != nil {
+			if p, err = v.publish(ctx, hub, sites, pair.library, version); err != nil {
 				return err
 			}
 		}
@@ -137,6 +135,20 @@ func (v *versions) withSpokes(ctx context.Context, binary, link string, pair ver
 	})
 	v.say("%s, %s: %+v", filepath.Base(binary), pair.title, p)
 	return p, err
+}
+
+// withSites runs work with a new hub and two new sites.
+func (v *versions) withSites(ctx context.Context, binary, link string, work func(*testbed.Hub, [2]*testbed.Spoke) error) error {
+	return v.withRelease(ctx, binary, func(r *release) (err error) {
+		var sites [2]*testbed.Spoke
+		for i := range sites {
+			if sites[i], err = r.bed.StartSpoke(ctx, testbed.SpokeConfig{Link: link, Protocol: "fuse"}); err != nil {
+				return err
+			}
+			defer func() { err = errors.Join(err, sites[i].Stop()) }()
+		}
+		return work(r.bed, sites)
+	})
 }
 
 // publish saves a version at the first site, and loads it at the second.

@@ -17,7 +17,7 @@ func (v *versions) present() error {
 	t := &table{title: "A new version of a model", heads: []string{
 		"Versions", "Values changed", "MB", "Share sent", "Share received", "Seconds", "CPU s/GB: writer, hub, reader", "GETs/GB",
 	}}
-	for _, pair := range slices.Concat(smallPairs, []versionPair{largePair, unrelatedPair}) {
+	for _, pair := range slices.Concat(smallPairs, largePairs) {
 		changed, err := v.changedValues(pair)
 		if err != nil {
 			return err
@@ -38,7 +38,7 @@ func (v *versions) present() error {
 			bars = append(bars, trainbench.Bar{Name: tool, Value: p.seconds})
 		}
 	}
-	v.report.tables = append(v.report.tables, t)
+	v.report.tables = append(v.report.tables, t, v.tableOfPins())
 	v.compareWithTargets()
 	return v.draw(trainbench.Chart{
 		Title: "From the start of a save until another region has loaded the model (lower is better)", Unit: "s",
@@ -49,6 +49,17 @@ func (v *versions) present() error {
 		},
 		Groups: []trainbench.BarGroup{{Bars: bars}},
 	})
+}
+
+func (v *versions) tableOfPins() *table {
+	t := &table{title: "A new version at a site that has pinned its directory", heads: []string{
+		"Versions", "Seconds to save", "Seconds more until it is cached", "Seconds to load", "To load it again", "MB that the load fetched",
+	}}
+	for _, pair := range largePairs {
+		a := v.pinned[pair]
+		t.add(pair.title, number(a.saving), number(a.late), number(a.load), number(a.warmLoad), number(float64(a.fetched)/1e6))
+	}
+	return t
 }
 
 // changedValues returns the share of the values that differ between two versions. Their files have one layout.
@@ -90,6 +101,12 @@ func (v *versions) compareWithTargets() {
 			atMost("the share sent", p.share(p.up), pair.target), atMost("the share received", p.share(p.down), pair.target))
 	}
 	add("time", largePair, atMost("the time against that without deltas", v.ours[largePair].seconds/v.baseline[largePair].seconds, 0.2))
+	for i, pair := range largePairs {
+		a := v.pinned[pair]
+		add(fmt.Sprint("pin-", i+1), pair,
+			atMost("the time until it is cached, against 2 s and the shard's transfer", a.late/(2+float64(a.size)/trainLinkRate), 1),
+			atMost("the share that the load fetched", float64(a.fetched)/float64(a.size), 0.001))
+	}
 	ours, old := v.ours[unrelatedPair], v.baseline[unrelatedPair]
 	add("unrelated", unrelatedPair,
 		atMost("the bytes against those without deltas", float64(ours.up+ours.down)/float64(old.up+old.down), 1.01),
