@@ -193,6 +193,21 @@ func TestALostShardFailsItsSaveForTheOtherRanks(t *testing.T) {
 	}
 }
 
+func TestALostShardFailsAnotherRanksMarkerInAnyDirectory(t *testing.T) {
+	withJob(t, defaultPortal, 9, func(tr *training, setup *job) {
+		setup.mkdir("shards")
+		setup.mkdir("markers")
+		setup.stop(nil)
+		rank0, rank1 := tr.jobAt(0, 0), tr.jobAt(0, 0)
+		rank0.put("shards/rank0", nil)
+		rank1.put("shards/rank1", nil)
+		tr.loseFile(rank1, "shards/rank1", func() {})
+		if rank0.succeeds(func(j *job) { j.put("markers/2", nil) }) {
+			t.Error("the first rank completes the save")
+		}
+	})
+}
+
 func TestALostShardHoldsBackALateMarkerElsewhere(t *testing.T) {
 	withJob(t, defaultPortal, 9, func(tr *training, j *job) {
 		other := tr.jobAt(1, 0)
