@@ -106,6 +106,7 @@ func TestOnlyTheChangedWeightsCrossTheLink(t *testing.T) {
 		}},
 	} {
 		if testing.Short() && i > 0 {
+			t.Log("-short leaves out the other cases")
 			break
 		}
 		c.before()

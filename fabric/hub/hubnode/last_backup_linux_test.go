@@ -15,10 +15,8 @@ import (
 )
 
 func TestLostChangesCanBeExportedOnceTheOldHubReturns(t *testing.T) {
-	t.Parallel()
 	for _, size := range []int{1, 3} {
 		t.Run(fmt.Sprint(size, " nodes"), func(t *testing.T) {
-			t.Parallel()
 			ctx := t.Context()
 			east, west := twoRegions(t, "")
 			if size > 1 {

@@ -58,7 +58,6 @@ func (n *testNode) raiseFailsFor(t *testing.T, node string) {
 
 // Hub nodes and a spoke are upgraded one by one. They work together all along, and the version waits for the last.
 func TestRollingUpgrade(t *testing.T) {
-	t.Parallel()
 	hubs := hubOfRelease(t, lastRelease, 3)
 	h, last, s := hubs[0], hubs[2], hubs[0].west(t)
 	s.restartAs(t, lastRelease)

@@ -285,7 +285,6 @@ func TestPlannedSwitchAndBack(t *testing.T) {
 // The streams go on after a change of leader, two nodes of three hand over, and the new hub takes further nodes.
 func TestPlannedSwitchOfAHubOfThree(t *testing.T) {
 	testenv.Long(t)
-	t.Parallel()
 	east, west := twoRegions(t, "")
 	east.cfg.Hub.Cluster = freePort(t)
 	west.cfg.Hub.Cluster = freePort(t)

@@ -94,7 +94,6 @@ func TestAnOldHubRaisesItselfBeforeItServes(t *testing.T) {
 }
 
 func TestThreeOldNodesRaiseTheirHub(t *testing.T) {
-	t.Parallel()
 	hubs := hubOfRelease(t, olderRelease, 3)
 	for _, n := range hubs {
 		n.stop()
@@ -107,7 +106,6 @@ func TestThreeOldNodesRaiseTheirHub(t *testing.T) {
 }
 
 func TestAnOldHubWaitsForItsMissingNode(t *testing.T) {
-	t.Parallel()
 	hubs := hubOfRelease(t, olderRelease, 3)
 	for _, n := range hubs {
 		n.stop()
