@@ -1,16 +1,13 @@
 package bench
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -162,17 +159,16 @@ func (v *versions) publish(ctx context.Context, hub *testbed.Hub, sites [2]*test
 		return publication{}, err
 	}
 	saved, loaded := filepath.Join(sites[0].Address, version), filepath.Join(sites[1].Address, version)
-	began := time.Now()
-	if err := v.job.order("save", library, saved); err != nil {
+	saving, err := v.job.timed("save", library, saved)
+	if err != nil {
 		return publication{}, err
 	}
-	saving := time.Since(began).Seconds()
-	if err := v.job.order("load", library, loaded); err != nil {
+	loading, err := v.job.timed("load", library, loaded)
+	if err != nil {
 		return publication{}, err
 	}
-	seconds := time.Since(began).Seconds()
 	p, err := costsSoFar(ctx, hub, sites)
-	p.seconds = seconds
+	p.seconds = saving + loading
 	p.saving = saving
 	p.up -= before.up
 	p.down -= before.down
@@ -206,33 +202,3 @@ func sizeBelow(dir string) (size int64, _ error) {
 	})
 	return size, err
 }
-
-// modelJob is "weights.py serve".
-type modelJob struct {
-	in      io.WriteCloser
-	answers *bufio.Scanner
-	wait    func() error
-}
-
-func (v *versions) startJob(ctx context.Context) (*modelJob, error) {
-	cmd := groupCommand(ctx, v.script("serve")...)
-	cmd.Stderr = v.cfg.Log
-	in, inErr := cmd.StdinPipe()
-	out, outErr := cmd.StdoutPipe()
-	if err := errors.Join(inErr, outErr); err != nil {
-		return nil, err
-	}
-	return &modelJob{in: in, answers: bufio.NewScanner(out), wait: cmd.Wait}, cmd.Start()
-}
-
-func (j *modelJob) order(words ...any) error {
-	if _, err := fmt.Fprintln(j.in, words...); err != nil {
-		return err
-	}
-	if !j.answers.Scan() || j.answers.Text() != "done" {
-		return fmt.Errorf("weights.py answered %q to %v", j.answers.Text(), words)
-	}
-	return nil
-}
-
-func (j *modelJob) stop() error { return errors.Join(j.in.Close(), j.wait()) }

@@ -9,11 +9,9 @@ import (
 
 	"github.com/spokefs/spokefs/cmd/spokefs/bench/testbed"
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/fabric/wire"
 	"github.com/spokefs/spokefs/internal/retry"
 )
-
-// trainLinkRate is trainLink's bytes per second.
-const trainLinkRate = 256e6 / 8
 
 // arrival is how a version has reached a site with a pin. Its times are in seconds.
 type arrival struct {
@@ -21,7 +19,8 @@ type arrival struct {
 	saving         float64
 	late           float64 // from the save's end until the pin had all of it
 	load, warmLoad float64
-	fetched        int64 // bytes on the site's link during the first load
+	transfer       float64 // what the link takes for that size
+	fetched        int64   // bytes on the site's link during the first load
 }
 
 // withPin saves both versions at one new site, while another has pinned their directory.
@@ -62,12 +61,15 @@ func (v *versions) deliver(ctx context.Context, sites [2]*testbed.Spoke, library
 
 	reader := &process{admin: sites[1].Admin}
 	var before, after int64
-	var errs [5]error
+	var link wire.Shape
+	var errs [6]error
 	before, errs[0] = reader.wan(ctx)
 	a.load, errs[1] = v.job.timed("load", library, loaded)
 	after, errs[2] = reader.wan(ctx)
 	a.warmLoad, errs[3] = v.job.timed("load", library, loaded)
 	a.size, errs[4] = sizeBelow(saved)
+	link, errs[5] = wire.ParseShape(trainLink)
+	a.transfer = 8 * float64(a.size) / float64(link.BitsPerSecond)
 	a.fetched = after - before
 	return a, errors.Join(errs[:]...)
 }
@@ -88,11 +90,4 @@ func awaitPinned(ctx context.Context, node *admin.Client, bytes int64) error {
 			return fmt.Errorf("the pin does not have all %d bytes: %+v", bytes, jobs)
 		}
 	}
-}
-
-// timed is order, and returns the seconds that it took.
-func (j *modelJob) timed(words ...any) (float64, error) {
-	began := time.Now()
-	err := j.order(words...)
-	return time.Since(began).Seconds(), err
 }

@@ -104,8 +104,8 @@ func (v *versions) compareWithTargets() {
 	for i, pair := range largePairs {
 		a := v.pinned[pair]
 		add(fmt.Sprint("pin-", i+1), pair,
-			atMost("the time until it is cached, against 2 s and the shard's transfer", a.late/(2+float64(a.size)/trainLinkRate), 1),
-			atMost("the share that the load fetched", float64(a.fetched)/float64(a.size), 0.001))
+			atMost("the time until it is cached, against 2 s and the shard's transfer", a.late/(2+a.transfer), 1),
+			atMost("the percentage that the load fetched", 100*float64(a.fetched)/float64(a.size), 0.1))
 	}
 	ours, old := v.ours[unrelatedPair], v.baseline[unrelatedPair]
 	add("unrelated", unrelatedPair,
