@@ -18,7 +18,7 @@ import (
 // openFile is a file that the kernel has open.
 type openFile struct {
 	file   fabric.File
-	write  bool
+	write  bool   // it is open for writing
 	direct bool   // it bypasses the page cache
 	opener uint32 // the thread that opened it; 0 after a takeover
 	locks  fileLocks
@@ -83,7 +83,9 @@ func (f *files) openInode(
 		file.Close(ctx)
 		return err
 	}
-	if o.windowKiB > 0 && o.windowKiB<<10 < largeRequest && !o.write && !o.direct && o.node == nil {
+	hasSmallWindow := o.windowKiB > 0 && o.windowKiB<<10 < largeRequest
+	onlyReadsThroughPageCache := !o.write && !o.direct && o.node == nil
+	if hasSmallWindow && onlyReadsThroughPageCache {
 		o.narrow = f.cache.watchScans(ctx, file)
 	}
 	f.handles.addFile(out.Fh, o)
@@ -171,18 +173,24 @@ func (f *files) Read(cancel <-chan struct{}, in *fuse.ReadIn, buf []byte) (fuse.
 	if o == nil {
 		return nil, cmp.Or(f.status(err), fuse.EBADF)
 	}
-	ctx.caches = in.ReadFlags&fuse.READ_LOCKOWNER == 0 // only direct reads name an owner, and a map of a direct file has pages too
+	// Only a direct read names a lock owner. o.direct cannot tell, because a mapping of a direct file uses the page cache too.
+	ctx.caches = in.ReadFlags&fuse.READ_LOCKOWNER == 0
 	buf = buf[:min(int(in.Size), len(buf))]
 	var from, to int64
 	if o.narrow != nil && ctx.caches {
 		from, to = o.ahead(int64(in.Offset), int64(len(buf)))
 	}
 	n, err := o.file.ReadAt(ctx, buf, int64(in.Offset))
-	if done(n < len(buf)); err != nil {
+	atEnd := n < len(buf)
+	done(atEnd)
+	if err != nil {
 		return nil, f.status(err)
 	}
-	if o.filling != nil && o.filling.Fill(buf[:n], int64(in.Offset)) {
-		o.filling.Share(sourceOf(o.file))
+	if o.filling != nil {
+		complete := o.filling.Fill(buf[:n], int64(in.Offset))
+		if complete {
+			o.filling.Share(sourceOf(o.file))
+		}
 	}
 	if from < to && n == len(buf) {
 		f.cache.store(ctx, o, from, to)
@@ -200,7 +208,8 @@ func (f *files) Write(cancel <-chan struct{}, in *fuse.WriteIn, data []byte) (ui
 		return 0, fuse.EBADF
 	}
 	mapped := in.WriteFlags&fuse.WRITE_CACHE != 0
-	if mapped || !o.direct {
+	throughPageCache := mapped || !o.direct
+	if throughPageCache {
 		f.cache.countPageWrite(in.NodeId, 1)
 		defer f.cache.countPageWrite(in.NodeId, -1)
 	}
@@ -211,7 +220,7 @@ func (f *files) Write(cancel <-chan struct{}, in *fuse.WriteIn, data []byte) (ui
 		_, _, err = o.file.WriteAt(ctx, data, int64(in.Offset))
 	}
 	// The kernel follows a write with O_SYNC or O_DSYNC by an fsync only if it went through the page cache.
-	if err == nil && in.Flags&syscall.O_DSYNC != 0 && o.direct && !mapped {
+	if err == nil && in.Flags&syscall.O_DSYNC != 0 && !throughPageCache {
 		err = o.file.Sync(ctx)
 	}
 	if err != nil {
@@ -226,7 +235,7 @@ func (f *files) Fsync(cancel <-chan struct{}, in *fuse.FsyncIn) fuse.Status {
 	defer ctx.end()
 	o := f.handles.file(in.Fh)
 	switch {
-	case f.noOpen.Load():
+	case f.noOpen.Load(): // the portal is read-only, and its files have no handles
 		return fuse.OK
 	case o == nil:
 		return fuse.EBADF
