@@ -37,9 +37,9 @@ type handle struct {
 	lockLost   atomic.Bool      // a lock taken through it was lost, so its reads and syncs fail
 	fence      *locktable.Fence // nil unless it is a mount's and open for writing
 	job        *jobs.Job        // that has opened it for writing, or nil; the kernel does not say who makes each write
-	written    atomic.Bool
-	unawaited  atomic.Int64 // bytes written through it since a close last waited for the hub
-	attr       fabric.Attr  // of fixed
+	writeNoted atomic.Bool      // the table of jobs knows that job has written the file
+	unawaited  atomic.Int64     // bytes written through it since a close last waited for the hub
+	attr       fabric.Attr      // of fixed
 
 	access      prefetch.Access // describes the file to the prefetch cache
 	role        starts.Role

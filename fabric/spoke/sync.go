@@ -10,7 +10,8 @@ import (
 )
 
 // Sync returns once an inode's writes and its and the caller's deferred ops are durable: at the hub, or under durable=spoke in
-// the journal. For a directory in which a deferred op has met a conflict, it returns Fenced once. It fails for a job with an untold loss.
+// the journal. For a directory in which a deferred op has met a conflict, it returns Fenced once. It also fails if the caller's job has
+// lost a change, and has not had an error for that yet.
 func (v *view) Sync(ctx context.Context, ino fabric.Ino) error {
 	ctx, cancel := v.withFailAfter(ctx)
 	defer cancel()
@@ -28,8 +29,8 @@ func (v *view) Sync(ctx context.Context, ino fabric.Ino) error {
 	return by.Job.WriteErr()
 }
 
-// Sync implements fabric.File. If data has been parked since the last Sync, it returns Fenced: for good after lostWrites,
-// and otherwise once.
+// Sync implements fabric.File. If data has been parked since the last Sync, it returns Fenced. If lostWrites holds, so do all
+// later calls. Otherwise only this one fails.
 func (h *handle) Sync(ctx context.Context) error {
 	if h.fenced() || h.lostWrites() {
 		return fabric.Fenced

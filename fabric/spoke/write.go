@@ -11,24 +11,24 @@ import (
 
 // WriteAt implements fabric.File.
 func (h *handle) WriteAt(ctx context.Context, p []byte, off int64) (int, fabric.Change, error) {
-	var last fabric.Change
+	var whole fabric.Change // from before the first part to after the latest
 	if off < 0 {
-		return 0, last, fabric.Invalid
+		return 0, whole, fabric.Invalid
 	}
 	for done := 0; done < len(p); {
 		part := p[done:min(len(p), done+journal.MaxData)]
 		c := writeback.Change{Record: journal.Record{Type: journal.Write, Off: off + int64(done), Len: int64(len(part))}, Data: part}
 		_, ch, err := h.write(ctx, c)
 		if err != nil {
-			return done, last, err
+			return done, whole, err
 		}
 		if done == 0 {
-			last = ch
+			whole = ch
 		}
-		last.After = ch.After
+		whole.After = ch.After
 		done += len(part)
 	}
-	return len(p), last, nil
+	return len(p), whole, nil
 }
 
 // Append implements fabric.File.
@@ -74,15 +74,19 @@ func (h *handle) write(ctx context.Context, c writeback.Change) (int64, fabric.C
 		}
 		c.KillPriv = h.v.dropsPrivileges(&a)
 	}
-	if h.job != nil && !h.written.Swap(true) {
-		h.s.parts.Jobs.NoteWrite(h.job, h.ino)
+	if h.job != nil {
+		wasNoted := h.writeNoted.Swap(true)
+		if !wasNoted {
+			h.s.parts.Jobs.NoteWrite(h.job, h.ino)
+		}
 	}
 	h.unawaited.Add(int64(len(c.Data)))
 	c.Job = h.job
 	c.Through = h
 	c.Overflows = h.v.durableAtSpoke()
 	off, ch, err := h.v.write(ctx, h.ino, &c)
-	if h.s.parts.Changes.FreeUndoLog(ctx, h.v.callerIn(h.job), err) {
+	tryAgain := h.s.parts.Changes.FreeUndoLog(ctx, h.v.callerIn(h.job), err)
+	if tryAgain {
 		return h.v.write(ctx, h.ino, &c)
 	}
 	return off, ch, err
