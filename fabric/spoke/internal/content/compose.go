@@ -68,7 +68,7 @@ func (c *Composer) Finish() (namespace.Content, error) {
 // such a file, because they can vanish with their source.
 func (c *Composer) copyUp(content *namespace.Content, off, n int64) error {
 	part := chunker{s: c.s, ctx: c.ctx, v: &Version{Base: *content, Size: off + n}, src: c.src, all: true, out: c.out}
-	if _, err := part.region(off); err != nil {
+	if _, err := part.cutRegion(off); err != nil {
 		return err
 	}
 	for _, e := range part.extents {

@@ -96,7 +96,7 @@ type placedChunk struct {
 // those of the base again.
 func (c *chunker) run() error {
 	if c.all || c.v.Base.Root.IsZero() {
-		_, err := c.region(0)
+		_, err := c.cutRegion(0)
 		return err
 	}
 	for at := int64(0); at < c.v.Size; {
@@ -108,15 +108,15 @@ func (c *chunker) run() error {
 		if err != nil {
 			return err
 		}
-		if at, err = c.region(max(start, at)); err != nil {
+		if at, err = c.cutRegion(max(start, at)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// chunkStart is where the base's chunk that has the byte before off begins: an append goes on
-// with the last one, whose end was the file's and no cut.
+// chunkStart returns the start of the base's chunk that has the byte before off. So an append cuts the last chunk again, which
+// ends only because the file ended there.
 func (c *chunker) chunkStart(off int64) (int64, error) {
 	probe := min(off, c.v.Base.Size) - 1
 	if probe < 0 {
@@ -132,8 +132,8 @@ func (c *chunker) chunkStart(off int64) (int64, error) {
 	return max(start, 0), err
 }
 
-// boundary reports whether a chunk of the base begins at off, from its first byte on.
-func (c *chunker) boundary(off int64) (bool, error) {
+// isBaseBoundary reports whether a chunk of the base begins at off, from its first byte on.
+func (c *chunker) isBaseBoundary(off int64) (bool, error) {
 	if off >= c.v.Base.Size {
 		return false, nil
 	}
@@ -145,8 +145,8 @@ func (c *chunker) boundary(off int64) (bool, error) {
 	return begins, err
 }
 
-// clean reports whether the overlay has nothing between off and the next chunk's possible end.
-func (c *chunker) clean(off int64) bool {
+// isUnchangedAfter reports whether the overlay has nothing between off and the next chunk's possible end.
+func (c *chunker) isUnchangedAfter(off int64) bool {
 	p := c.v.Over.after(off)
 	return p == nil || p.Off > off+int64(c.s.cfg.Chunking.Max) || p.Off >= c.v.Size
 }
@@ -157,13 +157,13 @@ const holeMin = 64 << 10
 // maxBlock is the size of a block in bytes, unless chunks are larger. Much larger ones would not stay in the CPU's cache.
 const maxBlock = 1 << 20
 
-// region cuts from off on, and returns where the base is good again, or the end.
-func (c *chunker) region(off int64) (int64, error) {
+// cutRegion cuts from off on. It returns the offset from which the base's chunks can stay, or else the size.
+func (c *chunker) cutRegion(off int64) (int64, error) {
 	defer c.abandon()
 	cutter := c.s.hasher.Cutter(c.s.cfg.Chunking)
 	for ended := false; !ended; {
 		c.grow(off)
-		if n := c.hole(off); n >= holeMin {
+		if n := c.holeLen(off); n >= holeMin {
 			if err := c.collect(0); err != nil {
 				return 0, err
 			}
@@ -223,7 +223,7 @@ func (c *chunker) read(off int64) (*block, error) {
 	if !c.all {
 		n = min(n, c.dirtyEnd(off, n)-off+int64(c.s.cfg.Chunking.Max))
 	}
-	n = c.data(off, n)
+	n = c.dataLen(off, n)
 	need := Need{Held: int64(len(c.sealing)) * c.blockSize(), Next: n, Left: c.v.Size - off, Block: c.blockSize()}
 	if err := c.out.Reserve(need, func() error { return c.collect(0) }); err != nil {
 		return nil, err
@@ -251,16 +251,19 @@ func (c *chunker) cut(b *block, cutter *chunk.Cutter) (off int64, ended bool, er
 	for rest := *b.buf; len(rest) > 0; {
 		cutter.Reset()
 		n, whole := cutter.Next(rest)
-		if end := off + int64(n); !whole && end < c.v.Size && c.hole(end) < holeMin {
+		end := off + int64(n)
+		goesOnInNextBlock := !whole && end < c.v.Size && c.holeLen(end) < holeMin
+		if goesOnInNextBlock {
 			break
 		}
 		b.places = append(b.places, c.adopter.place(c.v, off, int64(n)))
-		b.chunks, rest, off = append(b.chunks, rest[:n]), rest[n:], off+int64(n)
+		b.chunks = append(b.chunks, rest[:n])
+		rest, off = rest[n:], end
 		if off >= c.v.Size {
 			return off, true, nil
 		}
-		if !c.all && c.clean(off) {
-			ended, err = c.boundary(off)
+		if !c.all && c.isUnchangedAfter(off) {
+			ended, err = c.isBaseBoundary(off)
 			if ended || err != nil {
 				return off, ended, err
 			}
@@ -269,11 +272,11 @@ func (c *chunker) cut(b *block, cutter *chunk.Cutter) (off int64, ended bool, er
 	return off, false, nil
 }
 
-// data returns how many bytes from off come before a hole that is worth keeping, and at most want.
-func (c *chunker) data(off, want int64) int64 {
+// dataLen returns how many bytes from off come before a hole that is worth keeping, and at most want.
+func (c *chunker) dataLen(off, want int64) int64 {
 	const step = 256 << 10
 	for at := off + step; at < off+want; at += step {
-		if c.hole(at) >= holeMin {
+		if c.holeLen(at) >= holeMin {
 			return at - off
 		}
 	}

@@ -10,7 +10,7 @@ import (
 func (s *Store) NextData(ctx context.Context, v *Version, off int64) (start, end int64) {
 	c := chunker{s: s, ctx: ctx, v: v, src: s.source(ctx)}
 	for off < v.Size {
-		n := c.hole(off)
+		n := c.holeLen(off)
 		if n == 0 {
 			break
 		}
@@ -19,7 +19,7 @@ func (s *Store) NextData(ctx context.Context, v *Version, off int64) (start, end
 	if off >= v.Size {
 		return v.Size, v.Size
 	}
-	for end = off; end < v.Size && c.hole(end) == 0; {
+	for end = off; end < v.Size && c.holeLen(end) == 0; {
 		end = c.dataEnd(end)
 	}
 	return off, end
@@ -41,8 +41,8 @@ func (c *chunker) dataEnd(off int64) (end int64) {
 	return max(end, off+1)
 }
 
-// hole is how much of a hole begins at off.
-func (c *chunker) hole(off int64) (n int64) {
+// holeLen returns how many bytes from off on are a hole.
+func (c *chunker) holeLen(off int64) (n int64) {
 	c.v.Over.Spans(off, c.v.Size, func(sp Span) bool {
 		if sp.Piece != nil {
 			if sp.Piece.Hole {
