@@ -43,7 +43,7 @@ type File struct {
 	mu        sync.Mutex        // guards the fields below; never held across I/O
 	base      namespace.Content // the published content under the unpublished writes
 	baseState baseState
-	iver      uint64   // of base
+	iver      uint64   // the change attribute of base
 	hubIver   uint64   // the newest version at the hub that ctime accounts for
 	lostIver  uint64   // hubIver when the hub last went back in time
 	identity  Identity // as of the last note
@@ -68,7 +68,7 @@ type File struct {
 	parking    bool                    // its content is being parked or may be, and writers wait
 	urgent     bool                    // it is due without lingering, as after a close
 	unflushed  int64                   // bytes written since the last flush took its snapshot
-	followed   order.Version           // the newest version that a change waits for, while a flush is running for it
+	followed   order.Version           // the newest version that a change of names waits for; see Follow
 	publishing *namespace.Publish      // the op of the latest snapshot, until the hub is seen to have applied it
 	unanswered *Snapshot               // sent to the hub in a session that ended before the reply
 	endUpload  context.CancelCauseFunc // of the latest flush; may be nil
@@ -80,7 +80,7 @@ type File struct {
 
 	lockLost  bool     // written under a lock that was lost
 	lockedSeq uint64   // the newest record that was written under a lock
-	lockedIn  uint32   // and the tag of its session
+	lockedIn  uint32   // the tag of the session in which that record was written
 	lockedBy  soleUser // of the unpublished records that were written under a lock
 
 	tree           fabric.Ino // the quota tree that the file counts against
@@ -218,8 +218,8 @@ func (f *File) Newest() (v order.Version, ok bool) {
 	return order.Version{Ino: f.Ino, Seq: f.seq, Bytes: f.bytesLeftLocked()}, f.dirty
 }
 
-// Lacks reports whether a version of the file is still to be published. f may be nil.
-func (f *File) Lacks(v order.Version) bool {
+// IsUnpublished reports whether a version of the file is still to be published. f may be nil.
+func (f *File) IsUnpublished(v order.Version) bool {
 	if f == nil {
 		return false
 	}

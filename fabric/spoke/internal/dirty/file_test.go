@@ -34,7 +34,8 @@ func TestAPublishTakesOnlyTheRecordsOfItsSnapshot(t *testing.T) {
 	if released := f.FinishPublish(&p, &fabric.Attr{Iver: 4}, 2); len(released) != 1 {
 		t.Errorf("released %d records, want 1", len(released))
 	}
-	if v := f.Content(); f.Clean() || v.Size != 24 || len(v.Over) != 1 || f.Lacks(order.Version{Seq: 1}) || !f.Lacks(order.Version{Seq: 2}) {
+	if v := f.Content(); f.Clean() || v.Size != 24 || len(v.Over) != 1 ||
+		f.IsUnpublished(order.Version{Seq: 1}) || !f.IsUnpublished(order.Version{Seq: 2}) {
 		t.Errorf("the second write must stay unpublished, alone: %+v", v)
 	}
 }

@@ -99,8 +99,8 @@ func (f *File) takeLocked(p *Snapshot, holdsW bool) {
 	f.localChanges = p.Op.Changes
 }
 
-// Grow extends the snapshot of a flush under W, if the file has newer writes, all of them at or after cut, and nothing else has
-// happened to it. It reports whether more may follow.
+// Grow adds the file's newer writes to the snapshot of a flush under W. The upload has already cut the bytes before the offset cut
+// into chunks, so the snapshot stays as it is if a newer write lies there. Grow reports whether more writes may follow.
 func (f *File) Grow(p *Snapshot, cut int64) (more bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -195,14 +195,14 @@ func (f *File) Promise(rule *order.Rule, v order.Version, st Standing) namespace
 	return p
 }
 
-// Due reports whether the background should flush the file now. named means that it has no deferred ops to wait for.
-func (f *File) Due(now fabric.Instant, linger time.Duration, named bool) bool {
+// Due reports whether the background should flush the file now. With deferred ops, it lingers even after a close.
+func (f *File) Due(now fabric.Instant, linger time.Duration, hasDeferredOps bool) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !f.dirty || f.recovery != Publishable || f.followed.Seq != 0 {
 		return false
 	}
-	needsNoLingering := named && (f.urgent || f.streamingLocked())
+	needsNoLingering := !hasDeferredOps && (f.urgent || f.streamingLocked())
 	hasLingered := now.Sub(f.dirtySince) >= linger
 	return needsNoLingering || hasLingered
 }
@@ -215,7 +215,10 @@ func (f *File) Hurry() bool {
 	return f.dirty
 }
 
-func (f *File) streamingLocked() bool { return f.unflushed >= 4*f.batch }
+// streamingBatches is how many uploads' worth of new writes make a file Streaming.
+const streamingBatches = 4
+
+func (f *File) streamingLocked() bool { return f.unflushed >= streamingBatches*f.batch }
 
 // Streaming reports whether so much has been written that waiting for more would only leave the link idle.
 func (f *File) Streaming() bool {

@@ -8,7 +8,8 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 )
 
-// This file serves the writers whose changes do not wait for uploads, because the hub can undo them.
+// This file serves the writers whose changes do not wait for uploads, because the hub can undo them. A writer's round is
+// the closed files that were pending when the round began. They are uploaded even if the writer removes them meanwhile.
 
 // ID returns the number of the writer's queue, and of its undo log at the hub. It is never 0, and is the same in every process.
 func (w Writer) ID() uint64 {

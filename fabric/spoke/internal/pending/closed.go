@@ -106,7 +106,7 @@ func (fs *Files) followed(ino fabric.Ino) *dirty.File {
 }
 
 // hubLacks reports whether a version is still to be published.
-func (fs *Files) hubLacks(v order.Version) bool { return fs.followed(v.Ino).Lacks(v) }
+func (fs *Files) hubLacks(v order.Version) bool { return fs.followed(v.Ino).IsUnpublished(v) }
 
 func (fs *Files) isParking(v order.Version) bool {
 	return fs.Has(v.Ino) && fs.unpublished[v.Ino].File.Parking()

@@ -16,7 +16,7 @@ import (
 func (fs *Files) Due() (due []*dirty.File, all int) {
 	now := fs.env.Now()
 	for ino, n := range fs.unpublished {
-		if !n.File.Due(now, fs.cfg.Linger, !fs.hasOps(ino)) {
+		if !n.File.Due(now, fs.cfg.Linger, fs.hasOps(ino)) {
 			continue
 		}
 		leavesLinkToRound := !n.File.Inline() && fs.closed.Postpones(ino)

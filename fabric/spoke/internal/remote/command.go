@@ -238,7 +238,7 @@ func applyWithRetry(ss *Session, by *Requester, c namespace.Command) (Reply, err
 		case ss.Ctx.Err() != nil:
 			return Reply{}, &fabric.Error{Op: "change", Code: fabric.Unknown, Err: err}
 		default:
-			// The hub refused the command before logging it, so its sequence number is free again.
+			// The hub has refused the command without recording its sequence number, so the next command must use that number.
 			ss.slots.seq[c.From.Slot]--
 			return Reply{}, err
 		}

@@ -8,9 +8,22 @@ import (
 	"github.com/spokefs/spokefs/internal/retry"
 )
 
-// RunFlusher flushes the dirty files that are due, several at once, until the spoke closes.
+const (
+	// The flusher looks for due files scansPerLinger times in each Config.Linger, but its ticks are at least minTick apart.
+	scansPerLinger = 4
+	minTick        = 10 * time.Millisecond
+	// From manyDirtyFiles on, the flusher rests for scanPause after each scan. Each close wakes it, so the cost of loading many
+	// files would otherwise grow with the square of their number.
+	manyDirtyFiles = 128
+	scanPause      = 20 * time.Millisecond
+	// failedFlushPause is how long a background flush that has failed keeps the file from being flushed again.
+	failedFlushPause = 200 * time.Millisecond
+)
+
+// RunFlusher flushes the dirty files that are due, several at once, until the spoke closes. Before each scan it also releases
+// the reservations, removed files, jobs and pins that are no longer needed.
 func (w *Writer) RunFlusher() {
-	tick := time.NewTicker(max(w.cfg.Linger/4, 10*time.Millisecond))
+	tick := time.NewTicker(max(w.cfg.Linger/scansPerLinger, minTick))
 	defer tick.Stop()
 	for {
 		select {
@@ -35,8 +48,8 @@ func (w *Writer) RunFlusher() {
 				return
 			}
 		}
-		if pause := pauseAfterScan(all); pause > 0 {
-			retry.Sleep(w.Ctx, pause)
+		if all >= manyDirtyFiles {
+			retry.Sleep(w.Ctx, scanPause)
 		}
 	}
 }
@@ -47,7 +60,7 @@ func (w *Writer) startFlush(f *dirty.File) error {
 	if err != nil {
 		return err
 	}
-	locked := f.Flush.TryLock() // only now, or whoever waits for the file would wait for the slot
+	locked := f.Flush.TryLock() // after the slot, or an fsync of the file would have to wait for a slot too
 	if locked {
 		w.Go(func() { w.flushInBackground(f, freeSlot) })
 	} else {
@@ -64,17 +77,8 @@ func (w *Writer) takeSlot(f *dirty.File, lane upload.Lane) (free func(), _ error
 	return w.Uploads.Slots.Take(w.Ctx, lane)
 }
 
-// pauseAfterScan returns how long the flusher rests after it has looked at so many dirty files. Each close wakes it, so
-// the cost of loading many files would otherwise grow with the square of their number.
-func pauseAfterScan(dirty int) time.Duration {
-	if dirty < 128 {
-		return 0
-	}
-	return 20 * time.Millisecond
-}
-
-// flushInBackground flushes a file that nobody waits for, so its last blobs share an upload with those of other
-// files. The caller holds f.Flush and a slot, and this function releases both.
+// flushInBackground flushes a file that nobody waits for. The flush of a Streaming file takes in further writes, and any other
+// shares its last upload with other files. The caller holds f.Flush and a slot, and this function releases both.
 func (w *Writer) flushInBackground(f *dirty.File, freeSlot func()) {
 	defer freeSlot()
 	mode := flushMode{freeSlot: freeSlot}
@@ -88,7 +92,7 @@ func (w *Writer) flushInBackground(f *dirty.File, freeSlot func()) {
 	err := w.flushVersion(w.Ctx, f, mode)
 	if err != nil && w.Ctx.Err() == nil {
 		w.Log.Warn("flush failed; will retry", "ino", f.Ino, "err", err)
-		retry.Sleep(w.Ctx, 200*time.Millisecond)
+		retry.Sleep(w.Ctx, failedFlushPause)
 	}
 }
 

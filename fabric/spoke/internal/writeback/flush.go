@@ -22,7 +22,8 @@ import (
 // flushMode says how a flush runs.
 type flushMode struct {
 	upload.Options
-	// freeSlot lets another background flush start. It must be called before a wait for deferred ops, which may wait for that flush.
+	// freeSlot gives back the flush's place in upload.Slots, so that another background flush can start. It may be called again.
+	// It must be called before a wait for deferred ops, which may wait for that other flush.
 	freeSlot func()
 }
 
@@ -47,7 +48,8 @@ func (w *Writer) flushVersion(ctx context.Context, f *dirty.File, mode flushMode
 	for {
 		err := w.tryFlush(ctx, f, mode)
 		if isRefusedFlush(err) && w.Closed.IsClosed(f.Ino) {
-			w.Meta.LoseFile(f.Ino) // otherwise the removals that would make room could never reach the hub
+			// The writer's later changes wait for this file. They may be the removals that would make room for it.
+			w.Meta.LoseFile(f.Ino)
 		}
 		if !errors.Is(err, oplog.ErrOutdated) {
 			return err
@@ -110,9 +112,12 @@ func (w *Writer) uploadAndPublish(ctx context.Context, ss *remote.Session, fl *f
 	mayUploadBlobs := fl.Version.Size > fabric.MaxInline || fl.grows()
 	if mayUploadBlobs {
 		end := w.Uploads.UsePins()
-		defer func() { end(err != nil || res.Code != fabric.OK) }()
+		defer func() {
+			failed := err != nil || res.Code != fabric.OK
+			end(failed)
+		}()
 	}
-	retry := w.Uploads.NewPinRetry()
+	pins := w.Uploads.NewPinRetry()
 	for {
 		fl.Op.Content, err = w.Uploads.Upload(ctx, &fl.Version, fl.Options)
 		if err != nil {
@@ -125,7 +130,7 @@ func (w *Writer) uploadAndPublish(ctx context.Context, ss *remote.Session, fl *f
 		if err != nil {
 			return res, err
 		}
-		tryAgain := retry.NoteOutcome(fl.Op.Content.Root, res.Code)
+		tryAgain := pins.NoteOutcome(fl.Op.Content.Root, res.Code)
 		if !tryAgain {
 			return res, nil
 		}
@@ -141,7 +146,8 @@ func (w *Writer) publish(ctx context.Context, ss *remote.Session, fl *flush) (na
 	if p.Staged {
 		fl.freeSlot()
 		w.awaitStaged(ctx, ss, p)
-	} else if p.Err == nil { // the Ordered names the newest record, so that the hub knows which promises the publish keeps
+	} else if p.Err == nil {
+		// Deferred ops may have promised the hub this file up to some journal record. The Ordered says how far the publish goes.
 		p.Result, p.Err = w.Hub.SendOnPublishSlot(ss, p.Op.Ino, p.Op, &namespace.Ordered{Published: []uint64{p.Seq}})
 	}
 	isUnanswered := p.Err != nil && p.Sent // the hub may have applied it
@@ -170,7 +176,8 @@ func (w *Writer) awaitStaged(ctx context.Context, ss *remote.Session, p *meta.Pu
 // finishFlush makes the published content the file's base, and frees its journal records. a is the hub's reply.
 func (w *Writer) finishFlush(fl *meta.Flush, a fabric.Attr) {
 	f := fl.File
-	// The oldest record that is left must have its note before a replay can find it as such, so no write may come in between.
+	// After the Published record, a replay begins with the next write of the file, and needs that write's note. So the note goes
+	// first, and no new write may come between the two.
 	f.Writing.Lock()
 	fl.PrepareNextNote(a)
 	w.Journal.WriteNote(f)

@@ -35,7 +35,7 @@ func (w *Writer) AwaitPublished(ctx context.Context, versions []order.Version) e
 	w.FlushFollowed(others)
 	for _, v := range versions {
 		var pause time.Duration
-		for w.Meta.FileState(v.Ino).Dirty.Lacks(v) {
+		for w.Meta.FileState(v.Ino).Dirty.IsUnpublished(v) {
 			err := w.Sync(ctx, v.Ino)
 			if isRefusedFlush(err) {
 				w.Closed.Remove(v.Ino)

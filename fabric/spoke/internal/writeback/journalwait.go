@@ -3,12 +3,10 @@ package writeback
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/spokefs/spokefs/cache/journal"
 	"github.com/spokefs/spokefs/fabric"
-	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/env"
 )
 
@@ -21,30 +19,6 @@ type journalWait struct {
 	progressed   time.Time     // when the journal last shrank or the hub stored a batch; at first, the start of the wait
 	drainable    time.Time     // when a flush could last be expected to free space
 	live, stored int64         // unpublished bytes and uploaded batches at the last check
-}
-
-// isRefusedFlush reports whether a flush has failed for another reason than an outage, a lost session or a conflict.
-func isRefusedFlush(err error) bool {
-	return !slices.Contains([]fabric.Code{fabric.OK, fabric.Unavailable, fabric.Unknown, fabric.Canceled, fabric.Fenced}, content.Code(err))
-}
-
-// noteOutcome records whether a flush was refused. An outage is no refusal, and neither is the loss of a session.
-func (w *Writer) noteOutcome(err error) {
-	switch content.Code(err) {
-	case fabric.Unavailable, fabric.Unknown, fabric.Canceled:
-	default:
-		var at *int64
-		if err != nil && !env.SessionLost(err) {
-			at = new(w.Uploads.Stored())
-		}
-		w.refusedAt.Store(at)
-	}
-}
-
-// isRefused reports whether the latest flush was refused, and the hub has accepted no upload since.
-func (w *Writer) isRefused() bool {
-	at := w.refusedAt.Load()
-	return at != nil && *at == w.Uploads.Stored()
 }
 
 // awaitJournalSpace starts all flushes and waits until one frees space, also through an outage. It returns NoSpace after

@@ -142,8 +142,8 @@ func (w *Writer) Sync(ctx context.Context, ino fabric.Ino) error {
 // isCalledOff reports whether a caller has given up, or the spoke has closed.
 func (w *Writer) isCalledOff(ctx context.Context) bool { return ctx.Err() != nil || w.Ended() != nil }
 
-// syncOnce runs one flush. That continues if the caller gives up, because a publish is retried until its outcome is known,
-// however long a partition lasts.
+// syncOnce runs one flush on another goroutine, so that the caller can give up. The flush itself cannot, because a publish is
+// retried until its outcome is known, however long a partition lasts.
 func (w *Writer) syncOnce(ctx context.Context, f *dirty.File) error {
 	if err := w.lockFlush(ctx, f); err != nil {
 		return err
@@ -154,7 +154,7 @@ func (w *Writer) syncOnce(ctx context.Context, f *dirty.File) error {
 	w.Go(func() {
 		err := w.flushVersion(flushing, f, awaited)
 		step.End(err)
-		if err == nil && f.Lacks(written) {
+		if err == nil && f.IsUnpublished(written) {
 			invariant.Violated("sync of inode %#x left a journal record up to %d unpublished", uint64(f.Ino), written.Seq)
 		}
 		f.Flush.Unlock()

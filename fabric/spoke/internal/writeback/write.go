@@ -50,11 +50,12 @@ func (w *Writer) Write(ctx context.Context, ino fabric.Ino, c *Change) (off int6
 	for { // W can be lost during any wait, so each attempt checks it again
 		f, attr := w.Meta.Writable(ino)
 		if f == nil {
-			held := w.Locks.Table()
+			locks := w.Locks.Table() // of the session in which the write began
 			if err := w.requestWrite(ctx, ino); err != nil {
 				return 0, ch, err
 			}
-			if held.LostExclusive(ino) { // the write may be the holder's, and NFS has no open file to tell that by
+			// The write may come from the holder of the lost lock. NFS has no open file that would tell.
+			if locks.LostExclusive(ino) {
 				return 0, ch, fabric.Fenced
 			}
 			continue
@@ -73,7 +74,8 @@ func (w *Writer) Write(ctx context.Context, ino fabric.Ino, c *Change) (off int6
 		off, ch, ok, err := w.journalWrite(f, c, paid)
 		if ok {
 			w.Jobs.Witness(c.Job, &ch.After)
-			w.invalidate(ctx, ino, off, c)
+			w.written.Add(int64(len(c.Data)))
+			w.invalidatePages(ctx, ino, off, c)
 			return off, ch, nil
 		}
 		w.Quota.Refund(f, paid)
@@ -89,11 +91,10 @@ func (w *Writer) Write(ctx context.Context, ino fabric.Ino, c *Change) (off int6
 	}
 }
 
-func (w *Writer) invalidate(ctx context.Context, ino fabric.Ino, off int64, c *Change) {
+func (w *Writer) invalidatePages(ctx context.Context, ino fabric.Ino, off int64, c *Change) {
 	if c.Record.Type != journal.Write {
 		off = 0 // with the length 0, that is the whole file
 	}
-	w.written.Add(int64(len(c.Data)))
 	w.Observers.InvalidatePages(ctx, ino, off, int64(len(c.Data)), c.Skip)
 }
 
@@ -172,6 +173,7 @@ func (w *Writer) journalWrite(f *dirty.File, c *Change, paid int64) (off int64, 
 	return r.Off, w.finishWrite(&basis, &r), true, nil
 }
 
+// finishWrite lays a journaled change over the file's content, where reads see it. The caller holds the file's Writing lock.
 func (w *Writer) finishWrite(basis *meta.Write, r *dirty.Write) fabric.Change {
 	after, due := basis.Finish(r)
 	if due {

@@ -6,14 +6,17 @@
 //
 // # The way of a write
 //
-//  1. [Writer.Write] appends a record to the journal, and lays it over the content in the file's dirty.File.
+//  1. [Writer.Write] appends a record to the journal, and lays it over the content in the file's dirty.File. The oldest unpublished
+//     record of a file also gets a dirty.Note, which tells a replay what content lies under the writes.
 //  2. A flush begins in [Writer.RunFlusher] when the file is closed or has lingered, in [Writer.FlushFollowed] when a change of
 //     names waits for the file, in [Writer.Sync] for an fsync, or in [Writer.Flush] for other callers, such as a recall. All of
 //     them run flushVersion, and flush.go has the remaining steps in their order.
-//  3. tryFlush takes a dirty.Snapshot of the file, and package upload stores its blobs at the hub. A tiny file has none.
+//  3. tryFlush takes a dirty.Snapshot of the file, which is unrelated to a namespace's snapshots. Package content cuts it into blobs,
+//     and package upload stores those at the hub. A file of up to fabric.MaxInline bytes has no blobs, and travels in its publish.
 //  4. publish sends a namespace.Publish, and waits for the hub's answer. If deferred ops touch or follow the file, it stages the
 //     publish instead. changes.Sender.RunBatches then sends it in a batch of those ops, on another goroutine.
-//  5. hub.Session.Apply commits the command. The comment of package hub lists its steps.
+//  5. The command goes through remote.Client and wire.Conn to hub.Session.Apply, which commits it. The comment of package hub lists
+//     those steps, and says how other nodes get the new content.
 //  6. If the hub has accepted the publish, finishFlush makes the snapshot the file's base, and frees its records. Otherwise
 //     checkRefusal decides whether the flush starts over or fails, or the writes are parked or dropped.
 //
@@ -110,7 +113,8 @@ type Writer struct {
 
 	written     atomic.Int64                   // bytes, by clients
 	diskRefused atomic.Pointer[fabric.Instant] // when a full disk last made a write fail
-	// refusedAt is Uploads.Stored when the latest flush failed, and not because of an outage. It is nil after any other outcome.
+	// refusedAt is the value that Uploads.Stored had when the latest flush was refused. It is nil if that flush was not refused.
+	// A flush that ends in an outage leaves it as it is.
 	refusedAt atomic.Pointer[int64]
 	// storedByGrowing counts the bytes that growing flushes have uploaded and not yet published. See growWithWrites.
 	storedByGrowing atomic.Int64
