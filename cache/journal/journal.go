@@ -123,18 +123,18 @@ type Journal struct {
 	endMu      sync.Mutex // see endLock; taken before mu
 	mu         sync.Mutex // guards what follows
 	segments   []*segment
-	rolling    bool      // a writer is syncing the last segment, which is full
-	rolled     sync.Cond // signals the end of that, and of a segment's staging
-	overflow   int64     // the part of live that does not count against the quota
-	seq        uint64
-	marked     uint64         // the seq of the last synced record
-	appended   uint64         // counts all records except synced ones; those of earlier runs count as one
+	rolling    bool           // a writer is syncing the last segment, which is full
+	rolled     sync.Cond      // signals the end of that, and of a segment's staging
+	overflow   int64          // the part of live that does not count against the quota
+	seq        uint64         // of the newest record
+	syncedSeq  uint64         // the Seq in the newest record of the type synced
+	appended   uint64         // counts all records but those of the type synced; those of earlier runs count as one
 	unrecorded uint64         // segments up to this number may have done records whose Published record was not written
-	smallSyncs int            // in a row
-	small      [16 << 10]byte // the head of the record that is being written, and its data if that fits
+	smallSyncs int            // fsyncs in a row that had little to write; see padLocked
+	scratch    [16 << 10]byte // the head of the record that is being written, and its data if that fits
 	tail       *tailReader    // nil unless Tail is feeding a Copy
-	failed     error
-	resumable  bool // failed is from writeFailedLocked
+	failed     error          // if not nil, Append and Sync return it
+	resumable  bool           // failed is from writeFailedLocked
 }
 
 func segmentName(n uint64) string { return fmt.Sprintf("%016x%s", n, suffix) }
@@ -172,13 +172,14 @@ func (j *Journal) append(r Record, data []byte, mayOverflow bool) (Place, uint64
 		apart = j.stageLocked(&r, data, mayOverflow)
 	}
 	p, seq, err := j.appendLocked(r, data, sums, mayOverflow, apart)
-	var f disk.File
-	if end := p.off + int64(p.size); p.off/writeBehind != end/writeBehind && apart.segment == nil {
-		f = j.lastLocked().file.log
+	var toWriteBack disk.File
+	crossesWriteBehind := p.off/writeBehind != (p.off+int64(p.size))/writeBehind
+	if crossesWriteBehind && apart.segment == nil {
+		toWriteBack = j.lastLocked().file.log
 	}
 	j.end().Unlock()
-	if f != nil {
-		disk.StartSync(f)
+	if toWriteBack != nil {
+		disk.StartSync(toWriteBack)
 	}
 	select {
 	case j.grown <- struct{}{}:
@@ -203,8 +204,8 @@ func (j *Journal) appendLocked(r Record, data []byte, sums blockSums, mayOverflo
 		return Place{}, 0, err
 	}
 	overflows := false
-	counts := !isMeta(&r) && !isNote(&r)
-	if counts {
+	needsDone := !isMeta(&r) && !isNote(&r) // only such a record is live, and is charged
+	if needsDone {
 		var ok bool
 		if overflows, ok = j.chargeLocked(&r, n, mayOverflow); !ok {
 			return Place{}, 0, ErrFull
@@ -213,11 +214,12 @@ func (j *Journal) appendLocked(r Record, data []byte, sums blockSums, mayOverflo
 	if !isMeta(&r) {
 		r.Seq = j.seq + 1
 	}
-	encodeHead(j.small[:headLen], &r, sums.total())
+	encodeHead(j.scratch[:headLen], &r, sums.total())
 	s, err := j.placeLocked(&r, data, apart)
-	if errors.Is(err, ErrNoRoom) && j.failed == nil && j.live.Load() == 0 && s != nil && (s.size > 0 || len(j.segments) > 1) {
+	if errors.Is(err, ErrNoRoom) && j.canMakeRoomLocked(s) {
 		// The hub has everything, so start a new segment and free the old ones.
-		if err = nil; s.size > 0 {
+		err = nil
+		if s.size > 0 {
 			s, err = j.rollLocked()
 		}
 		if err == nil {
@@ -226,7 +228,7 @@ func (j *Journal) appendLocked(r Record, data []byte, sums blockSums, mayOverflo
 		}
 	}
 	if err != nil {
-		if counts {
+		if needsDone {
 			j.refundLocked(n, overflows)
 		}
 		j.noteUnwrittenLocked(&r)
@@ -241,14 +243,23 @@ func (j *Journal) appendLocked(r Record, data []byte, sums blockSums, mayOverflo
 	if r.Type != synced {
 		j.appended++
 	}
-	if counts {
+	if needsDone {
 		s.live += n
 		j.live.Add(n)
 	}
 	return p, r.Seq, nil
 }
 
-// placeLocked writes the record whose head is in j.small. If its data is staged in the last segment, only the head is left to do.
+// canMakeRoomLocked reports whether the journal takes disk space although all its records are done. last may be nil.
+func (j *Journal) canMakeRoomLocked(last *segment) bool {
+	if j.failed != nil || last == nil {
+		return false
+	}
+	takesSpace := last.size > 0 || len(j.segments) > 1
+	return takesSpace && j.live.Load() == 0
+}
+
+// placeLocked writes the record whose head is in j.scratch. If its data is staged in the last segment, only the head is left to do.
 func (j *Journal) placeLocked(r *Record, data []byte, apart staged) (*segment, error) {
 	s := apart.segment
 	if s == nil || s != j.lastLocked() || s.file.wouldRewrite(s.size) {
@@ -258,9 +269,9 @@ func (j *Journal) placeLocked(r *Record, data []byte, apart staged) (*segment, e
 		}
 		return s, j.writeLocked(s, data)
 	}
-	splitHead(j.small[:headLen], apart.dataPlace)
+	splitHead(j.scratch[:headLen], apart.dataPlace)
 	err := j.writeLocked(s, nil)
-	joinHead(j.small[:headLen]) // for another attempt
+	joinHead(j.scratch[:headLen]) // for another attempt
 	if err == nil {
 		s.file.addApart(s.size, r, apart.dataPlace)
 	}
@@ -273,12 +284,12 @@ func (j *Journal) noteUnwrittenLocked(r *Record) {
 	}
 }
 
-// writeLocked appends the head in j.small and data to a segment. If the disk is full, it leaves the segment
+// writeLocked appends the head in j.scratch and data to a segment. If the disk is full, it leaves the segment
 // unchanged and returns ErrFull.
 func (j *Journal) writeLocked(s *segment, data []byte) error {
 	s.changes++
-	first := j.small[:headLen]
-	if len(data) <= len(j.small)-headLen {
+	first := j.scratch[:headLen]
+	if len(data) <= len(j.scratch)-headLen {
 		first, data = append(first, data...), nil
 	}
 	err := j.end().await(func() error {
@@ -320,6 +331,7 @@ func (j *Journal) segmentOfLocked(p Place) *segment {
 	return nil
 }
 
+// first returns the number of the oldest segment, or 0. The caller holds j.mu.
 func (j *Journal) first() uint64 {
 	if len(j.segments) == 0 {
 		return 0
@@ -440,11 +452,11 @@ func (j *Journal) Sync() error {
 		return fmt.Errorf("journal: fsync: %w", err)
 	}
 	j.durable = appended
-	if seq > j.marked {
+	if seq > j.syncedSeq {
 		// This record lets recovery tell damage from a torn tail. It becomes durable with the next fsync or
 		// kernel writeback, and is skipped if the disk is full.
 		if _, _, err := j.appendLocked(Record{Type: synced, Seq: seq}, nil, nil, false, staged{}); err == nil {
-			j.marked = seq
+			j.syncedSeq = seq
 		}
 	}
 	return j.failed

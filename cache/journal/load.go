@@ -188,7 +188,7 @@ func (j *Journal) enter(s *segment, r *scanned) error {
 	n := int64(r.place.size)
 	switch {
 	case r.rec.Type == synced:
-		j.marked = max(j.marked, r.rec.Seq)
+		j.syncedSeq = max(j.syncedSeq, r.rec.Seq)
 	case isNote(&r.rec):
 		j.notes[r.rec.Base] = r.note
 	default:

@@ -15,9 +15,12 @@ type diskRoom struct {
 
 // AppendOrOverflow is Append for a record that may exceed the quota while the disk has room. See Config.KeepFree.
 func (j *Journal) AppendOrOverflow(r Record, data []byte) (Place, uint64, error) {
-	if j.cfg.KeepFree > 0 && j.room.validFor.Add(-int64(headLen+len(data))) < 0 {
-		j.room.validFor.Store(measureEvery)
-		j.room.bytes.Store(j.measureRoom())
+	if j.cfg.KeepFree > 0 {
+		validFor := j.room.validFor.Add(-int64(headLen + len(data)))
+		if validFor < 0 {
+			j.room.validFor.Store(measureEvery)
+			j.room.bytes.Store(j.measureRoom())
+		}
 	}
 	return j.append(r, data, j.room.bytes.Load() > 0)
 }
@@ -30,7 +33,7 @@ func (j *Journal) measureRoom() int64 {
 	return max(free-max(j.cfg.KeepFree, total/10), 0)
 }
 
-// overflowFrom is the size from which on records overflow if they may.
+// overflowFrom returns the live bytes of the journal from which on a record overflows if it may, even though the quota has room.
 func (j *Journal) overflowFrom() int64 { return j.cfg.Quota / 8 }
 
 // smallFile is up to which offset a Write may use all of the quota.
@@ -47,11 +50,15 @@ func (j *Journal) spareFor(r *Record) int64 {
 
 // chargeLocked counts the n bytes of a record against the quota or as overflow, and reports whether either had room.
 func (j *Journal) chargeLocked(r *Record, n int64, mayOverflow bool) (overflows, ok bool) {
-	early := mayOverflow && j.live.Load() >= j.overflowFrom()
+	prefersOverflow := mayOverflow && j.live.Load() >= j.overflowFrom()
 	spare := j.spareFor(r)
-	if !early && j.live.Load()-j.overflow+n+spare <= j.cfg.Quota && j.share.take(n+spare) {
-		j.share.give(spare)
-		return false, true
+	fitsQuota := j.live.Load()-j.overflow+n+spare <= j.cfg.Quota
+	if fitsQuota && !prefersOverflow {
+		taken := j.share.take(n + spare)
+		if taken {
+			j.share.give(spare) // it only had to be free
+			return false, true
+		}
 	}
 	if mayOverflow {
 		j.overflow += n

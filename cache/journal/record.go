@@ -91,8 +91,10 @@ func splitHead(p []byte, to dataPlace) {
 // joinHead undoes splitHead. It leaves any other head as it is, also a damaged one.
 func joinHead(p []byte) (_ dataPlace, wasApart bool) {
 	at := dataPlace{int(p[6]), int64(binary.LittleEndian.Uint64(p[64:]))}
-	if p[4] != versionApart || Type(p[5]) != Write || !isSealed(p) ||
-		at.file < 1 || at.file > maxDataFiles || at.at < 0 || at.at > fabric.MaxFileSize/2 {
+	isSplit := p[4] == versionApart && Type(p[5]) == Write && isSealed(p)
+	isValidFile := at.file >= 1 && at.file <= maxDataFiles
+	isValidOffset := at.at >= 0 && at.at <= fabric.MaxFileSize/2
+	if !isSplit || !isValidFile || !isValidOffset {
 		return dataPlace{}, false
 	}
 	p[4], p[6] = version, 0
@@ -103,7 +105,8 @@ func joinHead(p []byte) (_ dataPlace, wasApart bool) {
 
 func decodeHead(p []byte) (r Record, sum uint32, ok bool) {
 	le := binary.LittleEndian
-	if le.Uint32(p) != magic || p[4] < 1 || p[4] > version || !isSealed(p) {
+	isKnownVersion := p[4] >= 1 && p[4] <= version
+	if le.Uint32(p) != magic || !isKnownVersion || !isSealed(p) {
 		return r, 0, false
 	}
 	r = Record{
@@ -111,6 +114,7 @@ func decodeHead(p []byte) (r Record, sum uint32, ok bool) {
 		Off: int64(le.Uint64(p[24:])), Len: int64(le.Uint64(p[32:])), Seq: le.Uint64(p[40:]), At: fabric.Time(le.Uint64(p[48:])),
 		History: le.Uint64(p[56:]), LockedIn: le.Uint32(p[76:]),
 	}
-	ok = (r.Type >= Write && r.Type <= Promised || r.Type == Step) && r.Off >= 0 && r.Len >= 0 && dataLen(&r) <= MaxData
-	return r, le.Uint32(p[72:]), ok
+	isKnownType := r.Type >= Write && r.Type <= Promised || r.Type == Step
+	isValidRange := r.Off >= 0 && r.Len >= 0 && dataLen(&r) <= MaxData
+	return r, le.Uint32(p[72:]), isKnownType && isValidRange
 }

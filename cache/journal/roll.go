@@ -34,7 +34,7 @@ func (j *Journal) takes(s *segment, n, extra int64) bool {
 
 // prepareRollLocked makes sure that appending n bytes will not sync a whole segment. It may release the lock.
 func (j *Journal) prepareRollLocked(n int64) {
-	for j.rolling && (n > int64(len(j.small)) || !j.takes(j.lastLocked(), n, maxOvershoot)) {
+	for j.rolling && (n > int64(len(j.scratch)) || !j.takes(j.lastLocked(), n, maxOvershoot)) {
 		j.rolled.Wait()
 	}
 	s := j.lastLocked()
