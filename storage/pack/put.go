@@ -34,11 +34,11 @@ func newBatch() *batch { return &batch{full: make(chan struct{}), done: make(cha
 // lane is a series of packs that Puts share. Small Puts have their own lane, because somebody usually waits for them, and a
 // saturated store can take many seconds for the end of a large file.
 type lane struct {
-	open *batch        // accepts blobs; if nil, the next Put opens one
-	lone chan struct{} // held while a partial pack is being written
+	open    *batch        // accepts blobs; if nil, the next Put opens one
+	partial chan struct{} // held while a partial pack is being written
 }
 
-func newLane() *lane { return &lane{lone: make(chan struct{}, 1)} }
+func newLane() *lane { return &lane{partial: make(chan struct{}, 1)} }
 
 // smallPut is the size up to which a Put takes the lane of the small ones, in bytes.
 const smallPut = 1 << 20
@@ -74,25 +74,26 @@ func (s *Store) PutFor(ctx context.Context, _ storage.Class, owner Owner, blobs 
 	return s.putShared(ctx, entries, blobs)
 }
 
-// putShared adds blobs to the open packs of their lane.
+// putShared adds blobs to the open packs of their lane, and waits until those are indexed. Packs are written in parallel, so a
+// manifest node may join a pack only once the Put's other packs, which may have its children, are indexed.
 func (s *Store) putShared(ctx context.Context, entries []Entry, blobs []storage.Blob) error {
 	lane := s.laneOf(blobs)
-	var mine []*batch
+	var mine []*batch // the packs that have got blobs and have not been waited for, oldest first
 	for i := 0; i < len(blobs); {
 		if blobs[i].Kind == storage.Node && len(mine) > 1 {
-			// Its children may be in an earlier pack, which must be indexed first.
 			last := mine[len(mine)-1]
 			if err := s.wait(ctx, mine[:len(mine)-1], blobs); err != nil {
 				return err
 			}
 			mine = []*batch{last}
 		}
-		b, err := s.opened(ctx, lane)
+		b, err := s.openPack(ctx, lane)
 		if err != nil {
 			return err
 		}
 		end := len(blobs)
-		if n := len(mine); n > 0 && mine[n-1] != b {
+		isNewPack := len(mine) == 0 || mine[len(mine)-1] != b
+		if isNewPack && len(mine) > 0 { // only chunks may join it before the earlier packs are indexed
 			if blobs[i].Kind == storage.Node {
 				if err := s.wait(ctx, mine, blobs); err != nil {
 					return err
@@ -107,8 +108,9 @@ func (s *Store) putShared(ctx context.Context, entries []Entry, blobs []storage.
 		if observe.Traced(ctx) {
 			b.traced.CompareAndSwap(nil, new(observe.Inherit(context.Background(), ctx)))
 		}
-		n := s.add(b, entries[i:end], blobs[i:end])
-		if i += n; n > 0 && (len(mine) == 0 || mine[len(mine)-1] != b) {
+		added := s.add(b, entries[i:end], blobs[i:end])
+		i += added
+		if added > 0 && isNewPack {
 			mine = append(mine, b)
 		}
 	}
@@ -122,7 +124,8 @@ func (s *Store) fillsPack(entries []Entry, blobs []storage.Blob) bool {
 		children += len(entries[i].Children)
 	}
 	size := storage.SizeOf(blobs)
-	return 4*size >= 3*s.cfg.Target && size+headLen <= s.cfg.Target && len(blobs) <= s.cfg.MaxEntries && children <= s.cfg.MaxChildren
+	fits := size+headLen <= s.cfg.Target && len(blobs) <= s.cfg.MaxEntries && children <= s.cfg.MaxChildren
+	return fits && 4*size >= 3*s.cfg.Target
 }
 
 // putAlone writes blobs as a pack of their own. That keeps a file's chunks together when several files are uploaded
@@ -163,8 +166,8 @@ func (s *Store) freeSlot() {
 	<-s.slots
 }
 
-// opened returns the open pack of a lane, or opens one.
-func (s *Store) opened(ctx context.Context, l *lane) (*batch, error) {
+// openPack returns the open pack of a lane, or opens one.
+func (s *Store) openPack(ctx context.Context, l *lane) (*batch, error) {
 	s.mu.Lock()
 	b := l.open
 	s.mu.Unlock()
@@ -199,8 +202,8 @@ func (s *Store) add(b *batch, entries []Entry, blobs []storage.Blob) (n int) {
 	b.reserve(min(storage.SizeOf(blobs), max(s.cfg.Target-b.Size(), 0)), len(blobs))
 	for n = range entries {
 		e, data := entries[n], blobs[n].Data
-		if b.Len() > 0 && (b.Len() == s.cfg.MaxEntries || b.children+len(e.Children) > s.cfg.MaxChildren ||
-			b.Size()+len(data) > s.cfg.Target) {
+		fits := b.Len() != s.cfg.MaxEntries && b.children+len(e.Children) <= s.cfg.MaxChildren && b.Size()+len(data) <= s.cfg.Target
+		if !fits && b.Len() > 0 { // an empty pack takes any blob
 			b.lane.open = nil
 			close(b.full)
 			return n

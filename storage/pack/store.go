@@ -199,8 +199,11 @@ func (s *Store) Run(ctx context.Context) error {
 
 // finish closes a pack when it is time, and writes it.
 func (s *Store) finish(ctx context.Context, b *batch) {
-	if b.lane != nil && s.closeInTime(ctx, b) {
-		defer func() { <-b.lane.lone }()
+	if b.lane != nil {
+		holdsPartial := s.closeInTime(ctx, b)
+		if holdsPartial {
+			defer func() { <-b.lane.partial }()
+		}
 	}
 	if b.err = s.write(ctx, b); b.err != nil && ctx.Err() != nil {
 		b.err = errEnded // whatever error the bucket returned for the cancellation
@@ -209,8 +212,9 @@ func (s *Store) finish(ctx context.Context, b *batch) {
 	s.freeSlot()
 }
 
-// closeInTime waits until an open pack is full or has its turn, and closes it. It reports whether the pack holds its lane's lone.
-func (s *Store) closeInTime(ctx context.Context, b *batch) (lone bool) {
+// closeInTime waits until an open pack is full or has its turn, and closes it. If it has taken lane.partial, the caller must
+// release that.
+func (s *Store) closeInTime(ctx context.Context, b *batch) (holdsPartial bool) {
 	linger := time.NewTimer(s.cfg.Linger)
 	defer linger.Stop()
 	select {
@@ -219,8 +223,8 @@ func (s *Store) closeInTime(ctx context.Context, b *batch) (lone bool) {
 		// Only one partial pack of a lane is written at a time, and the next one grows meanwhile. So a single writer waits
 		// for nobody, and many writers share an object however slow they are.
 		select {
-		case b.lane.lone <- struct{}{}:
-			lone = true
+		case b.lane.partial <- struct{}{}:
+			holdsPartial = true
 		case <-b.full:
 		case <-ctx.Done():
 		}
@@ -231,9 +235,10 @@ func (s *Store) closeInTime(ctx context.Context, b *batch) (lone bool) {
 	if b.lane.open == b {
 		b.lane.open = nil
 	}
-	return lone
+	return holdsPartial
 }
 
+// write registers a closed pack, stores it in the bucket and indexes it. The first and the last step are each a command in the log.
 func (s *Store) write(ctx context.Context, b *batch) error {
 	if cause := b.traced.Load(); cause != nil {
 		ctx = observe.Inherit(ctx, *cause)
@@ -260,7 +265,7 @@ func (s *Store) write(ctx context.Context, b *batch) error {
 	if err := s.try(ctx, func() error { return s.deps.Index.End(ctx, key, size, entries) }); err != nil {
 		return fmt.Errorf("pack %s: index: %w", key, err)
 	}
-	return s.taken(ctx, b)
+	return s.findRefused(ctx, b)
 }
 
 // ofPut maps the error of a PUT to what uploaders should see. No such error is about their data, so each is an outage: they keep
@@ -272,8 +277,8 @@ func ofPut(err error) error {
 	return fmt.Errorf("%w: %v", storage.ErrUnavailable, err)
 }
 
-// taken finds the manifest nodes that the index skipped, because their children were collected after they were checked.
-func (s *Store) taken(ctx context.Context, b *batch) error {
+// findRefused sets b.refused to the manifest nodes that the index skipped, because their children were collected after the check.
+func (s *Store) findRefused(ctx context.Context, b *batch) error {
 	var nodes []storage.Ref
 	for i := range b.nodes {
 		nodes = append(nodes, b.nodes[i].Ref)
