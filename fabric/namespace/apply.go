@@ -11,12 +11,12 @@ import (
 
 // machine holds the state of applying one command.
 type machine struct {
-	v     kv.View // preserves overwritten records for snapshots
-	raw   kv.View
-	index uint64
-	c     counters
-	from  Origin
-	sess  Session // the sender's session; zero for the hub itself
+	v     kv.View  // preserves overwritten records for snapshots
+	raw   kv.View  // the same state, without that
+	index uint64   // of the command in the log
+	c     counters // loaded before the ops, and saved after them
+	from  Origin   // zero for the hub itself
+	sess  Session  // the sender's session; zero for the hub itself
 
 	deferring bool // the op being applied is a deferred one
 	inGroup   bool // it is in the group of an Ordered
@@ -40,6 +40,7 @@ func Apply(v kv.View, index uint64, c Command) Result {
 		return Result{Verdict: Applied, Index: index, Ops: raced}
 	}
 	res := Result{Verdict: Applied, Index: index, Ops: make([]OpResult, len(c.Ops))}
+	// The first ops may be refused or applied together. grouped counts them, and the others are applied one by one.
 	grouped := copy(res.Ops, m.refuseIfEarly(c.Ops))
 	if grouped == 0 {
 		grouped = copy(res.Ops, m.applyGroup(c.Ops))
@@ -95,8 +96,9 @@ func (m *machine) admit() (res Result, done bool) {
 	return old, true
 }
 
-// remember stores the result for retries, unless it is long and need not be whole. The session may have ended with the command.
-func (m *machine) remember(res *Result, whole bool) {
+// remember records the command's sequence number and its result for retries, unless the session has ended with the command. A result
+// longer than MaxResult is left out unless keepLong is set, and a retry then gets ReadAgain.
+func (m *machine) remember(res *Result, keepLong bool) {
 	id := m.sess.ID
 	if _, ok := GetSession(m.v, id); !ok {
 		return
@@ -106,7 +108,7 @@ func (m *machine) remember(res *Result, whole bool) {
 	}
 	m.v.Set(slotKey(id, m.from.Slot), binary.BigEndian.AppendUint32(nil, m.from.Seq))
 	p := AppendResult(nil, res)
-	if len(p) > MaxResult && !whole {
+	if len(p) > MaxResult && !keepLong {
 		p = nil
 	}
 	m.v.Set(resultKey(id, m.from.Slot, m.from.Seq), p)

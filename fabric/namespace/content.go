@@ -9,8 +9,8 @@ import (
 )
 
 // Publish makes a content the file's current one. The times are those that the spoke showed its clients, but ctime
-// never goes back. The session must have W, or Base must be the inode's version. The root must be the inode's own,
-// or be indexed and pinned by this session, and must cover exactly the size.
+// never goes back. The session must have W or the dirty marker. If nobody has either, Base must be the inode's version. The root
+// must be the inode's own, or be indexed and pinned by this session, and must cover exactly the size.
 type Publish struct {
 	Ino      fabric.Ino
 	Base     uint64 // the newest version that the spoke knows; Ctime accounts for changes up to it
@@ -112,8 +112,8 @@ func (m *machine) checkContent(c *Content) fabric.Code {
 	return fabric.OK
 }
 
-// store sets an inode's content, stores the inode and updates the usage counts.
-func (m *machine) store(n *node, c Content) {
+// storeContent sets an inode's content, stores the inode and updates the usage counts.
+func (m *machine) storeContent(n *node, c Content) {
 	m.charge(n.Tree, c.Used-n.Used, 0)
 	switch {
 	case c.Inline != nil:
@@ -133,15 +133,16 @@ func (m *machine) dropContentXattr(n *node) {
 	n.xattrs(m.v)
 	had := len(n.Xattrs)
 	n.Xattrs = slices.DeleteFunc(n.Xattrs, func(x Xattr) bool {
-		return x.Name == fabric.ContentXattr || m.inGroup && x.Name == parkname.IncompleteXattr && string(x.Value) == parkname.NoRanges
+		saysContentIsMissing := x.Name == parkname.IncompleteXattr && string(x.Value) == parkname.NoRanges
+		return x.Name == fabric.ContentXattr || m.inGroup && saysContentIsMissing
 	})
 	if len(n.Xattrs) < had {
 		m.storeXattrs(n)
 	}
 }
 
-// same reports whether c is what n holds already.
-func (m *machine) same(n *node, c *Content) bool {
+// hasContent reports whether c is what n holds already.
+func (m *machine) hasContent(n *node, c *Content) bool {
 	if n.Size != c.Size || n.Content.Root != c.Root || (n.Content.Inline == nil) != (c.Inline == nil) {
 		return false
 	}
@@ -152,8 +153,9 @@ func (m *machine) same(n *node, c *Content) bool {
 	return string(n.Content.Inline) == string(c.Inline)
 }
 
-// file reads a file whose content this session wants to change.
-func (m *machine) file(ino fabric.Ino, base uint64, res *OpResult) *node {
+// beginContentChange returns a file whose content this session may change, or else nil with the reason in res.Code. It records that
+// the session overtakes a node that has lost W, even if the caller then refuses the change.
+func (m *machine) beginContentChange(ino fabric.Ino, base uint64, res *OpResult) *node {
 	n, ok := getNode(m.v, ino)
 	if !ok {
 		res.Code = fabric.Stale
@@ -177,15 +179,21 @@ func (m *machine) file(ino fabric.Ino, base uint64, res *OpResult) *node {
 	return n
 }
 
+// mayHaveChangedElsewhere reports whether a file has left the version base, and no dirty marker has kept other nodes from it.
+func (m *machine) mayHaveChangedElsewhere(n *node, base uint64) bool {
+	return base != n.Iver && !m.ownsMarker(n.Ino)
+}
+
 // maxChanges limits the changes that one publish may stand for, so that no spoke can exhaust the change attribute.
 const maxChanges = 1 << 40
 
+// publish applies a Publish. A spoke sends its flushes in the group of an Ordered, so they come here through publishOnce.
 func (m *machine) publish(o *Publish) (res OpResult) {
-	n := m.file(o.Ino, o.Base, &res)
+	n := m.beginContentChange(o.Ino, o.Base, &res)
 	if n == nil {
 		return res
 	}
-	if o.Unheld && o.Base != n.Iver && !m.ownsMarker(n.Ino) {
+	if o.Unheld && m.mayHaveChangedElsewhere(n, o.Base) {
 		res.Code = fabric.Fenced
 		return res
 	}
@@ -196,16 +204,15 @@ func (m *machine) publish(o *Publish) (res OpResult) {
 	if res.Code = m.checkContent(&o.Content); res.Code != fabric.OK {
 		return res
 	}
-	if res.Code = m.grows(n.Tree, o.Content.Used-n.Used); res.Code != fabric.OK {
+	if res.Code = m.checkGrowth(n.Tree, o.Content.Used-n.Used); res.Code != fabric.OK {
 		return res
 	}
-	if !o.Content.Root.IsZero() && o.Content.Root != n.Content.Root {
-		if _, pinned := m.v.Get(pinKey(m.sess.ID, o.Content.Root)); !pinned {
-			res.Code = fabric.Invalid
-			return res
-		}
+	isNewRoot := !o.Content.Root.IsZero() && o.Content.Root != n.Content.Root
+	if isNewRoot && !m.hasPin(o.Content.Root) {
+		res.Code = fabric.Invalid
+		return res
 	}
-	if !m.same(n, &o.Content) {
+	if !m.hasContent(n, &o.Content) {
 		m.dropContentXattr(n)
 	}
 	n.Mtime = o.Mtime
@@ -222,7 +229,7 @@ func (m *machine) publish(o *Publish) (res OpResult) {
 	// Use the spoke's time and number of changes, because clients have seen its ctime and change attribute.
 	n.Iver += max(1, o.Changes)
 	n.Ctime = max(n.Ctime+1, ctime)
-	m.store(n, o.Content)
+	m.storeContent(n, o.Content)
 	m.notePublished(n.Ino, 0)
 	m.unpin(o.Content.Root)
 	if o.DropW {
@@ -232,7 +239,13 @@ func (m *machine) publish(o *Publish) (res OpResult) {
 	return res
 }
 
-// unpin ends the pin that a publish has used, since the inode now references the root.
+// hasPin reports whether this session has pinned a root, which keeps the collector from it and from all blobs below it.
+func (m *machine) hasPin(root storage.Ref) bool {
+	_, pinned := m.v.Get(pinKey(m.sess.ID, root))
+	return pinned
+}
+
+// unpin ends the pin that a publish has used, since the inode now references the root. In a group, tryGroup does that at the end.
 func (m *machine) unpin(root storage.Ref) {
 	if !root.IsZero() && !m.inGroup {
 		m.v.Delete(pinKey(m.sess.ID, root))
@@ -241,14 +254,14 @@ func (m *machine) unpin(root storage.Ref) {
 
 // clone publishes content made from other files, each of which must still be at the version that was read.
 func (m *machine) clone(o *Clone) (res OpResult) {
-	n := m.file(o.Dst, o.Base, &res)
+	n := m.beginContentChange(o.Dst, o.Base, &res)
 	if n == nil {
 		return res
 	}
 	if res.Code = m.checkClone(o); res.Code != fabric.OK {
 		return res
 	}
-	if res.Code = m.grows(n.Tree, o.Content.Used-n.Used); res.Code != fabric.OK {
+	if res.Code = m.checkGrowth(n.Tree, o.Content.Used-n.Used); res.Code != fabric.OK {
 		return res
 	}
 	known := o.Content.Root.IsZero() || o.Content.Root == n.Content.Root
@@ -260,18 +273,16 @@ func (m *machine) clone(o *Clone) (res OpResult) {
 		}
 		known = known || src.Content.Root == o.Content.Root
 	}
-	if !known {
-		if _, pinned := m.v.Get(pinKey(m.sess.ID, o.Content.Root)); !pinned {
-			res.Code = fabric.Invalid
-			return res
-		}
+	if !known && !m.hasPin(o.Content.Root) {
+		res.Code = fabric.Invalid
+		return res
 	}
-	if !m.same(n, &o.Content) {
+	if !m.hasContent(n, &o.Content) {
 		m.dropContentXattr(n)
 	}
 	m.touch(n)
 	n.Mtime = max(o.Mtime, n.Ctime)
-	m.store(n, o.Content)
+	m.storeContent(n, o.Content)
 	m.notePublished(n.Ino, 0)
 	m.unpin(o.Content.Root)
 	res.Attr = n.Attr

@@ -55,7 +55,7 @@ func (m *machine) copyFile(o *CopyFile) (res OpResult) {
 	n, _ := getNode(m.v, res.Attr.Ino)
 	applySetAttr(n, o.permissions(), &o.Who, m.c.wall)
 	n.Atime, n.Mtime = original.Atime, original.Mtime
-	m.store(n, original.Content)
+	m.storeContent(n, original.Content)
 	res.Attr = n.Attr
 	return res
 }

@@ -66,7 +66,7 @@ func (m *machine) make(o *Make) (res OpResult) {
 		return res
 	}
 	n := m.newNode(o, dir)
-	m.store(n, o.Content)
+	m.storeContent(n, o.Content)
 	if o.Name == "" {
 		m.pinOrphan(m.sess.ID, n.Ino)
 	} else {

@@ -221,7 +221,7 @@ func (m *machine) parkConflict(s *DeferredOp) {
 		leave := m.enter(s)
 		n := m.newNode(o, dir)
 		leave()
-		m.store(n, o.Content)
+		m.storeContent(n, o.Content)
 		m.attach(dir, m.parkedName(dir, s.Number, o.Name), n)
 	case *Link:
 		n, ok := getNode(m.v, o.Ino)

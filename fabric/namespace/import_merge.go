@@ -350,7 +350,7 @@ func (k *keyMerge) replaceContent() fabric.Code {
 // fill gives an inode the key's content, and stores both.
 func (k *keyMerge) fill(n *node) {
 	if n.Type == fabric.TypeFile {
-		k.store(n, Content{Size: k.c.Size, Used: k.c.Size, Root: cmp.Or(k.copied, k.c.Root)})
+		k.storeContent(n, Content{Size: k.c.Size, Used: k.c.Size, Root: cmp.Or(k.copied, k.c.Root)})
 	} else {
 		k.put(n)
 	}

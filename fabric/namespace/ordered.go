@@ -180,7 +180,7 @@ func (m *machine) tryGroup(ops []Op, o *Ordered, queues *Queues) (results []OpRe
 func (m *machine) publishOnce(o *Publish) OpResult {
 	res := m.apply(o, true)
 	if res.Code == fabric.Fenced {
-		if n, ok := getNode(m.v, o.Ino); ok && n.Mtime == o.Mtime && m.same(n, &o.Content) {
+		if n, ok := getNode(m.v, o.Ino); ok && n.Mtime == o.Mtime && m.hasContent(n, &o.Content) {
 			res.Code = fabric.OK
 		}
 	}
@@ -190,11 +190,11 @@ func (m *machine) publishOnce(o *Publish) OpResult {
 // markPromised sets the dirty marker of a promise, if the file's publish would be accepted now.
 func (m *machine) markPromised(p Promise) fabric.Code {
 	var res OpResult
-	n := m.file(p.Ino, p.Base, &res)
+	n := m.beginContentChange(p.Ino, p.Base, &res)
 	if n == nil {
 		return res.Code
 	}
-	if p.Unheld && p.Base != n.Iver && !m.ownsMarker(p.Ino) {
+	if p.Unheld && m.mayHaveChangedElsewhere(n, p.Base) {
 		return fabric.Fenced
 	}
 	m.putMarker(p.Ino, m.sess.Node, p.Hold)

@@ -72,6 +72,13 @@ type PackEntry struct {
 	For      fabric.SessionID // who uploaded it
 }
 
+func (e *PackEntry) isValid(packSize int64) bool {
+	isKnownKind := e.Kind == storage.Chunk || e.Kind == storage.Node
+	isValidRawLen := e.Ref.Len != 0 && e.Ref.Len <= storage.MaxRaw
+	liesInPack := e.Len != 0 && int64(e.Off)+int64(e.Len) <= packSize
+	return isKnownKind && isValidRawLen && liesInPack
+}
+
 // Pin protects blobs for a session that is told that they are present. It returns Raced if one is missing.
 type Pin struct {
 	Session fabric.SessionID
@@ -210,8 +217,7 @@ func (m *machine) packEnd(o *PackEnd) OpResult {
 	for i := range o.Entries {
 		e := &o.Entries[i]
 		named = append(append(named, e.Children...), e.Ref)
-		if e.Kind != storage.Chunk && e.Kind != storage.Node || e.Ref.Len == 0 || e.Ref.Len > storage.MaxRaw ||
-			int64(e.Off)+int64(e.Len) > o.Size || e.Len == 0 {
+		if !e.isValid(o.Size) {
 			return OpResult{Code: fabric.Invalid}
 		}
 	}
@@ -222,7 +228,7 @@ func (m *machine) packEnd(o *PackEnd) OpResult {
 	}
 	p.State, p.Size, p.Gen = PackWhole, o.Size, x.c.Gen
 	m.putPack(&p)
-	live := false // the entry's session; most packs have one
+	live := false // the entry's session still exists; it is looked up again only when it differs from the last
 	for i := range o.Entries {
 		e := &o.Entries[i]
 		if i == 0 || e.For != o.Entries[i-1].For {

@@ -159,8 +159,8 @@ func (m *machine) fits(q *Quota, bytes, inodes int64) bool {
 // left returns the bytes that are neither used nor reserved.
 func (q *Quota) left() int64 { return max(q.Bytes-q.Used-q.reserved, 0) }
 
-// grows reports whether this session may grow a file by so much, from its reservation or the free space.
-func (m *machine) grows(tree fabric.Ino, bytes int64) fabric.Code {
+// checkGrowth returns OK if this session may grow a file by so much, from its reservation or the free space.
+func (m *machine) checkGrowth(tree fabric.Ino, bytes int64) fabric.Code {
 	if tree == 0 && !m.sess.Limited || bytes <= 0 {
 		return fabric.OK
 	}

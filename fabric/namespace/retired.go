@@ -118,7 +118,7 @@ func (p *importing) update(n *node, was listed, c *ObjectChange) fabric.Code {
 func (p *importing) refer(n *node, c *ObjectChange) {
 	id := p.op.ID.Object(c.Key, c.ETag, c.Size)
 	n.Mtime = c.Mtime
-	p.store(n, Content{Size: c.Size, Used: c.Size, Root: c.Root})
+	p.storeContent(n, Content{Size: c.Size, Used: c.Size, Root: c.Root})
 	p.putObject(id, &Object{Import: p.op.ID, Key: c.Key, ETag: c.ETag, Size: c.Size})
 	p.putListed(c, n.Ino)
 }

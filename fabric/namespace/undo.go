@@ -148,7 +148,7 @@ func (u *undoer) restoreContent(n *node, data []byte) {
 	killPriv(n)
 	u.touch(n)
 	n.Mtime = n.Ctime
-	u.store(n, Content{Size: size, Used: size, Inline: append([]byte{}, data...)})
+	u.storeContent(n, Content{Size: size, Used: size, Inline: append([]byte{}, data...)})
 }
 
 func (u *undoer) undoRemoval(n *node, at place) {

@@ -55,7 +55,7 @@ func (m *machine) parkReport(r *undoReport) {
 	for _, was := range r.displaced {
 		n := m.newParkedFile(was.Ino, "overwritten", fmt.Sprintf("#%d", was.Ino))
 		n.Mode, n.UID, n.GID, n.Mtime = was.Mode, was.UID, was.GID, was.Mtime
-		m.store(n, was.Content)
+		m.storeContent(n, was.Content)
 	}
 	for _, c := range slices.Backward(r.changes) {
 		if !r.forgotten[c.ino] {
