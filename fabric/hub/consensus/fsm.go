@@ -15,10 +15,12 @@ import (
 // fsm feeds a Machine. raft calls it from one goroutine.
 type fsm struct {
 	machine Machine
-	indexes []uint64
-	cmds    [][]byte
-	counts  []int
 	stops   stops
+
+	// applyTogether reuses these buffers.
+	cmds    [][]byte
+	indexes []uint64 // for each command, the index of its entry
+	counts  []int    // for each entry, the number of its commands
 
 	mu   sync.Mutex    // guards the fields below
 	seen uint64        // index of the last entry received, with or without commands
@@ -29,7 +31,8 @@ func newFSM(m Machine) *fsm {
 	return &fsm{machine: m, stops: stops{machine: m}, more: make(chan struct{})}
 }
 
-// ApplyBatch implements raft.BatchingFSM. It divides the entries at the stops among them.
+// ApplyBatch implements raft.BatchingFSM. It applies the entries together, unless a comparison of the replicas needs a view of
+// the state between two of them (stops.go).
 func (f *fsm) ApplyBatch(entries []*raft.Log) []any {
 	if len(entries) == 0 {
 		return nil

@@ -61,7 +61,8 @@ type Config struct {
 	// Election is how long a follower waits for its leader. Failover takes about twice as long. Default 500 ms, so that
 	// three rounds fit into a 3 s failover.
 	Election time.Duration
-	// MaxEntry bounds the bytes of one coalesced entry. Default 1 MiB, a command's own limit.
+	// MaxEntry bounds the bytes of one command. An entry takes no more commands once it has as many bytes, so it stays below twice
+	// that. Default 1 MiB.
 	MaxEntry int
 	// MaxQueue limits the queued proposals; further ones block. Default 4096.
 	MaxQueue int
@@ -140,15 +141,15 @@ type Log struct {
 	transport *raft.NetworkTransport
 	inbox     *inbox
 	catchUps  *catchUps
-	proposals chan *proposal
-	inFlight  chan struct{}
+	proposals chan *proposal // the queue of the proposer
+	inFlight  chan struct{}  // one slot for each entry that is proposed and not yet answered
 	ctx       context.Context
 	cancel    context.CancelFunc
 	done      sync.WaitGroup
 
-	mu       sync.Mutex // guards the leadership state below
-	ours     bool
-	standing chan struct{} // closed when ours or the term changes
+	mu      sync.Mutex    // guards the leadership state below
+	ours    bool          // Raft has said that this node leads
+	changed chan struct{} // closed and replaced when ours or the term changes
 }
 
 // proposal waits in the queue. A nil cmd is a barrier.
@@ -193,7 +194,7 @@ func New(cfg Config, m Machine, deps Deps) (*Log, error) {
 		catchUps:  &catchUps{lowOnSpace: deps.LowOnSpace},
 		proposals: make(chan *proposal, cfg.MaxQueue),
 		inFlight:  make(chan struct{}, cfg.MaxInFlight),
-		standing:  make(chan struct{}),
+		changed:   make(chan struct{}),
 	}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	if err := l.start(&durable{WAL: w, fatal: deps.Fatal, disk: l.disk, catchUps: l.catchUps}, snaps, logger); err != nil {
@@ -286,8 +287,8 @@ func (l *Log) watch(led <-chan bool, logger hclogger) {
 		}
 		l.mu.Lock()
 		l.ours = ours
-		close(l.standing)
-		l.standing = make(chan struct{})
+		close(l.changed)
+		l.changed = make(chan struct{})
 		l.mu.Unlock()
 	}
 }
@@ -296,7 +297,7 @@ func (l *Log) watch(led <-chan bool, logger hclogger) {
 func (l *Log) Leading() (t fabric.Term, ours bool, changed <-chan struct{}) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return fabric.Term(l.raft.CurrentTerm()), l.ours && l.leads(), l.standing
+	return fabric.Term(l.raft.CurrentTerm()), l.ours && l.leads(), l.changed
 }
 
 // leads reports whether raft leads, and no later leader has been heard.
@@ -369,7 +370,7 @@ func (l *Log) propose() {
 		settled := make(chan struct{})
 		last = flight{len(batch), settled}
 		go func() { // Close does not wait for it: raft never answers an entry that is still in its queue at shutdown
-			settle(batch, future)
+			answerBatch(batch, future)
 			close(settled)
 			<-l.inFlight
 		}()
@@ -378,17 +379,17 @@ func (l *Log) propose() {
 
 // flight is an entry that was proposed.
 type flight struct {
-	proposals int
-	settled   <-chan struct{}
+	proposals int             // how many it has
+	settled   <-chan struct{} // closed when they are answered
 }
 
 // gather waits for a proposal and takes all other queued ones that fit. It returns nil when the log closes. An entry
 // costs an fsync and messages at every node whatever its size, so while the previous one is in flight, the next waits
 // to become as large.
 func (l *Log) gather(last flight) (batch []*proposal) {
-	// A command has at most MaxEntry bytes, so an entry has less than twice that.
 	for size := 0; size < l.cfg.MaxEntry && len(batch) < l.cfg.MaxQueue; {
-		if len(batch) >= max(last.proposals, 1) && len(l.proposals) == 0 {
+		isLargeEnough := len(batch) >= max(last.proposals, 1)
+		if isLargeEnough && len(l.proposals) == 0 {
 			break
 		}
 		select {
@@ -415,8 +416,8 @@ func encodeBatch(batch []*proposal) []byte {
 	return appendEntry(make([]byte, 0, size), cmds)
 }
 
-// settle answers a batch once its entry is applied, or its outcome has become unknowable.
-func settle(batch []*proposal, future raft.ApplyFuture) {
+// answerBatch answers a batch once its entry is applied, or its outcome has become unknowable.
+func answerBatch(batch []*proposal, future raft.ApplyFuture) {
 	err := future.Error()
 	if err != nil {
 		code := fabric.Unknown

@@ -127,7 +127,7 @@ func (m *Machine) Checkpoints() ([]string, error) {
 	defer m.mu.RUnlock()
 	var names []string
 	for _, e := range all {
-		if _, ours := generationOf(e.Name); !ours && !strings.HasSuffix(e.Name, partial) && !m.doomed[e.Name] {
+		if _, ours := generationOf(e.Name); !ours && !strings.HasSuffix(e.Name, partial) && !m.forgotten[e.Name] {
 			names = append(names, e.Name)
 		}
 	}
@@ -169,7 +169,7 @@ func (m *Machine) Forget(name string) error {
 	m.mu.Lock()
 	busy := m.reading[name] > 0
 	if busy {
-		m.doomed[name] = true
+		m.forgotten[name] = true
 	}
 	m.mu.Unlock()
 	if _, err := m.dir.Stat(name); busy || errors.Is(err, fs.ErrNotExist) {
@@ -224,13 +224,13 @@ func (m *Machine) exported(name string) {
 	m.mu.Lock()
 	m.reading[name]--
 	last := m.reading[name] == 0
-	doomed := last && m.doomed[name]
+	forgotten := last && m.forgotten[name]
 	if last {
 		delete(m.reading, name)
-		delete(m.doomed, name)
+		delete(m.forgotten, name)
 	}
 	m.mu.Unlock()
-	if doomed {
+	if forgotten {
 		_ = m.Forget(name) // if this fails, the next start removes it
 	}
 }

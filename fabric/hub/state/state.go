@@ -80,17 +80,17 @@ type Machine struct {
 	// writing is held to change the state, and is locked before mu. Its holder may read store and applied.
 	writing sync.Mutex
 
-	mu      sync.RWMutex // guards all below
-	store   *store
-	applied uint64
-	reading map[string]int // exports in progress, by checkpoint
-	doomed  map[string]bool
-	retired bool
+	mu        sync.RWMutex // guards all below
+	store     *store
+	applied   uint64          // the index of the last applied command
+	reading   map[string]int  // exports in progress, by checkpoint
+	forgotten map[string]bool // checkpoints to remove when their last export ends
+	retired   bool            // see Retire
 }
 
 // Open opens or creates the state in dir.
 func Open(cfg Config, dir disk.Dir) (*Machine, error) {
-	m := &Machine{cfg: cfg.WithDefaults(), dir: dir, reading: map[string]int{}, doomed: map[string]bool{}}
+	m := &Machine{cfg: cfg.WithDefaults(), dir: dir, reading: map[string]int{}, forgotten: map[string]bool{}}
 	newest, err := m.tidy()
 	if err != nil {
 		return nil, fmt.Errorf("state: %w", err)
@@ -198,6 +198,7 @@ func (m *Machine) Apply(indexes []uint64, cmds [][]byte) [][]byte {
 		m.commit(b, last)
 		return out
 	}
+	// The writes stay in memory for now. Views see them from here on, because they read the recent writes up to m.applied.
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.applied = last
