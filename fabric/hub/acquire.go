@@ -10,8 +10,10 @@ import (
 	"github.com/spokefs/spokefs/fabric/survey"
 )
 
-// Acquire grants rights, and reads the inodes only afterwards, so that each is current under its grant. An inode on which
-// another node has W or a dirty marker comes without a right. The marker fails the call if the want has Wait.
+// Acquire grants rights, and reads the inodes only afterwards, so that each is current under its grant.
+//
+// If another node has W on an inode, a want with Wait is answered once that node has published and given W back. A want without Wait
+// lets the writer keep W, and then gets no right. Another node's dirty marker fails a want with Wait, and leaves others without a right.
 func (s *Session) Acquire(ctx context.Context, wants []rights.Want) ([]rights.Grant, []namespace.Inode, error) {
 	end, err := s.begin(ctx)
 	if err != nil {
@@ -110,7 +112,7 @@ func (s *Session) checkWants(wants []rights.Want) error {
 }
 
 // acquireRights waits for the table to answer wants and logs any W. It returns after a barrier or proposal that began
-// after the rights were recorded, so they protect whatever the caller reads next. settled is as in wait, and is for vouch.
+// after the rights were recorded, so they protect whatever the caller reads next. settled is wait.settled, which vouch needs.
 func (s *Session) acquireRights(ctx context.Context, wants []rights.Want) (g []rights.Grant, settled fabric.Ino, err error) {
 	w, err := s.submitWants(wants)
 	if err != nil {

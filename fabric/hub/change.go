@@ -41,7 +41,8 @@ func (s *Session) Apply(ctx context.Context, c namespace.Command) ([]rights.Gran
 		return nil, res, cmp.Or(err, verdictError(res))
 	}
 	for range s.n.cfg.Races {
-		if err := s.awaitCachedLocks(ctx, c.Ops); err != nil { // before it takes the room that their return needs
+		// This comes before the semaphore, because the commands that return those locks need a place in it too.
+		if err := s.awaitCachedLocks(ctx, c.Ops); err != nil {
 			return nil, none, err
 		}
 		select {

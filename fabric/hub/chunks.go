@@ -175,7 +175,8 @@ func (b blobs) FetchRange(ctx context.Context, how transfer.Request, root storag
 }
 
 func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob, owned ...*[]byte) error {
-	if err := b.check(c != storage.Scrub); err != nil {
+	isWrite := c != storage.Scrub // even a read-only session may return blobs that the bucket has lost
+	if err := b.check(isWrite); err != nil {
 		return err
 	}
 	// A spoke has the digest key, so it could pass off any bytes as those of an external Ref.
@@ -200,7 +201,8 @@ func (b blobs) Put(ctx context.Context, c storage.Class, list []storage.Blob, ow
 	}
 	n.uploads.begin(n.deps.Boot())
 	err := n.deps.Packs.PutFor(ctx, c, pack.Owner(b.id), list, owned...)
-	n.uploads.end(!errors.Is(err, storage.ErrUnavailable) && !errors.Is(err, storage.ErrNoSpace), n.deps.Boot())
+	bucketFailed := errors.Is(err, storage.ErrUnavailable) || errors.Is(err, storage.ErrNoSpace)
+	n.uploads.end(!bucketFailed, n.deps.Boot())
 	if err == nil { // otherwise the store may still be reading them
 		bases.Free()
 	}

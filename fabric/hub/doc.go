@@ -19,9 +19,14 @@
 //     them through [Index], which pins them for the session. A blob that the hub already has is pinned when the spoke asks about it.
 //  2. [Session.Apply] admits the command, and waits for the earlier commands of its slot.
 //  3. attempt records the command's intents, and waits for the recalls. A publish under W needs none.
-//  4. group.Commit puts the command into the log. At each hub node, namespace.Apply then checks the session's W or the base version,
-//     and the pin, and gives the file its new content. If it refuses, the op's result has the code, and the call has no error.
-//  5. finishCommand tells the table, which removes the intents. Apply returns the result, with the file's new attributes.
+//  4. group.Commit proposes the command to consensus.Log. Once Raft has committed it, each hub node passes it to state.Machine,
+//     which runs namespace.Apply on the records in Pebble. hubnode/internal/datadir connects those two.
+//  5. namespace.Apply checks the session's W or the base version, and the pin, and gives the file its new content (publish in
+//     namespace/content.go). If it refuses, the op's result has the code, and the call has no error.
+//  6. finishCommand tells the table, which removes the intents. Apply returns the result, with the file's new attributes.
+//
+// Nothing tells other nodes of the publish, because their rights on the file were recalled before it. Their next read calls
+// [Session.Acquire], which recalls the writer's W and returns the inode with the new root.
 //
 // The spoke's half is in the comment of package fabric/spoke/internal/writeback.
 //

@@ -27,7 +27,8 @@ type intentSet struct {
 	made    []fabric.Ino // by deferred ops of this command
 }
 
-// intentsOf returns the intents of ops and some more, sorted, and fills in the inodes that the ops expect their names to refer to.
+// intentsOf returns the intents of ops merged with those in more, one for each inode and sorted, and the inodes that lose a name. It
+// also fills in the inodes that the ops expect their names to refer to.
 func (s *Session) intentsOf(ops []namespace.Op, more ...rights.Intent) ([]rights.Intent, []unlinked) {
 	m := intentSet{s: s, ops: ops, list: more}
 	s.n.view(func(v kv.View) {
@@ -81,11 +82,11 @@ func (m *intentSet) addOp(op namespace.Op) {
 
 // addEntry adds an intent on one name of a directory. An invalid name is not passed on to other nodes.
 func (m *intentSet) addEntry(dir fabric.Ino, name string) {
-	mark := rights.Intent{Ino: dir, Dir: true}
+	intent := rights.Intent{Ino: dir, Dir: true}
 	if fabric.CheckName(name) == fabric.OK && name != fabric.SnapshotDir {
-		mark.Names = []string{strings.Clone(name)} // it outlives the call
+		intent.Names = []string{strings.Clone(name)} // it outlives the call
 	}
-	m.list = append(m.list, mark)
+	m.list = append(m.list, intent)
 }
 
 func (m *intentSet) addInode(ino fabric.Ino) {
@@ -94,8 +95,8 @@ func (m *intentSet) addInode(ino fabric.Ino) {
 	}
 }
 
-// addContent adds an intent on a file, unless this session has W on it and so no other has a right. Nor has any
-// other a right on a file that the command creates.
+// addContent adds an intent on a file, unless no other session can have a right on it: this session has W, or the
+// command creates the file.
 func (m *intentSet) addContent(ino fabric.Ino) {
 	if !hasW(m.v, ino, m.s.id) && !slices.Contains(m.made, ino) {
 		m.addInode(ino)

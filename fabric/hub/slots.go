@@ -63,5 +63,5 @@ func (s *slots) before(slot uint16, t *slotCommand) *slotCommand {
 }
 
 // lastSeq is the sequence number at which a session is retired, so that its node opens another before the numbers wrap.
-// Those that are left outlast any lease.
+// The node cannot use up the remaining numbers before its lease ends.
 const lastSeq = math.MaxUint32 - 1<<24

@@ -80,8 +80,8 @@ func (s *Session) readCurrent(ctx context.Context, read func(v kv.View) []fabric
 	return &fabric.Error{Op: "read directory", Code: fabric.Unavailable}
 }
 
-// vouch fits the table's answer g to the state v, which is later. It reports whether the two together tell the truth about
-// the inode's attributes. If not, the table must be asked again.
+// vouch checks the table's answer g against the state v, which was read after it. If another node may have changes that v lacks, it
+// takes the right out of g. It reports whether g and v together give the inode's true attributes. If not, the table must be asked again.
 //
 // The table still records a right that is taken out of g, which is harmless: the node answers a recall of it at once.
 func (s *Session) vouch(v kv.View, g *rights.Grant, settled fabric.Ino) bool {
