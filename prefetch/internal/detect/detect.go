@@ -130,8 +130,10 @@ func (c *counts) addClass(now fabric.Instant) bool {
 // doubled reports whether n is a power of two, and at least first.
 func doubled(n, first int) bool { return n >= first && n&(n-1) == 0 }
 
-// shuffled reports whether recent opens jumped about among at least three subdirectories. Two are not enough:
-// they may be the data sets of two jobs.
+// minShuffledDirs is how many subdirectories a shuffle must be seen in. Two are not enough: they may be the data sets of two jobs.
+const minShuffledDirs = 3
+
+// shuffled reports whether recent opens jumped about among several subdirectories.
 func (c *counts) shuffled() bool {
 	switches, distinct := 0, 0
 	for i, dir := range c.through {
@@ -146,5 +148,5 @@ func (c *counts) shuffled() bool {
 			distinct++
 		}
 	}
-	return distinct >= 3 && switches > window/2
+	return distinct >= minShuffledDirs && switches > window/2
 }

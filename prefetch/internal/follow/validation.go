@@ -76,7 +76,9 @@ func (o *Orders) resumeTraining() {
 // guessValidation takes the files that the first epoch has left over as the validation set, if they are few.
 func (o *Orders) guessValidation(s *Set) {
 	left := s.Files - s.Epochs.Visited
-	if left == 0 || left > s.Epochs.Visited/2 || int64(left)*s.MeanSize > s.Share {
+	areFew := left <= s.Epochs.Visited/2
+	fitIntoCache := int64(left)*s.MeanSize <= s.Share
+	if left == 0 || !areFew || !fitIntoCache {
 		return
 	}
 	files := make([]int32, 0, left)

@@ -20,6 +20,8 @@ const (
 	maxStrays, maxEvicted = 32, 4
 	// At first firstStripes are predicted, and then strideGrowth for each that is read. That bounds what is fetched in vain.
 	firstStripes, strideGrowth = 8, 1.25
+	// maxStripeShare is the most of its period that a stripe may take. A reader that skips less is left to the stream model.
+	maxStripeShare = 0.75
 	// maxStrided is how many files are followed.
 	maxStrided = 64
 	// minStrideLead covers a few batches, since a worker begins its next one far ahead of the others.
@@ -37,12 +39,13 @@ type stripes struct {
 }
 
 // findStripes returns the stripes that most of the sorted, separate ranges are. Short ranges are taken for
-// reads of an index. A reader that skips less than a quarter is left to the stream model.
+// reads of an index.
 func findStripes(ranges []extent.Range, page int64) (found stripes, ok bool) {
 	length := extent.SampleLength(ranges)
 	ranges = slices.DeleteFunc(slices.Clone(ranges), func(r extent.Range) bool { return r.Len < length/2 })
 	even, period := extent.EvenlySpaced(ranges, page)
-	if len(even) < max(minStripes*3/4, len(ranges)*7/8) || length > extent.MaxJump || float64(length) > 0.75*period {
+	mostAreEven := len(even) >= max(minStripes*3/4, len(ranges)*7/8)
+	if !mostAreEven || length > extent.MaxJump || float64(length) > maxStripeShare*period {
 		return stripes{}, false
 	}
 	// The latest stripes lack the parts of slower ranks, so the anchor is the last of the longest.

@@ -11,6 +11,8 @@ const (
 	templateBytes  = 1 << 30
 	templateShift  = 18
 	templateBlocks = templateBytes >> templateShift
+	// templateMemory is the number of visits at which Parts halves its counts, so that a new pattern can take over.
+	templateMemory = 256
 )
 
 // template fetches, when a large file is opened, the parts that were read of the data set's other files. It goes up to one
@@ -75,7 +77,7 @@ func (t *Parts) visit(size int64) {
 	for i := range blocks {
 		t.Offered[i]++
 	}
-	if t.Offered[0] >= 256 { // forget, so that a new pattern can take over
+	if t.Offered[0] >= templateMemory {
 		for i := range t.Offered {
 			t.Offered[i], t.Touched[i] = t.Offered[i]/2, t.Touched[i]/2
 		}

@@ -102,7 +102,9 @@ func (m *trails) Propose(v View, urgent bool) Verdict {
 	for ; urgent && len(m.predicted) > 0; m.predicted = m.predicted[1:] {
 		next := m.predicted[0]
 		f := v.File(next.file)
-		if next.thread.visits >= next.visit || next.thread.run == 0 || f.Size > v.Limits().Space/32 {
+		reached, refuted := next.thread.visits >= next.visit, next.thread.run == 0
+		tooLarge := f.Size > v.Limits().Space/32
+		if reached || refuted || tooLarge {
 			continue
 		}
 		if verdict := offerFile(v, Want{Model: Trail, Displaces: true}, f, m.cursor.in(f.Ino), View.Wanted); verdict != Refused {

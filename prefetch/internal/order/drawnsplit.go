@@ -37,7 +37,10 @@ func newDrawnSplits(indexes [][]int32, epoch []Visit) (d drawnSplits) {
 // heldOutPlaces returns the files that an epoch has left out, or else its last ones, which are those of validation.
 // If it has left out about half or more, other nodes have read them.
 func heldOutPlaces(epoch []Visit, index []int32) bitmap {
-	if unread := len(index) - len(epoch); unread < len(index)/heldOutShare || unread > len(index)*2/5 {
+	leftOut := len(index) - len(epoch)
+	tooFewForSplit := leftOut < len(index)/heldOutShare
+	readByOtherNodes := leftOut > len(index)*2/5
+	if tooFewForSplit || readByOtherNodes {
 		return placesOf(FilesOf(epoch[len(epoch)-len(epoch)/heldOutShare:]), index)
 	}
 	read, unread := placesOf(FilesOf(epoch), index), newBitmap(len(index))

@@ -25,6 +25,9 @@ func (r *ranks) step() float64 {
 	return float64(r.stride) / float64(r.count)
 }
 
+// firstEstimate is after how many positions the ranks are first estimated. That is repeated whenever the number has doubled.
+const firstEstimate = 32
+
 // observe takes a position that was read, and reports whether the set of local positions has changed.
 func (r *ranks) observe(pos int) (changed bool) {
 	if !r.local(pos) {
@@ -35,7 +38,9 @@ func (r *ranks) observe(pos int) (changed bool) {
 		return changed
 	}
 	r.seen = append(r.seen, int32(pos))
-	if n := len(r.seen); n >= 32 && n&(n-1) == 0 {
+	n := len(r.seen)
+	hasDoubled := n&(n-1) == 0
+	if n >= firstEstimate && hasDoubled {
 		stride, count := r.stride, r.count
 		r.estimate()
 		changed = changed || stride != r.stride || count != r.count
@@ -62,7 +67,8 @@ func (r *ranks) estimate() {
 			if residue := int(pos) % stride; !here[residue] {
 				here[residue] = true
 				count++
-				if i >= len(r.seen)/2 || count*4 > len(r.seen) || count*2 > stride {
+				appearsLate := i >= len(r.seen)/2
+				if appearsLate || count*4 > len(r.seen) || count*2 > stride {
 					stable = false
 					break
 				}

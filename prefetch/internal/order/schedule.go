@@ -152,12 +152,20 @@ func (s *Schedule) Read(pos int) {
 // Miss records a visit to the data set that no schedule explained.
 func (s *Schedule) Miss() { s.record(1) }
 
+// These are numbers of misses among the last 32 visits.
+const (
+	// A schedule becomes dormant at dormantMisses, and wakes at wakingMisses. In between it stays as it is.
+	dormantMisses, wakingMisses = 22, 14
+	// maxTrustedMisses is the most that a trusted schedule may have.
+	maxTrustedMisses = 4
+)
+
 func (s *Schedule) record(miss uint32) {
 	s.misses = s.misses<<1 | miss
 	switch n := bits.OnesCount32(s.misses); {
-	case n >= 22:
+	case n >= dormantMisses:
 		s.dormant = true
-	case n <= 14:
+	case n <= wakingMisses:
 		s.dormant = false
 	}
 }
@@ -166,7 +174,7 @@ func (s *Schedule) record(miss uint32) {
 func (s *Schedule) Dormant() bool { return s.dormant }
 
 // Trusted reports whether the order explains nearly all recent visits.
-func (s *Schedule) Trusted() bool { return bits.OnesCount32(s.misses) <= 4 }
+func (s *Schedule) Trusted() bool { return bits.OnesCount32(s.misses) <= maxTrustedMisses }
 
 // Sparse reports whether the job has left out many of the files that it has passed.
 func (s *Schedule) Sparse() bool {

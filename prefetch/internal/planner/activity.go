@@ -138,13 +138,20 @@ func (p *pace) visit(gap time.Duration) {
 	p.weight++
 }
 
+const (
+	// weightHalfLife is after how many seconds a visit has half of its weight.
+	weightHalfLife = 10
+	// peakPeriod is the least time over which a peak rate is measured.
+	peakPeriod = 2 * time.Second
+)
+
 // faded returns what is left of a visit's weight after some time.
-func faded(elapsed time.Duration) float64 { return math.Exp2(-elapsed.Seconds() / 10) }
+func faded(elapsed time.Duration) float64 { return math.Exp2(-elapsed.Seconds() / weightHalfLife) }
 
 func (p *pace) tick(elapsed time.Duration) {
 	p.weight *= faded(elapsed)
 	p.period += elapsed
-	if p.period >= 2*time.Second {
+	if p.period >= peakPeriod {
 		p.peak = max(p.peak, float64(p.bytes)/p.period.Seconds())
 		p.bytes, p.period = 0, 0
 	}

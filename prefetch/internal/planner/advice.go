@@ -80,10 +80,16 @@ func (ad *advisor) noticeFor(s *dataSet) (notice, bool) {
 // samplesInsideFiles reports whether a job's samples are ranges of large files, whether or not those ranges are known.
 func (s *dataSet) samplesInsideFiles() bool { return s.records != nil || s.scattered() }
 
-// streamsCachedFiles reports whether a job has read at least 1 GiB of large files in order from a mount, with few waits.
+// minStreamedForAdvice is how many bytes a job must have read before it gets the advice for streams.
+const minStreamedForAdvice = 1 << 30
+
+// waitsForManyBytes reports whether a job has waited for more than a tenth of the bytes that it has read.
+func waitsForManyBytes(job *prefetch.Job) bool { return job.WaitedBytes*10 > job.Read }
+
+// streamsCachedFiles reports whether a job has read much of large files in order from a mount, with few waits.
 func (s *dataSet) streamsCachedFiles(job *prefetch.Job) bool {
 	inOrder := !s.samplesInsideFiles() && !s.strided() && s.described() != model.Loading
-	cached := job.Read >= 1<<30 && job.WaitedBytes*10 <= job.Read
+	cached := job.Read >= minStreamedForAdvice && !waitsForManyBytes(job)
 	optionApplies := !s.isLoose() && s.meanSize() >= streaming.MinSize && slices.Contains(s.clients, netip.Addr{})
 	return inOrder && cached && optionApplies
 }
@@ -95,7 +101,8 @@ func (ad *advisor) advice(s *dataSet, job *prefetch.Job) (lines []string) {
 		return []string{streaming.Advice}
 	}
 	inside := s.samplesInsideFiles() // of a mapped sample, only a page or two wait
-	waits := job.WaitedBytes*10 > job.Read || inside && job.Hits*10 < job.Opens*9
+	waitsForManySamples := inside && job.Hits*10 < job.Opens*9
+	waits := waitsForManyBytes(job) || waitsForManySamples
 	// Workers that stream shards have time to spare if they pause for longer than they wait: their queues hide the waits.
 	keepsUp := !inside && s.largeFiles() && s.thinkTime.over(float64(job.Read)) > job.Waited
 	heldUp := job.Waited >= time.Second && waits && !keepsUp

@@ -9,7 +9,10 @@ import "github.com/spokefs/spokefs/prefetch"
 // could not recover: while it falls back, it does only about as well as that cache.
 const maxExtraBytes = 0.05
 
-// comparison sets a data set's traffic beside that of a simple cache. It counts bytes, over about the last two caches' worth of reads.
+// comparedShares is how many times its share of the cache a data set reads before its comparison halves its counts.
+const comparedShares = 2
+
+// comparison sets a data set's traffic beside that of a simple cache. It counts the bytes of recent reads.
 type comparison struct {
 	read   float64 // of the units that were read
 	simple float64 // that the better of LRU and a cache that never evicts would have fetched
@@ -34,7 +37,7 @@ func (c *comparison) noteRead(s *dataSet, u int32, missed bool) {
 	if missed {
 		c.waited += bytes
 	}
-	if c.read > 2*float64(s.share) {
+	if c.read > comparedShares*float64(s.share) {
 		*c = comparison{c.read / 2, c.simple / 2, c.moved / 2, c.waited / 2}
 	}
 }

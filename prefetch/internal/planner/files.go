@@ -126,7 +126,8 @@ func (t *fileTable) find(ino fabric.Ino) int32 {
 
 // add appends a file that is not in the table.
 func (t *fileTable) add(ino fabric.Ino, size int64, kind prefetch.Kind, leastShift uint8) int32 {
-	if (len(t.files)+1)*4 > len(t.slots)*3 {
+	overThreeQuartersFull := (len(t.files)+1)*4 > len(t.slots)*3
+	if overThreeQuartersFull {
 		t.slots = make([]int32, max(64, 2*len(t.slots)))
 		for i := range t.files {
 			if t.files[i].ino != 0 {

@@ -9,6 +9,12 @@ import "time"
 // headSteps is the number of parts in which a head is measured.
 const headSteps = 64
 
+// thinkMemory is after how many files' worth of bytes a thinkTime halves its sums, so that a new pace can take over.
+const thinkMemory = 16
+
+// linkBoundShare is the share of the link's best rate beyond which the link counts as a job's limit.
+const linkBoundShare = 0.95
+
 // thinkTime measures the time that a job spends between the reads of one large file, without its waits for data.
 type thinkTime struct {
 	time  time.Duration // the pauses before the reads, added up
@@ -18,7 +24,7 @@ type thinkTime struct {
 
 func (t *thinkTime) add(gap time.Duration, bytes, fileSize int64) {
 	t.time, t.bytes, t.reads = t.time+gap, t.bytes+bytes, t.reads+1
-	if t.bytes > 16*fileSize { // forget, so that a new pace can take over
+	if t.bytes > thinkMemory*fileSize {
 		t.time, t.bytes, t.reads = t.time/2, t.bytes/2, t.reads/2
 	}
 }
@@ -54,12 +60,13 @@ func (rt *retainer) headsFor(s *dataSet) int64 {
 	head := budget / float64(len(s.files))
 	// A head must last longer than a fetch takes, and for more than the first read. That is tested only once, since
 	// a job that has fallen behind reads without a pause.
-	tooShort := s.thinkTime.over(head) < rt.link.Latency()*3/2 || head*float64(s.thinkTime.reads) < 2*float64(s.thinkTime.bytes)
-	if s.heads == 0 && tooShort {
+	endsBeforeFetch := s.thinkTime.over(head) < rt.link.Latency()*3/2
+	underTwoReads := head*float64(s.thinkTime.reads) < 2*float64(s.thinkTime.bytes)
+	if s.heads == 0 && (endsBeforeFetch || underTwoReads) {
 		return 0
 	}
 	// Where the link is the limit, whole files are better: they need no room for read-ahead, and keep the link busy.
-	if s.pace.peak*(1-budget/wanted) > 0.95*float64(s.bestLink) {
+	if s.pace.peak*(1-budget/wanted) > linkBoundShare*float64(s.bestLink) {
 		return 0
 	}
 	return int64(headSteps * budget / wanted)

@@ -172,7 +172,9 @@ func (ob *observer) takeForIndex(s *dataSet, n int32) bool {
 	if s.forecast().NextUse(n) <= nearVisits {
 		return false
 	}
-	if s.epochs.Read(n) && s.epochs.Visited < len(s.files)*3/4 && len(s.index) < len(s.files)/16 {
+	repeatsEarly := s.epochs.Read(n) && s.epochs.Visited < len(s.files)*3/4
+	indexHasRoom := len(s.index) < len(s.files)/16
+	if repeatsEarly && indexHasRoom {
 		if s.index == nil {
 			s.index = map[int32]bool{}
 		}

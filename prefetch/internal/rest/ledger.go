@@ -236,6 +236,10 @@ func (l *Ledger) review(p *place, terms Terms) (needsListings bool) {
 	return false
 }
 
+// estimateMargin is how many times its allowance a bet may cost before it is passed over. The first bets are made before the link
+// has been measured, so Next checks them again, and the margin is for the usual noise of that estimate.
+const estimateMargin = 2
+
 // Next returns the next file to fetch.
 func (l *Ledger) Next(terms Terms) (walk.File, bool) {
 	for _, b := range l.bets {
@@ -243,8 +247,7 @@ func (l *Ledger) Next(terms Terms) (walk.File, bool) {
 	}
 	l.bets = slices.DeleteFunc(l.bets, (*bet).over)
 	for _, b := range slices.Backward(l.bets) {
-		// The first bets are made before the link has been measured. The margin is for the usual noise of that estimate.
-		if b.cost <= 2*b.waits.allowance(terms) {
+		if b.cost <= estimateMargin*b.waits.allowance(terms) {
 			return b.files[0].File, true
 		}
 	}

@@ -193,10 +193,13 @@ func (w *Walker) step(d *dir, ino fabric.Ino) {
 	}
 }
 
-// inOrder reports whether the visits to a directory move in small steps. Random ones jump a third of it.
+// minStepsAcross is how many average steps it must take to cross a directory that is read in order. Random visits need three.
+const minStepsAcross = 12
+
+// inOrder reports whether the visits to a directory move in small steps.
 func (d *dir) inOrder() bool {
 	steps := d.visits - 1
-	return steps >= fewVisits && min(d.travelled[byName], d.travelled[asListed]) <= steps*len(d.place)/12
+	return steps >= fewVisits && min(d.travelled[byName], d.travelled[asListed]) <= steps*len(d.place)/minStepsAcross
 }
 
 // climb queues the directories in which a crawler has moved from one subdirectory to another. It never goes
