@@ -111,15 +111,25 @@ func losesChanges(was, now fabric.Attr) bool {
 	return !sameVersion(was, now)
 }
 
-// isCopy reports whether a file is an unchanged copy of the snapshot's, as after an earlier restore.
+// isCopy reports whether a file or link is an unchanged copy of the snapshot's, as after an earlier restore.
 func (r *restorer) isCopy(ctx context.Context, was, now fabric.Attr) bool {
 	looksAlike := was.Type == now.Type && was.Mtime == now.Mtime && was.Permissions() == now.Permissions()
-	if !looksAlike || was.Type != fabric.TypeFile || was.Ino.Live() == now.Ino {
-		return false
+	return looksAlike && was.Ino.Live() != now.Ino && r.haveSameContent(ctx, was, now)
+}
+
+// haveSameContent compares two inodes of one type. After an error, they count as different.
+func (r *restorer) haveSameContent(ctx context.Context, a, b fabric.Attr) bool {
+	switch a.Type {
+	case fabric.TypeFile:
+		first, isFirstKnown, _ := fabric.IdentifyContent(ctx, r.fs, a.Ino, 0)
+		second, isSecondKnown, _ := fabric.IdentifyContent(ctx, r.fs, b.Ino, 0)
+		return isFirstKnown && isSecondKnown && first.Sum == second.Sum
+	case fabric.TypeSymlink:
+		first, firstErr := r.fs.ReadLink(ctx, a.Ino)
+		second, secondErr := r.fs.ReadLink(ctx, b.Ino)
+		return firstErr == nil && secondErr == nil && first == second
 	}
-	old, isOldKnown, _ := fabric.IdentifyContent(ctx, r.fs, was.Ino, 0) // after an error, the file counts as changed
-	present, isPresentKnown, _ := fabric.IdentifyContent(ctx, r.fs, now.Ino, 0)
-	return isOldKnown && isPresentKnown && old.Sum == present.Sum
+	return false
 }
 
 func (r *restorer) noteChanged(to string) {

@@ -83,3 +83,18 @@ func TestARestoreTurnsASymbolicLinkBack(t *testing.T) {
 		t.Errorf("the link leads to %q, want step-1: %v", target, err)
 	}
 }
+
+func TestARestoredLinkIsNoNewerVersion(t *testing.T) {
+	h, ctx := local.NewHub(t), t.Context()
+	fs := h.Default("a").Portal("main").As(fabric.Root())
+	if _, _, err := fs.Make(ctx, fs.Root(), "latest", fabric.NodeSpec{Type: fabric.TypeSymlink, Target: "step-1"}); err != nil {
+		t.Fatal(err)
+	}
+	h.Snapshot(ctx, "s", fs.Root())
+	if err := errors.Join(fsutil.RemoveAll(ctx, fs, "/latest"), fsutil.Restore(ctx, fs, "s", "/", "/")); err != nil {
+		t.Fatal(err)
+	}
+	if again, err := (fsutil.Past{FS: fs}).Preview(ctx, "s", "/", "/"); err != nil || again.Replaced != 0 {
+		t.Errorf("a second restore would replace %v: %v", again.Paths, err)
+	}
+}
