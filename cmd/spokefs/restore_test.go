@@ -98,7 +98,7 @@ func TestARestoreCanBeUndone(t *testing.T) {
 		sh.run(line)
 	}
 	sh.startSpoke("") // only now, so that it has the portal from its start
-	undoCommand := regexp.MustCompile(`to undo the restore, run: spokefs (snapshot restore \S+ undo-restore_\S+)`)
+	undoCommand := regexp.MustCompile(`to bring them back, run: spokefs (snapshot restore \S+ undo-restore_\S+)`)
 	for i, c := range []struct{ restore, replaced string }{
 		{"data:/team %d --socket hub", `"/team/code"`},
 		{"team:/ %d --socket spoke", `"/code"`},

@@ -158,7 +158,7 @@ func (p *Process) keepForUndo(ctx context.Context, r admin.Restore) error {
 	switch {
 	case err == nil:
 		undo := setup.Command("snapshot", "restore", r.Portal+":"+below("/", cmp.Or(r.To, r.Path)), name)
-		notice.Send(ctx, "a snapshot keeps the present files for a day; to undo the restore, run: "+undo)
+		notice.Send(ctx, "a snapshot keeps the present files for a day; to bring them back, run: "+undo)
 	case errors.Is(err, fabric.Unsupported):
 		notice.Send(ctx, "this restore cannot be undone, because the hub runs release 0.6.0")
 	default:

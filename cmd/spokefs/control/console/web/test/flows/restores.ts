@@ -58,7 +58,7 @@ async function previewAndUndo(c: Console) {
   assert.equal(await read("/lab/exp/run2/cfg"), "edited");
 
   await c.restore("Restore this directory");
-  await c.warns(/to undo the restore, run: spokefs snapshot restore main:\/lab\/exp undo-restore/);
+  await c.warns(/to bring them back, run: spokefs snapshot restore main:\/lab\/exp undo-restore/);
   await c.picture("warnings");
   assert.equal(await read("/lab/exp/run2/cfg"), "first");
   await c.follow("Choose another");
@@ -111,7 +111,7 @@ async function ownersAndModes(c: Console) {
   await c.open("data/files?snapshot=repaired");
   await c.restore("Restore doc");
   await has("1000 0644");
-  await c.warns("to undo the restore");
+  await c.warns("to bring them back");
   await c.dialog.waitFor({ state: "detached" });
   const undo = /undo-restore_\S+/.exec(await c.page.getByRole("log").innerText())![0];
   await c.open(`data/files?snapshot=${undo}`);
