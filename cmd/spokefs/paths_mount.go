@@ -78,7 +78,16 @@ func (t target) onLocalMount(ctx context.Context, text string, rule pathRule) (_
 	if err := checkMount(at, origin, err, &status, localMachine()); err != nil {
 		return p, true, fmt.Errorf("%s: %w", text, err)
 	}
+	if rule&atSpoke != 0 && t.Node == "" && isHubWithoutMounts(&status) {
+		return p, true, fmt.Errorf("%s is on a spoke's mount, but the command would act on the hub's own cache; "+
+			"choose the spoke with --socket or --node", text)
+	}
 	return p, true, nil
+}
+
+func isHubWithoutMounts(node *admin.Status) bool {
+	servesMounts := slices.ContainsFunc(node.Endpoints, func(e admin.Endpoint) bool { return e.Protocol == "fuse" || e.Protocol == "nfs" })
+	return node.Role != "spoke" && !servesMounts
 }
 
 // originWait is how long a mount may take to say where it comes from. It does not answer while its root is held.

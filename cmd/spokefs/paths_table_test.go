@@ -232,6 +232,18 @@ func TestNoCommandActsOnAnotherHubThanThePathShows(t *testing.T) {
 	test.fails("snapshot restore team/ old", "no longer exports")
 }
 
+func TestASpokesMountIsNotWarmedAtTheHub(t *testing.T) {
+	needsFUSE(t)
+	sh := newShellAtHub(t)
+	sh.startSpoke("")
+	sh.run("mount data mnt --data spoke")
+	for _, command := range []string{"warm", "pin", "unpin", "evict", "explain"} {
+		sh.fails(command+" mnt/file", "choose the spoke")
+		sh.run(command + " mnt/file --socket spoke")
+	}
+	sh.run("warm data:/file")
+}
+
 // historyDeleters has the operations that can delete earlier versions of files, each with the test that shows what it says first.
 var historyDeleters = map[string]func(*testing.T){
 	"snapshot.remove":  TestCommandsNameTheSnapshotsThatTheyRemove,
