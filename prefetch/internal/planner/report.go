@@ -149,8 +149,10 @@ func (p *Planner) outlook(s *dataSet, n int32, held bool) string {
 		return "The job has no pattern, so the files that it is likeliest to read again are kept."
 	case s.epochs.Residual(n):
 		when = "The job has yet to read it in this epoch"
+	case held:
+		return "The job will not read it again in this epoch."
 	default:
-		return "The job does not need it again in this epoch, so it is among the first to make room."
+		return "The job will not read it again in this epoch, so prefetch does not keep it in the cache."
 	}
 	switch size := min(s.files[n].size, 1<<wholeShift); {
 	case held:
