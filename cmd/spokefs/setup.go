@@ -194,7 +194,7 @@ func (c *hubInit) nextSteps(r *setup.Result) (next []nextStep) {
 	}
 	next = append(next,
 		nextStep{"add a spoke: create a token here", adminCommand(r, "spoke", "token", "SITE", "--namespace", c.Namespace)},
-		nextStep{"and use it on the spoke's machine", setup.Command("spoke", "join", "TOKEN", "--mount", "/mnt/"+c.Namespace)},
+		nextStep{"and use it on the spoke's machine", setup.Command("spoke", "join", "TOKEN", "--mount", c.Namespace+"=/mnt/"+c.Namespace)},
 		nextStep{"survive the loss of this machine with two more hub nodes: create a token here for each", adminCommand(r, "hub", "token")},
 		nextStep{"and use it on that machine, with " + needs, setup.Command(join...)},
 	)
