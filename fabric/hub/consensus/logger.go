@@ -1,11 +1,12 @@
 package consensus
 
 import (
-	"bytes"
 	"context"
 	"log/slog"
+	"strings"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 )
 
 type hclogger = hclog.Logger
@@ -22,13 +23,20 @@ type lines struct{ slog *slog.Logger }
 
 // Write implements io.Writer; hclog writes one line a call.
 func (l *lines) Write(p []byte) (int, error) {
-	if bytes.Contains(p, []byte(errStalled.Error())) { // checkDisk logs that once, and raft for each heartbeat
-		return len(p), nil
-	}
-	level := slog.LevelWarn
-	if bytes.HasPrefix(p, []byte("[ERROR]")) {
-		level = slog.LevelError
-	}
-	l.slog.Log(context.Background(), level, string(bytes.TrimSpace(p)))
+	line := strings.TrimPrefix(strings.TrimSpace(string(p)), "[ERROR] ")
+	l.slog.Log(context.Background(), levelOf(line), line)
 	return len(p), nil
+}
+
+// levelOf says how serious one of Raft's errors is for an operator.
+func levelOf(line string) slog.Level {
+	switch {
+	case strings.Contains(line, errStalled.Error()): // checkDisk logs that once, and Raft for each heartbeat
+		return slog.LevelDebug
+	case strings.Contains(line, raft.ErrTransportShutdown.Error()): // this node is stopping
+		return slog.LevelDebug
+	case strings.Contains(line, " peer="): // another node is joining, restarting or down, and Raft tries again
+		return slog.LevelWarn
+	}
+	return slog.LevelError
 }
