@@ -208,8 +208,8 @@ func (s *Conn) Apply(ctx context.Context, c namespace.Command) ([]rights.Grant, 
 		return nil, namespace.Result{}, fromStatus(ctx, "apply", err)
 	}
 	res, err := namespace.DecodeResult(r.Result)
-	if err != nil {
-		return nil, namespace.Result{}, err
+	if err != nil { // the command has been applied, so this must not pass for a refusal
+		return nil, namespace.Result{}, &fabric.Error{Op: "apply", Code: fabric.Unknown, Err: err}
 	}
 	return each(r.Grants, getGrant), res, nil
 }
