@@ -33,7 +33,8 @@ func (u *Uploader) routeOf(ss *remote.Session) transfer.Blobs {
 // writes are safe in the journal meanwhile.
 func (u *Uploader) WithHub(ctx context.Context, step func(transfer.Blobs) error) error {
 	defer u.Waits.Begin("the hub to store an upload").End()
-	defer u.UsePins()(false) // a bundle can outlast the flushes that have joined it
+	endPins := u.UsePins() // a bundle can outlast the flushes that have joined it
+	defer endPins(false)
 	var pause time.Duration
 	for {
 		ss, err := u.Hub.AwaitSession(ctx)

@@ -167,7 +167,8 @@ func (s *stream) reap(mustWait func() bool) error {
 // endChunks says that only manifest nodes follow. Those have to wait for all earlier batches, so many remaining chunks
 // leave without them.
 func (s *stream) endChunks() error {
-	if len(s.flying) > 0 && s.open.bytes > s.up.cfg.Batch/16 {
+	manyRemain := s.open.bytes > s.up.cfg.Batch/16
+	if len(s.flying) > 0 && manyRemain {
 		return s.launch()
 	}
 	return nil
