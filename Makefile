@@ -15,7 +15,7 @@ export CGO_ENABLED ?= 0
 export GOFLAGS := $(GOFLAGS) -trimpath
 # Tests also run the costly assertions (internal/invariant). bin/spokefs is built without them.
 # Without pebblegozstd, the race detector's build would compile a zstd in C that bin/spokefs does not have.
-test test-long e2e e2e-kube main-paths faults chaos race race-core test-build sim soak sick site: export GOFLAGS += -tags=invariants,pebblegozstd
+test test-long e2e e2e-kube main-paths faults chaos race race-core test-build sim mutants soak sick site: export GOFLAGS += -tags=invariants,pebblegozstd
 build: export GOFLAGS := $(GOFLAGS)
 
 .PHONY: build up demo test test-all e2e lint tools test-long main-paths faults race race-core test-build lint-console

@@ -196,7 +196,7 @@ func (m *mutant) run(t *testing.T) string {
 		t.Fatal(err)
 	}
 	bin := filepath.Join(dir, "sim.test")
-	build := exec.Command("go", "test", "-overlay", filepath.Join(dir, "overlay.json"), "-c", "-o", bin, "./"+sims[m.sim].pkg)
+	build := exec.Command("go", "test", "-vet=off", "-overlay", filepath.Join(dir, "overlay.json"), "-c", "-o", bin, "./"+sims[m.sim].pkg)
 	build.Dir = root
 	if out, err := build.CombinedOutput(); err != nil {
 		return fmt.Sprintf("does not build: %s", out)
