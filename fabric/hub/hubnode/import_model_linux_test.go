@@ -234,7 +234,11 @@ func runImportModel(t *testing.T, seed uint64) {
 
 func TestImportsAgreeWithAModel(t *testing.T) {
 	testenv.Long(t)
-	for seed := range uint64(8) {
+	seeds := uint64(8)
+	if testing.Short() {
+		seeds = 2
+	}
+	for seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { runImportModel(t, seed) })
 	}
 }
