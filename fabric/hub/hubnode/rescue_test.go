@@ -19,9 +19,14 @@ import (
 )
 
 // returnOldHub starts a hub that was replaced until it has nothing left to do, as a service manager would.
+// The test must not be parallel: each start waits 6 s for an answer, and other tests can starve it under the race detector.
 func (r *region) returnOldHub(t *testing.T) {
 	t.Helper()
 	r.link.blocked.Store(nil)
+	if r.adjust == nil {
+		onlyErrors := &slog.HandlerOptions{Level: slog.LevelError}
+		r.adjust = func(deps *Deps) { deps.Log = slog.New(slog.NewTextHandler(t.Output(), onlyErrors)) }
+	}
 	eventually(t, "the old hub has parked its files", func() bool {
 		if err := r.open(t.Context()); !errors.Is(err, replica.ErrReplaced) {
 			t.Fatalf("the old hub's start: %v", err)
@@ -47,7 +52,6 @@ func (r *region) parked(t *testing.T) map[string]admin.ParkedFile {
 }
 
 func TestAReplacedHubParksWhatItsSuccessorLacks(t *testing.T) {
-	t.Parallel()
 	ctx := t.Context()
 	east, west := twoRegions(t, "")
 	east.startWithMain(t)
@@ -116,7 +120,6 @@ func TestAReplacedHubParksWhatItsSuccessorLacks(t *testing.T) {
 }
 
 func TestAFileThatTheOldBucketHasLostIsListed(t *testing.T) {
-	t.Parallel()
 	east, west := twoRegions(t, "")
 	east.startWithMain(t)
 	awaitShipped(t, 2, east.testNode)
@@ -134,7 +137,6 @@ func TestAFileThatTheOldBucketHasLostIsListed(t *testing.T) {
 }
 
 func TestAReplacedHubKeepsNamingANamespaceThatItsSuccessorLacks(t *testing.T) {
-	t.Parallel()
 	east, west := twoRegions(t, "")
 	east.startWithMain(t)
 	awaitShipped(t, 2, east.testNode)

@@ -29,11 +29,12 @@ type session struct {
 
 func openSession(ctx context.Context, successor *wire.Client, from *Namespace) (*session, error) {
 	conn, info, ticket, lease, err := successor.Connect(ctx, from.Info.Name, namespace.Ticket{})
-	if errors.Is(err, fabric.NotExist) {
-		return nil, ErrNoNamespace
-	}
-	if err != nil {
+	if err != nil && !errors.Is(err, fabric.NotExist) {
 		return nil, err
+	}
+	from.Progress()
+	if err != nil {
+		return nil, ErrNoNamespace
 	}
 	s := &session{from: from, conn: conn, ticket: ticket}
 	ctx, s.stop = context.WithCancel(ctx)

@@ -20,11 +20,15 @@ import (
 const (
 	// lastBackupTime bounds the last backup.
 	lastBackupTime = 10 * time.Minute
+	// lastReplayTime bounds the replay of the hub's own logs.
+	lastReplayTime = 10 * time.Minute
 	// lastQuorumTime is how long the nodes wait for each other.
 	lastQuorumTime = 30 * time.Second
 	// successorLooks is for how many times FenceEvery the successor may fail or be silent.
 	successorLooks = 60
 )
+
+var errSuccessorSilent = errors.New("the new hub does not answer")
 
 // SaveLostChanges parks the files that the successor lacks at that hub. Before that it makes one last backup, from which they can be
 // exported if the successor is out of reach. What is left undone is tried again at the next start.
@@ -87,9 +91,12 @@ func (sh *Service) parkLostFiles(ctx context.Context) error {
 	if !sh.cfg.Standby.Enabled() {
 		return errors.New("the config needs its [hub.standby] to find the new hub")
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	patience := time.AfterFunc(successorLooks*FenceEvery, cancel)
+	if err := sh.replayOwnLogs(ctx); err != nil { // first, so that its time does not count against the successor
+		return fmt.Errorf("open this hub's namespaces: %w", err)
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	patience := time.AfterFunc(successorLooks*FenceEvery, func() { cancel(errSuccessorSilent) })
 	defer patience.Stop()
 	progress := func() { patience.Reset(successorLooks * FenceEvery) }
 
@@ -99,9 +106,6 @@ func (sh *Service) parkLostFiles(ctx context.Context) error {
 		return err
 	}); err != nil {
 		return fmt.Errorf("the standby's bucket does not say that the promotion has finished: %w", err)
-	}
-	if err := errors.Join(sh.node.System.Sync(ctx), sh.node.Namespaces.ServeAll(ctx)); err != nil {
-		return err
 	}
 	var errs []error
 	var absent []string
@@ -122,12 +126,24 @@ func (sh *Service) parkLostFiles(ctx context.Context) error {
 	return sh.Fence.inOwnBucket().RecordParked(ctx, absent)
 }
 
+// replayOwnLogs waits until this node's state has every change that the hub has committed.
+func (sh *Service) replayOwnLogs(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, lastReplayTime)
+	defer cancel()
+	if err := errors.Join(sh.node.System.Sync(ctx), sh.node.Namespaces.ServeAll(ctx)); err != nil {
+		return err
+	}
+	for _, n := range sh.node.Namespaces.All() {
+		if err := n.WhileServed(ctx, n.Sync); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (sh *Service) parkNamespace(ctx context.Context, n *serving.Namespace, copied time.Time, progress func()) error {
 	if sh.Bars(n.Namespace) != "" {
 		return rescue.ErrNoNamespace
-	}
-	if err := n.WhileServed(ctx, n.Sync); err != nil {
-		return err
 	}
 	successor, err := sh.node.Dial(sh.cfg.Standby.Address)
 	if err != nil {
@@ -155,8 +171,12 @@ func keepTrying(ctx context.Context, call func() error) error {
 		err := call()
 		mayPass := errors.Is(err, storage.ErrNotExist) || errors.Is(err, storage.ErrUnavailable) ||
 			slices.Contains([]fabric.Code{fabric.Unavailable, fabric.Unknown, fabric.Fenced}, fabric.CodeOf(err))
-		if !mayPass || !(retry.Backoff{First: FenceEvery / 8, Max: FenceEvery}).Wait(ctx, &wait) {
-			return err
+		if mayPass && (retry.Backoff{First: FenceEvery / 8, Max: FenceEvery}).Wait(ctx, &wait) {
+			continue
 		}
+		if err != nil && ctx.Err() != nil {
+			return fmt.Errorf("%w (%w)", context.Cause(ctx), err)
+		}
+		return err
 	}
 }
