@@ -211,7 +211,8 @@ func TestDirectReads(t *testing.T) {
 
 		locates := func(want fabric.Code) {
 			t.Helper()
-			if _, err := (rpcHandler{h.hub}).Locate(ctx, identity.Peer{Spoke: "west", Node: "n"}, "main", nil); fabric.CodeOf(err) != want {
+			west := identity.Peer{Spoke: "west", Node: "n"}
+			if err := answerTo(t, func() error { return second(rpcHandler{h.hub}.Locate(ctx, west, "main", nil)) }); fabric.CodeOf(err) != want {
 				t.Errorf("Locate: %v, want %v", err, want)
 			}
 		}

@@ -86,6 +86,22 @@ func lastError[T any](seq func(func(T, error) bool)) (err error) {
 
 func second[T any](_ T, err error) error { return err }
 
+// answerTo repeats a call while the hub is unavailable, as a spoke does. A hub says that if it cannot confirm a refusal in time.
+func answerTo(t *testing.T, call func() error) (err error) {
+	t.Helper()
+	eventually(t, "the hub answers", func() bool {
+		err = call()
+		return fabric.CodeOf(err) != fabric.Unavailable && !errors.Is(err, storage.ErrUnavailable)
+	})
+	return err
+}
+
+// tryToConnect returns the hub's answer to a spoke that opens a session.
+func tryToConnect(t *testing.T, spoke, hub *testNode) error {
+	t.Helper()
+	return answerTo(t, func() error { return connectError(t.Context(), dialAs(t, spoke, hub), namespace.Ticket{}) })
+}
+
 func connectError(ctx context.Context, c *wire.Client, old namespace.Ticket) error {
 	_, _, _, _, err := c.Connect(ctx, "main", old)
 	return err
@@ -165,11 +181,11 @@ func TestHubRefusesABarredSpokeThatAsksAnyway(t *testing.T) {
 	}
 	for _, when := range []string{"before", "after"} { // the renewal, which makes the server forget the session
 		for _, m := range calls {
-			if err := m.call(); fabric.CodeOf(err) != fabric.Denied && !errors.Is(err, storage.ErrDenied) {
+			if err := answerTo(t, m.call); fabric.CodeOf(err) != fabric.Denied && !errors.Is(err, storage.ErrDenied) {
 				t.Errorf("%s %s a renewal: %v", m.name, when, err)
 			}
 		}
-		if _, err := conn.Renew(ctx, 0, nil); fabric.CodeOf(err) != fabric.Fenced {
+		if err := answerTo(t, func() error { return second(conn.Renew(ctx, 0, nil)) }); fabric.CodeOf(err) != fabric.Fenced {
 			t.Errorf("Renew: %v", err)
 		}
 	}
@@ -185,13 +201,14 @@ func TestHubRefusesABarredSpokeThatAsksAnyway(t *testing.T) {
 	}
 
 	// Its access audit is read, and found malformed, until it confirms the purge.
-	if err := c.StoreAccesses(ctx, "main", []byte("no batch")); fabric.CodeOf(err) != fabric.Invalid {
+	storeAccesses := func() error { return c.StoreAccesses(ctx, "main", []byte("no batch")) }
+	if err := answerTo(t, storeAccesses); fabric.CodeOf(err) != fabric.Invalid {
 		t.Errorf("the access audit before the confirmation: %v", err)
 	}
 	orders, err := c.Purges(ctx, wire.PurgeRequest{})
 	must(t, err)
 	must(t, second(c.Purges(ctx, wire.PurgeRequest{Reports: []wire.PurgeReport{{Namespace: "main", Barred: orders[0].Barred}}})))
-	if err := c.StoreAccesses(ctx, "main", []byte("no batch")); fabric.CodeOf(err) != fabric.Denied {
+	if err := answerTo(t, storeAccesses); fabric.CodeOf(err) != fabric.Denied {
 		t.Errorf("the access audit after the confirmation: %v", err)
 	}
 }
@@ -209,11 +226,7 @@ func TestRuleOutlivesGrantsTokensAndRestores(t *testing.T) {
 	must(t, err)
 	barred := func(s *testNode, after string) {
 		t.Helper()
-		eventually(t, "the hub answers", func() bool {
-			err = connectError(ctx, dialAs(t, s, h), namespace.Ticket{})
-			return fabric.CodeOf(err) != fabric.Unavailable
-		})
-		if fabric.CodeOf(err) != fabric.Denied || !strings.Contains(err.Error(), "residency rule") {
+		if err := tryToConnect(t, s, h); fabric.CodeOf(err) != fabric.Denied || !strings.Contains(err.Error(), "residency rule") {
 			t.Fatalf("after %s: %v", after, err)
 		}
 	}
@@ -312,10 +325,10 @@ func TestANodeThatHasDiedCanBeRevoked(t *testing.T) {
 	t.Parallel()
 	h, ctx := hubWithMain(t, t.TempDir()), t.Context()
 	dead := h.west(t)
-	must(t, connectError(ctx, dialAs(t, dead, h), namespace.Ticket{}))
+	must(t, tryToConnect(t, dead, h))
 	id, _ := dead.stored(t)
 	must(t, h.RevokeNode(ctx, id.Peer().SessionName()))
-	if err := connectError(ctx, dialAs(t, dead, h), namespace.Ticket{}); fabric.CodeOf(err) != fabric.Denied {
+	if err := tryToConnect(t, dead, h); fabric.CodeOf(err) != fabric.Denied {
 		t.Errorf("a session after the revocation: %v", err)
 	}
 }
@@ -330,9 +343,9 @@ func TestDiskKeyIsDeniedAfterRevocation(t *testing.T) {
 	backup, err := h.Backup(ctx)
 	must(t, err)
 	keyOf := func(s *testNode) (key []byte, err error) {
-		eventually(t, "the hub answers", func() bool {
+		err = answerTo(t, func() (err error) {
 			key, err = dialAs(t, s, h).DiskKey(ctx, wire.DiskKeyRequest{Salt: make([]byte, 32)})
-			return fabric.CodeOf(err) != fabric.Unavailable
+			return err
 		})
 		return key, err
 	}
@@ -341,7 +354,7 @@ func TestDiskKeyIsDeniedAfterRevocation(t *testing.T) {
 		if _, err := keyOf(s); fabric.CodeOf(err) != fabric.Denied {
 			t.Errorf("the key after %s: %v", after, err)
 		}
-		if err := connectError(ctx, dialAs(t, s, h), namespace.Ticket{}); fabric.CodeOf(err) != fabric.Denied {
+		if err := tryToConnect(t, s, h); fabric.CodeOf(err) != fabric.Denied {
 			t.Errorf("a session after %s: %v", after, err)
 		}
 	}
@@ -357,7 +370,8 @@ func TestDiskKeyIsDeniedAfterRevocation(t *testing.T) {
 	id, _ := first.stored(t)
 	must(t, h.RevokeNode(ctx, id.Peer().SessionName()))
 	denied(first, "the node's revocation")
-	if _, err := dialAs(t, first, h).Certify(ctx, id); fabric.CodeOf(err) != fabric.Denied {
+	certify := func() error { _, err := dialAs(t, first, h).Certify(ctx, id); return err }
+	if err := answerTo(t, certify); fabric.CodeOf(err) != fabric.Denied {
 		t.Errorf("a new certificate: %v", err)
 	}
 
