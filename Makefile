@@ -92,17 +92,17 @@ test-long: build ### run only the other long tests
 # These and their tests start no goroutine, so the race detector would only make them slow.
 SEQUENTIAL = /(fabric/(namespace|rights)|storage/manifest|prefetch/(replay|internal/planner)|internal/randperm)$$
 concurrent = $$($(GO) list $(1) | grep -vE '$(SEQUENTIAL)')
-RACE = $(call concurrent,./fabric/hub/hubnode ./fabric/spoke ./cmd/... ./fabric/... ./cache/... ./storage/... ./prefetch/... ./internal/... ./protocols/...)
+RACE = $(call concurrent,./fabric/spoke ./cmd/... ./fabric/... ./cache/... ./storage/... ./prefetch/... ./internal/... ./protocols/...)
 RACE_CORE = $(call concurrent,./fabric/spoke ./fabric/hub/hubnode ./cache/... ./fabric/... ./storage/pack ./prefetch/engine)
 
-# Its tests run many nodes in one process, with real timeouts. Beside other packages they get too little CPU time to meet those.
-RACE_ALONE = cmd/spokefs/node
+# Their tests run many nodes in one process, with real timeouts. Beside other packages they get too little CPU time to meet those.
+RACE_ALONE = ./cmd/spokefs/node ./fabric/hub/hubnode
 # The race detector keeps the cores busy, so more packages at once would only make each of them miss its timeouts.
 RUN_RACE = CGO_ENABLED=1 $(GO) test -vet=off -count=1 -race -short -p $$(($$(nproc) + 1)) -parallel $(AT_ONCE) -timeout 30m
 
 race: ### run the tests outside e2e under the race detector, at their smallest size
-	$(WITH_TOOLS) $(RUN_RACE) -run . $$(echo "$(RACE)" | grep -v '/$(RACE_ALONE)$$')
-	$(WITH_TOOLS) $(RUN_RACE) -run . ./$(RACE_ALONE)
+	$(WITH_TOOLS) $(RUN_RACE) -run . $$(echo "$(RACE)" | grep -vxF "$$($(GO) list $(RACE_ALONE))")
+	$(WITH_TOOLS) $(RUN_RACE) -p 1 -run . $(RACE_ALONE)
 
 race-core: ### run only the quick tests of the core packages under the race detector (needs gcc)
 	$(RUN_RACE) $(RACE_CORE)
