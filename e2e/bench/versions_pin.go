@@ -2,7 +2,6 @@ package bench
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path/filepath"
 	"time"
@@ -59,19 +58,33 @@ func (v *versions) deliver(ctx context.Context, sites [2]*testbed.Spoke, library
 	}
 	a.late = time.Since(ended).Seconds()
 
-	reader := &process{admin: sites[1].Admin}
-	var before, after int64
-	var link wire.Shape
-	var errs [6]error
-	before, errs[0] = reader.wan(ctx)
-	a.load, errs[1] = v.job.timed("load", library, loaded)
-	after, errs[2] = reader.wan(ctx)
-	a.warmLoad, errs[3] = v.job.timed("load", library, loaded)
-	a.size, errs[4] = sizeBelow(saved)
-	link, errs[5] = wire.ParseShape(trainLink)
+	if a.size, err = sizeBelow(saved); err != nil {
+		return a, err
+	}
+	link, err := wire.ParseShape(trainLink)
+	if err != nil {
+		return a, err
+	}
 	a.transfer = 8 * float64(a.size) / float64(link.BitsPerSecond)
-	a.fetched = after - before
-	return a, errors.Join(errs[:]...)
+	if a.load, a.fetched, err = v.loadAt(ctx, sites[1], library, loaded); err != nil {
+		return a, err
+	}
+	a.warmLoad, _, err = v.loadAt(ctx, sites[1], library, loaded)
+	return a, err
+}
+
+// loadAt loads a model from a site's mount, and returns the time and the bytes on that site's link.
+func (v *versions) loadAt(ctx context.Context, site *testbed.Spoke, library, dir string) (seconds float64, fetched int64, _ error) {
+	reader := &process{admin: site.Admin}
+	before, err := reader.wan(ctx)
+	if err != nil {
+		return 0, 0, err
+	}
+	if seconds, err = v.job.timed("load", library, dir); err != nil {
+		return 0, 0, err
+	}
+	after, err := reader.wan(ctx)
+	return seconds, after - before, err
 }
 
 // awaitPinned waits until a node's only pin has so many bytes.
