@@ -119,7 +119,7 @@ func (c *hubRestore) verify(ctx context.Context, cfg config.Hub) error {
 		}
 	})
 	if len(found) > 0 {
-		return fmt.Errorf("the backup of %s has %d problems", taken, len(found))
+		return fmt.Errorf("the backup of %s has %s", taken, counted(len(found), "problem"))
 	}
 	return err
 }

@@ -120,7 +120,7 @@ func watchExport(ctx context.Context, hub *admin.Client, ns string, job *admin.E
 }
 
 func exportProgress(e *admin.Export) string {
-	line := fmt.Sprintf("%s: %d files, %s, %d sent (%s)", e.State, e.Files, size(e.Bytes), e.Sent, size(e.SentBytes))
+	line := fmt.Sprintf("%s: %s, %s, %d sent (%s)", e.State, counted(e.Files, "file"), size(e.Bytes), e.Sent, size(e.SentBytes))
 	if e.Removed > 0 {
 		line += fmt.Sprintf(", %d removed", e.Removed)
 	}

@@ -45,7 +45,7 @@ func (c *fsckCmd) Run(ctx context.Context) error {
 		}
 	}
 	if err == nil && left > 0 {
-		err = fmt.Errorf("fsck: %d problems", left)
+		err = fmt.Errorf("fsck: %s", counted(left, "problem"))
 	}
 	return errors.Join(err, c.show(object{"clean": err == nil, "problems": orEmpty(found)}, func() {
 		for _, p := range found {

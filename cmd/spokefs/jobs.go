@@ -54,7 +54,7 @@ func printJob(j *prefetch.Job) {
 	if j.ID == 0 {
 		printf("\noutside data sets\n")
 	} else {
-		printf("\njob %d: %q, %d files, %s\n  %s", j.ID, j.Path, j.Files, size(j.Bytes), j.Pattern)
+		printf("\njob %d: %q, %s, %s\n  %s", j.ID, j.Path, counted(j.Files, "file"), size(j.Bytes), j.Pattern)
 		if j.Epoch > 0 {
 			printf("; epoch %d", j.Epoch)
 		}

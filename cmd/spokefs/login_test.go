@@ -76,7 +76,7 @@ func TestOperatingFromALaptop(t *testing.T) {
 	for _, line := range []string{"evict data:/", "warm list", "jobs", "explain data:/a"} {
 		expect(laptop, "", line, true, "the hub's own cache; for a site's, pass --node with a spoke (west)")
 	}
-	laptop.prints("pin data:/ --node west", "1 files (5 B) are cached and pinned")
+	laptop.prints("pin data:/ --node west", "1 file (5 B) cached and pinned")
 	expect(sh, "", "warm list --socket spoke", true, "pin")
 	expect(laptop, "", "cat data:/a --node west", true, "hello")
 	expect(laptop, "", "status --node hub-2", true, "hub-2")

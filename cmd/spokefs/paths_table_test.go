@@ -286,7 +286,7 @@ func TestCommandsNameTheSnapshotsThatTheyRemove(t *testing.T) {
 	shorten := fmt.Sprintf("snapshot schedule --keep %dns=1", time.Now().UnixNano())
 	terminal := harness.NewTerminal(t)
 	terminal.Start(t, sh.command(shorten))
-	terminal.Await(t, "remove 1 snapshots for good? [y/N]")
+	terminal.Await(t, "remove 1 snapshot for good? [y/N]")
 	terminal.Type(t, "\n")
 	terminal.Await(t, "nothing was changed")
 	sh.says("snapshot schedule", "24000h")

@@ -59,7 +59,7 @@ func (c *evictCmd) Run(ctx context.Context) error {
 		return err
 	}
 	return c.show(e, func() {
-		printf("evicted %s of %d files\n", size(e.Bytes), e.Files)
+		printf("evicted %s of %s\n", size(e.Bytes), counted(e.Files, "file"))
 		if e.PinnedBytes > 0 {
 			printf("%s are pinned and stay\n", size(e.PinnedBytes))
 		}

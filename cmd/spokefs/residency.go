@@ -227,10 +227,10 @@ func siteNote(s admin.ResidencySite) string {
 func nodeNote(n admin.ResidencyNode) string {
 	notes := []string{n.Problem}
 	if n.UnpublishedFiles > 0 {
-		notes = append(notes, fmt.Sprintf("unpublished writes to %d files (%s)", n.UnpublishedFiles, size(n.UnpublishedBytes)))
+		notes = append(notes, fmt.Sprintf("unpublished writes to %s (%s)", counted(n.UnpublishedFiles, "file"), size(n.UnpublishedBytes)))
 	}
 	if n.DiscardedFiles > 0 {
-		notes = append(notes, fmt.Sprintf("discarded the writes to %d files", n.DiscardedFiles))
+		notes = append(notes, "discarded the writes to "+counted(n.DiscardedFiles, "file"))
 	}
 	if n.Encrypted {
 		notes = append(notes, "encrypted")

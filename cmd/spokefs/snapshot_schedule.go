@@ -75,7 +75,7 @@ func (c *snapshotSchedule) confirm(ctx context.Context, tiers []namespace.Tier) 
 	if len(doomed) == 0 || c.Yes || c.JSON || !term.IsTerminal(int(os.Stdin.Fd())) {
 		return nil
 	}
-	yes, err := askYes(ctx, fmt.Sprintf("Replace the schedule, and remove %d snapshots for good?", len(doomed)))
+	yes, err := askYes(ctx, fmt.Sprintf("Replace the schedule, and remove %s for good?", counted(len(doomed), "snapshot")))
 	if err == nil && !yes {
 		return errors.New("nothing was changed")
 	}

@@ -94,7 +94,7 @@ func (c *spokeDrain) Run(ctx context.Context) error {
 		return err
 	}
 	return c.show(d, func() {
-		printf("handed over %s and published %d files; the node can be stopped\n", size(d.Bytes), d.Files)
+		printf("handed over %s and published %s; the node can be stopped\n", size(d.Bytes), counted(d.Files, "file"))
 	})
 }
 
@@ -122,7 +122,7 @@ func (c *spokeDrain) check(ctx context.Context) error {
 func onlyAtNode(s *admin.Status) (risks []string) {
 	for _, n := range s.Namespaces {
 		if changes := n.Dirty + n.Steps; changes > 0 {
-			risks = append(risks, fmt.Sprintf("%d unpublished changes (%s) in %s", changes, size(n.Bytes), n.Name))
+			risks = append(risks, fmt.Sprintf("%s (%s) in %s", counted(changes, "unpublished change"), size(n.Bytes), n.Name))
 		}
 	}
 	if s.SiteCache != nil {

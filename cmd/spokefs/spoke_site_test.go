@@ -15,7 +15,7 @@ func TestWhatIsOnlyAtANode(t *testing.T) {
 		}},
 	}
 	want := []string{
-		"1 unpublished changes (5 B) in data", "2 unpublished changes (0 B) in names",
+		"1 unpublished change (5 B) in data", "2 unpublished changes (0 B) in names",
 		"what may be the only copy of lost's journal of data",
 	}
 	if got := onlyAtNode(&s); !slices.Equal(got, want) {

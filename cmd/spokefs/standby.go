@@ -87,7 +87,7 @@ func (c *hubStandby) verify(ctx context.Context, cfg config.Hub) error {
 		}
 	})
 	if len(found) > 0 {
-		return fmt.Errorf("the copy has %d problems; the hub copies missing packs again once per hub.collect", len(found))
+		return fmt.Errorf("the copy has %s; the hub copies missing packs again once per hub.collect", counted(len(found), "problem"))
 	}
 	return err
 }

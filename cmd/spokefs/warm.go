@@ -189,9 +189,9 @@ func (o output) followWarm(ctx context.Context, n admin.Warmer, id int, cancel b
 	if job.Site {
 		outcome += fmt.Sprintf(" on %d nodes", job.Nodes)
 	}
-	printf("job %d: %d files (%s) are %s\n", id, job.Files, size(job.Bytes), outcome)
+	printf("job %d: %s (%s) %s\n", id, counted(job.Files, "file"), size(job.Bytes), outcome)
 	if job.OverBudget > 0 {
-		printf("%d more files did not fit the budget\n", job.OverBudget)
+		printf("%s did not fit the budget\n", counted(job.OverBudget, "more file"))
 	}
 	return nil
 }

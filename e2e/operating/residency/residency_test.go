@@ -94,7 +94,7 @@ func TestUnpublishedWritesBlockTheConfirmation(t *testing.T) {
 
 	w.runAt(w.Hub, false, "--accept-loss", "residency", "discard", "main", "far")
 	w.run("", "residency", "discard", "main", "far", "--accept-loss")
-	w.run("discarded the writes to 1 files", "residency", "show", "main", "--wait=5m")
+	w.run("discarded the writes to 1 file", "residency", "show", "main", "--wait=5m")
 	w.expectTraces(writer, "after the discard", "[audit]")
 	w.expectTraces(keeper, "after the discard", "[audit]")
 }

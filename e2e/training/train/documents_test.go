@@ -143,7 +143,7 @@ func TestTheAdviceToWarmHelps(t *testing.T) {
 	cold := totals(t, s.spoke)
 
 	s.withPrefetch("30ms", 4<<30)
-	s.spokefs(true, "1 files", "warm", s.spoke.Address)
+	s.spokefs(true, "1 file (", "warm", s.spoke.Address)
 	tokens.read(t, s.spoke, documents)
 	if warm := totals(t, s.spoke); cold.waited < cold.read/2 || warm.read == 0 || warm.waited > 0 || len(s.jobs()[0].Advice) > 0 {
 		t.Errorf("before: %+v; after: %+v", cold, s.jobs())

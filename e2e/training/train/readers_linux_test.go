@@ -132,7 +132,7 @@ func TestReadersOverS3(t *testing.T) {
 	s.wantText(s.container(ours, "-c", submitArguments, "same", "s3://main/ours/more/a", "s3://main/theirs/a"),
 		"files=3000, bytes=3000, skipped=3000", "permission denied")
 	out = s.container(ours, "-m", "spokefs", "jobs", "s3://main")
-	s.wantText(out, `"ours/set", 20 files`, "in 20 opens", `plans of "torch-rank0-`, `"ours/more", 1 files`)
+	s.wantText(out, `"ours/set", 20 files`, "in 20 opens", `plans of "torch-rank0-`, `"ours/more", 1 file,`)
 	s.wantNoText(out, "theirs")
 	s.wantNoText(s.container(theirs, "-m", "spokefs", "jobs", "s3://main"), "ours/", "torch")
 
@@ -174,7 +174,7 @@ func TestReadersOfTwoPortals(t *testing.T) {
 	s.wantText(pod("-c", submitArguments, "job", red+"/red-set/a"), "files=3000")
 	s.wantText(pod("-c", submitArguments, "job", blue+"/blue-set/a"), "files=3000")
 	out := pod("-m", "spokefs", "jobs", red)
-	s.wantText(out, `"red-set", 1 files`)
+	s.wantText(out, `"red-set", 1 file,`)
 	s.wantNoText(out, "blue")
 	pod("-c", `import sys; from spokefs import _notice; _notice.notify("job", "order", sys.argv[1:]).join()`, red)
 	s.wantText(pod("-m", "spokefs", "jobs", blue), `plans of "job`)

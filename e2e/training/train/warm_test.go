@@ -83,7 +83,7 @@ func TestWarmAndEvict(t *testing.T) {
 	for _, name := range []string{"d/a/1.jpg", "d/a/2.txt", "d/b/3.jpg", "d/c/4.jpg", "d/c/5.jpg"} {
 		s.put(name, 1)
 	}
-	s.spokefs(true, "1 more files did not fit", "warm", filepath.Join(s.spoke.Address, "d"), "--include=*.jpg", "--exclude=b", "--budget=2MiB")
+	s.spokefs(true, "1 more file did not fit", "warm", filepath.Join(s.spoke.Address, "d"), "--include=*.jpg", "--exclude=b", "--budget=2MiB")
 	s.wantCached(true, "d/a/1.jpg", "d/c/4.jpg")
 	s.wantCached(false, "d/a/2.txt", "d/b/3.jpg", "d/c/5.jpg")
 	s.spokefs(true, "of 2 files", "evict", "bench:/d/c")
@@ -100,7 +100,7 @@ func TestWarmCancelResumeAndRestart(t *testing.T) {
 	s := newSmallCache(t)
 	s.put("d/1", 3)
 	s.put("d/2", 3)
-	s.spokefs(true, "1 files", "warm", "bench:/d/1")
+	s.spokefs(true, "1 file (", "warm", "bench:/d/1")
 	s.spokefs(true, "2 files", "warm", "bench:/d")
 	s.spokefs(true, "evicted", "evict", "bench:/d")
 	// With the hub paused, the job cannot finish before it is canceled.
