@@ -51,6 +51,7 @@ var sims = map[string]struct{ pkg, test, seeds string }{
 	"deaddisk":  {"fabric/spoke/spokenode/internal/mirror", "^TestADeadDiskStopsTheNodeAndKeepsTheCopy$", ""},
 	"site":      {"fabric/spoke/site/sitecache", "^TestSimSite$", "1000"},
 	"peers":     {"fabric/spoke/site/sitecache", "^TestOneNodeFails$", ""},
+	"jukebox":   {"protocols/nfs", "^TestSlowChangesAreNeverJukebox$", ""},
 	"fronts":    {"e2e/cluster", "^TestFrontEndsAreLinearizable$", "10"},
 
 	"checkpoints": {"e2e/sim", "^TestCheckpoints$", "1000"},
