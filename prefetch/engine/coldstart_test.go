@@ -179,10 +179,9 @@ func (s *site) runImport() {
 	}
 }
 
-// fullSize marks a long test of a target that holds only at its size. Under the race detector, each would take a quarter of an hour.
-func fullSize(t *testing.T) {
+// skipIfShort is for a test whose target holds only at its full size. Under the race detector, it would take too long.
+func skipIfShort(t *testing.T) {
 	t.Helper()
-	testenv.Long(t)
 	if testing.Short() {
 		t.Skip("moves gigabytes, and has no smaller size: make test-long")
 	}
@@ -191,7 +190,8 @@ func fullSize(t *testing.T) {
 // No warm-up is faster than the link and its round trips for the directory, the names, the manifests and the chunks. So that
 // time stands for `spokefs warm`.
 func TestAFirstImportTakesLittleLongerThanAWarmUpAndASecondImport(t *testing.T) {
-	fullSize(t)
+	testenv.Long(t)
+	skipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
 		h := local.NewHub(t)
 		h.NoStartLists.Store(true) // each site stands for the first at which the program runs
@@ -275,7 +275,8 @@ func (s *site) loadModel() {
 }
 
 func TestAModelLoadsInLittleMoreThanTheLinksTime(t *testing.T) {
-	fullSize(t)
+	testenv.Long(t)
+	skipIfShort(t)
 	synctest.Test(t, func(t *testing.T) {
 		h := local.NewHub(t)
 		writer := newSite(t, h.Default("writer"), fabric.Policy{})

@@ -240,7 +240,8 @@ func linkTime(bytes int64, mbits int) time.Duration {
 }
 
 func TestAJobThatHasStartedOnceStartsAtANewSiteWithItsFilesOnTheirWay(t *testing.T) {
-	fullSize(t)
+	testenv.Long(t)
+	skipIfShort(t)
 	inCluster(t, []pkg{torch, transformers, project}, func(c *cluster) {
 		imports := slices.Concat(torch.imports(), transformers.imports())
 		policies := map[string]fabric.Policy{"snapshot": c.snapshot()}
