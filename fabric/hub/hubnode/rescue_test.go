@@ -19,7 +19,7 @@ import (
 )
 
 // returnOldHub starts a hub that was replaced until it has nothing left to do, as a service manager would.
-// The test must not be parallel: each start waits 6 s for an answer, and other tests can starve it under the race detector.
+// A test of a takeover must not be parallel: a start waits 6 s for an answer, and other tests can starve it under the race detector.
 func (r *region) returnOldHub(t *testing.T) {
 	t.Helper()
 	r.link.blocked.Store(nil)

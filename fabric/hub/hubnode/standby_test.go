@@ -257,6 +257,8 @@ func TestPlannedSwitchAndBack(t *testing.T) {
 	must(t, err)
 	synced(t, fs, "to west", noise(2, 100_000))
 	east.refused(t, "has replaced this hub")
+	east.returnOldHub(t) // it has nothing to park, and must come to say so
+	east.adjust = nil
 	if _, err := OpenStandby(*east.cfg.Hub, thisMachine); err == nil {
 		t.Fatal("the old hub's directory was taken for a standby's")
 	}
