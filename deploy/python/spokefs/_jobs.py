@@ -46,7 +46,8 @@ def _print_report(report: dict[str, Any]) -> None:
 
 
 def _print_job(job: dict[str, Any]) -> None:
-    print(f"\njob {job['id']}: {json.dumps(job['path'])}, {job['files']} files, {_size(job['bytes'])}")
+    noun = "file" if job["files"] == 1 else "files"
+    print(f"\njob {job['id']}: {json.dumps(job['path'])}, {job['files']} {noun}, {_size(job['bytes'])}")
     facts = [job["pattern"]]
     if "epoch" in job:
         facts.append(f"epoch {job['epoch']}")
