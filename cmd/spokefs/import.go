@@ -136,7 +136,8 @@ func (c *importCmd) Run(ctx context.Context) error {
 	case job.Paused:
 		return errors.New("the import was paused")
 	case job.Unreadable > 0:
-		return fmt.Errorf("%s could not be migrated, so keep the source; see 'spokefs fsck' and the hub's log", counted(job.Unreadable, "file"))
+		return fmt.Errorf("%s could not be migrated, so keep the source; see 'spokefs fsck' and the hub's log",
+			counted(job.Unreadable, "file"))
 	case job.Listed == 0:
 		notef("found nothing to import below %s/", strings.TrimSuffix(c.Source, "/"))
 	case job.Active() && !c.JSON:
