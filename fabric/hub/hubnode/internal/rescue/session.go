@@ -29,13 +29,13 @@ type session struct {
 
 func openSession(ctx context.Context, successor *wire.Client, from *Namespace) (*session, error) {
 	conn, info, ticket, lease, err := successor.Connect(ctx, from.Info.Name, namespace.Ticket{})
-	if err != nil && !errors.Is(err, fabric.NotExist) {
+	if errors.Is(err, fabric.NotExist) {
+		from.Progress()
+		return nil, ErrNoNamespace
+	} else if err != nil {
 		return nil, err
 	}
 	from.Progress()
-	if err != nil {
-		return nil, ErrNoNamespace
-	}
 	s := &session{from: from, conn: conn, ticket: ticket}
 	ctx, s.stop = context.WithCancel(ctx)
 	s.renewing.Go(func() {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -28,7 +29,7 @@ const (
 	successorLooks = 60
 )
 
-var errSuccessorSilent = errors.New("the new hub does not answer")
+var errNoProgress = errors.New("gave up waiting")
 
 // SaveLostChanges parks the files that the successor lacks at that hub. Before that it makes one last backup, from which they can be
 // exported if the successor is out of reach. What is left undone is tried again at the next start.
@@ -91,12 +92,13 @@ func (sh *Service) parkLostFiles(ctx context.Context) error {
 	if !sh.cfg.Standby.Enabled() {
 		return errors.New("the config needs its [hub.standby] to find the new hub")
 	}
-	if err := sh.replayOwnLogs(ctx); err != nil { // first, so that its time does not count against the successor
-		return fmt.Errorf("open this hub's namespaces: %w", err)
+	replayed, errs := sh.replayOwnLogs(ctx) // first, so that its time does not count against the successor
+	if len(replayed) == 0 && len(errs) > 0 {
+		return errors.Join(errs...)
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	patience := time.AfterFunc(successorLooks*FenceEvery, func() { cancel(errSuccessorSilent) })
+	patience := time.AfterFunc(successorLooks*FenceEvery, func() { cancel(errNoProgress) })
 	defer patience.Stop()
 	progress := func() { patience.Reset(successorLooks * FenceEvery) }
 
@@ -107,9 +109,8 @@ func (sh *Service) parkLostFiles(ctx context.Context) error {
 	}); err != nil {
 		return fmt.Errorf("the standby's bucket does not say that the promotion has finished: %w", err)
 	}
-	var errs []error
 	var absent []string
-	for _, n := range sh.node.Namespaces.All() {
+	for _, n := range replayed {
 		copied := outcome.Streams[n.Stream]
 		if copied.Sealed {
 			continue
@@ -126,19 +127,29 @@ func (sh *Service) parkLostFiles(ctx context.Context) error {
 	return sh.Fence.inOwnBucket().RecordParked(ctx, absent)
 }
 
-// replayOwnLogs waits until this node's state has every change that the hub has committed.
-func (sh *Service) replayOwnLogs(ctx context.Context) error {
+// replayOwnLogs waits until this node's state has every change that the hub has committed. It returns the namespaces for which that is
+// so, and the errors of the others.
+func (sh *Service) replayOwnLogs(ctx context.Context) (replayed []*serving.Namespace, errs []error) {
 	ctx, cancel := context.WithTimeout(ctx, lastReplayTime)
 	defer cancel()
 	if err := errors.Join(sh.node.System.Sync(ctx), sh.node.Namespaces.ServeAll(ctx)); err != nil {
-		return err
+		return nil, []error{fmt.Errorf("open this hub's namespaces: %w", err)}
 	}
-	for _, n := range sh.node.Namespaces.All() {
-		if err := n.WhileServed(ctx, n.Sync); err != nil {
-			return err
+	all := sh.node.Namespaces.All()
+	failed := make([]error, len(all))
+	var replays sync.WaitGroup
+	for i, n := range all { // together, so that one that is stuck leaves the others their time
+		replays.Go(func() { failed[i] = n.WhileServed(ctx, n.Sync) })
+	}
+	replays.Wait()
+	for i, n := range all {
+		if failed[i] != nil {
+			errs = append(errs, fmt.Errorf("open the namespace %s: %w", n.Namespace, failed[i]))
+		} else {
+			replayed = append(replayed, n)
 		}
 	}
-	return nil
+	return replayed, errs
 }
 
 func (sh *Service) parkNamespace(ctx context.Context, n *serving.Namespace, copied time.Time, progress func()) error {
