@@ -3,12 +3,14 @@ package wire
 import (
 	"context"
 	"encoding/json"
+	"time"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/identity"
 	pb "github.com/spokefs/spokefs/proto/spokefs/v1"
 	"github.com/spokefs/spokefs/storage"
 	"github.com/spokefs/spokefs/storage/transfer"
+	"github.com/spokefs/spokefs/storage/transfer/bottleneck"
 	"github.com/spokefs/spokefs/storage/transfer/direct"
 )
 
@@ -64,6 +66,13 @@ func (b blobs) fetchDirect(
 	if reader == nil || len(refs) == 0 || needsHub {
 		return true
 	}
+	began := time.Now()
+	defer func() {
+		if len(got) > 0 {
+			rtt, _, _ := b.s.c.link()
+			how.Spent.Add(bottleneck.Bucket, bucketTimeOf(time.Since(began), rtt, b.s.c.isCPUFull()))
+		}
+	}()
 	for blob := range reader.Fetch(ctx, b.s.ns, how, refs, b.s.locate) {
 		if got[blob.Ref] {
 			continue

@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
+	"github.com/spokefs/spokefs/storage/transfer"
 	"github.com/spokefs/spokefs/storage/transfer/bottleneck"
 )
 
@@ -35,4 +36,19 @@ func (c *Client) noteSpent(f *bottleneck.Fetch, trailer metadata.MD) {
 	if cpuFull {
 		f.SetRest(bottleneck.Hub)
 	}
+}
+
+// usualGet is how long S3 takes to send the largest range of a direct read.
+const usualGet = 100 * time.Millisecond
+
+// bucketTimeOf returns how much of the time of a direct read was a wait for the bucket. Read-ahead makes up for that wait with more
+// requests. Those help neither if a distant link is the limit, nor if the CPU is.
+func bucketTimeOf(took, rtt time.Duration, cpuFull bool) time.Duration {
+	if rtt >= transfer.FarHub {
+		return 0
+	}
+	if cpuFull {
+		took = min(took, usualGet)
+	}
+	return max(took-rtt, 0) // one round trip has fetched the URLs
 }

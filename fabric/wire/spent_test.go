@@ -35,3 +35,22 @@ func TestAFetchLearnsWhatTheHubWaitedFor(t *testing.T) {
 		}
 	}
 }
+
+func TestASlowDirectReadIsTheBucketsOnlyNearTheHub(t *testing.T) {
+	const ms = time.Millisecond
+	for name, c := range map[string]struct {
+		took, rtt time.Duration
+		cpuFull   bool
+		want      time.Duration
+	}{
+		"near":                    {took: 500 * ms, rtt: 2 * ms, want: 498 * ms},
+		"near, with a full CPU":   {took: 500 * ms, rtt: 2 * ms, cpuFull: true, want: 98 * ms},
+		"quick, with a full CPU":  {took: 40 * ms, rtt: 2 * ms, cpuFull: true, want: 38 * ms},
+		"far, where links queue":  {took: 500 * ms, rtt: 60 * ms},
+		"quicker than a hub call": {took: ms, rtt: 2 * ms},
+	} {
+		if got := bucketTimeOf(c.took, c.rtt, c.cpuFull); got != c.want {
+			t.Errorf("%s: %v, want %v", name, got, c.want)
+		}
+	}
+}

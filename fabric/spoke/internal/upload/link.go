@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
+	"github.com/spokefs/spokefs/storage/transfer"
 )
 
 // Link is the way to the hub, whichever session is current.
@@ -30,10 +31,7 @@ func (l Link) network() measured {
 	return m
 }
 
-// farHub is the round-trip time from which a hub counts as far.
-const farHub = 10 * time.Millisecond
-
-func (l Link) isFar() bool { return l.RoundTrip() >= farHub }
+func (l Link) isFar() bool { return l.RoundTrip() >= transfer.FarHub }
 
 // IsLimit implements content.Config.DensePays.
 func (l Link) IsLimit() bool {
