@@ -39,12 +39,16 @@ func (m *stream) readAhead(v View, e *Event) {
 	if nextBytePredicted && e.Hit != prefetch.Resident && f.UnitAt(end) == f.UnitAt(end-1) {
 		v.Expect(Want{Model: Stream, Unit: f.UnitAt(end), Rest: true}, v.Now())
 	}
-	w := Want{Model: Stream, Context: next.Strength, Guess: true, Paced: next.Strength == readahead.MaxStrength}
+	w := Want{Model: Stream, Context: next.Strength, Guess: true}
 	for w.Unit = f.UnitAt(next.From); next.From < next.To && w.Unit <= f.UnitAt(next.To-1); w.Unit++ {
-		off := f.offsetOf(w.Unit)
-		if next.Step > 0 && off > next.From { // a step is due at once, or other streams' units would come in between
-			off -= (off - next.From) % next.Step
+		// A step is due at once and is not paused halfway, or it would take several requests.
+		off, intoStep := f.offsetOf(w.Unit), int64(0)
+		if next.Step > 0 && off > next.From {
+			intoStep = (off - next.From) % next.Step
 		}
+		beginsStep := intoStep < f.UnitSize
+		w.Paced = next.Strength == readahead.MaxStrength && beginsStep
+		off -= intoStep
 		v.Expect(w, next.Order.Next(dueAfter(v, off-end)))
 	}
 }

@@ -24,7 +24,7 @@ const (
 	maxStep       = 4 << 20
 	stepsPerLimit = 12
 	// stepTime is how long a step lasts its reader at most. A slow stream would save little, and delay the others.
-	stepTime = 50 * time.Millisecond
+	stepTime = 250 * time.Millisecond
 )
 
 // stream is reads of one file that continue each other. It has read at most the bytes that it spans: run <= next-start.
@@ -138,12 +138,12 @@ func (s *stream) window(pace float64, latency time.Duration, step int64) int64 {
 	return min(grown, max(minWindow, 2*step, int64(8*pace*latency.Seconds())))
 }
 
-// step is the least that is worth predicting. It is a small part of what the stream has read, which bounds the waste.
+// step is the least that is worth predicting. It is at most half of what the stream has read, which bounds the waste.
 func (s *stream) step(pace float64, limit int64) int64 {
-	if s.run < 4*minWindow || s.end > 0 {
+	if s.run < minWindow || s.end > 0 {
 		return 0
 	}
-	return min(s.run/8, limit/stepsPerLimit, int64(pace*stepTime.Seconds()), maxStep)
+	return min(s.run/2, limit/stepsPerLimit, int64(pace*stepTime.Seconds()), maxStep)
 }
 
 const (
