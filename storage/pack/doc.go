@@ -5,10 +5,10 @@
 // # Storing
 //
 // A Put verifies its blobs, adds them to the open pack and waits until that is durable. A pack is closed when it is
-// full, or when the linger time is over and no other partial pack is being written. So load makes packs larger instead
-// of queues longer. A writer calls Index.Begin, PUTs the object (retrying an ambiguous reply with the same key and
-// bytes), and calls Index.End. A manifest node goes into the same pack as its children, or waits until theirs is
-// indexed.
+// full, or after the linger time. One that is then less than a quarter full also waits until no other such pack is being
+// written. So load makes packs larger instead of queues longer. A writer calls Index.Begin, PUTs the object (retrying an
+// ambiguous reply with the same key and bytes), and calls Index.End. A manifest node goes into the same pack as its
+// children, or waits until theirs is indexed.
 //
 // # Fetching
 //

@@ -22,6 +22,7 @@ import (
 type batch struct {
 	Builder
 	lane    *lane         // in which it was opened; nil if it was full from the start
+	ample   chan struct{} // closed when it is large enough not to wait for its lane's turn
 	full    chan struct{} // closed when nothing more goes in
 	done    chan struct{} // closed after err and refused are set
 	err     error
@@ -29,7 +30,12 @@ type batch struct {
 	refused map[storage.Ref]bool            // manifest nodes that the index refused
 }
 
-func newBatch() *batch { return &batch{full: make(chan struct{}), done: make(chan struct{})} }
+func newBatch() *batch {
+	return &batch{ample: make(chan struct{}), full: make(chan struct{}), done: make(chan struct{})}
+}
+
+// isAmple reports whether a pack is worth a request of its own. One connection would otherwise bound a lane's rate.
+func (s *Store) isAmple(b *batch) bool { return 4*b.Size() >= s.cfg.Target }
 
 // lane is a series of packs that Puts share. Small Puts have their own lane, because somebody usually waits for them, and a
 // saturated store can take many seconds for the end of a large file.
@@ -200,6 +206,7 @@ func (s *Store) add(b *batch, entries []Entry, blobs []storage.Blob) (n int) {
 		return 0
 	}
 	b.reserve(min(storage.SizeOf(blobs), max(s.cfg.Target-b.Size(), 0)), len(blobs))
+	wasAmple := b.Len() > 0 && s.isAmple(b)
 	for n = range entries {
 		e, data := entries[n], blobs[n].Data
 		fits := b.Len() != s.cfg.MaxEntries && b.children+len(e.Children) <= s.cfg.MaxChildren && b.Size()+len(data) <= s.cfg.Target
@@ -209,6 +216,9 @@ func (s *Store) add(b *batch, entries []Entry, blobs []storage.Blob) (n int) {
 			return n
 		}
 		b.Add(e, data)
+	}
+	if !wasAmple && s.isAmple(b) {
+		close(b.ample)
 	}
 	return len(entries)
 }

@@ -220,11 +220,12 @@ func (s *Store) closeInTime(ctx context.Context, b *batch) (holdsPartial bool) {
 	select {
 	case <-b.full:
 	case <-linger.C:
-		// Only one partial pack of a lane is written at a time, and the next one grows meanwhile. So a single writer waits
+		// Only one small pack of a lane is written at a time, and the next one grows meanwhile. So a single writer waits
 		// for nobody, and many writers share an object however slow they are.
 		select {
 		case b.lane.partial <- struct{}{}:
 			holdsPartial = true
+		case <-b.ample:
 		case <-b.full:
 		case <-ctx.Done():
 		}
