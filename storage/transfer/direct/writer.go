@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/internal/bufpool"
+	"github.com/spokefs/spokefs/internal/hedge"
 	"github.com/spokefs/spokefs/internal/percore"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -48,6 +49,7 @@ type Writer struct {
 	deps      Deps
 	encrypted chan struct{} // a semaphore for encrypted copies
 	running   atomic.Int64  // Puts
+	packs     hedge.Hedger
 }
 
 // NewWriter returns a Writer that takes no namespace's chunks until Allow is called.
@@ -94,7 +96,7 @@ func (w *Writer) Put(ctx context.Context, hub Registry, chunks []storage.Blob) (
 	began := time.Now()
 	w.running.Add(1)
 	defer w.running.Add(-1)
-	switch sent, err := w.put(ctx, hub, w.deps.Build(chunks)); {
+	switch sent, err := w.putHedged(ctx, hub, w.deps.Build(chunks)); {
 	case err == nil:
 		w.bytes.Add(int64(storage.SizeOf(chunks)))
 		w.succeed(began)
@@ -103,6 +105,20 @@ func (w *Writer) Put(ctx context.Context, hub Registry, chunks []storage.Blob) (
 		w.fail(began, err)
 	}
 	return false
+}
+
+// putHedged is put, but also writes a second pack if the first is slow. The hub collects the one that loses.
+func (w *Writer) putHedged(ctx context.Context, hub Registry, parts [][]byte) (sent bool, _ error) {
+	first := func(ctx context.Context) (err error) {
+		sent, err = w.put(ctx, hub, parts)
+		return err
+	}
+	second := func(ctx context.Context) bool {
+		_, err := w.put(ctx, hub, parts)
+		return err == nil
+	}
+	_, err := w.packs.Do(ctx, int(lengthOf(parts)), nil, first, second)
+	return sent, err
 }
 
 // put reports as sent a pack that is in the bucket, even if the hub has not indexed it.
