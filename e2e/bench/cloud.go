@@ -15,15 +15,15 @@ import (
 	"github.com/spokefs/spokefs/e2e/local"
 )
 
-// cloudRate is a speed of the bucket's connections, and how many bytes a job moves at scale 1.
-type cloudRate struct {
+// cloudStore is a kind of bucket, and how many bytes a job moves at scale 1.
+type cloudStore struct {
 	name   string
-	slower float64 // than S3
+	slower float64 // than S3; 0: MinIO itself, with TLS
 	bytes  int64
 }
 
-// At S3's own rates, two cores limit every system. At a sixteenth, the number of requests in flight does.
-var cloudRates = []cloudRate{{"a sixteenth of S3's rates", 16, 512 << 20}, {"S3's rates", 1, 1 << 30}}
+// At a twelfth of S3's rates, the number of requests in flight limits a system. On MinIO itself, the CPU does.
+var cloudStores = []cloudStore{{"a twelfth of S3's rates", 12, 512 << 20}, {"MinIO with TLS", 0, 1 << 30}}
 
 // cloudJob saves files, or reads them at a cold mount.
 type cloudJob struct {
@@ -44,67 +44,70 @@ var cloudJobs = []cloudJob{
 // coldMount calls use with a new mount of a file system, whose cache is empty.
 type coldMount func(ctx context.Context, use func(dir string) error) error
 
-// cloud measures cloud-bucket and tree-copy, with default settings and beside the hub.
+// cloud measures cloud-bucket and tree-copy, beside the hub.
 func (b *bench) cloud(ctx context.Context) error {
 	defer func(was bool) { b.cfg.plainStore = was }(b.cfg.plainStore)
 	b.cfg.plainStore = false
-	const title = "Large files on a bucket with a cloud's connections"
+	const title = "Large files beside the bucket, in MB/s"
 	return b.withTransfers(ctx, title, []string{cloudBucket, treeCopy}, func(t *transfers, ctx context.Context) error {
 		t.unlimited = true
-		t.table.heads = []string{"what", "spokefs, MB/s", "JuiceFS, MB/s"}
-		if err := t.compareLargeFiles(ctx); err != nil {
+		t.table.heads = []string{"what", "spokefs, direct", "spokefs, through the hub", "JuiceFS"}
+		if err := t.compareTreeCopies(ctx); err != nil {
 			return err
 		}
-		return t.compareTreeCopies(ctx)
+		return t.compareLargeFiles(ctx)
 	})
 }
 
 // compareLargeFiles gives each job a bucket of its own, so that the disk never holds more than one job's files.
 func (t *transfers) compareLargeFiles(ctx context.Context) error {
-	result := figure{id: cloudBucket, what: "large files on a bucket with a cloud's connections"}
-	for _, rate := range cloudRates {
+	result := figure{id: cloudBucket, what: "large files beside the bucket, with direct reads and writes"}
+	for _, store := range cloudStores {
+		t.cfg.plainStore, t.cfg.tls = store.slower == 0, store.slower == 0
 		for _, job := range cloudJobs {
-			var ours, theirs float64
+			var rates cloudRates
 			err := t.withHubOnMinIO(ctx, t.table, func(own *transfers, ctx context.Context) (err error) {
 				own.unlimited = true
-				ours, theirs, err = own.takeTurns(ctx, job, rate)
+				rates, err = own.takeTurns(ctx, job, store)
 				return err
 			})
 			if err != nil {
 				return fmt.Errorf("%s: %w", job.name, err)
 			}
-			what := job.name + ", at " + rate.name
-			t.say("%s: %s against %s MB/s", what, number(ours), number(theirs))
-			t.table.add(what, number(ours), number(theirs))
-			result.conditions = append(result.conditions, versus("JuiceFS, "+what, ours, theirs, 1))
+			what := job.name + ", on " + store.name
+			t.table.add(what, number(rates.direct), number(rates.throughHub), number(rates.juiceFS))
+			result.conditions = append(result.conditions, versus("JuiceFS, "+what, rates.direct, rates.juiceFS, 1))
 		}
 	}
 	t.report.figure(result)
 	return nil
 }
 
-// takeTurns returns the median MB/s of a job on spokefs, and on JuiceFS or 0.
-func (t *transfers) takeTurns(ctx context.Context, job cloudJob, rate cloudRate) (ours, theirs float64, _ error) {
-	systems := []coldMount{t.withColdSpoke}
+// cloudRates is the median MB/s of a job on each system, or 0 for one that is not installed.
+type cloudRates struct{ direct, throughHub, juiceFS float64 }
+
+func (t *transfers) takeTurns(ctx context.Context, job cloudJob, store cloudStore) (cloudRates, error) {
+	systems := []coldMount{t.withDirectSpoke, t.withColdSpoke}
 	if t.cfg.Peers && hasJuiceFS() {
 		redis, addr, err := t.formatJuiceFS(ctx, t.store, t.dir)
 		if err != nil {
-			return 0, 0, err
+			return cloudRates{}, err
 		}
 		defer redis.Kill()
 		systems = append(systems, func(ctx context.Context, use func(string) error) error { return t.withColdJuiceFS(ctx, addr, use) })
 	}
-	var turns [2][rounds]float64
+	var turns [3][rounds]float64
 	for round := range rounds {
 		for i, mount := range systems {
-			p, err := t.runCloudJob(ctx, mount, job, rate)
+			p, err := t.runCloudJob(ctx, mount, job, store)
 			if err != nil {
-				return 0, 0, err
+				return cloudRates{}, err
 			}
 			turns[i][round] = p.mb()
 		}
 	}
-	return middleOf(turns[0]), middleOf(turns[1]), nil
+	t.say("%s, on %s: %.0f MB/s", job.name, store.name, turns)
+	return cloudRates{middleOf(turns[0]), middleOf(turns[1]), middleOf(turns[2])}, nil
 }
 
 func middleOf(turns [rounds]float64) float64 {
@@ -113,8 +116,8 @@ func middleOf(turns [rounds]float64) float64 {
 }
 
 // runCloudJob uses files that no system has seen. Those that the job reads are first saved without the relay's limits.
-func (t *transfers) runCloudJob(ctx context.Context, mount coldMount, job cloudJob, rate cloudRate) (p pass, err error) {
-	files := t.payloads(image, job.files, rate.bytes/int64(job.files))
+func (t *transfers) runCloudJob(ctx context.Context, mount coldMount, job cloudJob, store cloudStore) (p pass, err error) {
+	files := t.payloads(image, job.files, store.bytes/int64(job.files))
 	measure := func(dir string) (err error) {
 		p, err = save(ctx, dir, files)
 		return err
@@ -136,7 +139,9 @@ func (t *transfers) runCloudJob(ctx context.Context, mount coldMount, job cloudJ
 		}
 	}
 	unix.Sync() // or the disk would write what earlier jobs have left during this one
-	t.store.front.Set(local.S3.Slower(rate.slower))
+	if store.slower > 0 {
+		t.store.front.Set(local.S3.Slower(store.slower))
+	}
 	err = mount(ctx, measure)
 	return p, err
 }
@@ -149,6 +154,13 @@ func (t *transfers) withColdSpoke(ctx context.Context, use func(dir string) erro
 	}
 	err = use(t.mount(spoke))
 	return errors.Join(err, t.retire(spoke))
+}
+
+// withDirectSpoke is a coldMount with direct reads and writes, as the chart and Terraform deploy one beside its hub.
+func (t *transfers) withDirectSpoke(ctx context.Context, use func(dir string) error) error {
+	t.direct = true
+	defer func() { t.direct = false }()
+	return t.withColdSpoke(ctx, use)
 }
 
 func (t *transfers) withColdJuiceFS(ctx context.Context, redis string, use func(dir string) error) error {

@@ -49,7 +49,7 @@ type Config struct {
 	tls    bool     // MinIO has TLS
 	page   string   // the Markdown file that gets the results; empty: none
 
-	// plainStore leaves out the relay that makes MinIO as slow as S3. The step "cpu" never has it, and "cloud" always.
+	// plainStore leaves out the relay that makes MinIO as slow as S3. The step "cpu" never has it, and "cloud" decides for itself.
 	plainStore bool
 }
 
@@ -78,6 +78,7 @@ type bench struct {
 	all       []*process // to stop, the last first
 	spokes    int
 	unlimited bool        // new spokes have the default memory, and not spokeMiB
+	direct    bool        // new spokes read and write the bucket themselves
 	allocs    float64     // of cached-read, below the front ends
 	peaks     []condition // of spoke-memory
 
@@ -274,7 +275,8 @@ func (b *bench) spoke(ctx context.Context, at *site, settings ...string) (*proce
 	b.spokes++
 	name := fmt.Sprintf("sp%d", b.spokes)
 	data := filepath.Join(b.dir, name)
-	token, err := b.hub.admin.Token(ctx, admin.Join{Spoke: name, Grants: []system.Grant{{Namespace: portal}}, TTL: time.Minute, Uses: 1})
+	grants := []system.Grant{{Namespace: portal, DirectReads: b.direct, DirectWrites: b.direct}}
+	token, err := b.hub.admin.Token(ctx, admin.Join{Spoke: name, Grants: grants, TTL: time.Minute, Uses: 1})
 	if err != nil {
 		return nil, err
 	}
