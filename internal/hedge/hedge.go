@@ -97,6 +97,16 @@ func (h *Hedger) spend() bool {
 	return true
 }
 
+// awaitCredit pays for a hedge as soon as later requests have earned one. It reports false if ctx ends first.
+func (h *Hedger) awaitCredit(ctx context.Context) bool {
+	for !h.spend() {
+		if !retry.Sleep(ctx, leastDelay) {
+			return false
+		}
+	}
+	return true
+}
+
 // Do calls first, and also second if that is slow. second reports whether it has succeeded. Both have returned when Do
 // returns, so that their buffers are free. progress is that of first, or nil.
 func (h *Hedger) Do(
@@ -105,7 +115,7 @@ func (h *Hedger) Do(
 	began := time.Now()
 	h.earn()
 	secondWon, err = race(ctx, leastDelay, first, func(ctx context.Context) bool {
-		return h.awaitLate(ctx, began, size, progress) && h.spend() && second(ctx)
+		return h.awaitLate(ctx, began, size, progress) && h.awaitCredit(ctx) && second(ctx)
 	})
 	if err == nil {
 		h.note(size, time.Since(began))

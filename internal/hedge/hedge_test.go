@@ -73,6 +73,27 @@ func TestASlowRequestOfTheFirstBurstIsHedged(t *testing.T) {
 	})
 }
 
+func TestALateRequestIsHedgedOnceThereIsCredit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var h Hedger
+		h.note(1, time.Second)
+		time.AfterFunc(5*time.Second, func() {
+			for range Cost {
+				h.earn()
+			}
+		})
+		slow := func(ctx context.Context) error {
+			retry.Sleep(ctx, time.Hour)
+			return ctx.Err()
+		}
+		began := time.Now()
+		won, _ := h.Do(t.Context(), 1, nil, slow, func(context.Context) bool { return true })
+		if took := time.Since(began); !won || took < 5*time.Second || took > 5*time.Second+leastDelay {
+			t.Errorf("the hedge has won: %t, after %v", won, took)
+		}
+	})
+}
+
 func TestAReadGetsTheBytesOfItsHedge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h, got := Hedger{credit: Cost}, make([]byte, 4)
