@@ -37,9 +37,8 @@ func digests(t *testing.T, m *member) (all []Digest) {
 
 func TestVotersAreComparedAtOneIndexUnderLoad(t *testing.T) {
 	t.Parallel()
-	ms := startGroup(t, 3)
-	defer stopAll(ms)
-	leader := awaitLeader(t, ms...)
+	ms := startSteadyGroup(t, 3)
+	leader := ms[0]
 	if _, err := leader.log.Propose(t.Context(), []byte("first")); err != nil {
 		t.Fatal(err)
 	}
@@ -84,9 +83,7 @@ func TestVotersThatCannotBeComparedAreNamed(t *testing.T) {
 
 func TestAVoterIsComparedAfterItsRestart(t *testing.T) {
 	t.Parallel()
-	ms := startGroup(t, 2)
-	defer stopAll(ms)
-	leader := awaitLeader(t, ms...)
+	leader := startSteadyGroup(t, 2)[0]
 	voters, err := leader.log.Voters()
 	if err != nil {
 		t.Fatal(err)

@@ -159,13 +159,13 @@ func startOnDisk(t *testing.T, cfg Config, path string, lowOnSpace func() bool, 
 		cancel()
 		t.Fatal(err)
 	}
-	return &member{log: log, machine: m, stop: func() {
+	return &member{log: log, machine: m, stop: sync.OnceFunc(func() {
 		if err := log.Close(); err != nil {
 			t.Errorf("close: %v", err)
 		}
 		cancel()
 		wg.Wait()
-	}}
+	})}
 }
 
 func listen(t *testing.T) net.Listener {
@@ -255,25 +255,18 @@ func TestOneVoterKeepsWhatItAnswered(t *testing.T) {
 }
 
 func TestThreeVotersGoOnWithoutTheirLeader(t *testing.T) {
-	ms := startGroup(t, 3)
-	first := awaitLeader(t, ms...)
+	ms := startSteadyGroup(t, 3)
+	first := ms[0]
 	if _, err := first.log.Propose(t.Context(), []byte("one")); err != nil {
 		t.Fatal(err)
 	}
 	first.stop()
-	rest := slices.DeleteFunc(slices.Clone(ms), func(m *member) bool { return m == first })
-	second := awaitLeader(t, rest...)
-	if err := second.log.Barrier(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	second := awaitBarrier(t, ms[1:]...)
 	if got := second.machine.all(); !slices.Equal(got, []string{"one"}) {
 		t.Fatalf("the new leader has %q", got)
 	}
 	if _, err := second.log.Propose(t.Context(), []byte("two")); err != nil {
 		t.Fatal(err)
-	}
-	for _, m := range rest {
-		m.stop()
 	}
 }
 

@@ -1,11 +1,16 @@
 package consensus
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
 	"sync"
 	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/spokefs/spokefs/fabric"
 )
@@ -64,10 +69,7 @@ func TestNewMembersAreFilledAndLead(t *testing.T) {
 	settleMembers(t, voters[1:], ms...)
 	ms[0].stop()
 	rest := ms[1:]
-	leader := awaitLeader(t, rest...)
-	if err := leader.log.Barrier(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	leader := awaitBarrier(t, rest...)
 	if got := leader.machine.all(); !slices.Equal(got, all) {
 		t.Errorf("the new leader has %d commands of %d", len(got), len(all))
 	}
@@ -101,6 +103,38 @@ func TestANewMemberTakesTheAddressOfAnOldOne(t *testing.T) {
 
 // startGroup starts a group of n voters.
 func startGroup(t *testing.T, n int) []*member { return startGroupWith(t, n, Config{}) }
+
+// startSteadyGroup starts n voters that the first one leads, and stops them when the test ends. With the default election
+// timeout, a busy machine can depose a leader at any moment, so a test that keeps using one leader needs this.
+func startSteadyGroup(t *testing.T, n int) []*member {
+	t.Helper()
+	ms := startGroupWith(t, n, Config{Election: time.Minute})
+	t.Cleanup(func() {
+		for _, m := range ms { // or a leader would wait for a successor that has stopped
+			if err := m.log.raft.Shutdown().Error(); err != nil {
+				t.Error(err)
+			}
+		}
+		stopAll(ms)
+	})
+	p := newPeer(t)
+	err := p.TimeoutNow("", ms[0].log.transport.LocalAddr(), &raft.TimeoutNowRequest{RPCHeader: p.header()}, &raft.TimeoutNowResponse{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	awaitLeader(t, ms[0])
+	return ms
+}
+
+// awaitBarrier returns a leader that has applied all that was committed.
+func awaitBarrier(t *testing.T, ms ...*member) (leader *member) {
+	t.Helper()
+	until(t, "a leader passes a barrier", func() bool {
+		leader = awaitLeader(t, ms...)
+		return leader.log.Barrier(t.Context()) == nil
+	})
+	return leader
+}
 
 // startGroupWith is startGroup with a configuration.
 func startGroupWith(t *testing.T, n int, cfg Config) []*member {
@@ -170,25 +204,23 @@ func TestAnyNodeProposes(t *testing.T) {
 // The member answers questions and lags by only a few entries, but accepts no more.
 func TestNoTransferToAMemberWhoseReplicationIsStuck(t *testing.T) {
 	t.Parallel()
-	ms := startGroup(t, 3)
-	defer stopAll(ms)
-	leader := awaitLeader(t, ms...)
-	i := slices.IndexFunc(ms, func(m *member) bool { return m != leader })
-	if err := (Anywhere{leader.log}).Barrier(t.Context()); err != nil {
+	ms := startSteadyGroup(t, 3)
+	leader, stuck := awaitBarrier(t, ms...), ms[1]
+	if err := stuck.log.fsm.await(t.Context(), 2); err != nil {
 		t.Fatal(err)
 	}
-	if err := ms[i].log.fsm.await(t.Context(), 2); err != nil {
-		t.Fatal(err)
-	}
-	defer newPeer(t).blockMainLoop(ms[i])()
+	defer newPeer(t).blockMainLoop(stuck)()
 	for range 40 { // more than the pipeline takes
 		if err := leader.log.Barrier(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for range 2 {
-		if err := leader.log.Hand(t.Context(), leader.log.cfg.Voters[i]); err == nil {
-			t.Fatal("the transfer succeeded")
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		err := leader.log.Hand(ctx, leader.log.cfg.Voters[1])
+		cancel()
+		if !errors.Is(err, fabric.Unavailable) {
+			t.Fatalf("the transfer was not refused: %v", err)
 		}
 	}
 	if _, err := leader.log.Propose(t.Context(), []byte("x")); err != nil {
