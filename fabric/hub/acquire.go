@@ -41,6 +41,9 @@ func (s *Session) Acquire(ctx context.Context, wants []rights.Want) ([]rights.Gr
 		inodes := make([]namespace.Inode, len(wants))
 		current := true
 		s.n.view(func(v kv.View) {
+			if len(wants) > 1 {
+				v = namespace.ReadingAhead(v)
+			}
 			for i, w := range wants {
 				inodes[i], _ = namespace.GetInode(v, w.Ino)
 				vouched := s.vouch(v, &grants[i], settled)

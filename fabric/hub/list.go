@@ -46,10 +46,11 @@ type dirPage struct {
 	grants  []rights.Grant // the table's answers that still hold in that view
 }
 
-// readPage reads entries from the committed state. Unless answers is nil, it checks them against the same view.
+// readPage reads entries from the committed state. With answers, it also reads their inodes and checks them against the same view.
 func (s *Session) readPage(ctx context.Context, dir fabric.Ino, from fabric.Pos, max int, answers *pageAnswers) (p dirPage, err error) {
 	behind := s.readCurrent(ctx, func(v kv.View) []fabric.Ino {
 		d, ok := namespace.GetAttr(v, dir)
+		v = namespace.ReadingAhead(v)
 		switch {
 		case !ok:
 			err = fabric.Stale
@@ -62,10 +63,10 @@ func (s *Session) readPage(ctx context.Context, dir fabric.Ino, from fabric.Pos,
 		default:
 			p.entries, p.eof = namespace.ListByCookie(v, dir, from.After, max)
 		}
-		for i := range p.entries {
-			p.entries[i].Inode, _ = namespace.GetPartial(v, p.entries[i].Inode.Ino)
-		}
 		if answers != nil {
+			for i := range p.entries {
+				p.entries[i].Inode, _ = namespace.GetPartial(v, p.entries[i].Inode.Ino)
+			}
 			p.grants = s.vouchForPage(v, p.entries, answers)
 		}
 		return []fabric.Ino{dir}

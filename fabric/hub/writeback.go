@@ -30,6 +30,9 @@ func madeBy(ops []namespace.Op) (made []fabric.Ino) {
 // lag returns why the log may be out of date on an inode: Unavailable if another session has W, Held if another node
 // has a dirty marker on it but no W, and otherwise OK.
 func (s *Session) lag(v kv.View, ino fabric.Ino) fabric.Code {
+	if ino.Snapshot() != 0 { // nobody writes it
+		return fabric.OK
+	}
 	if owner, ok := namespace.GetW(v, ino); ok && owner != s.id {
 		return fabric.Unavailable
 	}

@@ -21,6 +21,9 @@ type machine struct {
 	deferring bool // the op being applied is a deferred one
 	inGroup   bool // it is in the group of an Ordered
 	logging   bool // it goes into an undo log, which keeps what it removes
+
+	// originals reads ahead for consecutive CopyFile ops, which change no file of a snapshot. Any other op sets it to nil.
+	originals kv.View
 }
 
 // Apply executes a committed command, with the same result on every replica. A command whose session is gone changes
@@ -152,6 +155,9 @@ func (m *machine) opRaced(o Op) bool {
 // apply applies one op after the checks that all ops share. fromSession is false for the hub's own commands.
 func (m *machine) apply(o Op, fromSession bool) OpResult {
 	info := infoOf(o)
+	if o.opcode() != opCopyFile {
+		m.originals = nil
+	}
 	if !info.is(bySession) {
 		if fromSession {
 			return OpResult{Code: fabric.Denied}

@@ -65,16 +65,18 @@ func (m *machine) originalOf(o *CopyFile) (*node, fabric.Code) {
 	if o.Who.UID != 0 {
 		return nil, fabric.Denied
 	}
-	past := WithPast(m.v)
-	n, ok := getNode(past, o.Of)
+	if m.originals == nil {
+		m.originals = WithPast(ReadingAhead(m.v))
+	}
+	n, ok := getNode(m.originals, o.Of)
 	if !ok {
 		return nil, fabric.Stale
 	}
 	if o.Name == "" || o.Of.Snapshot() == 0 || n.Type != fabric.TypeFile {
 		return nil, fabric.Invalid
 	}
-	n.inline(past)
-	n.xattrs(past)
+	n.inline(m.originals)
+	n.xattrs(m.originals)
 	isRule := func(x Xattr) bool { return strings.HasPrefix(x.Name, fabric.RulesXattrPrefix) }
 	if n.Content.Root.External() || slices.ContainsFunc(n.Xattrs, isRule) {
 		return nil, fabric.Unsupported

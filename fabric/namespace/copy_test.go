@@ -1,6 +1,8 @@
 package namespace
 
 import (
+	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -39,5 +41,28 @@ func TestWhatCopyFileRefuses(t *testing.T) {
 		if got := do(c.op).Code; got != c.want {
 			t.Errorf("%s: %v, want %v", c.what, got, c.want)
 		}
+	}
+}
+
+// Copies read ahead, so one must not take what an earlier op of its command has changed for the snapshot's.
+func TestACopyAfterAChangeInTheSameCommand(t *testing.T) {
+	s := newSlots(t)
+	root := fabric.Root()
+	var files []fabric.Ino
+	for i := range uint32(10) {
+		files = append(files, s.send(1+i, fileBy(root, fmt.Sprint(i), 0o600)).Ops[0].Attr.Ino)
+	}
+	s.hub(&TakeSnapshot{Name: "v1", Root: fabric.RootIno})
+	number := slices.Collect(Snapshots(&s.v))[0].Number
+	first, last := files[0], files[9]
+	before, _ := GetAttr(&s.v, last)
+
+	results := s.send(11,
+		&CopyFile{Dir: fabric.RootIno, Who: root, Copy: fabric.Copy{Name: "first", Of: first.In(number)}},
+		&SetAttr{Ino: last, Who: root, Set: fabric.SetAttr{Set: fabric.SetMtime, Mtime: 12345}},
+		&CopyFile{Dir: fabric.RootIno, Who: root, Copy: fabric.Copy{Name: "last", Of: last.In(number)}},
+	).Ops
+	if changed, copied := results[1], results[2]; changed.Code != fabric.OK || copied.Code != fabric.OK || copied.Attr.Mtime != before.Mtime {
+		t.Errorf("the change: %v; the copy: %v, with the time %d instead of %d", changed.Code, copied.Code, copied.Attr.Mtime, before.Mtime)
 	}
 }

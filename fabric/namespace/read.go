@@ -3,6 +3,8 @@ package namespace
 import (
 	"encoding/binary"
 	"iter"
+	"slices"
+	"strings"
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
@@ -107,10 +109,15 @@ func ListByCookie(v kv.View, dir fabric.Ino, from fabric.Cookie, n int) (page []
 	return fill(v, dir, page), true
 }
 
-// fill adds the inode numbers.
+// fill adds the inode numbers. It goes by name, which is the order of their records.
 func fill(v kv.View, dir fabric.Ino, page []Dirent) []Dirent {
+	byName := make([]*Dirent, len(page))
 	for i := range page {
-		page[i].Inode.Ino, _, _ = GetDentry(v, dir, page[i].Name)
+		byName[i] = &page[i]
+	}
+	slices.SortFunc(byName, func(a, b *Dirent) int { return strings.Compare(a.Name, b.Name) })
+	for _, e := range byName {
+		e.Inode.Ino, _, _ = GetDentry(v, dir, e.Name)
 	}
 	return page
 }

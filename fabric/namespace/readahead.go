@@ -11,7 +11,12 @@ import (
 // ReadingAhead returns a view that is faster for a walk through many inodes. Files of one directory usually have
 // neighbouring numbers, and a scan costs far less than a search for each record. v must not change meanwhile. The result is
 // read-only and not safe for concurrent use.
-func ReadingAhead(v kv.View) kv.View { return &aheadView{View: v, runs: map[[2]byte]*recordRun{}} }
+func ReadingAhead(v kv.View) kv.View {
+	if past, ok := v.(*snapshotRouter); ok {
+		return WithPast(ReadingAhead(past.View))
+	}
+	return &aheadView{View: v, runs: map[[2]byte]*recordRun{}}
+}
 
 // aheadView keeps one run of records for each kind of tree record, and one for the snapshots' copies of each kind.
 type aheadView struct {
@@ -31,12 +36,12 @@ const maxRun = 256
 
 // runAt returns a run that covers a key, or nil if records of its kind are not read ahead.
 func (v *aheadView) runAt(key []byte) *recordRun {
-	// A run stays within 256 inodes, so that it never has to pass many deleted records.
+	// A run stays within 256 inodes or one directory's names, so that it does not pass the deleted records of others.
 	shared := 8
 	switch {
 	case len(key) <= shared:
 		return nil
-	case key[0] == keyKept:
+	case key[0] == keyKept, key[0] == keyDentry:
 		shared++
 	case !ofTree(key[0]):
 		return nil
@@ -81,9 +86,12 @@ func (v *aheadView) Get(key []byte) ([]byte, bool) {
 	return nil, false
 }
 
-// Scan implements kv.View. It saves only the scans that would find nothing, as most searches for a snapshot's copy do.
+// Scan implements kv.View. It saves the searches for a snapshot's copy that would find nothing, as most do.
 func (v *aheadView) Scan(from, to []byte) iter.Seq2[[]byte, []byte] {
-	if r := v.runAt(from); r != nil && to != nil && bytes.Compare(to, r.to) <= 0 {
+	if len(from) == 0 || from[0] != keyKept || to == nil {
+		return v.View.Scan(from, to)
+	}
+	if r := v.runAt(from); r != nil && bytes.Compare(to, r.to) <= 0 {
 		if i, _ := slices.BinarySearchFunc(r.keys, from, bytes.Compare); i == len(r.keys) || bytes.Compare(r.keys[i], to) >= 0 {
 			return func(func([]byte, []byte) bool) {}
 		}

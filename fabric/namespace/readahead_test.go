@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"iter"
 	"math/rand/v2"
+	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/spokefs/spokefs/fabric"
@@ -57,5 +59,33 @@ func TestReadingAheadGivesTheSameRecordsWithFewSearches(t *testing.T) {
 	}
 	for _, ino := range random.Perm(inodes) {
 		compare(ino)
+	}
+}
+
+func TestASnapshotIsListedWithFewSearches(t *testing.T) {
+	const files = 1000
+	s := newSlots(t)
+	do := s.sender()
+	for _, name := range rand.New(rand.NewPCG(1, 2)).Perm(files) {
+		do(fileBy(fabric.Root(), fmt.Sprint(name), 0o600))
+	}
+	s.hub(&TakeSnapshot{Name: "v1", Root: fabric.RootIno})
+	do(&Remove{Dir: fabric.RootIno, Name: "500", Kind: fabric.RemoveFile, Who: fabric.Root()})
+	dir := fabric.RootIno.In(slices.Collect(Snapshots(&s.v))[0].Number)
+	list := func(v kv.View) []Dirent {
+		page, _ := ListByCookie(v, dir, 0, files)
+		for i := range page {
+			page[i].Inode, _ = GetPartial(v, page[i].Inode.Ino)
+		}
+		return page
+	}
+
+	counter := &searchCounter{View: &s.v}
+	got, want := list(ReadingAhead(WithPast(counter))), list(WithPast(&s.v))
+	if len(got) != files || !reflect.DeepEqual(got, want) {
+		t.Errorf("reading ahead lists %d files that differ from the %d without it", len(got), len(want))
+	}
+	if counter.searches > files/10 {
+		t.Errorf("%d searches for %d files", counter.searches, files)
 	}
 }
