@@ -97,6 +97,17 @@ func TestSpeedOnACloudsBucket(t *testing.T) {
 	}
 }
 
+// A direct read has no hub that reports its wait for the bucket, and read-ahead must still widen until it hides that wait.
+func TestDirectReadsUseManySlowConnections(t *testing.T) {
+	testenv.Long(t)
+	job := cloudJob{"direct", nearLink, 1, 512, fromBucket, plainClient, 0.2, 600}
+	synctest.Test(t, func(t *testing.T) {
+		h := job.prepare(t)
+		h.Bucket.Cloud = local.S3.Slower(12)
+		job.check(t, h)
+	})
+}
+
 // prepare returns a hub that has the files that the job reads.
 func (job cloudJob) prepare(t *testing.T) *local.Hub {
 	h := local.NewCloudHub(t, recipeMemory)

@@ -30,6 +30,27 @@ func TestInterleavedStreamsOutOfOrder(t *testing.T) {
 	}
 }
 
+// Each prediction costs a request, so a fast reader gets large ones early. A slow reader's would only delay other fetches.
+func TestAStreamAdvancesInStepsThatFitItsPace(t *testing.T) {
+	for name, c := range map[string]struct{ bytesPerSecond, least, most int64 }{
+		"fast": {100 << 20, maxStep, 2 * maxStep},
+		"slow": {1 << 20, request, 4 * request},
+	} {
+		var table Table
+		var sizes []int64
+		for off := int64(0); off < 64<<20; off += request {
+			at := fabric.Instant(0).Add(time.Duration(off) * time.Second / time.Duration(c.bytesPerSecond))
+			p := table.Observe(Read{At: at, Ino: 9, Off: off, Len: request, Size: 1 << 30}, 5*time.Millisecond, 256<<20)
+			if off >= 16<<20 && p.To > p.From {
+				sizes = append(sizes, p.To-p.From)
+			}
+		}
+		if slices.Min(sizes) < c.least || slices.Max(sizes) > c.most {
+			t.Errorf("a %s reader gets %d to %d bytes at a time", name, slices.Min(sizes), slices.Max(sizes))
+		}
+	}
+}
+
 func TestStridesPredictNothing(t *testing.T) {
 	var table Table
 	for i := range int64(100) {
