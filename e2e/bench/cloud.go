@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/spokefs/spokefs/e2e/local"
+	"github.com/spokefs/spokefs/fabric/system"
 )
 
 // cloudStore is a kind of bucket, and how many bytes a job moves at scale 1.
@@ -87,7 +88,7 @@ func (t *transfers) compareLargeFiles(ctx context.Context) error {
 type cloudRates struct{ direct, throughHub, juiceFS float64 }
 
 func (t *transfers) takeTurns(ctx context.Context, job cloudJob, store cloudStore) (cloudRates, error) {
-	systems := []coldMount{t.withDirectSpoke, t.withColdSpoke}
+	systems := []coldMount{t.coldSpoke(directGrant), t.coldSpoke(throughHubGrant)}
 	if t.cfg.Peers && hasJuiceFS() {
 		redis, addr, err := t.formatJuiceFS(ctx, t.store, t.dir)
 		if err != nil {
@@ -140,27 +141,30 @@ func (t *transfers) runCloudJob(ctx context.Context, mount coldMount, job cloudJ
 	}
 	unix.Sync() // or the disk would write what earlier jobs have left during this one
 	if store.slower > 0 {
-		t.store.front.Set(local.S3.Slower(store.slower))
+		slow := local.S3.Slower(store.slower)
+		slow.SlowEvery = 0 // one such request would take most of a job's time, and decide the result
+		t.store.front.Set(slow)
 	}
 	err = mount(ctx, measure)
 	return p, err
 }
 
-// withColdSpoke is a coldMount.
-func (t *transfers) withColdSpoke(ctx context.Context, use func(dir string) error) error {
-	spoke, err := t.spoke(ctx, nil)
-	if err != nil {
-		return err
-	}
-	err = use(t.mount(spoke))
-	return errors.Join(err, t.retire(spoke))
-}
+// The chart and Terraform give a spoke beside its hub direct reads and writes.
+var (
+	directGrant     = system.Grant{Namespace: portal, DirectReads: true, DirectWrites: true}
+	throughHubGrant = system.Grant{Namespace: portal}
+)
 
-// withDirectSpoke is a coldMount with direct reads and writes, as the chart and Terraform deploy one beside its hub.
-func (t *transfers) withDirectSpoke(ctx context.Context, use func(dir string) error) error {
-	t.direct = true
-	defer func() { t.direct = false }()
-	return t.withColdSpoke(ctx, use)
+// coldSpoke returns the coldMount of a new spoke with a grant.
+func (t *transfers) coldSpoke(grant system.Grant) coldMount {
+	return func(ctx context.Context, use func(dir string) error) error {
+		spoke, err := t.spokeWithGrant(ctx, nil, grant)
+		if err != nil {
+			return err
+		}
+		err = use(t.mount(spoke))
+		return errors.Join(err, t.retire(spoke))
+	}
 }
 
 func (t *transfers) withColdJuiceFS(ctx context.Context, redis string, use func(dir string) error) error {
@@ -217,7 +221,7 @@ func (t *transfers) compareTreeCopies(ctx context.Context) error {
 			return t.runTool(ctx, t.cfg.Binary, "cp", "-r", dir, portal+":/"+name, "--socket", filepath.Join(t.hub.data, "admin.sock"))
 		})
 		if err == nil {
-			err = t.withColdSpoke(ctx, func(mount string) error {
+			err = t.coldSpoke(throughHubGrant)(ctx, func(mount string) error {
 				_, err := readAll(ctx, plainReader(filepath.Join(mount, name)), files, readers)
 				return err
 			})

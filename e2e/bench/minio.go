@@ -29,6 +29,8 @@ type objectStore struct {
 
 	relay *httptest.Server // at Endpoint; nil if that is MinIO's own
 	front local.CloudFront
+
+	restoreTrust func() // undoes trustTestCertificate; nil without TLS
 }
 
 // startMinIO starts a server that keeps its data below dir. A relay makes it as slow as S3, unless the run asks for a plain store.
@@ -37,7 +39,9 @@ func (b *bench) startMinIO(ctx context.Context, program, dir string) (*objectSto
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return nil, err
 	}
+	s := &objectStore{}
 	if b.cfg.tls {
+		s.restoreTrust = rememberEnv("SSL_CERT_FILE", "AWS_CA_BUNDLE")
 		certs := "certs"
 		if !b.cfg.plainStore {
 			certs = "relay-certs" // TLS ends at the relay
@@ -57,7 +61,7 @@ func (b *bench) startMinIO(ctx context.Context, program, dir string) (*objectSto
 	if err := server.Start(ctx); err != nil {
 		return nil, err
 	}
-	s := &objectStore{MinIO: server}
+	s.MinIO = server
 	for _, bucket := range []string{"packs", "plain", "juicefs"} {
 		if _, err := s.Client().CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &bucket}); err != nil {
 			s.stop()
@@ -110,6 +114,22 @@ func (s *objectStore) stop() {
 	if s.relay != nil {
 		s.relay.CloseClientConnections()
 		s.relay.Close()
+	}
+	if s.restoreTrust != nil {
+		s.restoreTrust()
+	}
+}
+
+// rememberEnv returns a function that gives variables their present values back. An unset one becomes empty.
+func rememberEnv(names ...string) (restore func()) {
+	values := map[string]string{}
+	for _, name := range names {
+		values[name] = os.Getenv(name)
+	}
+	return func() {
+		for name, value := range values {
+			_ = os.Setenv(name, value) // it refuses only an invalid name
+		}
 	}
 }
 

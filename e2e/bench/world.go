@@ -78,7 +78,6 @@ type bench struct {
 	all       []*process // to stop, the last first
 	spokes    int
 	unlimited bool        // new spokes have the default memory, and not spokeMiB
-	direct    bool        // new spokes read and write the bucket themselves
 	allocs    float64     // of cached-read, below the front ends
 	peaks     []condition // of spoke-memory
 
@@ -272,11 +271,14 @@ func copyFile(to, from string) error {
 
 // spoke joins a new, cold spoke at a site, and mounts its portal. settings are further lines of its [spoke] table.
 func (b *bench) spoke(ctx context.Context, at *site, settings ...string) (*process, error) {
+	return b.spokeWithGrant(ctx, at, system.Grant{Namespace: portal}, settings...)
+}
+
+func (b *bench) spokeWithGrant(ctx context.Context, at *site, grant system.Grant, settings ...string) (*process, error) {
 	b.spokes++
 	name := fmt.Sprintf("sp%d", b.spokes)
 	data := filepath.Join(b.dir, name)
-	grants := []system.Grant{{Namespace: portal, DirectReads: b.direct, DirectWrites: b.direct}}
-	token, err := b.hub.admin.Token(ctx, admin.Join{Spoke: name, Grants: grants, TTL: time.Minute, Uses: 1})
+	token, err := b.hub.admin.Token(ctx, admin.Join{Spoke: name, Grants: []system.Grant{grant}, TTL: time.Minute, Uses: 1})
 	if err != nil {
 		return nil, err
 	}
