@@ -107,7 +107,8 @@ func (sh *Service) parkLostFiles(ctx context.Context) error {
 		outcome, err = sh.Fence.inStandbyBucket().ReadOutcome(ctx)
 		return err
 	}); err != nil {
-		return fmt.Errorf("the standby's bucket does not say that the promotion has finished: %w", err)
+		err = fmt.Errorf("the standby's bucket does not say that the promotion has finished: %w", err)
+		return errors.Join(append(errs, err)...)
 	}
 	var absent []string
 	for _, n := range replayed {
