@@ -6,7 +6,6 @@ import (
 
 	"google.golang.org/grpc/metadata"
 
-	"github.com/spokefs/spokefs/storage/transfer"
 	"github.com/spokefs/spokefs/storage/transfer/bottleneck"
 )
 
@@ -44,7 +43,7 @@ const usualGet = 100 * time.Millisecond
 // bucketTimeOf returns how much of the time of a direct read was a wait for the bucket. Read-ahead makes up for that wait with more
 // requests. Those help neither if a distant link is the limit, nor if the CPU is.
 func bucketTimeOf(took, rtt time.Duration, cpuFull bool) time.Duration {
-	if rtt >= transfer.FarHub {
+	if rtt >= bottleneck.FarHub {
 		return 0
 	}
 	if cpuFull {

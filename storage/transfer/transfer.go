@@ -4,7 +4,6 @@ package transfer
 import (
 	"context"
 	"iter"
-	"time"
 
 	"github.com/spokefs/spokefs/internal/bufpool"
 	"github.com/spokefs/spokefs/storage"
@@ -12,9 +11,6 @@ import (
 	"github.com/spokefs/spokefs/storage/transfer/delta"
 	"github.com/spokefs/spokefs/storage/transfer/slicing"
 )
-
-// FarHub is the round-trip time from which a hub counts as far.
-const FarHub = 10 * time.Millisecond
 
 // Blobs stores the blobs of one namespace, which is the scope of deduplication. It has no Delete, because the hub collects whole
 // packs. It must be safe for concurrent use.

@@ -10,6 +10,9 @@ import (
 	"time"
 )
 
+// FarHub is the round-trip time from which a hub counts as far, so that the link may be the bottleneck.
+const FarHub = 10 * time.Millisecond
+
 // Part is a part of the path from the bucket to a reader.
 type Part uint8
 

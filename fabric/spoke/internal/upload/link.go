@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/spoke/internal/remote"
-	"github.com/spokefs/spokefs/storage/transfer"
+	"github.com/spokefs/spokefs/storage/transfer/bottleneck"
 )
 
 // Link is the way to the hub, whichever session is current.
@@ -31,7 +31,7 @@ func (l Link) network() measured {
 	return m
 }
 
-func (l Link) isFar() bool { return l.RoundTrip() >= transfer.FarHub }
+func (l Link) isFar() bool { return l.RoundTrip() >= bottleneck.FarHub }
 
 // IsLimit implements content.Config.DensePays.
 func (l Link) IsLimit() bool {
