@@ -42,7 +42,7 @@ func (c *exportArgs) showResult(job *admin.Export) error {
 	case job.State == admin.ExportPaused:
 		return errors.New("the export was paused")
 	case job.Skipped > 0:
-		return fmt.Errorf("%d files or directories were not exported; the log names all of them", job.Skipped)
+		return fmt.Errorf("the export has left out %s, which the log names", counted(job.Skipped, "path"))
 	}
 	return err
 }

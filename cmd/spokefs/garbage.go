@@ -49,7 +49,7 @@ func (c *gcCmd) Run(ctx context.Context) error {
 	}
 	err = c.show(g, func() { printGarbage(g) })
 	if g.MissingPacks > 0 {
-		return fmt.Errorf("gc: %d packs are missing from the bucket", g.MissingPacks)
+		return fmt.Errorf("gc: the bucket lacks %s", counted(g.MissingPacks, "pack"))
 	}
 	return err
 }

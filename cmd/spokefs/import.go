@@ -201,7 +201,7 @@ func (c *importCmd) watch(ctx context.Context, node *admin.Client, r *admin.Impo
 
 // importProgress formats an import's progress. There is no total, because a bucket does not report its size.
 func importProgress(i *namespace.Import) string {
-	line := fmt.Sprintf("%s: %d objects, %s", i.Stage, i.Listed, size(i.Bytes))
+	line := fmt.Sprintf("%s: %s, %s", i.Stage, counted(i.Listed, "object"), size(i.Bytes))
 	if i.Paused && i.Stage == namespace.ImportDone {
 		line = "paused when " + line
 	} else if i.Paused {

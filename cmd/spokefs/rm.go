@@ -89,7 +89,7 @@ func showFilesLeft(ctx context.Context, node *admin.Client, p portalPath) {
 		began := time.Now()
 		if left, err := node.DiskUsage(ctx, tree); err == nil {
 			total = max(total, left.Total.Files)
-			bar.Set(total-left.Total.Files, total, fmt.Sprintf("%d files to go", left.Total.Files))
+			bar.Set(total-left.Total.Files, total, counted(left.Total.Files, "file")+" to go")
 		}
 		retry.Sleep(ctx, max(time.Second, 4*time.Since(began))) // counting walks the tree
 	}

@@ -217,7 +217,7 @@ func printNamespaces(all []admin.Namespace) {
 	for _, n := range all {
 		printWriteBack(&n)
 		if n.Spoke != nil && n.Spoke.WaitingJobs > 0 { // no finding, because a first epoch rightly does
-			printf("%s: %d jobs mostly wait for data; 'spokefs jobs' says why\n", n.Name, n.Spoke.WaitingJobs)
+			printf("%s: %s mostly waiting for data; 'spokefs jobs' says why\n", n.Name, counted(n.Spoke.WaitingJobs, "job"))
 		}
 		for _, spoke := range slices.Sorted(maps.Keys(n.Added)) {
 			printf("%s: spoke %s has used %s of its grant\n", n.Name, spoke, size(n.Added[spoke]))

@@ -187,7 +187,7 @@ func (o output) followWarm(ctx context.Context, n admin.Warmer, id int, cancel b
 		outcome = "cached and pinned"
 	}
 	if job.Site {
-		outcome += fmt.Sprintf(" on %d nodes", job.Nodes)
+		outcome += " on " + counted(job.Nodes, "node")
 	}
 	printf("job %d: %s (%s) %s\n", id, counted(job.Files, "file"), size(job.Bytes), outcome)
 	if job.OverBudget > 0 {
