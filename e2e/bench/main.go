@@ -66,8 +66,7 @@ func Main() int {
 	if *steps != "" {
 		cfg.Steps = strings.Split(*steps, ",")
 	}
-	if flag.NArg() > 0 || cfg.page != "" && *steps != "" && *steps != "copying" || cfg.Scale <= 0 || cfg.Scale > 10 || cfg.Mbit <= 0 ||
-		cfg.Turns < 1 {
+	if flag.NArg() > 0 || cfg.Scale <= 0 || cfg.Scale > 10 || cfg.Mbit <= 0 || cfg.Turns < 1 {
 		flag.Usage()
 		return 2
 	}
@@ -82,7 +81,7 @@ func Main() int {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		return 1
 	}
-	if cfg.page != "" && *steps == "" {
+	if cfg.page != "" && *steps != "copying" { // that step writes its own
 		if err := replace(cfg.page, r.summary("measured", condition.cell)); err != nil {
 			fmt.Fprintln(os.Stderr, "bench:", err)
 			return 1

@@ -18,12 +18,12 @@ $(sort bin/spokefs-$(CPU_BASELINE) bin/spokefs-$(WITHOUT_DELTAS)): bin/spokefs-%
 	tree=$$(mktemp -d) && trap 'rm -rf "$$tree"' EXIT && git archive $* | tar -x -C "$$tree" && \
 		$(GO) -C "$$tree" build -o '$(CURDIR)/$@' ./cmd/spokefs
 
-# A trial on a smaller data set does not touch the page.
+# A run with a smaller data set or further flags does not touch the page, unless BENCH has -page.
 bench: build ## run the benchmarks and update docs/benchmarks/reads-and-writes.md (SCALE=0.05: a trial; BENCH="more flags")
 	cd e2e/bench/gonfs && $(GO) build -trimpath -o ../../../bin/gonfs .
 	$(GO) build -trimpath -o bin/bench ./e2e/bench/run
 	tools=$$(e2e/tools.sh bench) && eval "$$tools" && ./bin/bench -scale $(SCALE) -gonfs bin/gonfs \
-		$(if $(filter 1,$(SCALE)),-page docs/benchmarks/reads-and-writes.md) $(BENCH)
+		$(or $(BENCH),$(if $(filter 1,$(SCALE)),-page docs/benchmarks/reads-and-writes.md))
 
 bench-copying: build ## time a PyTorch job over FUSE and NFS, and after rclone copy; write its chart and table (as root; a trial: SCALE=0.05)
 	$(GO) build -trimpath -o bin/bench ./e2e/bench/run
