@@ -28,13 +28,18 @@ type aheadView struct {
 type recordRun struct {
 	from, to     []byte
 	keys, values [][]byte
-	uses         int
+	uses         int // searches that it has saved
+	// After a run that has saved none, as in a random order, the next pause searches go straight to the store, whose Bloom
+	// filters help a Get but not a scan. paused counts them.
+	pause, paused int
 }
 
-// maxRun limits the records of a run.
-const maxRun = 256
+const (
+	maxRun   = 256 // records
+	maxPause = 32  // searches
+)
 
-// runAt returns a run that covers a key, or nil if records of its kind are not read ahead.
+// runAt returns a run that covers a key, or nil if the key is not worth one.
 func (v *aheadView) runAt(key []byte) *recordRun {
 	// A run stays within 256 inodes or one directory's names, so that it does not pass the deleted records of others.
 	shared := 8
@@ -54,6 +59,13 @@ func (v *aheadView) runAt(key []byte) *recordRun {
 	case bytes.Compare(r.from, key) <= 0 && bytes.Compare(key, r.to) < 0:
 		r.uses++
 		return r
+	case r.uses > 0:
+		r.pause = 0
+	case r.paused < r.pause:
+		r.paused++
+		return nil
+	default:
+		r.pause = min(2*r.pause+1, maxPause)
 	}
 	r.read(v.View, key, after(key[:shared]))
 	return r
@@ -62,7 +74,7 @@ func (v *aheadView) runAt(key []byte) *recordRun {
 // read replaces the run. Its length follows the use of the last one, so that a random order reads little in vain.
 func (r *recordRun) read(v kv.View, from, to []byte) {
 	length := min(2+4*r.uses, maxRun)
-	*r = recordRun{from: slices.Clone(from), to: to, keys: r.keys[:0], values: r.values[:0]}
+	*r = recordRun{from: slices.Clone(from), to: to, keys: r.keys[:0], values: r.values[:0], pause: r.pause}
 	for key, value := range v.Scan(from, to) {
 		if len(r.keys) == length {
 			r.to = slices.Clone(key)

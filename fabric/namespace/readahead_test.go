@@ -15,7 +15,7 @@ import (
 // searchCounter counts the calls that reach a view.
 type searchCounter struct {
 	kv.View
-	searches int
+	searches, scans int
 }
 
 func (c *searchCounter) Get(key []byte) ([]byte, bool) {
@@ -25,6 +25,7 @@ func (c *searchCounter) Get(key []byte) ([]byte, bool) {
 
 func (c *searchCounter) Scan(from, to []byte) iter.Seq2[[]byte, []byte] {
 	c.searches++
+	c.scans++
 	return c.View.Scan(from, to)
 }
 
@@ -59,6 +60,25 @@ func TestReadingAheadGivesTheSameRecordsWithFewSearches(t *testing.T) {
 	}
 	for _, ino := range random.Perm(inodes) {
 		compare(ino)
+	}
+}
+
+// Prefetch asks for the inodes of a shuffled epoch.
+func TestARandomOrderMakesFewScans(t *testing.T) {
+	const inodes, wanted = 100_000, 1000
+	plain := &kv.Mem{}
+	for ino := range fabric.Ino(inodes) {
+		plain.Set(inoKey(keyInode, ino), []byte("inode"))
+	}
+	counter := &searchCounter{View: plain}
+	ahead := ReadingAhead(counter)
+	for _, ino := range rand.New(rand.NewPCG(1, 2)).Perm(inodes)[:wanted] {
+		if _, ok := ahead.Get(inoKey(keyInode, fabric.Ino(ino))); !ok {
+			t.Fatalf("inode %d is missing", ino)
+		}
+	}
+	if counter.scans > wanted/20 {
+		t.Errorf("%d scans for %d inodes", counter.scans, wanted)
 	}
 }
 
