@@ -10,6 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/hub/hubnode"
+	"github.com/spokefs/spokefs/internal/plural"
 )
 
 type hubBackup struct {
@@ -119,7 +120,7 @@ func (c *hubRestore) verify(ctx context.Context, cfg config.Hub) error {
 		}
 	})
 	if len(found) > 0 {
-		return fmt.Errorf("the backup of %s has %s", taken, counted(len(found), "problem"))
+		return fmt.Errorf("the backup of %s has %s", taken, plural.Count(len(found), "problem"))
 	}
 	return err
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/hub/hubnode"
+	"github.com/spokefs/spokefs/internal/plural"
 )
 
 // exportArgs are what 'export' and 'hub export' have in common.
@@ -42,7 +43,7 @@ func (c *exportArgs) showResult(job *admin.Export) error {
 	case job.State == admin.ExportPaused:
 		return errors.New("the export was paused")
 	case job.Skipped > 0:
-		return fmt.Errorf("the export has left out %s, which the log names", counted(job.Skipped, "path"))
+		return fmt.Errorf("the export has left out %s, which the log names", plural.Count(job.Skipped, "path"))
 	}
 	return err
 }
@@ -120,7 +121,7 @@ func watchExport(ctx context.Context, hub *admin.Client, ns string, job *admin.E
 }
 
 func exportProgress(e *admin.Export) string {
-	line := fmt.Sprintf("%s: %s, %s, %d sent (%s)", e.State, counted(e.Files, "file"), size(e.Bytes), e.Sent, size(e.SentBytes))
+	line := fmt.Sprintf("%s: %s, %s, %d sent (%s)", e.State, plural.Count(e.Files, "file"), size(e.Bytes), e.Sent, size(e.SentBytes))
 	if e.Removed > 0 {
 		line += fmt.Sprintf(", %d removed", e.Removed)
 	}

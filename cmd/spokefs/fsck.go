@@ -10,6 +10,7 @@ import (
 	"github.com/spokefs/spokefs/cmd/spokefs/node"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/hub/hubnode"
+	"github.com/spokefs/spokefs/internal/plural"
 )
 
 type fsckCmd struct {
@@ -45,7 +46,7 @@ func (c *fsckCmd) Run(ctx context.Context) error {
 		}
 	}
 	if err == nil && left > 0 {
-		err = fmt.Errorf("fsck: %s", counted(left, "problem"))
+		err = fmt.Errorf("fsck: %s", plural.Count(left, "problem"))
 	}
 	return errors.Join(err, c.show(object{"clean": err == nil, "problems": orEmpty(found)}, func() {
 		for _, p := range found {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/internal/plural"
 )
 
 type gcCmd struct {
@@ -49,7 +50,7 @@ func (c *gcCmd) Run(ctx context.Context) error {
 	}
 	err = c.show(g, func() { printGarbage(g) })
 	if g.MissingPacks > 0 {
-		return fmt.Errorf("gc: the bucket lacks %s", counted(g.MissingPacks, "pack"))
+		return fmt.Errorf("gc: the bucket lacks %s", plural.Count(g.MissingPacks, "pack"))
 	}
 	return err
 }

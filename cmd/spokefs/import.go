@@ -11,6 +11,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/plural"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -137,7 +138,7 @@ func (c *importCmd) Run(ctx context.Context) error {
 		return errors.New("the import was paused")
 	case job.Unreadable > 0:
 		return fmt.Errorf("%s could not be migrated, so keep the source; see 'spokefs fsck' and the hub's log",
-			counted(job.Unreadable, "file"))
+			plural.Count(job.Unreadable, "file"))
 	case job.Listed == 0:
 		notef("found nothing to import below %s/", strings.TrimSuffix(c.Source, "/"))
 	case job.Active() && !c.JSON:
@@ -173,7 +174,8 @@ func printImport(job *namespace.Import) {
 		printLine("skipped", note)
 	}
 	if job.Archived > 0 {
-		printf("%d objects are archived: reading their files fails until they are restored in the source bucket\n", job.Archived)
+		printf("the source bucket has %s, whose content cannot be read until it is restored there\n",
+			plural.Count(job.Archived, "archived object"))
 	}
 }
 
@@ -201,7 +203,7 @@ func (c *importCmd) watch(ctx context.Context, node *admin.Client, r *admin.Impo
 
 // importProgress formats an import's progress. There is no total, because a bucket does not report its size.
 func importProgress(i *namespace.Import) string {
-	line := fmt.Sprintf("%s: %s, %s", i.Stage, counted(i.Listed, "object"), size(i.Bytes))
+	line := fmt.Sprintf("%s: %s, %s", i.Stage, plural.Count(i.Listed, "object"), size(i.Bytes))
 	if i.Paused && i.Stage == namespace.ImportDone {
 		line = "paused when " + line
 	} else if i.Paused {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spokefs/spokefs/internal/plural"
 	"github.com/spokefs/spokefs/prefetch"
 	"github.com/spokefs/spokefs/storage/transfer/bottleneck"
 )
@@ -54,7 +55,7 @@ func printJob(j *prefetch.Job) {
 	if j.ID == 0 {
 		printf("\noutside data sets\n")
 	} else {
-		printf("\njob %d: %q, %s, %s\n  %s", j.ID, j.Path, counted(j.Files, "file"), size(j.Bytes), j.Pattern)
+		printf("\njob %d: %q, %s, %s\n  %s", j.ID, j.Path, plural.Count(j.Files, "file"), size(j.Bytes), j.Pattern)
 		if j.Epoch > 0 {
 			printf("; epoch %d", j.Epoch)
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/internal/notice"
+	"github.com/spokefs/spokefs/internal/plural"
 )
 
 type namespaceRemove struct {
@@ -50,7 +51,8 @@ func (c *namespaceRemove) Run(ctx context.Context) error {
 	return c.show(r, func() {
 		printf("removed namespace %s; its %d objects (%s) under %s %s the bucket\n", c.Name, r.Objects, size(r.Bytes), r.Prefix, fate)
 		if r.Purging > 0 {
-			printf("%d spokes are deleting their copies; 'spokefs residency show %s' says which have confirmed\n", r.Purging, c.Name)
+			printf("copies are being deleted at %s; 'spokefs residency show %s' says which have confirmed\n",
+				plural.Count(r.Purging, "spoke"), c.Name)
 			if who, _ := c.identity(ctx); who.Tenant != "" {
 				notef("ask the hub's administrator to run that, because your roles in %s have ended with it", c.Name)
 			}

@@ -120,14 +120,6 @@ func table(rows [][]string) {
 	w.Flush()
 }
 
-// counted puts a number before a noun whose plural ends in s.
-func counted[N int | int64 | uint64](n N, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return fmt.Sprintf("%d %s", n, noun)
-}
-
 // size formats a number of bytes.
 func size(n int64) string {
 	const units = "KMGTP"

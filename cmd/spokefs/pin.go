@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/internal/plural"
 )
 
 type pinCmd struct {
@@ -59,7 +60,7 @@ func (c *evictCmd) Run(ctx context.Context) error {
 		return err
 	}
 	return c.show(e, func() {
-		printf("evicted %s of %s\n", size(e.Bytes), counted(e.Files, "file"))
+		printf("evicted %s of %s\n", size(e.Bytes), plural.Count(e.Files, "file"))
 		if e.PinnedBytes > 0 {
 			printf("%s are pinned and stay\n", size(e.PinnedBytes))
 		}

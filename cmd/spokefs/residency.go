@@ -11,6 +11,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/plural"
 	"github.com/spokefs/spokefs/internal/retry"
 )
 
@@ -227,10 +228,11 @@ func siteNote(s admin.ResidencySite) string {
 func nodeNote(n admin.ResidencyNode) string {
 	notes := []string{n.Problem}
 	if n.UnpublishedFiles > 0 {
-		notes = append(notes, fmt.Sprintf("unpublished writes to %s (%s)", counted(n.UnpublishedFiles, "file"), size(n.UnpublishedBytes)))
+		files := plural.Count(n.UnpublishedFiles, "file")
+		notes = append(notes, fmt.Sprintf("unpublished writes to %s (%s)", files, size(n.UnpublishedBytes)))
 	}
 	if n.DiscardedFiles > 0 {
-		notes = append(notes, "discarded the writes to "+counted(n.DiscardedFiles, "file"))
+		notes = append(notes, "discarded the writes to "+plural.Count(n.DiscardedFiles, "file"))
 	}
 	if n.Encrypted {
 		notes = append(notes, "encrypted")

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/internal/plural"
 )
 
 type revokeCmd struct {
@@ -65,7 +66,8 @@ func printWriteBack(n *admin.Namespace) {
 	if n.CopyAt != "" {
 		printf("%s: durable=spoke, with a second copy of the journal at %s\n", n.Name, n.CopyAt)
 	} else if n.Journal != "" {
-		printf("%s: durable=spoke on a %s journal; %d files and directories depend on it now\n", n.Name, n.Journal, n.SingleCopy)
+		printf("%s: durable=spoke on a %s journal; it now has the only copy of %s\n",
+			n.Name, n.Journal, plural.Count(n.SingleCopy, "changed path"))
 	}
 	if len(n.Held) == 0 {
 		return

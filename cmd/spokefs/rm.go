@@ -13,6 +13,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/plural"
 	"github.com/spokefs/spokefs/internal/retry"
 )
 
@@ -89,7 +90,7 @@ func showFilesLeft(ctx context.Context, node *admin.Client, p portalPath) {
 		began := time.Now()
 		if left, err := node.DiskUsage(ctx, tree); err == nil {
 			total = max(total, left.Total.Files)
-			bar.Set(total-left.Total.Files, total, counted(left.Total.Files, "file")+" to go")
+			bar.Set(total-left.Total.Files, total, plural.Count(left.Total.Files, "file")+" to go")
 		}
 		retry.Sleep(ctx, max(time.Second, 4*time.Since(began))) // counting walks the tree
 	}

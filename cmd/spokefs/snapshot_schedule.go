@@ -15,6 +15,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/internal/notice"
+	"github.com/spokefs/spokefs/internal/plural"
 )
 
 type snapshotSchedule struct {
@@ -75,7 +76,7 @@ func (c *snapshotSchedule) confirm(ctx context.Context, tiers []namespace.Tier) 
 	if len(doomed) == 0 || c.Yes || c.JSON || !term.IsTerminal(int(os.Stdin.Fd())) {
 		return nil
 	}
-	yes, err := askYes(ctx, fmt.Sprintf("Replace the schedule, and remove %s for good?", counted(len(doomed), "snapshot")))
+	yes, err := askYes(ctx, fmt.Sprintf("Replace the schedule, and remove %s for good?", plural.Count(len(doomed), "snapshot")))
 	if err == nil && !yes {
 		return errors.New("nothing was changed")
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/internal/plural"
 )
 
 type spokeAttach struct {
@@ -94,7 +95,7 @@ func (c *spokeDrain) Run(ctx context.Context) error {
 		return err
 	}
 	return c.show(d, func() {
-		printf("handed over %s and published %s; the node can be stopped\n", size(d.Bytes), counted(d.Files, "file"))
+		printf("handed over %s and published %s; the node can be stopped\n", size(d.Bytes), plural.Count(d.Files, "file"))
 	})
 }
 
@@ -122,7 +123,7 @@ func (c *spokeDrain) check(ctx context.Context) error {
 func onlyAtNode(s *admin.Status) (risks []string) {
 	for _, n := range s.Namespaces {
 		if changes := n.Dirty + n.Steps; changes > 0 {
-			risks = append(risks, fmt.Sprintf("%s (%s) in %s", counted(changes, "unpublished change"), size(n.Bytes), n.Name))
+			risks = append(risks, fmt.Sprintf("%s (%s) in %s", plural.Count(changes, "unpublished change"), size(n.Bytes), n.Name))
 		}
 	}
 	if s.SiteCache != nil {

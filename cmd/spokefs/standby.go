@@ -19,6 +19,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
 	"github.com/spokefs/spokefs/fabric/hub/hubnode"
+	"github.com/spokefs/spokefs/internal/plural"
 )
 
 type hubStandby struct {
@@ -87,7 +88,7 @@ func (c *hubStandby) verify(ctx context.Context, cfg config.Hub) error {
 		}
 	})
 	if len(found) > 0 {
-		return fmt.Errorf("the copy has %s; the hub copies missing packs again once per hub.collect", counted(len(found), "problem"))
+		return fmt.Errorf("the copy has %s; the hub copies missing packs again once per hub.collect", plural.Count(len(found), "problem"))
 	}
 	return err
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/internal/plural"
 )
 
 type statusCmd struct {
@@ -148,7 +149,8 @@ func printCaches(s *admin.Status) {
 		printf("hub cache %s of %s, %d hits, %d corrupt\n", size(c.Bytes), size(c.Limit), c.Hits, c.Corrupt)
 	}
 	if c := s.SiteCache; c != nil {
-		printf("site cache %s on %d nodes; %s received from them, %s sent\n", size(c.Bytes), c.Nodes, size(c.Received), size(c.Sent))
+		printf("site cache %s on %s; %s received from them, %s sent\n",
+			size(c.Bytes), plural.Count(c.Nodes, "node"), size(c.Received), size(c.Sent))
 		for _, p := range c.Avoided {
 			printf("  avoiding %s at %s: %s\n", p.Name, p.Address, p.Reason)
 		}
@@ -217,7 +219,7 @@ func printNamespaces(all []admin.Namespace) {
 	for _, n := range all {
 		printWriteBack(&n)
 		if n.Spoke != nil && n.Spoke.WaitingJobs > 0 { // no finding, because a first epoch rightly does
-			printf("%s: %s mostly waiting for data; 'spokefs jobs' says why\n", n.Name, counted(n.Spoke.WaitingJobs, "job"))
+			printf("%s: %s mostly waiting for data; 'spokefs jobs' says why\n", n.Name, plural.Count(n.Spoke.WaitingJobs, "job"))
 		}
 		for _, spoke := range slices.Sorted(maps.Keys(n.Added)) {
 			printf("%s: spoke %s has used %s of its grant\n", n.Name, spoke, size(n.Added[spoke]))

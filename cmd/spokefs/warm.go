@@ -9,6 +9,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric/admin"
 	"github.com/spokefs/spokefs/fabric/config"
+	"github.com/spokefs/spokefs/internal/plural"
 )
 
 type warmCmd struct {
@@ -187,11 +188,11 @@ func (o output) followWarm(ctx context.Context, n admin.Warmer, id int, cancel b
 		outcome = "cached and pinned"
 	}
 	if job.Site {
-		outcome += " on " + counted(job.Nodes, "node")
+		outcome += " on " + plural.Count(job.Nodes, "node")
 	}
-	printf("job %d: %s (%s) %s\n", id, counted(job.Files, "file"), size(job.Bytes), outcome)
+	printf("job %d: %s (%s) %s\n", id, plural.Count(job.Files, "file"), size(job.Bytes), outcome)
 	if job.OverBudget > 0 {
-		printf("%s did not fit the budget\n", counted(job.OverBudget, "more file"))
+		printf("%s did not fit the budget\n", plural.Count(job.OverBudget, "more file"))
 	}
 	return nil
 }

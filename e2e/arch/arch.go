@@ -42,6 +42,7 @@ var table = map[string]rule{
 	"internal/notice":     {},
 	"internal/partial":    {},
 	"internal/percore":    {},
+	"internal/plural":     {pure: true},
 	"internal/randperm":   {pure: true},
 	"internal/recent":     {},
 	"internal/retry":      {},
@@ -449,9 +450,10 @@ var table = map[string]rule{
 var hooks = []string{
 	"cache/plaincopy", "fabric/budget", "fabric/caller", "fabric/observe", "internal/atomicfile", "internal/bufpool",
 	"internal/crash", "internal/hedge", "internal/inflight", "internal/invariant", "internal/lent", "internal/longlock",
-	"internal/mountinfo", "internal/notice", "internal/partial", "internal/percore", "internal/recent", "internal/retry",
-	"internal/stack", "internal/stall", "internal/throttle", "internal/waits", "storage/transfer", "storage/transfer/bottleneck",
-	"storage/transfer/delta", "storage/transfer/direct", "storage/transfer/slicing", "storage/transfer/wanlimit",
+	"internal/mountinfo", "internal/notice", "internal/partial", "internal/percore", "internal/plural", "internal/recent",
+	"internal/retry", "internal/stack", "internal/stall", "internal/throttle", "internal/waits", "storage/transfer",
+	"storage/transfer/bottleneck", "storage/transfer/delta", "storage/transfer/direct", "storage/transfer/slicing",
+	"storage/transfer/wanlimit",
 }
 
 // testOnly may be imported by any test, and by nothing else outside e2e.

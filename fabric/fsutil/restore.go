@@ -13,6 +13,7 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/internal/notice"
+	"github.com/spokefs/spokefs/internal/plural"
 )
 
 // Restore copies a file or tree from a snapshot to a path, sharing its content. Files at the destination are
@@ -164,7 +165,7 @@ func (r *restorer) lostError() error {
 	if r.lost == 0 {
 		return nil
 	}
-	what := fmt.Sprintf("all is restored but %d files whose content in the snapshot is lost, such as", r.lost)
+	what := fmt.Sprintf("all is restored but %s whose content in the snapshot is lost, such as", plural.Count(r.lost, "file"))
 	return withOp(what, r.firstLost)
 }
 

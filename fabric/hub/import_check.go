@@ -10,6 +10,7 @@ import (
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/plural"
 	"github.com/spokefs/spokefs/internal/retry"
 	"github.com/spokefs/spokefs/storage"
 )
@@ -189,8 +190,8 @@ func (n *Namespace) FinishImport(ctx context.Context, id namespace.ImportID, for
 	case job.Stage != namespace.ImportDone || job.Added+job.Updated+job.Migrated > 0:
 		why = errors.New("the last run has not shown the source to be unchanged: stop its writers, and try again")
 	case job.Skipped > 0:
-		why = fmt.Errorf("%d objects were not imported, such as %s. To give them up, add them to the --exclude patterns, or use --force",
-			job.Skipped, job.Notes[0])
+		why = fmt.Errorf("the import has left out %s, such as %s. To accept that, use --exclude patterns or --force",
+			plural.Count(job.Skipped, "object"), job.Notes[0])
 	}
 	if why != nil {
 		return &fabric.Error{Op: "the source is still needed", Code: fabric.Precondition, Err: errors.Join(why, outage)}

@@ -163,7 +163,7 @@ func badRequestsHarmNothing(c *cluster) {
 	c.wantPinned(odd)
 	c.must(os.Remove(filepath.Join(c.mount, "huge")))
 
-	report := text.end().wantReport("pinned 1 files", `\x1b[2J\nforged line": not pinned`, "it needs 56.0 MiB",
+	report := text.end().wantReport("pinned 1 file,", `\x1b[2J\nforged line": not pinned`, "it needs 56.0 MiB",
 		`"/etc": not pinned: it is not on a FUSE mount`, `--help": not pinned`)
 	if all := report + c.contentOf(c.dir+"/syslog"); strings.Contains(all, "\x1b") || strings.Contains(all, "\nforged") {
 		c.Errorf("the job's text is not escaped in %q", all)

@@ -13,6 +13,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/hub/hubnode/internal/trees"
 	"github.com/spokefs/spokefs/fabric/kv"
 	"github.com/spokefs/spokefs/fabric/namespace"
+	"github.com/spokefs/spokefs/internal/plural"
 	"github.com/spokefs/spokefs/storage"
 )
 
@@ -150,7 +151,7 @@ func countFailingTransfers(v kv.View, counts *admin.HubCounts) {
 	for e := range namespace.Exports(v) {
 		why := e.Error
 		if why == "" && e.Every != 0 && e.LastSkipped > 0 && e.State != namespace.ExportPaused {
-			why = fmt.Sprintf("its last run skipped %d files", e.LastSkipped)
+			why = "its last run skipped " + plural.Count(e.LastSkipped, "file")
 		}
 		if why != "" {
 			counts.FailingExports++

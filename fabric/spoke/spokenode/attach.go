@@ -22,6 +22,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/identity"
 	"github.com/spokefs/spokefs/fabric/spoke/spokenode/internal/mirror"
 	"github.com/spokefs/spokefs/fabric/system"
+	"github.com/spokefs/spokefs/internal/plural"
 	"github.com/spokefs/spokefs/internal/retry"
 	"github.com/spokefs/spokefs/storage/disk"
 )
@@ -340,7 +341,7 @@ func (h *furtherHub) publishAll(ctx context.Context) error {
 	for name, sp := range h.ownNamespaces() {
 		if st := sp.Status(); st.Dirty > 0 {
 			if err := sp.FlushAll(ctx); err != nil {
-				return fmt.Errorf("%d files of %s have unpublished data: %w", st.Dirty, name, err)
+				return fmt.Errorf("%s has unpublished data in %s: %w", name, plural.Count(st.Dirty, "file"), err)
 			}
 		}
 	}

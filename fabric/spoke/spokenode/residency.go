@@ -14,6 +14,7 @@ import (
 	"github.com/spokefs/spokefs/fabric/access/accesslog"
 	"github.com/spokefs/spokefs/fabric/system"
 	"github.com/spokefs/spokefs/fabric/wire"
+	"github.com/spokefs/spokefs/internal/plural"
 	"github.com/spokefs/spokefs/storage/disk"
 )
 
@@ -297,8 +298,8 @@ func (s *Node) purgeProblems() (problems []string) {
 			problems = append(problems,
 				fmt.Sprintf("cannot purge namespace %s, which a residency rule bars: %s", o.Namespace, report.Problem))
 		case report.Files > 0:
-			problems = append(problems, fmt.Sprintf("a residency rule bars namespace %s, and %d files have unpublished writes here: "+
-				"see 'spokefs residency show %[1]s' at the hub", o.Namespace, report.Files))
+			problems = append(problems, fmt.Sprintf("a residency rule bars namespace %s, and this node has unpublished writes to %s: "+
+				"see 'spokefs residency show %[1]s' at the hub", o.Namespace, plural.Count(report.Files, "file")))
 		}
 	}
 	return problems

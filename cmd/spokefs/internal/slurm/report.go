@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/internal/plural"
 )
 
 // counts is what a spoke has done for all of its clients since it started.
@@ -54,7 +55,7 @@ func outcome(p pathRecord, pins []admin.WarmJob) string {
 	case pin.Error != "":
 		return "the pin failed while the job ran: " + escape(pin.Error)
 	}
-	text := fmt.Sprintf("pinned %d files, %s", pin.Files, mebibytes(pin.Bytes))
+	text := fmt.Sprintf("pinned %s, %s", plural.Count(pin.Files, "file"), mebibytes(pin.Bytes))
 	if pin.OverBudget > 0 {
 		text += fmt.Sprintf("; %d more did not fit the budget", pin.OverBudget)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spokefs/spokefs/fabric/admin"
+	"github.com/spokefs/spokefs/internal/plural"
 )
 
 // Kind is one kind of problem.
@@ -367,8 +368,8 @@ func (f *findings) checkNamespace(n *admin.Namespace) {
 	}
 	if n.GrantWithdrawn {
 		f.add(grantWithdrawn, n.Name,
-			"the hub has withdrawn this spoke's grant for %s: its clients are refused, and %d files are unpublished",
-			n.Name, n.Dirty)
+			"the hub has withdrawn this spoke's grant for %s: its clients are refused, and it has %s",
+			n.Name, plural.Count(n.Dirty, "unpublished file"))
 	} else if lapsed(n) {
 		f.add(leaseLapsed, n.Name, "the lease on %s lapsed %v ago: clients wait, fail or read stale data, as each portal says",
 			n.Name, n.Lapsed.Round(time.Second))
