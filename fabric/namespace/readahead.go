@@ -9,10 +9,11 @@ import (
 )
 
 // ReadingAhead returns a view that is faster for a walk through many inodes. Files of one directory usually have
-// neighbouring numbers, and a scan costs far less than a search for each record. v must not change meanwhile. The result is
-// read-only and not safe for concurrent use.
+// neighbouring numbers, and a scan costs far less than a search for each record. The result may miss later
+// changes to v, so it is right only for records that do not change, such as those of a snapshot. It is read-only and not safe
+// for concurrent use.
 func ReadingAhead(v kv.View) kv.View {
-	if past, ok := v.(*snapshotRouter); ok {
+	if past, ok := v.(*snapshotRouter); ok { // runs must be of the stored records, which lie below it
 		return WithPast(ReadingAhead(past.View))
 	}
 	return &aheadView{View: v, runs: map[[2]byte]*recordRun{}}
@@ -29,9 +30,10 @@ type recordRun struct {
 	from, to     []byte
 	keys, values [][]byte
 	uses         int // searches that it has saved
-	// After a run that has saved none, as in a random order, the next pause searches go straight to the store, whose Bloom
-	// filters help a Get but not a scan. paused counts them.
-	pause, paused int
+
+	// In a random order, runs save nothing, and a Get is cheaper than a scan because the store's Bloom filters help it.
+	pause  int // how many searches go straight to the store before the next run is read; it grows with each unused run
+	paused int // how many have done so
 }
 
 const (
