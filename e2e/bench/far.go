@@ -227,6 +227,9 @@ func (b *bench) firstBytes(ctx context.Context, latency *figure) error {
 			return err
 		}
 		mnt := b.mount(n)
+		if _, err := os.Stat(mnt); err != nil { // a mount returns before the hub has answered for its root
+			return err
+		}
 		ms, err := firstByte(mnt, &b.data.first[i])
 		if err != nil {
 			return err

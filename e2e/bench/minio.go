@@ -34,12 +34,17 @@ type objectStore struct {
 }
 
 // startMinIO starts a server that keeps its data below dir. A relay makes it as slow as S3, unless the run asks for a plain store.
-func (b *bench) startMinIO(ctx context.Context, program, dir string) (*objectStore, error) {
+func (b *bench) startMinIO(ctx context.Context, program, dir string) (_ *objectStore, err error) {
 	dir = filepath.Join(dir, "minio")
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return nil, err
 	}
 	s := &objectStore{}
+	defer func() {
+		if err != nil {
+			s.stop()
+		}
+	}()
 	if b.cfg.tls {
 		s.restoreTrust = rememberEnv("SSL_CERT_FILE", "AWS_CA_BUNDLE")
 		certs := "certs"
@@ -64,7 +69,6 @@ func (b *bench) startMinIO(ctx context.Context, program, dir string) (*objectSto
 	s.MinIO = server
 	for _, bucket := range []string{"packs", "plain", "juicefs"} {
 		if _, err := s.Client().CreateBucket(ctx, &s3.CreateBucketInput{Bucket: &bucket}); err != nil {
-			s.stop()
 			return nil, s.Explain(err)
 		}
 	}
@@ -110,7 +114,9 @@ func (b *relayBuffers) Put(buf []byte) { b.pool.Put((*[relayBuffer]byte)(buf)) }
 
 // stop ends the server and its relay.
 func (s *objectStore) stop() {
-	s.Kill()
+	if s.MinIO != nil {
+		s.Kill()
+	}
 	if s.relay != nil {
 		s.relay.CloseClientConnections()
 		s.relay.Close()
