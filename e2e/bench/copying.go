@@ -187,6 +187,9 @@ func (c *copying) measureAll(ctx context.Context) error {
 			if !c.includes(client.over(mbit)) {
 				continue
 			}
+			if err := c.bed.RestartCold(ctx, 0); err != nil {
+				return err
+			}
 			o, err := c.onSpoke(ctx, client, mbit, c.wholeSet(), func(dir string) job { return c.bothRuns(dir, dir, true) })
 			if err != nil {
 				return fmt.Errorf("%s, %s: %w", client.title, linkName(mbit), err)
@@ -214,11 +217,8 @@ func linkShape(mbit int) string {
 
 func (c *copying) wholeSet() int64 { return int64(len(c.files)) * copyingFileSize }
 
-// onSpoke runs a job on a mount of a new spoke, with nothing in its cache or the hub's.
+// onSpoke runs a job on a mount of a new spoke.
 func (c *copying) onSpoke(ctx context.Context, client client, mbit int, cache int64, jobOn func(dir string) job) (o outcome, err error) {
-	if err := c.bed.RestartCold(ctx, 0); err != nil {
-		return o, err
-	}
 	cfg := testbed.SpokeConfig{Link: linkShape(mbit), Protocol: client.protocol(), Cache: max(trainbench.MinCache, cache)}
 	n, err := c.bed.StartSpoke(ctx, cfg)
 	if err != nil {

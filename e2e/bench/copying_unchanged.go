@@ -41,6 +41,7 @@ type unchangedRow struct {
 // unchangedWay is how the job runs on a mount.
 type unchangedWay struct {
 	name   string
+	target string // the ID of its figure
 	client client
 	cache  int64
 	job    func(dir string) job
@@ -54,18 +55,9 @@ func (c *copying) measureUnchanged(ctx context.Context) error {
 		return err
 	}
 	for _, way := range c.unchangedWays() {
-		row := unchangedRow{name: way.name}
-		far, err := c.onSpoke(ctx, way.client, copyingMbit, way.cache, way.job)
+		row, err := c.nearThenFar(ctx, way)
 		if err != nil {
 			return fmt.Errorf("%s: %w", way.name, err)
-		}
-		near, err := c.onSpoke(ctx, way.client, besideHub, way.cache, way.job)
-		if err != nil {
-			return fmt.Errorf("%s, at the hub: %w", way.name, err)
-		}
-		row.far, row.near, row.wan = far.seconds[0], near.seconds[0], far.wan
-		if way.cache != coldStartCache {
-			row.target = "unchanged-" + way.client.name
 		}
 		c.say("%s: %.1f s, and %.1f s at the hub", row.name, row.far, row.near)
 		c.unchanged = append(c.unchanged, row)
@@ -75,6 +67,22 @@ func (c *copying) measureUnchanged(ctx context.Context) error {
 	return err
 }
 
+// nearThenFar runs a job beside the hub, and then at a distant site, which so has a start list. All caches start empty.
+func (c *copying) nearThenFar(ctx context.Context, way unchangedWay) (row unchangedRow, _ error) {
+	if err := c.bed.RestartCold(ctx, 0); err != nil {
+		return row, err
+	}
+	near, err := c.onSpoke(ctx, way.client, besideHub, way.cache, way.job)
+	if err != nil {
+		return row, fmt.Errorf("at the hub: %w", err)
+	}
+	if err := c.bed.RestartWithLists(ctx, 0); err != nil {
+		return row, err
+	}
+	far, err := c.onSpoke(ctx, way.client, copyingMbit, way.cache, way.job)
+	return unchangedRow{name: way.name, far: far.seconds[0], near: near.seconds[0], wan: far.wan, target: way.target}, err
+}
+
 func (c *copying) unchangedWays() (ways []unchangedWay) {
 	for _, client := range c.clients {
 		name := "spokefs, " + client.title
@@ -82,8 +90,8 @@ func (c *copying) unchangedWays() (ways []unchangedWay) {
 			name += " (UML)"
 		}
 		ways = append(ways,
-			unchangedWay{name, client, c.wholeSet(), func(dir string) job { return c.unchangedJob(dir, dir) }},
-			unchangedWay{name + ", from the launch, with PyTorch and a model", client, coldStartCache, c.coldStart})
+			unchangedWay{name, "unchanged-" + client.name, client, c.wholeSet(), func(dir string) job { return c.unchangedJob(dir, dir) }},
+			unchangedWay{name + ", from the launch, with PyTorch and a model", "launch-" + client.name, client, coldStartCache, c.coldStart})
 	}
 	return ways
 }

@@ -115,12 +115,28 @@ func (h *Hub) command(ctx context.Context, args ...string) error {
 // RestartCold restarts the hub with an empty cache of so many bytes, or of the default size, and without start lists. It must have
 // no spokes.
 func (h *Hub) RestartCold(ctx context.Context, cache int64) error {
-	err := errors.Join(h.Stop(), os.RemoveAll(h.cfg.cacheDir()))
+	if err := h.Stop(); err != nil {
+		return err
+	}
 	lists, _ := filepath.Glob(filepath.Join(h.cfg.dataDir(), "namespaces", "*", "start-lists")) // the pattern is well formed
 	for _, name := range lists {
-		err = errors.Join(err, os.Remove(name))
+		if err := os.Remove(name); err != nil {
+			return err
+		}
 	}
-	if err != nil {
+	return h.startWithEmptyCache(ctx, cache)
+}
+
+// RestartWithLists is like RestartCold, but the hub keeps its start lists.
+func (h *Hub) RestartWithLists(ctx context.Context, cache int64) error {
+	if err := h.Stop(); err != nil {
+		return err
+	}
+	return h.startWithEmptyCache(ctx, cache)
+}
+
+func (h *Hub) startWithEmptyCache(ctx context.Context, cache int64) error {
+	if err := os.RemoveAll(h.cfg.cacheDir()); err != nil {
 		return err
 	}
 	h.cfg.Cache = cache
