@@ -11,6 +11,7 @@ import (
 	"github.com/spokefs/spokefs/e2e/local"
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/caller"
+	"github.com/spokefs/spokefs/internal/retry"
 )
 
 // openLog is a file that one site keeps open for appends, and another for reading.
@@ -175,6 +176,78 @@ func TestOnlyAFileThatItsWriterHasOpenIsFollowed(t *testing.T) {
 		a.must(l.writer.Close(t.Context()))
 		if !isCached(open(l.writer.Ino())) {
 			t.Error("a finished log may not be cached")
+		}
+	})
+}
+
+// keepAppending appends a line four times in each round trip, until stop is called. stop returns how long the writer has waited.
+func (l *openLog) keepAppending() (stop func() time.Duration) {
+	var job sync.WaitGroup
+	var waited time.Duration
+	ctx, cancel := context.WithCancel(l.t.Context())
+	job.Go(func() {
+		for retry.Sleep(ctx, rtt/4) {
+			began := time.Now()
+			l.append("0,0.5\n")
+			waited += time.Since(began)
+		}
+	})
+	return func() time.Duration {
+		cancel()
+		job.Wait()
+		return waited
+	}
+}
+
+// readToEnd reads on from off as cat does, with a pause after each read. It gives up after a minute.
+func (l *openLog) readToEnd(off int, pause time.Duration) {
+	for began := time.Now(); time.Since(began) < time.Minute; time.Sleep(pause) {
+		n := len(l.read(l.t.Context(), off, 8<<10))
+		if off += n; n == 0 {
+			return
+		}
+	}
+	l.t.Errorf("the reader is at %d of %d bytes", off, len(l.written()))
+}
+
+func TestANewReaderGetsToTheEndOfABusyLog(t *testing.T) {
+	for _, lines := range []int{10, 1 << 20} {
+		t.Run(fmt.Sprint(lines, " lines"), func(t *testing.T) {
+			twoSites(t, fabric.Policy{}, func(t *testing.T, _ *local.Hub, a, b *farSite) {
+				l := followLog(t, a, b, strings.Repeat("0,0\n", lines))
+				a.must(l.writer.Sync(t.Context()))
+				stop := l.keepAppending()
+				took := trips(func() {
+					l.reader = must[fabric.File](t)(b.fs().Open(t.Context(), l.writer.Ino(), fabric.OpenRead))
+					l.readToEnd(0, 100*time.Microsecond)
+				})
+				if waited := stop(); took > 12 || waited > 12*rtt {
+					t.Errorf("it took %d round trips, and the writer has waited for %v", took, waited)
+				}
+			})
+		})
+	}
+}
+
+func TestAFollowerThatChasesTheEndReachesIt(t *testing.T) {
+	twoSites(t, fabric.Policy{}, func(t *testing.T, _ *local.Hub, a, b *farSite) {
+		l := followLog(t, a, b, "first\n")
+		stop, began := l.keepAppending(), time.Now()
+		l.readToEnd(0, time.Millisecond)
+		time.Sleep(5 * rtt)
+		if waited := stop(); waited > time.Since(began)/20 {
+			t.Errorf("the writer has waited for %v of %v", waited, time.Since(began))
+		}
+	})
+}
+
+func TestASlowReaderOfALongLogLeavesTheWriterMostOfTheTime(t *testing.T) {
+	twoSites(t, fabric.Policy{}, func(t *testing.T, _ *local.Hub, a, b *farSite) {
+		l := followLog(t, a, b, strings.Repeat("0,0\n", 1<<20))
+		stop, began := l.keepAppending(), time.Now()
+		l.readToEnd(0, 10*time.Millisecond)
+		if waited := stop(); waited > time.Since(began)/3 {
+			t.Errorf("the writer has waited for %v of %v", waited, time.Since(began))
 		}
 	})
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/spokefs/spokefs/fabric"
 	"github.com/spokefs/spokefs/fabric/caller"
-	"github.com/spokefs/spokefs/fabric/feature"
 	"github.com/spokefs/spokefs/fabric/namespace"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/content"
 	"github.com/spokefs/spokefs/fabric/spoke/internal/jobs"
@@ -98,7 +97,7 @@ func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fab
 		h.fixed, h.attr = s.parts.Meta.Version(ino, &st)
 	}
 	wait := h.open.Finish(&h.access, began, m&fabric.OpenResumed != 0)
-	if h.open.WriterOpen && m&(fabric.OpenWrite|fabric.OpenFixed) == 0 && s.env.Has(feature.Followers) {
+	if h.open.WriterOpen && h.mayFollow() {
 		h.follower = &follower{}
 	}
 	if !cached && !v.p.snapshot.Catalogued() {
@@ -121,6 +120,10 @@ func (v *view) Open(ctx context.Context, ino fabric.Ino, m fabric.OpenMode) (fab
 // load fetches the inode into st, and checks that the caller may open it.
 func (h *handle) load(ctx context.Context, r resolver, st *namespace.Inode) (err error) {
 	v, ino, m := h.v, h.ino, h.mode
+	if !h.open.Cached && h.mayFollow() {
+		h.open.BeginHold()
+		defer h.open.BeginCall()()
+	}
 	if err := h.open.AwaitAllowed(ctx); err != nil {
 		return err
 	}

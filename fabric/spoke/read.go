@@ -13,13 +13,20 @@ import (
 )
 
 // A read checks its right, copies from one version of the file (the published content under the unpublished writes),
-// and checks the right again. ReadAt has the only retry loop.
+// and checks the right again. handle.read has the only retry loop.
 
 // maxReadTries bounds how often a read starts over because its right or its journal records went away.
 const maxReadTries = 64
 
 // ReadAt implements fabric.File.
 func (h *handle) ReadAt(ctx context.Context, p []byte, off int64) (int, error) {
+	if h.follows(ctx) {
+		return h.follow(ctx, p, off)
+	}
+	return h.read(ctx, p, off)
+}
+
+func (h *handle) read(ctx context.Context, p []byte, off int64) (int, error) {
 	if err := h.v.checkPermitted(); err != nil {
 		return 0, err
 	}

@@ -55,11 +55,14 @@ type Cache struct {
 	staleSessions int             // lost sessions from which observers may still cache something
 	doubts        int             // the Doubts that have not ended
 	inflight      inflight
+
+	readHolds map[fabric.Ino][]*Open // the opens between BeginHold and EndHold
 }
 
 // New returns an empty Cache. A session must start before any other call.
 func New(cfg Config, e *env.Env, hasher *chunk.Hasher, closed *order.Tracker, running *jobs.Table, locks *locktable.Current) *Cache {
 	c := &Cache{cfg: cfg, env: e, closed: closed, inflight: newInflight(), markers: markers.New(cfg.Inodes / 2), ops: oplog.New()}
+	c.readHolds = map[fabric.Ino][]*Open{}
 	limits := names.Config{Inodes: cfg.Inodes, Entries: cfg.Entries, IdleDeltas: cfg.IdleDeltas, Page: cfg.Page}
 	c.names = names.New(limits, e.Now, c.makeRoomLocked)
 	c.pending = pending.New(pending.Config{

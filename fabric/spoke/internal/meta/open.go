@@ -20,6 +20,9 @@ type Open struct {
 	ino    fabric.Ino
 	parks  uint64 // names.Inode.Parks when TakeParks last looked
 	fences uint64 // names.Inode.Fences when the file was opened
+
+	calls    int            // in progress, which keep a hold alive
+	idleFrom fabric.Instant // when the last call no longer does
 }
 
 // BeginOpen counts an open. It must come before the request for a right, because an unlink elsewhere asks who has the file open.
@@ -60,6 +63,7 @@ func (o *Open) Abort() {
 	o.c.mu.Lock()
 	defer o.c.mu.Unlock()
 	o.c.names.Ensure(o.ino).Opens--
+	o.endHoldLocked()
 }
 
 // Finish fills in where the file of an access lies, and returns the wait of the lookup that has led to the open, if any. began is
@@ -70,6 +74,9 @@ func (o *Open) Finish(a *prefetch.Access, began fabric.Instant, resumed bool) *n
 	n := o.c.names.Ensure(o.ino)
 	o.c.names.Describe(n, a)
 	o.WriterOpen = n.WriterOpen
+	if !o.WriterOpen {
+		o.endHoldLocked()
+	}
 	if !resumed {
 		o.parks, o.fences = n.Parks, n.Fences
 	}
@@ -116,6 +123,7 @@ func (o *Open) Close() (cl Closing) {
 	defer c.mu.Unlock()
 	n := c.names.Ensure(o.ino)
 	n.Opens--
+	o.endHoldLocked()
 	if n.File != nil {
 		isDirty := n.File.Hurry()
 		cl.Flush = isDirty && c.ops.LastOf(o.ino) == 0 // otherwise the flush starts once the hub has the name

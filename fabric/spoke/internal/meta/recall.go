@@ -33,8 +33,8 @@ func (ss *Session) acknowledgeInvalidationLocked(v rights.Invalidation) {
 	ss.c.env.Go(func() { ss.handler.Acknowledge(keys, ack) })
 }
 
-// Recall answers a recall, at once or at the end of the minimum hold time. The hub limits the number of recalls, and so that of
-// the goroutines.
+// Recall answers a recall, at once or at the end of a writer's or a reader's hold. The hub limits the number of recalls, and so that
+// of the goroutines.
 func (ss *Session) Recall(r rights.Recall) {
 	c := ss.c
 	c.mu.Lock()
@@ -49,12 +49,13 @@ func (ss *Session) Recall(r rights.Recall) {
 	if r.Kind == rights.RecallPublish && c.names.Known(r.Ino).IsDir() {
 		r.Kind = rights.Shared // a directory has nothing to publish but its ops
 	}
-	if !ss.mustHoldLocked(r) {
+	if !ss.mustHoldLocked(r) && !ss.readerHoldsLocked(r) {
 		ss.beginRecallLocked(r)
 		return
 	}
 	c.env.Go(func() {
 		ss.awaitHoldEnd(r)
+		ss.awaitReaders(r)
 		if ss.Ctx.Err() == nil {
 			c.mu.Lock()
 			defer c.mu.Unlock()
