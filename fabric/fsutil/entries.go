@@ -51,20 +51,21 @@ func forEachOf(batch []fabric.Entry, independent func(fabric.Attr) bool, do func
 			serial = append(serial, e)
 		}
 	}
-	err := inParallel(parallel, do)
+	err := inParallel(len(parallel), func(i int) error { return do(parallel[i]) })
 	for i := 0; i < len(serial) && err == nil; i++ {
 		err = do(serial[i])
 	}
 	return err
 }
 
-func inParallel(entries []fabric.Entry, do func(fabric.Entry) error) error {
+// inParallel calls do for each index below n.
+func inParallel(n int, do func(i int) error) error {
 	var workers sync.WaitGroup
 	var errs [entryWorkers]error
-	for w := range min(entryWorkers, len(entries)) {
+	for w := range min(entryWorkers, n) {
 		workers.Go(func() {
-			for i := w; i < len(entries) && errs[w] == nil; i += entryWorkers {
-				errs[w] = do(entries[i])
+			for i := w; i < n && errs[w] == nil; i += entryWorkers {
+				errs[w] = do(i)
 			}
 		})
 	}

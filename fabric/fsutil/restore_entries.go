@@ -36,12 +36,14 @@ func isSingleFile(a fabric.Attr) bool { return a.Type == fabric.TypeFile && a.Nl
 // copyInBulk copies files into the directory at the path to, and returns those that it has passed over.
 func (r *restorer) copyInBulk(ctx context.Context, files []fabric.Entry, dir fabric.Ino, to string) (left []fabric.Entry, _ error) {
 	copies := make([]fabric.Copy, len(files))
-	for i, e := range files {
+	err := inParallel(len(files), func(i int) error { // the hub may have to say what has become of each file
+		e := files[i]
 		given, err := r.narrowed(ctx, e.Attr, path.Join(to, e.Name))
-		if err != nil {
-			return nil, withOp(e.Name, err)
-		}
 		copies[i] = fabric.Copy{Name: e.Name, Of: e.Attr.Ino, Permissions: given.Permissions()}
+		return withOp(e.Name, err)
+	})
+	if err != nil {
+		return nil, err
 	}
 	made, err := fabric.MakeCopies(ctx, r.fs, dir, copies)
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spokefs/spokefs/e2e/local"
 	"github.com/spokefs/spokefs/fabric"
@@ -102,4 +103,26 @@ func TestARestoredFileIsNoNewerVersion(t *testing.T) {
 	if err := live.Sync(ctx, restored.Ino); err != nil || replaced() != 1 {
 		t.Errorf("other content with the same time and size is not noticed: %v", err)
 	}
+}
+
+func TestARestoreDoesNotWaitForEachRemovedFile(t *testing.T) {
+	twoSites(t, fabric.Policy{}, func(t *testing.T, h *local.Hub, a, b *farSite) {
+		const files = 320
+		a.mkdir("set")
+		for i := range files {
+			a.add(fmt.Sprint("set/", i), "text")
+		}
+		a.sync(a.ino(fmt.Sprint("set/", files-1)))
+		h.Snapshot(t.Context(), "v1", fabric.RootIno)
+		for i := range files {
+			a.must(a.remove(fmt.Sprint("set/", i)))
+		}
+		time.Sleep(100 * rtt)
+		if took := trips(func() { b.must(fsutil.Restore(t.Context(), b.fs(), "v1", "/set", "/copy")) }); took > files/3 {
+			t.Errorf("%d files took %d round trips", files, took)
+		}
+		if got := len(a.entries("copy")); got != files {
+			t.Errorf("the copy has %d files", got)
+		}
+	})
 }
