@@ -7,6 +7,8 @@ const (
 	maxFailures  = 3
 	firstPause   = 5 * time.Second
 	longestPause = 5 * time.Minute
+	// pausePerWait makes a pause so many times as long as the failed transfer, since a client waits for the next try too.
+	pausePerWait = 10
 )
 
 // pause decides when the bucket is tried. The zero value allows every fetch.
@@ -41,7 +43,7 @@ func (p *pause) fail(began, now time.Time, costly bool) bool {
 	if p.length == 0 && p.failures < maxFailures && !costly {
 		return false
 	}
-	p.length = min(max(2*p.length, firstPause), longestPause)
+	p.length = min(max(2*p.length, firstPause, pausePerWait*now.Sub(began)), longestPause)
 	p.until = now.Add(p.length)
 	return true
 }
