@@ -32,7 +32,7 @@ func (c *jobsCmd) Run(ctx context.Context) error {
 	for _, r := range reports {
 		printf("namespace %s", r.Namespace)
 		if r.RTT > 0 {
-			printf(": round trip %v, link %.0f Mbit/s", r.RTT.Round(100*time.Microsecond), float64(r.Bandwidth)*8/1e6)
+			printf(": round trip %v, prefetch has reached %.0f Mbit/s", r.RTT.Round(100*time.Microsecond), float64(r.Bandwidth)*8/1e6)
 		}
 		fmt.Println()
 		if len(r.Jobs) == 0 {
