@@ -56,7 +56,7 @@ func (c *quotaSet) Run(ctx context.Context) error {
 		q.Bytes = c.Bytes.Bytes
 	}
 	if c.Bytes == nil && c.Files == nil || q.Bytes == 0 && q.Inodes == 0 {
-		return errors.New("--bytes or --files is required, and must not be 0")
+		return errors.New("a quota needs a limit in --bytes or --files; to have none, use 'spokefs quota remove'")
 	}
 	return c.done(c.node().SetQuota(ctx, q))
 }
