@@ -67,7 +67,7 @@ func (c *copying) measureUnchanged(ctx context.Context) error {
 	return err
 }
 
-// nearThenFar runs a job beside the hub, and then at a distant site, which so has a start list. All caches start empty.
+// nearThenFar runs a job beside the hub, and then at a distant site, which gets its start list. All caches start empty.
 func (c *copying) nearThenFar(ctx context.Context, way unchangedWay) (row unchangedRow, _ error) {
 	if err := c.bed.RestartCold(ctx, 0); err != nil {
 		return row, err
@@ -89,9 +89,11 @@ func (c *copying) unchangedWays() (ways []unchangedWay) {
 		if client.inGuest() {
 			name += " (UML)"
 		}
+		onlyData := func(dir string) job { return c.unchangedJob(dir, dir) }
+		fromLaunch := name + ", from the launch, with PyTorch and a model"
 		ways = append(ways,
-			unchangedWay{name, "unchanged-" + client.name, client, c.wholeSet(), func(dir string) job { return c.unchangedJob(dir, dir) }},
-			unchangedWay{name + ", from the launch, with PyTorch and a model", "launch-" + client.name, client, coldStartCache, c.coldStart})
+			unchangedWay{name, "unchanged-" + client.name, client, c.wholeSet(), onlyData},
+			unchangedWay{fromLaunch, "launch-" + client.name, client, coldStartCache, c.coldStart})
 	}
 	return ways
 }

@@ -142,7 +142,8 @@ func (s *starting) timeImport(ctx context.Context, m environmentMount, mbit int,
 		}
 		warming := time.Since(began).Seconds()
 		seconds, err := s.runOnMount(ctx, n, m.client, portal, func(dir string) job { return importJob(filepath.Join(dir, below), kind) })
-		if c.seconds = warming + seconds[0]; kind == afterWarming {
+		c.seconds = warming + seconds[0]
+		if kind == afterWarming {
 			c.warm = seconds[0]
 		}
 		return c, err
